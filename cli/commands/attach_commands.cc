@@ -167,7 +167,7 @@ absl::StatusOr<Output> Reconnect(Session& session, const Arguments& arguments) {
   return ChangeOutput(answer);
 }
 
-absl::StatusOr<Output> List(Session& session, const Arguments&) {
+absl::StatusOr<Output> ListAttachments(Session& session, const Arguments&) {
   const absl::StatusOr<AttachListAnswer> answer =
       session.admin.Call(AttachListRequest());
   if (!answer.ok()) return answer.status();
@@ -274,7 +274,7 @@ std::vector<Command> AttachCommands() {
   return {
       {.pattern = "attach list",
        .summary = "List which clients have which volumes, and where",
-       .run = List},
+       .run = ListAttachments},
       {.pattern = "attach reconnect",
        .summary = "Let those who use a volume over NBD connect anew, and see its new size",
        .parameters = Joined({Objects(),

@@ -37,7 +37,7 @@ std::string AlarmLines(const StatusAnswer& answer, int64_t now_seconds) {
   return text;
 }
 
-absl::StatusOr<Output> Status(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> ShowCluster(Session& session, const Arguments& arguments) {
   const absl::StatusOr<StatusAnswer> answer =
       session.admin.Call(StatusRequest());
   if (!answer.ok()) return answer.status();
@@ -138,7 +138,7 @@ std::vector<Command> ClusterCommands() {
        .details = "Further reasons stand below it, what will be one if nobody does anything, and "
                   "what was alarming in the last day: the newest ten, in UTC. Without check the "
                   "exit code is 0 as long as metadata answers.",
-       .run = Status},
+       .run = ShowCluster},
       {.pattern = "alarm clear",
        .summary = "Forget the alarms that status shows",
        .details = "What still holds is a reason there, and stays.",

@@ -68,7 +68,7 @@ absl::StatusOr<Output> SoftEjectCancel(Session& session, const Arguments& argume
   return SetSoftEject(session, arguments, Disk::SOFT_EJECT_OFF);
 }
 
-absl::StatusOr<Output> Describe(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> SetDescription(Session& session, const Arguments& arguments) {
   DiskUpdateRequest request;
   request.set_disk(arguments.Id("ID"));
   request.set_description(arguments.Text("TEXT"));
@@ -84,7 +84,7 @@ std::function<void(uint64_t)> ProgressTo(World& world, const std::string& path, 
   };
 }
 
-absl::StatusOr<Output> Init(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> MakeDisk(Session& session, const Arguments& arguments) {
   const absl::StatusOr<embed::ClusterFile> cluster =
       embed::LoadClusterFile(arguments.Text("cluster"));
   if (!cluster.ok()) return cluster.status();
@@ -151,7 +151,7 @@ std::vector<Command> DiskCommands() {
        .details = "Needs no server; the node that owns it is started with it afterwards. What "
                   "holds data is refused.",
        .example = "disk init /dev/nvme0n1 id 101 cluster /etc/storpool/cluster",
-       .run = Init},
+       .run = MakeDisk},
       {.pattern = "disk ID softEject [WHAT]",
        .summary = "Let a disk's data move to others, so that it can be taken out",
        .values = {id,
@@ -189,7 +189,7 @@ std::vector<Command> DiskCommands() {
                    .kind = Kind::kRest,
                    .help = "Up to 30 letters, digits, and _ - and spaces; nothing takes it away."}},
        .example = "disk 101 description left bay 3",
-       .run = Describe},
+       .run = SetDescription},
       {.pattern = "disk ID forget",
        .summary = "Remove a disk that is down from all groups; other disks take its chains",
        .values = {id},

@@ -75,7 +75,7 @@ absl::StatusOr<Output> ListAs(Session& session, std::vector<Table::Column> colum
   return Output{.data = data, .generation = disks->generation(), .table = table, .text = reasons};
 }
 
-absl::StatusOr<Output> List(Session& session, const Arguments&) {
+absl::StatusOr<Output> ListDisks(Session& session, const Arguments&) {
   return ListAs(session,
                 {{"disk", Align::kRight},
                  {"server", Align::kRight},
@@ -134,7 +134,7 @@ absl::StatusOr<Output> ListPerformance(Session& session, const Arguments&) {
                 });
 }
 
-absl::StatusOr<Output> Info(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> ShowDisk(Session& session, const Arguments& arguments) {
   const absl::StatusOr<DiskListAnswer> disks = AllDisks(session);
   if (!disks.ok()) return disks.status();
   const auto& all = disks->disks();
@@ -180,14 +180,14 @@ std::vector<Command> DiskListCommands() {
   return {
       {.pattern = "disk list",
        .summary = "List the disks: size, use, chains, and why one is not up",
-       .run = List},
+       .run = ListDisks},
       {.pattern = "disk list info",
        .summary = "List the disks: class, groups, description",
        .run = ListInfo},
       {.pattern = "disk list performance",
        .summary = "List the disks: what clients read and wrote since their nodes started",
        .run = ListPerformance},
-      {.pattern = "disk ID info", .summary = "Show one disk", .values = {id}, .run = Info},
+      {.pattern = "disk ID info", .summary = "Show one disk", .values = {id}, .run = ShowDisk},
   };
 }
 

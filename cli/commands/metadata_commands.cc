@@ -39,7 +39,7 @@ absl::StatusOr<Output> Backup(Session& session, const Arguments& arguments) {
                      absl::StrCat("OK\n", path, ": ", FormatSize(size), "\n"));
 }
 
-absl::StatusOr<Output> Init(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> MakeMetadata(Session& session, const Arguments& arguments) {
   const std::string folder = arguments.Text("FOLDER");
   const std::string name = arguments.Has("name") ? arguments.Text("name") : kDefaultClusterName;
   const absl::StatusOr<embed::ClusterFile> cluster =
@@ -110,7 +110,7 @@ std::vector<Command> MetadataCommands() {
        .details = "Needs no server. Writes FOLDER/cluster, the cluster file: whoever has it may "
                   "join, so it is for the operator's eyes only.",
        .example = "metadata init /var/lib/storpool name sofia.one",
-       .run = Init},
+       .run = MakeMetadata},
       {.pattern = "metadata restore FILE FOLDER",
        .summary = "Make metadata's folder from a backup, after the loss of the first",
        .values = {path("FILE", "From metadata backup."), path("FOLDER", kFolderHelp)},

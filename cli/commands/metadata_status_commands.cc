@@ -88,7 +88,7 @@ std::string TextOf(const MetadataStatusAnswer& answer) {
   return text;
 }
 
-absl::StatusOr<Output> Status(Session& session, const Arguments&) {
+absl::StatusOr<Output> ShowMetadata(Session& session, const Arguments&) {
   const absl::StatusOr<MetadataStatusAnswer> answer = session.admin.Call(MetadataStatusRequest());
   if (!answer.ok()) return answer.status();
   Output output{
@@ -116,7 +116,7 @@ std::vector<Command> MetadataStatusCommands() {
                  {"quota",
                   "Of etcd's database: full, it takes no change. Before 3.6 etcd does not "
                   "tell it, and 2 GiB, its default, are shown."}},
-       .run = Status},
+       .run = ShowMetadata},
       {.pattern = "metadata remove DAEMON",
        .summary = "Remove a metadata daemon for good, with its member of etcd",
        .values = {{.word = "DAEMON",

@@ -9,7 +9,7 @@
 namespace storpool::cli {
 namespace {
 
-absl::StatusOr<Output> List(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> ListGroups(Session& session, const Arguments& arguments) {
   PlacementGroupListRequest request;
   request.set_name(arguments.Text("NAME"));
   const absl::StatusOr<PlacementGroupListAnswer> answer =
@@ -25,7 +25,7 @@ absl::StatusOr<Output> List(Session& session, const Arguments& arguments) {
   return Output{.data = data, .generation = answer->generation(), .table = table};
 }
 
-PlacementGroupUpdateRequest UpdateRequest(const Arguments& arguments) {
+PlacementGroupUpdateRequest GroupChangeOf(const Arguments& arguments) {
   PlacementGroupUpdateRequest request;
   request.set_name(arguments.Text("NAME"));
   request.set_rename(arguments.Text("rename"));
@@ -38,18 +38,17 @@ PlacementGroupUpdateRequest UpdateRequest(const Arguments& arguments) {
   return request;
 }
 
-absl::StatusOr<Output> Create(Session& session, const Arguments& arguments) {
-  PlacementGroupUpdateRequest request = UpdateRequest(arguments);
+absl::StatusOr<Output> MakeGroup(Session& session, const Arguments& arguments) {
+  PlacementGroupUpdateRequest request = GroupChangeOf(arguments);
   request.set_only_create(true);
   return ChangeOutput(session.admin.Call(request));
 }
 
-absl::StatusOr<Output> Update(Session& session, const Arguments& arguments) {
-  return ChangeOutput(
-      session.admin.Call(UpdateRequest(arguments)));
+absl::StatusOr<Output> ChangeGroup(Session& session, const Arguments& arguments) {
+  return ChangeOutput(session.admin.Call(GroupChangeOf(arguments)));
 }
 
-absl::StatusOr<Output> Delete(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> RemoveGroup(Session& session, const Arguments& arguments) {
   PlacementGroupDeleteRequest request;
   request.set_name(arguments.Text("NAME"));
   return ChangeOutput(session.admin.Call(request));
@@ -74,25 +73,25 @@ std::vector<Command> PlacementGroupCommands() {
   return {
       {.pattern = "placementGroup list",
        .summary = "List the placement groups and their disks",
-       .run = List},
+       .run = ListGroups},
       {.pattern = "placementGroup NAME list",
        .summary = "List the disks of one placement group",
-       .run = List},
+       .run = ListGroups},
       {.pattern = "placementGroup NAME create",
        .summary = "Make a placement group: a set of disks that templates place mirrors on",
        .parameters = {add},
        .example = "placementGroup ssd create addDisk 101 addDisk 201 addDisk 301",
-       .run = Create},
+       .run = MakeGroup},
       {.pattern = "placementGroup NAME",
        .summary = "Add disks to a placement group, remove some, rename it",
        .parameters = {add, remove, rename},
        .wants_parameter = true,
        .details = "The group is made if there is none of that name, unless it is to be renamed.",
        .example = "placementGroup ssd addDisk 102 rmDisk 101",
-       .run = Update},
+       .run = ChangeGroup},
       {.pattern = "placementGroup NAME delete NAME",
        .summary = "Delete a placement group that no template or volume uses; say its name twice",
-       .run = Delete},
+       .run = RemoveGroup},
   };
 }
 

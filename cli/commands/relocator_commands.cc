@@ -34,7 +34,7 @@ std::string Sentence(const RelocatorStatusAnswer& status) {
   return text;
 }
 
-absl::StatusOr<Output> Status(Session& session, const Arguments&) {
+absl::StatusOr<Output> ShowRelocator(Session& session, const Arguments&) {
   const absl::StatusOr<RelocatorStatusAnswer> answer =
       session.admin.Call(RelocatorStatusRequest());
   if (!answer.ok()) return answer.status();
@@ -81,7 +81,7 @@ absl::StatusOr<Output> Disks(Session& session, const RelocatorDisksRequest& requ
   return Output{.data = data, .generation = answer->generation(), .table = table};
 }
 
-absl::StatusOr<Output> AllDisks(Session& session, const Arguments&) {
+absl::StatusOr<Output> MovesOfAllDisks(Session& session, const Arguments&) {
   return Disks(session, RelocatorDisksRequest());
 }
 
@@ -142,7 +142,7 @@ std::vector<Command> RelocatorCommands() {
        .details =
            "With --watch the exit code is 0 once nothing is to be moved and no disk in "
            "softEject has chains, and 4 if something is but the relocator is off or blocked.",
-       .run = Status},
+       .run = ShowRelocator},
       {.pattern = "relocator on",
        .summary = "Let data move to where templates and groups say",
        .run = On},
@@ -152,7 +152,7 @@ std::vector<Command> RelocatorCommands() {
       {.pattern = "relocator disks",
        .summary = "Show what each disk has, and will have",
        .details = kEstimate,
-       .run = AllDisks},
+       .run = MovesOfAllDisks},
       {.pattern = "relocator volume NAME disks",
        .summary = "Show what each disk has, and will have, of one volume",
        .details = kEstimateOfTemplate,

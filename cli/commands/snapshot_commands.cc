@@ -19,7 +19,7 @@ std::string Flags(const VolumeInfoAnswer& info) {
                       snapshot.bound() ? "B" : "", info.migrating() ? "M" : "");
 }
 
-absl::StatusOr<Output> List(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> ListSnapshots(Session& session, const Arguments& arguments) {
   SnapshotListRequest request;
   if (arguments.Has("NAME")) {
     request.set_volume(arguments.Text("NAME"));
@@ -100,15 +100,15 @@ absl::StatusOr<Output> TakeGroup(Session& session, const Arguments& arguments) {
   return Take(session, request, arguments);
 }
 
-absl::StatusOr<Output> Info(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> ShowSnapshot(Session& session, const Arguments& arguments) {
   return InfoOutput(session, arguments.Text("NAME"), true);
 }
 
-absl::StatusOr<Output> Describe(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> DescribeSnapshot(Session& session, const Arguments& arguments) {
   return DescribeOutput(session, arguments.Text("NAME"), true);
 }
 
-absl::StatusOr<Output> Update(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> ChangeSnapshot(Session& session, const Arguments& arguments) {
   if (arguments.Has("bind") && arguments.Has("unbind")) {
     return UsageError("\"bind\" and \"unbind\" exclude each other");
   }
@@ -124,7 +124,7 @@ absl::StatusOr<Output> Update(Session& session, const Arguments& arguments) {
   return ChangeOutput(session.admin.Call(request));
 }
 
-absl::StatusOr<Output> Delete(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> RemoveSnapshot(Session& session, const Arguments& arguments) {
   VolumeDeleteRequest request;
   request.set_name(arguments.Text("NAME"));
   request.set_snapshot(true);
@@ -155,7 +155,7 @@ Command UpdateCommand(std::string_view pattern) {
            ExpiryParameters()}),
       .wants_parameter = true,
       .example = "snapshot db1-monday deleteAfter 7d",
-      .run = Update};
+      .run = ChangeSnapshot};
 }
 
 }  // namespace
@@ -181,16 +181,16 @@ std::vector<Command> SnapshotCommands() {
        .run = TakeGroup},
       {.pattern = "volume NAME list snapshots",
        .summary = "List the snapshots that a volume's data is in",
-       .run = List},
+       .run = ListSnapshots},
       {.pattern = "snapshot list",
        .summary = "List the snapshots",
        .details = "A * before the name: it is being deleted. Flags: A it was given no name, B "
                   "bound, T transient (made by a clone, goes by itself), M migrating.",
-       .run = List},
-      {.pattern = "snapshot NAME info", .summary = "Show one snapshot", .run = Info},
+       .run = ListSnapshots},
+      {.pattern = "snapshot NAME info", .summary = "Show one snapshot", .run = ShowSnapshot},
       {.pattern = "snapshot NAME describe",
        .summary = "Show where a snapshot lies: the disks of its chains",
-       .run = Describe},
+       .run = DescribeSnapshot},
       UpdateCommand("snapshot NAME update"),
       UpdateCommand("snapshot NAME"),
       {.pattern = "snapshot NAME delete NAME",
@@ -199,7 +199,7 @@ std::vector<Command> SnapshotCommands() {
            "Volumes and snapshots made of it keep what they see of it. Follow it with volume "
            "status --watch.",
        .example = "snapshot db1-monday delete db1-monday",
-       .run = Delete},
+       .run = RemoveSnapshot},
   };
 }
 

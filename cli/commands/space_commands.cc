@@ -13,8 +13,8 @@ namespace {
 using Align = Table::Align;
 
 // What is known of it, or of all, beside what it stores.
-absl::StatusOr<VolumeListAnswer> Described(Session& session, const std::string& name,
-                                           bool snapshots) {
+absl::StatusOr<VolumeListAnswer> NamedOrAll(Session& session, const std::string& name,
+                                            bool snapshots) {
   if (name.empty()) {
     return snapshots
                ? session.admin.Call(SnapshotListRequest())
@@ -35,12 +35,12 @@ absl::StatusOr<VolumeListAnswer> Described(Session& session, const std::string& 
 absl::StatusOr<json::Json> DataOf(Session& session, const std::string& name, bool snapshots,
                                   const SpaceListAnswer& space) {
   if (session.options.form != Form::kJson) return json::Json();
-  const absl::StatusOr<VolumeListAnswer> described = Described(session, name, snapshots);
+  const absl::StatusOr<VolumeListAnswer> described = NamedOrAll(session, name, snapshots);
   if (!described.ok()) return described.status();
   return json::SpaceOf(*described, space);
 }
 
-absl::StatusOr<Output> Space(Session& session, const std::string& name, bool snapshots) {
+absl::StatusOr<Output> ShowSpace(Session& session, const std::string& name, bool snapshots) {
   SpaceListRequest request;
   request.set_snapshots(snapshots);
   if (!name.empty()) request.add_names(name);
@@ -74,11 +74,11 @@ absl::StatusOr<Output> Space(Session& session, const std::string& name, bool sna
 }
 
 absl::StatusOr<Output> Volumes(Session& session, const Arguments& arguments) {
-  return Space(session, arguments.Text("NAME"), false);
+  return ShowSpace(session, arguments.Text("NAME"), false);
 }
 
 absl::StatusOr<Output> Snapshots(Session& session, const Arguments& arguments) {
-  return Space(session, arguments.Text("NAME"), true);
+  return ShowSpace(session, arguments.Text("NAME"), true);
 }
 
 }  // namespace

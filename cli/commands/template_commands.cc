@@ -19,7 +19,7 @@ absl::StatusOr<TemplateListAnswer> Templates(Session& session, const std::string
   return session.admin.Call(request);
 }
 
-absl::StatusOr<Output> List(Session& session, const Arguments&) {
+absl::StatusOr<Output> ListTemplates(Session& session, const Arguments&) {
   const absl::StatusOr<TemplateListAnswer> answer = Templates(session, "");
   if (!answer.ok()) return answer.status();
   Table table({{"template"},
@@ -45,7 +45,7 @@ absl::StatusOr<Output> List(Session& session, const Arguments&) {
   return Output{.data = data, .generation = answer->generation(), .table = table};
 }
 
-absl::StatusOr<Output> Status(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> ShowTemplates(Session& session, const Arguments& arguments) {
   const absl::StatusOr<TemplateListAnswer> answer = Templates(session, arguments.Text("NAME"));
   if (!answer.ok()) return answer.status();
   Table table(
@@ -84,7 +84,7 @@ std::string ParentOf(const Arguments& arguments) {
   return parent == kNoLimit ? "" : parent;
 }
 
-absl::StatusOr<Output> Create(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> MakeTemplate(Session& session, const Arguments& arguments) {
   TemplateCreateRequest request;
   request.set_name(arguments.Text("NAME"));
   request.set_replication(arguments.Id("replication"));
@@ -101,7 +101,7 @@ absl::StatusOr<Output> Create(Session& session, const Arguments& arguments) {
   return ChangeOutput(session.admin.Call(request));
 }
 
-TemplateUpdateRequest UpdateRequest(const Arguments& arguments) {
+TemplateUpdateRequest TemplateChangeOf(const Arguments& arguments) {
   TemplateUpdateRequest request;
   request.set_name(arguments.Text("NAME"));
   request.set_rename(arguments.Text("rename"));
@@ -116,8 +116,8 @@ TemplateUpdateRequest UpdateRequest(const Arguments& arguments) {
   return request;
 }
 
-absl::StatusOr<Output> Update(Session& session, const Arguments& arguments) {
-  const TemplateUpdateRequest request = UpdateRequest(arguments);
+absl::StatusOr<Output> ChangeTemplate(Session& session, const Arguments& arguments) {
+  const TemplateUpdateRequest request = TemplateChangeOf(arguments);
   if (request.propagate() && arguments.Text("propagate") != "yes" &&
       !Confirmed(session, absl::StrCat("This changes all volumes and snapshots of template ",
                                        request.name(), ", and may move much data."))) {
@@ -127,12 +127,12 @@ absl::StatusOr<Output> Update(Session& session, const Arguments& arguments) {
 }
 
 // Without create or update: whichever it is.
-absl::StatusOr<Output> CreateOrUpdate(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> MakeOrChangeTemplate(Session& session, const Arguments& arguments) {
   const absl::StatusOr<TemplateListAnswer> all = Templates(session, "");
   if (!all.ok()) return all.status();
   const std::string name = arguments.Text("NAME");
   for (const TemplateInfo& info : all->templates()) {
-    if (info.template_().name() == name) return Update(session, arguments);
+    if (info.template_().name() == name) return ChangeTemplate(session, arguments);
   }
   // With propagate too: a new one has nothing to propagate to.
   if (!arguments.Has("replication") || arguments.Has("rename")) {
@@ -140,16 +140,16 @@ absl::StatusOr<Output> CreateOrUpdate(Session& session, const Arguments& argumen
         absl::StrCat("there is no template ", name, "; template ", name,
                      " create replication N ... makes one, template list shows all"));
   }
-  return Create(session, arguments);
+  return MakeTemplate(session, arguments);
 }
 
-absl::StatusOr<Output> Delete(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> RemoveTemplate(Session& session, const Arguments& arguments) {
   TemplateDeleteRequest request;
   request.set_name(arguments.Text("NAME"));
   return ChangeOutput(session.admin.Call(request));
 }
 
-std::vector<Parameter> Common(const PlacementHelp& help, bool create) {
+std::vector<Parameter> TemplateParameters(const PlacementHelp& help, bool create) {
   std::vector<Parameter> placement = PlacementParameters(help);
   placement[0].required = create;
   return Joined({placement,
@@ -165,7 +165,7 @@ std::vector<Parameter> Common(const PlacementHelp& help, bool create) {
                  LimitParameters()});
 }
 
-std::vector<Parameter> OnlyUpdate() {
+std::vector<Parameter> OnlyTemplateChange() {
   return {{.word = "rename", .value = "NEW", .help = "Another name for it."},
           {.word = "propagate",
            .value = "[yes]",
@@ -180,37 +180,37 @@ std::vector<Command> TemplateCommands() {
   return {
       {.pattern = "template list",
        .summary = "List the templates: how volumes of each are kept",
-       .run = List},
+       .run = ListTemplates},
       {.pattern = "template status",
        .summary = "Show what each template's volumes take, and what is free",
        .details = "avail.: how much more its volumes can store. avail. head, all, tail: what is "
                   "free on the disks of those groups.",
-       .run = Status},
+       .run = ShowTemplates},
       {.pattern = "template NAME create",
        .summary = "Make a template: how many mirrors, and on which disks",
-       .parameters = Common(kOfNewTemplate, true),
+       .parameters = TemplateParameters(kOfNewTemplate, true),
        .example = "template hybrid create replication 3 placeAll hdd placeTail ssd",
-       .run = Create},
+       .run = MakeTemplate},
       {.pattern = "template NAME update",
        .summary = "Change a template",
-       .parameters = Joined({Common(kOfTemplate, false), OnlyUpdate()}),
+       .parameters = Joined({TemplateParameters(kOfTemplate, false), OnlyTemplateChange()}),
        .wants_parameter = true,
        .details = "What is not said stays. The change is for volumes to come; with propagate for "
                   "all that it has: then limits hold at once, and data moves in the background; "
                   "follow it with relocator status --watch.",
        .example = "template hybrid update iops 1000 propagate yes",
-       .run = Update},
+       .run = ChangeTemplate},
       {.pattern = "template NAME",
        .summary = "Update a template, or make it if there is none",
-       .parameters = Joined({Common(kOfEither, false), OnlyUpdate()}),
+       .parameters = Joined({TemplateParameters(kOfEither, false), OnlyTemplateChange()}),
        .wants_parameter = true,
        .details = "As StorPool's tool does without create or update: what is not said is as these "
                   "have it, and propagate does nothing for a new one. Better say which you mean.",
        .example = "template hybrid replication 3 placeAll hdd placeTail ssd",
-       .run = CreateOrUpdate},
+       .run = MakeOrChangeTemplate},
       {.pattern = "template NAME delete NAME",
        .summary = "Delete a template; its volumes stay, without one; say its name twice",
-       .run = Delete},
+       .run = RemoveTemplate},
   };
 }
 

@@ -27,7 +27,7 @@ VolumeCreateRequest CreateRequest(const Arguments& arguments) {
   return request;
 }
 
-VolumeUpdateRequest UpdateRequest(const Arguments& arguments) {
+VolumeUpdateRequest VolumeChangeOf(const Arguments& arguments) {
   VolumeUpdateRequest request;
   request.set_name(arguments.Text("NAME"));
   if (arguments.Has("rename")) request.set_rename(arguments.Text("rename"));
@@ -44,7 +44,7 @@ VolumeUpdateRequest UpdateRequest(const Arguments& arguments) {
   return request;
 }
 
-absl::StatusOr<Output> Create(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> MakeVolume(Session& session, const Arguments& arguments) {
   if (arguments.Has("parent") && arguments.Has("baseOn")) {
     return UsageError("\"parent\" and \"baseOn\" exclude each other");
   }
@@ -57,16 +57,15 @@ absl::StatusOr<Output> Create(Session& session, const Arguments& arguments) {
                                      "\n", answer->info(), answer->info().empty() ? "" : "\n")};
 }
 
-absl::StatusOr<Output> Update(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> ChangeVolume(Session& session, const Arguments& arguments) {
   if (arguments.Has("size") && arguments.Has("sizeAdd")) {
     return UsageError("\"size\" and \"sizeAdd\" exclude each other");
   }
-  return ChangeOutput(
-      session.admin.Call(UpdateRequest(arguments)));
+  return ChangeOutput(session.admin.Call(VolumeChangeOf(arguments)));
 }
 
 // Without create or update: whichever it is.
-absl::StatusOr<Output> CreateOrUpdate(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> MakeOrChangeVolume(Session& session, const Arguments& arguments) {
   VolumeInfoRequest request;
   request.set_name(arguments.Text("NAME"));
   request.set_snapshot(false);
@@ -76,7 +75,7 @@ absl::StatusOr<Output> CreateOrUpdate(Session& session, const Arguments& argumen
   const bool only_update =
       arguments.Has("rename") || arguments.Has("sizeAdd") || arguments.Has("shrinkOk");
   if (there.ok()) {
-    if (!only_create) return Update(session, arguments);
+    if (!only_create) return ChangeVolume(session, arguments);
     return UsageError(absl::StrCat("there is a ", request.name(),
                                    " already; \"parent\" and \"baseOn\" are for new volumes"));
   }
@@ -85,10 +84,10 @@ absl::StatusOr<Output> CreateOrUpdate(Session& session, const Arguments& argumen
   const bool enough = arguments.Has("template") || arguments.Has("size") ||
                       arguments.Has("replication") || only_create;
   // "volume db7 tag a=b" with a wrong name makes nothing.
-  return enough ? Create(session, arguments) : there.status();
+  return enough ? MakeVolume(session, arguments) : there.status();
 }
 
-absl::StatusOr<Output> Delete(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> RemoveVolume(Session& session, const Arguments& arguments) {
   VolumeDeleteRequest request;
   request.set_name(arguments.Text("NAME"));
   return ChangeOutput(session.admin.Call(request));
@@ -133,7 +132,7 @@ Parameter ReuseServer() {
 }
 
 // Of create and update both, with help of their own.
-std::vector<Parameter> Common(std::string_view size, const PlacementHelp& placement) {
+std::vector<Parameter> VolumeParameters(std::string_view size, const PlacementHelp& placement) {
   return Joined(
       {{{.word = "size", .value = "SIZE", .kind = Kind::kSize, .help = size},
         {.word = "template", .value = "TEMPLATE", .help = "How it is kept; see template list."}},
@@ -149,7 +148,7 @@ std::vector<Parameter> OnlyCreate() {
           {.word = "baseOn", .value = "VOLUME", .help = "A clone of what this volume holds now."}};
 }
 
-std::vector<Parameter> OnlyUpdate() {
+std::vector<Parameter> OnlyVolumeChange() {
   return {{.word = "rename", .value = "NEW", .help = "Another name for it."},
           {.word = "sizeAdd",
            .value = "SIZE",
@@ -179,41 +178,42 @@ std::vector<Command> VolumeChangeCommands() {
   return {
       {.pattern = "volume NAME create",
        .summary = "Make a volume",
-       .parameters =
-           Joined({Common("A multiple of 512 bytes, such as 100G; else the parent's or the "
-                          "template's.",
-                          kOfNewVolume),
-                   OnlyCreate()}),
+       .parameters = Joined(
+           {VolumeParameters("A multiple of 512 bytes, such as 100G; else the parent's or the "
+                             "template's.",
+                             kOfNewVolume),
+            OnlyCreate()}),
        .details = "NAME has up to 199 letters, digits, and _ - . : It is refused if there is one. "
                   "What is not said is as the template, or the parent, has it.",
        .example = "volume db1 create size 100G template hybrid",
-       .run = Create},
+       .run = MakeVolume},
       {.pattern = "volume NAME update",
        .summary = "Change a volume; it may be in use",
-       .parameters = Joined({Common("A multiple of 512 bytes, such as 100G; else as it is. Less "
+       .parameters =
+           Joined({VolumeParameters("A multiple of 512 bytes, such as 100G; else as it is. Less "
                                     "than that only with shrinkOk.",
                                     kOfVolume),
-                             OnlyUpdate()}),
+                   OnlyVolumeChange()}),
        .wants_parameter = true,
        .details = "What is not said stays. Limits hold at once. Another template or placement is "
                   "for a detached volume; attach it again at once: it moves in the background, "
                   "task list shows how far it is.",
        .example = "volume db1 update size 200G iops 5000",
-       .run = Update},
+       .run = ChangeVolume},
       {.pattern = "volume NAME",
        .summary = "Update a volume, or make it if there is none",
-       .parameters = Joined({Common("A multiple of 512 bytes, such as 100G.", kOfEither),
-                             OnlyCreate(), OnlyUpdate()}),
+       .parameters = Joined({VolumeParameters("A multiple of 512 bytes, such as 100G.", kOfEither),
+                             OnlyCreate(), OnlyVolumeChange()}),
        .wants_parameter = true,
        .details = "As StorPool's tool does without create or update: what is not said is as these "
                   "have it. Better say which you mean.",
        .example = "volume db1 rename db2",
-       .run = CreateOrUpdate},
+       .run = MakeOrChangeVolume},
       {.pattern = "volume NAME delete NAME",
        .summary = "Delete a volume and all its data; say its name twice",
        .details = "A volume that is attached anywhere is not deleted. Its snapshots stay.",
        .example = "volume db1 delete db1",
-       .run = Delete},
+       .run = RemoveVolume},
       {.pattern = "volume NAME freeze",
        .summary = "Make a volume a snapshot of the same name",
        .parameters = ExpiryParameters(),

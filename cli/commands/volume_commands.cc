@@ -15,7 +15,7 @@ namespace {
 using Align = Table::Align;
 using Shown = Table::Shown;
 
-absl::StatusOr<Output> List(Session& session, const Arguments&) {
+absl::StatusOr<Output> ListVolumes(Session& session, const Arguments&) {
   const absl::StatusOr<VolumeListAnswer> answer =
       session.admin.Call(VolumeListRequest());
   if (!answer.ok()) return answer.status();
@@ -45,11 +45,11 @@ absl::StatusOr<Output> List(Session& session, const Arguments&) {
   return Output{.data = data, .generation = answer->generation(), .table = table};
 }
 
-absl::StatusOr<Output> Info(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> ShowVolume(Session& session, const Arguments& arguments) {
   return InfoOutput(session, arguments.Text("NAME"), false);
 }
 
-absl::StatusOr<Output> Describe(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> DescribeVolume(Session& session, const Arguments& arguments) {
   return DescribeOutput(session, arguments.Text("NAME"), false);
 }
 
@@ -60,11 +60,11 @@ std::vector<Command> VolumeCommands() {
       {.pattern = "volume list",
        .summary = "List the volumes",
        .details = "The flag M: its chains are on their way to other disks.",
-       .run = List},
-      {.pattern = "volume NAME info", .summary = "Show one volume", .run = Info},
+       .run = ListVolumes},
+      {.pattern = "volume NAME info", .summary = "Show one volume", .run = ShowVolume},
       {.pattern = "volume NAME describe",
        .summary = "Show where a volume lies: the disks of its chains",
-       .run = Describe},
+       .run = DescribeVolume},
   };
 }
 

@@ -19,13 +19,6 @@ SessionRecord SessionOf(ChainId chain, VolumeId volume, ClientId client, Generat
   return record;
 }
 
-VersionRecord VersionOf(ChainId chain, Version version) {
-  VersionRecord record;
-  record.chain = chain.raw();
-  record.version = version.raw();
-  return record;
-}
-
 bool IsAligned(const Buffer& buffer, uint32_t sector_bytes) {
   return reinterpret_cast<uintptr_t>(buffer.data()) % sector_bytes == 0;
 }

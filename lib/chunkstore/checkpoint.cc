@@ -15,13 +15,6 @@ void Add(StreamWriter& index, RecordKind kind, const Body& body) {
   index.OpenFor(DescriptorWriter::RecordBytes(sizeof body), 0).writer.AddFixed(kind, body);
 }
 
-VersionRecord VersionOf(ChainId chain, Version version) {
-  VersionRecord record;
-  record.chain = chain.raw();
-  record.version = version.raw();
-  return record;
-}
-
 void AddPending(StreamWriter& index, ChainId chain, const PendingEntry& p) {
   EntryRecord record = ToRecord(chain, p.entry);
   record.location = p.location;

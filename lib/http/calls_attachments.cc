@@ -6,7 +6,7 @@
 namespace storpool::http {
 namespace {
 
-absl::StatusOr<Run> List(const Input& input) {
+absl::StatusOr<Run> ListAttachments(const Input& input) {
   return Ask<AttachListAnswer>(AttachListRequest(),
                                [cluster = input.cluster](const AttachListAnswer& answer) {
                                  return json::JsonOf(answer, cluster);
@@ -24,7 +24,7 @@ absl::StatusOr<Run> Waiting(const Input& input) {
 
 std::vector<Call> AttachmentCalls() {
   return {
-      {Method::kGet, "AttachmentsList", 0, List},
+      {Method::kGet, "AttachmentsList", 0, ListAttachments},
       {Method::kPost, "VolumesReassign", 0, WithoutWaiting},
       {Method::kPost, "VolumesReassignWait", 0, Waiting},
   };

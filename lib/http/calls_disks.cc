@@ -6,7 +6,7 @@
 namespace storpool::http {
 namespace {
 
-absl::StatusOr<Run> List(const Input&) {
+absl::StatusOr<Run> ListDisks(const Input&) {
   return Ask<DiskListAnswer>(DiskListRequest(),
                              [](const DiskListAnswer& answer) { return json::JsonOf(answer); });
 }
@@ -71,7 +71,7 @@ std::vector<Call> DiskCalls() {
       {Method::kPost, "DiskSoftEject", 1, SoftEject, Body::kNone},
       {Method::kPost, "DiskSoftEjectCancel", 1, SoftEjectCancel, Body::kNone},
       {Method::kPost, "DiskSoftEjectPause", 1, SoftEjectPause, Body::kNone},
-      {Method::kGet, "DisksList", 0, List},
+      {Method::kGet, "DisksList", 0, ListDisks},
       {Method::kGet, "ServerDisksList", 1, ListOfServer},
   };
 }

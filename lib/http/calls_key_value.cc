@@ -33,10 +33,10 @@ Run ChangeOf(KeyValueChangeRequest::What what, const std::string& bucket) {
   return Changing(std::move(request));
 }
 
-absl::StatusOr<Run> Create(const Input& input) {
+absl::StatusOr<Run> MakeBucket(const Input& input) {
   return ChangeOf(KeyValueChangeRequest::CREATE, input.arguments[0]);
 }
-absl::StatusOr<Run> Delete(const Input& input) {
+absl::StatusOr<Run> RemoveBucket(const Input& input) {
   return ChangeOf(KeyValueChangeRequest::DELETE, input.arguments[0]);
 }
 absl::StatusOr<Run> Set(const Input& input) {
@@ -51,8 +51,8 @@ absl::StatusOr<Run> Set(const Input& input) {
 std::vector<Call> KeyValueCalls() {
   return {
       {Method::kGet, "KV", 0, Buckets},
-      {Method::kPost, "KV/Create", 1, Create, Body::kNone},
-      {Method::kPost, "KV/Delete", 1, Delete, Body::kNone},
+      {Method::kPost, "KV/Create", 1, MakeBucket, Body::kNone},
+      {Method::kPost, "KV/Delete", 1, RemoveBucket, Body::kNone},
       {Method::kGet, "KV/Get", 2, Read},
       {Method::kGet, "KV/List", 1, Read},
       {Method::kPost, "KV/Set", 1, Set},

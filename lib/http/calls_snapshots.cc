@@ -8,27 +8,27 @@
 namespace storpool::http {
 namespace {
 
-absl::StatusOr<Run> List(const Input& input) {
+absl::StatusOr<Run> ListSnapshots(const Input& input) {
   return Ask<VolumeListAnswer>(SnapshotListRequest(),
                                [cluster = input.cluster](const VolumeListAnswer& answer) {
                                  return json::JsonOf(answer, cluster);
                                });
 }
 
-absl::StatusOr<Run> One(const Input& input) {
+absl::StatusOr<Run> OneSnapshot(const Input& input) {
   return AskOne(input, true, [](const VolumeInfoAnswer& answer, const std::string& cluster) {
     return Json::array({json::JsonOf(answer, cluster)});
   });
 }
 
-absl::StatusOr<Run> Info(const Input& input) {
+absl::StatusOr<Run> InfoOfSnapshot(const Input& input) {
   return AskLayout(input, true, json::LayoutCounts, kVolumeBytesMax / kChunkBytes);
 }
-absl::StatusOr<Run> Describe(const Input& input) {
+absl::StatusOr<Run> DescribeSnapshot(const Input& input) {
   return AskLayout(input, true, json::LayoutInFull, kDescribedChunksMax);
 }
 
-absl::StatusOr<Run> Create(const Input& input) {
+absl::StatusOr<Run> MakeSnapshot(const Input& input) {
   absl::StatusOr<SnapshotCreateRequest> request =
       json::ReadVolumeSnapshot(input.arguments[0], input.body);
   if (!request.ok()) return request.status();
@@ -41,10 +41,10 @@ absl::StatusOr<Run> CreateGroup(const Input& input) {
   return Ask<SnapshotCreateAnswer>(*std::move(request), json::GroupSnapshot);
 }
 
-absl::StatusOr<Run> Update(const Input& input) {
+absl::StatusOr<Run> ChangeSnapshot(const Input& input) {
   return Change(json::ReadSnapshotUpdate(input.arguments[0], input.body));
 }
-absl::StatusOr<Run> Rebase(const Input& input) {
+absl::StatusOr<Run> RebaseSnapshot(const Input& input) {
   return Change(json::ReadRebase(input.arguments[0], true, input.body));
 }
 
@@ -55,10 +55,10 @@ Run DeleteNamed(const std::string& name) {
   return Change(std::move(request));
 }
 
-absl::StatusOr<Run> Delete(const Input& input) { return DeleteNamed(input.arguments[0]); }
+absl::StatusOr<Run> RemoveSnapshot(const Input& input) { return DeleteNamed(input.arguments[0]); }
 absl::StatusOr<Run> DeleteById(const Input& input) { return DeleteNamed("~" + input.arguments[0]); }
 
-absl::StatusOr<Run> Space(const Input&) {
+absl::StatusOr<Run> SpaceOfSnapshots(const Input&) {
   SpaceListRequest space;
   space.set_snapshots(true);
   return AskAll<VolumeListAnswer, SpaceListAnswer>(
@@ -69,16 +69,16 @@ absl::StatusOr<Run> Space(const Input&) {
 
 std::vector<Call> SnapshotCalls() {
   return {
-      {Method::kGet, "Snapshot", 1, One},
-      {Method::kPost, "SnapshotDelete", 1, Delete, Body::kNone},
+      {Method::kGet, "Snapshot", 1, OneSnapshot},
+      {Method::kPost, "SnapshotDelete", 1, RemoveSnapshot, Body::kNone},
       {Method::kPost, "SnapshotDeleteById", 1, DeleteById, Body::kNone},
-      {Method::kGet, "SnapshotDescribe", 1, Describe},
-      {Method::kGet, "SnapshotGetInfo", 1, Info},
-      {Method::kPost, "SnapshotRebase", 1, Rebase},
-      {Method::kPost, "SnapshotUpdate", 1, Update},
-      {Method::kGet, "SnapshotsList", 0, List},
-      {Method::kGet, "SnapshotsSpace", 0, Space},
-      {Method::kPost, "VolumeSnapshot", 1, Create},
+      {Method::kGet, "SnapshotDescribe", 1, DescribeSnapshot},
+      {Method::kGet, "SnapshotGetInfo", 1, InfoOfSnapshot},
+      {Method::kPost, "SnapshotRebase", 1, RebaseSnapshot},
+      {Method::kPost, "SnapshotUpdate", 1, ChangeSnapshot},
+      {Method::kGet, "SnapshotsList", 0, ListSnapshots},
+      {Method::kGet, "SnapshotsSpace", 0, SpaceOfSnapshots},
+      {Method::kPost, "VolumeSnapshot", 1, MakeSnapshot},
       {Method::kPost, "VolumesGroupSnapshot", 0, CreateGroup},
   };
 }

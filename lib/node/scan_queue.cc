@@ -9,7 +9,7 @@ namespace storpool::node {
 namespace {
 
 // Acknowledgements are not told here: while something waits they are looked for.
-constexpr Duration kLookAgain = Duration::Millis(1);
+constexpr Duration kScanAgain = Duration::Millis(1);
 
 }  // namespace
 
@@ -50,7 +50,7 @@ void ScanQueue::Pump() {
     ++running_on_[step.disk];
     step.start();
   }
-  if (!waiting_.empty() && !timer_.active()) timer_.StartIn(kLookAgain);
+  if (!waiting_.empty() && !timer_.active()) timer_.StartIn(kScanAgain);
 }
 
 }  // namespace storpool::node

@@ -10,7 +10,7 @@ namespace storpool::node {
 namespace {
 
 // Looks are counted, not time: if this process stood still itself, the drive is not to blame.
-constexpr Duration kLook = Duration::Millis(500);
+constexpr Duration kLookAtRequests = Duration::Millis(500);
 constexpr int kLooksMax = 10;
 
 // From one read of a test to the next, in blocks: far, so that no cache knows them.
@@ -77,7 +77,7 @@ void WatchedDevice::Queue(env::DeviceIo* io) {
                                                           : &writes_;
   if (request->side->under_way++ == 0) request->side->looks = 0;
   request->side->pace.Begin(reactor_.Now());
-  if (!look_.active()) look_.StartIn(kLook);
+  if (!look_.active()) look_.StartIn(kLookAtRequests);
   device_.Queue(request);
 }
 
@@ -96,13 +96,13 @@ void WatchedDevice::Refuse() {
 
 void WatchedDevice::Look() {
   if (reads_.under_way + writes_.under_way == 0) return;
-  look_.StartIn(kLook);
+  look_.StartIn(kLookAtRequests);
   for (Side* side : {&reads_, &writes_}) {
     if (side->under_way == 0 || ++side->looks < kLooksMax) continue;
     look_.Stop();
-    given_up_ = absl::UnavailableError(
-        absl::StrCat("it has not answered a ", side == &reads_ ? "read" : "write", " for ",
-                     (kLook * kLooksMax).millis() / 1000, " s: look at the drive and its cable"));
+    given_up_ = absl::UnavailableError(absl::StrCat(
+        "it has not answered a ", side == &reads_ ? "read" : "write", " for ",
+        (kLookAtRequests * kLooksMax).millis() / 1000, " s: look at the drive and its cable"));
     return on_given_up_(given_up_);
   }
 }

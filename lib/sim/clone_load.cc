@@ -8,12 +8,12 @@
 namespace storpool::sim {
 namespace {
 
-constexpr Duration kRetry = Duration::Millis(200);
+constexpr Duration kRetryClone = Duration::Millis(200);
 constexpr int kUntilDone = 1 << 30;  // tries of what must end
 constexpr int kTries = 25;           // of what may be refused for good
 constexpr int kReadings = 5;         // a reading may be cut short by the end of its session
 
-Duration Between(Random& random, int64_t low_ms, int64_t high_ms) {
+Duration MillisBetween(Random& random, int64_t low_ms, int64_t high_ms) {
   return Duration::Millis(
       low_ms + static_cast<int64_t>(random.Below(static_cast<uint64_t>(high_ms - low_ms))));
 }
@@ -101,10 +101,10 @@ void CloneLoad::FollowOrder() {
       return Enter(o.if_refused);
     }
     o.answer = nullptr;
-    o.next = site_.world.now() + kRetry;
+    o.next = site_.world.now() + kRetryClone;
   }
   if (site_.world.now() < o.next) return;
-  o.next = site_.world.now() + kRetry;
+  o.next = site_.world.now() + kRetryClone;
   o.may_be_under_way |= o.answer != nullptr;
   o.answer = o.ask();
 }
@@ -270,12 +270,12 @@ void CloneLoad::Enter(Step step) {
   step_ = step;
   switch (step) {
     case Step::kNone:
-      next_ = site_.world.now() + Between(random_, 50, 2000);
+      next_ = site_.world.now() + MillisBetween(random_, 50, 2000);
       return;
     case Step::kAttach:
       return Attach();
     case Step::kWork:
-      work_until_ = site_.world.now() + Between(random_, 300, 4000);
+      work_until_ = site_.world.now() + MillisBetween(random_, 300, 4000);
       load_->Run(true);
       if (random_.OneIn(1, 3)) Promote();
       return;

@@ -14,7 +14,7 @@ constexpr Duration kSetUpTime = Duration::Seconds(60);
 constexpr ClientId kReader(2);
 constexpr char kSecret[] = "of the virtual world";
 
-Duration Between(Random& random, int64_t low_us, int64_t high_us) {
+Duration MicrosBetween(Random& random, int64_t low_us, int64_t high_us) {
   return Duration::Micros(
       low_us + static_cast<int64_t>(random.Below(static_cast<uint64_t>(high_us - low_us))));
 }
@@ -25,7 +25,7 @@ Cluster::Cluster(ClusterOptions options)
     : options_(std::move(options)),
       world_(options_.seed),
       delays_(world_.random().Fork()),
-      control_(world_, [this] { return Between(delays_, 100, 2000); }),
+      control_(world_, [this] { return MicrosBetween(delays_, 100, 2000); }),
       log_(world_, options_.verbose),
       site_{world_,
             network_,
@@ -92,13 +92,14 @@ Duration Cluster::LinkDelay(const std::string& from, const std::string& to, size
   const int factor = slow == slowness_.end() ? 1 : slow->second;
   // 20 to 200 us and a gigabyte a second; now and then much later.
   const int64_t high = delays_.OneIn(1, 50) ? 5000 : 200;
-  return (Between(delays_, 20, high) + Duration::Nanos(static_cast<int64_t>(size_bytes))) * factor;
+  return (MicrosBetween(delays_, 20, high) + Duration::Nanos(static_cast<int64_t>(size_bytes))) *
+         factor;
 }
 
 Duration Cluster::DiskLatency(DiskId disk, const env::DeviceIo& io) {
   const int slowness = site_.disks[disk].slowness;
-  if (io.op == env::DeviceIo::Op::kRead) return Between(delays_, 20, 100) * slowness;
-  return Between(delays_, 50, delays_.OneIn(1, 100) ? 20000 : 500) * slowness;
+  if (io.op == env::DeviceIo::Op::kRead) return MicrosBetween(delays_, 20, 100) * slowness;
+  return MicrosBetween(delays_, 50, delays_.OneIn(1, 100) ? 20000 : 500) * slowness;
 }
 
 absl::Status Cluster::SetUp() {

@@ -10,7 +10,7 @@
 namespace storpool::sim {
 namespace {
 
-constexpr Duration kRetry = Duration::Millis(50);
+constexpr Duration kConnectAgain = Duration::Millis(50);
 constexpr Duration kSilence = Duration::Seconds(2);  // then another daemon may lead
 
 }  // namespace
@@ -125,7 +125,7 @@ class ControlNetwork::Link final : public control::MetadataLink {
     const std::string& host = network_.metadata_hosts_[next_++ % network_.metadata_hosts_.size()];
     const auto place = network_.metadata_.find(host);
     if (place == network_.metadata_.end() || network_.IsCut(host_, host)) {
-      return retry_.StartIn(kRetry);
+      return retry_.StartIn(kConnectAgain);
     }
     peer_ = new PeerEnd(network_, *this, host, place->second);
     to_link_->Push([this] {
@@ -156,7 +156,7 @@ class ControlNetwork::Link final : public control::MetadataLink {
   void Down() {
     silence_.Stop();
     const bool was_up = std::exchange(up_, false);
-    retry_.StartIn(kRetry);
+    retry_.StartIn(kConnectAgain);
     if (was_up) handler_->OnLinkDown(absl::UnavailableError("metadata is gone"));
   }
 

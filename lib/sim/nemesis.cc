@@ -8,7 +8,7 @@
 namespace storpool::sim {
 namespace {
 
-constexpr Duration kLook = Duration::Millis(10);
+constexpr Duration kLookAtFaults = Duration::Millis(10);
 
 }  // namespace
 
@@ -45,7 +45,7 @@ void Nemesis::RunFor(Duration time, DiskTrouble* trouble, const std::function<vo
   Instant strike = world.now() + Between(100, 2 * calm_ms_);
   while (world.now() < end) {
     look();
-    Instant next = std::min({end, strike, world.now() + kLook});
+    Instant next = std::min({end, strike, world.now() + kLookAtFaults});
     if (!plans_.empty()) next = std::min(next, plans_.begin()->first);
     if (trouble != nullptr) next = std::min(next, std::max(trouble->next(), world.now()));
     world.RunFor(next - world.now());

@@ -12,7 +12,7 @@
 namespace storpool::sim {
 namespace {
 
-constexpr Duration kCommandTime = Duration::Seconds(20);
+constexpr Duration kFormatTime = Duration::Seconds(20);
 
 // The link of a process; silent once the process is dead.
 class SimLink final : public control::MetadataLink, private control::MetadataLink::Handler {
@@ -71,7 +71,7 @@ void SimNode::Format() {
         device, *reactor, pool,
         {.cluster = site_.cluster, .disk = disk.id, .store = StoreId(site_.world.random().Next())},
         [&status](absl::Status s) { status = s; });
-    site_.world.RunUntil(site_.world.now() + kCommandTime,
+    site_.world.RunUntil(site_.world.now() + kFormatTime,
                          [&status] { return status.has_value(); });
     SP_CHECK(status.has_value() && status->ok());
   }

@@ -9,7 +9,7 @@ namespace storpool::sim {
 namespace {
 
 constexpr size_t kBatchesKept = 64;
-constexpr Duration kLook = Duration::Millis(10);
+constexpr Duration kLookAtDevice = Duration::Millis(10);
 
 }  // namespace
 
@@ -64,11 +64,11 @@ void SimDevice::Queue(env::DeviceIo* io) {
   }
   if (!state.silent) return inner_->Queue(raw);
   held_.push_back(raw);
-  if (!go_on_.active()) go_on_.StartIn(kLook);
+  if (!go_on_.active()) go_on_.StartIn(kLookAtDevice);
 }
 
 void SimDevice::GoOn() {
-  if (site_.disks[id_].silent) return go_on_.StartIn(kLook);
+  if (site_.disks[id_].silent) return go_on_.StartIn(kLookAtDevice);
   for (Wrapped* held : std::exchange(held_, {})) inner_->Queue(held);
 }
 

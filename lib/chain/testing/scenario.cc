@@ -55,7 +55,7 @@ Words Split(const std::string& line) {
   return words;
 }
 
-const char* ResultName(wire::Result result) {
+const char* ResultWord(wire::Result result) {
   constexpr const char* kNames[] = {"ok",         "wrong-epoch", "not-serving", "fenced",
                                     "refused",    "no-space",    "gone",        "stale-line",
                                     "needs-base", "beyond-end",  "media-error"};
@@ -103,7 +103,7 @@ std::string Scenario::Line(const std::string& line) {
   if (!wrong.empty()) return wrong;
   for (; !world_->write_answers.empty(); world_->write_answers.pop_front()) {
     const wire::WriteAnswer& a = world_->write_answers.front();
-    answers_.push_back(std::to_string(a.number) + " " + ResultName(a.result) +
+    answers_.push_back(std::to_string(a.number) + " " + ResultWord(a.result) +
                        " copy=" + std::to_string(a.attempt));
   }
   invariants_->CheckDisks();
@@ -307,7 +307,7 @@ std::string Scenario::Expect(const Words& words) {
     if (world_->read_answers.empty()) return words.at(1) == "nothing" ? "" : "no answer";
     const wire::ReadAnswer answer = std::move(world_->read_answers.front());
     world_->read_answers.pop_front();
-    std::string got = ResultName(answer.result);
+    std::string got = ResultWord(answer.result);
     if (answer.result == wire::Result::kOk) {
       got = (answer.data[0] & 1) != 0     ? Letters(answer.payload.data())
             : (answer.absent[0] & 1) != 0 ? "absent"

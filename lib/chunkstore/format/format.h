@@ -142,6 +142,10 @@ struct VersionRecord {  // kVoid (version: above), kBase, kCompleteUpTo, kCommit
 };
 static_assert(sizeof(VersionRecord) == 16);
 
+inline VersionRecord VersionOf(ChainId chain, Version version) {
+  return {.chain = chain.raw(), .version = version.raw()};
+}
+
 struct ChunkBaseRecord {
   uint64_t lineage = 0;
   uint32_t chunk = 0;

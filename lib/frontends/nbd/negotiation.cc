@@ -25,7 +25,7 @@ OptionReply ReplyFor(const absl::Status& status) {
   }
 }
 
-std::string Refusal(Option option, const absl::Status& status) {
+std::string RefusalOfOption(Option option, const absl::Status& status) {
   return EncodeOptionReply(option, ReplyFor(status),
                            {status.message().data(), status.message().size()});
 }
@@ -155,7 +155,7 @@ Negotiation::Next Negotiation::InfoOrGo(Option option, std::span<const uint8_t> 
   }
   absl::StatusOr<block::BlockDevice*> device = exports_.Find(request->export_name);
   if (!device.ok()) {
-    *out += Refusal(option, device.status());
+    *out += RefusalOfOption(option, device.status());
     return Next::kOption;
   }
   const block::BlockDeviceInfo info = (*device)->info();
@@ -218,7 +218,7 @@ Negotiation::Next Negotiation::MetaContext(Option option, std::span<const uint8_
   }
   absl::StatusOr<block::BlockDevice*> device = exports_.Find(request->export_name);
   if (!device.ok()) {
-    *out += Refusal(option, device.status());
+    *out += RefusalOfOption(option, device.status());
     return Next::kOption;
   }
   if (AsksForAllocation(option, *request)) {

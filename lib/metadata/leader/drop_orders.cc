@@ -10,7 +10,7 @@ namespace {
 
 constexpr int kDropsPerMessage = 4096;  // far below a message's limit
 
-bool Has(const ChainConfig& config, uint32_t disk) {
+bool HasDisk(const ChainConfig& config, uint32_t disk) {
   return std::any_of(config.members().begin(), config.members().end(),
                      [&](const ChainMember& m) { return m.disk() == disk; });
 }
@@ -44,7 +44,7 @@ void SendDrops(const Context& context, const std::set<uint32_t>& disks) {
       }
       // Only on an opened epoch without it (5.7).
       const NamedConfig& config = chain->config();
-      if (!config.has_last_opened() || Has(config.last_opened(), id)) continue;
+      if (!config.has_last_opened() || HasDisk(config.last_opened(), id)) continue;
       *page_for(disk->disk().node()).add_former_chains() = config.last_opened();
     }
   }

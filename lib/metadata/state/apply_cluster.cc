@@ -13,6 +13,7 @@
 #include "lib/metadata/state/disks.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/fences.h"
+#include "lib/metadata/state/records.h"
 #include "lib/metadata/state/restoring.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volume_parts.h"
@@ -21,7 +22,6 @@
 namespace storpool::metadata {
 namespace {
 
-constexpr size_t kUuidBytes = 16;
 constexpr size_t kSecretBytes = 32;
 
 bool Serves(const ChainConfig& config, uint32_t disk) {

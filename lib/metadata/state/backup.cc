@@ -10,6 +10,7 @@
 #include "lib/base/types.h"
 #include "lib/metadata/state/jumps.h"
 #include "lib/metadata/state/keys.h"
+#include "lib/metadata/state/records.h"
 #include "lib/model/cluster_level.h"
 #include "storpool/v1/metadata.pb.h"
 
@@ -19,7 +20,6 @@ namespace {
 constexpr std::string_view kMagic = "SPMETA";  // then the level of the cluster, two digits
 constexpr size_t kLevelDigits = 2;
 static_assert(model::kClusterLevelMax < 100);
-constexpr size_t kUuidBytes = 16;
 constexpr uint32_t kEnd = 0xffffffff;
 constexpr size_t kPieceBytes = 1 << 20;
 constexpr uint32_t kKeyBytesMax = 1 << 10;

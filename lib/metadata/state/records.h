@@ -24,6 +24,8 @@
 
 namespace storpool::metadata {
 
+inline constexpr size_t kUuidBytes = 16;  // of the cluster
+
 struct Records {
   using Pair = std::pair<uint64_t, uint64_t>;
 

@@ -20,6 +20,7 @@
 #include "lib/env/posix/descriptor.h"
 #include "lib/frontends/kernel/choice.h"
 #include "lib/frontends/kernel/linux/privileges.h"
+#include "lib/frontends/kernel/linux/sysfs.h"
 #include "lib/frontends/nbd/constants.h"
 
 namespace storpool::kernel {
@@ -27,7 +28,6 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr char kBlock[] = "/sys/block/";
 constexpr char kLock[] = "/run/storpool/devices.lock";
 constexpr uint32_t kNumberMax = 32767;  // with 16 partitions each
 // So long requests wait for a client daemon that is away; then they fail.
@@ -40,7 +40,7 @@ constexpr char kLookEveryMs[] = "1000";
 constexpr std::chrono::milliseconds kClosePatience(1000);
 constexpr std::chrono::milliseconds kCloseLookEvery(20);
 
-std::string NodeOf(uint32_t number) { return absl::StrCat("nbd", number); }
+std::string NbdNodeOf(uint32_t number) { return absl::StrCat("nbd", number); }
 
 std::string LineOf(const std::string& path) {
   std::string line;
@@ -101,7 +101,7 @@ absl::StatusOr<uint32_t> LinuxNbd::Connect(const DeviceOrder& order, int socket)
   const env::Descriptor lock(open(kLock, O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   if (lock.fd() < 0 || flock(lock.fd(), LOCK_EX) != 0) return absl::ErrnoToStatus(errno, kLock);
   for (uint32_t number = 0; number <= kNumberMax; ++number) {
-    const std::string node = NodeOf(number);
+    const std::string node = NbdNodeOf(number);
     if (IsConnected(node)) continue;
     SP_RETURN_IF_ERROR(links_.Announce(node, order));
     const absl::Status status = ConnectNumber(number, order, socket);
@@ -125,7 +125,7 @@ absl::Status LinuxNbd::ConnectNumber(uint32_t number, const DeviceOrder& order, 
   request.Add(NBD_ATTR_SERVER_FLAGS, flags);
   request.Add(NBD_ATTR_DEAD_CONN_TIMEOUT, kAwaySeconds);
   AddSocket(request, socket);
-  return Call(request, absl::StrCat("cannot make /dev/", NodeOf(number)));
+  return Call(request, absl::StrCat("cannot make /dev/", NbdNodeOf(number)));
 }
 
 env::NetlinkRequest LinuxNbd::RequestAbout(uint8_t command, uint32_t number,
@@ -139,14 +139,14 @@ env::NetlinkRequest LinuxNbd::RequestAbout(uint8_t command, uint32_t number,
 // The kernel has the same word for a device that was ended, and for one that is another's by now.
 absl::Status LinuxNbd::CallAbout(uint32_t number, const env::NetlinkRequest& request,
                                  const std::string& failure) const {
-  const absl::Status status = Call(request, absl::StrCat("/dev/", NodeOf(number), " ", failure));
+  const absl::Status status = Call(request, absl::StrCat("/dev/", NbdNodeOf(number), " ", failure));
   return absl::IsInvalidArgument(status) ? Gone(number) : status;
 }
 
 // Its names go, too: the next device of this number may be anybody's.
 absl::Status LinuxNbd::Gone(uint32_t number) const {
-  if (!IsConnected(NodeOf(number))) links_.Forget(NodeOf(number));
-  return absl::NotFoundError(absl::StrCat("/dev/", NodeOf(number), " was ended"));
+  if (!IsConnected(NbdNodeOf(number))) links_.Forget(NbdNodeOf(number));
+  return absl::NotFoundError(absl::StrCat("/dev/", NbdNodeOf(number), " was ended"));
 }
 
 // Without a size: the kernel knows it, and would take an old one, too.
@@ -163,23 +163,23 @@ absl::Status LinuxNbd::Resize(uint32_t number, const DeviceOrder& order) {
 }
 
 absl::Status LinuxNbd::Rename(uint32_t number, const DeviceOrder& order) {
-  return links_.Name(NodeOf(number), order);
+  return links_.Name(NbdNodeOf(number), order);
 }
 
 absl::Status LinuxNbd::End(uint32_t number, const std::string& global_id, bool force) {
   // To disconnect, the kernel compares no backend text.
-  if (LineOf(kBlock + NodeOf(number) + "/backend") != owner_ + global_id) return Gone(number);
+  if (LineOf(kBlock + NbdNodeOf(number) + "/backend") != owner_ + global_id) return Gone(number);
   SP_RETURN_IF_ERROR(force ? Call(RequestAbout(NBD_CMD_DISCONNECT, number, global_id),
-                                  absl::StrCat("cannot end /dev/", NodeOf(number)))
+                                  absl::StrCat("cannot end /dev/", NbdNodeOf(number)))
                            : EndUnlessOpen(number, global_id));
-  links_.Forget(NodeOf(number));
+  links_.Forget(NbdNodeOf(number));
   return absl::OkStatus();
 }
 
 // The kernel tells who mounts a device, but not who merely reads or writes it. So it is left to the
 // kernel: the device ends when the last one closes it, and if that were not we, it does not.
 absl::Status LinuxNbd::EndUnlessOpen(uint32_t number, const std::string& global_id) const {
-  const std::string node = NodeOf(number);
+  const std::string node = NbdNodeOf(number);
   const auto in_use = [&] {
     return absl::FailedPreconditionError(absl::StrCat("/dev/", node, " is mounted, or open"));
   };

@@ -17,6 +17,7 @@
 #include "lib/env/posix/descriptor.h"
 #include "lib/frontends/kernel/linux/command_ring.h"
 #include "lib/frontends/kernel/linux/privileges.h"
+#include "lib/frontends/kernel/linux/sysfs.h"
 
 namespace storpool::kernel {
 namespace {
@@ -24,16 +25,15 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr char kControl[] = "/dev/ublk-control";
-constexpr char kBlock[] = "/sys/block/";
 constexpr char kCharacter[] = "/sys/class/ublk-char";
 constexpr uint32_t kAnyNumber = UINT32_MAX;
 // How often the kernel looks whether the process that has a request still lives.
-constexpr char kLookEveryMs[] = "1000";
+constexpr char kLookAtServerMs[] = "1000";
 // So long the kernel may take to let go of a process that has died.
 constexpr std::chrono::milliseconds kRecoveryPatience(10'000);
 constexpr std::chrono::milliseconds kRecoveryLookEvery(10);
 
-std::string NodeOf(uint32_t number) { return absl::StrCat("ublkb", number); }
+std::string UblkNodeOf(uint32_t number) { return absl::StrCat("ublkb", number); }
 
 struct Call {
   uint32_t operation = 0;
@@ -65,7 +65,8 @@ int Do(const Call& call) {
 
 absl::Status Done(int error, std::string_view what, uint32_t number) {
   if (error == 0) return absl::OkStatus();
-  return absl::ErrnoToStatus(error, absl::StrCat("/dev/", NodeOf(number), " ", std::string(what)));
+  return absl::ErrnoToStatus(error,
+                             absl::StrCat("/dev/", UblkNodeOf(number), " ", std::string(what)));
 }
 
 uint64_t SizeOf(const std::string& node) {
@@ -143,7 +144,7 @@ std::map<std::string, LinuxUblk::Device> LinuxUblk::Find() {
     ublksrv_ctrl_dev_info info = {};
     if (Do({kUblkGetInfo, number, &info, sizeof info}) != 0) continue;
     if (info.ublksrv_flags >> 32 != HashOf(owner_)) continue;
-    const std::string node = NodeOf(number);
+    const std::string node = UblkNodeOf(number);
     const std::string global_id = links_.GlobalIdOf(node);
     if (info.state == UBLK_S_DEV_DEAD) {
       Remove(number).IgnoreError();  // it is in nobody's way
@@ -173,7 +174,7 @@ absl::StatusOr<uint32_t> LinuxUblk::Add(const DeviceOrder& order) {
   absl::Status status = Done(Do({kUblkSetParams, info.dev_id, &params, sizeof params}),
                              "does not take its parameters", info.dev_id);
   // udev looks as soon as the device is there.
-  if (status.ok()) status = links_.Announce(NodeOf(info.dev_id), order);
+  if (status.ok()) status = links_.Announce(UblkNodeOf(info.dev_id), order);
   if (status.ok()) return info.dev_id;
   Remove(info.dev_id).IgnoreError();  // the first error says more
   return status;
@@ -183,7 +184,7 @@ absl::Status LinuxUblk::Start(uint32_t number) {
   SP_RETURN_IF_ERROR(Done(
       Do({.operation = kUblkStart, .number = number, .value = static_cast<uint64_t>(getpid())}),
       "cannot be started", number));
-  std::ofstream(kBlock + NodeOf(number) + "/queue/io_timeout") << kLookEveryMs;
+  std::ofstream(kBlock + UblkNodeOf(number) + "/queue/io_timeout") << kLookAtServerMs;
   return absl::OkStatus();
 }
 
@@ -194,7 +195,7 @@ absl::Status LinuxUblk::CheckIsOurs(uint32_t number, const std::string& global_i
     return absl::OkStatus();
   }
   if (error != 0 && error != ENODEV) return Done(error, "says nothing of itself", number);
-  return absl::NotFoundError(absl::StrCat("/dev/", NodeOf(number), " was ended"));
+  return absl::NotFoundError(absl::StrCat("/dev/", UblkNodeOf(number), " was ended"));
 }
 
 absl::Status LinuxUblk::BeginRecovery(uint32_t number, const std::string& global_id) {
@@ -219,7 +220,7 @@ absl::Status LinuxUblk::EndRecovery(uint32_t number) {
 absl::Status LinuxUblk::Resize(uint32_t number, const DeviceOrder& order) {
   if (!resizes()) {
     return absl::UnimplementedError(absl::StrCat(
-        "/dev/", NodeOf(number), " keeps its size of ", SizeOf(NodeOf(number)),
+        "/dev/", UblkNodeOf(number), " keeps its size of ", SizeOf(UblkNodeOf(number)),
         " bytes: ublk resizes devices from Linux 6.16 on. Attach the volume anew; with "
         "--devices=nbd they grow in use"));
   }
@@ -230,7 +231,7 @@ absl::Status LinuxUblk::Resize(uint32_t number, const DeviceOrder& order) {
 }
 
 absl::Status LinuxUblk::Rename(uint32_t number, const DeviceOrder& order) {
-  return links_.Name(NodeOf(number), order);
+  return links_.Name(UblkNodeOf(number), order);
 }
 
 absl::Status LinuxUblk::Stop(uint32_t number, const std::string& global_id, bool force) {
@@ -241,7 +242,7 @@ absl::Status LinuxUblk::Stop(uint32_t number, const std::string& global_id, bool
 
 // What the kernel still has in memory would be lost with the device.
 absl::Status LinuxUblk::Flush(uint32_t number) const {
-  const std::string path = absl::StrCat("/dev/", NodeOf(number));
+  const std::string path = absl::StrCat("/dev/", UblkNodeOf(number));
   const env::Descriptor device(open(path.c_str(), O_RDONLY | O_EXCL | O_CLOEXEC));
   if (device.fd() < 0 && errno == EBUSY) {
     return absl::FailedPreconditionError(absl::StrCat(path, " is mounted, or open"));
@@ -251,7 +252,7 @@ absl::Status LinuxUblk::Flush(uint32_t number) const {
 }
 
 absl::Status LinuxUblk::Remove(uint32_t number) {
-  links_.Forget(NodeOf(number));  // the next device of this number may be anybody's
+  links_.Forget(UblkNodeOf(number));  // the next device of this number may be anybody's
   return Done(Do({.operation = kUblkDelete, .number = number}), "cannot be removed", number);
 }
 
