@@ -20,7 +20,6 @@ void Watch::LookAt(const SimNode& node, const node::ChainHere& here) {
   const chain::ReplicaState& s = here.replica->state();
   cluster_.site().ledger.LookAt(here.disk, s);
   const chain::ReplicaStatus& status = here.status;
-  const auto key = std::pair(here.disk, here.chain);
   const auto fail = [&](const std::string& what) {
     if (verdict_.ok()) {
       verdict_ = absl::InternalError(
@@ -32,46 +31,43 @@ void Watch::LookAt(const SimNode& node, const node::ChainHere& here) {
   // epoch before its record of it is durable, and does nothing in it until then (seed 107).
   const bool adopted =
       s.change.adopted || (status.opened && status.role == chain::ReplicaStatus::Role::kServing);
-  Epoch& epoch = epochs_[key];
+  auto& [epoch, life, committed] = seen_[here.disk][here.chain];
   if (status.epoch < epoch)
     fail(absl::StrCat("5.5b: epoch fell from ", epoch.value(), " to ", status.epoch.value()));
   if (adopted) epoch = std::max(epoch, status.epoch);
-  auto& [life, committed] = committed_[key];
   if (life != s.self.incarnation) committed = Version();
   life = s.self.incarnation;
   if (status.role == Role::kServing && status.committed < committed && !s.has_base) {
     fail(absl::StrCat("I7: W fell from ", ToString(committed), " to ", ToString(status.committed)));
   }
   if (status.role == Role::kServing) committed = status.committed;
-  if (status.role != Role::kServing || !status.opened) return;
-  opened_[here.chain].insert(status.epoch);
-  Members& members = members_[{here.chain, status.epoch}];
-  if (!members.any || status.durable < members.lowest_durable) {
-    members.lowest_durable = status.durable;
-  }
-  members.highest_committed = std::max(members.highest_committed, status.committed);
-  members.any = true;
+  if (status.role == Role::kServing && status.opened) LookAtServing(here.chain, status);
+}
+
+void Watch::LookAtServing(ChainId chain, const chain::ReplicaStatus& status) {
+  Members& m = members_[{chain, status.epoch}];
+  if (m.look == 0) opened_[chain].insert(status.epoch);
+  if (m.look != looks_) m = {looks_, status.durable, status.committed};
+  m.lowest_durable = std::min(m.lowest_durable, status.durable);
+  m.highest_committed = std::max(m.highest_committed, status.committed);
+  if (m.highest_committed <= m.lowest_durable || !verdict_.ok()) return;
+  verdict_ = absl::InternalError(absl::StrCat(
+      "I6: chain ", ToString(chain), " epoch ", status.epoch.value(), ": W is ",
+      ToString(m.highest_committed), " and a member has only ", ToString(m.lowest_durable)));
 }
 
 void Watch::Look() {
-  members_.clear();
+  ++looks_;
   for (const auto& node : cluster_.nodes()) {
     if (node->node() == nullptr) continue;
     for (const node::ChainHere& here : node->node()->chains()) LookAt(*node, here);
   }
   cluster_.site().ledger.LookDone();
-  for (const auto& [key, m] : members_) {
-    if (m.highest_committed <= m.lowest_durable || !verdict_.ok()) continue;
-    verdict_ = absl::InternalError(absl::StrCat(
-        "I6: chain ", ToString(key.first), " epoch ", key.second.value(), ": W is ",
-        ToString(m.highest_committed), " and a member has only ", ToString(m.lowest_durable)));
-  }
 }
 
 void Watch::Replaced(DiskId disk) {
   cluster_.site().ledger.Replaced(disk);
-  std::erase_if(committed_, [disk](const auto& entry) { return entry.first.first == disk; });
-  std::erase_if(epochs_, [disk](const auto& entry) { return entry.first.first == disk; });
+  seen_.erase(disk);
 }
 
 uint64_t Watch::epochs_opened() const {

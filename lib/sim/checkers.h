@@ -3,9 +3,11 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <set>
 #include <tuple>
 
+#include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
 #include "lib/sim/cluster.h"
 
@@ -27,20 +29,27 @@ class Watch {
 
  private:
   void LookAt(const SimNode& node, const node::ChainHere& here);
+  void LookAtServing(ChainId chain, const chain::ReplicaStatus& status);
 
   Cluster& cluster_;
   absl::Status verdict_;
   std::set<std::tuple<DiskId, ChainId, Epoch>> waits_;
   std::map<ChainId, std::set<Epoch>> opened_;
-  // Of the look under way: what the serving members of each opened epoch say of themselves.
+  // What the serving members of an opened epoch say of themselves in one look.
   struct Members {
+    uint64_t look = 0;
     Version lowest_durable, highest_committed;
-    bool any = false;
   };
-  std::map<std::pair<ChainId, Epoch>, Members> members_;
   // W of a store never falls in one life of its process (I7), epochs never at all.
-  std::map<std::pair<DiskId, ChainId>, std::pair<Incarnation, Version>> committed_;
-  std::map<std::pair<DiskId, ChainId>, Epoch> epochs_;
+  struct Seen {
+    Epoch adopted;
+    Incarnation life;
+    Version committed;
+  };
+  // Hashed, since each look finds every replica in them, and a run has thousands of looks.
+  absl::flat_hash_map<std::pair<ChainId, Epoch>, Members> members_;
+  std::map<DiskId, absl::flat_hash_map<ChainId, Seen>> seen_;
+  uint64_t looks_ = 0;
 };
 
 // Everything is written back and nothing is under way: pending is empty and the members of every

@@ -40,6 +40,12 @@ void Ledger::Violated(const std::string& text) {
   if (verdict_.ok()) verdict_ = absl::DataLossError(text);
 }
 
+Ledger::Member& Ledger::MemberOf(DiskId disk, ChainId chain) {
+  Member*& member = found_[{disk, chain}];
+  if (member == nullptr) member = &members_[{disk, chain}];
+  return *member;
+}
+
 bool Ledger::IsDurable(DiskId disk, const Held& held) const {
   if (held.position == 0) return true;
   const auto it = durable_.find(disk);
@@ -102,7 +108,7 @@ void Ledger::Recovered(DiskId disk, bool damaged, const std::map<ChainId, ChainR
 
 void Ledger::Appended(DiskId disk, ChainId chain, const Entry& entry, uint64_t position) {
   if (entry.arrival != Arrival::kPending) return;
-  Member& member = members_[{disk, chain}];
+  Member& member = MemberOf(disk, chain);
   member.held[entry.version] = {IdentityOf(entry), position, entry.place.lineage,
                                 entry.place.layer};
   member.gone.erase(entry.version);
@@ -126,7 +132,7 @@ void Ledger::Adopted(ChainId id, const model::NamedConfig& config) {
 }
 
 void Ledger::Voided(DiskId disk, ChainId chain, Version above, Epoch below, uint64_t position) {
-  Member& member = members_[{disk, chain}];
+  Member& member = MemberOf(disk, chain);
   for (auto it = member.held.upper_bound(std::max(above, member.store_committed));
        it != member.held.end() && it->first < Version(below, 0);) {
     ++voided_;
@@ -136,13 +142,13 @@ void Ledger::Voided(DiskId disk, ChainId chain, Version above, Epoch below, uint
 }
 
 void Ledger::Committed(DiskId disk, ChainId chain, Version committed) {
-  Version& known = members_[{disk, chain}].store_committed;
+  Version& known = MemberOf(disk, chain).store_committed;
   known = std::max(known, committed);
 }
 
 void Ledger::Discarded(DiskId disk, ChainId chain) {
-  members_[{disk, chain}] = Member();
-  members_[{disk, chain}].compared_in = Epoch(kEpochMax);
+  MemberOf(disk, chain) = Member();
+  MemberOf(disk, chain).compared_in = Epoch(kEpochMax);
 }
 
 void Ledger::Durable(DiskId disk, uint64_t position) {
@@ -152,6 +158,7 @@ void Ledger::Durable(DiskId disk, uint64_t position) {
 
 void Ledger::Replaced(DiskId disk) {
   std::erase_if(members_, [disk](const auto& member) { return member.first.first == disk; });
+  found_.clear();
   durable_.erase(disk);
 }
 
@@ -184,7 +191,7 @@ void Ledger::Answered(const wire::WriteAnswer& answer) {
   // Now, since the next opening may be without a member that lacks it; and again after the next
   // look, which may show that more members serve.
   CheckAcknowledged(answer.chain, chain, request->second);
-  chain.to_check.push_back(request->second);
+  to_check_[answer.chain].push_back(request->second);
 }
 
 void Ledger::Alarmed(const std::string& text) { Violated(absl::StrCat("alarm: ", text)); }
@@ -193,13 +200,15 @@ void Ledger::Alarmed(const std::string& text) { Violated(absl::StrCat("alarm: ",
 
 void Ledger::LookAt(DiskId disk, const chain::ReplicaState& replica) {
   if (replica.store_failed || replica.damaged) return;
-  Member& member = members_[{disk, replica.chain}];
+  Member& member = MemberOf(disk, replica.chain);
   if (replica.role == chain::Role::kServing && member.store_committed > replica.committed) {
     Violated(absl::StrCat("5.3d: ", Name(disk, replica.chain), ": W of the store is ",
                           ToString(member.store_committed), " and leads the member's own, ",
                           ToString(replica.committed)));
   }
   if (!replica.opened()) return;
+  // Most replicas are as the last look left them.
+  if (member.compared_in == replica.epoch && replica.committed <= member.compared) return;
   Opened(replica.named());
   const Chain& chain = chains_[replica.chain];
   if (!ServedSince(chain, disk, member.compared_in, replica.epoch)) {
@@ -248,7 +257,7 @@ void Ledger::Extend(Chain& chain, ChainId id, const Member& member, Version up_t
 
 // I3 and I5: what the chain committed is one sequence, and every serving member has it.
 void Ledger::Compare(DiskId disk, ChainId id, Version up_to) {
-  Member& member = members_[{disk, id}];
+  Member& member = MemberOf(disk, id);
   if (up_to <= member.compared) return;
   Chain& chain = chains_[id];
   // Promoted a moment ago: one that has served before says first what was committed until then.
@@ -284,7 +293,7 @@ void Ledger::Compare(DiskId disk, ChainId id, Version up_to) {
 
 void Ledger::Opened(const model::ChainConfig& config) {
   Chain& chain = chains_[config.chain];
-  if (!chain.openings.emplace(config.epoch, config.opened_at).second) return;
+  if (!chain.openings.try_emplace(config.epoch, config.opened_at).second) return;
   Chain::Name& name = chain.names[config.epoch];
   name.serving.clear();
   for (const model::Member& m : config.members) {
@@ -306,7 +315,7 @@ void Ledger::CheckOpenings(ChainId id, const Chain& chain) {
 void Ledger::CheckAcknowledged(ChainId id, Chain& chain, Version version) {
   const Epoch opened = chain.openings.rbegin()->first;
   for (const DiskId disk : chain.names[opened].serving) {
-    const Member& member = members_[{disk, id}];
+    const Member& member = MemberOf(disk, id);
     // What a promoted member got by the scan is compared at rest.
     if (!ServedSince(chain, disk, member.compared_in, opened)) continue;
     if (version <= member.compared) continue;
@@ -319,12 +328,12 @@ void Ledger::CheckAcknowledged(ChainId id, Chain& chain, Version version) {
 }
 
 void Ledger::LookDone() {
-  for (auto& [id, chain] : chains_) {
-    if (chain.to_check.empty()) continue;
+  for (const auto& [id, versions] : to_check_) {
+    Chain& chain = chains_[id];
     CheckOpenings(id, chain);
-    for (const Version version : chain.to_check) CheckAcknowledged(id, chain, version);
-    chain.to_check.clear();
+    for (const Version version : versions) CheckAcknowledged(id, chain, version);
   }
+  to_check_.clear();
 }
 
 }  // namespace storpool::sim

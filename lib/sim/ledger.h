@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
 #include "lib/base/chain_record.h"
 #include "lib/base/entry.h"
@@ -70,7 +71,6 @@ class Ledger {
     Version committed_up_to;
     std::map<std::pair<Session, uint64_t>, Version> requests;
     std::map<Epoch, Version> acknowledged;  // the highest of each epoch
-    std::vector<Version> to_check;          // acknowledged since the last look
     std::map<Epoch, Version> openings;      // T
     struct Name {
       Epoch last_opened;  // before it
@@ -80,6 +80,7 @@ class Ledger {
     std::map<LineageId, LayerId> newest_layer;
   };
 
+  Member& MemberOf(DiskId disk, ChainId chain);
   void Opened(const model::ChainConfig& config);
   // The epoch whose opening voided it, if one has.
   static std::optional<Epoch> VoidedBy(const Chain& chain, Version version);
@@ -93,7 +94,9 @@ class Ledger {
   void Violated(const std::string& text);
 
   std::map<std::pair<DiskId, ChainId>, Member> members_;
+  absl::flat_hash_map<std::pair<DiskId, ChainId>, Member*> found_;  // a faster way to them
   std::map<ChainId, Chain> chains_;
+  std::map<ChainId, std::vector<Version>> to_check_;  // acknowledged since the last look
   std::map<DiskId, uint64_t> durable_;  // positions, of the life that runs or ran last
   std::map<std::tuple<ChainId, Session, uint64_t>, uint64_t> asked_;  // what a number stands for
   uint64_t voided_ = 0;

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
 
 namespace storpool::sim {
@@ -61,7 +62,7 @@ class SectorHistory {
   // `seen_began`: when the write that was seen began, or the first of those it may be.
   void Narrow(std::vector<Candidate>& candidates, const Read& read, Stamp seen, Order seen_began);
 
-  std::map<uint64_t, std::vector<Candidate>> sectors_;
+  absl::flat_hash_map<uint64_t, std::vector<Candidate>> sectors_;
   std::map<OpId, Write> writes_;
   std::map<OpId, Read> reads_;
   Order order_ = 1;

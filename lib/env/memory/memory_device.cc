@@ -101,25 +101,25 @@ void MemoryDisk::Discard(uint64_t offset_bytes, uint64_t size_bytes) {
   }
 }
 
-const MemoryDisk::SectorBytes* MemoryDisk::Newest(uint64_t sector) const {
-  const auto it = unflushed_.find(sector);
-  return it == unflushed_.end() ? nullptr : &it->second.back().bytes;
-}
-
+// What is durable, page by page, and over it the sectors that are not.
 void MemoryDisk::Read(uint64_t offset_bytes, std::span<uint8_t> to) const {
-  while (!to.empty()) {
-    const uint64_t within = offset_bytes % kSector;
-    const size_t part = std::min<size_t>(to.size(), kSector - within);
-    const auto page = pages_.find(offset_bytes / kPage);
-    if (const SectorBytes* newest = Newest(offset_bytes / kSector)) {
-      std::memcpy(to.data(), newest->data() + within, part);
-    } else if (page != pages_.end()) {
-      std::memcpy(to.data(), page->second.data() + offset_bytes % kPage, part);
+  if (to.empty()) return;
+  const uint64_t end = offset_bytes + to.size();
+  for (uint64_t at = offset_bytes; at < end;) {
+    const size_t part = std::min(end - at, kPage - at % kPage);
+    uint8_t* const target = to.data() + (at - offset_bytes);
+    if (const auto page = pages_.find(at / kPage); page != pages_.end()) {
+      std::copy_n(page->second.data() + at % kPage, part, target);
     } else {
-      std::memset(to.data(), 0, part);
+      std::fill_n(target, part, 0);
     }
-    offset_bytes += part;
-    to = to.subspan(part);
+    at += part;
+  }
+  for (auto it = unflushed_.lower_bound(offset_bytes / kSector);
+       it != unflushed_.end() && it->first * kSector < end; ++it) {
+    const uint64_t from = std::max(offset_bytes, it->first * kSector);
+    std::copy_n(it->second.back().bytes.data() + from % kSector,
+                std::min(end - from, kSector - from % kSector), to.data() + (from - offset_bytes));
   }
 }
 

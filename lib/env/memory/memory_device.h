@@ -13,6 +13,7 @@
 #include <span>
 #include <vector>
 
+#include "absl/container/node_hash_map.h"
 #include "absl/status/status.h"
 #include "lib/base/random.h"
 #include "lib/base/types.h"
@@ -78,10 +79,9 @@ class MemoryDisk {
   void AddVersions(const UnderWay& write);
   void Settle(uint64_t sector, uint64_t up_to_order);
   void Discard(uint64_t offset_bytes, uint64_t size_bytes);
-  const SectorBytes* Newest(uint64_t sector) const;
 
   DeviceInfo info_;
-  std::map<uint64_t, std::array<uint8_t, kPage>> pages_;  // durable; absent: zeroes
+  absl::node_hash_map<uint64_t, std::array<uint8_t, kPage>> pages_;  // durable; absent: zeroes
   std::map<uint64_t, std::vector<SectorVersion>> unflushed_;
   std::map<uint64_t, UnderWay> under_way_;  // by operation number
   std::map<uint64_t, absl::Status> failing_;
