@@ -74,7 +74,7 @@ class RealClientsTest(unittest.TestCase):
         self.assertEqual(export["export-size"], SIZE)
         self.assertEqual(export["contexts"], ["base:allocation"])
         for promise in ("can_df", "can_fast_zero", "can_flush", "can_fua", "can_multi_conn",
-                        "can_trim", "can_zero"):
+                        "can_trim", "can_zero", "can_cache"):
             self.assertTrue(export[promise], promise)
         self.assertFalse(export["is_read_only"])
         self.assertFalse(export["is_rotational"])

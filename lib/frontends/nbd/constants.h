@@ -58,6 +58,7 @@ inline constexpr uint16_t kSendTrim = 1 << 5;
 inline constexpr uint16_t kSendWriteZeroes = 1 << 6;
 inline constexpr uint16_t kSendDf = 1 << 7;
 inline constexpr uint16_t kCanMultiConn = 1 << 8;
+inline constexpr uint16_t kSendCache = 1 << 10;
 inline constexpr uint16_t kSendFastZero = 1 << 11;
 
 enum class Command : uint16_t {
@@ -66,6 +67,7 @@ enum class Command : uint16_t {
   kDisconnect = 2,
   kFlush = 3,
   kTrim = 4,
+  kCache = 5,
   kWriteZeroes = 6,
   kBlockStatus = 7,
 };

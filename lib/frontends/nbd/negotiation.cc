@@ -45,7 +45,7 @@ bool AsksForAllocation(Option option, const MetaContextOption& request) {
 uint16_t TransmissionFlags(const block::BlockDeviceInfo& info, bool structured_replies) {
   // A completed change is durable and seen by every reader of the volume, so a flush on any
   // connection covers all of them.
-  uint16_t flags = kHasFlags | kSendFlush | kCanMultiConn;
+  uint16_t flags = kHasFlags | kSendFlush | kCanMultiConn | kSendCache;
   if (structured_replies) flags |= kSendDf;
   if (info.read_only) return flags | kReadOnly;
   return flags | kSendFua | kSendTrim | kSendWriteZeroes | kSendFastZero;

@@ -42,7 +42,7 @@ TEST_F(NegotiationTest, GoTellsSizeFlagsAndBlockSizes) {
   ExpectOnly(OptionReply::kAck);
   EXPECT_EQ(Say(Option::kGo, GoData("vol")), Negotiation::Next::kTransmit);
   const uint16_t flags = kHasFlags | kSendFlush | kSendFua | kSendTrim | kSendWriteZeroes |
-                         kSendDf | kCanMultiConn | kSendFastZero;
+                         kSendDf | kCanMultiConn | kSendCache | kSendFastZero;
   EXPECT_EQ(Answer().data, Big(uint16_t{0}) + Big(uint64_t{1 << 20}) + Big(flags));
   EXPECT_EQ(Answer().data,
             Big(uint16_t{3}) + Big(uint32_t{512}) + Big(uint32_t{4096}) + Big(uint32_t{32 << 20}));
@@ -54,7 +54,7 @@ TEST_F(NegotiationTest, GoTellsSizeFlagsAndBlockSizes) {
 
 TEST_F(NegotiationTest, InfoOfAReadOnlyExportSaysSoAndGoesOn) {
   EXPECT_EQ(Say(Option::kInfo, GoData("frozen")), Negotiation::Next::kOption);
-  const uint16_t flags = kHasFlags | kReadOnly | kSendFlush | kCanMultiConn;
+  const uint16_t flags = kHasFlags | kReadOnly | kSendFlush | kCanMultiConn | kSendCache;
   EXPECT_EQ(Answer().data, Big(uint16_t{0}) + Big(uint64_t{8192}) + Big(flags));
   EXPECT_EQ(negotiation_.agreement().device, nullptr);
 }

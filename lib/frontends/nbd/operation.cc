@@ -34,6 +34,7 @@ block::BlockOp OpFor(const Request& request) {
 }  // namespace
 
 uint64_t Session::Operation::CostBytes(const Request& request) {
+  if (request.command == Command::kCache) return 0;
   switch (OpFor(request)) {
     case block::BlockOp::kRead:
       return request.size_bytes;

@@ -53,6 +53,7 @@ Refusal CheckRequest(const Request& request, const block::BlockDeviceInfo& info,
       }
       break;
     case Command::kTrim:
+    case Command::kCache:
     case Command::kWriteZeroes:
     case Command::kFlush:
       break;

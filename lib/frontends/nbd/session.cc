@@ -176,6 +176,8 @@ void Session::OnRequest() {
     parser_.DropPayload(request.payload_bytes);
   } else if (refusal.error != Error::kNone) {
     Refuse(request, refusal);
+  } else if (request.command == Command::kCache) {
+    replies_.SendDone(request);  // A hint. Others write too, so nothing may be kept here.
   } else {
     TakeOperation(request)->StartOn(*agreed.device);
   }

@@ -117,6 +117,19 @@ TEST_F(SessionTest, RefusesWhatIsOutsideOrUnalignedOrUnknown) {
   EXPECT_EQ(test_.server.counters().requests_failed, 8u);
 }
 
+TEST_F(SessionTest, AHintToCacheIsCheckedAndChangesNothing) {
+  const std::string bytes(512, 'c');
+  EXPECT_EQ(Ask(WriteBytes(1, 0, bytes)), "1 done");
+  EXPECT_EQ(Ask(RequestBytes(Command::kCache, 2, 0, TestServer::kSizeBytes)), "2 done");
+  EXPECT_EQ(Ask(RequestBytes(Command::kCache, 3, TestServer::kSizeBytes, 512)),
+            "3 error 22 beyond the end of the export.");
+  EXPECT_EQ(Ask(RequestBytes(Command::kCache, 4, 0, 512, kNoHole)),
+            "4 error 22 unknown flag for this command.");
+  std::string data;
+  EXPECT_EQ(Ask(RequestBytes(Command::kRead, 5, 0, 512), &data), "5 data 0+512.");
+  EXPECT_EQ(data, bytes);
+}
+
 TEST_F(SessionTest, BlockStatusNeedsItsContext) {
   const auto wire = test_.network.ConnectToServer();
   wire->Deliver(Big(uint32_t{3}) + OptionBytes(Option::kStructuredReply) +
