@@ -161,7 +161,8 @@ def run(options, seed, net):
 def main():
     parser = argparse.ArgumentParser(prog="metadata_rounds", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--rounds", type=int, default=100, help="how many (default: 100)")
+    parser.add_argument("--rounds", type=int, default=112,
+                        help="how many (default: 112, of which 100 hit one process)")
     parser.add_argument("--seed", type=int, help="of the faults (default: drawn anew, and printed)")
     parser.add_argument("--away", type=float, default=60, metavar="SECONDS",
                         help="for how long all are away in the fifth round (default: 60)")

@@ -53,7 +53,7 @@ class SharedMetadata(Cluster):
                 f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
                 f"--listen-client-urls={client}", f"--advertise-client-urls={client}",
                 f"--initial-cluster={everybody}", "--initial-cluster-state=new",
-                "--heartbeat-interval=50", "--election-timeout=500"]))
+                "--heartbeat-interval=50", "--election-timeout=500", "--snapshot-count=2000"]))
             self.etcd[i].start()
         self.etcd_addresses = ",".join(client.removeprefix("http://") for client in clients)
 

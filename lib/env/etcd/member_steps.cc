@@ -72,6 +72,9 @@ std::vector<std::string> CommandOf(const std::string& program, const EtcdKept& k
       // Whoever takes over does so within two seconds.
       "--heartbeat-interval=50",
       "--election-timeout=500",
+      // A member that starts goes through all changes since its last snapshot. Of etcd's own
+      // 100,000 a fifth takes seconds, in which nothing can be changed if all members start.
+      "--snapshot-count=2000",
       // Former values of its keys, of which nobody asks: kept for an hour.
       "--auto-compaction-retention=1",
       "--logger=zap",

@@ -72,6 +72,10 @@ TEST(MemberStepsTest, OneThatWasInItStartsUnlessItWasTakenOut) {
   EXPECT_EQ(NextStep(kKept, view), EtcdStep::kRemoved);
 }
 
+TEST(MemberStepsTest, AStartGoesThroughFewChanges) {
+  EXPECT_TRUE(Has(CommandOf("etcd", kKept, {}), "--snapshot-count=2000"));
+}
+
 TEST(MemberStepsTest, ListensWhereItCan) {
   EtcdKept kept = kKept;
   kept.client_address = "host3:7488";
