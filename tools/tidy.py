@@ -13,6 +13,7 @@ import os
 import re
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -31,6 +32,7 @@ INCLUDES = ["-iquote", ".", "-iquote", ".bazel/bin", "-isystem", ".bazel/bin/pro
             "-isystem", "bindings/c"]
 # The analyzer takes as long as all other checks together; the sanitizers look for the same defects.
 FAST = "--checks=-clang-analyzer-*"
+PROGRAM = re.compile(r"\bint (main|LLVMFuzzerTestOneInput)\(")
 
 
 def run(*command: str) -> tuple[bool, str]:
@@ -72,12 +74,36 @@ def translation_units(tree: SourceTree, chosen: list[str]) -> list[str]:
 def clang_tidy(unit: str, chosen: list[str]) -> tuple[bool, str]:
     """Checks one source with the headers that it includes; reports the chosen files only."""
     lines = json.dumps([{"name": path} for path in chosen])
-    good, output = run("clang-tidy-16", "--quiet", FAST, f"--line-filter={lines}", unit, "--",
+    good, output = run("clang-tidy-22", "--quiet", "--config-file=.clang-tidy", FAST,
+                       f"--line-filter={lines}", unit, "--",
                        "-std=c99" if unit.endswith(".c") else "-std=c++20", *INCLUDES)
     output = re.sub(r"\d+ warnings? generated\.\n", "", output)  # In headers of the system.
     if re.search(r"\.pb\.h' file not found", output):
         output += "\nThe build makes this header: bazel build //proto/... //third_party/etcd"
     return good, output
+
+
+def neighbours(units: list[str], chosen: list[str]) -> list[list[str]]:
+    """The C++ sources of each folder, its tests apart, the largest groups first."""
+    groups: dict[tuple[str, bool], list[str]] = {}
+    for unit in units:
+        alone = (unit not in chosen or not unit.endswith(".cc")
+                 or PROGRAM.search((ROOT / unit).read_text()))
+        place = unit if alone else os.path.dirname(unit)
+        groups.setdefault((place, unit.endswith("_test.cc")), []).append(unit)
+    return sorted(groups.values(), key=len, reverse=True)
+
+
+def clang_tidy_all(units: list[str], chosen: list[str]) -> list[tuple[bool, str]]:
+    """The result of each source. Most time goes into the headers that they share, so they are
+    read as one first. If that finds anything, if only a name used twice, each is read alone."""
+    if len(units) > 1:
+        with tempfile.NamedTemporaryFile("w", suffix=".cc") as joined:
+            joined.writelines((ROOT / unit).read_text() for unit in units)
+            joined.flush()
+            if clang_tidy(joined.name, [*chosen, joined.name])[0]:
+                return [(True, "")] * len(units)
+    return [clang_tidy(unit, chosen) for unit in units]
 
 
 def report(name: str, result: tuple[bool, str]) -> bool:
@@ -106,11 +132,12 @@ def main() -> int:
                               run(str(WHEELS / "linters/bin/ruff"), "check", "--quiet", *python)))
     if typed:
         results.append(report(f"mypy, {len(typed)} files", run("mypy", *typed)))
-    units = translation_units(tree, chosen)
+    groups = neighbours(translation_units(tree, chosen), chosen)
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        for unit, result in zip(units, pool.map(lambda unit: clang_tidy(unit, chosen), units),
-                                strict=True):
-            results.append(report(f"clang-tidy {unit}", result))
+        found = pool.map(lambda units: clang_tidy_all(units, chosen), groups)
+        for units, of_units in zip(groups, found, strict=True):
+            for unit, result in zip(units, of_units, strict=True):
+                results.append(report(f"clang-tidy {unit}", result))
     return 0 if all(results) else 1
 
 
