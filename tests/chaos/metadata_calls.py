@@ -1,11 +1,13 @@
 """Several callers who change and read buckets of metadata's key-value store all the time, over the
 JSON API of any daemon, and remember when they asked what, and what they heard."""
+import collections
 import contextlib
 import http.client
 import itertools
 import json
 import math
 import random
+import statistics
 import time
 
 from tests.chaos.bucket import REFUSED, Add, Bucket, Read
@@ -13,7 +15,7 @@ from tests.chaos.linearizability import NEVER, Operation
 from tests.integration.fixture import in_background
 
 CALLERS = 8
-CALLS_PER_S = 75  # of all; two thirds are changes
+CALLS_PER_S = 90  # of all; two thirds ask for changes, of which some are refused
 BUCKETS = 8
 PATIENCE_S = (0.5, 3)  # some callers wait for longer than others
 NOT_DONE = ("busy", "objectExists", "objectDoesNotExist", "invalidParam")
@@ -138,6 +140,10 @@ class Calls:
         first = max((i for i, end in enumerate(ends) if end <= since), default=0)
         ends = [max(end, since) for end in ends[first:]] + [time.monotonic()]
         return max(later - end for end, later in itertools.pairwise(ends))
+
+    def changes_per_s(self):
+        """The median of the seconds in which any was done."""
+        return statistics.median(collections.Counter(map(int, list(self.done_at))).values())
 
     def _run(self, number):
         dice = random.Random(f"{self.seed} {number}")

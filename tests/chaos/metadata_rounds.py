@@ -133,7 +133,8 @@ class Rounds:
                      "rounds that hit the leader")
             if median_s > MEDIAN_MAX_S:
                 wrong.append("that median is too long")
-        say(f"{text}; {len(self.calls.done_at)} changes were done")
+        say(f"{text}; {len(self.calls.done_at)} changes were done, "
+            f"{self.calls.changes_per_s():.0f} a second")
         if wrong:
             raise Wrong("\n  ".join(wrong))
 
