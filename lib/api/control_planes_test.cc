@@ -268,13 +268,13 @@ TEST_F(ControlPlanesTest, WhoWaitsHearsOfServicesAndAlarms) {
   request.set_wait_seconds(60);
   request.add_kinds(ChangesRequest::SERVICES);
   request.add_kinds(ChangesRequest::ALARMS);
-  std::optional<ChangesAnswer> heard;
-  admin->Call(request, [&](absl::StatusOr<ChangesAnswer> answer) { heard = *std::move(answer); });
+  absl::StatusOr<ChangesAnswer> heard;
+  admin->Call(request, [&](absl::StatusOr<ChangesAnswer> answer) { heard = std::move(answer); });
   ASSERT_TRUE(Call<VolumeCreateAnswer>(VolumeNamed("w")).ok());
-  EXPECT_FALSE(heard.has_value());
+  EXPECT_FALSE(heard.ok());
   cluster.client(2).Kill(false);
   cluster.Run(Duration::Seconds(1));
-  ASSERT_TRUE(heard.has_value());
+  ASSERT_TRUE(heard.ok());
   ASSERT_EQ(heard->changes_size(), 1);
   EXPECT_EQ(heard->changes(0).service().kind(), "client");
   EXPECT_EQ(heard->changes(0).service().id(), 2u);

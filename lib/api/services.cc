@@ -47,7 +47,6 @@ absl::StatusOr<uint32_t> Admin::FindClient(const std::string& name, uint32_t id)
     return metadata::InvalidParam(
         absl::StrCat("either client ", id, " or the name ", name, ", not both"));
   }
-  std::string known;
   uint32_t found = 0;
   for (const auto& [number, client] : state().clients()) {
     if (client.name() != name) continue;

@@ -71,7 +71,7 @@ absl::Status CheckNoStore(const std::string& folder) {
 // What RocksDB writes in it is readable by all, and the key of the cluster is among it.
 absl::StatusOr<std::string> BeginStore(const std::string& folder) {
   std::error_code error;
-  const std::string store = UnfinishedPath(folder);
+  std::string store = UnfinishedPath(folder);
   std::filesystem::remove_all(store, error);
   if (!error) std::filesystem::create_directory(store, error);
   if (!error) std::filesystem::permissions(store, std::filesystem::perms::owner_all, error);

@@ -9,7 +9,7 @@
 namespace storpool::embed {
 namespace {
 
-constexpr Duration kPatience = Duration::Seconds(5);
+constexpr Duration kAnswerLimit = Duration::Seconds(5);
 
 env::EtcdOptions OptionsFor(const EtcdPlace& place) {
   env::EtcdOptions options;
@@ -56,7 +56,7 @@ absl::Status CheckEtcd(const EtcdPlace& place) {
   for (size_t i = 0; i < place.members.size(); ++i) {
     std::optional<absl::Status> answer;
     (*store)->Commit(read, [&answer](const auto& result) { answer = result.status(); });
-    reactor.RunUntil([&answer] { return answer.has_value(); }, kPatience);
+    reactor.RunUntil([&answer] { return answer.has_value(); }, kAnswerLimit);
     last = answer.value_or(absl::DeadlineExceededError("etcd does not answer"));
     if (last.ok()) return last;
   }

@@ -18,7 +18,7 @@
 namespace storpool::embed {
 namespace {
 
-constexpr Duration kPatience = Duration::Seconds(60);
+constexpr Duration kStepLimit = Duration::Seconds(60);
 
 // The daemon of the folder once more, which takes the lead and decides nothing.
 class LastDaemon {
@@ -40,7 +40,7 @@ class LastDaemon {
           "this daemon lacks what others know: unshare the folder of one that has led of late");
     }));
     const auto leads = [&log] { return log.leader().here && !log.daemons().empty(); };
-    reactor_.RunUntil([&] { return halted.has_value() || leads(); }, kPatience);
+    reactor_.RunUntil([&] { return halted.has_value() || leads(); }, kStepLimit);
     // An earlier attempt has ended it, when all of it was here.
     if (halted && file_.ends && absl::IsDataLoss(*halted)) return absl::OkStatus();
     if (halted) return *halted;
@@ -56,7 +56,7 @@ class LastDaemon {
     SP_RETURN_IF_ERROR(SaveMetadataLogFile(folder_, file_));
     std::optional<absl::Status> ended;
     log.End([&ended](absl::Status status) { ended = std::move(status); });
-    reactor_.RunUntil([&ended] { return ended.has_value(); }, kPatience);
+    reactor_.RunUntil([&ended] { return ended.has_value(); }, kStepLimit);
     return ended.value_or(absl::UnavailableError("etcd does not answer: try again"));
   }
 

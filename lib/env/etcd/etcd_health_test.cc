@@ -14,7 +14,7 @@
 namespace storpool::env {
 namespace {
 
-constexpr Duration kLong = Duration::Seconds(20);
+constexpr Duration kHealthLimit = Duration::Seconds(20);
 
 class EtcdHealthTest : public testing::Test {
  protected:
@@ -28,7 +28,7 @@ class EtcdHealthTest : public testing::Test {
   long Count(bool EtcdMemberHealth::*what) const {
     return std::ranges::count(health_->members(), true, what);
   }
-  bool Becomes(const std::function<bool()>& so) { return reactor_.RunUntil(so, kLong); }
+  bool Becomes(const std::function<bool()>& so) { return reactor_.RunUntil(so, kHealthLimit); }
 
   PosixReactor reactor_;
   std::unique_ptr<EtcdCluster> cluster_;
