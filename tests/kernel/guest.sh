@@ -144,6 +144,6 @@ wait "$reader"
 status=$(<"$work/status")
 [[ -n $status ]] || {
   tail -20 "$work/console" >&2 2>/dev/null || true
-  fail "the guest has not ended by itself within $limit s"
+  fail "qemu has failed, or the guest has not ended by itself within $limit s"
 }
 exit "$status"
