@@ -62,7 +62,7 @@ class ConnectionTest : public testing::Test {
   std::unique_ptr<env::Listener> listener_;
 
  protected:
-  void Run() { reactor_.RunUntilIdle(); }
+  void Settle() { reactor_.RunUntilIdle(); }
   Events events1, events2;
   std::unique_ptr<Connection> one, two;
 };
@@ -87,7 +87,7 @@ TEST_F(ConnectionTest, FramesOfTheFirstProtocolAreTakenAndPlannedOnesAreNot) {
   EXPECT_TRUE(one->Takes(wire::FrameType::kRepairAnswer));
   EXPECT_FALSE(one->Takes(wire::FrameType{35}));
   one->Send(wire::Release());
-  Run();
+  Settle();
   EXPECT_EQ(events2.messages, 1);
 }
 

@@ -172,6 +172,7 @@ void Daemon::StandStill(bool still) {
 void Daemon::Propose() {
   std::vector<std::string> commands;
   const uint64_t count = 1 + world_.world().random().Below(3);
+  commands.reserve(count);
   for (uint64_t i = 0; i < count; ++i) commands.push_back(world_.NextCommand());
   life_->log->Append(commands, [this, commands](const absl::Status& status) {
     for (const std::string& command : commands) world_.OnAnswer(command, status);

@@ -91,7 +91,7 @@ class EtcdKeeperTest : public testing::Test {
       (*store)->Commit(Do({Put("key", "value")}),
                        [&answer](const auto& result) { answer = result.status(); });
       if (!Until([&answer] { return answer.has_value(); })) return false;
-      if (answer->ok()) return true;
+      if (answer.has_value() && answer->ok()) return true;
       reactor_.RunUntil([] { return false; }, Duration::Millis(50));
     }
     return false;

@@ -8,20 +8,25 @@ namespace {
 using Kind = ChangeHistory::Kind;
 using Object = ChangeHistory::Object;
 
+std::vector<ChangeHistory::Change> Known(
+    const std::optional<std::vector<ChangeHistory::Change>>& changes) {
+  EXPECT_TRUE(changes.has_value());
+  return changes.value_or(std::vector<ChangeHistory::Change>());
+}
+
 TEST(ChangeHistory, HasEachObjectOnceByItsLastChange) {
   ChangeHistory history;
   history.Begin(10);
   history.Changed({Kind::kVolume, 1}, 11);
   history.Changed({Kind::kVolume, 2}, 12);
   history.Changed({Kind::kVolume, 1}, 13, "gone");
-  const auto all = history.After(10, 100);
-  ASSERT_TRUE(all.has_value());
-  ASSERT_EQ(all->size(), 2u);
-  EXPECT_EQ((*all)[0].object, (Object{Kind::kVolume, 2}));
-  EXPECT_EQ((*all)[1].object, (Object{Kind::kVolume, 1}));
-  EXPECT_EQ((*all)[1].name, "gone");
-  EXPECT_EQ(history.After(12, 100)->size(), 1u);
-  EXPECT_TRUE(history.After(13, 100)->empty());
+  const auto all = Known(history.After(10, 100));
+  ASSERT_EQ(all.size(), 2u);
+  EXPECT_EQ(all[0].object, (Object{Kind::kVolume, 2}));
+  EXPECT_EQ(all[1].object, (Object{Kind::kVolume, 1}));
+  EXPECT_EQ(all[1].name, "gone");
+  EXPECT_EQ(Known(history.After(12, 100)).size(), 1u);
+  EXPECT_TRUE(Known(history.After(13, 100)).empty());
   EXPECT_FALSE(history.After(9, 100).has_value());
 }
 
@@ -29,8 +34,8 @@ TEST(ChangeHistory, NeverDividesTheChangesOfOneVersion) {
   ChangeHistory history;
   for (uint64_t volume = 1; volume <= 5; ++volume) history.Changed({Kind::kVolume, volume}, 7);
   history.Changed({Kind::kVolume, 6}, 8);
-  EXPECT_EQ(history.After(0, 2)->size(), 5u);
-  EXPECT_EQ(history.After(7, 2)->size(), 1u);
+  EXPECT_EQ(Known(history.After(0, 2)).size(), 5u);
+  EXPECT_EQ(Known(history.After(7, 2)).size(), 1u);
 }
 
 TEST(ChangeHistory, SaysWhatItHasForgotten) {
@@ -39,7 +44,7 @@ TEST(ChangeHistory, SaysWhatItHasForgotten) {
     history.Changed({Kind::kVolume, volume}, volume);
   }
   EXPECT_FALSE(history.After(0, 1).has_value());
-  EXPECT_EQ(history.After(1, 1)->front().version, 2u);
+  EXPECT_EQ(Known(history.After(1, 1)).at(0).version, 2u);
 }
 
 TEST(ChangeHistory, FindsAVersionThatHadAGeneration) {
