@@ -10,7 +10,7 @@ Messages and debuggers name the files and lines as they are in the tree.
 # More would leave processors idle, and make the change of one file too dear.
 _FILES_MAX = 15
 
-def joined_library(name, srcs, **kwargs):
+def joined_library(name, srcs, copts = [], **kwargs):
     """A cc_library, with the same arguments."""
     sources = [src for src in srcs if src.endswith(".cc")]
     count = (len(sources) + _FILES_MAX - 1) // _FILES_MAX
@@ -29,5 +29,7 @@ def joined_library(name, srcs, **kwargs):
             "//bazel:apart": sources,
             "//conditions:default": joined,
         }),
+        # gcc takes joined files for headers, whose classes could hold no private type.
+        copts = copts + ["-Wno-subobject-linkage"],
         **kwargs
     )
