@@ -1,6 +1,5 @@
 // storpoolctl: administers a cluster, in StorPool's words. docs/cli.md, storpoolctl(8).
-#include <grpcpp/create_channel.h>
-#include <grpcpp/security/credentials.h>
+#include <grpc/support/log.h>
 #include <signal.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -8,25 +7,27 @@
 #include <clocale>
 #include <cstdlib>
 #include <ctime>
+#include <functional>
 #include <iostream>
 #include <utility>
 
+#include "absl/strings/escaping.h"
 #include "cli/command_process.h"
 #include "cli/commands/run.h"
 #include "cli/output/table.h"
 #include "cli/terminal_editor.h"
 #include "lib/embed/settings.h"
 #include "lib/env/posix/posix_entropy.h"
+#include "lib/rpc/channel.h"
 
 namespace {
 
-constexpr int kAnswerBytesMax = 256 << 20;
-
-std::shared_ptr<grpc::Channel> Connect(const std::string& address) {
-  grpc::ChannelArguments arguments;
-  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);  // metadata is near; a proxy is for elsewhere
-  arguments.SetMaxReceiveMessageSize(kAnswerBytesMax);
-  return grpc::CreateCustomChannel(address, grpc::InsecureChannelCredentials(), arguments);
+// "root@host1"; under sudo, who has called that.
+std::string UserHere() {
+  const char* name = std::getenv("SUDO_USER");
+  if (name == nullptr) name = std::getenv("USER");
+  const std::string user = name != nullptr ? name : "uid" + std::to_string(getuid());
+  return absl::CHexEscape(user + "@" + storpool::embed::HostName());
 }
 
 // What a terminal says, or 0 if `fd` is none.
@@ -47,6 +48,8 @@ std::string HistoryPath() {
 int main(int argc, char** argv) {
   std::setlocale(LC_CTYPE, "");  // letters beyond ASCII, in the line editor
   signal(SIGXFSZ, SIG_IGN);      // a file that may not grow is an error of that file
+  // gRPC would say in its own words what an error says in ours.
+  if (std::getenv("GRPC_VERBOSITY") == nullptr) gpr_set_log_function([](gpr_log_func_args*) {});
   absl::StatusOr<storpool::embed::FileSettings> files = storpool::embed::LoadSettings(
       std::string(storpool::embed::kSettingsPath), storpool::embed::HostName());
   if (!files.ok()) {
@@ -57,6 +60,7 @@ int main(int argc, char** argv) {
   for (const std::string& doubt : files->doubts) std::cerr << "storpoolctl: " << doubt << "\n";
   storpool::embed::AddEnvironment(environ, files->values);
   storpool::env::PosixEntropy entropy;
+  storpool::rpc::Redialer redialer;
   storpool::cli::World world{
       .in = std::cin,
       .out = std::cout,
@@ -67,7 +71,7 @@ int main(int argc, char** argv) {
       .columns = [] { return ColumnsOf(STDOUT_FILENO); },
       .settings = std::move(files->values),
       .entropy = entropy,
-      .connect = Connect,
+      .connect = std::ref(redialer),
       .now_seconds = [] { return static_cast<int64_t>(std::time(nullptr)); },
       .sleep = [](int64_t seconds) { sleep(static_cast<unsigned>(seconds)); },
       .open_editor =
@@ -76,6 +80,7 @@ int main(int argc, char** argv) {
                                                      [] { return ColumnsOf(STDOUT_FILENO); });
           },
       .run_apart = storpool::cli::RunAsProcess,
+      .user = UserHere(),
   };
   return storpool::cli::Run({argv + 1, argv + argc}, world);
 }

@@ -75,6 +75,11 @@ class Process:
             fields = f.read().rsplit(")", 1)[1].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
+    def set_flags(self, **flags):
+        """For its next start, in place of those that it has of these names."""
+        self.command = [word for word in self.command if word[2:].split("=")[0] not in flags]
+        self.command += [f"--{name}={value}" for name, value in flags.items()]
+
     def log_tail(self, lines=15):
         with open(self.log, encoding="utf-8", errors="replace") as f:
             return "".join(f.readlines()[-lines:])
@@ -186,11 +191,12 @@ class Cluster:
 
     # ---- commands ----------------------------------------------------------------------------
 
-    def ctl(self, *words, timeout_s=120):
+    def ctl(self, *words, timeout_s=120, settings=None):
         """Runs storpoolctl; returns its standard output, raises CommandFailed with its error."""
         done = subprocess.run([self.programs["storpoolctl"], f"--metadata={self.metadata_address}",
                                *words], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-                              timeout=timeout_s, check=False)
+                              timeout=timeout_s, check=False,
+                              env={**os.environ, **(settings or {})})
         if done.returncode != 0:
             raise CommandFailed(f"storpoolctl {' '.join(words)}: {done.stderr.strip()}")
         return done.stdout

@@ -21,6 +21,7 @@ using std::chrono::milliseconds;
 constexpr milliseconds kBetweenRounds{100};
 // In the first round, so that a machine that is gone costs little; a slow one has more in the next.
 constexpr Duration kConnectLimitFirst = Duration::Millis(300);
+constexpr Duration kConnectLimitMin = Duration::Millis(100);
 constexpr Duration kConnectLimitMax = Duration::Seconds(20);
 
 absl::Status FromMetadata(const grpc::Status& status) {
@@ -66,8 +67,14 @@ absl::Status Attachments::Ask(const std::string& what, Deadline deadline,
                              std::chrono::nanoseconds(LeftUntil(deadline).nanos()));
       }
       api::AnswerOf<Request> answer;
-      const std::shared_ptr<grpc::Channel> channel = rpc::MakeChannel(address, connect_limit);
-      const grpc::Status status = rpc::CallAdmin(*channel, context, request, answer);
+      const Duration left = deadline == Deadline::max() ? connect_limit : LeftUntil(deadline);
+      const auto channel =
+          rpc::Dial(address, std::clamp(left, kConnectLimitMin, connect_limit), key_);
+      if (!channel.ok()) {
+        last = std::string(channel.status().message());
+        continue;
+      }
+      const grpc::Status status = rpc::CallAdmin(**channel, context, request, answer);
       if (status.ok()) return absl::OkStatus();
       if (IsAnswer(status)) return FromMetadata(status);
       last = status.error_message();

@@ -8,6 +8,7 @@
 
 #include "absl/status/status.h"
 #include "lib/base/types.h"
+#include "lib/rpc/key.h"
 
 namespace storpool::capi {
 
@@ -22,8 +23,8 @@ Duration LeftUntil(Deadline deadline);
 class Attachments {
  public:
   // `metadata`: "host:port" of each daemon, at least one.
-  Attachments(std::vector<std::string> metadata, ClientId client)
-      : metadata_(std::move(metadata)), client_(client) {}
+  Attachments(std::vector<std::string> metadata, ClientId client, rpc::Key key = {})
+      : metadata_(std::move(metadata)), client_(client), key_(std::move(key)) {}
 
   // Metadata has taken note; the client hears of it by itself. It may be attached in this way
   // already. kNotFound, kFailedPrecondition (attached in another way, being detached),
@@ -40,6 +41,7 @@ class Attachments {
 
   const std::vector<std::string> metadata_;
   const ClientId client_;
+  const rpc::Key key_;
 };
 
 }  // namespace storpool::capi

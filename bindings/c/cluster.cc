@@ -11,6 +11,7 @@
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/embed/cluster_file.h"
+#include "lib/embed/encryption.h"
 #include "lib/embed/program.h"
 #include "lib/env/posix/file_log.h"
 
@@ -77,14 +78,20 @@ absl::Status sp_cluster::Set(std::string_view key, const std::string& value) {
     id_ = ClientId(static_cast<uint16_t>(id));
   } else if (key == "cluster") {
     cluster_file_ = value;
+  } else if (key == "encryption") {
+    SP_RETURN_IF_ERROR(embed::ParseEncryption(value).status());
+    encryption_ = value;
+  } else if (key == "authority") {
+    authority_ = value;
   } else if (key == "log") {
     if (value == "none") return log_.reset(), absl::OkStatus();
     const auto level = embed::ParseLogLevel(value);
     if (!level.ok()) return level.status();
     log_ = storpool::env::FileLog::ToStderr(*level);
   } else {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "no such setting: ", std::string(key), "; there are metadata, client, cluster and log"));
+    return absl::InvalidArgumentError(
+        absl::StrCat("no such setting: ", std::string(key),
+                     "; there are metadata, client, cluster, encryption, authority and log"));
   }
   return absl::OkStatus();
 }
@@ -110,6 +117,9 @@ absl::Status sp_cluster::Start(int64_t timeout_ms) {
   if (!file.ok()) {
     return absl::InvalidArgumentError(std::string(file.status().message()));
   }
+  auto key = embed::MemberKey(*file, embed::ParseEncryption(encryption_).value(), authority_);
+  if (!key.ok()) return key.status();
+  key->says = absl::StrCat("libstorpool client ", id_.value());
   if (log_ == nullptr) log_ = std::make_unique<storpool::capi::SilentLog>();
   const SignalsBlocked blocked;
   embed::ClientServerOptions options;
@@ -117,12 +127,14 @@ absl::Status sp_cluster::Start(int64_t timeout_ms) {
   options.cluster = *file;
   options.metadata = metadata_;
   options.nbd = "";
+  options.encryption = encryption_;
+  options.authority = authority_;
   options.log = log_.get();
   auto client = embed::ClientServer::Start(options);
   if (!client.ok()) return client.status();
   client_ = *std::move(client);
   requests_ = std::make_unique<storpool::capi::Requests>(*client_);
-  attachments_ = std::make_unique<storpool::capi::Attachments>(metadata_, id_);
+  attachments_ = std::make_unique<storpool::capi::Attachments>(metadata_, id_, *key);
   client_->Post([this] { thread_ = std::this_thread::get_id(); });
   return client_->AwaitRegistered(
       storpool::capi::LeftUntil(storpool::capi::DeadlineIn(timeout_ms)));

@@ -53,6 +53,7 @@ struct sp_cluster {
 
   std::vector<std::string> metadata_;
   std::string cluster_file_;
+  std::string encryption_, authority_;
   storpool::ClientId id_;  // 0: not set
   std::unique_ptr<storpool::env::LogSink> log_;
   std::unique_ptr<storpool::embed::ClientServer> client_;

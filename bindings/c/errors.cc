@@ -14,6 +14,7 @@ int ErrorOf(const absl::Status& status) {
     case absl::StatusCode::kNotFound:
       return SP_ENOENT;
     case absl::StatusCode::kPermissionDenied:
+    case absl::StatusCode::kUnauthenticated:
       return SP_EACCES;
     case absl::StatusCode::kAlreadyExists:
     case absl::StatusCode::kFailedPrecondition:

@@ -104,6 +104,9 @@ sp_cluster* sp_cluster_new(void);
  *                is refused, and the first goes on. Required.
  *     cluster    the cluster file, which says which cluster it is and holds its secret: made by
  *                `storpoolctl metadata init`. Required.
+ *     encryption "auto", the default: the talk with metadata is encrypted, unless that is of a
+ *                release without TLS; "control": it always is; "data": so are reads and writes.
+ *     authority  a PEM file: who has signed metadata's certificate, if not the cluster itself.
  *     log        "error", "warning", "info" or "debug": how much is said on standard error;
  *                "none", the default: nothing.
  *

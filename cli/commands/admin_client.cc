@@ -11,6 +11,7 @@
 #include "lib/rpc/admin_call.h"
 #include "lib/rpc/api_error.h"
 #include "lib/rpc/channel.h"
+#include "lib/rpc/headers.h"
 
 namespace storpool::cli {
 namespace {
@@ -56,6 +57,8 @@ const char* NameOf(absl::StatusCode code) {
       return "busy";
     case absl::StatusCode::kUnimplemented:
       return "notSupported";
+    case absl::StatusCode::kUnauthenticated:
+      return "unauthorized";
     default:
       return "internalError";
   }
@@ -100,20 +103,41 @@ absl::Status AdminClient::Ask(const google::protobuf::Message& request, bool onl
 }
 
 absl::Status AdminClient::Try(const Sending& sending, const Send& send) {
+  absl::StatusOr<rpc::Key> key = find_key_(nullptr);
+  if (!key.ok()) return key.status();
+  Lock lock;
+  const absl::Status status = TryWith(*key, sending, send, lock);
+  if (!absl::IsUnauthenticated(status) || !key->word.empty()) return status;
+  key = find_key_(&lock);
+  if (!key.ok()) return key.status();
+  return key->word.empty() ? status : TryWith(*key, sending, send, lock);
+}
+
+absl::Status AdminClient::TryWith(const rpc::Key& key, const Sending& sending, const Send& send,
+                                  Lock& lock) {
   grpc::Status status;
   std::string asked;
   for (const std::string& address : addresses_) {
-    const std::shared_ptr<grpc::Channel> channel = connect_(address);
     const bool last = &address == &addresses_.back();
+    const Duration limit = last ? kConnectLimitOfTheLast : kConnectLimit;
+    const auto channel = connect_(address, limit, key);
+    if (absl::IsUnauthenticated(channel.status())) return channel.status();
     // gRPC itself says best why nobody can be asked; but not whether something was sent.
-    const bool sent = (last && !sending.only_once) ||
-                      rpc::IsConnected(*channel, last ? kConnectLimitOfTheLast : kConnectLimit);
+    const bool sent =
+        channel.ok() && ((last && !sending.only_once) || rpc::IsConnected(**channel, limit));
     grpc::ClientContext context;
     SetTimeout(sending.timeout_seconds, context);
-    status = sent ? send(*channel, context)
-                  : grpc::Status(grpc::StatusCode::UNAVAILABLE, "no connection");
+    status = sent ? send(**channel, context)
+                  : grpc::Status(
+                        grpc::StatusCode::UNAVAILABLE,
+                        channel.ok() ? "no connection" : std::string(channel.status().message()));
     if (status.ok()) return absl::OkStatus();
     asked = address;
+    if (status.error_code() == grpc::StatusCode::UNAUTHENTICATED) {
+      const rpc::Headers& told = context.GetServerTrailingMetadata();
+      lock = {rpc::HeaderOf(told, rpc::kClusterHeader),
+              rpc::HeaderOf(told, rpc::kClusterFileHeader)};
+    }
     if (status.error_code() != grpc::StatusCode::UNAVAILABLE) break;
     const bool from_metadata = !status.error_details().empty();
     if (from_metadata) {

@@ -12,6 +12,8 @@
 
 #include "absl/status/statusor.h"
 #include "lib/api/admin_methods.h"
+#include "lib/base/types.h"
+#include "lib/rpc/key.h"
 
 namespace grpc {
 class Channel;
@@ -45,12 +47,26 @@ inline bool OnlyOnce(const SnapshotCreateRequest& request) {
 
 class AdminClient {
  public:
-  using Connect = std::function<std::shared_ptr<grpc::Channel>(const std::string& address)>;
+  // As rpc::Dial.
+  using Connect = std::function<absl::StatusOr<std::shared_ptr<grpc::Channel>>(
+      const std::string& address, Duration limit, const rpc::Key& key)>;
+  // What metadata tells who came without a key.
+  struct Lock {
+    std::string cluster;       // its uuid
+    std::string cluster_file;  // a path on its machine
+  };
+  // The key to come with, maybe an empty one; if that is refused, one for `lock`.
+  using FindKey = std::function<absl::StatusOr<rpc::Key>(const Lock* lock)>;
   static constexpr int64_t kTimeoutSeconds = 60;
   static constexpr int64_t kForEver = 0;
 
-  AdminClient(std::vector<std::string> addresses, Connect connect)
-      : addresses_(std::move(addresses)), connect_(std::move(connect)) {}
+  AdminClient(std::vector<std::string> addresses, Connect connect, FindKey find_key)
+      : addresses_(std::move(addresses)),
+        connect_(std::move(connect)),
+        find_key_(std::move(find_key)) {}
+  AdminClient(std::vector<std::string> addresses, Connect connect, rpc::Key key = {})
+      : AdminClient(std::move(addresses), std::move(connect),
+                    [key = std::move(key)](const Lock*) { return key; }) {}
 
   template <class Request>
   absl::StatusOr<api::AnswerOf<Request>> Call(const Request& request,
@@ -75,9 +91,11 @@ class AdminClient {
   absl::Status Ask(const google::protobuf::Message& request, bool only_once,
                    int64_t timeout_seconds, google::protobuf::Message& answer);
   absl::Status Try(const Sending& sending, const Send& send);
+  absl::Status TryWith(const rpc::Key& key, const Sending& sending, const Send& send, Lock& lock);
 
   const std::vector<std::string> addresses_;
   const Connect connect_;
+  const FindKey find_key_;
 };
 
 }  // namespace storpool::cli

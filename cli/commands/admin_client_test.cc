@@ -19,9 +19,7 @@ namespace {
 using std::chrono::milliseconds;
 
 AdminClient ClientOf(std::vector<std::string> addresses) {
-  return {std::move(addresses), [](const std::string& address) {
-            return rpc::MakeChannel(address, Duration::Seconds(20));
-          }};
+  return {std::move(addresses), rpc::Dial};
 }
 
 VolumeCreateRequest NewVolume() {

@@ -20,7 +20,7 @@ std::vector<Command> AllCommands() {
        {ClusterCommands, MetadataCommands, MetadataSharingCommands, MetadataStatusCommands,
         DiskListCommands, DiskCommands, PlacementGroupCommands, TemplateCommands, VolumeCommands,
         VolumeStatusCommands, SpaceCommands, VolumeChangeCommands, SnapshotCommands, AttachCommands,
-        RelocatorCommands}) {
+        RelocatorCommands, AccessCommands}) {
     std::vector<Command> some = commands();
     all.insert(all.end(), std::make_move_iterator(some.begin()),
                std::make_move_iterator(some.end()));

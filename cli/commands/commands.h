@@ -10,6 +10,7 @@
 namespace storpool::cli {
 
 std::vector<Command> ClusterCommands();
+std::vector<Command> AccessCommands();
 std::vector<Command> MetadataCommands();
 std::vector<Command> MetadataSharingCommands();
 std::vector<Command> MetadataStatusCommands();

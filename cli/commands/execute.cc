@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "cli/commands/commands.h"
+#include "cli/commands/keys.h"
 #include "cli/commands/watch.h"
 #include "cli/words/help.h"
 #include "cli/words/parser.h"
@@ -115,7 +116,7 @@ int Perform(const Options& options, const std::vector<Command>& commands,
     return Help(options, commands, {words.begin(), words.end() - 1}, world, where);
   }
   if (!parsed.ok()) return ReportUnknown(parsed.status(), words, options.form, world, where);
-  AdminClient admin(options.metadata, world.connect);
+  AdminClient admin = AdminOf(options, world);
   Session session{world, admin, options};
   const auto run = [&] { return RunWithRetries(*parsed, session); };
   if (options.watch && !parsed->command->may_watch) {

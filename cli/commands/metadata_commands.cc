@@ -42,8 +42,9 @@ absl::StatusOr<Output> Backup(Session& session, const Arguments& arguments) {
 absl::StatusOr<Output> MakeMetadata(Session& session, const Arguments& arguments) {
   const std::string folder = arguments.Text("FOLDER");
   const std::string name = arguments.Has("name") ? arguments.Text("name") : kDefaultClusterName;
-  const absl::StatusOr<embed::ClusterFile> cluster =
-      embed::InitMetadata(folder, name, session.world.entropy);
+  const absl::StatusOr<embed::ClusterFile> cluster = embed::InitMetadata(
+      folder, name, session.world.entropy,
+      arguments.Has("unlocked") ? embed::Doors::kUnlocked : embed::Doors::kLocked);
   if (!cluster.ok()) return cluster.status();
   const std::string file = embed::ClusterFilePath(folder);
   const std::string uuid = embed::FormatUuid(cluster->uuid);
@@ -106,7 +107,11 @@ std::vector<Command> MetadataCommands() {
        .parameters = {{.word = "name",
                        .value = "LOCATION.CLUSTER",
                        .help = "Small letters and digits, and one dot; else local.one. It begins "
-                               "every global id."}},
+                               "every global id."},
+                      {.word = "unlocked",
+                       .kind = Kind::kFlag,
+                       .help = "Whoever reaches metadata may do everything, and programs of older "
+                               "releases may take part."}},
        .details = "Needs no server. Writes FOLDER/cluster, the cluster file: whoever has it may "
                   "join, so it is for the operator's eyes only.",
        .example = "metadata init /var/lib/storpool name sofia.one",

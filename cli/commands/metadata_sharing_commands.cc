@@ -107,13 +107,6 @@ absl::StatusOr<std::string> BackupFrom(AdminClient& there) {
   return backup;
 }
 
-absl::Status SaveToken(const std::string& folder, const std::string& token) {
-  const auto file = embed::PrivateFile::Begin(embed::TokenFilePath(folder));
-  if (!file.ok()) return file.status();
-  SP_RETURN_IF_ERROR((*file)->Write(token + "\n"));
-  return (*file)->Finish();
-}
-
 absl::StatusOr<std::string> FolderToJoin(Session& session, const Arguments& arguments) {
   std::string folder = session.world.Setting("STORPOOL_METADATA_FOLDER");
   if (arguments.Has("folder")) folder = arguments.Text("folder");
@@ -133,8 +126,8 @@ absl::StatusOr<Output> Join(Session& session, const Arguments& arguments) {
   absl::StatusOr<embed::EtcdPlace> place = embed::EtcdPlace();
   if (ticket->etcd_is_own()) place = OwnEtcd(session, arguments);
   if (!place.ok()) return place.status();
-  AdminClient there({ticket->addresses().begin(), ticket->addresses().end()},
-                    session.world.connect);
+  const std::vector<std::string> addresses(ticket->addresses().begin(), ticket->addresses().end());
+  AdminClient there(addresses, session.world.connect);
   const absl::StatusOr<metadata::MetadataWelcome> welcome = Enter(there, *ticket);
   if (!welcome.ok()) return welcome.status();
   place->members = {welcome->etcd().begin(), welcome->etcd().end()};
@@ -143,9 +136,12 @@ absl::StatusOr<Output> Join(Session& session, const Arguments& arguments) {
   const absl::StatusOr<embed::ClusterFile> cluster =
       embed::ParseClusterFile(welcome->cluster_file(), "the cluster file of this ticket");
   if (!cluster.ok()) return cluster.status();
-  const absl::StatusOr<std::string> backup = BackupFrom(there);
+  AdminClient as_member(addresses, session.world.connect,
+                        rpc::Key::OfMember(SecretKey(cluster->secret)));
+  const absl::StatusOr<std::string> backup = BackupFrom(as_member);
   if (!backup.ok()) return backup.status();
-  SP_RETURN_IF_ERROR(SaveToken(*folder, welcome->token()));
+  SP_RETURN_IF_ERROR(
+      embed::WritePrivateFile(embed::TokenFilePath(*folder), welcome->token() + "\n"));
   SP_RETURN_IF_ERROR(
       embed::JoinMetadata(*folder, *cluster, *backup, *place, session.world.entropy));
   return LocalOutput({{"ok", true}, {"folder", *folder}},

@@ -19,6 +19,7 @@
 #include "lib/env/posix/posix_reactor.h"
 #include "lib/metadata/leader/testing/fake_cluster.h"
 #include "lib/rpc/admin_service.h"
+#include "lib/rpc/testing/open_door.h"
 
 namespace storpool::cli {
 namespace {
@@ -34,7 +35,7 @@ class RealAdmin : public testing::Test {
   RealAdmin()
       : admin_((cluster_.Standard(), cluster_.leader()), reactor_.clock(),
                api::Admin::Self{"here", "0"}),
-        service_(reactor_, admin_) {
+        service_(reactor_, admin_, rpc::SomeDoorman()) {
     grpc::ServerBuilder builder;
     builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port_);
     builder.RegisterService(&service_);
@@ -53,7 +54,7 @@ class RealAdmin : public testing::Test {
                 .settings = {},
                 .entropy = entropy_,
                 .connect =
-                    [this](const std::string&) {
+                    [this](const std::string&, Duration, const rpc::Key&) {
                       grpc::ChannelArguments arguments;
                       arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
                       return grpc::CreateCustomChannel(absl::StrCat("127.0.0.1:", port_),

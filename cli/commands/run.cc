@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cli/commands/commands.h"
+#include "cli/commands/keys.h"
 #include "cli/commands/names.h"
 #include "cli/commands/script.h"
 #include "cli/commands/shell.h"
@@ -37,7 +38,7 @@ int Complete(const Options& options, const std::vector<Command>& commands, World
   const std::vector<std::string> before(written.begin(), written.end() - !written.empty());
   const absl::StatusOr<Options> said = ParseOptions(before, BaseOptions(world));
   if (!said.ok()) return kUsage;
-  AdminClient admin(said->metadata, world.connect);
+  AdminClient admin = AdminOf(*said, world);
   for (const std::string& word :
        Completions(commands, SplitWords(said->words), partial, NamesOf(admin))) {
     world.out << word << "\n";

@@ -33,13 +33,15 @@ struct World {
   // Of storpool.conf, its folder and the environment (lib/embed/settings.h).
   std::map<std::string, std::string> settings;
   env::Entropy& entropy;
-  std::function<std::shared_ptr<grpc::Channel>(const std::string& address)> connect;
+  AdminClient::Connect connect;
   std::function<int64_t()> now_seconds;
   std::function<void(int64_t seconds)> sleep;
   std::function<std::unique_ptr<LineEditor>()> open_editor;  // of the terminal that `in` is
   // Runs this program with these arguments as a process, which an interrupt ends alone; returns its
   // exit code.
   std::function<int(const std::vector<std::string>& arguments)> run_apart;
+  std::string user = "";                      // "root@host1", for the audit log
+  std::map<std::string, rpc::Key> keys = {};  // that earlier commands have found (keys.h)
 
   // Empty if there is no such setting.
   std::string Setting(const std::string& key) const {

@@ -2,6 +2,7 @@
 
 #include "absl/strings/ascii.h"
 #include "cli/commands/execute.h"
+#include "cli/commands/keys.h"
 #include "cli/commands/names.h"
 #include "cli/commands/script.h"
 
@@ -54,7 +55,7 @@ std::vector<std::string> CompletionsOfLine(const std::string& line,
 
 int RunShell(LineEditor& editor, const Options& options, const std::vector<Command>& commands,
              World& world) {
-  AdminClient admin(options.metadata, world.connect);
+  AdminClient admin = AdminOf(options, world);
   const NameSource names = NamesOf(admin);
   const auto complete = [&](const std::string& line) {
     return CompletionsOfLine(line, commands, names);

@@ -67,7 +67,7 @@ class Transcript : public testing::Test {
                 .settings = settings_,
                 .entropy = entropy_,
                 .connect =
-                    [this](const std::string& address) {
+                    [this](const std::string& address, Duration, const rpc::Key&) {
                       connected_.push_back(address);
                       return ChannelTo(port_);
                     },

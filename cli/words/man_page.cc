@@ -59,6 +59,9 @@ void AddEnd(std::string& page) {
   AddTagged("4", "--watch: the work is over, and something is not as it should be.", page);
   page += ".SH ENVIRONMENT\n";
   AddTagged("STORPOOL_METADATA", "Addresses of metadata, as for --metadata.", page);
+  AddTagged("STORPOOL_CLUSTER", "The cluster file, as for --cluster.", page);
+  AddTagged("STORPOOL_TOKEN", "A token, in place of that file; it needs STORPOOL_AUTHORITY.", page);
+  AddTagged("STORPOOL_AUTHORITY", "A PEM file: who has signed metadata's certificate.", page);
   AddTagged("SP_OURID", "The id of this machine's client: attach volume db1 here.", page);
   AddTagged("SP_CLI_PROMPT", "The prompt of the shell; may name settings as ${SP_CLUSTER_NAME}.",
             page);

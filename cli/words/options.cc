@@ -1,6 +1,7 @@
 #include "cli/words/options.h"
 
 #include <optional>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -19,7 +20,9 @@ absl::Status Unknown(const std::string& argument) {
 }
 
 absl::Status TakeAddresses(const std::string& text, Options& options) {
-  options.metadata = embed::SplitAddresses(text);
+  const std::vector<std::string> before =
+      std::exchange(options.metadata, embed::SplitAddresses(text));
+  options.names_metadata |= options.metadata != before;
   if (!options.metadata.empty()) return absl::OkStatus();
   return absl::InvalidArgumentError("--metadata wants an address: HOST:PORT[,HOST:PORT]");
 }
@@ -48,10 +51,10 @@ class Reader {
     const std::string name = argument.substr(0, equals);
     std::optional<std::string> value;
     if (equals != std::string::npos) value = argument.substr(equals + 1);
-    if (name == "--metadata" || name == "--file") {
+    if (name == "--metadata" || name == "--cluster" || name == "--file") {
       if (!value.has_value() && at_ + 1 < arguments_.size()) value = arguments_[++at_];
       if (name == "--metadata") return TakeAddresses(value.value_or(""), options_);
-      return TakeFile(value);
+      return name == "--cluster" ? TakeCluster(value.value_or("")) : TakeFile(value);
     }
     if (value.has_value()) return Unknown(argument);
     if (name == "--") {
@@ -105,6 +108,12 @@ class Reader {
     return absl::OkStatus();
   }
 
+  absl::Status TakeCluster(const std::string& file) {
+    if (file.empty()) return absl::InvalidArgumentError("--cluster wants the cluster file");
+    options_.cluster = file;
+    return absl::OkStatus();
+  }
+
   absl::Status TakeFile(const std::optional<std::string>& file) {
     if (!file.has_value() || file->empty()) {
       return absl::InvalidArgumentError("-f wants a file of commands, or - for standard input");
@@ -132,6 +141,7 @@ std::vector<std::string> ArgumentsOf(const Options& options) {
   if (!options.metadata.empty()) {
     arguments.push_back("--metadata=" + absl::StrJoin(options.metadata, ","));
   }
+  if (!options.cluster.empty()) arguments.push_back("--cluster=" + options.cluster);
   if (options.form == Form::kJson) arguments.emplace_back("-j");
   if (options.form == Form::kCsv) arguments.emplace_back("-c");
   if (options.form == Form::kRaw) arguments.emplace_back("-r");
@@ -145,6 +155,9 @@ const std::vector<OptionText>& OptionTexts() {
       {"--metadata=HOST:PORT[,HOST:PORT]",
        "Where metadata listens; else what STORPOOL_METADATA says in the environment or in "
        "/etc/storpool.conf, else 127.0.0.1:7480."},
+      {"--cluster=FILE",
+       "The cluster file, which is the key to a locked cluster; else STORPOOL_TOKEN, "
+       "STORPOOL_CLUSTER, or the file of this machine's daemons, if you may read it."},
       {"-j",
        "JSON: {\"generation\": N, \"data\": ...}, or {\"error\": {\"name\", \"descr\", "
        "\"transient\"}}."},

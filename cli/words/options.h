@@ -12,6 +12,8 @@ namespace storpool::cli {
 
 struct Options {
   std::vector<std::string> metadata;  // addresses, tried in turn
+  bool names_metadata = false;        // they are not those of the settings
+  std::string cluster;                // the cluster file; empty: none was named
   Form form = Form::kPeople;
   bool batch = false;
   bool watch = false;

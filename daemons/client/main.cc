@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/embed/client_server.h"
+#include "lib/embed/encryption.h"
 #include "lib/embed/program.h"
 #include "lib/env/posix/file_log.h"
 
@@ -17,15 +18,19 @@ ABSL_FLAG(
     std::string, nbd, "127.0.0.1:10809",
     "address to export volumes at, the one that others use: attach says it; whoever reaches it "
     "may read and write what is attached here; port 0: any");
-ABSL_FLAG(std::string, nbd_tls, "",
-          "secures NBD by TLS, and refuses who has none: a folder with server-cert.pem, "
-          "server-key.pem and, if clients need a certificate, too, ca-cert.pem; or a file of keys, "
-          "NAME:HEX a line, as psktool makes it");
+ABSL_FLAG(
+    std::string, nbd_tls, "",
+    "secures NBD by TLS, and refuses who has none. cluster: by the cluster's authority, "
+    "'storpoolctl access certificate' makes what clients need; or a folder with server-cert.pem, "
+    "server-key.pem and, if clients need a certificate, too, ca-cert.pem; or a file of keys, "
+    "NAME:HEX a line, as psktool makes it");
 ABSL_FLAG(
     std::string, devices, "none",
     "auto: volumes are also block devices of this machine, /dev/storpool/NAME, if its kernel "
     "has a driver for them and this process may use it; nbd, ublk: by that driver; none: they "
     "are not");
+ABSL_FLAG(std::string, encryption, "auto", storpool::embed::kEncryptionHelp);
+ABSL_FLAG(std::string, authority, "", storpool::embed::kAuthorityHelp);
 ABSL_FLAG(std::string, log_level, "info", "debug, info, warning or error");
 
 namespace {
@@ -54,6 +59,8 @@ absl::StatusOr<storpool::embed::ClientServerOptions> Options() {
   options.nbd = absl::GetFlag(FLAGS_nbd);
   options.nbd_tls = absl::GetFlag(FLAGS_nbd_tls);
   options.devices = absl::GetFlag(FLAGS_devices);
+  options.encryption = absl::GetFlag(FLAGS_encryption);
+  options.authority = absl::GetFlag(FLAGS_authority);
   return options;
 }
 

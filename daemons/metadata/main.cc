@@ -10,12 +10,20 @@
 
 ABSL_FLAG(std::string, folder, "", "folder made by 'storpoolctl metadata init'");
 ABSL_FLAG(std::string, listen, std::string(storpool::embed::kMetadataAddress),
-          "address for nodes, clients and storpoolctl, the one that others use; it asks for no "
-          "password: only on a network that you trust; port 0: any");
+          "address for nodes, clients and storpoolctl, the one that others use; port 0: any");
+ABSL_FLAG(std::string, names, "",
+          "HOST[,HOST...]: by which holders of tokens call this daemon, beside the name and the "
+          "addresses of this machine; they stand in its certificate");
+ABSL_FLAG(
+    std::string, certificate, "",
+    "PEM file, read anew when it changes: a certificate of your own for --listen, in place of "
+    "one of the cluster's authority");
+ABSL_FLAG(std::string, key, "", "PEM file: the key of --certificate");
 ABSL_FLAG(std::string, http, "",
           "address of the JSON API; port 0: any; none: no API; unless given: 127.0.0.1:81, or "
           "127.0.0.1:7481 for a user who may not have port 81");
-ABSL_FLAG(std::string, http_certificate, "", "PEM file: the JSON API speaks TLS");
+ABSL_FLAG(std::string, http_certificate, "",
+          "PEM file: the JSON API speaks TLS; cluster: with the certificate of --listen");
 ABSL_FLAG(std::string, http_key, "", "PEM file: the key of --http_certificate");
 ABSL_FLAG(std::string, floating_address, "",
           "ADDRESS/BITS[@INTERFACE], such as 10.0.0.9/24, the same for all daemons of metadata: "
@@ -59,6 +67,9 @@ int main(int argc, char** argv) {
             ending.Fail(absl::StrCat(kProgram, " ends: ", std::string(why.message())));
           },
       .floating_address = absl::GetFlag(FLAGS_floating_address),
+      .certificate = absl::GetFlag(FLAGS_certificate),
+      .key = absl::GetFlag(FLAGS_key),
+      .names = storpool::embed::SplitPaths(absl::GetFlag(FLAGS_names)),
   };
   const bool http_by_default = options.http.empty();
   if (http_by_default) options.http = kHttpAddress;

@@ -4,6 +4,7 @@
 #include "absl/flags/flag.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/embed/encryption.h"
 #include "lib/embed/node_server.h"
 #include "lib/embed/program.h"
 #include "lib/env/posix/file_log.h"
@@ -27,6 +28,8 @@ ABSL_FLAG(bool, never_paused, false,
           "this machine is virtual, and is never paused: no live migration, no snapshot of its "
           "memory. Small reads get faster, since the other mirrors need not confirm them; if it is "
           "paused all the same, some may return old data for a moment");
+ABSL_FLAG(std::string, encryption, "auto", storpool::embed::kEncryptionHelp);
+ABSL_FLAG(std::string, authority, "", storpool::embed::kAuthorityHelp);
 ABSL_FLAG(std::string, log_level, "info", "debug, info, warning or error");
 
 namespace {
@@ -57,6 +60,8 @@ absl::StatusOr<storpool::embed::NodeServerOptions> Options() {
   options.listen = absl::GetFlag(FLAGS_listen);
   options.disks = storpool::embed::SplitPaths(absl::GetFlag(FLAGS_disks));
   options.never_paused = absl::GetFlag(FLAGS_never_paused);
+  options.encryption = absl::GetFlag(FLAGS_encryption);
+  options.authority = absl::GetFlag(FLAGS_authority);
   return options;
 }
 

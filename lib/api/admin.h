@@ -8,6 +8,7 @@
 // metadata only; `done` may be called from within the call.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -19,6 +20,7 @@
 #include "lib/api/commands.h"
 #include "lib/api/done.h"
 #include "lib/env/clock.h"
+#include "lib/env/entropy.h"
 #include "lib/metadata/state/change_history.h"
 #include "lib/metadata/state/errors.h"
 #include "storpool/v1/admin.pb.h"
@@ -47,6 +49,9 @@ class Admin final : public Commands {
     std::string version;
     // Those that share its log, which outlive the Admin; nullptr: it has its log for itself.
     MetadataGroup* group = nullptr;
+    env::Entropy* entropy = nullptr;  // for tokens; outlives the Admin
+    // What its operator should know of its doors, if it has any.
+    std::function<std::vector<std::string>()> door_warnings = nullptr;
   };
 
   // `leader` and `clock` outlive the Admin.
@@ -110,6 +115,12 @@ class Admin final : public Commands {
   void Call(const KeyValueBucketsRequest& request, Done<KeyValueBucketsAnswer> done);
   void Call(const KeyValueReadRequest& request, Done<KeyValueReadAnswer> done);
   void Call(const KeyValueChangeRequest& request, Done<KeyValueChangeAnswer> done);
+
+  void Call(const AccessStatusRequest& request, Done<AccessStatusAnswer> done);
+  void Call(const AccessLockRequest& request, Done<ChangeAnswer> done);
+  void Call(const TokenListRequest& request, Done<TokenListAnswer> done);
+  void Call(const TokenCreateRequest& request, Done<TokenCreateAnswer> done);
+  void Call(const TokenDeleteRequest& request, Done<ChangeAnswer> done);
 
   void Call(const ClusterLevelRequest& request, Done<ClusterLevelAnswer> done);
   void Call(const ClusterLevelRaiseRequest& request, Done<ChangeAnswer> done);

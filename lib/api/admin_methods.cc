@@ -4,6 +4,8 @@
 #include <string>
 #include <string_view>
 
+#include "absl/strings/ascii.h"
+
 namespace storpool::api {
 
 bool OnlyAsks(const google::protobuf::Message& request) {
@@ -13,6 +15,11 @@ bool OnlyAsks(const google::protobuf::Message& request) {
   const std::string& name = request.GetDescriptor()->name();
   return std::ranges::any_of(kQuestions,
                              [&name](std::string_view end) { return name.ends_with(end); });
+}
+
+std::string NameOfRole(AccessRole role) {
+  const std::string& name = AccessRole_Name(role);
+  return absl::AsciiStrToLower(name.substr(name.rfind('_') + 1));
 }
 
 }  // namespace storpool::api

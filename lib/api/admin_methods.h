@@ -2,6 +2,7 @@
 // who calls a command, serves it or fakes it lists the methods a second time.
 #pragma once
 
+#include <string>
 #include <utility>
 
 #include "storpool/v1/admin.pb.h"
@@ -19,5 +20,8 @@ using AnswerOf = decltype(AnswerTo(std::declval<const Request&>()));
 // Whether a request changes nothing, which its name says (VolumeList, DiskInfo...): it may be sent
 // again when its answer was lost. Any other may have been carried out by then.
 bool OnlyAsks(const google::protobuf::Message& request);
+
+// "read", "operate", "admin".
+std::string NameOfRole(AccessRole role);
 
 }  // namespace storpool::api

@@ -15,7 +15,8 @@ TEST(OnlyAsks, HoldsForAllButChanges) {
   if (!OnlyAsks(Request::default_instance())) changes.insert(#name);
 #include "storpool/v1/admin_methods.inc"
 #undef SP_ADMIN_METHOD
-  EXPECT_EQ(changes, (std::set<std::string>{"AlarmClear",
+  EXPECT_EQ(changes, (std::set<std::string>{"AccessLock",
+                                            "AlarmClear",
                                             "Attach",
                                             "AttachReconnect",
                                             "ClusterLevelRaise",
@@ -36,6 +37,8 @@ TEST(OnlyAsks, HoldsForAllButChanges) {
                                             "TemplateCreate",
                                             "TemplateDelete",
                                             "TemplateUpdate",
+                                            "TokenCreate",
+                                            "TokenDelete",
                                             "VolumeCreate",
                                             "VolumeDelete",
                                             "VolumeFreeze",

@@ -4,11 +4,13 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/client/client.h"
+#include "lib/embed/encryption.h"
 #include "lib/embed/exports.h"
 #include "lib/embed/program.h"
 #include "lib/embed/reactor_thread.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/env/posix/posix_network.h"
+#include "lib/env/tls/identity.h"
 #include "lib/env/tls/tls_network.h"
 #include "lib/frontends/kernel/choice.h"
 #include "lib/frontends/kernel/linux/open_driver.h"
@@ -40,20 +42,25 @@ class ClientServer::Impl {
 
  private:
   absl::Status StartOnReactor() {
+    const absl::StatusOr<Encryption> encryption = ParseEncryption(options_.encryption);
+    if (!encryption.ok()) return encryption.status();
+    const auto key = MemberKey(options_.cluster, *encryption, options_.authority);
+    if (!key.ok()) return key.status();
     env::PosixReactor& reactor = thread_.reactor();
     network_ = std::make_unique<env::PosixNetwork>(reactor);
+    data_network_ = DataNetwork(*network_, options_.cluster, *encryption);
     const absl::StatusOr<kernel::Wish> devices = kernel::WishFor(options_.devices);
     if (!devices.ok()) return devices.status();
     if (*devices != kernel::Wish::kNone) OpenDriver(*devices);
     exports_ = std::make_unique<Exports>(options_, reactor, reactor.pool(), driver_.get());
     if (!options_.nbd.empty()) {
       const bool secured = !options_.nbd_tls.empty();
-      if (secured) tls_network_ = std::make_unique<env::TlsNetwork>(*network_, options_.nbd_tls);
+      if (secured) SP_RETURN_IF_ERROR(SecureNbd());
       env::Network& network = secured ? static_cast<env::Network&>(*tls_network_) : *network_;
       SP_RETURN_IF_ERROR(exports_->server().Listen(network, options_.nbd, secured));
       nbd_address_ = exports_->server().address();
     }
-    metadata_ = std::make_unique<rpc::ControlLink>(reactor, *options_.log, options_.metadata);
+    metadata_ = std::make_unique<rpc::ControlLink>(reactor, *options_.log, options_.metadata, *key);
     const client::ClientOptions options{
         .id = options_.id,
         .name =
@@ -63,9 +70,32 @@ class ClientServer::Impl {
         .nbd_address = nbd_address_,
         .version = std::string(kVersion),
     };
-    client_ = std::make_unique<client::Client>(options, reactor, *network_, entropy_, *options_.log,
-                                               reactor.pool(), *metadata_, *exports_);
+    client_ =
+        std::make_unique<client::Client>(options, reactor, *data_network_, entropy_, *options_.log,
+                                         reactor.pool(), *metadata_, *exports_);
     client_->Start();
+    return absl::OkStatus();
+  }
+
+  absl::StatusOr<env::CredentialsSource> CredentialsOfCluster() const {
+    const Digest key = SecretKey(options_.cluster.secret);
+    const auto certificate = env::ServerCertificate::Make(
+        {.secret_key = key,
+         .name = absl::StrCat("client ", options_.id.value(), " of ", options_.cluster.name),
+         .log = options_.log});
+    if (!certificate.ok()) return certificate.status();
+    return [made = env::TlsCredentials::Showing(*certificate, env::DoorAuthority(key))] {
+      return made;
+    };
+  }
+
+  absl::Status SecureNbd() {
+    const absl::StatusOr<env::CredentialsSource> credentials =
+        options_.nbd_tls == "cluster" ? CredentialsOfCluster()
+                                      : env::CredentialsAt(options_.nbd_tls);
+    if (!credentials.ok()) return credentials.status();
+    tls_network_ = std::make_unique<env::TlsNetwork>(*network_, *credentials,
+                                                     env::TlsStream::Begins::kWhenTold);
     return absl::OkStatus();
   }
 
@@ -103,6 +133,7 @@ class ClientServer::Impl {
   ReactorThread thread_;
   // On the reactor.
   std::unique_ptr<env::PosixNetwork> network_;
+  std::unique_ptr<env::Network> data_network_;    // the same, with encryption
   std::unique_ptr<env::TlsNetwork> tls_network_;  // the same, for NBD
   std::unique_ptr<kernel::Driver> driver_;        // nullptr: no block devices
   std::unique_ptr<Exports> exports_;

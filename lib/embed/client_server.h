@@ -32,11 +32,15 @@ struct ClientServerOptions {
   // Not empty: NBD is secured by TLS, and clients without it are refused. A folder with
   // server-cert.pem, server-key.pem and, if clients have to show a certificate, too, the
   // ca-cert.pem that signs these; or a file of keys, "NAME:HEX" a line. Read anew for each
-  // connection.
+  // connection. "cluster": both sides have certificates of the cluster's authority.
   std::string nbd_tls;
   // "auto": volumes are block devices of this machine, too, /dev/storpool/NAME, if it can have
   // some; else the log says why not. "nbd", "ublk": by that driver of Linux. "none": they are not.
   std::string devices = "none";
+  // "auto", "control", "data" or "strict" (docs/access.md).
+  std::string encryption = "auto";
+  // A file in PEM form: who has signed metadata's own certificate. Empty: the cluster's authority.
+  std::string authority = "";
 };
 
 class ClientServer {

@@ -22,6 +22,8 @@ namespace {
 
 constexpr size_t kSecretBytes = 32;
 constexpr size_t kFileBytesMax = 4096;
+// Versions of RFC 9562: 4 is random, 8 is for a meaning of one's own.
+constexpr uint8_t kUuidRandom = 0x40, kUuidOfLocked = 0x80;
 
 bool FromHex(std::string hex, size_t bytes, std::string& out) {
   if (hex.size() != 2 * bytes) return false;
@@ -48,6 +50,8 @@ absl::Status WriteDurably(int fd, const std::string& text, const std::string& pa
 }
 
 }  // namespace
+
+bool WasMadeLocked(const ClusterFile& file) { return (file.uuid[6] & 0xf0) == kUuidOfLocked; }
 
 std::string FormatUuid(const ClusterUuid& uuid) {
   const std::string hex = absl::BytesToHexString(
@@ -129,11 +133,12 @@ absl::StatusOr<ClusterFile> LoadClusterFile(const std::string& path) {
 }
 
 absl::StatusOr<ClusterFile> CreateClusterFile(const std::string& path, const std::string& name,
-                                              env::Entropy& entropy) {
+                                              env::Entropy& entropy, Doors doors) {
   if (absl::Status status = model::ValidateClusterName(name); !status.ok()) return status;
   ClusterFile file{.name = name, .secret = std::string(kSecretBytes, '\0')};
   entropy.Fill(file.uuid);
-  file.uuid[6] = static_cast<uint8_t>((file.uuid[6] & 0x0f) | 0x40);  // RFC 4122: random
+  const uint8_t version = doors == Doors::kLocked ? kUuidOfLocked : kUuidRandom;
+  file.uuid[6] = static_cast<uint8_t>((file.uuid[6] & 0x0f) | version);
   file.uuid[8] = static_cast<uint8_t>((file.uuid[8] & 0x3f) | 0x80);
   entropy.Fill({reinterpret_cast<uint8_t*>(file.secret.data()), file.secret.size()});
   const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);

@@ -24,6 +24,13 @@ struct ClusterFile {
   std::string secret;  // as bytes; SecretKey (lib/base/digest.h) makes the key of proofs from it
 };
 
+// How a cluster begins (docs/access.md). One that is unlocked takes programs of all releases.
+enum class Doors { kLocked, kUnlocked };
+
+// Its uuid says so, where older programs read past it: they get as far as metadata, which tells
+// them why they are refused.
+bool WasMadeLocked(const ClusterFile& file);
+
 std::string FormatUuid(const ClusterUuid& uuid);
 std::string FormatClusterFile(const ClusterFile& file);
 // kInvalidArgument names `path` and the line that is wrong.
@@ -34,6 +41,6 @@ absl::StatusOr<ClusterFile> LoadClusterFile(const std::string& path);
 // A new cluster of that name, with a uuid and a secret of its own. kAlreadyExists if there is such
 // a file. Durable when it returns.
 absl::StatusOr<ClusterFile> CreateClusterFile(const std::string& path, const std::string& name,
-                                              env::Entropy& entropy);
+                                              env::Entropy& entropy, Doors doors = Doors::kLocked);
 
 }  // namespace storpool::embed

@@ -3,12 +3,15 @@
 #include <grpcpp/ext/proto_server_reflection_plugin.h>
 #include <grpcpp/grpcpp.h>
 #include <grpcpp/health_check_service_interface.h>
+#include <grpcpp/server_posix.h>
+#include <grpcpp/support/server_interceptor.h>
 
 #include <chrono>
 #include <mutex>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
+#include "absl/strings/match.h"
+#include "lib/base/check.h"
 
 namespace storpool::embed {
 namespace {
@@ -27,38 +30,83 @@ void EnablePlugins() {
   });
 }
 
-}  // namespace
+namespace hooks = grpc::experimental;
 
-absl::StatusOr<std::unique_ptr<GrpcServer>> GrpcServer::Start(
-    const std::string& address, const std::vector<grpc::Service*>& services) {
+// gRPC serves reflection by itself: all that can be done to a stranger's call is to cancel it.
+class ReflectionGuard final : public hooks::ServerInterceptorFactoryInterface {
+ public:
+  explicit ReflectionGuard(GrpcServer::Options options) : options_(std::move(options)) {}
+
+  hooks::Interceptor* CreateServerInterceptor(hooks::ServerRpcInfo* call) override {
+    if (!absl::StartsWith(call->method(), "/grpc.reflection.")) return nullptr;
+    return new OfCall(options_, *call->server_context());
+  }
+
+ private:
+  class OfCall final : public hooks::Interceptor {
+   public:
+    OfCall(const GrpcServer::Options& options, grpc::ServerContextBase& context)
+        : options_(options), context_(context) {}
+
+    void Intercept(hooks::InterceptorBatchMethods* batch) override {
+      if (batch->QueryInterceptionHookPoint(
+              hooks::InterceptionHookPoints::POST_RECV_INITIAL_METADATA) &&
+          !options_.may_reflect(*options_.doorman->Identify(context_))) {
+        context_.TryCancel();
+      }
+      batch->Proceed();
+    }
+
+   private:
+    const GrpcServer::Options& options_;
+    grpc::ServerContextBase& context_;
+  };
+
+  const GrpcServer::Options options_;
+};
+
+std::unique_ptr<grpc::Server> Build(const GrpcServer::Options& options) {
   EnablePlugins();
   grpc::ServerBuilder builder;
-  int port = 0;
-  // Two servers on one port would each get half of the calls.
-  builder.AddChannelArgument(GRPC_ARG_ALLOW_REUSEPORT, 0);
   // The streams here carry small messages; probing their bandwidth would double the packets.
   builder.AddChannelArgument(GRPC_ARG_HTTP2_BDP_PROBE, 0);
   builder.SetMaxReceiveMessageSize(kMessageBytesMax);
-  builder.AddListeningPort(address, grpc::InsecureServerCredentials(), &port);
-  for (grpc::Service* service : services) builder.RegisterService(service);
+  std::vector<std::unique_ptr<hooks::ServerInterceptorFactoryInterface>> guards;
+  guards.push_back(std::make_unique<ReflectionGuard>(options));
+  builder.experimental().SetInterceptorCreators(std::move(guards));
+  for (grpc::Service* service : options.services) builder.RegisterService(service);
   std::unique_ptr<grpc::Server> server = builder.BuildAndStart();
-  if (server == nullptr || port == 0) {
-    return absl::UnavailableError(
-        absl::StrCat("cannot listen on ", address,
-                     ": the port is in use or the address is not of this machine; choose another "
-                     "--listen, or stop the process that holds it"));
-  }
-  const std::string host = address.substr(0, address.rfind(':'));
-  return std::unique_ptr<GrpcServer>(
-      new GrpcServer(std::move(server), absl::StrCat(host, ":", port)));
+  SP_CHECK(server != nullptr);  // It has no port of its own that could fail.
+  return server;
 }
 
-GrpcServer::GrpcServer(std::unique_ptr<grpc::Server> server, std::string address)
-    : server_(std::move(server)), address_(std::move(address)) {}
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<GrpcServer>> GrpcServer::Start(const Options& options) {
+  std::unique_ptr<GrpcServer> made(new GrpcServer(Build(options)));
+  const auto serve = [server = made->server_.get(), doorman = options.doorman](
+                         int fd, const rpc::Doorman::Connection& connection) {
+    doorman->OnConnection(fd, connection);
+    grpc::AddInsecureChannelFromFd(server, fd);
+  };
+  absl::StatusOr<std::string> address;
+  made->thread_.Run([&] {
+    made->gate_ = std::make_unique<rpc::Gate>(made->thread_.reactor(), options.certificate,
+                                              *options.refusals, serve);
+    address = made->gate_->Listen(options.address);
+  });
+  if (!address.ok()) return address.status();
+  made->address_ = *std::move(address);
+  return made;
+}
+
+GrpcServer::GrpcServer(std::unique_ptr<grpc::Server> server) : server_(std::move(server)) {}
 
 GrpcServer::~GrpcServer() {
+  thread_.Run([this] { gate_->Shut(); });
   server_->Shutdown(std::chrono::system_clock::now() + kGrace);
   server_->Wait();
+  thread_.Run([this] { gate_.reset(); });
 }
 
 }  // namespace storpool::embed

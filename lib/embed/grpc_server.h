@@ -1,11 +1,15 @@
-// A gRPC server on one address, with health checks and reflection.
+// A gRPC server behind a gate (lib/rpc/gate.h), which has a thread of its own. Anybody may ask for
+// its health; reflection is for who is let in.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "lib/embed/reactor_thread.h"
+#include "lib/rpc/gate.h"
 
 namespace grpc {
 class Server;
@@ -16,10 +20,19 @@ namespace storpool::embed {
 
 class GrpcServer {
  public:
-  // `address` is "host:port", port 0 for any. The services outlive the server. Errors name the
-  // address and the way out.
-  static absl::StatusOr<std::unique_ptr<GrpcServer>> Start(
-      const std::string& address, const std::vector<grpc::Service*>& services);
+  // What they point to outlives the server.
+  struct Options {
+    std::string address;  // "host:port", port 0 for any
+    std::vector<grpc::Service*> services;
+    std::shared_ptr<env::ServerCertificate> certificate;
+    rpc::Doorman* doorman = nullptr;
+    // On a thread of gRPC; may block.
+    std::function<bool(const metadata::Visitor& visitor)> may_reflect;
+    env::LogSink* refusals = nullptr;
+  };
+
+  // Errors name the address and the way out.
+  static absl::StatusOr<std::unique_ptr<GrpcServer>> Start(const Options& options);
   // Breaks the streams that stand and waits for gRPC's threads.
   ~GrpcServer();
 
@@ -27,10 +40,12 @@ class GrpcServer {
   const std::string& address() const { return address_; }
 
  private:
-  GrpcServer(std::unique_ptr<grpc::Server> server, std::string address);
+  explicit GrpcServer(std::unique_ptr<grpc::Server> server);
 
-  std::unique_ptr<grpc::Server> server_;
-  const std::string address_;
+  const std::unique_ptr<grpc::Server> server_;
+  std::string address_;
+  ReactorThread thread_;
+  std::unique_ptr<rpc::Gate> gate_;  // on that thread
 };
 
 }  // namespace storpool::embed

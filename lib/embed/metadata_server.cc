@@ -1,23 +1,20 @@
 #include "lib/embed/metadata_server.h"
 
+#include <algorithm>
+#include <filesystem>
 #include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/unanswered.h"
-#include "lib/embed/grpc_server.h"
 #include "lib/embed/leader_address.h"
+#include "lib/embed/metadata_doors.h"
 #include "lib/embed/metadata_store.h"
 #include "lib/embed/program.h"
 #include "lib/embed/reactor_thread.h"
 #include "lib/embed/sharing/metadata_log.h"
-#include "lib/embed/token_file.h"
 #include "lib/env/posix/posix_entropy.h"
-#include "lib/http/json_api.h"
-#include "lib/http/server.h"
 #include "lib/metadata/daemon/daemon.h"
-#include "lib/rpc/admin_service.h"
-#include "lib/rpc/control_service.h"
 #include "lib/rpc/leader_commands.h"
 
 namespace storpool::embed {
@@ -27,9 +24,7 @@ class MetadataServer::Impl {
   explicit Impl(const MetadataServerOptions& options) : options_(options) {}
 
   ~Impl() {
-    floating_http_.reset();
-    http_.reset();
-    server_.reset();  // no call comes any more; its last posts run before what follows
+    if (doors_ != nullptr) doors_->Shut();  // their last posts run before what follows
     thread_.Run([this] {
       floating_.reset();
       daemon_.reset();
@@ -47,17 +42,10 @@ class MetadataServer::Impl {
     const absl::Status opened = thread_.Await<absl::Status>(
         [this](absl::AnyInvocable<void(absl::Status)> done) { done(StartDaemon()); });
     SP_RETURN_IF_ERROR(opened);
-    control_ = std::make_unique<rpc::ControlService>(thread_.reactor(), daemon_->door());
-    // The address may hold port 0: the daemon is told the real one when it is known.
-    commands_ = std::make_unique<rpc::AdminService>(thread_.reactor(), daemon_->commands());
-    auto server = GrpcServer::Start(options_.listen, {control_.get(), commands_.get()});
-    if (!server.ok()) return server.status();
-    server_ = *std::move(server);
-    thread_.Run([this] { daemon_->set_address(server_->address()); });
-    return options_.http.empty() ? absl::OkStatus() : StartHttp();
+    return doors_->Open(floating_address_);
   }
-  const std::string& address() const { return server_->address(); }
-  std::string http_address() const { return http_ == nullptr ? "" : http_->address(); }
+  const std::string& address() const { return doors_->address(); }
+  std::string http_address() const { return doors_->http_address(); }
 
   absl::Status WaitForServices(const Services& wanted) {
     return thread_.Await<absl::Status>([&](absl::AnyInvocable<void(absl::Status)> done) {
@@ -80,36 +68,20 @@ class MetadataServer::Impl {
   }
 
  private:
-  absl::Status StartHttp() {
-    env::PosixEntropy entropy;
-    absl::StatusOr<std::string> token = TakeToken(options_.folder, entropy);
-    if (!token.ok()) return token.status();
-    http::JsonApi::Identity identity{*std::move(token), ""};
-    thread_.Run([&] { identity.cluster = daemon_->state().cluster().name(); });
-    if (identity.cluster.empty()) {  // it is yet to take the state of another daemon
-      const absl::StatusOr<ClusterFile> file = LoadClusterFile(ClusterFilePath(options_.folder));
-      if (!file.ok()) return file.status();
-      identity.cluster = file->name;
+  absl::StatusOr<MetadataDoors::Cluster> ClusterOfDaemon() const {
+    std::error_code ignored;
+    const std::string path = std::filesystem::absolute(ClusterFilePath(options_.folder), ignored);
+    const metadata::ClusterRecord& record = daemon_->state().cluster();
+    Digest key;
+    if (record.secret().size() == key.size()) {
+      std::ranges::copy(record.secret(), key.begin());
+      return MetadataDoors::Cluster{record.name(), {key, record.uuid(), path}};
     }
-    json_api_ = std::make_unique<http::JsonApi>(thread_.reactor(), daemon_->commands(),
-                                                std::move(identity));
-    http::ServerOptions options;
-    options.listen = options_.http;
-    options.listen_ahead = floating_address_.has_value() && IsAt(options_.http, *floating_address_);
-    options.certificate_file = options_.http_certificate;
-    options.key_file = options_.http_key;
-    options.admit = [this](const http::Head& head) { return json_api_->Admit(head); };
-    options.handle = [this](http::Request request, http::Reply reply) {
-      json_api_->Handle(std::move(request), std::move(reply));
-    };
-    options.log = options_.log;
-    auto server = http::Server::Start(options);
-    if (!server.ok()) return server.status();
-    http_ = *std::move(server);
-    if (floating_address_.has_value()) {
-      floating_http_ = ServeAt(*floating_address_, http_->address(), std::move(options));
-    }
-    return absl::OkStatus();
+    // It is yet to take the state of another daemon.
+    const absl::StatusOr<ClusterFile> file = LoadClusterFile(path);
+    if (!file.ok()) return file.status();
+    return MetadataDoors::Cluster{
+        file->name, {SecretKey(file->secret), {file->uuid.begin(), file->uuid.end()}, path}};
   }
 
   void OnFailure(const absl::Status& why) {
@@ -118,6 +90,35 @@ class MetadataServer::Impl {
   }
 
   void Say(const std::string& text) { options_.log->Log(env::LogLevel::kInfo, "metadata", text); }
+
+  absl::Status MakeDaemon() {
+    env::PosixReactor& reactor = thread_.reactor();
+    metadata::Daemon::Settings settings;
+    // How long snapshots live is remembered by who leads all the time.
+    if (log_->group() == nullptr) settings.leader.own_store = &store_->daemon();
+    settings.self.version = kVersion;
+    settings.self.group = log_->group();
+    settings.self.entropy = &entropy_;
+    settings.self.door_warnings = [this] { return doors_->Warnings(); };
+    rpc::Key key;
+    if (log_->group() != nullptr) {
+      const absl::StatusOr<ClusterFile> file = LoadClusterFile(ClusterFilePath(options_.folder));
+      if (!file.ok()) return file.status();
+      settings.cluster.assign(file->uuid.begin(), file->uuid.end());
+      key = rpc::Key::OfMember(SecretKey(file->secret));
+      key.says = "storpool_metadata";
+    }
+    settings.elsewhere = [&reactor, key](const std::string& address) {
+      return std::make_unique<rpc::LeaderCommands>(reactor, address, key);
+    };
+    daemon_ = std::make_unique<metadata::Daemon>(reactor, store_->state(), log_->log(),
+                                                 *options_.log, std::move(settings));
+    SP_RETURN_IF_ERROR(daemon_->Start());
+    absl::StatusOr<MetadataDoors::Cluster> cluster = ClusterOfDaemon();
+    if (!cluster.ok()) return cluster.status();
+    doors_ = std::make_unique<MetadataDoors>(options_, *std::move(cluster), thread_, *daemon_);
+    return absl::OkStatus();
+  }
 
   absl::Status StartDaemon() {
     env::PosixReactor& reactor = thread_.reactor();
@@ -146,22 +147,7 @@ class MetadataServer::Impl {
                                  events);
     if (!log.ok()) return log.status();
     log_ = *std::move(log);
-    metadata::Daemon::Settings settings;
-    // How long snapshots live is remembered by who leads all the time.
-    if (log_->group() == nullptr) settings.leader.own_store = &store_->daemon();
-    settings.self.version = kVersion;
-    settings.self.group = log_->group();
-    settings.elsewhere = [&reactor](const std::string& address) {
-      return std::make_unique<rpc::LeaderCommands>(reactor, address);
-    };
-    if (log_->group() != nullptr) {
-      const absl::StatusOr<ClusterFile> file = LoadClusterFile(ClusterFilePath(options_.folder));
-      if (!file.ok()) return file.status();
-      settings.cluster.assign(file->uuid.begin(), file->uuid.end());
-    }
-    daemon_ = std::make_unique<metadata::Daemon>(reactor, store_->state(), log_->log(),
-                                                 *options_.log, std::move(settings));
-    SP_RETURN_IF_ERROR(daemon_->Start());
+    SP_RETURN_IF_ERROR(MakeDaemon());
     if (floating_address_.has_value()) {
       floating_ =
           MakeLeaderAddress(*floating_address_, reactor, log_->log(), *daemon_, *options_.log);
@@ -172,19 +158,14 @@ class MetadataServer::Impl {
 
   const MetadataServerOptions options_;
   std::optional<env::InterfaceAddress> floating_address_;
+  env::PosixEntropy entropy_;
   ReactorThread thread_;
   // On the reactor.
   std::unique_ptr<MetadataStore> store_;
   std::unique_ptr<MetadataLog> log_;
   std::unique_ptr<metadata::Daemon> daemon_;
   std::unique_ptr<env::FloatingAddress> floating_;
-  // gRPC.
-  std::unique_ptr<rpc::ControlService> control_;
-  std::unique_ptr<rpc::AdminService> commands_;
-  std::unique_ptr<GrpcServer> server_;
-  // HTTP.
-  std::unique_ptr<http::JsonApi> json_api_;
-  std::unique_ptr<http::Server> http_, floating_http_;
+  std::unique_ptr<MetadataDoors> doors_;
 };
 
 MetadataServer::MetadataServer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}

@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
@@ -27,6 +28,11 @@ struct MetadataServerOptions {
   // "10.0.0.9/24" or "10.0.0.9/24@eth1": whoever leads has this address on an interface of its
   // machine, and the JSON API listens there, too (leader_address.h). Empty: none.
   std::string floating_address = "";
+  // Files in PEM form, read anew when they change: shown at `listen` in place of a certificate of
+  // the cluster's authority. With "cluster" as `http_certificate` the JSON API shows the same.
+  std::string certificate = "", key = "";
+  // Hosts that the cluster's certificate is for, beside the name and addresses of this machine.
+  std::vector<std::string> names = {};
 };
 
 class MetadataServer {
@@ -52,7 +58,7 @@ class MetadataServer {
   absl::Status WaitForServices(const Services& wanted);
 
   // Runs an admin command (admin.proto) and waits for its answer. Any thread but the
-  // server's.
+  // server's. It passes no door: it needs no key, and is not in the audit log.
   //   metadata->Call<VolumeCreateAnswer>(request)
   template <class Answer, class Request>
   absl::StatusOr<Answer> Call(const Request& request) {

@@ -60,10 +60,10 @@ absl::Status BeginTermAnew(env::KeyValueStore& store) {
 
 // The cluster file of the folder, made unless it is there.
 absl::StatusOr<ClusterFile> TakeClusterFile(const std::string& folder, const std::string& name,
-                                            env::Entropy& entropy) {
+                                            env::Entropy& entropy, Doors doors) {
   const std::string path = ClusterFilePath(folder);
   absl::StatusOr<ClusterFile> there = LoadClusterFile(path);
-  if (absl::IsNotFound(there.status())) return CreateClusterFile(path, name, entropy);
+  if (absl::IsNotFound(there.status())) return CreateClusterFile(path, name, entropy, doors);
   if (there.ok() && there->name != name) {
     return absl::AlreadyExistsError(absl::StrCat(path, " is of the cluster ", there->name, ", not ",
                                                  name, "; name another folder"));
@@ -71,8 +71,21 @@ absl::StatusOr<ClusterFile> TakeClusterFile(const std::string& folder, const std
   return there;
 }
 
-// The first entry of the log, applied and durable.
-absl::Status ProposeInit(const std::string& path, const ClusterFile& cluster) {
+std::vector<metadata::Command> FirstCommands(const ClusterFile& cluster, Doors doors) {
+  std::vector<metadata::Command> commands;
+  metadata::InitCluster& init = *commands.emplace_back().mutable_init();
+  init.set_uuid(cluster.uuid.data(), cluster.uuid.size());
+  init.set_name(cluster.name);
+  init.set_secret(std::string(AsText(SecretKey(cluster.secret))));
+  if (doors == Doors::kLocked) {
+    commands.emplace_back().mutable_raise_cluster_level()->set_to(model::kClusterLevelMax);
+    commands.emplace_back().mutable_lock();
+  }
+  return commands;
+}
+
+// The first entries of the log, applied and durable.
+absl::Status ProposeInit(const std::string& path, const std::vector<metadata::Command>& commands) {
   env::PosixReactor reactor;
   auto database = OpenDatabase(path, IfMissing::kCreate);
   if (!database.ok()) return database.status();
@@ -85,20 +98,18 @@ absl::Status ProposeInit(const std::string& path, const ClusterFile& cluster) {
   SP_RETURN_IF_ERROR(replica.Start([] {}));  // there is no gap in a log without entries
   metadata::Leader leader(reactor, replica, **log, *sink);
   SP_RETURN_IF_ERROR(leader.Start());
-  metadata::Command command;
-  metadata::InitCluster& init = *command.mutable_init();
-  init.set_uuid(cluster.uuid.data(), cluster.uuid.size());
-  init.set_name(cluster.name);
-  init.set_secret(std::string(AsText(SecretKey(cluster.secret))));
-  std::optional<absl::Status> done;
-  leader.Propose(std::move(command), [&done](absl::StatusOr<metadata::CommandResult> result) {
-    done = result.status();
-  });
-  if (!reactor.RunUntil([&done] { return done.has_value(); }, kPatience)) {
-    return absl::DeadlineExceededError(
-        absl::StrCat(path, " does not answer; look at the system's log"));
+  for (const metadata::Command& command : commands) {
+    std::optional<absl::Status> done;
+    leader.Propose(command, [&done](absl::StatusOr<metadata::CommandResult> result) {
+      done = result.status();
+    });
+    if (!reactor.RunUntil([&done] { return done.has_value(); }, kPatience)) {
+      return absl::DeadlineExceededError(
+          absl::StrCat(path, " does not answer; look at the system's log"));
+    }
+    SP_RETURN_IF_ERROR(*done);
   }
-  return *done;
+  return absl::OkStatus();
 }
 
 // The state is made of the log, so it is never ahead of it.
@@ -221,14 +232,14 @@ absl::StatusOr<std::unique_ptr<MetadataStore>> OpenMetadataStore(
 }
 
 absl::StatusOr<ClusterFile> InitMetadata(const std::string& folder, const std::string& cluster_name,
-                                         env::Entropy& entropy) {
+                                         env::Entropy& entropy, Doors doors) {
   SP_RETURN_IF_ERROR(CheckNoStore(folder));
   SP_RETURN_IF_ERROR(MakeFolder(folder));
-  absl::StatusOr<ClusterFile> cluster = TakeClusterFile(folder, cluster_name, entropy);
+  absl::StatusOr<ClusterFile> cluster = TakeClusterFile(folder, cluster_name, entropy, doors);
   if (!cluster.ok()) return cluster;
   const absl::StatusOr<std::string> store = BeginStore(folder);
   if (!store.ok()) return store.status();
-  SP_RETURN_IF_ERROR(ProposeInit(*store, *cluster));
+  SP_RETURN_IF_ERROR(ProposeInit(*store, FirstCommands(*cluster, doors)));
   SP_RETURN_IF_ERROR(FinishStore(folder));
   return cluster;
 }

@@ -68,7 +68,7 @@ absl::StatusOr<std::unique_ptr<MetadataStore>> OpenMetadataStore(
 // holds a cluster. A folder with the cluster file alone, left by an attempt that failed, is
 // finished with what that file says.
 absl::StatusOr<ClusterFile> InitMetadata(const std::string& folder, const std::string& cluster_name,
-                                         env::Entropy& entropy);
+                                         env::Entropy& entropy, Doors doors = Doors::kLocked);
 
 // Makes the store of `folder` from a backup, or from what is left in a damaged folder.
 // kAlreadyExists if there is one; a cluster file that is there must be that of the backup. The

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/embed/encryption.h"
 #include "lib/embed/program.h"
 #include "lib/embed/reactor_thread.h"
 #include "lib/env/posix/posix_clock.h"
@@ -77,6 +78,10 @@ class NodeServer::Impl {
   }
 
   absl::Status MakeParts() {
+    const absl::StatusOr<Encryption> encryption = ParseEncryption(options_.encryption);
+    if (!encryption.ok()) return encryption.status();
+    const auto key = MemberKey(options_.cluster, *encryption, options_.authority);
+    if (!key.ok()) return key.status();
     env::PosixReactor& reactor = thread_.reactor();
     node::NodeOptions options{
         .id = options_.id,
@@ -107,8 +112,9 @@ class NodeServer::Impl {
       }
     }
     network_ = std::make_unique<env::PosixNetwork>(reactor);
-    metadata_ = std::make_unique<rpc::ControlLink>(reactor, *options_.log, options_.metadata);
-    node_ = std::make_unique<node::Node>(std::move(options), reactor, *network_, entropy_,
+    data_network_ = DataNetwork(*network_, options_.cluster, *encryption);
+    metadata_ = std::make_unique<rpc::ControlLink>(reactor, *options_.log, options_.metadata, *key);
+    node_ = std::make_unique<node::Node>(std::move(options), reactor, *data_network_, entropy_,
                                          *options_.log, *metadata_);
     return absl::OkStatus();
   }
@@ -120,6 +126,7 @@ class NodeServer::Impl {
   ReactorThread thread_;
   // On the reactor.
   std::unique_ptr<env::PosixNetwork> network_;
+  std::unique_ptr<env::Network> data_network_;              // the same, with encryption
   std::vector<std::unique_ptr<env::PosixDevice>> devices_;  // as options_.disks; nullptr: missing
   std::unique_ptr<rpc::ControlLink> metadata_;
   std::unique_ptr<node::Node> node_;

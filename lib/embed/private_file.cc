@@ -61,4 +61,11 @@ absl::Status PrivateFile::Finish() {
   return SyncFolderOf(path_);
 }
 
+absl::Status WritePrivateFile(const std::string& path, std::string_view text) {
+  const auto file = PrivateFile::Begin(path);
+  if (!file.ok()) return file.status();
+  const absl::Status written = (*file)->Write(text);
+  return written.ok() ? (*file)->Finish() : written;
+}
+
 }  // namespace storpool::embed

@@ -38,4 +38,7 @@ class PrivateFile {
   bool finished_ = false;
 };
 
+// All of one at once.
+absl::Status WritePrivateFile(const std::string& path, std::string_view text);
+
 }  // namespace storpool::embed

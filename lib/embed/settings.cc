@@ -1,13 +1,13 @@
 #include "lib/embed/settings.h"
 
 #include <dirent.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <fstream>
 #include <iterator>
 #include <memory>
+
+#include "lib/env/posix/host.h"
 
 namespace storpool::embed {
 namespace {
@@ -27,7 +27,8 @@ std::vector<std::string> ConfFilesOf(const std::string& folder) {
 }  // namespace
 
 std::vector<std::string> SharedSettings() {
-  return {"SP_OURID", "STORPOOL_METADATA", "SP_CLI_PROMPT"};
+  return {"SP_OURID",       "STORPOOL_METADATA",  "SP_CLI_PROMPT",      "STORPOOL_CLUSTER",
+          "STORPOOL_TOKEN", "STORPOOL_AUTHORITY", "STORPOOL_ENCRYPTION"};
 }
 
 absl::StatusOr<FileSettings> LoadSettings(const std::string& path, std::string_view host) {
@@ -53,9 +54,6 @@ void AddEnvironment(const char* const* environment, Settings& settings) {
   }
 }
 
-std::string HostName() {
-  std::array<char, 256> name = {};
-  return gethostname(name.data(), name.size() - 1) == 0 ? name.data() : "";
-}
+std::string HostName() { return env::NameHere(); }
 
 }  // namespace storpool::embed

@@ -24,8 +24,9 @@ absl::StatusOr<Run> AskLayout(const Input& input, bool snapshot, LayoutToJson to
   request.set_snapshot(snapshot);
   return Run([request, cluster = input.cluster, to_json, chunks_max](api::Commands& commands,
                                                                      Finish finish) mutable {
-    commands.Call(request, [=, name = request.name(), finish = std::move(finish)](
-                               absl::StatusOr<VolumeDescribeAnswer> answer) mutable {
+    const metadata::Caller caller = finish.caller();
+    auto take = [=, name = request.name(),
+                 finish = std::move(finish)](absl::StatusOr<VolumeDescribeAnswer> answer) mutable {
       if (!answer.ok()) return finish(answer.status());
       if (const uint64_t chunks = answer->info().chunks(); chunks > chunks_max) {
         return finish(absl::InvalidArgumentError(
@@ -33,7 +34,8 @@ absl::StatusOr<Run> AskLayout(const Input& input, bool snapshot, LayoutToJson to
                          " are listed one by one; VolumeGetInfo and SnapshotGetInfo count them")));
       }
       finish(Render([=, answer = *std::move(answer)] { return to_json(answer, cluster); }));
-    });
+    };
+    commands.Call(request, {std::move(take), caller});
   });
 }
 

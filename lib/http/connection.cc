@@ -66,9 +66,12 @@ class StreamConnection final : public Connection,
   ~StreamConnection() override { plan_.on_end(this); }
 
   void Start() override {
+    Error gone;
+    request_.head.from = Lowest().socket().remote_endpoint(gone).address().to_string();
     Lowest().expires_after(std::chrono::milliseconds(kHttpReceiveMs));
     if constexpr (kTls) {
-      stream_.async_handshake(asio::ssl::stream_base::server, Then(&Self::Begin, &Self::End));
+      stream_.async_handshake(asio::ssl::stream_base::server,
+                              Then(&Self::Begin, &Self::NotSecured));
     } else {
       Begin();
     }
@@ -102,6 +105,17 @@ class StreamConnection final : public Connection,
 
   beast::tcp_stream& Lowest() { return beast::get_lowest_layer(stream_); }
 
+  void NotSecured(const Error& error) {
+    if (plan_.options->log != nullptr && error.category() == asio::error::get_ssl_category()) {
+      plan_.options->log->Log(env::LogLevel::kWarning, "http",
+                              request_.head.from + " has failed at the handshake (" +
+                                  error.message() +
+                                  "): it needs https, the authority of the certificate, a name "
+                                  "that stands in it, and a clock that is right");
+    }
+    Close();
+  }
+
   void Begin() {
     if (plan_.refused) {
       return Send(ErrorResponse(503, "insufficientResources",
@@ -120,6 +134,7 @@ class StreamConnection final : public Connection,
     request_.head.method = MethodOf(header.method());
     request_.head.target = Text(header.target());
     request_.head.authorization = Text(header[beast::http::field::authorization]);
+    request_.head.user_agent = Text(header[beast::http::field::user_agent]);
     if (std::optional<Response> refusal = plan_.options->admit(request_.head)) {
       return Send(*std::move(refusal));
     }

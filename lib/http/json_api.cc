@@ -4,22 +4,18 @@
 #include <utility>
 #include <variant>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "lib/api/keys.h"
 #include "lib/http/read_call.h"
 #include "lib/json/changes.h"
+#include "storpool/v1/metadata.pb.h"
 
 namespace storpool::http {
 namespace {
 
 constexpr std::string_view kScheme = "Storpool v1:";
-
-// Takes the same time wherever they differ.
-bool SameSecret(std::string_view a, std::string_view b) {
-  if (a.size() != b.size()) return false;
-  unsigned char different = 0;
-  for (size_t i = 0; i < a.size(); ++i) different |= static_cast<unsigned char>(a[i] ^ b[i]);
-  return different == 0;
-}
+constexpr size_t kUserAgentBytesMax = 160;
 
 // What one cluster has answered, as AllClusters/ shows it.
 Json OneOfClusters(const std::string& cluster, uint64_t generation, Json data) {
@@ -35,14 +31,28 @@ Json OneOfClusters(const std::string& cluster, uint64_t generation, Json data) {
 JsonApi::JsonApi(env::Reactor& reactor, api::Commands& commands, Identity identity)
     : reactor_(reactor), commands_(commands), identity_(std::move(identity)) {}
 
+// Who has no token is wrong here also while the cluster is not locked.
+std::shared_ptr<const metadata::Visitor> JsonApi::Identify(const Head& head) const {
+  auto visitor = std::make_shared<metadata::Visitor>();
+  visitor->set_from(head.from);
+  visitor->set_says(absl::CHexEscape(head.user_agent.substr(0, kUserAgentBytesMax)));
+  visitor->set_key(metadata::Visitor::WRONG);
+  if (!head.authorization.starts_with(kScheme)) return visitor;
+  const std::string token = head.authorization.substr(kScheme.size());
+  if (api::IsTokenOf(identity_.secret_key, token)) {
+    visitor->set_key(metadata::Visitor::TOKEN);
+    visitor->set_token_digest(api::DigestOfToken(token));
+  } else if (api::IsSameKey(token, identity_.token)) {
+    visitor->set_key(metadata::Visitor::TOKEN_FILE);
+  }
+  return visitor;
+}
+
 std::optional<Response> JsonApi::Admit(const Head& head) const {
   if (head.method == Method::kOther) {
     return ErrorResponse(405, "invalidParam", "the API has GET and POST only", false);
   }
-  const std::string_view sent = head.authorization;
-  if (sent.starts_with(kScheme) && SameSecret(sent.substr(kScheme.size()), identity_.token)) {
-    return std::nullopt;
-  }
+  if (Identify(head)->key() != metadata::Visitor::WRONG) return std::nullopt;
   return ErrorResponse(401, "unauthorized",
                        absl::StrCat("the header 'Authorization: ", std::string(kScheme),
                                     "TOKEN' is missing, or its token is not that of this cluster "
@@ -69,7 +79,7 @@ void JsonApi::Handle(Request request, Reply reply) const {
       return Rendered(*std::move(render), generation, all);
     });
   };
-  Finish finish(std::move(answer), metadata::Caller(request.caller));
+  Finish finish(std::move(answer), metadata::Caller(request.caller).As(Identify(request.head)));
   reactor_.Post([this, run = std::move(call.run), finish = std::move(finish)]() mutable {
     run(commands_, std::move(finish));
   });

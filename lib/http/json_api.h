@@ -4,10 +4,12 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 
 #include "lib/api/commands.h"
+#include "lib/base/digest.h"
 #include "lib/env/reactor.h"
 #include "lib/http/call.h"
 #include "lib/http/message.h"
@@ -19,17 +21,20 @@ class JsonApi {
   struct Identity {
     std::string token;    // what clients prove themselves with: "Authorization: Storpool v1:TOKEN"
     std::string cluster;  // "location.cluster"
+    Digest secret_key = {};  // by which its other tokens are known (lib/api/keys.h)
   };
 
   // Both outlive this.
   JsonApi(env::Reactor& reactor, api::Commands& commands, Identity identity);
 
-  // Refuses a request without the token, before its body is read.
+  // Refuses a request without a token of this cluster, before its body is read. What the token may
+  // do, `commands` decide.
   std::optional<Response> Admit(const Head& head) const;
   // Answers once, from any thread. Any thread.
   void Handle(Request request, Reply reply) const;
 
  private:
+  std::shared_ptr<const metadata::Visitor> Identify(const Head& head) const;
   Response Rendered(Render render, uint64_t generation, bool all_clusters) const;
 
   env::Reactor& reactor_;

@@ -17,6 +17,8 @@ struct Head {
   Method method = Method::kOther;
   std::string target;         // path and query, as sent
   std::string authorization;  // the header of that name
+  std::string user_agent = "";  // likewise
+  std::string from = "";        // the address of who has sent it
 };
 
 struct Request {

@@ -17,6 +17,8 @@ unsigned HttpStatus(const absl::Status& status) {
   if (absl::IsUnimplemented(status)) return 501;
   const std::string_view name = metadata::ErrorName(status);
   if (name == "objectDoesNotExist") return 404;
+  if (name == "unauthorized") return 401;
+  if (name == "forbidden") return 403;
   if (name == "invalidParam") return 400;
   if (name == "objectExists" || name == "busy") return 409;
   if (name == "insufficientResources") return 507;

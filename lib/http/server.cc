@@ -84,7 +84,7 @@ class Server::Core {
                        options_.certificate_file, options_.key_file,
                        "; give --http_certificate and --http_key, or neither"));
     }
-    if (!options_.certificate_file.empty()) {
+    if (!options_.certificate_file.empty() || options_.certificate != nullptr) {
       if (absl::Status s = LoadTls(); !s.ok()) return s;
     }
     if (absl::Status s = Listen(); !s.ok()) return s;
@@ -111,6 +111,10 @@ class Server::Core {
   absl::Status LoadTls() {
     tls_.emplace(asio::ssl::context::tls_server);
     SSL_CTX_set_min_proto_version(tls_->native_handle(), TLS1_2_VERSION);
+    if (options_.certificate != nullptr) {
+      options_.certificate->ShowBy(tls_->native_handle());
+      return absl::OkStatus();
+    }
     error_code error;
     tls_->use_certificate_chain_file(options_.certificate_file, error);
     if (error) {

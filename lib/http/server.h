@@ -14,6 +14,7 @@
 
 #include "absl/status/statusor.h"
 #include "lib/env/log_sink.h"
+#include "lib/env/tls/server_certificate.h"
 #include "lib/http/message.h"
 
 namespace storpool::http {
@@ -24,6 +25,7 @@ struct ServerOptions {
   // TLS, if not empty: files in PEM form, the certificate with its chain. Both or neither.
   std::string certificate_file;
   std::string key_file;
+  std::shared_ptr<env::ServerCertificate> certificate;  // or this one, which renews itself
   uint32_t connections_max = 0;  // 0: kHttpConnectionsMax, or less if few files may be open
   // Server's thread. What the header alone refuses: its response; nothing: go on.
   std::function<std::optional<Response>(const Head& head)> admit;

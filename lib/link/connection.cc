@@ -192,7 +192,7 @@ void Connection::OnTick() {
 
 std::string Connection::peer_name() const {
   const std::string at = stream_ != nullptr ? absl::StrCat(" at ", stream_->peer_address()) : "";
-  if (state_ == State::kConnecting || state_ == State::kAwaitHello) return absl::StrCat("peer", at);
+  if (peer_.cluster != local_.self.cluster) return absl::StrCat("peer", at);  // no hello has come
   return peer_.is_client ? absl::StrCat("client ", peer_.client.value(), at)
                          : absl::StrCat("node ", peer_.node.value(), at);
 }

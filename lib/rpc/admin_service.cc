@@ -62,8 +62,8 @@ std::unique_ptr<grpc::internal::RpcServiceMethod> StreamMethod(
 
 }  // namespace
 
-AdminService::AdminService(env::Reactor& reactor, api::Commands& commands)
-    : reactor_(reactor), commands_(commands) {
+AdminService::AdminService(env::Reactor& reactor, api::Commands& commands, const Doorman& doorman)
+    : reactor_(reactor), commands_(commands), doorman_(doorman) {
   struct Method {
     const char* path;
     const Message& request;
@@ -87,9 +87,13 @@ AdminService::AdminService(env::Reactor& reactor, api::Commands& commands)
 void AdminService::Run(UnaryCall& call, const std::shared_ptr<Message>& answer) {
   const bool passed = IsPassed(call.context());
   if (passed && !commands_.runs_here()) return call.Finish(ToGrpc(api::NoLeader()));
-  commands_.Run(call.request<Message>(), answer, metadata::Caller(call.present()),
+  commands_.Run(call.request<Message>(), answer,
+                metadata::Caller(call.present()).As(doorman_.Identify(call.context())),
                 [this, &call, answer, passed](const absl::Status& status) {
-                  if (passed) SetGeneration(call.context(), commands_.generation());
+                  if (passed && !absl::IsUnauthenticated(status)) {
+                    SetGeneration(call.context(), commands_.generation());
+                  }
+                  doorman_.ShowWay(status, call.context());
                   status.ok() ? call.Answer(*answer) : call.Finish(ToGrpc(status));
                 });
 }
@@ -97,11 +101,13 @@ void AdminService::Run(UnaryCall& call, const std::shared_ptr<Message>& answer) 
 void AdminService::AddBackup() {
   auto open = [this](grpc::CallbackServerContext* context, const MetadataBackupRequest*) {
     auto* stream = new BackupStream;
-    reactor_.Post([this, stream, passed = IsPassed(*context)] {
+    reactor_.Post([this, stream, context, passed = IsPassed(*context)] {
       if (passed && !commands_.runs_here()) return stream->Start(api::NoLeader());
-      commands_.Backup([stream](absl::StatusOr<api::Commands::BackupPieces> pieces) {
+      auto take = [this, stream, context](absl::StatusOr<api::Commands::BackupPieces> pieces) {
+        doorman_.ShowWay(pieces.status(), *context);
         stream->Start(std::move(pieces));
-      });
+      };
+      commands_.Backup({take, metadata::Caller().As(doorman_.Identify(*context))});
     });
     return stream;
   };
@@ -111,8 +117,8 @@ void AdminService::AddBackup() {
 }
 
 void AdminService::AddWatch() {
-  auto open = [this](grpc::CallbackServerContext*, const ChangesRequest* request) {
-    return new WatchStream(reactor_, commands_, *request);
+  auto open = [this](grpc::CallbackServerContext* context, const ChangesRequest* request) {
+    return new WatchStream(reactor_, commands_, *request, doorman_.Identify(*context));
   };
   AddMethod(StreamMethod<ChangesRequest, ChangesAnswer>("/storpool.Admin/Watch", std::move(open))
                 .release());

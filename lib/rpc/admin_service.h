@@ -6,6 +6,7 @@
 
 #include "lib/api/commands.h"
 #include "lib/env/reactor.h"
+#include "lib/rpc/doorman.h"
 #include "lib/rpc/unary_service.h"
 
 namespace storpool::rpc {
@@ -14,8 +15,8 @@ namespace storpool::rpc {
 // are answered here or refused, never passed on: so none goes in a circle.
 class AdminService final : public UnaryService {
  public:
-  // Both outlive the gRPC server that this service is registered with.
-  AdminService(env::Reactor& reactor, api::Commands& commands);
+  // All outlive the gRPC server that this service is registered with.
+  AdminService(env::Reactor& reactor, api::Commands& commands, const Doorman& doorman);
 
  private:
   // On the reactor. `answer` is an empty one.
@@ -25,6 +26,7 @@ class AdminService final : public UnaryService {
 
   env::Reactor& reactor_;
   api::Commands& commands_;
+  const Doorman& doorman_;
 };
 
 }  // namespace storpool::rpc

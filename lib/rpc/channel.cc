@@ -5,10 +5,89 @@
 #include <grpcpp/security/credentials.h>
 
 #include <chrono>
+#include <ctime>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "lib/env/posix/host.h"
+#include "lib/env/tls/certificate_check.h"
 
 namespace storpool::rpc {
+namespace {
 
-std::shared_ptr<grpc::Channel> MakeChannel(const std::string& address, Duration connect_limit) {
+namespace tls = grpc::experimental;
+
+// In place of gRPC's own check, which says that a certificate is wrong but not how, and knows no
+// mercy for dates.
+class Verifier final : public tls::ExternalCertificateVerifier {
+ public:
+  Verifier(std::string address, Key key, std::shared_ptr<Verdict> verdict)
+      : address_(std::move(address)), key_(std::move(key)), verdict_(std::move(verdict)) {}
+
+  bool Verify(tls::TlsCustomVerificationCheckRequest* request, std::function<void(grpc::Status)>,
+              grpc::Status* result) override {
+    const grpc::string_ref shown = request->peer_cert_full_chain();
+    const absl::Status checked = env::CheckCertificate(
+        {shown.data(), shown.size()}, key_.authority,
+        key_.host.empty() ? env::HostOf(address_) : key_.host, std::time(nullptr));
+    Verdict::Found found{true, checked.ok() || (key_.is_member && absl::IsOutOfRange(checked)), ""};
+    if (!checked.ok()) {
+      found.fault = absl::StrCat("metadata at ", address_, " ", checked.message(), WayOut(checked));
+    }
+    if (!found.taken) *result = {grpc::StatusCode::UNAUTHENTICATED, found.fault};
+    verdict_->Set(std::move(found));
+    return true;  // It is decided.
+  }
+  void Cancel(tls::TlsCustomVerificationCheckRequest*) override {}
+
+ private:
+  const char* WayOut(const absl::Status& fault) const {
+    if (absl::IsOutOfRange(fault)) return "";
+    if (!key_.host.empty()) {
+      return ": it belongs to another cluster, or the secret here is wrong; correct the metadata "
+             "addresses, or copy the cluster file again";
+    }
+    if (absl::IsNotFound(fault)) {
+      return ": call it by one of these, or add the name (storpool_metadata --names)";
+    }
+    return ": correct its address, or name who has signed it in STORPOOL_AUTHORITY";
+  }
+
+  const std::string address_;
+  const Key key_;
+  const std::shared_ptr<Verdict> verdict_;
+};
+
+std::shared_ptr<grpc::ChannelCredentials> CredentialsOf(const std::string& address, const Key& key,
+                                                        std::shared_ptr<Verdict> verdict) {
+  if (key.word.empty()) return grpc::InsecureChannelCredentials();
+  tls::TlsChannelCredentialsOptions options;
+  // Without any, gRPC would read all authorities of the system.
+  options.set_certificate_provider(
+      std::make_shared<tls::StaticDataCertificateProvider>(key.authority));
+  options.watch_root_certs();
+  options.set_verify_server_certs(false);
+  options.set_check_call_host(false);
+  options.set_certificate_verifier(
+      tls::ExternalCertificateVerifier::Create<Verifier>(address, key, std::move(verdict)));
+  return grpc::CompositeChannelCredentials(tls::TlsCredentials(options),
+                                           grpc::AccessTokenCredentials(key.word));
+}
+
+}  // namespace
+
+void Verdict::Set(Found found) {
+  const std::lock_guard lock(mutex_);
+  found_ = std::move(found);
+}
+
+Verdict::Found Verdict::Get() const {
+  const std::lock_guard lock(mutex_);
+  return found_;
+}
+
+std::shared_ptr<grpc::Channel> MakeChannel(const std::string& address, Duration connect_limit,
+                                           const Key& key, std::shared_ptr<Verdict> verdict) {
   const int limit_ms = static_cast<int>(connect_limit.millis());
   grpc::ChannelArguments arguments;
   // Nothing is remembered of earlier channels: gRPC's back-off would outlast a restart of metadata.
@@ -22,7 +101,46 @@ std::shared_ptr<grpc::Channel> MakeChannel(const std::string& address, Duration 
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 10000);
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 3000);
   arguments.SetMaxReceiveMessageSize(-1);
-  return grpc::CreateCustomChannel(address, grpc::InsecureChannelCredentials(), arguments);
+  if (!key.says.empty()) arguments.SetString(GRPC_ARG_SECONDARY_USER_AGENT_STRING, key.says);
+  if (!key.host.empty()) arguments.SetSslTargetNameOverride(key.host);
+  return grpc::CreateCustomChannel(address, CredentialsOf(address, key, std::move(verdict)),
+                                   arguments);
+}
+
+absl::StatusOr<std::shared_ptr<grpc::Channel>> Dial(const std::string& address,
+                                                    Duration connect_limit, const Key& key) {
+  const auto verdict = std::make_shared<Verdict>();
+  std::shared_ptr<grpc::Channel> channel = MakeChannel(address, connect_limit, key, verdict);
+  const auto began = std::chrono::steady_clock::now();
+  if (key.word.empty() || IsConnected(*channel, connect_limit)) return channel;
+  const std::chrono::nanoseconds after = std::chrono::steady_clock::now() - began;
+  if (TriesClear(key, *verdict, Duration::Nanos(after.count()), connect_limit)) {
+    return MakeChannel(address, connect_limit);
+  }
+  const Verdict::Found found = verdict->Get();
+  if (found.shown && !found.taken) return absl::UnauthenticatedError(found.fault);
+  return absl::UnavailableError("no connection with TLS");
+}
+
+absl::StatusOr<std::shared_ptr<grpc::Channel>> Redialer::operator()(const std::string& address,
+                                                                    Duration connect_limit,
+                                                                    const Key& key) {
+  constexpr std::chrono::milliseconds kIdleMax(250);
+  const auto now = std::chrono::steady_clock::now();
+  if (last_ == nullptr || address != address_ || key.word != word_ || now - used_ > kIdleMax ||
+      last_->GetState(false) != GRPC_CHANNEL_READY) {
+    auto dialed = Dial(address, connect_limit, key);
+    if (!dialed.ok()) return dialed;
+    last_ = *std::move(dialed);
+    address_ = address;
+    word_ = key.word;
+  }
+  used_ = now;
+  return last_;
+}
+
+bool TriesClear(const Key& key, const Verdict& verdict, Duration after, Duration connect_limit) {
+  return key.takes_clear && !verdict.Get().shown && after * 2 < connect_limit;
 }
 
 bool IsConnected(grpc::Channel& channel, Duration limit) {

@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "lib/rpc/channel.h"
+#include "lib/rpc/headers.h"
 
 namespace storpool::rpc {
 namespace {
@@ -35,14 +35,12 @@ std::optional<uint64_t> TermOf(const FromMetadata& message) {
 class ControlLink::Call final : public grpc::ClientBidiReactor<ToMetadata, FromMetadata> {
  public:
   Call(env::Reactor& reactor, std::shared_ptr<ControlLink*> link, uint64_t number,
-       const control::LeaderSearch::Try& where)
-      : reactor_(reactor),
-        link_(std::move(link)),
-        number_(number),
-        channel_(MakeChannel(where.address, where.connect_limit)) {}
+       std::shared_ptr<grpc::Channel> channel)
+      : reactor_(reactor), link_(std::move(link)), number_(number), channel_(std::move(channel)) {}
 
   void Begin(std::shared_ptr<Call> self) {
     keep_ = std::move(self);
+    context_->AddMetadata(kTimeHeader, TimeHere());
     const grpc::internal::RpcMethod method("/storpool.Control/Connect",
                                            grpc::internal::RpcMethod::BIDI_STREAMING);
     grpc::internal::ClientCallbackReaderWriterFactory<ToMetadata, FromMetadata>::Create(
@@ -76,9 +74,12 @@ class ControlLink::Call final : public grpc::ClientBidiReactor<ToMetadata, FromM
   }
 
   void OnReadInitialMetadataDone(bool ok) override {
-    if (ok) {
-      Post([number = number_](ControlLink& link) { link.OnUp(number); });
-    }
+    if (!ok) return;
+    Post([number = number_, clock = ClockWarning("metadata", context_->GetServerInitialMetadata())](
+             ControlLink& link) {
+      link.Warn(clock);
+      link.OnUp(number);
+    });
   }
 
   void OnReadDone(bool ok) override {
@@ -145,11 +146,12 @@ class ControlLink::Call final : public grpc::ClientBidiReactor<ToMetadata, FromM
 };
 
 ControlLink::ControlLink(env::Reactor& reactor, env::LogSink& log,
-                         std::vector<std::string> addresses)
+                         std::vector<std::string> addresses, Key key)
     : reactor_(reactor),
       log_(log),
+      key_(std::move(key)),
       search_(std::move(addresses), reactor.Now()),
-      retry_(reactor, [this] { Connect(); }),
+      retry_(reactor, [this] { Connect(/*in_clear=*/false); }),
       silence_(reactor, [this] { OnSilence(); }),
       self_(std::make_shared<ControlLink*>(this)) {}
 
@@ -179,11 +181,28 @@ void ControlLink::SearchOn() {
   retry_.StartIn(next_.pause);
 }
 
-void ControlLink::Connect() {
+void ControlLink::Connect(bool in_clear) {
   leads_ = false;
   left_for_.clear();
-  call_ = std::make_shared<Call>(reactor_, self_, ++call_number_, next_);
+  verdict_ = in_clear ? nullptr : std::make_shared<Verdict>();
+  called_ = reactor_.Now();
+  call_ = std::make_shared<Call>(
+      reactor_, self_, ++call_number_,
+      MakeChannel(next_.address, next_.connect_limit, in_clear ? Key() : key_, verdict_));
   call_->Begin(call_);
+}
+
+void ControlLink::Warn(const std::string& text) {
+  if (text.empty() || std::exchange(warned_, text) == text) return;
+  log_.Log(env::LogLevel::kWarning, "metadata link", text);
+}
+
+void ControlLink::OnCertificateRefused(const std::string& fault) {
+  if (was_taken_in_) return Warn(fault);
+  FromMetadata message;
+  message.mutable_refused()->set_reason(fault);
+  message.mutable_refused()->set_final(true);
+  handler_->OnLinkMessage(message);
 }
 
 void ControlLink::Leave(std::string reason) {
@@ -215,6 +234,10 @@ void ControlLink::OnMessage(uint64_t call, const FromMetadata& message) {
              absl::StrCat("a former leader of metadata answered at ", next_.address));
     return Leave("it leads no more");
   }
+  if (message.has_registered()) {
+    was_taken_in_ = true;
+    if (verdict_ != nullptr) Warn(verdict_->Get().fault);
+  }
   leads_ = true;
   if (message.has_alive() || silence_.active()) {
     silences_ = 0;
@@ -235,8 +258,15 @@ void ControlLink::OnDown(uint64_t call, const absl::Status& reason) {
              absl::StrCat("lost metadata at ", next_.address,
                           ", connecting again: ", std::string(why.message())));
   }
-  SearchOn();
+  const Verdict::Found found = verdict_ == nullptr ? Verdict::Found() : verdict_->Get();
+  if (verdict_ != nullptr &&
+      TriesClear(key_, *verdict_, reactor_.Now() - called_, next_.connect_limit)) {
+    Connect(/*in_clear=*/true);
+  } else {
+    SearchOn();
+  }
   if (was_up) handler_->OnLinkDown(why);
+  if (found.shown && !found.taken) OnCertificateRefused(found.fault);
 }
 
 }  // namespace storpool::rpc

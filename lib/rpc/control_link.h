@@ -1,6 +1,9 @@
 // Carries the talk with metadata over gRPC, at the end of a node or client: connects to the daemon
 // that leads (lib/control/leader_search.h), again and again. One that has promised signs of life
 // (Alive) is left after 2 s without any.
+//
+// A wrong certificate is a refusal for good only while nobody has taken this process in: one that
+// is at work goes on, and searches on.
 #pragma once
 
 #include <cstdint>
@@ -12,13 +15,15 @@
 #include "lib/control/link.h"
 #include "lib/env/log_sink.h"
 #include "lib/env/reactor.h"
+#include "lib/rpc/channel.h"
 
 namespace storpool::rpc {
 
 class ControlLink final : public control::MetadataLink {
  public:
   // `addresses` ("host:port") is not empty. `reactor` and `log` outlive the link.
-  ControlLink(env::Reactor& reactor, env::LogSink& log, std::vector<std::string> addresses);
+  ControlLink(env::Reactor& reactor, env::LogSink& log, std::vector<std::string> addresses,
+              Key key = {});
   // Waits for gRPC's threads to be done with it.
   ~ControlLink() override;
 
@@ -27,7 +32,9 @@ class ControlLink final : public control::MetadataLink {
 
  private:
   class Call;
-  void Connect();
+  void Connect(bool in_clear);
+  void Warn(const std::string& text);
+  void OnCertificateRefused(const std::string& fault);
   void OnUp(uint64_t call);
   void OnMessage(uint64_t call, const FromMetadata& message);
   void OnDown(uint64_t call, const absl::Status& reason);
@@ -37,6 +44,7 @@ class ControlLink final : public control::MetadataLink {
 
   env::Reactor& reactor_;
   env::LogSink& log_;
+  const Key key_;
   control::LeaderSearch search_;
   control::LeaderSearch::Try next_;
   Handler* handler_ = nullptr;
@@ -45,6 +53,11 @@ class ControlLink final : public control::MetadataLink {
   int silences_ = 0;
   uint64_t call_number_ = 0;  // posts of an earlier call are recognized by it
   std::shared_ptr<Call> call_;
+  // Of that call, unless it is in the clear.
+  std::shared_ptr<Verdict> verdict_;
+  Instant called_;
+  std::string warned_;  // last
+  bool was_taken_in_ = false;
   bool up_ = false;
   bool leads_ = false;    // who is at the other end
   std::string left_for_;  // why this end has given up the call

@@ -5,12 +5,15 @@
 #include <grpcpp/impl/rpc_service_method.h>
 #include <grpcpp/support/server_callback.h>
 
+#include <atomic>
 #include <deque>
 #include <memory>
 #include <mutex>
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "lib/rpc/headers.h"
 #include "lib/rpc/probe.h"
 
 namespace storpool::rpc {
@@ -20,8 +23,16 @@ namespace {
 class PeerStream final : public grpc::ServerBidiReactor<ToMetadata, FromMetadata>,
                          public control::Peer {
  public:
-  PeerStream(env::Reactor& reactor, control::PeerHandler& handler)
-      : reactor_(reactor), handler_(handler) {
+  PeerStream(env::Reactor& reactor, control::PeerHandler& handler, const ControlService::Door& door,
+             grpc::CallbackServerContext& context)
+      : reactor_(reactor),
+        handler_(handler),
+        door_(door),
+        visitor_(door.doorman.Identify(context)),
+        knows_tls_(context.client_metadata().contains(kTimeHeader)) {
+    const std::string clock = ClockWarning(visitor_->from(), context.client_metadata());
+    if (is_member() && !clock.empty()) door_.refusals.Log(env::LogLevel::kWarning, "access", clock);
+    context.AddInitialMetadata(kTimeHeader, TimeHere());
     reactor_.Post([this] { handler_.OnPeer(this); });
     StartSendInitialMetadata();  // tells the other end that it is connected
     StartRead(&incoming_);
@@ -51,7 +62,10 @@ class PeerStream final : public grpc::ServerBidiReactor<ToMetadata, FromMetadata
       node_address_ = incoming_.register_().node().address();
     }
     reactor_.Post([this, message = std::move(incoming_)] {
-      if (!closed_) handler_.OnPeerMessage(this, message);
+      if (closed_) return;
+      if (!is_member() && door_.is_locked()) return TurnAway();
+      was_heard_ = true;
+      handler_.OnPeerMessage(this, message);
     });
     incoming_ = ToMetadata();
     StartRead(&incoming_);
@@ -72,7 +86,7 @@ class PeerStream final : public grpc::ServerBidiReactor<ToMetadata, FromMetadata
   }
 
   void OnDone() override {
-    const bool refused = !node_address_.empty() && ConnectionIsRefused(node_address_);
+    const bool refused = was_heard_ && !node_address_.empty() && ConnectionIsRefused(node_address_);
     // Deleted with the posted function, also if the reactor stops before it runs.
     reactor_.Post([self = std::unique_ptr<PeerStream>(this), refused] {
       if (!self->closed_) self->handler_.OnPeerGone(self.get(), refused);
@@ -80,6 +94,28 @@ class PeerStream final : public grpc::ServerBidiReactor<ToMetadata, FromMetadata
   }
 
  private:
+  bool is_member() const { return visitor_->key() == metadata::Visitor::SECRET; }
+
+  // On the reactor. One that knows TLS came in the clear by chance, while this daemon took the
+  // place of an older one: it only has to come again.
+  void TurnAway() {
+    const bool has_key = visitor_->key() != metadata::Visitor::NONE;
+    if (has_key || !knows_tls_) {
+      FromMetadata message;
+      message.mutable_refused()->set_final(true);
+      message.mutable_refused()->set_reason(
+          has_key ? "it does not know the secret of this cluster; copy the cluster file to it"
+                  : "the cluster is locked, and this program speaks no TLS; install the release "
+                    "that the others run");
+      door_.refusals.Log(env::LogLevel::kWarning, "access",
+                         absl::StrCat("refused a node or client at ", visitor_->from(), ": ",
+                                      message.refused().reason()));
+      Send(message);
+    }
+    handler_.OnPeerGone(this, /*refused=*/false);
+    Close();
+  }
+
   // mutex_ is held. The write under way ends first; OnWriteDone comes back here.
   void FinishAfterWrites() {
     closing_ = true;
@@ -89,6 +125,10 @@ class PeerStream final : public grpc::ServerBidiReactor<ToMetadata, FromMetadata
 
   env::Reactor& reactor_;
   control::PeerHandler& handler_;
+  const ControlService::Door& door_;
+  const std::shared_ptr<const metadata::Visitor> visitor_;
+  const bool knows_tls_;
+  std::atomic<bool> was_heard_ = false;  // No address that a stranger names is probed.
   bool closed_ = false;                // reactor only
   ToMetadata incoming_;                // gRPC's reading thread only
   std::string node_address_;           // likewise, read after the last message
@@ -100,15 +140,16 @@ class PeerStream final : public grpc::ServerBidiReactor<ToMetadata, FromMetadata
 
 }  // namespace
 
-ControlService::ControlService(env::Reactor& reactor, control::PeerHandler& handler) {
+ControlService::ControlService(env::Reactor& reactor, control::PeerHandler& handler, Door door)
+    : door_(std::move(door)) {
   using grpc::internal::RpcServiceMethod;
   // As the generated service does it, without its templates (unary_service.h).
   auto method = std::make_unique<RpcServiceMethod>(
       "/storpool.Control/Connect", grpc::internal::RpcMethod::BIDI_STREAMING, nullptr);
   method->SetServerApiType(RpcServiceMethod::ApiType::CALL_BACK);
   method->SetHandler(new grpc::internal::CallbackBidiHandler<ToMetadata, FromMetadata>(
-      [&reactor, &handler](grpc::CallbackServerContext*) {
-        return new PeerStream(reactor, handler);
+      [this, &reactor, &handler](grpc::CallbackServerContext* context) {
+        return new PeerStream(reactor, handler, door_, *context);
       }));
   AddMethod(method.release());
 }

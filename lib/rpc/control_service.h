@@ -8,15 +8,29 @@
 
 #include <grpcpp/impl/service_type.h>
 
+#include <functional>
+
 #include "lib/control/link.h"
+#include "lib/env/log_sink.h"
 #include "lib/env/reactor.h"
+#include "lib/rpc/doorman.h"
 
 namespace storpool::rpc {
 
 class ControlService final : public grpc::Service {
  public:
-  // Both must outlive the gRPC server that this service is registered with.
-  ControlService(env::Reactor& reactor, control::PeerHandler& handler);
+  // Who is let in: while the cluster is locked, only members.
+  struct Door {
+    const Doorman& doorman;
+    std::function<bool()> is_locked;  // on the reactor
+    env::LogSink& refusals;
+  };
+
+  // All must outlive the gRPC server that this service is registered with, and its last posts.
+  ControlService(env::Reactor& reactor, control::PeerHandler& handler, Door door);
+
+ private:
+  const Door door_;
 };
 
 }  // namespace storpool::rpc

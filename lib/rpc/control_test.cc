@@ -17,6 +17,7 @@
 #include "lib/env/posix/posix_reactor.h"
 #include "lib/rpc/control_link.h"
 #include "lib/rpc/control_service.h"
+#include "lib/rpc/testing/open_door.h"
 #include "lib/rpc/testing/silent_listener.h"
 
 namespace storpool::rpc {
@@ -58,7 +59,9 @@ FromMetadata AliveIn(uint64_t term) {
 // A metadata daemon that leads until its door says otherwise: notes what it hears of peers.
 class Daemon final : public control::PeerHandler {
  public:
-  explicit Daemon(env::Reactor& reactor) : service_(reactor, door) { door.LeadHere(*this); }
+  explicit Daemon(env::Reactor& reactor) : service_(reactor, door, OpenDoor()) {
+    door.LeadHere(*this);
+  }
 
   // On `port`, 0 for any.
   void Start(int port = 0) {

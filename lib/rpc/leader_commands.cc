@@ -20,7 +20,9 @@
 #include "lib/rpc/admin_call.h"
 #include "lib/rpc/channel.h"
 #include "lib/rpc/command_error.h"
+#include "lib/rpc/headers.h"
 #include "lib/rpc/passed.h"
+#include "storpool/v1/metadata.pb.h"
 
 namespace storpool::rpc {
 
@@ -103,9 +105,9 @@ class LeaderCommands::BackupReader final : public grpc::ClientReadReactor<Metada
   const OnEnd end_;
 };
 
-LeaderCommands::LeaderCommands(env::Reactor& reactor, const std::string& address)
+LeaderCommands::LeaderCommands(env::Reactor& reactor, const std::string& address, const Key& key)
     : reactor_(reactor),
-      channel_(address.empty() ? nullptr : MakeChannel(address, kConnectLimit)),
+      channel_(address.empty() ? nullptr : MakeChannel(address, kConnectLimit, key)),
       look_(reactor, [this] { EndForGone(); }),
       under_way_(std::make_shared<UnderWay>()),
       self_(std::make_shared<LeaderCommands*>(this)) {}
@@ -142,6 +144,9 @@ void LeaderCommands::Pass(std::shared_ptr<Passed> call) {
   WhenConnected([this, call = std::move(call)](bool connected) {
     if (!connected || call->caller.gone()) return call->ended(api::NoLeader());
     MarkPassed(call->context);
+    if (const metadata::Visitor* visitor = call->caller.visitor()) {
+      call->context.AddMetadata(kVisitorHeader, visitor->SerializeAsString());
+    }
     Send(call, PathOf(*call->request), [this, call](const grpc::Status& status) {
       generation_ = GenerationOf(call->context).value_or(generation_);
       call->ended(OutcomeOf(status, *call->request));

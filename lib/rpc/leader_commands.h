@@ -16,6 +16,7 @@
 #include "absl/functional/any_invocable.h"
 #include "lib/api/commands.h"
 #include "lib/env/reactor.h"
+#include "lib/rpc/key.h"
 
 namespace grpc {
 class Channel;
@@ -27,8 +28,8 @@ namespace storpool::rpc {
 class LeaderCommands final : public api::Commands {
  public:
   // `address`, "host:port", is where the leader listens; empty: nobody leads, which is what callers
-  // hear. `reactor` outlives this.
-  LeaderCommands(env::Reactor& reactor, const std::string& address);
+  // hear. `reactor` outlives this. With a member's `key` the leader believes who the callers are.
+  LeaderCommands(env::Reactor& reactor, const std::string& address, const Key& key = {});
   LeaderCommands(const LeaderCommands&) = delete;
   LeaderCommands& operator=(const LeaderCommands&) = delete;
   // Cancels what is under way, which nobody hears of, and waits for gRPC's threads.

@@ -14,11 +14,13 @@ constexpr Duration kAskAgain = Duration::Millis(200);
 }  // namespace
 
 WatchStream::WatchStream(env::Reactor& reactor, api::Commands& commands,
-                         const ChangesRequest& request)
+                         const ChangesRequest& request,
+                         std::shared_ptr<const metadata::Visitor> visitor)
     : reactor_(reactor),
       commands_(commands),
       wait_seconds_(request.wait_seconds() == 0 ? kWaitSeconds : request.wait_seconds()),
-      request_(request) {
+      request_(request),
+      caller_(metadata::Caller(present_).As(std::move(visitor))) {
   // Whoever begins "now" is told where that is, before anything can go wrong.
   request_.set_wait_seconds(0);
   reactor_.Post([this] {

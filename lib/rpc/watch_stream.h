@@ -20,7 +20,8 @@ namespace storpool::rpc {
 class WatchStream final : public grpc::ServerWriteReactor<ChangesAnswer> {
  public:
   // On a thread of gRPC. Both outlive the server.
-  WatchStream(env::Reactor& reactor, api::Commands& commands, const ChangesRequest& request);
+  WatchStream(env::Reactor& reactor, api::Commands& commands, const ChangesRequest& request,
+              std::shared_ptr<const metadata::Visitor> visitor);
 
   void OnWriteDone(bool ok) override;
   void OnCancel() override { present_.reset(); }
@@ -38,7 +39,7 @@ class WatchStream final : public grpc::ServerWriteReactor<ChangesAnswer> {
   ChangesRequest request_;  // what is asked next
   ChangesAnswer answer_;    // being sent
   std::shared_ptr<const bool> present_ = std::make_shared<const bool>(true);
-  const metadata::Caller caller_{present_};
+  const metadata::Caller caller_;
   std::unique_ptr<env::Timer> again_;  // there is no leader now
 };
 

@@ -26,6 +26,10 @@ namespace storpool::sim {
 
 class Ledger {
  public:
+  Ledger() = default;
+  Ledger(const Ledger&) = delete;  // It points into itself.
+  Ledger& operator=(const Ledger&) = delete;
+
   // A store, by what passes its interface. Positions are the store's.
   void Recovered(DiskId disk, bool damaged, const std::map<ChainId, ChainRecord>& chains);
   void Appended(DiskId disk, ChainId chain, const Entry& entry, uint64_t position);

@@ -1,7 +1,6 @@
 // Are snapshots of a group of one instant, and how long do they stop writes? Several volumes under
 // load, one chain of stamps over all of them, a snapshot of the group again and again; then every
 // snapshot set must hold exactly a prefix of the stamps. See README.md for the options.
-#include <grpcpp/create_channel.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -15,7 +14,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "cli/commands/admin_client.h"
+#include "lib/embed/cluster_file.h"
 #include "lib/env/posix/posix_clock.h"
+#include "lib/rpc/channel.h"
 #include "tests/bench/bench_cluster.h"
 #include "tests/bench/latencies.h"
 #include "tests/bench/point_in_time_options.h"
@@ -34,10 +35,6 @@ const env::Clock& RealClock() {
 
 void Sleep(Duration time) {
   std::this_thread::sleep_for(std::chrono::nanoseconds(std::max<int64_t>(time.nanos(), 0)));
-}
-
-std::shared_ptr<grpc::Channel> Connect(const std::string& address) {
-  return grpc::CreateChannel(address, grpc::InsecureChannelCredentials());
 }
 
 // One snapshot of the group.
@@ -85,8 +82,11 @@ class PointInTime {
     auto started = BenchCluster::Start(cluster);
     if (!started.ok()) return started.status();
     cluster_ = *std::move(started);
+    const auto file = embed::LoadClusterFile(cluster.folder + "/metadata/cluster");
+    if (!file.ok()) return file.status();
     admin_ = std::make_unique<cli::AdminClient>(
-        std::vector<std::string>{cluster_->metadata_address()}, Connect);
+        std::vector<std::string>{cluster_->metadata_address()}, rpc::Redialer(),
+        rpc::Key::OfMember(SecretKey(file->secret)));
     absl::Status status = StartLoad();
     if (status.ok()) status = TakeAll();
     const absl::Status ended = EndLoad();

@@ -1,11 +1,9 @@
 """Control planes in Python and Go, over gRPC, with stubs that protoc makes of the .proto files.
 They read many volumes in pages, repeat themselves safely, and go on when metadata's leader is lost.
 """
-import importlib
 import os
 import shutil
 import subprocess
-import sys
 import tempfile
 import threading
 import time
@@ -15,6 +13,13 @@ import grpc
 
 from tests.integration.fixture import VOLUME
 from tests.integration.shared_metadata import SharedMetadataCluster
+from tests.integration.stubs import (
+    generate_stubs,
+    make_token,
+    run_protoc,
+    save_authority,
+    secure_channel,
+)
 
 VOLUMES = 10000
 AT_ONCE = 64
@@ -22,23 +27,6 @@ SEEN = 60  # volumes made while others follow
 GIB = 1 << 30
 WHEELS = os.environ.get("STORPOOL_WHEELS", "/var/tmp/storpool-wheels")
 GO_CLIENT = os.path.abspath("tests/integration/go_client")
-
-
-def run_protoc(*options):
-    files = [f"storpool/v1/{name}.proto"
-             for name in ("admin", "admin_volumes", "cluster", "control", "service")]
-    subprocess.run(["/usr/bin/protoc", f"-I{os.path.abspath('proto')}", *options, *files],
-                   check=True)
-
-
-def generate_stubs(folder):
-    """As a user would: protoc with gRPC's plugin."""
-    run_protoc(f"--python_out={folder}", f"--grpc_python_out={folder}",
-               "--plugin=protoc-gen-grpc_python=/usr/bin/grpc_python_plugin")
-    sys.path.insert(0, folder)
-    return (importlib.import_module("storpool.v1.admin_pb2"),
-            importlib.import_module("storpool.v1.admin_volumes_pb2"),
-            importlib.import_module("storpool.v1.service_pb2_grpc"))
 
 
 def build_go_client(folder):
@@ -92,8 +80,9 @@ class ControlPlaneTest(unittest.TestCase):
 
     def test_all(self):
         with SharedMetadataCluster(size_mib=64) as cluster:
-            cluster.ctl("metadata", "level", "raise")
-            with grpc.insecure_channel(cluster.addresses[0]) as channel:
+            self.key = save_authority(cluster), make_token(cluster, "plane", "operate")
+            self.settings = {"STORPOOL_AUTHORITY": self.key[0], "STORPOOL_TOKEN": self.key[1]}
+            with secure_channel(cluster.addresses[0], *self.key) as channel:
                 stub = self.service.AdminStub(channel)
                 self.make_many(stub)
                 self.read_in_pages(stub)
@@ -106,7 +95,7 @@ class ControlPlaneTest(unittest.TestCase):
 
     def go(self, *words):
         return subprocess.run([self.go_client, *words], check=True, timeout=120, text=True,
-                              stdout=subprocess.PIPE).stdout.strip()
+                              stdout=subprocess.PIPE, env=self.settings).stdout.strip()
 
     def make_many(self, stub):
         under_way = []
@@ -154,13 +143,14 @@ class ControlPlaneTest(unittest.TestCase):
     def follow_over_a_lost_leader(self, cluster):
         leader = cluster.leader()
         follower = next(one for one in cluster.all_metadata() if one is not leader)
-        with grpc.insecure_channel(cluster.addresses[follower.number]) as channel:
+        with secure_channel(cluster.addresses[follower.number], *self.key) as channel:
             stub = self.service.AdminStub(channel)
             watch = Follower(stub.Watch(self.admin.ChangesRequest(
                 kinds=[self.admin.ChangesRequest.VOLUMES])))
             self.assertTrue(watch.began.wait(30))
             in_go = subprocess.Popen([self.go_client, cluster.addresses[follower.number], "follow",
-                                      "seen", str(SEEN)], stdout=subprocess.PIPE, text=True)
+                                      "seen", str(SEEN)], stdout=subprocess.PIPE, text=True,
+                                     env=self.settings)
             self.assertEqual(in_go.stdout.readline(), "begun\n")
             made = set()
             for number in range(SEEN):
@@ -177,6 +167,28 @@ class ControlPlaneTest(unittest.TestCase):
             self.assertEqual(watch.gaps, 0)
             self.assertEqual(in_go.communicate(timeout=30)[0], f"{SEEN}\n")
             self.assertEqual(in_go.returncode, 0)
+            self.passed_on_as_who_asks(cluster, stub, watch)
+
+    def passed_on_as_who_asks(self, cluster, stub, watch):
+        """One of the two that are left follows, and does not lend its own key to a guest."""
+        for daemon in cluster.all_metadata():
+            if not daemon.running():
+                continue
+            with secure_channel(cluster.addresses[daemon.number], *self.key) as channel:
+                there = self.service.AdminStub(channel)
+                self.assertEqual(there.AccessStatus(self.admin.AccessStatusRequest()).who,
+                                 "token plane")
+                self.assertEqual(
+                    self.error_of(lambda request, there=there: list(there.MetadataBackup(request)),
+                                  self.admin.MetadataBackupRequest()),
+                    (grpc.StatusCode.PERMISSION_DENIED, "forbidden"))
+        cluster.ctl("token", "plane", "delete", "plane")
+        self.assertEqual(self.error_of(stub.VolumeCreate, self.create("late")),
+                         (grpc.StatusCode.UNAUTHENTICATED, "unauthorized"))
+        cluster.ctl("volume", "unseen", "create", "size", "1G", "template", "t")
+        watch.join(30)
+        self.assertEqual(watch.error.code(), grpc.StatusCode.UNAUTHENTICATED)
+        self.assertNotIn("unseen", watch.came)
 
     def made(self, stub, name):
         """Whoever does not know whether it was done says it again, with the same id."""

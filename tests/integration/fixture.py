@@ -1,5 +1,6 @@
 """Clusters for tests: the programs from the runfiles, a folder of the test's own, short waits."""
 import os
+import re
 import shutil
 import signal
 import sys
@@ -104,3 +105,16 @@ def wait_for_writes(cluster, writer, count=200):
 def pause(seconds):
     """Lets the cluster run for a while; used only where the length of time is the test."""
     time.sleep(seconds)
+
+
+def wait_for_line(cluster, process, pattern):
+    cluster.wait(f"{process.role} {process.number} has logged {pattern}",
+                 lambda: re.search(pattern, process.log_tail(10000)), timeout_s=20)
+
+
+def restart(cluster, process, **flags):
+    process.stop()
+    process.set_flags(**flags)
+    process.start()
+    cluster.wait_services()
+    cluster.wait_healthy()

@@ -9,30 +9,7 @@ import unittest
 import nbd
 
 from tests.integration.fixture import VOLUME, RunningCluster
-
-
-def sign(folder, name, authority, extensions):
-    """NAME-cert.pem and NAME-key.pem in `folder`, signed by the ca-cert.pem of `authority`."""
-    path = os.path.join(folder, name)
-    subprocess.run(["openssl", "req", "-newkey", "rsa:2048", "-nodes", "-subj", f"/CN={name}",
-                    "-keyout", path + "-key.pem", "-out", path + ".csr"],
-                   check=True, capture_output=True)
-    with open(path + ".ext", "w", encoding="ascii") as file:
-        file.write(extensions)
-    subprocess.run(["openssl", "x509", "-req", "-in", path + ".csr", "-days", "2",
-                    "-CA", f"{authority}/ca-cert.pem", "-CAkey", f"{authority}/ca-key.pem",
-                    "-CAcreateserial", "-extfile", path + ".ext", "-out", path + "-cert.pem"],
-                   check=True, capture_output=True)
-
-
-def make_authority(folder):
-    os.mkdir(folder)
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2",
-                    "-subj", "/CN=authority", "-keyout", f"{folder}/ca-key.pem",
-                    "-out", f"{folder}/ca-cert.pem"], check=True, capture_output=True)
-    sign(folder, "server", folder, "subjectAltName=DNS:localhost,IP:127.0.0.1\n"
-                                   "extendedKeyUsage=serverAuth\n")
-    sign(folder, "client", folder, "extendedKeyUsage=clientAuth\n")
+from tests.integration.own_authority import make_authority
 
 
 class NbdTlsTest(unittest.TestCase):
@@ -70,6 +47,20 @@ class NbdTlsTest(unittest.TestCase):
         host, port = self.cluster.nbd_address.split(":")
         client.connect_tcp(host, port)
         return client
+
+    def test_the_authority_of_the_cluster(self):
+        self.restart("cluster")
+        folder = os.path.join(self.cluster.folder, "guest")
+        self.cluster.ctl(f"--cluster={self.cluster.cluster_file}", "access", "certificate", "guest",
+                         folder)
+        client = self.connect(certificates=folder)
+        client.pwrite(b"c" * 512, 0)
+        self.assertEqual(client.pread(512, 0), b"c" * 512)
+        client.shutdown()
+        for name in ("client-cert.pem", "client-key.pem"):
+            shutil.copy(os.path.join(self.others, name), folder)
+        with self.assertRaises(nbd.Error):
+            self.connect(certificates=folder)
 
     def test_certificates_on_both_sides(self):
         self.restart(self.ours)

@@ -5,21 +5,15 @@ A node of a release ends a connection on which a frame comes that it does not kn
 a release passes over commands that it does not know: whoever sends such things too early fails
 here."""
 import os
+import subprocess
 import unittest
 
 import nbd
 
-from tests.integration.fixture import (
-    MIB,
-    VOLUME,
-    RunningCluster,
-    in_background,
-    programs,
-    wait_for_writes,
-)
-from tests.integration.stamps import StampWriter
+from tests.integration.fixture import MIB, RunningCluster, programs, wait_for_writes
+from tests.integration.load import Load
 from tests.released import interface, releases
-from tools.cluster import Cluster
+from tools.cluster import Cluster, CommandFailed
 
 BLOCK = 4096
 
@@ -30,6 +24,12 @@ class DaemonsOfTwoReleases(Cluster):
     def __init__(self, folder, released_programs, released, **more):
         super().__init__(folder, programs(), **more)
         self.released_programs, self.released = released_programs, released
+
+    def create(self):
+        """By the release: a cluster of today begins locked."""
+        today, self.programs = self.programs, self.released_programs
+        super().create()
+        self.programs = today
 
     def _process(self, role, number, command, disks=()):
         process = super()._process(role, number, command, disks)
@@ -53,32 +53,6 @@ class MixedCluster(RunningCluster):
     def new_cluster(self):
         return DaemonsOfTwoReleases(self.folder, self.released_programs, self.released,
                                     nodes=self.nodes, disk_size=self.disk_size, sparse=True)
-
-
-class Load:
-    """with Load(cluster): writes all the time; at the end everything is there."""
-
-    def __init__(self, cluster, test):
-        self.cluster, self.test = cluster, test
-        self.writer = StampWriter(cluster.nbd_uri(VOLUME), blocks=2048, seed=1)
-
-    def __enter__(self):
-        self.running = in_background(self.writer.run)
-        wait_for_writes(self.cluster, self.writer)
-        return self
-
-    def __exit__(self, kind, value, trace):
-        self.writer.stop = True
-        if kind is None:
-            self.running.result()
-            self.test.assertEqual(self.writer.verify(), [])
-
-    def kill_and_bring_back(self, number):
-        self.cluster.kill(self.cluster.nodes[number])
-        wait_for_writes(self.cluster, self.writer)
-        self.cluster.nodes[number].start()
-        self.cluster.wait_services()
-        self.cluster.wait_healthy()
 
 
 def snapshot_and_clone(cluster):
@@ -162,15 +136,39 @@ class MixedTest(unittest.TestCase):
             for process in (*cluster.nodes.values(), cluster.metadata, cluster.client):
                 cluster.upgrade(process)
                 wait_for_writes(cluster, load.writer)
+                if process is cluster.metadata:
+                    self.assertIn("not locked", cluster.ctl("status"))
+                    with self.assertRaisesRegex(CommandFailed, "level 2"):
+                        cluster.ctl("access", "lock")
+            reconnects = load.writer.reconnects
+            cluster.ctl("metadata", "level", "raise")
+            cluster.ctl("access", "lock")
+            self.assertEqual(cluster.status()["warnings"], [])
+            self.released_programs_are_told(cluster)
             snapshot_and_clone(cluster)
+            self.assertEqual(load.writer.reconnects, reconnects)
 
-    def test_upgrade_under_writes(self):
+    def released_programs_are_told(self, cluster):
+        for program, *words in (("storpoolctl", "status"),
+                                ("storpool_client", "--id=9", "--nbd=127.0.0.1:0",
+                                 f"--cluster={cluster.cluster_file}")):
+            done = subprocess.run([cluster.released_programs[program], *words,
+                                   f"--metadata={cluster.metadata_address}"], text=True,
+                                  capture_output=True, timeout=30, check=False)
+            self.assertNotEqual(done.returncode, 0)
+            self.assertRegex(done.stderr, "is locked.*release")
+
+    def test_upgrade_and_lock_under_writes(self):
         self.with_each_release(self.upgrade, {"node1", "node2", "node3", "metadata", "client1"})
 
     def answers_of_released_storpoolctl(self, cluster):
         self.assert_answers(cluster, cluster.released_programs["storpoolctl"])
 
     def answers_of_released_metadata(self, cluster):
+        with_file = f"--cluster={cluster.cluster_file}"
+        self.assertIn("healthy", cluster.ctl(with_file, "status"))
+        with self.assertRaisesRegex(CommandFailed, "no connection with TLS"):
+            cluster.ctl(with_file, "status", settings={"STORPOOL_ENCRYPTION": "control"})
         self.assert_answers(cluster, cluster.programs["storpoolctl"])
 
     def assert_answers(self, cluster, storpoolctl):

@@ -1,12 +1,6 @@
 #include "lib/embed/sharing/own_member.h"
 
-#include <arpa/inet.h>
-#include <ifaddrs.h>
-#include <netinet/in.h>
-
 #include <algorithm>
-#include <array>
-#include <memory>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -18,37 +12,6 @@
 #include "lib/env/tls/identity.h"
 
 namespace storpool::embed {
-namespace {
-
-// All addresses of this machine: other members compare that from which this one comes.
-std::vector<std::string> AddressesHere() {
-  ifaddrs* list = nullptr;
-  if (getifaddrs(&list) != 0) return {};
-  const std::unique_ptr<ifaddrs, decltype(&freeifaddrs)> owned(list, &freeifaddrs);
-  std::vector<std::string> addresses;
-  for (const ifaddrs* one = list; one != nullptr; one = one->ifa_next) {
-    std::array<char, INET6_ADDRSTRLEN> text;
-    const void* bytes = nullptr;
-    const int family = one->ifa_addr == nullptr ? AF_UNSPEC : one->ifa_addr->sa_family;
-    if (family == AF_INET) bytes = &reinterpret_cast<const sockaddr_in*>(one->ifa_addr)->sin_addr;
-    if (family == AF_INET6) {
-      bytes = &reinterpret_cast<const sockaddr_in6*>(one->ifa_addr)->sin6_addr;
-    }
-    if (bytes != nullptr && inet_ntop(family, bytes, text.data(), text.size()) != nullptr) {
-      addresses.emplace_back(text.data());
-    }
-  }
-  return addresses;
-}
-
-absl::Status Write(const std::string& path, const std::string& text) {
-  const auto file = PrivateFile::Begin(path);
-  if (!file.ok()) return file.status();
-  SP_RETURN_IF_ERROR((*file)->Write(text));
-  return (*file)->Finish();
-}
-
-}  // namespace
 
 absl::StatusOr<OwnMember> OwnMemberAt(const std::string& host, int port) {
   const bool is_ipv6 = host.find(':') != std::string::npos && !host.starts_with('[');
@@ -76,15 +39,16 @@ absl::StatusOr<env::EtcdKept> PrepareOwnMember(const std::string& folder,
   kept.authority_path = own_folder + "/authority.pem";
   kept.certificate_path = own_folder + "/certificate.pem";
   kept.key_path = own_folder + "/key.pem";
-  std::vector<std::string> hosts = AddressesHere();
+  // Other members compare the address from which this one comes.
+  std::vector<std::string> hosts = env::AddressesHere();
   const std::string host = env::HostOf(kept.client_address);
   if (std::ranges::find(hosts, host) == hosts.end()) hosts.push_back(host);
   const absl::StatusOr<env::Identity> identity = env::MakeIdentity(
       SecretKey(cluster.secret), absl::StrCat("storpool_metadata ", file.daemon), hosts);
   if (!identity.ok()) return identity.status();
-  SP_RETURN_IF_ERROR(Write(kept.authority_path, identity->authority));
-  SP_RETURN_IF_ERROR(Write(kept.certificate_path, identity->certificate));
-  SP_RETURN_IF_ERROR(Write(kept.key_path, identity->key));
+  SP_RETURN_IF_ERROR(WritePrivateFile(kept.authority_path, identity->authority));
+  SP_RETURN_IF_ERROR(WritePrivateFile(kept.certificate_path, identity->certificate));
+  SP_RETURN_IF_ERROR(WritePrivateFile(kept.key_path, identity->key));
   return kept;
 }
 

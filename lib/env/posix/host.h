@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 namespace storpool::env {
 
@@ -9,5 +10,12 @@ namespace storpool::env {
 std::string HostOf(const std::string& address);
 // Whether it is an IP address, not a name.
 bool IsIpAddress(const std::string& host);
+
+// Of this machine, as hostname prints it.
+std::string NameHere();
+// Of all interfaces of this machine.
+std::vector<std::string> AddressesHere();
+// The addresses of a name, IPv6 in brackets; none if nobody knows it. May block.
+std::vector<std::string> LookUp(const std::string& host);
 
 }  // namespace storpool::env

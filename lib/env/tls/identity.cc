@@ -19,26 +19,17 @@
 #include "lib/base/check.h"
 #include "lib/base/digest.h"
 #include "lib/env/posix/host.h"
+#include "lib/env/tls/openssl_objects.h"
 
 namespace storpool::env {
 namespace {
 
-// Each is freed by its own function.
-template <auto free>
-struct Freed {
-  template <class T>
-  void operator()(T* what) const {
-    free(what);
-  }
-};
-template <class T, auto free>
-using Owned = std::unique_ptr<T, Freed<free>>;
 using Number = Owned<BIGNUM, BN_clear_free>;
-using Key = Owned<EVP_PKEY, EVP_PKEY_free>;
-using Certificate = Owned<X509, X509_free>;
 
 constexpr char kCurve[] = "prime256v1";  // the one that every client of TLS has
 constexpr char kAuthorityName[] = "storpool cluster";
+constexpr char kDoorAuthorityName[] = "storpool cluster doors";
+constexpr int64_t kGoodBeforeSeconds = int64_t{7} * 24 * 3600;
 // No end, as X.509 has it (RFC 5280, 4.1.2.5).
 constexpr char kFrom[] = "20200101000000Z";
 constexpr char kUntil[] = "99991231235959Z";
@@ -132,8 +123,7 @@ absl::StatusOr<std::string> AlternativeNames(const std::vector<std::string>& hos
   std::string names;
   for (const std::string& host : hosts) {
     const bool is_address = IsIpAddress(host);
-    const auto fits = [](char c) { return absl::ascii_isalnum(c) || c == '-' || c == '.'; };
-    if (!is_address && (host.empty() || !std::ranges::all_of(host, fits))) {
+    if (!IsHost(host)) {
       return absl::InvalidArgumentError(
           absl::StrCat("\"", host, "\" is neither an address nor the name of a machine"));
     }
@@ -142,27 +132,73 @@ absl::StatusOr<std::string> AlternativeNames(const std::vector<std::string>& hos
   return names;
 }
 
+struct Signer {
+  Key key;
+  Certificate certificate;
+};
+
+Signer SignerOf(std::span<const uint8_t> secret, const std::string& name) {
+  Key key = AuthorityKey(secret);
+  Certificate authority = Begin(name, *key, nullptr);
+  SetExtension(*authority, *authority, NID_basic_constraints, "critical,CA:TRUE");
+  SetExtension(*authority, *authority, NID_key_usage, "critical,keyCertSign");
+  SetExtension(*authority, *authority, NID_subject_key_identifier, "hash");
+  SP_CHECK(X509_sign(authority.get(), key.get(), EVP_sha256()) > 0);
+  return {std::move(key), std::move(authority)};
+}
+
+Signer SignerOfDoors(std::span<const uint8_t> secret) {
+  return SignerOf(KeyedDigest(secret, "the doors"), kDoorAuthorityName);
+}
+
+// Without a lifetime it has no end.
+absl::StatusOr<Identity> Sign(const Signer& signer, const DoorSubject& subject, const char* usage,
+                              int64_t now_seconds) {
+  const absl::StatusOr<std::string> names = AlternativeNames(subject.hosts);
+  if (!names.ok()) return names.status();
+  X509& authority = *signer.certificate;
+  const Key key(EVP_EC_gen(kCurve));
+  SP_CHECK(key != nullptr);
+  const Certificate certificate = Begin(subject.name.substr(0, ub_common_name), *key, &authority);
+  if (subject.lifetime_seconds != 0) {
+    SP_CHECK(ASN1_TIME_set(X509_getm_notBefore(certificate.get()),
+                           now_seconds - kGoodBeforeSeconds) != nullptr &&
+             ASN1_TIME_set(X509_getm_notAfter(certificate.get()),
+                           now_seconds + subject.lifetime_seconds) != nullptr);
+  }
+  SetExtension(*certificate, authority, NID_basic_constraints, "critical,CA:FALSE");
+  SetExtension(*certificate, authority, NID_key_usage, "critical,digitalSignature");
+  SetExtension(*certificate, authority, NID_ext_key_usage, usage);
+  SetExtension(*certificate, authority, NID_authority_key_identifier, "keyid");
+  if (!names->empty()) SetExtension(*certificate, authority, NID_subject_alt_name, *names);
+  SP_CHECK(X509_sign(certificate.get(), signer.key.get(), EVP_sha256()) > 0);
+  return Identity{Pem(authority), Pem(*certificate), Pem(*key)};
+}
+
 }  // namespace
 
 absl::StatusOr<Identity> MakeIdentity(std::span<const uint8_t> secret, const std::string& name,
                                       const std::vector<std::string>& hosts) {
-  const absl::StatusOr<std::string> names = AlternativeNames(hosts);
-  if (!names.ok()) return names.status();
-  const Key authority_key = AuthorityKey(secret);
-  const Certificate authority = Begin(kAuthorityName, *authority_key, nullptr);
-  SetExtension(*authority, *authority, NID_basic_constraints, "critical,CA:TRUE");
-  SetExtension(*authority, *authority, NID_key_usage, "critical,keyCertSign");
-  SetExtension(*authority, *authority, NID_subject_key_identifier, "hash");
-  const Key key(EVP_EC_gen(kCurve));
-  SP_CHECK(key != nullptr && X509_sign(authority.get(), authority_key.get(), EVP_sha256()) > 0);
-  const Certificate certificate = Begin(name, *key, authority.get());
-  SetExtension(*certificate, *authority, NID_basic_constraints, "critical,CA:FALSE");
-  SetExtension(*certificate, *authority, NID_key_usage, "critical,digitalSignature");
-  SetExtension(*certificate, *authority, NID_ext_key_usage, "serverAuth,clientAuth");
-  SetExtension(*certificate, *authority, NID_authority_key_identifier, "keyid");
-  if (!names->empty()) SetExtension(*certificate, *authority, NID_subject_alt_name, *names);
-  SP_CHECK(X509_sign(certificate.get(), authority_key.get(), EVP_sha256()) > 0);
-  return Identity{Pem(*authority), Pem(*certificate), Pem(*key)};
+  return Sign(SignerOf(secret, kAuthorityName), {name, hosts}, "serverAuth,clientAuth", 0);
+}
+
+absl::StatusOr<Identity> MakeDoorIdentity(std::span<const uint8_t> secret,
+                                          const DoorSubject& subject, int64_t now_seconds) {
+  SP_CHECK(subject.lifetime_seconds > 0);
+  if (subject.name.empty() || !std::ranges::all_of(subject.name, absl::ascii_isprint)) {
+    return absl::InvalidArgumentError("the name in a certificate has printable letters of ASCII");
+  }
+  return Sign(SignerOfDoors(secret), subject, subject.hosts.empty() ? "clientAuth" : "serverAuth",
+              now_seconds);
+}
+
+std::string DoorAuthority(std::span<const uint8_t> secret) {
+  return Pem(*SignerOfDoors(secret).certificate);
+}
+
+bool IsHost(const std::string& host) {
+  const auto fits = [](char c) { return absl::ascii_isalnum(c) || c == '-' || c == '.'; };
+  return IsIpAddress(host) || (!host.empty() && std::ranges::all_of(host, fits));
 }
 
 }  // namespace storpool::env

@@ -2,7 +2,9 @@
 // is made of a secret that all of them have.
 //
 // Always holds: whoever has the secret can prove himself to all others that have it, and nobody
-// else can. So certificates need no renewal, and none is ever too old.
+// else can. There are two authorities. That of etcd's members signs for nobody else, so its
+// certificates have no end. That of the doors (gRPC, the JSON API, NBD) signs for guests, too:
+// theirs end, and open no etcd.
 #pragma once
 
 #include <cstdint>
@@ -16,13 +18,28 @@ namespace storpool::env {
 
 struct Identity {           // in PEM form
   std::string authority;    // its certificate: whom to trust
-  std::string certificate;  // as server and as client
+  std::string certificate;  // signed by it
   std::string key;          // of that certificate
 };
 
-// For a machine that others reach by `hosts`, which are addresses and names. `name` is for people.
-// kInvalidArgument names a host that is neither.
+// For a member of etcd that others reach by `hosts`, which are addresses and names. `name` is for
+// people. kInvalidArgument names a host that is neither.
 absl::StatusOr<Identity> MakeIdentity(std::span<const uint8_t> secret, const std::string& name,
                                       const std::vector<std::string>& hosts);
+
+struct DoorSubject {
+  std::string name;                // for people; printable letters
+  std::vector<std::string> hosts;  // of a server; none: it is a client
+  int64_t lifetime_seconds = 0;
+};
+
+// It is good since a week before `now_seconds`, for whose clock is behind.
+absl::StatusOr<Identity> MakeDoorIdentity(std::span<const uint8_t> secret,
+                                          const DoorSubject& subject, int64_t now_seconds);
+// The certificate of the doors' authority, in PEM form. It is no secret, and has no end.
+std::string DoorAuthority(std::span<const uint8_t> secret);
+
+// Whether it can stand in a certificate: an address, or the name of a machine.
+bool IsHost(const std::string& host);
 
 }  // namespace storpool::env

@@ -12,9 +12,24 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/env/tls/openssl_objects.h"
 
 namespace storpool::env {
 namespace {
+
+constexpr char kMemberName[] = "storpool member";
+
+int ChooseHttp2(SSL*, const uint8_t** chosen, uint8_t* chosen_bytes, const uint8_t* offered,
+                unsigned offered_bytes, void*) {
+  static constexpr uint8_t kHttp2[] = {2, 'h', '2'};
+  uint8_t* common = nullptr;
+  if (SSL_select_next_proto(&common, chosen_bytes, offered, offered_bytes, kHttp2, sizeof kHttp2) !=
+      OPENSSL_NPN_NEGOTIATED) {
+    return SSL_TLSEXT_ERR_NOACK;
+  }
+  *chosen = common;
+  return SSL_TLSEXT_ERR_OK;
+}
 
 absl::Status Unusable(const std::string& path) {
   const char* reason = ERR_reason_error_string(ERR_peek_error());
@@ -31,14 +46,14 @@ absl::Status IsReadable(const std::string& path) {
 }  // namespace
 
 TlsCredentials::TlsCredentials(bool verifies_peers)
-    : context_(SSL_CTX_new(TLS_server_method())), verifies_peers_(verifies_peers) {
+    : context_(SSL_CTX_new(TLS_method())), verifies_peers_(verifies_peers) {
   SP_CHECK(context_ != nullptr);
   SSL_CTX_set_min_proto_version(context_, TLS1_2_VERSION);
   SSL_CTX_set_app_data(context_, this);
-  // Each connection has credentials of its own, so there is nothing to resume.
+  // Nothing is resumed: each connection is judged by the credentials of its time.
   SSL_CTX_set_session_cache_mode(context_, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_num_tickets(context_, 0);
-  SSL_CTX_set_options(context_, SSL_OP_NO_RENEGOTIATION);
+  SSL_CTX_set_options(context_, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET);
   // Nobody is asked for the password of a key: the terminal would hold up the reactor.
   SSL_CTX_set_default_passwd_cb(context_, [](char*, int, int, void*) { return -1; });
 }
@@ -55,6 +70,31 @@ absl::StatusOr<std::shared_ptr<const TlsCredentials>> TlsCredentials::Load(const
                                   : credentials->LoadKeys(path);
   if (!status.ok()) return status;
   return credentials;
+}
+
+std::shared_ptr<const TlsCredentials> TlsCredentials::Showing(
+    std::shared_ptr<ServerCertificate> certificate, const std::string& authority) {
+  const std::shared_ptr<TlsCredentials> made(new TlsCredentials(!authority.empty()));
+  certificate->ShowBy(made->context_);
+  made->certificate_ = std::move(certificate);
+  SSL_CTX_set_alpn_select_cb(made->context_, ChooseHttp2, nullptr);
+  if (authority.empty()) return made;
+  const Certificates signers = ReadCertificates(authority);
+  X509* const signer = sk_X509_value(signers.get(), 0);
+  SP_CHECK(X509_STORE_add_cert(SSL_CTX_get_cert_store(made->context_), signer) == 1 &&
+           SSL_CTX_add_client_CA(made->context_, signer) == 1);
+  SSL_CTX_set_verify(made->context_, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+  return made;
+}
+
+std::shared_ptr<const TlsCredentials> TlsCredentials::OfMembers(const Digest& secret_key) {
+  const std::shared_ptr<TlsCredentials> made(new TlsCredentials(false));
+  made->keys_[kMemberName] = AsText(KeyedDigest(secret_key, "the key of the data path"));
+  SSL_CTX_set_min_proto_version(made->context_, TLS1_3_VERSION);
+  SP_CHECK(SSL_CTX_set_ciphersuites(made->context_, "TLS_AES_128_GCM_SHA256") == 1);
+  SSL_CTX_set_psk_server_callback(made->context_, &TlsCredentials::FindKey);
+  SSL_CTX_set_psk_client_callback(made->context_, &TlsCredentials::OfferKey);
+  return made;
 }
 
 absl::Status TlsCredentials::LoadCertificates(const std::string& folder) {
@@ -114,6 +154,22 @@ unsigned TlsCredentials::FindKey(SSL* ssl, const char* name, unsigned char* key,
   if (found == self->keys_.end() || found->second.size() > key_bytes_max) return 0;
   std::ranges::copy(found->second, key);
   return static_cast<unsigned>(found->second.size());
+}
+
+unsigned TlsCredentials::OfferKey(SSL* ssl, const char* /*hint*/, char* name,
+                                  unsigned name_bytes_max, unsigned char* key,
+                                  unsigned key_bytes_max) {
+  if (name_bytes_max < sizeof kMemberName) return 0;
+  std::ranges::copy(kMemberName, name);
+  return FindKey(ssl, name, key, key_bytes_max);
+}
+
+absl::StatusOr<CredentialsSource> CredentialsAt(const std::string& path) {
+  const auto usable = TlsCredentials::Load(path);
+  if (!usable.ok()) return usable.status();
+  return [path = path, verifies_peers = (*usable)->verifies_peers()] {
+    return TlsCredentials::Load(path, verifies_peers);
+  };
 }
 
 }  // namespace storpool::env

@@ -2,12 +2,15 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "lib/base/digest.h"
+#include "lib/env/tls/server_certificate.h"
 
 struct ssl_ctx_st;
 struct ssl_st;
@@ -22,6 +25,12 @@ class TlsCredentials {
   // gone, if only for a moment, is an error.
   static absl::StatusOr<std::shared_ptr<const TlsCredentials>> Load(const std::string& path,
                                                                     bool verifies_peers = false);
+  // A server that shows `certificate`, and agrees to HTTP/2. Peers need one that `authority`, in
+  // PEM form, has signed, unless that is empty.
+  static std::shared_ptr<const TlsCredentials> Showing(
+      std::shared_ptr<ServerCertificate> certificate, const std::string& authority);
+  // Either end of a connection between two that have the cluster's secret. Knows no dates.
+  static std::shared_ptr<const TlsCredentials> OfMembers(const Digest& secret_key);
   TlsCredentials(const TlsCredentials&) = delete;
   TlsCredentials& operator=(const TlsCredentials&) = delete;
   ~TlsCredentials();
@@ -35,10 +44,19 @@ class TlsCredentials {
   absl::Status LoadKeys(const std::string& path);
   static unsigned FindKey(ssl_st* ssl, const char* name, unsigned char* key,
                           unsigned key_bytes_max);
+  static unsigned OfferKey(ssl_st* ssl, const char* hint, char* name, unsigned name_bytes_max,
+                           unsigned char* key, unsigned key_bytes_max);
 
+  std::shared_ptr<ServerCertificate> certificate_;
   ssl_ctx_st* context_;
   bool verifies_peers_;                      // by their certificates
   std::map<std::string, std::string> keys_;  // by name
 };
+
+// Asked for each connection, so that what has been renewed counts at once.
+using CredentialsSource = std::function<absl::StatusOr<std::shared_ptr<const TlsCredentials>>()>;
+
+// Of a path as TlsCredentials::Load takes it. Says at once what is wrong with it.
+absl::StatusOr<CredentialsSource> CredentialsAt(const std::string& path);
 
 }  // namespace storpool::env

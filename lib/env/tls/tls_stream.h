@@ -1,7 +1,8 @@
-// One accepted stream: its bytes pass as they are until StartTls, and through OpenSSL from then on.
+// One stream: its bytes pass as they are until TLS begins, and through OpenSSL from then on.
 //
-// Invariants: what came before StartTls is never taken for secured; OpenSSL sees memory only, no
-// socket. A handler destroys it from no call of its own but OnClosed.
+// Invariants: what came before is never taken for secured; OpenSSL sees memory only, no socket. A
+// handler destroys it from no call of its own but OnClosed, and, unless it begins TLS itself, sends
+// nothing before it has heard OnConnected or bytes.
 #pragma once
 
 #include <array>
@@ -9,6 +10,8 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <string_view>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "lib/env/stream.h"
@@ -21,12 +24,26 @@ namespace storpool::env {
 
 class TlsStream final : public Stream, public StreamHandler {
  public:
-  // `credentials` and `verifies_peers` as TlsCredentials::Load takes them.
-  TlsStream(std::unique_ptr<Stream> inner, const std::string& credentials, bool verifies_peers)
-      : inner_(std::move(inner)), path_(credentials), verifies_peers_(verifies_peers) {}
+  // When TLS does, on an accepted stream.
+  enum class Begins {
+    kWhenTold,    // by StartTls
+    kIfPeerDoes,  // with its first byte
+    kAtOnce,      // who speaks in the clear is refused
+  };
+
+  // As the server.
+  TlsStream(std::unique_ptr<Stream> accepted, CredentialsSource credentials, Begins begins)
+      : source_(std::move(credentials)), begins_(begins), inner_(std::move(accepted)) {}
+  // As the client: OnConnected comes when it is secured.
+  TlsStream(Network& network, std::string_view address, CredentialsSource credentials,
+            StreamHandler* handler)
+      : source_(std::move(credentials)),
+        handler_(handler),
+        inner_(network.Connect(address, this)) {}
   ~TlsStream() override;
   // Before the first byte comes.
   void SetHandler(StreamHandler* handler) { handler_ = handler; }
+  bool has_begun() const { return ssl_ != nullptr; }
 
   void Send(std::span<const uint8_t> bytes) override;
   void Send(Buffer buffer) override;
@@ -38,7 +55,7 @@ class TlsStream final : public Stream, public StreamHandler {
   void Close() override;
   std::string peer_address() const override { return inner_->peer_address(); }
 
-  void OnConnected() override { handler_->OnConnected(); }
+  void OnConnected() override;
   void OnBytes(std::span<const uint8_t> bytes) override;
   std::span<uint8_t> DirectTarget() override;
   void OnFilled(size_t size_bytes) override { handler_->OnFilled(size_bytes); }
@@ -46,15 +63,20 @@ class TlsStream final : public Stream, public StreamHandler {
   void OnClosed(const absl::Status& reason) override { handler_->OnClosed(reason); }
 
  private:
+  absl::Status Begin();
+  absl::Status OnFirstByte(uint8_t byte);
   void Receive();
   void SendSecured();
+  void Fail(const absl::Status& reason);
 
-  const std::unique_ptr<Stream> inner_;
-  const std::string path_;
-  const bool verifies_peers_;
+  const CredentialsSource source_;
+  Begins begins_ = Begins::kWhenTold;  // and so it is once the first byte has come
   StreamHandler* handler_ = nullptr;
+  const std::unique_ptr<Stream> inner_;
   bool closed_ = false;
-  // Since StartTls.
+  bool connecting_ = false;  // the handler waits for the end of the handshake
+  bool has_gap_ = false;     // something could not be sent, so nothing more is
+  // Since TLS has begun.
   std::shared_ptr<const TlsCredentials> credentials_;
   ssl_st* ssl_ = nullptr;
   bio_st* in_ = nullptr;   // of `ssl_`: what came, and was not looked at yet

@@ -134,7 +134,8 @@ class TlsStreamTest : public testing::Test {
   ManualReactor reactor_;
   MemoryNetwork hub_;
   std::unique_ptr<Network> network_ = hub_.Attach(reactor_, "a");
-  TlsNetwork secured_{*network_, path_};
+  TlsNetwork secured_{*network_, [this] { return TlsCredentials::Load(path_); },
+                      TlsStream::Begins::kWhenTold};
   std::unique_ptr<Listener> listener_;
   Server server_;
   Client client_;
@@ -171,9 +172,56 @@ TEST_F(TlsStreamTest, WhoSpeaksNoTlsIsCutOff) {
 
 TEST_F(TlsStreamTest, FilesThatCannotBeUsedAreNamed) {
   std::ofstream(path_) << "# none\nguest:xyz\n";
-  const auto listener = secured_.Listen("a:2", [](std::unique_ptr<Stream>) { return nullptr; });
-  EXPECT_EQ(listener.status().message(),
+  EXPECT_EQ(CredentialsAt(path_).status().message(),
             "TLS: " + path_ + ", line 2: a key is NAME:HEX, as psktool writes it");
+}
+
+struct End final : StreamHandler {
+  void OnConnected() override { stream->Send(Bytes("a secret text")); }
+  void OnBytes(std::span<const uint8_t> bytes) override {
+    heard.append(bytes.begin(), bytes.end());
+  }
+  void OnClosed(const absl::Status& reason) override { closed = reason; }
+
+  std::unique_ptr<Stream> stream;
+  std::string heard;
+  absl::Status closed;
+};
+
+class MembersTest : public TlsStreamTest {
+ protected:
+  using Credentials = std::shared_ptr<const TlsCredentials>;
+
+  // What the server hears. A client without credentials speaks in the clear.
+  std::string Meet(const Credentials& server, TlsStream::Begins begins, const Credentials& client) {
+    TlsNetwork there(
+        *network_, [&] { return server; }, begins);
+    TlsNetwork here(
+        *network_, [&] { return client; }, begins, client != nullptr);
+    End accepted, connected;
+    const auto listener = there.Listen("a:2", [&](std::unique_ptr<Stream> stream) {
+      accepted.stream = std::move(stream);
+      return &accepted;
+    });
+    connected.stream = here.Connect("a:2", &connected);
+    reactor_.AdvanceBy(Duration::Millis(10));
+    EXPECT_EQ(accepted.heard.empty(), !connected.closed.ok());
+    return accepted.heard;
+  }
+
+  const Credentials ours_ = TlsCredentials::OfMembers(SecretKey("ours"));
+};
+
+TEST_F(MembersTest, OnlyThoseOfOneSecretMeet) {
+  using enum TlsStream::Begins;
+  EXPECT_EQ(Meet(ours_, kAtOnce, ours_), "a secret text");
+  EXPECT_EQ(Meet(ours_, kIfPeerDoes, nullptr), "a secret text");
+  EXPECT_EQ(Meet(ours_, kAtOnce, nullptr), "");
+  EXPECT_EQ(Meet(ours_, kIfPeerDoes, TlsCredentials::OfMembers(SecretKey("theirs"))), "");
+  const auto certificate =
+      ServerCertificate::Make({.secret_key = SecretKey("theirs"), .name = "x"});
+  ASSERT_TRUE(certificate.ok());
+  EXPECT_EQ(Meet(TlsCredentials::Showing(*certificate, ""), kAtOnce, ours_), "");
 }
 
 }  // namespace

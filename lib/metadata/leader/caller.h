@@ -7,6 +7,8 @@
 
 namespace storpool::metadata {
 
+class Visitor;
+
 class Caller {
  public:
   // One that never goes.
@@ -17,9 +19,19 @@ class Caller {
 
   bool gone() const { return may_go_ && present_.expired(); }
 
+  // The same one, known to be `visitor`.
+  Caller As(std::shared_ptr<const Visitor> visitor) const {
+    Caller known = *this;
+    known.visitor_ = std::move(visitor);
+    return known;
+  }
+  // nullptr: nobody has said who it is.
+  const Visitor* visitor() const { return visitor_.get(); }
+
  private:
   bool may_go_ = false;
   std::weak_ptr<const void> present_;
+  std::shared_ptr<const Visitor> visitor_;
 };
 
 }  // namespace storpool::metadata

@@ -13,9 +13,12 @@ constexpr Duration kPlanAgain = Duration::Seconds(2);
 
 }  // namespace
 
-// Attaching, detaching and snapshots change the configuration, and no place of a chain.
+// Attaching, detaching and snapshots change the configuration, and no place of a chain; nor do keys
+// and values, or a new volume on a table that is there.
 void Relocator::OnApplied(const Command& command, uint64_t generation_before) {
+  const size_t tables_before = std::exchange(tables_, state_.tables().size());
   if (state_.cluster().generation() == generation_before) return;
+  if (command.has_create_volume() && tables_ == tables_before) return;
   switch (command.what_case()) {
     case Command::kAttach:
     case Command::kDetach:
@@ -23,6 +26,7 @@ void Relocator::OnApplied(const Command& command, uint64_t generation_before) {
     case Command::kFenceDone:
     case Command::kCreateSnapshots:
     case Command::kAbortSnapshots:
+    case Command::kKeyValue:
       return;
     default:
       places_generation_ = state_.cluster().generation();

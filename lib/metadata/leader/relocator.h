@@ -46,6 +46,7 @@ class Relocator {
   };
   PlannedFor planned_for_;
   uint64_t places_generation_ = 0;
+  size_t tables_ = 0;  // after the last command
   Instant planned_at_;
   std::map<uint32_t, std::string> missing_;  // by table: what some chains lack; an alarm was raised
 };

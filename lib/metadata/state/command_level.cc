@@ -12,6 +12,7 @@ namespace {
 constexpr int kLastOfLevel1 = Command::kSetRelocator;  // free numbers below it are reserved
 constexpr uint32_t kRepeatsLevel = 2;
 constexpr uint32_t kVersionsLevel = 2;
+constexpr uint32_t kAccessLevel = 2;
 
 uint32_t LevelOfKind(const Command& command) {
   switch (command.what_case()) {
@@ -19,6 +20,10 @@ uint32_t LevelOfKind(const Command& command) {
       return model::kClusterLevelMax + 1;
     case Command::kRaiseClusterLevel:
       return command.raise_cluster_level().to();
+    case Command::kLock:
+    case Command::kCreateToken:
+    case Command::kDeleteToken:
+      return kAccessLevel;
     default:  // a newer command without a line above can never be proposed
       return command.what_case() <= kLastOfLevel1 ? model::kClusterLevelMin
                                                   : model::kClusterLevelMax + 1;

@@ -92,6 +92,12 @@ absl::Status ApplyOne(Records& r, const Command& command, Outcome& out) {
       return Apply(r, command.set_relocator(), out);
     case Command::kRaiseClusterLevel:
       return Apply(r, command.raise_cluster_level(), out);
+    case Command::kLock:
+      return Apply(r, command.lock(), out);
+    case Command::kCreateToken:
+      return Apply(r, command.create_token(), out);
+    case Command::kDeleteToken:
+      return Apply(r, command.delete_token(), out);
     default:
       return ApplyToVolumes(r, command, out);
   }

@@ -21,6 +21,11 @@ absl::Status Apply(Records& r, const ClientJoined& c, Outcome& out);
 absl::Status Apply(Records& r, const ForgetService& c, Outcome& out);
 absl::Status Apply(Records& r, const RaiseClusterLevel& c, Outcome& out);
 
+// apply_access.cc
+absl::Status Apply(Records& r, const AccessLockRequest& c, Outcome& out);
+absl::Status Apply(Records& r, const TokenRecord& c, Outcome& out);
+absl::Status Apply(Records& r, const TokenDeleteRequest& c, Outcome& out);
+
 // apply_disks.cc
 absl::Status Apply(Records& r, const EjectDisk& c, Outcome& out);
 absl::Status Apply(Records& r, const UpdateDisk& c, Outcome& out);

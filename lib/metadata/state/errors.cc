@@ -68,6 +68,10 @@ std::string_view ErrorName(const absl::Status& status) {
       return kInvalidParam;
     case absl::StatusCode::kResourceExhausted:
       return kInsufficient;
+    case absl::StatusCode::kUnauthenticated:
+      return "unauthorized";
+    case absl::StatusCode::kPermissionDenied:
+      return "forbidden";
     default:
       return "internalError";
   }

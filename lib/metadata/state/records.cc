@@ -151,7 +151,8 @@ Records::Records()
       fences("fence/", batch),
       drops("drop/", batch),
       formers("former/", batch),
-      requests("request/", batch, std::bind_front(IndexRequest, std::ref(*this))) {}
+      requests("request/", batch, std::bind_front(IndexRequest, std::ref(*this))),
+      tokens("token/", batch) {}
 
 absl::Status Records::Load(const env::KeyValueStore& store) {
   SP_RETURN_IF_ERROR(nodes.Load(store));
@@ -174,6 +175,7 @@ absl::Status Records::Load(const env::KeyValueStore& store) {
   SP_RETURN_IF_ERROR(drops.Load(store));
   SP_RETURN_IF_ERROR(formers.Load(store));
   SP_RETURN_IF_ERROR(requests.Load(store));
+  SP_RETURN_IF_ERROR(tokens.Load(store));
   const auto known = store.Get(kClusterKey);
   if (known.ok() && !cluster.ParseFromString(*known)) {
     return absl::DataLossError("metadata store: the cluster record is damaged; restore a backup");

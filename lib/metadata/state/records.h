@@ -57,6 +57,7 @@ struct Records {
   Collection<uint64_t, DropRecord> drops;    // by lineage
   Collection<Pair, FormerRecord> formers;    // by disk, chain
   Collection<uint64_t, RequestRecord> requests;  // by version
+  Collection<uint64_t, TokenRecord> tokens;      // by version
   std::map<std::string, uint64_t> sections;  // versions; those of lines have their line's
 
   // Of volumes and snapshots that have one, those in deletion not; and of those being made.

@@ -12,7 +12,8 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	storpool "libstorpool/storpool/v1"
@@ -20,7 +21,8 @@ import (
 
 const usage = `usage: client ADDRESS pages PREFIX      prints how many volumes begin with it
        client ADDRESS create NAME       twice, with one request id
-       client ADDRESS follow PREFIX N   ends when it has seen N such volumes come`
+       client ADDRESS follow PREFIX N   ends when it has seen N such volumes come
+STORPOOL_TOKEN has its token, STORPOOL_AUTHORITY names the file of the cluster's authority`
 
 func check(err error) {
 	if err != nil {
@@ -32,11 +34,14 @@ func main() {
 	if len(os.Args) < 4 {
 		log.Fatal(usage)
 	}
-	connection, err := grpc.Dial(os.Args[1], grpc.WithTransportCredentials(insecure.NewCredentials()))
+	tls, err := credentials.NewClientTLSFromFile(os.Getenv("STORPOOL_AUTHORITY"), "")
+	check(err)
+	connection, err := grpc.Dial(os.Args[1], grpc.WithTransportCredentials(tls))
 	check(err)
 	defer connection.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
+	ctx = metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+os.Getenv("STORPOOL_TOKEN"))
 	admin := storpool.NewAdminClient(connection)
 	switch name := os.Args[3]; os.Args[2] {
 	case "pages":

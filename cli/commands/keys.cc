@@ -1,0 +1,115 @@
+#include "cli/commands/keys.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <vector>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/embed/encryption.h"
+#include "lib/embed/metadata_folder.h"
+#include "lib/env/tls/certificate_check.h"
+
+namespace storpool::cli {
+namespace {
+
+std::string NamedClusterFile(const Options& options, const World& world) {
+  return options.cluster.empty() ? world.Setting("STORPOOL_CLUSTER") : options.cluster;
+}
+
+// Of this machine's daemons; and at `hinted`, which anybody may have said: only a plain file of the
+// usual name is opened there.
+std::vector<embed::ClusterFile> ReadableClusterFiles(const World& world,
+                                                     const std::string& hinted) {
+  std::vector<std::string> paths = {world.Setting("STORPOOL_NODE_CLUSTER"),
+                                    world.Setting("STORPOOL_CLIENT_CLUSTER")};
+  const std::string folder = world.Setting("STORPOOL_METADATA_FOLDER");
+  if (!folder.empty()) paths.push_back(embed::ClusterFilePath(folder));
+  std::error_code ignored;
+  if (hinted.ends_with("/cluster") && hinted.find('\0') == std::string::npos &&
+      std::filesystem::is_regular_file(hinted, ignored)) {
+    paths.push_back(hinted);
+  }
+  std::vector<embed::ClusterFile> files;
+  for (const std::string& path : paths) {
+    if (auto file = embed::LoadClusterFile(path); file.ok()) files.push_back(*std::move(file));
+  }
+  return files;
+}
+
+absl::StatusOr<rpc::Key> KeyOfFile(const absl::StatusOr<embed::ClusterFile>& file,
+                                   const World& world) {
+  // A file that is missing is no object of the cluster that is: exit codes tell these apart.
+  if (!file.ok()) return absl::InvalidArgumentError(file.status().message());
+  const auto encryption = embed::ParseEncryption(world.Setting("STORPOOL_ENCRYPTION"));
+  if (!encryption.ok()) return encryption.status();
+  return embed::MemberKey(*file, *encryption, world.Setting("STORPOOL_AUTHORITY"));
+}
+
+absl::StatusOr<rpc::Key> KeyOfToken(const std::string& token, const World& world) {
+  rpc::Key key;
+  key.word = std::string(absl::StripAsciiWhitespace(token));
+  if (key.word.empty() || !std::ranges::all_of(key.word, absl::ascii_isgraph)) {
+    return absl::InvalidArgumentError(
+        "STORPOOL_TOKEN is no token: copy it again, and nothing else");
+  }
+  const std::string path = world.Setting("STORPOOL_AUTHORITY");
+  if (path.empty()) {
+    return absl::InvalidArgumentError(
+        "a token is shown only to who proves to be metadata: set STORPOOL_AUTHORITY to a file with "
+        "what 'storpoolctl access authority' prints on a machine of the cluster");
+  }
+  const absl::StatusOr<std::string> authority = env::LoadAuthorities(path);
+  if (!authority.ok()) return authority.status();
+  key.authority = *authority;
+  return key;
+}
+
+absl::StatusOr<rpc::Key> FirstKey(const Options& options, const World& world) {
+  const std::string token = world.Setting("STORPOOL_TOKEN");
+  if (!token.empty() && options.cluster.empty()) return KeyOfToken(token, world);
+  const std::string named = NamedClusterFile(options, world);
+  if (!named.empty()) return KeyOfFile(embed::LoadClusterFile(named), world);
+  if (options.names_metadata) return rpc::Key();  // It may be that of another cluster.
+  for (const embed::ClusterFile& file : ReadableClusterFiles(world, "")) {
+    absl::StatusOr<rpc::Key> key = KeyOfFile(file, world);
+    if (!key.ok() || !key->takes_clear) return key;
+  }
+  return rpc::Key();
+}
+
+absl::StatusOr<rpc::Key> KeyThatFits(const AdminClient::Lock& lock, const World& world) {
+  for (const embed::ClusterFile& file : ReadableClusterFiles(world, lock.cluster_file)) {
+    if (std::string(file.uuid.begin(), file.uuid.end()) == lock.cluster)
+      return KeyOfFile(file, world);
+  }
+  return rpc::Key();
+}
+
+}  // namespace
+
+AdminClient AdminOf(const Options& options, World& world) {
+  auto find = [&options, &world](const AdminClient::Lock* lock) -> absl::StatusOr<rpc::Key> {
+    rpc::Key& known =
+        world.keys[absl::StrCat(absl::StrJoin(options.metadata, ","), " ", options.cluster)];
+    if (!known.word.empty()) return known;
+    absl::StatusOr<rpc::Key> key =
+        lock == nullptr ? FirstKey(options, world) : KeyThatFits(*lock, world);
+    if (!key.ok()) return key;
+    key->says = "storpoolctl " + world.user;
+    return known = *std::move(key);
+  };
+  return {options.metadata, world.connect, find};
+}
+
+absl::StatusOr<embed::ClusterFile> ClusterFileOf(const Options& options, const World& world) {
+  const std::string named = NamedClusterFile(options, world);
+  if (!named.empty()) return embed::LoadClusterFile(named);
+  const std::vector<embed::ClusterFile> files = ReadableClusterFiles(world, "");
+  if (!files.empty()) return files.front();
+  return absl::InvalidArgumentError(
+      "this needs the cluster file: name it with --cluster=FILE, as a user who may read it");
+}
+
+}  // namespace storpool::cli

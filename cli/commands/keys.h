@@ -1,0 +1,21 @@
+// The key with which storpoolctl comes to metadata (docs/access.md): the one that was named, or a
+// cluster file of this machine that its user may read.
+//
+// Always holds: one that was named is the only one that is tried.
+#pragma once
+
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "cli/commands/session.h"
+#include "lib/embed/cluster_file.h"
+
+namespace storpool::cli {
+
+// Calls the metadata of `options`. No file is read before the first call. Both outlive it.
+AdminClient AdminOf(const Options& options, World& world);
+
+// For commands that need no server: the file that was named, or that of this machine's daemons.
+absl::StatusOr<embed::ClusterFile> ClusterFileOf(const Options& options, const World& world);
+
+}  // namespace storpool::cli

@@ -1,0 +1,51 @@
+#include "lib/api/audit.h"
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "absl/time/civil_time.h"
+#include "lib/metadata/state/errors.h"
+#include "storpool/v1/metadata.pb.h"
+
+namespace storpool::api {
+namespace {
+
+constexpr size_t kAuditFieldBytesMax = 16384;
+
+// ,"name":"value". Bytes that are no printable ASCII stand as \xNN, whatever they were meant to be.
+std::string AuditField(const char* name, std::string_view value) {
+  std::string field = absl::StrCat(",\"", name, "\":\"");
+  for (const char c : value.substr(0, kAuditFieldBytesMax)) {
+    if (c < ' ' || c > '~') {
+      absl::StrAppend(&field, "\\\\x", absl::BytesToHexString({&c, 1}));
+      continue;
+    }
+    if (c == '"' || c == '\\') field += '\\';
+    field += c;
+  }
+  return field + (value.size() > kAuditFieldBytesMax ? "...\"" : "\"");
+}
+
+}  // namespace
+
+std::string Audit::Asked(const std::string& who, const metadata::Visitor& visitor,
+                         const google::protobuf::Message& request) {
+  std::string asked =
+      absl::StrCat(AuditField("who", who), AuditField("from", visitor.from()),
+                   AuditField("says", visitor.says()), AuditField("command", CommandOf(request)),
+                   AuditField("request", request.ShortDebugString()));
+  Say(asked, "asked", "");
+  return asked;
+}
+
+void Audit::Ended(const std::string& asked, const absl::Status& outcome) {
+  Say(asked, outcome.ok() ? "done" : metadata::ErrorName(outcome), std::string(outcome.message()));
+}
+
+void Audit::Say(const std::string& asked, std::string_view result, std::string_view error) {
+  const absl::CivilSecond now = absl::CivilSecond(1970) + clock_.WallSeconds();
+  write_(absl::StrCat(R"({"time":")", absl::FormatCivilTime(now), "Z\"",
+                      AuditField("result", result), asked,
+                      error.empty() ? "" : AuditField("error", error), "}\n"));
+}
+
+}  // namespace storpool::api

@@ -1,0 +1,39 @@
+// The audit log: who has asked for which change, from where, and how it ended. One object of JSON a
+// line (docs/access.md).
+//
+// Always holds: a change has its line before it is carried out; no line has a key; whatever a
+// visitor says stays within its field, and is bounded.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "lib/api/roles.h"
+#include "lib/env/clock.h"
+
+namespace storpool::api {
+
+class Audit {
+ public:
+  using Write = std::function<void(std::string_view line)>;
+
+  // `clock` outlives it.
+  Audit(const env::Clock& clock, Write write) : clock_(clock), write_(std::move(write)) {}
+
+  // Returns what Ended wants.
+  std::string Asked(const std::string& who, const metadata::Visitor& visitor,
+                    const google::protobuf::Message& request);
+  void Ended(const std::string& asked, const absl::Status& outcome);
+
+ private:
+  void Say(const std::string& asked, std::string_view result, std::string_view error);
+
+  const env::Clock& clock_;
+  const Write write_;
+};
+
+}  // namespace storpool::api

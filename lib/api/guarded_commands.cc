@@ -1,0 +1,70 @@
+#include "lib/api/guarded_commands.h"
+
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "storpool/v1/metadata.pb.h"
+
+namespace storpool::api {
+
+absl::StatusOr<GuardedCommands::Leave> GuardedCommands::Enter(
+    const google::protobuf::Message& request, const metadata::Caller& caller, bool is_audited) {
+  if (caller.visitor() == nullptr) {
+    return absl::UnauthenticatedError("the front end has not said who asks");
+  }
+  const metadata::Visitor& visitor = *caller.visitor();
+  const absl::StatusOr<Standing> standing = Permit(visitor, request, records_());
+  if (!runs_here() && (standing.ok() || visitor.key() == metadata::Visitor::TOKEN)) {
+    return [](absl::Status outcome) { return outcome; };
+  }
+  if (!standing.ok()) {
+    refusals_.Log(env::LogLevel::kWarning, "access",
+                  absl::StrCat("refused ", CommandOf(request), " from ", visitor.from(), ": ",
+                               standing.status().message()));
+    return standing.status();
+  }
+  if (standing->role == ACCESS_ROLE_UNSPECIFIED) {
+    // Only its outcome shows that a ticket was one, and strangers may not fill the log.
+    std::shared_ptr<const google::protobuf::Message> kind(request.New());
+    return [this, who = standing->who, caller = caller, kind](absl::Status outcome) {
+      if (outcome.ok()) audit_.Ended(audit_.Asked(who, *caller.visitor(), *kind), outcome);
+      return outcome;
+    };
+  }
+  if (is_audited) {
+    return [this, asked = audit_.Asked(standing->who, visitor, request)](absl::Status outcome) {
+      audit_.Ended(asked, outcome);
+      return outcome;
+    };
+  }
+  // A question may wait for long: who has lost his key meanwhile learns nothing more.
+  return [this, caller = caller](const absl::Status& outcome) {
+    return outcome.ok() ? StandingOf(*caller.visitor(), records_()).status() : outcome;
+  };
+}
+
+void GuardedCommands::Run(const google::protobuf::Message& request,
+                          std::shared_ptr<google::protobuf::Message> answer,
+                          metadata::Caller caller, Ended ended) {
+  absl::StatusOr<Leave> leave = Enter(request, caller, !OnlyAsks(request));
+  if (!leave.ok()) return ended(leave.status());
+  inner_.Run(request, std::move(answer), std::move(caller),
+             [leave = *std::move(leave), ended = std::move(ended)](absl::Status outcome) mutable {
+               ended(leave(std::move(outcome)));
+             });
+}
+
+// It changes nothing, but holds the cluster's key.
+void GuardedCommands::Backup(Done<BackupPieces> done) {
+  metadata::Caller caller = done.caller();
+  absl::StatusOr<Leave> leave = Enter(MetadataBackupRequest(), caller, /*is_audited=*/true);
+  if (!leave.ok()) return done(leave.status());
+  auto take = [leave = *std::move(leave),
+               done = std::move(done)](absl::StatusOr<BackupPieces> pieces) mutable {
+    const absl::Status told = leave(pieces.status());
+    told.ok() ? done(std::move(pieces)) : done(told);
+  };
+  inner_.Backup({std::move(take), std::move(caller)});
+}
+
+}  // namespace storpool::api

@@ -1,0 +1,27 @@
+// The texts by which somebody gets in: tokens, and what members make of the cluster's secret.
+//
+// Always holds: none of them tells anything of the secret. A token carries the cluster's seal, so a
+// door knows one that was never made without asking; whether it still holds, only the state says.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "lib/env/entropy.h"
+
+namespace storpool::api {
+
+std::string MakeToken(std::span<const uint8_t> secret_key, env::Entropy& entropy);
+bool IsTokenOf(std::span<const uint8_t> secret_key, std::string_view text);
+// What is kept of it. A token is 128 random bits: nothing is gained by a hash that is slow.
+std::string DigestOfToken(std::string_view token);
+
+// What who has the cluster file says in place of a token.
+std::string MemberWord(std::span<const uint8_t> secret_key);
+
+// Takes the same time wherever they differ.
+bool IsSameKey(std::string_view one, std::string_view other);
+
+}  // namespace storpool::api

@@ -1,0 +1,112 @@
+#include "lib/api/roles.h"
+
+#include <algorithm>
+#include <span>
+#include <string_view>
+
+#include "absl/strings/str_cat.h"
+#include "lib/api/admin_methods.h"
+#include "lib/metadata/state/records.h"
+
+namespace storpool::api {
+namespace {
+
+using metadata::Visitor;
+
+constexpr std::string_view kToRead[] = {
+    "AccessStatus",   "AttachList",      "Changes",      "ClientStatus",   "ClusterLevel",
+    "DiskList",       "KeyValueBuckets", "KeyValueRead", "MetadataStatus", "PlacementGroupList",
+    "RelocatorDisks", "RelocatorStatus", "ServiceList",  "SnapshotList",   "SpaceList",
+    "Status",         "TaskList",        "TemplateList", "VolumeDescribe", "VolumeInfo",
+    "VolumeList",     "VolumeStatus"};
+constexpr std::string_view kToOperate[] = {
+    "AlarmClear",   "Attach",         "AttachReconnect", "Detach",       "KeyValueChange",
+    "Reassign",     "SnapshotCreate", "VolumeCreate",    "VolumeDelete", "VolumeFreeze",
+    "VolumeRebase", "VolumeRevert",   "VolumeUpdate"};
+constexpr std::string_view kToAdminister[] = {
+    "ClusterLevelRaise",    "DiskEject",      "DiskForget",     "DiskUpdate",
+    "MetadataAdd",          "MetadataBackup", "MetadataRemove", "PlacementGroupDelete",
+    "PlacementGroupUpdate", "RelocatorSet",   "ServiceForget",  "TemplateCreate",
+    "TemplateDelete",       "TemplateUpdate"};
+// These want an admin's key while the cluster is not locked, too: so nobody locks himself out, and
+// no stranger makes a token for later.
+constexpr std::string_view kToKeepKeys[] = {"AccessLock", "TokenCreate", "TokenDelete",
+                                            "TokenList"};
+// It comes with a ticket that an admin has made, and only who has that can read the answer.
+constexpr std::string_view kByTicket = "MetadataJoin";
+
+bool IsAmong(std::span<const std::string_view> commands, std::string_view command) {
+  return std::ranges::find(commands, command) != commands.end();
+}
+
+AccessRole RoleFor(std::string_view command) {
+  if (IsAmong(kToRead, command)) return ACCESS_ROLE_READ;
+  if (IsAmong(kToOperate, command)) return ACCESS_ROLE_OPERATE;
+  if (IsAmong(kToAdminister, command) || IsAmong(kToKeepKeys, command)) return ACCESS_ROLE_ADMIN;
+  return ACCESS_ROLE_UNSPECIFIED;
+}
+
+absl::Status WantsKey(const std::string& because) {
+  return absl::UnauthenticatedError(
+      absl::StrCat(because,
+                   ": come over TLS with its cluster file (storpoolctl --cluster=FILE) or a token "
+                   "(STORPOOL_TOKEN); programs of a release without TLS have to be upgraded"));
+}
+
+absl::StatusOr<Standing> StandingOfToken(const std::string& digest,
+                                         const metadata::Records& records) {
+  for (const auto& [key, record] : records.tokens.all()) {
+    if (record.digest() != digest) continue;
+    return Standing{"token " + record.token().name(), record.token().role()};
+  }
+  return absl::UnauthenticatedError(
+      "this token was deleted: an admin makes another with 'storpoolctl token NAME create'");
+}
+
+}  // namespace
+
+absl::StatusOr<Standing> StandingOf(const Visitor& visitor, const metadata::Records& records) {
+  const std::string& cluster = records.cluster.name();
+  switch (visitor.key()) {
+    case Visitor::NONE:
+      if (records.cluster.locked())
+        return WantsKey(absl::StrCat("cluster ", cluster, " is locked"));
+      return Standing{"anybody", ACCESS_ROLE_ADMIN};
+    case Visitor::TOKEN:
+      return StandingOfToken(visitor.token_digest(), records);
+    case Visitor::TOKEN_FILE:
+      return Standing{"the token of the folder", ACCESS_ROLE_ADMIN};
+    case Visitor::SECRET:
+      return Standing{"the cluster file", ACCESS_ROLE_ADMIN};
+    default:
+      return absl::UnauthenticatedError(absl::StrCat(
+          "this token or cluster file is not of cluster ", cluster,
+          ": copy it again, whole, or look whether metadata's address is that of your cluster"));
+  }
+}
+
+absl::StatusOr<Standing> Permit(const Visitor& visitor, const google::protobuf::Message& request,
+                                const metadata::Records& records) {
+  const std::string command = CommandOf(request);
+  if (command == kByTicket) return Standing{"a ticket"};
+  absl::StatusOr<Standing> standing = StandingOf(visitor, records);
+  if (!standing.ok()) return standing;
+  if (visitor.key() == Visitor::NONE && IsAmong(kToKeepKeys, command)) {
+    return WantsKey(absl::StrCat(command, " needs a key of cluster ", records.cluster.name()));
+  }
+  const AccessRole needed = RoleFor(command);
+  if (needed == ACCESS_ROLE_UNSPECIFIED) {
+    return absl::PermissionDeniedError(absl::StrCat("no role may do ", command));
+  }
+  if (standing->role >= needed) return standing;
+  return absl::PermissionDeniedError(
+      absl::StrCat(standing->who, " has the role ", NameOfRole(standing->role), ", and ", command,
+                   " needs ", NameOfRole(needed), ": use a token that has it"));
+}
+
+std::string CommandOf(const google::protobuf::Message& request) {
+  const std::string& name = request.GetDescriptor()->name();
+  return name.substr(0, name.rfind("Request"));
+}
+
+}  // namespace storpool::api

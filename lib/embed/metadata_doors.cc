@@ -1,0 +1,127 @@
+#include "lib/embed/metadata_doors.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
+#include "lib/embed/token_file.h"
+#include "lib/env/posix/host.h"
+#include "lib/env/posix/posix_entropy.h"
+#include "lib/env/tls/identity.h"
+#include "lib/rpc/key.h"
+
+namespace storpool::embed {
+
+MetadataDoors::MetadataDoors(const MetadataServerOptions& options, Cluster cluster,
+                             ReactorThread& thread, metadata::Daemon& daemon)
+    : options_(options),
+      cluster_(std::move(cluster)),
+      thread_(thread),
+      daemon_(daemon),
+      refusals_(*options.log, thread.reactor().clock()),
+      audit_(options.folder, *options.log),
+      guarded_(
+          daemon.commands(),
+          [&daemon]() -> const metadata::Records& { return daemon.state().records(); },
+          api::Audit(thread.reactor().clock(),
+                     [this](std::string_view line) { audit_.Write(line); }),
+          refusals_),
+      doorman_(cluster_.keys),
+      control_(thread.reactor(), daemon.door(),
+               {doorman_, [&daemon] { return daemon.state().cluster().locked(); }, refusals_}),
+      admin_(thread.reactor(), guarded_, doorman_) {}
+
+absl::Status MetadataDoors::MakeCertificate(const std::optional<env::InterfaceAddress>& floating) {
+  std::vector<std::string> hosts = options_.names;
+  if (floating.has_value()) hosts.push_back(env::HostOf(floating->WithPort("")));
+  for (const std::string& address : {options_.listen, options_.http}) {
+    const std::string host = env::HostOf(address);
+    if (env::IsHost(host) && (hosts.empty() || hosts.back() != host)) hosts.push_back(host);
+  }
+  auto made = env::ServerCertificate::Make({.secret_key = cluster_.keys.secret_key,
+                                            .name = "metadata of " + cluster_.name,
+                                            .hosts = std::move(hosts),
+                                            .certificate_path = options_.certificate,
+                                            .key_path = options_.key,
+                                            .host_for_members = rpc::kHostForMembers,
+                                            .log = options_.log});
+  if (made.ok()) certificate_ = *made;
+  return made.status();
+}
+
+bool MetadataDoors::IsLetIn(const metadata::Visitor& visitor) {
+  bool is = false;
+  thread_.Run([&] { is = api::StandingOf(visitor, daemon_.state().records()).ok(); });
+  return is;
+}
+
+absl::Status MetadataDoors::Open(const std::optional<env::InterfaceAddress>& floating) {
+  SP_RETURN_IF_ERROR(MakeCertificate(floating));
+  auto server = GrpcServer::Start(
+      {.address = options_.listen,
+       .services = {&control_, &admin_},
+       .certificate = certificate_,
+       .doorman = &doorman_,
+       .may_reflect = [this](const metadata::Visitor& visitor) { return IsLetIn(visitor); },
+       .refusals = &refusals_});
+  if (!server.ok()) return server.status();
+  grpc_ = *std::move(server);
+  // The address may hold port 0: the daemon is told the real one when it is known.
+  thread_.Run([this] { daemon_.set_address(grpc_->address()); });
+  return options_.http.empty() ? absl::OkStatus() : OpenHttp(floating);
+}
+
+absl::Status MetadataDoors::OpenHttp(const std::optional<env::InterfaceAddress>& floating) {
+  env::PosixEntropy entropy;
+  absl::StatusOr<std::string> token = TakeToken(options_.folder, entropy);
+  if (!token.ok()) return token.status();
+  json_api_ = std::make_unique<http::JsonApi>(
+      thread_.reactor(), guarded_,
+      http::JsonApi::Identity{*std::move(token), cluster_.name, cluster_.keys.secret_key});
+  http::ServerOptions options;
+  options.listen = options_.http;
+  options.listen_ahead = floating.has_value() && IsAt(options_.http, *floating);
+  if (options_.http_certificate == "cluster" && options_.http_key.empty()) {
+    options.certificate = certificate_;
+  } else {
+    options.certificate_file = options_.http_certificate;
+    options.key_file = options_.http_key;
+  }
+  options.admit = [this](const http::Head& head) {
+    std::optional<http::Response> refusal = json_api_->Admit(head);
+    if (refusal.has_value() && refusal->status == 401) {
+      refusals_.Log(env::LogLevel::kWarning, "access",
+                    absl::StrCat("refused a call of the JSON API from ", head.from,
+                                 ": it has no token of this cluster; see its SP_AUTH_TOKEN"));
+    }
+    return refusal;
+  };
+  options.handle = [this](http::Request request, http::Reply reply) {
+    json_api_->Handle(std::move(request), std::move(reply));
+  };
+  options.log = &refusals_;
+  auto server = http::Server::Start(options);
+  if (!server.ok()) return server.status();
+  http_ = *std::move(server);
+  if (floating.has_value())
+    floating_http_ = ServeAt(*floating, http_->address(), std::move(options));
+  return absl::OkStatus();
+}
+
+void MetadataDoors::Shut() {
+  floating_http_.reset();
+  http_.reset();
+  grpc_.reset();
+}
+
+std::vector<std::string> MetadataDoors::Warnings() const {
+  std::vector<std::string> warnings;
+  if (!daemon_.state().cluster().locked()) {
+    warnings.emplace_back(
+        "the cluster is not locked: whoever reaches metadata may do everything; 'access lock'");
+  }
+  if (std::string own = certificate_->Warning(); !own.empty()) warnings.push_back(std::move(own));
+  return warnings;
+}
+
+}  // namespace storpool::embed

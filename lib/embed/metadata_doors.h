@@ -1,0 +1,66 @@
+// The doors of a metadata daemon, gRPC and the JSON API, with their certificate and their guard.
+//
+// Always holds: no command comes from either to the daemon but through the guard.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "lib/api/guarded_commands.h"
+#include "lib/embed/audit_file.h"
+#include "lib/embed/grpc_server.h"
+#include "lib/embed/leader_address.h"
+#include "lib/embed/metadata_server.h"
+#include "lib/env/posix/sparing_log.h"
+#include "lib/http/json_api.h"
+#include "lib/rpc/admin_service.h"
+#include "lib/rpc/control_service.h"
+
+namespace storpool::embed {
+
+class MetadataDoors {
+ public:
+  struct Cluster {
+    std::string name;
+    rpc::Doorman::Cluster keys;
+  };
+
+  // On the daemon's `thread`. The daemon ends after Shut, and before this; the others outlive it.
+  MetadataDoors(const MetadataServerOptions& options, Cluster cluster, ReactorThread& thread,
+                metadata::Daemon& daemon);
+
+  // Both on another thread. Errors name the address or file and the way out.
+  absl::Status Open(const std::optional<env::InterfaceAddress>& floating);
+  // No call comes any more; their last posts may be on their way.
+  void Shut();
+
+  const std::string& address() const { return grpc_->address(); }
+  std::string http_address() const { return http_ == nullptr ? "" : http_->address(); }
+  // For `status`; on the daemon's thread, for a command that came after Open.
+  std::vector<std::string> Warnings() const;
+
+ private:
+  absl::Status MakeCertificate(const std::optional<env::InterfaceAddress>& floating);
+  absl::Status OpenHttp(const std::optional<env::InterfaceAddress>& floating);
+  bool IsLetIn(const metadata::Visitor& visitor);
+
+  const MetadataServerOptions& options_;
+  const Cluster cluster_;
+  ReactorThread& thread_;
+  metadata::Daemon& daemon_;
+  env::SparingLog refusals_;
+  AuditFile audit_;
+  api::GuardedCommands guarded_;
+  std::shared_ptr<env::ServerCertificate> certificate_;
+  rpc::Doorman doorman_;
+  rpc::ControlService control_;
+  rpc::AdminService admin_;
+  std::unique_ptr<GrpcServer> grpc_;
+  std::unique_ptr<http::JsonApi> json_api_;
+  std::unique_ptr<http::Server> http_, floating_http_;
+};
+
+}  // namespace storpool::embed

@@ -1,0 +1,76 @@
+// The lock of the cluster, and its tokens.
+#include <algorithm>
+#include <string>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "lib/metadata/state/commands.h"
+#include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/versions.h"
+
+namespace storpool::metadata {
+namespace {
+
+constexpr size_t kTokensMax = 1000;
+constexpr size_t kTokenNameBytesMax = 64;
+
+bool IsTokenName(const std::string& name) {
+  const auto fits = [](unsigned char c) {
+    return absl::ascii_isalnum(c) || c == '-' || c == '_' || c == '.' || c == '@';
+  };
+  return !name.empty() && name.size() <= kTokenNameBytesMax && std::ranges::all_of(name, fits);
+}
+
+// 0: there is none.
+uint64_t KeyOfToken(const Records& r, const std::string& name) {
+  for (const auto& [key, record] : r.tokens.all()) {
+    if (record.token().name() == name) return key;
+  }
+  return 0;
+}
+
+}  // namespace
+
+absl::Status Apply(Records& r, const AccessLockRequest& c, Outcome& out) {
+  if (r.cluster.locked() != c.unlock()) return absl::OkStatus();
+  ClusterRecord record = r.cluster;
+  record.set_locked(!c.unlock());
+  PutCluster(r, record);
+  BumpGeneration(r, out);
+  return absl::OkStatus();
+}
+
+absl::Status Apply(Records& r, const TokenRecord& c, Outcome& out) {
+  const AccessToken& token = c.token();
+  if (!IsTokenName(token.name())) {
+    return InvalidParam(absl::StrCat("the name of a token has 1 to ", kTokenNameBytesMax,
+                                     " letters, digits and - _ . @"));
+  }
+  if (token.role() < ACCESS_ROLE_READ || token.role() > ACCESS_ROLE_ADMIN) {
+    return InvalidParam(
+        absl::StrCat("token ", token.name(), " needs a role: read, operate or admin"));
+  }
+  if (KeyOfToken(r, token.name()) != 0) {
+    return ObjectExists(absl::StrCat("token ", token.name(),
+                                     " exists already; if its text is lost, delete it first"));
+  }
+  if (r.tokens.all().size() >= kTokensMax) {
+    return InsufficientResources(
+        absl::StrCat("there are ", kTokensMax, " tokens: delete those that nobody uses"));
+  }
+  r.tokens.Put(VersionNow(r), c);
+  BumpGeneration(r, out);
+  return absl::OkStatus();
+}
+
+absl::Status Apply(Records& r, const TokenDeleteRequest& c, Outcome& out) {
+  const uint64_t key = KeyOfToken(r, c.name());
+  if (key == 0) {
+    return ObjectDoesNotExist(absl::StrCat("token ", c.name(), " does not exist; see token list"));
+  }
+  r.tokens.Erase(key);
+  BumpGeneration(r, out);
+  return absl::OkStatus();
+}
+
+}  // namespace storpool::metadata

@@ -1,0 +1,29 @@
+// What our programs say to each other beside a call, in gRPC's metadata, about the door.
+#pragma once
+
+#include <grpcpp/support/string_ref.h>
+
+#include <map>
+#include <string>
+
+namespace storpool::rpc {
+
+// Seconds since 1970, both ways, when a node or client connects. Who says it knows TLS.
+inline constexpr char kTimeHeader[] = "storpool-time";
+// A metadata::Visitor, from the daemon that passes on his command.
+inline constexpr char kVisitorHeader[] = "storpool-visitor-bin";
+// To who came without a key: the cluster's uuid, and where this daemon has the cluster file.
+inline constexpr char kClusterHeader[] = "storpool-cluster-bin";
+inline constexpr char kClusterFileHeader[] = "storpool-cluster-file-bin";
+
+using Headers = std::multimap<grpc::string_ref, grpc::string_ref>;
+
+// Empty if there is none.
+std::string HeaderOf(const Headers& headers, const char* name);
+
+// The value of kTimeHeader.
+std::string TimeHere();
+// A sentence, if the clock of `who`, by his headers, is an hour or more from this machine's.
+std::string ClockWarning(const std::string& who, const Headers& headers);
+
+}  // namespace storpool::rpc

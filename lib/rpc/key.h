@@ -1,0 +1,30 @@
+// What somebody brings to metadata's door, and how he knows that it is metadata's.
+//
+// Always holds: the key itself travels only over TLS, to who has shown the right certificate.
+#pragma once
+
+#include <string>
+
+#include "lib/base/digest.h"
+
+namespace storpool::rpc {
+
+// Members ask for this name, so whatever address leads them to metadata will do.
+inline constexpr char kHostForMembers[] = "storpool-metadata.invalid";
+
+// An empty one is none: who has it speaks in the clear.
+struct Key {
+  // Of who has the cluster file. `authority`: as below; empty for the cluster's own.
+  static Key OfMember(const Digest& secret_key, const std::string& authority = "");
+
+  std::string word;       // a token, or what members say
+  std::string authority;  // that has signed metadata's certificate, in PEM form
+  std::string host;       // that the certificate is for; empty: that of the address
+  // Dates of certificates do not keep a member out: volumes would stand still for a wrong clock.
+  bool is_member = false;
+  // Metadata may be of a release without TLS: then it is spoken to in the clear, without the key.
+  bool takes_clear = false;
+  std::string says;  // who he is, for the audit log
+};
+
+}  // namespace storpool::rpc
