@@ -9,7 +9,7 @@ import unittest
 
 CONF = "daemons/system/storpool.conf"
 PROGRAMS = sys.argv[1:]
-SHARED = ("SP_OURID", "STORPOOL_METADATA")
+SHARED = ("SP_OURID", "STORPOOL_METADATA", "STORPOOL_AUTHORITY", "STORPOOL_ENCRYPTION")
 
 
 def settings_of(program: str) -> dict[str, str]:

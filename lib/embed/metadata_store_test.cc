@@ -52,9 +52,10 @@ TEST_F(MetadataStoreTest, InitMakesAClusterThatIsThereAfterwards) {
   env::PosixReactor reactor;
   const auto store = OpenMetadataStore(folder, reactor);
   ASSERT_TRUE(store.ok()) << store.status();
-  EXPECT_EQ((*store)->log().last_index(), 1u);
+  EXPECT_EQ((*store)->log().last_index(), 3u);
   metadata::State state((*store)->state());
   ASSERT_TRUE(state.Load().ok());
+  EXPECT_TRUE(state.cluster().locked() && WasMadeLocked(*cluster));
   EXPECT_EQ(state.cluster().name(), "sofia.one");
   EXPECT_EQ(state.cluster().uuid(), std::string(cluster->uuid.begin(), cluster->uuid.end()));
   EXPECT_EQ(state.cluster().secret(), AsText(SecretKey(cluster->secret)));
@@ -200,7 +201,7 @@ TEST_F(MetadataStoreTest, ADamagedFolderSaysHowToGoOnAndDoesSo) {
 
 TEST_F(MetadataStoreTest, AStateThatIsAheadOfItsLogIsRefused) {
   const std::string folder = FolderOf("ahead");
-  ASSERT_TRUE(InitMetadata(folder, "sofia.one", entropy_).ok());
+  ASSERT_TRUE(InitMetadata(folder, "sofia.one", entropy_, Doors::kUnlocked).ok());
   env::PosixReactor reactor;
   {
     const auto store = OpenMetadataStore(folder, reactor);
@@ -234,7 +235,7 @@ TEST_F(MetadataStoreTest, RestoreRefusesWhatIsDamagedOrOfAnotherCluster) {
 TEST_F(MetadataStoreTest, ARaisedLevelStaysAndComesBackFromABackup) {
   const std::string folder = FolderOf("raised"), again = FolderOf("raised_again");
   const std::string backup = testing::TempDir() + "/backup4";
-  ASSERT_TRUE(InitMetadata(folder, "sofia.one", entropy_).ok());
+  ASSERT_TRUE(InitMetadata(folder, "sofia.one", entropy_, Doors::kUnlocked).ok());
   env::PosixReactor reactor;
   {
     const auto store = OpenMetadataStore(folder, reactor);

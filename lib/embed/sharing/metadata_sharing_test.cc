@@ -28,7 +28,7 @@ class MetadataSharingTest : public testing::Test {
   MetadataSharingTest() {
     std::filesystem::remove_all(root_);
     std::filesystem::create_directories(root_);
-    cluster_ = *InitMetadata(first_, "sofia.one", entropy_);
+    cluster_ = *InitMetadata(first_, "sofia.one", entropy_, Doors::kUnlocked);
   }
   ~MetadataSharingTest() override { std::filesystem::remove_all(root_); }
 
