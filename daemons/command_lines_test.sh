@@ -30,7 +30,7 @@ for program in "$metadata" "$node" "$client"; do
   expect 1 "nonsense" "$program" --nonsense
   expect 1 '"/dev/b" is no flag' "$program" --log_level=info, /dev/b
 done
-expect 0 "only on a network that you trust" "$metadata" --help
+expect 0 "access lock" "$metadata" --help
 expect 1 "give --folder=FOLDER" "$metadata"
 expect 1 "give --id, or SP_OURID in /etc/storpool.conf: 0..63" "$node"
 expect 1 "give --id, or SP_OURID in /etc/storpool.conf: 1..4095" "$client"

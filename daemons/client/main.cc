@@ -29,6 +29,12 @@ ABSL_FLAG(
     "auto: volumes are also block devices of this machine, /dev/storpool/NAME, if its kernel "
     "has a driver for them and this process may use it; nbd, ublk: by that driver; none: they "
     "are not");
+ABSL_FLAG(std::string, iscsi, "",
+          "HOST:PORT[,HOST:PORT...], such as 10.0.0.2:3260: volumes are also iSCSI targets there, "
+          "and each address is a path to them; unless given, they are not");
+ABSL_FLAG(std::string, iscsi_chap, "",
+          "file of CHAP accounts, USER SECRET [TARGET_USER TARGET_SECRET] a line; unless given, "
+          "whoever reaches --iscsi may read and write what is attached here");
 ABSL_FLAG(std::string, encryption, "auto", storpool::embed::kEncryptionHelp);
 ABSL_FLAG(std::string, authority, "", storpool::embed::kAuthorityHelp);
 ABSL_FLAG(std::string, log_level, "info", "debug, info, warning or error");
@@ -59,6 +65,8 @@ absl::StatusOr<storpool::embed::ClientServerOptions> Options() {
   options.nbd = absl::GetFlag(FLAGS_nbd);
   options.nbd_tls = absl::GetFlag(FLAGS_nbd_tls);
   options.devices = absl::GetFlag(FLAGS_devices);
+  options.iscsi = storpool::embed::SplitPaths(absl::GetFlag(FLAGS_iscsi));
+  options.iscsi_chap = absl::GetFlag(FLAGS_iscsi_chap);
   options.encryption = absl::GetFlag(FLAGS_encryption);
   options.authority = absl::GetFlag(FLAGS_authority);
   return options;

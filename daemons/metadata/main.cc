@@ -10,7 +10,8 @@
 
 ABSL_FLAG(std::string, folder, "", "folder made by 'storpoolctl metadata init'");
 ABSL_FLAG(std::string, listen, std::string(storpool::embed::kMetadataAddress),
-          "address for nodes, clients and storpoolctl, the one that others use; port 0: any");
+          "address for nodes, clients and storpoolctl, the one that others use; until 'access "
+          "lock' an older cluster asks for no key there; port 0: any");
 ABSL_FLAG(std::string, names, "",
           "HOST[,HOST...]: by which holders of tokens call this daemon, beside the name and the "
           "addresses of this machine; they stand in its certificate");

@@ -52,7 +52,13 @@ class ClientServer::Impl {
     const absl::StatusOr<kernel::Wish> devices = kernel::WishFor(options_.devices);
     if (!devices.ok()) return devices.status();
     if (*devices != kernel::Wish::kNone) OpenDriver(*devices);
-    exports_ = std::make_unique<Exports>(options_, reactor, reactor.pool(), driver_.get());
+    if (!options_.iscsi.empty()) {
+      auto iscsi = IscsiExports::Start(options_, reactor, reactor.pool(), *network_);
+      if (!iscsi.ok()) return iscsi.status();
+      iscsi_ = *std::move(iscsi);
+    }
+    exports_ =
+        std::make_unique<Exports>(options_, reactor, reactor.pool(), driver_.get(), iscsi_.get());
     if (!options_.nbd.empty()) {
       const bool secured = !options_.nbd_tls.empty();
       if (secured) SP_RETURN_IF_ERROR(SecureNbd());
@@ -122,6 +128,7 @@ class ClientServer::Impl {
       client_.reset();
       metadata_.reset();
       exports_.reset();
+      iscsi_.reset();
       driver_.reset();
       network_.reset();
     });
@@ -136,6 +143,7 @@ class ClientServer::Impl {
   std::unique_ptr<env::Network> data_network_;    // the same, with encryption
   std::unique_ptr<env::TlsNetwork> tls_network_;  // the same, for NBD
   std::unique_ptr<kernel::Driver> driver_;        // nullptr: no block devices
+  std::unique_ptr<IscsiExports> iscsi_;           // nullptr: no targets
   std::unique_ptr<Exports> exports_;
   std::unique_ptr<rpc::ControlLink> metadata_;
   std::unique_ptr<client::Client> client_;

@@ -41,6 +41,10 @@ struct ClientServerOptions {
   std::string encryption = "auto";
   // A file in PEM form: who has signed metadata's own certificate. Empty: the cluster's authority.
   std::string authority = "";
+  // "host:port" at which volumes are iSCSI targets, each one a path to them (docs/iscsi.md).
+  std::vector<std::string> iscsi = {};
+  // A file of accounts, one of which initiators need. Empty: whoever comes is let in.
+  std::string iscsi_chap = "";
 };
 
 class ClientServer {

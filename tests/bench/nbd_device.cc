@@ -6,15 +6,12 @@
 #include <thread>
 #include <utility>
 
+#include "lib/base/big_endian.h"
 #include "lib/base/check.h"
-#include "lib/frontends/nbd/big_endian.h"
 #include "lib/frontends/nbd/constants.h"
 
 namespace storpool::bench {
 namespace {
-
-using nbd::LoadBig;
-using nbd::StoreBig;
 
 constexpr size_t kGreetingBytes = 18;
 constexpr size_t kExportBytes = 10;  // its size and flags

@@ -2,7 +2,7 @@
 
 #include <concepts>
 
-#include "lib/frontends/nbd/big_endian.h"
+#include "lib/base/big_endian.h"
 
 namespace storpool::nbd {
 namespace {

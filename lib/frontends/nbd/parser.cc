@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/big_endian.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
-#include "lib/frontends/nbd/big_endian.h"
 
 namespace storpool::nbd {
 namespace {

@@ -5,7 +5,7 @@
 #include <array>
 #include <cstdint>
 
-#include "lib/frontends/nbd/big_endian.h"
+#include "lib/base/big_endian.h"
 #include "lib/frontends/nbd/constants.h"
 #include "lib/frontends/nbd/parser.h"
 

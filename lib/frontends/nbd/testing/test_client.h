@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/big_endian.h"
 #include "lib/block/block_device.h"
 #include "lib/env/log_sink.h"
-#include "lib/frontends/nbd/big_endian.h"
 #include "lib/frontends/nbd/constants.h"
 #include "lib/frontends/nbd/export_directory.h"
 

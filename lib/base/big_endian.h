@@ -1,4 +1,4 @@
-// Numbers in network order, as NBD has them, at any alignment.
+// Numbers in network order, as NBD and SCSI have them, at any alignment.
 #pragma once
 
 #include <bit>
@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <cstring>
 
-namespace storpool::nbd {
+namespace storpool {
 
 static_assert(std::endian::native == std::endian::little);
 
@@ -27,4 +27,4 @@ void StoreBig(uint8_t* to, T value) {
   std::memcpy(to, &value, sizeof value);
 }
 
-}  // namespace storpool::nbd
+}  // namespace storpool

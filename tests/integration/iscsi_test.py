@@ -1,0 +1,121 @@
+"""Volumes of a real cluster over iSCSI, as libiscsi's suite judges them and as QEMU uses them."""
+import re
+import subprocess
+import unittest
+
+from tests.integration.fixture import MIB, VOLUME, RunningCluster, in_background, wait_for_line
+from tests.integration.iscsi import (
+    SECRET,
+    TARGET_SECRET,
+    TARGET_USER,
+    USER,
+    serve_iscsi,
+    target_of,
+    url_of,
+)
+from tools.cluster import CommandFailed
+
+# One of the tests whose names begin with I spoils all after it, so each of these has its own run.
+RUNS = ("*.[!I]*", "CompareAndWrite.InvalidDataOutSize", "WriteSame10.InvalidDataOutSize",
+        "WriteSame16.InvalidDataOutSize", "PreventAllow.ITNexusLoss", "Reserve6.ITNexusLoss",
+        "Sanitize.InvalidServiceAction")
+
+
+def run(*words):
+    return subprocess.run(words, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          timeout=300, check=False)
+
+
+def judge(tests, *urls):
+    """Whether each "Suite.Test" has passed, was skipped or failed. Some skips show with -V only."""
+    said = run("iscsi-test-cu", "--dataloss", "-V", f"--test=ALL.{tests}", *urls).stdout
+    verdicts = {}
+    for suite in said.split("Suite: ")[1:]:
+        for test, text, word in re.findall(r"Test: (\S+) \.\.\.(|.*?\n)(passed|FAILED)", suite,
+                                           re.DOTALL):
+            verdict = "failed" if word == "FAILED" else "skipped" if "SKIPPED" in text else word
+            verdicts[f"{suite.split()[0]}.{test}"] = verdict
+            if verdict == "failed":
+                print(suite.split()[0], test, text[-300:])
+    return verdicts
+
+
+def documented(name):
+    """What docs/iscsi.md says of a test, or of its suite."""
+    with open("docs/iscsi.md", encoding="utf-8") as page:
+        for verdict, names in re.findall(r"^\| (skipped|failed) \|(.*?)\|", page.read(), re.M):
+            if {name, name.split(".")[0]} & set(re.findall(r"`(.*?)`", names)):
+                return verdict
+    return "passed"
+
+
+class IscsiTest(unittest.TestCase):
+    maxDiff = None
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(RunningCluster(size_mib=512, disk_size="2G"))
+        cls.portals = serve_iscsi(cls.cluster)
+        cls.target = target_of(cls.cluster)
+        cls.urls = [url_of(portal, cls.target) for portal in cls.portals]
+
+    def test_the_suite_while_a_node_dies(self):
+        def all_runs():
+            verdicts = {}
+            for tests in RUNS:
+                verdicts |= judge(tests, self.urls[0])
+            return verdicts | judge("MultipathIO", *self.urls)
+        used_s = self.cluster.nodes[2].cpu_seconds()
+        judging = in_background(all_runs)
+        self.cluster.wait("it works", lambda: self.cluster.nodes[2].cpu_seconds() > used_s + .2)
+        self.cluster.kill(self.cluster.nodes[2])
+        self.assertTrue(judging.running())
+        verdicts = judging.result()
+        self.cluster.nodes[2].start()
+        self.assertEqual(len(verdicts), 230)
+        print(list(verdicts.values()).count("passed"), "passed")
+        self.assertEqual({name: verdict for name, verdict in verdicts.items()
+                          if verdict != documented(name)}, {})
+
+    def test_a_snapshot_is_read_only(self):
+        self.cluster.ctl("volume", VOLUME, "snapshot", "frozen")
+        self.cluster.ctl("attach", "snapshot", "frozen", "client", "1")
+        url = url_of(self.portals[0], target_of(self.cluster, "frozen", "snapshot"))
+        self.assertNotEqual(judge("ReadOnly", url)["ReadOnly.ReadOnlySBC"], "failed")
+        self.assertIn("write protected",
+                      run("qemu-io", "-f", "raw", "-c", "write 0 4k", url).stdout)
+
+    def test_discovery_and_chap(self):
+        portal = self.portals[1]
+        self.assertIn(f"Target:{self.target} Portal:{portal},2",
+                      run("iscsi-ls", f"iscsi://{USER}%{SECRET}@{portal}").stdout)
+        self.assertIn("Authentication failure", run("iscsi-ls", f"iscsi://{portal}").stdout)
+        self.assertIn("Authentication failure",
+                      run("iscsi-inq", url_of(portal, self.target, SECRET[::-1])).stdout)
+        wait_for_line(self.cluster, self.cluster.client, "at 127.0.0.1 is refused: its CHAP user")
+        self.assertIn("Target not found",
+                      run("iscsi-inq", url_of(portal, self.target + "x")).stdout)
+        mutual = f"{self.urls[1]}?target_user={TARGET_USER}&target_password="
+        self.assertIn("Vendor:LIBSPOOL", run("iscsi-inq", mutual + TARGET_SECRET).stdout)
+        self.assertNotEqual(run("iscsi-inq", mutual + SECRET).returncode, 0)
+
+    def test_qemu_goes_on_when_the_client_is_killed(self):
+        qemu = self.enterContext(subprocess.Popen(
+            ["qemu-io", "-f", "raw", self.urls[0]], text=True, stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE, stderr=subprocess.DEVNULL))
+        self.addCleanup(qemu.kill)
+        print("write -P 7 30M 4M", file=qemu.stdin, flush=True)
+        self.assertIn(f"wrote {4 * MIB}/", qemu.stdout.readline())
+        with self.assertRaisesRegex(CommandFailed, "is open at client 1: by iqn.* at 127.0.0.1"):
+            self.cluster.ctl("detach", "volume", VOLUME, "client", "1")
+        self.cluster.client.kill()
+        self.cluster.client.start()
+        qemu.communicate("write -P 8 34M 512\n", timeout=60)
+        self.assertEqual(qemu.returncode, 0)
+        read = run("qemu-io", "-f", "raw", "-c", "read -P 7 30M 4M", "-c", "read -P 8 34M 512",
+                   self.cluster.nbd_uri(VOLUME))
+        self.assertEqual(read.returncode, 0, read.stdout)
+
+
+if __name__ == "__main__":
+    unittest.main()
