@@ -16,7 +16,7 @@ Installs the Debian packages that are missing and runs all tests, in phases:
   embed    a program in another Bazel workspace that uses this one
   san      the address and undefined-behaviour sanitizers (clang) over what handles data: chains,
            stores, clients, nodes, the wire, front ends; with --all over all of lib/ and the
-           simulator
+           simulator. Compiled beside the phase "alone", too
   released if the variable RELEASED_PROGRAMS names a folder with programs of earlier releases, each
            in a folder of its own: these beside the programs of today, in one cluster
   tsan     --all only: the folders of lib/ that have threads, under the thread sanitizer (clang)
@@ -56,6 +56,7 @@ stop() {
 trap stop EXIT
 
 flags=(--keep_going --test_output=summary --test_summary=none)
+startup=()
 canary_flags=
 if [[ ! -t 1 ]]; then
   flags+=(--curses=no --color=no --show_progress_rate_limit=5 --show_timestamps=false)
@@ -79,7 +80,7 @@ phase() {
   shift
   echo
   echo "=== $name: bazel test $*"
-  bazel test "${flags[@]}" --build_event_json_file="$events" "$@"
+  bazel "${startup[@]}" test "${flags[@]}" --build_event_json_file="$events" "$@"
   status=$?
   result=$(tools/bazel_results.py "$events" 60)
   echo "$result"
@@ -112,10 +113,10 @@ count() {
   add "$1" "$good" "$bad" "$3"
 }
 
-# begin NAME COMMAND: the same, beside other phases, with what they leave of the processors. Linux
-# shares these between sessions first, where it has autogroups, then by what is nice.
+# begin NAME COMMAND...: the same, beside other phases, with what they leave of the processors.
+# Linux shares these between sessions first, where it has autogroups, then by what is nice.
 begin() {
-  setsid bash -c 'echo 19 2>/dev/null >/proc/self/autogroup; exec nice -n 19 "$0"' "$2" \
+  setsid bash -c 'echo 19 2>/dev/null >/proc/self/autogroup; exec nice -n 19 "$@"' "$@" \
     >"$scratch/$1" 2>&1 &
   beside=$!
 }
@@ -174,7 +175,15 @@ done
 phase lint //tests/lint/...
 phase gcc --test_tag_filters=-exclusive --build_tag_filters=-exclusive \
   -- //... -//tests/lint/...
-[[ -n $quick ]] || begin tidy tools/tidy.py  # .bazel/bin has the headers that it needs
+sanitized=("${sanitized_always[@]}")
+[[ -z $all ]] || sanitized=(//lib/... //tests/sim/...)
+# One Bazel does one thing at a time, so the sanitizers have their own, which leaves .bazel/ alone.
+second_bazel=(--batch --output_base="$(bazel info output_base 2>/dev/null)/sanitized")
+san=(--config=san --symlink_prefix=/ --build_tests_only --test_tag_filters=-nosan,-fuzz
+  "${sanitized[@]}")
+# .bazel/bin has the headers that tidy needs. What does not build is said by the phase "san".
+[[ -n $quick ]] || begin tidy bash -c 'tools/tidy.py; tidy=$?; "$@" &>/dev/null; exit $tidy' - \
+  bazel "${second_bazel[@]}" build --keep_going "${san[@]}"
 phase alone --test_tag_filters=exclusive --build_tests_only -- //... -//tests/lint/...
 if [[ -n ${RELEASED_PROGRAMS:-} ]]; then
   phase released --test_env=RELEASED_PROGRAMS //tests/released:mixed_test \
@@ -183,9 +192,9 @@ fi
 if [[ -z $quick ]]; then
   finish tidy  # before .bazel/bin is another compiler's
   checks embed tests/workspace/build.sh
-  sanitized=("${sanitized_always[@]}")
-  [[ -z $all ]] || sanitized=(//lib/... //tests/sim/...)
-  phase san --config=san --build_tests_only --test_tag_filters=-nosan,-fuzz "${sanitized[@]}"
+  startup=("${second_bazel[@]}")
+  phase san "${san[@]}"
+  startup=()
   if [[ -n $all ]]; then
     mapfile -t threaded < <(threaded_targets)
     phase tsan --config=tsan --build_tests_only --test_tag_filters=-nosan "${threaded[@]}"
