@@ -804,22 +804,31 @@ paths:
   /iSCSIConfig:
     get:
       operationId: getiSCSIConfig
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {$ref: "#/components/schemas/IscsiConfig"}}}}}}
+        default: {$ref: "#/components/responses/Error"}
     post:
       operationId: postiSCSIConfig
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      requestBody: {content: {application/json: {schema: {$ref: "#/components/schemas/IscsiChange"}}}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {$ref: "#/components/schemas/Change"}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /iSCSISessionsInfo:
     get:
       operationId: iSCSISessionsInfo
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      parameters:
+        - {name: json, in: query, content: {application/json: {schema: {$ref: "#/components/schemas/IscsiControllers"}}}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {$ref: "#/components/schemas/Any"}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /iSCSInterfacesInfo:
     get:
       operationId: iSCSInterfacesInfo
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      parameters:
+        - {name: json, in: query, content: {application/json: {schema: {$ref: "#/components/schemas/IscsiControllers"}}}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {$ref: "#/components/schemas/Any"}}}}}}
+        default: {$ref: "#/components/responses/Error"}
 
 components:
   securitySchemes:
@@ -926,6 +935,26 @@ components:
     DiskDescription: {type: object, required: [description], properties: {description: {type: string, maxLength: 30}}}
     Buckets: {type: object, required: [buckets], properties: {buckets: {type: object, additionalProperties: {type: integer}}}}
     Bucket: {type: object, required: [name, version, pairs]}
+    IscsiChange: {type: object, required: [commands], properties: {commands: {type: array, items: {$ref: "#/components/schemas/IscsiCommand"}}}}
+    IscsiCommand:
+      description: One of these. All commands of a change are done in their order, or none.
+      type: object
+      properties:
+        setBaseName: {type: object, required: [name], properties: {name: {type: string}}}
+        createPortalGroup: {type: object, required: [name], properties: {name: {type: string}}}
+        deletePortalGroup: {type: object, required: [name], properties: {name: {type: string}}}
+        portalGroupAddNetwork: {type: object, required: [portalGroup, net], properties: {portalGroup: {type: string}, net: {type: string}}}
+        createPortal: {type: object, required: [portalGroup, controller, ip], properties: {portalGroup: {type: string}, controller: {type: integer}, ip: {type: string}, port: {type: integer}}}
+        deletePortal: {type: object, required: [ip], properties: {ip: {type: string}, port: {type: integer}}}
+        createInitiator: {type: object, required: [name], properties: {name: {type: string}, username: {type: string}, secret: {type: string}}}
+        deleteInitiator: {type: object, required: [name], properties: {name: {type: string}}}
+        initiatorAddNetwork: {type: object, required: [initiator, net], properties: {initiator: {type: string}, net: {type: string}}}
+        createTarget: {type: object, required: [volumeName], properties: {volumeName: {type: string}}}
+        deleteTarget: {type: object, required: [volumeName], properties: {volumeName: {type: string}}}
+        export: {type: object, required: [initiator, portalGroup, volumeName], properties: {initiator: {type: string}, portalGroup: {type: string}, volumeName: {type: string}}}
+        exportDelete: {type: object, required: [initiator, portalGroup, volumeName], properties: {initiator: {type: string}, portalGroup: {type: string}, volumeName: {type: string}}}
+    IscsiConfig: {type: object, required: [iscsi], properties: {iscsi: {type: object, required: [baseName, initiators, portalGroups, targets]}}}
+    IscsiControllers: {type: object, properties: {controllerIds: {type: array, items: {$ref: "#/components/schemas/Id"}}}}
     KeyValueSet: {type: object, required: [set], properties: {runIfVersionIs: {type: integer}, set: {type: object, additionalProperties: {type: string}}}}
     Limit: {oneOf: [{type: integer, minimum: 0}, {type: string, enum: ["-"]}]}
     Reassignment:

@@ -19,7 +19,6 @@ std::vector<Command> AbsentCommands() {
   return {Absent("balancer [WORDS]", json::kNoBalancer),
           Absent("maintenance [WORDS]", json::kNoMaintenance),
           Absent("mgmtConfig [WORDS]", json::kNoSettings),
-          Absent("iscsi [WORDS]", json::kNoIscsi),
           Absent("location [WORDS]", json::kNoRemote),
           Absent("cluster [WORDS]", json::kNoRemote),
           Absent("remoteBridge [WORDS]", json::kNoRemote),

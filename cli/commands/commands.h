@@ -11,6 +11,10 @@ namespace storpool::cli {
 
 std::vector<Command> ClusterCommands();
 std::vector<Command> AccessCommands();
+std::vector<Command> IscsiListCommands();
+std::vector<Command> IscsiPortalCommands();
+std::vector<Command> IscsiInitiatorCommands();
+std::vector<Command> IscsiTargetCommands();
 std::vector<Command> MetadataCommands();
 std::vector<Command> MetadataSharingCommands();
 std::vector<Command> MetadataStatusCommands();

@@ -125,6 +125,7 @@ TEST_F(Transcript, Volumes) { Replay("cli/commands/testdata/volumes.txt"); }
 TEST_F(Transcript, Snapshots) { Replay("cli/commands/testdata/snapshots.txt"); }
 TEST_F(Transcript, Relocator) { Replay("cli/commands/testdata/relocator.txt"); }
 TEST_F(Transcript, Attachments) { Replay("cli/commands/testdata/attachments.txt"); }
+TEST_F(Transcript, Iscsi) { Replay("cli/commands/testdata/iscsi.txt"); }
 TEST_F(Transcript, Help) { Replay("cli/commands/testdata/help.txt"); }
 TEST_F(Transcript, StorPoolsWordsForWhatIsNotHere) { Replay("cli/commands/testdata/absent.txt"); }
 

@@ -75,6 +75,7 @@ void Fill(FakeAdmin&, const RelocatorDisksRequest&, RelocatorDisksAnswer& answer
   answer = DisksOfRelocator();
 }
 void Fill(FakeAdmin&, const TaskListRequest&, TaskListAnswer& answer) { answer = Tasks(); }
+void Fill(FakeAdmin&, const IscsiListRequest&, IscsiListAnswer& answer) { answer = Iscsi(); }
 void Fill(FakeAdmin&, const ClusterLevelRequest&, ClusterLevelAnswer& answer) {
   answer = LevelOfCluster();
 }

@@ -1,6 +1,10 @@
 #include "cli/testing/fake_objects.h"
 
+#include <google/protobuf/text_format.h>
+
 #include <utility>
+
+#include "lib/base/check.h"
 
 namespace storpool::cli {
 namespace {
@@ -333,6 +337,34 @@ TaskListAnswer Tasks() {
   deletion.set_name("db1-monday");
   deletion.set_all(3200);
   deletion.set_completed(1600);
+  return answer;
+}
+
+// Controller 2 is down, and 1 has taken over.
+IscsiListAnswer Iscsi() {
+  IscsiListAnswer answer;
+  const bool is_read = google::protobuf::TextFormat::ParseFromString(R"(
+    settings {
+      base_name: "iqn.2026-01.com.example"
+      portal_groups { id: 1 name: "san"
+        addresses { ip: "10.0.1.100" prefix_bits: 24 port: 3260 controller: 1 moves: true }
+        addresses { ip: "10.0.1.101" prefix_bits: 24 port: 3260 home: 1 controller: 1 }
+        addresses { ip: "10.0.1.102" prefix_bits: 24 port: 3260 home: 2 controller: 1 moves: true }
+      }
+      initiators { id: 1 name: "iqn.2026-01.com.example:esx1" nets: "10.0.1.0/24"
+        chap { username: "esx1" secret: "0123456789ab" } }
+      targets { volume: 7 name: "iqn.2026-01.com.example:db1" home: 2 controller: 1
+        volume_name: "db1" scsi_name: "e^SP456789abcdef" exports { initiator: 1 portal_group: 1 } }
+    }
+    controllers { id: 1 up: true report {
+      addresses { ip: "10.0.1.100" listens: true interface: "eth1" mac: "52:54:00:12:34:56" }
+      addresses { ip: "10.0.1.102" trouble: "port 3260 is in use" }
+      sessions { initiator: "iqn.2026-01.com.example:esx1" target: "iqn.2026-01.com.example:db1"
+        isid: 1 from: "10.0.1.7" portal: "10.0.1.101:3260" since_seconds: 1794990000 } } }
+    controllers { id: 2 })",
+                                                                     &answer);
+  SP_CHECK(is_read);
+  answer.set_generation(kFakeGeneration);
   return answer;
 }
 

@@ -32,6 +32,7 @@ AttachListAnswer Attachments();
 ClientStatusAnswer Clients();
 RelocatorDisksAnswer DisksOfRelocator();
 TaskListAnswer Tasks();
+IscsiListAnswer Iscsi();
 ClusterLevelAnswer LevelOfCluster();
 // Of one daemon, or of three, of which one is away.
 MetadataStatusAnswer StatusOfMetadata(bool is_alone);

@@ -116,6 +116,9 @@ class Admin final : public Commands {
   void Call(const KeyValueReadRequest& request, Done<KeyValueReadAnswer> done);
   void Call(const KeyValueChangeRequest& request, Done<KeyValueChangeAnswer> done);
 
+  void Call(const IscsiListRequest& request, Done<IscsiListAnswer> done);
+  void Call(const IscsiChangeRequest& request, Done<ChangeAnswer> done);
+
   void Call(const AccessStatusRequest& request, Done<AccessStatusAnswer> done);
   void Call(const AccessLockRequest& request, Done<ChangeAnswer> done);
   void Call(const TokenListRequest& request, Done<TokenListAnswer> done);
@@ -141,6 +144,7 @@ class Admin final : public Commands {
   const metadata::State& state() const;
   const metadata::LiveView& live() const;
   MetadataStatusAnswer StatusOfMetadata() const;
+  void AddIscsiWarnings(StatusAnswer& answer) const;
   void Change(metadata::Command command, Done<ChangeAnswer> done);
   // `snapshot`: only one, or only a volume.
   absl::StatusOr<Volume> Find(const std::string& name, std::optional<bool> snapshot) const;

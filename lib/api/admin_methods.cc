@@ -22,4 +22,9 @@ std::string NameOfRole(AccessRole role) {
   return absl::AsciiStrToLower(name.substr(name.rfind('_') + 1));
 }
 
+void HideSecrets(IscsiChap& chap) {
+  if (!chap.secret().empty()) chap.set_secret("*");
+  if (!chap.target_secret().empty()) chap.set_target_secret("*");
+}
+
 }  // namespace storpool::api

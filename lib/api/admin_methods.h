@@ -24,4 +24,7 @@ bool OnlyAsks(const google::protobuf::Message& request);
 // "read", "operate", "admin".
 std::string NameOfRole(AccessRole role);
 
+// Leaves only whether there are any.
+void HideSecrets(IscsiChap& chap);
+
 }  // namespace storpool::api

@@ -3,6 +3,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/civil_time.h"
+#include "lib/api/admin_methods.h"
 #include "lib/metadata/state/errors.h"
 #include "storpool/v1/metadata.pb.h"
 
@@ -25,6 +26,17 @@ std::string AuditField(const char* name, std::string_view value) {
   return field + (value.size() > kAuditFieldBytesMax ? "...\"" : "\"");
 }
 
+std::string WithoutSecrets(const google::protobuf::Message& request) {
+  const auto* change = dynamic_cast<const IscsiChangeRequest*>(&request);
+  if (change == nullptr) return request.ShortDebugString();
+  IscsiChangeRequest shown = *change;
+  for (IscsiCommand& one : *shown.mutable_commands()) {
+    if (one.has_create_initiator()) HideSecrets(*one.mutable_create_initiator()->mutable_chap());
+    if (one.has_set_chap()) HideSecrets(*one.mutable_set_chap()->mutable_chap());
+  }
+  return shown.ShortDebugString();
+}
+
 }  // namespace
 
 std::string Audit::Asked(const std::string& who, const metadata::Visitor& visitor,
@@ -32,7 +44,7 @@ std::string Audit::Asked(const std::string& who, const metadata::Visitor& visito
   std::string asked =
       absl::StrCat(AuditField("who", who), AuditField("from", visitor.from()),
                    AuditField("says", visitor.says()), AuditField("command", CommandOf(request)),
-                   AuditField("request", request.ShortDebugString()));
+                   AuditField("request", WithoutSecrets(request)));
   Say(asked, "asked", "");
   return asked;
 }

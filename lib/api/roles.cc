@@ -14,15 +14,15 @@ namespace {
 using metadata::Visitor;
 
 constexpr std::string_view kToRead[] = {
-    "AccessStatus",   "AttachList",      "Changes",      "ClientStatus",   "ClusterLevel",
-    "DiskList",       "KeyValueBuckets", "KeyValueRead", "MetadataStatus", "PlacementGroupList",
-    "RelocatorDisks", "RelocatorStatus", "ServiceList",  "SnapshotList",   "SpaceList",
-    "Status",         "TaskList",        "TemplateList", "VolumeDescribe", "VolumeInfo",
-    "VolumeList",     "VolumeStatus"};
+    "AccessStatus",       "AttachList",     "Changes",         "ClientStatus", "ClusterLevel",
+    "DiskList",           "IscsiList",      "KeyValueBuckets", "KeyValueRead", "MetadataStatus",
+    "PlacementGroupList", "RelocatorDisks", "RelocatorStatus", "ServiceList",  "SnapshotList",
+    "SpaceList",          "Status",         "TaskList",        "TemplateList", "VolumeDescribe",
+    "VolumeInfo",         "VolumeList",     "VolumeStatus"};
 constexpr std::string_view kToOperate[] = {
-    "AlarmClear",   "Attach",         "AttachReconnect", "Detach",       "KeyValueChange",
-    "Reassign",     "SnapshotCreate", "VolumeCreate",    "VolumeDelete", "VolumeFreeze",
-    "VolumeRebase", "VolumeRevert",   "VolumeUpdate"};
+    "AlarmClear",     "Attach",       "AttachReconnect", "Detach",       "IscsiChange",
+    "KeyValueChange", "Reassign",     "SnapshotCreate",  "VolumeCreate", "VolumeDelete",
+    "VolumeFreeze",   "VolumeRebase", "VolumeRevert",    "VolumeUpdate"};
 constexpr std::string_view kToAdminister[] = {
     "ClusterLevelRaise",    "DiskEject",      "DiskForget",     "DiskUpdate",
     "MetadataAdd",          "MetadataBackup", "MetadataRemove", "PlacementGroupDelete",
@@ -44,6 +44,14 @@ AccessRole RoleFor(std::string_view command) {
   if (IsAmong(kToOperate, command)) return ACCESS_ROLE_OPERATE;
   if (IsAmong(kToAdminister, command) || IsAmong(kToKeepKeys, command)) return ACCESS_ROLE_ADMIN;
   return ACCESS_ROLE_UNSPECIFIED;
+}
+
+// These put addresses on machines, which is more than giving volumes to hosts.
+bool ChangesPortals(const google::protobuf::Message& request) {
+  const auto* change = dynamic_cast<const IscsiChangeRequest*>(&request);
+  return change != nullptr && std::ranges::any_of(change->commands(), [](const IscsiCommand& one) {
+           return one.what_case() < IscsiCommand::kCreateInitiator;
+         });
 }
 
 absl::Status WantsKey(const std::string& because) {
@@ -94,7 +102,7 @@ absl::StatusOr<Standing> Permit(const Visitor& visitor, const google::protobuf::
   if (visitor.key() == Visitor::NONE && IsAmong(kToKeepKeys, command)) {
     return WantsKey(absl::StrCat(command, " needs a key of cluster ", records.cluster.name()));
   }
-  const AccessRole needed = RoleFor(command);
+  const AccessRole needed = ChangesPortals(request) ? ACCESS_ROLE_ADMIN : RoleFor(command);
   if (needed == ACCESS_ROLE_UNSPECIFIED) {
     return absl::PermissionDeniedError(absl::StrCat("no role may do ", command));
   }

@@ -1,6 +1,7 @@
 // Commands about nodes and clients.
 #include "lib/api/services.h"
 
+#include <set>
 #include <string>
 #include <utility>
 
@@ -8,6 +9,7 @@
 #include "lib/api/admin.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/iscsi.h"
 
 namespace storpool::api {
 
@@ -74,8 +76,10 @@ void Admin::Call(const ServiceListRequest&, Done<ServiceListAnswer> done) {
   for (const auto& [id, node] : state().nodes()) {
     *answer.add_services() = Shown(node, state(), live());
   }
+  const std::set<uint32_t> controllers = metadata::ControllersOf(metadata::IscsiOf(state()));
   for (const auto& [id, client] : state().clients()) {
-    *answer.add_services() = Shown(client, live());
+    Service& shown = *answer.add_services() = Shown(client, live());
+    shown.set_iscsi_controller(controllers.contains(id));
   }
   answer.set_generation(generation());
   done(std::move(answer));

@@ -177,6 +177,7 @@ void Admin::Call(const StatusRequest&, Done<StatusAnswer> done) {
   AddChainReasons(tables, answer);
   AddClientReasons(state(), live(), answer);
   AddBadLinks(live().bad_links(), answer);
+  AddIscsiWarnings(answer);
   if (self_.door_warnings) {
     for (const std::string& warning : self_.door_warnings()) answer.add_warnings(warning);
   }

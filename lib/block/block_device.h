@@ -19,9 +19,20 @@ namespace storpool::block {
 struct BlockDeviceInfo {
   uint64_t size_bytes = 0;
   bool read_only = false;
+  bool compares = false;  // it takes kCompareAndWrite; once it does, for ever
 };
 
-enum class BlockOp : uint8_t { kRead, kWrite, kTrim, kWriteZeroes, kFlush, kBlockStatus };
+enum class BlockOp : uint8_t {
+  kRead,
+  kWrite,
+  kTrim,
+  kWriteZeroes,
+  kFlush,
+  kBlockStatus,
+  // Within one block: writes `payload` if the device holds there what `target` does, as one step
+  // for everybody who uses the volume. Else kFailedPrecondition, and `target` has what it holds.
+  kCompareAndWrite,
+};
 
 // One stretch of the answer to kBlockStatus.
 struct Extent {

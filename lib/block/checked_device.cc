@@ -81,10 +81,13 @@ void CheckedDevice::CheckRequest(const BlockIo& io) const {
   SP_CHECK(io.offset_bytes % kSectorBytes == 0 && io.size_bytes % kSectorBytes == 0);
   SP_CHECK(io.offset_bytes <= info.size_bytes);
   SP_CHECK(io.size_bytes <= info.size_bytes - io.offset_bytes);
-  const bool changes =
-      io.op == BlockOp::kWrite || io.op == BlockOp::kTrim || io.op == BlockOp::kWriteZeroes;
+  const bool changes = io.op != BlockOp::kRead && io.op != BlockOp::kBlockStatus;
   SP_CHECK(!(changes && info.read_only));
   if (io.op == BlockOp::kWrite) SP_CHECK(io.payload.size() == io.size_bytes);
+  if (io.op == BlockOp::kCompareAndWrite) {
+    SP_CHECK(info.compares && io.offset_bytes % kBlockBytes + io.size_bytes <= kBlockBytes);
+    SP_CHECK(io.payload.size() == io.size_bytes && io.target.size() == io.size_bytes);
+  }
   if (io.op == BlockOp::kRead) SP_CHECK(io.target.size() == io.size_bytes);
   if (io.op == BlockOp::kBlockStatus) SP_CHECK(io.extents != nullptr && io.extents_max > 0);
 }

@@ -24,6 +24,10 @@ class IoQueue {
     (first_ == nullptr ? first_ : last_->next) = io;
     last_ = io;
   }
+  void PushFront(BlockIo* io) {
+    if (empty()) last_ = io;
+    io->next = std::exchange(first_, io);
+  }
   BlockIo* Pop() {
     SP_CHECK(first_ != nullptr);
     BlockIo* io = std::exchange(first_, first_->next);

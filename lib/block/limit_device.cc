@@ -2,11 +2,13 @@
 
 #include <algorithm>
 
+#include "lib/base/limits.h"
+
 namespace storpool::block {
 namespace {
 
 uint64_t MovedBytes(const BlockIo& io) {
-  return io.op == BlockOp::kRead || io.op == BlockOp::kWrite ? io.size_bytes : 0;
+  return io.op == BlockOp::kTrim || io.op == BlockOp::kWriteZeroes ? 0 : io.size_bytes;
 }
 
 }  // namespace
@@ -29,7 +31,9 @@ void LimitDevice::Start(BlockIo* io) {
     return;
   }
   if (waiting_.empty()) timer_.StartAt(FreeAt());
-  waiting_.Push(io);
+  // One sector is a lock or a heartbeat of a shared file system, which must not wait behind data.
+  const bool is_urgent = io->op == BlockOp::kCompareAndWrite && io->size_bytes == kSectorBytes;
+  is_urgent ? waiting_.PushFront(io) : waiting_.Push(io);
 }
 
 void LimitDevice::Pass(BlockIo* io, Instant now) {

@@ -3,6 +3,7 @@
 // reads the newest version, pending ones included, merges and orders. Nothing is compared and
 // merged again later: while the blocks are held their newest version cannot change.
 #include <algorithm>
+#include <array>
 #include <cstring>
 
 #include "lib/base/crc32c.h"
@@ -68,7 +69,7 @@ void AskExtent(ReplicaState& s, Ingress& op, Effects& out) {
 
 void Start(ReplicaState& s, Ingress& op, Effects& out) {
   const wire::WriteRequest& r = op.request;
-  if (r.op == WriteOp::kFill) {
+  if (r.op == WriteOp::kFill || r.expected) {
     LookUp(s, op, op.blocks, out);
   } else {
     const uint32_t last = op.blocks.end() - 1;
@@ -109,6 +110,16 @@ void CopyOld(const Lookup& lookup, uint8_t* block) {
   } else {
     std::memset(block, 0, kBlockBytes);
   }
+}
+
+// The block is held, so what is compared is what the write takes the place of (9.8).
+bool Differs(const Ingress& op) {
+  const wire::WriteRequest& r = op.request;
+  if (!r.expected) return false;
+  std::array<uint8_t, kBlockBytes> block;
+  CopyOld(op.lookups.front(), block.data());
+  const size_t at = size_t{r.first_sector % kSectorsPerBlock} * kSectorBytes;
+  return wire::ExpectationOf(std::span(block).subspan(at, r.payload.size())) != *r.expected;
 }
 
 Entry WholeWrite(ReplicaState& s, const Ingress& op) {
@@ -241,10 +252,10 @@ bool GoesInPieces(const Ingress& op) {
 
 // Orders as much of such a write as there is room for. What is left is an aligned write. Returns
 // the bytes ordered.
-uint64_t OrderPiece(ReplicaState& s, Ingress& op, const Entry& whole, uint64_t room_bytes,
-                    Effects& out) {
+uint64_t OrderPiece(ReplicaState& s, Ingress& op, uint64_t room_bytes, Effects& out) {
   const auto blocks = static_cast<uint32_t>(room_bytes / kBlockBytes);
   if (blocks == 0 || !GoesInPieces(op)) return 0;
+  const Entry whole = std::move(op.whole.front());
   const BlockRange rest = {op.blocks.first + blocks, op.blocks.count - blocks};
   const size_t bytes = size_t{blocks} * kBlockBytes;
   op.lookups.clear();
@@ -253,6 +264,7 @@ uint64_t OrderPiece(ReplicaState& s, Ingress& op, const Entry& whole, uint64_t r
   op.request.sectors = rest.count * kSectorsPerBlock;
   op.request.payload = whole.payload.Slice(bytes, whole.payload.size() - bytes);
   op.request.checksums = Part(s, whole.checksums, blocks, rest.count);
+  op.whole = MakeWhole(s, op);
   Entry piece = NewEntry(op, EntryKind::kData, {rest.first - blocks, blocks});
   piece.payload = whole.payload.Slice(0, bytes);
   piece.checksums = Part(s, whole.checksums, 0, blocks);
@@ -315,15 +327,20 @@ void OrderWaiting(ReplicaState& s, Effects& out) {
       Fail(s, i, Result::kNeedsBase, out);
       continue;
     }
-    std::vector<Entry> entries = MakeWhole(s, op);
-    const uint64_t bytes = RoomOf(entries);
+    if (op.whole.empty() && Differs(op)) {
+      Fail(s, i, Result::kDiffers, out);
+      continue;
+    }
+    if (op.whole.empty()) op.whole = MakeWhole(s, op);
+    const uint64_t bytes = RoomOf(op.whole);
     // Room is given in order of arrival; a hole needs none.
     const uint64_t room = s.lacking_bytes > 0 ? 0 : RoomAvailable(s, op.new_bytes.value_or(bytes));
     if (bytes > room) {
-      s.lacking_bytes += bytes - OrderPiece(s, op, entries.front(), room, out);
+      s.lacking_bytes += bytes - OrderPiece(s, op, room, out);
       ++i;
       continue;
     }
+    std::vector<Entry> entries = std::move(op.whole);
     s.ingress.erase(s.ingress.begin() + static_cast<ptrdiff_t>(i));
     for (Entry& entry : entries) Order(s, std::move(entry), out);
   }
@@ -351,7 +368,7 @@ void FailForRoom(ReplicaState& s, const Credit& denied, Effects& out) {
   for (size_t i = 0; i < s.ingress.size();) {
     Ingress& op = s.ingress[i];
     const bool ready = op.stage == Ingress::Stage::kReady && op.states == 0;
-    const uint64_t bytes = ready ? RoomOf(MakeWhole(s, op)) : 0;
+    const uint64_t bytes = ready ? RoomOf(op.whole) : 0;
     if (bytes > left && !op.new_bytes) FindNew(s, op, bytes, out);
     if (bytes <= left || !op.new_bytes) {
       ++i;

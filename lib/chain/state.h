@@ -60,7 +60,8 @@ struct Feed {
 };
 
 // Blocks that the head must know before it can order a request (ingress.cc): the block at either
-// edge of one that begins or ends within a block, or all blocks of a fill.
+// edge of one that begins or ends within a block, all blocks of a fill, or the one that is
+// compared.
 struct Lookup {
   uint64_t read = 0;  // 0: done
   BlockRange blocks;
@@ -78,6 +79,7 @@ struct Ingress {
   uint32_t foreign_blocks = 0;  // blocks of the chunk that a foreign parent may have (9.4)
   BlockRange blocks;            // all that the request touches
   std::vector<Lookup> lookups;  // at most two
+  std::vector<Entry> whole;     // what is to be ordered, made once however long it waits for room
   BlockRange hole;              // of a trim: the whole blocks that have something to hide
   uint64_t extent = 0;          // the query that says which these are; 0: none, or it is answered
   // Of its data, what takes the place of none in its layer: looked for when a member has no room.
@@ -322,8 +324,8 @@ struct ReplicaState {
   uint64_t granted_bytes = 0;
   uint64_t used_bytes = 0;
   uint64_t committed_bytes = 0;  // of those used
-  bool granting = false;  // a Reserve of this epoch is under way
-  int stale_grants = 0;   // and so many of earlier ones: what they bring is given back
+  bool granting = false;         // a Reserve of this epoch is under way
+  int stale_grants = 0;          // and so many of earlier ones: what they bring is given back
 
   // ---- Reads
   Slots<PendingRead> reads{0};

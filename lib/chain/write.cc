@@ -131,7 +131,7 @@ void OnWrite(ReplicaState& s, WriteRequest&& r, ClientRef client, const model::L
   const BlockRange blocks = BlocksOf(r);
   const uint64_t bytes = r.op == WriteOp::kHole ? 0 : uint64_t{blocks.count} * kBlockBytes;
   const uint32_t foreign_blocks = ForeignBlocks(line, r.chunk);
-  const bool looks = r.op == WriteOp::kFill || LooksForEntries(r, foreign_blocks);
+  const bool looks = r.op == WriteOp::kFill || r.expected || LooksForEntries(r, foreign_blocks);
   if (IsAligned(r) && !looks && !OverlapsIngress(s, r, blocks) &&
       (bytes == 0 || (s.ingress.empty() && CreditAvailable(s) >= bytes))) {
     Order(s, EntryOf(std::move(r)), out);

@@ -149,6 +149,7 @@ void Client::Reconcile() {
     if (!attachment.granted()) continue;
     const auto it = volumes_.find(VolumeId(attachment.volume()));
     if (it != volumes_.end()) {
+      if (attachment.compares()) it->second.volume->set_compares();
       if (attachment.detaching()) TakeDetach(it->second);
       continue;
     }
@@ -165,9 +166,10 @@ void Client::Reconcile() {
   TakeLimits(*section);
   std::set<std::string> global_ids;
   for (const Attachment& attachment : section->attachments()) {
-    global_ids.insert(attachment.global_id());
+    if (!attachment.for_iscsi()) global_ids.insert(attachment.global_id());
   }
   events_.OnAttachments(global_ids);
+  if (controller_ != nullptr) controller_->OnAttachments(global_ids);
 }
 
 // Before the owner hears of any, and before others are opened: no name stands for two volumes.
@@ -180,7 +182,7 @@ void Client::TakeNames(const AttachmentsSection& section) {
              absl::StrCat("volume ", it->second.volume->name(), " is called ",
                           attachment.volume_name(), " now"));
     it->second.volume->set_name(attachment.volume_name());
-    renamed.push_back(&it->second);
+    if (!it->second.for_iscsi) renamed.push_back(&it->second);
   }
   for (Attached* attached : renamed) {
     events_.OnRenamed(*attached->volume);
@@ -247,20 +249,32 @@ void Client::Open(const Attachment& attachment, const storpool::Volume& descript
            absl::StrCat("volume ", attached.volume->name(), " is attached, generation ",
                         attachment.generation()));
   HoldOpened(*attached.volume);
-  events_.OnAttached(*attached.volume, *attached.limits);
+  if (attachment.compares()) attached.volume->set_compares();
+  attached.for_iscsi = attachment.for_iscsi() && controller_ != nullptr;
+  if (controller_ != nullptr) controller_->OnAttached(attachment, *attached.limits);
+  if (!attached.for_iscsi) events_.OnAttached(*attached.volume, *attached.limits);
   TakePlace(attached);
   if (attachment.detaching()) TakeDetach(attached);
 }
 
 void Client::TakePlace(Attached& attached) {
-  attached.place = events_.PlaceOf(*attached.volume);
-  attached.block_device = events_.BlockDeviceOf(*attached.volume);
+  attached.place = attached.for_iscsi ? "iSCSI" : events_.PlaceOf(*attached.volume);
+  if (!attached.for_iscsi) attached.block_device = events_.BlockDeviceOf(*attached.volume);
   if (!attached.place.empty()) SendReady(attached, !attached.detached, absl::OkStatus());
+}
+
+std::optional<absl::Status> Client::AskToDetach(Volume& volume) {
+  const std::string holders =
+      controller_ == nullptr ? "" : controller_->HoldersOf(volume.session().volume);
+  if (holders.empty()) return events_.OnDetach(volume);
+  return absl::FailedPreconditionError(absl::StrCat("volume ", volume.name(), " is open at client ",
+                                                    options_.id.value(), ": by ", holders,
+                                                    "; end that, or detach it with force"));
 }
 
 void Client::TakeDetach(Attached& attached) {
   if (attached.detaching) return;
-  const std::optional<absl::Status> status = events_.OnDetach(*attached.volume);
+  const std::optional<absl::Status> status = AskToDetach(*attached.volume);
   attached.detach_asked = !status.has_value();
   if (attached.detach_asked) return;
   if (!status->ok()) {
@@ -270,16 +284,18 @@ void Client::TakeDetach(Attached& attached) {
     return SendReady(attached, true, *status);
   }
   attached.detaching = true;
+  if (controller_ != nullptr) controller_->OnGone(attached.volume->session().volume);
 }
 
 void Client::Close(std::map<VolumeId, Attached>::iterator it, const absl::Status& reason) {
   Volume& volume = *it->second.volume;
+  if (controller_ != nullptr) controller_->OnGone(it->first);  // First: hosts hear of no error.
   volume.End(reason);
   it->second.limits->SetLimits({});  // what waits there ends too
   log_.Log(env::LogLevel::kInfo, "client",
            absl::StrCat("volume ", volume.name(), ": ", volume.ended().message()));
   over_[volume.session().volume] = volume.session().generation;
-  events_.OnGone(volume, volume.ended());
+  if (!it->second.for_iscsi) events_.OnGone(volume, volume.ended());
   ended_.push_back(std::move(it->second));
   volumes_.erase(it);
   reap_.StartIn(kTick);
@@ -301,6 +317,7 @@ void Client::Tick() {
     if (attached.place.empty()) TakePlace(attached);
     if (attached.detach_asked) TakeDetach(attached);
     if (!attached.volume->ended().ok()) {
+      if (attached.for_iscsi && !replaced_at_) replaced_at_ = reactor_.Now();
       Close(it, attached.volume->ended());
     } else if (attached.detaching && !attached.detached && !attached.volume->busy() &&
                attached.limits->idle()) {
@@ -309,6 +326,8 @@ void Client::Tick() {
     }
     it = next;
   }
+  if (controller_ != nullptr)
+    controller_->OnTick(replaced_at_ && reactor_.Now() - *replaced_at_ >= kPatience);
 }
 
 // Metadata may know better ways to the chains of that node.

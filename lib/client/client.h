@@ -18,6 +18,7 @@
 
 #include "lib/base/buffer.h"
 #include "lib/block/limit_device.h"
+#include "lib/client/controller_events.h"
 #include "lib/client/volume/fill_session.h"
 #include "lib/client/volume/node_connections.h"
 #include "lib/client/volume/volume.h"
@@ -95,6 +96,11 @@ class Client final : private control::MetadataLink::Handler,
          ClientEvents& events);
   ~Client() override;
 
+  // Before Start; it outlives the client.
+  void set_controller(ControllerEvents* controller) { controller_ = controller; }
+  // False: metadata is not there.
+  bool Send(const FromController& message);
+
   void Start();
   // Ends all sessions here: what is under way fails with `reason`, which is not OK. For an end that
   // cannot wait for nodes; metadata gives no session of this life again.
@@ -114,6 +120,7 @@ class Client final : private control::MetadataLink::Handler,
     std::unique_ptr<block::LimitDevice> limits;
     std::string place;          // empty: the owner does not know it yet
     std::string block_device;   // of this machine; empty: there is none
+    bool for_iscsi = false;     // only the controller knows of it
     bool detach_asked = false;  // the owner does not know yet whether it may go
     bool detaching = false;     // the owner agreed; waits for requests to end
     bool detached = false;      // and metadata was told
@@ -193,6 +200,7 @@ class Client final : private control::MetadataLink::Handler,
   void TakeNames(const AttachmentsSection& section);
   void TakeLimits(const AttachmentsSection& section);
   void TakePlace(Attached& attached);
+  std::optional<absl::Status> AskToDetach(Volume& volume);
   void TakeDetach(Attached& attached);
   void Close(std::map<VolumeId, Attached>::iterator it, const absl::Status& reason);
   void Tick();
@@ -203,7 +211,9 @@ class Client final : private control::MetadataLink::Handler,
   env::LogSink& log_;
   control::MetadataLink& metadata_;
   ClientEvents& events_;
-  link::Local local_;  // this life, for nodes and metadata
+  ControllerEvents* controller_ = nullptr;
+  std::optional<Instant> replaced_at_;  // as a controller, by the word of a node alone
+  link::Local local_;                   // this life, for nodes and metadata
 
   directory::Directory directory_;
   NodeConnections connections_;

@@ -89,6 +89,9 @@ void Client::OnLinkMessage(const FromMetadata& message) {
     return EachVolume([&](Volume& volume) { volume.Release(message.snapshot_release().id()); });
   }
   if (message.has_snapshot_over()) return OnSnapshotOver(message.snapshot_over().id());
+  if (message.has_controller() && controller_ != nullptr) {
+    return controller_->OnMessage(message.controller());
+  }
   if (message.has_fill()) return OnFillOrder(message.fill());
   if (message.has_end_connections()) {
     const auto it = volumes_.find(VolumeId(message.end_connections().volume()));
@@ -115,6 +118,15 @@ void Client::OnRegistered(const Registered& message) {
   RepeatSnapshots();
   for (const auto& [id, fill] : fills_in_order_) SayFilled(fill);
   events_.OnRegistered();
+  if (controller_ != nullptr) controller_->OnRegistered();
+}
+
+bool Client::Send(const FromController& message) {
+  if (!registered_) return false;
+  ToMetadata whole;
+  *whole.mutable_controller() = message;
+  metadata_.Send(whole);
+  return true;
 }
 
 // All that comes at once is taken at once: each volume looks at the map once, not for each section.
@@ -129,7 +141,9 @@ void Client::OnSections(const Sections& sections) {
     }
   }
   TakeChanges(all);
-  if (!all.attachments.empty()) SendHeartbeat();
+  if (all.attachments.empty()) return;
+  replaced_at_.reset();
+  SendHeartbeat();
 }
 
 void Client::OnOpened(const Opened& opened) {
@@ -214,6 +228,7 @@ void Client::SendReady(const Attached& attached, bool is_attached, const absl::S
   ready.set_volume(session.volume.value());
   ready.set_generation(session.generation.value());
   ready.set_attached(is_attached);
+  ready.set_for_iscsi(attached.for_iscsi);
   if (is_attached) {
     ready.set_device(attached.place);
     ready.set_block_device(attached.block_device);

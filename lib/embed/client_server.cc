@@ -6,6 +6,7 @@
 #include "lib/client/client.h"
 #include "lib/embed/encryption.h"
 #include "lib/embed/exports.h"
+#include "lib/embed/iscsi_exports.h"
 #include "lib/embed/program.h"
 #include "lib/embed/reactor_thread.h"
 #include "lib/env/posix/posix_entropy.h"
@@ -52,13 +53,12 @@ class ClientServer::Impl {
     const absl::StatusOr<kernel::Wish> devices = kernel::WishFor(options_.devices);
     if (!devices.ok()) return devices.status();
     if (*devices != kernel::Wish::kNone) OpenDriver(*devices);
-    if (!options_.iscsi.empty()) {
-      auto iscsi = IscsiExports::Start(options_, reactor, reactor.pool(), *network_);
-      if (!iscsi.ok()) return iscsi.status();
-      iscsi_ = *std::move(iscsi);
-    }
-    exports_ =
-        std::make_unique<Exports>(options_, reactor, reactor.pool(), driver_.get(), iscsi_.get());
+    auto iscsi = IscsiExports::Start(
+        options_, reactor, *network_,
+        [this](const FromController& message) { return client_->Send(message); });
+    if (!iscsi.ok()) return iscsi.status();
+    iscsi_ = *std::move(iscsi);
+    exports_ = std::make_unique<Exports>(options_, reactor, reactor.pool(), driver_.get());
     if (!options_.nbd.empty()) {
       const bool secured = !options_.nbd_tls.empty();
       if (secured) SP_RETURN_IF_ERROR(SecureNbd());
@@ -79,6 +79,7 @@ class ClientServer::Impl {
     client_ =
         std::make_unique<client::Client>(options, reactor, *data_network_, entropy_, *options_.log,
                                          reactor.pool(), *metadata_, *exports_);
+    client_->set_controller(&iscsi_->controller());
     client_->Start();
     return absl::OkStatus();
   }
@@ -121,7 +122,12 @@ class ClientServer::Impl {
   void Stop() {
     if (exports_ != nullptr) {
       thread_.Await<bool>([this](absl::AnyInvocable<void(bool)> done) {
-        exports_->Stop(client_.get(), [done = std::move(done)]() mutable { done(true); });
+        // Initiators go first, and are waited for last: what they have under way ends with the
+        // volumes.
+        iscsi_->controller().Stop([] {});
+        exports_->Stop(client_.get(), [this, done = std::move(done)]() mutable {
+          iscsi_->controller().Stop([done = std::move(done)]() mutable { done(true); });
+        });
       });
     }
     thread_.Run([this] {
@@ -143,7 +149,7 @@ class ClientServer::Impl {
   std::unique_ptr<env::Network> data_network_;    // the same, with encryption
   std::unique_ptr<env::TlsNetwork> tls_network_;  // the same, for NBD
   std::unique_ptr<kernel::Driver> driver_;        // nullptr: no block devices
-  std::unique_ptr<IscsiExports> iscsi_;           // nullptr: no targets
+  std::unique_ptr<IscsiExports> iscsi_;
   std::unique_ptr<Exports> exports_;
   std::unique_ptr<rpc::ControlLink> metadata_;
   std::unique_ptr<client::Client> client_;

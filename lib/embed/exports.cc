@@ -29,12 +29,11 @@ std::string UriText(std::string_view name) {
 }  // namespace
 
 Exports::Exports(const ClientServerOptions& options, env::Reactor& reactor, BufferPool& pool,
-                 kernel::Driver* driver, IscsiExports* iscsi)
+                 kernel::Driver* driver)
     : options_(options),
       reactor_(reactor),
       pool_(pool),
       server_(reactor, *options.log, *this),
-      iscsi_(iscsi),
       waiters_(reactor),
       end_now_(reactor, [this] { EndVolumes(); }) {
   if (driver != nullptr) devices_.emplace(reactor, *options.log, *driver);
@@ -46,7 +45,7 @@ Exports::Exports(const ClientServerOptions& options, env::Reactor& reactor, Buff
 void Exports::Stop(client::Client* client, absl::AnyInvocable<void()> done) {
   ending_ = client;
   end_now_.StartIn(Duration::Millis(kClientEndMs));
-  const auto serving = std::make_shared<int>(1 + devices_.has_value() + (iscsi_ != nullptr));
+  const auto serving = std::make_shared<int>(devices_.has_value() ? 2 : 1);
   const auto all_ended = std::make_shared<absl::AnyInvocable<void()>>(std::move(done));
   auto one_ended = [this, serving, all_ended] {
     if (--*serving > 0) return;
@@ -55,7 +54,6 @@ void Exports::Stop(client::Client* client, absl::AnyInvocable<void()> done) {
     (*all_ended)();
   };
   if (devices_.has_value()) devices_->Stop(one_ended);
-  if (iscsi_ != nullptr) iscsi_->server().Stop(one_ended);
   server_.Stop(one_ended);
 }
 
@@ -143,7 +141,6 @@ void Exports::OnAttached(client::Volume& volume, block::BlockDevice& limited) {
   auto device = std::make_shared<block::SwitchDevice>(reactor_, pool_);
   device->SetBacking(&limited);
   SP_CHECK(volumes_.try_emplace(volume.session().volume, Exported{&volume, device}).second);
-  if (iscsi_ != nullptr) iscsi_->Offer(volume.global_id(), volume.session().volume, *device);
   options_.log->Log(env::LogLevel::kInfo, "client", absl::StrCat("attached ", volume.name()));
   if (devices_.has_value()) {
     devices_->Offer(volume.global_id(), volume.name(), volume.position(), *device);
@@ -175,19 +172,10 @@ void Exports::OnReconnect(client::Volume& volume) {
 
 void Exports::OnAttachments(const std::set<std::string>& global_ids) {
   if (devices_.has_value()) devices_->Follow(global_ids);
-  if (iscsi_ != nullptr) iscsi_->Expect(global_ids);
 }
 
 bool Exports::IsLeft(const std::string& global_id) {
   return devices_.has_value() && devices_->Has(global_id);
-}
-
-void Exports::SetLeaving(Exported& exported, bool leaving) {
-  exported.leaving = leaving;
-  if (iscsi_ == nullptr) return;
-  const client::Volume& volume = *exported.volume;
-  leaving ? iscsi_->Withdraw(volume.global_id())
-          : iscsi_->Offer(volume.global_id(), volume.session().volume, *exported.device);
 }
 
 std::optional<absl::Status> Exports::OnDetach(client::Volume& volume) {
@@ -195,17 +183,13 @@ std::optional<absl::Status> Exports::OnDetach(client::Volume& volume) {
   if (it == volumes_.end()) return absl::OkStatus();
   Exported& exported = it->second;
   std::vector<std::string> holders = server_.ClientsOf(*exported.device);
-  if (iscsi_ != nullptr) {
-    const std::vector<std::string> initiators = iscsi_->server().InitiatorsOf(*exported.device);
-    holders.insert(holders.end(), initiators.begin(), initiators.end());
-  }
   if (exported.device.use_count() > 1) holders.push_back("the program of this client");
   if (holders.empty()) {
-    SetLeaving(exported, true);
+    exported.leaving = true;
     if (!devices_.has_value()) return absl::OkStatus();
     const std::optional<absl::Status> released = devices_->Release(volume.global_id());
     if (!released.has_value() || released->ok()) return released;
-    SetLeaving(exported, false);
+    exported.leaving = false;
     holders.push_back(absl::StrCat("a mount or a program, as /dev/",
                                    kernel::LinkByName(volume.name()), " (", released->message(),
                                    ")"));
@@ -226,9 +210,6 @@ void Exports::OnGone(client::Volume& volume, const absl::Status& reason) {
   volumes_.erase(it);
   device->End(reason.ok() ? absl::CancelledError("detached") : reason);
   server_.CloseDevice(*device, [device] {});
-  if (iscsi_ == nullptr) return;
-  iscsi_->Withdraw(volume.global_id());
-  iscsi_->server().CloseDevice(*device, [device] {});
 }
 
 void Exports::OnRefused(std::string_view reason, bool final) {

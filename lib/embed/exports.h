@@ -1,5 +1,5 @@
 // What the volumes of one client are to front ends: a device for each, which stays while sessions
-// of NBD or iSCSI, or holders in this process, still use it. Reactor thread only.
+// of NBD, or holders in this process, still use it. Reactor thread only.
 //
 // Invariant: a device belongs to one volume, whatever that is called meanwhile; names only find it.
 #pragma once
@@ -15,7 +15,6 @@
 #include "lib/block/switch_device.h"
 #include "lib/client/client.h"
 #include "lib/embed/client_server.h"
-#include "lib/embed/iscsi_exports.h"
 #include "lib/embed/waiters.h"
 #include "lib/frontends/kernel/devices.h"
 #include "lib/frontends/nbd/server.h"
@@ -24,13 +23,12 @@ namespace storpool::embed {
 
 class Exports final : public client::ClientEvents, public nbd::ExportDirectory {
  public:
-  // All outlive the exports. With `driver`, volumes are block devices of this machine, too; with
-  // `iscsi`, targets.
+  // All outlive the exports. With `driver`, volumes are block devices of this machine, too.
   Exports(const ClientServerOptions& options, env::Reactor& reactor, BufferPool& pool,
-          kernel::Driver* driver = nullptr, IscsiExports* iscsi = nullptr);
+          kernel::Driver* driver = nullptr);
 
   nbd::Server& server() { return server_; }
-  // Ends all connections of front ends, then the sessions of `client`, the one whose
+  // Ends all connections of NBD and of the kernel, then the sessions of `client`, the one whose
   // volumes these are (nullptr: there was none yet). What no chain answers within kClientEndMs
   // fails.
   void Stop(client::Client* client, absl::AnyInvocable<void()> done);
@@ -70,13 +68,11 @@ class Exports final : public client::ClientEvents, public nbd::ExportDirectory {
   };
 
   void EndVolumes();
-  void SetLeaving(Exported& exported, bool leaving);
 
   const ClientServerOptions& options_;
   env::Reactor& reactor_;
   BufferPool& pool_;
   nbd::Server server_;
-  IscsiExports* const iscsi_;
   Waiters waiters_;
   std::map<VolumeId, Exported> volumes_;
   std::optional<kernel::Devices> devices_;

@@ -3,17 +3,14 @@
 #include <filesystem>
 #include <fstream>
 #include <iterator>
-#include <string_view>
+#include <string>
 #include <utility>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 
 namespace storpool::embed {
 namespace {
-
-constexpr std::string_view kTargetPrefix = "iqn.2026-12.local.storpool:";
 
 absl::StatusOr<std::vector<iscsi::Account>> ReadAccounts(const std::string& path) {
   namespace fs = std::filesystem;
@@ -30,15 +27,19 @@ absl::StatusOr<std::vector<iscsi::Account>> ReadAccounts(const std::string& path
 
 }  // namespace
 
-IscsiExports::IscsiExports(const ClientServerOptions& options, env::Reactor& reactor,
-                           BufferPool& pool, std::vector<iscsi::Account> accounts)
-    : options_(options),
-      refusals_(*options.log, reactor.clock()),
-      server_({reactor, pool, entropy_, *options.log, refusals_, *this, std::move(accounts)}) {}
+IscsiExports::IscsiExports(const ClientServerOptions& options, env::PosixReactor& reactor,
+                           env::Network& network, controller::Send send,
+                           std::vector<iscsi::Account> accounts)
+    : refusals_(*options.log, reactor.clock()),
+      addresses_(reactor, *options.log),
+      controller_({options.id,
+                   std::string(options.cluster.uuid.begin(), options.cluster.uuid.end()), reactor,
+                   reactor.pool(), network, addresses_, entropy_, *options.log, refusals_,
+                   std::move(send), std::move(accounts)}) {}
 
 absl::StatusOr<std::unique_ptr<IscsiExports>> IscsiExports::Start(
-    const ClientServerOptions& options, env::Reactor& reactor, BufferPool& pool,
-    env::Network& network) {
+    const ClientServerOptions& options, env::PosixReactor& reactor, env::Network& network,
+    controller::Send send) {
   absl::StatusOr<std::vector<iscsi::Account>> accounts = std::vector<iscsi::Account>();
   if (!options.iscsi_chap.empty()) accounts = ReadAccounts(options.iscsi_chap);
   if (!accounts.ok()) {
@@ -46,40 +47,10 @@ absl::StatusOr<std::unique_ptr<IscsiExports>> IscsiExports::Start(
         absl::StrCat("CHAP accounts ", options.iscsi_chap, ": ", accounts.status().message()));
   }
   std::unique_ptr<IscsiExports> made(
-      new IscsiExports(options, reactor, pool, *std::move(accounts)));
-  for (const std::string& address : options.iscsi) {
-    SP_RETURN_IF_ERROR(made->server_.Listen(network, address));
-    options.log->Log(env::LogLevel::kInfo, "iscsi",
-                     absl::StrCat("listens at ", made->server_.addresses().back(),
-                                  options.iscsi_chap.empty() ? ", for anybody" : ", with CHAP"));
-  }
+      new IscsiExports(options, reactor, network, std::move(send), *std::move(accounts)));
+  for (const std::string& address : options.iscsi)
+    SP_RETURN_IF_ERROR(made->controller_.Listen(address));
   return made;
-}
-
-void IscsiExports::Offer(const std::string& global_id, VolumeId volume,
-                         block::BlockDevice& device) {
-  offered_[global_id] = {&device, scsi::NameOfVolume(options_.cluster.uuid, volume.value())};
-}
-
-absl::StatusOr<iscsi::Target> IscsiExports::FindTarget(const std::string& name) {
-  if (name.starts_with(kTargetPrefix)) {
-    const std::string global_id = name.substr(kTargetPrefix.size());
-    if (const auto it = offered_.find(global_id); it != offered_.end()) return it->second;
-    if (!expected_.has_value() || expected_->contains(global_id)) {
-      return absl::UnavailableError(absl::CHexEscape(name) +
-                                    " is not ready yet; it may come again");
-    }
-  }
-  return absl::NotFoundError(absl::StrCat("there is no target ", absl::CHexEscape(name),
-                                          ": attach its volume to client ", options_.id.value()));
-}
-
-std::vector<std::string> IscsiExports::ListTargets() {
-  std::vector<std::string> names;
-  if (!expected_.has_value()) return names;
-  for (const std::string& global_id : *expected_)
-    names.push_back(std::string(kTargetPrefix) + global_id);
-  return names;
 }
 
 }  // namespace storpool::embed

@@ -50,7 +50,7 @@ const std::vector<Call>& AllCalls() {
   static const std::vector<Call>* const all = [] {
     auto* calls = new std::vector<Call>;
     for (auto some : {ClusterCalls, DiskCalls, PlacementCalls, VolumeCalls, SnapshotCalls,
-                      AttachmentCalls, WorkCalls, KeyValueCalls, AbsentCalls}) {
+                      AttachmentCalls, WorkCalls, KeyValueCalls, IscsiCalls, AbsentCalls}) {
       std::ranges::move(some(), std::back_inserter(*calls));
     }
     std::ranges::sort(*calls, {}, &Call::name);

@@ -18,6 +18,7 @@ std::vector<Call> SnapshotCalls();
 std::vector<Call> AttachmentCalls();
 std::vector<Call> WorkCalls();
 std::vector<Call> KeyValueCalls();
+std::vector<Call> IscsiCalls();
 // Of features that StorPool has and this system has not: each says so.
 std::vector<Call> AbsentCalls();
 

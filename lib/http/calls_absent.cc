@@ -11,7 +11,6 @@ absl::StatusOr<Run> Absent(std::string_view why) {
 }
 
 absl::StatusOr<Run> NoRemote(const Input&) { return Absent(json::kNoRemote); }
-absl::StatusOr<Run> NoIscsi(const Input&) { return Absent(json::kNoIscsi); }
 absl::StatusOr<Run> NoBalancer(const Input&) { return Absent(json::kNoBalancer); }
 absl::StatusOr<Run> NoMaintenance(const Input&) { return Absent(json::kNoMaintenance); }
 absl::StatusOr<Run> NoActiveRequests(const Input&) { return Absent(json::kNoActiveRequests); }
@@ -77,10 +76,6 @@ std::vector<Call> AbsentCalls() {
       {Method::kPost, "VolumeUpdateVag", 1, NoVag},
       {Method::kPost, "VolumesGroupBackup", 0, NoRemote},
       {Method::kGet, "VolumesRemoteList", 0, NoRemote},
-      {Method::kGet, "iSCSIConfig", 0, NoIscsi},
-      {Method::kPost, "iSCSIConfig", 0, NoIscsi},
-      {Method::kGet, "iSCSISessionsInfo", 0, NoIscsi},
-      {Method::kGet, "iSCSInterfacesInfo", 0, NoIscsi},
   };
 }
 

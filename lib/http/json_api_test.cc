@@ -297,7 +297,7 @@ TEST_F(JsonApiTest, ErrorsHaveStorPoolsNames) {
   ExpectError("unknownCall", Method::kGet, "DisksList/more");
   ExpectError("notSupported", Method::kPost, "VolumeBackup", R"({"volume":"db1"})");
   EXPECT_EQ(Send(Method::kGet, "Volume/missing").status, 404u);
-  EXPECT_EQ(Send(Method::kGet, "iSCSIConfig").status, 501u);
+  EXPECT_EQ(Send(Method::kGet, "LocationsList").status, 501u);
 }
 
 TEST_F(JsonApiTest, AVolumeIsNoSnapshotAndASnapshotIsNoVolume) {

@@ -15,8 +15,6 @@ inline constexpr std::string_view kNoMaintenance =
     "disks take its chains";
 inline constexpr std::string_view kNoSettings =
     "there are no settings of the cluster, but for relocator on and off";
-inline constexpr std::string_view kNoIscsi =
-    "the cluster keeps no iSCSI settings; see storpool_client --iscsi";
 inline constexpr std::string_view kNoRemote = "there are no remote locations, bridges or backups";
 inline constexpr std::string_view kNoDiskTest =
     "a disk that was ejected is not tested here; disk ID return lets it in again";

@@ -80,6 +80,7 @@ Json JsonOf(const Service& service) {
 
 Json ClusterStatus(const ServiceListAnswer& services, bool with_clients) {
   Json mgmt = Json::object(), clients = Json::object(), servers = Json::object();
+  Json controllers = Json::object();
   bool running = false;
   for (const Service& service : services.services()) {
     const std::string id = absl::StrCat(service.id());
@@ -97,6 +98,7 @@ Json ClusterStatus(const ServiceListAnswer& services, bool with_clients) {
       servers[id] = std::move(one);
     } else if (service.kind() == kClient && with_clients) {
       clients[id] = ServiceFields(service, service.id());
+      if (service.iscsi_controller()) controllers[id] = clients[id];
     }
   }
   return {{"clusterStatus", running ? "running" : "down"},
@@ -104,7 +106,7 @@ Json ClusterStatus(const ServiceListAnswer& services, bool with_clients) {
           {"clients", std::move(clients)},
           {"servers", std::move(servers)},
           {"bridges", Json::object()},
-          {"iscsiTargets", Json::object()}};
+          {"iscsiTargets", std::move(controllers)}};
 }
 
 Json FaultSets(const ServiceListAnswer& services) {

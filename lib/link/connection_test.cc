@@ -81,11 +81,11 @@ TEST_F(ConnectionTest, WithoutACommonProtocolTheOlderOneIsToBeUpgraded) {
       << events2.reason;
 }
 
-TEST_F(ConnectionTest, FramesOfTheFirstProtocolAreTakenAndPlannedOnesAreNot) {
+TEST_F(ConnectionTest, FramesOfTheFirstProtocolAreTakenAndNewerOnesAreNot) {
   Connect({1, 1}, {1, 1});
   ASSERT_TRUE(one->ready() && two->ready());
   EXPECT_TRUE(one->Takes(wire::FrameType::kRepairAnswer));
-  EXPECT_FALSE(one->Takes(wire::FrameType{35}));
+  EXPECT_FALSE(one->Takes(wire::FrameType::kCompareRequest));
   one->Send(wire::Release());
   Settle();
   EXPECT_EQ(events2.messages, 1);

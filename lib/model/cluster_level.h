@@ -10,6 +10,8 @@ namespace storpool::model {
 // Where a cluster begins. A program that names no level knows this one.
 inline constexpr uint32_t kClusterLevelMin = 1;
 // The highest that this program knows. What each brings: lib/metadata/state/command_level.cc.
-inline constexpr uint32_t kClusterLevelMax = 2;
+inline constexpr uint32_t kClusterLevelMax = 3;
+// From here on every node compares and writes, and metadata keeps what iSCSI needs.
+inline constexpr uint32_t kIscsiLevel = 3;
 
 }  // namespace storpool::model

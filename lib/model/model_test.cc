@@ -2,10 +2,13 @@
 
 #include <string>
 
+#include "absl/strings/escaping.h"
 #include "lib/model/chain_config.h"
+#include "lib/model/ipv4.h"
 #include "lib/model/line.h"
 #include "lib/model/line_view.h"
 #include "lib/model/names.h"
+#include "lib/model/scsi_name.h"
 
 namespace storpool::model {
 namespace {
@@ -133,6 +136,23 @@ TEST(NamesTest, SizesAreWholeSectors) {
   }
   EXPECT_EQ(ValidateVolumeSize(5243657).message(),
             "size 5243657 is not a positive multiple of 512 bytes; the next that is: 5243904");
+}
+
+TEST(ScsiName, NeverChanges) {
+  EXPECT_EQ(absl::BytesToHexString(ScsiNameOf("\x12\x34\x56\x78\x9a\xbc", 0x102)),
+            "65e53501234567890000000000000102");
+}
+
+TEST(Ipv4Network, HasOneSpellingAndTheAddressesOfItsPrefix) {
+  for (const char* wrong : {"10.0.0.1", "10.0.0.01/8", "10.0.0.256/8", "10.0.0/8", "10.0.0.1/33",
+                            " 10.0.0.1/8", "10.0.0.1/+8", "::1/8"}) {
+    EXPECT_FALSE(Ipv4Network::Parse(wrong).has_value()) << wrong;
+  }
+  const Ipv4Network network = Ipv4Network::Parse("10.0.1.9/23").value_or(Ipv4Network());
+  EXPECT_TRUE(network.Has("10.0.0.255"));
+  EXPECT_FALSE(network.Has("10.0.2.0"));
+  EXPECT_FALSE(network.Has("host"));
+  EXPECT_TRUE((Ipv4Network{"0.0.0.0", 0}.Has("255.1.1.1")));
 }
 
 }  // namespace

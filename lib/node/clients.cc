@@ -107,6 +107,9 @@ void Clients::OnMessage(Client& client, wire::Message&& message) {
   if (auto* write = std::get_if<wire::WriteRequest>(&message)) {
     OnWrite(client, std::move(*write));
     CheckFlow(client);
+  } else if (auto* compare = std::get_if<wire::CompareRequest>(&message)) {
+    OnWrite(client, std::move(compare->write));
+    CheckFlow(client);
   } else if (const auto* read = std::get_if<wire::ReadRequest>(&message)) {
     OnRead(client, *read);
     CheckFlow(client);

@@ -12,6 +12,7 @@ namespace {
 constexpr Duration kLook = Duration::Millis(5);
 constexpr Duration kSetUpTime = Duration::Seconds(60);
 constexpr ClientId kReader(2);
+constexpr size_t kFirstOfMoreClients = 11;
 constexpr char kSecret[] = "of the virtual world";
 
 Duration MicrosBetween(Random& random, int64_t low_us, int64_t high_us) {
@@ -64,6 +65,10 @@ Cluster::Cluster(ClusterOptions options)
         site_, NodeId(static_cast<uint16_t>(n)), disks, disk,
         [this](DiskId id, const env::DeviceIo& io) { return DiskLatency(id, io); }));
   }
+  for (const SimClient::UserOf& user_of : options_.more_clients) {
+    const ClientId id(static_cast<uint16_t>(kFirstOfMoreClients + more_clients_.size()));
+    more_clients_.emplace_back(site_, id, user_of);
+  }
   if (!options_.snapshots) return;
   std::vector<SnapshotLoad::Source> sources = {{"v", &load_}};
   if (options_.group) {
@@ -81,6 +86,7 @@ Cluster::Cluster(ClusterOptions options)
 }
 
 Cluster::~Cluster() {
+  more_clients_.clear();
   if (reader_) reader_->Crash();
   client_.Crash();
   for (auto& node : nodes_) node->Crash(false);
@@ -113,11 +119,12 @@ absl::Status Cluster::SetUp() {
   for (auto& node : nodes_) node->Start();
   client_.Start();
   if (reader_) reader_->Start();
+  for (SimClient& client : more_clients_) client.Start();
   if (!Await(kSetUpTime, [this] {
         const metadata::State& state = metadata_.leader().state();
         return state.disks().size() ==
                    nodes_.size() * static_cast<size_t>(options_.disks_per_node) &&
-               state.clients().size() == (reader_ ? 2u : 1u);
+               state.clients().size() == (reader_ ? 2u : 1u) + more_clients_.size();
       })) {
     return absl::DeadlineExceededError("not all disks and clients have registered");
   }
@@ -178,6 +185,7 @@ std::vector<std::string> Cluster::hosts() const {
   for (const auto& node : nodes_) hosts.push_back(node->host());
   hosts.push_back(client_.host());
   if (reader_) hosts.push_back(reader_->host());
+  for (const SimClient& client : more_clients_) hosts.push_back(client.host());
   return hosts;
 }
 
@@ -212,6 +220,10 @@ void Cluster::Heal() {
   }
   if (!client_.running()) client_.Start();
   if (reader_ && !reader_->running()) reader_->Start();
+  for (SimClient& client : more_clients_) {
+    client.StandStill(false);
+    if (!client.running()) client.Start();
+  }
 }
 
 absl::Status Cluster::CheckHealthy() {

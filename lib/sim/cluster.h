@@ -5,6 +5,7 @@
 // and links from outside; none is a switch inside the product.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -38,6 +39,8 @@ struct ClusterOptions {
   // Clones are made of snapshots, and changed in every way.
   bool clones = false;
   int metadata_daemons = 1;
+  // Clients 11, 12 ... besides, to which nothing is attached: who uses what a test gives each.
+  std::vector<SimClient::UserOf> more_clients = {};
   // All machines are virtual: they may stand still, and their clocks with them.
   bool guests = false;
   WorkloadOptions load{.volume_bytes = 5 * uint64_t{kChunkBytes}};
@@ -60,6 +63,7 @@ class Cluster {
   SimMetadata& metadata() { return metadata_; }
   std::vector<std::unique_ptr<SimNode>>& nodes() { return nodes_; }
   SimClient& client() { return client_; }
+  std::deque<SimClient>& more_clients() { return more_clients_; }
   Workload& load() { return load_; }
   // Of all volumes.
   std::vector<Workload*> loads();
@@ -112,6 +116,7 @@ class Cluster {
   std::optional<SnapshotLoad> snapshots_;
   std::optional<CloneLoad> clones_;
   std::optional<SimClient> reader_;
+  std::deque<SimClient> more_clients_;
   std::function<void()> look_;
 };
 

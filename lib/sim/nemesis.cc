@@ -64,6 +64,7 @@ void Nemesis::RunFor(Duration time, DiskTrouble* trouble, const std::function<vo
 
 void Nemesis::Strike() {
   if (cluster_.options().guests && random_.OneIn(1, 4)) return PauseMachine();
+  if (!cluster_.more_clients().empty() && random_.OneIn(1, 3)) return TroubleMoreClients();
   if (cluster_.options().metadata_daemons > 1 && random_.OneIn(1, 5)) return TroubleDaemon();
   const uint64_t dice = random_.Below(100);
   if (dice < 16) return KillNode(false);
@@ -186,6 +187,21 @@ void Nemesis::TroubleDaemon() {
   ++counts_.partitions;
   cluster_.metadata().CutOff(true);
   Later(Span(), [this] { cluster_.metadata().CutOff(false); });
+}
+
+void Nemesis::TroubleMoreClients() {
+  SimClient& client = cluster_.more_clients()[random_.Below(cluster_.more_clients().size())];
+  const uint64_t dice = random_.Below(4);
+  if (dice == 0) return Pause(client);
+  const bool silent = dice != 1, dies = dice != 2;
+  if (!client.running()) return;
+  ++(dies ? counts_.client_crashes : counts_.partitions);
+  if (silent) cluster_.Silence(client.host(), true);
+  if (dies) client.Crash();
+  Later(Span(), [this, &client] {
+    cluster_.Silence(client.host(), false);
+    if (!client.running()) client.Start();
+  });
 }
 
 void Nemesis::Drop() {

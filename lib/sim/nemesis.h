@@ -46,6 +46,7 @@ class Nemesis {
   void Partition();
   void CutOffMetadata();
   void TroubleDaemon();
+  void TroubleMoreClients();
   void Drop();
   void SlowLink();
   void PauseMachine();

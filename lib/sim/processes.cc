@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/chunkstore/chunk_store.h"
+#include "lib/controller/controller.h"
 #include "lib/sim/wire_tap.h"
 
 namespace storpool::sim {
@@ -71,8 +72,7 @@ void SimNode::Format() {
         device, *reactor, pool,
         {.cluster = site_.cluster, .disk = disk.id, .store = StoreId(site_.world.random().Next())},
         [&status](absl::Status s) { status = s; });
-    site_.world.RunUntil(site_.world.now() + kFormatTime,
-                         [&status] { return status.has_value(); });
+    site_.world.RunUntil(site_.world.now() + kFormatTime, [&status] { return status.has_value(); });
     SP_CHECK(status.has_value() && status->ok());
   }
 }
@@ -167,13 +167,27 @@ struct SimClient::Life final : client::ClientEvents {
         log(site.log, host),
         network(MakeTappedNetwork(site, *reactor, host)),
         metadata(site, host, *reactor),
+        portals(site.lan, *reactor, host),
+        controller(
+            {.id = id,
+             .cluster_uuid = {site.cluster.begin(), site.cluster.end()},
+             .reactor = *reactor,
+             .pool = pool,
+             .network = portals,
+             .addresses = portals,
+             .entropy = entropy,
+             .log = log,
+             .refusals = log,
+             .send = [this](const FromController& message) { return client.Send(message); }}),
         client({.id = id,
                 .name = host,
                 .cluster = site.cluster,
                 .secret = site.secret,
                 .nbd_address = "",
                 .version = ""},
-               *reactor, *network, entropy, log, pool, metadata, *this) {}
+               *reactor, *network, entropy, log, pool, metadata, *this) {
+    client.set_controller(&controller);
+  }
 
   void OnAttached(client::Volume& volume, block::BlockDevice&) override {
     if (ClientUser* user = user_of(volume.name())) {
@@ -208,6 +222,8 @@ struct SimClient::Life final : client::ClientEvents {
   ProcessLog log;
   std::unique_ptr<env::Network> network;
   SimLink metadata;
+  PortalLan::Machine portals;
+  controller::Controller controller;
   client::Client client;
 };
 

@@ -90,6 +90,7 @@ class SimClient {
   // Who uses a volume of this name; nullptr: nobody, it is only attached.
   using UserOf = std::function<ClientUser*(const std::string& volume)>;
 
+  // Each can be an iSCSI controller.
   SimClient(Site& site, ClientId id, UserOf user_of);
   ~SimClient();
 

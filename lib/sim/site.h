@@ -16,6 +16,7 @@
 #include "lib/env/memory/memory_network.h"
 #include "lib/sim/control_network.h"
 #include "lib/sim/ledger.h"
+#include "lib/sim/portal_lan.h"
 #include "lib/sim/seeded_entropy.h"
 #include "lib/sim/store_tap.h"
 #include "lib/sim/world.h"
@@ -113,6 +114,7 @@ struct Site {
   std::array<uint8_t, 16> cluster = {};
   std::string secret;
   bool guests = false;  // ClusterOptions::guests
+  PortalLan lan{network};
 
   // The machine of a process stands still, and its clock with it; or it goes on.
   void PauseMachine(std::string_view host, env::ManualReactor& reactor, bool still);

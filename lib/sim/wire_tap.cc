@@ -56,6 +56,9 @@ class TapStream final : public env::Stream {
       case wire::FrameType::kWriteRequest:
         site_.ledger.Asked(std::get<wire::WriteRequest>(Decoded(header)));
         break;
+      case wire::FrameType::kCompareRequest:
+        site_.ledger.Asked(std::get<wire::CompareRequest>(Decoded(header)).write);
+        break;
       case wire::FrameType::kWriteAnswer:
         site_.ledger.Answered(std::get<wire::WriteAnswer>(Decoded(header)));
         break;

@@ -89,7 +89,7 @@ void Workload::ReadEverything() {
   }
 }
 
-void Workload::OnVolume(client::Volume& volume, env::Reactor& reactor) {
+void Workload::Use(block::BlockDevice& volume, env::Reactor& reactor) {
   SP_CHECK(volume_ == nullptr);
   volume_ = &volume;
   ++counts_.sessions;

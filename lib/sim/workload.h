@@ -75,7 +75,9 @@ class Workload final : public ClientUser {
   const std::vector<Range>& areas() const { return areas_; }
   WriteLog& log() { return log_; }
 
-  void OnVolume(client::Volume& volume, env::Reactor& reactor) override;
+  // No request of a former one may take effect any more. Until OnVolumeGone.
+  void Use(block::BlockDevice& volume, env::Reactor& reactor);
+  void OnVolume(client::Volume& volume, env::Reactor& reactor) override { Use(volume, reactor); }
   void OnDetach() override { detaching_ = true; }
   void OnVolumeGone() override;
 
@@ -98,7 +100,7 @@ class Workload final : public ClientUser {
   uint64_t next_stamp_ = 1;
   bool running_ = false;
   bool detaching_ = false;
-  client::Volume* volume_ = nullptr;
+  block::BlockDevice* volume_ = nullptr;
   std::vector<std::unique_ptr<Lane>> lanes_;     // while there is a volume
   std::map<uint64_t, std::unique_ptr<Op>> ops_;  // by number
   std::vector<Range> areas_;

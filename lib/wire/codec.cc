@@ -55,6 +55,7 @@ constexpr TypeInfo kTypes[] = {
     {FrameType::kSyncEnd, "SyncEnd"},
     {FrameType::kRepairRead, "RepairRead"},
     {FrameType::kRepairAnswer, "RepairAnswer"},
+    {FrameType::kCompareRequest, "CompareRequest"},
 };
 constexpr size_t kTypeCount = std::variant_size_v<Message>;
 static_assert(std::size(kTypes) == kTypeCount);
@@ -104,6 +105,8 @@ template <class M>
 bool PayloadMatches(const M& message) {
   if constexpr (std::is_same_v<M, WriteRequest>) {
     return PiecesMatch(message);
+  } else if constexpr (std::is_same_v<M, CompareRequest>) {
+    return PiecesMatch(message.write);
   } else if constexpr (std::is_same_v<M, ReadAnswer>) {
     return BlocksMatch(message.payload, message.checksums);
   } else if constexpr (std::is_same_v<M, RepairAnswer>) {
@@ -261,6 +264,7 @@ SP_ENCODE(SyncAck)
 SP_ENCODE(SyncEnd)
 SP_ENCODE(RepairRead)
 SP_ENCODE(RepairAnswer)
+SP_ENCODE(CompareRequest)
 #undef SP_ENCODE
 
 }  // namespace storpool::wire

@@ -48,6 +48,7 @@ enum class FrameType : uint8_t {
   kSyncEnd = 32,
   kRepairRead = 33,
   kRepairAnswer = 34,
+  kCompareRequest = 35,
   kKeepAlive = 255,  // says only that the sender lives; never a Message
 };
 
@@ -55,6 +56,7 @@ enum class FrameType : uint8_t {
 // speaks this protocol or a newer one.
 constexpr uint16_t ProtocolOf(FrameType type) {
   if (type <= FrameType::kRepairAnswer || type == FrameType::kKeepAlive) return 1;
+  if (type == FrameType::kCompareRequest) return 2;
   return UINT16_MAX;  // a newer type without a line above can never be sent
 }
 

@@ -121,11 +121,19 @@ void Fields(A& a, M& m) {
   a.Blocks(m.payload, size_t{m.sectors} * kSectorBytes);
 }
 
+template <class A, Is<CompareRequest> M>
+void Fields(A& a, M& m) {
+  if constexpr (!std::is_const_v<M>) m.write.expected.emplace();
+  a.Bytes(*m.write.expected);
+  Fields(a, m.write);
+  if (m.write.op != WriteOp::kWrite || m.write.checksums.size() != 1) a.Fail();
+}
+
 template <class A, Is<WriteAnswer> M>
 void Fields(A& a, M& m) {
   a.Slot(a.header().chain, m.chain), a.Slot(a.header().number, m.number);
   SessionFields(a, m.session);
-  a.Enum(m.result, Result::kOk, Result::kMediaError), a(m.attempt);
+  a.Enum(m.result, Result::kOk, Result::kDiffers), a(m.attempt);
 }
 
 template <class A, Is<ReadRequest> M>

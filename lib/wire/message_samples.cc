@@ -130,6 +130,12 @@ class Sampler {
       sector += sectors;
     }
   }
+  void Make(CompareRequest& m) {
+    do {
+      Make(m.write);
+    } while (m.write.op != WriteOp::kWrite || m.write.checksums.size() != 1);
+    Bytes(m.write.expected.emplace());
+  }
   void Make(WriteAnswer& m) {
     Set(m.chain, m.number, m.attempt);
     m.session = AnySession();

@@ -7,6 +7,8 @@
 
 #include <array>
 #include <cstdint>
+#include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <variant>
@@ -15,6 +17,7 @@
 #include "lib/base/buffer.h"
 #include "lib/base/chain_record.h"
 #include "lib/base/checksums.h"
+#include "lib/base/digest.h"
 #include "lib/base/entry.h"
 #include "lib/base/request_window.h"
 #include "lib/base/types.h"
@@ -24,7 +27,7 @@
 namespace storpool::wire {
 
 inline constexpr uint16_t kProtocolMin = 1;
-inline constexpr uint16_t kProtocolMax = 1;
+inline constexpr uint16_t kProtocolMax = 2;
 
 // ---- Connection ----------------------------------------------------------------------------
 
@@ -69,6 +72,7 @@ enum class Result : uint8_t {
   kNeedsBase = 8,      // a small write over a foreign parent (9.4)
   kBeyondEnd = 9,
   kMediaError = 10,  // every mirror's block is damaged
+  kDiffers = 11,     // to a CompareRequest only: the head has other bytes than were expected (9.8)
 };
 
 struct WriteRequest {
@@ -83,11 +87,23 @@ struct WriteRequest {
   LineageId lineage;
   ChunkIndex chunk;
   LayerId layer;
-  uint32_t first_sector = 0;  // within the chunk
-  uint32_t sectors = 0;       // kWrite and kFill: at most kRequestBytesMax
-  Checksums checksums;        // of each block, or piece of a block, that the payload covers
-  Buffer payload;             // kWrite and kFill
+  uint32_t first_sector = 0;       // within the chunk
+  uint32_t sectors = 0;            // kWrite and kFill: at most kRequestBytesMax
+  Checksums checksums;             // of each block, or piece of a block, that the payload covers
+  Buffer payload;                  // kWrite and kFill
+  std::optional<Digest> expected;  // ExpectationOf its sectors; travels in a CompareRequest only
 };
+
+// A write within one block that is ordered only if its sectors hold what is expected (9.8).
+struct CompareRequest {
+  WriteRequest write;
+};
+
+inline Digest ExpectationOf(std::span<const uint8_t> sectors) {
+  Sha256 digest;
+  digest.Add(sectors);
+  return digest.Finish();
+}
 
 struct WriteAnswer {
   ChainId chain;
@@ -355,6 +371,6 @@ using Message =
                  Forward, Progress, Resend, RelayAnswer, Adopted, Level, Leveled, Fetch, FetchEntry,
                  FetchEnd, PromiseRequest, PromiseAnswer, Release, Confirm, ConfirmAnswer,
                  CreditAsk, CreditGrant, SyncOpen, SyncBegin, SyncStream, SyncScan, SyncChunkEnd,
-                 SyncScanEnd, SyncAck, SyncEnd, RepairRead, RepairAnswer>;
+                 SyncScanEnd, SyncAck, SyncEnd, RepairRead, RepairAnswer, CompareRequest>;
 
 }  // namespace storpool::wire

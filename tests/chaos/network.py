@@ -61,8 +61,9 @@ class Network:
 
     def __exit__(self, kind, value, trace):
         for host in self.hosts.values():
+            ip(f"link delete port{host.number}")  # by itself it would go some time later
             host.holder.kill()
-            host.holder.wait()
+            host.holder.communicate()
         ip("link delete lan")
 
     def _new_host(self, number):

@@ -4,6 +4,8 @@ import re
 import unittest
 
 from tests.compat.fixture import ApiCluster, BoundCluster, install_packages
+from tests.integration.iscsi import SECRET, USER, url_of
+from tests.integration.libiscsi import HOST, Session
 
 GIB = 1 << 30
 TABLE = "docs/compatibility.md"
@@ -105,6 +107,43 @@ class Bindings(BoundCluster):
         api.volumeTemplateDelete("single")
         api.placementGroupDelete("quick")
         self.fails("objectDoesNotExist", api.volumeTemplateDescribe, "single")
+
+    def test_a_volume_is_exported_over_iscsi(self):
+        api, cluster = self.api, self.running.cluster
+        api.volumeCreate({"name": "LUN_1", "size": GIB, "template": "t"})
+        port = cluster._port()
+        export = {"initiator": HOST, "portalGroup": "san", "volumeName": "LUN_1"}
+        api.iSCSIConfigChange({"commands": [
+            {"setBaseName": {"name": "iqn.2026-01.com.example"}},
+            {"createPortalGroup": {"name": "san"}},
+            {"portalGroupAddNetwork": {"portalGroup": "san", "net": "127.0.0.100/8"}},
+            {"createPortal": {"portalGroup": "san", "controller": 1, "ip": "127.0.0.1",
+                              "port": port}},
+            {"createInitiator": {"name": HOST, "username": USER, "secret": SECRET}},
+            {"initiatorAddNetwork": {"initiator": HOST, "net": "127.0.0.0/8"}},
+            {"createTarget": {"volumeName": "LUN_1"}}, {"export": export}]})
+        config = api.iSCSIConfig().iscsi
+        for part in (config.initiators, config.portalGroups, config.targets):
+            self.assert_whole(part)
+        [target], [initiator] = config.targets.values(), config.initiators.values()
+        self.assertEqual((target.name, target.volume, target.currentControllerId),
+                         ("iqn.2026-01.com.example:lun-1", "LUN_1", 1))
+        self.assertEqual([(one.portalGroup, one.target) for one in initiator.exports],
+                         [("san", target.name)])
+        self.assertEqual(api.servicesList().iscsiTargets[1].status, "running")
+        [controller] = api.iSCSInterfacesInfo({"controllerIds": [1]}).controllers
+        self.assertEqual([one.state for one in controller.interfaces], ["up", "up"])
+        with Session(url_of(f"127.0.0.100:{port}", target.name)) as session:
+            cluster.wait("its session is listed", lambda: [
+                one.initiator for one in api.iSCSISessionsInfo().sessions] == [HOST])
+            session.write(0, bytes(512))
+        self.fails("busy", api.volumeDelete, "LUN_1")
+        api.iSCSIConfigChange({"commands": [
+            {"exportDelete": export}, {"deleteTarget": {"volumeName": "LUN_1"}},
+            {"deleteInitiator": {"name": HOST}},
+            {"deletePortal": {"ip": "127.0.0.1", "port": port}},
+            {"deletePortalGroup": {"name": "san"}}]})
+        api.volumeDelete("LUN_1")
 
     def test_prefixes_are_aliases(self):
         several = self.spapi.Api(self.running.host, self.running.port, self.running.token,

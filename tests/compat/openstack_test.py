@@ -9,6 +9,8 @@ import time
 import unittest
 
 from tests.compat.openstack_fixture import CONF, OTHER_CLIENT, OTHER_HOST, OpenStackCluster, run
+from tests.integration import iscsi
+from tests.integration.libiscsi import HOST, Session
 
 GIB = 1 << 30
 # Longer than os-brick's ten tries at a volume that is open, shorter than its wait for what it was
@@ -88,6 +90,24 @@ class Api(OpenStack):
         with self.assertRaises(self.utils.StorPoolAPIError) as raised:
             call(*arguments)
         self.assertEqual(raised.exception.name, name, raised.exception)
+
+    def test_a_volume_is_exported_over_iscsi(self):
+        portal = iscsi.make_portal_group(running.cluster, [self.client])
+        self.api.volume_create({"name": "lun", "size": GIB, "template": "one"})
+        export = {"initiator": HOST, "portalGroup": "san", "volumeName": "lun"}
+        for command in ({"createInitiator": {"name": HOST, "username": "", "secret": ""}},
+                        {"initiatorAddNetwork": {"initiator": HOST, "net": "0.0.0.0/0"}},
+                        {"createTarget": {"volumeName": "lun"}}, {"export": export}):
+            self.api.post_iscsi_config({"commands": [command]})
+        [target] = self.api.get_iscsi_config()["iscsi"]["targets"].values()
+        url = f"iscsi://{portal}/{target['name']}/0"
+        with Session(url) as session:
+            session.write(0, bytes(512))
+        self.api.post_iscsi_config({"commands": [{"exportDelete": export}]})
+        with self.assertRaisesRegex(ConnectionError, "Target not found"):
+            Session(url)
+        self.api.post_iscsi_config({"commands": [{"deleteTarget": {"volumeName": "lun"}}]})
+        self.api.volume_delete("lun")
 
     def test_lists(self):
         self.assertEqual(sorted(self.api.disks_list()), ["101", "201", "301"])

@@ -18,12 +18,13 @@ from tools.cluster import CommandFailed
 
 # What each role may do beyond the one before it. A new command has to be given a place here.
 ROLES = {
-    "read": """AccessStatus AttachList Changes ClientStatus ClusterLevel DiskList KeyValueBuckets
-        KeyValueRead MetadataStatus PlacementGroupList RelocatorDisks RelocatorStatus ServiceList
-        SnapshotList SpaceList Status TaskList TemplateList VolumeDescribe VolumeInfo VolumeList
-        VolumeStatus Watch""",
-    "operate": """AlarmClear Attach AttachReconnect Detach KeyValueChange Reassign SnapshotCreate
-        VolumeCreate VolumeDelete VolumeFreeze VolumeRebase VolumeRevert VolumeUpdate""",
+    "read": """AccessStatus AttachList Changes ClientStatus ClusterLevel DiskList IscsiList
+        KeyValueBuckets KeyValueRead MetadataStatus PlacementGroupList RelocatorDisks
+        RelocatorStatus ServiceList SnapshotList SpaceList Status TaskList TemplateList
+        VolumeDescribe VolumeInfo VolumeList VolumeStatus Watch""",
+    "operate": """AlarmClear Attach AttachReconnect Detach IscsiChange KeyValueChange Reassign
+        SnapshotCreate VolumeCreate VolumeDelete VolumeFreeze VolumeRebase VolumeRevert
+        VolumeUpdate""",
     "admin": """AccessLock ClusterLevelRaise DiskEject DiskForget DiskUpdate MetadataAdd
         MetadataBackup MetadataRemove PlacementGroupDelete PlacementGroupUpdate RelocatorSet
         ServiceForget TemplateCreate TemplateDelete TemplateUpdate TokenCreate TokenDelete
@@ -129,6 +130,18 @@ class AccessTest(unittest.TestCase):
         with socket.create_connection((host, port), timeout=30) as node:
             node.sendall(b"SPF1" + bytes(60))
             self.assertEqual(node.recv(100), b"")
+
+    def test_secrets_and_portals_of_iscsi_are_not_for_everybody(self):
+        read, operate = self.tokens["read"], self.tokens["operate"]
+        secret = "known-to-operators"
+        self.ctl_with(operate, f"iscsi config initiator iqn.a create username a secret {secret}")
+        self.assertIn(secret, self.ctl_with(operate, "-j", "iscsi initiator list"))
+        self.assertNotIn(secret, self.ctl_with(read, "-j", "iscsi initiator list"))
+        self.assertIn("iqn.a", json.dumps(self.audit()))
+        self.assertNotIn(secret, json.dumps(self.audit()))
+        group = {"commands": [{"createPortalGroup": {"name": "san"}}]}
+        self.assertEqual(self.http(operate, "iSCSIConfig", group), (403, "forbidden"))
+        self.assertEqual(self.http(self.tokens["admin"], "iSCSIConfig", group), (200, ""))
 
     def test_the_json_api_has_the_same_roles(self):
         volume = {"name": "by-json", "size": 1 << 20, "template": "t"}

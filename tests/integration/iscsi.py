@@ -1,7 +1,8 @@
-"""The client of a test's cluster as an iSCSI target."""
+"""The clients of a test's cluster as iSCSI targets: by themselves, or as its controllers."""
 import os
 
 from tests.integration.fixture import VOLUME, restart
+from tests.integration.libiscsi import HOST
 
 USER, SECRET = "host1", "0123456789abcdef"
 TARGET_USER, TARGET_SECRET = "storpool", "fedcba9876543210"
@@ -25,3 +26,33 @@ def target_of(cluster, name=VOLUME, kind="volume"):
 
 def url_of(portal, target, secret=SECRET):
     return f"iscsi://{USER}%{secret}@{portal}/{target}/0"
+
+
+def make_portal_group(cluster, controllers, name="san", network="127.0.1"):
+    """Its floating address. Those of loopback are on the machine anyway."""
+    port = cluster._port() if network.startswith("127.") else 3260
+    cluster.ctl(f"iscsi config portalGroup {name} create")
+    cluster.ctl(f"iscsi config portalGroup {name} addNet {network}.100/24")
+    for number in controllers:
+        cluster.ctl(f"iscsi config portal create portalGroup {name} "
+                    f"address {network}.{100 + number} controller {number} port {port}")
+    return f"{network}.100:{port}"
+
+
+def export(cluster, volume, initiators=(HOST,), groups=("san",)):
+    """The name of its target. Initiators that are new get the account of USER."""
+    known = {one["name"] for one in cluster.ctl_json("iscsi", "initiator", "list").values()}
+    cluster.ctl(f"iscsi config target create {volume}")
+    for initiator in initiators:
+        if initiator not in known:
+            cluster.ctl(f"iscsi config initiator {initiator} create username {USER} "
+                        f"secret {SECRET}")
+        for group in groups:
+            cluster.ctl(f"iscsi config export initiator {initiator} portalGroup {group} "
+                        f"volume {volume}")
+    return target_info(cluster, volume)["name"]
+
+
+def target_info(cluster, volume):
+    return next(one for one in cluster.ctl_json("iscsi", "target", "list").values()
+                if one["volume"] == volume)

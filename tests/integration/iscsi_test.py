@@ -9,16 +9,22 @@ from tests.integration.iscsi import (
     TARGET_SECRET,
     TARGET_USER,
     USER,
+    export,
+    make_portal_group,
     serve_iscsi,
     target_of,
     url_of,
 )
+from tests.integration.libiscsi import HOST, Session
 from tools.cluster import CommandFailed
 
 # One of the tests whose names begin with I spoils all after it, so each of these has its own run.
 RUNS = ("*.[!I]*", "CompareAndWrite.InvalidDataOutSize", "WriteSame10.InvalidDataOutSize",
         "WriteSame16.InvalidDataOutSize", "PreventAllow.ITNexusLoss", "Reserve6.ITNexusLoss",
         "Sanitize.InvalidServiceAction")
+
+JUDGES = ("iqn.2007-10.com.github:sahlberg:libiscsi:iscsi-test",
+          "iqn.2007-10.com.github:sahlberg:libiscsi:iscsi-test-2")
 
 
 def run(*words):
@@ -41,8 +47,8 @@ def judge(tests, *urls):
 
 
 def documented(name):
-    """What docs/iscsi.md says of a test, or of its suite."""
-    with open("docs/iscsi.md", encoding="utf-8") as page:
+    """What docs/compatibility.md says of a test, or of its suite."""
+    with open("docs/compatibility.md", encoding="utf-8") as page:
         for verdict, names in re.findall(r"^\| (skipped|failed) \|(.*?)\|", page.read(), re.M):
             if {name, name.split(".")[0]} & set(re.findall(r"`(.*?)`", names)):
                 return verdict
@@ -58,24 +64,58 @@ class IscsiTest(unittest.TestCase):
         cls.portals = serve_iscsi(cls.cluster)
         cls.target = target_of(cls.cluster)
         cls.urls = [url_of(portal, cls.target) for portal in cls.portals]
+        cls.floating = [make_portal_group(cls.cluster, [1]),
+                        make_portal_group(cls.cluster, [1], "second", "127.0.2")]
 
-    def test_the_suite_while_a_node_dies(self):
+    def test_the_suite_also_while_a_node_dies(self):
+        cluster = self.cluster
+        cluster.ctl("volume judged create size 512M template t")
+        target = export(cluster, "judged", JUDGES, ("san", "second"))
+        urls = [url_of(portal, target) for portal in self.floating]
+
         def all_runs():
             verdicts = {}
             for tests in RUNS:
-                verdicts |= judge(tests, self.urls[0])
-            return verdicts | judge("MultipathIO", *self.urls)
-        used_s = self.cluster.nodes[2].cpu_seconds()
-        judging = in_background(all_runs)
-        self.cluster.wait("it works", lambda: self.cluster.nodes[2].cpu_seconds() > used_s + .2)
-        self.cluster.kill(self.cluster.nodes[2])
-        self.assertTrue(judging.running())
-        verdicts = judging.result()
-        self.cluster.nodes[2].start()
-        self.assertEqual(len(verdicts), 230)
-        print(list(verdicts.values()).count("passed"), "passed")
-        self.assertEqual({name: verdict for name, verdict in verdicts.items()
+                verdicts |= judge(tests, urls[0])
+            return verdicts | judge("MultipathIO", *urls)
+        calm = all_runs()
+        print(list(calm.values()).count("passed"), "passed")
+        self.assertEqual(len(calm), 230)
+        self.assertEqual({name: verdict for name, verdict in calm.items()
                           if verdict != documented(name)}, {})
+        used_s = cluster.nodes[2].cpu_seconds()
+        judging = in_background(all_runs)
+        cluster.wait("it works", lambda: cluster.nodes[2].cpu_seconds() > used_s + .2)
+        cluster.kill(cluster.nodes[2])
+        self.addCleanup(cluster.nodes[2].start)
+        self.assertTrue(judging.running())
+        self.assertEqual(judging.result(), calm)
+
+    def test_an_export_is_for_its_initiator_from_his_networks_by_its_group(self):
+        cluster, (portal, other_portal) = self.cluster, self.floating
+        cluster.ctl("volume given create size 16M template t")
+        target = export(cluster, "given")
+        listed = run("iscsi-ls", "-i", HOST, f"iscsi://{USER}%{SECRET}@{portal}").stdout
+        self.assertEqual(listed.strip(), f"Target:{target} Portal:{portal},1")
+
+        def refused(said, logged, url, initiator=HOST):
+            with self.assertRaisesRegex(ConnectionError, said):
+                Session(url, initiator)
+            wait_for_line(cluster, cluster.client, f"{initiator} at 127.* is refused: .*{logged}")
+        refused("Authorization failure", "not known", url_of(portal, target), "iqn.stranger")
+        refused("Authentication failure", "secret is wrong", url_of(portal, target, SECRET[::-1]))
+        refused("Target not found", "not exported", url_of(other_portal, target))
+        cluster.ctl(f"iscsi config initiator {HOST} addNet 10.0.0.0/8")
+        refused("Authorization failure", "none of its networks", url_of(portal, target))
+        cluster.ctl(f"iscsi config initiator {HOST} addNet 127.0.0.0/8")
+        with Session(url_of(portal, target), reconnects=False) as session:
+            session.write(0, bytes(512))
+            self.assertNotIn("given", run("nbdinfo", "--list", cluster.nbd_uri("")).stdout)
+            cluster.ctl("volume given update size 32M rename renamed")
+            cluster.wait("it has grown", lambda: session.size_bytes() == 32 * MIB)
+            cluster.ctl(f"iscsi config unexport initiator {HOST} portalGroup san volume renamed")
+            with self.assertRaises(ConnectionError):
+                session.write(0, bytes(512))
 
     def test_a_snapshot_is_read_only(self):
         self.cluster.ctl("volume", VOLUME, "snapshot", "frozen")

@@ -47,6 +47,12 @@ class Values {
     OneBlock(m.checksums, m.payload);
     return m;
   }
+  Message Of(CompareRequest m) {
+    m.write = std::get<WriteRequest>(Of(WriteRequest()));
+    m.write.op = WriteOp::kWrite;
+    for (uint8_t& byte : m.write.expected.emplace()) set_(byte);
+    return m;
+  }
   Message Of(WriteAnswer m) {
     set_(m.chain, m.number, m.attempt);
     m.session = OneSession();

@@ -50,6 +50,9 @@ class InterfaceTest(unittest.TestCase):
     def test_answers_of_storpoolctl(self):
         for release, lines in releases.lines("answers.txt").items():
             now = interface.answers_again(programs()["storpoolctl"], self.cluster, lines)
+            # What was not supported may have been built.
+            now = [then if then.startswith("2 notSupported ") and one.startswith("0 ") else one
+                   for one, then in zip(now, lines, strict=True)]
             self.assertEqual(now, lines, f"scripts for release {release} know another exit code, "
                              "or another error (EXIT ERROR WORDS)")
 

@@ -40,7 +40,8 @@ class SharedMetadataTest(unittest.TestCase):
         cluster.upgrade(cluster.metadata)
         print(f"no changes for {cluster.share():.1f} s while the log moved")
         cluster.change("before")
-        cluster.leader().kill()
+        killed = cluster.leader()
+        killed.kill()
         began = time.monotonic()
         cluster.change("after")
         print(f"no changes for {time.monotonic() - began:.1f} s after the leader's death")
@@ -52,6 +53,12 @@ class SharedMetadataTest(unittest.TestCase):
         running.result()
         self.assertEqual(writer.reconnects, 0)
         self.assertEqual(writer.verify(), [])
+        # What waits for a level comes to such a cluster, too.
+        killed.start()
+        for process in (cluster.nodes[2], cluster.nodes[1], cluster.nodes[3], cluster.client):
+            cluster.upgrade(process)
+        cluster.ctl("metadata", "level", "raise")
+        cluster.ctl("iscsi", "config", "portalGroup", "san", "create")
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
@@ -43,7 +44,13 @@ absl::Status MemoryBlockDevice::Perform(BlockIo& io) {
     return absl::OkStatus();
   }
   if (info_.read_only) return absl::PermissionDeniedError("the device is read-only");
-  if (io.op == BlockOp::kWrite) {
+  if (io.op == BlockOp::kCompareAndWrite) {
+    const std::vector<uint8_t> expected(io.target.begin(), io.target.end());
+    Read(io.offset_bytes, io.target);
+    if (!std::ranges::equal(expected, io.target))
+      return absl::FailedPreconditionError("it differs");
+  }
+  if (io.op == BlockOp::kWrite || io.op == BlockOp::kCompareAndWrite) {
     Write(io.offset_bytes, io.payload.span());
   } else {
     Zero(io.offset_bytes, io.size_bytes);

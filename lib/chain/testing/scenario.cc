@@ -58,7 +58,7 @@ Words Split(const std::string& line) {
 const char* ResultWord(wire::Result result) {
   constexpr const char* kNames[] = {"ok",         "wrong-epoch", "not-serving", "fenced",
                                     "refused",    "no-space",    "gone",        "stale-line",
-                                    "needs-base", "beyond-end",  "media-error"};
+                                    "needs-base", "beyond-end",  "media-error", "differs"};
   return kNames[static_cast<int>(result)];
 }
 
@@ -266,6 +266,9 @@ std::string Scenario::Write(const Words& words) {
       at += piece;
       sector = next;
     }
+  }
+  if (const std::string letter = Value(words, "if", ""); !letter.empty()) {
+    r.expected = wire::ExpectationOf(std::vector<uint8_t>(r.payload.size(), letter[0]));
   }
   world_->Write(Disk(Value(words, "at", "a")[0]), std::move(r));
   return "";

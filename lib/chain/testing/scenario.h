@@ -8,7 +8,7 @@
 //   tell abc                   tells the newest name again
 //   open [abc]                 metadata marks it opened and tells these members (default: all)
 //   write N at=a block=B [data=X|hole|fill] [count=C] [sector=S sectors=K] [client=C] [session=G]
-//     [mark=M] [layer=L] [copy=T]    copy T of the client
+//     [mark=M] [layer=L] [copy=T] [if=X]    copy T of the client; only over X
 //   read at=c block=B [count=C] [layer=L] [line=V] -> next `expect read`, of block B; it knows the
 //                              line at version V
 //   deliver ab [N]             messages from a to b, all or N

@@ -44,6 +44,7 @@ class NodeConnection final : public link::Connection::Handler {
   void Send(const M& message) {
     link_->Send(message);
   }
+  bool Takes(wire::FrameType type) const { return link_->Takes(type); }
   size_t unsent_bytes() const { return ready() ? link_->unsent_bytes() : 0; }
   // A request through it has been unanswered for long: if nothing at all has come for
   // kNodeSilenceMs the connection is given up (a host without power sends no reset).

@@ -32,17 +32,20 @@ struct Call : ListNode<Call> {
   bool out = false;  // has its turn (turns.h)
   // kBlockStatus: a bit for each block that it touches, set where there is data.
   std::vector<uint64_t> data_bits;
+  Buffer found;  // kCompareAndWrite, while it reads what its head has found to differ
 
   void Reset() {
     io = nullptr;
     parts_left = 0;
     status = absl::OkStatus();
     out = false;
+    found = Buffer();
   }
 };
 
 enum class RequestKind : uint8_t {
   kWrite,
+  kCompare,  // a write within one block, if that holds what is expected (9.8)
   kHole,
   kFill,  // whole blocks, where the lineage has no entry (9.4)
   kRead,
@@ -77,11 +80,10 @@ struct Request : ListNode<Request> {
   Checksums checksums;       // kWrite, kFill
   Buffer payload;            // kWrite, kFill
 
-  bool is_write() const {
-    return kind == RequestKind::kWrite || kind == RequestKind::kHole || kind == RequestKind::kFill;
-  }
+  bool is_write() const { return kind <= RequestKind::kFill; }
   // Pieces of blocks at its edges, which its head completes (4.13): 0 to 2.
   uint32_t EdgeBlocks() const {
+    if (kind == RequestKind::kCompare) return 1;  // Also a whole one has to be there.
     const uint32_t end = part.first_sector + part.sectors;
     const bool first = part.first_sector % kSectorsPerBlock != 0;
     const bool last = end % kSectorsPerBlock != 0;

@@ -42,7 +42,7 @@ void Volume::TakeLines() {
 }
 
 block::BlockDeviceInfo Volume::info() const {
-  return {.size_bytes = own().size_bytes, .read_only = identity_.read_only};
+  return {.size_bytes = own().size_bytes, .read_only = identity_.read_only, .compares = compares_};
 }
 
 ChainSession& Volume::SessionOf(size_t level, ChunkIndex chunk) {

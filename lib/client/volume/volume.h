@@ -95,6 +95,8 @@ class Volume final : public block::BlockDevice,
   const std::string& name() const { return identity_.name; }
   // The same volume, called otherwise from now on.
   void set_name(std::string name) { identity_.name = std::move(name); }
+  // Every node knows CompareRequest from now on.
+  void set_compares() { compares_ = true; }
   const std::string& global_id() const { return identity_.global_id; }
   uint32_t position() const { return identity_.position; }
   const Session& session() const { return identity_.session; }
@@ -177,6 +179,11 @@ class Volume final : public block::BlockDevice,
   std::optional<absl::Status> TakeRefusal(Request* request, wire::Result result);
   void SendHint(const Request& request);
 
+  // Compare and write (volume_compare.cc).
+  absl::Status CheckCompare(const block::BlockIo& io) const;
+  static void SendCompare(const Request& request, wire::WriteRequest write);
+  void GoOnComparing(Call* call);
+
   // Foreign parents (volume_parents.cc).
   bool NothingHere(ChunkIndex chunk) const;
   void NoteHere(ChunkIndex chunk, bool nothing);
@@ -209,6 +216,7 @@ class Volume final : public block::BlockDevice,
   VolumeIdentity identity_;  // but for the name it stays as it is
   VolumeEvents& events_;
   absl::Status ended_;
+  bool compares_ = false;
   Ancestry lines_;
   LayerId write_layer_;
   std::vector<TableChains> tables_;

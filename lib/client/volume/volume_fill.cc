@@ -25,7 +25,9 @@ void Volume::FillBaseOf(Request* write) {
   const uint32_t end = write->part.first_sector + write->part.sectors;
   BlockRange edges[2];
   uint32_t count = 0;
-  if (write->part.first_sector % kSectorsPerBlock != 0) edges[count++] = {blocks.first, 1};
+  if (write->part.first_sector % kSectorsPerBlock != 0 || write->kind == RequestKind::kCompare) {
+    edges[count++] = {blocks.first, 1};
+  }
   if (end % kSectorsPerBlock != 0 && (count == 0 || blocks.count > 1)) {
     edges[count++] = {blocks.end() - 1, 1};
   }

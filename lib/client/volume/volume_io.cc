@@ -70,7 +70,7 @@ absl::Status Volume::Check(const block::BlockIo& io) const {
   SP_CHECK(io.op != block::BlockOp::kWrite || io.payload.size() == io.size_bytes);
   SP_CHECK(io.op != block::BlockOp::kRead || io.target.size() == io.size_bytes);
   SP_CHECK(io.op != block::BlockOp::kBlockStatus || io.extents_max > 0);
-  return absl::OkStatus();
+  return io.op == block::BlockOp::kCompareAndWrite ? CheckCompare(io) : absl::OkStatus();
 }
 
 void Volume::Start(block::BlockIo* io) {
@@ -79,6 +79,9 @@ void Volume::Start(block::BlockIo* io) {
   const absl::Status status = Check(*io);
   // A completed write is durable already: a flush has nothing left to do (design 9.2).
   if (!status.ok() || io->op == block::BlockOp::kFlush) return CompleteSoon(call, status);
+  if (io->op == block::BlockOp::kCompareAndWrite) {  // A lock waits for no turn behind data.
+    return AddParts(call, RequestKind::kCompare, io->size_bytes);
+  }
   if (context_.turns.Ask(*this, call)) OnTurn(call);
 }
 
@@ -99,6 +102,7 @@ void Volume::OnTurn(Call* call) {
       return AddParts(call, RequestKind::kStates, size);
     }
     case block::BlockOp::kFlush:
+    case block::BlockOp::kCompareAndWrite:
       return;
   }
 }
@@ -118,7 +122,7 @@ void Volume::AddParts(Call* call, RequestKind kind, uint64_t size_bytes) {
       request->reserved = request->EdgeBlocks();
       NoteHere(request->part.chunk, false);
     }
-    if (kind == RequestKind::kWrite) {
+    if (kind == RequestKind::kWrite || kind == RequestKind::kCompare) {
       request->payload = io.payload.Slice(request->part.at_bytes, request->part.size_bytes());
       request->checksums = ChecksumsOf(request->part, request->payload, context_.pool);
     }
@@ -152,6 +156,7 @@ void Volume::Transmit(Request& request) {
     m.sectors = part.sectors;
     m.checksums = request.checksums;
     m.payload = request.payload;
+    if (request.kind == RequestKind::kCompare) return SendCompare(request, std::move(m));
     return request.sent_to->Send(m);
   }
   const Ancestor& line = lines_.lines[request.level];
@@ -226,6 +231,7 @@ ReadSink Volume::SinkOf(const Request& request) const {
     return {
         part, {}, call.data_bits, (call.io->offset_bytes + part.at_bytes) / kBlockBytes - first};
   }
+  if (!call.found.empty()) return {part, call.found.span(), {}, 0};
   return {part, call.io->target.subspan(part.at_bytes, part.size_bytes()), {}, 0};
 }
 
@@ -308,6 +314,8 @@ std::optional<absl::Status> Volume::TakeRefusal(Request* request, wire::Result r
       // earlier copies before this, or takes nothing from their connection (5.8).
       return Failed(*request, absl::StatusCode::kResourceExhausted,
                     "a disk of its chain is full: delete or trim something, or add disks");
+    case wire::Result::kDiffers:  // As final as that.
+      return absl::FailedPreconditionError("");
     case wire::Result::kBeyondEnd:
       return Failed(*request, absl::StatusCode::kOutOfRange, "it is beyond the volume's end");
     case wire::Result::kMediaError:
@@ -360,7 +368,9 @@ void Volume::FinishPart(Request* request, const absl::Status& status) {
     base ? OnBaseRead(fill, status) : OnFillPart(fill, status);
   } else {
     if (call->status.ok()) call->status = status;
-    if (--call->parts_left == 0) Finish(call);
+    if (--call->parts_left == 0) {
+      call->io->op == block::BlockOp::kCompareAndWrite ? GoOnComparing(call) : Finish(call);
+    }
   }
   if (write && (hold_id_ != 0 || undrained_id_ != 0)) CheckDrained();
 }

@@ -31,6 +31,8 @@ class AddressSteps {
   // left behind may be its own again in a moment, and it does not last.
   void Take();
   void GiveUp();
+  // Neighbours are told as often again as after Take, from the next renewal on.
+  void Announce() { announcements_ = kAnnouncements; }
 
   // When Next has something to do; Instant::Max(): not before Take, GiveUp or Done.
   Instant due() const { return under_way_ == Step::kNone ? due_ : Instant::Max(); }

@@ -12,12 +12,15 @@
 
 #include <array>
 #include <cerrno>
+#include <chrono>
 #include <cstring>
 #include <string>
 #include <string_view>
+#include <thread>
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
 #include "lib/env/posix/descriptor.h"
 
 namespace storpool::env {
@@ -61,10 +64,9 @@ absl::Status Send(int socket, std::string_view bytes, const Peer& to,
   return sent < 0 ? ErrorOf(errno, address) : absl::OkStatus();
 }
 
-// An ARP request from the address for itself, to everybody.
-absl::Status AnnounceByArp(const InterfaceAddress& address, int interface) {
-  const Descriptor packets(socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
-  if (packets.fd() < 0) return ErrorOf(errno, address);
+// An ARP request for the address, to everybody: from itself, or as a probe from none.
+absl::Status AskByArp(const Descriptor& packets, const InterfaceAddress& address, int interface,
+                      bool is_probe) {
   const absl::StatusOr<Hardware> hardware = HardwareOf(packets.fd(), interface, address);
   if (!hardware.ok()) return hardware.status();
   ether_arp arp = {};
@@ -74,7 +76,7 @@ absl::Status AnnounceByArp(const InterfaceAddress& address, int interface) {
   arp.arp_pln = static_cast<uint8_t>(address.bytes.size());
   arp.arp_op = htons(ARPOP_REQUEST);
   std::memcpy(arp.arp_sha, hardware->data(), hardware->size());
-  std::memcpy(arp.arp_spa, address.bytes.data(), sizeof arp.arp_spa);
+  if (!is_probe) std::memcpy(arp.arp_spa, address.bytes.data(), sizeof arp.arp_spa);
   std::memcpy(arp.arp_tpa, address.bytes.data(), sizeof arp.arp_tpa);
   sockaddr_ll everybody = {};
   everybody.sll_family = AF_PACKET;
@@ -83,6 +85,15 @@ absl::Status AnnounceByArp(const InterfaceAddress& address, int interface) {
   everybody.sll_halen = ETH_ALEN;
   std::memset(everybody.sll_addr, 0xff, ETH_ALEN);
   return Send(packets.fd(), {reinterpret_cast<const char*>(&arp), sizeof arp}, everybody, address);
+}
+
+absl::Status AnnounceByArp(const InterfaceAddress& address, int interface) {
+  const Descriptor packets(socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  return packets.fd() < 0 ? ErrorOf(errno, address) : AskByArp(packets, address, interface, false);
+}
+
+std::string MacText(const uint8_t* at) {
+  return absl::StrFormat("%02x:%02x:%02x:%02x:%02x:%02x", at[0], at[1], at[2], at[3], at[4], at[5]);
 }
 
 // The kernel adds the checksum.
@@ -121,6 +132,31 @@ absl::Status AnnounceByAdvertisement(const InterfaceAddress& address, int interf
 absl::Status AnnounceAddress(const InterfaceAddress& address, int interface) {
   return address.family() == AF_INET ? AnnounceByArp(address, interface)
                                      : AnnounceByAdvertisement(address, interface);
+}
+
+absl::Status ProbeAddress(const InterfaceAddress& address, int interface) {
+  const Descriptor packets(socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, htons(ETHERTYPE_ARP)));
+  if (packets.fd() < 0) return ErrorOf(errno, address);
+  for (int probes = 0; probes < 3; ++probes) {
+    const absl::Status asked = AskByArp(packets, address, interface, true);
+    if (!asked.ok()) return absl::IsUnimplemented(asked) ? absl::OkStatus() : asked;
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    ether_arp arp = {};
+    while (recv(packets.fd(), &arp, sizeof arp, MSG_DONTWAIT) > 0) {
+      if (std::memcmp(arp.arp_spa, address.bytes.data(), sizeof arp.arp_spa) != 0) continue;
+      return absl::AlreadyExistsError(absl::StrCat("another machine, ", MacText(arp.arp_sha),
+                                                   ", has ", address.Host(),
+                                                   ": choose an unused address"));
+    }
+  }
+  return absl::OkStatus();
+}
+
+std::string MacOf(int interface) {
+  const Descriptor any(socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  const absl::StatusOr<Hardware> hardware =
+      HardwareOf(any.fd(), interface, {std::string(4, '\0'), 1, ""});
+  return hardware.ok() ? MacText(hardware->data()) : "";
 }
 
 }  // namespace storpool::env

@@ -2,6 +2,8 @@
 // it before go on sending to the machine that had it, for as long as a minute or more.
 #pragma once
 
+#include <string>
+
 #include "absl/status/status.h"
 #include "lib/env/address/interface_address.h"
 
@@ -11,5 +13,12 @@ namespace storpool::env {
 // interface has the address. Does not wait. Errors name the interface and the way out;
 // kUnimplemented: it is no Ethernet.
 absl::Status AnnounceAddress(const InterfaceAddress& address, int interface);
+
+// Asks them whether one has this IPv4 address (RFC 5227), and blocks for a third of a second.
+// kAlreadyExists names who has.
+absl::Status ProbeAddress(const InterfaceAddress& address, int interface);
+
+// "52:54:00:12:34:56"; empty if the interface has none.
+std::string MacOf(int interface);
 
 }  // namespace storpool::env

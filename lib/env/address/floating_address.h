@@ -44,6 +44,8 @@ class FloatingAddress {
   // From now on the address belongs here, or elsewhere.
   void Take();
   void GiveUp();
+  // Another machine may have answered for it lately.
+  void Announce() { steps_.Announce(); }
 
  private:
   void Arm();

@@ -166,4 +166,16 @@ absl::Status ReleaseAddress(const InterfaceAddress& address) {
   return absl::OkStatus();
 }
 
+absl::StatusOr<AddressHome> FindHome(const InterfaceAddress& address) {
+  const absl::StatusOr<std::vector<Found>> all = List(address);
+  if (!all.ok()) return all.status();
+  const auto own = std::ranges::find(*all, address.bytes, &Found::own);
+  if (own != all->end()) return AddressHome{own->interface, NameOf(own->interface), own->lasts};
+  if (const Found* const network = FindNetwork(*all, address, 0)) {
+    return AddressHome{network->interface, NameOf(network->interface)};
+  }
+  return absl::NotFoundError(absl::StrCat("no interface of this machine has a network with ",
+                                          address.Host(), ": give it an address there"));
+}
+
 }  // namespace storpool::env

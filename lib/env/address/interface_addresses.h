@@ -5,6 +5,8 @@
 // that lasts longer was configured by somebody else, and is neither changed nor taken away.
 #pragma once
 
+#include <string>
+
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "lib/env/address/interface_address.h"
@@ -16,7 +18,15 @@ namespace storpool::env {
 // else has put it on this machine; kPermissionDenied.
 absl::StatusOr<int> HoldAddress(const InterfaceAddress& address);
 
-// The same errors, but for kNotFound: then it is not there, which is well.
+struct AddressHome {
+  int interface = 0;
+  std::string name;
+  bool is_configured = false;  // there by somebody else
+};
+// Where it is, or would be put. kNotFound as above.
+absl::StatusOr<AddressHome> FindHome(const InterfaceAddress& address);
+
+// The errors of HoldAddress, but for kNotFound: then it is not there, which is well.
 absl::Status ReleaseAddress(const InterfaceAddress& address);
 
 }  // namespace storpool::env

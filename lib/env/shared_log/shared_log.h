@@ -76,6 +76,8 @@ class SharedLog final : public ReplicatedLog {
   // `index` is of the entry that was given last.
   absl::Status Trim(uint64_t index) override;
   void WhenCurrent(absl::AnyInvocable<void()> then) override;
+  // Every program that reads a shared log stops at a command, and at a state, above its level.
+  absl::Status RequireLevel(uint32_t) override { return absl::OkStatus(); }
   uint64_t last_index() const override { return position_.index; }
 
   const Leader& leader() const { return leader_; }

@@ -106,7 +106,7 @@ absl::Status Chap::ChooseMethod(Keys& keys, std::string& answer) {
   const char* const method = accounts_.empty() ? "None" : "CHAP";
   if (!IsOffered(offer.value_or("None"), method)) {
     return absl::UnauthenticatedError(accounts_.empty()
-                                          ? "it insists on CHAP, and there are no accounts here"
+                                          ? "it insists on CHAP, and has no account here"
                                           : "it comes without CHAP: give it a user and a secret");
   }
   if (offer.has_value()) AddKey(answer, "AuthMethod", method);

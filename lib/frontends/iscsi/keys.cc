@@ -15,14 +15,15 @@ namespace {
 
 constexpr size_t kKeyBytesMax = 63;
 constexpr uint32_t kLengthBytesMin = 512, kLengthBytesMax = (1 << 24) - 1;
+constexpr uint32_t kSessionConnectionsMax = 8;
 constexpr char kRejected[] = "Reject";
 
 // Whatever is offered, the rule of the key makes this the result.
 constexpr std::pair<std::string_view, std::string_view> kSettled[] = {
-    {"MaxConnections", "1"},     {"MaxOutstandingR2T", "1"}, {"ErrorRecoveryLevel", "0"},
-    {"DefaultTime2Retain", "0"}, {"DataPDUInOrder", "Yes"},  {"DataSequenceInOrder", "Yes"},
-    {"IFMarker", "No"},          {"OFMarker", "No"},         {"IFMarkInt", kRejected},
-    {"OFMarkInt", kRejected},    {"InitiatorAlias", ""},
+    {"MaxOutstandingR2T", "1"}, {"ErrorRecoveryLevel", "0"},    {"DefaultTime2Retain", "0"},
+    {"DataPDUInOrder", "Yes"},  {"DataSequenceInOrder", "Yes"}, {"IFMarker", "No"},
+    {"OFMarker", "No"},         {"IFMarkInt", kRejected},       {"OFMarkInt", kRejected},
+    {"InitiatorAlias", ""},
 };
 
 std::string ChooseDigest(const std::string& offer, bool& is_on) {
@@ -104,6 +105,10 @@ std::string Negotiate(const std::string& key, const std::string& offer, Terms& t
   if (key == "MaxRecvDataSegmentLength") {  // Each side says its own.
     const bool is_wrong = TakeLength(offer, kLengthBytesMax, terms.segment_bytes) == kRejected;
     return is_wrong ? kRejected : absl::StrCat(kOwnSegmentBytes);
+  }
+  if (key == "MaxConnections") {
+    terms.connections = std::clamp(ParseNumber(offer).value_or(1), 1u, kSessionConnectionsMax);
+    return absl::StrCat(terms.connections);
   }
   if (key == "DefaultTime2Wait") return AtMost(offer, 3600);
   if (key == "iSCSIProtocolLevel") return AtMost(offer, 1);

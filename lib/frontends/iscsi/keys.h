@@ -37,6 +37,7 @@ struct Terms {
   uint32_t segment_bytes = 8192;  // the most data of one message to the initiator
   uint32_t burst_bytes = 256 << 10;
   uint32_t first_burst_bytes = 64 << 10;
+  uint32_t connections = 1;  // of the session, at most
 };
 
 // Our answer to an offer; empty if it wants none.

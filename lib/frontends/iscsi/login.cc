@@ -76,6 +76,10 @@ Login::Answer Login::AnswerKeys(Keys keys) {
   if (const LoginStatus named = TakeNames(keys, text); named != LoginStatus::kGood) {
     return Refuse(named, "its InitiatorName, TargetName or SessionType is missing or wrong");
   }
+  absl::StatusOr<std::vector<Account>> accounts = accounts_of_();
+  if (!accounts.ok())
+    return Refuse(LoginStatus::kNotAuthorized, std::string(accounts.status().message()));
+  accounts_ = *std::move(accounts);
   if (stage_ == kSecurity) {
     const absl::Status proved = chap_.Step(keys, text);
     if (!proved.ok()) return Refuse(LoginStatus::kNotAuthenticated, std::string(proved.message()));

@@ -5,8 +5,10 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "lib/frontends/iscsi/chap.h"
@@ -17,8 +19,10 @@ namespace storpool::iscsi {
 // Class and detail.
 enum class LoginStatus : uint16_t {
   kGood = 0x0000,
+  kMovedForNow = 0x0101,
   kInitiatorError = 0x0200,
   kNotAuthenticated = 0x0201,
+  kNotAuthorized = 0x0202,
   kNoSuchTarget = 0x0203,
   kWrongVersion = 0x0205,
   kTooManyConnections = 0x0206,
@@ -47,8 +51,13 @@ class Login {
     bool is_last = false;      // the session begins with it
   };
 
-  Login(const std::vector<Account>& accounts, env::Entropy& entropy, uint16_t portal_group)
-      : chap_(accounts, entropy), name_{"", 0, "", portal_group} {}
+  // Of the initiator that name() says, as TargetDirectory::AccountsOf.
+  using AccountsOf = std::function<absl::StatusOr<std::vector<Account>>()>;
+
+  Login(AccountsOf accounts_of, env::Entropy& entropy, uint16_t portal_group)
+      : accounts_of_(std::move(accounts_of)),
+        chap_(accounts_, entropy),
+        name_{"", 0, "", portal_group} {}
 
   // Not again after a refusal, or the last answer.
   Answer Step(const Header& request, std::string_view text);
@@ -66,6 +75,8 @@ class Login {
   LoginStatus TakeNames(Keys& keys, std::string& answer);
   Answer AnswerKeys(Keys keys);
 
+  const AccountsOf accounts_of_;
+  std::vector<Account> accounts_;
   Chap chap_;
   SessionName name_;
   Terms terms_;

@@ -1,5 +1,6 @@
 // Anything may arrive on a socket: a whole server under arbitrary bytes, before a login or in two
-// sessions at one disk. The device's contract is checked; nothing may leak or hang.
+// sessions at one disk, or two connections of one. The device's contract is checked; nothing may
+// leak or hang.
 #include <cstring>
 
 #include "lib/frontends/iscsi/testing/test_target.h"
@@ -8,7 +9,7 @@ namespace storpool::iscsi {
 namespace {
 
 // Headers, whose numbers and lengths are made right so that they get far. The byte that would count
-// extensions says who sends, and what the device does.
+// extensions says who sends, and what the device and metadata do.
 void SendHeaders(TestTarget& target, TestInitiator& one, TestInitiator& other,
                  std::string_view input) {
   Header header;
@@ -20,7 +21,12 @@ void SendHeaders(TestTarget& target, TestInitiator& one, TestInitiator& other,
     input.remove_prefix(data.size());
     data.resize(header.data_bytes() & 0xfff, 'x');
     (choice & 2) != 0 ? target.delay.Hold() : target.delay.Release();
-    ((choice & 1) != 0 ? other : one).Send(header, data);
+    if ((choice & 4) != 0) target.unit->OnKept((choice & 8) == 0);
+    TestInitiator& sender = (choice & 1) != 0 ? other : one;
+    if (one.handle == other.handle && (choice & 16) == 0) {  // They share their numbers.
+      sender.cmd_sn = IsBefore(one.cmd_sn, other.cmd_sn) ? other.cmd_sn : one.cmd_sn;
+    }
+    sender.Send(header, data);
   }
 }
 
@@ -35,8 +41,9 @@ void Feed(std::string_view input) {
                                                : std::vector<Account>());
   TestInitiator one(target), other(target);
   if (is_logged_in) {
-    one.LogIn("one", is_strict ? "MaxBurstLength=512 ImmediateData=No" : "InitialR2T=No");
-    other.LogIn("other");
+    one.LogIn("one", is_strict ? "MaxBurstLength=512 ImmediateData=No MaxConnections=2"
+                               : "InitialR2T=No MaxConnections=2");
+    (choice & 16) != 0 ? other.Join(one, "one", 1) : other.LogIn("other");
   }
   one.listens = other.listens = is_logged_in;  // Else digests may have been agreed on.
   is_raw ? one.SendBytes(input) : SendHeaders(target, one, other, input);

@@ -1,32 +1,29 @@
 // Sends the messages of one connection, and keeps the numbers that each of them carries (RFC 7143,
 // 4.2.2).
-//
-// Always holds: the window of commands never goes back, and admits no more than kWindow at a time.
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string_view>
 
 #include "lib/env/stream.h"
+#include "lib/frontends/iscsi/command_window.h"
+#include "lib/frontends/iscsi/keys.h"
 #include "lib/frontends/iscsi/pdu.h"
 
 namespace storpool::iscsi {
 
 class Sender {
  public:
-  static constexpr uint32_t kWindow = 128;
-
   // `stream` outlives it.
   explicit Sender(env::Stream& stream) : stream_(stream) {}
 
-  void BeginAt(uint32_t cmd_sn);
-  void Agree(Digests digests) { digests_ = digests; }
-
-  // Whether a command of this number is to be served; then it counts as come.
-  bool Admit(uint32_t cmd_sn);
-  // So many commands are not answered yet.
-  void set_held(size_t held) { held_ = static_cast<uint32_t>(held); }
+  void Agree(const Terms& terms) { terms_ = terms; }
+  const Terms& terms() const { return terms_; }
+  // It is a connection of the same session from now on.
+  void Join(const Sender& other) { window_ = other.window_; }
+  const std::shared_ptr<CommandWindow>& window() const { return window_; }
   // If the initiator was told last that he may send nothing, and now he may, tells him.
   void OpenWindow();
 
@@ -43,11 +40,9 @@ class Sender {
   void SendDigest(uint32_t digest);
 
   env::Stream& stream_;
-  Digests digests_;
+  Terms terms_;
+  std::shared_ptr<CommandWindow> window_ = std::make_shared<CommandWindow>();
   uint32_t stat_sn_ = 0;
-  uint32_t expected_ = 0;  // ExpCmdSN
-  uint32_t room_ = 0;      // numbers from there on that he was told he may use
-  uint32_t held_ = 0;
 };
 
 }  // namespace storpool::iscsi

@@ -1,157 +1,181 @@
 #include "lib/frontends/iscsi/server.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
 
 namespace storpool::iscsi {
 namespace {
 
-using State = Session::State;
+using State = Connection::State;
 
-bool Uses(const Session& session, const block::BlockDevice* device) {
-  return device == nullptr || (session.unit() != nullptr && &session.unit()->device() == device);
+// False if its target is here, or may come.
+bool TurnAway(Connection& connection, const absl::StatusOr<Target>& target) {
+  if (target.ok() ? target->elsewhere.empty() : absl::IsUnavailable(target.status())) return false;
+  target.ok()
+      ? connection.SendOn(target->elsewhere)
+      : connection.Refuse(LoginStatus::kNoSuchTarget, std::string(target.status().message()));
+  return true;
 }
 
 }  // namespace
 
-absl::Status Server::Listen(env::Network& network, std::string_view address) {
-  const auto group = static_cast<uint16_t>(listeners_.size() + 1);
-  auto listener = network.Listen(address, [this, group](std::unique_ptr<env::Stream> stream) {
-    auto session = std::make_unique<Session>(around_, static_cast<Host&>(*this), PortalOf(group),
-                                             std::move(stream));
-    MakeRoomFor(*session);
-    return sessions_.emplace_back(std::move(session)).get();
-  });
+absl::StatusOr<std::string> Server::Listen(env::Network& network, const Portal& portal) {
+  const auto taken = std::make_shared<Portal>(portal);
+  auto listener =
+      network.Listen(portal.address, [this, taken](std::unique_ptr<env::Stream> stream) {
+        auto connection = std::make_unique<Connection>(
+            around_, static_cast<Connection::Host&>(*this), *taken, std::move(stream));
+        MakeRoomFor(*connection);
+        return connections_.emplace_back(std::move(connection)).get();
+      });
   if (!listener.ok()) return listener.status();
-  listeners_.push_back(*std::move(listener));
-  return absl::OkStatus();
+  taken->address = (*listener)->address();
+  listeners_[taken->address] = *std::move(listener);
+  return taken->address;
 }
 
-std::vector<std::string> Server::addresses() const {
-  std::vector<std::string> all;
-  all.reserve(listeners_.size());
-  for (const auto& listener : listeners_) all.push_back(listener->address());
-  return all;
+void Server::StopListening(const std::string& address) {
+  listeners_.erase(address);
+  for (const auto& connection : connections_) {
+    if (connection->visitor().portal.address == address) connection->Dismiss();
+  }
 }
 
-// Only this one is told: each that he cannot reach would cost his login half a minute.
-Portal Server::PortalOf(uint16_t group) const {
-  const std::string& address = listeners_[group - 1]->address();
-  const bool is_everywhere = address.starts_with("0.0.0.0:") || address.starts_with("[::]:");
-  return {group, is_everywhere ? "" : absl::StrCat(address, ",", group)};
-}
-
-void Server::MakeRoomFor(const Session& session) {
+void Server::MakeRoomFor(const Connection& connection) {
   size_t logins = 0;
-  Session *oldest = nullptr, *neighbour = nullptr;
-  for (const auto& other : sessions_) {
+  Connection *oldest = nullptr, *neighbour = nullptr;
+  for (const auto& other : connections_) {
     if (other->state() != State::kLogin) continue;
     if (logins++ == 0) oldest = other.get();
-    if (neighbour == nullptr && other->machine() == session.machine()) neighbour = other.get();
+    if (neighbour == nullptr && other->machine() == connection.machine()) neighbour = other.get();
   }
   if (logins < kLoginsMax) return;
-  Session& pushed_out = neighbour == nullptr ? *oldest : *neighbour;
+  Connection& pushed_out = neighbour == nullptr ? *oldest : *neighbour;
   around_.refusals.Log(
       env::LogLevel::kWarning, "iscsi",
       absl::StrCat(pushed_out.machine(), " is cut off: ", kLoginsMax, " logins are under way"));
   pushed_out.Close();
 }
 
-void Server::OnProved(Session& session) {
-  const Login& login = session.login();
-  Session* former = nullptr;
+// For discovery there is no unit.
+absl::StatusOr<Target> Server::TargetOf(const Connection& connection) const {
+  SP_RETURN_IF_ERROR(around_.targets.AccountsOf(connection.visitor()).status());
+  const std::string& name = connection.login().name().target;
+  return name.empty() ? Target() : around_.targets.FindTarget(connection.visitor(), name);
+}
+
+void Server::OnProved(Connection& connection) {
+  if (TurnAway(connection, TargetOf(connection))) return;
+  const Login& login = connection.login();
+  Connection* former = nullptr;  // of the same session; with the same id if one has it
   size_t others = 0;
-  for (const auto& other : sessions_) {
-    if (other.get() == &session || other->state() == State::kLogin) continue;
+  for (const auto& other : connections_) {
+    if (other.get() == &connection || other->state() == State::kLogin) continue;
     ++others;
     // Sessions for discovery may share a name.
     if (other->state() <= State::kServing && !login.name().target.empty() &&
-        other->login().name() == login.name()) {
+        other->login().name() == login.name() &&
+        (former == nullptr || other->login().connection_id() == login.connection_id())) {
       former = other.get();
     }
   }
   if (login.session_handle() != 0) {
     if (former == nullptr || former->handle() != login.session_handle()) {
-      return session.Refuse(LoginStatus::kNoSuchSession, "the session that it names is no more");
+      return connection.Refuse(LoginStatus::kNoSuchSession, "the session that it names is no more");
     }
     if (former->login().connection_id() != login.connection_id()) {
-      return session.Refuse(LoginStatus::kTooManyConnections,
-                            "a session has one connection: use multipath");
+      if (former->takes_sibling() && others < kConnectionsMax) return connection.Join(*former);
+      return connection.Refuse(LoginStatus::kTooManyConnections,
+                               "its session has all the connections that it may");
     }
   }
-  if (former == nullptr && others >= kSessionsMax) {
-    return session.Refuse(LoginStatus::kOutOfResources,
-                          absl::StrCat("there are ", kSessionsMax, " sessions"));
+  if (former == nullptr && others >= kConnectionsMax) {
+    return connection.Refuse(LoginStatus::kOutOfResources,
+                             absl::StrCat("there are ", kConnectionsMax, " connections"));
   }
   if (former != nullptr) former->Close();
-  BeginIfAlone(session);
+  BeginIfAlone(connection);
 }
 
-void Server::BeginIfAlone(Session& session) {
-  const SessionName& name = session.login().name();
-  if (name.target.empty()) return session.Begin(nullptr, NextHandle());
-  const absl::StatusOr<Target> target = around_.targets.FindTarget(name.target);
-  if (!target.ok()) {
-    return session.Refuse(absl::IsUnavailable(target.status()) ? LoginStatus::kUnavailable
-                                                               : LoginStatus::kNoSuchTarget,
-                          std::string(target.status().message()));
+void Server::BeginIfAlone(Connection& connection) {
+  const absl::StatusOr<Target> target = TargetOf(connection);
+  if (TurnAway(connection, target) || !target.ok()) return;
+  for (const auto& other : connections_) {
+    if (other->unit() == target->unit.get() && other->state() > State::kServing &&
+        !other->is_idle() &&
+        other->login().name().initiator == connection.login().name().initiator) {
+      return;
+    }
   }
-  std::shared_ptr<scsi::Unit> unit;
-  for (const auto& other : sessions_) {
-    if (!Uses(*other, target->device)) continue;
-    unit = other->unit();
-    const bool has_ended = other->state() > State::kServing;
-    if (has_ended && !other->is_idle() && other->login().name().initiator == name.initiator) return;
-  }
-  if (unit == nullptr) {
-    unit = std::make_shared<scsi::Unit>(
-        *target->device,
-        scsi::Identity{target->unit, name.target, static_cast<uint16_t>(listeners_.size())});
-  }
-  const uint16_t named = session.login().session_handle();
-  session.Begin(std::move(unit), named != 0 ? named : NextHandle());
+  const uint16_t named = connection.login().session_handle();
+  connection.Begin(target->unit, named != 0 ? named : NextHandle());
 }
 
 // Only that of its former session has to differ: they count together with a session's name.
 uint16_t Server::NextHandle() { return last_handle_ = last_handle_ % UINT16_MAX + 1; }
 
-std::vector<std::string> Server::InitiatorsOf(const block::BlockDevice& device) const {
-  std::vector<std::string> all;
-  for (const auto& session : sessions_) {
-    if (Uses(*session, &device) && !session->is_over()) all.push_back(session->Who());
+std::vector<const Connection*> Server::Serving() const {
+  std::vector<const Connection*> all;
+  for (const auto& one : connections_) {
+    if (one->state() == State::kServing && one->tasks() != nullptr) all.push_back(one.get());
   }
   return all;
 }
 
-void Server::CloseDevice(const block::BlockDevice& device, absl::AnyInvocable<void()> done) {
-  Close({&device, std::move(done)});
+std::vector<Connection*> Server::SiblingsOf(const Connection& connection) {
+  std::vector<Connection*> all;
+  if (connection.tasks() == nullptr || connection.tasks()->connections() < 2) return all;
+  for (const auto& one : connections_) {
+    if (one.get() != &connection && one->tasks() == connection.tasks() &&
+        one->state() == State::kServing) {
+      all.push_back(one.get());
+    }
+  }
+  return all;
+}
+
+scsi::Reach Server::ReachOf(const SessionName& by, const scsi::UnitName& name) {
+  for (const Connection* one : Serving()) {
+    const SessionName& its = one->login().name();
+    if (its.initiator == by.initiator && its.portal_group == by.portal_group &&
+        one->tasks()->unit()->identity().name == name) {
+      return one->tasks()->reach();
+    }
+  }
+  return {};
+}
+
+void Server::Review() {
+  for (const auto& one : connections_) {
+    if (one->state() != State::kServing) continue;
+    const absl::StatusOr<Target> target = TargetOf(*one);
+    if (!target.ok() || target->unit.get() != one->unit()) one->Dismiss();
+  }
+  around_.reactor.Schedule(env::Phase::kReport, this);
+}
+
+void Server::DismissFrom(const scsi::Unit& unit) {
+  for (const auto& one : connections_) {
+    if (one->unit() == &unit) one->Dismiss();
+  }
 }
 
 void Server::Stop(absl::AnyInvocable<void()> done) {
   listeners_.clear();
-  Close({nullptr, std::move(done)});
-}
-
-void Server::Close(Closing closing) {
-  for (const auto& session : sessions_) {
-    if (Uses(*session, closing.device)) session->Dismiss();
-  }
-  closings_.push_back(std::move(closing));
+  for (const auto& one : connections_) one->Dismiss();
+  stopped_ = std::move(done);
   around_.reactor.Schedule(env::Phase::kReport, this);
 }
 
 void Server::OnPhase(env::Phase) {
-  std::erase_if(sessions_, [](const auto& session) { return session->is_over(); });
-  for (const auto& session : sessions_) {
-    if (session->state() == State::kProved) BeginIfAlone(*session);
+  std::erase_if(connections_, [](const auto& one) { return one->is_over(); });
+  for (const auto& one : connections_) {
+    one->state() == State::kProved ? BeginIfAlone(*one) : one->GoOn();
   }
-  std::vector<Closing> ended;
-  for (Closing& closing : std::exchange(closings_, {})) {
-    const auto uses = [&closing](const auto& session) { return Uses(*session, closing.device); };
-    (std::ranges::any_of(sessions_, uses) ? closings_ : ended).push_back(std::move(closing));
-  }
-  for (Closing& closing : ended) closing.done();  // The last one may destroy the server.
+  if (stopped_ && connections_.empty()) std::exchange(stopped_, nullptr)();  // It may destroy this.
 }
 
 }  // namespace storpool::iscsi

@@ -6,63 +6,59 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
-#include <string_view>
-#include <utility>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
-#include "lib/frontends/iscsi/session.h"
+#include "lib/frontends/iscsi/connection.h"
 
 namespace storpool::iscsi {
 
-class Server final : private Session::Host, private env::PhaseHook {
+class Server final : private Connection::Host, private env::PhaseHook {
  public:
-  static constexpr size_t kSessionsMax = 4096;
+  static constexpr size_t kConnectionsMax = 4096;
   static constexpr size_t kLoginsMax = 1024;  // at a time
 
-  explicit Server(Surroundings around) : around_(std::move(around)) {}
+  explicit Server(const Surroundings& around) : around_(around) {}
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
   // Nothing may be under way: after Stop has called back (or as a simulated crash).
   ~Server() override { around_.reactor.Unschedule(this); }
 
-  // One more portal group, which is one more path to each target; before anybody comes. `address`
-  // as in env::Network::Listen, whose errors these are.
-  absl::Status Listen(env::Network& network, std::string_view address);
-  // With the ports that were taken.
-  std::vector<std::string> addresses() const;
+  // Returns the address with the port that was taken. Errors as of env::Network::Listen.
+  absl::StatusOr<std::string> Listen(env::Network& network, const Portal& portal);
+  // Also dismisses who has come in there.
+  void StopListening(const std::string& address);
 
-  // Ends the sessions of a device that the directory gives no more; what is under way is not
-  // answered. `done` comes later, when none uses it.
-  void CloseDevice(const block::BlockDevice& device, absl::AnyInvocable<void()> done);
-  // The same for all; nobody is let in any more.
+  // The directory says something else now. Who would not be let in to the disk that he has is
+  // dismissed, and what he has under way not answered; who waits for one may have it.
+  void Review();
+  void DismissFrom(const scsi::Unit& unit);
+  // Dismisses all. `done` comes later, when the devices have nothing of them.
   void Stop(absl::AnyInvocable<void()> done);
 
-  // Who is logged in to it.
-  std::vector<std::string> InitiatorsOf(const block::BlockDevice& device) const;
+  // Those that are logged in to a target. Valid in this call of the reactor.
+  std::vector<const Connection*> Serving() const;
 
  private:
-  struct Closing {
-    const block::BlockDevice* device;  // nullptr: all
-    absl::AnyInvocable<void()> done;
-  };
-
-  void OnProved(Session& session) override;
-  void OnOver(Session&) override { around_.reactor.Schedule(env::Phase::kReport, this); }
+  void OnProved(Connection& connection) override;
+  void OnLeft() override { around_.reactor.Schedule(env::Phase::kReport, this); }
+  void OnSetQuiet() override { OnLeft(); }
+  std::vector<Connection*> SiblingsOf(const Connection& connection) override;
+  scsi::Reach ReachOf(const SessionName& by, const scsi::UnitName& name) override;
   void OnPhase(env::Phase phase) override;
 
-  Portal PortalOf(uint16_t group) const;
-  void MakeRoomFor(const Session& session);
-  void BeginIfAlone(Session& session);
+  void MakeRoomFor(const Connection& connection);
+  absl::StatusOr<Target> TargetOf(const Connection& connection) const;
+  void BeginIfAlone(Connection& connection);
   uint16_t NextHandle();
-  void Close(Closing closing);
 
   const Surroundings around_;
-  std::vector<std::unique_ptr<env::Listener>> listeners_;  // by portal group, from 1
-  std::vector<std::unique_ptr<Session>> sessions_;         // in the order of their arrival
-  std::vector<Closing> closings_;
+  std::map<std::string, std::unique_ptr<env::Listener>> listeners_;  // by address
+  std::vector<std::unique_ptr<Connection>> connections_;  // in the order of their arrival
+  absl::AnyInvocable<void()> stopped_;
   uint16_t last_handle_ = 0;
 };
 

@@ -5,7 +5,7 @@
 
 #include "absl/strings/escaping.h"
 #include "lib/base/crc32c.h"
-#include "lib/frontends/iscsi/testing/test_target.h"
+#include "lib/frontends/iscsi/testing/iscsi_fixture.h"
 
 namespace storpool::iscsi {
 namespace {
@@ -13,50 +13,6 @@ namespace {
 using testing::HasSubstr;
 constexpr uint8_t kGo = TestInitiator::kToFullFeature, kSecure = TestInitiator::kInSecurity;
 constexpr uint8_t kOrdered = 2;
-
-Header CommandOf(uint32_t tag, uint8_t flags, uint32_t bytes, const char* cdb) {
-  Header header = Header::Of(Opcode::kCommand, flags, tag).Set(Word::kExpectedBytes, bytes);
-  std::ranges::copy(absl::HexStringToBytes(cdb), &header.bytes[32]);
-  return header;
-}
-Header Sectors(uint32_t tag, uint8_t flags, uint16_t sectors) {
-  Header header = CommandOf(tag, flags, sectors * 512u, (flags & kWrites) != 0 ? "2a" : "28");
-  StoreBig(&header.bytes[39], sectors);
-  return header;
-}
-Header DataOut(uint32_t tag, uint32_t transfer, uint32_t offset) {
-  return Header::Of(Opcode::kDataOut, kFinal, tag)
-      .Set(Word::kTransferTag, transfer)
-      .Set(Word::kOffset, offset);
-}
-Header Management(uint8_t function, uint32_t of_tag) {
-  return Header::Of(Opcode::kManagement, kFinal | function, 99).Set(Word::kReferencedTag, of_tag);
-}
-int StatusOfLogin(const Pdu& pdu) {
-  return pdu.header.opcode() == Opcode::kLoginResponse ? LoadBig<uint16_t>(&pdu.header.bytes[36])
-                                                       : -1;
-}
-// "status key code".
-std::string OutcomeOf(const Pdu& pdu) {
-  if (pdu.header.opcode() != Opcode::kResponse) return "no response";
-  const std::string status(1, static_cast<char>(pdu.header.bytes[3]));
-  return absl::BytesToHexString(pdu.data.empty() ? status
-                                                 : status + pdu.data[4] + pdu.data.substr(14, 2));
-}
-
-class IscsiTest : public testing::Test {
- protected:
-  void WriteIntoAStandstill() {
-    one_.LogIn("one");
-    target_.delay.Hold();
-    one_.Send(Sectors(1, kFinal | kWrites, 1), sector_);
-  }
-  void Pass(int seconds) { target_.reactor.AdvanceBy(Duration::Seconds(seconds)); }
-
-  const std::string sector_ = std::string(512, 's');
-  TestTarget target_;
-  TestInitiator one_{target_}, other_{target_};
-};
 
 TEST_F(IscsiTest, DataComeInAllThreeWaysAndLeaveInPieces) {
   target_.hub.set_piece([](size_t bytes) { return std::min<size_t>(bytes, 7); });
@@ -147,7 +103,7 @@ TEST_F(IscsiTest, NoMoreThanAWindowIsTaken) {
   for (uint32_t tag = 2; tag < 200; ++tag) one_.Send(Sectors(tag, kFinal | kReads, 1));
   target_.delay.Release();
   Pass(1);
-  EXPECT_EQ(one_.heard.size(), Sender::kWindow);
+  EXPECT_EQ(one_.heard.size(), CommandWindow::kSize);
 }
 
 TEST_F(IscsiTest, WhatHappensToTheDeviceIsSaidInTheWordsOfScsi) {
@@ -162,7 +118,7 @@ TEST_F(IscsiTest, WhatHappensToTheDeviceIsSaidInTheWordsOfScsi) {
   target_.memory.Resize(8 << 20);
   EXPECT_EQ(write(absl::OkStatus()), "02062a09");
   EXPECT_EQ(write(absl::OkStatus()), "00");
-  target_.server.CloseDevice(target_.device, [] {});
+  target_.server.DismissFrom(*target_.unit);
   EXPECT_EQ(one_.Take().header.opcode(), Opcode::kAsync);
   EXPECT_TRUE(one_.is_closed);
 }
@@ -209,7 +165,7 @@ TEST_F(IscsiTest, LoginsThatNeverEndPushOutOnlyEachOther) {
 }
 
 TEST_F(IscsiTest, AThousandTargetsAreToldInPieces) {
-  target_.listed.assign(1000, "disk");
+  target_.listed.resize(1000, target_.listed.front());
   one_.SendLogin(kGo, "InitiatorName=one SessionType=Discovery");
   EXPECT_EQ(StatusOfLogin(one_.Take()), 0);
   std::string text;
@@ -232,11 +188,71 @@ TEST_F(IscsiTest, AWrongLoginIsToldWhy) {
                                      {"InitiatorName=a", 0x0207},
                                      {"InitiatorName=a InitiatorName=b", 0x0200},
                                      {"InitiatorName=a TargetName=none", 0x0203},
+                                     {"InitiatorName=stranger TargetName=away", 0x0202},
                                      {"InitiatorName=a TargetName=later", 0x0301}}) {
     TestInitiator initiator(target_);
     initiator.SendLogin(kGo, keys);
+    Pass(3);
     EXPECT_EQ(StatusOfLogin(initiator.Take()), status) << keys;
     EXPECT_TRUE(initiator.is_closed);
+  }
+}
+
+TEST_F(IscsiTest, WhoAsksForATargetOfAnotherPortalIsSentOnForNow) {
+  one_.SendLogin(kGo, "InitiatorName=one TargetName=away");
+  const Pdu answer = one_.Take();
+  EXPECT_EQ(StatusOfLogin(answer), 0x0101);
+  EXPECT_EQ(answer.data, std::string("TargetAddress=elsewhere:3260") + '\0');
+  EXPECT_TRUE(one_.is_closed);
+}
+
+TEST_F(IscsiTest, CommandsOfTwoConnectionsRunInTheOrderOfTheirNumbers) {
+  one_.LogIn("one", "MaxConnections=2");
+  other_.Join(one_, "one", 1);
+  ASSERT_EQ(StatusOfLogin(other_.Take()), 0);
+  ++other_.cmd_sn;
+  other_.Send(Sectors(2, kFinal | kWrites, 1), std::string(512, 'b'));
+  EXPECT_EQ(target_.memory.stored_bytes(), 0u);
+  one_.Send(Sectors(1, kFinal | kWrites, 1), sector_);
+  EXPECT_EQ(one_.Take().header.task_tag(), 1u);
+  EXPECT_EQ(other_.Take().header.task_tag(), 2u);
+  other_.Send(Sectors(3, kFinal | kReads, 1));
+  EXPECT_EQ(other_.Take().data, std::string(512, 'b'));
+}
+
+TEST_F(IscsiTest, ASessionHasNoMoreConnectionsThanWereAgreedOn) {
+  one_.LogIn("one");
+  other_.Join(one_, "one", 1);
+  EXPECT_EQ(StatusOfLogin(other_.Take()), 0x0206);
+  TestInitiator late(target_);
+  ++one_.handle;
+  late.Join(one_, "one", 1);
+  EXPECT_EQ(StatusOfLogin(late.Take()), 0x020a);
+  EXPECT_FALSE(one_.is_closed);
+}
+
+TEST_F(IscsiTest, AConnectionLogsOutAloneAndBreaksWithItsSession) {
+  one_.LogIn("one", "MaxConnections=3");
+  TestInitiator third(target_);
+  other_.Join(one_, "one", 1);
+  third.Join(one_, "one", 2);
+  Header logout = Header::Of(Opcode::kLogout, kFinal | 1, 7);
+  logout.bytes[21] = 2;
+  one_.Send(logout);
+  EXPECT_EQ(one_.Take().header.opcode(), Opcode::kLogoutResponse);
+  EXPECT_TRUE(third.is_closed);
+  one_.Send(Sectors(1, kFinal | kWrites, 1), sector_);
+  EXPECT_EQ(OutcomeOf(one_.Take()), "00");
+  other_.SendBytes(std::string(48, '\xff') + std::string(1020, '\0'));  // Its length is too much.
+  EXPECT_TRUE(one_.is_closed);
+}
+
+TEST(Chap, IsLeftToThePortalThatHasTheTargetAndHidesWhichThereAre) {
+  TestTarget target({{"user", "his secret", "", ""}});
+  for (const auto& [name, status] : {std::pair{"away", 0x0101}, {"disk", 0}, {"none", 0}}) {
+    TestInitiator initiator(target);
+    initiator.SendLogin(kSecure, std::string("InitiatorName=a AuthMethod=CHAP TargetName=") + name);
+    EXPECT_EQ(StatusOfLogin(initiator.Take()), status) << name;
   }
 }
 
@@ -275,13 +291,6 @@ TEST(Chap, AccountsAreReadAsPeopleSaveThem) {
             "line 2: a secret has at least 12 characters");
   EXPECT_FALSE(ParseAccounts("a 0123456789ab b 0123456789ab").ok());
   EXPECT_FALSE(ParseAccounts("# nobody, which must not mean anybody").ok());
-}
-
-TEST(NameOfVolume, NeverChanges) {
-  const std::array<uint8_t, 16> cluster = {0x12, 0x34, 0x56, 0x78, 0x9a, 0xbc};
-  const scsi::UnitName name = scsi::NameOfVolume(cluster, 0x102);
-  EXPECT_EQ(absl::BytesToHexString(std::string(name.begin(), name.end())),
-            "65e53501234567890000000000000102");
 }
 
 }  // namespace

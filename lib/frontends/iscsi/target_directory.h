@@ -1,27 +1,49 @@
-// Which volumes a server has as targets, each with one LUN, 0. The owner of the volumes implements
-// it.
+// Which targets a server has, each with one LUN, 0; and for whom. The owner of the volumes
+// implements it.
 #pragma once
 
+#include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "lib/block/block_device.h"
-#include "lib/frontends/scsi/description.h"
+#include "lib/frontends/iscsi/chap.h"
+#include "lib/frontends/scsi/unit.h"
 
 namespace storpool::iscsi {
 
+// Where a connection has come in.
+struct Portal {
+  uint16_t group = 1;
+  std::string address;  // "10.0.0.9:3260"
+};
+
+struct Visitor {
+  std::string initiator;  // by his own word; in lower case, as all names
+  std::string machine;    // "10.0.0.7"
+  Portal portal;
+};
+
 struct Target {
-  block::BlockDevice* device = nullptr;  // stays until Server::CloseDevice has called back
-  scsi::UnitName unit = {};
+  std::shared_ptr<scsi::Unit> unit;  // nullptr: he is sent on,
+  std::string elsewhere = "";        // to this portal
+};
+
+struct ListedTarget {
+  std::string name;
+  std::vector<Portal> portals;  // none: he is to stay at the address that he has used
 };
 
 class TargetDirectory {
  public:
   virtual ~TargetDirectory() = default;
-  // Names are in lower case. kUnavailable: it may come; after any other error initiators give up.
-  virtual absl::StatusOr<Target> FindTarget(const std::string& name) = 0;
-  virtual std::vector<std::string> ListTargets() = 0;
+  // He has to prove one of these; none: nothing. An error keeps him out, and is for the log.
+  virtual absl::StatusOr<std::vector<Account>> AccountsOf(const Visitor& visitor) = 0;
+  // Until he has, he is told nothing of it but where he is sent on. kUnavailable: it may come;
+  // after any other error initiators give up.
+  virtual absl::StatusOr<Target> FindTarget(const Visitor& visitor, const std::string& name) = 0;
+  virtual std::vector<ListedTarget> ListTargets(const Visitor& visitor) = 0;
 };
 
 }  // namespace storpool::iscsi

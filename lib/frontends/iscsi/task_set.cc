@@ -3,12 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/str_format.h"
 #include "lib/base/check.h"
 
 namespace storpool::iscsi {
 namespace {
 
-constexpr size_t kAnswersOwedMax = size_t{2} * Sender::kWindow;
+constexpr size_t kAnswersOwedMax = size_t{2} * CommandWindow::kSize;
 constexpr uint8_t kTooManyImmediate = 0x06;
 
 enum Function {
@@ -29,13 +30,14 @@ enum Outcome : uint8_t {
 
 }  // namespace
 
-TaskSet::TaskSet(std::shared_ptr<scsi::Unit> unit, uint16_t port, Sender& sender,
-                 const Terms& terms, std::function<void()> on_idle)
-    : Owner(port),
+TaskSet::TaskSet(std::shared_ptr<scsi::Unit> unit, SessionName session, Host& host, Sender& first)
+    : Owner(
+          {absl::StrFormat("%s,i,0x%012x", session.initiator, session.isid), session.portal_group}),
       unit_(std::move(unit)),
-      sender_(sender),
-      terms_(terms),
-      on_idle_(std::move(on_idle)) {
+      session_(std::move(session)),
+      host_(host),
+      window_(first.window()),
+      senders_{&first} {
   unit_->Join(*this);
 }
 
@@ -46,34 +48,37 @@ Transfer* TaskSet::Find(uint32_t task_tag) const {
   return nullptr;
 }
 
-absl::StatusOr<Buffer> TaskSet::PlaceFor(const Header& header) {
+absl::StatusOr<Buffer> TaskSet::PlaceFor(const Sender& sender, const Header& header) {
   BufferPool& pool = unit_->device().pool();
-  if (header.opcode() == Opcode::kCommand) return Transfer::RoomFor(header, terms_, pool);
+  if (header.opcode() == Opcode::kCommand) return Transfer::RoomFor(header, sender.terms(), pool);
   const Transfer* const transfer = Find(header.task_tag());
-  if (transfer != nullptr) return transfer->PlaceFor(header);
-  return pool.Allocate(
-      header.data_bytes());  // Their task was aborted while they were on their way.
+  // Their task may have been aborted while they were on their way.
+  if (transfer == nullptr) return pool.Allocate(header.data_bytes());
+  if (!transfer->CameBy(sender))
+    return absl::InvalidArgumentError("data come by another connection than their command");
+  return transfer->PlaceFor(header);
 }
 
-absl::Status TaskSet::OnCommand(const Header& command, Buffer place) {
-  if (command.is_immediate() && live_.size() >= Sender::kWindow) {
-    sender_.Reject(command, kTooManyImmediate);
+absl::Status TaskSet::OnCommand(Sender& sender, const Header& command, Buffer place) {
+  if (command.is_immediate() && live_.size() >= CommandWindow::kSize) {
+    sender.Reject(command, kTooManyImmediate);
     return absl::OkStatus();
   }
   if (Find(command.task_tag()) != nullptr)
     return absl::InvalidArgumentError("two commands have one tag");
   absl::StatusOr<Buffer> room = std::move(place);
-  if (command.data_bytes() == 0) room = PlaceFor(command);
+  if (command.data_bytes() == 0) room = PlaceFor(sender, command);
   if (!room.ok()) return room.status();
   if (spare_.empty()) {
-    spare_.push_back(
-        std::make_unique<Transfer>(*unit_, static_cast<Owner&>(*this), sender_, terms_));
+    spare_.push_back(std::make_unique<Transfer>(*unit_, static_cast<Owner&>(*this)));
   }
-  Transfer& transfer = *live_.emplace_back(std::move(spare_.back()));
+  auto behind = live_.end();
+  while (behind != live_.begin() && !behind[-1]->Precedes(command.Get(Word::kCmdSn))) --behind;
+  Transfer& transfer = **live_.insert(behind, std::move(spare_.back()));
   spare_.pop_back();
-  sender_.set_held(live_.size());
-  transfer.Begin(command, *std::move(room), commands_++ % kNoTag);
-  keeps_order_ |= transfer.is_ordered();
+  window_->set_held(live_.size());
+  transfer.Begin(sender, command, *std::move(room), commands_++ % kNoTag);
+  keeps_order_ |= transfer.is_ordered() || IsEarly(transfer);
   StartIfReady(transfer);
   return absl::OkStatus();
 }
@@ -88,12 +93,13 @@ absl::Status TaskSet::OnDataOut(const Header& data_out) {
 
 void TaskSet::StartIfReady(Transfer& transfer) {
   if (transfer.state() != Transfer::State::kReady) return;
-  keeps_order_ && !transfer.is_head_of_queue() ? StartInOrder() : transfer.Start();
+  if (!keeps_order_ || (transfer.is_head_of_queue() && !IsEarly(transfer))) transfer.Start();
 }
 
 // An ordered one waits for all before it, and all behind it wait for it.
 Transfer* TaskSet::NextInOrder() const {
   for (const auto& transfer : live_) {
+    if (IsEarly(*transfer)) break;
     const bool is_its_turn = !transfer->is_ordered() || transfer == live_.front();
     if (is_its_turn && transfer->state() == Transfer::State::kReady) return transfer.get();
     if (transfer->is_ordered()) break;
@@ -105,33 +111,48 @@ void TaskSet::StartInOrder() {
   if (!std::exchange(keeps_order_, false))
     return;  // So one that ends at once does not come back here.
   while (Transfer* const next = NextInOrder()) next->Start();
-  keeps_order_ = std::ranges::any_of(live_, &Transfer::is_ordered);
+  keeps_order_ = std::ranges::any_of(
+      live_, [this](const auto& one) { return one->is_ordered() || IsEarly(*one); });
 }
 
 void TaskSet::OnTransferOver(Transfer& transfer) {
   const auto place = std::ranges::find(live_, &transfer, &std::unique_ptr<Transfer>::get);
   spare_.push_back(std::move(*place));
   live_.erase(place);
-  sender_.set_held(live_.size());
+  window_->set_held(live_.size());
 }
 
 void TaskSet::AfterTransfer() {
   StartInOrder();
-  if (!has_left_) return sender_.OpenWindow();
-  if (live_.empty()) on_idle_();
+  if (!senders_.empty()) senders_.front()->OpenWindow();
+  if (!is_awaited_ || !is_quiet()) return;
+  is_awaited_ = false;
+  host_.OnSetQuiet();
 }
+
+bool TaskSet::is_quiet() const { return std::ranges::none_of(live_, &Transfer::is_cancelled); }
 
 bool TaskSet::AbortAll() {
   const bool had_one = !live_.empty();
-  for (size_t i = live_.size(); i > 0; --i) live_[i - 1]->Cancel();
-  if (!has_left_) sender_.OpenWindow();
+  for (size_t i = live_.size(); i > 0; --i) {
+    if (!spared_from_ || live_[i - 1]->Precedes(*spared_from_)) live_[i - 1]->Cancel();
+  }
+  if (!senders_.empty()) senders_.front()->OpenWindow();
   return had_one;
 }
 
-void TaskSet::Leave() {
-  has_left_ = true;
-  AbortAll();
-  unit_->Leave(*this);
+void TaskSet::Leave(const Sender& sender) {
+  std::erase(senders_, &sender);
+  std::erase_if(owed_, [&sender](const auto& owed) { return owed.first == &sender; });
+  for (size_t i = live_.size(); i > 0; --i) {
+    if (live_[i - 1]->CameBy(sender)) live_[i - 1]->Cancel();
+  }
+  is_awaited_ = true;
+  if (senders_.empty()) unit_->Leave(*this);
+}
+
+scsi::Reach TaskSet::ReachOf(const scsi::UnitName& name) {
+  return name == unit_->identity().name ? reach() : host_.ReachOf(session_, name);
 }
 
 uint8_t TaskSet::Manage(const Header& request) {
@@ -145,8 +166,8 @@ uint8_t TaskSet::Manage(const Header& request) {
       }
       // One that he has numbered and not sent counts as come, and is not served if it does.
       const uint32_t number = request.Get(Word::kRefCmdSn);
-      const bool is_earlier = static_cast<int32_t>(request.Get(Word::kCmdSn) - number) > 0;
-      return is_earlier && sender_.Admit(number) ? kComplete : kNoSuchTask;
+      const bool is_earlier = IsBefore(number, request.Get(Word::kCmdSn));
+      return is_earlier && window_->Admit(number) ? kComplete : kNoSuchTask;
     }
     case kAbortSet:
       AbortAll();
@@ -165,23 +186,24 @@ uint8_t TaskSet::Manage(const Header& request) {
   }
 }
 
-absl::Status TaskSet::OnManagement(const Header& request) {
+absl::Status TaskSet::OnManagement(Sender& sender, const Header& request) {
   if (owed_.size() >= kAnswersOwedMax)
     return absl::ResourceExhaustedError("too many aborts at once");
   Header answer = Header::Of(Opcode::kManagementResponse, kFinal, request.task_tag());
+  if (connections() > 1) spared_from_ = request.Get(Word::kCmdSn);
   answer.bytes[2] = Manage(request);
+  spared_from_.reset();
   const int function = request.bytes[1] & 0x7f;
   // The abort may have overtaken commands in his own queue: they are meant, too.
   if (function != kAbortTask && answer.bytes[2] == kComplete)
-    sender_.Admit(request.Get(Word::kCmdSn) - 1);
-  owed_.push_back(answer);
+    window_->SkipTo(request.Get(Word::kCmdSn));
+  owed_.emplace_back(&sender, answer);
   if (unit_->is_quiet()) OnQuiet();
-  StartInOrder();
   return absl::OkStatus();
 }
 
 void TaskSet::OnQuiet() {
-  for (const Header& answer : std::exchange(owed_, {})) sender_.Send(answer);
+  for (const auto& [sender, answer] : std::exchange(owed_, {})) sender->Send(answer);
 }
 
 }  // namespace storpool::iscsi

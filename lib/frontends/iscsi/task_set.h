@@ -6,56 +6,77 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <memory>
+#include <optional>
+#include <utility>
 #include <vector>
 
+#include "lib/frontends/iscsi/login.h"
 #include "lib/frontends/iscsi/transfer.h"
 
 namespace storpool::iscsi {
 
 class TaskSet final : private Transfer::Owner {
  public:
-  // `sender` and `terms` outlive it. `on_idle` comes when the last task ends after Leave.
-  TaskSet(std::shared_ptr<scsi::Unit> unit, uint16_t port, Sender& sender, const Terms& terms,
-          std::function<void()> on_idle);
+  class Host {
+   public:
+    virtual ~Host() = default;
+    // A set has become quiet after a connection had left it.
+    virtual void OnSetQuiet() = 0;
+    // Another disk to which the same initiator is logged in, by the same portal group.
+    virtual scsi::Reach ReachOf(const SessionName& by, const scsi::UnitName& name) = 0;
+  };
+
+  // `host` outlives it.
+  TaskSet(std::shared_ptr<scsi::Unit> unit, SessionName session, Host& host, Sender& first);
   TaskSet(const TaskSet&) = delete;
   TaskSet& operator=(const TaskSet&) = delete;
   ~TaskSet() override { unit_->Leave(*this); }
 
-  // For a command or its data. Errors end the connection.
-  absl::StatusOr<Buffer> PlaceFor(const Header& header);
-  absl::Status OnCommand(const Header& command, Buffer place);
-  absl::Status OnDataOut(const Header& data_out);
-  absl::Status OnManagement(const Header& request);
-  // Aborts all, and sends nothing more.
-  void Leave();
+  // A connection, known by its sender, belongs to the session until it leaves. Then its commands
+  // are aborted.
+  void Join(Sender& sender) { senders_.push_back(&sender); }
+  void Leave(const Sender& sender);
+  size_t connections() const { return senders_.size(); }
 
-  bool is_idle() const { return live_.empty(); }
+  // For a command or its data. Errors end the connection.
+  absl::StatusOr<Buffer> PlaceFor(const Sender& sender, const Header& header);
+  absl::Status OnCommand(Sender& sender, const Header& command, Buffer place);
+  absl::Status OnDataOut(const Header& data_out);
+  absl::Status OnManagement(Sender& sender, const Header& request);
+  // After each message, which may have been what others waited for.
+  void StartInOrder();
+
+  // The device has nothing that was aborted.
+  bool is_quiet() const;
+  scsi::Reach reach() const { return {unit_, name()}; }
   const std::shared_ptr<scsi::Unit>& unit() const { return unit_; }
 
  private:
   bool AbortAll() override;
   void OnQuiet() override;
+  scsi::Reach ReachOf(const scsi::UnitName& name) override;
   void OnTransferOver(Transfer& transfer) override;
   void AfterTransfer() override;
 
   Transfer* Find(uint32_t task_tag) const;
   void StartIfReady(Transfer& transfer);
-  void StartInOrder();
+  bool IsEarly(const Transfer& transfer) const { return !transfer.Precedes(window_->expected()); }
   Transfer* NextInOrder() const;
   uint8_t Manage(const Header& request);
 
   const std::shared_ptr<scsi::Unit> unit_;
-  Sender& sender_;
-  const Terms& terms_;
-  const std::function<void()> on_idle_;
-  std::vector<std::unique_ptr<Transfer>> live_;  // in the order of their arrival
+  const SessionName session_;
+  Host& host_;
+  const std::shared_ptr<CommandWindow> window_;
+  std::vector<Sender*> senders_;
+  std::vector<std::unique_ptr<Transfer>> live_;  // in the order of their numbers
   std::vector<std::unique_ptr<Transfer>> spare_;
-  std::vector<Header> owed_;  // answers to aborts
+  std::vector<std::pair<Sender*, Header>> owed_;  // answers to aborts
   uint32_t commands_ = 0;
-  bool keeps_order_ = false;  // some live one is ordered
-  bool has_left_ = false;
+  bool keeps_order_ = false;             // some live one is ordered, or has come before its turn
+  bool is_awaited_ = false;              // by a connection that has left
+  std::optional<uint32_t> spared_from_;  // during an abort of his own: what he has sent after it
 };
 
 }  // namespace storpool::iscsi

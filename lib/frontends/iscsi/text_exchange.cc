@@ -1,15 +1,18 @@
 #include "lib/frontends/iscsi/text_exchange.h"
 
 #include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
 #include "lib/frontends/iscsi/keys.h"
 
 namespace storpool::iscsi {
 
 void TextExchange::AddTargets(const std::string& wanted) {
-  for (const std::string& target : targets_()) {
+  for (const auto& [target, portals] : targets_()) {
     if (!wanted.empty() && wanted != "All" && !absl::EqualsIgnoreCase(wanted, target)) continue;
     AddKey(answer_, "TargetName", target);
-    if (!portal_.empty()) AddKey(answer_, "TargetAddress", portal_);
+    for (const Portal& portal : portals) {
+      AddKey(answer_, "TargetAddress", absl::StrCat(portal.address, ",", portal.group));
+    }
   }
 }
 

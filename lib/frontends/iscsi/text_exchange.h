@@ -9,16 +9,15 @@
 #include <vector>
 
 #include "lib/frontends/iscsi/sender.h"
+#include "lib/frontends/iscsi/target_directory.h"
 
 namespace storpool::iscsi {
 
 class TextExchange {
  public:
-  using Targets = std::function<std::vector<std::string>()>;
+  using Targets = std::function<std::vector<ListedTarget>()>;
 
-  // `portal`: "10.0.0.1:3260,1"; empty: the initiator is to stay at the address that he has used.
-  TextExchange(Sender& sender, Targets targets, std::string portal)
-      : sender_(sender), targets_(std::move(targets)), portal_(std::move(portal)) {}
+  TextExchange(Sender& sender, Targets targets) : sender_(sender), targets_(std::move(targets)) {}
 
   // An error ends the connection.
   absl::Status OnRequest(const Header& request, std::string_view text, uint32_t segment_bytes);
@@ -28,7 +27,6 @@ class TextExchange {
 
   Sender& sender_;
   const Targets targets_;
-  const std::string portal_;
   std::string request_;  // so far
   std::string answer_;   // what is not sent yet
 };

@@ -25,7 +25,8 @@ absl::StatusOr<Buffer> Transfer::RoomFor(const Header& command, const Terms& ter
   return offered == 0 ? Buffer() : pool.Allocate(std::min(offered, scsi::kTransferBytesMax));
 }
 
-void Transfer::Begin(const Header& command, Buffer room, uint32_t transfer_tag) {
+void Transfer::Begin(Sender& sender, const Header& command, Buffer room, uint32_t transfer_tag) {
+  sender_ = &sender;
   command_ = command;
   room_ = std::move(room);
   transfer_tag_ = transfer_tag;
@@ -36,9 +37,10 @@ void Transfer::Begin(const Header& command, Buffer room, uint32_t transfer_tag) 
   std::copy_n(&command.bytes[32], cdb.size(), cdb.begin());
   needed_bytes_ = Prepare(cdb, command.lun() == 0, OfferedBy(command));
   received_bytes_ = command.data_bytes();
-  burst_end_bytes_ = std::min(OfferedBy(command), terms_.first_burst_bytes);
+  burst_end_bytes_ = std::min(OfferedBy(command), sender_->terms().first_burst_bytes);
   // What he sends unasked is waited for, also if the command is refused: it is on its way.
-  if (command.Has(kFinal) || terms_.waits_for_ready || received_bytes_ == burst_end_bytes_)
+  if (command.Has(kFinal) || sender_->terms().waits_for_ready ||
+      received_bytes_ == burst_end_bytes_)
     AskForMore();
 }
 
@@ -47,14 +49,14 @@ void Transfer::AskForMore() {
     state_ = State::kReady;
     return;
   }
-  burst_end_bytes_ = std::min(needed_bytes_, received_bytes_ + terms_.burst_bytes);
+  burst_end_bytes_ = std::min(needed_bytes_, received_bytes_ + sender_->terms().burst_bytes);
   data_sn_ = 0;
   Header ready = Header::Of(Opcode::kReadyToTransfer, kFinal, command_.task_tag());
   StoreBig(&ready.bytes[8], command_.lun());
   ready.Set(Word::kTransferTag, transfer_tag_).Set(Word::kDataSn, asked_times_++);
   ready.Set(Word::kOffset, received_bytes_)
       .Set(Word::kDesiredBytes, burst_end_bytes_ - received_bytes_);
-  sender_.Send(ready);
+  sender_->Send(ready);
 }
 
 // Its LUN is not looked at: Windows sets that wrongly.
@@ -87,7 +89,7 @@ void Transfer::Start() {
 
 void Transfer::Cancel() {
   is_cancelled_ = true;
-  if (state_ == State::kRunning) return Abort();
+  if (state_ == State::kRunning && !Abort()) return;
   room_ = {};
   owner_.OnTransferOver(*this);
 }
@@ -117,8 +119,9 @@ void Transfer::SetResidual(Header& header, uint32_t asked_bytes) const {
 void Transfer::SendData(const Buffer& data, uint32_t asked_bytes) {
   const auto all = static_cast<uint32_t>(data.size());
   for (uint32_t at = 0, number = 0; at < all; ++number) {
-    const uint32_t of_burst = std::min(all - at, terms_.burst_bytes - at % terms_.burst_bytes);
-    const uint32_t bytes = std::min(of_burst, terms_.segment_bytes);
+    const uint32_t of_burst =
+        std::min(all - at, sender_->terms().burst_bytes - at % sender_->terms().burst_bytes);
+    const uint32_t bytes = std::min(of_burst, sender_->terms().segment_bytes);
     Header header =
         Header::Of(Opcode::kDataIn, bytes == of_burst ? kFinal : 0, command_.task_tag());
     header.Set(Word::kTransferTag, kNoTag).Set(Word::kDataSn, number).Set(Word::kOffset, at);
@@ -128,7 +131,7 @@ void Transfer::SendData(const Buffer& data, uint32_t asked_bytes) {
     }
     // A small part of a large answer must not keep all of that until he reads it.
     const Buffer part = data.Slice(at, bytes);
-    all < asked_bytes ? sender_.Send(header, part.span()) : sender_.Send(header, part);
+    all < asked_bytes ? sender_->Send(header, part.span()) : sender_->Send(header, part);
     at += bytes;
   }
 }
@@ -138,10 +141,10 @@ void Transfer::SendStatus(const scsi::Result& result, uint32_t asked_bytes) {
   header.bytes[3] = result.status;
   header.Set(Word::kDataSn, asked_times_);
   SetResidual(header, asked_bytes);
-  if (result.status != scsi::kCheckCondition) return sender_.Send(header);
+  if (result.status != scsi::kCheckCondition) return sender_->Send(header);
   std::array<uint8_t, 2 + sizeof(scsi::SenseData)> sense = {0, sizeof(scsi::SenseData)};
   std::ranges::copy(scsi::SenseOf(result), &sense[2]);
-  sender_.Send(header, sense);
+  sender_->Send(header, sense);
 }
 
 }  // namespace storpool::iscsi

@@ -26,15 +26,15 @@ class Transfer final : private scsi::Task {
   };
   enum class State { kGathering, kReady, kRunning };
 
-  // All outlive it.
-  Transfer(scsi::Unit& unit, Owner& owner, Sender& sender, const Terms& terms)
-      : Task(unit, owner), owner_(owner), sender_(sender), terms_(terms) {}
+  // Both outlive it.
+  Transfer(scsi::Unit& unit, Owner& owner) : Task(unit, owner), owner_(owner) {}
 
   // Room for all the data of a command. Errors here and below end the connection.
   static absl::StatusOr<Buffer> RoomFor(const Header& command, const Terms& terms,
                                         BufferPool& pool);
-  // `room` has those that came with it. `transfer_tag` is that of no other one.
-  void Begin(const Header& command, Buffer room, uint32_t transfer_tag);
+  // `room` has those that came with it. `transfer_tag` is that of no other one. `sender` is that of
+  // its connection, and is not used after Cancel.
+  void Begin(Sender& sender, const Header& command, Buffer room, uint32_t transfer_tag);
   absl::StatusOr<Buffer> PlaceFor(const Header& data_out) const;
   absl::Status OnDataOut(const Header& data_out);
   // When it is ready.
@@ -44,6 +44,12 @@ class Transfer final : private scsi::Task {
 
   State state() const { return state_; }
   bool Is(uint32_t task_tag) const { return !is_cancelled_ && command_.task_tag() == task_tag; }
+  bool CameBy(const Sender& sender) const { return !is_cancelled_ && sender_ == &sender; }
+  bool is_cancelled() const { return is_cancelled_; }
+  // Whether it was sent before the command of this number. One without a number counts as that.
+  bool Precedes(uint32_t cmd_sn) const {
+    return command_.is_immediate() || IsBefore(command_.Get(Word::kCmdSn), cmd_sn);
+  }
   bool is_ordered() const { return (command_.bytes[1] & 7) == 2; }
   bool is_head_of_queue() const { return (command_.bytes[1] & 7) == 3; }
 
@@ -56,8 +62,7 @@ class Transfer final : private scsi::Task {
   void SetResidual(Header& header, uint32_t asked_bytes) const;
 
   Owner& owner_;
-  Sender& sender_;
-  const Terms& terms_;
+  Sender* sender_ = nullptr;
   Header command_;
   State state_ = State::kGathering;
   bool is_cancelled_ = false;

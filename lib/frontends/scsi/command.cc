@@ -31,8 +31,23 @@ constexpr Operation kOperationsServed[] = {
     {0x42, kNoServiceAction, Action::kUnmap, "010000000000ffff00"},
     {0x55, kNoServiceAction, Action::kModeSelect, "110000000000ffff00"},
     {0x5a, kNoServiceAction, Action::kModeSense, "08ffff000000ffff00"},
+    {0x5e, 0x00, Action::kTellReservations, "000000000000ffff00"},
+    {0x5e, 0x01, Action::kTellReservations, "010000000000ffff00"},
+    {0x5e, 0x02, Action::kTellReservations, "020000000000ffff00"},
+    {0x5e, 0x03, Action::kTellReservations, "030000000000ffff00"},
+    {0x5f, 0x00, Action::kChangeReservations, "00ff0000ffffffff00"},
+    {0x5f, 0x01, Action::kChangeReservations, "01ff0000ffffffff00"},
+    {0x5f, 0x02, Action::kChangeReservations, "02ff0000ffffffff00"},
+    {0x5f, 0x03, Action::kChangeReservations, "03ff0000ffffffff00"},
+    {0x5f, 0x04, Action::kChangeReservations, "04ff0000ffffffff00"},
+    {0x5f, 0x05, Action::kChangeReservations, "05ff0000ffffffff00"},
+    {0x5f, 0x06, Action::kChangeReservations, "06ff0000ffffffff00"},
+    {0x83, 0x00, Action::kCopy, "000000000000000000ffffffff0000"},
+    {0x84, 0x03, Action::kCopyLimits, "030000000000000000ffffffff0000"},
     {0x88, kNoServiceAction, Action::kRead, "f8ffffffffffffffffffffffff0000"},
+    {0x89, kNoServiceAction, Action::kCompareAndWrite, "f8ffffffffffffffff000000ff0000"},
     {0x8a, kNoServiceAction, Action::kWrite, "f8ffffffffffffffffffffffff0000"},
+    {0x8b, kNoServiceAction, Action::kOrWrite, "f8ffffffffffffffffffffffff0000"},
     {0x8e, kNoServiceAction, Action::kWrite, "f2ffffffffffffffffffffffff0000"},
     {0x8f, kNoServiceAction, Action::kCompare, "f6ffffffffffffffffffffffff0000"},
     {0x90, kNoServiceAction, Action::kCheckRange, "02ffffffffffffffffffffffff0000"},
@@ -50,6 +65,7 @@ constexpr Operation kOperationsServed[] = {
 };
 
 constexpr uint8_t kProtectionBits = 0xe0;
+constexpr uint32_t kReservationListBytes = 24;
 constexpr size_t kUnmapHeadBytes = 8, kUnmapRangeBytes = 16;
 
 bool IsShort(const Cdb& cdb) { return cdb[0] < 0x20; }
@@ -67,11 +83,6 @@ Range FieldsOf(const Cdb& cdb) {
     default:
       return {LoadBig<uint32_t>(&cdb[2]), LoadBig<uint16_t>(&cdb[7])};
   }
-}
-
-bool IsWithin(const Range& range, const block::BlockDeviceInfo& device) {
-  const uint64_t sectors = device.size_bytes / kSectorBytes;
-  return range.sector <= sectors && range.sectors <= sectors - range.sector;
 }
 
 Result DecodeWriteSame(const Cdb& cdb, const Range& range, Command& command) {
@@ -97,6 +108,10 @@ Result DecodeRange(const Cdb& cdb, const block::BlockDeviceInfo& device, Command
   }
   if (command.action == Action::kCheckRange) return kGood;
   if (command.action == Action::kWriteSame) return DecodeWriteSame(cdb, range, command);
+  if (command.action == Action::kCompareAndWrite) {  // What is expected, then what is written.
+    command.out_bytes = range.sectors == 1 ? 2 * kSectorBytes : 0;
+    return range.sectors > 1 ? kWrongField : kGood;
+  }
   if (command.size_bytes > kTransferBytesMax) return kWrongField;
   (command.action == Action::kRead ? command.in_bytes_max : command.out_bytes) =
       static_cast<uint32_t>(command.size_bytes);
@@ -108,6 +123,8 @@ Result DecodeFields(const Cdb& cdb, const block::BlockDeviceInfo& device, Comman
   switch (command.action) {
     case Action::kWrite:
     case Action::kWriteSame:
+    case Action::kCompareAndWrite:
+    case Action::kOrWrite:
       return device.read_only ? kWriteProtected : DecodeRange(cdb, device, command);
     case Action::kCheckRange:
     case Action::kRead:
@@ -120,6 +137,13 @@ Result DecodeFields(const Cdb& cdb, const block::BlockDeviceInfo& device, Comman
       if ((cdb[1] & 1) != 0) return kWrongField;  // Nothing is anchored, and no page saved.
       command.out_bytes = length;
       return kGood;
+    case Action::kChangeReservations:
+      if (device.read_only) return kWriteProtected;
+      command.out_bytes = LoadBig<uint32_t>(&cdb[5]);
+      return command.out_bytes == kReservationListBytes ? kGood : kWrongListLength;
+    case Action::kCopy:
+      command.out_bytes = length;
+      return length > kTransferBytesMax ? kWrongListLength : kGood;
     case Action::kLbaStatus:
       if (!IsWithin({sector, 1}, device)) return kBeyondTheEnd;
       command.offset_bytes = sector * kSectorBytes;
@@ -143,11 +167,44 @@ Result DecodeFields(const Cdb& cdb, const block::BlockDeviceInfo& device, Comman
 
 std::span<const Operation> Operations() { return kOperationsServed; }
 
+bool IsWithin(const Range& range, const block::BlockDeviceInfo& device) {
+  const uint64_t sectors = device.size_bytes / kSectorBytes;
+  return range.sector <= sectors && range.sectors <= sectors - range.sector;
+}
+
+bool IsOffered(const Operation& operation, const block::BlockDeviceInfo& device) {
+  constexpr Action kAmongMachines[] = {Action::kCompareAndWrite, Action::kOrWrite,
+                                       Action::kTellReservations, Action::kChangeReservations};
+  return device.compares || std::ranges::count(kAmongMachines, operation.action) == 0;
+}
+
+Access AccessOf(Action action) {
+  switch (action) {
+    case Action::kCheckRange:
+    case Action::kRead:
+    case Action::kCompare:
+    case Action::kLbaStatus:
+    case Action::kModeSense:
+      return Access::kReads;
+    case Action::kWrite:
+    case Action::kCompareAndWrite:
+    case Action::kOrWrite:
+    case Action::kCopy:
+    case Action::kWriteSame:
+    case Action::kUnmap:
+    case Action::kModeSelect:
+      return Access::kWrites;
+    default:
+      return Access::kAsks;
+  }
+}
+
 Command Decode(const Cdb& cdb, const block::BlockDeviceInfo& device) {
   Command command{.refusal = kUnknownCommand};
   for (const Operation& operation : kOperationsServed) {
-    if (operation.code != cdb[0]) continue;
-    command.refusal = kWrongField;
+    if (operation.code != cdb[0] || !IsOffered(operation, device)) continue;
+    // The other questions about copies count as commands of their own.
+    if (operation.action != Action::kCopyLimits) command.refusal = kWrongField;
     if (operation.service_action == kNoServiceAction ||
         operation.service_action == (cdb[1] & 0x1f)) {
       command.action = operation.action;

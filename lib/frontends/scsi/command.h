@@ -26,12 +26,17 @@ enum class Action : uint8_t {
   kRead,
   kWrite,
   kCompare,
+  kCompareAndWrite,
+  kOrWrite,
+  kCopy,
   kWriteSame,
   kUnmap,
   kLbaStatus,
   kModeSelect,
   kReserve,
   kRelease,
+  kTellReservations,
+  kChangeReservations,
   kRequestSense,
   // These are answered from what the unit is (description.h).
   kInquiry,
@@ -40,6 +45,7 @@ enum class Action : uint8_t {
   kLuns,
   kPortGroups,
   kOperations,
+  kCopyLimits,
 };
 
 // One that is served.
@@ -51,6 +57,12 @@ struct Operation {
 };
 inline constexpr int kNoServiceAction = -1;
 std::span<const Operation> Operations();
+// What has to hold among machines is offered from when the cluster can see to it.
+bool IsOffered(const Operation& operation, const block::BlockDeviceInfo& device);
+
+// What reservations of others may keep a command from.
+enum class Access : uint8_t { kAsks, kReads, kWrites };
+Access AccessOf(Action action);
 
 struct Command {
   Result refusal = kGood;
@@ -67,6 +79,7 @@ struct Range {
   uint64_t sector = 0;
   uint32_t sectors = 0;
 };
+bool IsWithin(const Range& range, const block::BlockDeviceInfo& device);
 // The list of an UNMAP: whether all of it can be done, how many ranges it has, and one of them.
 Result CheckUnmapList(std::span<const uint8_t> list, const block::BlockDeviceInfo& device);
 size_t RangesIn(std::span<const uint8_t> list);

@@ -5,6 +5,7 @@
 #include "absl/strings/escaping.h"
 #include "lib/base/big_endian.h"
 #include "lib/base/limits.h"
+#include "lib/frontends/scsi/copy_list.h"
 #include "lib/frontends/scsi/inquiry.h"
 
 namespace storpool::scsi {
@@ -61,7 +62,7 @@ Result PortGroups(const Cdb& cdb, const View& view, Page& answer) {
   if (format > 1) return kWrongField;
   Page groups;
   if (format == 1) groups.Bytes({0x10, 0, 0, 0});
-  for (uint32_t port = 1; port <= view.identity.ports; ++port) {
+  for (const uint16_t port : view.identity.ports) {
     groups.Bytes({0, 1}).Number(2, port).Bytes({0, 0, 0, 1}).Number(4, port);
   }
   answer.Counted(4, groups);
@@ -72,7 +73,7 @@ Page UsageOf(const Operation& operation) {
   return Page().Bytes({operation.code}).Text(absl::HexStringToBytes(std::string(operation.usage)));
 }
 
-Result ReportOperations(const Cdb& cdb, Page& answer) {
+Result ReportOperations(const Cdb& cdb, const View& view, Page& answer) {
   enum Option { kAll = 0, kByCode = 1, kByServiceAction = 2, kByEither = 3 };
   const int option = cdb[2] & 7;
   Result wrong_option = kWrongField;
@@ -83,6 +84,7 @@ Result ReportOperations(const Cdb& cdb, Page& answer) {
       with_times ? Page().Number(2, 10).ZeroesUpTo(12) : Page();  // None is promised.
   Page all;
   for (const Operation& one : Operations()) {
+    if (!IsOffered(one, view.device)) continue;
     const bool has_actions = one.service_action != kNoServiceAction;
     all.Bytes({one.code, 0}).Number(2, has_actions ? one.service_action : 0);
     all.Number(2, (with_times ? 2 : 0) | (has_actions ? 1 : 0));
@@ -99,14 +101,6 @@ Result ReportOperations(const Cdb& cdb, Page& answer) {
 
 }  // namespace
 
-UnitName NameOfVolume(std::span<const uint8_t, 16> cluster, uint64_t volume) {
-  constexpr uint64_t kFormatAndCompany = 0x6'5e5350;
-  UnitName name;
-  StoreBig(name.data(), kFormatAndCompany << 36 | LoadBig<uint64_t>(cluster.data()) >> 28);
-  StoreBig(&name[8], volume);
-  return name;
-}
-
 Result Describe(Action action, const Cdb& cdb, const View& view, Page& answer) {
   switch (action) {
     case Action::kInquiry:
@@ -122,7 +116,10 @@ Result Describe(Action action, const Cdb& cdb, const View& view, Page& answer) {
     case Action::kPortGroups:
       return PortGroups(cdb, view, answer);
     case Action::kOperations:
-      return ReportOperations(cdb, answer);
+      return ReportOperations(cdb, view, answer);
+    case Action::kCopyLimits:
+      answer = CopyLimits();
+      return kGood;
     default:
       return kUnknownCommand;
   }

@@ -6,6 +6,7 @@
 
 #include <array>
 #include <cstdint>
+#include <set>
 #include <span>
 #include <string>
 
@@ -14,14 +15,12 @@
 
 namespace storpool::scsi {
 
-using UnitName = std::array<uint8_t, 16>;
-// NAA 6: a company id of the locally administered range, 36 bits of the cluster's uuid, the volume.
-UnitName NameOfVolume(std::span<const uint8_t, 16> cluster, uint64_t volume);
+using UnitName = std::array<uint8_t, 16>;  // lib/model/scsi_name.h
 
 struct Identity {
   UnitName name = {};
-  std::string target;  // its iSCSI name
-  uint16_t ports = 1;  // by which it is reached, numbered from 1
+  std::string target;              // its iSCSI name
+  std::set<uint16_t> ports = {1};  // by which it is reached
 };
 
 // A disk, as somebody sees it through one port.

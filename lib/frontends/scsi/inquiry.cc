@@ -35,11 +35,12 @@ Page Designators(const View& view) {
   return page.Bytes({0x53, 0xa8, 0}).Counted(1, NameString(identity.target));
 }
 
-Page BlockLimits() {
+Page BlockLimits(const View& view) {
   constexpr uint32_t kBlock = kBlockBytes / kSectorBytes,
                      kTransfer = kTransferBytesMax / kSectorBytes;
   Page page;
-  page.Bytes({1, 0});  // WRITE SAME wants a length; there is no COMPARE AND WRITE.
+  // WRITE SAME wants a length; COMPARE AND WRITE takes one sector.
+  page.Bytes({1}).Number(1, view.device.compares ? 1 : 0);
   page.Number(2, kBlock).Number(4, kTransfer).Number(4, kTransfer).Number(4, 0);
   page.Number(4, kUnmapSectorsMax).Number(4, kUnmapRangesMax).Number(4, kBlock);
   page.Number(4, 0x80000000);  // Blocks begin at sector 0.
@@ -57,7 +58,7 @@ std::optional<Page> VitalData(uint8_t code, const View& view) {
     case 0x86:  // Tasks may be simple, ordered, or head of queue.
       return Page().Bytes({0, 0x07}).ZeroesUpTo(kLongPageBytes);
     case 0xb0:
-      return BlockLimits();
+      return BlockLimits(view);
     case 0xb1:  // Nothing rotates.
       return Page().Number(2, 1).ZeroesUpTo(kLongPageBytes);
     case 0xb2:  // It is thin, all three commands unmap, and holes read as zeroes.
@@ -78,8 +79,8 @@ Result Inquire(const Cdb& cdb, const View& view, Page& answer) {
     return kGood;
   }
   if (cdb[2] != 0) return kWrongField;
-  // A disk of SPC-4 with implicit ALUA, several ports and a queue.
-  answer.Number(1, view.is_there ? 0 : 0x7f).Bytes({0, 0x06, 0x12, 96 - 5, 0x10, 0x10, 0x02});
+  // A disk of SPC-4 with implicit ALUA, copies, several ports and a queue.
+  answer.Number(1, view.is_there ? 0 : 0x7f).Bytes({0, 0x06, 0x12, 96 - 5, 0x18, 0x10, 0x02});
   answer.Text(kVendor).Text(kProduct).Text(kRevision).ZeroesUpTo(58);
   // SAM-5, iSCSI, SPC-4, SBC-3.
   answer.Number(2, 0x00a0).Number(2, 0x0960).Number(2, 0x0460).Number(2, 0x04c0).ZeroesUpTo(96);

@@ -14,11 +14,12 @@ uint32_t Task::Prepare(const Cdb& cdb, bool is_there, uint32_t offered_bytes) {
   cdb_ = cdb;
   is_there_ = is_there;
   is_aborted_ = false;
-  next_range_ = 0;
+  next_range_ = done_bytes_ = 0;
   command_ = Decode(cdb, unit_.device().info());
   if (!command_.refusal.good()) return 0;
   const Action action = command_.action;
-  if (action == Action::kWriteSame && offered_bytes != command_.out_bytes) {
+  const bool is_exact = action == Action::kWriteSame || action == Action::kCompareAndWrite;
+  if (is_exact && offered_bytes != command_.out_bytes) {
     command_.refusal = kWrongField;
   } else if (offered_bytes < command_.out_bytes) {
     if (action != Action::kWrite) command_.refusal = kWrongField;
@@ -35,7 +36,9 @@ Result Task::Admit() {
   }
   if (!is_there_) return kNoSuchUnit;
   if (const Result attention = unit_.TakeAttention(nexus_); !attention.good()) return attention;
-  if (unit_.IsReservedAgainst(nexus_) && action != Action::kRelease) return kReservationConflict;
+  if (!unit_.Allows(nexus_.name(), AccessOf(action)) && action != Action::kRelease) {
+    return kReservationConflict;
+  }
   return command_.refusal;
 }
 
@@ -48,7 +51,12 @@ void Task::Run(Buffer data) {
       return End(kGood);
     case Action::kRead:
     case Action::kCompare:
+    case Action::kOrWrite:
       return Read();
+    case Action::kCompareAndWrite:
+      return CompareAndWrite();
+    case Action::kCopy:
+      return BeginCopy();
     case Action::kWrite:
       payload = data_;
       return data_.empty() ? End(kGood)
@@ -67,11 +75,14 @@ void Task::Run(Buffer data) {
     case Action::kModeSelect:
       return End(CheckModeSelect(cdb_, data_.span()));
     case Action::kReserve:
-      unit_.Reserve(nexus_);
-      return End(kGood);
+      return End(unit_.Reserve(nexus_));
     case Action::kRelease:
       unit_.Release(nexus_);
       return End(kGood);
+    case Action::kTellReservations:
+      return Answer(TellReservations(unit_.reservations(), cdb_));
+    case Action::kChangeReservations:
+      return unit_.Ask(*this);
     case Action::kRequestSense:
       return Answer(Page().Add(SenseOf(is_there_ ? unit_.TakeAttention(nexus_) : kNoSuchUnit)));
     default:
@@ -89,14 +100,15 @@ void Task::Tell() {
   Page page;
   const Result result =
       Describe(command_.action, cdb_,
-               {unit_.identity(), unit_.device().info(), nexus_.port(), is_there_}, page);
+               {unit_.identity(), unit_.device().info(), nexus_.name().port, is_there_}, page);
   result.good() ? Answer(page) : End(result);
 }
 
 void Task::Read() {
   if (command_.size_bytes == 0) return End(kGood);
-  answer_ = unit_.device().pool().Allocate(command_.size_bytes);
-  target = answer_.span();
+  Buffer& room = command_.action == Action::kRead ? answer_ : held_;
+  room = unit_.device().pool().Allocate(command_.size_bytes);
+  target = room.span();
   Start(BlockOp::kRead, command_.offset_bytes, command_.size_bytes);
 }
 
@@ -141,13 +153,12 @@ void Task::Unmap() {
 }
 
 void Task::Compare() {
-  const Buffer stored = std::exchange(answer_, {});
-  const uint8_t* const begin = stored.data();
-  const auto same = static_cast<uint32_t>(
-      std::mismatch(begin, begin + stored.size(), data_.data()).first - begin);
+  const uint8_t* const begin = held_.data();
+  const auto same =
+      static_cast<uint32_t>(std::mismatch(begin, begin + held_.size(), data_.data()).first - begin);
   Result differs = kMiscompare;
   differs.information = same;
-  End(same == stored.size() ? kGood : differs);
+  End(same == held_.size() ? kGood : differs);
 }
 
 void Task::TellExtents() {
@@ -171,13 +182,30 @@ void Task::Start(BlockOp what, uint64_t from_bytes, uint64_t bytes) {
   unit_.device().Start(this);
 }
 
-void Task::Abort() {
+Verdict Task::Judge(const Reservations& now) const {
+  return ChangeReservations(now, nexus_.name(), cdb_, data_.span());
+}
+
+bool Task::Abort() {
+  if (command_.action == Action::kChangeReservations) {  // Metadata may be away for long.
+    unit_.Withdraw(*this);
+    data_ = {};
+    return true;
+  }
   if (!std::exchange(is_aborted_, true)) unit_.AddStraggler();
+  return false;
 }
 
 void Task::OnDone(const absl::Status& status) {
-  if (is_aborted_ || !status.ok()) return End(ResultOf(status));
+  if (command_.action == Action::kCopy) return OnCopied(status);
+  const bool differs = op == BlockOp::kCompareAndWrite && absl::IsFailedPrecondition(status);
+  if (is_aborted_ || (!status.ok() && !differs)) return End(ResultOf(status));
   switch (command_.action) {
+    case Action::kCompareAndWrite:
+      return differs ? Compare() : End(kGood);
+    case Action::kOrWrite:
+      if (op == BlockOp::kCompareAndWrite && !differs) done_bytes_ += size_bytes;
+      return OrWrite();
     case Action::kCompare:
       return Compare();
     case Action::kWriteSame:
@@ -195,6 +223,8 @@ void Task::End(const Result& result) {
   const Buffer answer = std::exchange(answer_, {});
   data_ = {};
   payload = {};
+  held_ = {};
+  if (command_.action == Action::kCopy) from_ = to_ = {};
   if (is_aborted_) {
     OnAborted();
     unit_.RemoveStraggler();

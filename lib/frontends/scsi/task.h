@@ -8,11 +8,12 @@
 #include <cstdint>
 
 #include "lib/base/buffer.h"
+#include "lib/frontends/scsi/copy_list.h"
 #include "lib/frontends/scsi/unit.h"
 
 namespace storpool::scsi {
 
-class Task : private block::BlockIo {
+class Task : private block::BlockIo, private Petition {
  public:
   // Both outlive it.
   Task(Unit& unit, Nexus& nexus) : unit_(unit), nexus_(nexus) {}
@@ -23,8 +24,8 @@ class Task : private block::BlockIo {
   void Refuse(const Result& why) { command_.refusal = why; }
   // With those bytes.
   void Run(Buffer data);
-  // While it runs: it begins nothing more.
-  void Abort();
+  // While it runs: it begins nothing more. True: it is over already, and no callback comes.
+  bool Abort();
 
  protected:
   // Once for each Run, maybe from within it. `asked_bytes`: that the command would have moved, in
@@ -46,6 +47,16 @@ class Task : private block::BlockIo {
   void Start(block::BlockOp what, uint64_t from_bytes, uint64_t bytes);
   void OnDone(const absl::Status& status) override;
   void End(const Result& result);
+  Verdict Judge(const Reservations& now) const override;
+  void OnGranted(const Result& result) override { End(result); }
+
+  // task_atomic.cc
+  void CompareAndWrite();
+  void OrWrite();
+  // task_copy.cc
+  void BeginCopy();
+  void Copy(block::BlockOp what);
+  void OnCopied(const absl::Status& status);
 
   Unit& unit_;
   Nexus& nexus_;
@@ -56,6 +67,10 @@ class Task : private block::BlockIo {
   Buffer data_;    // from the initiator
   Buffer answer_;  // to him
   size_t next_range_ = 0;
+  Buffer held_;            // by the device, as far as is known
+  size_t done_bytes_ = 0;  // of an ORWRITE
+  CopyOrder copy_;         // what is left of it
+  Reach from_, to_;
   std::array<block::Extent, 16> found_;
 };
 

@@ -37,7 +37,7 @@ void OnAttachmentReady(const Context& context, const PeerState& peer,
   if (peer.kind != PeerKind::kClient) return;
   const auto found = context.state.attachments().find({message.volume(), peer.id});
   if (found == context.state.attachments().end()) {
-    if (message.attached()) AttachAgain(context, peer.id, message);
+    if (message.attached() && !message.for_iscsi()) AttachAgain(context, peer.id, message);
     return;
   }
   const Attachment& a = found->second.attachment();

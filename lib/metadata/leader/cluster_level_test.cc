@@ -8,6 +8,7 @@
 #include "lib/metadata/leader/testing/fake_cluster.h"
 #include "lib/metadata/state/backup.h"
 #include "lib/metadata/state/command_level.h"
+#include "lib/metadata/state/keys.h"
 
 namespace storpool::metadata {
 namespace {
@@ -155,6 +156,16 @@ TEST_F(ClusterLevelTest, ALogWithAnUnknownCommandStopsTheDaemonBeforeItIsApplied
   cluster.medium.entries[cluster.medium.last_index] = Raise(kMax + 1).SerializeAsString();
   EXPECT_DEATH(cluster.StartLeader(), "the log has a command of a newer release");
   EXPECT_EQ(cluster.Dump(), before);
+}
+
+// The folder of a daemon that shares its log is not closed by a raise.
+TEST_F(ClusterLevelTest, AStateOfAHigherLevelIsRefused) {
+  ClusterRecord record;
+  record.set_level(kMax + 1);
+  env::KeyValueBatch batch;
+  batch.Put(kClusterKey, record.SerializeAsString());
+  ASSERT_TRUE(cluster.store.Write(batch, true).ok());
+  EXPECT_TRUE(Has(State(cluster.store).Load(), "of a newer release"));
 }
 
 TEST_F(ClusterLevelTest, ABackupNamesTheLevelAndBringsItBack) {

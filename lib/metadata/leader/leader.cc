@@ -51,6 +51,7 @@ absl::Status Leader::Start() {
 
 void Leader::OnApplied(const Command& command, const Outcome& outcome, uint64_t generation_before) {
   if (outcome.status.ok()) expiry_.OnApplied(command, outcome.result);
+  if (outcome.status.ok()) controllers_.OnApplied(command);
   proposals_.OnApplied(command, outcome);
   relocator_.OnApplied(command, generation_before);
   TellOf(outcome.events);
@@ -111,6 +112,7 @@ void Leader::Decide() {
   snapshots_.Decide();
   session_moves_.Decide();
   fills_.Decide();
+  controllers_.Decide();
 }
 
 void Leader::Tick() {
@@ -122,6 +124,7 @@ void Leader::Tick() {
   slow_orders_.Tick(now);
   restoration_.Tick(now);
   expiry_.Tick(now);
+  controllers_.Tick(now);
   Settle();
 }
 

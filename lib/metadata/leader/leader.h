@@ -23,6 +23,7 @@
 #include "lib/env/replicated_log.h"
 #include "lib/metadata/leader/caller.h"
 #include "lib/metadata/leader/context.h"
+#include "lib/metadata/leader/controllers.h"
 #include "lib/metadata/leader/disk_losses.h"
 #include "lib/metadata/leader/ejection.h"
 #include "lib/metadata/leader/expiry.h"
@@ -95,6 +96,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   const LiveView& live() const { return live_; }
   const LineProgress& lines() const { return line_orders_.progress(); }
   const FenceProgress& fences() const { return fences_.progress(); }
+  const Controllers& controllers() const { return controllers_; }
 
   void OnPeer(control::Peer* peer) override;
   void OnPeerMessage(control::Peer* peer, const ToMetadata& message) override;
@@ -147,6 +149,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   Fills fills_{context_};
   SpaceQuestions space_questions_{context_};
   Expiry expiry_{context_};
+  Controllers controllers_{context_};
 
   bool settle_posted_ = false;
   Instant alive_at_;  // when peers get the next sign of life

@@ -100,6 +100,8 @@ void Leader::OnClientMessage(const PeerState& peer, const ToMetadata& message) {
       if (SessionMoves::IsMove(released.id())) return session_moves_.OnReleased(peer.id, released);
       return snapshots_.OnReleased(peer.id, released);
     }
+    case ToMetadata::kController:
+      return controllers_.OnMessage(peer, message.controller());
     case ToMetadata::kFill:
       return fills_.OnReport(peer.id, message.fill());
     default:
@@ -145,6 +147,7 @@ void Leader::WelcomeClient(const PeerState& peer) {
   snapshots_.OnClientHere(peer.id);
   session_moves_.OnClientHere(peer.id);
   fills_.OnClientHere(peer.id);
+  controllers_.OnClientHere(peer.id);
 }
 
 }  // namespace storpool::metadata

@@ -6,7 +6,9 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "lib/metadata/state/iscsi.h"
 #include "lib/metadata/state/volume_limits.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
 namespace {
@@ -83,6 +85,16 @@ std::set<uint64_t> VolumesOf(const State& state, uint32_t client) {
   return volumes;
 }
 
+Attachment ForItsClient(const State& state, const AttachmentRecord& record) {
+  Attachment shown = state.Shown(record);
+  if (state.cluster_level() < model::kIscsiLevel) return shown;
+  shown.set_compares(true);
+  shown.set_scsi_name(ScsiNameOf(state, *state.FindVolume(shown.volume())));
+  const ScsiReservations* kept = state.records().reservations.Find(shown.volume());
+  if (kept != nullptr && shown.rights() == READ_WRITE) *shown.mutable_reservations() = *kept;
+  return shown;
+}
+
 Section Attachments(const State& state, uint32_t client, const std::set<uint64_t>& volumes) {
   Section section;
   AttachmentsSection& content = *section.mutable_attachments();
@@ -93,7 +105,7 @@ Section Attachments(const State& state, uint32_t client, const std::set<uint64_t
       content.add_gone(id);
       continue;
     }
-    *content.add_attachments() = state.Shown(attached->second);
+    *content.add_attachments() = ForItsClient(state, attached->second);
     Volume& volume = *content.add_volumes();
     volume = state.Shown(*state.FindVolume(id));
     volume.clear_next_generation();  // other clients' sessions count it on

@@ -1,4 +1,5 @@
 // Attachments and their sessions (design 5.8).
+#include <algorithm>
 #include <iterator>
 #include <map>
 #include <set>
@@ -14,6 +15,7 @@
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/fences.h"
+#include "lib/metadata/state/iscsi.h"
 #include "lib/metadata/state/sessions.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volume_parts.h"
@@ -45,6 +47,7 @@ absl::Status CheckWriter(const Records& r, const Volume& volume, Rights rights) 
 
 absl::Status CheckAttach(const Records& r, const Volume& volume, uint32_t client, Rights rights) {
   if (!r.clients.contains(client)) return InvalidParam("No such client registered");
+  SP_RETURN_IF_ERROR(CheckNotServed(r, volume, client));
   if (const AttachmentRecord* known = r.attachments.Find({volume.id(), client})) {
     if (known->attachment().detaching()) {
       return BusyForNow(absl::StrCat(Called(volume), " is being detached from client ", client));
@@ -143,6 +146,20 @@ absl::StatusOr<Move> PlanMove(const Records& r, const ReassignRequest::One& entr
   return move;
 }
 
+absl::Status CheckSparesTargets(const Records& r, const Move& move) {
+  const uint32_t controller = ControllerOf(r, move.volume);
+  if (std::ranges::count(move.detach, controller) == 0 && !move.change.contains(controller)) {
+    return absl::OkStatus();
+  }
+  return CheckNotServed(r, *r.volumes.Find(move.volume), controller);
+}
+
+void MarkForIscsi(Records& r, uint64_t volume, uint32_t client) {
+  AttachmentRecord record = *r.attachments.Find({volume, client});
+  record.mutable_attachment()->set_for_iscsi(true);
+  PutAttachment(r, record);
+}
+
 // Whoever has let go of the volume, or still does, in order to write it reads it again; one that
 // had nothing gets nothing.
 void ForgetWaiting(Records& r, uint64_t volume, Outcome& out) {
@@ -204,6 +221,7 @@ absl::Status Apply(Records& r, const Detach& c, Outcome& out) {
     return ObjectDoesNotExist(
         absl::StrCat(Called(*volume), " is not attached to client ", c.client()));
   }
+  for (const Attachment& a : chosen) SP_RETURN_IF_ERROR(CheckNotServed(r, *volume, a.client()));
   for (const Attachment& a : chosen) BeginDetach(r, a, c.force(), RIGHTS_UNSPECIFIED, out);
   BumpGeneration(r, out);
   return absl::OkStatus();
@@ -215,6 +233,7 @@ absl::Status Apply(Records& r, const Reassign& c, Outcome& out) {
   for (const ReassignRequest::One& entry : c.entries()) {
     absl::StatusOr<Move> move = PlanMove(r, entry);
     if (!move.ok()) return move.status();
+    if (!c.for_iscsi()) SP_RETURN_IF_ERROR(CheckSparesTargets(r, *move));
     for (const Move& other : moves) {
       if (other.volume == move->volume) {
         return InvalidParam(absl::StrCat(entry.volume(), " has two entries; put them in one"));
@@ -243,6 +262,7 @@ absl::Status Apply(Records& r, const Reassign& c, Outcome& out) {
     const bool waits = IsBeingDetached(r, move.volume);
     for (const auto& [client, rights] : move.attach) {
       AddAttachment(r, *r.volumes.Find(move.volume), client, rights, waits, out);
+      if (c.for_iscsi()) MarkForIscsi(r, move.volume, client);
     }
     changed = changed || !move.detach.empty() || !move.attach.empty() || !move.change.empty();
   }

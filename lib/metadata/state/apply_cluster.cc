@@ -17,6 +17,7 @@
 #include "lib/metadata/state/restoring.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volume_parts.h"
+#include "lib/model/cluster_level.h"
 #include "lib/model/names.h"
 
 namespace storpool::metadata {
@@ -276,6 +277,9 @@ absl::Status Apply(Records& r, const RaiseClusterLevel& c, Outcome& out) {
   ClusterRecord record = r.cluster;
   record.set_level(c.to());
   PutCluster(r, record);
+  if (c.to() >= model::kIscsiLevel) {
+    for (const auto& [id, client] : r.clients.all()) TouchAttachments(r, id, out);  // They compare.
+  }
   BumpGeneration(r, out);
   return absl::OkStatus();
 }

@@ -13,6 +13,7 @@
 #include "lib/metadata/state/collecting.h"
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/iscsi.h"
 #include "lib/metadata/state/line_changes.h"
 #include "lib/metadata/state/lines.h"
 #include "lib/metadata/state/new_volume.h"
@@ -108,6 +109,7 @@ absl::Status Apply(Records& r, const SessionMoved& c, Outcome& out) {
 absl::Status Apply(Records& r, const FreezeVolume& c, Outcome& out) {
   const absl::StatusOr<Volume> found = FindVolume(r, c.freeze().name(), false);
   if (!found.ok()) return found.status();
+  SP_RETURN_IF_ERROR(CheckNoTarget(r, *found));
   SP_RETURN_IF_ERROR(CheckDetached(r, *found));
   SP_RETURN_IF_ERROR(CheckRoomForLayer(r, *found));
   if (!AllOpen(r, r.lines.Find(found->lineage())->table())) {

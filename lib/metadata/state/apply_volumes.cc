@@ -80,6 +80,7 @@ absl::Status Apply(Records& r, const DeleteVolume& c, Outcome& out) {
     DeleteSnapshot(r, *volume, out);
     return absl::OkStatus();
   }
+  r.reservations.Erase(volume->id());
   r.volumes.Erase(volume->id());
   r.fills.Erase(volume->lineage());
   Collect(r, volume->lineage(), NewestLayer(r, volume->lineage()), Why::kChildDeleted, out);

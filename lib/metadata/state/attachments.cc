@@ -1,7 +1,9 @@
 #include "lib/metadata/state/attachments.h"
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/iscsi.h"
 #include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::metadata {
@@ -37,6 +39,7 @@ absl::Status CheckOneWriter(const Records& r, const Volume& volume) {
 absl::Status CheckDetached(const Records& r, const Volume& volume) {
   const auto it = r.attachments.all().lower_bound({volume.id(), 0});
   if (it == r.attachments.all().end() || it->first.first != volume.id()) return absl::OkStatus();
+  SP_RETURN_IF_ERROR(CheckNotServed(r, volume, it->second.attachment().client()));
   return Busy(absl::StrCat(Called(volume), " is attached to client ", it->first.second,
                            "; detach it first"));
 }

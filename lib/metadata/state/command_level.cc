@@ -24,6 +24,10 @@ uint32_t LevelOfKind(const Command& command) {
     case Command::kCreateToken:
     case Command::kDeleteToken:
       return kAccessLevel;
+    case Command::kChangeIscsi:
+    case Command::kMoveAddresses:
+    case Command::kKeepReservations:
+      return model::kIscsiLevel;
     default:  // a newer command without a line above can never be proposed
       return command.what_case() <= kLastOfLevel1 ? model::kClusterLevelMin
                                                   : model::kClusterLevelMax + 1;
@@ -46,6 +50,7 @@ uint32_t LevelOf(const SnapshotCreateRequest& create) {
 // Of fields that older programs would pass over.
 uint32_t LevelOfFields(const Command& command) {
   uint32_t level = command.has_request() ? kRepeatsLevel : model::kClusterLevelMin;
+  if (command.reassign().for_iscsi()) level = model::kIscsiLevel;
   const VolumeUpdateRequest& update = command.update_volume().update();
   if (!update.run_if_version_is().empty() ||
       !command.delete_volume().remove().run_if_version_is().empty()) {

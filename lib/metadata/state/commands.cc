@@ -45,6 +45,12 @@ absl::Status ApplyToVolumes(Records& r, const Command& command, Outcome& out) {
       return Apply(r, command.fill_changed(), out);
     case Command::kRetireLayers:
       return Apply(r, command.retire_layers(), out);
+    case Command::kChangeIscsi:
+      return Apply(r, command.change_iscsi(), out);
+    case Command::kMoveAddresses:
+      return Apply(r, command.move_addresses(), out);
+    case Command::kKeepReservations:
+      return Apply(r, command.keep_reservations(), out);
     case Command::kKeyValue:
       return Apply(r, command.key_value(), out);
     default:

@@ -73,6 +73,11 @@ absl::Status Apply(Records& r, const RevertVolume& c, Outcome& out);
 absl::Status Apply(Records& r, const RebaseVolume& c, Outcome& out);
 absl::Status Apply(Records& r, const FillChanged& c, Outcome& out);
 
+// apply_iscsi.cc
+absl::Status Apply(Records& r, const IscsiChangeRequest& c, Outcome& out);
+absl::Status Apply(Records& r, const MoveAddresses& c, Outcome& out);
+absl::Status Apply(Records& r, const KeepReservations& c, Outcome& out);
+
 // apply_buckets.cc, apply_restored.cc
 absl::Status Apply(Records& r, const KeyValueChangeRequest& c, Outcome& out);
 absl::Status Apply(Records& r, const LinesFound& c, Outcome& out);

@@ -15,6 +15,7 @@
 //   drop/LINEAGE         DropRecord          former/DISK-CHAIN    FormerRecord
 //   request/VERSION      RequestRecord, of the command that did it
 //   token/VERSION        TokenRecord, likewise
+//   iscsi/0              IscsiSettings       reservations/VOLUME  ScsiReservations
 //   section/NAME         version of a section: log index of its last change (design 6.6); a line's
 //                        section has its line version and no record
 #pragma once

@@ -10,10 +10,12 @@
 #include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/find_by_name.h"
+#include "lib/metadata/state/iscsi.h"
 #include "lib/metadata/state/line_changes.h"
 #include "lib/metadata/state/placing.h"
 #include "lib/metadata/state/volume_limits.h"
 #include "lib/metadata/state/volume_parts.h"
+#include "lib/model/cluster_level.h"
 #include "lib/model/names.h"
 
 namespace storpool::metadata {
@@ -104,6 +106,7 @@ void PutNewVolume(Records& r, NewVolume plan, uint64_t id, Outcome& out) {
   ClusterRecord cluster = r.cluster;
   plan.volume.set_id(id);
   plan.volume.set_global_id(GlobalIdOf(cluster, id));
+  if (ClusterLevel(r) >= model::kIscsiLevel) plan.volume.set_scsi_name(ScsiNameOf(r, plan.volume));
   plan.volume.set_lineage(cluster.next_lineage());
   plan.line.set_lineage(cluster.next_lineage());
   plan.line.set_volume(id);

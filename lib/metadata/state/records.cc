@@ -120,6 +120,10 @@ void IndexAttachment(Records& r, Records::Pair key, const AttachmentRecord* /*be
   } else {
     r.attachments_by_client.erase({client, volume});
   }
+  r.targets_served.erase(key);
+  if (now != nullptr && now->attachment().for_iscsi() && !now->attachment().detaching()) {
+    r.targets_served.insert(key);
+  }
   FindBehind(r, volume);
 }
 
@@ -152,7 +156,9 @@ Records::Records()
       drops("drop/", batch),
       formers("former/", batch),
       requests("request/", batch, std::bind_front(IndexRequest, std::ref(*this))),
-      tokens("token/", batch) {}
+      tokens("token/", batch),
+      iscsi("iscsi/", batch),
+      reservations("reservations/", batch) {}
 
 absl::Status Records::Load(const env::KeyValueStore& store) {
   SP_RETURN_IF_ERROR(nodes.Load(store));
@@ -176,6 +182,8 @@ absl::Status Records::Load(const env::KeyValueStore& store) {
   SP_RETURN_IF_ERROR(formers.Load(store));
   SP_RETURN_IF_ERROR(requests.Load(store));
   SP_RETURN_IF_ERROR(tokens.Load(store));
+  SP_RETURN_IF_ERROR(iscsi.Load(store));
+  SP_RETURN_IF_ERROR(reservations.Load(store));
   const auto known = store.Get(kClusterKey);
   if (known.ok() && !cluster.ParseFromString(*known)) {
     return absl::DataLossError("metadata store: the cluster record is damaged; restore a backup");

@@ -54,10 +54,12 @@ struct Records {
   Collection<uint64_t, BucketRecord> buckets;
   Collection<Pair, AttachmentRecord> attachments;  // by volume, client
   Collection<uint64_t, FenceRecord> fences;
-  Collection<uint64_t, DropRecord> drops;    // by lineage
-  Collection<Pair, FormerRecord> formers;    // by disk, chain
-  Collection<uint64_t, RequestRecord> requests;  // by version
-  Collection<uint64_t, TokenRecord> tokens;      // by version
+  Collection<uint64_t, DropRecord> drops;               // by lineage
+  Collection<Pair, FormerRecord> formers;               // by disk, chain
+  Collection<uint64_t, RequestRecord> requests;         // by version
+  Collection<uint64_t, TokenRecord> tokens;             // by version
+  Collection<uint64_t, IscsiSettings> iscsi;            // one, 0
+  Collection<uint64_t, ScsiReservations> reservations;  // by volume
   std::map<std::string, uint64_t> sections;  // versions; those of lines have their line's
 
   // Of volumes and snapshots that have one, those in deletion not; and of those being made.
@@ -66,6 +68,7 @@ struct Records {
   std::set<Pair> attachments_by_client;             // client, volume
   // Attachments (volume, client) of sessions that may still write a layer that is not the newest.
   std::set<Pair> behind;
+  std::set<Pair> targets_served;  // attachments for iSCSI (volume, client) that are not ending
   std::map<uint32_t, uint64_t> lines_on;                             // by table: how many, if any
   std::map<uint64_t, uint64_t> operations_of;                        // by lineage
   std::set<std::tuple<uint64_t, uint32_t, uint64_t>> clones;         // parent's layer, lineage

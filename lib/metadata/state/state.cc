@@ -1,5 +1,6 @@
 #include "lib/metadata/state/state.h"
 
+#include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/metadata/state/command_level.h"
 #include "lib/metadata/state/commands.h"
@@ -10,6 +11,11 @@ namespace storpool::metadata {
 
 absl::Status State::Load() {
   SP_RETURN_IF_ERROR(records_.Load(store_));
+  if (cluster_level() > model::kClusterLevelMax) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("the cluster was raised to level ", cluster_level(),
+                     ": start storpool_metadata of a newer release"));
+  }
   const auto applied = store_.Get(kAppliedKey);
   if (applied.ok() && !DecodeKey(*applied, applied_)) {
     return absl::DataLossError("metadata store: the applied index is damaged; restore a backup");

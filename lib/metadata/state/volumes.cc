@@ -4,6 +4,7 @@
 #include "lib/base/check.h"
 #include "lib/metadata/state/attachments.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/iscsi.h"
 #include "lib/metadata/state/volume_parts.h"
 #include "lib/model/names.h"
 
@@ -92,6 +93,7 @@ Attachment Shown(const Records& r, const AttachmentRecord& record) {
 }
 
 absl::Status CheckDeletable(const Records& r, const Volume& volume) {
+  SP_RETURN_IF_ERROR(CheckNoTarget(r, volume));
   SP_RETURN_IF_ERROR(CheckDetached(r, volume));
   if (r.operations_of.contains(volume.lineage()) && !volume.snapshot()) {
     return BusyForNow(

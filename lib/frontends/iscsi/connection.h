@@ -1,12 +1,13 @@
-// One session, which has one connection: its login, then what each message is for.
+// One connection of a session: its login, then what each message is for.
 //
 // Always holds: it is over only when the device has nothing of it; pings are answered whatever the
-// device does; who breaks the protocol loses his connection, and nobody else anything. Reactor
+// device does; who breaks the protocol loses his session, and nobody else anything. Reactor
 // thread only.
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -20,7 +21,7 @@
 
 namespace storpool::iscsi {
 
-// What a server and its sessions use; all of it outlives them.
+// What a server and its connections use; all of it outlives them.
 struct Surroundings {
   env::Reactor& reactor;
   BufferPool& pool;
@@ -28,24 +29,18 @@ struct Surroundings {
   env::LogSink& log;
   env::LogSink& refusals;  // for what anybody can cause
   TargetDirectory& targets;
-  std::vector<Account> accounts = {};  // none: everybody is let in
 };
 
-// Where a connection has come in.
-struct Portal {
-  uint16_t group = 1;
-  std::string told;  // in discovery (text_exchange.h)
-};
-
-class Session final : public env::StreamHandler, private PduReader::Sink {
+class Connection final : public env::StreamHandler, private PduReader::Sink {
  public:
-  class Host {
+  class Host : public TaskSet::Host {
    public:
-    virtual ~Host() = default;
-    // He has proved who he is, and waits for Begin or Refuse.
-    virtual void OnProved(Session& session) = 0;
-    // It may go, though not from within this call.
-    virtual void OnOver(Session& session) = 0;
+    // He has proved who he is, and waits for Begin, Join, SendOn or Refuse.
+    virtual void OnProved(Connection& connection) = 0;
+    // It may be over, and go, though not from within this call.
+    virtual void OnLeft() = 0;
+    // The other ones that serve its session.
+    virtual std::vector<Connection*> SiblingsOf(const Connection& connection) = 0;
   };
   enum class State {
     kLogin,
@@ -56,21 +51,33 @@ class Session final : public env::StreamHandler, private PduReader::Sink {
     kClosed,      // waits for the device, or is over
   };
 
-  Session(const Surroundings& around, Host& host, const Portal& portal,
-          std::unique_ptr<env::Stream> stream);
+  Connection(const Surroundings& around, Host& host, Portal portal,
+             std::unique_ptr<env::Stream> stream);
 
   // `unit`: nullptr for discovery.
   void Begin(std::shared_ptr<scsi::Unit> unit, uint16_t handle);
+  void Join(const Connection& sibling);
+  void SendOn(const std::string& address);
   void Refuse(LoginStatus status, std::string why);
   // Tells him that it ends, and that he may come again at once.
   void Dismiss();
+  // At error recovery level 0 its session ends with it.
   void Close();
+  // Answers a logout, if the device lets it by now.
+  void GoOn();
 
   State state() const { return state_; }
   const Login& login() const { return login_; }
   uint16_t handle() const { return handle_; }
-  std::shared_ptr<scsi::Unit> unit() const { return tasks_ == nullptr ? nullptr : tasks_->unit(); }
-  bool is_idle() const { return tasks_ == nullptr || tasks_->is_idle(); }
+  // nullptr: it is for discovery, or has not begun.
+  const TaskSet* tasks() const { return tasks_.get(); }
+  const scsi::Unit* unit() const { return tasks_ == nullptr ? nullptr : tasks_->unit().get(); }
+  bool takes_sibling() const {
+    return tasks_ != nullptr && tasks_->connections() < sender_.terms().connections;
+  }
+  Visitor visitor() const { return {login_.name().initiator, machine_, portal_}; }
+  int64_t since_seconds() const { return since_seconds_; }  // since 1970
+  bool is_idle() const { return tasks_ == nullptr || tasks_->is_quiet(); }
   bool is_over() const { return state_ == State::kClosed && is_idle(); }
   const std::string& machine() const { return machine_; }
   // "iqn.2026-01.example:host1 at 10.0.0.7".
@@ -89,23 +96,28 @@ class Session final : public env::StreamHandler, private PduReader::Sink {
   void OnLogin(const Header& request, std::string_view text);
   absl::Status Serve(const Header& header, Buffer place);
   void OnLogout(const Header& request);
-  void OnIdle();
+  void BeginToServe(uint16_t handle, const Terms& terms);
+  void CloseAlone();
+  void CloseSiblings();
   void OnTime();
-  void SendLast(const Header& header);
+  void SendLast(const Header& header, std::string_view text = {});
   void Complain(const std::string& what);
-  std::vector<std::string> Targets() const;
+  std::vector<ListedTarget> Targets() const;
 
   const Surroundings& around_;
   Host& host_;
   const std::unique_ptr<env::Stream> stream_;
   const std::string machine_;
+  const Portal portal_;
+  const int64_t since_seconds_;
   State state_ = State::kLogin;
   PduReader reader_;
   Sender sender_;
   Login login_;
-  Login::Answer held_;  // the last of the login, or that to a logout
+  Login::Answer held_;  // the last of the login
   TextExchange texts_;
-  std::unique_ptr<TaskSet> tasks_;
+  std::shared_ptr<TaskSet> tasks_;
+  std::optional<Header> logout_;  // the answer to one, while it waits for the device
   uint16_t handle_ = 0;
   env::Timer timer_;
   int silences_ = 0;

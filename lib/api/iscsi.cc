@@ -1,0 +1,110 @@
+// Commands about iSCSI.
+#include "lib/metadata/state/iscsi.h"
+
+#include <algorithm>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "lib/api/admin.h"
+#include "lib/api/admin_methods.h"
+#include "lib/api/roles.h"
+#include "lib/metadata/leader/leader.h"
+
+namespace storpool::api {
+namespace {
+
+std::set<uint64_t> VolumesIn(const IscsiChangeRequest& request, const metadata::State& state) {
+  std::set<uint64_t> ids;
+  for (const IscsiCommand& one : request.commands()) {
+    for (const std::string& name :
+         {one.create_export().volume(), one.delete_export().volume(), one.move_target().volume()}) {
+      if (const absl::StatusOr<Volume> volume = state.FindVolume(name); volume.ok())
+        ids.insert(volume->id());
+    }
+  }
+  return ids;
+}
+
+bool IsChangingHands(uint64_t volume, const metadata::State& state) {
+  auto it = state.attachments().lower_bound({volume, 0});
+  for (; it != state.attachments().end() && it->first.first == volume; ++it) {
+    const Attachment& attachment = it->second.attachment();
+    if (attachment.for_iscsi() && attachment.device().empty()) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+void Admin::Call(const IscsiListRequest&, Done<IscsiListAnswer> done) {
+  IscsiListAnswer answer;
+  IscsiSettings& settings = *answer.mutable_settings();
+  settings = metadata::ShownIscsi(state());
+  if (const metadata::Visitor* visitor = done.caller().visitor()) {
+    const absl::StatusOr<Standing> standing = StandingOf(*visitor, state());
+    if (!standing.ok()) return done(standing.status());
+    for (IscsiInitiator& initiator : *settings.mutable_initiators()) {
+      if (standing->role < ACCESS_ROLE_OPERATE) HideSecrets(*initiator.mutable_chap());
+    }
+  }
+  for (const uint32_t id : metadata::ControllersOf(settings)) {
+    IscsiListAnswer::Controller& controller = *answer.add_controllers();
+    controller.set_id(id);
+    controller.set_up(leader_.controllers().IsHeard(id));
+    *controller.mutable_report() = leader_.controllers().ReportOf(id);
+  }
+  answer.set_generation(generation());
+  done(std::move(answer));
+}
+
+// Callers log in, or delete the volume, as soon as they have the answer.
+void Admin::Call(const IscsiChangeRequest& request, Done<ChangeAnswer> done) {
+  metadata::Command command;
+  *command.mutable_change_iscsi() = request;
+  auto is_in_force = [this, volumes = VolumesIn(request, state())](const metadata::State& now,
+                                                                   const metadata::LiveView&) {
+    return leader_.controllers().AllFollow() &&
+           std::ranges::none_of(volumes, [&now](uint64_t id) { return IsChangingHands(id, now); });
+  };
+  Change(std::move(command),
+         [this, is_in_force, done = std::move(done)](absl::StatusOr<ChangeAnswer> answer) mutable {
+           if (!answer.ok()) return done(answer.status());
+           metadata::Caller caller = done.caller();
+           auto report = [answer = *std::move(answer),
+                          done = std::move(done)](const absl::Status& waited) mutable {
+             if (!waited.ok())
+               answer.set_info("it is kept, but not in force everywhere yet; see status");
+             done(std::move(answer));
+           };
+           leader_.WaitUntil(is_in_force, kAnswerTime, std::move(report), std::move(caller));
+         });
+}
+
+void Admin::AddIscsiWarnings(StatusAnswer& answer) const {
+  const IscsiSettings& settings = metadata::IscsiOf(state());
+  const metadata::Controllers& controllers = leader_.controllers();
+  for (const uint32_t id : metadata::ControllersOf(settings)) {
+    if (!controllers.IsHeard(id)) {
+      answer.add_warnings(
+          absl::StrCat("iSCSI controller ", id,
+                       " does not answer: start its storpool_client, or delete its portals"));
+    }
+    for (const IscsiReport::Address& address : controllers.ReportOf(id).addresses()) {
+      if (address.trouble().empty()) continue;
+      answer.add_warnings(absl::StrCat("iSCSI controller ", id, ": ", address.trouble()));
+    }
+  }
+  const auto orphan = std::ranges::find_if(settings.targets(), [&](const IscsiTarget& target) {
+    return !target.exports().empty() &&
+           !controllers.IsHeard(metadata::ControllerOf(state(), target.volume()));
+  });
+  if (orphan == settings.targets().end()) return;
+  answer.add_warnings(
+      absl::StrCat("nobody serves ", orphan->name(),
+                   ": it needs a running client with a portal in its groups, to which the volume "
+                   "is not attached otherwise; see iscsi target list"));
+}
+
+}  // namespace storpool::api

@@ -1,0 +1,163 @@
+// Commands about iSCSI: what its settings may be, and who serves a target.
+#include "lib/metadata/state/iscsi.h"
+
+#include <gmock/gmock.h>
+#include <google/protobuf/text_format.h>
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "lib/api/testing/api_fixture.h"
+
+namespace storpool::api {
+namespace {
+
+using metadata::ErrorName;
+using testing::HasSubstr;
+
+constexpr char kExport[] = R"({ initiator: "host" portal_group: "san" volume: "v" })";
+
+class IscsiApiTest : public ApiTest {
+ protected:
+  // Both clients are controllers, and "v" is exported.
+  void SetUp() override {
+    ApiTest::SetUp();
+    EXPECT_EQ(ErrorName(Change({R"(create_portal_group: "san")"})), "busy");
+    ASSERT_TRUE(Call<ChangeAnswer>(ClusterLevelRaiseRequest()).ok());
+    ASSERT_EQ(Change({R"(create_portal_group: "san")",
+                      R"(add_group_network { of: "san" net: "10.0.0.100/24" })",
+                      R"(create_portal { portal_group: "san" ip: "10.0.0.1" controller: 1 })",
+                      R"(create_portal { portal_group: "san" ip: "10.0.0.2" controller: 2 })",
+                      R"(create_initiator { initiator: "HOST" })", R"(create_target: "v")",
+                      std::string("create_export ") + kExport}),
+              absl::OkStatus());
+  }
+  absl::Status Change(const std::vector<std::string>& commands) {
+    IscsiChangeRequest request;
+    for (const std::string& text : commands) {
+      EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(text, request.add_commands()));
+    }
+    return Call<ChangeAnswer>(request).status();
+  }
+  IscsiSettings Settings() { return Call<IscsiListAnswer>(IscsiListRequest())->settings(); }
+  uint32_t Controller() { return Settings().targets(0).controller(); }
+  absl::Status Keep(uint32_t client, uint32_t generation, uint32_t type) {
+    metadata::Command command;
+    KeepReservations& keep = *command.mutable_keep_reservations();
+    keep.set_volume(Settings().targets(0).volume());
+    keep.set_client(client);
+    keep.set_generation(generation);
+    keep.mutable_reservations()->set_type(type);
+    return cluster.Do(command).status();
+  }
+};
+
+TEST_F(IscsiApiTest, AWrongCommandSaysWhyAndUndoesThoseBeforeIt) {
+  const std::string before = Settings().DebugString();
+  const std::string chap = R"(set_chap { initiator: "host" chap { username: "u" )";
+  for (const auto& [command, said] : std::vector<std::pair<std::string, const char*>>{
+           {R"(set_base_name: "a b")", "an iSCSI name"},
+           {R"(create_portal_group: "san")", "exists already"},
+           {R"(delete_portal_group: "san")", "unexport it first"},
+           {R"(add_group_network { of: "san" net: "10.0.0.9/16" })", "in that network already"},
+           {R"(add_group_network { of: "san" net: "10.0.1.0/24" })", "its whole network"},
+           {R"(add_group_network { of: "san" net: "10.0.1.9" })", "with a prefix"},
+           {R"(delete_group_network { of: "san" net: "10.0.0.100/24" })", "there are portals"},
+           {R"(create_portal { portal_group: "san" ip: "10.0.0.100" controller: 1 })", "already"},
+           {R"(create_portal { portal_group: "san" ip: "10.0.1.3" controller: 1 })", "addNet"},
+           {R"(create_portal { portal_group: "san" ip: "10.0.0.3" controller: 3 })", "no client 3"},
+           {R"(create_portal { portal_group: "san" ip: "10.0.0.3" controller: 1 port: 7 })",
+            "3260"},
+           {R"(delete_portal { ip: "10.0.0.100" })", "does not exist"},
+           {chap + R"(secret: "short" } })", "12 to 255"},
+           {chap +
+                R"(secret: "0123456789ab" target_username: "t" target_secret: "0123456789ab" }})",
+            "choose another"},
+           {R"(delete_initiator: "host")", "unexport it first"},
+           {R"(create_target: "v")", "a target already"},
+           {R"(delete_target: "v")", "is exported"},
+           {R"(move_target { volume: "v" controller: 3 })", "lacks a portal"},
+           {std::string("create_export ") + kExport, "is already exported"},
+           {"", "says nothing"}}) {
+    EXPECT_THAT(std::string(Change({R"(create_portal_group: "new")", command}).message()),
+                HasSubstr(said));
+  }
+  EXPECT_EQ(Settings().DebugString(), before);
+}
+
+TEST_F(IscsiApiTest, ATargetKeepsItsNamesWhenAnotherVolumeTakesThatOfItsVolume) {
+  const IscsiTarget first = Settings().targets(0);
+  VolumeUpdateRequest rename;
+  rename.set_name("v");
+  rename.set_rename("w");
+  ASSERT_TRUE(Call<ChangeAnswer>(rename).ok());
+  ASSERT_TRUE(cluster.CreateVolume("v").ok());
+  ASSERT_TRUE(Change({R"(create_target: "v")", std::string("create_export ") + kExport}).ok());
+  const IscsiSettings now = Settings();
+  EXPECT_EQ(now.targets(0).name(), first.name());
+  EXPECT_EQ(now.targets(0).scsi_name(), first.scsi_name());
+  EXPECT_EQ(now.targets(1).name(), first.name() + "-2");
+  EXPECT_NE(now.targets(1).scsi_name(), first.scsi_name());
+  EXPECT_NE(now.targets(1).controller(), first.controller()) << "they are spread";
+}
+
+TEST_F(IscsiApiTest, NoOtherCommandTakesAVolumeFromItsHosts) {
+  DetachRequest detach;
+  detach.set_volume("v");
+  detach.set_client(Controller());
+  detach.set_force(true);
+  ReassignRequest move;
+  move.add_entries()->set_volume("v");
+  move.mutable_entries(0)->set_detach_all(true);
+  move.mutable_entries(0)->set_force(true);
+  VolumeDeleteRequest remove;
+  remove.set_name("v");
+  EXPECT_THAT(Call<ChangeAnswer>(detach).status().ToString(), HasSubstr("iscsi config unexport"));
+  EXPECT_THAT(Call<ChangeAnswer>(move).status().ToString(), HasSubstr("iscsi config unexport"));
+  EXPECT_THAT(Call<ChangeAnswer>(remove).status().ToString(), HasSubstr("target delete v"));
+  ASSERT_TRUE(Change({std::string("delete_export ") + kExport, R"(delete_target: "v")"}).ok());
+  EXPECT_EQ(Call<ChangeAnswer>(remove).status(), absl::OkStatus());
+}
+
+TEST_F(IscsiApiTest, ATargetStaysOverANewLeaderAndLeavesWithItsLastPortal) {
+  const uint32_t generation = cluster.client(1).Find("v")->generation();
+  cluster.RestartLeader();
+  admin = std::make_unique<Admin>(cluster.leader(), cluster.reactor.clock(), Admin::Self());
+  cluster.Run(Duration::Seconds(10));
+  EXPECT_EQ(cluster.client(1).Find("v")->generation(), generation);
+  ASSERT_TRUE(Change({R"(delete_portal { ip: "10.0.0.1" })"}).ok());
+  EXPECT_EQ(Controller(), 2u);
+  EXPECT_EQ(cluster.client(1).Find("v"), nullptr);
+  cluster.client(2).Kill(true);
+  cluster.Run(Duration::Seconds(1));
+  EXPECT_THAT(Call<StatusAnswer>(StatusRequest())->warnings(),
+              testing::Contains(HasSubstr("nobody serves")));
+}
+
+TEST_F(IscsiApiTest, OnlyTargetsLeaveWhoseControllerCannotListenInTheirGroup) {
+  ASSERT_TRUE(Change({R"(create_portal_group: "other")",
+                      R"(add_group_network { of: "other" net: "10.0.1.100/24" })",
+                      R"(create_portal { portal_group: "other" ip: "10.0.1.1" controller: 1 })"})
+                  .ok());
+  for (const auto& [ip, controller] : {std::pair{"10.0.1.1", 1u}, {"10.0.0.1", 2u}}) {
+    ToMetadata message;
+    IscsiReport::Address& said = *message.mutable_controller()->mutable_report()->add_addresses();
+    said.set_ip(ip);
+    said.set_trouble("it is taken");
+    cluster.client(1).Say(message);
+    cluster.Run(Duration::Seconds(1));
+    EXPECT_EQ(Controller(), controller) << ip;
+  }
+}
+
+TEST_F(IscsiApiTest, OnlyTheSessionThatServesATargetChangesItsReservations) {
+  const uint32_t generation = cluster.client(1).Find("v")->generation();
+  EXPECT_TRUE(Keep(1, generation, 3).ok());
+  ASSERT_TRUE(Change({R"(move_target { volume: "v" controller: 2 })"}).ok());
+  EXPECT_FALSE(Keep(1, generation, 5).ok());
+  ASSERT_NE(cluster.client(2).Find("v"), nullptr);
+  EXPECT_EQ(cluster.client(2).Find("v")->reservations().type(), 3u);
+}
+
+}  // namespace
+}  // namespace storpool::api
