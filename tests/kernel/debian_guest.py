@@ -46,8 +46,8 @@ def run(*command: str, **more: object) -> None:
     subprocess.run(command, check=True, **more)
 
 
-def make_image(folder: str) -> str:
-    """An ext4 file system with a Debian that checks itself when it is up."""
+def make_image(folder: str, prepare: Callable[[str], None] = lambda root: None) -> str:
+    """An ext4 file system with a Debian that checks itself when it is up. `prepare` adds to it."""
     root, image = os.path.join(folder, "debian"), os.path.join(folder, "image")
     make_base(root)
     run("chroot", root, "apt-get", "install", "-y", "--no-install-recommends", "systemd-sysv",
@@ -56,6 +56,7 @@ def make_image(folder: str) -> str:
     with open(unit, "w", encoding="ascii") as file:
         file.write(CHECK)
     run("chroot", root, "systemctl", "enable", "check", stderr=subprocess.DEVNULL)
+    prepare(root)
     run("sh", "-c", "find usr -type f -print0 | xargs -0 md5sum >sums", cwd=root)
     run("mke2fs", "-q", "-t", "ext4", "-d", root, image, f"{SIZE_MIB}M")
     shutil.rmtree(root)

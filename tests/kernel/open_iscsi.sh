@@ -1,46 +1,54 @@
 #!/bin/sh
-# In a guest: open-iscsi with mutual CHAP and both digests, ext4 over one path and xfs over the
-# other. Says "writing" when the host is to break something.
-# Arguments: TARGET PORTAL PORTAL USER SECRET TARGET_USER TARGET_SECRET
+# In a Debian guest with two storage networks: logs in as the user guide says (/guide.sh), with both
+# digests, and writes ext4 and xfs through multipath. Says "writing" when the host is to break
+# something.
 set -eu
-mkdir -p /etc/iscsi /run/lock
-echo InitiatorName=iqn.2026-01.example:guest >/etc/iscsi/initiatorname.iscsi
-echo root:x:0:0::/:/bin/sh >/etc/passwd
-for kind in node.session discovery.sendtargets; do
-  printf "$kind.auth.%s = %s\n" authmethod CHAP username "$4" password "$5" username_in "$6" \
-    password_in "$7"
-done >/etc/iscsi/iscsid.conf
-printf 'node.conn[0].iscsi.%s = CRC32C\n' HeaderDigest DataDigest >>/etc/iscsi/iscsid.conf
-ip address add 10.0.2.15/24 dev eth0
-ip link set eth0 up
-iscsid
-sleep 2
-for portal in "$2" "$3"; do
-  # What is discovered is the host's loopback, which has another address from here.
-  iscsiadm -m discovery -t sendtargets -p "$portal" -o nonpersistent | grep "$1"
-  iscsiadm -m node -o new -T "$1" -p "$portal"
-  iscsiadm -m node -T "$1" -p "$portal" --login
+cd /
+md5sum -c --quiet /sums
+for n in 1 2; do
+  device=$(basename "$(dirname "$(grep -l "52:54:00:00:00:0$n" /sys/class/net/*/address)")")
+  ip address add "10.0.$n.7/24" dev "$device"
+  ip link set "$device" up
 done
-until [ -b /dev/sda ] && [ -b /dev/sdb ]; do sleep 1; done
-cmp /sys/block/sda/device/wwid /sys/block/sdb/device/wwid
-head -c 8000000 /dev/urandom >/tmp/file
+printf 'node.conn[0].iscsi.%s = CRC32C\n' HeaderDigest DataDigest >>/etc/iscsi/iscsid.conf
+sh -e /guide.sh
+
+await_both_paths() {
+  until [ "$(multipath -ll | grep -c 'active ready running')" = 2 ]; do sleep 1; done
+}
+now_ms() { date +%s%3N; }
+await_both_paths
+multipath -ll
+udevadm settle
+disk=$(ls /dev/mapper/365e5350*)
+head -c 300000 /dev/urandom >/run/file
 
 write_and_verify() {
-  mount -t "$1" "$2" /mnt
-  echo writing
-  for number in $(seq 12); do cp /tmp/file "/mnt/$number" && sync; done
-  rm /mnt/1
+  mount "$disk" /mnt
+  echo "writing $1"
+  end=$(($(now_ms) + 15000)) number=0 pause=0
+  while began=$(now_ms) && [ "$began" -lt "$end" ]; do
+    number=$((number + 1))
+    dd if=/run/file of="/mnt/$1-$number" bs=1M conv=fsync status=none
+    took=$(($(now_ms) - began))
+    [ "$took" -lt "$pause" ] || pause=$took
+  done
+  echo "written $1: $number files, the slowest in $pause ms"
   fstrim /mnt
   umount /mnt
-  mount -t "$1" "$2" /mnt
-  for number in $(seq 2 12); do cmp /tmp/file "/mnt/$number"; done
+  mount "$disk" /mnt
+  md5sum /mnt/"$1"-* | grep -c "$(md5sum </run/file | cut -c1-32)" | grep -qx "$number"
   umount /mnt
+  await_both_paths
 }
-/sbin/mkfs.ext4 -q /dev/sda
-write_and_verify ext4 /dev/sda
-/sbin/e2fsck -fn /dev/sdb
-/sbin/mkfs.xfs -qf /dev/sdb
-write_and_verify xfs /dev/sdb
-/sbin/xfs_repair -n /dev/sda >/dev/null 2>&1
+mkfs.ext4 -q "$disk"
+for fault in path machine node; do write_and_verify "$fault"; done
+e2fsck -fn "$disk"
+mkfs.xfs -qf "$disk"
+for fault in path machine node; do write_and_verify "$fault"; done
+xfs_repair -n "$disk" >/dev/null 2>&1
+# Errors of one path are what multipath is for.
+if dmesg | grep -E 'I/O error.*dev (dm-|vda)|EXT4-fs error|XFS.*error'; then exit 1; fi
+multipath -F
 iscsiadm -m node --logout
-! dmesg | grep 'I/O error'
+echo all is whole
