@@ -156,6 +156,12 @@ absl::Status BenchCluster::StartClient() {
   options.cluster = *cluster;
   options.metadata = {metadata_address_};
   options.nbd = options_.nbd;
+  if (options_.iscsi) {
+    const absl::StatusOr<uint16_t> port = FreePort();
+    if (!port.ok()) return port.status();
+    iscsi_address_ = absl::StrCat("127.0.0.1:", *port);
+    options.iscsi = {iscsi_address_};
+  }
   options.log = log_.get();
   auto client = embed::ClientServer::Start(options);
   if (!client.ok()) return client.status();

@@ -30,6 +30,7 @@ struct ClusterOptions {
   uint32_t replicas = 3;
   std::vector<std::string> node_environment;
   std::string nbd;  // where the client exports volumes, as "127.0.0.1:0"; empty: nowhere
+  bool iscsi = false;  // they are targets, too
 };
 
 class BenchCluster {
@@ -48,6 +49,8 @@ class BenchCluster {
   void Run(const std::function<void()>& fn);
   const std::string& metadata_address() const { return metadata_address_; }
   const std::string& nbd_address() const { return client_->nbd_address(); }
+  const std::string& iscsi_address() const { return iscsi_address_; }
+  std::string GlobalIdOf(const std::string& volume) { return client_->GlobalIdOf(volume); }
   // Of the daemons; the client is this process.
   std::vector<pid_t> metadata_and_nodes() const;
   std::vector<pid_t> nodes() const;
@@ -76,6 +79,7 @@ class BenchCluster {
   std::unique_ptr<ScratchFolder> folder_;  // outlives what uses it
   std::string storpoolctl_;
   std::string metadata_address_;
+  std::string iscsi_address_;
   int a_disk_fd_ = -1;
   std::string a_disk_;
   std::vector<std::pair<std::string, Child>> daemons_;  // name and process; metadata is the first

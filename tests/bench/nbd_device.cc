@@ -2,8 +2,6 @@
 
 #include <algorithm>
 #include <bit>
-#include <chrono>
-#include <thread>
 #include <utility>
 
 #include "lib/base/big_endian.h"
@@ -20,11 +18,9 @@ constexpr size_t kRequestBytes = 28;
 
 }  // namespace
 
-NbdDevice::NbdDevice(env::PosixReactor& reactor, const std::string& address, std::string name)
-    : reactor_(reactor),
-      name_(std::move(name)),
-      network_(reactor),
-      stream_(network_.Connect(address, this)) {}
+NbdDevice::NbdDevice(env::Network& network, BufferPool& pool, const std::string& address,
+                     std::string name)
+    : pool_(pool), name_(std::move(name)), stream_(network.Connect(address, this)) {}
 
 void NbdDevice::Start(block::BlockIo* io) {
   SP_CHECK(ready() && (io->op == block::BlockOp::kRead || io->op == block::BlockOp::kWrite));
@@ -98,30 +94,5 @@ void NbdDevice::OnFilled(size_t size_bytes) {
 }
 
 void NbdDevice::Answered() { std::exchange(answered_, nullptr)->OnDone(absl::OkStatus()); }
-
-NbdGuest::NbdGuest(const std::string& address, const std::string& name) {
-  thread_.Run([&] { device_ = std::make_unique<NbdDevice>(thread_.reactor(), address, name); });
-}
-
-NbdGuest::~NbdGuest() {
-  thread_.Run([this] { device_.reset(); });
-}
-
-absl::Status NbdGuest::Connect() {
-  bool ready = false;
-  absl::Status status;
-  while (!ready && status.ok()) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(5));
-    thread_.Run([&] {
-      ready = device_->ready();
-      status = device_->status();
-    });
-  }
-  return status;
-}
-
-void NbdGuest::OnDevice(const std::function<void(block::BlockDevice&)>& fn) {
-  thread_.Run([&] { fn(*device_); });
-}
 
 }  // namespace storpool::bench
