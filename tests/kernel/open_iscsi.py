@@ -35,6 +35,8 @@ def guide(where: str) -> str:
 def prepare(root: str, kernel: str) -> None:
     run("chroot", root, "apt-get", "install", "-y", "--no-install-recommends", *PACKAGES,
         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    # It would take the console from the test.
+    os.symlink("/dev/null", f"{root}/etc/systemd/system/serial-getty@ttyS0.service")
     shutil.copytree(f"{kernel}/lib/modules", f"{root}/usr/lib/modules", dirs_exist_ok=True)
     shutil.copy("tests/kernel/open_iscsi.sh", root)
     unit = re.sub("ExecStart=.*", "ExecStart=/bin/sh /open_iscsi.sh", debian_guest.CHECK)
@@ -91,7 +93,8 @@ def follow(guest: subprocess.Popen[bytes], console: str, faults: Faults) -> list
             news = file.read().split("\n")[len(lines):-1]
         lines += news
         for line in news:
-            if "Welcome to" in line or "Login to" in line and "10.0.1.100" in line:
+            if "Welcome to" in line or "has booted" in line:
+                step(line.strip())
                 faults.set("node", "Welcome to" in line)
             if said := re.search(r"writ(ing|ten) (path|machine|node).*", line):
                 step(said.group(0))
@@ -122,7 +125,7 @@ def try_out(folder: str, kernel: str) -> None:
             text = "\n".join(follow(guest, console, Faults(cluster, net)))
         finally:
             guest.kill()
-        if "all is whole" not in text:
+        if "all is whole" not in text or "Welcome to" not in text:
             raise AssertionError(text[-12000:])
         wait_for_line(cluster, cluster.client, "with header digests, with data digests")
         run("qemu-img", "convert", *secret, "--image-opts", disk, "-O", "raw", f"{folder}/after")

@@ -5,6 +5,7 @@
 set -eu
 cd /
 md5sum -c --quiet /sums
+echo it has booted, and its files are whole
 for n in 1 2; do
   device=$(basename "$(dirname "$(grep -l "52:54:00:00:00:0$n" /sys/class/net/*/address)")")
   ip address add "10.0.$n.7/24" dev "$device"
