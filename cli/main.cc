@@ -82,5 +82,8 @@ int main(int argc, char** argv) {
       .run_apart = storpool::cli::RunAsProcess,
       .user = UserHere(),
   };
-  return storpool::cli::Run({argv + 1, argv + argc}, world);
+  const int code = storpool::cli::Run({argv + 1, argv + argc}, world);
+  std::cout.flush();
+  // To take gRPC and OpenSSL apart in order would add milliseconds to each command of a script.
+  std::_Exit(code);
 }

@@ -34,8 +34,9 @@ void Replica::OnEntry(const env::ReplicatedLog::LogEntry& entry) {
   Command command;
   SP_CHECK(command.ParseFromString(entry.command));  // the log is ours and durable
   const uint64_t generation = state_.cluster().generation();
-  const Outcome outcome = state_.Apply(entry.index, command, entry.digest);
+  const Outcome outcome = state_.ApplyInMemory(entry.index, command, entry.digest);
   if (listener_ != nullptr) listener_->OnApplied(command, outcome, generation);
+  state_.WriteApplied();
   if (entry.index % kTrimEvery != 0 || !state_.Sync().ok()) return;
   if (const absl::Status trimmed = log_.Trim(entry.index); !trimmed.ok()) {
     sink_.Log(env::LogLevel::kWarning, "metadata", trimmed.ToString());

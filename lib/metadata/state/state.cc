@@ -29,6 +29,12 @@ absl::Status State::Load() {
 }
 
 Outcome State::Apply(uint64_t index, const Command& command, std::string_view digest) {
+  Outcome out = ApplyInMemory(index, command, digest);
+  WriteApplied();
+  return out;
+}
+
+Outcome State::ApplyInMemory(uint64_t index, const Command& command, std::string_view digest) {
   SP_CHECK(index == applied_ + 1);
   if (LevelOf(command) > model::kClusterLevelMax) {  // skipped, it would make this another state
     CheckFailed("the log has a command of a newer release: start storpool_metadata of that one",
@@ -44,7 +50,6 @@ Outcome State::Apply(uint64_t index, const Command& command, std::string_view di
   out.result.set_generation(records_.cluster.generation());
   PutApplied(index, digest);
   records_.history.Applied(version(), records_.cluster.generation());
-  WriteChanges(false).IgnoreError();  // the log has it
   return out;
 }
 

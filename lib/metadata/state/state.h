@@ -36,6 +36,9 @@ class State {
   // to it, if it keeps one. The store is written without sync, or later if it cannot be: the log is
   // the truth until Sync.
   Outcome Apply(uint64_t index, const Command& command, std::string_view digest = {});
+  // The same in two steps, between which whoever waits for the outcome can be told.
+  Outcome ApplyInMemory(uint64_t index, const Command& command, std::string_view digest);
+  void WriteApplied() { WriteChanges(false).IgnoreError(); }  // the log has it
   // Makes everything up to applied() durable in the store; then the log may be trimmed.
   absl::Status Sync();
 
