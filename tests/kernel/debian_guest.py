@@ -46,7 +46,7 @@ def run(*command: str, **more: object) -> None:
     subprocess.run(command, check=True, **more)
 
 
-def make_image(folder: str, prepare: Callable[[str], None] = lambda root: None) -> str:
+def make_image(folder: str, prepare: Callable[[str], None] = lambda _: None) -> str:
     """An ext4 file system with a Debian that checks itself when it is up. `prepare` adds to it."""
     root, image = os.path.join(folder, "debian"), os.path.join(folder, "image")
     make_base(root)

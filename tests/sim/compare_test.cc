@@ -75,7 +75,7 @@ class Player final : public ClientUser, private block::BlockIo {
     const auto number = LoadBig<uint64_t>(known_.data());
     if (number < highest_before_) referee_.faults.push_back(absl::StrCat(number, " is past"));
     referee_.Seen(number, LoadBig<uint64_t>(known_.data() + 8));
-    pause_->StartIn(Duration::Micros(static_cast<int64_t>(random_.Below(20'000))));
+    if (pause_) pause_->StartIn(Duration::Micros(static_cast<int64_t>(random_.Below(20'000))));
   }
 
   Referee& referee_;

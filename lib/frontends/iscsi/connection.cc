@@ -202,8 +202,8 @@ void Connection::OnLogout(const Header& request) {
            (reason == kOfConnection &&
             LoadBig<uint16_t>(&request.bytes[20]) == one.login_.connection_id());
   };
-  logout_ = Header::Of(Opcode::kLogoutResponse, kFinal, request.task_tag());
-  uint8_t& refusal = logout_->bytes[2];
+  Header answer = Header::Of(Opcode::kLogoutResponse, kFinal, request.task_tag());
+  uint8_t& refusal = answer.bytes[2];
   refusal = reason == kOfConnection ? kNoSuchConnection : kNoRecovery;
   for (Connection* sibling : host_.SiblingsOf(*this)) {
     if (!is_meant(*sibling)) continue;
@@ -216,12 +216,15 @@ void Connection::OnLogout(const Header& request) {
     timer_.Stop();
     if (tasks_ != nullptr) tasks_->Leave(sender_);
   }
-  refusal == 0 ? GoOn() : sender_.Send(*std::exchange(logout_, std::nullopt));
+  if (refusal != 0) return sender_.Send(answer);
+  logout_ = answer;
+  GoOn();
 }
 
 void Connection::GoOn() {
   if (!logout_ || !is_idle()) return;
-  const Header answer = *std::exchange(logout_, std::nullopt);
+  const Header answer = *logout_;
+  logout_.reset();
   if (state_ == State::kServing) sender_.Send(answer);
   if (state_ == State::kLoggingOut) SendLast(answer);
 }
