@@ -209,14 +209,17 @@ absl::Status CreateDiskFile(const std::string& path, uint64_t size_bytes, bool s
     return absl::InvalidArgumentError(absl::StrCat(path, ": the size, ", size_bytes,
                                                    " bytes, must be a multiple of ", kBlockBytes));
   }
-  const Fd fd(open(path.c_str(), O_RDWR | O_DIRECT | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  // O_DIRECT comes later: an open that is refused for it has made the file already.
+  const Fd fd(open(path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
   if (fd.get() < 0 && errno == EEXIST) {
     return absl::AlreadyExistsError(
         absl::StrCat(path, " exists: remove it or choose another name"));
   }
   if (fd.get() < 0) return absl::ErrnoToStatus(errno, absl::StrCat("cannot create ", path));
   absl::Status status;
-  if (!sparse) {
+  if (fcntl(fd.get(), F_SETFL, O_DIRECT) != 0) {
+    status = OpenError(path, errno);
+  } else if (!sparse) {
     status = Fill(fd.get(), path, size_bytes, progress);
   } else if (ftruncate(fd.get(), static_cast<off_t>(size_bytes)) != 0) {
     status = absl::ErrnoToStatus(

@@ -1,6 +1,8 @@
 #include "lib/env/posix/disk_file.h"
 
 #include <fcntl.h>
+#include <sched.h>
+#include <sys/mount.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -84,6 +86,21 @@ TEST_F(DiskFileTest, AFullFileSystemIsNamedAndNothingStays) {
   EXPECT_TRUE(Names(status, "make room")) << status;
   EXPECT_TRUE(Names(status, Path("d"))) << status;
   EXPECT_FALSE(std::filesystem::exists(Path("d")));
+}
+
+TEST_F(DiskFileTest, AFileSystemWithoutDirectIoIsNamedAndNothingStays) {
+  if (unshare(CLONE_NEWNS) != 0 ||
+      mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) != 0 ||
+      mount("none", folder.c_str(), "ramfs", 0, nullptr) != 0) {
+    GTEST_SKIP() << "cannot mount a ramfs: " << std::strerror(errno);
+  }
+  for (const bool sparse : {false, true}) {
+    const absl::Status status = CreateDiskFile(Path("d"), 1 << 20, sparse);
+    EXPECT_TRUE(Names(status, "cannot do O_DIRECT")) << status;
+    EXPECT_TRUE(Names(status, Path("d"))) << status;
+    EXPECT_FALSE(std::filesystem::exists(Path("d")));
+  }
+  EXPECT_EQ(umount(folder.c_str()), 0);
 }
 
 TEST_F(DiskFileTest, ADiskIsHeldByOneOnly) {
