@@ -1,6 +1,7 @@
 #include "lib/node/node.h"
 
-#include <optional>
+#include <map>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -60,8 +61,7 @@ class Node::Impl : private ChainEvents {
   void OnDiskFailed(DiskId disk) override;
 
   NodeIdentity MakeIdentity() const;
-  void OpenNext();
-  void OnOpened(Drives::Store store);
+  void OnOpened(size_t place, Drives::Store store);
   bool OnGivenUp(size_t place, const absl::Status& why);
   void OnCalm(size_t place);
   void OnReturned(size_t place, Drives::Store store);
@@ -72,7 +72,7 @@ class Node::Impl : private ChainEvents {
   void Finish(const absl::Status& status);
   uint64_t ScanBytesOut() const;
   void LookWhetherDone();
-  void CloseNext();
+  void CloseAll();
   void OnClosed(size_t place, const absl::Status& status);
 
   // Order matters: what is used by others is made before them and goes after them.
@@ -101,9 +101,10 @@ class Node::Impl : private ChainEvents {
   Drives drives_;
   std::vector<std::unique_ptr<DiskHost>> disks_;  // as options_.disks; nullptr: it is not open
   std::unique_ptr<env::Listener> listener_;
-  size_t next_ = 0;                     // disk to open or close
-  std::optional<size_t> closing_;
-  std::vector<absl::Status> unopened_;  // why disks are not here
+  size_t opening_ = 0;                       // disks that the start waits for
+  std::set<size_t> closing_;                 // places that the stop waits for
+  std::map<size_t, absl::Status> unopened_;  // why disks are not here, by place
+  absl::Status add_status_;                  // why the start fails, though they opened
   std::vector<std::string> alarms_;     // that metadata has not been told
   env::Timer tell_timer_;
   absl::AnyInvocable<void(absl::Status)> done_;
@@ -170,31 +171,31 @@ NodeIdentity Node::Impl::MakeIdentity() const {
 void Node::Impl::Start(absl::AnyInvocable<void(absl::Status)> done) {
   done_ = std::move(done);
   services_.started = reactor_.Now();
-  OpenNext();
-}
-
-void Node::Impl::OpenNext() {
-  if (next_ == options_.disks.size()) return OnAllOpened();
-  if (options_.disks[next_].device == nullptr) return OnOpened(options_.disks[next_].missing);
-  drives_.Open(next_, [this](Drives::Store store) { OnOpened(std::move(store)); });
-}
-
-void Node::Impl::OnOpened(Drives::Store store) {
-  const std::string name = absl::StrCat("disk ", options_.disks[next_].name);
-  if (store.ok()) {
-    const absl::Status added = AddDisk(next_, *std::move(store));
-    if (!added.ok()) return Finish(Named(added, name));
-  } else {
-    unopened_.push_back(Named(store.status(), name));
+  opening_ = options_.disks.size();
+  if (opening_ == 0) return OnAllOpened();
+  for (size_t place = 0; place < options_.disks.size(); ++place) {
+    if (options_.disks[place].device == nullptr) {
+      OnOpened(place, options_.disks[place].missing);
+    } else {
+      drives_.Open(place, [this, place](Drives::Store s) { OnOpened(place, std::move(s)); });
+    }
   }
-  ++next_;
-  OpenNext();
+}
+
+void Node::Impl::OnOpened(size_t place, Drives::Store store) {
+  const std::string name = absl::StrCat("disk ", options_.disks[place].name);
+  if (store.ok()) {
+    add_status_.Update(Named(AddDisk(place, *std::move(store)), name));
+  } else {
+    unopened_[place] = Named(store.status(), name);
+  }
+  if (--opening_ == 0) OnAllOpened();
 }
 
 bool Node::Impl::OnGivenUp(size_t place, const absl::Status& why) {
   const bool may_return = !disks_[place]->failed();
   disks_[place]->store().Fail(why);
-  if (closing_ == place) OnClosed(place, why);  // it would never close
+  OnClosed(place, why);  // if it is being closed, that would never end
   return may_return;
 }
 
@@ -235,8 +236,9 @@ void Node::Impl::OnReturned(size_t place, Drives::Store store) {
 
 // A disk that is broken does not keep the others from their chains: its own have other mirrors.
 void Node::Impl::OnAllOpened() {
-  if (chains_.disks().empty() && !unopened_.empty()) return Finish(unopened_.front());
-  for (const absl::Status& why : unopened_) {
+  if (!add_status_.ok()) return Finish(add_status_);
+  if (chains_.disks().empty() && !unopened_.empty()) return Finish(unopened_.begin()->second);
+  for (const auto& [place, why] : unopened_) {
     services_.Log(env::LogLevel::kError,
                   absl::StrCat(std::string(why.message()), "; the node goes on without it"));
     alarms_.push_back(
@@ -337,30 +339,26 @@ void Node::Impl::LookWhetherDone() {
   lines_.Stop();
   scans_.Stop();
   space_.Stop();
-  next_ = 0;
-  CloseNext();
+  CloseAll();
 }
 
-void Node::Impl::CloseNext() {
-  for (; next_ < disks_.size(); ++next_) {
-    if (disks_[next_] == nullptr || drives_.hangs(next_)) continue;
-    closing_ = next_;
-    return disks_[next_]->store().Close(
-        [this, place = next_, alive = std::weak_ptr<bool>(alive_)](const absl::Status& status) {
+void Node::Impl::CloseAll() {
+  for (size_t place = 0; place < disks_.size(); ++place) {
+    if (disks_[place] != nullptr && !drives_.hangs(place)) closing_.insert(place);
+  }
+  if (closing_.empty()) return Finish(close_status_);
+  for (const size_t place : std::set<size_t>(closing_)) {
+    disks_[place]->store().Close(
+        [this, place, alive = std::weak_ptr<bool>(alive_)](const absl::Status& status) {
           if (!alive.expired()) OnClosed(place, status);
         });
   }
-  Finish(close_status_);
 }
 
 void Node::Impl::OnClosed(size_t place, const absl::Status& status) {
-  if (closing_ != place) return;  // its drive had fallen silent
-  closing_.reset();
-  if (!status.ok()) {
-    close_status_ = Named(status, absl::StrCat("disk ", options_.disks[place].name));
-  }
-  ++next_;
-  CloseNext();
+  if (closing_.erase(place) == 0) return;  // nobody waits for it
+  close_status_.Update(Named(status, absl::StrCat("disk ", options_.disks[place].name)));
+  if (closing_.empty()) Finish(close_status_);
 }
 
 Node::Node(NodeOptions options, env::Reactor& reactor, env::Network& network, env::Entropy& entropy,

@@ -77,9 +77,9 @@ class Node {
   Node& operator=(const Node&) = delete;
   ~Node();
 
-  // Opens the disks, listens, then talks to metadata. A disk that does not open is left out, logged
-  // and told to metadata, unless none opens. An error names the disk or address and the way out;
-  // then the node does nothing.
+  // Opens the disks side by side, listens, then talks to metadata. A disk that does not open is
+  // left out, logged and told to metadata, unless none opens. An error names the disk or address
+  // and the way out; then the node does nothing.
   void Start(absl::AnyInvocable<void(absl::Status)> done);
   // Takes nothing new, finishes what is under way as far as it can be soon, closes the stores.
   void Stop(absl::AnyInvocable<void(absl::Status)> done);
