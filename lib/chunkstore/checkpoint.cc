@@ -193,6 +193,7 @@ Task ChunkStoreImpl::Checkpoint() {
   const uint64_t begun = segments_.BeginCheckpoint();
   checkpoints_begun_ = begun;
   checkpointed_log_bytes_ = log().bytes_written();
+  core_->replayed_log_bytes = 0;
   const bool whole = !MayAddToIndex();
   CheckpointRoot root = BeginRoot(whole);
   new_index_segments_.clear();

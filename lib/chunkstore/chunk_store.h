@@ -158,7 +158,7 @@ class ChunkStore {
     env::Reactor& reactor;
     BufferPool& pool;
     env::LogSink& log;
-    // Checkpoint when this much log has been written since the last one.
+    // Checkpoint when this much log has been written since the last one, in whatever lives.
     uint64_t checkpoint_log_bytes = uint64_t{1} << 30;
   };
 

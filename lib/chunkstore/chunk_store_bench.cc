@@ -10,6 +10,7 @@
 #include "lib/base/random.h"
 #include "lib/chunkstore/chunk_store.h"
 #include "lib/env/memory/manual_reactor.h"
+#include "lib/env/memory/memory_device.h"
 
 namespace storpool::chunkstore {
 namespace {
@@ -144,6 +145,46 @@ void BM_Read4k(benchmark::State& state) {
   state.SetItemsProcessed(state.iterations() * Bench::kDepth);
 }
 BENCHMARK(BM_Read4k);
+
+// One life of a store on `disk`, which writes so many blocks one at a time and is killed.
+void LiveAndDie(env::MemoryDisk& disk, uint32_t blocks) {
+  env::ManualReactor reactor;
+  BufferPool pool;
+  env::MemoryDevice device(reactor, &disk);
+  NoLog log;
+  std::unique_ptr<ChunkStore> store;
+  ChunkStore::Open({device, reactor, pool, log}, {},
+                   [&](absl::StatusOr<std::unique_ptr<ChunkStore>> s) { store = *std::move(s); });
+  reactor.RunUntilIdle();
+  for (uint32_t block = 0; block < blocks; ++block) {
+    Entry e;
+    e.place = {LineageId(1),
+               ChunkIndex(block / kBlocksPerChunk),
+               LayerId(1),
+               {block % kBlocksPerChunk, 1}};
+    e.version = Version(Epoch(1), block + 1);
+    e.checksums = Checksums(1, pool);
+    e.checksums.span()[0] = kZeroBlockCrc;
+    e.payload = pool.AllocateZeroed(kBlockBytes);
+    if (!store->Reserve(kBlockBytes)) std::abort();
+    store->AppendEntry(ChainId(TableId(1), 1), std::move(e));
+    reactor.RunUntilIdle();
+    store->SetCommitted(ChainId(TableId(1), 1), Version(Epoch(1), block + 1));
+  }
+}
+
+// Of a drive of so many TB with 64 MiB written.
+void BM_OpenAfterKill(benchmark::State& state) {
+  env::MemoryDisk disk(static_cast<uint64_t>(state.range(0)) * 1'000'000'000'000);
+  env::ManualReactor reactor;
+  BufferPool pool;
+  env::MemoryDevice device(reactor, &disk);
+  Format(device, reactor, pool, {.disk = DiskId(1), .store = StoreId(1)}, [](absl::Status) {});
+  reactor.RunUntilIdle();
+  LiveAndDie(disk, (64 << 20) / kBlockBytes);
+  for (auto _ : state) LiveAndDie(disk, 0);
+}
+BENCHMARK(BM_OpenAfterKill)->Arg(1)->Arg(16)->Unit(benchmark::kMillisecond);
 
 // A volume of 128 MiB with snapshots: 64 random blocks written after each, of which one in 16 is
 // data and is read here; the others are holes, to spare memory.

@@ -72,7 +72,9 @@ Task ChunkStoreImpl::Begin() {
   identity_.incarnation = Incarnation(s.incarnation);
   SP_RETURN_CO(co_await WriteSuperblocks());
   // After many crashes in a row: first free what they used. The root pins what was accepted, too.
-  if (segments_.free_count() < room().cleaning_segments()) {
+  // Lives that all ended before their checkpoint did would make the log longer without end.
+  if (segments_.free_count() < room().cleaning_segments() ||
+      core_->replayed_log_bytes / 2 >= LogBytesForCheckpoint()) {
     maintaining_ = true;
     SP_RETURN_CO(co_await Checkpoint());
     maintaining_ = false;

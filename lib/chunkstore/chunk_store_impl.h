@@ -178,6 +178,7 @@ class ChunkStoreImpl : public ChunkStore,
   // Maintenance (cleaner.cc).
   void KickMaintenance();
   bool MaintenanceMayHelp() const;
+  uint64_t LogBytesForCheckpoint() const;
   bool NeedsMaintenance() const;
   bool NeedsSpace() const;
   Task Maintain();

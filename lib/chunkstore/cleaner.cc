@@ -18,11 +18,14 @@ constexpr uint32_t kLeastGain = 24;
 
 bool ChunkStoreImpl::NeedsSpace() const { return segments_.free_count() < room().low_segments(); }
 
+// Writing the whole index costs: not before the log has grown by four times its size.
+uint64_t ChunkStoreImpl::LogBytesForCheckpoint() const {
+  return std::max(checkpoint_log_bytes_, 4 * state_.index().bytes());
+}
+
 bool ChunkStoreImpl::NeedsMaintenance() const {
-  // Writing the whole index costs: not before the log has grown by four times its size.
-  const uint64_t index_bytes = state_.index().bytes();
-  return NeedsSpace() || writers_[0]->bytes_written() - checkpointed_log_bytes_ >=
-                             std::max(checkpoint_log_bytes_, 4 * index_bytes);
+  const uint64_t own_bytes = writers_[0]->bytes_written() - checkpointed_log_bytes_;
+  return NeedsSpace() || core_->replayed_log_bytes + own_bytes >= LogBytesForCheckpoint();
 }
 
 // Not when it has given up and nothing has changed since: it would only do the same again, for

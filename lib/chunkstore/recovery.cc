@@ -70,7 +70,10 @@ Task Recovery::Run() {
     Walk walk = StartOf(stream);
     SP_RETURN_CO(co_await WalkStream(&walk));
     SP_RETURN_CO(co_await VerifyTail(&walk));
-    if (stream == StreamId::kLog) SP_RETURN_CO(co_await LookForWitness(walk));
+    if (stream == StreamId::kLog) {
+      SP_RETURN_CO(co_await LookForWitness(walk));
+      for (const Accepted& batch : walk.batches) core_.replayed_log_bytes += BytesOf(batch.header);
+    }
     core_.ends[static_cast<int>(stream)] = walk.at.last;
     walks_.push_back(std::move(walk));
   }
@@ -103,7 +106,9 @@ Task Recovery::ReadHeaders() {
       continue;
     }
     core_.segments.RaiseSequence(headers_[i].segment_sequence);
+    followers_.emplace_back(headers_[i].before.number, i);
   }
+  std::ranges::sort(followers_);
   core_.segments.RaiseSequence(core_.superblock.root.segment_sequence);
   co_return absl::OkStatus();
 }
@@ -156,10 +161,13 @@ Recovery::Walk Recovery::StartOf(StreamId stream) const {
 std::vector<uint32_t> Recovery::Continuations(const Walk& walk, uint64_t least,
                                               uint64_t above) const {
   std::vector<uint32_t> found;
-  for (uint32_t i = 0; i < headers_.size(); ++i) {
+  const uint64_t last = walk.at.last.number;
+  for (auto it = std::ranges::lower_bound(followers_, std::pair(last, uint32_t{0}));
+       it != followers_.end() && it->first == last; ++it) {
+    const uint32_t i = it->second;
     const SegmentHeader& h = headers_[i];
-    if (h.magic == 0 || h.stream != static_cast<uint8_t>(walk.stream) ||
-        !(h.before == walk.at.last) || h.incarnation < least || h.incarnation <= above) {
+    if (h.stream != static_cast<uint8_t>(walk.stream) || !(h.before == walk.at.last) ||
+        h.incarnation < least || h.incarnation <= above) {
       continue;
     }
     if (walk.at.segment != kNoSegment && h.segment_sequence <= walk.at.segment_sequence) continue;
@@ -239,8 +247,7 @@ Task Recovery::TryBatch(Walk* walk, uint32_t segment, uint32_t offset, bool* acc
   SP_RETURN_CO(co_await LoadDescriptor(at, limit, &h, &valid));
   if (!valid) co_return absl::OkStatus();
   const SegmentHeader& home = headers_[segment];
-  const uint64_t bytes =
-      RoundUp(h.descriptor_bytes, super.sector_bytes) + uint64_t{h.payload_blocks} * kBlockBytes;
+  const uint64_t bytes = BytesOf(h);
   if (h.store != super.store || h.stream != static_cast<uint8_t>(walk->stream) ||
       h.number != walk->at.last.number + 1 || h.before_crc != walk->at.last.crc ||
       h.incarnation != home.incarnation || h.segment_sequence != home.segment_sequence ||
@@ -275,9 +282,12 @@ void Recovery::TruncateTo(Walk* walk, size_t batches) {
   walk->at.last = {last.number, last.crc, 0};
   walk->at.segment = walk->batches.back().segment;
   walk->at.segment_sequence = last.segment_sequence;
-  walk->at.offset_bytes = static_cast<uint32_t>(
-      last.offset_bytes + RoundUp(last.descriptor_bytes, core_.superblock.sector_bytes) +
-      uint64_t{last.payload_blocks} * kBlockBytes);
+  walk->at.offset_bytes = static_cast<uint32_t>(last.offset_bytes + BytesOf(last));
+}
+
+uint64_t Recovery::BytesOf(const BatchHeader& batch) const {
+  return RoundUp(batch.descriptor_bytes, core_.superblock.sector_bytes) +
+         uint64_t{batch.payload_blocks} * kBlockBytes;
 }
 
 // Step 3: batches that no mark covers are believed with their payload only.

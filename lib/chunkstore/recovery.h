@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "lib/chunkstore/format/format.h"
@@ -26,6 +27,7 @@ struct StoreCore {
   uint64_t next_sequence = 1;            // log-wide
   BatchName ends[kStreams];              // the last batch accepted of each stream
   std::vector<uint32_t> index_segments;  // of the current root
+  uint64_t replayed_log_bytes = 0;       // of former lives, until a checkpoint begins
 };
 
 // Reads both copies; the newer valid one. kNotFound: none is ours.
@@ -99,6 +101,7 @@ class Recovery {
   void TruncateTo(Walk* walk, size_t batches);
   std::vector<uint32_t> Continuations(const Walk& walk, uint64_t least, uint64_t above) const;
   uint64_t LeastIncarnationAfter(StreamId stream, const BatchName& last) const;
+  uint64_t BytesOf(const BatchHeader& batch) const;
   uint64_t DeviceOffset(uint32_t segment, uint32_t offset) const {
     return core_.segments.OffsetOf(segment) + offset;
   }
@@ -110,6 +113,8 @@ class Recovery {
   // Magic 0: it is not valid, and has stream and sequence as the first batch behind it says.
   std::vector<SegmentHeader> headers_;
   std::vector<bool> unreadable_;  // the header's sector
+  // The segments with a valid header, by the number of the batch that they follow.
+  std::vector<std::pair<uint64_t, uint32_t>> followers_;
   std::vector<NamedEnd> named_ends_;
   std::vector<bool> used_at_root_;
   std::vector<Walk> walks_;
