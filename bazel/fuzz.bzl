@@ -6,7 +6,7 @@ def fuzz_test(name, srcs, deps = [], corpus = None, runs = 20000, size = "small"
     With --config=fuzz it is a libFuzzer binary that makes `runs` inputs of its own, starting from
     the corpus, under the address and undefined-behaviour sanitizers; in every other configuration
     it replays the corpus. Look longer with
-    bazel run --config=fuzz //folder:name -- -max_total_time=600
+    bazel run --config=fuzz //folder:name -- -runs=-1 -max_total_time=600
 
     Args:
       name: of the test, "<what>_fuzz".
