@@ -55,11 +55,10 @@ Words Split(const std::string& line) {
   return words;
 }
 
-const char* ResultWord(wire::Result result) {
-  constexpr const char* kNames[] = {"ok",         "wrong-epoch", "not-serving", "fenced",
-                                    "refused",    "no-space",    "gone",        "stale-line",
-                                    "needs-base", "beyond-end",  "media-error", "differs"};
-  return kNames[static_cast<int>(result)];
+std::string ResultWord(wire::Result result) {
+  std::string word = ResultName(result);
+  std::ranges::replace(word, ' ', '-');
+  return word;
 }
 
 // Each sector holds its letter, so that small writes can be told apart.

@@ -149,6 +149,7 @@ class World {
 
 // "a" for disk 1, "b" for disk 2 ...
 std::string DiskName(DiskId disk);
+std::string ResultName(wire::Result result);
 // One line for each thing that can be seen from outside: "a->b forward 1.3".
 std::string Describe(DiskId disk, const Effect& effect);
 

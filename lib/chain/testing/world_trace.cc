@@ -64,14 +64,38 @@ struct Name {
   }
 };
 
-const char* ResultName(wire::Result result) {
-  constexpr const char* kNames[] = {"ok",         "wrong epoch", "not serving", "fenced",
-                                    "refused",    "no space",    "gone",        "stale line",
-                                    "needs base", "beyond end",  "media error"};
-  return kNames[static_cast<int>(result)];
-}
-
 }  // namespace
+
+// No default: the compiler names a result that is missing.
+std::string ResultName(wire::Result result) {
+  switch (result) {
+    case wire::Result::kOk:
+      return "ok";
+    case wire::Result::kWrongEpoch:
+      return "wrong epoch";
+    case wire::Result::kNotServing:
+      return "not serving";
+    case wire::Result::kFenced:
+      return "fenced";
+    case wire::Result::kRefusedNumber:
+      return "refused";
+    case wire::Result::kNoSpace:
+      return "no space";
+    case wire::Result::kGone:
+      return "gone";
+    case wire::Result::kStaleLine:
+      return "stale line";
+    case wire::Result::kNeedsBase:
+      return "needs base";
+    case wire::Result::kBeyondEnd:
+      return "beyond end";
+    case wire::Result::kMediaError:
+      return "media error";
+    case wire::Result::kDiffers:
+      return "differs";
+  }
+  return "unknown";
+}
 
 std::string Describe(DiskId disk, const Effect& effect) {
   const std::string at = DiskName(disk);
