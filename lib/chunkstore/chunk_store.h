@@ -35,6 +35,10 @@ namespace storpool::chunkstore {
 
 using ClusterUuid = std::array<uint8_t, 16>;
 
+inline constexpr uint64_t kBudgetBytesDefault = uint64_t{256} << 20;
+inline constexpr uint64_t kBudgetBytesMin = uint64_t{64} << 20;
+inline constexpr uint64_t kMemoryBytesPerTib = uint64_t{24} << 20;
+
 // Who a disk is: in both superblocks. A disk is known by this, never by its path (design 6.5).
 struct StoreIdentity {
   ClusterUuid cluster = {};
@@ -160,6 +164,10 @@ class ChunkStore {
     env::LogSink& log;
     // Checkpoint when this much log has been written since the last one, in whatever lives.
     uint64_t checkpoint_log_bytes = uint64_t{1} << 30;
+    // The store's memory: this much, and kMemoryBytesPerTib for each TiB of the device (4.4).
+    uint64_t budget_bytes = kBudgetBytesDefault;
+    // Where Open says how far it is, 0 to 100; it must be there until Open has ended.
+    uint32_t* opened_percent = nullptr;
   };
 
   // Reads the superblocks only: whose disk is it? kNotFound: not one of ours.
