@@ -124,8 +124,15 @@ void DiskTrouble::Rot() {
   if (!OthersServe()) return;  // somebody else must have the block
   const std::deque<BatchWritten>& written = cluster_.site().disks[rotten_disk_->id].written;
   std::vector<const BatchWritten*> known;
+  // A mirror that serves may not have got a write yet, and the only copy may be committed later.
+  const auto has_copy = [this](const std::pair<ChainId, Version>& entry) {
+    return cluster_.site().ledger.IsDurableElsewhere(rotten_disk_->id, entry.first, entry.second);
+  };
   for (const BatchWritten& batch : written) {
-    if (batch.payload_blocks > 0 && IsWitnessed(written, batch)) known.push_back(&batch);
+    if (batch.payload_blocks > 0 && IsWitnessed(written, batch) &&
+        std::ranges::all_of(batch.pending, has_copy)) {
+      known.push_back(&batch);
+    }
   }
   if (known.empty()) return;
   ++counts_.rotten_blocks;

@@ -46,6 +46,15 @@ Ledger::Member& Ledger::MemberOf(DiskId disk, ChainId chain) {
   return *member;
 }
 
+bool Ledger::IsDurableElsewhere(DiskId disk, ChainId chain, Version version) const {
+  return std::ranges::any_of(members_, [&](const auto& member) {
+    const auto [other, of] = member.first;
+    const auto held = member.second.held.find(version);
+    return other != disk && of == chain && held != member.second.held.end() &&
+           IsDurable(other, held->second);
+  });
+}
+
 bool Ledger::IsDurable(DiskId disk, const Held& held) const {
   if (held.position == 0) return true;
   const auto it = durable_.find(disk);

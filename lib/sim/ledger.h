@@ -51,6 +51,7 @@ class Ledger {
   void LookAt(DiskId disk, const chain::ReplicaState& replica);
   void LookDone();
 
+  bool IsDurableElsewhere(DiskId disk, ChainId chain, Version version) const;
   const absl::Status& verdict() const { return verdict_; }
   uint64_t voided() const { return voided_; }
 

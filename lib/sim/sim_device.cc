@@ -11,6 +11,22 @@ namespace {
 constexpr size_t kBatchesKept = 64;
 constexpr Duration kLookAtDevice = Duration::Millis(10);
 
+std::vector<std::pair<ChainId, Version>> PendingIn(std::span<const uint8_t> descriptor,
+                                                   const chunkstore::BatchHeader& header) {
+  std::vector<std::pair<ChainId, Version>> pending;
+  if (header.descriptor_bytes > descriptor.size()) return pending;
+  chunkstore::RecordReader reader(descriptor, header);
+  for (chunkstore::Record record; reader.Next(&record);) {
+    const chunkstore::EntryRecord& entry = record.entry;
+    if (record.kind != chunkstore::RecordKind::kEntry ||
+        entry.arrival != static_cast<uint8_t>(Arrival::kPending)) {
+      continue;
+    }
+    pending.emplace_back(ChainId::FromRaw(entry.chain), Version::FromRaw(entry.version));
+  }
+  return pending;
+}
+
 }  // namespace
 
 struct SimDevice::Wrapped final : env::DeviceIo {
@@ -82,7 +98,8 @@ void SimDevice::Note(const env::DeviceIo& io) {
       std::deque<BatchWritten>& written = site_.disks[id_].written;
       const uint64_t descriptor =
           chunkstore::RoundUp(header.descriptor_bytes, disk_->info().sector_bytes);
-      written.push_back({header.number, header.mark, at + descriptor, header.payload_blocks});
+      written.push_back({header.number, header.mark, at + descriptor, header.payload_blocks,
+                         PendingIn(bytes, header)});
       if (written.size() > kBatchesKept) written.pop_front();
       return;
     }

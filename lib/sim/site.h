@@ -91,6 +91,7 @@ struct BatchWritten {
   uint64_t mark = 0;  // that number was known to be durable
   uint64_t payload_at_bytes = 0;
   uint32_t payload_blocks = 0;
+  std::vector<std::pair<ChainId, Version>> pending;  // its entries that arrived so
 };
 
 struct DiskState {
