@@ -26,12 +26,12 @@ bool IsAligned(const Buffer& buffer, uint32_t sector_bytes) {
 }  // namespace
 
 Batch& ChunkStoreImpl::OpenLog(uint32_t body_bytes, uint32_t blocks) {
-  return log().OpenFor(DescriptorWriter::RecordBytes(body_bytes), blocks);
+  return core_.log().OpenFor(DescriptorWriter::RecordBytes(body_bytes), blocks);
 }
 
 uint64_t ChunkStoreImpl::Appended(Batch& batch) {
   batch.last_position = ++position_;
-  ScheduleBatch();
+  core_.Wake();
   return position_;
 }
 
@@ -72,14 +72,14 @@ uint64_t ChunkStoreImpl::AddEntry(ChainId chain, Entry&& entry) {
   }
   const uint32_t first_block = batch.payload_blocks;
   if (data) {
-    batch.AddPayload(IsAligned(entry.payload, core_->superblock.sector_bytes)
+    batch.AddPayload(IsAligned(entry.payload, core_.superblock.sector_bytes)
                          ? std::move(entry.payload)
-                         : pool_.Copy(entry.payload.span()));
+                         : core_.pool.Copy(entry.payload.span()));
   }
   if (entry.arrival == Arrival::kPending) {
-    state_.AddUnsealed(chain, std::move(entry), MemoryLocation(batch.slot, first_block));
+    core_.state.AddUnsealed(chain, std::move(entry), MemoryLocation(batch.slot, first_block));
   } else {
-    state_.CountUnsealed(blocks);
+    core_.state.CountUnsealed(blocks);
   }
   return Appended(batch);
 }
@@ -99,9 +99,9 @@ uint64_t ChunkStoreImpl::AppendAdopt(ChainId chain, Epoch epoch, std::string con
 }
 
 uint64_t ChunkStoreImpl::AppendVoid(ChainId chain, Version above, Epoch below) {
-  if (ChainState* state = state_.FindChain(chain)) {
+  if (ChainState* state = core_.state.FindChain(chain)) {
     above = std::max(above, state->record.committed);  // I7: nothing at or below W is ever voided
-    state_.DropPending(*state, above, below, false);
+    core_.state.DropPending(*state, above, below, false);
   }
   VersionRecord record = VersionOf(chain, above);
   record.below_epoch = below.value();
@@ -147,13 +147,28 @@ uint64_t ChunkStoreImpl::AppendEndSession(ChainId chain, const Session& session)
 }
 
 uint64_t ChunkStoreImpl::AppendDiscardChain(ChainId chain) {
-  state_.ForgetCommitted(chain);
+  core_.state.ForgetCommitted(chain);
   const uint64_t position = AppendFixed(RecordKind::kDiscardChain, IdRecord{chain.raw()});
   return damaged_chains_.erase(chain) > 0 ? AppendDamage() : position;
 }
 
 uint64_t ChunkStoreImpl::AppendDropLineage(LineageId lineage) {
   return AppendFixed(RecordKind::kDropLineage, IdRecord{lineage.value()});
+}
+
+uint64_t ChunkStoreImpl::AppendLine(const model::Line& line) {
+  SP_CHECK(line.whole() && line.Validate().ok());
+  const model::Line* known = core_.state.lines().Find(line.lineage);
+  const LineVersion have = known == nullptr ? LineVersion() : known->version;
+  if (line.version <= std::max(have, hand_over_.Appended(line.lineage))) return position_;
+  for (const std::string& body : LinePieces({line.Since(have), {}}, true)) {
+    Batch& batch = OpenLog(static_cast<uint32_t>(body.size()), 0);
+    uint8_t* at = batch.writer.Add(RecordKind::kLine, static_cast<uint32_t>(body.size()));
+    std::memcpy(at, body.data(), body.size());
+    Appended(batch);
+  }
+  hand_over_.OnAppended(line.lineage, line.version, position_);
+  return position_;
 }
 
 uint64_t ChunkStoreImpl::AppendNote(std::string key, std::string value) {
@@ -180,17 +195,18 @@ uint64_t ChunkStoreImpl::AppendNote(std::string key, std::string value) {
 }
 
 void ChunkStoreImpl::SetCommitted(ChainId chain, Version committed) {
-  state_.SetCommitted(chain, committed);
-  if (!state_.dirty().empty() && !idle_timer_.active() && failure_.ok() && !closing_) {
+  core_.state.SetCommitted(chain, committed);
+  if (!core_.state.dirty().empty() && !idle_timer_.active() && core_.ok() && !core_.closing) {
     idle_timer_.StartIn(Duration::Millis(20));
   }
-  if (denied_ || log_waits_) ScheduleBatch();
+  const bool has_work = !core_.index.backlog().empty() || core_.index.tree().has_frozen();
+  if (denied_ || core_.log_waits || has_work) core_.Wake();
 }
 
 Version ChunkStoreImpl::DurableCommitted(ChainId chain) const {
-  const auto it = state_.chains().find(chain);
-  if (it == state_.chains().end()) return Version();
-  const uint64_t durable = writers_[static_cast<size_t>(StreamId::kLog)]->durable_number();
+  const auto it = core_.state.chains().find(chain);
+  if (it == core_.state.chains().end()) return Version();
+  const uint64_t durable = core_.log().durable_number();
   return it->second.marked_in <= durable ? it->second.marked : it->second.proven;
 }
 

@@ -5,7 +5,7 @@
 // position, counted from 1 in every incarnation; OnDurable(p) says that every record up to p
 // survives power loss (group commit: a batch closes at the end of a turn). Invariants: nothing is
 // overwritten in place; a pending entry replaces nothing and is read by nobody until W passes it;
-// every read is verified against the index; the index in memory is always what recovery would
+// every read is verified against the index; the index always says what recovery would
 // build from the durable log plus what was appended since.
 //
 // Reactor thread only. Owns nothing of the device but the right to use it.
@@ -39,6 +39,22 @@ inline constexpr uint64_t kBudgetBytesDefault = uint64_t{256} << 20;
 inline constexpr uint64_t kBudgetBytesMin = uint64_t{64} << 20;
 inline constexpr uint64_t kMemoryBytesPerTib = uint64_t{24} << 20;
 
+constexpr uint64_t MemoryBytesAllowed(uint64_t budget_bytes, uint64_t device_bytes) {
+  return budget_bytes + (device_bytes >> 20) * kMemoryBytesPerTib / (uint64_t{1} << 20);
+}
+
+// Work beside I/O is counted in steps of at most 0.2 us, and waits for the next turn after so many.
+inline constexpr uint64_t kTurnSteps = 4096;
+
+// What the budget is divided into. Tests set them low, so that small disks do what large ones do.
+struct IndexLimits {
+  uint64_t memory_table_bytes = 0;
+  uint64_t backlog_rows = 0;  // above this the log waits
+  uint64_t replay_rows = 0;   // a checkpoint is due; at twice as many the log waits
+  uint64_t cache_bytes = 0;   // at most
+  uint32_t table_pages = 0;   // at most; two or more
+};
+
 // Who a disk is: in both superblocks. A disk is known by this, never by its path (design 6.5).
 struct StoreIdentity {
   ClusterUuid cluster = {};
@@ -66,8 +82,11 @@ struct StoreUsage {
   uint64_t reserved_bytes = 0;  // promised by Reserve and not yet used
   uint64_t free_bytes = 0;      // what Reserve can still grant, after cleaning
   uint64_t loan_bytes = 0;      // may be pending beyond what is usable, see Overdraw
-  uint64_t entries = 0;         // index entries, holes included: one for a run of 1 MiB
+  uint64_t entries = 0;         // of the index: a block of a layer each, holes included
   uint64_t chunks = 0;
+  uint64_t index_bytes = 0;   // on the device
+  uint64_t memory_bytes = 0;  // of index, segments and cache
+  uint64_t steps = 0;         // of all work on them so far, see kTurnSteps
   // Live blocks that could not be read when they were to be moved: they stay where they are until
   // they are healed or written over.
   uint64_t unreadable_bytes = 0;
@@ -125,6 +144,8 @@ struct LayerCounter {
   std::shared_ptr<const model::LineView> line;
   std::vector<ChainId> chains;  // whose chunks count; sorted
   ChunkIndex next;              // where to go on
+  uint32_t next_block = 0;      // in that chunk
+  bool waits = false;           // for the device: there is no use in going on at once
   bool at_end = false;
   std::map<LayerId, LayerCount> counts;
 };
@@ -162,20 +183,23 @@ class ChunkStore {
     env::Reactor& reactor;
     BufferPool& pool;
     env::LogSink& log;
-    // Checkpoint when this much log has been written since the last one, in whatever lives.
+    // Checkpoint when this much log has been written since the last one, in whatever lives; on a
+    // rotating drive a quarter of it.
     uint64_t checkpoint_log_bytes = uint64_t{1} << 30;
     // The store's memory: this much, and kMemoryBytesPerTib for each TiB of the device (4.4).
     uint64_t budget_bytes = kBudgetBytesDefault;
     // Where Open says how far it is, 0 to 100; it must be there until Open has ended.
     uint32_t* opened_percent = nullptr;
+    std::optional<IndexLimits> limits = std::nullopt;  // none: by the budget
   };
 
   // Reads the superblocks only: whose disk is it? kNotFound: not one of ours.
   static void Identify(env::Device& device, env::Reactor& reactor, BufferPool& pool,
                        absl::AnyInvocable<void(absl::StatusOr<StoreIdentity>)> done);
 
-  // Recovers and opens. Writes nothing until recovery is complete; then makes the new incarnation
-  // durable. Errors say what is wrong and what to do (another cluster, damaged, newer format).
+  // Recovers and opens; makes the new incarnation durable before it writes anything else. A disk of
+  // an older format is changed to today's, and one that was enlarged gets its new room. Errors say
+  // what is wrong and what to do (another cluster, damaged, newer format).
   static void Open(const Options& options, const ClusterUuid& cluster,
                    absl::AnyInvocable<void(absl::StatusOr<std::unique_ptr<ChunkStore>>)> done);
 
@@ -240,7 +264,7 @@ class ChunkStore {
 
   virtual void Read(ReadOp* op) = 0;
   // From the first to the last of `blocks` of which the chunk has an entry, pending ones and those
-  // of all layers included; none: an empty range.
+  // of all layers included; none: an empty range. It may be more where only the device could tell.
   virtual BlockRange Extent(const ChunkKey& chunk, BlockRange blocks) const = 0;
   // Chunks of the chain whose highest committed version is above `above`, in key order.
   virtual std::vector<ChunkSize> ChunksAbove(ChainId chain, Version above) const = 0;

@@ -14,118 +14,60 @@ constexpr Duration kIdle = Duration::Millis(20);
 
 }  // namespace
 
-ChunkStoreImpl::ChunkStoreImpl(const Options& options, std::unique_ptr<StoreCore> core,
-                               bool damaged)
-    : device_(options.device),
-      reactor_(options.reactor),
-      pool_(options.pool),
-      log_sink_(options.log),
-      checkpoint_log_bytes_(options.checkpoint_log_bytes),
-      core_(std::move(core)),
-      segments_(core_->segments),
-      state_(core_->state),
-      damaged_(damaged),
-      recovered_chains_(state_.CopyChains()),
-      writers_{},
-      reader_(device_, segments_, state_,
-              *(writers_[0] = std::make_unique<StreamWriter>(StreamId::kLog, core_->superblock,
-                                                             segments_, device_, pool_, *this)),
-              *this),
-      idle_timer_(reactor_, [this] { OnIdle(); }),
-      discards_(device_.info().can_discard),
-      clean_tried_(segments_.size(), 0),
-      hand_over_timer_(reactor_, [this] { ScheduleBatch(); }) {
-  for (int i = 1; i < kStreams; ++i) {
-    writers_[i] = std::make_unique<StreamWriter>(static_cast<StreamId>(i), core_->superblock,
-                                                 segments_, device_, pool_, *this);
-  }
-  for (int i = 0; i < kStreams; ++i) writers_[i]->Begin(core_->ends[i]);
-  const uint32_t part = segments_.segment_bytes() / kBlockBytes / 16;
-  for (const StreamId s : {StreamId::kSurvivors1, StreamId::kSurvivors2}) {
-    writer(s).set_blocks_max(std::clamp<uint32_t>(part, 32, kBatchBlocksMax));
-  }
-  const Superblock& s = core_->superblock;
-  std::copy(std::begin(s.cluster), std::end(s.cluster), identity_.cluster.begin());
-  identity_.disk = DiskId(s.disk);
-  identity_.store = StoreId(s.store);
-  identity_.incarnation = Incarnation(s.incarnation);
-  LoadDamage();
+ChunkStoreImpl::ChunkStoreImpl(const Options& options, const Superblock& superblock)
+    : core_(options, superblock, *this, *this),
+      reader_(core_),
+      scanner_(core_),
+      settler_(core_),
+      checkpointer_(core_, options.checkpoint_log_bytes),
+      reclaimer_(core_),
+      survivors_(core_),
+      cleaner_(core_, survivors_, checkpointer_, reclaimer_),
+      hand_over_(core_, reader_, checkpointer_,
+                 [this](LineageId lineage) {
+                   if (events_ != nullptr) events_->OnLine(lineage);
+                 }),
+      counting_(core_.cache),
+      idle_timer_(core_.reactor, [this] { OnIdle(); }) {
+  std::ranges::copy(superblock.cluster, identity_.cluster.begin());
+  identity_.disk = DiskId(superblock.disk);
+  identity_.store = StoreId(superblock.store);
 }
 
-ChunkStoreImpl::~ChunkStoreImpl() { reactor_.Unschedule(this); }
+ChunkStoreImpl::~ChunkStoreImpl() { core_.reactor.Unschedule(this); }
 
-Task ChunkStoreImpl::WriteSuperblocks() {
-  Superblock& s = core_->superblock;
-  ++s.generation;
-  Buffer block = pool_.Allocate(kSuperblockBytes);
-  EncodeSuperblock(s, block.span());
-  for (int copy = 0; copy < 2; ++copy) {  // never both at once (4.1)
-    SP_RETURN_CO(co_await WriteDevice(device_, SuperblockOffset(s.size_bytes, copy), block.span()));
-  }
-  co_return absl::OkStatus();
-}
-
-Task ChunkStoreImpl::Begin() {
-  Superblock& s = core_->superblock;
-  ++s.incarnation;
-  if (damaged_) s.flags |= Superblock::kDamaged;
-  identity_.incarnation = Incarnation(s.incarnation);
-  SP_RETURN_CO(co_await WriteSuperblocks());
-  // After many crashes in a row: first free what they used. The root pins what was accepted, too.
-  // Lives that all ended before their checkpoint did would make the log longer without end.
-  if (segments_.free_count() < room().cleaning_segments() ||
-      core_->replayed_log_bytes / 2 >= LogBytesForCheckpoint()) {
-    maintaining_ = true;
-    SP_RETURN_CO(co_await Checkpoint());
-    maintaining_ = false;
-  }
-  RecoveredRecord record;
-  std::copy(std::begin(core_->ends), std::end(core_->ends), record.ends);
-  OpenLog(sizeof record, 0).writer.AddFixed(RecordKind::kRecovered, record);
-  if (damaged_) AppendDamage();
-  log().Poke();
-  while (failure_.ok() && !log().idle()) co_await Progress{*this};
-  SP_RETURN_CO(failure_);
-  witnessed_ = log().durable_number();
-  if (damaged_) {  // the note says it now
-    s.flags &= static_cast<uint16_t>(~Superblock::kDamaged);
-    maintaining_ = true;
-    SP_RETURN_CO(co_await WriteSuperblocks());
-    maintaining_ = false;
-  }
-  KickMaintenance();
-  for (const auto& [lineage, line] : state_.lines().all()) {
-    LineProgress& progress = line_progress_[lineage];
-    progress.durable = progress.appended = line.version;
-    BeginHandOver(lineage);
-  }
-  KickHandOver();
-  co_return absl::OkStatus();
-}
-
-Room ChunkStoreImpl::room() const {
-  return Room::Of(segments_.size(), segments_.segment_bytes(), state_.index().bytes());
+void ChunkStoreImpl::Start(Task task) {
+  const auto watched = [](StoreCore& core, Task inner) -> Task {
+    absl::Status status = co_await inner;
+    if (!status.ok()) core.Wake();
+    co_return status;
+  };
+  tasks_.push_back(watched(core_, std::move(task)));
+  tasks_.back().Start();
 }
 
 StoreUsage ChunkStoreImpl::usage() const {
   StoreUsage usage;
-  usage.size_bytes = core_->superblock.size_bytes;
-  usage.usable_bytes = room().usable_bytes();
-  usage.loan_bytes = room().loan_bytes();
-  usage.stored_bytes = state_.stored_bytes();
+  usage.size_bytes = core_.superblock.size_bytes;
+  usage.usable_bytes = core_.room().usable_bytes();
+  usage.loan_bytes = core_.room().loan_bytes();
+  usage.stored_bytes = core_.state.stored_bytes();
   usage.reserved_bytes = reserved_bytes_;
   const uint64_t taken = usage.stored_bytes + reserved_bytes_;
   usage.free_bytes = usage.usable_bytes > taken ? usage.usable_bytes - taken : 0;
-  usage.entries = state_.index().entries();
-  usage.chunks = state_.index().chunks().size();
-  usage.unreadable_bytes = segments_.unreadable_blocks() * kBlockBytes;
+  usage.entries = core_.index.chunks().entries();
+  usage.chunks = core_.index.chunks().rows().size();
+  usage.index_bytes = core_.index_bytes();
+  usage.memory_bytes = core_.FixedMemoryBytes() + core_.cache.memory_bytes();
+  usage.steps = core_.steps();
+  usage.unreadable_bytes = core_.segments.unreadable_blocks() * kBlockBytes;
   return usage;
 }
 
 bool ChunkStoreImpl::Reserve(uint64_t bytes) {
-  const uint64_t usable = room().usable_bytes();
-  const uint64_t taken = state_.stored_bytes() + reserved_bytes_;
-  if (!failure_.ok() || taken > usable || bytes > usable - taken) {
+  const uint64_t usable = core_.room().usable_bytes();
+  const uint64_t taken = core_.state.stored_bytes() + reserved_bytes_;
+  if (!core_.ok() || taken > usable || bytes > usable - taken) {
     denied_ = true;
     return false;
   }
@@ -139,7 +81,7 @@ void ChunkStoreImpl::Unreserve(uint64_t bytes) {
   // Entries fetched in a level-out are pending, too, and took what was not promised to them; the
   // reserve that backs no credits stands for them (4.11).
   reserved_bytes_ -= std::min(reserved_bytes_, bytes);
-  if (denied_) ScheduleBatch();
+  if (denied_) core_.Wake();
 }
 
 void ChunkStoreImpl::TellRoom() {
@@ -149,49 +91,69 @@ void ChunkStoreImpl::TellRoom() {
 }
 
 void ChunkStoreImpl::OnPhase(env::Phase) {
-  log().Poke();
+  core_.log().Poke();
   reader_.Complete();
-  resuming_.swap(waiters_);
-  for (const std::coroutine_handle<> h : resuming_) h.resume();
-  resuming_.clear();
-  if (log().has_unsealed()) log().Poke();
+  core_.ResumeWaiters();
+  if (core_.log().has_unsealed()) core_.log().Poke();
+  if (checkpointer_.NeedsWake()) core_.Wake();
   TellRoom();
 }
 
+// Each leaves what those need who make room: clients the cleaner, the cleaner its checkpoint.
+uint32_t ChunkStoreImpl::SegmentsToLeave(const Batch& batch) const {
+  const Room room = core_.room();
+  if (batch.owner->stream() == StreamId::kIndex) return 0;
+  if (batch.owner != &core_.log()) return room.checkpoint_segments - 1;
+  if (batch.payload_blocks > 0) return room.kept_segments();
+  return cleaner_.busy() ? room.cleaning_segments() - 1 : room.checkpoint_segments;
+}
+
 std::optional<uint32_t> ChunkStoreImpl::TakeSegment(const Batch& batch) {
-  const bool is_log = batch.owner == &log();
-  const bool clients = is_log && batch.payload_blocks > 0;
-  const uint32_t keep = clients ? room().kept_segments() : is_log ? 1 : 0;
-  if (segments_.free_count() <= keep) {
-    if (is_log) log_waits_ = true;
-    KickMaintenance();
-    return std::nullopt;
+  const StreamId stream = batch.owner->stream();
+  std::optional<uint32_t> segment;
+  if (core_.segments.free_count() > SegmentsToLeave(batch)) segment = core_.segments.Take(stream);
+  if (segment) {
+    core_.Wake();
+  } else if (stream == StreamId::kLog) {
+    LetLogWait();
+  } else if (stream != StreamId::kIndex) {
+    core_.victims_half_moved = false;
+    if (core_.segments.emptied_count() > 0 && !checkpointer_.busy()) checkpointer_.Ask();
+  } else if (!reclaimer_.busy()) {
+    OnDeviceFailed(absl::ResourceExhaustedError(
+        "no segment is left for its index: enlarge the device, or forget the disk"));
   }
-  StreamId stream = StreamId::kLog;
-  for (int i = 0; i < kStreams; ++i) {
-    if (writers_[i].get() == batch.owner) stream = static_cast<StreamId>(i);
-  }
-  const std::optional<uint32_t> segment = segments_.Take(stream);
-  if (segment && stream == StreamId::kIndex) new_index_segments_.push_back(*segment);
-  if (NeedsMaintenance()) KickMaintenance();
+  cleaner_.Kick();
   return segment;
 }
 
+bool ChunkStoreImpl::MaySeal(const Batch& batch) {
+  if (batch.owner != &core_.log() || (!checkpointer_.HoldsLog() && !settler_.HoldsLog()))
+    return true;
+  LetLogWait();
+  return false;
+}
+
+void ChunkStoreImpl::LetLogWait() {
+  if (!std::exchange(core_.log_waits, true)) core_.Wake();
+}
+
 void ChunkStoreImpl::BeforeSeal(Batch& batch) {
-  if (batch.owner != &log()) return;
-  std::vector<ChainState*>& dirty = state_.dirty();
+  if (batch.owner != &core_.log()) return;
+  std::vector<ChainState*>& dirty = core_.state.dirty();
   while (!dirty.empty()) {  // W travels with later records (5.3d)
     ChainState& chain = *dirty.back();
     if (chain.applied > chain.written) {
-      if (!batch.writer.HasRoom(DescriptorWriter::RecordBytes(sizeof(VersionRecord)))) return;
+      if (!batch.HasRoom(DescriptorWriter::RecordBytes(sizeof(VersionRecord)), 0, kBatchBlocksMax))
+        return;
       VersionRecord record;
       record.chain = chain.record.chain.raw();
       record.version = chain.applied.raw();
       batch.writer.AddFixed(RecordKind::kCommitted, record);
       chain.written = chain.applied;
-      if (chain.marked_in <= log().durable_number()) {
+      if (chain.marked_in <= core_.log().durable_number()) {
         chain.proven = std::exchange(chain.marked, chain.applied);
-        chain.marked_in = log().last_sealed().number + 1;
+        chain.marked_in = core_.log().last_sealed().number + 1;
       }
     }
     chain.listed_dirty = false;
@@ -200,147 +162,115 @@ void ChunkStoreImpl::BeforeSeal(Batch& batch) {
 }
 
 uint64_t ChunkStoreImpl::TakeSequences(uint32_t count) {
-  const uint64_t first = core_->next_sequence;
-  core_->next_sequence += count;
+  const uint64_t first = core_.next_sequence;
+  core_.next_sequence += count;
   return first;
 }
 
 void ChunkStoreImpl::OnSealed(Batch& batch) {
-  if (batch.owner == &log()) ApplyBatch(batch);
+  if (batch.owner == &core_.log()) {
+    core_.log_waits = false;
+    ApplyBatch(batch);
+  } else if (batch.owner->stream() != StreamId::kIndex) {
+    survivors_.OnSealed(batch);
+  } else if (batch.payload_blocks == 0) {
+    core_.HoldForContents(batch.owner->segment());
+  }
 }
 
-// The same function as in replay; survivors take effect when they are durable.
+// By the same function as in replay.
 void ChunkStoreImpl::ApplyBatch(const Batch& batch) {
-  const std::span<const uint8_t> descriptor =
-      batch.memory.span().subspan(StreamWriter::kHeaderRoom, batch.header.descriptor_bytes);
-  RecordReader reader(descriptor, batch.header);
+  checkpointer_.logged().Add(batch.header);
+  RecordReader reader(batch.descriptor(), batch.header);
   Record record;
   uint32_t block = 0;
   while (reader.Next(&record)) {
-    state_.Apply(record, batch.payload_location + uint64_t{block} * kUnitsPerBlock,
-                 MemoryLocation(batch.slot, block), false);
+    core_.state.Apply(record, batch.payload_location + uint64_t{block} * kUnitsPerBlock,
+                      MemoryLocation(batch.slot, block), false);
     block += record.payload_blocks;
+    checkpointer_.logged().Add(record);
   }
   SP_CHECK(reader.status().ok());
 }
 
 void ChunkStoreImpl::OnBatchDurable(Batch& batch) {
-  if (!waiters_.empty()) ScheduleBatch();
-  if (batch.owner != &log()) {
-    if (batch.owner != &writer(StreamId::kIndex)) ApplyBatch(batch);
-    if (batch.owner->has_unsealed()) batch.owner->Poke();
+  core_.Wake();
+  if (batch.owner != &core_.log()) {
+    if (batch.owner->stream() != StreamId::kIndex) survivors_.OnDurable(batch);
     return;
   }
   if (batch.forced) witnessed_ = batch.header.number;
   if (!idle_timer_.active()) idle_timer_.StartIn(kIdle);
-  if (log().has_unsealed() || denied_) ScheduleBatch();
   if (batch.last_position == 0) return;
   if (events_ != nullptr) events_->OnDurable(batch.last_position);
-  FindDurableLines(batch.last_position);
+  hand_over_.OnDurable(batch.last_position);
 }
 
 // The log has fallen idle: the newest data gets its witness (S4), and W its record.
 void ChunkStoreImpl::OnIdle() {
-  if (!failure_.ok() || closing_) return;
-  if (!log().idle()) {
+  if (!core_.ok() || core_.closing) return;
+  if (!core_.log().idle()) {
     idle_timer_.StartIn(kIdle);
     return;
   }
-  if (witnessed_ < log().durable_number() || !state_.dirty().empty()) AppendWitness();
-  if (NeedsMaintenance()) KickMaintenance();
+  if (witnessed_ < core_.log().durable_number() || !core_.state.dirty().empty()) AppendWitness();
+  cleaner_.Kick();
 }
 
 void ChunkStoreImpl::AppendWitness() {
-  log().OpenFor(0, 0).forced = true;
-  ScheduleBatch();
+  core_.log().OpenFor(0, 0).forced = true;
+  core_.Wake();
 }
 
 void ChunkStoreImpl::OnDeviceFailed(const absl::Status& status) {
-  if (!failure_.ok()) return;
-  failure_ = absl::Status(status.code(), "disk " + std::to_string(identity_.disk.value()) +
-                                             " failed: " + std::string(status.message()));
-  for (const auto& w : writers_) w->Fail();
-  reader_.Fail(failure_);
+  core_.Wake();
+  if (!core_.ok()) return;
+  core_.failure = absl::Status(status.code(), "disk " + std::to_string(identity_.disk.value()) +
+                                                  " failed: " + std::string(status.message()));
+  for (int i = 0; i < kStreams; ++i) core_.writer(static_cast<StreamId>(i)).Fail();
   idle_timer_.Stop();
-  hand_over_timer_.Stop();
-  log_sink_.Log(env::LogLevel::kError, "chunkstore", failure_.ToString());
-  ScheduleBatch();
-  if (events_ != nullptr) events_->OnFailed(failure_);
+  core_.Log(env::LogLevel::kError, "failed: " + status.ToString());
+  if (events_ != nullptr) events_->OnFailed(core_.failure);
 }
 
 std::optional<std::string> ChunkStoreImpl::Note(const std::string& key) const {
-  const auto it = state_.notes().find(key);
-  if (it == state_.notes().end()) return std::nullopt;
+  const auto it = core_.state.notes().find(key);
+  if (it == core_.state.notes().end()) return std::nullopt;
   return it->second;
 }
 
-BlockRange ChunkStoreImpl::Extent(const ChunkKey& key, BlockRange blocks) const {
-  const Index::Chunk* chunk = state_.index().Find(key);
-  if (chunk == nullptr) return {};
-  BlockRange extent = chunk->Extent(blocks);
-  const ChainState* chain = chunk->pending == 0 ? nullptr : state_.FindChain(chunk->chain);
-  if (chain == nullptr) return extent;
-  for (const auto& pending : chain->pending) {
-    const Place& place = pending.entry.place;
-    const bool here = place.lineage == key.lineage && place.chunk == key.chunk;
-    if (!here || pending.entry.kind == EntryKind::kEmpty || !place.blocks.Overlaps(blocks))
-      continue;
-    const BlockRange all = extent.count == 0 ? place.blocks : extent;
-    const uint32_t first = std::max(std::min(all.first, place.blocks.first), blocks.first);
-    const uint32_t end = std::min(std::max(all.end(), place.blocks.end()), blocks.end());
-    extent = {first, end - first};
-  }
-  return extent;
-}
-
-std::vector<ChunkSize> ChunkStoreImpl::ChunksAbove(ChainId chain, Version above) const {
-  std::vector<ChunkSize> chunks;
-  for (const ChunkKey& key : state_.index().ChunksOf(chain)) {
-    const Index::Chunk* chunk = state_.index().Find(key);
-    if (chunk->highest <= above) continue;
-    uint64_t blocks = 0;
-    for (const Index::Pages& pages : chunk->runs) {
-      for (const Index::Page& page : pages) blocks += page.uniform_hole ? 0 : page.count();
-    }
-    chunks.push_back({key, blocks * kBlockBytes});
-  }
-  return chunks;
-}
-
-void ChunkStoreImpl::StartTask(Task task) {
-  tasks_.remove_if([](const Task& t) { return t.done(); });
-  tasks_.push_back(std::move(task));
-  tasks_.back().Start();
-}
-
 void ChunkStoreImpl::Close(absl::AnyInvocable<void(absl::Status)> done) {
-  closing_ = true;
+  core_.closing = true;
   idle_timer_.Stop();
-  hand_over_timer_.Stop();
-  StartTask(RunClose(std::move(done)));
-  ScheduleBatch();
+  Start(RunClose(std::move(done)));
+  core_.Wake();
+}
+
+bool ChunkStoreImpl::PartsAreBusy() {
+  return cleaner_.busy() || checkpointer_.busy() || reclaimer_.busy() || settler_.busy() ||
+         hand_over_.busy();
 }
 
 Task ChunkStoreImpl::RunClose(absl::AnyInvocable<void(absl::Status)> done) {
-  co_await Progress{*this};
+  co_await core_.Progress();
   absl::Status status;
-  while (failure_.ok() && status.ok() && (maintaining_ || !log().idle())) {
-    KickMaintenance();
-    if (log_waits_ && !maintaining_ && log().under_way() == 0) {
+  while (core_.ok() && status.ok() && (PartsAreBusy() || !core_.log().idle())) {
+    cleaner_.Kick();
+    if (core_.log_waits && !PartsAreBusy() && core_.log().under_way() == 0) {
       status = absl::ResourceExhaustedError("disk " + std::to_string(identity_.disk.value()) +
                                             " is full: what it was given last is not on it");
     } else {
-      co_await Progress{*this};
+      co_await core_.Progress();
     }
   }
-  if (!failure_.ok()) status = failure_;
-  if (status.ok()) status = co_await Checkpoint();
+  if (!core_.ok()) status = core_.failure;
+  if (status.ok()) status = co_await checkpointer_.AskAndWait();
   if (status.ok()) {
     AppendWitness();
-    while (failure_.ok() && !log().idle()) co_await Progress{*this};
-    status = failure_;
+    while (core_.ok() && (!core_.log().idle() || PartsAreBusy())) co_await core_.Progress();
+    status = core_.failure;
   }
-  while (!reader_.idle()) co_await Progress{*this};
+  while (!reader_.idle() || !core_.page_reader.idle()) co_await core_.Progress();
   done(status);
   co_return status;
 }

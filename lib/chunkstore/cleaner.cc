@@ -1,144 +1,151 @@
-// Cleaning: live blocks of the worst segments move to survivor streams, then a checkpoint lets the
-// emptied segments go (design 4.9, 4.10).
+#include "lib/chunkstore/cleaner.h"
+
 #include <algorithm>
 #include <cmath>
-#include <string>
+#include <functional>
 #include <utility>
 
-#include "lib/base/check.h"
-#include "lib/chunkstore/chunk_store_impl.h"
+#include "absl/strings/str_cat.h"
 
 namespace storpool::chunkstore {
 namespace {
 
 // A victim must free at least this part of itself.
 constexpr uint32_t kLeastGain = 24;
+// One walk over so many segments gives one victim more.
+constexpr uint32_t kSegmentsPerVictim = 2048;
+constexpr uint32_t kRoundsWithoutGainMax = 8;
 
 }  // namespace
 
-bool ChunkStoreImpl::NeedsSpace() const { return segments_.free_count() < room().low_segments(); }
-
-// Writing the whole index costs: not before the log has grown by four times its size.
-uint64_t ChunkStoreImpl::LogBytesForCheckpoint() const {
-  return std::max(checkpoint_log_bytes_, 4 * state_.index().bytes());
+bool Cleaner::NeedsSpace() const {
+  return core_.ok() && !core_.stopping() &&
+         core_.segments.free_count() < core_.room().low_segments();
 }
 
-bool ChunkStoreImpl::NeedsMaintenance() const {
-  const uint64_t own_bytes = writers_[0]->bytes_written() - checkpointed_log_bytes_;
-  return NeedsSpace() || core_->replayed_log_bytes + own_bytes >= LogBytesForCheckpoint();
+void Cleaner::Kick() {
+  if (kicked_ || gave_up_at_ == core_.segments.changes() || !NeedsSpace()) return;
+  kicked_ = true;
+  core_.Wake();
 }
 
-// Not when it has given up and nothing has changed since: it would only do the same again, for
-// ever.
-bool ChunkStoreImpl::MaintenanceMayHelp() const {
-  return failure_.ok() && NeedsMaintenance() && gave_up_at_ != segments_.changes();
-}
-
-void ChunkStoreImpl::KickMaintenance() {
-  // A log that waits for a segment cannot be closed without it.
-  if (maintaining_ || (closing_ && !log_waits_) || !MaintenanceMayHelp()) return;
-  maintaining_ = true;
-  maintenance_ = Maintain();
-  maintenance_.Start();
-}
-
-Task ChunkStoreImpl::Maintain() {
-  ScheduleBatch();
-  co_await Progress{*this};  // not from within the call that needed it
-  uint32_t without_gain = 0;
-  while (failure_.ok() && (!closing_ || log_waits_) && NeedsMaintenance() && without_gain < 8) {
-    const uint32_t before = segments_.free_count();
-    if (NeedsSpace()) {
-      if (!ChooseVictim() && segments_.CountEmptied() == 0) break;
-      SP_RETURN_CO(co_await MakeSpace());
-    }
-    SP_RETURN_CO(co_await Checkpoint());
-    if (segments_.free_count() > before) {
-      without_gain = 0;
-    } else {
-      ++without_gain;
-    }
+Task Cleaner::Run() {
+  while (core_.ok()) {
+    co_await core_.Progress();
+    if (!kicked_) continue;
+    SP_RETURN_CO(co_await Rounds());
+    kicked_ = false;
+    gave_up_at_.reset();
+    if (NeedsSpace()) gave_up_at_ = core_.segments.changes();
+    core_.Wake();
   }
-  maintaining_ = false;
-  gave_up_at_.reset();
-  if (NeedsSpace()) gave_up_at_ = segments_.changes();
-  ScheduleBatch();
-  co_return absl::OkStatus();
+  co_return core_.failure;
+}
+
+Task Cleaner::Rounds() {
+  const SegmentTable& segments = core_.segments;
+  for (uint32_t without_gain = 0; NeedsSpace() && without_gain < kRoundsWithoutGainMax;) {
+    const uint32_t before = segments.free_count();
+    SP_RETURN_CO(co_await MakeSpace());
+    if (tried_.empty() && segments.emptied_count() == 0 && !segments.SparseIndexSegment()) break;
+    SP_RETURN_CO(co_await checkpointer_.AskAndWait());
+    while (reclaimer_.busy() && NeedsSpace()) co_await core_.Progress();
+    without_gain = segments.free_count() > before ? 0 : without_gain + 1;
+  }
+  co_return core_.failure;
 }
 
 // Cleans as much as the free segments allow, leaving enough for the checkpoint that frees them.
-Task ChunkStoreImpl::MakeSpace() {
-  const Room r = room();
-  const uint32_t wanted = r.enough_segments();
-  std::vector<uint32_t> victims;
-  while (failure_.ok()) {
+Task Cleaner::MakeSpace() {
+  const SegmentTable& segments = core_.segments;
+  const Room room = core_.room();
+  chosen_.clear();
+  tried_.clear();
+  const uint64_t retired = core_.index.patches_retired();
+  while (core_.ok() && !core_.stopping()) {
     // What is still on its way from a victim counts as moved.
-    const auto moving = std::count_if(victims.begin(), victims.end(),
-                                      [this](uint32_t v) { return segments_[v].live_blocks > 0; });
-    const auto emptied = segments_.CountEmptied() + static_cast<uint32_t>(moving);
-    if (segments_.free_count() + emptied >= wanted) break;
-    if (segments_.free_count() < r.cleaning_segments()) break;  // the checkpoint frees some
-    const std::optional<uint32_t> victim = ChooseVictim();
-    if (!victim) break;
-    victims.push_back(*victim);
-    clean_tried_[*victim] = checkpoints_begun_ + 1;
-    SP_RETURN_CO(co_await Clean(*victim));
-  }
-  for (const StreamId s : {StreamId::kSurvivors1, StreamId::kSurvivors2}) {
-    while (failure_.ok() && !writer(s).idle()) {
-      writer(s).Poke();
-      co_await Progress{*this};
+    const auto moving = std::ranges::count_if(tried_, [&](const auto& tried) {
+      return segments[tried.first].sequence == tried.second && segments.LiveBlocks(tried.first) > 0;
+    });
+    if (segments.free_count() + segments.emptied_count() + moving >= room.enough_segments()) break;
+    if (!HasRoomForVictim(room)) break;  // the checkpoint frees some
+    if (chosen_.empty()) {
+      SP_RETURN_CO(co_await ChooseVictims());
+      if (chosen_.empty()) break;
+      continue;
     }
+    const uint32_t victim = chosen_.back();
+    chosen_.pop_back();
+    if (!MayClean(victim)) continue;
+    // A root between two victims' begin and end would keep both them and their copies: after a
+    // crash there would be less room than before.
+    if (segments.free_count() < room.kept_segments()) core_.victims_half_moved = true;
+    tried_[victim] = segments[victim].sequence;
+    SP_RETURN_CO(co_await survivors_.MoveOut(victim));
   }
-  SP_RETURN_CO(failure_);
-  for (const uint32_t victim : victims) SetAside(victim);
+  SP_RETURN_CO(co_await survivors_.Drain());
+  core_.victims_half_moved = false;
+  // What a sweep has handed over meanwhile was not found again, and what it will free not at all.
+  if (retired != core_.index.patches_retired() || !core_.index.chunks().dropped().empty()) {
+    co_return absl::OkStatus();
+  }
+  for (const auto& [victim, sequence] : tried_) {
+    if (segments[victim].sequence == sequence) SetAside(victim);
+  }
   co_return absl::OkStatus();
+}
+
+// Crashes leave segments half used, and may leave fewer free ones than the cleaner ever would. Then
+// it goes on by one victim a round, which takes one segment at most and gives one back.
+bool Cleaner::HasRoomForVictim(const Room& room) const {
+  const bool is_only_hope = tried_.empty() && core_.segments.emptied_count() == 0;
+  return core_.segments.free_count() >=
+         (is_only_hope ? room.checkpoint_segments : room.cleaning_segments());
+}
+
+bool Cleaner::MayClean(uint32_t segment) const {
+  const SegmentTable::Segment& s = core_.segments[segment];
+  const uint32_t blocks = core_.segments.segment_blocks();
+  const uint32_t live = core_.segments.LiveBlocks(segment);
+  return s.state == SegmentTable::State::kClosed && s.stream != StreamId::kIndex && live > 0 &&
+         live + blocks / kLeastGain < blocks && s.unreadable_blocks == 0;
 }
 
 // The highest (1 - u) age^0.7 / (1 + u), age in segments opened since; when room is short simply
 // the emptiest.
-std::optional<uint32_t> ChunkStoreImpl::ChooseVictim() const {
-  const bool short_of_room = segments_.free_count() <= room().kept_segments();
-  const uint64_t blocks = segments_.segment_bytes() / kBlockBytes;
-  std::optional<uint32_t> best;
-  double best_score = -1;
-  for (uint32_t i = 0; i < segments_.size(); ++i) {
-    const SegmentTable::Segment& s = segments_[i];
-    if (s.state != SegmentTable::State::kClosed || s.stream == StreamId::kIndex ||
-        s.live_blocks == 0 || s.live_blocks + blocks / kLeastGain >= blocks ||
-        s.unreadable_blocks > 0 || clean_tried_[i] == checkpoints_begun_ + 1) {
-      continue;
+Task Cleaner::ChooseVictims() {
+  const SegmentTable& segments = core_.segments;
+  const bool short_of_room = segments.free_count() <= core_.room().kept_segments();
+  const size_t count = 1 + segments.size() / kSegmentsPerVictim;
+  std::vector<std::pair<float, uint32_t>> best;  // a heap, the worst of them on top
+  for (uint32_t i = 0; i < segments.size(); ++i) {
+    if (i % 256 == 255) co_await core_.Pace(64);
+    if (!MayClean(i)) continue;
+    const float u =
+        static_cast<float>(segments.LiveBlocks(i)) / static_cast<float>(segments.segment_blocks());
+    const auto age = static_cast<float>(segments.last_sequence() - segments[i].sequence + 1);
+    const float score = short_of_room ? 1 - u : (1 - u) * std::pow(age, 0.7F) / (1 + u);
+    if ((best.size() == count && score <= best.front().first) || tried_.contains(i)) continue;
+    if (best.size() == count) {
+      std::ranges::pop_heap(best, std::greater());
+      best.pop_back();
     }
-    const double u = static_cast<double>(s.live_blocks) / static_cast<double>(blocks);
-    const auto age = static_cast<double>(segments_.last_sequence() - s.sequence + 1);
-    const double score = short_of_room ? 1 - u : (1 - u) * std::pow(age, 0.7) / (1 + u);
-    if (score > best_score) {
-      best_score = score;
-      best = i;
-    }
+    best.emplace_back(score, i);
+    std::ranges::push_heap(best, std::greater());
   }
-  return best;
+  std::ranges::sort(best);
+  for (const auto& [score, segment] : best) chosen_.push_back(segment);
+  co_return core_.failure;
 }
 
-// What has come through the gate is discarded before it is used again (4.10), where the device says
-// that this is worth it. A device that cannot after all only loses that.
-Task ChunkStoreImpl::FreeSegments() {
-  const std::vector<uint32_t> released = segments_.ReleaseWhatMay();
-  for (const uint32_t segment : released) {
-    if (discards_) {
-      const absl::Status status =
-          co_await DiscardDevice(device_, segments_.OffsetOf(segment), segments_.segment_bytes());
-      if (!status.ok()) {
-        discards_ = false;
-        log_sink_.Log(env::LogLevel::kWarning, "chunkstore",
-                      "disk " + std::to_string(identity_.disk.value()) +
-                          ": freed space is discarded no more: " + std::string(status.message()));
-      }
-    }
-    segments_.Free(segment);
-    if (std::exchange(log_waits_, false) || denied_) ScheduleBatch();
-  }
-  co_return absl::OkStatus();
+// After the survivors are durable: what is still indexed in a victim cannot be read.
+void Cleaner::SetAside(uint32_t victim) {
+  SegmentTable& segments = core_.segments;
+  if (!segments.SetAside(victim)) return;
+  core_.Log(
+      env::LogLevel::kError,
+      absl::StrCat(segments[victim].unreadable_blocks, " blocks in segment ", victim,
+                   " cannot be read; they are not moved until they are healed or written over"));
 }
 
 }  // namespace storpool::chunkstore

@@ -4,7 +4,6 @@
 #include <deque>
 #include <set>
 
-#include "lib/chunkstore/format/superblock.h"
 #include "lib/chunkstore/testing/store_fixture.h"
 
 namespace storpool::chunkstore {
@@ -155,16 +154,11 @@ class CleaningCrashTest : public testing::Test {
     }
     disk_.set_latency(nullptr);
     RecordProperty("deaths", static_cast<int>(deaths_));
-    RecordProperty("added", static_cast<int>(added_));
   }
   // What stands on the disk when an operation has begun, and none has ended since.
   void DieHere(const env::MemoryDisk& now, const Ledger& told, uint64_t durable, uint64_t number) {
     SCOPED_TRACE("died at operation " + std::to_string(number));
     ++deaths_;
-    std::vector<uint8_t> block(kSuperblockBytes);
-    Superblock superblock;
-    now.Read(SuperblockOffset(kDiskBytes, 1), block);
-    if (DecodeSuperblock(block, &superblock).ok()) added_ += superblock.root.state_batch > 0;
     BufferPool pool;
     Random random(number);
     env::MemoryDisk disk = now;
@@ -173,17 +167,17 @@ class CleaningCrashTest : public testing::Test {
     if (number % 3 != 0) disk.PowerCut(random);
     if (number % 2 == 0) {
       {
-        StoreLife life(&disk, pool, checkpoint_log_bytes_);
+        StoreLife life(&disk, pool);
         disk.CutPowerAt(disk.operations() + 1 + random.Below(60));
-        (void)life.Open();
+        (void)life.Open(limits_);
         died_in_recovery_ += disk.power_lost();
       }
       disk.PowerCut(random);
     }
     Ledger ledger = told;
     {
-      StoreLife life(&disk, pool, checkpoint_log_bytes_);
-      const absl::Status opened = life.Open();
+      StoreLife life(&disk, pool);
+      const absl::Status opened = life.Open(limits_);
       ASSERT_TRUE(opened.ok()) << opened;
       EXPECT_FALSE(life.store().damaged());
       ledger.Survived(life, durable);
@@ -199,23 +193,22 @@ class CleaningCrashTest : public testing::Test {
       durable = life.durable();
     }
     disk.PowerCut(random);
-    StoreLife life(&disk, pool, checkpoint_log_bytes_);
-    ASSERT_TRUE(life.Open().ok());
+    StoreLife life(&disk, pool);
+    ASSERT_TRUE(life.Open(limits_).ok());
     ledger.Survived(life, durable);
     if (number % 4 == 1) ledger.Verify(life);
   }
 
   BufferPool pool_;
   env::MemoryDisk disk_;
-  uint64_t checkpoint_log_bytes_ = 1 << 30;
   uint64_t deaths_ = 0;
   uint64_t died_in_recovery_ = 0;
-  uint64_t added_ = 0;  // deaths with an index that several checkpoints have written
+  std::optional<IndexLimits> limits_;
 };
 
 TEST_F(CleaningCrashTest, AtEveryDeviceOperation) {
   StoreLife life(&disk_, pool_);
-  ASSERT_TRUE(life.Open().ok());
+  ASSERT_TRUE(life.Open(limits_).ok());
   const uint64_t usable = life.store().usage().usable_bytes;
   Ledger ledger(static_cast<uint32_t>(usable / kBlockBytes / 100 * 96), 1);
   ledger.Fill(life);
@@ -231,17 +224,20 @@ TEST_F(CleaningCrashTest, AtEveryDeviceOperation) {
   EXPECT_GT(life.device().counters().discards, 0u);
 }
 
-// Writes that change little of the index: checkpoints add to it, and write it anew now and then.
-TEST_F(CleaningCrashTest, WhileCheckpointsAddToTheIndex) {
-  checkpoint_log_bytes_ = 64 << 10;
-  StoreLife life(&disk_, pool_, checkpoint_log_bytes_);
-  ASSERT_TRUE(life.Open().ok());
-  Ledger ledger(5120, 2);
+// The cleaner asks an index that is on the device, and has to wait for it.
+TEST_F(CleaningCrashTest, WhileRunsAreWrittenAndMerged) {
+  limits_ = kTinyLimits;
+  StoreLife life(&disk_, pool_);
+  ASSERT_TRUE(life.Open(limits_).ok());
+  Ledger ledger(3072, 2);
   ledger.Fill(life);
-  ledger.set_written(400);
-  WorkAndDie(life, ledger, 200);
-  EXPECT_GT(added_, deaths_ / 4);
-  EXPECT_LT(added_, deaths_);
+  while (life.device().counters().discards == 0) {
+    ledger.Step(life);
+    life.Run();
+    ledger.Commit(life, 4);
+  }
+  WorkAndDie(life, ledger, 250);
+  EXPECT_GT(died_in_recovery_, deaths_ / 4);
 }
 
 }  // namespace

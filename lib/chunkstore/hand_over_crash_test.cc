@@ -38,6 +38,7 @@ Outcome RunOnce(const env::MemoryDisk& start, uint64_t seed, uint64_t cut_at) {
   SCOPED_TRACE("seed " + std::to_string(seed) + ", power cut at " + std::to_string(cut_at));
   BufferPool pool;
   env::MemoryDisk disk = start;
+  const auto limits = seed % 2 == 0 ? std::optional(kTinyLimits) : std::nullopt;
   LineModel model(seed);
   Random cuts(seed * 1000003 + cut_at);
   Outcome outcome;
@@ -46,7 +47,7 @@ Outcome RunOnce(const env::MemoryDisk& start, uint64_t seed, uint64_t cut_at) {
     StoreLife life(&disk, pool, kCheckpointLogBytes);
     if (cut_at != 0) disk.CutPowerAt(disk.operations() + cut_at);
     const uint64_t before = disk.operations();
-    if (life.Open().ok()) Work(life, model);
+    if (life.Open(limits).ok()) Work(life, model);
     outcome.operations = disk.operations() - before;
     outcome.cut = disk.power_lost();
     reported = life.durable();
@@ -54,7 +55,7 @@ Outcome RunOnce(const env::MemoryDisk& start, uint64_t seed, uint64_t cut_at) {
   disk.PowerCut(cuts);
   for (int again = 0; again < 3; ++again) {
     StoreLife life(&disk, pool, kCheckpointLogBytes);
-    const absl::Status opened = life.Open();
+    const absl::Status opened = life.Open(limits);
     EXPECT_TRUE(opened.ok()) << opened;
     if (!life.open()) break;
     EXPECT_FALSE(life.store().damaged());

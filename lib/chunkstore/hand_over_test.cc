@@ -1,7 +1,7 @@
 // Layers that are merged or freed: whose their entries are before, while and after the store hands
 // them over (design 4.7, 4.8). Names in capitals are those of the rules whose absence the model
 // checker was shown to notice.
-#include "lib/chunkstore/format/format.h"
+#include "lib/chunkstore/format/patch.h"
 #include "lib/chunkstore/testing/line_model.h"
 
 namespace storpool::chunkstore {
@@ -84,20 +84,7 @@ class HandOverTest : public testing::Test {
     return read[0].version.sequence();
   }
   KeptLine Kept() { return store().LineOf(kKey.lineage); }
-  std::vector<Entry> Scan() { return ScanFrom(*life_, kKey); }
-  static std::vector<Entry> ScanFrom(StoreLife& life, ChunkKey key) {
-    struct One : ScanOp {
-      void OnDone(const absl::Status& s) override { EXPECT_TRUE(s.ok()) << s; }
-    } op;
-    op.chunk = key;
-    std::vector<Entry> all;
-    while (!op.at_end) {
-      life.store().Scan(&op);
-      life.Run();
-      std::move(op.entries.begin(), op.entries.end(), std::back_inserter(all));
-    }
-    return all;
-  }
+  std::vector<Entry> Scan() { return ScanChunk(*life_, kKey); }
 
   BufferPool pool_;
   env::MemoryDisk disk_;
@@ -152,15 +139,15 @@ TEST_F(HandOverTest, ChunksOfWhichNothingIsLeftGoWithTheirLayer) {
   EXPECT_EQ(store().usage().entries, kChunks / 50);
 }
 
-TEST_F(HandOverTest, ATrimmedRunStaysOneEntry) {
+TEST_F(HandOverTest, ATrimmedStripIsHandedOverAroundNewerData) {
   Keep(kBoth);
-  Append(1, {0, kRunBlocks}, EntryKind::kHole);
-  Append(1, {kRunBlocks, kRunBlocks}, EntryKind::kHole);
-  const uint32_t newer = Append(2, {kRunBlocks, 1});
+  Append(1, {0, kStripBlocks}, EntryKind::kHole);
+  Append(1, {kStripBlocks, kStripBlocks}, EntryKind::kHole);
+  const uint32_t newer = Append(2, {kStripBlocks, 1});
   Keep(kMerged);
   EXPECT_EQ(Got(2, 0), 0);
-  EXPECT_EQ(Got(2, kRunBlocks), newer);
-  EXPECT_EQ(store().usage().entries, 1 + kRunBlocks);
+  EXPECT_EQ(Got(2, kStripBlocks), newer);
+  EXPECT_EQ(store().usage().entries, 2 * kStripBlocks);
 }
 
 TEST_F(HandOverTest, WhatLiesAtOrBeyondTheCutOfTheChildIsFreed) {
@@ -257,7 +244,7 @@ TEST_F(HandOverTest, AScanAcrossAHandOverPassesNothingBy) {
   for (uint32_t b = 0; b < 256; ++b) EXPECT_EQ(got[b], read[b].version) << b;
 }
 
-// A page of a layer that was handed over stands in an older part of the index; then the line
+// A patch of a layer that was handed over stands in an older run; then the line
 // forgets the layer.
 TEST_F(HandOverTest, PagesOfOlderCheckpointsDoNotComeBack) {
   life_ = nullptr;
@@ -323,7 +310,7 @@ TEST_F(HandOverTest, TheCleanerFindsWhatWasHandedOver) {
 
 // The deletion of a snapshot goes on beside requests, a bounded piece a turn.
 TEST_F(HandOverTest, RequestsAreAnsweredMeanwhile) {
-  constexpr uint32_t kChunks = 400;
+  constexpr uint32_t kChunks = 4000;
   model::Line both = kBoth, merged = kMerged;
   for (model::Line* line : {&both, &merged}) {
     for (model::Layer& layer : line->layers) layer.size_bytes = layer.cut_bytes = kVolumeBytesMax;

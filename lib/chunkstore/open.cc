@@ -8,6 +8,34 @@
 namespace storpool::chunkstore {
 namespace {
 
+// Reads both copies; the newer valid one. kNotFound: none is ours.
+Task ReadSuperblocks(env::Device& device, BufferPool& pool, Superblock* superblock) {
+  const uint64_t size = device.info().size_bytes;
+  if (size < 2 * kAreaBytes + 4096) co_return absl::NotFoundError("too small for a chunk store");
+  Buffer block = pool.Allocate(kSuperblockBytes);
+  absl::Status problem =
+      absl::NotFoundError("it is no disk of a cluster: 'disk init' makes it one");
+  bool found = false;
+  uint64_t end = size;
+  for (int copy = 0; copy < 2; ++copy) {
+    const uint64_t offset = SuperblockOffset(end, copy);
+    absl::Status status = co_await ReadDevice(device, offset, block.span());
+    if (!status.ok() && !absl::IsDataLoss(status)) co_return status;
+    Superblock candidate;
+    if (status.ok()) status = DecodeSuperblock(block.span(), &candidate);
+    if (!status.ok()) {
+      if (absl::IsFailedPrecondition(status)) co_return status;  // whatever the other copy says
+      if (!absl::IsNotFound(status)) problem = status;
+      continue;
+    }
+    // The end area lies where the store's size says, also on a device that has grown.
+    if (copy == 0 && candidate.size_bytes <= size) end = candidate.size_bytes;
+    if (!found || candidate.generation > superblock->generation) *superblock = candidate;
+    found = true;
+  }
+  co_return found ? absl::OkStatus() : problem;
+}
+
 Task RunFormat(env::Device& device, BufferPool& pool, FormatOptions options) {
   Superblock old;
   const absl::Status there = co_await ReadSuperblocks(device, pool, &old);
@@ -67,19 +95,15 @@ Task RunOpen(const ChunkStore::Options& options, const ClusterUuid& cluster,
         " belongs to another cluster: return it there, or initialise it for this one");
   }
   SP_RETURN_CO(CheckGeometry(s, options.device.info()));
-  auto core = std::make_unique<StoreCore>(s, options.pool);
-  bool damaged = false;
-  {
-    Recovery recovery(options.device, options.pool, *core);
-    SP_RETURN_CO(co_await recovery.Run());
-    // What a killed process had under way may stand in the drive's cache only: from here on we
-    // rely on it (5.3a).
-    SP_RETURN_CO(co_await FlushDevice(options.device));
-    // Found now, or by a recovery that was cut off before its note was durable.
-    damaged = recovery.damaged() || (s.flags & Superblock::kDamaged) != 0;
+  if (options.budget_bytes < kBudgetBytesMin) {
+    co_return absl::InvalidArgumentError(
+        "a budget of " + std::to_string(options.budget_bytes) + " bytes of memory is too small " +
+        "for a disk: give it at least " + std::to_string(kBudgetBytesMin >> 20) + " MiB");
   }
-  *store = std::make_unique<ChunkStoreImpl>(options, std::move(core), damaged);
-  co_return co_await (*store)->Begin();
+  *store = std::make_unique<ChunkStoreImpl>(options, s);
+  const absl::Status opened = co_await (*store)->Open(options.opened_percent);
+  if (opened.ok()) co_return opened;
+  co_return co_await (*store)->Abandon(opened);
 }
 
 Detached StartOpen(ChunkStore::Options options, ClusterUuid cluster,

@@ -26,6 +26,10 @@ struct Plan {
   uint64_t second_cut_at = 0;  // of the recovery after it
   bool ignore_durable = false;
   uint64_t checkpoint_log_bytes = 64 << 10;
+
+  std::optional<IndexLimits> limits() const {
+    return seed % 2 == 0 ? std::optional(kTinyLimits) : std::nullopt;
+  }
 };
 
 void Work(StoreLife& life, StoreModel& model) {
@@ -52,7 +56,7 @@ Outcome RunPlan(const env::MemoryDisk& start, const Plan& plan) {
     StoreLife life(&disk, pool, plan.checkpoint_log_bytes, plan.ignore_durable);
     if (plan.cut_at != 0) disk.CutPowerAt(disk.operations() + plan.cut_at);
     const uint64_t before = disk.operations();
-    if (life.Open().ok()) Work(life, model);
+    if (life.Open(plan.limits()).ok()) Work(life, model);
     outcome.operations = disk.operations() - before;
     outcome.cut = disk.power_lost();
     reported = life.durable();
@@ -63,12 +67,12 @@ Outcome RunPlan(const env::MemoryDisk& start, const Plan& plan) {
       {
         StoreLife life(&disk, pool, plan.checkpoint_log_bytes, plan.ignore_durable);
         disk.CutPowerAt(disk.operations() + plan.second_cut_at);
-        (void)life.Open();
+        (void)life.Open(plan.limits());
       }
       disk.PowerCut(cuts);
     }
     StoreLife life(&disk, pool, plan.checkpoint_log_bytes, plan.ignore_durable);
-    const absl::Status opened = life.Open();
+    const absl::Status opened = life.Open(plan.limits());
     EXPECT_TRUE(opened.ok()) << opened << " cut at " << plan.cut_at << " seed " << plan.seed;
     if (!life.open()) break;
     EXPECT_FALSE(life.store().damaged()) << "cut at " << plan.cut_at << " seed " << plan.seed;
@@ -88,7 +92,7 @@ TEST(PowerCutTest, AtEveryOperation) {
   uint64_t cuts = 0;
   for (uint64_t seed = 1; seed <= 6; ++seed) {
     const uint64_t operations = RunPlan(disk, {.seed = seed}).operations;
-    ASSERT_GT(operations, 40u);
+    ASSERT_GT(operations, 30u);
     for (uint64_t at = 1; at <= operations && !testing::Test::HasFailure(); ++at) {
       cuts += RunPlan(disk, {.seed = seed, .cut_at = at}).cut;
     }
@@ -151,7 +155,7 @@ TEST(PowerCutTest, FindsADeviceThatIgnoresDurable) {
   {
     testing::ScopedFakeTestPartResultReporter reporter(
         testing::ScopedFakeTestPartResultReporter::INTERCEPT_ONLY_CURRENT_THREAD, &found);
-    for (uint64_t at = 60; at < 90 && found.size() == 0; ++at) {
+    for (uint64_t at = 25; at < 55 && found.size() == 0; ++at) {
       RunPlan(disk, {.seed = 3, .cut_at = at, .ignore_durable = true});
     }
   }

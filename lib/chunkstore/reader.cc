@@ -1,5 +1,6 @@
 #include "lib/chunkstore/reader.h"
 
+#include <algorithm>
 #include <cstring>
 #include <utility>
 
@@ -9,10 +10,11 @@
 namespace storpool::chunkstore {
 namespace {
 
-template <class T>
-T* TakeSpare(std::vector<std::unique_ptr<T>>* all, std::vector<T*>* spare) {
+template <class T, class... Arguments>
+T* TakeSpare(std::vector<std::unique_ptr<T>>* all, std::vector<T*>* spare,
+             Arguments&... arguments) {
   if (spare->empty()) {
-    all->push_back(std::make_unique<T>());
+    all->push_back(std::make_unique<T>(arguments...));
     spare->push_back(all->back().get());
   }
   T* object = spare->back();
@@ -26,11 +28,10 @@ uint64_t ByteOf(ChunkIndex chunk, uint32_t block) {
 
 }  // namespace
 
-void Reader::FindPending(const ReadOp& op, const Index::Chunk& chunk, uint32_t block,
-                         model::LayerSearch* search, Found* found) const {
-  const ChainState* chain = state_.FindChain(chunk.chain);
-  if (chain == nullptr) return;
-  for (auto it = chain->pending.end(); it != chain->pending.begin();) {
+void Reader::FindPending(const ReadOp& op, const ChainState& chain, uint32_t block,
+                         model::LayerSearch* search) {
+  BlockResult& result = op.results[block - op.blocks.first];
+  for (auto it = chain.pending.end(); it != chain.pending.begin();) {
     --it;
     const Entry& e = it->entry;
     if (e.kind == EntryKind::kEmpty || e.place.lineage != op.chunk.lineage ||
@@ -39,89 +40,144 @@ void Reader::FindPending(const ReadOp& op, const Index::Chunk& chunk, uint32_t b
       continue;
     }
     if (e.kind == EntryKind::kHole) {
-      found->result.state = BlockResult::State::kHole;
+      result.state = BlockResult::State::kHole;
       continue;
     }
     const uint32_t i = block - e.place.blocks.first;
-    found->result.state = BlockResult::State::kData;
-    found->result.checksum = e.checksums[i];
+    result.state = BlockResult::State::kData;
+    result.checksum = e.checksums[i];
     // Blocks of an unsealed batch are counted in blocks, those on the device in units.
-    found->location = it->location + (IsMemory(it->location) ? i : uint64_t{i} * kUnitsPerBlock);
+    locations_[block - op.blocks.first] =
+        it->location + (IsMemory(it->location) ? i : uint64_t{i} * kUnitsPerBlock);
   }
 }
 
-Reader::Found Reader::Locate(const ReadOp& op, const Index::Chunk* chunk, uint32_t block,
-                             bool has_floor) const {
-  Found found;
-  const uint64_t byte = ByteOf(op.chunk.chunk, block);
-  const LayerId floor = has_floor ? op.line->FloorOf(op.layer, byte) : LayerId();
-  model::LayerSearch search(*op.line, op.layer, byte, floor);
-  const IndexEntry* entry = nullptr;
-  if (chunk != nullptr) {
-    if (op.include_pending && chunk->pending > 0) FindPending(op, *chunk, block, &search, &found);
-    entry = chunk->Search(block, &search);
+void Reader::Found(const ReadOp& op, uint32_t block, const IndexEntry& entry) {
+  BlockResult& result = op.results[block - op.blocks.first];
+  result.state = entry.is_hole() ? BlockResult::State::kHole : BlockResult::State::kData;
+  result.checksum = entry.is_hole() ? 0
+                                    : entry.crc() ^ ChecksumSeed(op.chunk.lineage, op.chunk.chunk,
+                                                                 block, entry.version());
+  locations_[block - op.blocks.first] = entry.location();
+}
+
+// `blocks` lie in one strip.
+bool Reader::Locate(Job& job, const ChainState* pending, BlockRange blocks) {
+  const ReadOp& op = *job.op;
+  const bool has_floor = ByteOf(op.chunk.chunk, blocks.end()) > op.line->LowestCut(op.layer);
+  searches_.clear();
+  for (uint32_t block = blocks.first; block < blocks.end(); ++block) {
+    const uint64_t byte = ByteOf(op.chunk.chunk, block);
+    const LayerId floor = has_floor ? op.line->FloorOf(op.layer, byte) : LayerId();
+    searches_.emplace_back(*op.line, op.layer, byte, floor);
+    op.results[block - op.blocks.first] = {};
+    if (pending != nullptr) FindPending(op, *pending, block, &searches_.back());
   }
-  found.result.layer = search.found;
-  found.result.version = search.version;
-  if (search.found == LayerId()) {  // 4.7: beyond the cut it is a hole
-    if (floor != LayerId()) found.result.state = BlockResult::State::kHole;
-    return found;
+  const auto lowest = [this] {
+    return std::ranges::min_element(searches_, {}, &model::LayerSearch::bottom)->bottom.value();
+  };
+  uint32_t bottom = lowest();
+  const uint32_t begin = blocks.first / kStripBlocks * kStripBlocks;
+  const BlockMask wanted = MaskOf(blocks, blocks.first / kStripBlocks);
+  const auto offer = [&](const Patch& patch) {
+    const LayerId layer(patch.key.layer);
+    for (const uint32_t i : BlocksOf(patch.mask & wanted)) {
+      model::LayerSearch& search = searches_[begin + i - blocks.first];
+      if (layer > search.bottom && search.Take(layer, patch.entries[i].version())) {
+        Found(op, begin + i, patch.entries[i]);
+      }
+    }
+    if ((patch.mask & wanted) != 0) bottom = lowest();
+    return patch.key.layer > bottom + 1;
+  };
+  if (job.serial && op.layer.value() > bottom) {
+    const uint64_t strip = StripOf(*job.serial, blocks.first);
+    const KeyRange range{{strip, op.layer.value()}, {strip, bottom + 1}, wanted};
+    if (!core_.index.Walk(range, job.hold, offer)) return false;
   }
-  if (entry == nullptr) return found;  // a pending one
-  if (entry->is_hole()) {
-    found.result.state = BlockResult::State::kHole;
-    return found;
+  BlockResult* result = &op.results[blocks.first - op.blocks.first];
+  for (const model::LayerSearch& search : searches_) {
+    result->layer = search.found;
+    result->version = search.version;
+    if (search.found == LayerId() && search.floor != LayerId()) {
+      result->state = BlockResult::State::kHole;  // 4.7: it lies beyond the cut
+    }
+    ++result;
   }
-  found.result.state = BlockResult::State::kData;
-  found.result.checksum =
-      entry->crc() ^ ChecksumSeed(op.chunk.lineage, op.chunk.chunk, block, entry->version());
-  found.location = entry->location();
-  return found;
+  return true;
 }
 
 void Reader::Read(ReadOp* op) {
   SP_CHECK(op->results.size() >= op->blocks.count && op->blocks.end() <= kBlocksPerChunk);
-  Job* job = TakeSpare(&jobs_, &spare_jobs_);
-  *job = Job{op, 0, failure_};
+  Job* job = TakeSpare(&jobs_, &spare_jobs_, core_.cache);
+  job->op = op;
+  job->number = ++reads_;
+  job->serial.reset();
   ++under_way_;
-  Run* run = nullptr;
-  const Index::Chunk* chunk = state_.index().Find(op->chunk);
-  const bool has_floor = ByteOf(op->chunk.chunk, op->blocks.end()) > op->line->LowestCut(op->layer);
-  for (uint32_t i = 0; i < op->blocks.count && failure_.ok(); ++i) {
-    const Found found = Locate(*op, chunk, op->blocks.first + i, has_floor);
-    op->results[i] = found.result;
-    if (found.result.state != BlockResult::State::kData || op->target == nullptr) {
-      run = nullptr;
-      continue;
-    }
-    const uint8_t* memory = IsMemory(found.location) ? log_.FindUnsealed(found.location)
-                                                     : log_.FindUnderWay(found.location);
-    if (memory != nullptr) {
-      std::memcpy(op->target + size_t{i} * kBlockBytes, memory, kBlockBytes);
-      run = nullptr;
-      continue;
-    }
-    SP_CHECK(!IsMemory(found.location));
-    AddToRun(job, &run, i, found.location);
-  }
-  // Only now: what a device has been given must not change any more.
-  for (Run* r : growing_) device_.Queue(r);
-  growing_.clear();
-  if (job->runs == 0) {
-    ready_.push_back(job);
-    host_.OnReadsReady();
-  }
+  if (!Try(job)) waiting_.push_back(job);
 }
 
-void Reader::AddToRun(Job* job, Run** run, uint32_t i, uint64_t location) {
-  Run* r = *run;
+bool Reader::Try(Job* job) {
+  ReadOp* op = job->op;
+  job->status = core_.failure;
+  const Chunk* chunk = core_.index.chunks().Find(op->chunk);
+  if (!job->serial && chunk != nullptr && chunk->has_committed()) job->serial = chunk->serial;
+  const ChainState* pending = op->include_pending && chunk != nullptr && chunk->pending > 0
+                                  ? core_.state.FindChain(chunk->chain)
+                                  : nullptr;
+  if (locations_.size() < op->blocks.count) locations_.resize(op->blocks.count);
+  bool located = true;
+  for (uint32_t block = op->blocks.first; block < op->blocks.end() && core_.ok();) {
+    const uint32_t end = std::min(op->blocks.end(), (block / kStripBlocks + 1) * kStripBlocks);
+    located = Locate(*job, pending, {block, end - block}) && located;
+    block = end;
+  }
+  if (!located) return false;
+  job->hold.Release();
+  Piece* piece = nullptr;
+  for (uint32_t i = 0; i < op->blocks.count && op->target != nullptr && core_.ok(); ++i) {
+    if (op->results[i].state != BlockResult::State::kData) {
+      piece = nullptr;
+      continue;
+    }
+    const uint64_t location = locations_[i];
+    const uint8_t* memory = IsMemory(location) ? core_.log().FindUnsealed(location)
+                                               : core_.log().FindUnderWay(location);
+    if (memory != nullptr) {
+      std::memcpy(op->target + size_t{i} * kBlockBytes, memory, kBlockBytes);
+      piece = nullptr;
+      continue;
+    }
+    SP_CHECK(!IsMemory(location));
+    AddToPiece(job, &piece, i, location);
+  }
+  // Only now: what a device has been given must not change any more.
+  for (Piece* r : growing_) core_.device.Queue(r);
+  growing_.clear();
+  if (job->pieces == 0) {
+    ready_.push_back(job);
+    core_.Wake();
+  }
+  return true;
+}
+
+Task Reader::AwaitEarlierLookups() {
+  for (const uint64_t last = reads_;
+       core_.ok() && !waiting_.empty() && waiting_.front()->number <= last;) {
+    co_await core_.Progress();
+  }
+  co_return core_.failure;
+}
+
+void Reader::AddToPiece(Job* job, Piece** piece, uint32_t i, uint64_t location) {
+  Piece* r = *piece;
   if (r != nullptr && location == r->location + uint64_t{r->count} * kUnitsPerBlock &&
-      segments_.SegmentOf(location) == segments_.SegmentOf(r->location)) {
+      core_.segments.SegmentOf(location) == core_.segments.SegmentOf(r->location)) {
     ++r->count;
     r->slice.size_bytes += kBlockBytes;
     return;
   }
-  r = TakeSpare(&runs_, &spare_runs_);
+  r = TakeSpare(&pieces_, &spare_pieces_);
   r->reader = this;
   r->job = job;
   r->first = i;
@@ -131,15 +187,15 @@ void Reader::AddToRun(Job* job, Run** run, uint32_t i, uint64_t location) {
   r->offset_bytes = location * kLocationUnitBytes;
   r->slice = {job->op->target + size_t{i} * kBlockBytes, kBlockBytes};
   r->slices = {&r->slice, 1};
-  segments_.AddReader(location);
-  ++job->runs;
-  *run = r;
+  core_.segments.AddReader(location);
+  ++job->pieces;
+  *piece = r;
   growing_.push_back(r);
 }
 
-void Reader::Verify(const Run& run) {
-  const ReadOp& op = *run.job->op;
-  for (uint32_t i = run.first; i < run.first + run.count; ++i) {
+void Reader::Verify(const Piece& piece) {
+  const ReadOp& op = *piece.job->op;
+  for (uint32_t i = piece.first; i < piece.first + piece.count; ++i) {
     const uint8_t* block = op.target + size_t{i} * kBlockBytes;
     if (Crc32c(block, kBlockBytes) != op.results[i].checksum) {
       op.results[i].state = BlockResult::State::kDamaged;
@@ -147,22 +203,22 @@ void Reader::Verify(const Run& run) {
   }
 }
 
-void Reader::OnRunDone(Run* run, const absl::Status& status) {
-  Job* job = run->job;
-  segments_.DropReader(run->location);
+void Reader::OnPieceDone(Piece* piece, const absl::Status& status) {
+  Job* job = piece->job;
+  core_.segments.DropReader(piece->location);
   const bool unreadable = absl::IsDataLoss(status);  // these bytes, not the disk
   if (status.ok()) {
-    Verify(*run);
+    Verify(*piece);
   } else if (unreadable) {
-    for (uint32_t i = run->first; i < run->first + run->count; ++i) {
+    for (uint32_t i = piece->first; i < piece->first + piece->count; ++i) {
       job->op->results[i].state = BlockResult::State::kDamaged;
     }
   } else if (job->status.ok()) {
     job->status = status;
   }
-  spare_runs_.push_back(run);
-  const bool last = --job->runs == 0;
-  if (!status.ok() && !unreadable) host_.OnDeviceFailed(status);
+  spare_pieces_.push_back(piece);
+  const bool last = --job->pieces == 0;
+  if (!status.ok() && !unreadable) core_.Fail(status);
   if (last) End(job);
 }
 
@@ -172,10 +228,12 @@ void Reader::End(Job* job) {
   spare_jobs_.push_back(job);
   --under_way_;
   op->OnDone(status);
-  if (idle()) host_.OnReadsDone();
+  if (core_.closing || core_.segments.MayRelease()) core_.Wake();
 }
 
 void Reader::Complete() {
+  std::erase_if(waiting_,
+                [this](Job* job) { return (!core_.ok() || !job->hold.waits()) && Try(job); });
   completing_.swap(ready_);
   for (Job* job : completing_) End(job);
   completing_.clear();

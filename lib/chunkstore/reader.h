@@ -1,55 +1,37 @@
 // Reads of blocks: finds them in index, pending sets and batches under way, fetches the rest from
 // the device and verifies every byte against the index (design 4.12).
 //
-// Always holds: no unverified block is handed out; a segment that is being read is not used again;
-// in steady state nothing is allocated.
+// Always holds: no unverified block is handed out; a read that waits for pages of the index looks
+// all its blocks up again in one turn, in the chunk that it found first; a segment that is being
+// read is not used again; in steady state nothing is allocated.
 #pragma once
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "absl/status/status.h"
-#include "lib/chunkstore/chunk_store.h"
-#include "lib/chunkstore/state/store_state.h"
-#include "lib/chunkstore/stream_writer.h"
-#include "lib/env/device.h"
+#include "lib/chunkstore/store_core.h"
 
 namespace storpool::chunkstore {
 
 class Reader {
  public:
-  class Host {
-   public:
-    virtual ~Host() = default;
-    // Call Complete in a later phase.
-    virtual void OnReadsReady() = 0;
-    // None is under way any more.
-    virtual void OnReadsDone() = 0;
-    virtual void OnDeviceFailed(const absl::Status& status) = 0;
-  };
-
-  Reader(env::Device& device, SegmentTable& segments, StoreState& state, const StreamWriter& log,
-         Host& host)
-      : device_(device), segments_(segments), state_(state), log_(log), host_(host) {}
+  explicit Reader(StoreCore& core) : core_(core) {}
 
   void Read(ReadOp* op);
-  // Ends what needed no device.
+  // Goes on with those whose pages have come, and ends what needed no device.
   void Complete();
-  // All reads from now on end with this error.
-  void Fail(const absl::Status& status) { failure_ = status; }
   bool idle() const { return under_way_ == 0; }
+  // Until all reads that have come so far know where their blocks are.
+  Task AwaitEarlierLookups();
 
  private:
-  // What one block is, and where.
-  struct Found {
-    BlockResult result;
-    uint64_t location = 0;
-  };
   struct Job;
   // One device read of blocks that lie side by side.
-  struct Run : env::DeviceIo {
-    void OnDone(const absl::Status& status) override { reader->OnRunDone(this, status); }
+  struct Piece : env::DeviceIo {
+    void OnDone(const absl::Status& status) override { reader->OnPieceDone(this, status); }
     Reader* reader = nullptr;
     Job* job = nullptr;
     uint32_t first = 0;  // of op->results
@@ -58,31 +40,37 @@ class Reader {
     env::IoSlice slice;
   };
   struct Job {
+    explicit Job(PageCache& cache) : hold(cache) {}
     ReadOp* op = nullptr;
-    uint32_t runs = 0;
+    uint64_t number = 0;
+    std::optional<uint64_t> serial;  // none: the chunk has nothing committed
+    Index::Hold hold;
+    uint32_t pieces = 0;
     absl::Status status;
   };
 
-  Found Locate(const ReadOp& op, const Index::Chunk* chunk, uint32_t block, bool has_floor) const;
-  void FindPending(const ReadOp& op, const Index::Chunk& chunk, uint32_t block,
-                   model::LayerSearch* search, Found* found) const;
-  void AddToRun(Job* job, Run** run, uint32_t i, uint64_t location);
-  void OnRunDone(Run* run, const absl::Status& status);
-  void Verify(const Run& run);
+  // False: it has to wait for pages.
+  bool Try(Job* job);
+  bool Locate(Job& job, const ChainState* pending, BlockRange blocks);
+  void FindPending(const ReadOp& op, const ChainState& chain, uint32_t block,
+                   model::LayerSearch* search);
+  void Found(const ReadOp& op, uint32_t block, const IndexEntry& entry);
+  void AddToPiece(Job* job, Piece** piece, uint32_t i, uint64_t location);
+  void OnPieceDone(Piece* piece, const absl::Status& status);
+  void Verify(const Piece& piece);
   void End(Job* job);
 
-  env::Device& device_;
-  SegmentTable& segments_;
-  StoreState& state_;
-  const StreamWriter& log_;
-  Host& host_;
-  absl::Status failure_;
+  StoreCore& core_;
+  uint64_t reads_ = 0;
   uint64_t under_way_ = 0;
-  std::vector<std::unique_ptr<Run>> runs_;
-  std::vector<Run*> spare_runs_;
-  std::vector<Run*> growing_;  // of the read being located; empty between calls
+  std::vector<std::unique_ptr<Piece>> pieces_;
+  std::vector<Piece*> spare_pieces_;
+  std::vector<Piece*> growing_;  // of the read being located; empty between calls
   std::vector<std::unique_ptr<Job>> jobs_;
   std::vector<Job*> spare_jobs_;
+  std::vector<Job*> waiting_;                 // for pages; the oldest first
+  std::vector<uint64_t> locations_;           // of the read being located, like its results
+  std::vector<model::LayerSearch> searches_;  // of one strip of it
   std::vector<Job*> ready_;
   std::vector<Job*> completing_;
 };

@@ -9,118 +9,64 @@
 
 namespace storpool::chunkstore {
 
-Task ReadSuperblocks(env::Device& device, BufferPool& pool, Superblock* superblock) {
-  const uint64_t size = device.info().size_bytes;
-  if (size < 2 * kAreaBytes + 4096) co_return absl::NotFoundError("too small for a chunk store");
-  Buffer block = pool.Allocate(kSuperblockBytes);
-  absl::Status problem =
-      absl::NotFoundError("it is no disk of a cluster: 'disk init' makes it one");
-  bool found = false;
-  uint64_t end = size;
-  for (int copy = 0; copy < 2; ++copy) {
-    const uint64_t offset = SuperblockOffset(end, copy);
-    absl::Status status = co_await ReadDevice(device, offset, block.span());
-    if (!status.ok() && !absl::IsDataLoss(status)) co_return status;
-    Superblock candidate;
-    if (status.ok()) status = DecodeSuperblock(block.span(), &candidate);
-    if (!status.ok()) {
-      if (!absl::IsNotFound(status)) problem = status;
-      continue;
-    }
-    // The end area lies where the store's size says, also on a device that has grown.
-    if (copy == 0 && candidate.size_bytes <= size) end = candidate.size_bytes;
-    if (!found || candidate.generation > superblock->generation) *superblock = candidate;
-    found = true;
-  }
-  co_return found ? absl::OkStatus() : problem;
+void Recovery::Report(uint32_t from, uint32_t to, uint64_t done, uint64_t of) const {
+  if (percent_ == nullptr || of == 0) return;
+  const auto percent = static_cast<uint32_t>(from + (to - from) * std::min(done, of) / of);
+  *percent_ = std::max(*percent_, percent);
 }
 
-// Where a whole window cannot be read no more than what is asked for is read, until it is passed:
-// one bad sector makes only itself unreadable, and costs two failing reads rather than one for each
-// step.
-Task DeviceWindow::Load(uint64_t offset, uint64_t bytes, uint64_t limit) {
-  SP_CHECK(offset < limit && bytes <= kBytes);
-  const uint64_t wanted = std::min(bytes, limit - offset);
-  if (Has(offset, wanted)) co_return absl::OkStatus();
-  start_ = offset;
-  size_ = 0;
-  if (offset < bad_from_ || offset >= bad_until_) {
-    const uint64_t whole = std::min<uint64_t>(kBytes, limit - offset);
-    const absl::Status read = co_await ReadDevice(device_, offset, memory_.span().first(whole));
-    if (read.ok()) size_ = whole;
-    if (!absl::IsDataLoss(read)) co_return read;
-    bad_from_ = offset;
-    bad_until_ = offset + whole;
-  }
-  SP_RETURN_CO(co_await ReadDevice(device_, offset, memory_.span().first(wanted)));
-  size_ = wanted;
-  co_return absl::OkStatus();
+const Recovery::Header& Recovery::HeaderOf(uint32_t segment) const {
+  static const Header kNone{{.magic = 0, .before = {}}};
+  const auto it = headers_.find(segment);
+  return it == headers_.end() ? kNone : it->second;
 }
 
-std::span<const uint8_t> DeviceWindow::At(uint64_t offset) const {
-  return memory_.span().subspan(offset - start_, start_ + size_ - offset);
-}
-
-Task Recovery::Run() {
-  SP_RETURN_CO(co_await ReadHeaders());
-  SP_RETURN_CO(co_await LoadIndex());
-  // Pages of removed layers in older parts of the index may name places that are used again since.
-  HandOverAll();
-  for (const StreamId stream : {StreamId::kLog, StreamId::kSurvivors1, StreamId::kSurvivors2}) {
-    Walk walk = StartOf(stream);
-    SP_RETURN_CO(co_await WalkStream(&walk));
-    SP_RETURN_CO(co_await VerifyTail(&walk));
-    if (stream == StreamId::kLog) {
-      SP_RETURN_CO(co_await LookForWitness(walk));
-      for (const Accepted& batch : walk.batches) core_.replayed_log_bytes += BytesOf(batch.header);
-    }
-    core_.ends[static_cast<int>(stream)] = walk.at.last;
-    walks_.push_back(std::move(walk));
-  }
-  RestoreSegments();
-  SP_RETURN_CO(co_await ApplyAll());
-  // What replay has put into layers that were removed further on in the log: their line may have
-  // forgotten them long since, and then nobody who reads by it would find them there.
-  HandOverAll();
-  co_return absl::OkStatus();
-}
-
-void Recovery::HandOverAll() {
-  for (const auto& [lineage, line] : core_.state.lines().all()) {
-    if (line.view->has_removed()) core_.state.index().HandOverAll(lineage, *line.view);
-  }
-}
-
-Task Recovery::ReadHeaders() {
+Task Recovery::LoadHeader(uint32_t segment) {
+  if (segment >= core_.segments.size() || headers_.contains(segment)) co_return absl::OkStatus();
   const uint32_t sector = core_.superblock.sector_bytes;
-  Buffer memory = pool_.Allocate(2 * sector);
-  headers_.resize(core_.segments.size());
-  unreadable_.resize(headers_.size());
-  for (uint32_t i = 0; i < headers_.size(); ++i) {
-    bool readable = true;
-    SP_RETURN_CO(co_await ReadHeader(i, memory.span(), &readable));
-    unreadable_[i] = !readable;
-    std::memcpy(&headers_[i], memory.data(), sizeof headers_[i]);
-    if (!IsValid(headers_[i], core_.superblock.store)) {
-      headers_[i] = HeaderOfFirstBatch(memory.span().subspan(sector));
-      continue;
-    }
-    core_.segments.RaiseSequence(headers_[i].segment_sequence);
-    followers_.emplace_back(headers_[i].before.number, i);
+  Buffer memory = core_.pool.Allocate(size_t{2} * sector);
+  Header header;
+  SP_RETURN_CO(co_await ReadHeader(segment, memory.span(), &header.readable));
+  SegmentHeader& h = header;
+  std::memcpy(&h, memory.data(), sizeof h);
+  if (IsValid(h, core_.superblock.store)) {
+    core_.segments.RaiseSequence(h.segment_sequence);
+    followers_.emplace(h.before.number, segment);
+  } else {
+    h = HeaderOfFirstBatch(memory.span().subspan(sector));
   }
-  std::ranges::sort(followers_);
-  core_.segments.RaiseSequence(core_.superblock.root.segment_sequence);
+  headers_[segment] = header;
   co_return absl::OkStatus();
+}
+
+Task Recovery::WalkLog() {
+  const CheckpointRoot& root = core_.superblock.root;
+  SP_RETURN_CO(co_await LoadHeader(root.streams[static_cast<int>(StreamId::kLog)].segment));
+  for (const uint32_t segment : announced_) SP_RETURN_CO(co_await LoadHeader(segment));
+  const auto newer = std::ranges::count_if(headers_, [&](const auto& header) {
+    return header.second.stream == static_cast<uint8_t>(StreamId::kLog) &&
+           header.second.segment_sequence > root.segment_sequence;
+  });
+  log_ = StartOf(StreamId::kLog);
+  uint64_t bytes = 0;
+  for (bool went_on = true; went_on;) {
+    SP_RETURN_CO(co_await Step(&log_, &went_on));
+    if (went_on) bytes += BytesOf(log_.batches.back().header);
+    Report(is_current() ? 20 : 45, is_current() ? 85 : 50, bytes,
+           static_cast<uint64_t>(newer + 1) * core_.superblock.segment_bytes);
+  }
+  SP_RETURN_CO(co_await VerifyTail(&log_));
+  co_return co_await LookForWitness(log_);
 }
 
 // The header and what stands behind it; each reads as zeroes where it cannot be read.
 Task Recovery::ReadHeader(uint32_t segment, std::span<uint8_t> to, bool* readable) {
-  const absl::Status both = co_await ReadDevice(device_, DeviceOffset(segment, 0), to);
+  const absl::Status both = co_await ReadDevice(core_.device, DeviceOffset(segment, 0), to);
   if (!absl::IsDataLoss(both)) co_return both;
   const uint32_t sector = core_.superblock.sector_bytes;
   for (const uint32_t at : {0u, sector}) {
     const std::span<uint8_t> part = to.subspan(at, sector);
-    const absl::Status read = co_await ReadDevice(device_, DeviceOffset(segment, at), part);
+    const absl::Status read = co_await ReadDevice(core_.device, DeviceOffset(segment, at), part);
     if (!read.ok() && !absl::IsDataLoss(read)) co_return read;
     if (read.ok()) continue;
     std::ranges::fill(part, 0);
@@ -148,7 +94,7 @@ Recovery::Walk Recovery::StartOf(StreamId stream) const {
     walk.at.segment = kNoSegment;
     return walk;
   }
-  const SegmentHeader& header = headers_[walk.at.segment];
+  const SegmentHeader& header = HeaderOf(walk.at.segment);
   if (header.magic == 0 || header.segment_sequence != walk.at.segment_sequence) {
     walk.at.segment = kNoSegment;
   } else {
@@ -162,10 +108,10 @@ std::vector<uint32_t> Recovery::Continuations(const Walk& walk, uint64_t least,
                                               uint64_t above) const {
   std::vector<uint32_t> found;
   const uint64_t last = walk.at.last.number;
-  for (auto it = std::ranges::lower_bound(followers_, std::pair(last, uint32_t{0}));
-       it != followers_.end() && it->first == last; ++it) {
+  for (auto it = followers_.lower_bound({last, 0}); it != followers_.end() && it->first == last;
+       ++it) {
     const uint32_t i = it->second;
-    const SegmentHeader& h = headers_[i];
+    const SegmentHeader& h = HeaderOf(i);
     if (h.stream != static_cast<uint8_t>(walk.stream) || !(h.before == walk.at.last) ||
         h.incarnation < least || h.incarnation <= above) {
       continue;
@@ -174,8 +120,8 @@ std::vector<uint32_t> Recovery::Continuations(const Walk& walk, uint64_t least,
     found.push_back(i);
   }
   std::sort(found.begin(), found.end(), [this](uint32_t a, uint32_t b) {
-    const SegmentHeader& x = headers_[a];
-    const SegmentHeader& y = headers_[b];
+    const SegmentHeader& x = HeaderOf(a);
+    const SegmentHeader& y = HeaderOf(b);
     return std::pair(x.incarnation, x.segment_sequence) >
            std::pair(y.incarnation, y.segment_sequence);
   });
@@ -193,12 +139,7 @@ uint64_t Recovery::LeastIncarnationAfter(StreamId stream, const BatchName& last)
   return least;
 }
 
-Task Recovery::WalkStream(Walk* walk) {
-  for (bool went_on = true; went_on;) SP_RETURN_CO(co_await Step(walk, &went_on));
-  co_return absl::OkStatus();
-}
-
-// Section 5, step 2: a later incarnation first, then the same segment, then a segment that follows.
+// Section 6, step 2: a later incarnation first, then the same segment, then a segment that follows.
 Task Recovery::Step(Walk* walk, bool* went_on) {
   *went_on = false;
   const uint64_t least = LeastIncarnationAfter(walk->stream, walk->at.last);
@@ -212,7 +153,7 @@ Task Recovery::Step(Walk* walk, bool* went_on) {
   SP_RETURN_CO(co_await TryBatch(walk, walk->at.segment, walk->at.offset_bytes, went_on));
   if (*went_on) co_return absl::OkStatus();
   for (const uint32_t segment : Continuations(*walk, std::max(least, here), here - 1)) {
-    if (headers_[segment].incarnation != here) continue;
+    if (HeaderOf(segment).incarnation != here) continue;
     SP_RETURN_CO(co_await TryBatch(walk, segment, core_.superblock.sector_bytes, went_on));
     if (*went_on) co_return absl::OkStatus();
   }
@@ -246,7 +187,7 @@ Task Recovery::TryBatch(Walk* walk, uint32_t segment, uint32_t offset, bool* acc
   bool valid = false;
   SP_RETURN_CO(co_await LoadDescriptor(at, limit, &h, &valid));
   if (!valid) co_return absl::OkStatus();
-  const SegmentHeader& home = headers_[segment];
+  const SegmentHeader& home = HeaderOf(segment);
   const uint64_t bytes = BytesOf(h);
   if (h.store != super.store || h.stream != static_cast<uint8_t>(walk->stream) ||
       h.number != walk->at.last.number + 1 || h.before_crc != walk->at.last.crc ||
@@ -263,7 +204,12 @@ Task Recovery::TryBatch(Walk* walk, uint32_t segment, uint32_t offset, bool* acc
       std::copy(std::begin(record.recovered.ends), std::end(record.recovered.ends), end.ends);
     }
   }
-  walk->batches.push_back({h, segment});
+  Accepted& batch = walk->batches.emplace_back(Accepted{h, segment, {}});
+  if (kept_bytes_ + h.descriptor_bytes <= core_.budget_bytes / 4) {
+    kept_bytes_ += h.descriptor_bytes;
+    batch.descriptor.resize(h.descriptor_bytes / sizeof(uint64_t));
+    std::memcpy(batch.descriptor.data(), window_.At(at).data(), h.descriptor_bytes);
+  }
   walk->segment_incarnation = h.incarnation;
   walk->at = {
       {h.number, h.crc, 0}, h.segment_sequence, segment, static_cast<uint32_t>(offset + bytes)};
@@ -292,7 +238,7 @@ uint64_t Recovery::BytesOf(const BatchHeader& batch) const {
 
 // Step 3: batches that no mark covers are believed with their payload only.
 Task Recovery::VerifyTail(Walk* walk) {
-  uint64_t proven = walk->stream == StreamId::kLog ? core_.superblock.root.log_end : 0;
+  uint64_t proven = core_.superblock.root.log_end;
   for (const Accepted& batch : walk->batches) proven = std::max(proven, batch.header.mark);
   for (size_t i = 0; i < walk->batches.size(); ++i) {
     if (walk->batches[i].header.number <= proven) continue;
@@ -322,16 +268,11 @@ Task Recovery::VerifyPayload(const Accepted& batch, bool* valid) {
   *valid = true;
   while (*valid && reader.Next(&record)) {
     for (uint32_t i = 0; i < record.payload_blocks; ++i) {
-      const bool moved = record.kind == RecordKind::kMoved;
       const EntryRecord& e = record.entry;
-      const uint32_t seed =
-          moved ? ChecksumSeed(LineageId(record.moved.lineage), ChunkIndex(record.moved.chunk),
-                               record.moved_blocks[i].block,
-                               Version::FromRaw(record.moved_blocks[i].version))
-                : ChecksumSeed(LineageId(e.lineage), ChunkIndex(e.chunk), e.first_block + i,
-                               Version::FromRaw(e.version));
-      const uint32_t want = moved ? record.moved_blocks[i].crc : record.checksums[i];
-      if ((Crc32c(payload.first(kBlockBytes)) ^ seed) != want) *valid = false;
+      const uint32_t seed = ChecksumSeed(LineageId(e.lineage), ChunkIndex(e.chunk),
+                                         e.first_block + i, Version::FromRaw(e.version));
+      *valid = *valid && record.kind == RecordKind::kEntry &&
+               (Crc32c(payload.first(kBlockBytes)) ^ seed) == record.checksums[i];
       payload = payload.subspan(kBlockBytes);
     }
   }
@@ -348,12 +289,12 @@ Task Recovery::LookForWitness(const Walk& walk) {
     sequence = walk.at.segment_sequence;
     SP_RETURN_CO(co_await ScanForMark(walk.at.segment, walk.at.offset_bytes, sequence, last));
   }
-  for (uint32_t i = 0; i < headers_.size() && !damaged_; ++i) {
-    const SegmentHeader& h = headers_[i];
+  for (const auto& [i, h] : headers_) {
+    if (damaged_) break;
     // Also where the header is not valid (magic 0): its rot hides all that the segment holds.
     if (h.stream != static_cast<uint8_t>(StreamId::kLog)) continue;
     // Nor is a segment passed by whose sequence nobody knows, since its begin cannot be read.
-    if (h.segment_sequence <= sequence && !(unreadable_[i] && h.segment_sequence == 0)) continue;
+    if (h.segment_sequence <= sequence && (h.readable || h.segment_sequence != 0)) continue;
     SP_RETURN_CO(co_await ScanForMark(i, core_.superblock.sector_bytes, sequence + 1, last));
   }
   co_return absl::OkStatus();
@@ -372,7 +313,7 @@ Task Recovery::ScanForMark(uint32_t segment, uint32_t from, uint64_t least, uint
     SP_RETURN_CO(read);
     BatchHeader h;
     if (!LooksLikeBatch(window_.At(offset), &h)) continue;
-    const uint64_t sequence = headers_[segment].segment_sequence;
+    const uint64_t sequence = HeaderOf(segment).segment_sequence;
     const bool fits = sequence == 0 ? h.segment_sequence >= least : h.segment_sequence == sequence;
     if (h.store != super.store || h.stream != static_cast<uint8_t>(StreamId::kLog) || !fits ||
         h.offset_bytes != at || h.mark <= above) {

@@ -1,73 +1,52 @@
-// Builds the state of a store from its disk: docs/disk-format.md section 5. Writes nothing.
+// Builds the state of a store from its disk: docs/disk-format.md section 6. Writes nothing.
 //
-// Always holds: what is accepted of each stream is an unbroken hash chain from the checkpoint on;
+// Always holds: what is accepted of the log is an unbroken hash chain from the checkpoint on;
 // recovering again from the same disk gives the same result.
 #pragma once
 
 #include <cstdint>
+#include <deque>
+#include <map>
+#include <set>
 #include <utility>
 #include <vector>
 
-#include "lib/chunkstore/format/format.h"
-#include "lib/chunkstore/format/superblock.h"
-#include "lib/chunkstore/state/segment_table.h"
-#include "lib/chunkstore/state/store_state.h"
-#include "lib/chunkstore/task.h"
+#include "absl/functional/function_ref.h"
+#include "lib/chunkstore/checkpointer.h"
+#include "lib/chunkstore/device_window.h"
+#include "lib/chunkstore/store_core.h"
 
 namespace storpool::chunkstore {
 
-// All that a store has in memory besides its writers.
-struct StoreCore {
-  StoreCore(const Superblock& s, BufferPool& pool)
-      : superblock(s), segments(s), state(segments, pool) {}
-
-  Superblock superblock;
-  SegmentTable segments;
-  StoreState state;
-  uint64_t next_sequence = 1;            // log-wide
-  BatchName ends[kStreams];              // the last batch accepted of each stream
-  std::vector<uint32_t> index_segments;  // of the current root
-  uint64_t replayed_log_bytes = 0;       // of former lives, until a checkpoint begins
-};
-
-// Reads both copies; the newer valid one. kNotFound: none is ours.
-Task ReadSuperblocks(env::Device& device, BufferPool& pool, Superblock* superblock);
-
-// A window of device bytes that moves forward.
-class DeviceWindow {
- public:
-  static constexpr uint32_t kBytes = 2u << 20;
-
-  DeviceWindow(env::Device& device, BufferPool& pool)
-      : device_(device), memory_(pool.Allocate(kBytes)) {}
-  // Makes [offset, min(offset + bytes, limit)) available through At. kDataLoss: some of it cannot
-  // be read.
-  Task Load(uint64_t offset, uint64_t bytes, uint64_t limit);
-  // What is available from `offset` on.
-  std::span<const uint8_t> At(uint64_t offset) const;
-  bool Has(uint64_t offset, uint64_t bytes) const {
-    return offset >= start_ && offset + bytes <= start_ + size_;
-  }
-
- private:
-  env::Device& device_;
-  Buffer memory_;
-  uint64_t start_ = 0;
-  uint64_t size_ = 0;
-  uint64_t bad_from_ = 0, bad_until_ = 0;  // a window that cannot be read as a whole
-};
-
 class Recovery {
  public:
-  Recovery(env::Device& device, BufferPool& pool, StoreCore& core)
-      : device_(device), pool_(pool), core_(core), window_(device, pool) {}
-  Task Run();
+  // `percent`: as Options::opened_percent.
+  Recovery(StoreCore& core, uint32_t* percent)
+      : core_(core), percent_(percent), window_(core.device, core.pool) {}
+
+  // Each once. Today's format: WalkIndex, ApplyIndex, WalkLog, ListFreeSegments, ApplyLog. Format 1
+  // has an index that may not fit into memory, so tables are written while it is applied:
+  // WalkIndex, WalkLog, ListSurelyFreeSegments, ApplyIndex, ListFreeSegments, ApplyLog.
+  Task WalkIndex();
+  Task ApplyIndex();
+  Task WalkLog();
+  Task ListSurelyFreeSegments();
+  void ListFreeSegments();
+  Task ApplyLog(LogAmount* replayed);
+
+  // After WalkLog.
   bool damaged() const { return damaged_; }
+  BatchName EndOf(StreamId stream) const;
 
  private:
+  // Magic 0: it is not valid, and has stream and sequence as the first batch behind it says.
+  struct Header : SegmentHeader {
+    bool readable = true;  // its sector
+  };
   struct Accepted {
     BatchHeader header;
     uint32_t segment = kNoSegment;
+    std::vector<uint64_t> descriptor;  // empty: there was no room, it must be read again
   };
   // An end of former incarnations, named by a "recovered" record of `incarnation`.
   struct NamedEnd {
@@ -78,14 +57,17 @@ class Recovery {
     StreamId stream = StreamId::kLog;
     StreamPosition at;                 // the last accepted batch and where the next would be
     uint64_t segment_incarnation = 0;  // of the segment at.segment
-    std::vector<Accepted> batches;
+    std::deque<Accepted> batches;
   };
+  using RecordVisitor = absl::FunctionRef<absl::Status(const Record& record, uint64_t location)>;
 
-  Task ReadHeaders();
+  bool is_current() const { return core_.superblock.format_version == kFormatVersion; }
+  void Report(uint32_t from, uint32_t to, uint64_t done, uint64_t of) const;
+  const Header& HeaderOf(uint32_t segment) const;
+  Task LoadHeader(uint32_t segment);
+  Task LoadIndexHeaders();
   Task ReadHeader(uint32_t segment, std::span<uint8_t> to, bool* readable);
   SegmentHeader HeaderOfFirstBatch(std::span<const uint8_t> bytes) const;
-  Task LoadIndex();
-  Task WalkStream(Walk* walk);
   Task Step(Walk* walk, bool* went_on);
   Task LoadDescriptor(uint64_t at, uint64_t limit, BatchHeader* h, bool* valid);
   Task TryBatch(Walk* walk, uint32_t segment, uint32_t offset, bool* accepted);
@@ -93,10 +75,10 @@ class Recovery {
   Task VerifyPayload(const Accepted& batch, bool* valid);
   Task LookForWitness(const Walk& walk);
   Task ScanForMark(uint32_t segment, uint32_t from, uint64_t least, uint64_t above);
-  Task ApplyAll();
-  Task ApplyBatch(const Accepted& batch, bool only_pages);
-  void RestoreSegments();
-  void HandOverAll();
+  Task Visit(const Accepted& batch, RecordVisitor visit);
+  Task AfterBatch(const BatchHeader& batch);
+  void RestoreFromHeader(uint32_t segment);
+  void Pin(uint32_t segment);
   Walk StartOf(StreamId stream) const;
   void TruncateTo(Walk* walk, size_t batches);
   std::vector<uint32_t> Continuations(const Walk& walk, uint64_t least, uint64_t above) const;
@@ -106,18 +88,18 @@ class Recovery {
     return core_.segments.OffsetOf(segment) + offset;
   }
 
-  env::Device& device_;
-  BufferPool& pool_;
   StoreCore& core_;
+  uint32_t* const percent_;
   DeviceWindow window_;
-  // Magic 0: it is not valid, and has stream and sequence as the first batch behind it says.
-  std::vector<SegmentHeader> headers_;
-  std::vector<bool> unreadable_;  // the header's sector
+  std::map<uint32_t, Header> headers_;  // those that were read
   // The segments with a valid header, by the number of the batch that they follow.
-  std::vector<std::pair<uint64_t, uint32_t>> followers_;
+  std::set<std::pair<uint64_t, uint32_t>> followers_;
   std::vector<NamedEnd> named_ends_;
-  std::vector<bool> used_at_root_;
-  std::vector<Walk> walks_;
+  std::vector<uint32_t> announced_;
+  std::set<uint32_t> pinned_;  // needed by whoever recovers from this root again
+  Walk index_;
+  Walk log_;
+  uint64_t kept_bytes_ = 0;  // of descriptors
   bool damaged_ = false;
 };
 

@@ -15,11 +15,13 @@ struct Room {
   uint32_t segments = 0;
   uint32_t segment_bytes = 0;
   uint32_t index_segments = 0;  // one whole index
-  uint32_t root_segments = 0;   // the index of a root, with what checkpoints added to it
+  uint32_t root_segments = 0;   // the same with what is dead in it
+  uint32_t checkpoint_segments = 0;  // what one checkpoint writes
 
-  // `index_now`: its bytes now; holes, and pages of few blocks, may make it larger than that of a
+  // `index_now`: its bytes now; holes, and strips of few blocks, may make it larger than that of a
   // full disk.
-  static Room Of(uint32_t segments, uint32_t segment_bytes, uint64_t index_now) {
+  static Room Of(uint32_t segments, uint32_t segment_bytes, uint64_t index_now,
+                 uint64_t checkpoint_bytes) {
     const uint64_t blocks = uint64_t{segments} * (segment_bytes / kBlockBytes);
     const uint64_t of_full_disk = blocks * (sizeof(IndexEntry) + 2);
     const uint64_t index_bytes = std::max(of_full_disk, index_now) + (256u << 10);
@@ -27,11 +29,12 @@ struct Room {
       return static_cast<uint32_t>(
           std::min<uint64_t>(RoundUp(bytes, segment_bytes) / segment_bytes, segments / 4));
     };
-    return {segments, segment_bytes, most(index_bytes), most(index_bytes + index_bytes / 2)};
+    return {segments, segment_bytes, most(index_bytes), most(index_bytes + index_bytes / 2),
+            most(std::min(index_bytes, checkpoint_bytes))};
   }
-  // A victim's live blocks fill at most two new segments; then an index must still fit, and the
+  // A victim's live blocks fill at most two new segments; then a checkpoint must still fit, and the
   // log's first batch after a crash. With this many free a victim may be cleaned.
-  uint32_t cleaning_segments() const { return index_segments + 3; }
+  uint32_t cleaning_segments() const { return checkpoint_segments + 3; }
   // Data of clients never takes the last ones.
   uint32_t kept_segments() const { return cleaning_segments() + 2; }
   // Cleaning begins below this, and goes on for some more: each round ends with a checkpoint, and
@@ -45,8 +48,8 @@ struct Room {
 
  private:
   uint64_t PercentForClients(uint64_t percent) const {
-    // Kept ones, the present index, three open segments, two for progress.
-    const uint32_t fixed = kept_segments() + root_segments + 5;
+    // The index, and room to write it anew; the other kept ones, three open ones, two for progress.
+    const uint32_t fixed = root_segments + index_segments + 10;
     if (segments <= fixed) return 0;
     return uint64_t{segments - fixed} * segment_bytes / 100 * percent / kBlockBytes * kBlockBytes;
   }

@@ -1,7 +1,7 @@
 // Space: overwritten for ever at 70 % full, with crashes; full, then trimmed (design 4.9 to 4.11).
 #include <map>
 
-#include "lib/chunkstore/format/format.h"
+#include "lib/chunkstore/format/patch.h"
 #include "lib/chunkstore/testing/store_fixture.h"
 
 namespace storpool::chunkstore {
@@ -196,39 +196,23 @@ TEST_F(RoomTest, AFullStoreSaysSoAndRecoversAfterTrims) {
   writer.Verify(*life_);
 }
 
-// A trimmed run is one entry, whatever it stands for: trims of what was never written cost no room.
-TEST_F(RoomTest, TrimmedRunsAreOneEntryEach) {
+// A trimmed strip is one patch, whatever it stands for: trims of what was never written cost no
+// room.
+TEST_F(RoomTest, TrimmedStripsTakeFortyBytesEach) {
   Open();
-  ChunkStore& store = life_->store();
-  const uint64_t usable = store.usage().usable_bytes;
+  const uint64_t usable = life_->store().usage().usable_bytes;
   constexpr uint32_t kChunks = 60;
-  uint32_t sequence = 0;
   for (uint32_t chunk = 0; chunk < kChunks; ++chunk) {
-    store.AppendEntry(kChain,
-                      MakeEntry(pool_, EntryKind::kHole, {LineageId(1), ChunkIndex(chunk)}, kLayer,
-                                {0, kBlocksPerChunk}, Version(Epoch(1), ++sequence)));
+    life_->store().AppendEntry(
+        kChain, MakeEntry(pool_, EntryKind::kHole, {LineageId(1), ChunkIndex(chunk)}, kLayer,
+                          {0, kBlocksPerChunk}, Version(Epoch(1), chunk + 1), Arrival::kCommitted));
   }
-  life_->Run();
-  store.SetCommitted(kChain, Version(Epoch(1), sequence));
-  life_->Run();
-  EXPECT_EQ(store.usage().entries, kChunks * kRunsPerChunk);
-  EXPECT_EQ(store.usage().usable_bytes, usable);
-  // A block of data in it takes the run apart, and a trim puts it together.
-  const ChunkKey key{LineageId(1), ChunkIndex(0)};
-  ASSERT_TRUE(store.Reserve(kBlockBytes));
-  store.AppendEntry(kChain, MakeEntry(pool_, EntryKind::kData, key, kLayer, {7, 1},
-                                      Version(Epoch(1), ++sequence)));
-  life_->Run();
-  store.SetCommitted(kChain, Version(Epoch(1), sequence));
-  EXPECT_EQ(store.usage().entries, kChunks * kRunsPerChunk - 1 + kRunBlocks);
-  store.AppendEntry(kChain, MakeEntry(pool_, EntryKind::kHole, key, kLayer, {0, kRunBlocks},
-                                      Version(Epoch(1), ++sequence)));
-  life_->Run();
-  store.SetCommitted(kChain, Version(Epoch(1), sequence));
-  EXPECT_EQ(store.usage().entries, kChunks * kRunsPerChunk);
   ASSERT_TRUE(life_->Close().ok());
   Open();
-  EXPECT_EQ(life_->store().usage().entries, kChunks * kRunsPerChunk);
+  const StoreUsage usage = life_->store().usage();
+  EXPECT_EQ(usage.entries, kChunks * kBlocksPerChunk);
+  EXPECT_LE(usage.index_bytes, kChunks * kStripsPerChunk * 44);
+  EXPECT_EQ(usage.usable_bytes, usable);
 }
 
 // A scanned entry takes what was reserved for it, at once; a heal takes nothing.

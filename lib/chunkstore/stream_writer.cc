@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "lib/base/check.h"
 
@@ -9,6 +10,7 @@ namespace storpool::chunkstore {
 namespace {
 
 constexpr size_t kPartsMax = 500;  // of one vectored write, below the system's 1024
+constexpr uint32_t kPaddingBytesMax = 4096;
 
 }  // namespace
 
@@ -27,8 +29,12 @@ Batch::Batch(BufferPool& pool, StreamWriter* stream, uint32_t slot_number)
 void Batch::OnDone(const absl::Status& status) { owner->OnBatchDone(*this, status); }
 
 bool Batch::HasRoom(uint32_t record_bytes, uint32_t blocks, uint32_t blocks_max) const {
-  return writer.HasRoom(record_bytes) && payload_blocks + blocks <= blocks_max &&
-         parts.size() < kPartsMax && writer.records() < UINT16_MAX - 1;
+  return writer.HasRoom(record_bytes + kPaddingBytesMax) && payload_blocks + blocks <= blocks_max &&
+         parts.size() < kPartsMax && writer.records() < UINT16_MAX - 2;
+}
+
+std::span<const uint8_t> Batch::descriptor() const {
+  return memory.span().subspan(StreamWriter::kHeaderRoom, header.descriptor_bytes);
 }
 
 const uint8_t* Batch::PayloadBlock(uint32_t block) const {
@@ -118,12 +124,22 @@ void StreamWriter::PokeBut(size_t last) {
 void StreamWriter::CloseSegment() {
   if (segment_ == kNoSegment) return;
   segments_.Close(segment_);
-  segment_ = kNoSegment;
+  previous_segment_ = std::exchange(segment_, kNoSegment);
+}
+
+// A store that was made for smaller sectors than its device has now: a record that says nothing
+// makes the batch end with a sector of the device, so that the next one cannot tear it.
+uint32_t StreamWriter::PaddingOf(const Batch& batch) const {
+  const uint32_t sector_bytes = device_.info().sector_bytes;
+  if ((offset_ + BytesOf(batch)) % sector_bytes == 0) return 0;
+  const uint32_t end = offset_ + batch.writer.bytes();
+  return static_cast<uint32_t>(RoundUp(end, sector_bytes)) - end;
 }
 
 bool StreamWriter::Seal(Batch& batch) {
+  if (!host_.MaySeal(batch)) return false;
   host_.BeforeSeal(batch);
-  const uint32_t bytes = BytesOf(batch);
+  const uint32_t bytes = BytesOf(batch);  // padding always fits, since segments end with a sector
   if (segment_ != kNoSegment && bytes > superblock_.segment_bytes - offset_) CloseSegment();
   bool first = false;
   if (segment_ == kNoSegment) {
@@ -134,6 +150,9 @@ bool StreamWriter::Seal(Batch& batch) {
     first = true;
     SP_CHECK(bytes <= superblock_.segment_bytes - offset_);
   }
+  if (const uint32_t padding = PaddingOf(batch); padding > 0) {
+    batch.writer.Add(RecordKind::kPadding, padding - sizeof(RecordHeader));
+  }
   const BatchName before = last_;
   FillHeader(batch);
   if (first) {
@@ -143,6 +162,7 @@ bool StreamWriter::Seal(Batch& batch) {
     header.incarnation = superblock_.incarnation;
     header.segment_sequence = segments_[segment_].sequence;
     header.before = before;
+    header.previous = previous_segment_ + 1;
     SealSegmentHeader(&header);
     uint8_t* at = batch.memory.data() + kHeaderRoom - superblock_.sector_bytes;
     std::memset(at, 0, superblock_.sector_bytes);
@@ -177,6 +197,7 @@ void StreamWriter::FillHeader(Batch& batch) {
   h.crc = SealDescriptor({descriptor, h.descriptor_bytes});
   last_ = {h.number, h.crc, 0};
   batch.payload_location = (segments_.OffsetOf(segment_) + offset_ + padded) / kLocationUnitBytes;
+  last_payload_location_ = batch.payload_location;
 }
 
 void StreamWriter::Submit(Batch& batch, bool first_in_segment) {
@@ -196,12 +217,12 @@ void StreamWriter::Submit(Batch& batch, bool first_in_segment) {
 }
 
 void StreamWriter::OnBatchDone(Batch& batch, const absl::Status& status) {
-  if (!status.ok()) {
+  batch.done = true;
+  if (failed_ || !status.ok()) {
     failed_ = true;
     host_.OnDeviceFailed(status);
     return;
   }
-  batch.done = true;
   while (!failed_ && sealed_ > 0 && queue_.front()->done) {
     Batch* front = queue_.front();
     queue_.erase(queue_.begin());
@@ -211,6 +232,10 @@ void StreamWriter::OnBatchDone(Batch& batch, const absl::Status& status) {
     front->parts.clear();
     spare_.push_back(front);
   }
+}
+
+bool StreamWriter::has_device_requests() const {
+  return std::ranges::any_of(queue_, [](const Batch* b) { return b->sealed && !b->done; });
 }
 
 StreamPosition StreamWriter::position() const {

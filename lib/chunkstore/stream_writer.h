@@ -36,6 +36,8 @@ class Batch : public env::DeviceIo {
 
   bool HasRoom(uint32_t record_bytes, uint32_t blocks, uint32_t blocks_max) const;
   bool empty() const { return writer.records() == 0 && !forced; }
+  // Of a sealed one.
+  std::span<const uint8_t> descriptor() const;
   // The memory of a block of the payload.
   const uint8_t* PayloadBlock(uint32_t block) const;
   void AddPayload(Buffer data);
@@ -63,6 +65,8 @@ class StreamHost {
   virtual ~StreamHost() = default;
   // A segment for the batch, or none: it waits until Poke is called again.
   virtual std::optional<uint32_t> TakeSegment(const Batch& batch) = 0;
+  // False: it waits likewise.
+  virtual bool MaySeal(const Batch& batch) = 0;
   // Last chance to add records.
   virtual void BeforeSeal(Batch& batch) = 0;
   // Gives log-wide sequence numbers.
@@ -71,6 +75,7 @@ class StreamHost {
   virtual void OnSealed(Batch& batch) = 0;
   // In order. The batch is used again after this returns.
   virtual void OnBatchDurable(Batch& batch) = 0;
+  // Also for each batch that ends after that, however.
   virtual void OnDeviceFailed(const absl::Status& status) = 0;
 };
 
@@ -96,16 +101,17 @@ class StreamWriter {
   void Poke() { PokeBut(0); }
   // The same, but for the last batch, which may take more records.
   void PokeFull() { PokeBut(1); }
-  // Closes the segment: the next batch begins a new one.
-  void CloseSegment();
   // Stops: nothing is submitted any more.
   void Fail() { failed_ = true; }
 
+  StreamId stream() const { return stream_; }
   bool idle() const { return queue_.empty(); }
+  bool has_device_requests() const;
   bool has_unsealed() const { return sealed_ < queue_.size(); }
   size_t unsealed() const { return queue_.size() - sealed_; }
   uint32_t under_way() const { return sealed_; }
   BatchName last_sealed() const { return last_; }
+  uint64_t last_payload_location() const { return last_payload_location_; }
   uint64_t durable_number() const { return durable_number_; }
   uint64_t bytes_written() const { return bytes_written_; }
   uint32_t segment() const { return segment_; }
@@ -118,7 +124,9 @@ class StreamWriter {
   friend class Batch;
   void PokeBut(size_t last);
   Batch* NewBatch();
+  void CloseSegment();
   bool Seal(Batch& batch);
+  uint32_t PaddingOf(const Batch& batch) const;
   void FillHeader(Batch& batch);
   void Submit(Batch& batch, bool first_in_segment);
   void OnBatchDone(Batch& batch, const absl::Status& status);
@@ -138,7 +146,9 @@ class StreamWriter {
   BatchName last_;
   uint64_t durable_number_ = 0;
   uint32_t segment_ = kNoSegment;
+  uint32_t previous_segment_ = kNoSegment;
   uint32_t offset_ = 0;
+  uint64_t last_payload_location_ = 0;
   uint64_t bytes_written_ = 0;
   uint32_t blocks_max_ = kBatchBlocksMax;
   bool failed_ = false;

@@ -56,7 +56,7 @@ CheckedDevice::CheckedDevice(std::unique_ptr<Device> device) : device_(std::move
 CheckedDevice::~CheckedDevice() { device_ = nullptr; }
 
 void CheckedDevice::CheckShape(const DeviceIo& io) const {
-  const uint64_t sector = info().sector_bytes;
+  const uint64_t sector = info().logical_sector_bytes;
   const uint64_t size = SizeOf(io);
   SP_CHECK(io.offset_bytes % sector == 0 && size % sector == 0);
   SP_CHECK(size <= info().size_bytes && io.offset_bytes <= info().size_bytes - size);

@@ -1,11 +1,12 @@
 // A disk as the chunk store sees it: a file or a raw block device.
 //
-// Contract: offsets, sizes and memory of reads and writes are multiples of the sector. Requests may
-// be done in any order; two writes of one sector are never under way together (the caller's duty: a
-// drive may keep the older). A write is durable when it was asked to be and has succeeded, or when
-// a flush that began after its completion has succeeded; until then power loss may keep any subset
-// of its 512-byte sectors. An error is final: the caller fails the disk, nothing is retried (design
-// 4.3). The exception is a read that ends with kDataLoss: the medium has lost these bytes, no more.
+// Contract: offsets, sizes and memory of reads and writes are multiples of the logical sector.
+// Requests may be done in any order; two writes of one sector are never under way together (the
+// caller's duty: a drive may keep the older). A write is durable when it was asked to be and has
+// succeeded, or when a flush that began after its completion has succeeded; until then power loss
+// may keep any subset of its 512-byte sectors. An error is final: the caller fails the disk,
+// nothing is retried (design 4.3). The exception is a read that ends with kDataLoss: the medium has
+// lost these bytes, no more.
 #pragma once
 
 #include <cstdint>
@@ -23,6 +24,8 @@ struct DeviceInfo {
   bool volatile_cache = true;   // a completed write may be lost by power loss until flushed
   bool rotational = false;
   bool can_discard = false;
+  // The least that it reads and writes. A write of less than a sector can tear the rest of that.
+  uint32_t logical_sector_bytes = 512;
 };
 
 struct IoSlice {

@@ -13,6 +13,7 @@ namespace {
 
 constexpr int kLayersPerAnswer = 2000;
 constexpr Duration kLookForLine = Duration::Millis(5);
+constexpr Duration kLookForPages = Duration::Micros(100);  // of the index, from the device
 constexpr Duration kPatience = Duration::Seconds(10);  // metadata's
 
 }  // namespace
@@ -58,7 +59,8 @@ void Space::OnTurn() {
   if (orders_.empty()) return;
   const bool waits =
       !orders_.front().left.empty() && LineOf(orders_.front().left.front()) == nullptr;
-  timer_.StartIn(waits ? kLookForLine : Duration());
+  const Duration pause = orders_.front().counter.waits ? kLookForPages : Duration();
+  timer_.StartIn(waits ? kLookForLine : pause);
 }
 
 void Space::CountOn(Count& count, const model::Line& line) {

@@ -47,6 +47,13 @@ Cluster::Cluster(ClusterOptions options)
         if (volume == "w") return &*other_load_;
         return clones_ ? clones_->UserOf(volume) : nullptr;
       }) {
+  if (options_.small_indexes) {
+    site_.index_limits = {.memory_table_bytes = 8192,
+                          .backlog_rows = 1024,
+                          .replay_rows = 4096,
+                          .cache_bytes = 0,
+                          .table_pages = 3};
+  }
   for (uint8_t& byte : site_.cluster) byte = static_cast<uint8_t>(world_.random().Below(256));
   network_.set_delay([this](const std::string& from, const std::string& to, size_t size_bytes) {
     return LinkDelay(from, to, size_bytes);

@@ -43,6 +43,8 @@ struct ClusterOptions {
   std::vector<SimClient::UserOf> more_clients = {};
   // All machines are virtual: they may stand still, and their clocks with them.
   bool guests = false;
+  // So small that the stores' indexes live on their devices, as those of large drives do.
+  bool small_indexes = false;
   WorkloadOptions load{.volume_bytes = 5 * uint64_t{kChunkBytes}};
   bool verbose = false;
   Seams seams;

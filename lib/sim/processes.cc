@@ -99,7 +99,7 @@ void SimNode::Start() {
     options.disks.push_back(
         {life.devices.back().get(), absl::StrCat("disk", disk.id.value()), "ssd"});
   }
-  options.open_store = OpenTapped(site_.ledger, site_.seams.wrap_store);
+  options.open_store = OpenTapped(site_.ledger, site_.seams.wrap_store, site_.index_limits);
   options.clock_may_stand_still = site_.guests;
   if (site_.seams.node_options) site_.seams.node_options(options);
   life.node = std::make_unique<node::Node>(std::move(options), *life.reactor, *life.network,

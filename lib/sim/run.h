@@ -66,6 +66,9 @@ inline bool TakesSnapshots(uint64_t seed) { return seed / 4 % 3 == 2; }
 // Half of these make clones of them.
 inline bool MakesClones(uint64_t seed) { return TakesSnapshots(seed) && seed % 2 == 1; }
 
+// In three of seven the stores write and merge runs all the time, and keep no page of them.
+inline bool HasSmallIndexes(uint64_t seed) { return seed % 7 >= 4; }
+
 // A fifth of all seeds have virtual machines, which are paused.
 inline bool HasGuests(uint64_t seed) { return seed % 5 == 4; }
 

@@ -6,8 +6,10 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "lib/env/device.h"
@@ -116,6 +118,7 @@ struct Site {
   std::string secret;
   bool guests = false;  // ClusterOptions::guests
   PortalLan lan{network};
+  std::optional<chunkstore::IndexLimits> index_limits = std::nullopt;  // none: by the budget
 
   // The machine of a process stands still, and its clock with it; or it goes on.
   void PauseMachine(std::string_view host, env::ManualReactor& reactor, bool still);

@@ -60,11 +60,13 @@ void LedgerStore::OnDurable(uint64_t position) {
   events_->OnDurable(position);
 }
 
-node::OpenStore OpenTapped(Ledger& ledger, WrapStore wrap) {
+node::OpenStore OpenTapped(Ledger& ledger, WrapStore wrap,
+                           std::optional<chunkstore::IndexLimits> limits) {
   return
-      [&ledger, wrap = std::move(wrap)](
-          const chunkstore::ChunkStore::Options& options, const chunkstore::ClusterUuid& cluster,
+      [&ledger, limits, wrap = std::move(wrap)](
+          chunkstore::ChunkStore::Options options, const chunkstore::ClusterUuid& cluster,
           absl::AnyInvocable<void(absl::StatusOr<std::unique_ptr<chunkstore::ChunkStore>>)> done) {
+        options.limits = limits;
         chunkstore::ChunkStore::Open(
             options, cluster,
             [&ledger, wrap, done = std::move(done)](

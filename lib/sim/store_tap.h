@@ -132,6 +132,7 @@ using WrapStore =
     std::function<std::unique_ptr<chunkstore::ChunkStore>(std::unique_ptr<chunkstore::ChunkStore>)>;
 
 // Opens stores under the ledger's eyes, with `wrap`, if any, on top.
-node::OpenStore OpenTapped(Ledger& ledger, WrapStore wrap);
+node::OpenStore OpenTapped(Ledger& ledger, WrapStore wrap,
+                           std::optional<chunkstore::IndexLimits> limits);
 
 }  // namespace storpool::sim

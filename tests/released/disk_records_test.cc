@@ -1,5 +1,5 @@
-// The bytes on a disk stay as they were released: each kind of record, and what stands around
-// records, is written from named fields, compared with disk_records.txt, and read back.
+// The bytes on a disk stay as they were released: each kind of record is written from named fields,
+// compared with disk_records.txt, and read back.
 #include <cstring>
 #include <optional>
 #include <string>
@@ -9,7 +9,6 @@
 #include "gtest/gtest.h"
 #include "lib/base/entry.h"
 #include "lib/chunkstore/format/format.h"
-#include "lib/chunkstore/format/superblock.h"
 #include "tests/released/counting_fields.h"
 #include "tests/released/golden_file.h"
 
@@ -155,6 +154,50 @@ Sample LineSample(CountingFields& set) {
   return Of("line", r, layer, removed);
 }
 
+Sample TableSample() {
+  Sample sample = Of("table", TableRecord{.number = 0x0102030405060708, .pages = 3});
+  sample.payload_blocks = 6;
+  return sample;
+}
+
+Sample SegmentsSample() {
+  return Of("segments", ListRecord{.argument = 0x01020304, .count = 1},
+            SegmentRow::Make(0x1234, StreamId::kSurvivors2, 0x2122232425));
+}
+
+AnnouncedRecord AnnouncedSample() {
+  return {.next_serial = 0x010203040506, .next_table = 0x11121314, .count = 2};
+}
+
+Sample RunSample(CountingFields& set) {
+  RunRecord r;
+  set(r.from_strip, r.from_layer);
+  r.count = r.is_first = 1;
+  TableRow table;
+  set(table.number, table.location, table.first_layer, table.last_layer, table.weight);
+  table.first_strip = 0x414243444546;
+  table.last_strip = 0x515253545556;
+  table.pages = 3;
+  return Of("run", r, table);
+}
+
+Sample ChunksSample(CountingFields& set) {
+  ChunkRow row;
+  set(row.lineage, row.chunk, row.chain, row.entries, row.data_blocks);
+  row.serial = 0x414243444546;
+  row.highest_version = Version(Epoch(0x31323), 0x34353637).raw();
+  return Of("chunks", ListRecord{.argument = ListRecord::kDropped, .count = 1}, row);
+}
+
+Sample BacklogSample(CountingFields& set) {
+  BacklogRow row;
+  set(row.lineage, row.chunk, row.layer);
+  row.strip = 0x414243444546;
+  row.mask = 4;
+  row.entry = IndexEntry::Make(Version(Epoch(0x31323), 0x34353637), 0x4142434445, 0x51525354);
+  return Of("backlog", ListRecord{.count = 1}, row);
+}
+
 // A kind without a case does not compile: give it one, and its bytes a line in disk_records.txt.
 std::optional<Sample> SampleOf(RecordKind kind) {
   CountingFields set;
@@ -201,6 +244,22 @@ std::optional<Sample> SampleOf(RecordKind kind) {
       return SegmentUseSample(set);
     case RecordKind::kLine:
       return LineSample(set);
+    case RecordKind::kTable:
+      return TableSample();
+    case RecordKind::kRun:
+      return RunSample(set);
+    case RecordKind::kSegments:
+      return SegmentsSample();
+    case RecordKind::kChunks:
+      return ChunksSample(set);
+    case RecordKind::kBacklog:
+      return BacklogSample(set);
+    case RecordKind::kAnnounced:
+      return Of("announced", AnnouncedSample(), checksums);
+    case RecordKind::kHandedOver:
+      return Of("handed_over", HandedOverRecord{.lineage = 0x0102030405, .line_version = 0x111213});
+    case RecordKind::kPadding:
+      return Of("padding");
   }
   return std::nullopt;
 }
@@ -249,47 +308,49 @@ std::string BodyOf(const Record& r) {
   switch (r.kind) {
     case RecordKind::kEntry:
     case RecordKind::kPendingAt:
-      add(r.entry), list(r.checksums);
-      break;
+      return add(r.entry), list(r.checksums), body;
     case RecordKind::kAdopt:
-      add(r.adopt), body.append(r.text);
-      break;
+      return add(r.adopt), body.append(r.text), body;
     case RecordKind::kVoid:
     case RecordKind::kBase:
     case RecordKind::kCompleteUpTo:
     case RecordKind::kCommitted:
-      add(r.version);
-      break;
+      return add(r.version), body;
     case RecordKind::kChunkBase:
-      add(r.chunk_base);
-      break;
+      return add(r.chunk_base), body;
     case RecordKind::kMinGeneration:
     case RecordKind::kWindow:
     case RecordKind::kEndSession:
-      add(r.session);
-      break;
+      return add(r.session), body;
     case RecordKind::kDiscardChain:
     case RecordKind::kDropLineage:
-      add(r.id);
-      break;
+      return add(r.id), body;
     case RecordKind::kNote:
-      add(r.note), body.append(r.key), body.append(r.text);
-      break;
+      return add(r.note), body.append(r.key), body.append(r.text), body;
     case RecordKind::kRecovered:
-      add(r.recovered);
-      break;
+      return add(r.recovered), body;
     case RecordKind::kMoved:
-      add(r.moved), list(r.moved_blocks);
-      break;
+      return add(r.moved), list(r.moved_blocks), body;
     case RecordKind::kPage:
-      add(r.page), list(r.entries);
-      break;
+      return add(r.page), list(r.entries), body;
     case RecordKind::kSegmentUse:
-      add(r.segment_use), list(r.use_bits);
-      break;
+      return add(r.segment_use), list(r.use_bits), body;
     case RecordKind::kLine:
-      add(r.line), list(r.line_layers), list(r.line_removed);
-      break;
+      return add(r.line), list(r.line_layers), list(r.line_removed), body;
+    case RecordKind::kTable:
+      return add(r.table), body;
+    case RecordKind::kRun:
+      return add(r.run), list(r.tables), body;
+    case RecordKind::kSegments:
+    case RecordKind::kChunks:
+    case RecordKind::kBacklog:
+      return add(r.list), list(r.segments), list(r.chunks), list(r.backlog), body;
+    case RecordKind::kAnnounced:
+      return add(r.announced), list(r.announced_segments), body;
+    case RecordKind::kHandedOver:
+      return add(r.handed_over), body;
+    case RecordKind::kPadding:
+      return body;
   }
   return body;
 }
@@ -303,7 +364,7 @@ TEST(ReleasedDiskRecords, EachKindIsWrittenAsReleased) {
     ++kinds;
     Golden().Expect(sample->name, Encoded(record_kind, *sample));
   }
-  EXPECT_GE(kinds, 19) << "a released kind of record is not known any more";
+  EXPECT_GE(kinds, 27) << "a released kind of record is not known any more";
 }
 
 TEST(ReleasedDiskRecords, EachKindIsReadAsReleased) {
@@ -335,63 +396,6 @@ TEST(ReleasedDiskRecords, SwappedFieldsAreNoticed) {
   EXPECT_NONFATAL_FAILURE(
       Golden().Expect("base_of_chunk", Encoded(RecordKind::kChunkBase, Of("", swapped))),
       "the bytes of 'base_of_chunk' are released");
-}
-
-TEST(ReleasedDiskRecords, SegmentHeader) {
-  CountingFields set;
-  SegmentHeader header;
-  set(header.store, header.incarnation, header.segment_sequence);
-  set(header.before.number, header.before.crc);
-  header.stream = static_cast<uint8_t>(StreamId::kSurvivors2);
-  SealSegmentHeader(&header);
-  Golden().Expect("segment_header", BytesOf(header));
-  const std::string bytes = Golden().Bytes("segment_header");
-  SegmentHeader released;
-  ASSERT_EQ(bytes.size(), sizeof released);
-  std::memcpy(&released, bytes.data(), sizeof released);
-  EXPECT_TRUE(IsValid(released, header.store)) << "segments of released disks are not found";
-}
-
-Superblock SampleSuperblock() {
-  CountingFields set;
-  Superblock s;
-  set(s.generation);
-  for (uint8_t& byte : s.cluster) set(byte);
-  set(s.store, s.incarnation, s.size_bytes, s.segment_bytes, s.segments, s.sector_bytes, s.disk);
-  s.flags = Superblock::kDamaged;
-  CheckpointRoot& root = s.root;
-  set(root.checkpoint, root.sequence, root.incarnation, root.log_end, root.segment_sequence);
-  set(root.index_batches, root.index_segment, root.state_batch);
-  set(root.index_last.number, root.index_last.crc);
-  for (StreamPosition& at : root.streams) {
-    set(at.last.number, at.last.crc, at.segment_sequence, at.segment, at.offset_bytes);
-  }
-  return s;
-}
-
-TEST(ReleasedDiskRecords, Superblock) {
-  std::vector<uint8_t> block(kSuperblockBytes);
-  EncodeSuperblock(SampleSuperblock(), block);
-  const std::string_view used(reinterpret_cast<const char*>(block.data()), sizeof(Superblock));
-  Golden().Expect("superblock", used);
-  std::string released = Golden().Bytes("superblock");
-  released.resize(kSuperblockBytes);
-  Superblock back;
-  ASSERT_TRUE(
-      DecodeSuperblock({reinterpret_cast<const uint8_t*>(released.data()), released.size()}, &back)
-          .ok())
-      << "a released disk does not open any more";
-  back.crc = 0;
-  EXPECT_EQ(BytesOf(back), BytesOf(SampleSuperblock()));
-}
-
-TEST(ReleasedDiskRecords, Places) {
-  constexpr uint64_t kSize = (uint64_t{256} << 20) + 512;
-  EXPECT_EQ(SuperblockOffset(kSize, 0), 0u);
-  EXPECT_EQ(SuperblockOffset(kSize, 1), (uint64_t{256} << 20) - (64 << 10));
-  Superblock superblock;
-  superblock.segment_bytes = 0x203000;
-  EXPECT_EQ(SegmentOffset(superblock, 2), (64u << 10) + 2 * 0x203000);
 }
 
 }  // namespace

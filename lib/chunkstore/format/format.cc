@@ -1,5 +1,6 @@
 #include "lib/chunkstore/format/format.h"
 
+#include <algorithm>
 #include <bit>
 #include <cstring>
 #include <string>
@@ -8,6 +9,7 @@
 #include "lib/base/crc32c.h"
 #include "lib/base/entry.h"
 #include "lib/base/limits.h"
+#include "lib/chunkstore/format/table.h"
 
 namespace storpool::chunkstore {
 namespace {
@@ -36,6 +38,9 @@ bool TakeText(std::span<const uint8_t>* bytes, size_t count, std::string_view* o
 }
 
 bool IsVersion(uint64_t raw) { return raw >> 32 <= kEpochMax; }
+
+bool IsStrip(uint64_t strip) { return strip / kStripsPerChunk < kSerialMax; }
+bool IsTableSize(uint32_t pages) { return pages >= 2 && pages <= kTablePagesMax; }
 
 uint32_t HeaderCrc(SegmentHeader header) {
   header.crc = 0;
@@ -149,11 +154,12 @@ bool RecordReader::DecodeLists(std::span<const uint8_t> body, Record* record) {
   }
   if (record->kind == RecordKind::kPage) {
     const PageRecord& page = record->page;
-    if (!Take(&body, &record->page) || page.run >= kBlocksPerChunk / kRunBlocks) return false;
+    if (!Take(&body, &record->page) || page.run >= kBlocksPerChunk / kPageRecordBlocks)
+      return false;
     size_t bits = 0;
     for (const uint64_t word : page.bitmap) bits += static_cast<size_t>(std::popcount(word));
     if (page.flags == PageRecord::kUniformHole) {
-      if (page.entry_count != 1 || bits != kRunBlocks) return false;
+      if (page.entry_count != 1 || bits != kPageRecordBlocks) return false;
     } else if (page.flags != 0 || page.entry_count != bits) {
       return false;
     }
@@ -162,6 +168,28 @@ bool RecordReader::DecodeLists(std::span<const uint8_t> body, Record* record) {
   const SegmentUseRecord& use = record->segment_use;
   return Take(&body, &record->segment_use) &&
          TakeSpan(&body, RoundUp(use.segments, 64) / 64, &record->use_bits);
+}
+
+bool RecordReader::DecodeContents(std::span<const uint8_t> body, Record* record) {
+  if (record->kind == RecordKind::kRun) {
+    return Take(&body, &record->run) && TakeSpan(&body, record->run.count, &record->tables) &&
+           std::ranges::all_of(record->tables, [](const TableRow& t) {
+             return IsTableSize(t.pages) && IsStrip(t.last_strip) && FirstKeyOf(t) <= LastKeyOf(t);
+           });
+  }
+  if (!Take(&body, &record->list)) return false;
+  const uint32_t count = record->list.count;
+  if (record->kind == RecordKind::kSegments) return TakeSpan(&body, count, &record->segments);
+  if (record->kind == RecordKind::kChunks) {
+    return TakeSpan(&body, count, &record->chunks) &&
+           std::ranges::all_of(record->chunks, [](const ChunkRow& c) {
+             return c.serial < kSerialMax && IsVersion(c.highest_version);
+           });
+  }
+  return TakeSpan(&body, count, &record->backlog) &&
+         std::ranges::all_of(record->backlog, [](const BacklogRow& b) {
+           return IsStrip(b.strip) && (b.entry.is_hole() ? b.mask != 0 : CountOf(b.mask) == 1);
+         });
 }
 
 bool RecordReader::Decode(std::span<const uint8_t> body, Record* record) {
@@ -200,6 +228,23 @@ bool RecordReader::Decode(std::span<const uint8_t> body, Record* record) {
              record->line.removed_count <= kLinePieceMax &&
              TakeSpan(&body, record->line.layer_count, &record->line_layers) &&
              TakeSpan(&body, record->line.removed_count, &record->line_removed);
+    case RecordKind::kTable:
+      if (!Take(&body, &record->table) || !IsTableSize(record->table.pages)) return false;
+      record->payload_blocks = record->table.pages * (kPageBytes / kBlockBytes);
+      return true;
+    case RecordKind::kRun:
+    case RecordKind::kSegments:
+    case RecordKind::kChunks:
+    case RecordKind::kBacklog:
+      return DecodeContents(body, record);
+    case RecordKind::kAnnounced:
+      return Take(&body, &record->announced) && record->announced.count <= kAnnouncedMax &&
+             record->announced.next_serial < kSerialMax &&
+             TakeSpan(&body, record->announced.count, &record->announced_segments);
+    case RecordKind::kHandedOver:
+      return Take(&body, &record->handed_over);
+    case RecordKind::kPadding:
+      return true;
   }
   return false;
 }

@@ -23,8 +23,10 @@ inline constexpr uint32_t kUnitsPerBlock = kBlockBytes / kLocationUnitBytes;
 inline constexpr uint32_t kDescriptorBytesMax = 124u << 10;
 inline constexpr uint32_t kBatchBlocksMax = kRequestBlocksMax;
 inline constexpr uint32_t kNoSegment = 0xffffffffu;
-inline constexpr uint32_t kRunBlocks = 256;  // blocks of an index page
-inline constexpr uint32_t kRunsPerChunk = kBlocksPerChunk / kRunBlocks;
+inline constexpr uint32_t kPageRecordBlocks = 256;
+inline constexpr uint32_t kPageBytes = 8192;  // of a table
+inline constexpr uint32_t kTablePagesMax = kRequestBytesMax / kPageBytes;
+inline constexpr uint64_t kSerialMax = uint64_t{1} << 48;  // of chunks
 inline constexpr uint32_t kRecordTextBytesMax = 64u << 10;
 
 enum class StreamId : uint8_t { kLog = 0, kSurvivors1 = 1, kSurvivors2 = 2, kIndex = 3 };
@@ -49,7 +51,8 @@ struct SegmentHeader {
   uint64_t incarnation = 0;
   uint64_t segment_sequence = 0;
   BatchName before;  // the last batch of the stream before the first one here
-  uint64_t reserved2 = 0;
+  uint32_t previous = 0;  // the stream's segment before this one in this life, plus one
+  uint32_t reserved2 = 0;
 };
 static_assert(sizeof(SegmentHeader) == 64);
 static_assert(offsetof(SegmentHeader, crc) == 8);
@@ -94,10 +97,18 @@ enum class RecordKind : uint8_t {
   kCommitted = 13,
   kRecovered = 14,
   kMoved = 15,
-  kPage = 16,
+  kPage = 16,  // format 1 only
   kPendingAt = 17,
-  kSegmentUse = 18,
+  kSegmentUse = 18,  // format 1 only
   kLine = 19,
+  kTable = 20,
+  kRun = 21,
+  kSegments = 22,
+  kChunks = 23,
+  kBacklog = 24,
+  kAnnounced = 25,
+  kHandedOver = 26,
+  kPadding = 27,
 };
 
 struct RecordHeader {
@@ -227,7 +238,7 @@ struct PageRecord {  // then entry_count IndexEntries
   uint8_t run = 0;
   uint8_t flags = 0;
   uint16_t entry_count = 0;
-  uint64_t bitmap[kRunBlocks / 64] = {};
+  uint64_t bitmap[kPageRecordBlocks / 64] = {};
 };
 static_assert(sizeof(PageRecord) == 56);
 
@@ -278,6 +289,91 @@ static_assert(sizeof(LineRemoved) == 24);
 
 inline constexpr uint32_t kLinePieceMax = 1024;  // layers, and removed ones, of a record
 
+struct TableRecord {  // its pages are the payload
+  uint64_t number = 0;
+  uint32_t pages = 0;
+  uint32_t reserved = 0;
+};
+static_assert(sizeof(TableRecord) == 16);
+
+struct TableRow {
+  uint64_t number = 0;
+  uint64_t location = 0;
+  uint64_t first_strip = 0;
+  uint64_t last_strip = 0;
+  uint32_t first_layer = 0;
+  uint32_t last_layer = 0;
+  uint32_t weight = 0;  // of its patches together
+  uint32_t pages = 0;   // with the summary
+};
+static_assert(sizeof(TableRow) == 48);
+
+struct RunRecord {          // then `count` TableRows; the oldest run comes first
+  uint64_t from_strip = 0;  // what its tables hold before this key does not count
+  uint32_t from_layer = 0;
+  uint16_t count = 0;
+  uint16_t is_first = 0;  // of the records of a run
+};
+static_assert(sizeof(RunRecord) == 16);
+
+struct ListRecord {  // kSegments, kChunks, kBacklog: then `count` rows
+  static constexpr uint32_t kDropped = 1;
+  uint32_t argument = 0;  // kSegments: the first of them; kChunks: kDropped or 0
+  uint32_t count = 0;
+};
+static_assert(sizeof(ListRecord) == 8);
+
+struct SegmentRow {
+  uint64_t bits = 0;  // indexed blocks: 16 bits, stream: 2, sequence: 46
+
+  static SegmentRow Make(uint32_t indexed_blocks, StreamId stream, uint64_t sequence) {
+    return {indexed_blocks | uint64_t{static_cast<uint8_t>(stream)} << 16 | sequence << 18};
+  }
+  uint32_t indexed_blocks() const { return bits & 0xffff; }
+  StreamId stream() const { return static_cast<StreamId>(bits >> 16 & 3); }
+  uint64_t sequence() const { return bits >> 18; }
+};
+
+struct ChunkRow {
+  uint64_t lineage = 0;
+  uint64_t serial = 0;
+  uint64_t highest_version = 0;
+  uint32_t chunk = 0;
+  uint32_t chain = 0;
+  uint32_t entries = 0;
+  uint32_t data_blocks = 0;
+};
+static_assert(sizeof(ChunkRow) == 40);
+
+struct BacklogRow {  // one block of data, or a hole in one strip
+  uint64_t strip = 0;
+  uint64_t lineage = 0;
+  uint32_t chunk = 0;
+  uint32_t layer = 0;
+  uint64_t mask = 0;
+  IndexEntry entry;
+};
+static_assert(sizeof(BacklogRow) == 48);
+
+// A root that has no contents yet announces the first kAnnouncedMin segments.
+inline constexpr uint32_t kAnnouncedMin = 16;
+inline constexpr uint32_t kAnnouncedMax = 256;
+
+struct AnnouncedRecord {  // then `count` segments of 4 bytes, to which the log may go on
+  uint64_t next_serial = 0;
+  uint64_t next_table = 0;
+  uint32_t count = 0;
+  uint32_t reserved = 0;
+};
+static_assert(sizeof(AnnouncedRecord) == 24);
+
+struct HandedOverRecord {
+  uint64_t lineage = 0;
+  uint32_t line_version = 0;
+  uint32_t reserved = 0;
+};
+static_assert(sizeof(HandedOverRecord) == 16);
+
 // A decoded record: the member of its kind is set; spans lie in the decoded bytes.
 struct Record {
   RecordKind kind = RecordKind::kEntry;
@@ -293,6 +389,16 @@ struct Record {
   PageRecord page;
   SegmentUseRecord segment_use;
   LineRecord line;
+  TableRecord table;
+  RunRecord run;
+  ListRecord list;
+  AnnouncedRecord announced;
+  HandedOverRecord handed_over;
+  std::span<const TableRow> tables;
+  std::span<const SegmentRow> segments;
+  std::span<const ChunkRow> chunks;
+  std::span<const BacklogRow> backlog;
+  std::span<const uint32_t> announced_segments;
   std::span<const uint32_t> checksums;
   std::span<const MovedBlock> moved_blocks;
   std::span<const IndexEntry> entries;
@@ -331,6 +437,7 @@ class RecordReader {
   bool Decode(std::span<const uint8_t> body, Record* record);
   bool DecodeEntry(std::span<const uint8_t> body, Record* record);
   bool DecodeLists(std::span<const uint8_t> body, Record* record);
+  static bool DecodeContents(std::span<const uint8_t> body, Record* record);
 
   std::span<const uint8_t> rest_;
   uint32_t records_left_;

@@ -12,6 +12,8 @@ namespace storpool::chunkstore {
 namespace {
 
 constexpr uint64_t kSegmentDataMin = 2u << 20;
+// Locations have 39 bits.
+constexpr uint64_t kDeviceBytesMax = uint64_t{kLocationUnitBytes} << 39;
 
 // A segment takes whole MiBs of payload, each with the descriptor of the largest entry and what
 // else travels with it, behind its header: entries of 1 MiB fill it without loss.
@@ -51,7 +53,8 @@ absl::Status DecodeSuperblock(std::span<const uint8_t> block, Superblock* superb
         "both superblocks are damaged: forget the disk, and make it anew with 'disk init'; its "
         "chains have other mirrors");
   }
-  if (superblock->format_version != kFormatVersion) {
+  if (superblock->format_version < kFormatVersionMin ||
+      superblock->format_version > kFormatVersion) {
     return absl::FailedPreconditionError(
         "disk format " + std::to_string(superblock->format_version) + ", this program knows " +
         std::to_string(kFormatVersion) + ": use the version that wrote it, or a newer one");
@@ -65,10 +68,11 @@ absl::Status CheckGeometry(const Superblock& s, const env::DeviceInfo& info) {
                                          " bytes, the store on it needs " +
                                          std::to_string(s.size_bytes) + ": restore its size");
   }
-  if (info.sector_bytes > s.sector_bytes) {
+  if (info.logical_sector_bytes > s.sector_bytes) {
     return absl::FailedPreconditionError(
         "the store was made for sectors of " + std::to_string(s.sector_bytes) +
-        " bytes, the device has " + std::to_string(info.sector_bytes));
+        " bytes, the device has " + std::to_string(info.logical_sector_bytes) +
+        ": copy it to one that offers smaller ones");
   }
   const bool fits =
       s.segment_bytes % 4096 == 0 && s.segment_bytes >= kSegmentDataMin &&
@@ -77,6 +81,14 @@ absl::Status CheckGeometry(const Superblock& s, const env::DeviceInfo& info) {
       SegmentOffset(s, s.segments) <= EndArea(s.size_bytes);
   if (!fits) return absl::DataLossError("the superblock's sizes contradict each other");
   return absl::OkStatus();
+}
+
+bool GrowGeometry(const env::DeviceInfo& info, Superblock* s) {
+  const uint64_t segments = (EndArea(info.size_bytes) - kAreaBytes) / s->segment_bytes;
+  if (segments <= s->segments || info.size_bytes > kDeviceBytesMax) return false;
+  s->size_bytes = info.size_bytes;
+  s->segments = static_cast<uint32_t>(segments);
+  return true;
 }
 
 absl::Status ChooseGeometry(const env::DeviceInfo& info, Superblock* s) {

@@ -12,7 +12,9 @@
 
 namespace storpool::chunkstore {
 
-inline constexpr uint32_t kFormatVersion = 1;
+inline constexpr uint32_t kFormatVersion = 2;
+// Read, and changed to kFormatVersion when the disk is opened.
+inline constexpr uint32_t kFormatVersionMin = 1;
 inline constexpr uint32_t kSuperblockBytes = 4096;
 inline constexpr uint64_t kAreaBytes = 64u << 10;
 inline constexpr uint32_t kSegmentsMin = 24;
@@ -34,7 +36,10 @@ struct CheckpointRoot {
   uint64_t segment_sequence = 0;  // the highest given out
   uint64_t index_batches = 0;
   uint32_t index_segment = kNoSegment;  // where the first one stands
-  uint32_t state_batch = 0;             // of those before this one only the pages count
+  union {
+    uint32_t last_index_segment = 0;  // where the last one stands
+    uint32_t state_batch;             // format 1: of those before this one only the pages count
+  };
   BatchName index_last;
   StreamPosition streams[kStreams];  // at `sequence`; the index stream's: before the first one
 };
@@ -73,6 +78,8 @@ void EncodeSuperblock(Superblock superblock, std::span<uint8_t> block);
 absl::Status DecodeSuperblock(std::span<const uint8_t> block, Superblock* superblock);
 // Is it right for this device? Names what is wrong.
 absl::Status CheckGeometry(const Superblock& superblock, const env::DeviceInfo& info);
+// Takes in the segments of a device that has been enlarged. False: there is not one more.
+bool GrowGeometry(const env::DeviceInfo& info, Superblock* superblock);
 // Fills in the sizes for a device; kInvalidArgument if it is too small.
 absl::Status ChooseGeometry(const env::DeviceInfo& info, Superblock* superblock);
 

@@ -2,361 +2,224 @@
 
 #include <algorithm>
 #include <bit>
-#include <cstring>
-#include <iterator>
-#include <utility>
-
-#include "lib/base/check.h"
 
 namespace storpool::chunkstore {
 namespace {
 
-// Capacities are 4 << 2 * c.
-uint32_t ClassOf(uint32_t capacity) {
-  uint32_t c = 0;
-  while ((4u << 2 * c) < capacity) ++c;
-  return c;
-}
+// Extent gives up after so many patches.
+constexpr uint32_t kExtentPatchesMax = 1024;
 
-template <class Pages>
-auto LowerBound(Pages& pages, LayerId layer) {
-  if (!pages.empty() && pages.back().layer < layer) return pages.end();  // a new layer's first
-  return std::lower_bound(pages.begin(), pages.end(), layer,
-                          [](const Index::Page& p, LayerId wanted) { return p.layer < wanted; });
+ChunkKey ChunkOf(const BacklogRow& row) { return {LineageId(row.lineage), ChunkIndex(row.chunk)}; }
+
+void Overlay(const BacklogRow& row, BlockMask wanted, Patch& patch) {
+  for (const uint32_t block : BlocksOf(row.mask & wanted)) {
+    if (!patch.Has(block) || patch.entries[block].version() <= row.entry.version()) {
+      patch.entries[block] = row.entry;
+    }
+  }
+  patch.mask |= row.mask;
 }
 
 }  // namespace
 
-IndexEntry* EntryArrays::Allocate(uint32_t capacity) {
-  const uint32_t c = ClassOf(capacity);
-  const uint32_t size = 4u << 2 * c;
-  if (!free_[c].empty()) {
-    IndexEntry* entries = free_[c].back();
-    free_[c].pop_back();
-    return entries;
-  }
-  if (used_ + size > kSlabEntries) {
-    slabs_.push_back(std::make_unique<IndexEntry[]>(kSlabEntries));
-    used_ = 0;
-  }
-  IndexEntry* entries = slabs_.back().get() + used_;
-  used_ += size;
-  return entries;
-}
-
-void EntryArrays::Free(IndexEntry* entries, uint32_t capacity) {
-  if (entries != nullptr) free_[ClassOf(capacity)].push_back(entries);
-}
-
-uint32_t Index::Page::count() const {
-  int bits = 0;
-  for (const uint64_t word : bitmap) bits += std::popcount(word);
-  return static_cast<uint32_t>(bits);
-}
-
-uint32_t Index::Page::Rank(uint32_t block) const {
-  int bits = 0;
-  for (uint32_t w = 0; w < block / 64; ++w) bits += std::popcount(bitmap[w]);
-  bits += std::popcount(bitmap[block / 64] & ((uint64_t{1} << block % 64) - 1));
-  return static_cast<uint32_t>(bits);
-}
-
-const IndexEntry* Index::Page::Find(uint32_t block) const {
-  if (!Has(block)) return nullptr;
-  return uniform_hole ? &only : &entries[Rank(block)];
-}
-
-BlockRange Index::Chunk::Extent(BlockRange blocks) const {
-  uint32_t first = blocks.end();
-  uint32_t end = blocks.first;
-  const auto add = [&](uint32_t word_begin, uint64_t word) {
-    if (word_begin < blocks.first) {
-      const uint32_t before = blocks.first - word_begin;
-      word = before < 64 ? word >> before << before : 0;
-    }
-    if (word_begin + 64 > blocks.end()) {
-      const uint32_t behind = word_begin + 64 - blocks.end();
-      word = behind < 64 ? word << behind >> behind : 0;
-    }
-    if (word == 0) return;
-    first = std::min(first, word_begin + static_cast<uint32_t>(std::countr_zero(word)));
-    end = std::max(end, word_begin + 64 - static_cast<uint32_t>(std::countl_zero(word)));
-  };
-  const uint32_t end_run = (blocks.end() + kRunBlocks - 1) / kRunBlocks;
-  for (uint32_t run = blocks.first / kRunBlocks; run < end_run; ++run) {
-    for (const Page& page : runs[run]) {
-      for (uint32_t w = 0; w < page.bitmap.size(); ++w) {
-        add(run * kRunBlocks + w * 64, page.bitmap[w]);
-      }
-    }
-  }
-  if (end <= first) return {};
-  return {first, end - first};
-}
-
-const Index::Page* Index::Chunk::FindPage(uint32_t run, LayerId layer) const {
-  const auto it = LowerBound(runs[run], layer);
-  return it != runs[run].end() && it->layer == layer ? &*it : nullptr;
-}
-
-const IndexEntry* Index::Chunk::Search(uint32_t block, model::LayerSearch* search) const {
-  const Pages& pages = runs[block / kRunBlocks];
-  const uint32_t in_run = block % kRunBlocks;
-  auto it = LowerBound(pages, LayerId(search->asked.value() + 1));
-  const IndexEntry* found = nullptr;
-  while (it != pages.begin()) {
-    --it;
-    if (it->layer <= search->bottom) break;
-    if (!it->Has(in_run)) continue;
-    const IndexEntry* entry = it->Find(in_run);
-    if (search->Take(it->layer, entry->version())) found = entry;
-  }
-  return found;
-}
-
-const Index::Page* Index::Chunk::FindPlace(uint32_t block, uint64_t location) const {
-  const uint32_t in_run = block % kRunBlocks;
-  for (const Page& page : runs[block / kRunBlocks]) {
-    if (page.Has(in_run) && page.Find(in_run)->location() == location) return &page;
-  }
-  return nullptr;
-}
-
-bool Index::Chunk::empty() const {
-  return std::all_of(runs.begin(), runs.end(), [](const Pages& pages) { return pages.empty(); });
-}
-
-const Index::Chunk* Index::Find(const ChunkKey& key) const {
-  const auto it = chunks_.find(key);
-  return it == chunks_.end() ? nullptr : it->second.get();
-}
-
-Index::Chunk& Index::Ensure(const ChunkKey& key, ChainId chain) {
-  std::unique_ptr<Chunk>& chunk = chunks_[key];
-  if (chunk == nullptr) {
-    chunk = std::make_unique<Chunk>();
-    chunk->chain = chain;
-    chunks_of_[chain].insert(key);
-  }
-  return *chunk;
-}
-
-const Index::Keys& Index::ChunksOf(ChainId chain) const {
-  static const Keys kNone;
-  const auto it = chunks_of_.find(chain);
-  return it == chunks_of_.end() ? kNone : it->second;
-}
-
-Index::Chunks::iterator Index::Forget(Chunks::iterator it) {
-  const auto of = chunks_of_.find(it->second->chain);
-  of->second.erase(it->first);
-  if (of->second.empty()) chunks_of_.erase(of);
-  return chunks_.erase(it);
-}
-
-Index::Page& Index::EnsurePage(Chunk& chunk, uint32_t run, LayerId layer) {
-  Pages& pages = chunk.runs[run];
-  auto it = LowerBound(pages, layer);
-  if (it == pages.end() || it->layer != layer) {
-    it = pages.insert(it, Page{});
-    ++pages_;
-    it->run = static_cast<uint16_t>(run);
-    it->layer = layer;
-  }
-  it->dirty = chunk.dirty = true;
-  return *it;
-}
-
-void Index::Reserve(Page& page, uint32_t capacity) {
-  if (capacity <= page.capacity) return;
-  const uint32_t size = 4u << 2 * ClassOf(capacity);
-  IndexEntry* larger = arrays_.Allocate(size);
-  if (page.entries != nullptr) {
-    std::memcpy(static_cast<void*>(larger), page.entries, page.capacity * sizeof(IndexEntry));
-  }
-  arrays_.Free(page.entries, page.capacity);
-  page.entries = larger;
-  page.capacity = static_cast<uint16_t>(size);
-}
-
-void Index::Materialize(Page& page) {
-  if (!page.uniform_hole) return;
-  Reserve(page, kRunBlocks);
-  std::fill(page.entries, page.entries + kRunBlocks, page.only);
-  entries_ += kRunBlocks - 1;
-  page.uniform_hole = false;
-}
-
-void Index::PutOne(Page& page, uint32_t block, IndexEntry entry) {
-  const uint32_t rank = page.Rank(block);
-  if (page.Has(block)) {
-    const IndexEntry old = page.uniform_hole ? page.only : page.entries[rank];
-    if (old.version() > entry.version() || old == entry) return;
-    Materialize(page);
-    if (!entry.is_hole()) segments_.AddBlocks(entry.location(), 1);
-    if (!old.is_hole()) segments_.DropBlocks(old.location(), 1);
-    page.entries[rank] = entry;
-    return;
-  }
-  const uint32_t count = page.count();
-  Reserve(page, count + 1);
-  std::memmove(static_cast<void*>(page.entries + rank + 1), page.entries + rank,
-               (count - rank) * sizeof(IndexEntry));
-  page.entries[rank] = entry;
-  page.bitmap[block / 64] |= uint64_t{1} << block % 64;
-  if (!entry.is_hole()) segments_.AddBlocks(entry.location(), 1);
-  ++entries_;
+uint64_t Index::memory_bytes() const {
+  return chunks_.memory_bytes() + tree_.memory_bytes() + backlog_.memory_bytes();
 }
 
 void Index::PutData(Chunk& chunk, LayerId layer, BlockRange range, Version version,
                     uint64_t location, std::span<const uint32_t> crcs) {
   chunk.highest = std::max(chunk.highest, version);
-  Page* page = nullptr;
-  for (uint32_t i = 0; i < range.count; ++i) {
-    const uint32_t block = range.first + i;
-    if (page == nullptr || block % kRunBlocks == 0) {
-      page = &EnsurePage(chunk, block / kRunBlocks, layer);
-    }
-    PutOne(*page, block % kRunBlocks,
-           IndexEntry::Make(version, location + uint64_t{i} * kUnitsPerBlock, crcs[i]));
+  for (uint32_t i = 0; i < range.count;) {
+    put_.Begin({StripOf(chunk.serial, range.first + i), layer.value()});
+    do {
+      put_.Set((range.first + i) % kStripBlocks,
+               IndexEntry::Make(version, location + uint64_t{i} * kUnitsPerBlock, crcs[i]));
+    } while (++i < range.count && (range.first + i) % kStripBlocks != 0);
+    Put(chunk, put_);
   }
-}
-
-bool Index::PutUniformHole(Page& page, Version version) {
-  const uint32_t kept = page.kept();
-  for (uint32_t i = 0; i < kept; ++i) {
-    const IndexEntry& e = page.uniform_hole ? page.only : page.entries[i];
-    if (e.version() > version) return false;
-  }
-  for (uint32_t i = 0; i < kept && !page.uniform_hole; ++i) {
-    if (!page.entries[i].is_hole()) segments_.DropBlocks(page.entries[i].location(), 1);
-  }
-  arrays_.Free(page.entries, page.capacity);
-  page.entries = nullptr;
-  page.capacity = 0;
-  page.uniform_hole = true;
-  page.only = IndexEntry::Make(version, IndexEntry::kHole, 0);
-  page.bitmap.fill(~uint64_t{0});
-  entries_ = entries_ - kept + 1;
-  return true;
 }
 
 void Index::PutHole(Chunk& chunk, LayerId layer, BlockRange range, Version version) {
   chunk.highest = std::max(chunk.highest, version);
   const IndexEntry hole = IndexEntry::Make(version, IndexEntry::kHole, 0);
-  for (uint32_t block = range.first; block < range.end();) {
-    const uint32_t run = block / kRunBlocks;
-    const uint32_t end = std::min(range.end(), (run + 1) * kRunBlocks);
-    Page& page = EnsurePage(chunk, run, layer);
-    if (end - block < kRunBlocks || !PutUniformHole(page, version)) {
-      for (uint32_t b = block; b < end; ++b) PutOne(page, b % kRunBlocks, hole);
-    }
-    block = end;
+  for (uint32_t strip = range.first / kStripBlocks; strip * kStripBlocks < range.end(); ++strip) {
+    put_.Begin({StripOf(chunk.serial, strip * kStripBlocks), layer.value()});
+    for (const uint32_t block : BlocksOf(MaskOf(range, strip))) put_.Set(block, hole);
+    Put(chunk, put_);
   }
 }
 
-bool Index::Move(const ChunkKey& key, LayerId layer, uint32_t block, Version version,
-                 uint64_t location) {
-  const auto it = chunks_.find(key);
-  if (it == chunks_.end()) return false;
-  Chunk& chunk = *it->second;
-  Pages& pages = chunk.runs[block / kRunBlocks];
-  const uint32_t in_run = block % kRunBlocks;
-  auto page = LowerBound(pages, layer);
-  if (page == pages.end() || page->layer != layer || !page->Has(in_run)) {
-    page = std::find_if(pages.begin(), pages.end(), [&](const Page& p) {
-      return p.Has(in_run) && p.Find(in_run)->version() == version;
-    });
-    if (page == pages.end()) return false;
+void Index::PutPage(const PageRecord& record, std::span<const IndexEntry> entries) {
+  Chunk& chunk = chunks_.Ensure({LineageId(record.lineage), ChunkIndex(record.chunk)},
+                                ChainId::FromRaw(record.chain));
+  const bool uniform = (record.flags & PageRecord::kUniformHole) != 0;
+  size_t next = 0;
+  uint32_t first = record.run * kPageRecordBlocks;
+  for (const BlockMask mask : record.bitmap) {
+    put_.Begin({StripOf(chunk.serial, first), record.layer});
+    for (const uint32_t block : BlocksOf(mask)) {
+      put_.Set(block, entries[uniform ? 0 : next++]);
+      chunk.highest = std::max(chunk.highest, put_.entries[block].version());
+    }
+    if (mask != 0) Put(chunk, put_);
+    first += kStripBlocks;
   }
-  if (page->uniform_hole) return false;
-  IndexEntry& entry = page->entries[page->Rank(in_run)];
-  if (entry.is_hole() || entry.version() != version) return false;
-  segments_.AddBlocks(location, 1);
-  segments_.DropBlocks(entry.location(), 1);
-  entry = IndexEntry::Make(version, location, entry.crc());
-  page->dirty = chunk.dirty = true;
+}
+
+void Index::Put(Chunk& chunk, Patch& patch) {
+  const bool known = tree_.HasRoom() && Settle(patch.key, cached_) &&
+                     tree_.Get(patch.key, patch.mask, cached_, &old_);
+  cached_.Release();
+  if (known) {
+    Compare(&chunk, old_, patch, Tie::kNewWins);
+    if (patch.mask != 0) tree_.Put(patch);
+    return;
+  }
+  BacklogRow row{patch.key.strip,
+                 chunk.name.lineage.value(),
+                 chunk.name.chunk.value(),
+                 patch.key.layer,
+                 0,
+                 {}};
+  if (patch.entries[*BlocksOf(patch.mask)].is_hole() && patch.ShortestForm() == PatchForm::kSame) {
+    row.mask = patch.mask;
+    row.entry = patch.entries[*BlocksOf(patch.mask)];
+    return Queue(&chunk, row);
+  }
+  for (const uint32_t block : BlocksOf(patch.mask)) {
+    row.mask = MaskOf(block);
+    row.entry = patch.entries[block];
+    Queue(&chunk, row);
+  }
+}
+
+void Index::RestoreBacklog(const BacklogRow& row) {
+  Queue(chunks_.Change(ChunkOf(row), SerialOf(row.strip)), row);
+}
+
+void Index::Queue(Chunk* chunk, const BacklogRow& row) {
+  const Waiting waiting{row, ++arrivals_};
+  backlog_.Insert(backlog_.LowerBound(waiting.key()), waiting);
+  if (chunk != nullptr) ++chunk->backlog;
+  if (row.entry.is_hole()) return;
+  segments_.AddHeld(row.entry.location(), 1);
+  ++backlog_blocks_;
+}
+
+void Index::Compare(Chunk* chunk, const Patch& old, Patch& patch, Tie tie) {
+  steps_ += 1 + CountOf(patch.mask) / 8;
+  for (const uint32_t block : BlocksOf(patch.mask)) {
+    const IndexEntry& entry = patch.entries[block];
+    const IndexEntry* before = old.Has(block) ? &old.entries[block] : nullptr;
+    if (before != nullptr && (before->version() > entry.version() || *before == entry ||
+                              (before->version() == entry.version() && tie == Tie::kOldStays))) {
+      patch.mask &= ~MaskOf(block);
+      continue;
+    }
+    chunks_.Count(chunk, entry, 1);
+    if (!entry.is_hole()) segments_.AddIndexed(entry.location());
+    if (before == nullptr) continue;
+    chunks_.Count(chunk, *before, -1);
+    if (!before->is_hole()) segments_.DropIndexed(before->location());
+  }
+}
+
+bool Index::Settle(PatchKey key, Hold& hold) {
+  if (backlog_.empty()) return true;
+  Backlog::Position at = backlog_.LowerBound({key});
+  const auto waits = [&](Backlog::Position p) {
+    return backlog_.At(p) != nullptr && backlog_.At(p)->key().patch == key;
+  };
+  BlockMask wanted = 0;
+  for (Backlog::Position p = at; waits(p); p = backlog_.Next(p)) wanted |= backlog_.At(p)->row.mask;
+  if (wanted == 0) return true;
+  steps_ += 1 + tree_.runs().size();
+  if (!tree_.HasRoom() || !tree_.Get(key, wanted, hold, &settled_)) return false;
+  Chunk* chunk = chunks_.Change(ChunkOf(backlog_.At(at)->row), SerialOf(key.strip));
+  BlockMask changed = 0;
+  for (; waits(at); at = backlog_.LowerBound({key})) {
+    const BacklogRow row = backlog_.At(at)->row;
+    backlog_.Erase(at);
+    one_.Begin(key);
+    for (const uint32_t block : BlocksOf(row.mask)) one_.Set(block, row.entry);
+    Compare(chunk, settled_, one_, Tie::kNewWins);
+    for (const uint32_t block : BlocksOf(one_.mask)) settled_.Set(block, row.entry);
+    changed |= one_.mask;
+    ++rows_settled_;
+    if (chunk != nullptr) --chunk->backlog;
+    if (row.entry.is_hole()) continue;
+    segments_.DropHeld(row.entry.location(), 1);
+    --backlog_blocks_;
+  }
+  settled_.mask = changed;
+  settled_.whole = false;
+  if (changed != 0) tree_.Put(settled_);
   return true;
 }
 
-void Index::LoadPage(const PageRecord& record, std::span<const IndexEntry> entries) {
-  const ChunkKey key{LineageId(record.lineage), ChunkIndex(record.chunk)};
-  Chunk& chunk = Ensure(key, ChainId::FromRaw(record.chain));
-  if ((record.flags & PageRecord::kUniformHole) != 0) {
-    PutHole(chunk, LayerId(record.layer), {record.run * kRunBlocks, kRunBlocks},
-            entries[0].version());
-    return;
+bool Index::Move(Patch& moved, Hold& hold) {
+  steps_ += 1 + tree_.runs().size();
+  if (!Settle(moved.key, hold) || !tree_.HasRoom() ||
+      !tree_.Get(moved.key, moved.mask, hold, &old_)) {
+    return false;
   }
-  Page& page = EnsurePage(chunk, record.run, LayerId(record.layer));
-  Reserve(page, record.entry_count);
-  size_t next = 0;
-  for (uint32_t block = 0; block < kRunBlocks; ++block) {
-    if ((record.bitmap[block / 64] >> block % 64 & 1) == 0) continue;
-    const IndexEntry& entry = entries[next++];
-    chunk.highest = std::max(chunk.highest, entry.version());
-    PutOne(page, block, entry);
-  }
-}
-
-uint64_t Index::DirtyBytes() const {
-  uint64_t bytes = 0;
-  for (const auto& [key, chunk] : chunks_) {
-    if (!chunk->dirty) continue;
-    for (const Pages& pages : chunk->runs) {
-      for (const Page& page : pages) {
-        if (!page.dirty) continue;
-        bytes += kPageBytes + page.kept() * sizeof(IndexEntry);
-      }
+  for (const uint32_t block : BlocksOf(moved.mask)) {
+    const IndexEntry& old = old_.entries[block];
+    if (!old_.Has(block) || old.is_hole() || old.version() != moved.entries[block].version()) {
+      moved.mask &= ~MaskOf(block);
     }
   }
-  return bytes;
+  Compare(nullptr, old_, moved, Tie::kNewWins);  // the chunk has as much as before
+  if (moved.mask != 0) tree_.Put(moved);
+  return true;
 }
 
-void Index::Release(Page& page) {
-  const uint32_t kept = page.kept();
-  for (uint32_t i = 0; i < kept && !page.uniform_hole; ++i) {
-    if (!page.entries[i].is_hole()) segments_.DropBlocks(page.entries[i].location(), 1);
-  }
-  entries_ -= kept;
-  --pages_;
-  arrays_.Free(page.entries, page.capacity);
+bool Index::Walk(const KeyRange& range, Hold& hold, Tree::Visitor visit) const {
+  steps_ += tree_.runs().size();
+  Backlog::Position at = backlog_.LowerBound({range.first});
+  bool goes_on = true;
+  const auto show = [&](Patch& patch) {
+    for (const Waiting* w = backlog_.At(at); w != nullptr && w->key().patch == patch.key;
+         w = backlog_.At(at = backlog_.Next(at))) {
+      Overlay(w->row, range.wanted, patch);
+    }
+    steps_ += 1 + CountOf(patch.mask & range.wanted) / 8;
+    goes_on = visit(patch);
+  };
+  const auto show_waiting_before = [&](PatchKey end) {
+    while (goes_on && backlog_.At(at) != nullptr && backlog_.At(at)->key().patch < end) {
+      only_waiting_.Begin(backlog_.At(at)->key().patch);
+      show(only_waiting_);
+    }
+  };
+  const bool complete = tree_.Walk(range, hold, [&](Patch& patch) {
+    show_waiting_before(patch.key);
+    if (goes_on) show(patch);
+    return goes_on;
+  });
+  if (complete) show_waiting_before(range.last.Next());
+  return complete;
 }
 
-void Index::ReleaseAll(Chunk& chunk) {
-  for (Pages& pages : chunk.runs) {
-    pages_dropped_ = pages_dropped_ || !pages.empty();
-    for (Page& page : pages) Release(page);
-    pages.clear();
-  }
-  chunk.highest = Version();
-}
-
-// An erased chunk takes its place in the tree along, and moves others: nobody goes on with an
-// iterator but the one that is returned.
-Index::Chunks::iterator Index::PassOrForget(Chunks::iterator it) {
-  const Chunk& chunk = *it->second;
-  return chunk.pending == 0 && chunk.empty() ? Forget(it) : std::next(it);
-}
-
-void Index::DropLineage(LineageId lineage) {
-  auto it = chunks_.lower_bound({lineage, ChunkIndex(0)});
-  while (it != chunks_.end() && it->first.lineage == lineage) {
-    ReleaseAll(*it->second);
-    it = PassOrForget(it);
-  }
-}
-
-void Index::DropChain(ChainId chain) {
-  for (const ChunkKey& key : Keys(ChunksOf(chain))) {
-    const auto it = chunks_.find(key);
-    ReleaseAll(*it->second);
-    PassOrForget(it);
-  }
-}
-
-void Index::Shrink(const ChunkKey& key) {
-  const auto it = chunks_.find(key);
-  if (it != chunks_.end()) PassOrForget(it);
+// What is not in memory, or too much, may have entries.
+BlockRange Index::Extent(const Chunk& chunk, BlockRange blocks) const {
+  if (blocks.count == 0 || !chunk.has_committed()) return {};
+  uint32_t first = blocks.end();
+  uint32_t end = blocks.first;
+  uint32_t patches = 0;
+  const KeyRange range{PatchKey::First(StripOf(chunk.serial, blocks.first)),
+                       PatchKey::Last(StripOf(chunk.serial, blocks.end() - 1)), 0};
+  const bool complete = Walk(range, cached_, [&](const Patch& patch) {
+    const uint32_t strip = patch.key.strip_of_chunk();
+    if (const BlockMask mask = patch.mask & MaskOf(blocks, strip); mask != 0) {
+      first = std::min(first, strip * kStripBlocks + *BlocksOf(mask));
+      end = std::max(end, strip * kStripBlocks + static_cast<uint32_t>(std::bit_width(mask)));
+    }
+    return ++patches < kExtentPatchesMax;
+  });
+  cached_.Release();
+  if (!complete || patches == kExtentPatchesMax) return blocks;
+  return end <= first ? BlockRange() : BlockRange{first, end - first};
 }
 
 }  // namespace storpool::chunkstore

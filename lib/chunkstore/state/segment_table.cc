@@ -9,33 +9,13 @@ namespace storpool::chunkstore {
 
 SegmentTable::SegmentTable(const Superblock& superblock)
     : segments_(superblock.segments),
+      indexed_(superblock.segments),
       segment_bytes_(superblock.segment_bytes),
       free_count_(superblock.segments) {}
 
-std::optional<uint32_t> SegmentTable::Take(StreamId stream) {
-  for (uint32_t i = 0; i < size() && free_count_ > 0; ++i) {
-    const uint32_t at = (next_ + i) % size();
-    Segment& s = segments_[at];
-    if (s.state != State::kFree) continue;
-    SP_CHECK(s.live_blocks == 0 && s.readers == 0);
-    s.state = State::kOpen;
-    s.stream = stream;
-    s.sequence = ++last_sequence_;
-    s.left_blocks = 0;
-    s.emptied_in = checkpoints_begun_;
-    --free_count_;
-    next_ = at + 1;
-    return at;
-  }
-  return std::nullopt;
-}
-
-void SegmentTable::Close(uint32_t segment) {
-  Segment& s = segments_[segment];
-  SP_CHECK(s.state == State::kOpen);
-  s.state = State::kClosed;
-  ++changes_;
-  if (s.live_blocks == 0) s.emptied_in = checkpoints_begun_;
+// With its counter, that of a checkpoint, and its place in a list.
+uint64_t SegmentTable::memory_bytes() const {
+  return segments_.size() * (sizeof(Segment) + 3 * sizeof(uint32_t));
 }
 
 void SegmentTable::Restore(uint32_t segment, StreamId stream, uint64_t sequence) {
@@ -44,12 +24,93 @@ void SegmentTable::Restore(uint32_t segment, StreamId stream, uint64_t sequence)
   s.state = State::kClosed;
   s.stream = stream;
   s.sequence = sequence;
-  s.emptied_in = checkpoints_begun_;
   RaiseSequence(sequence);
+}
+
+void SegmentTable::RestoreIndexed(uint32_t segment, uint32_t blocks) {
+  indexed_[segment] += blocks;
+  indexed_blocks_ += blocks;
+}
+
+void SegmentTable::RestoreAsFree(uint32_t segment) {
+  SP_CHECK(!restored_ && segments_[segment].state == State::kClosed);
+  segments_[segment].state = State::kFree;
+  ++free_count_;
 }
 
 void SegmentTable::RaiseSequence(uint64_t sequence) {
   last_sequence_ = std::max(last_sequence_, sequence);
+}
+
+void SegmentTable::ListFree(std::span<const uint32_t> announced) {
+  for (const uint32_t i : announced) {
+    if (segments_[i].state != State::kFree || std::exchange(segments_[i].announced, true)) continue;
+    announced_.push_back(i);
+  }
+  announced_durable_ = announced_.size();
+  announced_count_ = announced.size();
+  unannounced_.clear();
+  for (uint32_t i = 0; i < size(); ++i) {
+    if (segments_[i].state == State::kFree && !segments_[i].announced) unannounced_.push_back(i);
+  }
+}
+
+void SegmentTable::EndRestore() {
+  restored_ = true;
+  of_index_.clear();
+  for (uint32_t i = 0; i < size(); ++i) {
+    const Segment& s = segments_[i];
+    if (s.state == State::kFree) continue;
+    if (s.stream == StreamId::kIndex) of_index_.push_back(i);
+    if (s.state == State::kClosed && LiveBlocks(i) == 0) emptied_.push_back(i);
+  }
+}
+
+void SegmentTable::Grow(uint32_t segments) {
+  for (uint32_t i = size(); i < segments; ++i) unannounced_.push_back(i);
+  free_count_ += segments - size();
+  segments_.resize(segments);
+  indexed_.resize(segments);
+}
+
+size_t SegmentTable::FindAnnounced() const {
+  const auto is_free = [this](uint32_t i) { return segments_[i].state == State::kFree; };
+  return static_cast<size_t>(std::ranges::find_if(announced_, is_free) - announced_.begin());
+}
+
+uint32_t SegmentTable::TakeAnnounced(size_t index) {
+  const uint32_t segment = announced_[index];
+  announced_.erase(announced_.begin() + static_cast<ptrdiff_t>(index));
+  if (index < announced_durable_) --announced_durable_;
+  segments_[segment].announced = false;
+  return segment;
+}
+
+std::optional<uint32_t> SegmentTable::Take(StreamId stream) {
+  const bool is_log = stream == StreamId::kLog;
+  uint32_t segment = 0;
+  if (!is_log && !unannounced_.empty()) {
+    segment = unannounced_.front();
+    unannounced_.pop_front();
+  } else {
+    const size_t index = FindAnnounced();
+    if (index >= (is_log ? announced_durable_ : announced_.size())) return std::nullopt;
+    segment = TakeAnnounced(index);
+  }
+  Segment& s = segments_[segment];
+  s.state = State::kOpen;
+  s.stream = stream;
+  s.sequence = ++last_sequence_;
+  s.left_blocks = 0;
+  --free_count_;
+  if (stream == StreamId::kIndex) of_index_.push_back(segment);
+  return segment;
+}
+
+void SegmentTable::Close(uint32_t segment) {
+  SP_CHECK(segments_[segment].state == State::kOpen);
+  segments_[segment].state = State::kClosed;
+  OnLess(segment);
 }
 
 bool SegmentTable::IsInside(uint64_t location, uint32_t blocks) const {
@@ -67,29 +128,40 @@ uint32_t SegmentTable::SegmentOf(uint64_t location) const {
   return static_cast<uint32_t>(segment);
 }
 
-void SegmentTable::AddBlocks(uint64_t location, uint32_t blocks) {
-  segments_[SegmentOf(location)].live_blocks += blocks;
-  live_blocks_ += blocks;
+void SegmentTable::AddIndexed(uint64_t location) {
+  ++indexed_[SegmentOf(location)];
+  ++indexed_blocks_;
 }
 
-void SegmentTable::DropBlocks(uint64_t location, uint32_t blocks) {
-  Segment& s = segments_[SegmentOf(location)];
-  SP_CHECK(s.live_blocks >= blocks);
-  s.live_blocks -= blocks;
-  live_blocks_ -= blocks;
-  ++changes_;
-  if (s.live_blocks == 0) s.emptied_in = checkpoints_begun_;
-  unreadable_blocks_ -= std::exchange(s.unreadable_blocks, 0);
+void SegmentTable::DropIndexed(uint64_t location) {
+  const uint32_t segment = SegmentOf(location);
+  if (indexed_[segment] == 0) {
+    contradicted_ = true;
+    return;
+  }
+  --indexed_[segment];
+  --indexed_blocks_;
+  OnLess(segment);
 }
 
-// Once may be chance: an entry that was committed after cleaning had passed it.
-bool SegmentTable::SetAside(uint32_t segment, uint32_t pending) {
+void SegmentTable::AddHeld(uint64_t location, uint32_t blocks) {
+  segments_[SegmentOf(location)].held_blocks += blocks;
+}
+
+void SegmentTable::DropHeld(uint64_t location, uint32_t blocks) {
+  const uint32_t segment = SegmentOf(location);
+  SP_CHECK(blocks > 0 && segments_[segment].held_blocks >= blocks);
+  segments_[segment].held_blocks -= blocks;
+  OnLess(segment);
+}
+
+void SegmentTable::OnLess(uint32_t segment) {
   Segment& s = segments_[segment];
-  const uint32_t left = std::exchange(s.left_blocks, s.live_blocks);
-  if (s.live_blocks <= pending || left != s.live_blocks || s.unreadable_blocks > 0) return false;
-  s.unreadable_blocks = s.live_blocks - pending;
-  unreadable_blocks_ += s.unreadable_blocks;
-  return true;
+  ++changes_;
+  unreadable_blocks_ -= std::exchange(s.unreadable_blocks, 0);
+  if (!restored_ || s.state != State::kClosed || LiveBlocks(segment) > 0) return;
+  s.emptied_in = checkpoints_begun_;
+  emptied_.push_back(segment);
 }
 
 void SegmentTable::DropReader(uint64_t location) {
@@ -99,40 +171,78 @@ void SegmentTable::DropReader(uint64_t location) {
   ++changes_;
 }
 
-void SegmentTable::ForgetIndexSegment(uint32_t segment) {
-  Segment& s = segments_[segment];
-  SP_CHECK(s.stream == StreamId::kIndex && s.state == State::kClosed && s.readers == 0);
-  s.stream = StreamId::kLog;  // empty, like any other
-  s.emptied_in = 0;
-}
-
-bool SegmentTable::MayFree(const Segment& s) const {
-  return s.state == State::kClosed && s.stream != StreamId::kIndex && s.live_blocks == 0 &&
-         s.readers == 0 && s.emptied_in < checkpoint_durable_;
-}
-
-std::vector<uint32_t> SegmentTable::ReleaseWhatMay() {
-  std::vector<uint32_t> released;
-  for (uint32_t i = 0; i < size(); ++i) {
-    if (!MayFree(segments_[i])) continue;
-    segments_[i].state = State::kReleased;
-    released.push_back(i);
+// What the root before it announced stays announced: until this one is durable either may count.
+std::vector<uint32_t> SegmentTable::BeginCheckpoint(uint32_t count) {
+  ++checkpoints_begun_;
+  const auto announce = [this](uint32_t segment) {
+    if (!std::exchange(segments_[segment].announced, true)) announced_.push_back(segment);
+  };
+  for (; announced_.size() < count && !unannounced_.empty(); unannounced_.pop_front()) {
+    announce(unannounced_.front());
   }
-  return released;
+  for (auto it = emptied_.begin(); announced_.size() < count && it != emptied_.end(); ++it) {
+    announce(*it);
+  }
+  announced_count_ = announced_.size();
+  return announced_;
+}
+
+void SegmentTable::CheckpointDurable() {
+  checkpoint_durable_ = checkpoints_begun_;
+  announced_durable_ = announced_.size();
+}
+
+std::deque<uint32_t>::const_iterator SegmentTable::FindReleasable() const {
+  for (auto it = emptied_.begin(); it != emptied_.end(); ++it) {
+    const Segment& s = segments_[*it];
+    if (s.emptied_in >= checkpoint_durable_) break;
+    if (s.readers == 0) return it;
+  }
+  return emptied_.end();
+}
+
+std::optional<uint32_t> SegmentTable::Release() {
+  const auto it = FindReleasable();
+  if (it == emptied_.end()) return std::nullopt;
+  const uint32_t segment = *it;
+  emptied_.erase(it);
+  Segment& s = segments_[segment];
+  SP_CHECK(s.state == State::kClosed && LiveBlocks(segment) == 0);
+  s.state = State::kReleased;
+  if (s.stream == StreamId::kIndex) std::erase(of_index_, segment);
+  return segment;
 }
 
 void SegmentTable::Free(uint32_t released) {
-  SP_CHECK(segments_[released].state == State::kReleased);
-  segments_[released].state = State::kFree;
+  Segment& s = segments_[released];
+  SP_CHECK(s.state == State::kReleased);
+  s.state = State::kFree;
   ++free_count_;
+  if (!s.announced) unannounced_.push_back(released);
 }
 
-uint32_t SegmentTable::CountEmptied() const {
-  uint32_t count = 0;
-  for (const Segment& s : segments_) {
-    if (s.state == State::kClosed && s.stream != StreamId::kIndex && s.live_blocks == 0) ++count;
+std::optional<uint32_t> SegmentTable::SparseIndexSegment() const {
+  std::optional<uint32_t> emptiest;
+  uint64_t blocks = 0;
+  uint64_t live = 0;
+  for (const uint32_t i : of_index_) {
+    const Segment& s = segments_[i];
+    if (s.state != State::kClosed || s.held_blocks == 0) continue;
+    blocks += segment_blocks();
+    live += std::min(s.held_blocks, segment_blocks());
+    if (!emptiest || s.held_blocks < segments_[*emptiest].held_blocks) emptiest = i;
   }
-  return count;
+  return 3 * live < 2 * blocks ? emptiest : std::nullopt;
+}
+
+// Once may be chance: an entry that was committed after cleaning had passed it.
+bool SegmentTable::SetAside(uint32_t segment) {
+  Segment& s = segments_[segment];
+  const uint32_t left = std::exchange(s.left_blocks, LiveBlocks(segment));
+  if (indexed_[segment] == 0 || left != s.left_blocks || s.unreadable_blocks > 0) return false;
+  s.unreadable_blocks = indexed_[segment];
+  unreadable_blocks_ += s.unreadable_blocks;
+  return true;
 }
 
 }  // namespace storpool::chunkstore

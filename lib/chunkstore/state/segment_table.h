@@ -1,13 +1,17 @@
-// Which segment is used for what, how many live blocks each holds, and the one gate through which
-// a segment becomes free again (design 4.10, R15).
+// Which segment is used for what, how many live blocks each has, and the one gate through which
+// a segment becomes free again (design 4.10, R15). Nothing in here walks over all segments, but
+// for the opening of a store.
 //
-// Always holds: live(s) is the number of references that index and pending sets have into s. A
-// segment leaves kClosed only by ReleaseWhatMay, which demands that it became empty before a
-// checkpoint began whose root is durable in both superblocks, and that no read refers to it.
+// Always holds: a block is live while it is *indexed* (the tree says that it counts) or *held* (by
+// a pending entry, the backlog, a table, a move). A segment leaves kClosed only by Release, which
+// demands that it became empty before a checkpoint began whose root is durable in both
+// superblocks, and that no read refers to it. The log takes only segments that this root announced.
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "lib/chunkstore/format/format.h"
@@ -21,71 +25,111 @@ class SegmentTable {
   enum class State : uint8_t { kFree, kOpen, kClosed, kReleased };
   struct Segment {
     uint64_t sequence = 0;
-    uint64_t emptied_in = 0;  // checkpoints begun when it became empty; see MayFree
-    uint32_t live_blocks = 0;
+    uint64_t emptied_in = 0;  // checkpoints begun when it became empty
+    uint32_t held_blocks = 0;
     uint32_t readers = 0;
     uint32_t left_blocks = 0;        // live ones that the last cleaning left there
     uint32_t unreadable_blocks = 0;  // of those, not for lack of a commit
     State state = State::kFree;
     StreamId stream = StreamId::kLog;
+    bool announced = false;
   };
 
   explicit SegmentTable(const Superblock& superblock);
 
   uint32_t size() const { return static_cast<uint32_t>(segments_.size()); }
   uint32_t segment_bytes() const { return segment_bytes_; }
+  uint32_t segment_blocks() const { return segment_bytes_ / kBlockBytes; }
   uint32_t free_count() const { return free_count_; }
   const Segment& operator[](uint32_t segment) const { return segments_[segment]; }
   uint64_t OffsetOf(uint32_t segment) const {
     return kAreaBytes + uint64_t{segment} * segment_bytes_;
   }
+  uint64_t LocationOf(uint32_t segment) const { return OffsetOf(segment) / kLocationUnitBytes; }
   uint64_t last_sequence() const { return last_sequence_; }
-  uint64_t live_blocks() const { return live_blocks_; }
+  uint32_t LiveBlocks(uint32_t segment) const {
+    return indexed_[segment] + segments_[segment].held_blocks;
+  }
+  // By segment.
+  const std::vector<uint32_t>& indexed() const { return indexed_; }
+  uint64_t indexed_blocks() const { return indexed_blocks_; }
+  // More was taken from a segment than it had: index and counters on the disk do not agree.
+  bool contradicted() const { return contradicted_; }
+  uint64_t memory_bytes() const;
 
-  // Takes a free segment for a stream, the one behind the last taken: its sequence is the highest.
+  // Opening: what the disk says; then which segments are free; at last, that this was all.
+  void Restore(uint32_t segment, StreamId stream, uint64_t sequence);
+  void RestoreIndexed(uint32_t segment, uint32_t blocks);
+  void RestoreAsFree(uint32_t segment);
+  void RaiseSequence(uint64_t sequence);
+  void ListFree(std::span<const uint32_t> announced);
+  void EndRestore();
+  // The device has more segments now.
+  void Grow(uint32_t segments);
+
+  // Takes a free segment for a stream: its sequence is the highest.
   std::optional<uint32_t> Take(StreamId stream);
   // No more batches go to it.
   void Close(uint32_t segment);
-  // Recovery: what the disk says.
-  void Restore(uint32_t segment, StreamId stream, uint64_t sequence);
-  void RaiseSequence(uint64_t sequence);
 
-  void AddBlocks(uint64_t location, uint32_t blocks);
-  void DropBlocks(uint64_t location, uint32_t blocks);
+  void AddIndexed(uint64_t location);
+  void DropIndexed(uint64_t location);
+  void AddHeld(uint64_t location, uint32_t blocks);
+  void DropHeld(uint64_t location, uint32_t blocks);
   // A location that comes from the disk: does it lie within a segment?
   bool IsInside(uint64_t location, uint32_t blocks) const;
   uint32_t SegmentOf(uint64_t location) const;
   void AddReader(uint64_t location) { ++segments_[SegmentOf(location)].readers; }
   void DropReader(uint64_t location);
 
-  // A checkpoint begins: what is empty now may be freed when its root is durable.
-  uint64_t BeginCheckpoint() { return ++checkpoints_begun_; }
-  // The root of checkpoint `n` (as BeginCheckpoint counted) is durable in both superblocks.
-  void CheckpointDurable(uint64_t n) { checkpoint_durable_ = n; }
-  // Segments of the index stream are live as a whole, for as long as a root names them.
-  void ForgetIndexSegment(uint32_t segment);
-  // Releases all that may be used again, for Free; returns them.
-  std::vector<uint32_t> ReleaseWhatMay();
+  // A checkpoint begins: what is empty now may be freed when its root is durable. Returns where the
+  // log may go on by that root, at most `count` segments.
+  std::vector<uint32_t> BeginCheckpoint(uint32_t count);
+  // Its root is durable in both superblocks.
+  void CheckpointDurable();
+  // Half of what was announced is used up, and a checkpoint could announce more.
+  bool WantsAnnouncement() const {
+    return announced_.size() <= announced_count_ / 2 && !unannounced_.empty();
+  }
+  bool HasAnnounced() const { return FindAnnounced() < announced_durable_; }
+
+  bool MayRelease() const { return FindReleasable() != emptied_.end(); }
+  // One that may be used again, for Free.
+  std::optional<uint32_t> Release();
   void Free(uint32_t released);
-  // Cleaning has left live blocks in a segment, `pending` of them because they are pending. If it
-  // is the second time, the others cannot be read: the segment is left alone until one of its
-  // blocks is written anew, by a heal or a client. True if that is news.
-  bool SetAside(uint32_t segment, uint32_t pending);
+  // Empty segments that are not free yet.
+  uint32_t emptied_count() const { return static_cast<uint32_t>(emptied_.size()); }
+
+  // The emptiest closed segment of the index stream, if a third of all of those is dead.
+  std::optional<uint32_t> SparseIndexSegment() const;
+  // Cleaning has left live blocks in a segment. If it is the second time, the indexed ones cannot
+  // be read: the segment is left alone until one of its blocks is written anew, by a heal or a
+  // client. True if that is news.
+  bool SetAside(uint32_t segment);
   uint64_t unreadable_blocks() const { return unreadable_blocks_; }
   // Rises with all that may let a segment go, or make one worth cleaning.
   uint64_t changes() const { return changes_; }
-  // Empty segments that wait for a checkpoint only.
-  uint32_t CountEmptied() const;
 
  private:
-  bool MayFree(const Segment& s) const;
+  void OnLess(uint32_t segment);
+  size_t FindAnnounced() const;
+  uint32_t TakeAnnounced(size_t index);
+  std::deque<uint32_t>::const_iterator FindReleasable() const;
 
   std::vector<Segment> segments_;
+  std::vector<uint32_t> indexed_;  // apart, since a checkpoint copies it in one turn
   uint32_t segment_bytes_;
   uint32_t free_count_;
-  uint32_t next_ = 0;
+  std::vector<uint32_t> announced_;   // and not taken since; free, or about to be
+  size_t announced_durable_ = 0;      // so many of them by the durable root
+  size_t announced_count_ = 0;        // by the newest root
+  std::deque<uint32_t> unannounced_;  // all other free ones
+  std::deque<uint32_t> emptied_;      // closed and empty, the oldest first
+  std::vector<uint32_t> of_index_;    // all of the index stream that are not free
+  bool restored_ = false;
+  bool contradicted_ = false;
   uint64_t last_sequence_ = 0;
-  uint64_t live_blocks_ = 0;
+  uint64_t indexed_blocks_ = 0;
   uint64_t unreadable_blocks_ = 0;
   uint64_t changes_ = 0;
   uint64_t checkpoints_begun_ = 0;

@@ -111,6 +111,25 @@ LineVersion StoreLines::HandedOver(LineageId lineage) const {
   return it == handed_over_.end() ? LineVersion() : it->second;
 }
 
+bool StoreLines::NeedsHandOver(LineageId lineage) const {
+  const model::Line& line = *Find(lineage);
+  const LineVersion done = HandedOver(lineage);
+  if (done >= line.version) return false;
+  return line.dropped || HasForgottenTooEarly(lineage) ||
+         std::ranges::any_of(line.removed, [done](const model::RemovedLayer& r) {
+           return r.changed == LineVersion() || r.changed > done;
+         });
+}
+
+bool StoreLines::HasForgottenTooEarly(LineageId lineage) const {
+  const auto it = forgotten_.find(lineage);
+  const LineVersion done = HandedOver(lineage);
+  return it != forgotten_.end() &&
+         std::ranges::any_of(it->second, [done](const model::RemovedLayer& r) {
+           return done == LineVersion() || r.changed > done;
+         });
+}
+
 LineAndForgotten StoreLines::WithForgotten(LineageId lineage) const {
   LineAndForgotten what{lines_.at(lineage), {}};
   const auto it = forgotten_.find(lineage);
@@ -123,7 +142,7 @@ bool StoreLines::IsElsewhere(LineageId lineage, LayerId layer) const {
   return line != nullptr && !line->view->Has(layer);
 }
 
-void StoreLines::Apply(const Record& record, Index* index) {
+void StoreLines::Apply(const Record& record) {
   const LineRecord& r = record.line;
   if ((r.flags & LineRecord::kFirst) != 0) {
     partial_ = {LineOf(r), {}};
@@ -142,10 +161,10 @@ void StoreLines::Apply(const Record& record, Index* index) {
   if ((r.flags & LineRecord::kLast) == 0) return;
   LineAndForgotten whole = *std::move(partial_);
   partial_.reset();
-  if (whole.line.Validate().ok()) TakeOver(std::move(whole), index);
+  if (whole.line.Validate().ok()) TakeOver(std::move(whole));
 }
 
-void StoreLines::TakeOver(LineAndForgotten&& newer, Index* index) {
+void StoreLines::TakeOver(LineAndForgotten&& newer) {
   const LineageId lineage = newer.line.lineage;
   const auto it = lines_.find(lineage);
   if (it == lines_.end() && !newer.line.whole()) return;
@@ -160,9 +179,7 @@ void StoreLines::TakeOver(LineAndForgotten&& newer, Index* index) {
   forgotten.insert(forgotten.end(), newer.forgotten.begin(), newer.forgotten.end());
   if (newer.line.dropped) forgotten = {};  // nothing of it counts, whatever the layer
   std::sort(forgotten.begin(), forgotten.end(), Older);
-  if (forgotten.size() > kLayersMax) {
-    if (it != lines_.end()) index->HandOverAll(lineage, *it->second.view);
-    index->NeedsWhole();
+  if (forgotten.size() > kLayersMax && !HasForgottenTooEarly(lineage)) {
     forgotten.erase(forgotten.begin(), forgotten.end() - kLayersMax / 2);
   }
   model::Line& line = lines_[lineage];

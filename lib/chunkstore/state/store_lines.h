@@ -1,8 +1,8 @@
 // The lines of layers that a store keeps durably, and whose an entry is by them (design 4.7, 4.8).
 //
 // Always holds: a line never goes back to an older version; what the view of a line answers does
-// not change when the line forgets a removed layer: the store goes on knowing it, since the log and
-// older parts of the index may name it, and entries of it may still be on their way here.
+// not change when the line forgets a removed layer: the store goes on knowing it, since the log
+// may name it, and entries of it may still be on their way here.
 #pragma once
 
 #include <map>
@@ -13,7 +13,6 @@
 #include "absl/container/flat_hash_map.h"
 #include "lib/base/chain_record.h"
 #include "lib/chunkstore/format/format.h"
-#include "lib/chunkstore/state/index.h"
 #include "lib/model/line.h"
 
 namespace storpool::chunkstore {
@@ -39,13 +38,15 @@ class StoreLines {
   // Whether entries of the layer may stand in the page of another one.
   bool IsElsewhere(LineageId lineage, LayerId layer) const;
 
-  // A piece of a line from the log or an index. Hands over in `index` what it must forget for good,
-  // once there are too many removed layers.
-  void Apply(const Record& record, Index* index);
+  // A piece of a line from the log or a checkpoint.
+  void Apply(const Record& record);
 
   // All that the line of this version has removed stands where it belongs.
   void SetHandedOver(LineageId lineage, LineVersion version) { handed_over_[lineage] = version; }
   LineVersion HandedOver(LineageId lineage) const;
+  // Whether entries may stand in layers that the line has removed; in those that it has forgotten.
+  bool NeedsHandOver(LineageId lineage) const;
+  bool HasForgottenTooEarly(LineageId lineage) const;
 
   const std::map<LineageId, model::Line>& all() const { return lines_; }
   LineAndForgotten WithForgotten(LineageId lineage) const;
@@ -54,12 +55,12 @@ class StoreLines {
   const std::optional<LineAndForgotten>& partial() const { return partial_; }
 
  private:
-  void TakeOver(LineAndForgotten&& newer, Index* index);
+  void TakeOver(LineAndForgotten&& newer);
 
   std::map<LineageId, model::Line> lines_;
   absl::flat_hash_map<LineageId, const model::Line*> by_lineage_;    // into lines_
   std::map<LineageId, std::vector<model::RemovedLayer>> forgotten_;  // each sorted by layer
-  std::map<LineageId, LineVersion> handed_over_;                     // by this life of the store
+  std::map<LineageId, LineVersion> handed_over_;
   std::optional<LineAndForgotten> partial_;
 };
 

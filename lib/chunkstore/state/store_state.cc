@@ -118,22 +118,15 @@ void StoreState::Apply(const Record& record, uint64_t location, uint64_t memory_
       if (replay) chain.marked = chain.written;
       return;
     }
-    case RecordKind::kMoved: {
-      const MovedRecord& m = record.moved;
-      for (const MovedBlock& b : record.moved_blocks) {
-        index_.Move({LineageId(m.lineage), ChunkIndex(m.chunk)}, LayerId(m.layer), b.block,
-                    Version::FromRaw(b.version), location);
-        location += kUnitsPerBlock;
-      }
-      return;
-    }
     case RecordKind::kLine:
-      return lines_.Apply(record, &index_);
+      return lines_.Apply(record);
+    case RecordKind::kHandedOver:
+      return lines_.SetHandedOver(LineageId(record.handed_over.lineage),
+                                  LineVersion(record.handed_over.line_version));
     case RecordKind::kPage:
-      return index_.LoadPage(record.page, record.entries);
-    case RecordKind::kRecovered:
-    case RecordKind::kSegmentUse:
-      return;  // for recovery itself
+      return index_.PutPage(record.page, record.entries);
+    default:
+      return;  // for the opening itself, or a checkpoint says what has become of it
   }
 }
 
@@ -150,7 +143,7 @@ void StoreState::ApplyEntry(const Record& record, uint64_t location, uint64_t me
   const StoreLines::Target target =
       lines_.TargetOf(KeyOf(e), LayerId(e.layer), {e.first_block, e.block_count});
   if (target.count == 0) return;
-  Index::Chunk& chunk = index_.Ensure(KeyOf(e), ChainId::FromRaw(e.chain));
+  Chunk& chunk = index_.chunks().Ensure(KeyOf(e), ChainId::FromRaw(e.chain));
   const BlockRange range{e.first_block, target.count};
   if (kind == EntryKind::kHole) {
     index_.PutHole(chunk, target.layer, range, Version::FromRaw(e.version));
@@ -180,10 +173,13 @@ void StoreState::ApplyPending(const Record& record, uint64_t location, uint64_t 
         pending.entry.checksums.span()[i] = record.checksums[i] ^ Seed(e, i);
       }
     }
-    if (e.block_count > 0) ++index_.Ensure(KeyOf(e), chain.record.chain).pending;
+    if (e.block_count > 0) ++index_.chunks().Ensure(KeyOf(e), chain.record.chain).pending;
     it = chain.pending.Insert(std::move(pending));
   }
-  if (HasPayload(it->entry)) segments_.AddBlocks(location, e.block_count);
+  if (HasPayload(it->entry)) {
+    segments_.AddHeld(location, e.block_count);
+    pending_blocks_ += e.block_count;
+  }
   if (version <= chain.record.committed) CommitReady(chain);
 }
 
@@ -194,7 +190,7 @@ void StoreState::AddUnsealed(ChainId id, Entry entry, uint64_t memory_location) 
     ErasePending(chain, it, it + 1);
   }
   if (HasPayload(entry)) unsealed_blocks_ += entry.place.blocks.count;
-  if (entry.place.blocks.count > 0) ++index_.Ensure(KeyOf(entry.place), id).pending;
+  if (entry.place.blocks.count > 0) ++index_.chunks().Ensure(KeyOf(entry.place), id).pending;
   entry.payload = Buffer();
   chain.pending.Insert({std::move(entry), memory_location});
 }
@@ -205,14 +201,15 @@ void StoreState::Release(const PendingEntry& p) {
     if (IsMemory(p.location)) {
       unsealed_blocks_ -= blocks;
     } else {
-      segments_.DropBlocks(p.location, blocks);
+      segments_.DropHeld(p.location, blocks);
+      pending_blocks_ -= blocks;
     }
   }
   if (blocks == 0) return;
   const ChunkKey key = KeyOf(p.entry.place);
-  Index::Chunk& chunk = index_.Ensure(key, ChainId());
+  Chunk& chunk = index_.chunks().Ensure(key, ChainId());
   SP_CHECK(chunk.pending > 0);
-  if (--chunk.pending == 0) index_.Shrink(key);
+  if (--chunk.pending == 0) index_.chunks().Shrink(key);
 }
 
 void StoreState::ErasePending(ChainState& chain, PendingSet::Iterator first,
@@ -274,7 +271,7 @@ void StoreState::CommitOne(ChainState& chain, const PendingEntry& pending) {
   const ChunkKey key = KeyOf(entry.place);
   const StoreLines::Target target = lines_.TargetOf(key, entry.place.layer, entry.place.blocks);
   if (target.count == 0) return;  // an empty step (4.8)
-  Index::Chunk& chunk = index_.Ensure(key, chain.record.chain);
+  Chunk& chunk = index_.chunks().Ensure(key, chain.record.chain);
   const BlockRange range{entry.place.blocks.first, target.count};
   if (entry.kind == EntryKind::kHole) {
     index_.PutHole(chunk, target.layer, range, entry.version);
@@ -312,7 +309,7 @@ void StoreState::ApplyNote(const Record& record) {
 void StoreState::DiscardChain(ChainId id) {
   ChainState& chain = Ensure(id);
   DropPending(chain, Version(), Epoch(kEpochMax + 1), true);
-  index_.DropChain(id);
+  index_.chunks().DropChain(id);
   ChainRecord fresh;
   fresh.chain = id;
   chain.record = std::move(fresh);
@@ -332,7 +329,7 @@ void StoreState::DropLineage(LineageId lineage) {
       p.entry.place.blocks = {};
     }
   }
-  index_.DropLineage(lineage);
+  index_.chunks().DropLineage(lineage);
 }
 
 bool StoreState::HasPendingOfRemoved(LineageId lineage) const {

@@ -38,11 +38,9 @@ ChunkKey KeyOf(const EntryRecord& e);
 
 class StoreState {
  public:
-  StoreState(SegmentTable& segments, BufferPool& pool)
-      : segments_(segments), pool_(pool), index_(segments) {}
+  StoreState(SegmentTable& segments, Index& index, BufferPool& pool)
+      : segments_(segments), pool_(pool), index_(index) {}
 
-  Index& index() { return index_; }
-  const Index& index() const { return index_; }
   const std::map<ChainId, ChainState>& chains() const { return chains_; }
   ChainState* FindChain(ChainId chain);
   const std::map<std::string, std::string>& notes() const { return notes_; }
@@ -68,7 +66,9 @@ class StoreState {
   std::vector<ChainState*>& dirty() { return dirty_; }
 
   uint64_t stored_bytes() const {
-    return (segments_.live_blocks() + unsealed_blocks_) * kBlockBytes;
+    return (segments_.indexed_blocks() + index_.backlog_blocks() + pending_blocks_ +
+            unsealed_blocks_) *
+           kBlockBytes;
   }
   std::map<ChainId, ChainRecord> CopyChains() const;
 
@@ -87,13 +87,14 @@ class StoreState {
 
   SegmentTable& segments_;
   BufferPool& pool_;
-  Index index_;
+  Index& index_;
   std::map<ChainId, ChainState> chains_;  // stable addresses
   std::map<std::string, std::string> notes_;
   StoreLines lines_;
   std::string partial_note_;
   std::vector<ChainState*> dirty_;
   std::vector<uint32_t> seeded_;
+  uint64_t pending_blocks_ = 0;  // on the device
   uint64_t unsealed_blocks_ = 0;
 };
 

@@ -7,6 +7,7 @@
 #include <cstring>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -21,6 +22,14 @@
 
 namespace storpool::chunkstore {
 
+// So that a small disk does all that a large one does: writes and merges runs, misses pages, has a
+// backlog, and holds its log back.
+inline constexpr IndexLimits kTinyLimits{.memory_table_bytes = 4096,
+                                         .backlog_rows = 64,
+                                         .replay_rows = 2048,
+                                         .cache_bytes = 0,
+                                         .table_pages = 3};
+
 class NullLog : public env::LogSink {
  public:
   bool Enabled(env::LogLevel) const override { return false; }
@@ -32,18 +41,23 @@ class NullLog : public env::LogSink {
 class CrashDevice : public env::Device {
  public:
   CrashDevice(env::Reactor& reactor, env::MemoryDisk* disk, bool ignore_durable)
-      : inner_(reactor, disk), ignore_durable_(ignore_durable) {}
-  ~CrashDevice() override {
+      : inner_(std::in_place, reactor, disk),
+        info_(disk->info()),
+        ignore_durable_(ignore_durable) {}
+  void Die() {
     dead_ = true;
     while (!open_.empty()) {
       auto wrapped = std::move(open_.back());
       open_.pop_back();
       wrapped->io->OnDone(absl::UnavailableError("power is lost"));
     }
+    inner_.reset();
   }
   void MakeUnreadable(uint64_t offset_bytes, uint64_t bytes) {
     unreadable_.emplace_back(offset_bytes, bytes);
   }
+  // Writes for which it says so are answered, and not made.
+  void LoseWrites(std::function<bool(const env::DeviceIo&)> which) { loses_ = std::move(which); }
   // Reads are answered when it is false again.
   void HoldReads(bool hold) {
     hold_reads_ = hold;
@@ -51,8 +65,8 @@ class CrashDevice : public env::Device {
       Done(read, absl::OkStatus());
     }
   }
-  const env::DeviceInfo& info() const override { return inner_.info(); }
-  Counters counters() const override { return inner_.counters(); }
+  const env::DeviceInfo& info() const override { return info_; }
+  Counters counters() const override { return inner_->counters(); }
   void Queue(env::DeviceIo* io) override {
     auto wrapped = std::make_unique<Wrapped>();
     wrapped->device = this;
@@ -62,9 +76,14 @@ class CrashDevice : public env::Device {
     wrapped->offset_bytes = io->offset_bytes;
     wrapped->discard_bytes = io->discard_bytes;
     wrapped->slices = io->slices;
+    if (io->op == env::DeviceIo::Op::kWrite && loses_ != nullptr && loses_(*io)) {
+      wrapped->op = env::DeviceIo::Op::kFlush;
+      wrapped->durable = false;
+      wrapped->slices = {};
+    }
     if (dead_) return io->OnDone(absl::UnavailableError("power is lost"));
     open_.push_back(std::move(wrapped));
-    inner_.Queue(open_.back().get());
+    inner_->Queue(open_.back().get());
   }
 
  private:
@@ -87,10 +106,12 @@ class CrashDevice : public env::Device {
       return io.offset_bytes < bad.first + bad.second && bad.first < end;
     });
   }
-  env::MemoryDevice inner_;
+  std::optional<env::MemoryDevice> inner_;
+  const env::DeviceInfo info_;
   const bool ignore_durable_;
   bool dead_ = false;
   bool hold_reads_ = false;
+  std::function<bool(const env::DeviceIo&)> loses_;
   std::vector<std::unique_ptr<Wrapped>> open_;
   std::vector<Wrapped*> held_;                             // of those
   std::vector<std::pair<uint64_t, uint64_t>> unreadable_;  // offset, bytes
@@ -107,7 +128,7 @@ class StoreLife : public StoreEvents {
   // As a crash: requests under way are lost to the process.
   ~StoreLife() override {
     dying_ = true;
-    device_ = nullptr;
+    device_->Die();
     reactor_.RunUntilIdle();
     store_ = nullptr;
     reactor_.RunUntilIdle();
@@ -119,15 +140,18 @@ class StoreLife : public StoreEvents {
     reactor_.RunUntilIdle();
     return result;
   }
-  absl::Status Open() {
-    ChunkStore::Open({*device_, reactor_, pool_, log_, checkpoint_log_bytes_}, ClusterUuid{},
-                     [this](absl::StatusOr<std::unique_ptr<ChunkStore>> s) {
-                       if (dying_) return;
-                       open_status_ = s.status();
-                       if (!s.ok()) return;
-                       store_ = std::move(*s);
-                       store_->SetEvents(this);
-                     });
+  absl::Status Open(std::optional<IndexLimits> limits = std::nullopt,
+                    const ClusterUuid& cluster = {}) {
+    const ChunkStore::Options options{
+        *device_, reactor_, pool_, log_, checkpoint_log_bytes_, kBudgetBytesDefault,
+        nullptr,  limits};
+    ChunkStore::Open(options, cluster, [this](absl::StatusOr<std::unique_ptr<ChunkStore>> s) {
+      if (dying_) return;
+      open_status_ = s.status();
+      if (!s.ok()) return;
+      store_ = std::move(*s);
+      store_->SetEvents(this);
+    });
     Run();
     return open_status_;
   }
@@ -193,6 +217,26 @@ inline Entry MakeEntry(BufferPool& pool, EntryKind kind, ChunkKey key, LayerId l
     entry.checksums.span()[i] = Crc32c(block, kBlockBytes);
   }
   return entry;
+}
+
+// All committed entries of a chunk.
+inline std::vector<Entry> ScanChunk(StoreLife& life, ChunkKey key) {
+  struct One : ScanOp {
+    void OnDone(const absl::Status& s) override {
+      EXPECT_TRUE(s.ok()) << s;
+      failed = !s.ok();
+    }
+    bool failed = false;
+  } op;
+  op.chunk = key;
+  std::vector<Entry> all;
+  while (!op.at_end && !op.failed) {
+    life.store().Scan(&op);
+    life.Run();
+    EXPECT_TRUE(op.damaged.empty());
+    std::move(op.entries.begin(), op.entries.end(), std::back_inserter(all));
+  }
+  return all;
 }
 
 // One layer of a line as a test writes it down: newest first. Blocks of the chunk at or beyond

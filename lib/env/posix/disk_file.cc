@@ -66,6 +66,7 @@ absl::Status InspectBlockDevice(const std::string& path, const struct stat& file
   // A drive that takes 512 bytes but keeps 4 KiB would read before each write of less.
   disk->info.sector_bytes = physical >= 4096 ? std::max(4096u, static_cast<uint32_t>(sector))
                                              : static_cast<uint32_t>(sector);
+  disk->info.logical_sector_bytes = static_cast<uint32_t>(sector);
   disk->info.volatile_cache = SysBlock(file.st_rdev, "write_cache") != "write through";
   disk->info.rotational = SysBlock(file.st_rdev, "rotational") == "1";
   const std::string discard = SysBlock(file.st_rdev, "discard_max_bytes");
@@ -82,6 +83,12 @@ absl::Status InspectFile(const std::string& path, const struct stat& file, Opene
   // Whatever the drive can do: below a file there are page caches and 4 KiB blocks, and a write of
   // part of one is a read before it. Not in memory.
   disk->info.sector_bytes = disk->is_memory ? 512 : 4096;
+  struct statx direct = {};
+  const bool told = statx(disk->fd, "", AT_EMPTY_PATH, STATX_DIOALIGN, &direct) == 0 &&
+                    (direct.stx_mask & STATX_DIOALIGN) != 0 && direct.stx_dio_offset_align != 0;
+  if (!told || direct.stx_dio_offset_align > 512) {
+    disk->info.logical_sector_bytes = disk->info.sector_bytes;
+  }
   return absl::OkStatus();
 }
 

@@ -1,0 +1,162 @@
+#include "lib/chunkstore/checkpointer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "lib/base/check.h"
+#include "lib/chunkstore/contents.h"
+
+namespace storpool::chunkstore {
+
+void LogAmount::Add(const BatchHeader& batch) {
+  bytes += batch.descriptor_bytes + uint64_t{batch.payload_blocks} * kBlockBytes;
+  ++rows;
+}
+
+// A hole is a row for each strip.
+void LogAmount::Add(const Record& record) {
+  const uint32_t blocks = record.kind == RecordKind::kEntry ? record.entry.block_count : 0;
+  rows += record.payload_blocks > 0 ? record.payload_blocks : 1 + blocks / kStripBlocks;
+}
+
+Checkpointer::Checkpointer(StoreCore& core, uint64_t checkpoint_log_bytes)
+    : core_(core),
+      log_bytes_(checkpoint_log_bytes / (core.device.info().rotational ? 4 : 1)),
+      tables_(core),
+      indexed_(core.segments.size()) {}
+
+bool Checkpointer::IsDue() const {
+  if (core_.victims_half_moved) return false;
+  if (asked_ > begun_) return true;
+  return is_current() && !core_.stopping() &&
+         (logged_.bytes - in_begun_.bytes >= log_bytes_ ||
+          logged_.rows - in_begun_.rows >= core_.limits.replay_rows ||
+          core_.segments.WantsAnnouncement());
+}
+
+Task Checkpointer::CatchUp() {
+  const auto is_far_behind = [this] {
+    return !is_current() || (logged_.bytes - in_root_.bytes) / 2 >= log_bytes_ || HoldsLog() ||
+           !core_.segments.HasAnnounced() ||
+           core_.segments.free_count() < core_.room().cleaning_segments();
+  };
+  if (!is_far_behind()) co_return absl::OkStatus();
+  if (begun_ == 0) co_return co_await AskAndWait();
+  while (core_.ok() && done_ == 0) co_await core_.Progress();
+  co_return core_.failure;
+}
+
+bool Checkpointer::HasWork() {
+  return IsDue() || core_.index.tree().has_frozen() ||
+         (is_current() && !core_.closing && tables_.MayTidy());
+}
+
+uint64_t Checkpointer::Ask() {
+  if (asked_ <= begun_) core_.Wake();
+  return asked_ = begun_ + 1;
+}
+
+Task Checkpointer::AskAndWait() {
+  for (const uint64_t asked = Ask(); core_.ok() && done_ < asked;) co_await core_.Progress();
+  co_return core_.failure;
+}
+
+// Merges that are far behind go first, which holds writes back: else runs would pile up.
+Task Checkpointer::Run() {
+  while (core_.ok()) {
+    if (!HasWork()) {
+      asleep_ = true;
+      co_await core_.Progress();
+      asleep_ = false;
+      continue;
+    }
+    const bool behind = is_current() && !core_.closing && tables_.IsBehind();
+    if (!behind && IsDue()) {
+      SP_RETURN_CO(co_await Checkpoint());
+    } else if (!behind && core_.index.tree().has_frozen()) {
+      SP_RETURN_CO(co_await tables_.WriteFrozen());
+    } else {
+      SP_RETURN_CO(co_await tables_.Tidy());
+    }
+    core_.Wake();
+  }
+  co_return core_.failure;
+}
+
+Task Checkpointer::Checkpoint() {
+  SegmentTable& segments = core_.segments;
+  // The gate keeps the contents of the last root until this one is durable.
+  for (const uint32_t segment : std::exchange(core_.contents_segments, {})) {
+    segments.DropHeld(segments.LocationOf(segment), segments.segment_blocks());
+  }
+  SP_RETURN_CO(co_await tables_.EmptySparseSegments());
+  if (core_.index.tree().has_frozen()) SP_RETURN_CO(co_await tables_.WriteFrozen());
+  CheckpointRoot root;
+  SP_RETURN_CO(co_await WriteContents(&root));
+  SP_RETURN_CO(co_await AwaitLog(&root));
+  if (segments.contradicted()) {
+    co_return core_.FailIf(IndexDamage("it has more blocks in a segment than were counted"));
+  }
+  core_.superblock.root = root;
+  core_.superblock.format_version = kFormatVersion;
+  SP_RETURN_CO(core_.FailIf(co_await core_.WriteSuperblocks()));
+  segments.CheckpointDurable();
+  in_root_ = in_begun_;
+  done_ = begun_;
+  co_return absl::OkStatus();
+}
+
+Task Checkpointer::WriteContents(CheckpointRoot* root) {
+  SegmentTable& segments = core_.segments;
+  StreamWriter& stream = core_.writer(StreamId::kIndex);
+  ++begun_;
+  in_begun_ = logged_;
+  root->checkpoint = core_.superblock.root.checkpoint + 1;
+  root->sequence = core_.next_sequence;
+  root->incarnation = core_.superblock.incarnation;
+  for (int i = 0; i < kStreams; ++i) {
+    root->streams[i] = core_.writer(static_cast<StreamId>(i)).position();
+  }
+  const auto announced = static_cast<uint32_t>(
+      std::clamp<uint64_t>(2 * log_bytes_ / segments.segment_bytes(), kAnnouncedMin,
+                           core_.device.info().rotational ? kAnnouncedMin : kAnnouncedMax));
+  Contents contents(core_, segments.BeginCheckpoint(announced), indexed_);
+  core_.index.tree().Freeze();
+  if (core_.index.tree().has_frozen()) SP_RETURN_CO(co_await tables_.WriteFrozen());
+  core_.Wake();  // the tree has room
+  const StreamPosition before = root->streams[static_cast<int>(StreamId::kIndex)] =
+      stream.position();
+  SP_RETURN_CO(co_await contents.Write());
+  while (core_.ok() && !stream.idle()) {
+    stream.Poke();
+    co_await core_.Progress();
+  }
+  SP_RETURN_CO(core_.failure);
+  root->index_last = stream.last_sealed();
+  root->index_batches = root->index_last.number - before.last.number;
+  root->index_segment = core_.contents_segments.front();
+  root->last_index_segment = core_.contents_segments.back();
+  co_return absl::OkStatus();
+}
+
+// What the contents show must be durable before the root is, the Ws too: the next batch has them. A
+// log that waits is not waited for: what it has not sealed shows nowhere.
+Task Checkpointer::AwaitLog(CheckpointRoot* root) {
+  StreamWriter& log = core_.log();
+  const std::vector<ChainState*>& dirty = core_.state.dirty();
+  const uint64_t sealed = log.last_sealed().number;
+  if (!dirty.empty() && !log.has_unsealed() && is_current()) {
+    log.OpenFor(0, 0).forced = true;
+    core_.Wake();
+  }
+  while (core_.ok() && !dirty.empty() && log.has_unsealed() && log.last_sealed().number == sealed &&
+         !core_.log_waits) {
+    co_await core_.Progress();
+  }
+  root->log_end = log.last_sealed().number;
+  while (core_.ok() && log.durable_number() < root->log_end) co_await core_.Progress();
+  root->segment_sequence = core_.segments.last_sequence();
+  co_return core_.failure;
+}
+
+}  // namespace storpool::chunkstore

@@ -1,0 +1,51 @@
+// Cleaning: live blocks of the worst segments move to survivor streams, then a checkpoint lets the
+// emptied segments go (design 4.9, 4.10).
+//
+// Always holds: it begins a victim only with room for that and for the checkpoint; when it has
+// given up it rests until something has changed.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "lib/chunkstore/checkpointer.h"
+#include "lib/chunkstore/reclaimer.h"
+#include "lib/chunkstore/store_core.h"
+#include "lib/chunkstore/survivors.h"
+
+namespace storpool::chunkstore {
+
+class Cleaner {
+ public:
+  Cleaner(StoreCore& core, Survivors& survivors, Checkpointer& checkpointer,
+          const Reclaimer& reclaimer)
+      : core_(core), survivors_(survivors), checkpointer_(checkpointer), reclaimer_(reclaimer) {}
+
+  // For as long as the store lives.
+  Task Run();
+  // Begins, if free segments are few.
+  void Kick();
+  bool busy() const { return kicked_; }
+
+ private:
+  bool NeedsSpace() const;
+  Task Rounds();
+  Task MakeSpace();
+  bool HasRoomForVictim(const Room& room) const;
+  bool MayClean(uint32_t segment) const;
+  Task ChooseVictims();
+  void SetAside(uint32_t victim);
+
+  StoreCore& core_;
+  Survivors& survivors_;
+  Checkpointer& checkpointer_;
+  const Reclaimer& reclaimer_;
+  bool kicked_ = false;
+  std::optional<uint64_t> gave_up_at_;  // SegmentTable::changes() then
+  std::vector<uint32_t> chosen_;        // the best last
+  std::map<uint32_t, uint64_t> tried_;  // in this round, each with its sequence then
+};
+
+}  // namespace storpool::chunkstore

@@ -1,0 +1,97 @@
+// What a store says of its chunks at once, without a callback.
+#include <algorithm>
+
+#include "lib/chunkstore/chunk_store_impl.h"
+#include "lib/chunkstore/state/layer_count.h"
+
+namespace storpool::chunkstore {
+namespace {
+
+// Of one call of CountLayers.
+constexpr uint64_t kCountStepsMax = 2048;
+
+// Whole strips, from counter->next_block on. False: the chunk is not at its end.
+bool CountChunk(const Index& index, const Chunk& chunk, uint64_t until_step, Index::Hold& hold,
+                LayerCounter* counter) {
+  StripCount strip(*counter->line, chunk.name.chunk);
+  const auto end_strip = [&] {
+    for (const StripCount::OfLayer& found : strip.End()) {
+      LayerCount& count = counter->counts[found.layer];
+      count.stored_blocks += found.stored;
+      count.freed_blocks += found.freed;
+    }
+  };
+  bool stopped = false;
+  const KeyRange range{PatchKey::First(StripOf(chunk.serial, counter->next_block)),
+                       LastKeyOfChunk(chunk.serial)};
+  counter->waits = !index.Walk(range, hold, [&](const Patch& patch) {
+    const uint32_t block = patch.key.strip_of_chunk() * kStripBlocks;
+    if (block != counter->next_block) {
+      end_strip();
+      counter->next_block = block;
+      stopped = index.steps() >= until_step;
+    }
+    if (!stopped) strip.Add(patch);
+    return !stopped;
+  });
+  if (counter->waits || stopped) return false;
+  end_strip();
+  return true;
+}
+
+}  // namespace
+
+BlockRange ChunkStoreImpl::Extent(const ChunkKey& key, BlockRange blocks) const {
+  const Chunk* chunk = core_.index.chunks().Find(key);
+  if (chunk == nullptr) return {};
+  BlockRange extent = core_.index.Extent(*chunk, blocks);
+  if (chunk->pending == 0) return extent;
+  const auto chain = core_.state.chains().find(chunk->chain);
+  if (chain == core_.state.chains().end()) return extent;
+  for (const auto& pending : chain->second.pending) {
+    const Place& place = pending.entry.place;
+    const bool here = place.lineage == key.lineage && place.chunk == key.chunk;
+    if (!here || pending.entry.kind == EntryKind::kEmpty || !place.blocks.Overlaps(blocks))
+      continue;
+    const BlockRange all = extent.count == 0 ? place.blocks : extent;
+    const uint32_t first = std::max(std::min(all.first, place.blocks.first), blocks.first);
+    const uint32_t end = std::min(std::max(all.end(), place.blocks.end()), blocks.end());
+    extent = {first, end - first};
+  }
+  return extent;
+}
+
+std::vector<ChunkSize> ChunkStoreImpl::ChunksAbove(ChainId chain, Version above) const {
+  std::vector<ChunkSize> chunks;
+  for (const ChunkKey& key : core_.index.chunks().Of(chain)) {
+    const Chunk& chunk = *core_.index.chunks().Find(key);
+    if (chunk.highest <= above) continue;
+    chunks.push_back({key, (uint64_t{chunk.data_blocks} + chunk.backlog) * kBlockBytes});
+  }
+  return chunks;
+}
+
+void ChunkStoreImpl::CountLayers(LayerCounter* counter) const {
+  counter->waits = counting_.waits();
+  if (counter->waits) return;
+  const Index& index = core_.index;
+  for (uint64_t until_step = index.steps() + kCountStepsMax; index.steps() < until_step;
+       until_step -= 2) {
+    const Chunk* chunk = index.chunks().NextOfLineage({counter->lineage, counter->next});
+    counter->at_end = chunk == nullptr;
+    if (counter->at_end) break;
+    if (chunk->name.chunk != counter->next) counter->next_block = 0;
+    counter->next = chunk->name.chunk;
+    if (std::ranges::binary_search(counter->chains, chunk->chain) &&
+        !CountChunk(index, *chunk, until_step, counting_, counter)) {
+      break;
+    }
+    counter->at_end = counter->next.value() == UINT32_MAX;
+    if (counter->at_end) break;
+    counter->next = ChunkIndex(counter->next.value() + 1);
+    counter->next_block = 0;
+  }
+  if (!counter->waits) counting_.Release();
+}
+
+}  // namespace storpool::chunkstore

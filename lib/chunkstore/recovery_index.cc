@@ -1,0 +1,213 @@
+// The second half of recovery: what the root names, which segments are free, and replay.
+#include <algorithm>
+
+#include "lib/chunkstore/contents.h"
+#include "lib/chunkstore/recovery.h"
+
+namespace storpool::chunkstore {
+namespace {
+
+absl::Status CheckpointDamage() { return IndexDamage("a batch of its checkpoint is not valid"); }
+
+// What only a checkpoint may say is not believed of the log.
+bool IsOfContents(RecordKind kind) {
+  return kind >= RecordKind::kRun && kind <= RecordKind::kHandedOver;
+}
+
+}  // namespace
+
+// Format 1 says nothing of where its streams go on: all headers are read.
+Task Recovery::LoadIndexHeaders() {
+  const CheckpointRoot& root = core_.superblock.root;
+  if (!is_current()) {
+    for (uint32_t i = 0; i < core_.segments.size(); ++i) {
+      SP_RETURN_CO(co_await LoadHeader(i));
+      Report(0, 35, i, core_.segments.size());
+    }
+  } else if (root.index_batches == 0) {
+    for (uint32_t i = 0; i < kAnnouncedMin; ++i) announced_.push_back(i);
+  } else {
+    for (uint32_t i = root.last_index_segment; !headers_.contains(root.index_segment);
+         i = HeaderOf(i).previous - 1) {
+      if (i >= core_.segments.size() || headers_.contains(i)) co_return CheckpointDamage();
+      SP_RETURN_CO(co_await LoadHeader(i));
+    }
+  }
+  co_return absl::OkStatus();
+}
+
+Task Recovery::WalkIndex() {
+  const CheckpointRoot& root = core_.superblock.root;
+  core_.next_sequence = root.sequence;
+  core_.segments.RaiseSequence(root.segment_sequence);
+  SP_RETURN_CO(co_await LoadIndexHeaders());
+  if (root.index_batches == 0) co_return absl::OkStatus();
+  if (HeaderOf(root.index_segment).magic == 0) co_return CheckpointDamage();
+  const StreamPosition& before = root.streams[static_cast<int>(StreamId::kIndex)];
+  index_.stream = StreamId::kIndex;
+  index_.at.last = before.last;
+  uint32_t segment = root.index_segment;
+  uint32_t offset = segment == before.segment ? before.offset_bytes : core_.superblock.sector_bytes;
+  if (offset % core_.superblock.sector_bytes != 0) co_return CheckpointDamage();
+  for (uint64_t i = 0; i < root.index_batches; ++i) {
+    bool accepted = false;
+    SP_RETURN_CO(co_await TryBatch(&index_, segment, offset, &accepted));
+    const uint64_t by = root.incarnation;
+    for (const uint32_t next :
+         accepted ? std::vector<uint32_t>() : Continuations(index_, by, by - 1)) {
+      if (accepted || HeaderOf(next).incarnation != by) continue;
+      SP_RETURN_CO(co_await TryBatch(&index_, next, core_.superblock.sector_bytes, &accepted));
+    }
+    if (!accepted) co_return CheckpointDamage();
+    segment = index_.at.segment;
+    offset = index_.at.offset_bytes;
+    core_.HoldForContents(segment);
+    Report(is_current() ? 0 : 35, is_current() ? 15 : 45, i, root.index_batches);
+  }
+  co_return index_.at.last == root.index_last ? absl::OkStatus() : CheckpointDamage();
+}
+
+Task Recovery::Visit(const Accepted& batch, RecordVisitor visit) {
+  const BatchHeader& h = batch.header;
+  const uint64_t at = DeviceOffset(batch.segment, h.offset_bytes);
+  const uint64_t padded = RoundUp(h.descriptor_bytes, core_.superblock.sector_bytes);
+  std::span<const uint8_t> descriptor(reinterpret_cast<const uint8_t*>(batch.descriptor.data()),
+                                      batch.descriptor.size() * sizeof(uint64_t));
+  if (descriptor.empty()) {
+    SP_RETURN_CO(co_await window_.Load(at, padded, core_.segments.OffsetOf(batch.segment + 1)));
+    descriptor = window_.At(at);
+    BatchHeader again;
+    SP_RETURN_CO(ParseBatchHeader(descriptor, &again));
+    if (again.crc != h.crc) co_return absl::DataLossError("a batch changed between two reads");
+  }
+  uint64_t location = (at + padded) / kLocationUnitBytes;
+  RecordReader reader(descriptor, h);
+  Record record;
+  while (reader.Next(&record)) {
+    SP_RETURN_CO(visit(record, location));
+    location += uint64_t{record.payload_blocks} * kUnitsPerBlock;
+  }
+  co_return reader.status();
+}
+
+// In today's format the backlog takes all that is replayed, and is settled while the store serves.
+Task Recovery::AfterBatch(const BatchHeader& batch) {
+  if (!is_current()) core_.Wake();
+  while (!is_current() && core_.ok() && !core_.index.backlog().empty()) co_await core_.Progress();
+  co_await core_.Pace(batch.descriptor_bytes / 32);
+  co_return core_.failure;
+}
+
+// Of the checkpoints before the last one of format 1 only the pages count.
+Task Recovery::ApplyIndex() {
+  const CheckpointRoot& root = core_.superblock.root;
+  bool only_pages = false;
+  const auto apply = [&](const Record& record, uint64_t location) {
+    if (only_pages && record.kind != RecordKind::kPage) return absl::OkStatus();
+    if (!is_current() && IsOfContents(record.kind)) return CheckpointDamage();
+    if (record.kind == RecordKind::kAnnounced) {
+      announced_.assign(record.announced_segments.begin(), record.announced_segments.end());
+      const auto is_outside = [this](uint32_t i) { return i >= core_.segments.size(); };
+      if (std::ranges::any_of(announced_, is_outside)) return CheckpointDamage();
+    }
+    return Restore(core_, record, location);
+  };
+  for (uint64_t i = 0; !index_.batches.empty(); ++i, index_.batches.pop_front()) {
+    const Accepted& batch = index_.batches.front();
+    only_pages = !is_current() && i < root.state_batch;
+    SP_RETURN_CO(co_await Visit(batch, apply));
+    SP_RETURN_CO(co_await AfterBatch(batch.header));
+    kept_bytes_ -= batch.descriptor.size() * sizeof(uint64_t);
+    Report(is_current() ? 15 : 50, is_current() ? 20 : 85, i, root.index_batches);
+  }
+  co_return absl::OkStatus();
+}
+
+void Recovery::RestoreFromHeader(uint32_t segment) {
+  const SegmentHeader& h = HeaderOf(segment);
+  StreamId stream = h.magic == 0 ? StreamId::kLog : static_cast<StreamId>(h.stream);
+  if (stream == StreamId::kIndex) stream = StreamId::kLog;  // of an older root: empty like any
+  if (std::ranges::count(core_.contents_segments, segment) > 0) stream = StreamId::kIndex;
+  core_.segments.Restore(segment, stream, h.magic == 0 ? 0 : h.segment_sequence);
+}
+
+void Recovery::Pin(uint32_t segment) {
+  if (segment < core_.segments.size() && pinned_.insert(segment).second) RestoreFromHeader(segment);
+}
+
+// A program of format 1 may come to this disk again until it is changed: it replays survivors, too.
+Task Recovery::ListSurelyFreeSegments() {
+  const CheckpointRoot& root = core_.superblock.root;
+  SegmentTable& segments = core_.segments;
+  const auto note_used = [&](const Record& record, uint64_t) {
+    if (record.kind != RecordKind::kSegmentUse) return absl::OkStatus();
+    for (uint64_t i = 0, segment = record.segment_use.first_segment;
+         i < record.segment_use.segments && segment < segments.size(); ++i, ++segment) {
+      if ((record.use_bits[i / 64] >> i % 64 & 1) == 0) continue;
+      RestoreFromHeader(static_cast<uint32_t>(segment));
+    }
+    return absl::OkStatus();
+  };
+  for (size_t i = root.state_batch; i < index_.batches.size(); ++i) {
+    SP_RETURN_CO(co_await Visit(index_.batches[i], note_used));
+  }
+  for (const StreamId stream : {StreamId::kLog, StreamId::kSurvivors1, StreamId::kSurvivors2}) {
+    Pin(StartOf(stream).at.segment);
+  }
+  for (const uint32_t segment : core_.contents_segments) Pin(segment);
+  for (const Accepted& batch : log_.batches) Pin(batch.segment);
+  for (const auto& [segment, h] : headers_) {
+    const auto stream = static_cast<StreamId>(h.stream);
+    const bool of_survivors = stream == StreamId::kSurvivors1 || stream == StreamId::kSurvivors2;
+    if (of_survivors && h.segment_sequence > root.segment_sequence) Pin(segment);
+  }
+  segments.ListFree({});
+  co_return absl::OkStatus();
+}
+
+// Closed is what the root refers to, where its log stood, and what an accepted batch was written to
+// since; it becomes free by the next checkpoint at the earliest. All else is free: the root and the
+// replay behind it need nothing of it (4.10). A store that died at work with its last segments in
+// use finds here those that its last checkpoint freed.
+void Recovery::ListFreeSegments() {
+  SegmentTable& segments = core_.segments;
+  Pin(StartOf(StreamId::kLog).at.segment);
+  for (const uint32_t segment : core_.contents_segments) Pin(segment);
+  for (const Accepted& batch : log_.batches) Pin(batch.segment);
+  for (uint32_t i = 0; i < segments.size(); ++i) {
+    const SegmentTable::State state = segments[i].state;
+    if (segments.LiveBlocks(i) > 0) {
+      if (state == SegmentTable::State::kFree) RestoreFromHeader(i);
+    } else if (state == SegmentTable::State::kClosed && !pinned_.contains(i)) {
+      segments.RestoreAsFree(i);
+    }
+  }
+  segments.ListFree(announced_);
+}
+
+Task Recovery::ApplyLog(LogAmount* replayed) {
+  const auto apply = [&](const Record& record, uint64_t location) {
+    replayed->Add(record);
+    if (IsOfContents(record.kind)) return absl::DataLossError("a record of the log is misplaced");
+    return Restore(core_, record, location);
+  };
+  const size_t batches = log_.batches.size();
+  for (; !log_.batches.empty(); log_.batches.pop_front()) {
+    const BatchHeader& h = log_.batches.front().header;
+    core_.next_sequence =
+        std::max(core_.next_sequence, h.first_sequence + std::max<uint64_t>(h.record_count, 1));
+    replayed->Add(h);
+    SP_RETURN_CO(co_await Visit(log_.batches.front(), apply));
+    SP_RETURN_CO(co_await AfterBatch(h));
+    Report(85, 95, batches - log_.batches.size(), batches);
+  }
+  co_return absl::OkStatus();
+}
+
+BatchName Recovery::EndOf(StreamId stream) const {
+  const CheckpointRoot& root = core_.superblock.root;
+  if (stream == StreamId::kLog) return log_.at.last;
+  return stream == StreamId::kIndex ? root.index_last : root.streams[static_cast<int>(stream)].last;
+}
+
+}  // namespace storpool::chunkstore

@@ -1,0 +1,206 @@
+// What a store costs on drives of real sizes: memory, the longest turn, opening, and bytes written
+// beside cleaning. The drives are in memory and keep no payload; times are CPU time of the store's
+// turns, and a drive's part is counted: 8 ms a seek and 150 MB/s if it rotates, else 0.1 ms and
+// 1 GB/s.
+// bazel run //lib/chunkstore:scale_bench [-- --benchmark_filter=Full]
+#include <benchmark/benchmark.h>
+#include <malloc.h>
+
+#include <algorithm>
+#include <ctime>
+#include <vector>
+
+#include "lib/base/random.h"
+#include "lib/chunkstore/testing/sparse_device.h"
+
+namespace storpool::chunkstore {
+namespace {
+
+constexpr double kMib = 1 << 20;
+constexpr uint64_t kTerabyte = 1'000'000'000'000;
+constexpr uint32_t kDepth = 32;
+
+double ThreadSeconds() {
+  timespec now = {};
+  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
+  return static_cast<double>(now.tv_sec) + static_cast<double>(now.tv_nsec) / 1e9;
+}
+
+// Of all turns of a store: their time, and all memory that the process has but for the medium.
+class Watch {
+ public:
+  explicit Watch(const SparseMedium& medium) : medium_(medium) {}
+  SparseStore::TurnWatch Hook() {
+    return [this](bool begins) {
+      const double now = ThreadSeconds();
+      if (!begins) {
+        seconds_ += now - began_;
+        longest_ = std::max(longest_, now - began_);
+        if (now - began_ > 0.005) ++over_;
+        if (++turns_ % 4096 == 0) Weigh();
+      }
+      began_ = now;
+    };
+  }
+  void Weigh() {
+    const struct mallinfo2 heap = mallinfo2();
+    memory_bytes_ = std::max(memory_bytes_, heap.uordblks + heap.hblkhd - medium_.kept_bytes());
+  }
+  double seconds() const { return seconds_; }
+  void Report(benchmark::State& state) {
+    Weigh();
+    state.counters["memory_mib"] = static_cast<double>(memory_bytes_) / kMib;
+    state.counters["allowed_mib"] =
+        static_cast<double>(MemoryBytesAllowed(kBudgetBytesDefault, medium_.info().size_bytes)) /
+        kMib;
+    state.counters["longest_turn_ms"] = longest_ * 1e3;
+    state.counters["turns_over_5_ms"] = static_cast<double>(over_);
+  }
+
+ private:
+  const SparseMedium& medium_;
+  double began_ = 0, seconds_ = 0, longest_ = 0;
+  uint64_t turns_ = 0, over_ = 0, memory_bytes_ = 0;
+};
+
+env::DeviceInfo DriveOf(uint64_t size_bytes, bool rotational = false) {
+  return {.size_bytes = size_bytes / 4096 * 4096,
+          .sector_bytes = 4096,
+          .rotational = rotational,
+          .can_discard = true};
+}
+
+void Fill(SparseStore& store, uint64_t blocks) {
+  for (uint64_t block = 0; block + kRequestBlocksMax <= blocks; block += kRequestBlocksMax) {
+    store.Write(block, kRequestBlocksMax);
+    if (block / kRequestBlocksMax % 2 == 1) store.Finish();
+  }
+  store.Finish();
+}
+
+template <class Place>
+void WriteBlocks(SparseStore& store, uint64_t count, Place place) {
+  for (uint64_t i = 0; i < count; ++i) {
+    store.Write(place(), 1);
+    if (i % kDepth == kDepth - 1) store.Finish();
+  }
+  store.Finish();
+}
+
+void ReportOpening(benchmark::State& state, const std::string& name, SparseMedium& medium) {
+  Watch watch(medium);
+  SparseStore store(medium, watch.Hook());
+  store.Open(100);
+  const env::Device::Counters did = store.device().counters();
+  const auto seeks = static_cast<double>(store.device().seeks());
+  const auto bytes = static_cast<double>(did.bytes_read + did.bytes_written);
+  const double drive =
+      medium.info().rotational ? seeks * 8e-3 + bytes / 150e6 : seeks * 1e-4 + bytes / 1e9;
+  state.counters[name + "_s"] = watch.seconds() + drive;
+  state.counters[name + "_reads"] = static_cast<double>(did.reads);
+  store.Close();
+}
+
+// It is killed when the next checkpoint is all but due, with writes of which nothing is in the
+// cache afterwards; then stopped in order.
+template <class Place>
+void ReportOpenings(benchmark::State& state, SparseMedium& medium, Place place) {
+  medium.set_keeps_descriptors(true);
+  {
+    SparseStore store(medium);
+    store.Open(50);
+    WriteBlocks(store, medium.info().rotational ? 53'000 : 230'000, place);
+  }
+  ReportOpening(state, "open_killed", medium);
+  ReportOpening(state, "open_clean", medium);
+}
+
+// Terabytes; whether it rotates. Filled to 90 %, then a million blocks are written over.
+void BM_Full(benchmark::State& state) {
+  SparseMedium medium(DriveOf(state.range(0) * kTerabyte, state.range(1) != 0));
+  const uint64_t blocks = medium.info().size_bytes / 10 * 9 / kBlockBytes;
+  Random random(1);
+  const auto anywhere = [&] { return random.Below(blocks); };
+  medium.set_keeps_descriptors(false);
+  for (auto _ : state) {
+    Watch watch(medium);
+    SparseStore store(medium, watch.Hook());
+    store.Format();
+    store.Open(1);
+    Fill(store, blocks);
+    WriteBlocks(store, 1'000'000, anywhere);
+    store.Close();
+    watch.Report(state);
+    state.counters["index_mib"] = static_cast<double>(store.store().usage().index_bytes) / kMib;
+  }
+  ReportOpenings(state, medium, anywhere);
+}
+BENCHMARK(BM_Full)
+    ->Iterations(1)
+    ->Unit(benchmark::kSecond)
+    ->Args({1, 1})
+    ->Args({4, 0})
+    ->Args({16, 1});
+
+// Whether it rotates. A drive of 16 TB with a million chunks of two blocks.
+void BM_Thin(benchmark::State& state) {
+  constexpr uint64_t kChunks = 1'000'000;
+  SparseMedium medium(DriveOf(16 * kTerabyte, state.range(0) != 0));
+  Random random(1);
+  uint64_t next = 0;
+  const auto scattered = [&] {
+    return next++ * 7919 % kChunks * kBlocksPerChunk + random.Below(kBlocksPerChunk);
+  };
+  medium.set_keeps_descriptors(false);
+  for (auto _ : state) {
+    Watch watch(medium);
+    SparseStore store(medium, watch.Hook());
+    store.Format();
+    store.Open(1);
+    WriteBlocks(store, 2 * kChunks, scattered);
+    store.Close();
+    watch.Report(state);
+  }
+  ReportOpenings(state, medium, scattered);
+}
+BENCHMARK(BM_Thin)->Iterations(1)->Unit(benchmark::kSecond)->Arg(0)->Arg(1);
+
+// GiB of the drive; per cent of its usable room that are filled; whether four of five writes go to
+// a fifth of that. Blocks are written over at random until the cost is steady.
+void BM_Cleaning(benchmark::State& state) {
+  SparseMedium medium(DriveOf(static_cast<uint64_t>(state.range(0)) << 30));
+  Watch watch(medium);
+  SparseStore store(medium, watch.Hook());
+  store.Format();
+  store.Open(1);
+  const uint64_t usable = store.store().usage().usable_bytes / kBlockBytes;
+  const uint64_t blocks = usable / 100 * state.range(1);
+  Random random(1);
+  const auto place = [&] {
+    if (state.range(2) == 0) return random.Below(blocks);
+    return random.OneIn(4, 5) ? random.Below(blocks / 5)
+                              : blocks / 5 + random.Below(blocks / 5 * 4);
+  };
+  Fill(store, blocks);
+  const uint64_t room = medium.info().size_bytes / kBlockBytes - blocks;
+  WriteBlocks(store, 3 * room, place);
+  for (auto _ : state) {
+    const env::Device::Counters before = store.device().counters();
+    const double seconds = watch.seconds();
+    WriteBlocks(store, room, place);
+    const auto written = static_cast<double>(room * kBlockBytes);
+    state.counters["written"] =
+        static_cast<double>(store.device().counters().bytes_written - before.bytes_written) /
+        written;
+    state.counters["cpu_us"] = (watch.seconds() - seconds) * 1e6 / static_cast<double>(room);
+  }
+  watch.Report(state);
+}
+BENCHMARK(BM_Cleaning)
+    ->Iterations(1)
+    ->Unit(benchmark::kSecond)
+    ->ArgsProduct({{4}, {50, 70, 80, 90}, {0}})
+    ->Args({4, 80, 1});
+
+}  // namespace
+}  // namespace storpool::chunkstore

@@ -1,0 +1,79 @@
+// What must not grow with a drive, counted in steps, reads and bytes (design 4.4, 4.6).
+#include "gtest/gtest.h"
+#include "lib/base/random.h"
+#include "lib/chunkstore/testing/sparse_device.h"
+
+namespace storpool::chunkstore {
+namespace {
+
+constexpr uint64_t kChunks = 60'000;
+
+class ScaleTest : public testing::Test {
+ protected:
+  ScaleTest() : medium_({.size_bytes = uint64_t{1} << 40, .sector_bytes = 4096}) {
+    SparseStore(medium_).Format();
+  }
+  void WriteScattered(SparseStore& store, uint64_t blocks) {
+    for (uint64_t i = 0; i < blocks; ++i) {
+      store.Write(random_.Below(kChunks * kBlocksPerChunk), 1);
+      if (i % 32 == 31) store.Finish();
+    }
+    store.Finish();
+  }
+
+  SparseMedium medium_;
+  Random random_{1};
+};
+
+// Through checkpoints and merges, and the end of all that was written.
+TEST_F(ScaleTest, NoTurnIsLongAndMemoryStaysWithinTheBudget) {
+  SparseStore* watched = nullptr;
+  uint64_t began_at = 0;
+  uint64_t longest = 0;
+  uint64_t memory_bytes = 0;
+  SparseStore store(medium_, [&](bool begins) {
+    if (watched == nullptr) return;
+    const StoreUsage usage = watched->store().usage();
+    if (!begins) longest = std::max(longest, usage.steps - began_at);
+    began_at = usage.steps;
+    memory_bytes = std::max(memory_bytes, usage.memory_bytes);
+  });
+  store.Open(1, kBudgetBytesMin);
+  watched = &store;
+  WriteScattered(store, 300'000);
+  store.store().AppendDropLineage(LineageId(1));
+  store.Rest();
+  EXPECT_EQ(store.store().usage().stored_bytes, 0u);
+  EXPECT_GT(store.store().usage().steps, 500 * kTurnSteps);
+  EXPECT_LT(longest, 4 * kTurnSteps);
+  EXPECT_LE(memory_bytes, MemoryBytesAllowed(kBudgetBytesMin, medium_.info().size_bytes));
+}
+
+TEST_F(ScaleTest, OpeningReadsNothingForEachSegment) {
+  {
+    SparseStore store(medium_);
+    store.Open(1);
+    WriteScattered(store, 20'000);
+    store.Close();
+  }
+  SparseStore store(medium_);
+  store.Open(2);
+  EXPECT_LT(store.device().counters().reads, 100u);
+  EXPECT_GT(store.store().usage().entries, 19'900u);
+}
+
+// No life lasts until a checkpoint is due by what it has written itself.
+TEST_F(ScaleTest, KillAfterKillReplayStaysBounded) {
+  for (uint32_t life = 1; life <= 12; ++life) {
+    SparseStore store(medium_);
+    store.Open(life);
+    EXPECT_LT(store.device().counters().bytes_read, uint64_t{1} << 31) << life;
+    for (uint64_t mib = 0; mib < 500; ++mib) {
+      store.Write(mib * kRequestBlocksMax, kRequestBlocksMax);
+      store.Finish();
+    }
+  }
+}
+
+}  // namespace
+}  // namespace storpool::chunkstore

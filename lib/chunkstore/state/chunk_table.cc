@@ -1,0 +1,90 @@
+#include "lib/chunkstore/state/chunk_table.h"
+
+namespace storpool::chunkstore {
+
+const Chunk* ChunkTable::NextOfLineage(const ChunkKey& from) const {
+  const Chunk* chunk = rows_.At(rows_.LowerBound(from));
+  return chunk != nullptr && chunk->name.lineage == from.lineage ? chunk : nullptr;
+}
+
+uint64_t ChunkTable::CountOfLineage(LineageId lineage) const {
+  return rows_.Distance(rows_.LowerBound({lineage, ChunkIndex(0)}),
+                        rows_.LowerBound({lineage, ChunkIndex(UINT32_MAX)}));
+}
+
+const ChunkTable::Keys& ChunkTable::Of(ChainId chain) const {
+  static const Keys kNone;
+  const auto it = of_chain_.find(chain);
+  return it == of_chain_.end() ? kNone : it->second;
+}
+
+// The nodes of a B-tree are two thirds full.
+uint64_t ChunkTable::memory_bytes() const {
+  return rows_.memory_bytes() + rows_.size() * sizeof(ChunkKey) * 7 / 4 +
+         dropped_.size() * sizeof(uint64_t);
+}
+
+Chunk& ChunkTable::Ensure(const ChunkKey& key, ChainId chain) {
+  const Rows::Position at = rows_.LowerBound(key);
+  const Chunk* there = rows_.At(at);
+  if (there != nullptr && there->name == key) return rows_.Change(at);
+  of_chain_[chain].insert(key);
+  return rows_.Insert(at, {.name = key, .serial = next_serial_++, .chain = chain});
+}
+
+Chunk* ChunkTable::Change(const ChunkKey& key, uint64_t serial) {
+  const Rows::Position at = rows_.LowerBound(key);
+  const Chunk* there = rows_.At(at);
+  const bool found = there != nullptr && there->name == key && there->serial == serial;
+  return found ? &rows_.Change(at) : nullptr;
+}
+
+void ChunkTable::Shrink(const ChunkKey& key) {
+  const Rows::Position at = rows_.LowerBound(key);
+  const Chunk* chunk = rows_.At(at);
+  if (chunk == nullptr || chunk->name != key || chunk->pending > 0 || chunk->has_committed())
+    return;
+  const auto of = of_chain_.find(chunk->chain);
+  of->second.erase(key);
+  if (of->second.empty()) of_chain_.erase(of);
+  rows_.Erase(at);
+}
+
+void ChunkTable::Drop(const ChunkKey& key) {
+  Chunk& chunk = rows_.Change(rows_.LowerBound(key));
+  if (chunk.has_committed()) dropped_.push_back(chunk.serial);
+  entries_ -= chunk.entries;
+  chunk = {.name = key, .serial = next_serial_++, .chain = chunk.chain, .pending = chunk.pending};
+  Shrink(key);
+}
+
+void ChunkTable::DropLineage(LineageId lineage) {
+  for (ChunkKey next{lineage, ChunkIndex(0)}; const Chunk* chunk = NextOfLineage(next);) {
+    const ChunkKey key = chunk->name;
+    Drop(key);
+    if (key.chunk.value() == UINT32_MAX) return;
+    next.chunk = ChunkIndex(key.chunk.value() + 1);
+  }
+}
+
+void ChunkTable::DropChain(ChainId chain) {
+  for (const ChunkKey& key : Keys(Of(chain))) Drop(key);
+}
+
+bool ChunkTable::Restore(const ChunkRow& row) {
+  const ChunkKey key{LineageId(row.lineage), ChunkIndex(row.chunk)};
+  if (!rows_.empty() && key <= rows_.last()->name) return false;
+  const ChainId chain = ChainId::FromRaw(row.chain);
+  rows_.Append({.name = key,
+                .serial = row.serial,
+                .highest = Version::FromRaw(row.highest_version),
+                .chain = chain,
+                .entries = row.entries,
+                .data_blocks = row.data_blocks});
+  Keys& keys = of_chain_[chain];
+  keys.insert(keys.end(), key);
+  entries_ += row.entries;
+  return true;
+}
+
+}  // namespace storpool::chunkstore

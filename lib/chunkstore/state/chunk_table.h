@@ -1,0 +1,90 @@
+// The chunks of a disk: whose they are, and under which serial number the tree has their patches.
+//
+// Always holds: a serial number is given once. So a chunk is dropped by forgetting its number, at
+// once, whatever the tree has of it; and if it is written again it begins empty.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+
+#include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
+#include "lib/base/chain_record.h"
+#include "lib/chunkstore/format/patch.h"
+#include "lib/chunkstore/tree/sorted_rows.h"
+
+namespace storpool::chunkstore {
+
+struct Chunk {
+  ChunkKey name;
+  uint64_t serial = 0;
+  Version highest = {};  // of its entries, ever
+  ChainId chain;
+  uint32_t entries = 0;      // in the tree: a block of a layer each, holes too
+  uint32_t data_blocks = 0;  // of those
+  uint32_t backlog = 0;      // rows there
+  uint32_t pending = 0;      // entries of pending sets that name it
+
+  ChunkKey key() const { return name; }
+  bool has_committed() const { return entries > 0 || backlog > 0; }
+};
+
+constexpr uint64_t StripOf(uint64_t serial, uint32_t block) {
+  return serial * kStripsPerChunk + block / kStripBlocks;
+}
+constexpr uint64_t SerialOf(uint64_t strip) { return strip / kStripsPerChunk; }
+constexpr PatchKey FirstKeyOfChunk(uint64_t serial) { return PatchKey::First(StripOf(serial, 0)); }
+constexpr PatchKey LastKeyOfChunk(uint64_t serial) {
+  return PatchKey::Last(StripOf(serial, kBlocksPerChunk - 1));
+}
+
+// What it hands out is valid until the next change.
+class ChunkTable {
+ public:
+  using Rows = SortedRows<Chunk>;
+  using Keys = absl::btree_set<ChunkKey>;
+
+  Rows& rows() { return rows_; }
+  const Rows& rows() const { return rows_; }
+  const Chunk* Find(const ChunkKey& key) const { return rows_.Find(key); }
+  // The first one of the key's lineage from the key on, and how many those are.
+  const Chunk* NextOfLineage(const ChunkKey& from) const;
+  uint64_t CountOfLineage(LineageId lineage) const;
+  const Keys& Of(ChainId chain) const;
+  // Serial numbers of dropped chunks whose patches are still in the tree, the oldest first.
+  std::deque<uint64_t>& dropped() { return dropped_; }
+  const std::deque<uint64_t>& dropped() const { return dropped_; }
+  uint64_t next_serial() const { return next_serial_; }
+  uint64_t entries() const { return entries_; }
+  uint64_t memory_bytes() const;
+
+  Chunk& Ensure(const ChunkKey& key, ChainId chain);
+  // nullptr: it has been dropped since it had that number.
+  Chunk* Change(const ChunkKey& key, uint64_t serial);
+  // An entry comes to the tree (1), or goes (-1). `chunk` may be nullptr.
+  void Count(Chunk* chunk, const IndexEntry& entry, int change) {
+    if (chunk == nullptr) return;
+    chunk->entries += static_cast<uint32_t>(change);
+    entries_ += static_cast<uint64_t>(change);
+    if (!entry.is_hole()) chunk->data_blocks += static_cast<uint32_t>(change);
+  }
+  // Forgets a chunk that has nothing, committed or pending.
+  void Shrink(const ChunkKey& key);
+  void DropLineage(LineageId lineage);
+  void DropChain(ChainId chain);
+
+  // From a checkpoint. False: they do not come in order.
+  [[nodiscard]] bool Restore(const ChunkRow& row);
+  void RestoreNextSerial(uint64_t serial) { next_serial_ = serial; }
+
+ private:
+  void Drop(const ChunkKey& key);
+
+  Rows rows_;
+  absl::btree_map<ChainId, Keys> of_chain_;
+  std::deque<uint64_t> dropped_;
+  uint64_t next_serial_ = 0;
+  uint64_t entries_ = 0;
+};
+
+}  // namespace storpool::chunkstore

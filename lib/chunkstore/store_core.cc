@@ -1,0 +1,121 @@
+#include "lib/chunkstore/store_core.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+
+namespace storpool::chunkstore {
+namespace {
+
+IndexLimits LimitsOf(const ChunkStore::Options& options, const Superblock& superblock) {
+  const uint64_t budget = options.budget_bytes;
+  IndexLimits limits = options.limits.value_or(IndexLimits{.memory_table_bytes = budget / 16,
+                                                           .backlog_rows = budget / 2048,
+                                                           .replay_rows = budget / 1024,
+                                                           .cache_bytes = UINT64_MAX,
+                                                           .table_pages = kTablePagesMax});
+  // What is lost at the end of a segment is less than a table.
+  limits.table_pages = std::min(limits.table_pages, superblock.segment_bytes / 8 / kPageBytes);
+  return limits;
+}
+
+}  // namespace
+
+StoreCore::StoreCore(const ChunkStore::Options& options, const Superblock& read, StreamHost& host,
+                     env::PhaseHook& hook)
+    : device(options.device),
+      reactor(options.reactor),
+      pool(options.pool),
+      budget_bytes(options.budget_bytes),
+      limits(LimitsOf(options, read)),
+      superblock(read),
+      segments(read),
+      page_reader(*this),
+      cache(page_reader),
+      index(segments, cache, limits.memory_table_bytes),
+      state(segments, index, pool),
+      host_(host),
+      hook_(hook),
+      log_sink_(options.log),
+      next_turn_(reactor, [this] { OnNextTurn(); }) {
+  for (int i = 0; i < kStreams; ++i) {
+    writers_[i] = std::make_unique<StreamWriter>(static_cast<StreamId>(i), superblock, segments,
+                                                 device, pool, host);
+  }
+}
+
+absl::Status StoreCore::FailIf(const absl::Status& status) {
+  if (!status.ok()) Fail(status);
+  return failure;
+}
+
+void StoreCore::Log(env::LogLevel level, absl::string_view text) const {
+  log_sink_.Log(level, "chunkstore", absl::StrCat("disk ", superblock.disk, ": ", text));
+}
+
+uint64_t StoreCore::index_bytes() const {
+  return table_bytes + index.chunks().rows().size() * sizeof(ChunkRow);
+}
+
+// Up to a third of the tables is what merges have yet to take away. A checkpoint writes both memory
+// tables, moves half a segment of tables, and writes the contents.
+Room StoreCore::room() const {
+  const uint64_t contents = index_bytes() - table_bytes + table_bytes / 4096 + state_bytes +
+                            uint64_t{segments.size()} * sizeof(SegmentRow) +
+                            index.backlog().size() * sizeof(BacklogRow);
+  return Room::Of(segments.size(), segments.segment_bytes(), index_bytes() - table_bytes / 3,
+                  3 * limits.memory_table_bytes + segments.segment_bytes() / 2 + contents);
+}
+
+uint64_t StoreCore::FixedMemoryBytes() const {
+  return index.memory_bytes() + segments.memory_bytes() + merge_bytes + 4 * state_bytes;
+}
+
+Task StoreCore::WriteSuperblocks() {
+  ++superblock.generation;
+  Buffer block = pool.Allocate(kSuperblockBytes);
+  EncodeSuperblock(superblock, block.span());
+  for (int copy = 0; copy < 2; ++copy) {  // never both at once (4.1)
+    SP_RETURN_CO(
+        co_await WriteDevice(device, SuperblockOffset(superblock.size_bytes, copy), block.span()));
+  }
+  co_return absl::OkStatus();
+}
+
+void StoreCore::HoldForContents(uint32_t segment) {
+  if (!contents_segments.empty() && contents_segments.back() == segment) return;
+  contents_segments.push_back(segment);
+  segments.AddHeld(segments.LocationOf(segment), segments.segment_blocks());
+}
+
+void StoreCore::ResumeWaiters() {
+  resuming_.swap(waiters_);
+  for (const std::coroutine_handle<> h : resuming_) h.resume();
+  resuming_.clear();
+}
+
+// Who comes from the device may have filled the tree, and nobody has looked since.
+Task StoreCore::Await(Index::Hold& hold) {
+  if (resuming_.empty()) Wake();
+  do {
+    if (ok()) co_await Progress();
+  } while (ok() && hold.waits());
+  co_await Pace();
+  co_return failure;
+}
+
+StoreCore::Waiter StoreCore::Pace(uint64_t steps_done) {
+  steps_ += steps_done;
+  if (!ok() || steps() - turn_began_at_ < kTurnSteps) return {paced_, true};
+  if (!next_turn_.active()) next_turn_.StartIn(Duration());  // a phase may run many times a turn
+  return {paced_};
+}
+
+void StoreCore::OnNextTurn() {
+  turn_began_at_ = steps();
+  waiters_.insert(waiters_.begin(), paced_.begin(), paced_.end());
+  paced_.clear();
+  Wake();
+}
+
+}  // namespace storpool::chunkstore

@@ -1,0 +1,103 @@
+// What the parts of a store share: the device and its streams, all that is known in memory, and the
+// ways to wait.
+//
+// Always holds: work beside I/O is done by coroutines, which look at each Wake whether they can go
+// on; so whoever changes what another may wait for calls Wake, and nobody calls it otherwise.
+#pragma once
+
+#include <coroutine>
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "absl/strings/string_view.h"
+#include "lib/chunkstore/chunk_store.h"
+#include "lib/chunkstore/page_reader.h"
+#include "lib/chunkstore/room.h"
+#include "lib/chunkstore/state/store_state.h"
+#include "lib/chunkstore/stream_writer.h"
+#include "lib/chunkstore/task.h"
+
+namespace storpool::chunkstore {
+
+class StoreCore {
+ public:
+  // Suspends a coroutine, unless `ready`, until its list is resumed.
+  struct Waiter {
+    std::vector<std::coroutine_handle<>>& list;
+    bool ready = false;
+    bool await_ready() const { return ready; }
+    void await_suspend(std::coroutine_handle<> h) { list.push_back(h); }
+    void await_resume() const {}
+  };
+
+  // `hook` calls ResumeWaiters.
+  StoreCore(const ChunkStore::Options& options, const Superblock& read, StreamHost& host,
+            env::PhaseHook& hook);
+
+  StreamWriter& writer(StreamId stream) const { return *writers_[static_cast<size_t>(stream)]; }
+  StreamWriter& log() const { return writer(StreamId::kLog); }
+  bool ok() const { return failure.ok(); }
+  void Fail(const absl::Status& status) { host_.OnDeviceFailed(status); }
+  // The same, if it is an error; returns the store's status.
+  absl::Status FailIf(const absl::Status& status);
+  void Log(env::LogLevel level, absl::string_view text) const;
+  // A log that waits cannot be closed without the work that it waits for.
+  bool stopping() const { return closing && !log_waits; }
+  Room room() const;
+  uint64_t index_bytes() const;
+  // All but the cache.
+  uint64_t FixedMemoryBytes() const;
+  Task WriteSuperblocks();
+  // A segment has contents of the newest root, or of the one being written.
+  void HoldForContents(uint32_t segment);
+
+  void Wake() { reactor.Schedule(env::Phase::kBatch, &hook_); }
+  void ResumeWaiters();
+  // Until the next Wake.
+  Waiter Progress() { return {waiters_}; }
+  // After a call of the index has said no: until it is worth trying again.
+  Task Await(Index::Hold& hold);
+  // Counts work, and goes on in the next turn if this one has had its part.
+  Waiter Pace(uint64_t steps = 0);
+  uint64_t steps() const { return index.steps() + steps_; }
+
+  env::Device& device;
+  env::Reactor& reactor;
+  BufferPool& pool;
+  const uint64_t budget_bytes;
+  const IndexLimits limits;
+  Superblock superblock;
+  SegmentTable segments;
+  PageReader page_reader;
+  PageCache cache;
+  Index index;
+  StoreState state;
+
+  absl::Status failure;
+  bool closing = false;
+  bool log_waits = false;           // for a segment, a checkpoint or the backlog
+  bool victims_half_moved = false;  // with no room to spare, so no checkpoint may begin
+  uint64_t next_sequence = 1;       // log-wide
+  uint64_t next_table = 1;
+  uint64_t table_bytes = 0;  // on the device
+  uint64_t state_bytes = 0;  // of chains, lines and notes, when they were last written
+  uint64_t merge_bytes = 0;  // the most memory that merges have had
+  std::vector<uint32_t> contents_segments;  // of the last root; held as a whole
+
+ private:
+  void OnNextTurn();
+
+  StreamHost& host_;
+  env::PhaseHook& hook_;
+  env::LogSink& log_sink_;
+  std::unique_ptr<StreamWriter> writers_[kStreams];
+  std::vector<std::coroutine_handle<>> waiters_;
+  std::vector<std::coroutine_handle<>> paced_;
+  std::vector<std::coroutine_handle<>> resuming_;
+  env::Timer next_turn_;
+  uint64_t steps_ = 0;
+  uint64_t turn_began_at_ = 0;  // in steps
+};
+
+}  // namespace storpool::chunkstore

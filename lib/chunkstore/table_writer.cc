@@ -1,0 +1,190 @@
+#include "lib/chunkstore/table_writer.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace storpool::chunkstore {
+namespace {
+
+// An entry is merged some 20 times: so each that is put pays for a few more than that.
+constexpr int64_t kCreditPerWeight = 32;
+constexpr uint32_t kPatchesPerPiece = 1024;
+constexpr uint64_t kStepsPerPage = 32;
+
+}  // namespace
+
+Task TableWriter::WriteFrozen() {
+  Tree& tree = core_.index.tree();
+  const MemoryTable::Rows& rows = tree.frozen();
+  Run run;
+  Patch patch;
+  for (MemoryTable::Rows::Position at; rows.At(at) != nullptr;) {
+    const Buffer bytes = NewTable();
+    builder_.Begin(bytes.span(), true);
+    for (; rows.At(at) != nullptr && builder_.HasRoom(); at = rows.Next(at)) {
+      patch.Begin(rows.At(at)->key());
+      patch.Underlay(rows.At(at)->packed(), kAllBlocks);
+      builder_.Add(patch);
+      co_await core_.Pace(1 + CountOf(patch.mask) / 8);
+    }
+    TableRow table;
+    SP_RETURN_CO(co_await WriteBuilt(bytes, &table));
+    run.Push(table);
+  }
+  tree.ReplaceFrozen(std::move(run), merging());
+  co_return absl::OkStatus();
+}
+
+int64_t TableWriter::Credit() const {
+  return static_cast<int64_t>(core_.index.tree().weight_put()) * kCreditPerWeight - credit_spent_;
+}
+
+// That of two memory tables of long writes.
+int64_t TableWriter::BehindCredit() const {
+  const uint64_t weight = 2 * core_.limits.memory_table_bytes / sizeof(IndexEntry);
+  return static_cast<int64_t>(weight) * kCreditPerWeight;
+}
+
+// A first merge begins with credit for a few tables, whatever was put while none was due.
+void TableWriter::Look() {
+  changed_ = false;
+  sparse_ = core_.segments.SparseIndexSegment();
+  std::vector<Run>& runs = core_.index.tree().runs();
+  const std::optional<size_t> first = DueMerge(runs, merging());
+  if (!first) return;
+  if (merges_.empty()) credit_spent_ += Credit() - BehindCredit() / 256;
+  merges_.push_back(std::make_unique<Merge>(runs, *first, core_.limits.table_pages / 2 + 1));
+  uint64_t bytes = 0;
+  for (const auto& merge : merges_)
+    bytes += merge->inputs() * core_.limits.table_pages * kPageBytes;
+  core_.merge_bytes = std::max(core_.merge_bytes, bytes);
+}
+
+// Never with the segments that the cleaner needs; clients stop before those.
+bool TableWriter::MayTidy() {
+  if (changed_) Look();
+  return (sparse_ || (!merges_.empty() && Credit() > 0)) &&
+         core_.segments.free_count() > core_.room().cleaning_segments();
+}
+
+Task TableWriter::Tidy() {
+  if (!sparse_) co_return co_await MergeSome();
+  bool moved = false;
+  co_return co_await MoveOne(*std::exchange(sparse_, std::nullopt), &moved);
+}
+
+Task TableWriter::MergeSome() {
+  Merge& merge = *merges_.back();
+  const Buffer bytes = NewTable();
+  builder_.Begin(bytes.span(), !merge.makes_oldest());
+  std::vector<TableRow> dropped;
+  Merge::Need need = Merge::Need::kNextTurn;
+  while (need == Merge::Need::kNextTurn || need == Merge::Need::kInput) {
+    uint32_t steps = kPatchesPerPiece;
+    need = merge.Step(builder_, &steps, &dropped);
+    co_await core_.Pace(kPatchesPerPiece - steps);
+    if (need != Merge::Need::kInput) continue;
+    Buffer input;
+    SP_RETURN_CO(co_await Read(merge.wanted_table(), &input));
+    merge.SetInput(std::move(input));
+  }
+  if (need == Merge::Need::kOutput) {
+    TableRow table;
+    SP_RETURN_CO(co_await WriteBuilt(bytes, &table));
+    merge.Publish(table, &dropped);
+    credit_spent_ += table.weight;
+  } else {
+    merge.End(&dropped);
+    merges_.pop_back();
+  }
+  for (const TableRow& table : dropped) {
+    Release(table);
+    core_.cache.Forget(table);
+    co_await core_.Pace(table.pages);
+  }
+  changed_ = true;
+  co_return absl::OkStatus();
+}
+
+Task TableWriter::EmptySparseSegments() {
+  uint32_t blocks_left = core_.segments.segment_blocks() / 2;
+  while (const std::optional<uint32_t> segment = core_.segments.SparseIndexSegment()) {
+    const uint32_t blocks = core_.segments[*segment].held_blocks;
+    if (blocks > blocks_left) break;
+    blocks_left -= blocks;
+    for (bool moved = true; moved;) SP_RETURN_CO(co_await MoveOne(*segment, &moved));
+  }
+  changed_ = true;
+  co_return absl::OkStatus();
+}
+
+// A table keeps its number, so the cache keeps its pages.
+Task TableWriter::MoveOne(uint32_t segment, bool* moved) {
+  *moved = false;
+  const uint64_t begin = core_.segments.LocationOf(segment);
+  const uint64_t end = core_.segments.LocationOf(segment + 1);
+  for (Run& run : core_.index.tree().runs()) {
+    const auto table = std::ranges::find_if(
+        run.tables, [=](const TableRow& t) { return t.location >= begin && t.location < end; });
+    co_await core_.Pace(run.tables.size() / 32);
+    if (table == run.tables.end()) continue;
+    Buffer bytes;
+    SP_RETURN_CO(co_await Read(*table, &bytes));
+    TableRow copy = *table;
+    SP_RETURN_CO(co_await Write(&copy, std::move(bytes)));
+    Release(std::exchange(*table, copy));
+    *moved = true;
+    break;
+  }
+  co_return absl::OkStatus();
+}
+
+// Buffers of one size, so that the pool keeps no others.
+Task TableWriter::Read(TableRow table, Buffer* bytes) {
+  const size_t size = size_t{table.pages} * kPageBytes;
+  *bytes = table.pages > core_.limits.table_pages ? core_.pool.Allocate(size)
+                                                  : NewTable().Slice(0, size);
+  const absl::Status read =
+      co_await ReadDevice(core_.device, table.location * kLocationUnitBytes, bytes->span());
+  for (uint32_t page = 0; page < table.pages; ++page) {
+    const uint8_t* at = bytes->data() + size_t{page} * kPageBytes;
+    SP_RETURN_CO(core_.FailIf(core_.page_reader.Check(read, table, page, at)));
+    co_await core_.Pace(kStepsPerPage);
+  }
+  co_return core_.failure;
+}
+
+Task TableWriter::WriteBuilt(const Buffer& bytes, TableRow* table) {
+  *table = builder_.End(core_.superblock.store, core_.next_table++);
+  SP_RETURN_CO(co_await Write(table, bytes.Slice(0, size_t{table->pages} * kPageBytes)));
+  core_.cache.Shrink();
+  core_.cache.Offer(*table, bytes.data());
+  co_await core_.Pace(table->pages * kStepsPerPage);
+  co_return core_.failure;
+}
+
+Task TableWriter::Write(TableRow* table, Buffer bytes) {
+  StreamWriter& stream = core_.writer(StreamId::kIndex);
+  const TableRecord record{table->number, table->pages};
+  Batch& batch =
+      stream.OpenFor(DescriptorWriter::RecordBytes(sizeof record), BlocksOfTable(*table));
+  batch.writer.AddFixed(RecordKind::kTable, record);
+  batch.AddPayload(std::move(bytes));
+  while (core_.ok() && !stream.idle()) {
+    stream.Poke();
+    co_await core_.Progress();
+  }
+  SP_RETURN_CO(core_.failure);
+  table->location = stream.last_payload_location();
+  core_.segments.AddHeld(table->location, BlocksOfTable(*table));
+  core_.table_bytes += uint64_t{table->pages} * kPageBytes;
+  changed_ = true;
+  co_return absl::OkStatus();
+}
+
+void TableWriter::Release(const TableRow& table) {
+  core_.segments.DropHeld(table.location, BlocksOfTable(table));
+  core_.table_bytes -= uint64_t{table.pages} * kPageBytes;
+}
+
+}  // namespace storpool::chunkstore

@@ -1,0 +1,53 @@
+// Puts the tree on the device: writes frozen memory tables as runs, merges runs at the pace of
+// writing, and moves tables out of segments that are mostly dead (design 4.4).
+//
+// Always holds: a table is in a run only when it is durable, and holds its segment for as long;
+// one call at a time, by who has the index stream.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "lib/chunkstore/store_core.h"
+#include "lib/chunkstore/tree/merge.h"
+
+namespace storpool::chunkstore {
+
+class TableWriter {
+ public:
+  explicit TableWriter(StoreCore& core) : core_(core) {}
+
+  Task WriteFrozen();
+  // Whether there is something for Tidy, and whether that goes before all else.
+  bool MayTidy();
+  bool IsBehind() { return MayTidy() && !merges_.empty() && Credit() > BehindCredit(); }
+  // Writes about one table.
+  Task Tidy();
+  // Also where room is short, since the checkpoint that follows gives more back.
+  Task EmptySparseSegments();
+
+ private:
+  int64_t Credit() const;
+  int64_t BehindCredit() const;
+  void Look();
+  Task MergeSome();
+  // False: the segment has no table.
+  Task MoveOne(uint32_t segment, bool* moved);
+  Task Read(TableRow table, Buffer* bytes);
+  Task Write(TableRow* table, Buffer bytes);
+  Task WriteBuilt(const Buffer& bytes, TableRow* table);
+  void Release(const TableRow& table);
+  Buffer NewTable() { return core_.pool.Allocate(size_t{core_.limits.table_pages} * kPageBytes); }
+  size_t merging() const { return merges_.empty() ? 0 : merges_.back()->end(); }
+
+  StoreCore& core_;
+  TableBuilder builder_;
+  std::vector<std::unique_ptr<Merge>> merges_;  // of ever newer runs; the last one goes on
+  std::optional<uint32_t> sparse_;
+  bool changed_ = true;       // since the last Look
+  int64_t credit_spent_ = 0;  // in weight
+};
+
+}  // namespace storpool::chunkstore

@@ -1,0 +1,212 @@
+// For benches and tests of large stores: a device in memory that keeps all but payload, which is
+// zeroes here; and a store on it that is written as fast as it goes.
+//
+// Always holds: requests end in the turn in which they were queued, in their order.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <cstring>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "lib/base/check.h"
+#include "lib/base/crc32c.h"
+#include "lib/chunkstore/chunk_store.h"
+#include "lib/chunkstore/format/format.h"
+#include "lib/env/memory/manual_reactor.h"
+
+namespace storpool::chunkstore {
+
+// What outlives a store: pieces of bytes that do not overlap, by where they begin.
+class SparseMedium {
+ public:
+  explicit SparseMedium(const env::DeviceInfo& info) : info_(info) {}
+  const env::DeviceInfo& info() const { return info_; }
+  // Without the descriptors of data no log is replayed and nothing is cleaned, but a drive of
+  // terabytes fits into memory.
+  void set_keeps_descriptors(bool keeps) { keeps_descriptors_ = keeps; }
+  uint64_t kept_bytes() const { return kept_bytes_; }
+
+  void Write(uint64_t at, const env::IoSlice& slice) {
+    Erase(at, at + slice.size_bytes);
+    const std::span<const uint8_t> bytes(slice.data, slice.size_bytes);
+    BatchHeader batch;
+    if (std::ranges::all_of(bytes.first(8), [](uint8_t byte) { return byte == 0; }) ||
+        (!keeps_descriptors_ && LooksLikeBatch(bytes, &batch) &&
+         batch.stream != static_cast<uint8_t>(StreamId::kIndex))) {
+      return;
+    }
+    pieces_[at].assign(bytes.begin(), bytes.end());
+    kept_bytes_ += bytes.size();
+  }
+  void Read(uint64_t at, const env::IoSlice& slice) const {
+    std::memset(slice.data, 0, slice.size_bytes);
+    const uint64_t end = at + slice.size_bytes;
+    auto it = pieces_.upper_bound(at);
+    if (it != pieces_.begin()) --it;
+    for (; it != pieces_.end() && it->first < end; ++it) {
+      const uint64_t from = std::max(at, it->first);
+      const uint64_t to = std::min(end, it->first + it->second.size());
+      if (from >= to) continue;
+      std::memcpy(slice.data + (from - at), it->second.data() + (from - it->first), to - from);
+    }
+  }
+  // What is written over in part is dead as a whole, since segments are written from their begin.
+  void Erase(uint64_t at, uint64_t end) {
+    for (auto it = pieces_.lower_bound(at); it != pieces_.end() && it->first < end;) {
+      kept_bytes_ -= it->second.size();
+      it = pieces_.erase(it);
+    }
+  }
+
+ private:
+  const env::DeviceInfo info_;
+  absl::btree_map<uint64_t, std::vector<uint8_t>> pieces_;
+  uint64_t kept_bytes_ = 0;
+  bool keeps_descriptors_ = true;
+};
+
+class SparseDevice : public env::Device, private env::PhaseHook {
+ public:
+  SparseDevice(env::Reactor& reactor, SparseMedium& medium) : reactor_(reactor), medium_(medium) {}
+  ~SparseDevice() override { reactor_.Unschedule(this); }
+
+  const env::DeviceInfo& info() const override { return medium_.info(); }
+  Counters counters() const override { return counters_; }
+  void Queue(env::DeviceIo* io) override { queued_.push_back(io); }
+  // Does what is queued, so that a bench can leave the time of that out. False: there is nothing.
+  bool Work() {
+    for (const env::DeviceIo* io : queued_) Do(*io);
+    done_.insert(done_.end(), queued_.begin(), queued_.end());
+    queued_.clear();
+    if (!done_.empty()) reactor_.Schedule(env::Phase::kSubmit, this);
+    return !done_.empty();
+  }
+  // Requests that did not begin where the one before had ended.
+  uint64_t seeks() const { return seeks_; }
+
+ private:
+  void Do(const env::DeviceIo& io) {
+    using Op = env::DeviceIo::Op;
+    if (io.op == Op::kDiscard) medium_.Erase(io.offset_bytes, io.offset_bytes + io.discard_bytes);
+    if (io.slices.empty()) return;
+    if (io.offset_bytes != head_) ++seeks_;
+    head_ = io.offset_bytes;
+    const bool reads = io.op == Op::kRead;
+    ++(reads ? counters_.reads : counters_.writes);
+    for (const env::IoSlice& slice : io.slices) {
+      reads ? medium_.Read(head_, slice) : medium_.Write(head_, slice);
+      (reads ? counters_.bytes_read : counters_.bytes_written) += slice.size_bytes;
+      head_ += slice.size_bytes;
+    }
+  }
+  void OnPhase(env::Phase) override {
+    for (env::DeviceIo* io : std::exchange(done_, {})) io->OnDone(absl::OkStatus());
+  }
+
+  env::Reactor& reactor_;
+  SparseMedium& medium_;
+  std::vector<env::DeviceIo*> queued_, done_;
+  Counters counters_;
+  uint64_t head_ = 0;
+  uint64_t seeks_ = 0;
+};
+
+// One life of a store; it ends as by SIGKILL.
+class SparseStore : private StoreEvents, private env::LogSink {
+ public:
+  // Is called around each turn of the store, with whether it begins.
+  using TurnWatch = absl::AnyInvocable<void(bool begins)>;
+
+  explicit SparseStore(SparseMedium& medium, TurnWatch watch = nullptr)
+      : device_(reactor_, medium), watch_(std::move(watch)) {
+    payload_ = pool_.AllocateZeroed(kRequestBytesMax);
+  }
+
+  void Format() {
+    bool done = false;
+    chunkstore::Format(device_, reactor_, pool_, {.disk = DiskId(1), .store = StoreId(1)},
+                       [&](const absl::Status& status) { done = Must(status); });
+    while (!done) Turn();
+  }
+  // Versions are of `epoch` from now on.
+  void Open(uint32_t epoch, uint64_t budget_bytes = kBudgetBytesDefault) {
+    epoch_ = Epoch(epoch);
+    ChunkStore::Options options{device_, reactor_, pool_, *this};
+    options.budget_bytes = budget_bytes;
+    ChunkStore::Open(options, {}, [this](absl::StatusOr<std::unique_ptr<ChunkStore>> store) {
+      if (Must(store.status())) store_ = *std::move(store);
+    });
+    while (store_ == nullptr) Turn();
+    store_->SetEvents(this);
+  }
+  void Close() {
+    bool done = false;
+    store_->Close([&](const absl::Status& status) { done = Must(status); });
+    while (!done) Turn();
+  }
+  // `block` counts through the volume; its chunks are on 256 chains in turn.
+  void Write(uint64_t block, uint32_t count, LayerId layer = LayerId(1)) {
+    Entry entry;
+    const auto chunk = static_cast<uint32_t>(block / kBlocksPerChunk);
+    entry.place = {LineageId(1),
+                   ChunkIndex(chunk),
+                   layer,
+                   {static_cast<uint32_t>(block % kBlocksPerChunk), count}};
+    entry.version = Version(epoch_, ++sequence_);
+    entry.arrival = Arrival::kCommitted;
+    entry.checksums = Checksums(count, pool_);
+    std::ranges::fill(entry.checksums.span(), kZeroBlockCrc);
+    entry.payload = payload_.Slice(0, size_t{count} * kBlockBytes);
+    store_->Overdraw(entry.payload.size());
+    last_ = store_->AppendEntry(ChainId(TableId(1), chunk % 256), std::move(entry));
+  }
+  // Until what was written is durable.
+  void Finish() {
+    while (durable_ < last_) Turn();
+  }
+  // Until it has nothing to do.
+  void Rest() {
+    while (Turn()) {
+    }
+  }
+  bool Turn() {
+    if (watch_ != nullptr) watch_(true);
+    const bool worked = reactor_.RunTurn();
+    if (watch_ != nullptr) watch_(false);
+    return device_.Work() || worked;
+  }
+
+  ChunkStore& store() { return *store_; }
+  const SparseDevice& device() const { return device_; }
+
+ private:
+  static bool Must(const absl::Status& status) {
+    if (!status.ok()) std::fprintf(stderr, "%s\n", status.ToString().c_str());
+    SP_CHECK(status.ok());
+    return true;
+  }
+  void OnDurable(uint64_t position) override { durable_ = position; }
+  void OnFailed(const absl::Status& status) override { Must(status); }
+  void OnRoom() override {}
+  bool Enabled(env::LogLevel) const override { return false; }
+  void Log(env::LogLevel, std::string_view, std::string_view) override {}
+
+  env::ManualReactor reactor_;
+  BufferPool pool_;
+  SparseDevice device_;
+  TurnWatch watch_;
+  Buffer payload_;
+  std::unique_ptr<ChunkStore> store_;
+  Epoch epoch_;
+  uint32_t sequence_ = 0;
+  uint64_t last_ = 0;
+  uint64_t durable_ = 0;
+};
+
+}  // namespace storpool::chunkstore
