@@ -61,8 +61,11 @@ class Planner {
                  size_t position, Choice choice, std::vector<Choice>& all) const;
   void Judge(const Chain& chain, const std::vector<DiskId>& members, Choice& choice) const;
   bool AtRest(size_t i) const;
+  // Rows by disk and by whether the disk has nothing of the chain yet; only those that are at rest.
+  using Movable = std::map<std::pair<DiskId, bool>, std::set<size_t>>;
   bool Rebalance();
-  bool Relieve(DiskId from, bool free);
+  std::vector<const Disk*> Targets(DiskId from, bool free) const;
+  bool Relieve(DiskId from, bool free, Movable& movable);
   bool MayMove(size_t i, size_t position, const Disk& to) const;
   bool SpreadTails();
   bool SwapTail(size_t i);
@@ -252,16 +255,16 @@ bool Planner::MayMove(size_t i, size_t position, const Disk& to) const {
   }
   for (size_t k = 0; k < row.size(); ++k) {
     if (row[k] == to.id) return false;
-    if (k != position && DomainOf(*spread_.Find(row[k])) == DomainOf(to)) return false;
+    if (k != position && spread_.Domain(row[k]) == spread_.Domain(to.id)) return false;
   }
   return true;
 }
 
-// Moves one chain from `from` to the emptiest disk that is better off with it: one that is not
-// there yet (`free`), or one that is.
-bool Planner::Relieve(DiskId from, bool free) {
+// Disks that are better off with a chain of `from`, the emptiest first.
+std::vector<const Disk*> Planner::Targets(DiskId from, bool free) const {
   std::vector<const Disk*> targets;
   for (Part part : {Part::kHead, Part::kAll, Part::kTail}) {
+    if (part != Part::kHead && spread_.Of(part) == spread_.Of(Part::kHead)) continue;
     for (const Disk* d : spread_.Of(part)) {
       if (spread_.MayTake(*d) && d->id != from && spread_.Relieves(from, d->id, !free)) {
         targets.push_back(d);
@@ -270,18 +273,26 @@ bool Planner::Relieve(DiskId from, bool free) {
   }
   std::ranges::sort(targets, {},
                     [&](const Disk* d) { return std::pair(spread_.Fullness(d->id), d->id); });
-  for (const Disk* to : targets) {
-    for (size_t i = 0; i < plan_.rows.size(); ++i) {
+  return targets;
+}
+
+// Moves one chain from `from` to the emptiest disk that is better off with it: one that is not
+// there yet (`free`), or one that is.
+bool Planner::Relieve(DiskId from, bool free, Movable& movable) {
+  const auto mine = movable.find({from, free});
+  if (mine == movable.end()) return false;
+  for (const Disk* to : Targets(from, free)) {
+    for (const size_t i : mine->second) {
       Row& row = plan_.rows[i];
-      const auto at = std::ranges::find(row, from);
-      if (at == row.end() || !AtRest(i)) continue;
-      const size_t position = static_cast<size_t>(at - row.begin());
-      if (free != IsNew(chains_[i], from) || !MayMove(i, position, *to)) continue;
+      const size_t position = static_cast<size_t>(std::ranges::find(row, from) - row.begin());
+      if (!MayMove(i, position, *to) || !AtRest(i)) continue;
       spread_.Remove(row);
       if (free) spread_.GiveRoom(from);
       row[position] = to->id;
       if (IsNew(chains_[i], to->id)) spread_.TakeRoom(to->id);
       spread_.Add(row);
+      movable[{to->id, IsNew(chains_[i], to->id)}].insert(i);
+      mine->second.erase(i);
       return true;
     }
   }
@@ -295,10 +306,15 @@ bool Planner::Rebalance() {
   std::ranges::sort(disks);
   disks.erase(std::unique(disks.begin(), disks.end()), disks.end());
   std::erase_if(disks, [&](DiskId d) { return spread_.Find(d) == nullptr; });
+  Movable movable;
+  for (size_t i = 0; i < plan_.rows.size(); ++i) {
+    if (!AtRest(i)) continue;
+    for (DiskId d : plan_.rows[i]) movable[{d, IsNew(chains_[i], d)}].insert(i);
+  }
   for (bool moved = true; moved;) {
     std::ranges::stable_sort(disks, std::greater(), [&](DiskId d) { return spread_.Fullness(d); });
     const auto relieve = [&](bool free) {
-      return std::ranges::any_of(disks, [&](DiskId d) { return Relieve(d, free); });
+      return std::ranges::any_of(disks, [&](DiskId d) { return Relieve(d, free, movable); });
     };
     moved = relieve(/*free=*/true) || relieve(/*free=*/false);
     changed = changed || moved;

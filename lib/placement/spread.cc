@@ -8,9 +8,6 @@
 namespace storpool::placement {
 namespace {
 
-// In whole MiB, so that products fit.
-uint64_t Weight(const Disk& disk) { return std::max<uint64_t>(disk.size_bytes >> 20, 1); }
-
 // a / weight of its disk against b / weight of its disk: below 0, 0, above 0.
 int Compare(uint64_t a, const Disk& of_a, uint64_t b, const Disk& of_b) {
   const uint64_t left = a * Weight(of_b), right = b * Weight(of_a);
@@ -25,12 +22,14 @@ bool Better(uint64_t from, const Disk& of_from, uint64_t to, const Disk& of_to, 
 
 }  // namespace
 
+uint64_t Weight(const Disk& disk) { return std::max<uint64_t>(disk.size_bytes >> 20, 1); }
+
 Spread::Spread(const std::vector<Disk>& disks, const Policy& policy,
                const std::map<DiskId, Load>& elsewhere)
     : policy_(policy), elsewhere_(elsewhere) {
   for (const Disk& d : disks) {
-    disks_[d.id] = &d;
-    room_[d.id] = d.room_chains;
+    const auto next = static_cast<uint32_t>(domains_.size());
+    SlotOf(d.id) = {&d, domains_.emplace(DomainOf(d), next).first->second, {}, d.room_chains};
   }
   for (Part part : {Part::kHead, Part::kAll, Part::kTail}) {
     for (DiskId id : GroupOf(policy, part).disks) {
@@ -40,9 +39,13 @@ Spread::Spread(const std::vector<Disk>& disks, const Policy& policy,
   }
 }
 
+Spread::Slot& Spread::SlotOf(DiskId id) {
+  if (id.value() >= slots_.size()) slots_.resize(size_t{id.value()} + 1);
+  return slots_[id.value()];
+}
+
 const Disk* Spread::Find(DiskId id) const {
-  const auto it = disks_.find(id);
-  return it == disks_.end() ? nullptr : it->second;
+  return id.value() < slots_.size() ? slots_[id.value()].disk : nullptr;
 }
 
 bool Spread::MayStay(DiskId id, Part part) const {
@@ -51,17 +54,16 @@ bool Spread::MayStay(DiskId id, Part part) const {
 }
 
 bool Spread::MayTake(const Disk& disk) const {
-  return disk.stays && disk.takes && room_.at(disk.id) > 0;
+  return disk.stays && disk.takes && slots_[disk.id.value()].room > 0;
 }
 
 void Spread::Change(const Row& row, int by) {
-  for (DiskId id : row) load_[id].chains += static_cast<uint32_t>(by);
-  if (!row.empty()) load_[row.back()].tails += static_cast<uint32_t>(by);
+  for (DiskId id : row) SlotOf(id).load.chains += static_cast<uint32_t>(by);
+  if (!row.empty()) SlotOf(row.back()).load.tails += static_cast<uint32_t>(by);
 }
 
 Load Spread::LoadOf(DiskId id) const {
-  const auto it = load_.find(id);
-  return it == load_.end() ? Load() : it->second;
+  return id.value() < slots_.size() ? slots_[id.value()].load : Load();
 }
 
 uint64_t Spread::Fullness(DiskId id) const {
@@ -100,17 +102,15 @@ bool Spread::Less(Part part, bool empty, const Disk& a, const Disk& b) const {
 // so that the search stays small however many disks there are.
 std::vector<const Disk*> Spread::Candidates(Part part, bool empty,
                                             const std::vector<DiskId>& barred) const {
-  std::map<std::string, const Disk*> best;
+  std::vector<const Disk*> best(domains_.size());
   for (const Disk* d : Of(part)) {
     if (!MayTake(*d) || std::ranges::find(barred, d->id) != barred.end()) continue;
-    const Disk*& slot = best[DomainOf(*d)];
+    const Disk*& slot = best[Domain(d->id)];
     if (slot == nullptr || Less(part, empty, *d, *slot)) slot = d;
   }
-  std::vector<const Disk*> result;
-  for (const auto& [domain, d] : best) result.push_back(d);
-  std::ranges::sort(result,
-                    [&](const Disk* a, const Disk* b) { return Less(part, empty, *a, *b); });
-  return result;
+  std::erase(best, nullptr);
+  std::ranges::sort(best, [&](const Disk* a, const Disk* b) { return Less(part, empty, *a, *b); });
+  return best;
 }
 
 bool Spread::Choose(std::vector<const Disk*>& row, const std::vector<size_t>& order, size_t next,
@@ -155,7 +155,7 @@ absl::Status Spread::Missing() const {
     for (const Disk* d : Of(part)) {
       if (!d->stays || !d->takes) continue;
       domains.insert(DomainOf(*d));
-      if (room_.at(d->id) <= 0 && named.insert(d->id).second) {
+      if (slots_[d->id.value()].room <= 0 && named.insert(d->id).second) {
         full.push_back(absl::StrCat(d->id.value()));
       }
     }

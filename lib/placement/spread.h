@@ -16,6 +16,9 @@
 
 namespace storpool::placement {
 
+// Its capacity in whole MiB, so that products fit.
+uint64_t Weight(const Disk& disk);
+
 class Spread {
  public:
   // All arguments outlive it.
@@ -23,6 +26,8 @@ class Spread {
          const std::map<DiskId, Load>& elsewhere);
 
   const Disk* Find(DiskId id) const;  // nullptr: it is not known
+  // Of a disk that is known: DomainOf as a number.
+  uint32_t Domain(DiskId id) const { return slots_[id.value()].domain; }
   bool InGroup(DiskId id, Part part) const { return groups_[Index(part)].contains(id); }
   // It may stay in that part of a row.
   bool MayStay(DiskId id, Part part) const;
@@ -31,8 +36,8 @@ class Spread {
   void Add(const Row& row) { Change(row, 1); }
   void Remove(const Row& row) { Change(row, -1); }
   // A chain of this plan goes to a disk that has nothing of it, or after all does not.
-  void TakeRoom(DiskId id) { --room_[id]; }
-  void GiveRoom(DiskId id) { ++room_[id]; }
+  void TakeRoom(DiskId id) { --SlotOf(id).room; }
+  void GiveRoom(DiskId id) { ++SlotOf(id).room; }
   bool MayTake(const Disk& disk) const;
 
   // Chains (or tails) by capacity, for comparisons; UINT64_MAX for a disk that is not known.
@@ -50,6 +55,14 @@ class Spread {
   absl::Status Missing() const;
 
  private:
+  struct Slot {
+    const Disk* disk = nullptr;  // nullptr: it is not known
+    uint32_t domain = 0;
+    Load load;
+    int64_t room = 0;
+  };
+
+  Slot& SlotOf(DiskId id);
   static size_t Index(Part part) { return static_cast<size_t>(part); }
   void Change(const Row& row, int by);
   Load LoadOf(DiskId id) const;
@@ -63,9 +76,8 @@ class Spread {
 
   const Policy& policy_;
   const std::map<DiskId, Load>& elsewhere_;
-  std::map<DiskId, const Disk*> disks_;
-  std::map<DiskId, Load> load_;
-  std::map<DiskId, int64_t> room_;
+  std::vector<Slot> slots_;  // by id: a plan for hundreds of disks looks at them millions of times
+  std::map<std::string, uint32_t> domains_;
   std::array<std::set<DiskId>, 3> groups_;
   std::array<std::vector<const Disk*>, 3> by_part_;  // disks of the group that are known
 };
