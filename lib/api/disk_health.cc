@@ -6,8 +6,12 @@
 
 namespace storpool::api {
 
-std::string ReasonOf(const metadata::DiskRecord& record, const metadata::State& state) {
+std::string ReasonOf(const metadata::DiskRecord& record, const metadata::State& state,
+                     const metadata::LiveView& live) {
   const Disk& disk = record.disk();
+  if (const auto percent = live.opened_percent(disk)) {
+    return absl::StrCat("opening, ", *percent, " %");
+  }
   const Node* node = state.FindNode(disk.node());
   // It went down with its node, which is back.
   if (disk.state() == Disk::DOWN && node != nullptr && node->up()) {

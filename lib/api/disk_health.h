@@ -4,13 +4,15 @@
 #include <cstdint>
 #include <string>
 
+#include "lib/metadata/leader/live_view.h"
 #include "lib/metadata/state/state.h"
 #include "storpool/v1/control.pb.h"
 
 namespace storpool::api {
 
 // Of a disk that is not up: why, as far as it is so now.
-std::string ReasonOf(const metadata::DiskRecord& record, const metadata::State& state);
+std::string ReasonOf(const metadata::DiskRecord& record, const metadata::State& state,
+                     const metadata::LiveView& live);
 
 // Of what clients may use; 0 if it is not known.
 uint32_t UsedPercent(const DiskRoom& room);

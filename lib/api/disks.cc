@@ -1,5 +1,6 @@
 // Commands about disks and placement groups.
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -9,13 +10,35 @@
 #include "lib/metadata/state/errors.h"
 
 namespace storpool::api {
+namespace {
+
+// In one pass: there may be thousands of disks, and tens of thousands of chains.
+void CountChains(const metadata::State& state, const metadata::LiveView& live,
+                 DiskListAnswer& answer) {
+  std::map<uint32_t, DiskInfo*> infos;
+  for (DiskInfo& info : *answer.mutable_disks()) infos[info.disk().id()] = &info;
+  for (const auto& [raw, chain] : state.chains()) {
+    for (const ChainMember& m : chain.config().named().members()) {
+      const auto found = infos.find(m.disk());
+      if (found == infos.end()) continue;
+      DiskInfo& info = *found->second;
+      info.set_chains(info.chains() + 1);
+      if (m.role() != CHAIN_ROLE_SYNCING) continue;
+      info.set_chains_syncing(info.chains_syncing() + 1);
+      const ResyncLeft* left = live.resync(static_cast<uint32_t>(raw), m.disk());
+      if (left != nullptr) info.set_syncing_bytes(info.syncing_bytes() + left->left_bytes());
+    }
+  }
+}
+
+}  // namespace
 
 void Admin::Call(const DiskListRequest&, Done<DiskListAnswer> done) {
   DiskListAnswer answer;
   for (const auto& [id, record] : state().disks()) {
     DiskInfo* info = answer.add_disks();
     *info->mutable_disk() = record.disk();
-    info->mutable_disk()->set_state_reason(ReasonOf(record, state()));
+    info->mutable_disk()->set_state_reason(ReasonOf(record, state(), live()));
     const uint32_t disk = record.disk().id();
     if (record.disk().state() != Disk::UP) {
       info->set_left_generation(record.left_generation());
@@ -24,7 +47,13 @@ void Admin::Call(const DiskListRequest&, Done<DiskListAnswer> done) {
     if (const Node* node = state().FindNode(record.disk().node())) {
       info->set_node_name(node->name());
     }
+    const DiskDevice* device = live().device(disk);
+    *info->mutable_device() = device != nullptr ? *device : record.device();
+    if (const auto percent = live().opened_percent(record.disk())) {
+      info->set_opened_percent(*percent);
+    }
     if (const DiskRoom* room = live().room(disk)) {
+      if (record.disk().state() == Disk::UP) info->set_grown_bytes(room->grown_bytes());
       info->set_usable_bytes(room->usable_bytes());
       info->set_stored_bytes(room->stored_bytes());
       info->set_free_bytes(room->free_bytes());
@@ -34,21 +63,13 @@ void Admin::Call(const DiskListRequest&, Done<DiskListAnswer> done) {
       info->set_writes(room->writes());
       info->set_written_bytes(room->written_bytes());
     }
-    for (const uint32_t chain : state().ChainsOfDisk(disk)) {
-      info->set_chains(info->chains() + 1);
-      for (const ChainMember& m : state().FindChain(chain)->config().named().members()) {
-        if (m.disk() != disk || m.role() != CHAIN_ROLE_SYNCING) continue;
-        info->set_chains_syncing(info->chains_syncing() + 1);
-        const ResyncLeft* left = live().resync(chain, disk);
-        if (left != nullptr) info->set_syncing_bytes(info->syncing_bytes() + left->left_bytes());
-      }
-    }
     for (const auto& [group_id, group] : state().groups()) {
       if (std::ranges::find(group.disks(), disk) != group.disks().end()) {
         info->add_placement_groups(group.name());
       }
     }
   }
+  CountChains(state(), live(), answer);
   answer.set_generation(generation());
   done(std::move(answer));
 }

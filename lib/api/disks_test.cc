@@ -20,6 +20,13 @@ class DisksTest : public ApiTest {
   RelocatorStatusAnswer Relocator() {
     return *Call<RelocatorStatusAnswer>(RelocatorStatusRequest());
   }
+  DiskInfo FirstDisk() { return Call<DiskListAnswer>(DiskListRequest())->disks(0); }
+  StatusAnswer Status() { return *Call<StatusAnswer>(StatusRequest()); }
+  void RestartFirstNode() {
+    cluster.node(1).Kill(true);
+    cluster.node(1).Start();
+    cluster.Run(Duration::Seconds(2));
+  }
   VolumeStatusAnswer Volumes() { return *Call<VolumeStatusAnswer>(VolumeStatusRequest()); }
 };
 
@@ -48,6 +55,53 @@ TEST_F(DisksTest, SoftEjectIsWorkUntilTheDiskHasNoChains) {
   cluster.Run(Duration::Seconds(60));
   EXPECT_EQ(Relocator().chains_to_move(), 0u) << Relocator().blocked();
   EXPECT_EQ(Call<DiskListAnswer>(DiskListRequest())->disks(0).chains(), 0u);
+}
+
+TEST_F(DisksTest, ADiskThatIsBeingOpenedSaysHowFarAndItsNodeIsUp) {
+  metadata::FakeNode& node = cluster.node(1);
+  node.disks.clear();
+  node.opening.emplace_back().set_disk(10);
+  node.opening[0].set_percent(40);
+  RestartFirstNode();
+  cluster.Run(Duration::Seconds(20));
+  EXPECT_EQ(FirstDisk().opened_percent(), 40u);
+  EXPECT_EQ(FirstDisk().disk().state_reason(), "opening, 40 %");
+  EXPECT_EQ(Status().nodes_up(), 3u);
+  EXPECT_EQ(Status().reasons(0), "disk 10 is opening, 40 %");
+  node.Kill(true);
+  EXPECT_FALSE(FirstDisk().has_opened_percent());
+  node.opening.clear();  // it could not be opened
+  node.Start();
+  cluster.Run(Duration::Seconds(2));
+  EXPECT_FALSE(FirstDisk().has_opened_percent());
+}
+
+TEST_F(DisksTest, TheDeviceIsShownAtAnyLevelAndKeptFromItsOwnOn) {
+  cluster.node(1).disks[0].mutable_device()->set_serial("S1");
+  RestartFirstNode();
+  EXPECT_EQ(FirstDisk().device().serial(), "S1");
+  EXPECT_FALSE(cluster.state().FindDisk(10)->has_device());
+  ASSERT_TRUE(Call<ChangeAnswer>(ClusterLevelRaiseRequest()).ok());
+  RestartFirstNode();
+  cluster.node(1).Kill(true);
+  admin.reset();
+  cluster.RestartLeader();
+  admin = std::make_unique<Admin>(cluster.leader(), cluster.reactor.clock(), Admin::Self());
+  EXPECT_EQ(FirstDisk().device().serial(), "S1");
+}
+
+TEST_F(DisksTest, NewRoomIsAWarningUntilItIsTaken) {
+  cluster.node(1).grown_bytes = uint64_t{2} << 40;
+  cluster.Run(Duration::Seconds(2));
+  EXPECT_EQ(FirstDisk().grown_bytes(), uint64_t{2} << 40);
+  EXPECT_TRUE(Status().healthy());
+  ASSERT_EQ(Status().warnings_size(), 1);
+  EXPECT_EQ(Status().warnings(0),
+            "the device of disk 10 was enlarged by 2 TiB: restart node 1 to use the new room "
+            "('systemctl restart storpool_node')");
+  cluster.node(1).grown_bytes = 0;
+  RestartFirstNode();
+  EXPECT_EQ(Status().warnings_size(), 0);
 }
 
 TEST_F(DisksTest, AnOnlyCopyIsForgottenByForceOnly) {

@@ -10,6 +10,7 @@
 #include "lib/api/chain_health.h"
 #include "lib/api/disk_health.h"
 #include "lib/base/limits.h"
+#include "lib/base/size.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/placing.h"
 #include "lib/model/cluster_level.h"
@@ -70,6 +71,13 @@ void AddFullness(uint64_t disk, const DiskRoom& room, StatusAnswer& answer) {
   }
 }
 
+void AddNewRoom(const Disk& disk, const DiskRoom& room, StatusAnswer& answer) {
+  if (room.grown_bytes() == 0) return;
+  answer.add_warnings(absl::StrCat("the device of disk ", disk.id(), " was enlarged by ",
+                                   FormatSize(room.grown_bytes()), ": restart node ", disk.node(),
+                                   " to use the new room ('systemctl restart storpool_node')"));
+}
+
 void AddDiskReasons(const metadata::State& state, const metadata::LiveView& live,
                     StatusAnswer& answer) {
   for (const auto& [id, record] : state.disks()) {
@@ -79,12 +87,15 @@ void AddDiskReasons(const metadata::State& state, const metadata::LiveView& live
       answer.set_disks_up(answer.disks_up() + 1);
       const DiskRoom* room = live.room(static_cast<uint32_t>(id));
       if (room != nullptr) AddFullness(id, *room, answer);
+      if (room != nullptr) AddNewRoom(disk, *room, answer);
+    } else if (live.opened_percent(disk) && !record.ejected_by_operator()) {
+      answer.add_reasons(absl::StrCat("disk ", id, " is ", ReasonOf(record, state, live)));
     } else if (const Node* node = state.FindNode(disk.node()); node == nullptr || node->up()) {
       const std::string way = record.ejected_by_operator()
                                   ? absl::StrCat("take it back: 'disk ", id, " return'")
                                   : absl::StrCat("restart node ", disk.node(), ", which tests it");
-      answer.add_reasons(absl::StrCat("disk ", id, " is out: ", ReasonOf(record, state), "; ", way,
-                                      "; or forget it: 'disk ", id, " forget'"));
+      answer.add_reasons(absl::StrCat("disk ", id, " is out: ", ReasonOf(record, state, live), "; ",
+                                      way, "; or forget it: 'disk ", id, " forget'"));
     }
   }
 }

@@ -109,11 +109,11 @@ class RelocationTest(unittest.TestCase):
             cluster.ctl("template", "t", "update", "placeAll", "hdd", "placeHead", "hdd",
                         "placeTail", "hdd", "propagate", "yes")
             wait_moved(cluster, lambda: all(
-                disk["chains"] == (64 if number in hdd else 0)
+                disk["chains"] == (128 if number in hdd else 0)
                 for number, disk in disks(cluster).items()))
             cluster.ctl("template", "t", "update", "placeTail", "ssd", "propagate", "yes")
-            wait_moved(cluster, lambda: sum(disks(cluster)[n]["chains"] for n in ssd) == 64 and
-                       sum(disks(cluster)[n]["chains"] for n in hdd) == 128)
+            wait_moved(cluster, lambda: sum(disks(cluster)[n]["chains"] for n in ssd) == 128 and
+                       sum(disks(cluster)[n]["chains"] for n in hdd) == 256)
             load.end(self)
 
     def test_a_volume_moves_to_another_template(self):

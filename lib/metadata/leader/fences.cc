@@ -53,7 +53,11 @@ void Fences::Decide(const LiveMembers& live, ChangeMembers& change) {
     if (fence.purpose() == FenceRecord::DETACH || fence.purpose() == FenceRecord::RENEW) {
       continue;  // it waits for all
     }
-    for (uint32_t raw : waiting) NameAgain(state_, raw, live, change);
+    for (uint32_t raw : waiting) {
+      // A large table would not fit one command; the others are named when it is late again.
+      if (change.names_size() >= context_.options.chains_per_command) break;
+      NameAgain(state_, raw, live, change);
+    }
   }
 }
 

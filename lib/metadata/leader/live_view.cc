@@ -1,9 +1,24 @@
 #include "lib/metadata/leader/live_view.h"
 
+#include <algorithm>
 #include <iterator>
 #include <utility>
 
 namespace storpool::metadata {
+
+std::optional<uint32_t> LiveView::opened_percent(const Disk& disk) const {
+  const uint32_t* percent = Find(opened_percents_, std::pair(disk.node(), disk.id()));
+  if (percent == nullptr || disk.state() == Disk::UP || !node(disk.node()).up) return std::nullopt;
+  return *percent;
+}
+
+void LiveView::SetOpening(uint32_t node, const Heartbeat& beat) {
+  opened_percents_.erase(opened_percents_.lower_bound({node, 0}),
+                         opened_percents_.upper_bound({node, UINT32_MAX}));
+  for (const DiskOpening& opening : beat.opening()) {
+    opened_percents_[{node, opening.disk()}] = std::min(opening.percent(), 100u);
+  }
+}
 
 void LiveView::ForgetBasesOfDisks(const std::set<uint32_t>& disks) {
   std::erase_if(bases_, [&](const auto& entry) { return disks.contains(entry.first.second); });

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -44,6 +45,10 @@ class LiveView {
   PeerFacts client(uint32_t id) const { return Get(clients_, id); }
   // nullptr if none was reported since this leader began.
   const DiskRoom* room(uint32_t disk) const { return Find(rooms_, disk); }
+  // As its node registered it; nullptr if that was before this leader began.
+  const DiskDevice* device(uint32_t disk) const { return Find(devices_, disk); }
+  // How far its node is with opening it; none if that does not say so.
+  std::optional<uint32_t> opened_percent(const Disk& disk) const;
   const MemberBase* base(uint32_t chain, uint32_t disk) const {
     return Find(bases_, std::pair(chain, disk));
   }
@@ -78,6 +83,9 @@ class LiveView {
   PeerFacts& FactsOfNode(uint32_t id) { return nodes_[id]; }
   PeerFacts& FactsOfClient(uint32_t id) { return clients_[id]; }
   void SetRoom(const DiskRoom& room) { rooms_[room.disk()] = room; }
+  void SetHere(const DiskHere& disk) { devices_[disk.id()] = disk.device(); }
+  // What the heartbeat does not name is not being opened there.
+  void SetOpening(uint32_t node, const Heartbeat& beat);
   MemberBase& BaseOf(uint32_t chain, uint32_t disk) { return bases_[{chain, disk}]; }
   void ForgetBasesOfDisks(const std::set<uint32_t>& disks);
   // The chain has another epoch: what was said of its resyncs is void, and so are the bases of all
@@ -108,6 +116,8 @@ class LiveView {
   std::map<uint32_t, PeerFacts> nodes_;
   std::map<uint32_t, PeerFacts> clients_;
   std::map<uint32_t, DiskRoom> rooms_;
+  std::map<uint32_t, DiskDevice> devices_;
+  std::map<std::pair<uint32_t, uint32_t>, uint32_t> opened_percents_;   // node, disk
   std::map<std::pair<uint32_t, uint32_t>, MemberBase> bases_;           // chain, disk
   std::map<std::pair<uint32_t, uint32_t>, ResyncLeft> resyncs_;         // chain, target
   std::map<uint64_t, Duration> pauses_;                                 // of the newest snapshots

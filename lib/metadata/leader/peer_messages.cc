@@ -115,6 +115,7 @@ void Leader::OnHeartbeat(const PeerState& peer, const Heartbeat& message) {
     live_.SetRoom(room);
     slow_orders_.Heard(peer.id, room);
   }
+  if (peer.kind == PeerKind::kNode) live_.SetOpening(peer.id, message);
   if (peer.kind == PeerKind::kClient) map_news_.OnHeartbeat(peer.id, message);
 }
 

@@ -8,6 +8,7 @@
 #include "lib/metadata/leader/live_checks.h"
 #include "lib/metadata/state/command_level.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/table_size.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
@@ -25,6 +26,7 @@ absl::Status CheckReadable(const std::string& command) {
 
 absl::StatusOr<std::string> Proposals::Prepare(Command& command) {
   command.set_proposal(next_++);
+  command.set_table_chains(TableChainsFor(context_.state.records(), command));
   std::string bytes = command.SerializeAsString();
   SP_RETURN_IF_ERROR(CheckReadable(bytes));
   SP_RETURN_IF_ERROR(CheckLive(context_.state, context_.live, command));

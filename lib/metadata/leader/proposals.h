@@ -27,7 +27,8 @@ class Proposals {
   Proposals& operator=(const Proposals&) = delete;
   ~Proposals() { *alive_ = false; }
 
-  // Gives the command its number. Returns the bytes to append, or why it cannot be proposed now.
+  // Gives the command its number, and the size of the table that it makes. Returns the bytes to
+  // append, or why it cannot be proposed now.
   absl::StatusOr<std::string> Prepare(Command& command);
   // `number` is that of the command with these bytes.
   void Append(uint64_t number, std::string bytes, ProposalDone done);

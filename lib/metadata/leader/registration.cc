@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/digest.h"
+#include "lib/metadata/state/command_level.h"
 #include "lib/metadata/state/errors.h"
 
 namespace storpool::metadata {
@@ -54,6 +55,9 @@ void Registration::OnRegister(const std::shared_ptr<PeerState>& peer, const Regi
   if (message.has_node()) {
     NodeJoined& joined = *command.mutable_node_joined();
     *joined.mutable_node() = message.node();
+    if (state_.cluster_level() < kManyDrivesLevel) {
+      for (DiskHere& disk : *joined.mutable_node()->mutable_disks()) disk.clear_device();
+    }
     joined.set_process(message.process());
     joined.set_now_seconds(context_.reactor.clock().WallSeconds());
   } else {
@@ -124,6 +128,7 @@ void Registration::Welcome(PeerState& peer) {
   facts.version = peer.hello.version();
   facts.address = peer.kind == PeerKind::kNode ? peer.hello.node().address()
                                                : peer.hello.client().nbd_address();
+  for (const DiskHere& disk : peer.hello.node().disks()) context_.live.SetHere(disk);
   FromMetadata message;
   message.mutable_registered()->set_term(context_.options.term);
   message.mutable_registered()->set_heartbeat_ms(

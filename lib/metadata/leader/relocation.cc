@@ -73,15 +73,12 @@ std::vector<placement::Disk> DisksFor(const State& state, const LiveView& live,
   return disks;
 }
 
-placement::Chain ChainFor(const State& state, uint32_t raw, const ChainRecord& record) {
+placement::Chain ChainFor(const ChainRecord& record) {
   placement::Chain chain;
   for (uint32_t disk : record.desired()) chain.wanted.push_back(Id(disk));
   for (uint32_t disk : ServingOf(Standing(record))) chain.serving.push_back(Id(disk));
   for (const ChainMember& m : record.config().named().members()) {
     if (!Has(chain.serving, Id(m.disk()))) chain.partial.push_back(Id(m.disk()));
-  }
-  for (const auto& [key, former] : state.formers()) {
-    if (former.chain() == raw) chain.barred.push_back(Id(former.disk()));
   }
   return chain;
 }
@@ -93,9 +90,14 @@ void PlanOne(const State& state, const Table& table, const std::vector<placement
   if (!policy.ok()) return;
   std::vector<placement::Chain> chains;
   for (uint32_t raw : state.ChainsOfTable(table.id())) {
-    chains.push_back(ChainFor(state, raw, *state.FindChain(raw)));
+    chains.push_back(ChainFor(*state.FindChain(raw)));
     for (DiskId disk : chains.back().wanted) --elsewhere[disk].chains;
     if (!chains.back().wanted.empty()) --elsewhere[chains.back().wanted.back()].tails;
+  }
+  for (const auto& [key, former] : state.formers()) {
+    if (former.chain() >> 16 != table.id()) continue;
+    const uint32_t index = former.chain() & 0xffff;
+    if (index < chains.size()) chains[index].barred.push_back(Id(former.disk()));
   }
   const placement::Plan next = placement::PlanTable(disks, *policy, chains, elsewhere);
   if (!next.missing.ok()) plan.missing[table.id()] = std::string(next.missing.message());

@@ -106,6 +106,7 @@ void TakeDisk(Records& r, const NodeJoined& c, const DiskHere& here, Outcome& ou
     record.set_down_since_seconds(0);
   }
   record.set_damaged(here.damaged());
+  if (here.has_device()) *record.mutable_device() = here.device();
   r.disks.Put(here.id(), record);
   if (known == nullptr && !r.cluster.restoring()) ForgetContent(r, here, out);
 }

@@ -41,6 +41,12 @@ absl::Status Apply(Records& r, const CreateSnapshots& c, Outcome& out) {
   return StartSnapshots(r, *std::move(plan), out);
 }
 
+std::optional<Table> PlaceOf(const Records& r, const SealSnapshots& c) {
+  const OperationRecord* record = r.operations.Find(c.operation());
+  if (record == nullptr || !record->has_clone()) return std::nullopt;
+  return PlaceOfNewVolume(r, record->clone().create(), &record->snapshots(0).snapshot());
+}
+
 absl::Status Apply(Records& r, const SealSnapshots& c, Outcome& out) {
   const OperationRecord* known = r.operations.Find(c.operation());
   if (known == nullptr) return absl::OkStatus();

@@ -38,6 +38,20 @@ absl::StatusOr<uint64_t> ParentOf(const Records& r, const std::string& snapshot)
       absl::StrCat(snapshot, " is a volume; the parent of a template's volumes is ", "a snapshot"));
 }
 
+// The template that the command makes, its parent and its table apart.
+Template Created(const Records& r, const CreateTemplate& c) {
+  Template t;
+  t.set_id(r.cluster.next_template());
+  t.set_name(c.name());
+  t.set_replication(c.replication());
+  t.set_place_all(c.place_all().empty() ? "default" : c.place_all());
+  t.set_place_head(c.place_head().empty() ? t.place_all() : c.place_head());
+  t.set_place_tail(c.place_tail().empty() ? t.place_all() : c.place_tail());
+  t.set_size_bytes(c.size_bytes());
+  if (c.has_limits()) *t.mutable_limits() = c.limits();
+  return t;
+}
+
 // What the update makes of the template, its table apart.
 absl::StatusOr<Template> Updated(const Records& r, const Template& known,
                                  const TemplateUpdateRequest& update) {
@@ -122,21 +136,24 @@ void ShowTemplate(Records& r, uint32_t id, uint32_t now, const std::string& name
 
 }  // namespace
 
+std::optional<Table> PlaceOf(const Records& r, const CreateTemplate& c) {
+  return PolicyOfTemplate(Created(r, c));
+}
+
+std::optional<Table> PlaceOf(const Records& r, const UpdateTemplate& c) {
+  const Template* known = FindTemplate(r, c.update().name());
+  if (known == nullptr || c.update().propagate()) return std::nullopt;
+  const absl::StatusOr<Template> t = Updated(r, *known, c.update());
+  return t.ok() ? std::optional(PolicyOfTemplate(*t)) : std::nullopt;
+}
+
 absl::Status Apply(Records& r, const CreateTemplate& c, Outcome& out) {
   SP_RETURN_IF_ERROR(AsInvalid(model::ValidateTemplateName(c.name())));
   if (FindTemplate(r, c.name()) != nullptr) {
     return ObjectExists(absl::StrCat("template ", c.name(), " exists"));
   }
   if (c.size_bytes() != 0) SP_RETURN_IF_ERROR(AsInvalid(model::ValidateVolumeSize(c.size_bytes())));
-  Template t;
-  t.set_id(r.cluster.next_template());
-  t.set_name(c.name());
-  t.set_replication(c.replication());
-  t.set_place_all(c.place_all().empty() ? "default" : c.place_all());
-  t.set_place_head(c.place_head().empty() ? t.place_all() : c.place_head());
-  t.set_place_tail(c.place_tail().empty() ? t.place_all() : c.place_tail());
-  t.set_size_bytes(c.size_bytes());
-  if (c.has_limits()) *t.mutable_limits() = c.limits();
+  Template t = Created(r, c);
   const absl::StatusOr<uint64_t> parent = ParentOf(r, c.parent());
   if (!parent.ok()) return parent.status();
   t.set_parent(*parent);

@@ -165,6 +165,14 @@ absl::Status ChangePlace(Records& r, const VolumeUpdateRequest& update, Volume& 
 
 }  // namespace
 
+std::optional<Table> PlaceOf(const Records& r, const UpdateVolume& c) {
+  if (!NamesPlacement(c.update())) return std::nullopt;  // a template has its table
+  const absl::StatusOr<Volume> volume = FindVolume(r, c.update().name(), c.update().snapshot());
+  if (!volume.ok()) return std::nullopt;
+  const absl::StatusOr<Table> place = PlaceWanted(r, c.update(), *volume);
+  return place.ok() ? std::optional(*place) : std::nullopt;
+}
+
 absl::Status Apply(Records& r, const UpdateVolume& c, Outcome& out) {
   const VolumeUpdateRequest& update = c.update();
   const absl::StatusOr<Volume> found = FindVolume(r, update.name(), update.snapshot());

@@ -45,6 +45,14 @@ void DeleteSnapshot(Records& r, Volume snapshot, Outcome& out) {
 
 }  // namespace
 
+std::optional<Table> PlaceOf(const Records& r, const CreateVolume& c) {
+  const VolumeCreateRequest& create = c.create();
+  const std::string& origin = create.parent().empty() ? create.base_on() : create.parent();
+  if (origin.empty()) return PlaceOfNewVolume(r, create, nullptr);
+  const absl::StatusOr<Volume> parent = FindVolume(r, origin, !create.parent().empty());
+  return parent.ok() ? PlaceOfNewVolume(r, create, &*parent) : std::nullopt;
+}
+
 absl::Status Apply(Records& r, const CreateVolume& c, Outcome& out) {
   const VolumeCreateRequest& create = c.create();
   SP_RETURN_IF_ERROR(CheckVolumeName(r, create.name(), false));

@@ -1,6 +1,7 @@
 #include "lib/metadata/state/chain_tables.h"
 
 #include <algorithm>
+#include <bit>
 #include <string>
 #include <utility>
 #include <vector>
@@ -13,6 +14,7 @@
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/placing.h"
 #include "lib/metadata/state/versions.h"
+#include "lib/placement/even.h"
 #include "lib/placement/fill.h"
 
 namespace storpool::metadata {
@@ -28,7 +30,15 @@ absl::StatusOr<std::vector<placement::Row>> RowsFor(const Records& r, const Tabl
   }
   const auto groups = PolicyOf(r, policy);
   if (!groups.ok()) return groups.status();
-  auto rows = placement::FillTable(PlaceableDisks(r), *groups, kChainsPerTableFirst, PlacedLoad(r));
+  const uint32_t chains = r.table_chains;
+  if (chains != 0 && (!std::has_single_bit(chains) || chains > kChainsPerTableMax)) {
+    return InvalidParam(absl::StrCat("a table cannot have ", chains,
+                                     " chains: it has a power of two up to ", kChainsPerTableMax));
+  }
+  const std::vector<placement::Disk> disks = PlaceableDisks(r);
+  auto rows = chains == 0
+                  ? placement::FillTable(disks, *groups, kChainsPerTableFirst, PlacedLoad(r))
+                  : placement::FillEvenly(disks, *groups, chains, PlacedLoad(r));
   if (!rows.ok()) return InsufficientResources(std::string(rows.status().message()));
   return rows;
 }
@@ -48,7 +58,7 @@ absl::StatusOr<uint32_t> MakeTable(Records& r, const Table& policy, Outcome& out
   if (!rows.ok()) return rows.status();
   Table table = policy;
   table.set_id(cluster.next_table());
-  table.set_chains(kChainsPerTableFirst);
+  table.set_chains(static_cast<uint32_t>(rows->size()));
   cluster.set_next_table(cluster.next_table() + 1);
   PutCluster(r, cluster);
   r.tables.Put(table.id(), table);

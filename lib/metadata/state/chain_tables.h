@@ -12,7 +12,8 @@
 namespace storpool::metadata {
 
 absl::Status CheckPolicy(const Records& r, const Table& policy);
-// A new table of this policy (replication, groups, template_id); its id.
+// A new table of this policy (replication, groups, template_id), with as many chains as the command
+// says; its id.
 absl::StatusOr<uint32_t> MakeTable(Records& r, const Table& policy, Outcome& out);
 // One of this policy and template_id that is there already, or a new one. template_id 0: for
 // volumes with values of their own (6.11).

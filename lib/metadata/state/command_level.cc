@@ -51,6 +51,11 @@ uint32_t LevelOf(const SnapshotCreateRequest& create) {
 uint32_t LevelOfFields(const Command& command) {
   uint32_t level = command.has_request() ? kRepeatsLevel : model::kClusterLevelMin;
   if (command.reassign().for_iscsi()) level = model::kIscsiLevel;
+  const auto has_device = [](const DiskHere& disk) { return disk.has_device(); };
+  if (command.table_chains() != 0 ||
+      std::ranges::any_of(command.node_joined().node().disks(), has_device)) {
+    level = std::max(level, kManyDrivesLevel);
+  }
   const VolumeUpdateRequest& update = command.update_volume().update();
   if (!update.run_if_version_is().empty() ||
       !command.delete_volume().remove().run_if_version_is().empty()) {

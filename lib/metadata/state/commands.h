@@ -5,6 +5,8 @@
 // nothing. What the command of a release does to the records never changes: logs are replayed.
 #pragma once
 
+#include <optional>
+
 #include "absl/status/status.h"
 #include "lib/metadata/state/outcome.h"
 #include "lib/metadata/state/records.h"
@@ -13,6 +15,14 @@ namespace storpool::metadata {
 
 // Whichever it is.
 absl::Status Apply(Records& r, const Command& command, Outcome& out);
+
+// Of the commands that may make a table: the policy of the one that it needs, with its id if that
+// is known. None: it needs none, or will fail. Each stands beside its Apply.
+std::optional<Table> PlaceOf(const Records& r, const CreateTemplate& c);
+std::optional<Table> PlaceOf(const Records& r, const UpdateTemplate& c);
+std::optional<Table> PlaceOf(const Records& r, const CreateVolume& c);
+std::optional<Table> PlaceOf(const Records& r, const UpdateVolume& c);
+std::optional<Table> PlaceOf(const Records& r, const SealSnapshots& c);
 
 // apply_cluster.cc
 absl::Status Apply(Records& r, const InitCluster& c, Outcome& out);

@@ -91,6 +91,12 @@ absl::StatusOr<NewVolume> PlanVolume(const Records& r, const CreateVolume& c,
   return plan;
 }
 
+std::optional<Table> PlaceOfNewVolume(const Records& r, const VolumeCreateRequest& create,
+                                      const Volume* parent) {
+  NewVolume plan;
+  return SetPolicy(r, create, parent, plan).ok() ? std::optional(plan.policy) : std::nullopt;
+}
+
 absl::Status ChooseTable(Records& r, NewVolume& plan, Outcome& out) {
   uint32_t table = plan.policy.id();
   if (table == 0) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -18,6 +19,9 @@ struct NewVolume {
 
 // A volume and its line, ready but for their ids. `parent`: the snapshot that it is a clone of.
 absl::StatusOr<NewVolume> PlanVolume(const Records& r, const CreateVolume& c, const Volume* parent);
+// Only the `policy` of that plan; none if it has none.
+std::optional<Table> PlaceOfNewVolume(const Records& r, const VolumeCreateRequest& create,
+                                      const Volume* parent);
 // Where it is to lie; fails before it changes anything.
 absl::Status ChooseTable(Records& r, NewVolume& plan, Outcome& out);
 void PutNewVolume(Records& r, NewVolume plan, uint64_t id, Outcome& out);

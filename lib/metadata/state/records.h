@@ -35,6 +35,7 @@ struct Records {
 
   env::KeyValueBatch batch;  // of the command being applied, and what could not be written
   uint64_t log_index = 0;    // of the command being applied
+  uint32_t table_chains = 0;  // of the command being applied
 
   ClusterRecord cluster;  // without a uuid: there is none yet
   Collection<uint64_t, Node> nodes;

@@ -96,6 +96,8 @@ class FakeNode : public FakePeer {
   int layers_ordered = 0;          // in all orders
   uint64_t stored_bytes = 0;       // on each of its disks
   uint32_t write_us = 0;           // that each of its disks takes
+  uint64_t grown_bytes = 0;        // of each of its disks
+  std::vector<DiskOpening> opening;
   std::vector<SlowDisk> slow_orders;
   std::set<uint64_t> dropped_lineages;
   std::set<uint32_t> former_chains;

@@ -132,7 +132,9 @@ void FakeNode::FillBeat(storpool::Heartbeat& beat) {
     room.set_stored_bytes(stored_bytes);
     room.set_free_bytes(disk.size_bytes() - stored_bytes);
     room.set_write_us(write_us);
+    room.set_grown_bytes(grown_bytes);
   }
+  for (const DiskOpening& one : opening) *beat.add_opening() = one;
 }
 
 bool FakeNode::HasDisk(uint32_t disk) const {
