@@ -127,6 +127,7 @@ absl::Status CutToRange(const DiskPlace& place, const std::string& text, OpenedD
     return absl::OutOfRangeError(absl::StrCat(text, ": the range ends at ", end, " bytes, ",
                                               place.path, " has ", disk->info.size_bytes));
   }
+  disk->is_range = true;
   disk->offset_bytes = place.offset_bytes;
   disk->info.size_bytes = place.size_bytes;
   return absl::OkStatus();
@@ -163,6 +164,20 @@ absl::StatusOr<OpenedDisk> OpenDisk(const std::string& text, const DiskOptions& 
   if (!disk.is_block_device) disk.info.can_discard = options.discard_file;
   fd.Release();
   return disk;
+}
+
+uint64_t GrownBytesOf(const OpenedDisk& disk) {
+  if (disk.is_range) return 0;
+  uint64_t size_bytes = 0;
+  if (disk.is_block_device) {
+    if (ioctl(disk.fd, BLKGETSIZE64, &size_bytes) != 0) return 0;
+  } else {
+    struct statx file;
+    if (statx(disk.fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_SIZE, &file) != 0) return 0;
+    size_bytes = file.stx_size;
+  }
+  size_bytes -= size_bytes % disk.info.sector_bytes;
+  return size_bytes - std::min(size_bytes, disk.info.size_bytes);
 }
 
 namespace {

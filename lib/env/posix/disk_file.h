@@ -28,6 +28,7 @@ struct OpenedDisk {
   uint64_t offset_bytes = 0;  // where it begins in the file or device
   DeviceInfo info;
   bool is_block_device = false;
+  bool is_range = false;
   bool is_memory = false;  // tmpfs: every request is done when it has been submitted
 };
 
@@ -36,6 +37,10 @@ struct OpenedDisk {
 // others, but nothing keeps them from it later. Errors name the place and the way out: no such
 // file, in use, no O_DIRECT, beyond the end.
 absl::StatusOr<OpenedDisk> OpenDisk(const std::string& place, const DiskOptions& options);
+
+// By how much its file or device is larger now than when it was opened; 0 of a range, and if that
+// cannot be learnt. It asks the kernel only, so it does not wait for a drive that hangs.
+uint64_t GrownBytesOf(const OpenedDisk& disk);
 
 // Makes a file for a store, durably: written with zeroes, or only as long if `sparse` (for tests:
 // appends into merely allocated extents cost half as much again, design 4.1). `progress` is told

@@ -17,6 +17,7 @@
 #include "lib/env/device.h"
 #include "lib/env/posix/blocking_thread.h"
 #include "lib/env/posix/disk_file.h"
+#include "lib/env/posix/drive_facts.h"
 #include "lib/env/posix/posix_reactor.h"
 
 namespace storpool::env {
@@ -47,6 +48,9 @@ class PosixDevice : public Device, private FdHandler, private PhaseHook {
   const DeviceInfo& info() const override { return disk_.info; }
   void Queue(DeviceIo* io) override;
   Counters counters() const override { return counters_; }
+  DriveFacts facts() const { return FactsOfDrive(disk_.fd); }
+  // Since it was opened; info() stays as it was.
+  uint64_t GrownBytes() const { return GrownBytesOf(disk_); }
 
  private:
   PosixDevice(PosixReactor& reactor, std::string path, const OpenedDisk& disk,
