@@ -165,11 +165,14 @@ TEST(BadInputTest, ADriveThatDoesNotAnswerKeepsNoOtherFromStarting) {
       [&silent](const env::DeviceIo&) { return silent ? Duration::Seconds(30) : Duration(); });
   const absl::Status status = node.Start();
   ASSERT_TRUE(status.ok()) << status;
-  EXPECT_TRUE(node.log.Has("disk disk-1: it has not answered a read for 5 s"));
   ASSERT_TRUE(cluster.NameAndOpen({1}));
   TestClient client(cluster, 1);
   client.Connect(1);
   EXPECT_EQ(client.Write(1, 0, Bytes(1)), wire::Result::kOk);
+  const std::string given_up = "disk disk-1: it has not answered a read for 5 s";
+  EXPECT_FALSE(node.log.Has(given_up));  // nobody has waited for that
+  cluster.RunFor(Duration::Seconds(6));
+  EXPECT_TRUE(node.log.Has(given_up));
   EXPECT_TRUE(node.node->hangs(0));
   silent = false;
   cluster.RunFor(Duration::Seconds(40));  // what opened it ends, and it is opened again

@@ -91,14 +91,13 @@ class DiskHost::ScanRun : public chunkstore::ScanOp {
 DiskHost::DiskHost(Services& services, const ChainContext& context,
                    const directory::Directory& directory, ScanQueue& scan_queue,
                    std::unique_ptr<chunkstore::ChunkStore> store, WatchedDevice& drive,
-                   std::string name, std::string device_class)
+                   const NodeDisk& given)
     : services_(services),
       context_(context),
       directory_(directory),
       scan_queue_(scan_queue),
       drive_(drive),
-      name_(std::move(name)),
-      device_class_(std::move(device_class)),
+      given_(given),
       store_(std::move(store)) {
   const chunkstore::StoreIdentity& identity = store_->identity();
   own_ = {identity.disk, identity.store, identity.incarnation};
@@ -111,7 +110,7 @@ void DiskHost::LoadChains() {
   const std::map<ChainId, ChainRecord> found = store_->TakeChains();
   const auto damaged = std::ranges::count_if(found, [](const auto& c) { return c.second.damaged; });
   if (damaged > 0) {
-    damage_ = absl::StrCat("disk ", own_.disk.value(), " (", name_,
+    damage_ = absl::StrCat("disk ", own_.disk.value(), " (", name(),
                            ") has lost what was durable: ", damaged, " of its ", found.size(),
                            " chains are filled anew from their ",
                            "other mirrors; replace it if that comes again");
@@ -237,7 +236,7 @@ void DiskHost::OnLine(LineageId lineage) { context_.events.OnLineKept(own_.disk,
 void DiskHost::OnFailed(const absl::Status& status) {
   if (failed_) return;
   failed_ = true;
-  services_.Log(env::LogLevel::kError, absl::StrCat("disk ", own_.disk.value(), " (", name_,
+  services_.Log(env::LogLevel::kError, absl::StrCat("disk ", own_.disk.value(), " (", name(),
                                                     ") failed: ", std::string(status.message()),
                                                     "; it is out, replace it"));
   context_.events.OnDiskFailed(own_.disk);

@@ -15,6 +15,7 @@
 #include "lib/chunkstore/chunk_store.h"
 #include "lib/directory/directory.h"
 #include "lib/node/chain_host.h"
+#include "lib/node/node.h"
 #include "lib/node/scan_queue.h"
 #include "lib/node/services.h"
 #include "lib/node/watched_device.h"
@@ -32,10 +33,10 @@ struct DiskCounters {
 
 class DiskHost : private chunkstore::StoreEvents {
  public:
-  // `name` and `device_class` are for people: "/dev/sdb", "ssd". The store is on `drive`.
+  // The store is on `drive`, which watches the device of `given`; that outlives it.
   DiskHost(Services& services, const ChainContext& context, const directory::Directory& directory,
            ScanQueue& scan_queue, std::unique_ptr<chunkstore::ChunkStore> store,
-           WatchedDevice& drive, std::string name, std::string device_class);
+           WatchedDevice& drive, const NodeDisk& given);
   ~DiskHost() override;
 
   // Builds the replicas of what recovery found.
@@ -44,8 +45,8 @@ class DiskHost : private chunkstore::StoreEvents {
   DiskId id() const { return own_.disk; }
   const chain::OwnDisk& own() const { return own_; }
   wire::DiskHere here() const { return {own_.disk, own_.store, own_.incarnation}; }
-  const std::string& name() const { return name_; }
-  const std::string& device_class() const { return device_class_; }
+  const std::string& name() const { return given_.name; }
+  const NodeDisk& given() const { return given_; }
   // What had been lost when it was opened (4.2), for people; empty: nothing.
   const std::string& damage() const { return damage_; }
   chunkstore::ChunkStore& store() { return *store_; }
@@ -87,8 +88,7 @@ class DiskHost : private chunkstore::StoreEvents {
   const directory::Directory& directory_;
   ScanQueue& scan_queue_;
   WatchedDevice& drive_;
-  const std::string name_;
-  const std::string device_class_;
+  const NodeDisk& given_;
   chain::OwnDisk own_;
   std::string damage_;
   bool failed_ = false;

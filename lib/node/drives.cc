@@ -1,6 +1,7 @@
 #include "lib/node/drives.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 namespace storpool::node {
@@ -26,25 +27,58 @@ void Drives::Open(size_t place, absl::AnyInvocable<void(Store)> done) {
   Drive& drive = drives_[place];
   drive.opened = std::move(done);
   drive.given_up = false;
+  drive.opened_percent = 0;
   drive.device = std::make_unique<WatchedDevice>(
       *disk.device, services_.reactor,
       [this, place](const absl::Status& why) { OnGivenUp(place, why); });
-  const chunkstore::ChunkStore::Options store = {.device = *drive.device,
-                                                 .reactor = services_.reactor,
-                                                 .pool = services_.pool,
-                                                 .log = services_.log};
-  options_.open_store(
-      store, options_.cluster,
-      [this, place, device = drive.device.get(), alive = std::weak_ptr<bool>(alive_)](Store s) {
-        if (!alive.expired()) End(place, device, std::move(s));
+  // First who it is: metadata is told how far a disk is, and knows it by its id.
+  chunkstore::ChunkStore::Identify(
+      *drive.device, services_.reactor, services_.pool,
+      [this, place, device = drive.device.get(), alive = std::weak_ptr<bool>(alive_)](
+          const absl::StatusOr<chunkstore::StoreIdentity>& identity) {
+        if (!alive.expired()) OnIdentified(place, device, identity);
       });
 }
 
 // What comes of an opening that was given up is passed over.
-void Drives::End(size_t place, const WatchedDevice* device, Store store) {
+bool Drives::IsAwaited(size_t place, const WatchedDevice* device) const {
+  return drives_[place].device.get() == device && drives_[place].opened != nullptr;
+}
+
+void Drives::OnIdentified(size_t place, const WatchedDevice* device,
+                          const absl::StatusOr<chunkstore::StoreIdentity>& identity) {
+  if (!IsAwaited(place, device)) return;
+  if (!identity.ok()) return End(place, device, identity.status());
   Drive& drive = drives_[place];
-  if (drive.device.get() != device || drive.opened == nullptr) return;
-  std::exchange(drive.opened, nullptr)(std::move(store));
+  if (identity->cluster == options_.cluster) drive.id = identity->disk;
+  const chunkstore::ChunkStore::Options store = {.device = *drive.device,
+                                                 .reactor = services_.reactor,
+                                                 .pool = services_.pool,
+                                                 .log = services_.log,
+                                                 .budget_bytes = options_.disk_budget_bytes,
+                                                 .opened_percent = &drive.opened_percent};
+  options_.open_store(store, options_.cluster,
+                      [this, place, device, alive = std::weak_ptr<bool>(alive_)](Store s) {
+                        if (!alive.expired()) End(place, device, std::move(s));
+                      });
+}
+
+void Drives::End(size_t place, const WatchedDevice* device, Store store) {
+  if (IsAwaited(place, device)) std::exchange(drives_[place].opened, nullptr)(std::move(store));
+}
+
+std::vector<Drives::Progress> Drives::progress() const {
+  std::vector<Progress> all;
+  for (const Drive& drive : drives_) {
+    if (drive.opened != nullptr && drive.id) all.push_back({*drive.id, drive.opened_percent});
+  }
+  return all;
+}
+
+bool Drives::has_twins() const {
+  std::set<DiskId> seen;
+  return std::ranges::any_of(
+      drives_, [&](const Drive& drive) { return drive.id && !seen.insert(*drive.id).second; });
 }
 
 bool Drives::opening() const {

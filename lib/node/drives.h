@@ -8,6 +8,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -42,6 +43,14 @@ class Drives {
     look_.Stop();
   }
   bool opening() const;
+  // Those that are being opened, as far as they have said who they are.
+  struct Progress {
+    DiskId disk;
+    uint32_t percent = 0;
+  };
+  std::vector<Progress> progress() const;
+  // Two of them have said that they are the same disk.
+  bool has_twins() const;
   // Of one that was opened, until it is offered again.
   WatchedDevice& device(size_t place) { return *drives_[place].device; }
   // It is being opened, or was given up and has not answered everything: memory is in use for it
@@ -52,10 +61,15 @@ class Drives {
   struct Drive {
     std::unique_ptr<WatchedDevice> device;   // of its last opening
     absl::AnyInvocable<void(Store)> opened;  // while it is opened
+    std::optional<DiskId> id;                // as its superblock says, if it is of this cluster
+    uint32_t opened_percent = 0;
     bool given_up = false;                   // and may return
     Instant calm_since;
     Duration calm_for;  // before it returns
   };
+  bool IsAwaited(size_t place, const WatchedDevice* device) const;
+  void OnIdentified(size_t place, const WatchedDevice* device,
+                    const absl::StatusOr<chunkstore::StoreIdentity>& identity);
   void End(size_t place, const WatchedDevice* device, Store store);
   void OnGivenUp(size_t place, const absl::Status& why);
   void Look();

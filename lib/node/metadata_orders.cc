@@ -103,6 +103,7 @@ void MetadataSession::KeepDisks(const DisksSection& disks) {
 }
 
 void MetadataSession::LoadFrom(DiskHost& disk) {
+  if (directory_.section_versions().contains(kDisksSection)) return;
   const std::optional<std::string> note = disk.store().Note(kDisksKey);
   DisksSection section;
   if (note && section.ParseFromString(*note)) peers_.OnDisks(section);

@@ -3,12 +3,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/limits.h"
 #include "lib/control/convert.h"
 #include "lib/model/cluster_level.h"
 #include "lib/node/chain_table.h"
 #include "lib/node/disk_host.h"
+#include "lib/node/drives.h"
 #include "lib/node/lines.h"
 #include "lib/node/peers.h"
 #include "lib/node/space.h"
@@ -16,7 +18,6 @@
 namespace storpool::node {
 namespace {
 
-constexpr char kDisksSection[] = "disks";
 // Bases travel with every so many beats (design 6.6).
 constexpr uint64_t kBeatsPerBases = 10;
 constexpr uint32_t kHeartbeatMsMin = 20;
@@ -29,12 +30,24 @@ std::string Text(std::span<const uint8_t> bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
+// A path may be any bytes, and metadata could not read a registration with a text that is no UTF-8.
+DiskDevice DeviceOf(const NodeDisk& disk) {
+  DiskDevice device;
+  device.set_path(disk.name);
+  if (!DiskDevice().ParseFromString(device.SerializeAsString())) {
+    device.set_path(absl::CHexEscape(disk.name));
+  }
+  device.set_model(disk.model);
+  device.set_serial(disk.serial);
+  return device;
+}
+
 }  // namespace
 
 MetadataSession::MetadataSession(Services& services, NodeIdentity identity, env::Entropy& entropy,
                                  control::MetadataLink& link, directory::Directory& directory,
                                  Reports& reports, ChainTable& chains, Lines& lines, Space& space,
-                                 Peers& peers)
+                                 Peers& peers, const Drives& drives)
     : services_(services),
       identity_(std::move(identity)),
       entropy_(entropy),
@@ -45,6 +58,7 @@ MetadataSession::MetadataSession(Services& services, NodeIdentity identity, env:
       lines_(lines),
       space_(space),
       peers_(peers),
+      drives_(drives),
       beat_every_(Duration::Millis(kHeartbeatMs)),
       beat_(services.reactor, [this] { Beat(); }),
       register_again_(services.reactor, [this] { Register(); }) {}
@@ -91,13 +105,14 @@ void MetadataSession::FillDisk(DiskHost& disk, storpool::DiskHere& message) cons
   message.set_store(disk.own().store.value());
   message.set_incarnation(disk.own().incarnation.value());
   message.set_size_bytes(disk.store().usage().usable_bytes);
-  message.set_device_class(disk.device_class());
+  message.set_device_class(disk.given().device_class);
+  *message.mutable_device() = DeviceOf(disk.given());
   message.set_damaged(disk.store().damaged());
   message.set_highest_lineage(lines_.highest_lineage());
   message.set_highest_volume(lines_.highest_volume());
   for (const auto& [chain, host] : disk.chains()) {
     const chain::ReplicaStatus status = host->replica().status();
-    ChainHere& here = *message.add_chains();
+    storpool::ChainHere& here = *message.add_chains();
     here.set_chain(chain.raw());
     here.set_epoch(status.epoch.value());
     here.set_committed(status.committed.raw());
@@ -171,7 +186,8 @@ void MetadataSession::OnRegistered(const Registered& registered) {
   if (registered.heartbeat_ms() > 0) {
     beat_every_ = Duration::Millis(std::max(registered.heartbeat_ms(), kHeartbeatMsMin));
   }
-  if (registered.restoring()) lines_.SayHere();
+  owes_lines_ = registered.restoring();
+  SayLinesIfDue();
   ToMetadata message;
   Subscribe& subscribe = *message.mutable_subscribe();
   const auto add = [&](const std::string& section) {
@@ -188,7 +204,13 @@ void MetadataSession::OnRegistered(const Registered& registered) {
   Beat();
 }
 
+// With that metadata takes this node for heard (R22): a disk that is not open yet may know more.
+void MetadataSession::SayLinesIfDue() {
+  if (!drives_.opening() && std::exchange(owes_lines_, false)) lines_.SayHere();
+}
+
 void MetadataSession::Beat() {
+  SayLinesIfDue();
   ToMetadata message;
   Heartbeat& beat = *message.mutable_heartbeat();
   beat.set_number(++beats_);
@@ -209,6 +231,14 @@ void MetadataSession::Beat() {
     const WatchedDevice::Paces paces = disk->drive().TakePaces();
     room.set_read_us(MicrosOf(paces.read));
     room.set_write_us(MicrosOf(paces.write));
+    // Room comes in whole segments.
+    const uint64_t grown_bytes = disk->given().grown_bytes();
+    if (grown_bytes >= kSegmentBytes) room.set_grown_bytes(grown_bytes);
+  }
+  for (const Drives::Progress& progress : drives_.progress()) {
+    DiskOpening& opening = *beat.add_opening();
+    opening.set_disk(progress.disk.value());
+    opening.set_percent(progress.percent);
   }
   reports_.Send(message);
   if (beats_ % kBeatsPerBases == 0) SendBases();

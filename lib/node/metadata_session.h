@@ -21,6 +21,7 @@ namespace storpool::node {
 
 class ChainTable;
 class DiskHost;
+class Drives;
 class Lines;
 class Peers;
 class Space;
@@ -40,11 +41,12 @@ class MetadataSession : private control::MetadataLink::Handler {
  public:
   MetadataSession(Services& services, NodeIdentity identity, env::Entropy& entropy,
                   control::MetadataLink& link, directory::Directory& directory, Reports& reports,
-                  ChainTable& chains, Lines& lines, Space& space, Peers& peers);
+                  ChainTable& chains, Lines& lines, Space& space, Peers& peers,
+                  const Drives& drives);
 
   void SetProcess(Incarnation process) { identity_.process = process; }
   void SetAddress(std::string address) { identity_.address = std::move(address); }
-  // The map as the disk kept it.
+  // The map as the disk kept it, unless metadata has sent one.
   void LoadFrom(DiskHost& disk);
   void Start() { link_.Start(this); }
   // Says who we are: when the link comes up, and when a disk has come back.
@@ -52,6 +54,8 @@ class MetadataSession : private control::MetadataLink::Handler {
   void Stop();
 
  private:
+  static constexpr char kDisksSection[] = "disks";
+
   void OnLinkUp() override;
   void OnLinkMessage(const FromMetadata& message) override;
   void OnLinkDown(const absl::Status& reason) override;
@@ -68,6 +72,7 @@ class MetadataSession : private control::MetadataLink::Handler {
   void DropLineages(const DropOrder& order);
   void OnHorizons(const Horizons& horizons);
   void OnSlowDisk(const SlowDisk& order);
+  void SayLinesIfDue();
   void Beat();
   void SendBases();
   void SendResyncs();
@@ -84,9 +89,11 @@ class MetadataSession : private control::MetadataLink::Handler {
   Lines& lines_;
   Space& space_;
   Peers& peers_;
+  const Drives& drives_;
   uint64_t term_ = 0;
   uint64_t beats_ = 0;
   bool stopped_ = false;
+  bool owes_lines_ = false;  // to a metadata that was restored
   Duration beat_every_;
   env::Timer beat_;
   env::Timer register_again_;

@@ -27,6 +27,9 @@ namespace {
 // How long Stop waits for writes that are under way, and how often it looks.
 constexpr Duration kStopPatience = Duration::Millis(1000);
 constexpr Duration kStopLook = Duration::Millis(5);
+// Disks that open within this time begin to serve together. Each later one costs a registration,
+// and new connections with all other nodes.
+constexpr Duration kOpenTogether = Duration::Millis(1000);
 // How soon metadata is told of disks that did not open, once it can be told.
 constexpr Duration kTellAgain = Duration::Millis(200);
 
@@ -66,12 +69,18 @@ class Node::Impl : private ChainEvents {
   void OnCalm(size_t place);
   void OnReturned(size_t place, Drives::Store store);
   void OnAllOpened();
+  void OnOpeningLasts();
+  void OnOpenedLate(size_t place, const absl::Status& status);
+  void Announce(DiskHost& disk);
+  void GoOnWithout(const absl::Status& why);
+  void TellSoon(const std::string& alarm);
   void TellAlarms();
   absl::Status AddDisk(size_t place, std::unique_ptr<chunkstore::ChunkStore> store);
   absl::Status Listen();
   void Finish(const absl::Status& status);
   uint64_t ScanBytesOut() const;
   void LookWhetherDone();
+  void StopServing();
   void CloseAll();
   void OnClosed(size_t place, const absl::Status& status);
 
@@ -101,10 +110,14 @@ class Node::Impl : private ChainEvents {
   Drives drives_;
   std::vector<std::unique_ptr<DiskHost>> disks_;  // as options_.disks; nullptr: it is not open
   std::unique_ptr<env::Listener> listener_;
-  size_t opening_ = 0;                       // disks that the start waits for
+  size_t opening_ = 0;                       // disks whose first opening has not ended
   std::set<size_t> closing_;                 // places that the stop waits for
   std::map<size_t, absl::Status> unopened_;  // why disks are not here, by place
   absl::Status add_status_;                  // why the start fails, though they opened
+  bool starting_ = false;                    // Start has not been answered
+  bool stopping_ = false;
+  bool serving_ = false;
+  env::Timer opening_timer_;
   std::vector<std::string> alarms_;     // that metadata has not been told
   env::Timer tell_timer_;
   absl::AnyInvocable<void(absl::Status)> done_;
@@ -141,13 +154,14 @@ Node::Impl::Impl(NodeOptions options, env::Reactor& reactor, env::Network& netwo
       clients_(services_, client_links_, chains_, lines_, leases_),
       doorstep_(services_, local_, clients_, peers_),
       metadata_(services_, MakeIdentity(), entropy, metadata, directory_, reports_, chains_, lines_,
-                space_, peers_),
+                space_, peers_, drives_),
       chain_context_{chains_, client_links_, reports_, leases_, *this},
       drives_(options_, services_,
               {.on_given_up = [this](size_t place,
                                      const absl::Status& why) { return OnGivenUp(place, why); },
                .on_calm = [this](size_t place) { OnCalm(place); }}),
       disks_(options_.disks.size()),
+      opening_timer_(reactor, [this] { OnOpeningLasts(); }),
       tell_timer_(reactor, [this] { TellAlarms(); }),
       stop_timer_(reactor, [this] { LookWhetherDone(); }) {
   local_.self.cluster = options_.cluster;
@@ -172,7 +186,9 @@ void Node::Impl::Start(absl::AnyInvocable<void(absl::Status)> done) {
   done_ = std::move(done);
   services_.started = reactor_.Now();
   opening_ = options_.disks.size();
+  starting_ = true;
   if (opening_ == 0) return OnAllOpened();
+  opening_timer_.StartIn(kOpenTogether);
   for (size_t place = 0; place < options_.disks.size(); ++place) {
     if (options_.disks[place].device == nullptr) {
       OnOpened(place, options_.disks[place].missing);
@@ -184,12 +200,42 @@ void Node::Impl::Start(absl::AnyInvocable<void(absl::Status)> done) {
 
 void Node::Impl::OnOpened(size_t place, Drives::Store store) {
   const std::string name = absl::StrCat("disk ", options_.disks[place].name);
-  if (store.ok()) {
-    add_status_.Update(Named(AddDisk(place, *std::move(store)), name));
+  const bool opened = store.ok();
+  const absl::Status status =
+      Named(opened ? AddDisk(place, *std::move(store)) : store.status(), name);
+  --opening_;
+  if (stopping_) return;
+  if (!opened) unopened_[place] = status;
+  if (serving_) return OnOpenedLate(place, status);
+  if (opened) add_status_.Update(status);
+  if (opening_ == 0) OnAllOpened();
+}
+
+// A start that is going to fail waits for all disks, so that nothing is under way then. Of two
+// copies of a disk the faster one must not serve: it may be the stale one.
+void Node::Impl::OnOpeningLasts() {
+  if (!add_status_.ok() || drives_.has_twins()) return;
+  add_status_ = Listen();
+  if (add_status_.ok() && !chains_.disks().empty()) Finish(absl::OkStatus());
+}
+
+void Node::Impl::OnOpenedLate(size_t place, const absl::Status& status) {
+  if (status.ok()) {
+    DiskHost& disk = *disks_[place];
+    services_.Log(env::LogLevel::kInfo, absl::StrCat("disk ", disk.name(), " is open: it serves"));
+    if (!disk.damage().empty()) TellSoon(disk.damage());
+    metadata_.LoadFrom(disk);
+    Announce(disk);
+  } else if (starting_ && opening_ == 0) {
+    listener_.reset();
+    doorstep_.Stop();
+    tell_timer_.Stop();
+    drives_.Stop();
+    StopServing();
+    Finish(unopened_.begin()->second);
   } else {
-    unopened_[place] = Named(store.status(), name);
+    GoOnWithout(status);
   }
-  if (--opening_ == 0) OnAllOpened();
 }
 
 bool Node::Impl::OnGivenUp(size_t place, const absl::Status& why) {
@@ -218,9 +264,13 @@ void Node::Impl::OnReturned(size_t place, Drives::Store store) {
         env::LogLevel::kError,
         absl::StrCat(std::string(Named(status, name).message()), "; it stays out, replace it"));
   }
-  DiskHost& disk = *disks_[place];
   services_.Log(env::LogLevel::kInfo, absl::StrCat(name, " answers again: it returns"));
-  reports_.Returned(disk.id());
+  reports_.Returned(disks_[place]->id());
+  if (serving_) Announce(*disks_[place]);
+}
+
+// It joins a node that serves already.
+void Node::Impl::Announce(DiskHost& disk) {
   lines_.KeepOn(disk);
   for (const auto& [chain, host] : disk.chains()) chains_.Introduce(*host);
   for (ChainHost* host : chains_.all()) {
@@ -232,23 +282,26 @@ void Node::Impl::OnReturned(size_t place, Drives::Store store) {
   // Others know its new life by our hello, metadata by our registration.
   peers_.ConnectAnew();
   metadata_.Register();
+  if (starting_) Finish(absl::OkStatus());
 }
 
 // A disk that is broken does not keep the others from their chains: its own have other mirrors.
 void Node::Impl::OnAllOpened() {
+  opening_timer_.Stop();
   if (!add_status_.ok()) return Finish(add_status_);
   if (chains_.disks().empty() && !unopened_.empty()) return Finish(unopened_.begin()->second);
-  for (const auto& [place, why] : unopened_) {
-    services_.Log(env::LogLevel::kError,
-                  absl::StrCat(std::string(why.message()), "; the node goes on without it"));
-    alarms_.push_back(
-        absl::StrCat("node ", options_.id.value(), " is without ", std::string(why.message())));
-  }
-  for (const DiskHost* disk : chains_.disks()) {
-    if (!disk->damage().empty()) alarms_.push_back(disk->damage());
-  }
-  if (!alarms_.empty()) tell_timer_.StartIn(kTellAgain);
   Finish(Listen());
+}
+
+void Node::Impl::GoOnWithout(const absl::Status& why) {
+  services_.Log(env::LogLevel::kError,
+                absl::StrCat(std::string(why.message()), "; the node goes on without it"));
+  TellSoon(absl::StrCat("node ", options_.id.value(), " is without ", std::string(why.message())));
+}
+
+void Node::Impl::TellSoon(const std::string& alarm) {
+  alarms_.push_back(alarm);
+  if (!tell_timer_.active()) tell_timer_.StartIn(kTellAgain);
 }
 
 void Node::Impl::TellAlarms() {
@@ -263,10 +316,9 @@ absl::Status Node::Impl::AddDisk(size_t place, std::unique_ptr<chunkstore::Chunk
     return absl::InvalidArgumentError(absl::StrCat("it is disk ", id.value(), ", and so is ",
                                                    other->name(), ": one of them is a copy"));
   }
-  const NodeDisk& disk = options_.disks[place];
   disks_[place] =
       std::make_unique<DiskHost>(services_, chain_context_, directory_, scans_, std::move(store),
-                                 drives_.device(place), disk.name, disk.device_class);
+                                 drives_.device(place), options_.disks[place]);
   DiskHost& host = *disks_[place];
   chains_.Add(host);
   local_.self.disks.push_back(host.here());
@@ -286,11 +338,18 @@ absl::Status Node::Impl::Listen() {
       [this](std::unique_ptr<env::Stream> stream) { return doorstep_.Accept(std::move(stream)); });
   if (!listener.ok()) return listener.status();
   listener_ = *std::move(listener);
+  serving_ = true;
+  for (const auto& [place, why] : unopened_) GoOnWithout(why);
+  for (const DiskHost* disk : chains_.disks()) {
+    if (!disk->damage().empty()) TellSoon(disk->damage());
+  }
   metadata_.SetAddress(options_.advertised_address.empty() ? listener_->address()
                                                            : options_.advertised_address);
-  services_.Log(env::LogLevel::kInfo,
-                absl::StrCat("node ", options_.id.value(), " listens at ", listener_->address(),
-                             " with ", chains_.disks().size(), " disks"));
+  services_.Log(
+      env::LogLevel::kInfo,
+      absl::StrCat("node ", options_.id.value(), " listens at ", listener_->address(), " with ",
+                   chains_.disks().size(), " disks",
+                   opening_ == 0 ? "" : absl::StrCat("; it is opening ", opening_, " more")));
   for (ChainHost* host : chains_.all()) chains_.Introduce(*host);
   // Only now: the last map leads to connections, and our hello must name every disk.
   for (DiskHost* disk : chains_.disks()) metadata_.LoadFrom(*disk);
@@ -299,6 +358,7 @@ absl::Status Node::Impl::Listen() {
 }
 
 void Node::Impl::Finish(const absl::Status& status) {
+  starting_ = false;
   // In a turn of its own: never from within Start.
   reactor_.Post([this, status, alive = std::weak_ptr<bool>(alive_)] {
     if (alive.expired()) return;
@@ -315,6 +375,9 @@ uint64_t Node::Impl::ScanBytesOut() const {
 
 void Node::Impl::Stop(absl::AnyInvocable<void(absl::Status)> done) {
   done_ = std::move(done);
+  starting_ = false;
+  stopping_ = true;
+  opening_timer_.Stop();
   listener_.reset();
   doorstep_.Stop();
   clients_.StopReading();
@@ -330,16 +393,21 @@ void Node::Impl::LookWhetherDone() {
     const chain::ReplicaStatus status = host->replica().status();
     busy |= status.opened && (status.pending > 0 || status.waiting > 0);
   }
-  if (drives_.opening() || (busy && reactor_.Now() < stop_until_)) {
-    return stop_timer_.StartIn(kStopLook);
-  }
+  if (busy && reactor_.Now() < stop_until_) return stop_timer_.StartIn(kStopLook);
+  // Before a disk that is being opened is waited for: the chains of the others go on elsewhere.
+  if (serving_) StopServing();
+  if (drives_.opening()) return stop_timer_.StartIn(kStopLook);
+  CloseAll();
+}
+
+void Node::Impl::StopServing() {
+  serving_ = false;
   clients_.Stop();
   peers_.Stop();
   metadata_.Stop();
   lines_.Stop();
   scans_.Stop();
   space_.Stop();
-  CloseAll();
 }
 
 void Node::Impl::CloseAll() {

@@ -1,9 +1,9 @@
 // One reactor of a storage node: opens its disks, listens for clients and other nodes, follows
 // metadata, and runs the effects of its chains' replicas against stores and network (design 6).
 //
-// Invariants: nothing is served before every disk has been recovered or given up; whatever connects
-// has proved that it knows the cluster's secret; everything runs on the one reactor. Destroying a
-// Node without Stop is its crash. Reactor thread only.
+// Invariants: a disk serves when it has been recovered, and waits for no other longer than a
+// second; whatever connects has proved that it knows the cluster's secret; everything runs on the
+// one reactor. Destroying a Node without Stop is its crash. Reactor thread only.
 #pragma once
 
 #include <array>
@@ -38,6 +38,10 @@ struct NodeDisk {
   std::string name;          // for people: "/dev/sdb"
   std::string device_class;  // "nvme", "ssd", "hdd", "file"
   absl::Status missing = {};
+  std::string model = {};  // for people, in UTF-8; empty: it is not known
+  std::string serial = {};
+  // By how much the device is larger now than its info() says; asked with each heartbeat.
+  std::function<uint64_t()> grown_bytes = [] { return uint64_t{0}; };
 };
 
 struct NodeOptions {
@@ -58,6 +62,7 @@ struct NodeOptions {
   // Metadata does not take this node in, and trying again will not help: another cluster, a wrong
   // secret, an id that another node has. Whatever metadata refuses otherwise is tried again.
   std::function<void(std::string_view reason)> on_refused;
+  uint64_t disk_budget_bytes = chunkstore::kBudgetBytesDefault;  // of each store
 };
 
 // For tests, status and tools. `replica` is valid until the node's next turn.
@@ -77,9 +82,10 @@ class Node {
   Node& operator=(const Node&) = delete;
   ~Node();
 
-  // Opens the disks side by side, listens, then talks to metadata. A disk that does not open is
-  // left out, logged and told to metadata, unless none opens. An error names the disk or address
-  // and the way out; then the node does nothing.
+  // Opens the disks side by side, listens, then talks to metadata. Disks that take long join when
+  // they are open, and metadata is told how far they are; `done` comes when the first one serves. A
+  // disk that does not open is left out, logged and told to metadata, unless none opens. An error
+  // names the disk or address and the way out; then the node does nothing.
   void Start(absl::AnyInvocable<void(absl::Status)> done);
   // Takes nothing new, finishes what is under way as far as it can be soon, closes the stores.
   void Stop(absl::AnyInvocable<void(absl::Status)> done);

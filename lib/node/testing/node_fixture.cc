@@ -93,11 +93,12 @@ absl::Status TestNode::Start() {
     second_device = std::make_unique<env::MemoryDevice>(*reactor, second.get());
     options.disks.push_back({second_device.get(), absl::StrCat("second-", id), "file"});
   }
+  if (change_options) change_options(options);
   node = std::make_unique<Node>(options, *reactor, *network, *entropy, log, *link);
-  std::optional<absl::Status> result;
-  node->Start([&](absl::Status s) { result = s; });
-  cluster.RunUntil(Duration::Seconds(10), [&] { return result.has_value(); });
-  return result.value_or(absl::DeadlineExceededError("did not start"));
+  started.reset();
+  node->Start([this](absl::Status s) { started = s; });
+  cluster.RunUntil(Duration::Seconds(10), [this] { return started.has_value(); });
+  return started.value_or(absl::DeadlineExceededError("did not start"));
 }
 
 absl::Status TestNode::Stop() {
@@ -324,6 +325,7 @@ void TestCluster::OnMessage(TestLink& link, const ToMetadata& message) {
     answer.mutable_registered()->set_term(1);
     answer.mutable_registered()->set_heartbeat_ms(300);
     answer.mutable_registered()->set_cluster_name("d.n");
+    answer.mutable_registered()->set_restoring(restoring);
     link.Deliver(answer);
     for (const auto& [other, id] : links_) SendDisks(*other);
   } else if (message.has_open_ready() && message.open_ready().epoch() == named_.epoch.value()) {

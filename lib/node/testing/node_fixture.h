@@ -86,10 +86,12 @@ struct TestNode {
   std::string secret = kSecret;
   std::array<uint8_t, 16> cluster_uuid = {1, 2, 3};
   uint16_t port = 0;
+  std::function<void(NodeOptions&)> change_options;  // before each start
   env::MemoryDisk disk;
   std::unique_ptr<env::MemoryDisk> second;
   LinesLog log;
   uint64_t lives = 0;
+  std::optional<absl::Status> started;  // also if that came when Start had given up
 
   std::unique_ptr<env::ManualReactor> reactor;
   std::unique_ptr<env::MemoryDevice> device, second_device;
@@ -181,6 +183,7 @@ class TestCluster {
   env::VirtualClock clock;
   env::MemoryNetwork network;
   std::vector<ToMetadata> received;
+  bool restoring = false;  // as metadata tells those who register
   std::optional<storpool::Promotable> promotable;
 
  private:
