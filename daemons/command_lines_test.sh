@@ -52,6 +52,9 @@ secret 0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
 END
 chmod 600 "$folder/cluster"
 expect 1 '"/dev/b" is no flag' "$node" --id=1 --cluster="$folder/cluster" --disks=/dev/a, /dev/b
+expect 1 "must be at least 64 MiB" \
+  env STORPOOL_NODE_DISK_MEMORY=32M "$node" --id=1 --cluster="$folder/cluster"
+expect 1 "disk_memory: " "$node" --id=1 --cluster="$folder/cluster" --disk_memory=much
 expect 1 "a node cannot listen at 0.0.0.0:7481" \
   "$node" --id=1 --cluster="$folder/cluster" --listen=0.0.0.0:7481
 exit $failed

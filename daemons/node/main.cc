@@ -4,6 +4,7 @@
 #include "absl/flags/flag.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/base/size.h"
 #include "lib/embed/encryption.h"
 #include "lib/embed/node_server.h"
 #include "lib/embed/program.h"
@@ -24,6 +25,9 @@ ABSL_FLAG(
     std::string, disks, "",
     "files or block devices made by 'storpoolctl disk init', PATH[,PATH...]; of a large drive "
     "also ranges of bytes, PATH@OFFSET+SIZE");
+ABSL_FLAG(std::string, disk_memory, "256M",
+          "memory for the index of each disk, such as 512M or 2G, at least 64M; a disk takes 24 "
+          "MiB more for each TiB of its size");
 ABSL_FLAG(bool, never_paused, false,
           "this machine is virtual, and is never paused: no live migration, no snapshot of its "
           "memory. Small reads get faster, since the other mirrors need not confirm them; if it is "
@@ -59,6 +63,12 @@ absl::StatusOr<storpool::embed::NodeServerOptions> Options() {
   }
   options.listen = absl::GetFlag(FLAGS_listen);
   options.disks = storpool::embed::SplitPaths(absl::GetFlag(FLAGS_disks));
+  const auto disk_memory = storpool::ParseSize(absl::GetFlag(FLAGS_disk_memory));
+  if (!disk_memory.ok()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("--disk_memory: ", disk_memory.status().message()));
+  }
+  options.disk_memory_bytes = *disk_memory;
   options.never_paused = absl::GetFlag(FLAGS_never_paused);
   options.encryption = absl::GetFlag(FLAGS_encryption);
   options.authority = absl::GetFlag(FLAGS_authority);

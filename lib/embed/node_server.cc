@@ -6,6 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/base/size.h"
+#include "lib/chunkstore/chunk_store.h"
 #include "lib/embed/encryption.h"
 #include "lib/embed/program.h"
 #include "lib/embed/reactor_thread.h"
@@ -20,9 +22,22 @@
 namespace storpool::embed {
 namespace {
 
-std::string ClassOf(const env::Device& device, const std::string& path) {
-  if (!path.starts_with("/dev/")) return "file";
-  return device.info().rotational ? "hdd" : path.find("nvme") != path.npos ? "nvme" : "ssd";
+// `device` outlives what uses the result.
+node::NodeDisk DiskOn(env::PosixDevice& device, const std::string& path) {
+  const env::DriveFacts facts = device.facts();
+  return {.device = &device,
+          .name = path,
+          .device_class = facts.device_class,
+          .model = facts.model,
+          .serial = facts.serial,
+          .grown_bytes = [&device] { return device.GrownBytes(); }};
+}
+
+absl::Status CheckDiskMemory(uint64_t size_bytes) {
+  if (size_bytes >= chunkstore::kBudgetBytesMin) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat(FormatSize(size_bytes), " of memory are too little for a disk: --disk_memory ",
+                   "must be at least ", FormatSize(chunkstore::kBudgetBytesMin)));
 }
 
 }  // namespace
@@ -95,6 +110,7 @@ class NodeServer::Impl {
         .disks = {},
         .clock_may_stand_still = !options_.never_paused && env::PosixClock::MayStandStill(),
         .on_refused = options_.on_refused,
+        .disk_budget_bytes = options_.disk_memory_bytes,
     };
     if (options.clock_may_stand_still) {
       options_.log->Log(env::LogLevel::kInfo, "node",
@@ -104,7 +120,7 @@ class NodeServer::Impl {
     for (const std::string& path : options_.disks) {
       auto device = env::PosixDevice::Open(reactor, path);
       if (device.ok()) {
-        options.disks.push_back({device->get(), path, ClassOf(**device, path)});
+        options.disks.push_back(DiskOn(**device, path));
         devices_.push_back(*std::move(device));
       } else {
         options.disks.push_back({.name = path, .device_class = "", .missing = device.status()});
@@ -164,6 +180,7 @@ static absl::Status CheckEachIsNamedOnce(const std::vector<std::string>& disks) 
 absl::StatusOr<std::unique_ptr<NodeServer>> NodeServer::Start(const NodeServerOptions& options) {
   SP_RETURN_IF_ERROR(CheckListen(options.listen));
   SP_RETURN_IF_ERROR(CheckEachIsNamedOnce(options.disks));
+  SP_RETURN_IF_ERROR(CheckDiskMemory(options.disk_memory_bytes));
   auto impl = std::make_unique<Impl>(options);
   SP_RETURN_IF_ERROR(impl->Start());
   return std::unique_ptr<NodeServer>(new NodeServer(std::move(impl)));

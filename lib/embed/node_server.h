@@ -1,6 +1,7 @@
 // A storage node on a thread of its own: what storpool_node is, and what an appliance links.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -34,6 +35,8 @@ struct NodeServerOptions {
   std::string encryption = "auto";
   // A file in PEM form: who has signed metadata's own certificate. Empty: the cluster's authority.
   std::string authority = "";
+  // Memory for the index of each disk, beside 24 MiB for each TiB of it; at least 64 MiB.
+  uint64_t disk_memory_bytes = uint64_t{256} << 20;
 };
 
 // kInvalidArgument: nobody could be told this address, since it is that of no one machine
@@ -42,9 +45,10 @@ absl::Status CheckListen(std::string_view address);
 
 class NodeServer {
  public:
-  // Opens and recovers all disks. One that is missing or does not open is left out, logged and told
-  // to metadata, unless none opens. Errors name the disk or address and the way out. Metadata is
-  // looked for until it is there.
+  // Opens and recovers the disks, and returns when the first one serves; those that take longer
+  // than a second join when they are open. One that is missing or does not open is left out, logged
+  // and told to metadata, unless none opens. Errors name the disk or address and the way out.
+  // Metadata is looked for until it is there.
   static absl::StatusOr<std::unique_ptr<NodeServer>> Start(const NodeServerOptions& options);
   NodeServer(const NodeServer&) = delete;
   NodeServer& operator=(const NodeServer&) = delete;

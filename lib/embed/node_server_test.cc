@@ -5,6 +5,7 @@
 
 #include <mutex>
 
+#include "lib/chunkstore/chunk_store.h"
 #include "lib/embed/disk_init.h"
 #include "lib/env/posix/posix_clock.h"
 #include "lib/env/posix/posix_entropy.h"
@@ -32,6 +33,15 @@ TEST(NodeServer, DoesNotStartWhereNobodyFindsIt) {
   NodeServerOptions options;
   options.listen = "0.0.0.0:0";
   EXPECT_EQ(NodeServer::Start(options).status().code(), absl::StatusCode::kInvalidArgument);
+}
+
+TEST(NodeServer, RefusesLessMemoryThanAStoreNeeds) {
+  NodeServerOptions options;
+  EXPECT_EQ(options.disk_memory_bytes, chunkstore::kBudgetBytesDefault);
+  options.disk_memory_bytes = chunkstore::kBudgetBytesMin - (1 << 20);
+  EXPECT_EQ(NodeServer::Start(options).status(),
+            absl::InvalidArgumentError("63 MiB of memory are too little for a disk: --disk_memory "
+                                       "must be at least 64 MiB"));
 }
 
 class KeptLog : public env::LogSink {
