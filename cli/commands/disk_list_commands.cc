@@ -31,10 +31,11 @@ bool Syncing(const DiskInfo& info) {
   return info.disk().state() == Disk::UP && info.chains_syncing() > 0;
 }
 
-// "up", "syncing", "down", "ejected"; then "softEject" if its data is to go elsewhere.
+// "up", "syncing", "opening", "down", "ejected"; then "softEject" if its data is to go elsewhere.
 std::string StateOf(const DiskInfo& info) {
   std::string text =
       Syncing(info) ? "syncing" : absl::AsciiStrToLower(Disk::State_Name(info.disk().state()));
+  if (info.has_opened_percent()) text = "opening";
   switch (info.disk().soft_eject()) {
     case Disk::SOFT_EJECT_ON:
       return text + " softEject";
@@ -53,6 +54,23 @@ std::string ReasonOf(const DiskInfo& info) {
   return info.disk().state() == Disk::UP ? "" : info.disk().state_reason();
 }
 
+// Empty: it has none.
+std::string NewRoomOf(const DiskInfo& info) {
+  if (info.grown_bytes() == 0) return "";
+  return absl::StrCat(FormatSize(info.grown_bytes()), "; restart node ", info.disk().node(),
+                      " to use it ('systemctl restart storpool_node')");
+}
+
+// What does not fit a table: lines below it.
+std::string NotesOn(const DiskInfo& info) {
+  const std::string disk = absl::StrCat("disk ", info.disk().id());
+  const std::string reason = ReasonOf(info), new_room = NewRoomOf(info);
+  if (info.has_opened_percent()) return absl::StrCat(disk, " is ", reason, "\n");
+  return absl::StrCat(
+      reason.empty() ? "" : absl::StrCat(disk, " is ", StateOf(info), ": ", reason, "\n"),
+      new_room.empty() ? "" : absl::StrCat(disk, " has new room: ", new_room, "\n"));
+}
+
 absl::StatusOr<DiskListAnswer> AllDisks(Session& session) {
   return session.admin.Call(DiskListRequest());
 }
@@ -68,9 +86,7 @@ absl::StatusOr<Output> ListAs(Session& session, std::vector<Table::Column> colum
   for (const DiskInfo& info : disks->disks()) {
     data[absl::StrCat(info.disk().id())] = json::JsonOf(info);
     table.AddRow(row(info));
-    const std::string reason = ReasonOf(info);
-    if (reason.empty()) continue;
-    absl::StrAppend(&reasons, "disk ", info.disk().id(), " is ", StateOf(info), ": ", reason, "\n");
+    reasons += NotesOn(info);
   }
   return Output{.data = data, .generation = disks->generation(), .table = table, .text = reasons};
 }
@@ -107,12 +123,17 @@ absl::StatusOr<Output> ListInfo(Session& session, const Arguments&) {
                  {"class"},
                  {"groups", Align::kLeft, true},
                  {"description", Align::kLeft, true},
-                 {"status", Align::kLeft, true}},
+                 {"status", Align::kLeft, true},
+                 {"path", Align::kLeft, false, Table::Shown::kAlways, 1},
+                 {"model", Align::kLeft, true, Table::Shown::kAlways, 3},
+                 {"serial", Align::kLeft, false, Table::Shown::kAlways, 2}},
                 [](const DiskInfo& info) -> std::vector<Cell> {
                   const Disk& disk = info.disk();
                   return {absl::StrCat(disk.id()), absl::StrCat(disk.node()),
                           disk.device_class(),     absl::StrJoin(info.placement_groups(), " "),
-                          disk.description(),      StateOf(info)};
+                          disk.description(),      StateOf(info),
+                          info.device().path(),    info.device().model(),
+                          info.device().serial()};
                 });
 }
 
@@ -162,6 +183,10 @@ absl::StatusOr<Output> ShowDisk(Session& session, const Arguments& arguments) {
                     {"est.free", SizeCell(it->free_bytes())},
                     {"entries", absl::StrCat(it->entries())},
                     {"chains", absl::StrCat(it->chains())},
+                    {"path", it->device().path()},
+                    {"model", it->device().model()},
+                    {"serial", it->device().serial()},
+                    {"new room", NewRoomOf(*it)},
                 })};
 }
 
@@ -182,7 +207,7 @@ std::vector<Command> DiskListCommands() {
        .summary = "List the disks: size, use, chains, and why one is not up",
        .run = ListDisks},
       {.pattern = "disk list info",
-       .summary = "List the disks: class, groups, description",
+       .summary = "List the disks: class, groups, path, serial",
        .run = ListInfo},
       {.pattern = "disk list performance",
        .summary = "List the disks: what clients read and wrote since their nodes started",

@@ -23,6 +23,9 @@ void AddDisk(uint32_t id, Disk::State state, DiskListAnswer& answer) {
   disk.set_size_bytes(1024 * kGiB);
   disk.set_device_class("nvme");
   disk.set_state(state);
+  info.mutable_device()->set_path("/dev/nvme0n1");
+  info.mutable_device()->set_model("Fast Drive 1TB");
+  info.mutable_device()->set_serial("S4EW" + std::to_string(id));
   info.set_usable_bytes(900 * kGiB);
   info.set_stored_bytes(400 * kGiB + (kGiB >> 1));
   info.set_free_bytes(450 * kGiB);
@@ -148,6 +151,10 @@ DiskListAnswer Disks() {
   ejected.mutable_disk()->set_soft_eject(Disk::SOFT_EJECT_ON);
   ejected.mutable_disk()->set_description("left bay 3");
   ejected.set_down_since_seconds(kFakeNowSeconds - 3600);
+  answer.mutable_disks(0)->set_grown_bytes(512 * kGiB);
+  AddDisk(302, Disk::DOWN, answer);
+  answer.mutable_disks(3)->mutable_disk()->set_state_reason("opening, 40 %");
+  answer.mutable_disks(3)->set_opened_percent(40);
   return answer;
 }
 

@@ -61,6 +61,9 @@ void AddOwn(const DiskInfo& info, Json& json) {
   json["status"] = absl::AsciiStrToLower(Disk::State_Name(disk.state()));
   json["reason"] = disk.state_reason();
   if (info.down_since_seconds() != 0) json["downSince"] = info.down_since_seconds();
+  if (info.has_opened_percent()) json["openedPercent"] = info.opened_percent();
+  if (info.grown_bytes() != 0) json["grownSize"] = info.grown_bytes();
+  if (!info.device().path().empty()) json["path"] = info.device().path();  // also if it is down
   json["class"] = disk.device_class();
   json["size"] = disk.size_bytes();
   json["usableSize"] = info.usable_bytes();
@@ -85,8 +88,8 @@ Json JsonOf(const DiskInfo& info) {
                {"serverId", disk.node()},
                {"ssd", disk.device_class() == "ssd" || disk.device_class() == "nvme"},
                {"generationLeft", up ? Json(-1) : Json(info.left_generation())},
-               {"model", ""},
-               {"serial", ""},
+               {"model", info.device().model()},
+               {"serial", info.device().serial()},
                {"description", disk.description()},
                {"softEject", SoftEjectWord(disk.soft_eject())}};
   if (up) {
@@ -97,7 +100,7 @@ Json JsonOf(const DiskInfo& info) {
     json["noTrim"] = false;
     json["isWbc"] = false;
     json["journaled"] = false;
-    json["device"] = "";
+    json["device"] = info.device().path();
     AddRoom(info, json);
     json["wbc"] = nullptr;
     AddScrubbing(json);
