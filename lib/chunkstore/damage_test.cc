@@ -328,6 +328,20 @@ TEST_F(DamageTest, ADamagedIndexSaysWhatToDo) {
   EXPECT_NE(status.message().find("forget the disk"), std::string::npos) << status;
 }
 
+TEST_F(DamageTest, ADamagedPageIsNotTakenForNoEntry) {
+  Write(1);
+  life_->store().SetCommitted(kChain, V(1));
+  ASSERT_TRUE(life_->Close().ok());
+  // The only table stands before the contents.
+  const CheckpointRoot root = Super().root;
+  const StreamPosition contents = root.streams[static_cast<int>(StreamId::kIndex)];
+  disk_.FlipBit(SegmentOffset(Super(), contents.segment) + contents.offset_bytes - 1, 1);
+  Open();
+  const TestRead read(*life_, kKey, {{kLayer}}, {1, 1});
+  EXPECT_TRUE(absl::IsDataLoss(read.status())) << read.status();
+  EXPECT_NE(life_->failure().message().find("forget the disk"), std::string::npos);
+}
+
 TEST_F(DamageTest, WhatIsNotOursIsRefused) {
   life_ = nullptr;
   StoreLife life(&disk_, pool_);

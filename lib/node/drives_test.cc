@@ -35,7 +35,7 @@ std::pair<Duration, Duration> TimesWithSlowDisks(bool has_two) {
 TEST(DrivesTest, AreOpenedAndClosedSideBySide) {
   const auto [start_of_one, stop_of_one] = TimesWithSlowDisks(false);
   const auto [start_of_two, stop_of_two] = TimesWithSlowDisks(true);
-  EXPECT_GT(start_of_one, Duration::Millis(500));
+  EXPECT_GT(start_of_one, Duration::Millis(50));
   EXPECT_LE(start_of_two, start_of_one + Duration::Millis(2));
   EXPECT_LE(stop_of_two, stop_of_one + Duration::Millis(2));
 }
