@@ -7,6 +7,12 @@
 #include "lib/chunkstore/contents.h"
 
 namespace storpool::chunkstore {
+namespace {
+
+// Each costs an opening a seek.
+constexpr uint32_t kAnnouncedMaxRotational = 48;
+
+}  // namespace
 
 void LogAmount::Add(const BatchHeader& batch) {
   bytes += batch.descriptor_bytes + uint64_t{batch.payload_blocks} * kBlockBytes;
@@ -117,9 +123,9 @@ Task Checkpointer::WriteContents(CheckpointRoot* root) {
   for (int i = 0; i < kStreams; ++i) {
     root->streams[i] = core_.writer(static_cast<StreamId>(i)).position();
   }
-  const auto announced = static_cast<uint32_t>(
-      std::clamp<uint64_t>(2 * log_bytes_ / segments.segment_bytes(), kAnnouncedMin,
-                           core_.device.info().rotational ? kAnnouncedMin : kAnnouncedMax));
+  const auto announced = static_cast<uint32_t>(std::clamp<uint64_t>(
+      2 * log_bytes_ / segments.segment_bytes(), kAnnouncedMin,
+      core_.device.info().rotational ? kAnnouncedMaxRotational : kAnnouncedMax));
   Contents contents(core_, segments.BeginCheckpoint(announced), indexed_);
   core_.index.tree().Freeze();
   if (core_.index.tree().has_frozen()) SP_RETURN_CO(co_await tables_.WriteFrozen());

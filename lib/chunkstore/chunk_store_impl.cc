@@ -170,6 +170,7 @@ uint64_t ChunkStoreImpl::TakeSequences(uint32_t count) {
 void ChunkStoreImpl::OnSealed(Batch& batch) {
   if (batch.owner == &core_.log()) {
     core_.log_waits = false;
+    if (batch.payload_blocks > 0) core_.clients_write = true;
     ApplyBatch(batch);
   } else if (batch.owner->stream() != StreamId::kIndex) {
     survivors_.OnSealed(batch);
@@ -213,6 +214,7 @@ void ChunkStoreImpl::OnIdle() {
     idle_timer_.StartIn(kIdle);
     return;
   }
+  if (std::exchange(core_.clients_write, false) && cleaner_.busy()) core_.Wake();
   if (witnessed_ < core_.log().durable_number() || !core_.state.dirty().empty()) AppendWitness();
   cleaner_.Kick();
 }

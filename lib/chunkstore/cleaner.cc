@@ -61,6 +61,7 @@ Task Cleaner::MakeSpace() {
   const Room room = core_.room();
   chosen_.clear();
   tried_.clear();
+  survivors_.BeginRound();
   const uint64_t retired = core_.index.patches_retired();
   while (core_.ok() && !core_.stopping()) {
     // What is still on its way from a victim counts as moved.

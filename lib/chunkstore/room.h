@@ -41,6 +41,8 @@ struct Room {
   // while it runs clients must not come down to the kept ones, or they stand still until its end.
   uint32_t low_segments() const { return kept_segments() + 4 + segments / 24; }
   uint32_t enough_segments() const { return low_segments() + 4 + segments / 48; }
+  // Down to here the cleaner spares clients; below it they would soon stand still.
+  uint32_t hurry_segments() const { return kept_segments() + 2 + segments / 96; }
   uint64_t usable_bytes() const { return PercentForClients(94); }
   // What may be pending beyond that, of data that takes the place of data. Victims of the cleaner
   // must still have a part that is worth it.

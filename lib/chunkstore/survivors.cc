@@ -209,6 +209,19 @@ Task Survivors::MoveLive(StreamWriter& to, const Victim& v, const LiveBlocks& li
   co_return absl::OkStatus();
 }
 
+void Survivors::BeginRound() {
+  freed_bytes_ = 0;
+  log_bytes_before_ = core_.log().bytes_written();
+}
+
+// Beside clients it frees twice what they write, a little with each of their batches: at full speed
+// it would be done sooner, and they would feel it.
+bool Survivors::IsAhead() const {
+  return core_.ok() && core_.clients_write && !core_.closing && !core_.log_waits &&
+         freed_bytes_ > 2 * (core_.log().bytes_written() - log_bytes_before_) &&
+         core_.segments.free_count() > core_.room().hurry_segments();
+}
+
 // The victim may become empty meanwhile, and must not be used again while it is read.
 Task Survivors::MoveOut(uint32_t segment) {
   core_.segments.AddReader(core_.segments.LocationOf(segment));
@@ -246,11 +259,13 @@ Task Survivors::MoveAll(uint32_t segment) {
       hold.Release();
       left -= std::min<uint32_t>(left, static_cast<uint32_t>(live.blocks.size()));
       status = co_await MoveLive(to, v, live);
+      freed_bytes_ += end - v.at - live.blocks.size() * kBlockBytes;
       v.at = end;
     }
     SP_RETURN_CO(core_.FailIf(status));
     if (!landed_.pieces.empty()) SP_RETURN_CO(co_await TellIndex());
     co_await core_.Pace(1 + live.blocks.size());
+    while (IsAhead()) co_await core_.Progress();
   }
   co_return absl::OkStatus();
 }

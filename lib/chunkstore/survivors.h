@@ -17,6 +17,7 @@ class Survivors {
  public:
   explicit Survivors(StoreCore& core);
 
+  void BeginRound();
   // One call of these two at a time.
   Task MoveOut(uint32_t segment);
   // Until the index knows all that has been moved.
@@ -58,9 +59,12 @@ class Survivors {
   void Move(StreamWriter& to, const LiveBlocks& live, const LivePiece& piece,
             const Buffer& payload);
   Task TellIndex();
+  bool IsAhead() const;
 
   StoreCore& core_;
   LiveBlocks landed_;  // durable in their new places
+  uint64_t freed_bytes_ = 0;       // in this round
+  uint64_t log_bytes_before_ = 0;  // it
   // Room to work in.
   Patch patch_;
   uint32_t layers_[kStripBlocks] = {};
