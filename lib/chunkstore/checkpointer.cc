@@ -34,7 +34,7 @@ Checkpointer::Checkpointer(StoreCore& core, uint64_t checkpoint_log_bytes)
 bool Checkpointer::IsDue() const {
   if (core_.victims_half_moved) return false;
   if (asked_ > begun_) return true;
-  return is_current() && !core_.stopping() &&
+  return core_.is_current() && !core_.stopping() &&
          (logged_.bytes - in_begun_.bytes >= log_bytes_ ||
           logged_.rows - in_begun_.rows >= core_.limits.replay_rows ||
           core_.segments.WantsAnnouncement());
@@ -42,8 +42,8 @@ bool Checkpointer::IsDue() const {
 
 Task Checkpointer::CatchUp() {
   const auto is_far_behind = [this] {
-    return !is_current() || (logged_.bytes - in_root_.bytes) / 2 >= log_bytes_ || HoldsLog() ||
-           !core_.segments.HasAnnounced() ||
+    return !core_.is_current() || (logged_.bytes - in_root_.bytes) / 2 >= log_bytes_ ||
+           HoldsLog() || !core_.segments.HasAnnounced() ||
            core_.segments.free_count() < core_.room().cleaning_segments();
   };
   if (!is_far_behind()) co_return absl::OkStatus();
@@ -54,7 +54,7 @@ Task Checkpointer::CatchUp() {
 
 bool Checkpointer::HasWork() {
   return IsDue() || core_.index.tree().has_frozen() ||
-         (is_current() && !core_.closing && tables_.MayTidy());
+         (core_.is_current() && !core_.closing && tables_.MayTidy());
 }
 
 uint64_t Checkpointer::Ask() {
@@ -76,7 +76,7 @@ Task Checkpointer::Run() {
       asleep_ = false;
       continue;
     }
-    const bool behind = is_current() && !core_.closing && tables_.IsBehind();
+    const bool behind = core_.is_current() && !core_.closing && tables_.IsBehind();
     if (!behind && IsDue()) {
       SP_RETURN_CO(co_await Checkpoint());
     } else if (!behind && core_.index.tree().has_frozen()) {
@@ -151,7 +151,7 @@ Task Checkpointer::AwaitLog(CheckpointRoot* root) {
   StreamWriter& log = core_.log();
   const std::vector<ChainState*>& dirty = core_.state.dirty();
   const uint64_t sealed = log.last_sealed().number;
-  if (!dirty.empty() && !log.has_unsealed() && is_current()) {
+  if (!dirty.empty() && !log.has_unsealed() && core_.is_current()) {
     log.OpenFor(0, 0).forced = true;
     core_.Wake();
   }

@@ -32,6 +32,10 @@ class Checkpointer {
   bool busy() { return !asleep_ || HasWork(); }
   // Whoever changes the index may give it work, and does not know.
   bool NeedsWake() { return asleep_ && HasWork(); }
+  // Whether work that can wait should put no more into the tree for now.
+  bool HasEnough() {
+    return core_.index.tree().has_frozen() || (core_.is_current() && tables_.Lags());
+  }
 
   // All log since the last root of former lives.
   LogAmount& logged() { return logged_; }
@@ -45,7 +49,6 @@ class Checkpointer {
   Task AskAndWait();
 
  private:
-  bool is_current() const { return core_.superblock.format_version == kFormatVersion; }
   bool IsDue() const;
   bool HasWork();
   Task Checkpoint();

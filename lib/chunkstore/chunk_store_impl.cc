@@ -23,7 +23,7 @@ ChunkStoreImpl::ChunkStoreImpl(const Options& options, const Superblock& superbl
       reclaimer_(core_),
       survivors_(core_),
       cleaner_(core_, survivors_, checkpointer_, reclaimer_),
-      hand_over_(core_, reader_, checkpointer_,
+      hand_over_(core_, reader_, checkpointer_, cleaner_,
                  [this](LineageId lineage) {
                    if (events_ != nullptr) events_->OnLine(lineage);
                  }),

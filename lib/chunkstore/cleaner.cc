@@ -19,7 +19,7 @@ constexpr uint32_t kRoundsWithoutGainMax = 8;
 }  // namespace
 
 bool Cleaner::NeedsSpace() const {
-  return core_.ok() && !core_.stopping() &&
+  return core_.ok() && core_.is_current() && !core_.stopping() &&
          core_.segments.free_count() < core_.room().low_segments();
 }
 

@@ -60,7 +60,7 @@ void HandOver::End(LineageId lineage) {
   const LineVersion version = lines_[lineage].passed;
   to_hand_over_.erase(lineage);
   core_.state.lines().SetHandedOver(lineage, version);
-  if (unsaved_steps_ > kUnsavedStepsMax && core_.superblock.format_version == kFormatVersion) {
+  if (unsaved_steps_ > kUnsavedStepsMax && core_.is_current()) {
     unsaved_steps_ = 0;
     asked_ = checkpointer_.Ask();
   }
@@ -133,17 +133,19 @@ Task HandOver::RunDropped() {
   co_return core_.failure;
 }
 
-// A sweep makes tables before it frees any: where room is short it lets the cleaner go first.
+// It leaves the tree's room to clients. And it makes tables before it frees any: where segments are
+// short it lets the cleaner go first.
 Task HandOver::SweepChunk(Index::Sweep sweep, bool by_line) {
   ++sweeps_;
   Index::Hold hold(core_.cache);
   while (!sweep.at_end() && !core_.closing) {
     const model::LineView* line =
         by_line ? core_.state.lines().Find(sweep.chunk.lineage)->view.get() : nullptr;
-    const bool short_of_room = core_.index.tree().has_frozen() &&
-                               core_.segments.free_count() < core_.room().cleaning_segments();
+    const bool yields =
+        checkpointer_.HasEnough() ||
+        (cleaner_.busy() && core_.segments.free_count() < core_.room().cleaning_segments());
     const uint64_t before = core_.steps();
-    const bool went_on = !short_of_room && core_.index.SweepSome(&sweep, line, hold);
+    const bool went_on = !yields && core_.index.SweepSome(&sweep, line, hold);
     if (by_line) unsaved_steps_ += core_.steps() - before;
     if (!went_on) {
       SP_RETURN_CO(co_await core_.Await(hold));

@@ -14,6 +14,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "lib/chunkstore/checkpointer.h"
+#include "lib/chunkstore/cleaner.h"
 #include "lib/chunkstore/reader.h"
 #include "lib/chunkstore/store_core.h"
 
@@ -22,9 +23,13 @@ namespace storpool::chunkstore {
 class HandOver {
  public:
   // `on_line`: LineOf says something else than before.
-  HandOver(StoreCore& core, Reader& reader, Checkpointer& checkpointer,
+  HandOver(StoreCore& core, Reader& reader, Checkpointer& checkpointer, const Cleaner& cleaner,
            absl::AnyInvocable<void(LineageId)> on_line)
-      : core_(core), reader_(reader), checkpointer_(checkpointer), on_line_(std::move(on_line)) {}
+      : core_(core),
+        reader_(reader),
+        checkpointer_(checkpointer),
+        cleaner_(cleaner),
+        on_line_(std::move(on_line)) {}
 
   // For as long as the store lives; the lines that it has at the call are durable.
   Task RunLines();
@@ -63,6 +68,7 @@ class HandOver {
   StoreCore& core_;
   Reader& reader_;
   Checkpointer& checkpointer_;
+  const Cleaner& cleaner_;
   absl::AnyInvocable<void(LineageId)> on_line_;
   std::map<LineageId, LineProgress> lines_;
   std::deque<std::pair<uint64_t, LineageId>> under_way_;  // by position, not durable yet

@@ -16,7 +16,7 @@ constexpr uint64_t kPagesAtOpenRotational = 16;
 }  // namespace
 
 Task ChunkStoreImpl::Open(uint32_t* percent) {
-  const bool older_format = core_.superblock.format_version != kFormatVersion;
+  const bool older_format = !core_.is_current();
   SP_RETURN_CO(co_await Recover(percent));
   SP_RETURN_CO(co_await CatchUp(older_format));
   SP_RETURN_CO(co_await WriteFirstBatch());
@@ -36,7 +36,7 @@ Task ChunkStoreImpl::Recover(uint32_t* percent) {
     Start(settler_.Run());
   };
   SP_RETURN_CO(co_await recovery.WalkIndex());
-  const bool current = core_.superblock.format_version == kFormatVersion;
+  const bool current = core_.is_current();
   if (current) SP_RETURN_CO(co_await recovery.ApplyIndex());
   SP_RETURN_CO(co_await recovery.WalkLog());
   // Found now, or by a recovery that was cut off before its note was durable.
@@ -68,6 +68,8 @@ Task ChunkStoreImpl::BeginIncarnation(const Recovery& recovery) {
   Superblock& s = core_.superblock;
   if (damaged_) s.flags |= Superblock::kDamaged;
   identity_.incarnation = Incarnation(++s.incarnation);
+  // A table of a life that has left no root must not pass for one of this life.
+  core_.next_table = std::max(core_.next_table, s.incarnation << 32);
   for (int i = 0; i < kStreams; ++i) {
     core_.writer(static_cast<StreamId>(i)).Begin(recovery.EndOf(static_cast<StreamId>(i)));
   }
@@ -94,6 +96,7 @@ Task ChunkStoreImpl::Enlarge() {
 // removed layers may name places that are used again since: they must not get into a checkpoint.
 // After many crashes in a row a checkpoint frees what they used, and pins what was accepted, too.
 Task ChunkStoreImpl::CatchUp(bool older_format) {
+  Start(cleaner_.Run());
   Start(hand_over_.RunLines());
   Start(hand_over_.RunDropped());
   core_.Wake();
@@ -102,7 +105,6 @@ Task ChunkStoreImpl::CatchUp(bool older_format) {
     while (core_.ok() && !hand_over_.HasPassed(lineage)) co_await core_.Progress();
   }
   SP_RETURN_CO(co_await checkpointer_.CatchUp());
-  Start(cleaner_.Run());
   cleaner_.Kick();
   co_return core_.failure;
 }

@@ -13,7 +13,7 @@ Task Reclaimer::Run() {
       continue;
     }
     working_ = true;
-    const uint32_t segment = *segments.Release();
+    const uint32_t segment = segments.Release();
     if (discards_) {
       const absl::Status status = co_await DiscardDevice(core_.device, segments.OffsetOf(segment),
                                                          segments.segment_bytes());

@@ -52,7 +52,7 @@ Task Recovery::WalkLog() {
   for (bool went_on = true; went_on;) {
     SP_RETURN_CO(co_await Step(&log_, &went_on));
     if (went_on) bytes += BytesOf(log_.batches.back().header);
-    Report(is_current() ? 20 : 45, is_current() ? 85 : 50, bytes,
+    Report(core_.is_current() ? 20 : 45, core_.is_current() ? 85 : 50, bytes,
            static_cast<uint64_t>(newer + 1) * core_.superblock.segment_bytes);
   }
   SP_RETURN_CO(co_await VerifyTail(&log_));

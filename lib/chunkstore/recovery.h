@@ -61,7 +61,6 @@ class Recovery {
   };
   using RecordVisitor = absl::FunctionRef<absl::Status(const Record& record, uint64_t location)>;
 
-  bool is_current() const { return core_.superblock.format_version == kFormatVersion; }
   void Report(uint32_t from, uint32_t to, uint64_t done, uint64_t of) const;
   const Header& HeaderOf(uint32_t segment) const;
   Task LoadHeader(uint32_t segment);

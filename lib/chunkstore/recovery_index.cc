@@ -19,7 +19,7 @@ bool IsOfContents(RecordKind kind) {
 // Format 1 says nothing of where its streams go on: all headers are read.
 Task Recovery::LoadIndexHeaders() {
   const CheckpointRoot& root = core_.superblock.root;
-  if (!is_current()) {
+  if (!core_.is_current()) {
     for (uint32_t i = 0; i < core_.segments.size(); ++i) {
       SP_RETURN_CO(co_await LoadHeader(i));
       Report(0, 35, i, core_.segments.size());
@@ -62,7 +62,7 @@ Task Recovery::WalkIndex() {
     segment = index_.at.segment;
     offset = index_.at.offset_bytes;
     core_.HoldForContents(segment);
-    Report(is_current() ? 0 : 35, is_current() ? 15 : 45, i, root.index_batches);
+    Report(core_.is_current() ? 0 : 35, core_.is_current() ? 15 : 45, i, root.index_batches);
   }
   co_return index_.at.last == root.index_last ? absl::OkStatus() : CheckpointDamage();
 }
@@ -92,8 +92,9 @@ Task Recovery::Visit(const Accepted& batch, RecordVisitor visit) {
 
 // In today's format the backlog takes all that is replayed, and is settled while the store serves.
 Task Recovery::AfterBatch(const BatchHeader& batch) {
-  if (!is_current()) core_.Wake();
-  while (!is_current() && core_.ok() && !core_.index.backlog().empty()) co_await core_.Progress();
+  if (!core_.is_current()) core_.Wake();
+  while (!core_.is_current() && core_.ok() && !core_.index.backlog().empty())
+    co_await core_.Progress();
   co_await core_.Pace(batch.descriptor_bytes / 32);
   co_return core_.failure;
 }
@@ -104,7 +105,7 @@ Task Recovery::ApplyIndex() {
   bool only_pages = false;
   const auto apply = [&](const Record& record, uint64_t location) {
     if (only_pages && record.kind != RecordKind::kPage) return absl::OkStatus();
-    if (!is_current() && IsOfContents(record.kind)) return CheckpointDamage();
+    if (!core_.is_current() && IsOfContents(record.kind)) return CheckpointDamage();
     if (record.kind == RecordKind::kAnnounced) {
       announced_.assign(record.announced_segments.begin(), record.announced_segments.end());
       const auto is_outside = [this](uint32_t i) { return i >= core_.segments.size(); };
@@ -114,11 +115,11 @@ Task Recovery::ApplyIndex() {
   };
   for (uint64_t i = 0; !index_.batches.empty(); ++i, index_.batches.pop_front()) {
     const Accepted& batch = index_.batches.front();
-    only_pages = !is_current() && i < root.state_batch;
+    only_pages = !core_.is_current() && i < root.state_batch;
     SP_RETURN_CO(co_await Visit(batch, apply));
     SP_RETURN_CO(co_await AfterBatch(batch.header));
     kept_bytes_ -= batch.descriptor.size() * sizeof(uint64_t);
-    Report(is_current() ? 15 : 50, is_current() ? 20 : 85, i, root.index_batches);
+    Report(core_.is_current() ? 15 : 50, core_.is_current() ? 20 : 85, i, root.index_batches);
   }
   co_return absl::OkStatus();
 }

@@ -55,6 +55,7 @@ class Watch {
         kMib;
     state.counters["longest_turn_ms"] = longest_ * 1e3;
     state.counters["turns_over_5_ms"] = static_cast<double>(over_);
+    state.counters["turns"] = static_cast<double>(turns_);
   }
 
  private:

@@ -38,6 +38,8 @@ class StoreCore {
   StreamWriter& writer(StreamId stream) const { return *writers_[static_cast<size_t>(stream)]; }
   StreamWriter& log() const { return writer(StreamId::kLog); }
   bool ok() const { return failure.ok(); }
+  // False while a disk of an older format is being opened.
+  bool is_current() const { return superblock.format_version == kFormatVersion; }
   void Fail(const absl::Status& status) { host_.OnDeviceFailed(status); }
   // The same, if it is an error; returns the store's status.
   absl::Status FailIf(const absl::Status& status);

@@ -6,8 +6,8 @@
 namespace storpool::chunkstore {
 namespace {
 
-// An entry is merged some 20 times: so each that is put pays for a few more than that.
-constexpr int64_t kCreditPerWeight = 32;
+// An entry is merged some 20 times: so each byte that is put pays for a few more than that.
+constexpr int64_t kCreditPerByte = 24;
 constexpr uint32_t kPatchesPerPiece = 1024;
 constexpr uint64_t kStepsPerPage = 32;
 
@@ -36,19 +36,18 @@ Task TableWriter::WriteFrozen() {
 }
 
 int64_t TableWriter::Credit() const {
-  return static_cast<int64_t>(core_.index.tree().weight_put()) * kCreditPerWeight - credit_spent_;
+  return static_cast<int64_t>(core_.index.tree().bytes_put()) * kCreditPerByte - credit_spent_;
 }
 
-// That of two memory tables of long writes.
+// That of four memory tables.
 int64_t TableWriter::BehindCredit() const {
-  const uint64_t weight = 2 * core_.limits.memory_table_bytes / sizeof(IndexEntry);
-  return static_cast<int64_t>(weight) * kCreditPerWeight;
+  return static_cast<int64_t>(4 * core_.limits.memory_table_bytes) * kCreditPerByte;
 }
 
 // A first merge begins with credit for a few tables, whatever was put while none was due.
 void TableWriter::Look() {
   changed_ = false;
-  sparse_ = core_.segments.SparseIndexSegment();
+  sparse_ = core_.segments.SparseIndexSegment().value_or(kNoSegment);
   std::vector<Run>& runs = core_.index.tree().runs();
   const std::optional<size_t> first = DueMerge(runs, merging());
   if (!first) return;
@@ -63,14 +62,15 @@ void TableWriter::Look() {
 // Never with the segments that the cleaner needs; clients stop before those.
 bool TableWriter::MayTidy() {
   if (changed_) Look();
-  return (sparse_ || (!merges_.empty() && Credit() > 0)) &&
+  return (sparse_ != kNoSegment || (!merges_.empty() && Credit() > 0)) &&
          core_.segments.free_count() > core_.room().cleaning_segments();
 }
 
 Task TableWriter::Tidy() {
-  if (!sparse_) co_return co_await MergeSome();
+  const uint32_t segment = std::exchange(sparse_, kNoSegment);
+  if (segment == kNoSegment) co_return co_await MergeSome();
   bool moved = false;
-  co_return co_await MoveOne(*std::exchange(sparse_, std::nullopt), &moved);
+  co_return co_await MoveOne(segment, &moved);
 }
 
 Task TableWriter::MergeSome() {
@@ -86,13 +86,14 @@ Task TableWriter::MergeSome() {
     if (need != Merge::Need::kInput) continue;
     Buffer input;
     SP_RETURN_CO(co_await Read(merge.wanted_table(), &input));
+    credit_spent_ += static_cast<int64_t>(input.size() / 2);
     merge.SetInput(std::move(input));
   }
   if (need == Merge::Need::kOutput) {
     TableRow table;
     SP_RETURN_CO(co_await WriteBuilt(bytes, &table));
     merge.Publish(table, &dropped);
-    credit_spent_ += table.weight;
+    credit_spent_ += int64_t{table.pages} * kPageBytes / 2;
   } else {
     merge.End(&dropped);
     merges_.pop_back();

@@ -7,7 +7,6 @@
 
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <vector>
 
 #include "lib/chunkstore/store_core.h"
@@ -20,8 +19,10 @@ class TableWriter {
   explicit TableWriter(StoreCore& core) : core_(core) {}
 
   Task WriteFrozen();
-  // Whether there is something for Tidy, and whether that goes before all else.
+  // Whether there is something for Tidy; whether work that can wait should let that go first; and
+  // whether all should.
   bool MayTidy();
+  bool Lags() { return MayTidy() && !merges_.empty() && Credit() > BehindCredit() / 4; }
   bool IsBehind() { return MayTidy() && !merges_.empty() && Credit() > BehindCredit(); }
   // Writes about one table.
   Task Tidy();
@@ -33,7 +34,7 @@ class TableWriter {
   int64_t BehindCredit() const;
   void Look();
   Task MergeSome();
-  // False: the segment has no table.
+  // Not moved: the segment has no table.
   Task MoveOne(uint32_t segment, bool* moved);
   Task Read(TableRow table, Buffer* bytes);
   Task Write(TableRow* table, Buffer bytes);
@@ -45,9 +46,9 @@ class TableWriter {
   StoreCore& core_;
   TableBuilder builder_;
   std::vector<std::unique_ptr<Merge>> merges_;  // of ever newer runs; the last one goes on
-  std::optional<uint32_t> sparse_;
+  uint32_t sparse_ = kNoSegment;
   bool changed_ = true;       // since the last Look
-  int64_t credit_spent_ = 0;  // in weight
+  int64_t credit_spent_ = 0;  // half of the bytes that merges have read and written
 };
 
 }  // namespace storpool::chunkstore

@@ -201,9 +201,9 @@ std::deque<uint32_t>::const_iterator SegmentTable::FindReleasable() const {
   return emptied_.end();
 }
 
-std::optional<uint32_t> SegmentTable::Release() {
+uint32_t SegmentTable::Release() {
   const auto it = FindReleasable();
-  if (it == emptied_.end()) return std::nullopt;
+  SP_CHECK(it != emptied_.end());
   const uint32_t segment = *it;
   emptied_.erase(it);
   Segment& s = segments_[segment];

@@ -94,8 +94,8 @@ class SegmentTable {
   bool HasAnnounced() const { return FindAnnounced() < announced_durable_; }
 
   bool MayRelease() const { return FindReleasable() != emptied_.end(); }
-  // One that may be used again, for Free.
-  std::optional<uint32_t> Release();
+  // If MayRelease: one that may be used again, for Free.
+  uint32_t Release();
   void Free(uint32_t released);
   // Empty segments that are not free yet.
   uint32_t emptied_count() const { return static_cast<uint32_t>(emptied_.size()); }

@@ -81,7 +81,9 @@ bool Tree::Walk(const KeyRange& range, PageCache::Hold& hold, Visitor visit) con
 
 void Tree::Put(const Patch& patch) {
   active_->Put(patch);
-  weight_put_ += WeightOf(patch.mask);
+  const bool holes = patch.mask != 0 && patch.entries[*BlocksOf(patch.mask)].is_hole();
+  bytes_put_ +=
+      sizeof(PatchHeader) + BodyBytesOf(holes ? PatchForm::kSame : PatchForm::kOwn, patch.mask);
   if (!has_frozen() && active_->bytes_in_use() >= memory_table_bytes_) Freeze();
 }
 

@@ -34,8 +34,8 @@ class Tree {
   // False: Put must wait until the frozen table is written.
   bool HasRoom() const { return !has_frozen() || active_->bytes_in_use() < memory_table_bytes_; }
   void Put(const Patch& patch);
-  // Of all that has been put so far: merges keep pace with it.
-  uint64_t weight_put() const { return weight_put_; }
+  // About what all that has been put so far takes in tables: merges keep pace with it.
+  uint64_t bytes_put() const { return bytes_put_; }
 
   // What has been put so far becomes the frozen table; there must be none.
   void Freeze();
@@ -55,7 +55,7 @@ class Tree {
   MemoryTable* active_ = &tables_[0];
   MemoryTable* frozen_ = &tables_[1];
   std::vector<Run> runs_;
-  uint64_t weight_put_ = 0;
+  uint64_t bytes_put_ = 0;
   // Of the walk under way.
   mutable std::vector<RunCursor> cursors_;
   mutable Patch visited_;
