@@ -118,7 +118,8 @@ std::optional<uint32_t> ChunkStoreImpl::TakeSegment(const Batch& batch) {
     LetLogWait();
   } else if (stream != StreamId::kIndex) {
     core_.victims_half_moved = false;
-    if (core_.segments.emptied_count() > 0 && !checkpointer_.busy()) checkpointer_.Ask();
+    const bool frees = core_.segments.emptied_count() > 0 || core_.segments.SparseIndexSegment();
+    if (frees && !checkpointer_.busy()) checkpointer_.Ask();
   } else if (!reclaimer_.busy()) {
     OnDeviceFailed(absl::ResourceExhaustedError(
         "no segment is left for its index: enlarge the device, or forget the disk"));

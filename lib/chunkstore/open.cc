@@ -111,12 +111,12 @@ Detached StartOpen(ChunkStore::Options options, ClusterUuid cluster,
   co_await NextTurn{options.reactor};
   std::unique_ptr<ChunkStoreImpl> store;
   const absl::Status status = co_await RunOpen(options, cluster, &store);
+  // Not from within one of the store's own calls: whoever gets it may destroy it at once.
+  co_await NextTurn{options.reactor};
   if (status.ok()) {
     done(std::unique_ptr<ChunkStore>(std::move(store)));
     co_return;
   }
-  // Not from within one of the store's own calls.
-  co_await NextTurn{options.reactor};
   store = nullptr;
   done(status);
 }

@@ -201,7 +201,7 @@ Task Survivors::MoveLive(StreamWriter& to, const Victim& v, const LiveBlocks& li
     i = std::max(end, i + 1);
     to.PokeFull();
     while (core_.failure.ok() && to.unsealed() > 1) {
-      co_await core_.Progress();
+      SP_RETURN_CO(co_await AwaitStreams());
       to.PokeFull();
     }
     SP_RETURN_CO(core_.failure);
@@ -323,11 +323,22 @@ Task Survivors::TellIndex() {
   co_return core_.failure;
 }
 
+// With no segment to go on in, all that is copied must count: the victims that this empties give
+// the next one.
+Task Survivors::AwaitStreams() {
+  co_await core_.Progress();
+  if (core_.segments.free_count() >= core_.room().checkpoint_segments) co_return core_.failure;
+  if (!landed_.pieces.empty()) SP_RETURN_CO(co_await TellIndex());
+  core_.writer(StreamId::kSurvivors1).Poke();
+  core_.writer(StreamId::kSurvivors2).Poke();
+  co_return core_.failure;
+}
+
 Task Survivors::Drain() {
   for (const StreamId stream : {StreamId::kSurvivors1, StreamId::kSurvivors2}) {
     while (core_.ok() && !core_.writer(stream).idle()) {
       core_.writer(stream).Poke();
-      co_await core_.Progress();
+      SP_RETURN_CO(co_await AwaitStreams());
     }
   }
   SP_RETURN_CO(core_.failure);

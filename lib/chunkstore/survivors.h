@@ -58,6 +58,7 @@ class Survivors {
   Task MoveLive(StreamWriter& to, const Victim& victim, const LiveBlocks& live);
   void Move(StreamWriter& to, const LiveBlocks& live, const LivePiece& piece,
             const Buffer& payload);
+  Task AwaitStreams();
   Task TellIndex();
   bool IsAhead() const;
 

@@ -8,6 +8,7 @@ namespace {
 
 // An entry is merged some 20 times: so each byte that is put pays for a few more than that.
 constexpr int64_t kCreditPerByte = 24;
+constexpr size_t kRunsPiledUp = 40;
 constexpr uint32_t kPatchesPerPiece = 1024;
 constexpr uint64_t kStepsPerPage = 32;
 
@@ -59,11 +60,16 @@ void TableWriter::Look() {
   core_.merge_bytes = std::max(core_.merge_bytes, bytes);
 }
 
-// Never with the segments that the cleaner needs; clients stop before those.
+// Not with the segments that the cleaner needs; clients stop before those. But the cleaner makes
+// runs, too: on a disk that stays full they would take all that it frees.
 bool TableWriter::MayTidy() {
   if (changed_) Look();
-  return (sparse_ != kNoSegment || (!merges_.empty() && Credit() > 0)) &&
-         core_.segments.free_count() > core_.room().cleaning_segments();
+  const bool may_merge = !merges_.empty() && Credit() > 0;
+  if (sparse_ == kNoSegment && !may_merge) return false;
+  const Room room = core_.room();
+  const bool piled_up = may_merge && core_.index.tree().runs().size() > kRunsPiledUp;
+  return core_.segments.free_count() >=
+         (piled_up ? room.checkpoint_segments : room.cleaning_segments() + 1);
 }
 
 Task TableWriter::Tidy() {

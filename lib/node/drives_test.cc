@@ -137,7 +137,8 @@ TEST_F(LongOpeningTest, ItsCopyDoesNotServeInItsPlace) {
   ASSERT_TRUE(node.Format().ok());
   EXPECT_TRUE(absl::IsDeadlineExceeded(node.Start()));
   GoOn();
-  EXPECT_TRUE(absl::IsInvalidArgument(*node.started)) << *node.started;
+  const absl::Status started = node.started.value_or(absl::OkStatus());
+  EXPECT_TRUE(absl::IsInvalidArgument(started)) << started;
   EXPECT_TRUE(cluster.received.empty());
 }
 

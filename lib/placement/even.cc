@@ -154,6 +154,7 @@ absl::StatusOr<std::vector<Row>> FillEvenly(const std::vector<Disk>& disks, cons
   OrderRows(spread, rows);
   // What the relocator would change at once, where disks or domains are unequal, is changed now.
   std::vector<Chain> dealt;
+  dealt.reserve(rows.size());
   for (const Row& row : rows) dealt.push_back({row, row, {}, {}});
   return PlanTable(disks, policy, dealt, elsewhere).rows;
 }

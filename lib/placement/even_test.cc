@@ -58,6 +58,7 @@ bool IsEven(const std::vector<uint32_t>& count) {
 
 std::vector<Chain> AtRest(const std::vector<Row>& rows) {
   std::vector<Chain> chains;
+  chains.reserve(rows.size());
   for (const Row& row : rows) chains.push_back({row, row, {}, {}});
   return chains;
 }

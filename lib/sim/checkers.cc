@@ -124,6 +124,25 @@ struct ScanOne final : chunkstore::ScanOp {
   std::optional<absl::Status> status;
 };
 
+using Lines = std::map<LineageId, std::shared_ptr<const model::LineView>>;
+
+// A line may have been durable on one disk only when all were stopped.
+Content ByLines(const Content& content, const Lines& lines) {
+  Content moved;
+  for (const auto& [key, block] : content) {
+    auto [chain, chunk, layer, index] = key;
+    const auto line = lines.find(chunk.lineage);
+    const model::LineView::Owner owner =
+        line == lines.end() ? model::LineView::Owner() : line->second->OwnerOf(layer);
+    const uint64_t byte =
+        uint64_t{chunk.chunk.value()} * kChunkBytes + uint64_t{index} * kBlockBytes;
+    if (owner.removed && (owner.layer == LayerId() || byte >= owner.dead_from_bytes)) continue;
+    Block& known = moved[{chain, chunk, owner.removed ? owner.layer : layer, index}];
+    if (known.version < block.version) known = block;
+  }
+  return moved;
+}
+
 // One store, opened as a node would.
 class StoreReader {
  public:
@@ -133,8 +152,8 @@ class StoreReader {
         log_(cluster.site().log, "checker"),
         device_(*reactor_, &disk.disk) {}
 
-  // Of the chains that the disk serves.
-  absl::StatusOr<Content> Read(const std::set<ChainId>& chains) {
+  // Of the chains that the disk serves. Lines that are newer than `newest` are put there.
+  absl::StatusOr<Content> Read(const std::set<ChainId>& chains, Lines* newest) {
     std::optional<absl::Status> opened;
     chunkstore::ChunkStore::Open(
         {.device = device_, .reactor = *reactor_, .pool = pool_, .log = log_},
@@ -146,6 +165,10 @@ class StoreReader {
     if (!Wait([&] { return opened.has_value(); })) return absl::UnavailableError("no open");
     SP_RETURN_IF_ERROR(*opened);
     if (store_->damaged()) return absl::DataLossError("the store is damaged");
+    for (const auto& [lineage, line] : store_->lines()) {
+      std::shared_ptr<const model::LineView>& known = (*newest)[lineage];
+      if (known == nullptr || known->version() < line.version) known = line.view;
+    }
     for (const auto& [chain, record] : store_->TakeChains()) {
       if (!chains.contains(chain)) continue;
       for (const ChunkSize& chunk : store_->ChunksAbove(chain, Version())) {
@@ -258,11 +281,12 @@ absl::Status CheckMirrorsEqual(Cluster& cluster) {
     Content content;
   };
   std::vector<Mirror> mirrors;
+  Lines newest;
   for (const auto& node : cluster.nodes()) {
     SP_CHECK(!node->running());
     Content all;
     for (SimNode::DiskHere& disk : node->disks()) {
-      absl::StatusOr<Content> content = StoreReader(cluster, disk).Read(chains[disk.id]);
+      absl::StatusOr<Content> content = StoreReader(cluster, disk).Read(chains[disk.id], &newest);
       if (!content.ok()) {
         return absl::Status(
             content.status().code(),
@@ -274,6 +298,7 @@ absl::Status CheckMirrorsEqual(Cluster& cluster) {
     for (SimNode::DiskHere& disk : node->disks()) here.merge(chains[disk.id]);
     mirrors.push_back({node->host(), std::move(here), std::move(all)});
   }
+  for (Mirror& mirror : mirrors) mirror.content = ByLines(mirror.content, newest);
   for (const Mirror& a : mirrors) {
     for (const Mirror& b : mirrors) {
       const absl::Status status = Compare(a.content, b.content, b.chains);

@@ -254,7 +254,14 @@ class IndexModel {
         }
       }
     }
-    ASSERT_TRUE(found == volume.layers) << "a scan finds other entries than there are";
+    for (const auto& [layer, blocks] : volume.layers) {
+      for (const auto& [address, block] : blocks) {
+        ASSERT_TRUE(found[layer][address] == block)
+            << "a scan misses block " << address.second << " of chunk " << address.first.value()
+            << " in layer " << layer.value();
+      }
+    }
+    ASSERT_TRUE(found == volume.layers) << "a scan finds more entries than there are";
   }
 
   Random random_;
