@@ -8,6 +8,8 @@ namespace {
 
 // An entry is merged some 20 times: so each byte that is put pays for a few more than that.
 constexpr int64_t kCreditPerByte = 24;
+// However little it holds, a run has two pages, which some merges read and write.
+constexpr int64_t kCreditPerRun = int64_t{8} * kPageBytes;
 constexpr size_t kRunsPiledUp = 40;
 constexpr uint32_t kPatchesPerPiece = 1024;
 constexpr uint64_t kStepsPerPage = 32;
@@ -32,6 +34,7 @@ Task TableWriter::WriteFrozen() {
     SP_RETURN_CO(co_await WriteBuilt(bytes, &table));
     run.Push(table);
   }
+  credit_spent_ -= kCreditPerRun;
   tree.ReplaceFrozen(std::move(run), merging());
   co_return absl::OkStatus();
 }
