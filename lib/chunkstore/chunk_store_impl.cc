@@ -97,6 +97,8 @@ void ChunkStoreImpl::OnPhase(env::Phase) {
   if (core_.log().has_unsealed()) core_.log().Poke();
   if (checkpointer_.NeedsWake()) core_.Wake();
   TellRoom();
+  // The last thing, since whoever hears it may destroy the store.
+  if (tell_closed_ != nullptr) std::exchange(tell_closed_, nullptr)();
 }
 
 // Each leaves what those need who make room: clients the cleaner, the cleaner its checkpoint.
@@ -274,7 +276,7 @@ Task ChunkStoreImpl::RunClose(absl::AnyInvocable<void(absl::Status)> done) {
     status = core_.failure;
   }
   while (!reader_.idle() || !core_.page_reader.idle()) co_await core_.Progress();
-  done(status);
+  tell_closed_ = [done = std::move(done), status]() mutable { done(status); };
   co_return status;
 }
 

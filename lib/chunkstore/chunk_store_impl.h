@@ -143,6 +143,7 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   uint64_t reserved_bytes_ = 0;
   bool denied_ = false;     // Reserve said no since OnRoom
   uint64_t witnessed_ = 0;  // number of the last log batch that needs no witness
+  absl::AnyInvocable<void()> tell_closed_;
   std::vector<Task> tasks_;  // last, since they refer to all else
 };
 

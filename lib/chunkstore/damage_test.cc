@@ -342,6 +342,17 @@ TEST_F(DamageTest, ADamagedPageIsNotTakenForNoEntry) {
   EXPECT_NE(life_->failure().message().find("forget the disk"), std::string::npos);
 }
 
+// As a crash between the two copies leaves it: going on from the older one would undo the change.
+TEST_F(DamageTest, OneSuperblockOfANewerFormatRefusesTheDisk) {
+  life_ = nullptr;
+  Superblock newer = Super();
+  ++newer.format_version;
+  std::vector<uint8_t> block(kSuperblockBytes);
+  EncodeSuperblock(newer, block);
+  disk_.Write(0, block);
+  EXPECT_TRUE(absl::IsFailedPrecondition(StoreLife(&disk_, pool_).Open()));
+}
+
 TEST_F(DamageTest, WhatIsNotOursIsRefused) {
   life_ = nullptr;
   StoreLife life(&disk_, pool_);

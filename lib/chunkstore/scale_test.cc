@@ -62,6 +62,33 @@ TEST_F(ScaleTest, OpeningReadsNothingForEachSegment) {
   EXPECT_GT(store.store().usage().entries, 19'900u);
 }
 
+// Freeing twice what is written, of victims that live to 85 %, writes 12 bytes for each. At full
+// speed it is 18.
+TEST(CleaningPaceTest, CleaningIsSpreadOverWhatClientsWrite) {
+  SparseMedium medium({.size_bytes = uint64_t{1} << 30, .sector_bytes = 4096});
+  SparseStore store(medium);
+  store.Format();
+  store.Open(1);
+  const uint64_t blocks = store.store().usage().usable_bytes / 10 * 8 / kBlockBytes;
+  for (uint64_t block = 0; block < blocks; block += kRequestBlocksMax) {
+    store.Write(block, kRequestBlocksMax);
+    store.Finish();
+  }
+  Random random(1);
+  constexpr uint64_t kWindowBlocks = 512;
+  uint64_t most_bytes = 0;
+  for (int window = 0; window < 300; ++window) {
+    const uint64_t before = store.device().counters().bytes_written;
+    for (uint64_t i = 0; i < kWindowBlocks; ++i) {
+      store.Write(random.Below(blocks), 1);
+      for (int turn = 0; i % 32 == 31 && turn < 20; ++turn) store.Turn();
+    }
+    most_bytes = std::max(most_bytes, store.device().counters().bytes_written - before);
+  }
+  EXPECT_GT(most_bytes, 2 * kWindowBlocks * kBlockBytes) << "nothing was cleaned";
+  EXPECT_LT(most_bytes, 15 * kWindowBlocks * kBlockBytes);
+}
+
 // No life lasts until a checkpoint is due by what it has written itself.
 TEST_F(ScaleTest, KillAfterKillReplayStaysBounded) {
   for (uint32_t life = 1; life <= 12; ++life) {
