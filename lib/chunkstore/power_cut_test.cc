@@ -33,7 +33,7 @@ struct Plan {
 };
 
 void Work(StoreLife& life, StoreModel& model) {
-  for (int turn = 0; turn < 12 && life.failure().ok(); ++turn) {
+  for (int turn = 0; turn < 18 && life.failure().ok(); ++turn) {
     const uint64_t steps = 1 + model.random().Below(4);
     for (uint64_t i = 0; i < steps; ++i) model.Step(life);
     life.reactor().RunTurn();
@@ -92,7 +92,7 @@ TEST(PowerCutTest, AtEveryOperation) {
   uint64_t cuts = 0;
   for (uint64_t seed = 1; seed <= 6; ++seed) {
     const uint64_t operations = RunPlan(disk, {.seed = seed}).operations;
-    ASSERT_GT(operations, 30u);
+    ASSERT_GT(operations, 40u);
     for (uint64_t at = 1; at <= operations && !testing::Test::HasFailure(); ++at) {
       cuts += RunPlan(disk, {.seed = seed, .cut_at = at}).cut;
     }

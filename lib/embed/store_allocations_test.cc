@@ -16,7 +16,8 @@ namespace {
 
 using chunkstore::ChunkStore;
 
-constexpr uint64_t kDiskBytes = uint64_t{1} << 30;
+// Of large segments, so that no checkpoint falls due, which allocates, before the test wants one.
+constexpr uint64_t kDiskBytes = uint64_t{16} << 30;
 constexpr uint32_t kVolumeBlocks = 8192;
 const ChainId kChain(TableId(1), 1);
 
@@ -137,34 +138,38 @@ class StoreAllocations : public testing::Test, public chunkstore::StoreEvents {
   uint32_t next_ = 0;
 };
 
-// Checkpoints and merges allocate, beside some of the groups; a write that did would spoil all.
-int GroupsThatAllocate(int groups, const std::function<void()>& group) {
-  int allocating = 0;
-  for (int i = 0; i < groups; ++i) {
-    const uint64_t before = env::AllocationsOfThisThread();
-    group();
-    allocating += env::AllocationsOfThisThread() != before;
-  }
-  return allocating;
-}
-
 TEST_F(StoreAllocations, NoneInWritesAndReads) {
   std::vector<OneRead> reads(32);
   for (OneRead& r : reads) r.memory = reactor_.pool().Allocate(kBlockBytes);
-  // The memory table has its room, and the log as many batches as can wait: a witness that falls
-  // due between two groups of small writes, on a slow device, takes one more than those do.
-  WriteGroups(kVolumeBlocks / 256 / 4, 8, 256);
+  // The index has its patches, and the log as many batches as can wait: a witness that falls due
+  // between two groups of small writes, on a slow device, takes one more than those do.
+  WriteGroups(kVolumeBlocks / 256 / 8, 8, 256);
   WriteGroups(200, 32, 1);
   ReadGroups(20, reads);
   const uint64_t blocks = reactor_.pool().blocks_allocated();
-  EXPECT_LE(GroupsThatAllocate(100, [&] { WriteGroups(1, 32, 1); }), 25) << "writes of 4 KiB";
+  uint64_t before = env::AllocationsOfThisThread();
+  WriteGroups(100, 32, 1);
+  EXPECT_EQ(env::AllocationsOfThisThread() - before, 0u) << "writes of 4 KiB";
   WriteGroups(40, 8, 16);
-  EXPECT_LE(GroupsThatAllocate(40, [&] { WriteGroups(1, 8, 16); }), 15) << "writes of 64 KiB";
+  before = env::AllocationsOfThisThread();
+  WriteGroups(40, 8, 16);
+  EXPECT_EQ(env::AllocationsOfThisThread() - before, 0u) << "writes of 64 KiB";
+  WriteGroups(2, 8, 256);
+  before = env::AllocationsOfThisThread();
   WriteGroups(8, 8, 256);
-  EXPECT_LE(GroupsThatAllocate(32, [&] { WriteGroups(1, 2, 256); }), 15) << "writes of 1 MiB";
-  ReadGroups(20, reads);
-  EXPECT_LE(GroupsThatAllocate(100, [&] { ReadGroups(1, reads); }), 10) << "reads of 4 KiB";
+  EXPECT_EQ(env::AllocationsOfThisThread() - before, 0u) << "writes of 1 MiB";
+  before = env::AllocationsOfThisThread();
+  ReadGroups(100, reads);
+  EXPECT_EQ(env::AllocationsOfThisThread() - before, 0u) << "reads of 4 KiB";
   EXPECT_LE(reactor_.pool().blocks_allocated(), blocks + 64) << "buffers are not used again";
+
+  // The same when the index is in tables, behind the cache.
+  const uint64_t index_bytes = store_->usage().index_bytes;
+  while (store_->usage().index_bytes == index_bytes) WriteGroups(1, 8, 256);
+  ReadGroups(300, reads);
+  before = env::AllocationsOfThisThread();
+  ReadGroups(100, reads);
+  EXPECT_EQ(env::AllocationsOfThisThread() - before, 0u) << "reads of 4 KiB by tables";
 }
 
 }  // namespace

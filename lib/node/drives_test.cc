@@ -8,12 +8,12 @@
 namespace storpool::node {
 namespace {
 
-// How long a node takes to start and to stop, when each request to a disk takes 2 ms.
+// How long a node takes to start and to stop, when each request to a disk takes 20 ms.
 std::pair<Duration, Duration> TimesWithSlowDisks(bool has_two) {
   TestCluster cluster;
   TestNode& node = cluster.AddNode(1);
   EXPECT_TRUE(node.Stop().ok());
-  const auto slow = [](const env::DeviceIo&) { return Duration::Millis(2); };
+  const auto slow = [](const env::DeviceIo&) { return Duration::Millis(20); };
   node.disk.set_latency(slow);
   if (has_two) {
     EXPECT_TRUE(node.AddSecondDisk().ok());
@@ -35,9 +35,9 @@ std::pair<Duration, Duration> TimesWithSlowDisks(bool has_two) {
 TEST(DrivesTest, AreOpenedAndClosedSideBySide) {
   const auto [start_of_one, stop_of_one] = TimesWithSlowDisks(false);
   const auto [start_of_two, stop_of_two] = TimesWithSlowDisks(true);
-  EXPECT_GT(start_of_one, Duration::Millis(50));
-  EXPECT_LE(start_of_two, start_of_one + Duration::Millis(2));
-  EXPECT_LE(stop_of_two, stop_of_one + Duration::Millis(2));
+  EXPECT_GT(start_of_one, Duration::Millis(500));
+  EXPECT_LE(start_of_two, start_of_one + Duration::Millis(20));
+  EXPECT_LE(stop_of_two, stop_of_one + Duration::Millis(20));
 }
 
 // Node 1, stopped. The store of its first disk stands at 40 % until the test lets it go on.
