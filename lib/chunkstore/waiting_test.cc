@@ -72,7 +72,8 @@ TEST_F(WaitingTest, TheLogWaitsForACheckpointThatIsFarBehind) {
   for (uint32_t chunk = 0; chunk < 60; ++chunk) {
     last = Append(life, EntryKind::kHole, {LineageId(2), ChunkIndex(chunk)}, {0, kBlocksPerChunk});
   }
-  EXPECT_NEAR(life.durable(), 2 * limits.replay_rows / 128, 1);
+  // Each is a row for its 128 strips, its record and its batch.
+  EXPECT_EQ(life.durable(), 2 * limits.replay_rows / 130 + 1);
   life.reactor().AdvanceBy(Duration::Seconds(10));
   EXPECT_EQ(life.durable(), last);
 }
