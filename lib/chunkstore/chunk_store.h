@@ -43,7 +43,8 @@ constexpr uint64_t MemoryBytesAllowed(uint64_t budget_bytes, uint64_t device_byt
   return budget_bytes + (device_bytes >> 20) * kMemoryBytesPerTib / (uint64_t{1} << 20);
 }
 
-// Work beside I/O is counted in steps of at most 0.2 us, and waits for the next turn after so many.
+// Work beside I/O is counted in steps, about one a patch, and waits for the next turn after so
+// many.
 inline constexpr uint64_t kTurnSteps = 4096;
 
 // What the budget is divided into. Tests set them low, so that small disks do what large ones do.
