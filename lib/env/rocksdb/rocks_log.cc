@@ -93,8 +93,9 @@ void RocksLog::Subscribe(uint64_t from_index, absl::AnyInvocable<void(const LogE
 // All that was appended in this turn is one synced write.
 void RocksLog::OnPhase(Phase) {
   std::vector<Waiting> batch = std::exchange(waiting_, {});
+  GiveStored();
   const absl::Status status = batch.empty() ? absl::OkStatus() : WriteAll(batch);
-  GiveNew();
+  if (status.ok() && next_to_give_ != 0) GiveWritten(batch);
   for (Waiting& append : batch) append.done(status);
 }
 
@@ -112,7 +113,18 @@ absl::Status RocksLog::WriteAll(const std::vector<Waiting>& batch) {
   return absl::OkStatus();
 }
 
-void RocksLog::GiveNew() {
+// From memory: a seek in the database is a noticeable part of a change.
+void RocksLog::GiveWritten(std::vector<Waiting>& batch) {
+  uint64_t index = last_index_;
+  for (const Waiting& append : batch) index -= append.commands.size();
+  for (Waiting& append : batch) {
+    for (std::string& command : append.commands) {
+      if (++index == next_to_give_) on_entry_({next_to_give_++, std::move(command)});
+    }
+  }
+}
+
+void RocksLog::GiveStored() {
   if (next_to_give_ == 0 || next_to_give_ > last_index_) return;
   SP_CHECK(next_to_give_ > trimmed_);  // else the subscriber's state is older than the log
   const std::unique_ptr<rocksdb::Iterator> it(db_->NewIterator({}, family_));

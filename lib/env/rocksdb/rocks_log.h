@@ -50,7 +50,8 @@ class RocksLog : public ReplicatedLog, private PhaseHook {
   absl::Status FindEnds();
   void OnPhase(Phase phase) override;
   absl::Status WriteAll(const std::vector<Waiting>& batch);
-  void GiveNew();
+  void GiveStored();
+  void GiveWritten(std::vector<Waiting>& batch);
 
   RocksDatabase& database_;
   rocksdb::DB* db_;

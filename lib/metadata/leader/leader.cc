@@ -102,6 +102,7 @@ void Leader::Settle() {
   space_questions_.Finish();
   horizon_orders_.Send();
   waits_.Check();
+  replica_.WriteApplied();
 }
 
 void Leader::Decide() {

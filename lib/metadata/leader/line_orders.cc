@@ -10,6 +10,12 @@ namespace {
 
 constexpr size_t kOrderBytes = 1 << 20;  // far below a message's limit
 
+std::set<uint32_t> NodesOfTable(const State& state, uint32_t table) {
+  std::set<uint32_t> nodes;
+  for (uint32_t disk : state.DisksOfTable(table)) nodes.insert(state.FindDisk(disk)->disk().node());
+  return nodes;
+}
+
 }  // namespace
 
 void LineOrders::OnApplied(const Events& events) {
@@ -42,11 +48,9 @@ void LineOrders::Order(const std::set<uint64_t>& lineages) {
       continue;
     }
     const bool work = state_.HasWork(lineage);
-    std::set<uint32_t> nodes;
-    for (uint32_t disk : state_.DisksOfTable(line->table())) {
-      nodes.insert(state_.FindDisk(disk)->disk().node());
-    }
-    for (uint32_t node : nodes) {
+    // A new volume concerns no node, and its table may have thousands of chains to look through.
+    const bool is_news = work || lines_.WasOrdered(lineage);
+    for (uint32_t node : is_news ? NodesOfTable(state_, line->table()) : std::set<uint32_t>()) {
       const uint32_t known = lines_.Ordered(node, lineage);
       if (known >= line->version() || (!work && known == 0)) continue;
       if (context_.peers.Find(PeerKind::kNode, node) == nullptr) continue;

@@ -24,6 +24,7 @@ class LineProgress {
 
   // The line version that was last ordered to the node since it registered; 0: none.
   uint32_t Ordered(uint32_t node, uint64_t lineage) const;
+  bool WasOrdered(uint64_t lineage) const { return ordered_.contains(lineage); }  // to any node
   void OnOrdered(uint32_t node, uint64_t lineage, uint32_t version);
 
   // Every chain of its table is open, and each serving member has the line of this version or a

@@ -35,8 +35,7 @@ void Replica::OnEntry(const env::ReplicatedLog::LogEntry& entry) {
   SP_CHECK(command.ParseFromString(entry.command));  // the log is ours and durable
   const uint64_t generation = state_.cluster().generation();
   const Outcome outcome = state_.ApplyInMemory(entry.index, command, entry.digest);
-  if (listener_ != nullptr) listener_->OnApplied(command, outcome, generation);
-  state_.WriteApplied();
+  listener_ == nullptr ? WriteApplied() : listener_->OnApplied(command, outcome, generation);
   if (entry.index % kTrimEvery != 0 || !state_.Sync().ok()) return;
   if (const absl::Status trimmed = log_.Trim(entry.index); !trimmed.ok()) {
     sink_.Log(env::LogLevel::kWarning, "metadata", trimmed.ToString());

@@ -19,7 +19,8 @@ namespace storpool::metadata {
 
 class Replica {
  public:
-  // Hears of each command when it was applied.
+  // Hears of each command when it was applied, and calls WriteApplied once it has answered those
+  // who wait for it.
   class Listener {
    public:
     virtual ~Listener() = default;
@@ -39,6 +40,8 @@ class Replica {
 
   // nullptr: nobody listens.
   void set_listener(Listener* listener) { listener_ = listener; }
+  // Brings the store up to the state. What a crash keeps from that, the log has.
+  void WriteApplied() { state_.WriteApplied(); }
   const State& state() const { return state_; }
 
  private:

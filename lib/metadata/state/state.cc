@@ -54,6 +54,10 @@ Outcome State::ApplyInMemory(uint64_t index, const Command& command, std::string
   return out;
 }
 
+void State::WriteApplied() {
+  if (!records_.batch.changes().empty()) WriteChanges(false).IgnoreError();  // the log has it
+}
+
 void State::PutApplied(uint64_t index, std::string_view digest) {
   records_.batch.Put(kAppliedKey, EncodeKey(index));
   if (!digest.empty()) {

@@ -38,7 +38,7 @@ class State {
   Outcome Apply(uint64_t index, const Command& command, std::string_view digest = {});
   // The same in two steps, between which whoever waits for the outcome can be told.
   Outcome ApplyInMemory(uint64_t index, const Command& command, std::string_view digest);
-  void WriteApplied() { WriteChanges(false).IgnoreError(); }  // the log has it
+  void WriteApplied();
   // Makes everything up to applied() durable in the store; then the log may be trimmed.
   absl::Status Sync();
 
