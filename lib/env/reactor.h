@@ -75,6 +75,9 @@ class Reactor {
   virtual void Schedule(Phase phase, PhaseHook* hook) = 0;
   // Forgets what Schedule was asked for this hook, in all phases.
   virtual void Unschedule(PhaseHook* hook) = 0;
+  // Something is likely to come within `soon`: a reactor whose thread is slow to wake may look out
+  // for it instead of sleeping. Changes nothing but time and CPU.
+  virtual void ExpectWork([[maybe_unused]] Duration soon) {}
   // The time of this turn.
   virtual Instant Now() const = 0;
   virtual const Clock& clock() const = 0;

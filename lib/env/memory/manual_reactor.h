@@ -34,10 +34,12 @@ class ManualReactor : public Reactor {
   // The earliest timer; Instant::Max() if there is none.
   Instant next_timer() const { return timers_.next(); }
   uint64_t turns() const { return turns_; }
+  uint64_t expectations() const { return expectations_; }  // calls of ExpectWork
 
   void Post(absl::AnyInvocable<void()> fn) override { posted_.push_back(std::move(fn)); }
   void Schedule(Phase phase, PhaseHook* hook) override { hooks_.Add(phase, hook); }
   void Unschedule(PhaseHook* hook) override { hooks_.Remove(hook); }
+  void ExpectWork(Duration) override { ++expectations_; }
   Instant Now() const override { return clock_->Now(); }
   const Clock& clock() const override { return *clock_; }
 
@@ -53,6 +55,7 @@ class ManualReactor : public Reactor {
   std::vector<absl::AnyInvocable<void()>> posted_;
   std::vector<absl::AnyInvocable<void()>> running_;
   uint64_t turns_ = 0;
+  uint64_t expectations_ = 0;
 };
 
 }  // namespace storpool::env

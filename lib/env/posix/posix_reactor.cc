@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <utility>
 
 #include "lib/base/check.h"
 
@@ -154,14 +155,16 @@ void PosixReactor::RunPosted() {
 // Fills events_ and sets the time of the turn.
 void PosixReactor::Poll(Duration wait) {
   if (!timers_.empty()) wait = std::min(wait, timers_.next() - clock_.Now());
-  if (options_.spin > Duration() && wait > Duration() && hooks_.empty()) {
-    const Instant end = clock_.Now() + std::min(wait, options_.spin);
+  const Duration spin = std::max(options_.spin, std::exchange(expected_within_, {}));
+  if (spin > Duration() && wait > Duration() && hooks_.empty()) {
+    const Instant end = clock_.Now() + std::min(wait, spin);
     do {
       events_count_ = EpollWait(Duration());
       now_ = clock_.Now();
       if (events_count_ > 0 || posted_any_.load() || stop_.load()) return;
+      sched_yield();  // Who is waited for may have been woken on this core.
     } while (now_ < end);
-    wait = wait - options_.spin;
+    wait = wait - spin;
   }
   if (wait <= Duration() || !hooks_.empty()) {
     events_count_ = EpollWait(Duration());

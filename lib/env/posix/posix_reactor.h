@@ -54,6 +54,7 @@ class PosixReactor : public Reactor {
   void Post(absl::AnyInvocable<void()> fn) override;
   void Schedule(Phase phase, PhaseHook* hook) override { hooks_.Add(phase, hook); }
   void Unschedule(PhaseHook* hook) override { hooks_.Remove(hook); }
+  void ExpectWork(Duration soon) override { expected_within_ = soon; }
   // Outside a turn (before Run): the clock's.
   Instant Now() const override { return in_turn_ ? now_ : clock_.Now(); }
   const Clock& clock() const override { return clock_; }
@@ -90,6 +91,7 @@ class PosixReactor : public Reactor {
   const int epoll_fd_;
   const int wake_fd_;
   Instant now_;
+  Duration expected_within_;  // after this turn
   bool in_turn_ = false;
   bool past_forward_ = false;
   PhaseQueue hooks_;

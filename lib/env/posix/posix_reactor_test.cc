@@ -110,6 +110,20 @@ TEST(PosixReactorTest, SpinsBeforeItSleepsOnlyWhenAsked) {
   }
 }
 
+TEST(PosixReactorTest, StaysAwakeForWorkThatIsExpectedButOnlyOnce) {
+  PosixReactor reactor;
+  reactor.ExpectWork(Duration::Seconds(60));
+  std::thread other([&] {
+    usleep(20'000);
+    reactor.Post([] {});
+  });
+  reactor.Turn(Duration::Seconds(60));
+  other.join();
+  EXPECT_EQ(reactor.counters().sleeps, 0u);
+  reactor.Turn(Duration::Millis(1));
+  EXPECT_EQ(reactor.counters().sleeps, 1u);
+}
+
 TEST(PosixReactorTest, TimersDoNotFireEarlyThoughTheReactorWasIdleBefore) {
   PosixReactor reactor;
   usleep(20'000);

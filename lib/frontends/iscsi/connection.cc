@@ -121,7 +121,8 @@ void Connection::OnLogin(const Header& request, std::string_view text) {
 
 void Connection::Begin(std::shared_ptr<scsi::Unit> unit, uint16_t handle) {
   if (unit != nullptr)
-    tasks_ = std::make_shared<TaskSet>(std::move(unit), login_.name(), host_, sender_);
+    tasks_ =
+        std::make_shared<TaskSet>(around_.reactor, std::move(unit), login_.name(), host_, sender_);
   BeginToServe(handle, login_.terms());
 }
 

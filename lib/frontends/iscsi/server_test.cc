@@ -43,6 +43,25 @@ TEST_F(IscsiTest, DataComeInAllThreeWaysAndLeaveInPieces) {
   EXPECT_EQ(flags, (std::vector<int>{0, kFinal, 0, kFinal, kFinal | kHasStatus}));
 }
 
+TEST_F(IscsiTest, OnlyWhoSendsPromptlyAndOneAtATimeKeepsTheThreadAwake) {
+  one_.LogIn("one");
+  uint32_t tag = 0;
+  const auto is_awake_after = [&](Duration pause, int commands) {
+    target_.reactor.AdvanceBy(pause);
+    const uint64_t before = target_.reactor.expectations();
+    target_.delay.Hold();
+    for (int i = 0; i < commands; ++i) one_.Send(Sectors(++tag, kFinal | kReads, 1));
+    target_.delay.Release();
+    for (int i = 0; i < commands; ++i) one_.Take();
+    return target_.reactor.expectations() > before;
+  };
+  EXPECT_FALSE(is_awake_after(Duration::Seconds(1), 1));
+  EXPECT_TRUE(is_awake_after(Pace::kPrompt, 1));
+  EXPECT_FALSE(is_awake_after(Pace::kPrompt + Duration::Micros(1), 1));
+  EXPECT_TRUE(is_awake_after(Duration(), 1));
+  EXPECT_FALSE(is_awake_after(Duration(), 2));
+}
+
 TEST_F(IscsiTest, AnAbortWaitsForTheDeviceAndPingsDoNot) {
   WriteIntoAStandstill();
   one_.Send(Management(1, 1));

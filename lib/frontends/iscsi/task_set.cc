@@ -30,13 +30,15 @@ enum Outcome : uint8_t {
 
 }  // namespace
 
-TaskSet::TaskSet(std::shared_ptr<scsi::Unit> unit, SessionName session, Host& host, Sender& first)
+TaskSet::TaskSet(env::Reactor& reactor, std::shared_ptr<scsi::Unit> unit, SessionName session,
+                 Host& host, Sender& first)
     : Owner(
           {absl::StrFormat("%s,i,0x%012x", session.initiator, session.isid), session.portal_group}),
       unit_(std::move(unit)),
       session_(std::move(session)),
       host_(host),
       window_(first.window()),
+      pace_(reactor),
       senders_{&first} {
   unit_->Join(*this);
 }
@@ -72,6 +74,7 @@ absl::Status TaskSet::OnCommand(Sender& sender, const Header& command, Buffer pl
   if (spare_.empty()) {
     spare_.push_back(std::make_unique<Transfer>(*unit_, static_cast<Owner&>(*this)));
   }
+  pace_.OnCommand();
   auto behind = live_.end();
   while (behind != live_.begin() && !behind[-1]->Precedes(command.Get(Word::kCmdSn))) --behind;
   Transfer& transfer = **live_.insert(behind, std::move(spare_.back()));
@@ -119,6 +122,7 @@ void TaskSet::OnTransferOver(Transfer& transfer) {
   const auto place = std::ranges::find(live_, &transfer, &std::unique_ptr<Transfer>::get);
   spare_.push_back(std::move(*place));
   live_.erase(place);
+  if (live_.empty()) pace_.OnIdle();
   window_->set_held(live_.size());
 }
 

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "lib/frontends/iscsi/login.h"
+#include "lib/frontends/iscsi/pace.h"
 #include "lib/frontends/iscsi/transfer.h"
 
 namespace storpool::iscsi {
@@ -27,8 +28,9 @@ class TaskSet final : private Transfer::Owner {
     virtual scsi::Reach ReachOf(const SessionName& by, const scsi::UnitName& name) = 0;
   };
 
-  // `host` outlives it.
-  TaskSet(std::shared_ptr<scsi::Unit> unit, SessionName session, Host& host, Sender& first);
+  // `reactor` and `host` outlive it.
+  TaskSet(env::Reactor& reactor, std::shared_ptr<scsi::Unit> unit, SessionName session, Host& host,
+          Sender& first);
   TaskSet(const TaskSet&) = delete;
   TaskSet& operator=(const TaskSet&) = delete;
   ~TaskSet() override { unit_->Leave(*this); }
@@ -69,6 +71,7 @@ class TaskSet final : private Transfer::Owner {
   const SessionName session_;
   Host& host_;
   const std::shared_ptr<CommandWindow> window_;
+  Pace pace_;
   std::vector<Sender*> senders_;
   std::vector<std::unique_ptr<Transfer>> live_;  // in the order of their numbers
   std::vector<std::unique_ptr<Transfer>> spare_;
