@@ -272,6 +272,7 @@ Task ChunkStoreImpl::RunClose(absl::AnyInvocable<void(absl::Status)> done) {
   if (status.ok()) status = co_await checkpointer_.AskAndWait();
   if (status.ok()) {
     AppendWitness();
+    core_.log().OpenFor(0, 0).ends_segment = true;  // So the next opening need not search the rest.
     while (core_.ok() && (!core_.log().idle() || PartsAreBusy())) co_await core_.Progress();
     status = core_.failure;
   }

@@ -211,8 +211,7 @@ Task Recovery::TryBatch(Walk* walk, uint32_t segment, uint32_t offset, bool* acc
     std::memcpy(batch.descriptor.data(), window_.At(at).data(), h.descriptor_bytes);
   }
   walk->segment_incarnation = h.incarnation;
-  walk->at = {
-      {h.number, h.crc, 0}, h.segment_sequence, segment, static_cast<uint32_t>(offset + bytes)};
+  walk->at = {{h.number, h.crc, 0}, h.segment_sequence, segment, OffsetBehind(h)};
   *accepted = true;
   co_return absl::OkStatus();
 }
@@ -228,12 +227,17 @@ void Recovery::TruncateTo(Walk* walk, size_t batches) {
   walk->at.last = {last.number, last.crc, 0};
   walk->at.segment = walk->batches.back().segment;
   walk->at.segment_sequence = last.segment_sequence;
-  walk->at.offset_bytes = static_cast<uint32_t>(last.offset_bytes + BytesOf(last));
+  walk->at.offset_bytes = OffsetBehind(last);
 }
 
 uint64_t Recovery::BytesOf(const BatchHeader& batch) const {
   return RoundUp(batch.descriptor_bytes, core_.superblock.sector_bytes) +
          uint64_t{batch.payload_blocks} * kBlockBytes;
+}
+
+uint32_t Recovery::OffsetBehind(const BatchHeader& batch) const {
+  if (batch.ends_segment != 0) return core_.superblock.segment_bytes;
+  return static_cast<uint32_t>(batch.offset_bytes + BytesOf(batch));
 }
 
 // Step 3: batches that no mark covers are believed with their payload only.

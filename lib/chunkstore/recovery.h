@@ -83,6 +83,7 @@ class Recovery {
   std::vector<uint32_t> Continuations(const Walk& walk, uint64_t least, uint64_t above) const;
   uint64_t LeastIncarnationAfter(StreamId stream, const BatchName& last) const;
   uint64_t BytesOf(const BatchHeader& batch) const;
+  uint32_t OffsetBehind(const BatchHeader& batch) const;  // where the next may be in its segment
   uint64_t DeviceOffset(uint32_t segment, uint32_t offset) const {
     return core_.segments.OffsetOf(segment) + offset;
   }

@@ -116,8 +116,7 @@ void ReportOpenings(benchmark::State& state, SparseMedium& medium, Place place) 
   ReportOpening(state, "open_clean", medium);
 }
 
-// Terabytes; whether it rotates. Filled to 90 %, then a million blocks are written over. The
-// medium keeps the index, which takes over 1 GB of memory for each terabyte.
+// Terabytes; whether it rotates. Filled to 90 %, then a million blocks are written over.
 void BM_Full(benchmark::State& state) {
   SparseMedium medium(DriveOf(state.range(0) * kTerabyte, state.range(1) != 0));
   const uint64_t blocks = medium.info().size_bytes / 10 * 9 / kBlockBytes;
@@ -129,6 +128,7 @@ void BM_Full(benchmark::State& state) {
     SparseStore store(medium, watch.Hook());
     store.Format();
     store.Open(1);
+    store.set_spares_medium(true);
     Fill(store, blocks);
     WriteBlocks(store, 1'000'000, anywhere);
     store.Close();
@@ -137,7 +137,12 @@ void BM_Full(benchmark::State& state) {
   }
   ReportOpenings(state, medium, anywhere);
 }
-BENCHMARK(BM_Full)->Iterations(1)->Unit(benchmark::kSecond)->Args({1, 1})->Args({4, 0});
+BENCHMARK(BM_Full)
+    ->Iterations(1)
+    ->Unit(benchmark::kSecond)
+    ->Args({1, 1})
+    ->Args({4, 0})
+    ->Args({16, 1});
 
 // Whether it rotates. A drive of 16 TB with a million chunks of two blocks.
 void BM_Thin(benchmark::State& state) {

@@ -62,6 +62,20 @@ TEST_F(ScaleTest, OpeningReadsNothingForEachSegment) {
   EXPECT_GT(store.store().usage().entries, 19'900u);
 }
 
+TEST_F(ScaleTest, OnlyAfterAKillIsTheRestOfTheLogsSegmentSearched) {
+  const auto bytes_read_by_opening = [this](uint32_t epoch, bool stops) {
+    SparseStore store(medium_);
+    store.Open(epoch);
+    const uint64_t bytes = store.device().counters().bytes_read;
+    WriteScattered(store, 10);
+    if (stops) store.Close();
+    return bytes;
+  };
+  bytes_read_by_opening(1, /*stops=*/true);
+  EXPECT_LT(bytes_read_by_opening(2, /*stops=*/false), 8u << 20);
+  EXPECT_GT(bytes_read_by_opening(3, /*stops=*/false), 24u << 20);
+}
+
 // Freeing twice what is written, of victims that live to 85 %, writes 12 bytes for each. At full
 // speed it is 18.
 TEST(CleaningPaceTest, CleaningIsSpreadOverWhatClientsWrite) {

@@ -78,7 +78,7 @@ Batch* StreamWriter::NewBatch() {
   batch->parts.clear();
   batch->payload_blocks = 0;
   batch->last_position = 0;
-  batch->drain_first = batch->forced = batch->sealed = batch->done = false;
+  batch->drain_first = batch->forced = batch->ends_segment = batch->sealed = batch->done = false;
   return batch;
 }
 
@@ -172,6 +172,7 @@ bool StreamWriter::Seal(Batch& batch) {
   ++sealed_;
   host_.OnSealed(batch);
   Submit(batch, first);
+  if (batch.ends_segment) offset_ = superblock_.segment_bytes;
   return true;
 }
 
@@ -183,6 +184,7 @@ void StreamWriter::FillHeader(Batch& batch) {
   h.number = last_.number + 1;
   h.before_crc = last_.crc;
   h.stream = static_cast<uint8_t>(stream_);
+  h.ends_segment = batch.ends_segment ? 1 : 0;
   h.record_count = batch.writer.records();
   h.descriptor_bytes = batch.writer.bytes();
   h.payload_blocks = batch.payload_blocks;

@@ -67,7 +67,7 @@ struct BatchHeader {
   uint64_t number = 0;
   uint32_t before_crc = 0;  // of batch number - 1
   uint8_t stream = 0;
-  uint8_t reserved = 0;
+  uint8_t ends_segment = 0;  // not 0: nothing is written behind it there
   uint16_t record_count = 0;
   uint32_t descriptor_bytes = 0;  // header and records
   uint32_t payload_blocks = 0;

@@ -18,6 +18,7 @@
 #include "lib/base/crc32c.h"
 #include "lib/chunkstore/chunk_store.h"
 #include "lib/chunkstore/format/format.h"
+#include "lib/chunkstore/testing/packed_bytes.h"
 #include "lib/env/memory/manual_reactor.h"
 
 namespace storpool::chunkstore {
@@ -41,8 +42,7 @@ class SparseMedium {
          batch.stream != static_cast<uint8_t>(StreamId::kIndex))) {
       return;
     }
-    pieces_[at].assign(bytes.begin(), bytes.end());
-    kept_bytes_ += bytes.size();
+    kept_bytes_ += pieces_.emplace(at, bytes).first->second.memory_bytes();
   }
   void Read(uint64_t at, const env::IoSlice& slice) const {
     std::memset(slice.data, 0, slice.size_bytes);
@@ -53,20 +53,20 @@ class SparseMedium {
       const uint64_t from = std::max(at, it->first);
       const uint64_t to = std::min(end, it->first + it->second.size());
       if (from >= to) continue;
-      std::memcpy(slice.data + (from - at), it->second.data() + (from - it->first), to - from);
+      it->second.Unpack(from - it->first, {slice.data + (from - at), to - from});
     }
   }
   // What is written over in part is dead as a whole, since segments are written from their begin.
   void Erase(uint64_t at, uint64_t end) {
     for (auto it = pieces_.lower_bound(at); it != pieces_.end() && it->first < end;) {
-      kept_bytes_ -= it->second.size();
+      kept_bytes_ -= it->second.memory_bytes();
       it = pieces_.erase(it);
     }
   }
 
  private:
   const env::DeviceInfo info_;
-  absl::btree_map<uint64_t, std::vector<uint8_t>> pieces_;
+  absl::btree_map<uint64_t, PackedBytes> pieces_;
   uint64_t kept_bytes_ = 0;
   bool keeps_descriptors_ = true;
 };
@@ -150,6 +150,9 @@ class SparseStore : private StoreEvents, private env::LogSink {
     store_->Close([&](const absl::Status& status) { done = Must(status); });
     while (!done) Turn();
   }
+  // From now on, blocks have the checksums that the index keeps as zeroes. They cannot be read or
+  // cleaned, but the index of a full drive of 16 TB takes the medium 4 GB, not 20.
+  void set_spares_medium(bool spares) { spares_medium_ = spares; }
   // `block` counts through the volume; its chunks are on 256 chains in turn.
   void Write(uint64_t block, uint32_t count, LayerId layer = LayerId(1)) {
     Entry entry;
@@ -161,7 +164,12 @@ class SparseStore : private StoreEvents, private env::LogSink {
     entry.version = Version(epoch_, ++sequence_);
     entry.arrival = Arrival::kCommitted;
     entry.checksums = Checksums(count, pool_);
-    std::ranges::fill(entry.checksums.span(), kZeroBlockCrc);
+    for (uint32_t i = 0; i < count; ++i) {
+      entry.checksums.span()[i] = spares_medium_
+                                      ? ChecksumSeed(entry.place.lineage, entry.place.chunk,
+                                                     entry.place.blocks.first + i, entry.version)
+                                      : kZeroBlockCrc;
+    }
     entry.payload = payload_.Slice(0, size_t{count} * kBlockBytes);
     store_->Overdraw(entry.payload.size());
     last_ = store_->AppendEntry(ChainId(TableId(1), chunk % 256), std::move(entry));
@@ -207,6 +215,7 @@ class SparseStore : private StoreEvents, private env::LogSink {
   uint32_t sequence_ = 0;
   uint64_t last_ = 0;
   uint64_t durable_ = 0;
+  bool spares_medium_ = false;
 };
 
 }  // namespace storpool::chunkstore
