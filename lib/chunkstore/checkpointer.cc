@@ -97,6 +97,8 @@ Task Checkpointer::Checkpoint() {
   }
   SP_RETURN_CO(co_await tables_.EmptySparseSegments());
   if (core_.index.tree().has_frozen()) SP_RETURN_CO(co_await tables_.WriteFrozen());
+  // The contents know only chunks that live, and dropped ones.
+  while (const uint64_t steps = core_.index.chunks().DropDoomed()) co_await core_.Pace(steps);
   CheckpointRoot root;
   SP_RETURN_CO(co_await WriteContents(&root));
   SP_RETURN_CO(co_await AwaitLog(&root));

@@ -87,7 +87,7 @@ Task Cleaner::MakeSpace() {
   SP_RETURN_CO(co_await survivors_.Drain());
   core_.victims_half_moved = false;
   // What a sweep has handed over meanwhile was not found again, and what it will free not at all.
-  if (retired != core_.index.patches_retired() || !core_.index.chunks().dropped().empty()) {
+  if (retired != core_.index.patches_retired() || core_.index.chunks().has_dropped()) {
     co_return absl::OkStatus();
   }
   for (const auto& [victim, sequence] : tried_) {

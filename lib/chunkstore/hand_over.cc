@@ -119,6 +119,9 @@ Task HandOver::Pass(LineageId lineage) {
 Task HandOver::RunDropped() {
   std::deque<uint64_t>& dropped = core_.index.chunks().dropped();
   while (core_.ok()) {
+    while (const uint64_t steps = core_.closing ? 0 : core_.index.chunks().DropDoomed()) {
+      co_await core_.Pace(steps);
+    }
     if (dropped.empty() || core_.closing) {
       co_await core_.Progress();
       continue;

@@ -64,9 +64,9 @@ BlockRange ChunkStoreImpl::Extent(const ChunkKey& key, BlockRange blocks) const 
 std::vector<ChunkSize> ChunkStoreImpl::ChunksAbove(ChainId chain, Version above) const {
   std::vector<ChunkSize> chunks;
   for (const ChunkKey& key : core_.index.chunks().Of(chain)) {
-    const Chunk& chunk = *core_.index.chunks().Find(key);
-    if (chunk.highest <= above) continue;
-    chunks.push_back({key, (uint64_t{chunk.data_blocks} + chunk.backlog) * kBlockBytes});
+    const Chunk* chunk = core_.index.chunks().Find(key);
+    if (chunk == nullptr || chunk->highest <= above) continue;
+    chunks.push_back({key, (uint64_t{chunk->data_blocks} + chunk->backlog) * kBlockBytes});
   }
   return chunks;
 }

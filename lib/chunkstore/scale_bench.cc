@@ -47,6 +47,8 @@ class Watch {
     memory_bytes_ = std::max(memory_bytes_, heap.uordblks + heap.hblkhd - medium_.kept_bytes());
   }
   double seconds() const { return seconds_; }
+  double longest_seconds() const { return longest_; }
+  void BeginAnew() { longest_ = 0; }
   void Report(benchmark::State& state) {
     Weigh();
     state.counters["memory_mib"] = static_cast<double>(memory_bytes_) / kMib;
@@ -144,7 +146,8 @@ BENCHMARK(BM_Full)
     ->Args({4, 0})
     ->Args({16, 1});
 
-// Whether it rotates. A drive of 16 TB with a million chunks of two blocks.
+// Whether it rotates. A drive of 16 TB with a million chunks of two blocks, which are deleted in
+// the end.
 void BM_Thin(benchmark::State& state) {
   constexpr uint64_t kChunks = 1'000'000;
   SparseMedium medium(DriveOf(16 * kTerabyte, state.range(0) != 0));
@@ -164,6 +167,14 @@ void BM_Thin(benchmark::State& state) {
     watch.Report(state);
   }
   ReportOpenings(state, medium, scattered);
+  Watch watch(medium);
+  SparseStore store(medium, watch.Hook());
+  store.Open(200);
+  store.Rest();
+  watch.BeginAnew();
+  store.store().AppendDropLineage(LineageId(1));
+  store.Rest();
+  state.counters["longest_turn_of_delete_ms"] = watch.longest_seconds() * 1e3;
 }
 BENCHMARK(BM_Thin)->Iterations(1)->Unit(benchmark::kSecond)->Arg(0)->Arg(1);
 

@@ -49,6 +49,37 @@ TEST_F(ScaleTest, NoTurnIsLongAndMemoryStaysWithinTheBudget) {
   EXPECT_LE(memory_bytes, MemoryBytesAllowed(kBudgetBytesMin, medium_.info().size_bytes));
 }
 
+class DropTest : public ScaleTest, public testing::WithParamInterface<bool> {};
+
+// With a chunk that is written again, and a stop or a kill, while most of them have yet to go.
+TEST_P(DropTest, TheChunksOfALineageAreGoneAtOnceAndGoInPieces) {
+  constexpr uint64_t kMany = 50'000;
+  {
+    SparseStore store(medium_);
+    store.Open(1);
+    for (uint64_t chunk = 0; chunk < kMany; ++chunk) store.Write(chunk * kBlocksPerChunk, 1);
+    store.Rest();
+    store.store().AppendDropLineage(LineageId(1));
+    store.Write((kMany - 1) * kBlocksPerChunk + 1, 1);
+    store.Finish();
+    EXPECT_GT(store.store().usage().chunks, kMany * 3 / 4);
+    const auto extent_of = [&](uint32_t chunk) {
+      return store.store().Extent({LineageId(1), ChunkIndex(chunk)}, {0, kBlocksPerChunk});
+    };
+    EXPECT_EQ(extent_of(kMany - 2).count, 0u);
+    EXPECT_EQ(extent_of(kMany - 1), (BlockRange{1, 1}));
+    EXPECT_EQ(store.store().ChunksAbove(ChainId(TableId(1), (kMany - 1) % 256), {}).size(), 1u);
+    if (GetParam()) store.Close();
+  }
+  SparseStore store(medium_);
+  store.Open(2);
+  store.Rest();
+  EXPECT_EQ(store.store().usage().chunks, 1u);
+  EXPECT_EQ(store.store().usage().entries, 1u);
+  EXPECT_EQ(store.store().usage().stored_bytes, kBlockBytes);
+}
+INSTANTIATE_TEST_SUITE_P(Stops, DropTest, testing::Bool());
+
 TEST_F(ScaleTest, OpeningReadsNothingForEachSegment) {
   {
     SparseStore store(medium_);

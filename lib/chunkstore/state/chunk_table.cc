@@ -1,10 +1,21 @@
 #include "lib/chunkstore/state/chunk_table.h"
 
 namespace storpool::chunkstore {
+namespace {
+
+constexpr uint64_t kDoomedPerPiece = 256;
+constexpr uint64_t kStepsPerDoomed = 2;
+
+}  // namespace
 
 const Chunk* ChunkTable::NextOfLineage(const ChunkKey& from) const {
-  const Chunk* chunk = rows_.At(rows_.LowerBound(from));
-  return chunk != nullptr && chunk->name.lineage == from.lineage ? chunk : nullptr;
+  const auto doom = doomed_.find(from.lineage);
+  const uint64_t least_serial = doom == doomed_.end() ? 0 : doom->second.below_serial;
+  for (Rows::Position at = rows_.LowerBound(from);; at = rows_.Next(at)) {
+    const Chunk* chunk = rows_.At(at);
+    if (chunk == nullptr || chunk->name.lineage != from.lineage) return nullptr;
+    if (chunk->serial >= least_serial) return chunk;
+  }
 }
 
 uint64_t ChunkTable::CountOfLineage(LineageId lineage) const {
@@ -25,6 +36,9 @@ uint64_t ChunkTable::memory_bytes() const {
 }
 
 Chunk& ChunkTable::Ensure(const ChunkKey& key, ChainId chain) {
+  if (const Chunk* old = doomed_.empty() ? nullptr : rows_.Find(key); old && IsDoomed(*old)) {
+    Drop(key);
+  }
   const Rows::Position at = rows_.LowerBound(key);
   const Chunk* there = rows_.At(at);
   if (there != nullptr && there->name == key) return rows_.Change(at);
@@ -36,7 +50,7 @@ Chunk* ChunkTable::Change(const ChunkKey& key, uint64_t serial) {
   const Rows::Position at = rows_.LowerBound(key);
   const Chunk* there = rows_.At(at);
   const bool found = there != nullptr && there->name == key && there->serial == serial;
-  return found ? &rows_.Change(at) : nullptr;
+  return found && !IsDoomed(*there) ? &rows_.Change(at) : nullptr;
 }
 
 void ChunkTable::Shrink(const ChunkKey& key) {
@@ -58,13 +72,25 @@ void ChunkTable::Drop(const ChunkKey& key) {
   Shrink(key);
 }
 
-void ChunkTable::DropLineage(LineageId lineage) {
-  for (ChunkKey next{lineage, ChunkIndex(0)}; const Chunk* chunk = NextOfLineage(next);) {
-    const ChunkKey key = chunk->name;
-    Drop(key);
-    if (key.chunk.value() == UINT32_MAX) return;
-    next.chunk = ChunkIndex(key.chunk.value() + 1);
+void ChunkTable::DoomLineage(LineageId lineage) {
+  doomed_[lineage] = {next_serial_, ChunkIndex(0)};
+}
+
+uint64_t ChunkTable::DropDoomed() {
+  uint64_t looks = 0;
+  for (; !doomed_.empty() && looks < kDoomedPerPiece; ++looks) {
+    auto& [lineage, doom] = *doomed_.begin();
+    const Chunk* chunk = rows_.At(rows_.LowerBound({lineage, doom.next}));
+    bool at_end = chunk == nullptr || chunk->name.lineage != lineage;
+    if (!at_end) {
+      const ChunkKey key = chunk->name;
+      if (IsDoomed(*chunk)) Drop(key);
+      at_end = key.chunk.value() == UINT32_MAX;
+      doom.next = ChunkIndex(key.chunk.value() + 1);
+    }
+    if (at_end) doomed_.erase(doomed_.begin());
   }
+  return looks * kStepsPerDoomed;
 }
 
 void ChunkTable::DropChain(ChainId chain) {

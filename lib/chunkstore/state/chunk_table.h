@@ -1,7 +1,9 @@
 // The chunks of a disk: whose they are, and under which serial number the tree has their patches.
 //
 // Always holds: a serial number is given once. So a chunk is dropped by forgetting its number, at
-// once, whatever the tree has of it; and if it is written again it begins empty.
+// once, whatever the tree has of it; and if it is written again it begins empty. The chunks of a
+// lineage may be too many for one turn: they are doomed at once, which nobody can tell from
+// dropped but by rows() and entries(), and go in pieces.
 #pragma once
 
 #include <cstdint>
@@ -46,14 +48,17 @@ class ChunkTable {
 
   Rows& rows() { return rows_; }
   const Rows& rows() const { return rows_; }
-  const Chunk* Find(const ChunkKey& key) const { return rows_.Find(key); }
+  const Chunk* Find(const ChunkKey& key) const {
+    const Chunk* chunk = rows_.Find(key);
+    return chunk == nullptr || IsDoomed(*chunk) ? nullptr : chunk;
+  }
   // The first one of the key's lineage from the key on, and how many those are.
   const Chunk* NextOfLineage(const ChunkKey& from) const;
   uint64_t CountOfLineage(LineageId lineage) const;
-  const Keys& Of(ChainId chain) const;
+  const Keys& Of(ChainId chain) const;  // doomed ones too
   // Serial numbers of dropped chunks whose patches are still in the tree, the oldest first.
   std::deque<uint64_t>& dropped() { return dropped_; }
-  const std::deque<uint64_t>& dropped() const { return dropped_; }
+  bool has_dropped() const { return !dropped_.empty() || !doomed_.empty(); }
   uint64_t next_serial() const { return next_serial_; }
   uint64_t entries() const { return entries_; }
   uint64_t memory_bytes() const;
@@ -70,7 +75,9 @@ class ChunkTable {
   }
   // Forgets a chunk that has nothing, committed or pending.
   void Shrink(const ChunkKey& key);
-  void DropLineage(LineageId lineage);
+  void DoomLineage(LineageId lineage);
+  // Drops some doomed chunks. Returns the steps of that work; 0: none is left.
+  uint64_t DropDoomed();
   void DropChain(ChainId chain);
 
   // From a checkpoint. False: they do not come in order.
@@ -78,10 +85,19 @@ class ChunkTable {
   void RestoreNextSerial(uint64_t serial) { next_serial_ = serial; }
 
  private:
+  struct Doom {
+    uint64_t below_serial = 0;
+    ChunkIndex next;  // those before it are dropped
+  };
+  bool IsDoomed(const Chunk& chunk) const {
+    const auto doom = doomed_.find(chunk.name.lineage);
+    return doom != doomed_.end() && chunk.serial < doom->second.below_serial;
+  }
   void Drop(const ChunkKey& key);
 
   Rows rows_;
   absl::btree_map<ChainId, Keys> of_chain_;
+  absl::btree_map<LineageId, Doom> doomed_;
   std::deque<uint64_t> dropped_;
   uint64_t next_serial_ = 0;
   uint64_t entries_ = 0;

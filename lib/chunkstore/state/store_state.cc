@@ -321,15 +321,20 @@ void StoreState::DiscardChain(ChainId id) {
 // Pending entries of the lineage become empty steps (4.8): so it does not matter whether the W that
 // covers them was written before the drop or after it.
 void StoreState::DropLineage(LineageId lineage) {
+  index_.chunks().DoomLineage(lineage);
   for (auto& [id, chain] : chains_) {
     for (PendingEntry& p : chain.pending) {
-      if (p.entry.place.lineage != lineage || IsMemory(p.location)) continue;
+      if (p.entry.place.lineage != lineage) continue;
+      if (IsMemory(p.location)) {  // It stands behind the drop, so its chunk begins anew.
+        if (p.entry.place.blocks.count > 0) index_.chunks().Ensure(KeyOf(p.entry.place), id);
+        continue;
+      }
       Release(p);
       p.entry.kind = EntryKind::kEmpty;
       p.entry.place.blocks = {};
     }
   }
-  index_.chunks().DropLineage(lineage);
+  index_.chunks().DropDoomed();  // So a small lineage is gone with its record.
 }
 
 bool StoreState::HasPendingOfRemoved(LineageId lineage) const {
