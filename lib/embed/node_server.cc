@@ -1,6 +1,8 @@
 #include "lib/embed/node_server.h"
 
 #include <algorithm>
+#include <map>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -11,6 +13,7 @@
 #include "lib/embed/encryption.h"
 #include "lib/embed/program.h"
 #include "lib/embed/reactor_thread.h"
+#include "lib/env/posix/disk_opening.h"
 #include "lib/env/posix/posix_clock.h"
 #include "lib/env/posix/posix_device.h"
 #include "lib/env/posix/posix_entropy.h"
@@ -22,16 +25,10 @@
 namespace storpool::embed {
 namespace {
 
-// `device` outlives what uses the result.
-node::NodeDisk DiskOn(env::PosixDevice& device, const std::string& path) {
-  const env::DriveFacts facts = device.facts();
-  return {.device = &device,
-          .name = path,
-          .device_class = facts.device_class,
-          .model = facts.model,
-          .serial = facts.serial,
-          .grown_bytes = [&device] { return device.GrownBytes(); }};
-}
+// For open(2): before the next disk is begun, and before it is said to be missing. They are opened
+// in turn so that of two names of one disk it is always the second that is in use.
+constexpr Duration kOpenInTurn = Duration::Millis(200);
+constexpr Duration kOpenPatience = Duration::Seconds(5);
 
 absl::Status CheckDiskMemory(uint64_t size_bytes) {
   if (size_bytes >= chunkstore::kBudgetBytesMin) return absl::OkStatus();
@@ -56,6 +53,7 @@ class NodeServer::Impl {
       }
     }
     thread_.Run([this] {
+      look_.reset();
       KeepWhatHangs();
       node_.reset();
       metadata_.reset();
@@ -68,8 +66,13 @@ class NodeServer::Impl {
     const absl::Status opened = thread_.Await<absl::Status>(
         [this](absl::AnyInvocable<void(absl::Status)> done) { done(MakeParts()); });
     SP_RETURN_IF_ERROR(opened);
-    const absl::Status started = thread_.Await<absl::Status>(
-        [this](absl::AnyInvocable<void(absl::Status)> done) { node_->Start(std::move(done)); });
+    const absl::Status started =
+        thread_.Await<absl::Status>([this](absl::AnyInvocable<void(absl::Status)> done) {
+          node_->Start(std::move(done));
+          look_.emplace(thread_.reactor(), [this] { LookAtOpenings(); });
+          missing_at_ = thread_.reactor().Now() + kOpenPatience;
+          LookAtOpenings();
+        });
     started_ = started.ok();
     if (started_) thread_.Run([this] { address_ = node_->address(); });
     return started;
@@ -90,6 +93,49 @@ class NodeServer::Impl {
       static_cast<void>(devices_[i].release());
     }
     if (hangs) static_cast<void>(node_.release());
+  }
+
+  node::NodeDisk TakeDisk(size_t place, env::DiskOpening& opening) {
+    const std::string& path = options_.disks[place];
+    auto made = env::PosixDevice::Over(thread_.reactor(), path, opening.Take(), {});
+    if (!made.ok()) return {.name = path, .device_class = "", .missing = made.status()};
+    env::PosixDevice& device = *(devices_[place] = *std::move(made));
+    const env::DriveFacts facts = device.facts();
+    return {.device = &device,
+            .name = path,
+            .device_class = facts.device_class,
+            .model = facts.model,
+            .serial = facts.serial,
+            .grown_bytes = [&device] { return device.GrownBytes(); }};
+  }
+
+  node::NodeDisk BeginDisk(size_t place) {
+    env::DiskOpening opening(options_.disks[place]);
+    if (opening.HasEnded(kOpenInTurn)) return TakeDisk(place, opening);
+    openings_.emplace(place, std::move(opening));
+    return {.name = options_.disks[place], .device_class = ""};
+  }
+
+  void LookAtOpenings() {
+    const bool is_late = thread_.reactor().Now() >= missing_at_;
+    if (is_late) missing_at_ = Instant::Max();
+    for (auto it = openings_.begin(); it != openings_.end();) {
+      auto& [place, opening] = *it;
+      if (opening.HasEnded()) {
+        node_->Provide(place, TakeDisk(place, opening));
+        it = openings_.erase(it);
+        continue;
+      }
+      if (is_late) {
+        node_->Provide(place, {.name = options_.disks[place],
+                               .device_class = "",
+                               .missing = absl::DeadlineExceededError(
+                                   "it does not answer when it is opened: look at the kernel's "
+                                   "log; it joins if it ever does")});
+      }
+      ++it;
+    }
+    if (!openings_.empty()) look_->StartIn(kOpenInTurn);
   }
 
   absl::Status MakeParts() {
@@ -117,15 +163,9 @@ class NodeServer::Impl {
                         "this machine is virtual and may be paused unnoticed: tails confirm each "
                         "read with the other mirrors, unless --never_paused says that it is not");
     }
-    for (const std::string& path : options_.disks) {
-      auto device = env::PosixDevice::Open(reactor, path);
-      if (device.ok()) {
-        options.disks.push_back(DiskOn(**device, path));
-        devices_.push_back(*std::move(device));
-      } else {
-        options.disks.push_back({.name = path, .device_class = "", .missing = device.status()});
-        devices_.push_back(nullptr);
-      }
+    devices_.resize(options_.disks.size());
+    for (size_t place = 0; place < devices_.size(); ++place) {
+      options.disks.push_back(BeginDisk(place));
     }
     network_ = std::make_unique<env::PosixNetwork>(reactor);
     data_network_ = DataNetwork(*network_, options_.cluster, *encryption);
@@ -144,6 +184,9 @@ class NodeServer::Impl {
   std::unique_ptr<env::PosixNetwork> network_;
   std::unique_ptr<env::Network> data_network_;              // the same, with encryption
   std::vector<std::unique_ptr<env::PosixDevice>> devices_;  // as options_.disks; nullptr: missing
+  std::map<size_t, env::DiskOpening> openings_;             // that have not ended, by place
+  Instant missing_at_;
+  std::optional<env::Timer> look_;
   std::unique_ptr<rpc::ControlLink> metadata_;
   std::unique_ptr<node::Node> node_;
 };

@@ -1,8 +1,12 @@
 #include "lib/embed/node_server.h"
 
+#include <fcntl.h>
 #include <gtest/gtest.h>
 #include <unistd.h>
 
+#include <cerrno>
+#include <csignal>
+#include <cstring>
 #include <mutex>
 
 #include "lib/chunkstore/chunk_store.h"
@@ -61,11 +65,11 @@ class KeptLog : public env::LogSink {
   std::string text_;
 };
 
-void MakeDisk(const std::string& path) {
+void MakeDisk(const std::string& path, DiskId disk = DiskId(7)) {
   unlink(path.c_str());
   env::PosixEntropy entropy;
   const auto made = InitDisk({.path = path,
-                              .disk = DiskId(7),
+                              .disk = disk,
                               .cluster = {1},
                               .size_bytes = uint64_t{256} << 20,
                               .sparse = true},
@@ -94,6 +98,40 @@ TEST(NodeServer, StartsWithoutADriveThatIsGone) {
   options.disks = {gone};
   const auto none = NodeServer::Start(options);
   EXPECT_NE(none.status().message().find(gone), absl::string_view::npos) << none.status();
+}
+
+bool Says(const KeptLog& log, const std::string& text) {
+  for (int look = 0; look < 3000; ++look, usleep(10'000)) {
+    if (log.text().find(text) != std::string::npos) return true;
+  }
+  return false;
+}
+
+// A lease on a file keeps others waiting in open(2) until it is given up.
+TEST(NodeServer, ADriveThatHangsWhenItIsOpenedKeepsNobodyWaitingAndJoinsLater) {
+  const std::string here = testing::TempDir() + "/prompt", hangs = testing::TempDir() + "/hangs";
+  ASSERT_NO_FATAL_FAILURE(MakeDisk(here));
+  ASSERT_NO_FATAL_FAILURE(MakeDisk(hangs, DiskId(8)));
+  std::signal(SIGIO, SIG_IGN);
+  for (const bool is_given_up : {false, true}) {
+    const int lease = open(hangs.c_str(), O_RDONLY | O_CLOEXEC);
+    ASSERT_EQ(fcntl(lease, F_SETLEASE, F_WRLCK), 0) << std::strerror(errno);
+    KeptLog log;
+    NodeServerOptions options;
+    options.cluster.uuid = {1};
+    options.metadata = {"127.0.0.1:1"};  // nobody
+    options.log = &log;
+    options.disks = {hangs, here};
+    const auto node = NodeServer::Start(options);
+    ASSERT_TRUE(node.ok()) << node.status();
+    EXPECT_TRUE(Says(log, "with 1 disks")) << log.text();
+    if (is_given_up) {
+      EXPECT_TRUE(Says(log, hangs + ": it does not answer when")) << log.text();
+    }
+    close(lease);
+    EXPECT_TRUE(Says(log, hangs + (is_given_up ? " answers again" : " is open: it serves")))
+        << log.text();
+  }
 }
 
 // The log and the node's leases go by the same word.

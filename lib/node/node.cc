@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/chunkstore/chunk_store.h"
 #include "lib/directory/directory.h"
@@ -45,6 +46,7 @@ class Node::Impl : private ChainEvents {
        env::LogSink& log, control::MetadataLink& metadata);
 
   void Start(absl::AnyInvocable<void(absl::Status)> done);
+  void Provide(size_t place, NodeDisk disk);
   void Stop(absl::AnyInvocable<void(absl::Status)> done);
   std::string address() const { return listener_ == nullptr ? "" : listener_->address(); }
   bool hangs(size_t disk) const { return drives_.hangs(disk); }
@@ -64,6 +66,7 @@ class Node::Impl : private ChainEvents {
   void OnDiskFailed(DiskId disk) override;
 
   NodeIdentity MakeIdentity() const;
+  void OpenFirst(size_t place);
   void OnOpened(size_t place, Drives::Store store);
   bool OnGivenUp(size_t place, const absl::Status& why);
   void OnCalm(size_t place);
@@ -189,13 +192,25 @@ void Node::Impl::Start(absl::AnyInvocable<void(absl::Status)> done) {
   starting_ = true;
   if (opening_ == 0) return OnAllOpened();
   opening_timer_.StartIn(kOpenTogether);
-  for (size_t place = 0; place < options_.disks.size(); ++place) {
-    if (options_.disks[place].device == nullptr) {
-      OnOpened(place, options_.disks[place].missing);
-    } else {
-      drives_.Open(place, [this, place](Drives::Store s) { OnOpened(place, std::move(s)); });
-    }
+  for (size_t place = 0; place < options_.disks.size(); ++place) OpenFirst(place);
+}
+
+void Node::Impl::OpenFirst(size_t place) {
+  const NodeDisk& disk = options_.disks[place];
+  if (disk.device != nullptr) {
+    drives_.Open(place, [this, place](Drives::Store s) { OnOpened(place, std::move(s)); });
+  } else if (!disk.missing.ok()) {
+    OnOpened(place, disk.missing);
   }
+}
+
+void Node::Impl::Provide(size_t place, NodeDisk disk) {
+  SP_CHECK(options_.disks[place].device == nullptr);
+  if (stopping_) return;
+  const bool is_awaited = options_.disks[place].missing.ok();
+  options_.disks[place] = std::move(disk);
+  if (is_awaited) return OpenFirst(place);
+  if (serving_ && options_.disks[place].device != nullptr) OnCalm(place);
 }
 
 void Node::Impl::OnOpened(size_t place, Drives::Store store) {
@@ -436,6 +451,7 @@ Node::Node(NodeOptions options, env::Reactor& reactor, env::Network& network, en
 Node::~Node() = default;
 
 void Node::Start(absl::AnyInvocable<void(absl::Status)> done) { impl_->Start(std::move(done)); }
+void Node::Provide(size_t place, NodeDisk disk) { impl_->Provide(place, std::move(disk)); }
 void Node::Stop(absl::AnyInvocable<void(absl::Status)> done) { impl_->Stop(std::move(done)); }
 std::string Node::address() const { return impl_->address(); }
 bool Node::hangs(size_t disk) const { return impl_->hangs(disk); }

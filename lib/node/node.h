@@ -33,7 +33,7 @@ using OpenStore = std::function<void(
 
 struct NodeDisk {
   // Outlives Stop; before a crash (destruction without Stop) it must call nobody any more. nullptr:
-  // it cannot be opened, and `missing` says why.
+  // it cannot be opened, and `missing` says why; if that is OK, Node::Provide will say.
   env::Device* device = nullptr;
   std::string name;          // for people: "/dev/sdb"
   std::string device_class;  // "nvme", "ssd", "hdd", "file"
@@ -87,6 +87,9 @@ class Node {
   // disk that does not open is left out, logged and told to metadata, unless none opens. An error
   // names the disk or address and the way out; then the node does nothing.
   void Start(absl::AnyInvocable<void(absl::Status)> done);
+  // After Start: what has become of one of options.disks that has no device yet. One that is
+  // missing may be provided again, and then joins as a drive does that returns.
+  void Provide(size_t place, NodeDisk disk);
   // Takes nothing new, finishes what is under way as far as it can be soon, closes the stores.
   void Stop(absl::AnyInvocable<void(absl::Status)> done);
   // This one of options.disks is being opened, or was silent for long and has not answered all that

@@ -56,7 +56,12 @@ bool IsFlush(const iocb* control) { return control->aio_lio_opcode == IO_CMD_FDS
 absl::StatusOr<std::unique_ptr<PosixDevice>> PosixDevice::Open(PosixReactor& reactor,
                                                                const std::string& place,
                                                                const Options& options) {
-  const auto disk = OpenDisk(place, options.disk);
+  return Over(reactor, place, OpenDisk(place, options.disk), options);
+}
+
+absl::StatusOr<std::unique_ptr<PosixDevice>> PosixDevice::Over(
+    PosixReactor& reactor, const std::string& place, const absl::StatusOr<OpenedDisk>& disk,
+    const Options& options) {
   if (!disk.ok()) return disk.status();
   std::unique_ptr<PosixDevice> device(new PosixDevice(reactor, place, *disk, options));
   SP_RETURN_IF_ERROR(device->Start());

@@ -42,6 +42,11 @@ class PosixDevice : public Device, private FdHandler, private PhaseHook {
   static absl::StatusOr<std::unique_ptr<PosixDevice>> Open(PosixReactor& reactor,
                                                            const std::string& place,
                                                            const Options& options);
+  // The same of what OpenDisk has given; takes over its descriptor.
+  static absl::StatusOr<std::unique_ptr<PosixDevice>> Over(PosixReactor& reactor,
+                                                           const std::string& place,
+                                                           const absl::StatusOr<OpenedDisk>& disk,
+                                                           const Options& options);
   // Requests still under way are waited for; nobody hears of them any more.
   ~PosixDevice() override;
 
