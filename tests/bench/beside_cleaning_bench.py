@@ -1,5 +1,5 @@
-"""What a client feels of cleaning: p99.9 of small writes to disks that are 80 % full, beside that on
-disks that need no cleaning, in pairs of runs of cluster_bench.
+"""What a client feels of cleaning: p99.9 of small writes to disks that are 80 % full, beside that
+on disks that need no cleaning, in pairs of runs of cluster_bench.
 
 Exit code 1 if the median of the ratios is above 3."""
 import argparse
