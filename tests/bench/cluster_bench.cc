@@ -55,9 +55,10 @@ uint64_t DiskBytes(const BenchOptions& options, Place place, uint64_t free_bytes
 // Cases that can share a cluster. On a device one that writes has its own, so that it begins on a
 // volume just filled and its figure does not depend on what ran before: a fast machine fills the
 // disks with one such case, and the next would run beside the cleaning of what that one left.
-bool SameCluster(const Case& a, const Case& b) {
+// Who gives the disks a size wants just that.
+bool SameCluster(const BenchOptions& options, const Case& a, const Case& b) {
   return a.place == b.place && a.replicas == b.replicas && a.flushed == b.flushed &&
-         (a.place == Place::kTmpfs || (a.read && b.read));
+         (a.place == Place::kTmpfs || (a.read && b.read) || options.disk_bytes > 0);
 }
 
 class Bench {
@@ -73,7 +74,7 @@ class Bench {
       std::vector<Case> group, others;
       group.push_back(left[0]);
       for (size_t i = 1; i < left.size(); ++i) {
-        (SameCluster(left[i], left[0]) ? group : others).push_back(left[i]);
+        (SameCluster(options_, left[i], left[0]) ? group : others).push_back(left[i]);
       }
       const absl::Status done = RunGroup(group);
       if (!done.ok()) return done;
