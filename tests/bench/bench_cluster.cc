@@ -79,6 +79,11 @@ absl::Status BenchCluster::StartAll() {
   return absl::OkStatus();
 }
 
+absl::StatusOr<std::string> BenchCluster::PathOf(const std::string& program) const {
+  if (options_.programs.empty()) return ProgramPath(program);
+  return options_.programs + program.substr(program.rfind('/'));
+}
+
 std::string BenchCluster::DiskPath(int node) const {
   return absl::StrCat(options_.folder, "/disk", DiskOf(node));
 }
@@ -98,7 +103,7 @@ absl::Status BenchCluster::TakeSpace(const std::string& path, uint64_t bytes) {
 }
 
 absl::Status BenchCluster::MakeDisks() {
-  const absl::StatusOr<std::string> program = ProgramPath("cli/storpoolctl");
+  const absl::StatusOr<std::string> program = PathOf("cli/storpoolctl");
   if (!program.ok()) return program.status();
   storpoolctl_ = *program;
   const absl::StatusOr<uint16_t> port = FreePort();
@@ -122,7 +127,7 @@ absl::Status BenchCluster::MakeDisks() {
 absl::Status BenchCluster::StartDaemons() {
   const auto start = [this](const std::string& name, const std::string& program,
                             std::vector<std::string> words) {
-    const absl::StatusOr<std::string> path = ProgramPath(program);
+    const absl::StatusOr<std::string> path = PathOf(program);
     if (!path.ok()) return path.status();
     words.insert(words.begin(), *path);
     auto child = Child::Start({std::move(words), options_.node_environment},

@@ -22,6 +22,7 @@ namespace storpool::bench {
 
 struct ClusterOptions {
   std::string folder;  // for everything; made, and removed at the end
+  std::string programs;  // a folder with the daemons and storpoolctl; empty: those of this build
   std::vector<std::string> volumes = {"bench"};
   uint64_t volume_bytes = 0;  // of each
   uint64_t disk_bytes = 0;
@@ -71,6 +72,7 @@ class BenchCluster {
   bool AllKnown(size_t services, absl::Status* last) const;
   absl::Status MakeVolume();
   absl::StatusOr<std::string> Control(std::vector<std::string> words) const;
+  absl::StatusOr<std::string> PathOf(const std::string& program) const;
   std::string DiskPath(int node) const;
   static absl::Status TakeSpace(const std::string& path, uint64_t bytes);
   std::string ClusterFile() const { return options_.folder + "/metadata/cluster"; }
