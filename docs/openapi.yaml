@@ -110,22 +110,25 @@ paths:
       - {name: diskId, in: path, required: true, schema: {type: string}}
     post:
       operationId: DiskScrubContinue
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {$ref: "#/components/schemas/Change"}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /DiskScrubPause/{diskId}:
     parameters:
       - {name: diskId, in: path, required: true, schema: {type: string}}
     post:
       operationId: DiskScrubPause
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {$ref: "#/components/schemas/Change"}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /DiskScrubStart/{diskId}:
     parameters:
       - {name: diskId, in: path, required: true, schema: {type: string}}
     post:
       operationId: DiskScrubStart
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {$ref: "#/components/schemas/Change"}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /DiskSetDescription/{diskId}:
     parameters:
       - {name: diskId, in: path, required: true, schema: {type: string}}

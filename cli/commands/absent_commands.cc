@@ -27,8 +27,7 @@ std::vector<Command> AbsentCommands() {
           Absent("disk ID testInfo [WORDS]", json::kNoDiskTest),
           Absent("disk ID maxRecoveryRequestsOverride [WORDS]", json::kNoRecoverySetting),
           Absent("disk ID ignore [WORDS]", json::kNoIgnore),
-          Absent("disk ID scrub [WORDS]", json::kNoScrub),
-          Absent("disk ID retrim [WORDS]", json::kNoScrub),
+          Absent("disk ID retrim [WORDS]", json::kNoRetrim),
           Absent("disk ID activeRequests [WORDS]", json::kNoActiveRequests)};
 }
 

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cli/commands/commands.h"
+#include "cli/commands/scrub_commands.h"
 #include "cli/output/table.h"
 #include "cli/words/values.h"
 #include "lib/base/limits.h"
@@ -65,10 +66,15 @@ std::string NewRoomOf(const DiskInfo& info) {
 std::string NotesOn(const DiskInfo& info) {
   const std::string disk = absl::StrCat("disk ", info.disk().id());
   const std::string reason = ReasonOf(info), new_room = NewRoomOf(info);
+  const std::string progress = ProgressOf(info.scrub());
   if (info.has_opened_percent()) return absl::StrCat(disk, " is ", reason, "\n");
   return absl::StrCat(
       reason.empty() ? "" : absl::StrCat(disk, " is ", StateOf(info), ": ", reason, "\n"),
-      new_room.empty() ? "" : absl::StrCat(disk, " has new room: ", new_room, "\n"));
+      new_room.empty() ? "" : absl::StrCat(disk, " has new room: ", new_room, "\n"),
+      progress.empty() ? "" : absl::StrCat("scrub of ", disk, ": ", progress, "\n"),
+      info.scrub().found() == 0
+          ? ""
+          : absl::StrCat("scrub of ", disk, ": ", ResultOf(info.scrub()), "\n"));
 }
 
 absl::StatusOr<DiskListAnswer> AllDisks(Session& session) {
@@ -187,6 +193,8 @@ absl::StatusOr<Output> ShowDisk(Session& session, const Arguments& arguments) {
                     {"model", it->device().model()},
                     {"serial", it->device().serial()},
                     {"new room", NewRoomOf(*it)},
+                    {"scrub", ProgressOf(it->scrub())},
+                    {"scrubbed", ResultOf(it->scrub())},
                 })};
 }
 

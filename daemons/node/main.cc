@@ -28,6 +28,9 @@ ABSL_FLAG(
 ABSL_FLAG(std::string, disk_memory, "256M",
           "memory for the index of each disk, such as 512M or 2G, at least 64M; a disk takes 24 "
           "MiB more for each TiB of its size");
+ABSL_FLAG(uint16_t, scrub_days, 14,
+          "days from the begin of one scrub of a disk to that of the next; 0: only by 'storpoolctl "
+          "disk ID scrub start'");
 ABSL_FLAG(bool, never_paused, false,
           "this machine is virtual, and is never paused: no live migration, no snapshot of its "
           "memory. Small reads get faster, since the other mirrors need not confirm them; if it is "
@@ -69,6 +72,8 @@ absl::StatusOr<storpool::embed::NodeServerOptions> Options() {
         absl::StrCat("--disk_memory: ", disk_memory.status().message()));
   }
   options.disk_memory_bytes = *disk_memory;
+  options.scrub_every =
+      storpool::Duration::Seconds(int64_t{absl::GetFlag(FLAGS_scrub_days)} * 24 * 3600);
   options.never_paused = absl::GetFlag(FLAGS_never_paused);
   options.encryption = absl::GetFlag(FLAGS_encryption);
   options.authority = absl::GetFlag(FLAGS_authority);

@@ -69,6 +69,7 @@ class Admin final : public Commands {
   void Call(const DiskListRequest& request, Done<DiskListAnswer> done);
   void Call(const DiskForgetRequest& request, Done<ChangeAnswer> done);
   void Call(const DiskEjectRequest& request, Done<ChangeAnswer> done);
+  void Call(const DiskScrubRequest& request, Done<ChangeAnswer> done);
   void Call(const DiskUpdateRequest& request, Done<ChangeAnswer> done);
 
   void Call(const PlacementGroupListRequest& request, Done<PlacementGroupListAnswer> done);

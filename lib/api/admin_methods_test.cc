@@ -24,7 +24,7 @@ TEST(OnlyAsks, HoldsForAllButChanges) {
                 "PlacementGroupUpdate", "RelocatorSet",   "ServiceForget",  "SnapshotCreate",
                 "TemplateCreate",       "TemplateDelete", "TemplateUpdate", "TokenCreate",
                 "TokenDelete",          "VolumeCreate",   "VolumeDelete",   "VolumeFreeze",
-                "VolumeRebase",         "VolumeRevert",   "VolumeUpdate"}));
+                "VolumeRebase",         "VolumeRevert",   "VolumeUpdate",   "DiskScrub"}));
   EXPECT_TRUE(OnlyAsks(MetadataBackupRequest()));
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::api {
 
@@ -25,6 +26,23 @@ uint32_t UsedPercent(const DiskRoom& room) {
   if (usable == 0) return 0;
   const uint64_t used = usable - std::min(room.free_bytes(), usable);
   return static_cast<uint32_t>(static_cast<double>(used) * 100 / static_cast<double>(usable));
+}
+
+DiskScrub WithNames(const DiskScrub& scrub, const metadata::State& state) {
+  DiskScrub named = scrub;
+  named.clear_lost();
+  for (const LostBlock& block : scrub.lost()) {
+    const Line* line = state.FindLine(block.lineage());
+    const metadata::LayerRecord* layer = state.FindLayer(block.lineage(), block.layer());
+    const bool of_snapshot = layer != nullptr && layer->snapshot() != 0;
+    if (line == nullptr || line->dropped()) continue;
+    const Volume* volume = state.FindVolume(of_snapshot ? layer->snapshot() : line->volume());
+    if (volume == nullptr) continue;
+    LostBlock& shown = *named.add_lost() = block;
+    shown.set_volume(metadata::NameOf(*volume));
+    shown.set_snapshot(of_snapshot);
+  }
+  return named;
 }
 
 uint32_t ChainsOnlyOn(uint32_t disk, const metadata::State& state) {

@@ -17,6 +17,9 @@ std::string ReasonOf(const metadata::DiskRecord& record, const metadata::State& 
 // Of what clients may use; 0 if it is not known.
 uint32_t UsedPercent(const DiskRoom& room);
 
+// Its lost blocks say whose they are; those of what has been deleted are left out.
+DiskScrub WithNames(const DiskScrub& scrub, const metadata::State& state);
+
 // Chains that no disk but this serves and is up: without it nobody has what they hold.
 uint32_t ChainsOnlyOn(uint32_t disk, const metadata::State& state);
 

@@ -12,6 +12,8 @@
 namespace storpool::api {
 namespace {
 
+constexpr Duration kScrubPatience = Duration::Seconds(5);
+
 // In one pass: there may be thousands of disks, and tens of thousands of chains.
 void CountChains(const metadata::State& state, const metadata::LiveView& live,
                  DiskListAnswer& answer) {
@@ -53,7 +55,10 @@ void Admin::Call(const DiskListRequest&, Done<DiskListAnswer> done) {
       info->set_opened_percent(*percent);
     }
     if (const DiskRoom* room = live().room(disk)) {
-      if (record.disk().state() == Disk::UP) info->set_grown_bytes(room->grown_bytes());
+      if (record.disk().state() == Disk::UP) {
+        info->set_grown_bytes(room->grown_bytes());
+        if (room->has_scrub()) *info->mutable_scrub() = WithNames(room->scrub(), state());
+      }
       info->set_usable_bytes(room->usable_bytes());
       info->set_stored_bytes(room->stored_bytes());
       info->set_free_bytes(room->free_bytes());
@@ -95,6 +100,36 @@ void Admin::Call(const DiskEjectRequest& request, Done<ChangeAnswer> done) {
   command.mutable_eject_disk()->set_bring_back(request.bring_back());
   command.mutable_eject_disk()->set_now_seconds(clock_.WallSeconds());
   Change(std::move(command), std::move(done));
+}
+
+void Admin::Call(const DiskScrubRequest& request, Done<ChangeAnswer> done) {
+  const uint32_t id = request.disk();
+  const metadata::DiskRecord* disk = state().FindDisk(id);
+  if (disk == nullptr) {
+    return done(metadata::ObjectDoesNotExist(
+        absl::StrCat("there is no disk ", id, "; disk list shows all")));
+  }
+  if (request.action() == SCRUB_ACTION_UNSPECIFIED || !ScrubAction_IsValid(request.action())) {
+    return done(metadata::InvalidParam("the action of a scrub is to start, pause or continue"));
+  }
+  const absl::StatusOr<uint64_t> order = leader_.OrderScrub(disk->disk(), request.action());
+  if (!order.ok()) return done(order.status());
+  metadata::Caller caller = done.caller();
+  leader_.WaitUntil(
+      [id, order = *order](const metadata::State&, const metadata::LiveView& live) {
+        return live.room(id)->scrub_order() >= order;
+      },
+      kScrubPatience,
+      [this, id, done = std::move(done)](const absl::Status& waited) mutable {
+        if (!waited.ok()) {
+          return done(metadata::BusyForNow(
+              absl::StrCat("the node of disk ", id, " does not answer; see service list")));
+        }
+        ChangeAnswer answer;
+        answer.set_generation(generation());
+        done(std::move(answer));
+      },
+      std::move(caller));
 }
 
 void Admin::Call(const DiskUpdateRequest& request, Done<ChangeAnswer> done) {

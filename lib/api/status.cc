@@ -78,6 +78,21 @@ void AddNewRoom(const Disk& disk, const DiskRoom& room, StatusAnswer& answer) {
                                    " to use the new room ('systemctl restart storpool_node')"));
 }
 
+// The first of a disk's lost blocks stands for all.
+void AddScrubFindings(uint64_t disk, const DiskScrub& scrub, StatusAnswer& answer) {
+  if (scrub.damaged_pages() > 0) {
+    answer.add_reasons(absl::StrCat("the index of disk ", disk, " is damaged, and it will fail: ",
+                                    "forget and initialise it again, or replace it"));
+  }
+  if (scrub.lost().empty()) return;
+  const LostBlock& first = scrub.lost(0);
+  answer.add_reasons(absl::StrCat(
+      "4 KiB at offset ", first.offset_bytes(), " of ", first.snapshot() ? "snapshot " : "volume ",
+      first.volume(), " are damaged on disk ", disk, ", and no mirror has brought them: ",
+      first.snapshot() ? "write them anew in its volume, and delete it" : "write them anew",
+      scrub.lost_size() > 1 ? absl::StrCat("; 'disk ", disk, " scrub' shows more") : ""));
+}
+
 void AddDiskReasons(const metadata::State& state, const metadata::LiveView& live,
                     StatusAnswer& answer) {
   for (const auto& [id, record] : state.disks()) {
@@ -88,6 +103,7 @@ void AddDiskReasons(const metadata::State& state, const metadata::LiveView& live
       const DiskRoom* room = live.room(static_cast<uint32_t>(id));
       if (room != nullptr) AddFullness(id, *room, answer);
       if (room != nullptr) AddNewRoom(disk, *room, answer);
+      if (room != nullptr) AddScrubFindings(id, WithNames(room->scrub(), state), answer);
     } else if (live.opened_percent(disk) && !record.ejected_by_operator()) {
       answer.add_reasons(absl::StrCat("disk ", id, " is ", ReasonOf(record, state, live)));
     } else if (const Node* node = state.FindNode(disk.node()); node == nullptr || node->up()) {

@@ -100,6 +100,18 @@ void StartRepair(ReplicaState& s, uint64_t waiting, ChunkKey chunk, LayerId laye
   AskOrGiveUp(s, NewRepair(s, waiting, chunk, layer, block, damaged), now, out);
 }
 
+void StartHeal(ReplicaState& s, ChunkKey chunk, const DamagedBlock& block, Instant now,
+               Effects& out) {
+  bool is_asked_for = false;
+  s.repairs.ForEach([&](uint64_t, const Repair& repair) {
+    is_asked_for |= repair.ask.chunk == chunk && repair.ask.blocks.first == block.block &&
+                    repair.ask.version == block.version;
+  });
+  if (is_asked_for) return;
+  StartRepair(s, 0, chunk, block.layer, block.block,
+              {BlockResult::State::kDamaged, block.layer, block.version, 0}, now, out);
+}
+
 void TakeStep(ChunkWalk& walk, StoreScanResult& result) {
   walk.cursor = result.at_end ? 0 : result.cursor;
   walk.at_end = result.at_end;

@@ -233,6 +233,11 @@ void Replica::OnRepairRead(const wire::RepairRead& request, const model::Line& l
   chain::OnRepairRead(*state_, request, line, out);
 }
 
+void Replica::OnFlaw(const ChunkKey& chunk, const DamagedBlock& block, Instant now, Effects& out) {
+  if (state_->role == Role::kServing && state_->opened())
+    StartHeal(*state_, chunk, block, now, out);
+}
+
 void Replica::OnPromise(Instant now, Effects& out) {
   RetryReads(*state_, /*ask_again=*/false, now, out);
 }

@@ -107,6 +107,9 @@ class Replica {
   void OnStorePending(StorePendingResult&& result, Instant now, Effects& out);
   void OnRoom(const RoomAnswer& answer, Instant now, Effects& out);
   void OnStoreFailed(Instant now, Effects& out);
+  // A scrub has found it: it is asked from the other mirrors and written anew, if the chain is open
+  // and one has it. The store tells what has come of it.
+  void OnFlaw(const ChunkKey& chunk, const DamagedBlock& block, Instant now, Effects& out);
   // The node has this line now: asked for, or newer than before.
   void OnLineKnown(const model::Line& line, Instant now, Effects& out);
   void OnTimer(Instant now, Effects& out);

@@ -105,7 +105,7 @@ struct PendingRead {
 
 // A damaged block asked from the other mirrors, one after the other (repair.cc, 4.12).
 struct Repair {
-  uint64_t waiting = 0;  // the read id of the PendingRead or Lookup that waits; 0: a ChunkWalk
+  uint64_t waiting = 0;  // the read id of the PendingRead or Lookup that waits; 0: a walk, or none
   wire::RepairRead ask;
   BlockResult damaged;
   Instant asked_at;

@@ -149,6 +149,9 @@ void OnRepairAnswer(ReplicaState& s, wire::RepairAnswer&& answer, Instant now, E
 void RetryRepairs(ReplicaState& s, Instant now, Effects& out);
 // Takes over what a step of the scan has found, its entries excepted.
 void TakeStep(ChunkWalk& walk, StoreScanResult& result);
+// For which nobody waits.
+void StartHeal(ReplicaState& s, ChunkKey chunk, const DamagedBlock& block, Instant now,
+               Effects& out);
 // Asks for the next damaged block of that step; false if there is none left to wait for.
 bool RepairStep(ReplicaState& s, ChunkWalk& walk, Instant now, Effects& out);
 // The block that `walk` waits for was brought, or (nullptr) nobody has it.

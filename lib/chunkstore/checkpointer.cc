@@ -91,6 +91,7 @@ Task Checkpointer::Run() {
 
 Task Checkpointer::Checkpoint() {
   SegmentTable& segments = core_.segments;
+  is_writing_ = true;
   // The gate keeps the contents of the last root until this one is durable.
   for (const uint32_t segment : std::exchange(core_.contents_segments, {})) {
     segments.DropHeld(segments.LocationOf(segment), segments.segment_blocks());
@@ -111,6 +112,7 @@ Task Checkpointer::Checkpoint() {
   segments.CheckpointDurable();
   in_root_ = in_begun_;
   done_ = begun_;
+  is_writing_ = false;
   co_return absl::OkStatus();
 }
 

@@ -46,6 +46,8 @@ class Checkpointer {
   // Asks for a checkpoint that begins after now; it is durable when done() has reached the result.
   uint64_t Ask();
   uint64_t done() const { return done_; }
+  // The superblocks and core.contents_segments are those of a durable root.
+  bool is_between_roots() const { return !is_writing_; }
   Task AskAndWait();
 
  private:
@@ -66,6 +68,7 @@ class Checkpointer {
   uint64_t begun_ = 0;
   uint64_t done_ = 0;
   bool asleep_ = false;
+  bool is_writing_ = false;
 };
 
 }  // namespace storpool::chunkstore

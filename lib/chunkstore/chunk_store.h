@@ -177,6 +177,34 @@ class ScanOp {
   void* state_ = nullptr;
 };
 
+// One step of a scrub (design 4.15): reads a MiB or so of what the disk holds, in the order in
+// which it lies there. The caller owns it and keeps it until OnDone; one at a time.
+class InspectOp {
+ public:
+  struct Flaw {
+    ChainId chain;
+    ChunkKey chunk;
+    LayerId layer;
+    uint32_t block = 0;  // of the chunk
+    Version version;
+    uint64_t location = 0;
+    // Its bytes are right, but the record that says whose they are is not: it cannot be cleaned.
+    bool is_readable = false;
+  };
+
+  virtual ~InspectOp() = default;
+  virtual void OnDone(const absl::Status& status) = 0;
+
+  // 0 begins; set to where to go on, which holds in a later life too.
+  uint32_t place = 0;
+  bool at_end = false;  // set by the store, as all below
+  uint64_t live_bytes = 0;
+  // Blocks that have to be written anew (AppendHeal).
+  std::vector<Flaw> flaws;
+  uint32_t mended = 0;         // superblocks and checkpoints that were damaged and are new now
+  uint32_t damaged_pages = 0;  // of the index: the disk will fail when it needs one of them
+};
+
 class ChunkStore {
  public:
   struct Options {
@@ -270,6 +298,9 @@ class ChunkStore {
   // Chunks of the chain whose highest committed version is above `above`, in key order.
   virtual std::vector<ChunkSize> ChunksAbove(ChainId chain, Version above) const = 0;
   virtual void Scan(ScanOp* op) = 0;
+  virtual void Inspect(InspectOp* op) = 0;
+  // Takes out of op->flaws those that have been healed, written over or freed.
+  virtual void InspectAgain(InspectOp* op) = 0;
   // Counts on, a piece that takes no longer than a few reads.
   virtual void CountLayers(LayerCounter* counter) const = 0;
   // The entries above `above` that are pending now, with payload, in version order (resync stream,

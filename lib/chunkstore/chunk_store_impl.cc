@@ -27,6 +27,7 @@ ChunkStoreImpl::ChunkStoreImpl(const Options& options, const Superblock& superbl
                  [this](LineageId lineage) {
                    if (events_ != nullptr) events_->OnLine(lineage);
                  }),
+      inspector_(core_, checkpointer_),
       counting_(core_.cache),
       idle_timer_(core_.reactor, [this] { OnIdle(); }) {
   std::ranges::copy(superblock.cluster, identity_.cluster.begin());
@@ -253,7 +254,7 @@ void ChunkStoreImpl::Close(absl::AnyInvocable<void(absl::Status)> done) {
 
 bool ChunkStoreImpl::PartsAreBusy() {
   return cleaner_.busy() || checkpointer_.busy() || reclaimer_.busy() || settler_.busy() ||
-         hand_over_.busy();
+         hand_over_.busy() || inspector_.busy();
 }
 
 Task ChunkStoreImpl::RunClose(absl::AnyInvocable<void(absl::Status)> done) {

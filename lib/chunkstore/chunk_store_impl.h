@@ -18,6 +18,7 @@
 #include "lib/chunkstore/chunk_store.h"
 #include "lib/chunkstore/cleaner.h"
 #include "lib/chunkstore/hand_over.h"
+#include "lib/chunkstore/inspector.h"
 #include "lib/chunkstore/reader.h"
 #include "lib/chunkstore/reclaimer.h"
 #include "lib/chunkstore/scanner.h"
@@ -76,6 +77,8 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   BlockRange Extent(const ChunkKey& chunk, BlockRange blocks) const override;
   std::vector<ChunkSize> ChunksAbove(ChainId chain, Version above) const override;
   void Scan(ScanOp* op) override { scanner_.Scan(op); }
+  void Inspect(InspectOp* op) override { inspector_.Inspect(op); }
+  void InspectAgain(InspectOp* op) override { inspector_.InspectAgain(op); }
   void CountLayers(LayerCounter* counter) const override;
   void PendingAbove(ChainId chain, Version above,
                     absl::AnyInvocable<void(absl::StatusOr<std::vector<Entry>>)> done) override {
@@ -131,6 +134,7 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   Survivors survivors_;
   Cleaner cleaner_;
   HandOver hand_over_;
+  Inspector inspector_;
   mutable Index::Hold counting_;  // pages that CountLayers waits for
 
   StoreIdentity identity_;

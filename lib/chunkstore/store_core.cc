@@ -104,6 +104,12 @@ Task StoreCore::Await(Index::Hold& hold) {
   co_return failure;
 }
 
+Task StoreCore::AwaitSealedLog() {
+  const uint64_t sealed = log().last_sealed().number;
+  while (ok() && log().durable_number() < sealed) co_await Progress();
+  co_return failure;
+}
+
 StoreCore::Waiter StoreCore::Pace(uint64_t steps_done) {
   steps_ += steps_done;
   if (!ok() || steps() - turn_began_at_ < kTurnSteps) return {paced_, true};

@@ -60,6 +60,8 @@ class StoreCore {
   Waiter Progress() { return {waiters_}; }
   // After a call of the index has said no: until it is worth trying again.
   Task Await(Index::Hold& hold);
+  // Until the device has what the log has sealed so far, and the index may name.
+  Task AwaitSealedLog();
   // Counts work, and goes on in the next turn if this one has had its part.
   Waiter Pace(uint64_t steps = 0);
   uint64_t steps() const { return index.steps() + steps_; }

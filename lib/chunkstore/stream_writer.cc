@@ -172,7 +172,7 @@ bool StreamWriter::Seal(Batch& batch) {
   ++sealed_;
   host_.OnSealed(batch);
   Submit(batch, first);
-  if (batch.ends_segment) offset_ = superblock_.segment_bytes;
+  if (batch.ends_segment) LeaveSegment();
   return true;
 }
 

@@ -102,6 +102,8 @@ class StreamWriter {
   void Poke() { PokeBut(0); }
   // The same, but for the last batch, which may take more records.
   void PokeFull() { PokeBut(1); }
+  // The next batch begins another segment, whatever room is left in this one.
+  void LeaveSegment() { offset_ = superblock_.segment_bytes; }
   // Stops: nothing is submitted any more.
   void Fail() { failed_ = true; }
 

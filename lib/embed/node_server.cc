@@ -157,6 +157,7 @@ class NodeServer::Impl {
         .clock_may_stand_still = !options_.never_paused && env::PosixClock::MayStandStill(),
         .on_refused = options_.on_refused,
         .disk_budget_bytes = options_.disk_memory_bytes,
+        .scrub_every = options_.scrub_every,
     };
     if (options.clock_may_stand_still) {
       options_.log->Log(env::LogLevel::kInfo, "node",

@@ -37,6 +37,8 @@ struct NodeServerOptions {
   std::string authority = "";
   // Memory for the index of each disk, beside 24 MiB for each TiB of it; at least 64 MiB.
   uint64_t disk_memory_bytes = uint64_t{256} << 20;
+  // Each disk begins a scrub this long after its last one; zero: only when it is told to.
+  Duration scrub_every = Duration::Seconds(int64_t{14} * 24 * 3600);
 };
 
 // kInvalidArgument: nobody could be told this address, since it is that of no one machine

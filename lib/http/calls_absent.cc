@@ -14,7 +14,7 @@ absl::StatusOr<Run> NoRemote(const Input&) { return Absent(json::kNoRemote); }
 absl::StatusOr<Run> NoBalancer(const Input&) { return Absent(json::kNoBalancer); }
 absl::StatusOr<Run> NoMaintenance(const Input&) { return Absent(json::kNoMaintenance); }
 absl::StatusOr<Run> NoActiveRequests(const Input&) { return Absent(json::kNoActiveRequests); }
-absl::StatusOr<Run> NoScrub(const Input&) { return Absent(json::kNoScrub); }
+absl::StatusOr<Run> NoRetrim(const Input&) { return Absent(json::kNoRetrim); }
 absl::StatusOr<Run> NoVag(const Input&) { return Absent(json::kNoVag); }
 absl::StatusOr<Run> NoObjects(const Input&) { return Absent(json::kNoObjects); }
 absl::StatusOr<Run> NoAbandon(const Input&) { return Absent(json::kNoAbandon); }
@@ -33,10 +33,7 @@ std::vector<Call> AbsentCalls() {
       {Method::kGet, "DiskActiveRequests", 1, NoActiveRequests},
       {Method::kGet, "DiskDescribe", 1, NoObjects},
       {Method::kPost, "DiskIgnore", 1, NoIgnore},
-      {Method::kPost, "DiskRetrim", 1, NoScrub},
-      {Method::kPost, "DiskScrubContinue", 1, NoScrub},
-      {Method::kPost, "DiskScrubPause", 1, NoScrub},
-      {Method::kPost, "DiskScrubStart", 1, NoScrub},
+      {Method::kPost, "DiskRetrim", 1, NoRetrim},
       {Method::kGet, "ExportsList", 0, NoRemote},
       {Method::kPost, "LocationAdd", 0, NoRemote},
       {Method::kPost, "LocationRemove", 0, NoRemote},

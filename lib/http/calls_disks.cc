@@ -55,6 +55,16 @@ absl::StatusOr<Run> SoftEjectCancel(const Input& input) {
   return SoftEjectTo(input, Disk::SOFT_EJECT_OFF);
 }
 
+template <ScrubAction kAction>
+absl::StatusOr<Run> Scrub(const Input& input) {
+  const absl::StatusOr<uint32_t> disk = IdOf(input.arguments[0], "disk", kDiskIdMax);
+  if (!disk.ok()) return disk.status();
+  DiskScrubRequest request;
+  request.set_disk(*disk);
+  request.set_action(kAction);
+  return Change(request);
+}
+
 absl::StatusOr<Run> SetDescription(const Input& input) {
   const absl::StatusOr<uint32_t> disk = IdOf(input.arguments[0], "disk", kDiskIdMax);
   if (!disk.ok()) return disk.status();
@@ -67,6 +77,9 @@ std::vector<Call> DiskCalls() {
   return {
       {Method::kPost, "DiskEject", 1, Eject, Body::kNone},
       {Method::kPost, "DiskForget", 1, Forget},
+      {Method::kPost, "DiskScrubContinue", 1, Scrub<SCRUB_ACTION_CONTINUE>, Body::kNone},
+      {Method::kPost, "DiskScrubPause", 1, Scrub<SCRUB_ACTION_PAUSE>, Body::kNone},
+      {Method::kPost, "DiskScrubStart", 1, Scrub<SCRUB_ACTION_START>, Body::kNone},
       {Method::kPost, "DiskSetDescription", 1, SetDescription},
       {Method::kPost, "DiskSoftEject", 1, SoftEject, Body::kNone},
       {Method::kPost, "DiskSoftEjectCancel", 1, SoftEjectCancel, Body::kNone},

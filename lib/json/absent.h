@@ -25,7 +25,7 @@ inline constexpr std::string_view kNoIgnore =
     "gone";
 inline constexpr std::string_view kNoAbandon =
     "a lost copy needs no order here: disk ID forget (DiskForget) names a disk that is gone";
-inline constexpr std::string_view kNoScrub = "disks are not scrubbed or retrimmed on request";
+inline constexpr std::string_view kNoRetrim = "disks are not retrimmed on request";
 inline constexpr std::string_view kNoActiveRequests = "requests under way are not listed";
 inline constexpr std::string_view kNoVag =
     "there are no volume allocation groups; volume NAME describe (VolumeDescribe) says where a "

@@ -24,13 +24,28 @@ std::string_view SoftEjectWord(Disk::SoftEject soft_eject) {
   }
 }
 
-// What there is no service for here has never begun.
-void AddScrubbing(Json& json) {
-  for (const char* name : {"scrubbingStartedBefore", "scrubbedBytes", "scrubbingBW",
-                           "scrubbingFinishAfter", "scrubbingPausedFor", "lastScrubCompleted"}) {
-    json[name] = 0;
+void AddScrubbing(const DiskScrub& scrub, Json& json) {
+  const auto since = [&](int64_t seconds) {
+    return seconds == 0 ? 0 : std::max<int64_t>(scrub.now_seconds() - seconds, 0);
+  };
+  const bool runs = scrub.began_seconds() != 0;
+  json["scrubbing"] = runs;
+  json["scrubbingStartedBefore"] = since(scrub.began_seconds());
+  json["scrubbedBytes"] = scrub.done_bytes();
+  json["scrubbingBW"] = runs ? scrub.bytes_per_second() : 0;
+  json["scrubbingFinishAfter"] = SecondsLeft(scrub);
+  json["scrubbingPausedFor"] = since(scrub.paused_seconds());
+  json["lastScrubCompleted"] = scrub.completed_seconds();
+  json["scrubbingPaused"] = scrub.paused_seconds() != 0;
+  json["totalErrorsDetected"] = scrub.found_ever();
+  json["scrubFound"] = scrub.found();
+  json["scrubHealed"] = scrub.healed();
+  json["damagedIndexPages"] = scrub.damaged_pages();
+  Json& lost = json["lostBlocks"] = Json::array();
+  for (const LostBlock& block : scrub.lost()) {
+    lost.push_back({{block.snapshot() ? "snapshot" : "volume", block.volume()},
+                    {"offset", block.offset_bytes()}});
   }
-  json["scrubbingPaused"] = false;
 }
 
 // {NAMECount, NAMEAllocated, NAMEFree} in pieces of so many bytes.
@@ -81,6 +96,10 @@ void AddOwn(const DiskInfo& info, Json& json) {
 
 }  // namespace
 
+uint64_t SecondsLeft(const DiskScrub& scrub) {
+  return scrub.bytes_per_second() == 0 ? 0 : scrub.left_bytes() / scrub.bytes_per_second();
+}
+
 Json JsonOf(const DiskInfo& info) {
   const Disk& disk = info.disk();
   const bool up = disk.state() == Disk::UP;
@@ -103,7 +122,7 @@ Json JsonOf(const DiskInfo& info) {
     json["device"] = info.device().path();
     AddRoom(info, json);
     json["wbc"] = nullptr;
-    AddScrubbing(json);
+    AddScrubbing(info.scrub(), json);
   }
   AddOwn(info, json);
   return json;

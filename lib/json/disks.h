@@ -16,4 +16,7 @@ absl::StatusOr<DiskForgetRequest> ReadDiskForget(uint32_t disk, const Json& body
 // By id.
 Json JsonOf(const DiskListAnswer& answer);
 
+// At its pace so far; 0 if that is not known.
+uint64_t SecondsLeft(const DiskScrub& scrub);
+
 }  // namespace storpool::json

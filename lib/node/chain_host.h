@@ -78,6 +78,8 @@ class ChainHost {
   bool is_tail() const;
   Epoch epoch() const { return replica_.config().named.epoch; }
   Instant deadline() const { return deadline_; }
+  // The node is to learn it from metadata.
+  void WantLine(LineageId lineage) { Do(chain::NeedLine{lineage, LineVersion(1)}); }
   // The deadline is over.
   void OnTimer();
   // Whether records wait to become durable; if not, it leaves its disk's list.

@@ -97,7 +97,8 @@ void ChainTable::Deliver(wire::Message&& message) {
     return;
   }
   const model::Line* line = directory_.FindLine(repair->chunk.lineage);
-  if (line == nullptr) return;
+  // A member in the middle of its chains has never needed it. The question comes again.
+  if (line == nullptr) return host->WantLine(repair->chunk.lineage);
   host->Step([&](chain::Replica& r, Instant now, chain::Effects& out) {
     r.OnRepairRead(*repair, *line, now, out);
   });

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -17,6 +18,7 @@
 #include "lib/node/chain_host.h"
 #include "lib/node/node.h"
 #include "lib/node/scan_queue.h"
+#include "lib/node/scrubber.h"
 #include "lib/node/services.h"
 #include "lib/node/watched_device.h"
 #include "lib/wire/messages.h"
@@ -41,6 +43,9 @@ class DiskHost : private chunkstore::StoreEvents {
 
   // Builds the replicas of what recovery found.
   void LoadChains();
+  // Once, after that.
+  void BeginScrubs(Duration every) { scrubber_.emplace(services_, context_, *this, every); }
+  Scrubber& scrubber() { return *scrubber_; }
 
   DiskId id() const { return own_.disk; }
   const chain::OwnDisk& own() const { return own_; }
@@ -104,6 +109,7 @@ class DiskHost : private chunkstore::StoreEvents {
     absl::AnyInvocable<void()> done;
   };
   std::vector<Waiter> waiters_;
+  std::optional<Scrubber> scrubber_;
   // Last, so that it goes first: nothing is called any more while the others go.
   std::unique_ptr<chunkstore::ChunkStore> store_;
 };

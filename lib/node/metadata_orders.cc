@@ -66,6 +66,13 @@ void MetadataSession::OnOpened(const Opened& opened) {
 }
 
 // As if its drive had fallen silent, but for the test (6.7).
+void MetadataSession::OnScrub(const ScrubOrder& order) {
+  DiskHost* disk = order.disk() > kDiskIdMax ? nullptr : chains_.DiskHere(DiskId(order.disk()));
+  if (disk == nullptr || disk->failed()) return;
+  disk->scrubber().OnOrder(order);
+  Beat();
+}
+
 void MetadataSession::OnSlowDisk(const SlowDisk& order) {
   for (DiskHost* disk : chains_.disks()) {
     const bool meant = disk->id().value() == order.disk() &&

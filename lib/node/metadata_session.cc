@@ -157,6 +157,8 @@ void MetadataSession::OnLinkMessage(const FromMetadata& message) {
     space_.OnOrder(message.space());
   } else if (message.has_slow_disk()) {
     OnSlowDisk(message.slow_disk());
+  } else if (message.has_scrub()) {
+    OnScrub(message.scrub());
   }
   // Not needed here: NotLeader (the link follows it).
 }
@@ -234,6 +236,7 @@ void MetadataSession::Beat() {
     // Room comes in whole segments.
     const uint64_t grown_bytes = disk->given().grown_bytes();
     if (grown_bytes >= kSegmentBytes) room.set_grown_bytes(grown_bytes);
+    disk->scrubber().Report(room);
   }
   for (const Drives::Progress& progress : drives_.progress()) {
     DiskOpening& opening = *beat.add_opening();

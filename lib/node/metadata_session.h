@@ -72,6 +72,7 @@ class MetadataSession : private control::MetadataLink::Handler {
   void DropLineages(const DropOrder& order);
   void OnHorizons(const Horizons& horizons);
   void OnSlowDisk(const SlowDisk& order);
+  void OnScrub(const ScrubOrder& order);
   void SayLinesIfDue();
   void Beat();
   void SendBases();

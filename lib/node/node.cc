@@ -339,6 +339,7 @@ absl::Status Node::Impl::AddDisk(size_t place, std::unique_ptr<chunkstore::Chunk
   local_.self.disks.push_back(host.here());
   lines_.LoadFrom(host);
   host.LoadChains();
+  host.BeginScrubs(options_.scrub_every);
   return absl::OkStatus();
 }
 
@@ -431,6 +432,7 @@ void Node::Impl::CloseAll() {
   }
   if (closing_.empty()) return Finish(close_status_);
   for (const size_t place : std::set<size_t>(closing_)) {
+    disks_[place]->scrubber().Stop();
     disks_[place]->store().Close(
         [this, place, alive = std::weak_ptr<bool>(alive_)](const absl::Status& status) {
           if (!alive.expired()) OnClosed(place, status);

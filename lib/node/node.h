@@ -63,6 +63,7 @@ struct NodeOptions {
   // secret, an id that another node has. Whatever metadata refuses otherwise is tried again.
   std::function<void(std::string_view reason)> on_refused;
   uint64_t disk_budget_bytes = chunkstore::kBudgetBytesDefault;  // of each store
+  Duration scrub_every = {};  // each disk; zero: only when metadata says so
 };
 
 // For tests, status and tools. `replica` is valid until the node's next turn.

@@ -47,6 +47,7 @@ Cluster::Cluster(ClusterOptions options)
         if (volume == "w") return &*other_load_;
         return clones_ ? clones_->UserOf(volume) : nullptr;
       }) {
+  if (options_.scrubs) site_.scrub_every = Duration::Seconds(10);
   if (options_.small_indexes) {
     site_.index_limits = {.memory_table_bytes = 8192,
                           .backlog_rows = 1024,

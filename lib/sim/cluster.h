@@ -45,6 +45,7 @@ struct ClusterOptions {
   bool guests = false;
   // So small that the stores' indexes live on their devices, as those of large drives do.
   bool small_indexes = false;
+  bool scrubs = false;  // of each disk, every 10 s
   WorkloadOptions load{.volume_bytes = 5 * uint64_t{kChunkBytes}};
   bool verbose = false;
   Seams seams;

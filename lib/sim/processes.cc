@@ -101,6 +101,7 @@ void SimNode::Start() {
   }
   options.open_store = OpenTapped(site_.ledger, site_.seams.wrap_store, site_.index_limits);
   options.clock_may_stand_still = site_.guests;
+  options.scrub_every = site_.scrub_every;
   if (site_.seams.node_options) site_.seams.node_options(options);
   life.node = std::make_unique<node::Node>(std::move(options), *life.reactor, *life.network,
                                            *life.entropy, *life.log, *life.metadata);

@@ -50,6 +50,7 @@ ClusterOptions OptionsOf(const RunOptions& options) {
   cluster.apart = cluster.group && options.seed % 4 == 0;
   cluster.clones = MakesClones(options.seed);
   cluster.guests = HasGuests(options.seed);
+  cluster.scrubs = HasScrubs(options.seed);
   cluster.small_indexes = HasSmallIndexes(options.seed);
   cluster.metadata_daemons =
       options.metadata_daemons != 0 ? options.metadata_daemons : MetadataDaemons(options.seed);

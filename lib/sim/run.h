@@ -72,6 +72,9 @@ inline bool HasSmallIndexes(uint64_t seed) { return seed % 7 >= 4; }
 // A fifth of all seeds have virtual machines, which are paused.
 inline bool HasGuests(uint64_t seed) { return seed % 5 == 4; }
 
+// Two of eleven seeds have disks that are scrubbed all the time.
+inline bool HasScrubs(uint64_t seed) { return seed % 11 >= 9; }
+
 // A seventh of all seeds have several metadata daemons, which share a log.
 inline int MetadataDaemons(uint64_t seed) { return seed % 7 == 6 ? 3 : 1; }
 

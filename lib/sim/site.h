@@ -119,6 +119,7 @@ struct Site {
   bool guests = false;  // ClusterOptions::guests
   PortalLan lan{network};
   std::optional<chunkstore::IndexLimits> index_limits = std::nullopt;  // none: by the budget
+  Duration scrub_every = {};
 
   // The machine of a process stands still, and its clock with it; or it goes on.
   void PauseMachine(std::string_view host, env::ManualReactor& reactor, bool still);

@@ -65,6 +65,8 @@ class StoreTap : public chunkstore::ChunkStore {
   uint64_t AppendLine(const model::Line& line) override { return inner_->AppendLine(line); }
   chunkstore::KeptLine LineOf(LineageId lineage) const override { return inner_->LineOf(lineage); }
   const std::map<LineageId, model::Line>& lines() const override { return inner_->lines(); }
+  void Inspect(chunkstore::InspectOp* op) override { inner_->Inspect(op); }
+  void InspectAgain(chunkstore::InspectOp* op) override { inner_->InspectAgain(op); }
   void CountLayers(chunkstore::LayerCounter* counter) const override {
     inner_->CountLayers(counter);
   }

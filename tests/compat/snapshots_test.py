@@ -137,6 +137,12 @@ class Snapshots(BoundCluster):
         api = self.api
         api.diskSetDesc(101, {"description": "upper bay"})
         self.assertEqual(api.disksList()[101].description, "upper bay")
+        api.diskScrubPause(101)
+        self.assertTrue(api.disksList()[101].scrubbingPaused)
+        api.diskScrubContinue(101)
+        self.assertFalse(api.disksList()[101].scrubbingPaused)
+        api.diskScrubStart(101)
+        self.cluster.wait("it is scrubbed", lambda: api.disksList()[101].lastScrubCompleted > 0)
         api.diskSoftEject(101)
         self.assertEqual(api.disksList()[101].softEject, "on")
         api.diskSoftEjectPause(101)

@@ -28,7 +28,7 @@ ROLES = {
     "admin": """AccessLock ClusterLevelRaise DiskEject DiskForget DiskUpdate MetadataAdd
         MetadataBackup MetadataRemove PlacementGroupDelete PlacementGroupUpdate RelocatorSet
         ServiceForget TemplateCreate TemplateDelete TemplateUpdate TokenCreate TokenDelete
-        TokenList""",
+        TokenList DiskScrub""",
 }
 BY_TICKET = "MetadataJoin"
 CODE = grpc.StatusCode

@@ -1,5 +1,6 @@
 #include "lib/metadata/leader/leader.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -136,6 +137,25 @@ void Leader::SendAlive(Instant now) {
   for (const auto& [arrival, peer] : peers_.all()) {
     if (peer->registered && peer->hello.knows_alive()) peer->link->Send(message);
   }
+}
+
+absl::StatusOr<uint64_t> Leader::OrderScrub(const Disk& disk, ScrubAction action) {
+  const DiskRoom* room = live_.room(disk.id());
+  if (disk.state() != Disk::UP || room == nullptr ||
+      peers_.Find(PeerKind::kNode, disk.node()) == nullptr) {
+    return BusyForNow(absl::StrCat("disk ", disk.id(), " is not up; see disk list"));
+  }
+  if (!room->has_scrub()) {
+    return absl::UnimplementedError(absl::StrCat(
+        "node ", disk.node(), " runs a release that does not scrub: start the installed one"));
+  }
+  FromMetadata message;
+  ScrubOrder& order = *message.mutable_scrub();
+  order.set_id(std::max(room->scrub_order() + 1, ++scrub_orders_));
+  order.set_disk(disk.id());
+  order.set_action(action);
+  peers_.Send(PeerKind::kNode, disk.node(), message);
+  return scrub_orders_ = order.id();
 }
 
 absl::Status Leader::EndConnections(uint64_t volume, uint32_t client) {

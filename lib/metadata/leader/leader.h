@@ -86,6 +86,9 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   // Lets whoever uses the volume over NBD at this client connect anew. An error says why it cannot.
   absl::Status EndConnections(uint64_t volume, uint32_t client);
 
+  // Passes it on to the disk's node. Returns what DiskRoom::scrub_order says once it is followed.
+  absl::StatusOr<uint64_t> OrderScrub(const Disk& disk, ScrubAction action);
+
   // `from` is whom it is about, "node 3". It is logged, too.
   void AddAlarm(const std::string& from, const std::string& text) { context_.AddAlarm(from, text); }
   // They have been read. What still holds is seen elsewhere.
@@ -151,6 +154,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   Expiry expiry_{context_};
   Controllers controllers_{context_};
 
+  uint64_t scrub_orders_ = 0;  // the id of the last
   bool settle_posted_ = false;
   Instant alive_at_;  // when peers get the next sign of life
   env::Timer tick_;

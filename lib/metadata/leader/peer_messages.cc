@@ -112,6 +112,8 @@ void Leader::OnClientMessage(const PeerState& peer, const ToMetadata& message) {
 void Leader::OnHeartbeat(const PeerState& peer, const Heartbeat& message) {
   for (const DiskRoom& room : message.disks()) {
     if (!OwnsDisk(state_, peer, room.disk())) continue;
+    const DiskRoom* before = live_.room(room.disk());
+    if (before != nullptr && before->scrub_order() != room.scrub_order()) Changed();
     live_.SetRoom(room);
     slow_orders_.Heard(peer.id, room);
   }

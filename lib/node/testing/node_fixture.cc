@@ -342,6 +342,15 @@ void TestCluster::OnMessage(TestLink& link, const ToMetadata& message) {
   } else if (message.has_promotable()) {
     promotable = message.promotable();
   }
+  for (const SectionVersion& wanted : message.subscribe().sections()) {
+    if (!answers_for_line || !wanted.section().starts_with("line/")) continue;
+    FromMetadata answer;
+    Section& section = *answer.mutable_sections()->add_sections();
+    section.set_name(wanted.section());
+    section.set_version(line_.version.value());
+    *section.mutable_line() = control::ToMessage(line_);
+    link.Deliver(answer);
+  }
 }
 
 bool TestCluster::NameAndOpen(std::vector<uint16_t> serving, std::vector<uint16_t> syncing) {

@@ -184,6 +184,7 @@ class TestCluster {
   env::MemoryNetwork network;
   std::vector<ToMetadata> received;
   bool restoring = false;  // as metadata tells those who register
+  bool answers_for_line = false;  // when a node subscribes to it
   std::optional<storpool::Promotable> promotable;
 
  private:

@@ -1,0 +1,135 @@
+// disk ID scrub, disk list scrub.
+#include "cli/commands/scrub_commands.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "cli/commands/commands.h"
+#include "cli/output/table.h"
+#include "cli/words/values.h"
+#include "lib/json/disks.h"
+
+namespace storpool::cli {
+namespace {
+
+std::string Roughly(uint64_t seconds) {
+  if (seconds < 120) return absl::StrCat(seconds, " s");
+  if (seconds < 7200) return absl::StrCat(seconds / 60, " min");
+  if (seconds < 172'800) return absl::StrCat(seconds / 3600, " h");
+  return absl::StrCat(seconds / 86'400, " days");
+}
+
+std::string LostBlocksOf(const DiskInfo& info) {
+  std::string text;
+  const std::string disk = absl::StrCat("disk ", info.disk().id());
+  for (const LostBlock& block : info.scrub().lost()) {
+    absl::StrAppend(&text, disk, " has lost 4 KiB at offset ", block.offset_bytes(), " of ",
+                    block.snapshot() ? "snapshot " : "volume ", block.volume(), "\n");
+  }
+  if (info.scrub().more_lost()) {
+    absl::StrAppend(&text, disk, " has lost more: write those anew, and scrub it again\n");
+  }
+  return text;
+}
+
+Output ScrubsAsTable(const DiskListAnswer& disks) {
+  using Align = Table::Align;
+  Table table({{"disk", Align::kRight},
+               {"now", Align::kLeft, true},
+               {"last completed"},
+               {"found", Align::kRight},
+               {"healed", Align::kRight},
+               {"ever", Align::kRight}});
+  std::string lost;
+  for (const DiskInfo& info : disks.disks()) {
+    const DiskScrub& scrub = info.scrub();
+    const auto count = [&](uint64_t n) { return info.has_scrub() ? absl::StrCat(n) : "-"; };
+    table.AddRow({absl::StrCat(info.disk().id()), info.has_scrub() ? ProgressOf(scrub) : "unknown",
+                  FormatMoment(scrub.completed_seconds()), count(scrub.found()),
+                  count(scrub.healed()), count(scrub.found_ever())});
+    lost += LostBlocksOf(info);
+  }
+  return {
+      .data = json::JsonOf(disks), .generation = disks.generation(), .table = table, .text = lost};
+}
+
+absl::StatusOr<Output> ListScrubs(Session& session, const Arguments&) {
+  const absl::StatusOr<DiskListAnswer> disks = session.admin.Call(DiskListRequest());
+  if (!disks.ok()) return disks.status();
+  return ScrubsAsTable(*disks);
+}
+
+absl::StatusOr<Output> ShowScrub(Session& session, uint32_t id) {
+  absl::StatusOr<DiskListAnswer> disks = session.admin.Call(DiskListRequest());
+  if (!disks.ok()) return disks.status();
+  const auto it = std::ranges::find_if(disks->disks(),
+                                       [id](const DiskInfo& one) { return one.disk().id() == id; });
+  if (it == disks->disks().end()) {
+    return absl::NotFoundError(absl::StrCat("there is no disk ", id, "; disk list shows all"));
+  }
+  const DiskInfo info = *it;
+  if (!info.has_scrub() && info.disk().state() == Disk::UP) {
+    return absl::UnimplementedError(absl::StrCat("metadata or node ", info.disk().node(),
+                                                 " runs a release that does not scrub"));
+  }
+  disks->clear_disks();
+  *disks->add_disks() = info;
+  Output output = ScrubsAsTable(*disks);
+  output.data = json::JsonOf(info);
+  return output;
+}
+
+absl::StatusOr<Output> Scrub(Session& session, const Arguments& arguments) {
+  const std::string what = arguments.Text("WHAT");
+  if (what.empty()) return ShowScrub(session, arguments.Id("ID"));
+  DiskScrubRequest request;
+  request.set_disk(arguments.Id("ID"));
+  request.set_action(what == "start"   ? SCRUB_ACTION_START
+                     : what == "pause" ? SCRUB_ACTION_PAUSE
+                                       : SCRUB_ACTION_CONTINUE);
+  return ChangeOutput(session.admin.Call(request));
+}
+
+}  // namespace
+
+std::string ProgressOf(const DiskScrub& scrub) {
+  const bool is_paused = scrub.paused_seconds() != 0;
+  if (scrub.began_seconds() == 0) return is_paused ? "paused" : "";
+  const uint64_t all = std::max<uint64_t>(scrub.done_bytes() + scrub.left_bytes(), 1);
+  const uint64_t percent = std::min<uint64_t>(scrub.done_bytes() * 100 / all, 99);
+  if (is_paused) return absl::StrCat("paused at ", percent, " %");
+  const uint64_t left = json::SecondsLeft(scrub);
+  return absl::StrCat(percent, " %", left == 0 ? "" : absl::StrCat(", ", Roughly(left), " left"));
+}
+
+std::string ResultOf(const DiskScrub& scrub) {
+  const std::string findings =
+      absl::StrCat(scrub.found(), " errors found, ", scrub.healed(), " healed");
+  if (scrub.began_seconds() != 0) return scrub.found() == 0 ? "" : "so far " + findings;
+  if (scrub.completed_seconds() == 0) return "";
+  return absl::StrCat(FormatMoment(scrub.completed_seconds()), ", ",
+                      scrub.found() == 0 ? "no damage" : findings);
+}
+
+std::vector<Command> ScrubCommands() {
+  return {
+      {.pattern = "disk list scrub",
+       .summary = "List the disks: how far their scrubs are, and what they have found",
+       .run = ListScrubs},
+      {.pattern = "disk ID scrub [WHAT]",
+       .summary = "Read all that a disk holds, and heal what is damaged from other mirrors",
+       .values = {DiskIdParameter(),
+                  {.word = "WHAT",
+                   .value = "WHAT",
+                   .kind = Kind::kChoice,
+                   .help = "start, pause or continue; else it is shown.",
+                   .choices = {"start", "pause", "continue"}}},
+       .details = "Its node begins one every 14 days by itself (--scrub_days); pause holds that "
+                  "back, too. It goes on where it was after a restart.",
+       .example = "disk 101 scrub start",
+       .run = Scrub},
+  };
+}
+
+}  // namespace storpool::cli

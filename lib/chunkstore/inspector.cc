@@ -1,0 +1,310 @@
+#include "lib/chunkstore/inspector.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "lib/base/check.h"
+#include "lib/chunkstore/root_check.h"
+
+namespace storpool::chunkstore {
+namespace {
+
+// Of one step.
+constexpr uint64_t kInspectedBytes = 1u << 20;
+constexpr uint64_t kSearchSteps = 2048;
+constexpr size_t kHiddenBlocksMax = 64;
+
+}  // namespace
+
+void Inspector::Start(InspectOp* op, Task job) {
+  SP_CHECK(!busy_);
+  busy_ = true;
+  tasks_.remove_if([](const Task& task) { return task.done(); });
+  tasks_.push_back(RunJob(op, std::move(job)));
+  tasks_.back().Start();
+  core_.Wake();
+}
+
+Task Inspector::RunJob(InspectOp* op, Task job) {
+  co_await core_.Progress();  // never from within the call
+  absl::Status status = core_.failure;
+  if (status.ok() && core_.closing) status = absl::CancelledError("the disk is being closed");
+  if (status.ok()) status = core_.FailIf(co_await job);
+  busy_ = false;
+  core_.Wake();
+  op->OnDone(status);
+  co_return status;
+}
+
+bool Inspector::HoldsAnything(uint32_t segment) const {
+  const SegmentTable& segments = core_.segments;
+  return segments[segment].stream == StreamId::kIndex ? segments[segment].held_blocks > 0
+                                                      : segments.indexed()[segment] > 0;
+}
+
+Task Inspector::Step(InspectOp* op) {
+  SegmentTable& segments = core_.segments;
+  op->flaws.clear();
+  op->live_bytes = op->mended = op->damaged_pages = 0;
+  for (; op->place < segments.size() && !HoldsAnything(op->place); ++op->place) {
+    if (op->place % 256 == 255) co_await core_.Pace(16);
+  }
+  op->at_end = op->place >= segments.size();
+  if (op->at_end) {
+    visit_.reset();
+    co_return co_await MendRoot(op);
+  }
+  const uint32_t segment = op->place;
+  if (!visit_ || visit_->segment != segment || visit_->sequence != segments[segment].sequence) {
+    visit_.emplace(Visit{.segment = segment,
+                         .sequence = segments[segment].sequence,
+                         .walk = SegmentWalk(core_, segment),
+                         .search = std::nullopt});
+  }
+  bool is_done = false;
+  absl::Status status;
+  segments.AddReader(segments.LocationOf(segment));
+  if (segments[segment].stream == StreamId::kIndex) {
+    status = co_await InspectTable(op, &is_done);
+  } else if (visit_->search) {
+    status = co_await Search(op, &is_done);
+  } else {
+    status = co_await InspectBatches(op, &is_done);
+  }
+  segments.DropReader(segments.LocationOf(segment));
+  if (is_done) {
+    visit_.reset();
+    ++op->place;
+  }
+  co_return status;
+}
+
+Task Inspector::InspectTable(InspectOp* op, bool* is_done) {
+  const uint64_t from = std::max(visit_->next_table, core_.segments.LocationOf(visit_->segment));
+  TableRow table;
+  table.location = core_.segments.LocationOf(visit_->segment + 1);
+  *is_done = true;
+  for (const Run& run : core_.index.tree().runs()) {
+    for (const TableRow& other : run.tables) {
+      if (other.location < from || other.location >= table.location) continue;
+      table = other;
+      *is_done = false;
+    }
+  }
+  if (*is_done) co_return absl::OkStatus();
+  visit_->next_table = table.location + 1;
+  const Buffer bytes = core_.pool.Allocate(size_t{table.pages} * kPageBytes);
+  const absl::Status read =
+      co_await ReadDevice(core_.device, table.location * kLocationUnitBytes, bytes.span());
+  for (uint32_t page = 0; page < table.pages; ++page) {
+    const absl::Status checked =
+        core_.page_reader.Check(read, table, page, bytes.data() + size_t{page} * kPageBytes);
+    if (!checked.ok() && !absl::IsDataLoss(checked)) co_return checked;
+    if (!checked.ok()) ++op->damaged_pages;
+    if (!read.ok()) break;  // Which of its pages cannot be read makes no difference.
+    co_await core_.Pace(32);
+  }
+  co_return absl::OkStatus();
+}
+
+Task Inspector::InspectBatches(InspectOp* op, bool* is_done) {
+  SegmentWalk& walk = *visit_->walk;
+  for (const uint64_t until = walk.at() + kInspectedBytes; walk.at() < until && !core_.closing;) {
+    bool found = false;
+    SP_RETURN_CO(co_await walk.Next(kRequestBlocksMax, &found));
+    if (!found) {
+      *is_done = OnWalkEnded();
+      break;
+    }
+    const size_t flaws = op->flaws.size();
+    SP_RETURN_CO(co_await VerifyLive(op));
+    // Those that are healed leave the segment, and must not stand in for hidden ones.
+    visit_->blocks_found +=
+        walk.live().blocks.size() - (visit_->is_second_walk ? 0 : op->flaws.size() - flaws);
+  }
+  co_return absl::OkStatus();
+}
+
+Task Inspector::VerifyLive(InspectOp* op) {
+  const LiveBlocks& live = visit_->walk->live();
+  std::vector<Buffer> payloads;
+  for (size_t next = 0; next < live.pieces.size();) {
+    SP_RETURN_CO(co_await visit_->walk->Read(next, &payloads));
+    for (const Buffer& payload : payloads) {
+      const LivePiece& piece = live.pieces[next++];
+      for (uint32_t i = 0; i < piece.record.block_count; ++i) {
+        bool is_intact = live.IsIntact(piece, payload, i);
+        if (!is_intact) SP_RETURN_CO(co_await IsIntactAlone(live, piece, i, &is_intact));
+        if (!is_intact) AddFlaw(op, live, piece, i, /*is_readable=*/false);
+      }
+      co_await core_.Pace(uint64_t{4} * piece.record.block_count);
+    }
+  }
+  if (!visit_->is_second_walk) op->live_bytes += live.blocks.size() * kBlockBytes;
+  co_await core_.Pace(1);
+  co_return absl::OkStatus();
+}
+
+// Whether all of the segment has been seen. Blocks are missed without damage too, if they were
+// committed or handed over behind the walk: that is cheaper to learn by walking again than by a
+// search of the whole index. Those of dropped chunks count until they are swept.
+bool Inspector::OnWalkEnded() {
+  Visit& visit = *visit_;
+  const bool is_open = core_.segments[visit.segment].state == SegmentTable::State::kOpen;
+  if (visit.blocks_found >= core_.segments.indexed()[visit.segment]) return true;
+  if (core_.index.chunks().has_dropped()) return false;
+  if (visit.is_second_walk) {
+    visit.search = ChunkKey{};
+    return is_open && core_.clients_write;  // It grows, and its turn comes with the next scrub.
+  }
+  visit.is_second_walk = true;
+  visit.blocks_found = 0;
+  visit.walk.emplace(core_, visit.segment);
+  return false;
+}
+
+Task Inspector::Search(InspectOp* op, bool* is_done) {
+  const ChunkTable& chunks = core_.index.chunks();
+  LiveBlocks hidden;
+  Index::Hold hold(core_.cache);
+  for (uint64_t until = core_.index.steps() + kSearchSteps;
+       core_.index.steps() < until && hidden.blocks.size() < kHiddenBlocksMax; --until) {
+    const Chunk* chunk = chunks.rows().At(chunks.rows().LowerBound(*visit_->search));
+    *is_done = chunk == nullptr;
+    if (*is_done) break;
+    if (SearchChunk(*chunk, hold, &hidden)) {
+      hold.Release();
+    } else {
+      SP_RETURN_CO(co_await core_.Await(hold));
+    }
+  }
+  hold.Release();
+  if (hidden.pieces.empty()) co_return absl::OkStatus();
+  // A batch that has been written there since the walk ended hides nothing.
+  *is_done = false;
+  bool goes_on = false;
+  SP_RETURN_CO(co_await core_.AwaitSealedLog());
+  SP_RETURN_CO(co_await visit_->walk->Next(kRequestBlocksMax, &goes_on));
+  if (goes_on) {
+    visit_->search.reset();
+    co_return co_await VerifyLive(op);
+  }
+  for (const LivePiece& piece : hidden.pieces) {
+    bool is_intact = false;
+    SP_RETURN_CO(co_await IsIntactAlone(hidden, piece, 0, &is_intact));
+    AddFlaw(op, hidden, piece, 0, is_intact);
+  }
+  op->live_bytes += hidden.blocks.size() * kBlockBytes;
+  co_return absl::OkStatus();
+}
+
+// Goes on by whole strips, to the next one that has something behind the walk's end. False: pages
+// are missing.
+bool Inspector::SearchChunk(const Chunk& chunk, Index::Hold& hold, LiveBlocks* hidden) {
+  Visit& visit = *visit_;
+  if (*visit.search != chunk.name) visit.search_block = 0;
+  visit.search = chunk.name;
+  const uint64_t end = core_.segments.OffsetOf(visit.segment + 1);
+  const uint64_t until_step = core_.index.steps() + kSearchSteps;
+  const size_t before = hidden->blocks.size();
+  bool stopped = false;
+  const KeyRange range{PatchKey::First(StripOf(chunk.serial, visit.search_block)),
+                       LastKeyOfChunk(chunk.serial)};
+  const bool complete = core_.index.Walk(range, hold, [&](const Patch& patch) {
+    const uint32_t first = patch.key.strip_of_chunk() * kStripBlocks;
+    if (std::exchange(visit.search_block, first) != first) {
+      stopped = hidden->blocks.size() > before || core_.index.steps() >= until_step;
+    }
+    for (const uint32_t i : BlocksOf(stopped ? 0 : patch.mask)) {
+      const IndexEntry& entry = patch.entries[i];
+      const uint64_t at = entry.location() * kLocationUnitBytes;
+      if (entry.is_hole() || at < visit.walk->at() || at >= end) continue;
+      const MovedRecord named{chunk.name.lineage.value(), chunk.name.chunk.value(),
+                              patch.key.layer};
+      hidden->pieces.push_back({named, hidden->blocks.size(), at});
+      hidden->blocks.push_back({entry.version().raw(), first + i, entry.crc()});
+    }
+    return !stopped;
+  });
+  if (!complete) {  // All that it has found is of the strip with which it begins again.
+    hidden->pieces.resize(before);
+    hidden->blocks.resize(before);
+  } else if (!stopped) {
+    const bool is_last = chunk.name.chunk.value() == UINT32_MAX;
+    visit.search = {LineageId(chunk.name.lineage.value() + (is_last ? 1 : 0)),
+                    ChunkIndex(chunk.name.chunk.value() + 1)};
+    visit.search_block = 0;
+  }
+  return complete;
+}
+
+// Not with a bad sector beside it, nor while it is being written.
+Task Inspector::IsIntactAlone(const LiveBlocks& live, const LivePiece& piece, uint32_t i,
+                              bool* is_intact) {
+  SP_RETURN_CO(co_await core_.AwaitSealedLog());
+  const Buffer block = core_.pool.Allocate(kBlockBytes);
+  const absl::Status read =
+      co_await ReadDevice(core_.device, piece.at + uint64_t{i} * kBlockBytes, block.span());
+  *is_intact = read.ok() && live.IsIntact({piece.record, piece.first + i}, block, 0);
+  co_return absl::IsDataLoss(read) ? absl::OkStatus() : read;
+}
+
+void Inspector::AddFlaw(InspectOp* op, const LiveBlocks& live, const LivePiece& piece, uint32_t i,
+                        bool is_readable) const {
+  const ChunkKey key{LineageId(piece.record.lineage), ChunkIndex(piece.record.chunk)};
+  const Chunk* chunk = core_.index.chunks().Find(key);
+  if (chunk == nullptr) return;
+  const MovedBlock& block = live.blocks[piece.first + i];
+  op->flaws.push_back({chunk->chain, key, LayerId(piece.record.layer), block.block,
+                       Version::FromRaw(block.version),
+                       (piece.at + uint64_t{i} * kBlockBytes) / kLocationUnitBytes, is_readable});
+}
+
+// The checkpoint is made in any case: after it nothing depends on the records of the log before it,
+// which have not all been read.
+Task Inspector::MendRoot(InspectOp* op) {
+  RootDamage damage;
+  for (uint64_t generation = 0; generation != core_.superblock.generation;) {
+    while (core_.ok() && !checkpointer_.is_between_roots()) co_await core_.Progress();
+    SP_RETURN_CO(core_.failure);
+    generation = core_.superblock.generation;
+    SP_RETURN_CO(co_await CheckRoot(core_, &damage));
+  }
+  if (damage.log_header) core_.log().LeaveSegment();
+  SP_RETURN_CO(co_await checkpointer_.AskAndWait());
+  op->mended = damage.count();
+  co_return absl::OkStatus();
+}
+
+// In all layers, since it may have been handed over.
+Task Inspector::LookAgain(InspectOp* op) {
+  std::vector<InspectOp::Flaw> left;
+  Index::Hold hold(core_.cache);
+  for (size_t next = 0; next < op->flaws.size();) {
+    InspectOp::Flaw& flaw = op->flaws[next];
+    const Chunk* chunk = core_.index.chunks().Find(flaw.chunk);
+    const uint32_t i = flaw.block % kStripBlocks;
+    bool is_there = false;
+    const auto look = [&](const Patch& patch) {
+      is_there = patch.Has(i) && patch.entries[i].location() == flaw.location &&
+                 patch.entries[i].version() == flaw.version;
+      if (is_there) flaw.layer = LayerId(patch.key.layer);
+      return !is_there;
+    };
+    const uint64_t strip = chunk == nullptr ? 0 : StripOf(chunk->serial, flaw.block);
+    if (chunk != nullptr &&
+        !core_.index.Walk({PatchKey::First(strip), PatchKey::Last(strip), MaskOf(i)}, hold, look)) {
+      SP_RETURN_CO(co_await core_.Await(hold));
+      continue;
+    }
+    hold.Release();
+    if (is_there) left.push_back(flaw);
+    ++next;
+    co_await core_.Pace(1);
+  }
+  op->flaws = std::move(left);
+  co_return absl::OkStatus();
+}
+
+}  // namespace storpool::chunkstore

@@ -1,0 +1,65 @@
+// The store's half of a scrub (design 4.15): segment after segment it verifies the blocks and the
+// tables that live there, and at last the root.
+//
+// Always holds: between two steps it keeps nothing from being freed; it writes nothing but a
+// checkpoint; damage that it finds does not fail the disk. That a damaged record hides blocks shows
+// by their number, so one scrub may miss it if as many others of the segment die meanwhile.
+#pragma once
+
+#include <cstdint>
+#include <list>
+#include <optional>
+
+#include "lib/chunkstore/checkpointer.h"
+#include "lib/chunkstore/segment_walk.h"
+#include "lib/chunkstore/store_core.h"
+
+namespace storpool::chunkstore {
+
+class Inspector {
+ public:
+  Inspector(StoreCore& core, Checkpointer& checkpointer)
+      : core_(core), checkpointer_(checkpointer) {}
+
+  void Inspect(InspectOp* op) { Start(op, Step(op)); }
+  void InspectAgain(InspectOp* op) { Start(op, LookAgain(op)); }
+  bool busy() const { return busy_; }
+
+ private:
+  // How far it is in one segment, as that was opened at `sequence`.
+  struct Visit {
+    uint32_t segment = kNoSegment;
+    uint64_t sequence = 0;
+    std::optional<SegmentWalk> walk;
+    uint64_t blocks_found = 0;
+    bool is_second_walk = false;
+    // The walk has ended and blocks are missing: the index is searched from here on.
+    std::optional<ChunkKey> search;
+    uint32_t search_block = 0;
+    uint64_t next_table = 0;  // its least location
+  };
+
+  void Start(InspectOp* op, Task job);
+  Task RunJob(InspectOp* op, Task job);
+  Task Step(InspectOp* op);
+  bool HoldsAnything(uint32_t segment) const;
+  Task InspectTable(InspectOp* op, bool* is_done);
+  Task InspectBatches(InspectOp* op, bool* is_done);
+  Task VerifyLive(InspectOp* op);
+  bool OnWalkEnded();
+  Task Search(InspectOp* op, bool* is_done);
+  bool SearchChunk(const Chunk& chunk, Index::Hold& hold, LiveBlocks* hidden);
+  Task IsIntactAlone(const LiveBlocks& live, const LivePiece& piece, uint32_t i, bool* is_intact);
+  void AddFlaw(InspectOp* op, const LiveBlocks& live, const LivePiece& piece, uint32_t i,
+               bool is_readable) const;
+  Task MendRoot(InspectOp* op);
+  Task LookAgain(InspectOp* op);
+
+  StoreCore& core_;
+  Checkpointer& checkpointer_;
+  std::optional<Visit> visit_;
+  bool busy_ = false;
+  std::list<Task> tasks_;
+};
+
+}  // namespace storpool::chunkstore

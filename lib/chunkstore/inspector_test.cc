@@ -1,0 +1,190 @@
+// Each kind of damage is found, and nothing else.
+#include <set>
+
+#include "lib/chunkstore/format/format.h"
+#include "lib/chunkstore/format/superblock.h"
+#include "lib/chunkstore/testing/store_fixture.h"
+
+namespace storpool::chunkstore {
+namespace {
+
+const ChainId kChain(TableId(1), 7);
+const ChunkKey kKey{LineageId(11), ChunkIndex(3)};
+const LayerId kLayer(1);
+constexpr uint32_t kBlocks = 600;  // of three segments
+constexpr uint32_t kOfBatch = 20;
+using Blocks = std::set<uint32_t>;
+
+class InspectorTest : public testing::Test, public InspectOp {
+ protected:
+  struct Findings {
+    Blocks damaged, hidden;
+    uint32_t mended = 0, pages = 0;
+    uint64_t bytes = 0;
+    bool is_clean() const { return damaged.empty() && hidden.empty() && mended + pages == 0; }
+  };
+
+  InspectorTest() {
+    EXPECT_TRUE(StoreLife(&disk_, pool_).Format({.disk = DiskId(5), .store = StoreId(99)}).ok());
+    Open();
+    for (uint32_t first = 0; first < kBlocks; first += kOfBatch) Write({first, kOfBatch}, 1);
+    EXPECT_TRUE(life_->Close().ok());
+    Open();
+  }
+  void Open() {
+    life_ = nullptr;
+    life_ = std::make_unique<StoreLife>(&disk_, pool_);
+    ASSERT_TRUE(life_->Open(kTinyLimits).ok());
+  }
+  Entry EntryOf(BlockRange blocks, uint32_t sequence) {
+    return MakeEntry(pool_, EntryKind::kData, kKey, kLayer, blocks, Version(Epoch(1), sequence),
+                     Arrival::kCommitted);
+  }
+  void Write(BlockRange blocks, uint32_t sequence) {
+    life_->store().AppendHeal(kChain, EntryOf(blocks, sequence));
+    life_->Run();
+  }
+  std::vector<uint8_t> BytesAt(uint64_t at, size_t size_bytes = kBlockBytes) {
+    std::vector<uint8_t> bytes(size_bytes);
+    disk_.Read(at, bytes);
+    return bytes;
+  }
+  uint64_t PlaceOf(uint32_t block, uint32_t sequence = 1) {
+    const Buffer wanted = EntryOf({block, 1}, sequence).payload;
+    for (uint64_t at = kAreaBytes; at + kBlockBytes < disk_.info().size_bytes; at += 512) {
+      if (std::ranges::equal(BytesAt(at), wanted.span())) return at;
+    }
+    ADD_FAILURE() << "block " << block << " is nowhere";
+    return 0;
+  }
+  Superblock Super() {
+    Superblock super;
+    EXPECT_TRUE(DecodeSuperblock(BytesAt(0, kSuperblockBytes), &super).ok());
+    return super;
+  }
+  uint64_t ContentsAt() {
+    const StreamPosition at = Super().root.streams[static_cast<int>(StreamId::kIndex)];
+    return SegmentOffset(Super(), at.segment) + at.offset_bytes;
+  }
+
+  void OnDone(const absl::Status& status) override { EXPECT_TRUE(status.ok()) << status; }
+  // `between` the steps.
+  Findings Scrub(const std::function<void()>& between = [] {}) {
+    Findings all;
+    place = 0;
+    for (at_end = false; !at_end && !HasFailure(); between()) {
+      life_->store().Inspect(this);
+      life_->Run();
+      for (const Flaw& flaw : flaws) {
+        (flaw.is_readable ? all.hidden : all.damaged).insert(flaw.block);
+        EXPECT_EQ(flaw.chain, kChain);
+      }
+      all.mended += mended;
+      all.pages += damaged_pages;
+      all.bytes += live_bytes;
+    }
+    return all;
+  }
+
+  BufferPool pool_;
+  env::MemoryDisk disk_{uint64_t{64} << 20};
+  std::unique_ptr<StoreLife> life_;
+};
+
+TEST_F(InspectorTest, ReadsWhatLivesAndMindsNothingThatIsDead) {
+  Write({5, 1}, 2);
+  disk_.FlipBit(PlaceOf(5) + 9, 1);
+  const Findings found = Scrub();
+  EXPECT_TRUE(found.is_clean());
+  EXPECT_EQ(found.bytes, uint64_t{kBlocks} * kBlockBytes);
+}
+
+TEST_F(InspectorTest, FindsBlocksThatAreRottenUnreadableMisdirectedStaleOrSwapped) {
+  disk_.FlipBit(PlaceOf(1) + 100, 3);
+  life_->device().MakeUnreadable(PlaceOf(45) + 512, 512);
+  disk_.Write(PlaceOf(300), BytesAt(PlaceOf(100)));
+  Write({400, 1}, 2);
+  disk_.Write(PlaceOf(400, 2), BytesAt(PlaceOf(400)));
+  const uint64_t one = PlaceOf(500), other = PlaceOf(599);
+  const std::vector<uint8_t> kept = BytesAt(one);
+  disk_.Write(one, BytesAt(other));
+  disk_.Write(other, kept);
+  const Findings found = Scrub();
+  EXPECT_EQ(found.damaged, (Blocks{1, 45, 300, 400, 500, 599}));
+  EXPECT_TRUE(life_->failure().ok());
+}
+
+TEST_F(InspectorTest, WhatIsHealedOrWrittenOverIsNoFlawAnyMore) {
+  for (const uint32_t block : {1, 2, 3}) disk_.FlipBit(PlaceOf(block), 0);
+  life_->store().Inspect(this);
+  life_->Run();
+  ASSERT_EQ(flaws.size(), 3u);
+  Write({1, 1}, 1);
+  Write({3, 1}, 2);
+  life_->store().InspectAgain(this);
+  life_->Run();
+  ASSERT_EQ(flaws.size(), 1u);
+  EXPECT_EQ(flaws[0].block, 2u);
+}
+
+// Also of the last batch of all, behind which nothing says that it was there.
+TEST_F(InspectorTest, FindsTheBlocksThatADamagedRecordHides) {
+  disk_.FlipBit(PlaceOf(kBlocks - kOfBatch) - 512 + 90, 1);
+  disk_.FlipBit(PlaceOf(kBlocks - 1), 1);
+  Findings found = Scrub();
+  EXPECT_EQ(found.damaged, Blocks{kBlocks - 1});
+  EXPECT_EQ(found.hidden.size(), kOfBatch - 1);
+  Write({kBlocks - kOfBatch, kOfBatch}, 1);
+  EXPECT_TRUE(Scrub().is_clean());
+
+  disk_.FlipBit(PlaceOf(kOfBatch) - 512 + 90, 1);
+  found = Scrub();
+  ASSERT_GT(found.hidden.size(), 5 * kOfBatch);
+  EXPECT_EQ(*found.hidden.begin(), kOfBatch);
+  EXPECT_EQ(*found.hidden.rbegin(), kOfBatch + found.hidden.size() - 1);
+  EXPECT_EQ(found.bytes, uint64_t{kBlocks} * kBlockBytes);
+}
+
+TEST_F(InspectorTest, MendsSuperblocksCheckpointAndTheHeaderOfTheLog) {
+  const std::vector<uint8_t> stale = BytesAt(0, kSuperblockBytes);
+  EXPECT_TRUE(Scrub().is_clean());
+  Write({7, 1}, 2);
+  const Superblock super = Super();
+  disk_.FlipBit(ContentsAt() + 90, 1);
+  disk_.FlipBit(SegmentOffset(super, super.root.streams[0].segment) + 30, 1);
+  disk_.FlipBit(SuperblockOffset(super.size_bytes, 1) + 40, 1);
+  disk_.Write(0, stale);
+  EXPECT_EQ(Scrub().mended, 4u);
+  Write({8, 1}, 3);
+  life_->Idle();
+  Open();
+  EXPECT_FALSE(life_->store().damaged());
+  EXPECT_TRUE(TestRead(*life_, kKey, {{kLayer}}, {8, 1}).Matches(0, Version(Epoch(1), 3)));
+  EXPECT_TRUE(Scrub().is_clean());
+}
+
+TEST_F(InspectorTest, ADamagedPageIsToldAndDoesNotFailTheDisk) {
+  life_ = std::make_unique<StoreLife>(&disk_, pool_);
+  ASSERT_TRUE(life_->Open().ok());
+  Write({7, 1}, 2);
+  EXPECT_TRUE(Scrub().is_clean());  // Its checkpoint writes a table, and the cache keeps it.
+  disk_.FlipBit(ContentsAt() - 1, 1);
+  EXPECT_EQ(Scrub().pages, 1u);
+  EXPECT_TRUE(life_->failure().ok());
+}
+
+TEST_F(InspectorTest, WritesAndCleaningMeanwhileAreNoDamage) {
+  Random random(1);
+  uint32_t sequence = 1;
+  const auto write_some = [&] {
+    for (int i = 0; i < 40; ++i) {
+      life_->Run();  // The last one is under way when the step begins.
+      life_->store().AppendHeal(
+          kChain, EntryOf({static_cast<uint32_t>(random.Below(4000)), 8}, ++sequence));
+    }
+  };
+  while (sequence < 6000 && !HasFailure()) EXPECT_TRUE(Scrub(write_some).is_clean());
+}
+
+}  // namespace
+}  // namespace storpool::chunkstore

@@ -1,0 +1,65 @@
+// Goes through the batches of one segment, and finds the blocks in each to which the index refers.
+// It reads descriptors, and of payload what it is asked for and little else.
+//
+// Always holds: it ends at the first place where no valid batch stands, be that the end of what was
+// written or damage. During a call the segment must have a reader (SegmentTable::AddReader).
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "lib/chunkstore/store_core.h"
+
+namespace storpool::chunkstore {
+
+// Live blocks of one layer of a chunk that lie side by side.
+struct LivePiece {
+  MovedRecord record;
+  size_t first = 0;  // of LiveBlocks::blocks
+  uint64_t at = 0;   // on the device
+  uint64_t end() const { return at + uint64_t{record.block_count} * kBlockBytes; }
+};
+
+struct LiveBlocks {
+  std::vector<LivePiece> pieces;
+  std::vector<MovedBlock> blocks;
+
+  // Whether block `i` of the piece's payload is what the index says.
+  bool IsIntact(const LivePiece& piece, const Buffer& payload, uint32_t i) const;
+};
+
+class SegmentWalk {
+ public:
+  SegmentWalk(StoreCore& core, uint32_t segment);
+
+  // To the next batch, if one is `found`. Its pieces have at most `blocks_max` blocks.
+  Task Next(uint32_t blocks_max, bool* found);
+  const LiveBlocks& live() const { return live_; }
+  // On the device: behind the last batch that was found.
+  uint64_t at() const { return at_; }
+
+  // The payload of piece `first`, and of those behind it that are worth reading along. An empty
+  // one cannot be read.
+  Task Read(size_t first, std::vector<Buffer>* payloads);
+
+ private:
+  Task LoadBatch(bool* valid);
+  bool FindLive(uint32_t blocks_max, Index::Hold& hold);
+  bool FindLiveIn(MovedRecord named, BlockRange blocks, uint64_t at, uint32_t blocks_max,
+                  Index::Hold& hold);
+
+  StoreCore& core_;
+  const uint32_t segment_;
+  uint64_t at_;
+  BatchHeader header_;
+  uint64_t payload_at_ = 0;
+  Buffer window_;  // a piece of the device that has the descriptor
+  uint64_t window_at_ = 0;
+  uint32_t window_bytes_;  // of the next one
+  LiveBlocks live_;
+  // Room to work in.
+  Patch patch_;
+  uint32_t layers_[kStripBlocks] = {};
+};
+
+}  // namespace storpool::chunkstore

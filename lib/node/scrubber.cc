@@ -1,0 +1,249 @@
+#include "lib/node/scrubber.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "lib/node/chain_table.h"
+#include "lib/node/disk_host.h"
+
+namespace storpool::node {
+namespace {
+
+constexpr char kScrubKey[] = "scrub";
+constexpr Duration kSaveEvery = Duration::Seconds(10);
+constexpr Duration kLookAtSchedule = Duration::Seconds(60);
+constexpr Duration kWatchLost = Duration::Seconds(1);
+// It doubles, so mirrors have some five seconds in all.
+constexpr Duration kHealPatienceFirst = Duration::Millis(20);
+constexpr Duration kHealPatienceMax = Duration::Seconds(3);
+constexpr int64_t kRestBesideClients = 15;
+// A step that has verified nothing may be waiting for the store.
+constexpr Duration kRestWithoutProgress = Duration::Millis(5);
+constexpr size_t kLostMax = 64;
+
+}  // namespace
+
+Scrubber::Scrubber(Services& services, const ChainContext& context, DiskHost& disk, Duration every)
+    : services_(services),
+      context_(context),
+      disk_(disk),
+      every_(every),
+      timer_(services.reactor, [this] { OnTime(); }) {
+  Load();
+  // So that the disk's chains have opened when it finds something.
+  if (every_ > Duration() || kept_.has_scrub()) timer_.StartIn(kWatchLost);
+}
+
+void Scrubber::Load() {
+  if (!kept_.ParseFromString(disk_.store().Note(kScrubKey).value_or(""))) kept_.Clear();
+  for (const KeptScrub::Flaw& f : kept_.lost()) {
+    if (f.block() >= kBlocksPerChunk || lost_.size() == kLostMax) continue;
+    lost_.push_back({ChainId::FromRaw(f.chain()),
+                     {LineageId(f.lineage()), ChunkIndex(f.chunk())},
+                     LayerId(f.layer()),
+                     f.block(),
+                     Version::FromRaw(f.version()),
+                     f.location()});
+  }
+  kept_.clear_lost();
+}
+
+void Scrubber::Save() {
+  saved_at_ = services_.reactor.Now();
+  KeptScrub note = kept_;
+  for (const Flaw& flaw : lost_) {
+    KeptScrub::Flaw& f = *note.add_lost();
+    f.set_chain(flaw.chain.raw());
+    f.set_lineage(flaw.chunk.lineage.value());
+    f.set_chunk(flaw.chunk.chunk.value());
+    f.set_layer(flaw.layer.value());
+    f.set_block(flaw.block);
+    f.set_version(flaw.version.raw());
+    f.set_location(flaw.location);
+  }
+  disk_.store().AppendNote(kScrubKey, note.SerializeAsString());
+}
+
+void Scrubber::Stop() {
+  if (!std::exchange(stopped_, true) && !disk_.failed() && kept_.scrub().began_seconds() != 0)
+    Save();
+  timer_.Stop();
+}
+
+void Scrubber::OnOrder(const ScrubOrder& order) {
+  order_ = order.id();
+  DiskScrub& scrub = *kept_.mutable_scrub();
+  if (order.action() != SCRUB_ACTION_PAUSE) {
+    scrub.clear_paused_seconds();
+  } else if (scrub.paused_seconds() == 0) {
+    scrub.set_paused_seconds(WallSeconds());
+  }
+  if (order.action() == SCRUB_ACTION_START && scrub.began_seconds() == 0) Begin();
+  Save();
+  if (job_ == Job::kNone) timer_.StartIn(Duration());
+}
+
+void Scrubber::Report(DiskRoom& room) const {
+  room.set_scrub_order(order_);
+  DiskScrub& scrub = *room.mutable_scrub() = kept_.scrub();
+  scrub.set_now_seconds(WallSeconds());
+  if (kept_.worked_us() > 0) {
+    scrub.set_bytes_per_second(static_cast<uint64_t>(static_cast<double>(scrub.done_bytes()) * 1e6 /
+                                                     static_cast<double>(kept_.worked_us())));
+  }
+  if (scrub.began_seconds() != 0 && room.stored_bytes() > scrub.done_bytes()) {
+    scrub.set_left_bytes(room.stored_bytes() - scrub.done_bytes());
+  }
+  for (const Flaw& flaw : lost_) {
+    LostBlock& block = *scrub.add_lost();
+    block.set_lineage(flaw.chunk.lineage.value());
+    block.set_layer(flaw.layer.value());
+    block.set_offset_bytes(uint64_t{flaw.chunk.chunk.value()} * kChunkBytes +
+                           uint64_t{flaw.block} * kBlockBytes);
+  }
+}
+
+// Also if the clock was far ahead when the last one began.
+bool Scrubber::IsDue() const {
+  const int64_t every_seconds = every_.nanos() / Duration::Seconds(1).nanos();
+  const int64_t from = kept_.due_from_seconds();
+  return every_ > Duration() && kept_.scrub().began_seconds() == 0 &&
+         (WallSeconds() - every_seconds >= from || WallSeconds() + every_seconds < from);
+}
+
+void Scrubber::Begin() {
+  DiskScrub fresh;
+  fresh.set_began_seconds(WallSeconds());
+  fresh.set_completed_seconds(kept_.scrub().completed_seconds());
+  fresh.set_found_ever(kept_.scrub().found_ever());
+  kept_.Clear();
+  kept_.set_due_from_seconds(fresh.began_seconds());
+  *kept_.mutable_scrub() = fresh;
+}
+
+void Scrubber::End() {
+  DiskScrub& scrub = *kept_.mutable_scrub();
+  scrub.clear_began_seconds();
+  scrub.set_completed_seconds(WallSeconds());
+  Save();
+  const std::string text =
+      absl::StrCat("the scrub of disk ", disk_.id().value(), " (", disk_.name(), ") has found ",
+                   scrub.found(), " errors, and healed ", scrub.healed());
+  services_.Log(scrub.found() == 0 ? env::LogLevel::kInfo : env::LogLevel::kWarning, text);
+  if (scrub.found() > 0) context_.reports.Alarm(text + ": if it goes on, replace the drive");
+}
+
+void Scrubber::OnTime() {
+  if (disk_.failed()) return;
+  if (job_ == Job::kAwaitHeals) return disk_.store().InspectAgain(this);
+  const Instant now = services_.reactor.Now();
+  if (!lost_.empty() && now - lost_watched_at_ >= kWatchLost) {
+    lost_watched_at_ = now;
+    job_ = Job::kWatchLost;
+    flaws = lost_;
+    return disk_.store().InspectAgain(this);
+  }
+  if (kept_.due_from_seconds() == 0) {
+    kept_.set_due_from_seconds(WallSeconds());
+    Save();
+  }
+  const bool is_paused = kept_.scrub().paused_seconds() != 0;
+  if (!is_paused && IsDue()) Begin();
+  if (is_paused || kept_.scrub().began_seconds() == 0) {
+    const Duration look = every_ > Duration() ? std::min(every_, kLookAtSchedule) : kLookAtSchedule;
+    return timer_.StartIn(lost_.empty() ? look : kWatchLost);
+  }
+  job_ = Job::kInspect;
+  place = kept_.place();
+  step_began_ = services_.reactor.clock().Now();
+  disk_.store().Inspect(this);
+}
+
+void Scrubber::OnDone(const absl::Status& status) {
+  if (!status.ok() || stopped_) return;
+  if (job_ == Job::kInspect) return OnInspected();
+  if (job_ == Job::kAwaitHeals) return OnHealsAwaited();
+  const bool has_changed = flaws.size() != lost_.size();
+  lost_ = flaws;
+  if (has_changed) Save();
+  AskForHeals();  // A mirror that has them may have returned.
+  job_ = Job::kNone;
+  timer_.StartIn(Duration());
+}
+
+void Scrubber::OnInspected() {
+  step_took_ = services_.reactor.clock().Now() - step_began_;
+  // What is known to be lost has been counted.
+  std::erase_if(flaws, [this](const Flaw& flaw) {
+    return std::ranges::count(lost_, flaw.location, &Flaw::location) > 0;
+  });
+  DiskScrub& scrub = *kept_.mutable_scrub();
+  const uint64_t found = flaws.size() + mended + damaged_pages;
+  scrub.set_done_bytes(scrub.done_bytes() + live_bytes);
+  scrub.set_found(scrub.found() + found);
+  scrub.set_found_ever(scrub.found_ever() + found);
+  scrub.set_healed(scrub.healed() + mended);
+  scrub.set_damaged_pages(scrub.damaged_pages() + damaged_pages);
+  if (flaws.empty()) return GoOn();
+  job_ = Job::kAwaitHeals;
+  unhealed_ = flaws.size();
+  AskForHeals();
+  timer_.StartIn(heal_patience_ = kHealPatienceFirst);
+}
+
+void Scrubber::AskForHeals() {
+  for (const Flaw& flaw : flaws) {
+    ChainHost* const host = disk_.Find(flaw.chain);
+    if (host == nullptr) continue;
+    host->Step([&](chain::Replica& r, Instant now, chain::Effects& out) {
+      r.OnFlaw(flaw.chunk, {flaw.layer, flaw.block, flaw.version}, now, out);
+    });
+  }
+}
+
+void Scrubber::OnHealsAwaited() {
+  DiskScrub& scrub = *kept_.mutable_scrub();
+  scrub.set_healed(scrub.healed() + std::exchange(unhealed_, flaws.size()) - flaws.size());
+  heal_patience_ = heal_patience_ * 2;
+  if (!flaws.empty() && heal_patience_ <= kHealPatienceMax) {
+    AskForHeals();
+    return timer_.StartIn(heal_patience_);
+  }
+  for (const Flaw& flaw : flaws) AddLost(flaw);
+  Save();
+  GoOn();
+}
+
+void Scrubber::AddLost(const Flaw& flaw) {
+  if (flaw.is_readable) return;
+  if (lost_.size() == kLostMax) return kept_.mutable_scrub()->set_more_lost(true);
+  lost_.push_back(flaw);
+}
+
+void Scrubber::GoOn() {
+  job_ = Job::kNone;
+  const Duration rest = Rest();
+  const Duration took = services_.reactor.clock().Now() - step_began_;
+  kept_.set_worked_us(kept_.worked_us() + static_cast<uint64_t>((took + rest).nanos() / 1000));
+  kept_.set_place(place);
+  if (at_end) {
+    End();
+  } else if (services_.reactor.Now() - saved_at_ >= kSaveEvery) {
+    Save();
+  }
+  timer_.StartIn(rest);
+}
+
+// Other disks count, too: they share the thread.
+Duration Scrubber::Rest() {
+  uint64_t requests = 0;
+  for (DiskHost* disk : context_.chains.disks()) {
+    requests += disk->counters().reads + disk->counters().writes;
+  }
+  const bool beside_clients = std::exchange(client_requests_, requests) != requests;
+  return std::max(step_took_ * (beside_clients ? kRestBesideClients : 1),
+                  live_bytes == 0 ? kRestWithoutProgress : Duration());
+}
+
+}  // namespace storpool::node

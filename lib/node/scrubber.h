@@ -1,0 +1,66 @@
+// The scrub of one disk (design 4.15): has the store inspect itself step by step, rests in between,
+// has chains heal what is found, and keeps how far it is in a note of the disk.
+//
+// Always holds: while clients use any disk of the node it works a sixteenth of the time at most; a
+// block counts as healed only when the store says that it is no more where it was damaged.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "lib/chunkstore/chunk_store.h"
+#include "lib/env/reactor.h"
+#include "lib/node/chain_host.h"
+#include "lib/node/services.h"
+#include "storpool/v1/control.pb.h"
+
+namespace storpool::node {
+
+class Scrubber : private chunkstore::InspectOp {
+ public:
+  // One begins by itself `every` so long; zero: never. All outlive it.
+  Scrubber(Services& services, const ChainContext& context, DiskHost& disk, Duration every);
+
+  void OnOrder(const ScrubOrder& order);
+  void Report(DiskRoom& room) const;
+  // Before the store is closed.
+  void Stop();
+
+ private:
+  enum class Job : uint8_t { kNone, kInspect, kAwaitHeals, kWatchLost };
+
+  void OnTime();
+  void OnDone(const absl::Status& status) override;
+  void OnInspected();
+  void OnHealsAwaited();
+  void GoOn();
+  void Begin();
+  void End();
+  void AskForHeals();
+  void AddLost(const Flaw& flaw);
+  bool IsDue() const;
+  Duration Rest();
+  void Load();
+  void Save();
+  int64_t WallSeconds() const { return services_.reactor.clock().WallSeconds(); }
+
+  Services& services_;
+  const ChainContext& context_;
+  DiskHost& disk_;
+  const Duration every_;
+  KeptScrub kept_;  // but for `lost`
+  std::vector<Flaw> lost_;
+  uint64_t order_ = 0;
+  Job job_ = Job::kNone;
+  bool stopped_ = false;
+  uint64_t unhealed_ = 0;  // of the step, as far as they are counted
+  Duration heal_patience_;
+  Instant step_began_;
+  Duration step_took_;
+  uint64_t client_requests_ = 0;  // when the last step ended
+  Instant saved_at_;
+  Instant lost_watched_at_;
+  env::Timer timer_;
+};
+
+}  // namespace storpool::node

@@ -1,0 +1,141 @@
+#include <algorithm>
+
+#include "gtest/gtest.h"
+#include "lib/base/limits.h"
+#include "lib/node/testing/node_fixture.h"
+
+namespace storpool::node {
+namespace {
+
+constexpr uint64_t kSearchedBytes = 48u << 20;
+
+class ScrubberTest : public testing::Test {
+ protected:
+  ScrubberTest() {
+    for (const uint16_t id : {1, 2, 3}) cluster.AddNode(id);
+    cluster.RunFor(Duration::Millis(100));
+    EXPECT_TRUE(cluster.NameAndOpen({1, 2, 3}));
+    client = std::make_unique<TestClient>(cluster, 1);
+    for (const uint16_t id : {1, 3}) client->Connect(id);
+    EXPECT_EQ(client->Write(1, 10, data), wire::Result::kOk);
+    cluster.RunFor(Duration::Seconds(1));
+  }
+  void Damage(uint16_t disk) {
+    std::vector<uint8_t> bytes(kSearchedBytes);
+    cluster.node(disk).disk.Read(0, bytes);
+    const auto found = std::ranges::search(bytes, data);
+    ASSERT_FALSE(found.empty());
+    cluster.node(disk).disk.FlipBit(static_cast<uint64_t>(found.begin() - bytes.begin()), 0);
+  }
+  void Order(uint16_t disk, ScrubAction action) {
+    FromMetadata message;
+    message.mutable_scrub()->set_disk(disk);
+    message.mutable_scrub()->set_action(action);
+    cluster.Broadcast(message);
+  }
+  DiskScrub Said(uint16_t disk) const {
+    for (auto it = cluster.received.rbegin(); it != cluster.received.rend(); ++it) {
+      for (const DiskRoom& room : it->heartbeat().disks()) {
+        if (room.disk() == disk) return room.scrub();
+      }
+    }
+    return {};
+  }
+  DiskScrub Scrub(uint16_t disk) {
+    Order(disk, SCRUB_ACTION_START);
+    cluster.RunFor(Duration::Seconds(10));
+    EXPECT_EQ(Said(disk).began_seconds(), 0);
+    return Said(disk);
+  }
+  void Restart(uint16_t id) {
+    EXPECT_TRUE(cluster.node(id).Stop().ok());
+    EXPECT_TRUE(cluster.node(id).Start().ok());
+    EXPECT_TRUE(cluster.NameAndOpen({1, 2, 3}));
+    cluster.RunFor(Duration::Seconds(2));
+  }
+  // So many MiB, on a disk 2 whose requests take 10 ms.
+  void FillSlowDisk(uint32_t mib) {
+    for (uint32_t i = 0; i < mib; ++i) {
+      ASSERT_EQ(client->Write(1, 256 * (i + 1), Bytes(i + 2, 256)), wire::Result::kOk);
+    }
+    cluster.node(2).disk.set_latency([](const env::DeviceIo&) { return Duration::Millis(10); });
+  }
+
+  TestCluster cluster;
+  std::unique_ptr<TestClient> client;
+  const std::vector<uint8_t> data = Bytes(1);
+};
+
+// That copy is on the node in the middle, which no client has told of the volume.
+TEST_F(ScrubberTest, HealsFromTheOnlyCopyThatIsWhole) {
+  Damage(1);
+  Damage(3);
+  cluster.answers_for_line = true;
+  for (const uint16_t disk : {1, 3}) {
+    const DiskScrub scrub = Scrub(disk);
+    EXPECT_EQ(scrub.found(), 1u);
+    EXPECT_EQ(scrub.healed(), 1u);
+    EXPECT_EQ(scrub.lost_size(), 0);
+    EXPECT_EQ(Scrub(disk).found(), 0u);
+    EXPECT_EQ(Said(disk).found_ever(), 1u);
+  }
+  EXPECT_EQ(Scrub(2).found(), 0u);
+}
+
+TEST_F(ScrubberTest, WhatAllHaveLostIsToldUntilItIsWrittenOver) {
+  for (const uint16_t disk : {1, 2, 3}) Damage(disk);
+  cluster.answers_for_line = true;
+  EXPECT_EQ(Scrub(2).healed(), 0u);
+  Restart(2);
+  ASSERT_EQ(Said(2).lost_size(), 1);
+  EXPECT_EQ(Said(2).lost(0).offset_bytes(), 10 * kBlockBytes);
+  EXPECT_EQ(client->Write(1, 10, Bytes(2)), wire::Result::kOk);
+  cluster.RunFor(Duration::Seconds(3));
+  EXPECT_EQ(Said(2).lost_size(), 0);
+}
+
+TEST_F(ScrubberTest, StandsWhilePausedAndGoesOnWhereItWasAfterARestart) {
+  FillSlowDisk(24);
+  Order(2, SCRUB_ACTION_START);
+  cluster.RunFor(Duration::Seconds(1));
+  Order(2, SCRUB_ACTION_PAUSE);
+  cluster.RunFor(Duration::Seconds(2));
+  const uint64_t done = Said(2).done_bytes();
+  EXPECT_GT(done, 8u << 20);
+  EXPECT_GT(Said(2).left_bytes(), 8u << 20);
+  Restart(2);
+  EXPECT_EQ(Said(2).done_bytes(), done);
+  Order(2, SCRUB_ACTION_CONTINUE);
+  cluster.RunFor(Duration::Seconds(10));
+  EXPECT_EQ(Said(2).began_seconds(), 0);
+  EXPECT_GT(Said(2).done_bytes(), 24u << 20);
+  EXPECT_LT(Said(2).done_bytes(), (24u << 20) + done);
+}
+
+TEST_F(ScrubberTest, LeavesTheDiskToClients) {
+  FillSlowDisk(24);
+  Order(2, SCRUB_ACTION_START);
+  for (const Instant end = cluster.clock.Now() + Duration::Seconds(4); cluster.clock.Now() < end;) {
+    ASSERT_EQ(client->Write(1, 11, data), wire::Result::kOk);
+  }
+  // A step is two reads at least, 20 ms: a sixteenth of the time is a dozen of them.
+  EXPECT_GT(Said(2).done_bytes(), 4u << 20);
+  EXPECT_LT(Said(2).done_bytes(), 15u << 20);
+}
+
+TEST_F(ScrubberTest, BeginsByItselfWhenItIsDueUnlessItIsPaused) {
+  cluster.node(2).change_options = [](NodeOptions& o) { o.scrub_every = Duration::Seconds(20); };
+  Restart(2);
+  Damage(2);
+  cluster.RunFor(Duration::Seconds(10));
+  EXPECT_EQ(Said(2).found(), 0u);
+  cluster.RunFor(Duration::Seconds(15));
+  EXPECT_EQ(Said(2).healed(), 1u);
+  Order(2, SCRUB_ACTION_PAUSE);
+  const int64_t completed = Said(2).completed_seconds();
+  cluster.RunFor(Duration::Seconds(60));
+  EXPECT_EQ(Said(2).completed_seconds(), completed);
+}
+
+}  // namespace
+}  // namespace storpool::node
