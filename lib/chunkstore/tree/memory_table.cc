@@ -1,5 +1,6 @@
 #include "lib/chunkstore/tree/memory_table.h"
 
+#include <algorithm>
 #include <cstring>
 #include <utility>
 
@@ -21,10 +22,19 @@ void MemoryTable::Put(const Patch& patch) {
   }
   Row& row = rows_.Change(at);
   if (patch.whole || patch.mask == kAllBlocks) return Store(patch, row);
-  if (row.capacity > 0 && (patch.mask & ~row.mask) == 0) {
+  // In place, as most small writes are.
+  if (CountOf(row.mask | patch.mask) <= row.capacity && CountOf(patch.mask & ~row.mask) <= 1 &&
+      row.capacity > 0) {
     for (const uint32_t block : BlocksOf(patch.mask)) {
-      row.array[CountOf(row.mask & MaskBelow(block))] = patch.entries[block];
+      IndexEntry* const entry = row.array + CountOf(row.mask & MaskBelow(block));
+      if ((row.mask & MaskOf(block)) == 0) {
+        IndexEntry* const end = row.array + CountOf(row.mask);
+        std::copy_backward(entry, end, end + 1);
+        row.mask |= MaskOf(block);
+      }
+      *entry = patch.entries[block];
     }
+    row.whole = row.whole || row.mask == kAllBlocks;
     return;
   }
   merged_.Begin(patch.key);

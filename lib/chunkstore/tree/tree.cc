@@ -45,6 +45,11 @@ bool Tree::Get(PatchKey key, BlockMask wanted, PageCache::Hold& hold, Patch* pat
 }
 
 bool Tree::Walk(const KeyRange& range, PageCache::Hold& hold, Visitor visit) const {
+  if (range.first == range.last && range.wanted != 0) {  // Then older runs may be spared.
+    if (!Get(range.first, range.wanted, hold, &visited_)) return false;
+    if (visited_.mask != 0) visit(visited_);
+    return true;
+  }
   MemoryCursor in_memory[2] = {{*active_, range.first}, {*frozen_, range.first}};
   cursors_.clear();
   for (auto run = runs_.rbegin(); run != runs_.rend(); ++run) {
