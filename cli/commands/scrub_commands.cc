@@ -61,21 +61,22 @@ absl::StatusOr<Output> ListScrubs(Session& session, const Arguments&) {
 }
 
 absl::StatusOr<Output> ShowScrub(Session& session, uint32_t id) {
-  absl::StatusOr<DiskListAnswer> disks = session.admin.Call(DiskListRequest());
+  const absl::StatusOr<DiskListAnswer> disks = session.admin.Call(DiskListRequest());
   if (!disks.ok()) return disks.status();
   const auto it = std::ranges::find_if(disks->disks(),
                                        [id](const DiskInfo& one) { return one.disk().id() == id; });
   if (it == disks->disks().end()) {
     return absl::NotFoundError(absl::StrCat("there is no disk ", id, "; disk list shows all"));
   }
-  const DiskInfo info = *it;
+  const DiskInfo& info = *it;
   if (!info.has_scrub() && info.disk().state() == Disk::UP) {
     return absl::UnimplementedError(absl::StrCat("metadata or node ", info.disk().node(),
                                                  " runs a release that does not scrub"));
   }
-  disks->clear_disks();
-  *disks->add_disks() = info;
-  Output output = ScrubsAsTable(*disks);
+  DiskListAnswer alone;
+  alone.set_generation(disks->generation());
+  *alone.add_disks() = info;
+  Output output = ScrubsAsTable(alone);
   output.data = json::JsonOf(info);
   return output;
 }

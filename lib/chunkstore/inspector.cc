@@ -57,17 +57,17 @@ Task Inspector::Step(InspectOp* op) {
   }
   const uint32_t segment = op->place;
   if (!visit_ || visit_->segment != segment || visit_->sequence != segments[segment].sequence) {
-    visit_.emplace(Visit{.segment = segment,
-                         .sequence = segments[segment].sequence,
-                         .walk = SegmentWalk(core_, segment),
-                         .search = std::nullopt});
+    visit_ = std::make_unique<Visit>();
+    visit_->segment = segment;
+    visit_->sequence = segments[segment].sequence;
+    visit_->walk = std::make_unique<SegmentWalk>(core_, segment);
   }
   bool is_done = false;
   absl::Status status;
   segments.AddReader(segments.LocationOf(segment));
   if (segments[segment].stream == StreamId::kIndex) {
     status = co_await InspectTable(op, &is_done);
-  } else if (visit_->search) {
+  } else if (visit_->is_searching) {
     status = co_await Search(op, &is_done);
   } else {
     status = co_await InspectBatches(op, &is_done);
@@ -155,12 +155,14 @@ bool Inspector::OnWalkEnded() {
   if (visit.blocks_found >= core_.segments.indexed()[visit.segment]) return true;
   if (core_.index.chunks().has_dropped()) return false;
   if (visit.is_second_walk) {
-    visit.search = ChunkKey{};
+    visit.is_searching = true;
+    visit.search = {};
+    visit.search_block = 0;
     return is_open && core_.clients_write;  // It grows, and its turn comes with the next scrub.
   }
   visit.is_second_walk = true;
   visit.blocks_found = 0;
-  visit.walk.emplace(core_, visit.segment);
+  visit.walk = std::make_unique<SegmentWalk>(core_, visit.segment);
   return false;
 }
 
@@ -170,7 +172,7 @@ Task Inspector::Search(InspectOp* op, bool* is_done) {
   Index::Hold hold(core_.cache);
   for (uint64_t until = core_.index.steps() + kSearchSteps;
        core_.index.steps() < until && hidden.blocks.size() < kHiddenBlocksMax; --until) {
-    const Chunk* chunk = chunks.rows().At(chunks.rows().LowerBound(*visit_->search));
+    const Chunk* chunk = chunks.rows().At(chunks.rows().LowerBound(visit_->search));
     *is_done = chunk == nullptr;
     if (*is_done) break;
     if (SearchChunk(*chunk, hold, &hidden)) {
@@ -187,7 +189,7 @@ Task Inspector::Search(InspectOp* op, bool* is_done) {
   SP_RETURN_CO(co_await core_.AwaitSealedLog());
   SP_RETURN_CO(co_await visit_->walk->Next(kRequestBlocksMax, &goes_on));
   if (goes_on) {
-    visit_->search.reset();
+    visit_->is_searching = false;
     co_return co_await VerifyLive(op);
   }
   for (const LivePiece& piece : hidden.pieces) {
@@ -203,7 +205,7 @@ Task Inspector::Search(InspectOp* op, bool* is_done) {
 // are missing.
 bool Inspector::SearchChunk(const Chunk& chunk, Index::Hold& hold, LiveBlocks* hidden) {
   Visit& visit = *visit_;
-  if (*visit.search != chunk.name) visit.search_block = 0;
+  if (visit.search != chunk.name) visit.search_block = 0;
   visit.search = chunk.name;
   const uint64_t end = core_.segments.OffsetOf(visit.segment + 1);
   const uint64_t until_step = core_.index.steps() + kSearchSteps;

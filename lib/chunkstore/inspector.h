@@ -8,7 +8,7 @@
 
 #include <cstdint>
 #include <list>
-#include <optional>
+#include <memory>
 
 #include "lib/chunkstore/checkpointer.h"
 #include "lib/chunkstore/segment_walk.h"
@@ -30,11 +30,13 @@ class Inspector {
   struct Visit {
     uint32_t segment = kNoSegment;
     uint64_t sequence = 0;
-    std::optional<SegmentWalk> walk;
+    std::unique_ptr<SegmentWalk> walk;
     uint64_t blocks_found = 0;
     bool is_second_walk = false;
-    // The walk has ended and blocks are missing: the index is searched from here on.
-    std::optional<ChunkKey> search;
+    // The walk has ended and blocks are missing: the index is searched, from this chunk and block
+    // on.
+    bool is_searching = false;
+    ChunkKey search;
     uint32_t search_block = 0;
     uint64_t next_table = 0;  // its least location
   };
@@ -57,7 +59,7 @@ class Inspector {
 
   StoreCore& core_;
   Checkpointer& checkpointer_;
-  std::optional<Visit> visit_;
+  std::unique_ptr<Visit> visit_;
   bool busy_ = false;
   std::list<Task> tasks_;
 };

@@ -5,7 +5,6 @@
 #pragma once
 
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -44,7 +43,9 @@ class DiskHost : private chunkstore::StoreEvents {
   // Builds the replicas of what recovery found.
   void LoadChains();
   // Once, after that.
-  void BeginScrubs(Duration every) { scrubber_.emplace(services_, context_, *this, every); }
+  void BeginScrubs(Duration every) {
+    scrubber_ = std::make_unique<Scrubber>(services_, context_, *this, every);
+  }
   Scrubber& scrubber() { return *scrubber_; }
 
   DiskId id() const { return own_.disk; }
@@ -109,7 +110,7 @@ class DiskHost : private chunkstore::StoreEvents {
     absl::AnyInvocable<void()> done;
   };
   std::vector<Waiter> waiters_;
-  std::optional<Scrubber> scrubber_;
+  std::unique_ptr<Scrubber> scrubber_;
   // Last, so that it goes first: nothing is called any more while the others go.
   std::unique_ptr<chunkstore::ChunkStore> store_;
 };

@@ -1,5 +1,5 @@
 // Whether an initiator sends one command at a time, each promptly after the answer to the last.
-// Then the time in which this thread falls asleep and is woken is a third of what iSCSI adds to a
+// Then the time in which this thread falls asleep and is woken is much of what iSCSI adds to a
 // command, and it is told to stay awake.
 //
 // Always holds: who pauses, or has several commands under way, keeps nobody awake; who ceases to be
@@ -12,11 +12,11 @@
 
 namespace storpool::iscsi {
 
-class Pace {
+class Promptness {
  public:
   static constexpr Duration kPrompt = Duration::Micros(200);
 
-  explicit Pace(env::Reactor& reactor) : reactor_(reactor) {}
+  explicit Promptness(env::Reactor& reactor) : reactor_(reactor) {}
 
   void OnCommand() {
     is_prompt_ = idle_since_.has_value() && reactor_.Now() - *idle_since_ <= kPrompt;
