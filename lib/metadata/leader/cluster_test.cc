@@ -44,6 +44,22 @@ TEST_F(ClusterTest, NothingIsPossibleBeforeInitAndInitHappensOnce) {
   EXPECT_EQ(ErrorOf(again), "objectExists");
 }
 
+// A backup is made of the store, and who has had his answer may ask for one.
+TEST_F(ClusterTest, AChangeIsAnsweredFirstAndInTheStoreBeforeTheNextRequest) {
+  cluster.Standard();
+  const std::string before = cluster.Dump();
+  std::string when_answered, when_asked_again;
+  cluster.leader().Propose(Group("g", {}), [&](const auto& result) {
+    EXPECT_TRUE(result.ok()) << result.status();
+    when_answered = cluster.Dump();
+    cluster.reactor.Post([&] { when_asked_again = cluster.Dump(); });
+  });
+  cluster.reactor.RunUntilIdle();
+  EXPECT_EQ(when_answered, before);
+  EXPECT_NE(when_asked_again, before);
+  EXPECT_EQ(when_asked_again, cluster.Dump());
+}
+
 TEST_F(ClusterTest, AWrongSecretIsRefused) {
   cluster.StartLeader();
   cluster.Init();

@@ -35,6 +35,7 @@ Leader::Leader(env::Reactor& reactor, Replica& replica, env::ReplicatedLog& log,
 Leader::~Leader() {
   *alive_ = false;
   replica_.set_listener(nullptr);
+  replica_.WriteApplied();
 }
 
 absl::Status Leader::Start() {
