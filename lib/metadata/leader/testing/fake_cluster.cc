@@ -31,6 +31,7 @@ FakeCluster::FakeCluster() {
 FakeCluster::~FakeCluster() { StopLeader(); }
 
 void FakeCluster::StartLeader() {
+  leader_.reset();  // It uses the replica to its end.
   ++options.term;
   options.own_store = &own_store;
   log_ = std::make_unique<env::MemoryLog>(reactor, &medium);
