@@ -241,7 +241,12 @@ absl::Status Cluster::CheckHealthy() {
   for (const auto& [raw, record] : state.chains()) {
     const ChainConfig& named = record.config().named();
     uint32_t serving = 0;
-    for (const ChainMember& m : named.members()) serving += m.role() == CHAIN_ROLE_SERVING;
+    for (const ChainMember& m : named.members()) {
+      // The last member of a chain is named as serving also while its disk is out.
+      const metadata::DiskRecord* disk = state.FindDisk(m.disk());
+      serving +=
+          m.role() == CHAIN_ROLE_SERVING && disk != nullptr && disk->disk().state() == Disk::UP;
+    }
     if (named.opened() && serving == options_.replication) continue;
     std::string text =
         absl::StrCat("chain ", ToString(ChainId::FromRaw(raw)), ": epoch ", named.epoch(),
