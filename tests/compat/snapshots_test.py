@@ -142,7 +142,8 @@ class Snapshots(BoundCluster):
         api.diskScrubContinue(101)
         self.assertFalse(api.disksList()[101].scrubbingPaused)
         api.diskScrubStart(101)
-        self.cluster.wait("it is scrubbed", lambda: api.disksList()[101].lastScrubCompleted > 0)
+        self.running.cluster.wait("it is scrubbed",
+                                  lambda: api.disksList()[101].lastScrubCompleted > 0)
         api.diskSoftEject(101)
         self.assertEqual(api.disksList()[101].softEject, "on")
         api.diskSoftEjectPause(101)
