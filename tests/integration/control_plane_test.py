@@ -147,7 +147,7 @@ class ControlPlaneTest(unittest.TestCase):
             stub = self.service.AdminStub(channel)
             watch = Follower(stub.Watch(self.admin.ChangesRequest(
                 kinds=[self.admin.ChangesRequest.VOLUMES])))
-            self.assertTrue(watch.began.wait(30))
+            self.assertTrue(watch.began.wait(30), watch.error)
             in_go = subprocess.Popen([self.go_client, cluster.addresses[follower.number], "follow",
                                       "seen", str(SEEN)], stdout=subprocess.PIPE, text=True,
                                      env=self.settings)
