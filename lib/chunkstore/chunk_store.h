@@ -202,7 +202,7 @@ class InspectOp {
   // Blocks that have to be written anew (AppendHeal).
   std::vector<Flaw> flaws;
   uint32_t mended = 0;         // superblocks and checkpoints that were damaged and are new now
-  uint32_t damaged_pages = 0;  // of the index: the disk will fail when it needs one of them
+  uint32_t damaged_pages = 0;  // of the index: that ends it; the disk fails when it needs one
 };
 
 class ChunkStore {

@@ -37,25 +37,26 @@ Task Inspector::RunJob(InspectOp* op, Task job) {
   co_return status;
 }
 
-bool Inspector::HoldsAnything(uint32_t segment) const {
+// Places are all segments twice: first for their tables, then for their blocks.
+bool Inspector::HoldsAnything(uint32_t place) const {
   const SegmentTable& segments = core_.segments;
-  return segments[segment].stream == StreamId::kIndex ? segments[segment].held_blocks > 0
-                                                      : segments.indexed()[segment] > 0;
+  if (place >= segments.size()) return segments.indexed()[place - segments.size()] > 0;
+  return segments[place].stream == StreamId::kIndex && segments[place].held_blocks > 0;
 }
 
 Task Inspector::Step(InspectOp* op) {
   SegmentTable& segments = core_.segments;
   op->flaws.clear();
   op->live_bytes = op->mended = op->damaged_pages = 0;
-  for (; op->place < segments.size() && !HoldsAnything(op->place); ++op->place) {
+  for (; op->place < 2 * segments.size() && !HoldsAnything(op->place); ++op->place) {
     if (op->place % 256 == 255) co_await core_.Pace(16);
   }
-  op->at_end = op->place >= segments.size();
+  op->at_end = op->place >= 2 * segments.size();
   if (op->at_end) {
     visit_.reset();
     co_return co_await MendRoot(op);
   }
-  const uint32_t segment = op->place;
+  const uint32_t segment = op->place % segments.size();
   if (!visit_ || visit_->segment != segment || visit_->sequence != segments[segment].sequence) {
     visit_ = std::make_unique<Visit>();
     visit_->segment = segment;
@@ -65,18 +66,18 @@ Task Inspector::Step(InspectOp* op) {
   bool is_done = false;
   absl::Status status;
   segments.AddReader(segments.LocationOf(segment));
-  if (segments[segment].stream == StreamId::kIndex) {
+  if (op->place < segments.size()) {
     status = co_await InspectTable(op, &is_done);
+    // Looking blocks up would come to that page, and fail the disk, in each life anew.
+    op->at_end = op->damaged_pages > 0;
   } else if (visit_->is_searching) {
     status = co_await Search(op, &is_done);
   } else {
     status = co_await InspectBatches(op, &is_done);
   }
   segments.DropReader(segments.LocationOf(segment));
-  if (is_done) {
-    visit_.reset();
-    ++op->place;
-  }
+  if (is_done || op->at_end) visit_.reset();
+  if (is_done) ++op->place;
   co_return status;
 }
 

@@ -1,9 +1,9 @@
-// The store's half of a scrub (design 4.15): segment after segment it verifies the blocks and the
-// tables that live there, and at last the root.
+// The store's half of a scrub (design 4.15): segment after segment it verifies all tables, then all
+// blocks that live, and at last the root. It ends at the first damaged table.
 //
 // Always holds: between two steps it keeps nothing from being freed; it writes nothing but a
-// checkpoint; damage that it finds does not fail the disk. That a damaged record hides blocks shows
-// by their number, so one scrub may miss it if as many others of the segment die meanwhile.
+// checkpoint. That a damaged record hides blocks shows by their number, so one scrub may miss it if
+// as many others of the segment die meanwhile.
 #pragma once
 
 #include <cstdint>
@@ -44,7 +44,7 @@ class Inspector {
   void Start(InspectOp* op, Task job);
   Task RunJob(InspectOp* op, Task job);
   Task Step(InspectOp* op);
-  bool HoldsAnything(uint32_t segment) const;
+  bool HoldsAnything(uint32_t place) const;
   Task InspectTable(InspectOp* op, bool* is_done);
   Task InspectBatches(InspectOp* op, bool* is_done);
   Task VerifyLive(InspectOp* op);

@@ -116,8 +116,10 @@ TEST_F(InspectorTest, FindsBlocksThatAreRottenUnreadableMisdirectedStaleOrSwappe
 
 TEST_F(InspectorTest, WhatIsHealedOrWrittenOverIsNoFlawAnyMore) {
   for (const uint32_t block : {1, 2, 3}) disk_.FlipBit(PlaceOf(block), 0);
-  life_->store().Inspect(this);
-  life_->Run();
+  while (flaws.empty() && !at_end) {
+    life_->store().Inspect(this);
+    life_->Run();
+  }
   ASSERT_EQ(flaws.size(), 3u);
   Write({1, 1}, 1);
   Write({3, 1}, 2);
@@ -163,14 +165,21 @@ TEST_F(InspectorTest, MendsSuperblocksCheckpointAndTheHeaderOfTheLog) {
   EXPECT_TRUE(Scrub().is_clean());
 }
 
+// Also where the cache has it no more, and blocks cannot be looked up.
 TEST_F(InspectorTest, ADamagedPageIsToldAndDoesNotFailTheDisk) {
-  life_ = std::make_unique<StoreLife>(&disk_, pool_);
-  ASSERT_TRUE(life_->Open().ok());
   Write({7, 1}, 2);
-  EXPECT_TRUE(Scrub().is_clean());  // Its checkpoint writes a table, and the cache keeps it.
-  disk_.FlipBit(ContentsAt() - 1, 1);
-  EXPECT_EQ(Scrub().pages, 1u);
-  EXPECT_TRUE(life_->failure().ok());
+  ASSERT_TRUE(life_->Close().ok());
+  for (uint64_t at = kAreaBytes; at + kAreaBytes < disk_.info().size_bytes; at += 512) {
+    BatchHeader h;
+    if (LooksLikeBatch(BytesAt(at, 512), &h) && h.payload_blocks > 0 &&
+        h.stream == static_cast<uint8_t>(StreamId::kIndex)) {
+      disk_.FlipBit(at + 512 + kPageBytes + 100, 1);
+    }
+  }
+  Open();
+  const Findings found = Scrub();
+  EXPECT_EQ(found.pages, 1u);
+  EXPECT_TRUE(life_->failure().ok()) << life_->failure();
 }
 
 TEST_F(InspectorTest, WritesAndCleaningMeanwhileAreNoDamage) {
