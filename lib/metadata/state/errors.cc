@@ -72,6 +72,8 @@ std::string_view ErrorName(const absl::Status& status) {
       return "unauthorized";
     case absl::StatusCode::kPermissionDenied:
       return "forbidden";
+    case absl::StatusCode::kUnimplemented:
+      return "notSupported";
     default:
       return "internalError";
   }
