@@ -60,12 +60,19 @@ TEST_P(DropTest, TheChunksOfALineageAreGoneAtOnceAndGoInPieces) {
     for (uint64_t chunk = 0; chunk < kMany; ++chunk) store.Write(chunk * kBlocksPerChunk, 1);
     store.Rest();
     store.store().AppendDropLineage(LineageId(1));
+    Entry pending;
+    pending.place = {LineageId(1), ChunkIndex(kMany - 3), LayerId(1), {5, 1}};
+    pending.version = Version(Epoch(2), 1);
+    pending.kind = EntryKind::kHole;
+    pending.arrival = Arrival::kPending;
+    store.store().AppendEntry(ChainId(TableId(1), (kMany - 3) % 256), std::move(pending));
     store.Write((kMany - 1) * kBlocksPerChunk + 1, 1);
     store.Finish();
     EXPECT_GT(store.store().usage().chunks, kMany * 3 / 4);
     const auto extent_of = [&](uint32_t chunk) {
       return store.store().Extent({LineageId(1), ChunkIndex(chunk)}, {0, kBlocksPerChunk});
     };
+    EXPECT_EQ(extent_of(kMany - 3), (BlockRange{5, 1}));
     EXPECT_EQ(extent_of(kMany - 2).count, 0u);
     EXPECT_EQ(extent_of(kMany - 1), (BlockRange{1, 1}));
     EXPECT_EQ(store.store().ChunksAbove(ChainId(TableId(1), (kMany - 1) % 256), {}).size(), 1u);
@@ -74,7 +81,7 @@ TEST_P(DropTest, TheChunksOfALineageAreGoneAtOnceAndGoInPieces) {
   SparseStore store(medium_);
   store.Open(2);
   store.Rest();
-  EXPECT_EQ(store.store().usage().chunks, 1u);
+  EXPECT_EQ(store.store().usage().chunks, 2u);  // One has only what is pending.
   EXPECT_EQ(store.store().usage().entries, 1u);
   EXPECT_EQ(store.store().usage().stored_bytes, kBlockBytes);
 }
