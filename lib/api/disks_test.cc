@@ -104,6 +104,44 @@ TEST_F(DisksTest, NewRoomIsAWarningUntilItIsTaken) {
   EXPECT_EQ(Status().warnings_size(), 0);
 }
 
+TEST_F(DisksTest, AScrubIsOrderedOnlyWhereItIsFollowed) {
+  DiskScrubRequest request;
+  request.set_disk(10);
+  const auto error = [&] { return metadata::ErrorName(Call<ChangeAnswer>(request).status()); };
+  EXPECT_EQ(error(), "invalidParam");
+  request.set_action(SCRUB_ACTION_PAUSE);
+  EXPECT_EQ(error(), "notSupported");
+  cluster.node(1).scrub.emplace();
+  cluster.Run(Duration::Seconds(2));
+  EXPECT_TRUE(Call<ChangeAnswer>(request).ok());
+  EXPECT_EQ(cluster.node(1).scrub_order.action(), SCRUB_ACTION_PAUSE);
+  cluster.node(1).follows_scrub_orders = false;
+  EXPECT_EQ(error(), "busy");
+  request.set_disk(99);
+  EXPECT_EQ(error(), "objectDoesNotExist");
+}
+
+TEST_F(DisksTest, WhatAScrubCannotHealIsAReason) {
+  const auto reason_of = [this](const DiskScrub& scrub) {
+    cluster.node(1).scrub = scrub;
+    cluster.Run(Duration::Seconds(2));
+    return Status().healthy() ? "" : Status().reasons(0);
+  };
+  DiskScrub lost, more, pages;
+  LostBlock& block = *lost.add_lost();
+  block.set_lineage(cluster.state().FindVolume("v")->lineage());
+  block.set_layer(1);
+  block.set_offset_bytes(8192);
+  EXPECT_TRUE(reason_of(lost).starts_with("4 KiB at offset 8192 of volume v are damaged"));
+  ASSERT_TRUE(Call<SnapshotCreateAnswer>(SnapshotOf("v", "s")).ok());
+  EXPECT_TRUE(reason_of(lost).starts_with("4 KiB at offset 8192 of snapshot s are damaged"));
+  more.set_more_lost(true);
+  EXPECT_TRUE(reason_of(more).starts_with("disk 10 has more damaged blocks"));
+  pages.set_damaged_pages(1);
+  EXPECT_TRUE(reason_of(pages).starts_with("the index of disk 10 is damaged"));
+  EXPECT_EQ(reason_of({}), "");
+}
+
 TEST_F(DisksTest, AnOnlyCopyIsForgottenByForceOnly) {
   DiskForgetRequest forget;
   forget.set_disk(10);

@@ -78,18 +78,23 @@ void AddNewRoom(const Disk& disk, const DiskRoom& room, StatusAnswer& answer) {
                                    " to use the new room ('systemctl restart storpool_node')"));
 }
 
-// The first of a disk's lost blocks stands for all.
+// The first of a disk's lost blocks stands for all. A mirror that is away may still have it.
 void AddScrubFindings(uint64_t disk, const DiskScrub& scrub, StatusAnswer& answer) {
   if (scrub.damaged_pages() > 0) {
     answer.add_reasons(absl::StrCat("the index of disk ", disk, " is damaged, and it will fail: ",
-                                    "forget and initialise it again, or replace it"));
+                                    "copy off what only it has, then replace it"));
+  }
+  if (scrub.more_lost()) {
+    answer.add_reasons(absl::StrCat("disk ", disk, " has more damaged blocks than 'disk ", disk,
+                                    " scrub' lists: scrub it again when those are mended"));
   }
   if (scrub.lost().empty()) return;
   const LostBlock& first = scrub.lost(0);
   answer.add_reasons(absl::StrCat(
       "4 KiB at offset ", first.offset_bytes(), " of ", first.snapshot() ? "snapshot " : "volume ",
-      first.volume(), " are damaged on disk ", disk, ", and no mirror has brought them: ",
-      first.snapshot() ? "write them anew in its volume, and delete it" : "write them anew",
+      first.volume(), " are damaged on disk ", disk,
+      ", and no mirror has brought them: if none is away or syncing, write them anew",
+      first.snapshot() ? " in its volume, and delete it" : "",
       scrub.lost_size() > 1 ? absl::StrCat("; 'disk ", disk, " scrub' shows more") : ""));
 }
 

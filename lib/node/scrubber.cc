@@ -36,7 +36,12 @@ Scrubber::Scrubber(Services& services, const ChainContext& context, DiskHost& di
 }
 
 void Scrubber::Load() {
-  if (!kept_.ParseFromString(disk_.store().Note(kScrubKey).value_or(""))) kept_.Clear();
+  if (!kept_.ParseFromString(disk_.store().Note(kScrubKey).value_or(""))) {
+    services_.Log(env::LogLevel::kWarning,
+                  absl::StrCat("disk ", disk_.id().value(),
+                               ": its note of scrubs cannot be read; they begin anew"));
+    kept_.Clear();
+  }
   for (const KeptScrub::Flaw& f : kept_.lost()) {
     if (f.block() >= kBlocksPerChunk || lost_.size() == kLostMax) continue;
     lost_.push_back({ChainId::FromRaw(f.chain()),
@@ -117,6 +122,9 @@ void Scrubber::Begin() {
   fresh.set_began_seconds(WallSeconds());
   fresh.set_completed_seconds(kept_.scrub().completed_seconds());
   fresh.set_found_ever(kept_.scrub().found_ever());
+  // What could not be healed holds until a whole scrub says otherwise.
+  fresh.set_damaged_pages(kept_.scrub().damaged_pages());
+  fresh.set_more_lost(kept_.scrub().more_lost());
   kept_.Clear();
   kept_.set_due_from_seconds(fresh.began_seconds());
   *kept_.mutable_scrub() = fresh;
@@ -126,10 +134,13 @@ void Scrubber::End() {
   DiskScrub& scrub = *kept_.mutable_scrub();
   scrub.clear_began_seconds();
   scrub.set_completed_seconds(WallSeconds());
+  if (scrub.found() == scrub.healed()) {
+    scrub.clear_damaged_pages();
+    scrub.clear_more_lost();
+  }
   Save();
-  const std::string text =
-      absl::StrCat("the scrub of disk ", disk_.id().value(), " (", disk_.name(), ") has found ",
-                   scrub.found(), " errors, and healed ", scrub.healed());
+  const std::string text = absl::StrCat("the scrub of disk ", disk_.id().value(), " has found ",
+                                        scrub.found(), " errors, and healed ", scrub.healed());
   services_.Log(scrub.found() == 0 ? env::LogLevel::kInfo : env::LogLevel::kWarning, text);
   if (scrub.found() > 0) context_.reports.Alarm(text + ": if it goes on, replace the drive");
 }
@@ -184,7 +195,7 @@ void Scrubber::OnInspected() {
   scrub.set_found(scrub.found() + found);
   scrub.set_found_ever(scrub.found_ever() + found);
   scrub.set_healed(scrub.healed() + mended);
-  scrub.set_damaged_pages(scrub.damaged_pages() + damaged_pages);
+  if (damaged_pages > 0) scrub.set_damaged_pages(damaged_pages);
   if (flaws.empty()) return GoOn();
   job_ = Job::kAwaitHeals;
   unhealed_ = flaws.size();

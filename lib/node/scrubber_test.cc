@@ -20,12 +20,16 @@ class ScrubberTest : public testing::Test {
     EXPECT_EQ(client->Write(1, 10, data), wire::Result::kOk);
     cluster.RunFor(Duration::Seconds(1));
   }
-  void Damage(uint16_t disk) {
+  void Damage(uint16_t disk) { Damage(disk, data); }
+  // Each block of what was written at once.
+  void Damage(uint16_t disk, const std::vector<uint8_t>& written) {
     std::vector<uint8_t> bytes(kSearchedBytes);
     cluster.node(disk).disk.Read(0, bytes);
-    const auto found = std::ranges::search(bytes, data);
+    const auto found = std::ranges::search(bytes, written);
     ASSERT_FALSE(found.empty());
-    cluster.node(disk).disk.FlipBit(static_cast<uint64_t>(found.begin() - bytes.begin()), 0);
+    for (size_t at = 0; at < written.size(); at += kBlockBytes) {
+      cluster.node(disk).disk.FlipBit(static_cast<uint64_t>(found.begin() - bytes.begin()) + at, 0);
+    }
   }
   void Order(uint16_t disk, ScrubAction action) {
     FromMetadata message;
@@ -94,10 +98,30 @@ TEST_F(ScrubberTest, WhatAllHaveLostIsToldUntilItIsWrittenOver) {
   EXPECT_EQ(Said(2).lost_size(), 0);
 }
 
+TEST_F(ScrubberTest, MoreLostBlocksThanAreListedHoldUntilAScrubFindsNone) {
+  const std::vector<uint8_t> many = Bytes(2, 70);
+  ASSERT_EQ(client->Write(1, 100, many), wire::Result::kOk);
+  cluster.RunFor(Duration::Seconds(1));
+  cluster.answers_for_line = true;
+  for (const uint16_t disk : {1, 2, 3}) Damage(disk, many);
+  Order(2, SCRUB_ACTION_START);
+  cluster.RunFor(Duration::Seconds(30));
+  EXPECT_EQ(Said(2).lost_size(), 64);
+  EXPECT_TRUE(Said(2).more_lost());
+  Order(2, SCRUB_ACTION_START);
+  cluster.RunFor(Duration::Seconds(1));
+  EXPECT_NE(Said(2).began_seconds(), 0);
+  EXPECT_TRUE(Said(2).more_lost());
+  ASSERT_EQ(client->Write(1, 100, many), wire::Result::kOk);
+  cluster.RunFor(Duration::Seconds(30));
+  EXPECT_FALSE(Scrub(2).more_lost());
+  EXPECT_EQ(Said(2).lost_size(), 0);
+}
+
 TEST_F(ScrubberTest, StandsWhilePausedAndGoesOnWhereItWasAfterARestart) {
   FillSlowDisk(24);
   Order(2, SCRUB_ACTION_START);
-  cluster.RunFor(Duration::Seconds(1));
+  cluster.RunFor(Duration::Millis(700));
   Order(2, SCRUB_ACTION_PAUSE);
   cluster.RunFor(Duration::Seconds(2));
   const uint64_t done = Said(2).done_bytes();

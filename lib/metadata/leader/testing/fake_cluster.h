@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -97,6 +98,9 @@ class FakeNode : public FakePeer {
   uint64_t stored_bytes = 0;       // on each of its disks
   uint32_t write_us = 0;           // that each of its disks takes
   uint64_t grown_bytes = 0;        // of each of its disks
+  std::optional<DiskScrub> scrub;  // of each of its disks; none: it is of a release without
+  bool follows_scrub_orders = true;
+  ScrubOrder scrub_order;  // the last that it has followed
   std::vector<DiskOpening> opening;
   std::vector<SlowDisk> slow_orders;
   std::set<uint64_t> dropped_lineages;

@@ -133,6 +133,8 @@ void FakeNode::FillBeat(storpool::Heartbeat& beat) {
     room.set_free_bytes(disk.size_bytes() - stored_bytes);
     room.set_write_us(write_us);
     room.set_grown_bytes(grown_bytes);
+    if (scrub.has_value()) *room.mutable_scrub() = *scrub;
+    room.set_scrub_order(scrub_order.id());
   }
   for (const DiskOpening& one : opening) *beat.add_opening() = one;
 }
@@ -166,6 +168,7 @@ void FakeNode::NewLife() {
 }
 
 void FakeNode::Take(const FromMetadata& message) {
+  if (message.has_scrub() && follows_scrub_orders) scrub_order = message.scrub();
   if (message.registered().restoring()) {
     ToMetadata here;
     for (const auto& [lineage, line] : lines) *here.mutable_lines_here()->add_lines() = line;
