@@ -116,9 +116,16 @@ uint32_t StreamWriter::BytesOf(const Batch& batch) const {
 void StreamWriter::PokeBut(size_t last) {
   while (!failed_ && unsealed() > last && sealed_ < kUnderWayMax) {
     Batch& batch = *queue_[sealed_];
-    if (batch.drain_first && sealed_ > 0) return;
+    if (sealed_ > 0 && (batch.drain_first || IsWorthFilling(batch))) return;
     if (!Seal(batch)) return;
   }
+}
+
+// Each batch costs a flush. One that is smaller than the one under way would mostly wait for that
+// anyway, and leave those who come a moment later to wait for both.
+bool StreamWriter::IsWorthFilling(const Batch& batch) const {
+  return stream_ == StreamId::kLog && unsealed() == 1 &&
+         batch.payload_blocks < queue_.front()->payload_blocks;
 }
 
 void StreamWriter::CloseSegment() {

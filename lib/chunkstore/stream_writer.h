@@ -126,6 +126,7 @@ class StreamWriter {
  private:
   friend class Batch;
   void PokeBut(size_t last);
+  bool IsWorthFilling(const Batch& batch) const;
   Batch* NewBatch();
   void CloseSegment();
   bool Seal(Batch& batch);
