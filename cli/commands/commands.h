@@ -20,6 +20,7 @@ std::vector<Command> MetadataSharingCommands();
 std::vector<Command> MetadataStatusCommands();
 std::vector<Command> DiskCommands();
 std::vector<Command> DiskListCommands();
+std::vector<Command> DriveCommands();
 std::vector<Command> ScrubCommands();
 std::vector<Command> PlacementGroupCommands();
 std::vector<Command> TemplateCommands();

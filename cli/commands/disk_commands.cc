@@ -148,7 +148,7 @@ std::vector<Command> DiskCommands() {
                    .help = "A block device, a file, or where to make a file; of a large drive "
                            "also a range of bytes: PATH@OFFSET+SIZE, such as /dev/sdb@0+4T."}},
        .parameters = InitParameters(),
-       .details = "Needs no server; the node that owns it is started with it afterwards. What "
+       .details = "Needs no server; its node gets it by --disks, or by disk add. What "
                   "holds data is refused.",
        .example = "disk init /dev/nvme0n1 id 101 cluster /etc/storpool/cluster",
        .run = MakeDisk},
@@ -161,7 +161,7 @@ std::vector<Command> DiskCommands() {
                    .help = "on, off, pause or cancel; else on.",
                    .choices = {"on", "off", "pause", "cancel"}}},
        .details = "Follow it with relocator status --watch. Exit code 0 says that the disk has no "
-                  "chains: then stop the node, or eject the disk, and forget it.",
+                  "chains: then remove it, and forget it.",
        .example = "disk 101 softEject",
        .run = SoftEject},
       {.pattern = "disk ID softEjectPause",

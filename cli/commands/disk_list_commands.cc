@@ -62,6 +62,20 @@ std::string NewRoomOf(const DiskInfo& info) {
                       " to use it ('systemctl restart storpool_node')");
 }
 
+// Empty: its drive does not say.
+std::string HealthOf(const DiskInfo& info) {
+  const DriveHealth& health = info.health();
+  if (!info.has_health()) return "";
+  const std::string concerns = absl::StrJoin(health.concerns(), ", ");
+  if (health.is_failing()) return concerns.empty() ? "failing" : "failing: " + concerns;
+  return concerns.empty() ? "good" : concerns;
+}
+
+template <class Number>
+std::string IfKnown(bool is_known, Number number, const char* unit) {
+  return is_known ? absl::StrCat(number, unit) : "";
+}
+
 // What does not fit a table: lines below it.
 std::string NotesOn(const DiskInfo& info) {
   const std::string disk = absl::StrCat("disk ", info.disk().id());
@@ -172,30 +186,38 @@ absl::StatusOr<Output> ShowDisk(Session& session, const Arguments& arguments) {
         absl::StrCat("there is no disk ", arguments.Id("ID"), "; disk list shows all"));
   }
   const Disk& disk = it->disk();
-  return Output{.data = json::JsonOf(*it),
-                .generation = disks->generation(),
-                .table = Table::Properties({
-                    {"disk", absl::StrCat(disk.id())},
-                    {"server", absl::StrCat(disk.node(), " ", it->node_name())},
-                    {"class", disk.device_class()},
-                    {"description", disk.description()},
-                    {"status", StateOf(*it)},
-                    {"reason", ReasonOf(*it)},
-                    {"down since", FormatMoment(it->down_since_seconds())},
-                    {"groups", absl::StrJoin(it->placement_groups(), " ")},
-                    {"size", SizeCell(disk.size_bytes())},
-                    {"usable", SizeCell(it->usable_bytes())},
-                    {"used", SizeCell(it->stored_bytes())},
-                    {"est.free", SizeCell(it->free_bytes())},
-                    {"entries", absl::StrCat(it->entries())},
-                    {"chains", absl::StrCat(it->chains())},
-                    {"path", it->device().path()},
-                    {"model", it->device().model()},
-                    {"serial", it->device().serial()},
-                    {"new room", NewRoomOf(*it)},
-                    {"scrub", ProgressOf(it->scrub())},
-                    {"scrubbed", ResultOf(it->scrub())},
-                })};
+  const DriveHealth& health = it->health();
+  return Output{
+      .data = json::JsonOf(*it),
+      .generation = disks->generation(),
+      .table = Table::Properties({
+          {"disk", absl::StrCat(disk.id())},
+          {"server", absl::StrCat(disk.node(), " ", it->node_name())},
+          {"class", disk.device_class()},
+          {"description", disk.description()},
+          {"status", StateOf(*it)},
+          {"reason", ReasonOf(*it)},
+          {"down since", FormatMoment(it->down_since_seconds())},
+          {"groups", absl::StrJoin(it->placement_groups(), " ")},
+          {"size", SizeCell(disk.size_bytes())},
+          {"usable", SizeCell(it->usable_bytes())},
+          {"used", SizeCell(it->stored_bytes())},
+          {"est.free", SizeCell(it->free_bytes())},
+          {"entries", absl::StrCat(it->entries())},
+          {"chains", absl::StrCat(it->chains())},
+          {"path", it->device().path()},
+          {"model", it->device().model()},
+          {"serial", it->device().serial()},
+          {"health", HealthOf(*it)},
+          {"wear", IfKnown(health.has_wear_percent(), health.wear_percent(), " %")},
+          {"media errors", IfKnown(health.has_media_errors(), health.media_errors(), "")},
+          {"temperature",
+           IfKnown(health.has_temperature_celsius(), health.temperature_celsius(), " C")},
+          {"powered on", IfKnown(health.has_power_on_hours(), health.power_on_hours(), " h")},
+          {"new room", NewRoomOf(*it)},
+          {"scrub", ProgressOf(it->scrub())},
+          {"scrubbed", ResultOf(it->scrub())},
+      })};
 }
 
 }  // namespace

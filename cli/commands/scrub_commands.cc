@@ -27,6 +27,15 @@ std::string LostBlocksOf(const DiskInfo& info) {
     absl::StrAppend(&text, disk, " has lost 4 KiB at offset ", block.offset_bytes(), " of ",
                     block.snapshot() ? "snapshot " : "volume ", block.volume(), "\n");
   }
+  for (const MirrorDifference& difference : info.scrub().differences()) {
+    absl::StrAppend(&text, disk, " differs from disk ", difference.other_disk(),
+                    " in the 256 KiB at offset ", difference.first().offset_bytes(), " of volume ",
+                    difference.first().volume(), " or its snapshots\n");
+  }
+  if (const uint64_t chunks = info.scrub().chunks_not_compared(); chunks > 0) {
+    absl::StrAppend(&text, disk, " has ", chunks, " chunks that were read, but not compared with ",
+                    "every other mirror\n");
+  }
   if (info.scrub().more_lost()) {
     absl::StrAppend(&text, disk, " has lost more: write those anew, and scrub it again\n");
   }

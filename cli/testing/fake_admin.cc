@@ -47,6 +47,11 @@ void Fill(FakeAdmin&, const Request&, ChangeAnswer& answer) {
   answer.set_generation(8);
 }
 
+void Fill(FakeAdmin&, const DiskAddRequest&, DiskAddAnswer& answer) {
+  answer.set_generation(8);
+  answer.set_disk(109);
+}
+
 void Fill(FakeAdmin&, const ServiceListRequest&, ServiceListAnswer& answer) { answer = Services(); }
 void Fill(FakeAdmin&, const DiskListRequest&, DiskListAnswer& answer) { answer = Disks(); }
 void Fill(FakeAdmin&, const PlacementGroupListRequest& request, PlacementGroupListAnswer& answer) {

@@ -152,6 +152,11 @@ DiskListAnswer Disks() {
   ejected.mutable_disk()->set_description("left bay 3");
   ejected.set_down_since_seconds(kFakeNowSeconds - 3600);
   answer.mutable_disks(0)->set_grown_bytes(512 * kGiB);
+  DriveHealth& health = *answer.mutable_disks(0)->mutable_health();
+  health.set_wear_percent(93);
+  health.set_media_errors(0);
+  health.set_temperature_celsius(41);
+  health.add_concerns("93 % worn");
   DiskScrub& runs = *answer.mutable_disks(0)->mutable_scrub();
   runs.set_now_seconds(kFakeNowSeconds);
   runs.set_began_seconds(kFakeNowSeconds - 7200);

@@ -25,6 +25,11 @@ ABSL_FLAG(
     std::string, disks, "",
     "files or block devices made by 'storpoolctl disk init', PATH[,PATH...]; of a large drive "
     "also ranges of bytes, PATH@OFFSET+SIZE");
+ABSL_FLAG(std::string, disk_folder, "",
+          "a folder in which each file or block device is a disk too, from when it appears until "
+          "it goes; udev keeps /dev/storpool-disks so");
+ABSL_FLAG(uint16_t, health_seconds, 600,
+          "seconds between two questions to smartctl about each drive; 0: it is never asked");
 ABSL_FLAG(std::string, disk_memory, "256M",
           "memory for the index of each disk, such as 512M or 2G, at least 64M; a disk takes 24 "
           "MiB more for each TiB of its size");
@@ -66,6 +71,8 @@ absl::StatusOr<storpool::embed::NodeServerOptions> Options() {
   }
   options.listen = absl::GetFlag(FLAGS_listen);
   options.disks = storpool::embed::SplitPaths(absl::GetFlag(FLAGS_disks));
+  options.disk_folder = absl::GetFlag(FLAGS_disk_folder);
+  options.health_every = storpool::Duration::Seconds(absl::GetFlag(FLAGS_health_seconds));
   const auto disk_memory = storpool::ParseSize(absl::GetFlag(FLAGS_disk_memory));
   if (!disk_memory.ok()) {
     return absl::InvalidArgumentError(

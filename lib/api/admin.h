@@ -70,6 +70,9 @@ class Admin final : public Commands {
   void Call(const DiskForgetRequest& request, Done<ChangeAnswer> done);
   void Call(const DiskEjectRequest& request, Done<ChangeAnswer> done);
   void Call(const DiskScrubRequest& request, Done<ChangeAnswer> done);
+  void Call(const DiskAddRequest& request, Done<DiskAddAnswer> done);
+  void Call(const DiskRemoveRequest& request, Done<ChangeAnswer> done);
+  void Call(const DiskLocateRequest& request, Done<ChangeAnswer> done);
   void Call(const DiskUpdateRequest& request, Done<ChangeAnswer> done);
 
   void Call(const PlacementGroupListRequest& request, Done<PlacementGroupListAnswer> done);

@@ -15,16 +15,41 @@ TEST(OnlyAsks, HoldsForAllButChanges) {
   if (!OnlyAsks(Request::default_instance())) changes.insert(#name);
 #include "storpool/v1/admin_methods.inc"
 #undef SP_ADMIN_METHOD
-  EXPECT_EQ(changes,
-            (std::set<std::string>{
-                "AccessLock",           "AlarmClear",     "Attach",         "AttachReconnect",
-                "ClusterLevelRaise",    "Detach",         "DiskEject",      "DiskForget",
-                "DiskUpdate",           "IscsiChange",    "KeyValueChange", "MetadataAdd",
-                "MetadataJoin",         "MetadataRemove", "Reassign",       "PlacementGroupDelete",
-                "PlacementGroupUpdate", "RelocatorSet",   "ServiceForget",  "SnapshotCreate",
-                "TemplateCreate",       "TemplateDelete", "TemplateUpdate", "TokenCreate",
-                "TokenDelete",          "VolumeCreate",   "VolumeDelete",   "VolumeFreeze",
-                "VolumeRebase",         "VolumeRevert",   "VolumeUpdate",   "DiskScrub"}));
+  EXPECT_EQ(changes, (std::set<std::string>{"AccessLock",
+                                            "AlarmClear",
+                                            "Attach",
+                                            "AttachReconnect",
+                                            "ClusterLevelRaise",
+                                            "Detach",
+                                            "DiskEject",
+                                            "DiskForget",
+                                            "DiskUpdate",
+                                            "IscsiChange",
+                                            "KeyValueChange",
+                                            "MetadataAdd",
+                                            "MetadataJoin",
+                                            "MetadataRemove",
+                                            "Reassign",
+                                            "PlacementGroupDelete",
+                                            "PlacementGroupUpdate",
+                                            "RelocatorSet",
+                                            "ServiceForget",
+                                            "SnapshotCreate",
+                                            "TemplateCreate",
+                                            "TemplateDelete",
+                                            "TemplateUpdate",
+                                            "TokenCreate",
+                                            "TokenDelete",
+                                            "VolumeCreate",
+                                            "VolumeDelete",
+                                            "VolumeFreeze",
+                                            "VolumeRebase",
+                                            "VolumeRevert",
+                                            "VolumeUpdate",
+                                            "DiskScrub",
+                                            "DiskAdd",
+                                            "DiskRemove",
+                                            "DiskLocate"}));
   EXPECT_TRUE(OnlyAsks(MetadataBackupRequest()));
 }
 

@@ -6,6 +6,22 @@
 #include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::api {
+namespace {
+
+// False: it is nobody's any more.
+bool Name(LostBlock& block, const metadata::State& state) {
+  const Line* line = state.FindLine(block.lineage());
+  const metadata::LayerRecord* layer = state.FindLayer(block.lineage(), block.layer());
+  if (line == nullptr || line->dropped()) return false;
+  const bool of_snapshot = layer != nullptr && layer->snapshot() != 0;
+  const Volume* volume = state.FindVolume(of_snapshot ? layer->snapshot() : line->volume());
+  if (volume == nullptr) return false;
+  block.set_volume(metadata::NameOf(*volume));
+  block.set_snapshot(of_snapshot);
+  return true;
+}
+
+}  // namespace
 
 std::string ReasonOf(const metadata::DiskRecord& record, const metadata::State& state,
                      const metadata::LiveView& live) {
@@ -31,16 +47,12 @@ uint32_t UsedPercent(const DiskRoom& room) {
 DiskScrub WithNames(const DiskScrub& scrub, const metadata::State& state) {
   DiskScrub named = scrub;
   named.clear_lost();
-  for (const LostBlock& block : scrub.lost()) {
-    const Line* line = state.FindLine(block.lineage());
-    const metadata::LayerRecord* layer = state.FindLayer(block.lineage(), block.layer());
-    const bool of_snapshot = layer != nullptr && layer->snapshot() != 0;
-    if (line == nullptr || line->dropped()) continue;
-    const Volume* volume = state.FindVolume(of_snapshot ? layer->snapshot() : line->volume());
-    if (volume == nullptr) continue;
-    LostBlock& shown = *named.add_lost() = block;
-    shown.set_volume(metadata::NameOf(*volume));
-    shown.set_snapshot(of_snapshot);
+  named.clear_differences();
+  for (LostBlock block : scrub.lost()) {
+    if (Name(block, state)) *named.add_lost() = block;
+  }
+  for (MirrorDifference difference : scrub.differences()) {
+    if (Name(*difference.mutable_first(), state)) *named.add_differences() = difference;
   }
   return named;
 }

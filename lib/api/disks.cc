@@ -58,6 +58,7 @@ void Admin::Call(const DiskListRequest&, Done<DiskListAnswer> done) {
       if (record.disk().state() == Disk::UP) {
         info->set_grown_bytes(room->grown_bytes());
         if (room->has_scrub()) *info->mutable_scrub() = WithNames(room->scrub(), state());
+        if (room->has_health()) *info->mutable_health() = room->health();
       }
       info->set_usable_bytes(room->usable_bytes());
       info->set_stored_bytes(room->stored_bytes());

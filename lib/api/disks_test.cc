@@ -139,7 +139,24 @@ TEST_F(DisksTest, WhatAScrubCannotHealIsAReason) {
   EXPECT_TRUE(reason_of(more).starts_with("disk 10 has more damaged blocks"));
   pages.set_damaged_pages(1);
   EXPECT_TRUE(reason_of(pages).starts_with("the index of disk 10 is damaged"));
+  DiskScrub differs;
+  *differs.add_differences()->mutable_first() = block;
+  differs.mutable_differences(0)->set_other_disk(20);
+  EXPECT_TRUE(
+      reason_of(differs).starts_with("disks 10 and 20 differ in the 256 KiB at offset 8192"));
   EXPECT_EQ(reason_of({}), "");
+}
+
+TEST_F(DisksTest, DrivesAreChangedOnlyByNodesThatCan) {
+  DiskAddRequest add;
+  const auto error = [&] { return metadata::ErrorName(Call<DiskAddAnswer>(add).status()); };
+  add.set_node(60);
+  EXPECT_EQ(error(), "objectDoesNotExist");
+  add.set_node(1);
+  add.set_path("sdb");
+  EXPECT_EQ(error(), "invalidParam");
+  add.set_path("/dev/sdb");
+  EXPECT_EQ(error(), "notSupported");
 }
 
 TEST_F(DisksTest, AnOnlyCopyIsForgottenByForceOnly) {

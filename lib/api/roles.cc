@@ -27,7 +27,8 @@ constexpr std::string_view kToAdminister[] = {
     "ClusterLevelRaise",    "DiskEject",      "DiskForget",     "DiskUpdate",
     "MetadataAdd",          "MetadataBackup", "MetadataRemove", "PlacementGroupDelete",
     "PlacementGroupUpdate", "RelocatorSet",   "ServiceForget",  "TemplateCreate",
-    "TemplateDelete",       "TemplateUpdate", "DiskScrub"};
+    "TemplateDelete",       "TemplateUpdate", "DiskScrub",      "DiskAdd",
+    "DiskRemove",           "DiskLocate"};
 // These want an admin's key while the cluster is not locked, too: so nobody locks himself out, and
 // no stranger makes a token for later.
 constexpr std::string_view kToKeepKeys[] = {"AccessLock", "TokenCreate", "TokenDelete",

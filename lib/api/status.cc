@@ -88,6 +88,13 @@ void AddScrubFindings(uint64_t disk, const DiskScrub& scrub, StatusAnswer& answe
     answer.add_reasons(absl::StrCat("disk ", disk, " has more damaged blocks than 'disk ", disk,
                                     " scrub' lists: scrub it again when those are mended"));
   }
+  if (!scrub.differences().empty()) {
+    const MirrorDifference& difference = scrub.differences(0);
+    answer.add_reasons(absl::StrCat(
+        "disks ", disk, " and ", difference.other_disk(), " differ in the 256 KiB at offset ",
+        difference.first().offset_bytes(), " of volume ", difference.first().volume(),
+        " or its snapshots: replace the one that differs from all others, and scrub again"));
+  }
   if (scrub.lost().empty()) return;
   const LostBlock& first = scrub.lost(0);
   answer.add_reasons(absl::StrCat(
@@ -96,6 +103,17 @@ void AddScrubFindings(uint64_t disk, const DiskScrub& scrub, StatusAnswer& answe
       ", and no mirror has brought them: if none is away or syncing, write them anew",
       first.snapshot() ? " in its volume, and delete it" : "",
       scrub.lost_size() > 1 ? absl::StrCat("; 'disk ", disk, " scrub' shows more") : ""));
+}
+
+void AddSignsOfAge(uint64_t disk, const DriveHealth& health, StatusAnswer& answer) {
+  const std::string concerns = absl::StrJoin(health.concerns(), ", ");
+  if (health.is_failing()) {
+    answer.add_reasons(absl::StrCat("the drive of disk ", disk, " says that it is failing",
+                                    concerns.empty() ? "" : absl::StrCat(" (", concerns, ")"),
+                                    ": replace it now ('disk ", disk, " replace PATH')"));
+  } else if (!concerns.empty()) {
+    answer.add_warnings(absl::StrCat("look after the drive of disk ", disk, ": ", concerns));
+  }
 }
 
 void AddDiskReasons(const metadata::State& state, const metadata::LiveView& live,
@@ -109,6 +127,7 @@ void AddDiskReasons(const metadata::State& state, const metadata::LiveView& live
       if (room != nullptr) AddFullness(id, *room, answer);
       if (room != nullptr) AddNewRoom(disk, *room, answer);
       if (room != nullptr) AddScrubFindings(id, WithNames(room->scrub(), state), answer);
+      if (room != nullptr) AddSignsOfAge(id, room->health(), answer);
     } else if (live.opened_percent(disk) && !record.ejected_by_operator()) {
       answer.add_reasons(absl::StrCat("disk ", id, " is ", ReasonOf(record, state, live)));
     } else if (const Node* node = state.FindNode(disk.node()); node == nullptr || node->up()) {

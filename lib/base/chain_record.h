@@ -18,6 +18,11 @@ namespace storpool {
 struct ChunkKey {
   LineageId lineage;
   ChunkIndex chunk;
+  // The least key that is greater.
+  constexpr ChunkKey Next() const {
+    const bool is_last = chunk.value() == UINT32_MAX;
+    return {LineageId(lineage.value() + (is_last ? 1 : 0)), ChunkIndex(chunk.value() + 1)};
+  }
   constexpr auto operator<=>(const ChunkKey&) const = default;
   template <class H>
   friend H AbslHashValue(H h, const ChunkKey& k) {

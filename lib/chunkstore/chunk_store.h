@@ -18,12 +18,14 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "lib/base/block_lookup.h"
 #include "lib/base/chain_record.h"
+#include "lib/base/chunk_summary.h"
 #include "lib/base/entry.h"
 #include "lib/base/random.h"
 #include "lib/env/device.h"
@@ -53,7 +55,7 @@ struct IndexLimits {
   uint64_t backlog_rows = 0;  // above this the log waits
   uint64_t replay_rows = 0;   // a checkpoint is due; at twice as many the log waits
   uint64_t cache_bytes = 0;   // at most
-  uint32_t table_pages = 0;   // at most; two or more
+  uint32_t table_pages = 0;   // at most, without the parity; two or more
 };
 
 // Who a disk is: in both superblocks. A disk is known by this, never by its path (design 6.5).
@@ -201,8 +203,10 @@ class InspectOp {
   uint64_t live_bytes = 0;
   // Blocks that have to be written anew (AppendHeal).
   std::vector<Flaw> flaws;
-  uint32_t mended = 0;         // superblocks and checkpoints that were damaged and are new now
-  uint32_t damaged_pages = 0;  // of the index: that ends it; the disk fails when it needs one
+  uint32_t mended = 0;  // superblocks and checkpoints that were damaged and are new now
+  // Where on the device pages of the index were damaged: those that are new now, also if a lookup
+  // has come upon them; and those that are lost, which ends it: the disk fails when it needs one.
+  std::vector<uint64_t> mended_pages, lost_pages;
 };
 
 class ChunkStore {
@@ -220,6 +224,8 @@ class ChunkStore {
     // Where Open says how far it is, 0 to 100; it must be there until Open has ended.
     uint32_t* opened_percent = nullptr;
     std::optional<IndexLimits> limits = std::nullopt;  // none: by the budget
+    // Nobody will append: it cleans only as much as it needs to open.
+    bool is_only_read = false;
   };
 
   // Reads the superblocks only: whose disk is it? kNotFound: not one of ours.
@@ -301,6 +307,11 @@ class ChunkStore {
   virtual void Inspect(InspectOp* op) = 0;
   // Takes out of op->flaws those that have been healed, written over or freed.
   virtual void InspectAgain(InspectOp* op) = 0;
+  // The first chunk from this key on, of whatever lineage.
+  virtual std::optional<std::pair<ChunkKey, ChainId>> NextChunk(const ChunkKey& from) const = 0;
+  // From the index alone. Never from within the call.
+  virtual void Summarize(ChainId chain, const ChunkKey& chunk,
+                         absl::AnyInvocable<void(absl::StatusOr<ChunkSummary>)> done) = 0;
   // Counts on, a piece that takes no longer than a few reads.
   virtual void CountLayers(LayerCounter* counter) const = 0;
   // The entries above `above` that are pending now, with payload, in version order (resync stream,
@@ -309,7 +320,8 @@ class ChunkStore {
   virtual void PendingAbove(ChainId chain, Version above,
                             absl::AnyInvocable<void(absl::StatusOr<std::vector<Entry>>)> done) = 0;
 
-  // Its device does not answer any more: as after an error of it (4.3).
+  // Its device does not answer any more: as after an error of it (4.3). kCancelled: it is taken
+  // away on purpose.
   virtual void Fail(const absl::Status& why) = 0;
 
   // A clean stop: what was appended is durable, a witness batch and a checkpoint are written.

@@ -28,6 +28,7 @@ ChunkStoreImpl::ChunkStoreImpl(const Options& options, const Superblock& superbl
                    if (events_ != nullptr) events_->OnLine(lineage);
                  }),
       inspector_(core_, checkpointer_),
+      summarizer_(core_),
       counting_(core_.cache),
       idle_timer_(core_.reactor, [this] { OnIdle(); }) {
   std::ranges::copy(superblock.cluster, identity_.cluster.begin());
@@ -233,9 +234,13 @@ void ChunkStoreImpl::OnDeviceFailed(const absl::Status& status) {
   if (!core_.ok()) return;
   core_.failure = absl::Status(status.code(), "disk " + std::to_string(identity_.disk.value()) +
                                                   " failed: " + std::string(status.message()));
+  if (absl::IsCancelled(status)) {
+    core_.failure = status;
+  } else {
+    core_.Log(env::LogLevel::kError, "failed: " + status.ToString());
+  }
   for (int i = 0; i < kStreams; ++i) core_.writer(static_cast<StreamId>(i)).Fail();
   idle_timer_.Stop();
-  core_.Log(env::LogLevel::kError, "failed: " + status.ToString());
   if (events_ != nullptr) events_->OnFailed(core_.failure);
 }
 
@@ -254,7 +259,7 @@ void ChunkStoreImpl::Close(absl::AnyInvocable<void(absl::Status)> done) {
 
 bool ChunkStoreImpl::PartsAreBusy() {
   return cleaner_.busy() || checkpointer_.busy() || reclaimer_.busy() || settler_.busy() ||
-         hand_over_.busy() || inspector_.busy();
+         hand_over_.busy() || inspector_.busy() || summarizer_.busy();
 }
 
 Task ChunkStoreImpl::RunClose(absl::AnyInvocable<void(absl::Status)> done) {

@@ -24,6 +24,7 @@
 #include "lib/chunkstore/scanner.h"
 #include "lib/chunkstore/settler.h"
 #include "lib/chunkstore/store_core.h"
+#include "lib/chunkstore/summarizer.h"
 #include "lib/chunkstore/survivors.h"
 
 namespace storpool::chunkstore {
@@ -79,6 +80,11 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   void Scan(ScanOp* op) override { scanner_.Scan(op); }
   void Inspect(InspectOp* op) override { inspector_.Inspect(op); }
   void InspectAgain(InspectOp* op) override { inspector_.InspectAgain(op); }
+  std::optional<std::pair<ChunkKey, ChainId>> NextChunk(const ChunkKey& from) const override;
+  void Summarize(ChainId chain, const ChunkKey& chunk,
+                 absl::AnyInvocable<void(absl::StatusOr<ChunkSummary>)> done) override {
+    summarizer_.Summarize(chain, chunk, std::move(done));
+  }
   void CountLayers(LayerCounter* counter) const override;
   void PendingAbove(ChainId chain, Version above,
                     absl::AnyInvocable<void(absl::StatusOr<std::vector<Entry>>)> done) override {
@@ -135,6 +141,7 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   Cleaner cleaner_;
   HandOver hand_over_;
   Inspector inspector_;
+  Summarizer summarizer_;
   mutable Index::Hold counting_;  // pages that CountLayers waits for
 
   StoreIdentity identity_;

@@ -20,7 +20,8 @@ constexpr uint32_t kRoundsWithoutGainMax = 8;
 
 bool Cleaner::NeedsSpace() const {
   return core_.ok() && core_.is_current() && !core_.stopping() &&
-         core_.segments.free_count() < core_.room().low_segments();
+         core_.segments.free_count() <
+             (core_.is_only_read ? core_.room().cleaning_segments() : core_.room().low_segments());
 }
 
 void Cleaner::Kick() {

@@ -46,7 +46,7 @@ bool RestoreRun(StoreCore& core, const Record& record) {
     }
     run.Push(table);
     core.segments.AddHeld(table.location, BlocksOfTable(table));
-    core.table_bytes += uint64_t{table.pages} * kPageBytes;
+    core.table_bytes += BytesOfTable(table);
   }
   return true;
 }

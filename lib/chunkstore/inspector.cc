@@ -6,6 +6,7 @@
 
 #include "lib/base/check.h"
 #include "lib/chunkstore/root_check.h"
+#include "lib/chunkstore/table_reading.h"
 
 namespace storpool::chunkstore {
 namespace {
@@ -47,13 +48,16 @@ bool Inspector::HoldsAnything(uint32_t place) const {
 Task Inspector::Step(InspectOp* op) {
   SegmentTable& segments = core_.segments;
   op->flaws.clear();
-  op->live_bytes = op->mended = op->damaged_pages = 0;
+  op->lost_pages.clear();
+  op->live_bytes = op->mended = 0;
+  SP_RETURN_CO(co_await AwaitMendedTables(op));
   for (; op->place < 2 * segments.size() && !HoldsAnything(op->place); ++op->place) {
     if (op->place % 256 == 255) co_await core_.Pace(16);
   }
   op->at_end = op->place >= 2 * segments.size();
   if (op->at_end) {
     visit_.reset();
+    has_left_segment_ = false;
     co_return co_await MendRoot(op);
   }
   const uint32_t segment = op->place % segments.size();
@@ -69,16 +73,30 @@ Task Inspector::Step(InspectOp* op) {
   if (op->place < segments.size()) {
     status = co_await InspectTable(op, &is_done);
     // Looking blocks up would come to that page, and fail the disk, in each life anew.
-    op->at_end = op->damaged_pages > 0;
+    op->at_end = !op->lost_pages.empty();
   } else if (visit_->is_searching) {
     status = co_await Search(op, &is_done);
   } else {
     status = co_await InspectBatches(op, &is_done);
   }
   segments.DropReader(segments.LocationOf(segment));
+  // What heals must not come to stand behind a damaged record, where it would be hidden in turn.
+  if (!op->flaws.empty() &&
+      (!std::exchange(has_left_segment_, true) || segment == core_.log().segment())) {
+    core_.log().LeaveSegment();
+  }
   if (is_done || op->at_end) visit_.reset();
   if (is_done) ++op->place;
   co_return status;
+}
+
+// Those of the step before, too. A disk without room for them goes on: they can be read.
+Task Inspector::AwaitMendedTables(InspectOp* op) {
+  while (core_.ok() && !core_.closing && !core_.tables_to_mend.empty() && checkpointer_.busy()) {
+    co_await core_.Progress();
+  }
+  op->mended_pages = std::exchange(core_.mended_pages, {});
+  co_return core_.failure;
 }
 
 Task Inspector::InspectTable(InspectOp* op, bool* is_done) {
@@ -95,18 +113,9 @@ Task Inspector::InspectTable(InspectOp* op, bool* is_done) {
   }
   if (*is_done) co_return absl::OkStatus();
   visit_->next_table = table.location + 1;
-  const Buffer bytes = core_.pool.Allocate(size_t{table.pages} * kPageBytes);
-  const absl::Status read =
-      co_await ReadDevice(core_.device, table.location * kLocationUnitBytes, bytes.span());
-  for (uint32_t page = 0; page < table.pages; ++page) {
-    const absl::Status checked =
-        core_.page_reader.Check(read, table, page, bytes.data() + size_t{page} * kPageBytes);
-    if (!checked.ok() && !absl::IsDataLoss(checked)) co_return checked;
-    if (!checked.ok()) ++op->damaged_pages;
-    if (!read.ok()) break;  // Which of its pages cannot be read makes no difference.
-    co_await core_.Pace(32);
-  }
-  co_return absl::OkStatus();
+  const Buffer bytes = core_.pool.Allocate(BytesOfTable(table));
+  const absl::Status read = co_await ReadTable(core_, table, bytes.data(), &op->lost_pages);
+  co_return absl::IsDataLoss(read) ? absl::OkStatus() : read;
 }
 
 Task Inspector::InspectBatches(InspectOp* op, bool* is_done) {
@@ -234,9 +243,7 @@ bool Inspector::SearchChunk(const Chunk& chunk, Index::Hold& hold, LiveBlocks* h
     hidden->pieces.resize(before);
     hidden->blocks.resize(before);
   } else if (!stopped) {
-    const bool is_last = chunk.name.chunk.value() == UINT32_MAX;
-    visit.search = {LineageId(chunk.name.lineage.value() + (is_last ? 1 : 0)),
-                    ChunkIndex(chunk.name.chunk.value() + 1)};
+    visit.search = chunk.name.Next();
     visit.search_block = 0;
   }
   return complete;

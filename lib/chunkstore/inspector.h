@@ -1,9 +1,9 @@
 // The store's half of a scrub (design 4.15): segment after segment it verifies all tables, then all
-// blocks that live, and at last the root. It ends at the first damaged table.
+// blocks that live, and at last the root. It ends at the first table that is lost.
 //
-// Always holds: between two steps it keeps nothing from being freed; it writes nothing but a
-// checkpoint. That a damaged record hides blocks shows by their number, so one scrub may miss it if
-// as many others of the segment die meanwhile.
+// Always holds: between two steps it keeps nothing from being freed; it has nothing written but
+// damaged tables and a checkpoint. That a damaged record hides blocks shows by their number, so one
+// scrub may miss it if as many others of the segment die meanwhile.
 #pragma once
 
 #include <cstdint>
@@ -45,6 +45,7 @@ class Inspector {
   Task RunJob(InspectOp* op, Task job);
   Task Step(InspectOp* op);
   bool HoldsAnything(uint32_t place) const;
+  Task AwaitMendedTables(InspectOp* op);
   Task InspectTable(InspectOp* op, bool* is_done);
   Task InspectBatches(InspectOp* op, bool* is_done);
   Task VerifyLive(InspectOp* op);
@@ -61,6 +62,7 @@ class Inspector {
   Checkpointer& checkpointer_;
   std::unique_ptr<Visit> visit_;
   bool busy_ = false;
+  bool has_left_segment_ = false;  // the log, in this scrub
   std::list<Task> tasks_;
 };
 

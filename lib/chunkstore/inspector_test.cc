@@ -1,4 +1,5 @@
 // Each kind of damage is found, and nothing else.
+#include <iterator>
 #include <set>
 
 #include "lib/chunkstore/format/format.h"
@@ -19,9 +20,13 @@ class InspectorTest : public testing::Test, public InspectOp {
  protected:
   struct Findings {
     Blocks damaged, hidden;
-    uint32_t mended = 0, pages = 0;
+    uint32_t mended = 0;
+    std::vector<uint64_t> mended_pages, lost_pages;
     uint64_t bytes = 0;
-    bool is_clean() const { return damaged.empty() && hidden.empty() && mended + pages == 0; }
+    bool is_clean() const {
+      return damaged.empty() && hidden.empty() && mended == 0 && mended_pages.empty() &&
+             lost_pages.empty();
+    }
   };
 
   InspectorTest() {
@@ -67,6 +72,33 @@ class InspectorTest : public testing::Test, public InspectOp {
     return SegmentOffset(Super(), at.segment) + at.offset_bytes;
   }
 
+  // Of the table that was written last, which is in use.
+  uint64_t TableAt() {
+    uint64_t newest = 0, found = 0;
+    for (uint64_t at = kAreaBytes; at + kAreaBytes < disk_.info().size_bytes; at += 512) {
+      BatchHeader h;
+      if (LooksLikeBatch(BytesAt(at, 512), &h) && h.payload_blocks > 0 &&
+          h.stream == static_cast<uint8_t>(StreamId::kIndex) && h.number > newest) {
+        newest = h.number;
+        found = at + 512;
+      }
+    }
+    return found;
+  }
+  bool ReadsAllRight() {
+    for (uint32_t block = 0; block < kBlocks; ++block) {
+      if (!TestRead(*life_, kKey, {{kLayer}}, {block, 1}).Matches(0, Version(Epoch(1), 1)))
+        return false;
+    }
+    return true;
+  }
+  ChunkSummary Summary() {
+    ChunkSummary summary;
+    life_->store().Summarize(kChain, kKey, [&](auto made) { summary = made.value_or(summary); });
+    life_->Run();
+    return summary;
+  }
+
   void OnDone(const absl::Status& status) override { EXPECT_TRUE(status.ok()) << status; }
   // `between` the steps.
   Findings Scrub(const std::function<void()>& between = [] {}) {
@@ -80,7 +112,8 @@ class InspectorTest : public testing::Test, public InspectOp {
         EXPECT_EQ(flaw.chain, kChain);
       }
       all.mended += mended;
-      all.pages += damaged_pages;
+      std::ranges::copy(mended_pages, std::back_inserter(all.mended_pages));
+      std::ranges::copy(lost_pages, std::back_inserter(all.lost_pages));
       all.bytes += live_bytes;
     }
     return all;
@@ -165,21 +198,57 @@ TEST_F(InspectorTest, MendsSuperblocksCheckpointAndTheHeaderOfTheLog) {
   EXPECT_TRUE(Scrub().is_clean());
 }
 
-// Also where the cache has it no more, and blocks cannot be looked up.
-TEST_F(InspectorTest, ADamagedPageIsToldAndDoesNotFailTheDisk) {
-  Write({7, 1}, 2);
-  ASSERT_TRUE(life_->Close().ok());
-  for (uint64_t at = kAreaBytes; at + kAreaBytes < disk_.info().size_bytes; at += 512) {
-    BatchHeader h;
-    if (LooksLikeBatch(BytesAt(at, 512), &h) && h.payload_blocks > 0 &&
-        h.stream == static_cast<uint8_t>(StreamId::kIndex)) {
-      disk_.FlipBit(at + 512 + kPageBytes + 100, 1);
+TEST_F(InspectorTest, APageIsMadeAnewOfTheOthersBeItSummaryPatchesOrParity) {
+  for (const uint32_t page : {0, 1, 2}) {
+    const uint64_t at = TableAt() + uint64_t{page} * kPageBytes;
+    if (page == 1) {
+      life_->device().MakeUnreadable(at + 512, 512);
+    } else {
+      disk_.FlipBit(at + 100, 1);
     }
+    EXPECT_EQ(Scrub().mended_pages, std::vector{at});
+    Open();
+    EXPECT_TRUE(Scrub().is_clean());
+    EXPECT_TRUE(ReadsAllRight());
   }
+}
+
+TEST_F(InspectorTest, AReadThatComesUponADamagedPageHasItMendedAndAScrubTellsOfIt) {
+  const uint64_t at = TableAt() + kPageBytes;
+  disk_.FlipBit(at + 100, 1);
   Open();
-  const Findings found = Scrub();
-  EXPECT_EQ(found.pages, 1u);
+  EXPECT_TRUE(ReadsAllRight());
+  EXPECT_NE(TableAt() + kPageBytes, at);
+  EXPECT_EQ(Scrub().mended_pages, std::vector{at});
+}
+
+// Also where the cache has them no more, and blocks cannot be looked up.
+TEST_F(InspectorTest, TwoDamagedPagesOfATableAreToldAndDoNotFailTheDisk) {
+  const uint64_t at = TableAt();
+  for (const uint64_t page : {at, at + kPageBytes}) disk_.FlipBit(page + 100, 1);
+  Open();
+  EXPECT_EQ(Scrub().lost_pages, (std::vector{at, at + kPageBytes}));
   EXPECT_TRUE(life_->failure().ok()) << life_->failure();
+}
+
+TEST_F(InspectorTest, SummariesDifferByWhatBothHaveCommittedAndByNothingElse) {
+  EXPECT_FALSE(Summary().IsComparableWith(Summary())) << "without a line";
+  model::Line line;
+  line.lineage = kKey.lineage;
+  line.version = LineVersion(1);
+  line.layers = {{kLayer, 1 << 30, 1 << 30}};
+  life_->store().AppendLine(line);
+  life_->store().SetCommitted(kChain, Version(Epoch(1), 1));
+  life_->Run();
+  ChunkSummary before = Summary();
+  Write({200, 1}, 1);  // the same in another place
+  EXPECT_EQ(Summary().FirstDifference(before), std::nullopt);
+  Write({200, 1}, 2);
+  life_->store().SetCommitted(kChain, Version(Epoch(1), 2));
+  ASSERT_TRUE(Summary().IsComparableWith(before));
+  EXPECT_EQ(Summary().FirstDifference(before), std::nullopt) << "it may be on its way there";
+  before.committed = Version(Epoch(1), 2);
+  EXPECT_EQ(Summary().FirstDifference(before), 192u);
 }
 
 TEST_F(InspectorTest, WritesAndCleaningMeanwhileAreNoDamage) {

@@ -1,9 +1,11 @@
 #include "lib/chunkstore/page_reader.h"
 
 #include <algorithm>
+#include <cstring>
 
 #include "absl/strings/str_cat.h"
 #include "lib/chunkstore/store_core.h"
+#include "lib/chunkstore/table_reading.h"
 
 namespace storpool::chunkstore {
 namespace {
@@ -39,22 +41,31 @@ void PageReader::Load(const TableRow& table, uint32_t page, PageCache::Frame* fr
 }
 
 void PageReader::OnDone(Fetch* fetch, const absl::Status& status) {
+  const absl::Status checked =
+      status.ok() ? CheckPage(OwnerOfPages(core_), fetch->table, fetch->page, fetch->frame->bytes)
+                  : status;
+  if (!absl::IsDataLoss(checked) || !core_.ok()) return End(fetch, checked);
+  restoring_.remove_if([](const Task& task) { return task.done(); });
+  restoring_.push_back(Restore(fetch));
+  restoring_.back().Start();
+}
+
+Task PageReader::Restore(Fetch* fetch) {
+  const Buffer bytes = core_.pool.Allocate(BytesOfTable(fetch->table));
+  const absl::Status status = co_await ReadTable(core_, fetch->table, bytes.data());
+  if (status.ok()) {
+    std::memcpy(fetch->frame->bytes, bytes.data() + size_t{fetch->page} * kPageBytes, kPageBytes);
+  }
+  End(fetch, status);
+  co_return status;
+}
+
+void PageReader::End(Fetch* fetch, const absl::Status& status) {
   core_.segments.DropReader(fetch->table.location);
   spare_.push_back(fetch);
   PageCache::Frame* frame = fetch->frame;
-  if (core_.FailIf(Check(status, fetch->table, fetch->page, frame->bytes)).ok()) {
-    PageCache::Loaded(frame);
-  }
+  if (core_.FailIf(status).ok()) PageCache::Loaded(frame);
   core_.Wake();
-}
-
-absl::Status PageReader::Check(const absl::Status& read, const TableRow& table, uint32_t page,
-                               const uint8_t* bytes) const {
-  const SegmentTable& segments = core_.segments;
-  const PageOwner owner{core_.superblock.store, segments.LocationOf(0),
-                        segments.LocationOf(segments.size())};
-  const absl::Status status = read.ok() ? CheckPage(owner, table, page, bytes) : read;
-  return absl::IsDataLoss(status) ? IndexDamage(status.message()) : status;
 }
 
 // A sixteenth is left for what the allocator loses.

@@ -1,15 +1,17 @@
 // Fetches pages of tables for the cache, and says how large that may be (design 4.4).
 //
-// Always holds: a page that cannot be read, or is not what it should be, fails the disk: it is
-// never taken for "no entry".
+// Always holds: a page that cannot be read, or is not what it should be, is made of the rest of its
+// table, or fails the disk: it is never taken for "no entry".
 #pragma once
 
 #include <cstdint>
+#include <list>
 #include <memory>
 #include <vector>
 
 #include "absl/strings/string_view.h"
 #include "lib/chunkstore/format/table.h"
+#include "lib/chunkstore/task.h"
 #include "lib/chunkstore/tree/page_cache.h"
 #include "lib/env/device.h"
 
@@ -26,9 +28,6 @@ class PageReader : public PageCache::Source {
 
   void Load(const TableRow& table, uint32_t page, PageCache::Frame* frame) override;
   uint64_t CacheBytes() const override;
-  // `read`: how the device has answered.
-  absl::Status Check(const absl::Status& read, const TableRow& table, uint32_t page,
-                     const uint8_t* bytes) const;
 
   bool idle() const { return spare_.size() == fetches_.size(); }
   uint64_t pages_read() const { return pages_read_; }
@@ -43,11 +42,14 @@ class PageReader : public PageCache::Source {
     env::IoSlice slice;
   };
   void OnDone(Fetch* fetch, const absl::Status& status);
+  Task Restore(Fetch* fetch);
+  void End(Fetch* fetch, const absl::Status& status);
 
   StoreCore& core_;
   std::vector<std::unique_ptr<Fetch>> fetches_;
   std::vector<Fetch*> spare_;
   uint64_t pages_read_ = 0;
+  std::list<Task> restoring_;
 };
 
 }  // namespace storpool::chunkstore

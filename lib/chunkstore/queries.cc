@@ -71,6 +71,13 @@ std::vector<ChunkSize> ChunkStoreImpl::ChunksAbove(ChainId chain, Version above)
   return chunks;
 }
 
+std::optional<std::pair<ChunkKey, ChainId>> ChunkStoreImpl::NextChunk(const ChunkKey& from) const {
+  const ChunkTable::Rows& rows = core_.index.chunks().rows();
+  const Chunk* chunk = rows.At(rows.LowerBound(from));
+  if (chunk == nullptr) return std::nullopt;
+  return std::pair(chunk->name, chunk->chain);
+}
+
 void ChunkStoreImpl::CountLayers(LayerCounter* counter) const {
   counter->waits = counting_.waits();
   if (counter->waits) return;

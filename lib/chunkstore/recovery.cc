@@ -4,6 +4,7 @@
 #include <cstring>
 #include <string>
 
+#include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/base/crc32c.h"
 
@@ -56,7 +57,16 @@ Task Recovery::WalkLog() {
            static_cast<uint64_t>(newer + 1) * core_.superblock.segment_bytes);
   }
   SP_RETURN_CO(co_await VerifyTail(&log_));
-  co_return co_await LookForWitness(log_);
+  SP_RETURN_CO(co_await LookForWitness(log_));
+  if (damaged_) {
+    const StreamPosition& end = log_.at;
+    const uint64_t at =
+        end.segment == kNoSegment ? 0 : core_.segments.OffsetOf(end.segment) + end.offset_bytes;
+    core_.Log(env::LogLevel::kError,
+              absl::StrCat("its log breaks off at byte ", at, ", behind batch ", end.last.number,
+                           ", though more was durable"));
+  }
+  co_return absl::OkStatus();
 }
 
 // The header and what stands behind it; each reads as zeroes where it cannot be read.

@@ -13,9 +13,9 @@ IndexLimits LimitsOf(const ChunkStore::Options& options, const Superblock& super
                                                            .backlog_rows = budget / 2048,
                                                            .replay_rows = budget / 1024,
                                                            .cache_bytes = UINT64_MAX,
-                                                           .table_pages = kTablePagesMax});
+                                                           .table_pages = kTablePagesMax - 1});
   // What is lost at the end of a segment is less than a table.
-  limits.table_pages = std::min(limits.table_pages, superblock.segment_bytes / 8 / kPageBytes);
+  limits.table_pages = std::min(limits.table_pages, superblock.segment_bytes / 8 / kPageBytes - 1);
   return limits;
 }
 
@@ -27,6 +27,7 @@ StoreCore::StoreCore(const ChunkStore::Options& options, const Superblock& read,
       reactor(options.reactor),
       pool(options.pool),
       budget_bytes(options.budget_bytes),
+      is_only_read(options.is_only_read),
       limits(LimitsOf(options, read)),
       superblock(read),
       segments(read),

@@ -7,6 +7,7 @@
 
 #include <coroutine>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -70,6 +71,7 @@ class StoreCore {
   env::Reactor& reactor;
   BufferPool& pool;
   const uint64_t budget_bytes;
+  const bool is_only_read;
   const IndexLimits limits;
   Superblock superblock;
   SegmentTable segments;
@@ -89,6 +91,10 @@ class StoreCore {
   uint64_t state_bytes = 0;  // of chains, lines and notes, when they were last written
   uint64_t merge_bytes = 0;  // the most memory that merges have had
   std::vector<uint32_t> contents_segments;  // of the last root; held as a whole
+  // Tables that were read by their parity and are to be written anew: their numbers, and where on
+  // the device the damaged page is. Then those places, until a scrub has told of them.
+  std::map<uint64_t, uint64_t> tables_to_mend;
+  std::vector<uint64_t> mended_pages;
 
  private:
   void OnNextTurn();

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/chunkstore/table_reading.h"
+
 namespace storpool::chunkstore {
 namespace {
 
@@ -12,7 +14,6 @@ constexpr int64_t kCreditPerByte = 24;
 constexpr int64_t kCreditPerRun = int64_t{8} * kPageBytes;
 constexpr size_t kRunsPiledUp = 40;
 constexpr uint32_t kPatchesPerPiece = 1024;
-constexpr uint64_t kStepsPerPage = 32;
 
 }  // namespace
 
@@ -23,7 +24,7 @@ Task TableWriter::WriteFrozen() {
   Patch patch;
   for (MemoryTable::Rows::Position at; rows.At(at) != nullptr;) {
     const Buffer bytes = NewTable();
-    builder_.Begin(bytes.span(), true);
+    builder_.Begin(bytes.span().first(BuiltBytesMax()), true);
     for (; rows.At(at) != nullptr && builder_.HasRoom(); at = rows.Next(at)) {
       patch.Begin(rows.At(at)->key());
       patch.Underlay(rows.At(at)->packed(), kAllBlocks);
@@ -68,7 +69,7 @@ void TableWriter::Look() {
 bool TableWriter::MayTidy() {
   if (changed_) Look();
   const bool may_merge = !merges_.empty() && Credit() > 0;
-  if (sparse_ == kNoSegment && !may_merge) return false;
+  if (sparse_ == kNoSegment && !may_merge && core_.tables_to_mend.empty()) return false;
   const Room room = core_.room();
   const bool piled_up = may_merge && core_.index.tree().runs().size() > kRunsPiledUp;
   return core_.segments.free_count() >=
@@ -76,6 +77,7 @@ bool TableWriter::MayTidy() {
 }
 
 Task TableWriter::Tidy() {
+  if (!core_.tables_to_mend.empty()) co_return co_await MendOne();
   const uint32_t segment = std::exchange(sparse_, kNoSegment);
   if (segment == kNoSegment) co_return co_await MergeSome();
   bool moved = false;
@@ -85,7 +87,7 @@ Task TableWriter::Tidy() {
 Task TableWriter::MergeSome() {
   Merge& merge = *merges_.back();
   const Buffer bytes = NewTable();
-  builder_.Begin(bytes.span(), !merge.makes_oldest());
+  builder_.Begin(bytes.span().first(BuiltBytesMax()), !merge.makes_oldest());
   std::vector<TableRow> dropped;
   Merge::Need need = Merge::Need::kNextTurn;
   while (need == Merge::Need::kNextTurn || need == Merge::Need::kInput) {
@@ -95,6 +97,7 @@ Task TableWriter::MergeSome() {
     if (need != Merge::Need::kInput) continue;
     Buffer input;
     SP_RETURN_CO(co_await Read(merge.wanted_table(), &input));
+    input = input.Slice(0, size_t{merge.wanted_table().pages} * kPageBytes);
     credit_spent_ += static_cast<int64_t>(input.size() / 2);
     merge.SetInput(std::move(input));
   }
@@ -128,7 +131,6 @@ Task TableWriter::EmptySparseSegments() {
   co_return absl::OkStatus();
 }
 
-// A table keeps its number, so the cache keeps its pages.
 Task TableWriter::MoveOne(uint32_t segment, bool* moved) {
   *moved = false;
   const uint64_t begin = core_.segments.LocationOf(segment);
@@ -138,48 +140,59 @@ Task TableWriter::MoveOne(uint32_t segment, bool* moved) {
         run.tables, [=](const TableRow& t) { return t.location >= begin && t.location < end; });
     co_await core_.Pace(run.tables.size() / 32);
     if (table == run.tables.end()) continue;
-    Buffer bytes;
-    SP_RETURN_CO(co_await Read(*table, &bytes));
-    TableRow copy = *table;
-    SP_RETURN_CO(co_await Write(&copy, std::move(bytes)));
-    Release(std::exchange(*table, copy));
     *moved = true;
-    break;
+    co_return co_await Move(&*table);
   }
   co_return absl::OkStatus();
 }
 
-// Buffers of one size, so that the pool keeps no others.
-Task TableWriter::Read(TableRow table, Buffer* bytes) {
-  const size_t size = size_t{table.pages} * kPageBytes;
-  *bytes = table.pages > core_.limits.table_pages ? core_.pool.Allocate(size)
-                                                  : NewTable().Slice(0, size);
-  const absl::Status read =
-      co_await ReadDevice(core_.device, table.location * kLocationUnitBytes, bytes->span());
-  for (uint32_t page = 0; page < table.pages; ++page) {
-    const uint8_t* at = bytes->data() + size_t{page} * kPageBytes;
-    SP_RETURN_CO(core_.FailIf(core_.page_reader.Check(read, table, page, at)));
-    co_await core_.Pace(kStepsPerPage);
+// One that a merge has taken meanwhile is as good as mended.
+Task TableWriter::MendOne() {
+  const auto [number, damaged_at] = *core_.tables_to_mend.begin();
+  for (Run& run : core_.index.tree().runs()) {
+    const auto table = std::ranges::find(run.tables, number, &TableRow::number);
+    co_await core_.Pace(run.tables.size() / 32);
+    if (table != run.tables.end()) SP_RETURN_CO(co_await Move(&*table));
   }
-  co_return core_.failure;
+  core_.tables_to_mend.erase(number);
+  core_.mended_pages.push_back(damaged_at);
+  co_return absl::OkStatus();
+}
+
+// A table keeps its number, so the cache keeps its pages.
+Task TableWriter::Move(TableRow* table) {
+  Buffer bytes;
+  SP_RETURN_CO(co_await Read(*table, &bytes));
+  TableRow copy = *table;
+  SP_RETURN_CO(co_await Write(&copy, bytes));
+  Release(std::exchange(*table, copy));
+  co_return absl::OkStatus();
+}
+
+Task TableWriter::Read(TableRow table, Buffer* bytes) {
+  *bytes = table.pages > core_.limits.table_pages ? core_.pool.Allocate(BytesOfTable(table))
+                                                  : NewTable();
+  co_return core_.FailIf(co_await ReadTable(core_, table, bytes->data()));
 }
 
 Task TableWriter::WriteBuilt(const Buffer& bytes, TableRow* table) {
   *table = builder_.End(core_.superblock.store, core_.next_table++);
-  SP_RETURN_CO(co_await Write(table, bytes.Slice(0, size_t{table->pages} * kPageBytes)));
+  table->parity_pages = 1;
+  MakePageOfOthers(*table, table->pages, bytes.data());
+  SP_RETURN_CO(co_await Write(table, bytes));
   core_.cache.Shrink();
   core_.cache.Offer(*table, bytes.data());
   co_await core_.Pace(table->pages * kStepsPerPage);
   co_return core_.failure;
 }
 
-Task TableWriter::Write(TableRow* table, Buffer bytes) {
+Task TableWriter::Write(TableRow* table, const Buffer& bytes) {
   StreamWriter& stream = core_.writer(StreamId::kIndex);
-  const TableRecord record{table->number, table->pages};
+  const TableRecord record{table->number, BytesOfTable(*table) / kPageBytes};
   Batch& batch =
       stream.OpenFor(DescriptorWriter::RecordBytes(sizeof record), BlocksOfTable(*table));
   batch.writer.AddFixed(RecordKind::kTable, record);
-  batch.AddPayload(std::move(bytes));
+  batch.AddPayload(bytes.Slice(0, BytesOfTable(*table)));
   while (core_.ok() && !stream.idle()) {
     stream.Poke();
     co_await core_.Progress();
@@ -187,14 +200,14 @@ Task TableWriter::Write(TableRow* table, Buffer bytes) {
   SP_RETURN_CO(core_.failure);
   table->location = stream.last_payload_location();
   core_.segments.AddHeld(table->location, BlocksOfTable(*table));
-  core_.table_bytes += uint64_t{table->pages} * kPageBytes;
+  core_.table_bytes += BytesOfTable(*table);
   changed_ = true;
   co_return absl::OkStatus();
 }
 
 void TableWriter::Release(const TableRow& table) {
   core_.segments.DropHeld(table.location, BlocksOfTable(table));
-  core_.table_bytes -= uint64_t{table.pages} * kPageBytes;
+  core_.table_bytes -= BytesOfTable(table);
 }
 
 }  // namespace storpool::chunkstore

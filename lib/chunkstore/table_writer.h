@@ -1,5 +1,6 @@
 // Puts the tree on the device: writes frozen memory tables as runs, merges runs at the pace of
-// writing, and moves tables out of segments that are mostly dead (design 4.4).
+// writing, moves tables out of segments that are mostly dead, and writes those anew that have a
+// damaged page (design 4.4).
 //
 // Always holds: a table is in a run only when it is durable, and holds its segment for as long;
 // one call at a time, by who has the index stream.
@@ -36,11 +37,15 @@ class TableWriter {
   Task MergeSome();
   // Not moved: the segment has no table.
   Task MoveOne(uint32_t segment, bool* moved);
+  Task MendOne();
+  Task Move(TableRow* table);
   Task Read(TableRow table, Buffer* bytes);
-  Task Write(TableRow* table, Buffer bytes);
+  Task Write(TableRow* table, const Buffer& bytes);
   Task WriteBuilt(const Buffer& bytes, TableRow* table);
   void Release(const TableRow& table);
-  Buffer NewTable() { return core_.pool.Allocate(size_t{core_.limits.table_pages} * kPageBytes); }
+  // Buffers of one size, so that the pool keeps no others. The parity comes behind what is built.
+  Buffer NewTable() { return core_.pool.Allocate(BuiltBytesMax() + kPageBytes); }
+  size_t BuiltBytesMax() const { return size_t{core_.limits.table_pages} * kPageBytes; }
   size_t merging() const { return merges_.empty() ? 0 : merges_.back()->end(); }
 
   StoreCore& core_;

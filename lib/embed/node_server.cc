@@ -1,8 +1,6 @@
 #include "lib/embed/node_server.h"
 
 #include <algorithm>
-#include <map>
-#include <optional>
 #include <string>
 #include <utility>
 
@@ -11,11 +9,10 @@
 #include "lib/base/size.h"
 #include "lib/chunkstore/chunk_store.h"
 #include "lib/embed/encryption.h"
+#include "lib/embed/node_drives.h"
 #include "lib/embed/program.h"
 #include "lib/embed/reactor_thread.h"
-#include "lib/env/posix/disk_opening.h"
 #include "lib/env/posix/posix_clock.h"
-#include "lib/env/posix/posix_device.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/env/posix/posix_network.h"
 #include "lib/env/posix/socket_address.h"
@@ -24,11 +21,6 @@
 
 namespace storpool::embed {
 namespace {
-
-// For open(2): before the next disk is begun, and before it is said to be missing. They are opened
-// in turn so that of two names of one disk it is always the second that is in use.
-constexpr Duration kOpenInTurn = Duration::Millis(200);
-constexpr Duration kOpenPatience = Duration::Seconds(5);
 
 absl::Status CheckDiskMemory(uint64_t size_bytes) {
   if (size_bytes >= chunkstore::kBudgetBytesMin) return absl::OkStatus();
@@ -53,11 +45,10 @@ class NodeServer::Impl {
       }
     }
     thread_.Run([this] {
-      look_.reset();
-      KeepWhatHangs();
+      if (drives_ != nullptr && !drives_->End()) static_cast<void>(node_.release());
       node_.reset();
       metadata_.reset();
-      devices_.clear();
+      drives_.reset();
       network_.reset();
     });
   }
@@ -69,9 +60,7 @@ class NodeServer::Impl {
     const absl::Status started =
         thread_.Await<absl::Status>([this](absl::AnyInvocable<void(absl::Status)> done) {
           node_->Start(std::move(done));
-          look_.emplace(thread_.reactor(), [this] { LookAtOpenings(); });
-          missing_at_ = thread_.reactor().Now() + kOpenPatience;
-          LookAtOpenings();
+          drives_->Serve(*node_);
         });
     started_ = started.ok();
     if (started_) thread_.Run([this] { address_ = node_->address(); });
@@ -80,64 +69,6 @@ class NodeServer::Impl {
   const std::string& address() const { return address_; }
 
  private:
-  // A drive that has not answered may still write into the node's memory, and closing it would wait
-  // for it: both stay until the process ends.
-  void KeepWhatHangs() {
-    bool hangs = false;
-    for (size_t i = 0; node_ != nullptr && i < devices_.size(); ++i) {
-      if (!node_->hangs(i)) continue;
-      hangs = true;
-      options_.log->Log(env::LogLevel::kError, "node",
-                        absl::StrCat("disk ", options_.disks[i], " still does not answer: it ",
-                                     "stays in use until this process has ended"));
-      static_cast<void>(devices_[i].release());
-    }
-    if (hangs) static_cast<void>(node_.release());
-  }
-
-  node::NodeDisk TakeDisk(size_t place, env::DiskOpening& opening) {
-    const std::string& path = options_.disks[place];
-    auto made = env::PosixDevice::Over(thread_.reactor(), path, opening.Take(), {});
-    if (!made.ok()) return {.name = path, .device_class = "", .missing = made.status()};
-    env::PosixDevice& device = *(devices_[place] = *std::move(made));
-    const env::DriveFacts facts = device.facts();
-    return {.device = &device,
-            .name = path,
-            .device_class = facts.device_class,
-            .model = facts.model,
-            .serial = facts.serial,
-            .grown_bytes = [&device] { return device.GrownBytes(); }};
-  }
-
-  node::NodeDisk BeginDisk(size_t place) {
-    env::DiskOpening opening(options_.disks[place]);
-    if (opening.HasEnded(kOpenInTurn)) return TakeDisk(place, opening);
-    openings_.emplace(place, std::move(opening));
-    return {.name = options_.disks[place], .device_class = ""};
-  }
-
-  void LookAtOpenings() {
-    const bool is_late = thread_.reactor().Now() >= missing_at_;
-    if (is_late) missing_at_ = Instant::Max();
-    for (auto it = openings_.begin(); it != openings_.end();) {
-      auto& [place, opening] = *it;
-      if (opening.HasEnded()) {
-        node_->Provide(place, TakeDisk(place, opening));
-        it = openings_.erase(it);
-        continue;
-      }
-      if (is_late) {
-        node_->Provide(place, {.name = options_.disks[place],
-                               .device_class = "",
-                               .missing = absl::DeadlineExceededError(
-                                   "it does not answer when it is opened: look at the kernel's "
-                                   "log; it joins if it ever does")});
-      }
-      ++it;
-    }
-    if (!openings_.empty()) look_->StartIn(kOpenInTurn);
-  }
-
   absl::Status MakeParts() {
     const absl::StatusOr<Encryption> encryption = ParseEncryption(options_.encryption);
     if (!encryption.ok()) return encryption.status();
@@ -164,10 +95,9 @@ class NodeServer::Impl {
                         "this machine is virtual and may be paused unnoticed: tails confirm each "
                         "read with the other mirrors, unless --never_paused says that it is not");
     }
-    devices_.resize(options_.disks.size());
-    for (size_t place = 0; place < devices_.size(); ++place) {
-      options.disks.push_back(BeginDisk(place));
-    }
+    drives_ = std::make_unique<NodeDrives>(reactor, options_);
+    options.disks = drives_->OpenFirst();
+    options.bay = drives_.get();
     network_ = std::make_unique<env::PosixNetwork>(reactor);
     data_network_ = DataNetwork(*network_, options_.cluster, *encryption);
     metadata_ = std::make_unique<rpc::ControlLink>(reactor, *options_.log, options_.metadata, *key);
@@ -184,10 +114,7 @@ class NodeServer::Impl {
   // On the reactor.
   std::unique_ptr<env::PosixNetwork> network_;
   std::unique_ptr<env::Network> data_network_;              // the same, with encryption
-  std::vector<std::unique_ptr<env::PosixDevice>> devices_;  // as options_.disks; nullptr: missing
-  std::map<size_t, env::DiskOpening> openings_;             // that have not ended, by place
-  Instant missing_at_;
-  std::optional<env::Timer> look_;
+  std::unique_ptr<NodeDrives> drives_;
   std::unique_ptr<rpc::ControlLink> metadata_;
   std::unique_ptr<node::Node> node_;
 };

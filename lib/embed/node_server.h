@@ -39,6 +39,11 @@ struct NodeServerOptions {
   uint64_t disk_memory_bytes = uint64_t{256} << 20;
   // Each disk begins a scrub this long after its last one; zero: only when it is told to.
   Duration scrub_every = Duration::Seconds(int64_t{14} * 24 * 3600);
+  // Each file or block device in it is a disk, too, from when it appears until it goes. Empty:
+  // none.
+  std::string disk_folder = "";
+  // How often smartctl is asked about each drive; zero: never.
+  Duration health_every = Duration::Seconds(600);
 };
 
 // kInvalidArgument: nobody could be told this address, since it is that of no one machine

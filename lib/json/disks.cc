@@ -46,6 +46,22 @@ void AddScrubbing(const DiskScrub& scrub, Json& json) {
     lost.push_back({{block.snapshot() ? "snapshot" : "volume", block.volume()},
                     {"offset", block.offset_bytes()}});
   }
+  json["chunksNotCompared"] = scrub.chunks_not_compared();
+  Json& differences = json["mirrorDifferences"] = Json::array();
+  for (const MirrorDifference& difference : scrub.differences()) {
+    differences.push_back({{"volume", difference.first().volume()},
+                           {"offset", difference.first().offset_bytes()},
+                           {"otherDisk", difference.other_disk()}});
+  }
+}
+
+Json JsonOf(const DriveHealth& health) {
+  Json json = {{"failing", health.is_failing()}, {"concerns", ArrayOf(health.concerns())}};
+  if (health.has_wear_percent()) json["wearPercent"] = health.wear_percent();
+  if (health.has_media_errors()) json["mediaErrors"] = health.media_errors();
+  if (health.has_temperature_celsius()) json["temperature"] = health.temperature_celsius();
+  if (health.has_power_on_hours()) json["powerOnHours"] = health.power_on_hours();
+  return json;
 }
 
 // {NAMECount, NAMEAllocated, NAMEFree} in pieces of so many bytes.
@@ -79,6 +95,7 @@ void AddOwn(const DiskInfo& info, Json& json) {
   if (info.has_opened_percent()) json["openedPercent"] = info.opened_percent();
   if (info.grown_bytes() != 0) json["grownSize"] = info.grown_bytes();
   if (!info.device().path().empty()) json["path"] = info.device().path();  // also if it is down
+  if (info.has_health()) json["health"] = JsonOf(info.health());
   json["class"] = disk.device_class();
   json["size"] = disk.size_bytes();
   json["usableSize"] = info.usable_bytes();

@@ -51,6 +51,13 @@ void ChainHost::Do(chain::Persist&& e) {
   const bool discard = std::holds_alternative<chain::AppendDiscardChain>(e.record);
   if (const auto* append = std::get_if<chain::AppendEntry>(&e.record)) {
     if (!append->heals) UseRoom(append->entry.payload.size());
+    // A member in the middle needs no line, but whoever reads its disk without the others does.
+    const LineageId lineage = append->entry.place.lineage;
+    if (append->entry.kind != EntryKind::kEmpty &&
+        std::exchange(last_lineage_, lineage) != lineage &&
+        !disk_.store().lines().contains(lineage)) {
+      context_.events.OnLineWanted(lineage);
+    }
     if (append->entry.number != 0) {  // a client's: every mirror writes it
       ++disk_.counters().writes;
       disk_.counters().written_bytes += uint64_t{append->entry.place.blocks.count} * kBlockBytes;

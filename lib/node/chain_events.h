@@ -17,6 +17,8 @@ class ChainEvents {
   virtual void OnNamedAgainst(DiskId tail, ChainId chain, Epoch epoch) = 0;
   // Replica::OnLineKnown when a line as new as this is here, perhaps at once.
   virtual void OnLineNeeded(ChainHost& host, LineageId lineage, LineVersion version) = 0;
+  // Nobody waits for this line, but disks are to have it.
+  virtual void OnLineWanted(LineageId lineage) = 0;
   // A disk has come further with this line.
   virtual void OnLineKept(DiskId disk, LineageId lineage) = 0;
   // Nothing is appended to this disk or read from it any more.

@@ -127,6 +127,7 @@ class ChainHost {
   bool awaits_ = false;  // is in its disk's list
   uint64_t durable_record_ = 0;
   Instant deadline_ = Instant::Max();
+  LineageId last_lineage_;  // of its entries
   Epoch seen_epoch_;
   bool seen_opened_ = false;
 };

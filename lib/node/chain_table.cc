@@ -89,6 +89,12 @@ void ChainTable::Deliver(wire::Message&& message) {
   DiskHost* disk = DiskHere(common->to);
   ChainHost* host = disk == nullptr ? nullptr : disk->Find(common->chain);
   if (host == nullptr) return;
+  if (const auto* ask = std::get_if<wire::SummaryAsk>(&message)) {
+    return disk->scrubber().comparer().OnAsk(*ask);
+  }
+  if (const auto* answer = std::get_if<wire::SummaryAnswer>(&message)) {
+    return disk->scrubber().comparer().OnAnswer(*answer);
+  }
   const auto* repair = std::get_if<wire::RepairRead>(&message);
   if (repair == nullptr) {
     host->Step([&](chain::Replica& r, Instant now, chain::Effects& out) {
@@ -111,6 +117,11 @@ void ChainTable::Send(DiskId to, wire::Message&& message) {
   } else if (link::Connection* link = links_.Find(to)) {
     link->Send(message);
   }
+}
+
+bool ChainTable::Takes(DiskId disk, wire::FrameType type) const {
+  const link::Connection* link = links_.Find(disk);
+  return link != nullptr && link->Takes(type);
 }
 
 void ChainTable::DeliverQueued() {

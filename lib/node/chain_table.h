@@ -51,6 +51,9 @@ class ChainTable {
   // if there is no connection to the disk's node.
   void Send(DiskId to, wire::Message&& message);
 
+  // Whether the disk is connected, on another node, and that knows such frames.
+  bool Takes(DiskId disk, wire::FrameType type) const;
+
   void OnDeadline(Instant at);
 
  private:

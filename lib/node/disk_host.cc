@@ -236,11 +236,15 @@ void DiskHost::OnLine(LineageId lineage) { context_.events.OnLineKept(own_.disk,
 void DiskHost::OnFailed(const absl::Status& status) {
   if (failed_) return;
   failed_ = true;
-  services_.Log(env::LogLevel::kError, absl::StrCat("disk ", own_.disk.value(), " (", name(),
-                                                    ") failed: ", std::string(status.message()),
-                                                    "; it is out, replace it"));
+  const std::string disk = absl::StrCat("disk ", own_.disk.value(), " (", name(), ")");
+  if (absl::IsCancelled(status)) {
+    services_.Log(env::LogLevel::kInfo, absl::StrCat(disk, " is out: ", status.message()));
+  } else {
+    services_.Log(env::LogLevel::kError,
+                  absl::StrCat(disk, " failed: ", status.message(), "; it is out, replace it"));
+  }
   context_.events.OnDiskFailed(own_.disk);
-  context_.reports.DiskFailed(own_.disk, std::string(status.message()));
+  context_.reports.DiskFailed(own_.disk, status);
   for (auto& [chain, host] : chains_) {
     host->Step(
         [](chain::Replica& r, Instant now, chain::Effects& out) { r.OnStoreFailed(now, out); });

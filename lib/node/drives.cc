@@ -11,20 +11,62 @@ constexpr Duration kLook = Duration::Millis(500);
 constexpr Duration kCalmFirst = Duration::Seconds(5);
 constexpr Duration kCalmMax = Duration::Seconds(600);
 
+template <class Range, class Test>
+std::optional<size_t> IndexOf(const Range& range, Test test) {
+  const auto it = std::ranges::find_if(range, test);
+  if (it == range.end()) return std::nullopt;
+  return static_cast<size_t>(it - range.begin());
+}
+
 }  // namespace
 
 Drives::Drives(const NodeOptions& options, Services& services, Events events)
     : options_(options),
       services_(services),
       events_(std::move(events)),
-      drives_(options.disks.size()),
       look_(services.reactor, [this] { Look(); }) {
-  for (Drive& drive : drives_) drive.calm_for = kCalmFirst;
+  for (const NodeDisk& disk : options.disks) given(AddPlace()) = disk;
 }
 
-void Drives::Open(size_t place, absl::AnyInvocable<void(Store)> done) {
-  const NodeDisk& disk = options_.disks[place];
+size_t Drives::AddPlace() {
+  drives_.emplace_back().calm_for = kCalmFirst;
+  return drives_.size() - 1;
+}
+
+std::optional<size_t> Drives::PlaceOf(const std::string& name) const {
+  return IndexOf(drives_, [&](const Drive& drive) { return drive.given.name == name; });
+}
+
+std::optional<size_t> Drives::PlaceOf(const env::Device& device) const {
+  return IndexOf(drives_, [&](const Drive& drive) { return drive.given.device == &device; });
+}
+
+std::optional<size_t> Drives::PlaceOf(DiskId disk) const {
+  return IndexOf(drives_, [&](const Drive& drive) { return drive.id == disk; });
+}
+
+void Drives::Retire(size_t place, const absl::Status& why) {
   Drive& drive = drives_[place];
+  drive.device->GiveUp(why, Duration());
+  drive.given_up = false;
+}
+
+env::Device& Drives::Vacate(size_t place) {
+  Drive& drive = drives_[place];
+  drive.device = nullptr;
+  drive.id.reset();
+  drive.calm_for = kCalmFirst;
+  env::Device& device = *drive.given.device;
+  drive.given = {.name = drive.given.name,
+                 .device_class = "",
+                 .missing = absl::CancelledError("it was removed")};
+  return device;
+}
+
+void Drives::Open(size_t place, absl::AnyInvocable<void(Store)> done, Admit admit) {
+  Drive& drive = drives_[place];
+  const NodeDisk& disk = drive.given;
+  drive.admit = std::move(admit);
   drive.opened = std::move(done);
   drive.given_up = false;
   drive.opened_percent = 0;
@@ -50,7 +92,11 @@ void Drives::OnIdentified(size_t place, const WatchedDevice* device,
   if (!IsAwaited(place, device)) return;
   if (!identity.ok()) return End(place, device, identity.status());
   Drive& drive = drives_[place];
-  if (identity->cluster == options_.cluster) drive.id = identity->disk;
+  if (identity->cluster == options_.cluster) {
+    const absl::Status admitted = drive.admit ? drive.admit(*identity) : absl::OkStatus();
+    if (!admitted.ok()) return End(place, device, admitted);
+    drive.id = identity->disk;
+  }
   const chunkstore::ChunkStore::Options store = {.device = *drive.device,
                                                  .reactor = services_.reactor,
                                                  .pool = services_.pool,

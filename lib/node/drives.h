@@ -6,6 +6,7 @@
 // its memory or its place on the disk. Each return makes the next one wait twice as long.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -34,9 +35,25 @@ class Drives {
   // `options` and `services` outlive it.
   Drives(const NodeOptions& options, Services& services, Events events);
 
-  // options.disks[place]. `done` comes once, not from within the call, also if the drive does not
-  // answer.
-  void Open(size_t place, absl::AnyInvocable<void(Store)> done);
+  // Places are those of options.disks, then those that were added. A reference stays valid.
+  size_t places() const { return drives_.size(); }
+  NodeDisk& given(size_t place) { return drives_[place].given; }
+  size_t AddPlace();
+  std::optional<size_t> PlaceOf(const std::string& name) const;
+  std::optional<size_t> PlaceOf(const env::Device& device) const;
+  // Where this disk is open, failed, or being opened.
+  std::optional<size_t> PlaceOf(DiskId disk) const;
+
+  // `done` comes once, not from within the call, also if the drive does not answer. `admit` may
+  // refuse a disk of the cluster before anything is written to it.
+  using Admit = std::function<absl::Status(const chunkstore::StoreIdentity&)>;
+  void Open(size_t place, absl::AnyInvocable<void(Store)> done, Admit admit = nullptr);
+  // It was given up, and will be offered again.
+  bool may_return(size_t place) const { return drives_[place].given_up; }
+  // Gives it up for good.
+  void Retire(size_t place, const absl::Status& why);
+  // Of one that is retired and does not hang: its place has no device any more.
+  env::Device& Vacate(size_t place);
   // None is offered again.
   void Stop() {
     stopped_ = true;
@@ -59,6 +76,8 @@ class Drives {
 
  private:
   struct Drive {
+    NodeDisk given;
+    Admit admit;
     std::unique_ptr<WatchedDevice> device;   // of its last opening
     absl::AnyInvocable<void(Store)> opened;  // while it is opened
     std::optional<DiskId> id;                // as its superblock says, if it is of this cluster
@@ -77,7 +96,7 @@ class Drives {
   const NodeOptions& options_;
   Services& services_;
   const Events events_;
-  std::vector<Drive> drives_;
+  std::deque<Drive> drives_;
   bool stopped_ = false;
   env::Timer look_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);

@@ -8,6 +8,7 @@
 #include "lib/control/convert.h"
 #include "lib/node/chain_table.h"
 #include "lib/node/disk_host.h"
+#include "lib/node/drive_changes.h"
 #include "lib/node/lines.h"
 #include "lib/node/metadata_session.h"
 #include "lib/node/peers.h"
@@ -65,7 +66,6 @@ void MetadataSession::OnOpened(const Opened& opened) {
   }
 }
 
-// As if its drive had fallen silent, but for the test (6.7).
 void MetadataSession::OnScrub(const ScrubOrder& order) {
   DiskHost* disk = order.disk() > kDiskIdMax ? nullptr : chains_.DiskHere(DiskId(order.disk()));
   if (disk == nullptr || disk->failed()) return;
@@ -73,6 +73,7 @@ void MetadataSession::OnScrub(const ScrubOrder& order) {
   Beat();
 }
 
+// As if its drive had fallen silent, but for the test (6.7).
 void MetadataSession::OnSlowDisk(const SlowDisk& order) {
   for (DiskHost* disk : chains_.disks()) {
     const bool meant = disk->id().value() == order.disk() &&
@@ -94,6 +95,7 @@ void MetadataSession::OnSections(const Sections& sections) {
     for (const std::string& text : changes->alarms) reports_.Alarm(text);
     if (section.has_disks()) {
       peers_.OnDisks(section.disks());
+      changes_.OnDisks(section.disks());
       KeepDisks(section.disks());
     }
     lines_.OnChanged(*changes);

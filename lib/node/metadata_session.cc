@@ -10,6 +10,7 @@
 #include "lib/model/cluster_level.h"
 #include "lib/node/chain_table.h"
 #include "lib/node/disk_host.h"
+#include "lib/node/drive_changes.h"
 #include "lib/node/drives.h"
 #include "lib/node/lines.h"
 #include "lib/node/peers.h"
@@ -39,6 +40,7 @@ DiskDevice DeviceOf(const NodeDisk& disk) {
   }
   device.set_model(disk.model);
   device.set_serial(disk.serial);
+  device.set_added(disk.is_added);
   return device;
 }
 
@@ -47,7 +49,7 @@ DiskDevice DeviceOf(const NodeDisk& disk) {
 MetadataSession::MetadataSession(Services& services, NodeIdentity identity, env::Entropy& entropy,
                                  control::MetadataLink& link, directory::Directory& directory,
                                  Reports& reports, ChainTable& chains, Lines& lines, Space& space,
-                                 Peers& peers, const Drives& drives)
+                                 Peers& peers, const Drives& drives, DriveChanges& changes)
     : services_(services),
       identity_(std::move(identity)),
       entropy_(entropy),
@@ -59,6 +61,7 @@ MetadataSession::MetadataSession(Services& services, NodeIdentity identity, env:
       space_(space),
       peers_(peers),
       drives_(drives),
+      changes_(changes),
       beat_every_(Duration::Millis(kHeartbeatMs)),
       beat_(services.reactor, [this] { Beat(); }),
       register_again_(services.reactor, [this] { Register(); }) {}
@@ -88,6 +91,7 @@ void MetadataSession::Register() {
   r.set_proof(Text(ProofOf(identity_.secret_key, r.nonce())));
   r.set_process(identity_.process.value());
   r.set_version(identity_.version);
+  r.set_takes_drive_orders(true);
   NodeHere& node = *r.mutable_node();
   node.set_id(services_.self.value());
   node.set_name(identity_.name);
@@ -159,6 +163,8 @@ void MetadataSession::OnLinkMessage(const FromMetadata& message) {
     OnSlowDisk(message.slow_disk());
   } else if (message.has_scrub()) {
     OnScrub(message.scrub());
+  } else if (message.has_drive()) {
+    changes_.OnOrder(message.drive());
   }
   // Not needed here: NotLeader (the link follows it).
 }
@@ -211,6 +217,10 @@ void MetadataSession::SayLinesIfDue() {
   if (!drives_.opening() && std::exchange(owes_lines_, false)) lines_.SayHere();
 }
 
+void MetadataSession::BeatNow() {
+  if (reports_.registered()) Beat();
+}
+
 void MetadataSession::Beat() {
   SayLinesIfDue();
   ToMetadata message;
@@ -237,7 +247,9 @@ void MetadataSession::Beat() {
     const uint64_t grown_bytes = disk->given().grown_bytes();
     if (grown_bytes >= kSegmentBytes) room.set_grown_bytes(grown_bytes);
     disk->scrubber().Report(room);
+    if (const auto health = disk->given().health()) *room.mutable_health() = *health;
   }
+  changes_.Report(beat);
   for (const Drives::Progress& progress : drives_.progress()) {
     DiskOpening& opening = *beat.add_opening();
     opening.set_disk(progress.disk.value());

@@ -21,6 +21,7 @@ namespace storpool::node {
 
 class ChainTable;
 class DiskHost;
+class DriveChanges;
 class Drives;
 class Lines;
 class Peers;
@@ -42,7 +43,7 @@ class MetadataSession : private control::MetadataLink::Handler {
   MetadataSession(Services& services, NodeIdentity identity, env::Entropy& entropy,
                   control::MetadataLink& link, directory::Directory& directory, Reports& reports,
                   ChainTable& chains, Lines& lines, Space& space, Peers& peers,
-                  const Drives& drives);
+                  const Drives& drives, DriveChanges& changes);
 
   void SetProcess(Incarnation process) { identity_.process = process; }
   void SetAddress(std::string address) { identity_.address = std::move(address); }
@@ -51,6 +52,8 @@ class MetadataSession : private control::MetadataLink::Handler {
   void Start() { link_.Start(this); }
   // Says who we are: when the link comes up, and when a disk has come back.
   void Register();
+  // There is news that heartbeats carry.
+  void BeatNow();
   void Stop();
 
  private:
@@ -91,6 +94,7 @@ class MetadataSession : private control::MetadataLink::Handler {
   Space& space_;
   Peers& peers_;
   const Drives& drives_;
+  DriveChanges& changes_;
   uint64_t term_ = 0;
   uint64_t beats_ = 0;
   bool stopped_ = false;

@@ -14,6 +14,7 @@
 #include "lib/node/clients.h"
 #include "lib/node/disk_host.h"
 #include "lib/node/doorstep.h"
+#include "lib/node/drive_changes.h"
 #include "lib/node/drives.h"
 #include "lib/node/leases.h"
 #include "lib/node/lines.h"
@@ -40,7 +41,7 @@ absl::Status Named(const absl::Status& status, const std::string& what) {
 
 }  // namespace
 
-class Node::Impl : private ChainEvents {
+class Node::Impl : private ChainEvents, private DriveChanges::Host {
  public:
   Impl(NodeOptions options, env::Reactor& reactor, env::Network& network, env::Entropy& entropy,
        env::LogSink& log, control::MetadataLink& metadata);
@@ -49,7 +50,6 @@ class Node::Impl : private ChainEvents {
   void Provide(size_t place, NodeDisk disk);
   void Stop(absl::AnyInvocable<void(absl::Status)> done);
   std::string address() const { return listener_ == nullptr ? "" : listener_->address(); }
-  bool hangs(size_t disk) const { return drives_.hangs(disk); }
 
  private:
   friend class Node;
@@ -62,8 +62,14 @@ class Node::Impl : private ChainEvents {
   void OnLineNeeded(ChainHost& host, LineageId lineage, LineVersion version) override {
     lines_.Await(host, lineage, version);
   }
+  void OnLineWanted(LineageId lineage) override { lines_.Want(lineage); }
   void OnLineKept(DiskId disk, LineageId lineage) override { lines_.OnKept(disk, lineage); }
   void OnDiskFailed(DiskId disk) override;
+
+  // DriveChanges::Host
+  absl::Status Join(size_t place, std::unique_ptr<chunkstore::ChunkStore> store) override;
+  void Drop(size_t place) override;
+  void OnAnswer() override { metadata_.BeatNow(); }
 
   NodeIdentity MakeIdentity() const;
   void OpenFirst(size_t place);
@@ -111,7 +117,8 @@ class Node::Impl : private ChainEvents {
   MetadataSession metadata_;
   ChainContext chain_context_;
   Drives drives_;
-  std::vector<std::unique_ptr<DiskHost>> disks_;  // as options_.disks; nullptr: it is not open
+  DriveChanges changes_;
+  std::map<size_t, std::unique_ptr<DiskHost>> disks_;  // by place; none, or nullptr: not open
   std::unique_ptr<env::Listener> listener_;
   size_t opening_ = 0;                       // disks whose first opening has not ended
   std::set<size_t> closing_;                 // places that the stop waits for
@@ -157,13 +164,13 @@ Node::Impl::Impl(NodeOptions options, env::Reactor& reactor, env::Network& netwo
       clients_(services_, client_links_, chains_, lines_, leases_),
       doorstep_(services_, local_, clients_, peers_),
       metadata_(services_, MakeIdentity(), entropy, metadata, directory_, reports_, chains_, lines_,
-                space_, peers_, drives_),
+                space_, peers_, drives_, changes_),
       chain_context_{chains_, client_links_, reports_, leases_, *this},
       drives_(options_, services_,
               {.on_given_up = [this](size_t place,
                                      const absl::Status& why) { return OnGivenUp(place, why); },
                .on_calm = [this](size_t place) { OnCalm(place); }}),
-      disks_(options_.disks.size()),
+      changes_(services_, reports_, drives_, options_.bay, *this),
       opening_timer_(reactor, [this] { OnOpeningLasts(); }),
       tell_timer_(reactor, [this] { TellAlarms(); }),
       stop_timer_(reactor, [this] { LookWhetherDone(); }) {
@@ -196,7 +203,7 @@ void Node::Impl::Start(absl::AnyInvocable<void(absl::Status)> done) {
 }
 
 void Node::Impl::OpenFirst(size_t place) {
-  const NodeDisk& disk = options_.disks[place];
+  const NodeDisk& disk = drives_.given(place);
   if (disk.device != nullptr) {
     drives_.Open(place, [this, place](Drives::Store s) { OnOpened(place, std::move(s)); });
   } else if (!disk.missing.ok()) {
@@ -205,22 +212,23 @@ void Node::Impl::OpenFirst(size_t place) {
 }
 
 void Node::Impl::Provide(size_t place, NodeDisk disk) {
-  SP_CHECK(options_.disks[place].device == nullptr);
+  SP_CHECK(drives_.given(place).device == nullptr);
   if (stopping_) return;
-  const bool is_awaited = options_.disks[place].missing.ok();
-  options_.disks[place] = std::move(disk);
+  const bool is_awaited = drives_.given(place).missing.ok();
+  drives_.given(place) = std::move(disk);
   if (is_awaited) return OpenFirst(place);
-  if (serving_ && options_.disks[place].device != nullptr) OnCalm(place);
+  if (serving_ && drives_.given(place).device != nullptr) OnCalm(place);
 }
 
 void Node::Impl::OnOpened(size_t place, Drives::Store store) {
-  const std::string name = absl::StrCat("disk ", options_.disks[place].name);
+  const std::string name = absl::StrCat("disk ", drives_.given(place).name);
   const bool opened = store.ok();
   const absl::Status status =
       Named(opened ? AddDisk(place, *std::move(store)) : store.status(), name);
   --opening_;
   if (stopping_) return;
   if (!opened) unopened_[place] = status;
+  if (!opened) changes_.OnUnopened(place);
   if (serving_) return OnOpenedLate(place, status);
   if (opened) add_status_.Update(status);
   if (opening_ == 0) OnAllOpened();
@@ -254,6 +262,7 @@ void Node::Impl::OnOpenedLate(size_t place, const absl::Status& status) {
 }
 
 bool Node::Impl::OnGivenUp(size_t place, const absl::Status& why) {
+  if (disks_[place] == nullptr) return false;
   const bool may_return = !disks_[place]->failed();
   disks_[place]->store().Fail(why);
   OnClosed(place, why);  // if it is being closed, that would never end
@@ -263,25 +272,32 @@ bool Node::Impl::OnGivenUp(size_t place, const absl::Status& why) {
 // Its drive was given up and has answered everything since: opening it is its test, the last one if
 // it was slow. Only then does it return, as after a restart of the node.
 void Node::Impl::OnCalm(size_t place) {
+  Drop(place);
+  drives_.Open(place, [this, place](Drives::Store store) { OnReturned(place, std::move(store)); });
+}
+
+void Node::Impl::Drop(size_t place) {
   if (std::unique_ptr<DiskHost> former = std::move(disks_[place])) {
     chains_.Remove(*former);
     scans_.Forget(former->id());
   }
-  drives_.Open(place, [this, place](Drives::Store store) { OnReturned(place, std::move(store)); });
 }
 
 void Node::Impl::OnReturned(size_t place, Drives::Store store) {
-  const std::string name = absl::StrCat("disk ", options_.disks[place].name);
-  const absl::Status status =
-      store.ok() ? AddDisk(place, *std::move(store)) : absl::Status(store.status());
-  if (!status.ok()) {
-    return services_.Log(
-        env::LogLevel::kError,
-        absl::StrCat(std::string(Named(status, name).message()), "; it stays out, replace it"));
-  }
-  services_.Log(env::LogLevel::kInfo, absl::StrCat(name, " answers again: it returns"));
+  const std::string name = absl::StrCat("disk ", drives_.given(place).name);
+  if (!store.ok()) changes_.OnUnopened(place);
+  const absl::Status status = store.ok() ? Join(place, *std::move(store)) : store.status();
+  services_.Log(status.ok() ? env::LogLevel::kInfo : env::LogLevel::kError,
+                status.ok()
+                    ? name + " answers again: it returns"
+                    : absl::StrCat(Named(status, name).message(), "; it stays out, replace it"));
+}
+
+absl::Status Node::Impl::Join(size_t place, std::unique_ptr<chunkstore::ChunkStore> store) {
+  SP_RETURN_IF_ERROR(AddDisk(place, std::move(store)));
   reports_.Returned(disks_[place]->id());
   if (serving_) Announce(*disks_[place]);
+  return absl::OkStatus();
 }
 
 // It joins a node that serves already.
@@ -333,7 +349,7 @@ absl::Status Node::Impl::AddDisk(size_t place, std::unique_ptr<chunkstore::Chunk
   }
   disks_[place] =
       std::make_unique<DiskHost>(services_, chain_context_, directory_, scans_, std::move(store),
-                                 drives_.device(place), options_.disks[place]);
+                                 drives_.device(place), drives_.given(place));
   DiskHost& host = *disks_[place];
   chains_.Add(host);
   local_.self.disks.push_back(host.here());
@@ -399,6 +415,7 @@ void Node::Impl::Stop(absl::AnyInvocable<void(absl::Status)> done) {
   clients_.StopReading();
   tell_timer_.Stop();
   drives_.Stop();
+  changes_.Stop();
   stop_until_ = reactor_.Now() + kStopPatience;
   stop_timer_.StartIn(kStopLook);
 }
@@ -427,8 +444,9 @@ void Node::Impl::StopServing() {
 }
 
 void Node::Impl::CloseAll() {
-  for (size_t place = 0; place < disks_.size(); ++place) {
-    if (disks_[place] != nullptr && !drives_.hangs(place)) closing_.insert(place);
+  for (const auto& [place, disk] : disks_) {
+    const bool is_in_use = disk != nullptr && !changes_.is_leaving(place);
+    if (is_in_use && !drives_.hangs(place)) closing_.insert(place);
   }
   if (closing_.empty()) return Finish(close_status_);
   for (const size_t place : std::set<size_t>(closing_)) {
@@ -442,7 +460,7 @@ void Node::Impl::CloseAll() {
 
 void Node::Impl::OnClosed(size_t place, const absl::Status& status) {
   if (closing_.erase(place) == 0) return;  // nobody waits for it
-  close_status_.Update(Named(status, absl::StrCat("disk ", options_.disks[place].name)));
+  close_status_.Update(Named(status, absl::StrCat("disk ", drives_.given(place).name)));
   if (closing_.empty()) Finish(close_status_);
 }
 
@@ -456,7 +474,12 @@ void Node::Start(absl::AnyInvocable<void(absl::Status)> done) { impl_->Start(std
 void Node::Provide(size_t place, NodeDisk disk) { impl_->Provide(place, std::move(disk)); }
 void Node::Stop(absl::AnyInvocable<void(absl::Status)> done) { impl_->Stop(std::move(done)); }
 std::string Node::address() const { return impl_->address(); }
-bool Node::hangs(size_t disk) const { return impl_->hangs(disk); }
+void Node::AddDisk(const std::string& path) { impl_->changes_.OnAppeared(path); }
+void Node::RemoveDisk(const std::string& path) { impl_->changes_.OnGone(path); }
+bool Node::hangs(size_t disk) const { return impl_->drives_.hangs(disk); }
+bool Node::hangs(const env::Device& device) const {
+  return hangs(impl_->drives_.PlaceOf(device).value_or(SIZE_MAX));
+}
 bool Node::registered() const { return impl_->reports_.registered(); }
 BufferPool& Node::pool() { return impl_->pool_; }
 

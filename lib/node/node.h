@@ -9,6 +9,7 @@
 #include <array>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -42,6 +43,20 @@ struct NodeDisk {
   std::string serial = {};
   // By how much the device is larger now than its info() says; asked with each heartbeat.
   std::function<uint64_t()> grown_bytes = [] { return uint64_t{0}; };
+  std::function<std::optional<DriveHealth>()> health = [] { return std::nullopt; };  // likewise
+  bool is_added = false;  // by an order of metadata, which is to remember its path
+};
+
+// Gives a running node further devices, and takes them back. Nobody is called from within a call.
+class DriveBay {
+ public:
+  virtual ~DriveBay() = default;
+  // With a device, or else `missing` says why not.
+  virtual void Open(const std::string& path, absl::AnyInvocable<void(NodeDisk)> done) = 0;
+  // Any of the node's devices; nothing is under way there, and nothing will be.
+  virtual void Release(env::Device& device) = 0;
+  virtual void Locate(env::Device& device, bool on,
+                      absl::AnyInvocable<void(absl::Status)> done) = 0;
 };
 
 struct NodeOptions {
@@ -64,6 +79,7 @@ struct NodeOptions {
   std::function<void(std::string_view reason)> on_refused;
   uint64_t disk_budget_bytes = chunkstore::kBudgetBytesDefault;  // of each store
   Duration scrub_every = {};  // each disk; zero: only when metadata says so
+  DriveBay* bay = nullptr;    // outlives the node; nullptr: its disks stay as they are
 };
 
 // For tests, status and tools. `replica` is valid until the node's next turn.
@@ -91,12 +107,16 @@ class Node {
   // After Start: what has become of one of options.disks that has no device yet. One that is
   // missing may be provided again, and then joins as a drive does that returns.
   void Provide(size_t place, NodeDisk disk);
+  // After Start, with a bay: a device has appeared, or is gone. The log says what comes of it.
+  void AddDisk(const std::string& path);
+  void RemoveDisk(const std::string& path);
   // Takes nothing new, finishes what is under way as far as it can be soon, closes the stores.
   void Stop(absl::AnyInvocable<void(absl::Status)> done);
   // This one of options.disks is being opened, or was silent for long and has not answered all that
   // it was given: it may still use the memory of that. Until it has, also after Stop, neither the
   // node nor the device may be destroyed.
   bool hangs(size_t disk) const;
+  bool hangs(const env::Device& device) const;  // the same, also of one that was added
 
   // Where it listens, once started.
   std::string address() const;

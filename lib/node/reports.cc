@@ -8,7 +8,7 @@ Reports::Reports(Services& services, control::MetadataLink& link)
     : services_(services), link_(link), raised_timer_(services.reactor, [this] { SendRaised(); }) {}
 
 void Reports::Repeat() {
-  for (const auto& [disk, reason] : failed_) DiskFailed(disk, reason);
+  for (const auto& [disk, why] : failed_) DiskFailed(disk, why);
   SendRaised();
 }
 
@@ -30,11 +30,12 @@ void Reports::Suspect(NodeId node, bool silent) {
   Send(message);
 }
 
-void Reports::DiskFailed(DiskId disk, const std::string& reason) {
-  failed_.emplace(disk, reason);
+void Reports::DiskFailed(DiskId disk, const absl::Status& why) {
+  failed_.emplace(disk, why);
   ToMetadata message;
   message.mutable_disk_failed()->set_disk(disk.value());
-  message.mutable_disk_failed()->set_reason(reason);
+  message.mutable_disk_failed()->set_reason(std::string(why.message()));
+  message.mutable_disk_failed()->set_removed(absl::IsCancelled(why));
   Send(message);
 }
 

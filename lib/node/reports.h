@@ -29,7 +29,8 @@ class Reports {
   void Alarm(const std::string& text);
   // `silent`: it does not even refuse.
   void Suspect(NodeId node, bool silent);
-  void DiskFailed(DiskId disk, const std::string& reason);
+  // kCancelled: it was removed on purpose.
+  void DiskFailed(DiskId disk, const absl::Status& why);
   // It begins another life: how the last one ended is not repeated.
   void Returned(DiskId disk) { failed_.erase(disk); }
   void Raised(uint64_t fence, DiskId disk, ChainId chain, Epoch epoch);
@@ -41,7 +42,7 @@ class Reports {
   Services& services_;
   control::MetadataLink& link_;
   bool registered_ = false;
-  std::map<DiskId, std::string> failed_;
+  std::map<DiskId, absl::Status> failed_;
   std::map<std::pair<uint64_t, DiskId>, std::map<ChainId, Epoch>> raised_;  // to be sent
   env::Timer raised_timer_;
 };

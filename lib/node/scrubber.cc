@@ -21,6 +21,15 @@ constexpr int64_t kRestBesideClients = 15;
 // A step that has verified nothing may be waiting for the store.
 constexpr Duration kRestWithoutProgress = Duration::Millis(5);
 constexpr size_t kLostMax = 64;
+constexpr int kDifferencesMax = 16;
+
+void AddOnce(const MirrorDifference& difference,
+             google::protobuf::RepeatedPtrField<MirrorDifference>& to) {
+  const auto is_same = [&](const MirrorDifference& other) {
+    return other.SerializeAsString() == difference.SerializeAsString();
+  };
+  if (to.size() < kDifferencesMax && std::ranges::none_of(to, is_same)) *to.Add() = difference;
+}
 
 }  // namespace
 
@@ -29,6 +38,7 @@ Scrubber::Scrubber(Services& services, const ChainContext& context, DiskHost& di
       context_(context),
       disk_(disk),
       every_(every),
+      comparer_(services.reactor, context.chains, disk),
       timer_(services.reactor, [this] { OnTime(); }) {
   Load();
   // So that the disk's chains have opened when it finds something.
@@ -73,6 +83,7 @@ void Scrubber::Save() {
 void Scrubber::Stop() {
   if (!std::exchange(stopped_, true) && !disk_.failed() && kept_.scrub().began_seconds() != 0)
     Save();
+  comparer_.Stop();
   timer_.Stop();
 }
 
@@ -125,6 +136,7 @@ void Scrubber::Begin() {
   // What could not be healed holds until a whole scrub says otherwise.
   fresh.set_damaged_pages(kept_.scrub().damaged_pages());
   fresh.set_more_lost(kept_.scrub().more_lost());
+  *fresh.mutable_differences() = kept_.scrub().differences();
   kept_.Clear();
   kept_.set_due_from_seconds(fresh.began_seconds());
   *kept_.mutable_scrub() = fresh;
@@ -134,10 +146,11 @@ void Scrubber::End() {
   DiskScrub& scrub = *kept_.mutable_scrub();
   scrub.clear_began_seconds();
   scrub.set_completed_seconds(WallSeconds());
-  if (scrub.found() == scrub.healed()) {
+  if (kept_.compares()) {
+    *scrub.mutable_differences() = kept_.differences();
     scrub.clear_damaged_pages();
-    scrub.clear_more_lost();
   }
+  if (scrub.found() == scrub.healed()) scrub.clear_more_lost();
   Save();
   const std::string text = absl::StrCat("the scrub of disk ", disk_.id().value(), " has found ",
                                         scrub.found(), " errors, and healed ", scrub.healed());
@@ -165,10 +178,51 @@ void Scrubber::OnTime() {
     const Duration look = every_ > Duration() ? std::min(every_, kLookAtSchedule) : kLookAtSchedule;
     return timer_.StartIn(lost_.empty() ? look : kWatchLost);
   }
+  step_began_ = services_.reactor.clock().Now();
+  if (kept_.compares()) return CompareNext();
   job_ = Job::kInspect;
   place = kept_.place();
-  step_began_ = services_.reactor.clock().Now();
   disk_.store().Inspect(this);
+}
+
+void Scrubber::CompareNext() {
+  const auto next =
+      disk_.store().NextChunk({LineageId(kept_.next_lineage()), ChunkIndex(kept_.next_chunk())});
+  if (!next) {
+    End();
+    return timer_.StartIn(Duration());
+  }
+  job_ = Job::kCompare;
+  comparer_.Compare(next->second, next->first,
+                    [this, chunk = next->first](const Comparer::Outcome& outcome) {
+                      OnCompared(chunk, outcome);
+                    });
+}
+
+void Scrubber::OnCompared(const ChunkKey& chunk, const Comparer::Outcome& outcome) {
+  DiskScrub& scrub = *kept_.mutable_scrub();
+  if (!outcome.is_whole) scrub.set_chunks_not_compared(scrub.chunks_not_compared() + 1);
+  Count(outcome.differences.size());
+  for (const auto& [other, block] : outcome.differences) {
+    MirrorDifference difference;
+    difference.set_other_disk(other.value());
+    difference.mutable_first()->set_lineage(chunk.lineage.value());
+    difference.mutable_first()->set_offset_bytes(uint64_t{chunk.chunk.value()} * kChunkBytes +
+                                                 uint64_t{block} * kBlockBytes);
+    AddOnce(difference, *kept_.mutable_differences());
+    AddOnce(difference, *scrub.mutable_differences());
+  }
+  kept_.set_next_lineage(chunk.Next().lineage.value());
+  kept_.set_next_chunk(chunk.Next().chunk.value());
+  step_took_ = outcome.worked;
+  live_bytes = 0;
+  GoOn();
+}
+
+void Scrubber::Count(uint64_t found) {
+  DiskScrub& scrub = *kept_.mutable_scrub();
+  scrub.set_found(scrub.found() + found);
+  scrub.set_found_ever(scrub.found_ever() + found);
 }
 
 void Scrubber::OnDone(const absl::Status& status) {
@@ -190,12 +244,10 @@ void Scrubber::OnInspected() {
     return std::ranges::count(lost_, flaw.location, &Flaw::location) > 0;
   });
   DiskScrub& scrub = *kept_.mutable_scrub();
-  const uint64_t found = flaws.size() + mended + damaged_pages;
+  Count(flaws.size() + mended + mended_pages.size() + lost_pages.size());
   scrub.set_done_bytes(scrub.done_bytes() + live_bytes);
-  scrub.set_found(scrub.found() + found);
-  scrub.set_found_ever(scrub.found_ever() + found);
-  scrub.set_healed(scrub.healed() + mended);
-  if (damaged_pages > 0) scrub.set_damaged_pages(damaged_pages);
+  scrub.set_healed(scrub.healed() + mended + mended_pages.size());
+  if (!lost_pages.empty()) scrub.set_damaged_pages(static_cast<uint32_t>(lost_pages.size()));
   if (flaws.empty()) return GoOn();
   job_ = Job::kAwaitHeals;
   unhealed_ = flaws.size();
@@ -237,8 +289,11 @@ void Scrubber::GoOn() {
   const Duration rest = Rest();
   const Duration took = services_.reactor.clock().Now() - step_began_;
   kept_.set_worked_us(kept_.worked_us() + static_cast<uint64_t>((took + rest).nanos() / 1000));
-  kept_.set_place(place);
-  if (at_end) {
+  if (!kept_.compares()) {
+    kept_.set_place(place);
+    kept_.set_compares(at_end && lost_pages.empty());
+  }
+  if (at_end && !kept_.compares()) {
     End();
   } else if (services_.reactor.Now() - saved_at_ >= kSaveEvery) {
     Save();

@@ -1,5 +1,6 @@
 // The scrub of one disk (design 4.15): has the store inspect itself step by step, rests in between,
-// has chains heal what is found, and keeps how far it is in a note of the disk.
+// has chains heal what is found, then has its chunks compared with their other mirrors, and keeps
+// how far it is in a note of the disk.
 //
 // Always holds: while clients use any disk of the node it works a sixteenth of the time at most; a
 // block counts as healed only when the store says that it is no more where it was damaged.
@@ -11,6 +12,7 @@
 #include "lib/chunkstore/chunk_store.h"
 #include "lib/env/reactor.h"
 #include "lib/node/chain_host.h"
+#include "lib/node/comparer.h"
 #include "lib/node/services.h"
 #include "storpool/v1/control.pb.h"
 
@@ -23,16 +25,20 @@ class Scrubber : private chunkstore::InspectOp {
 
   void OnOrder(const ScrubOrder& order);
   void Report(DiskRoom& room) const;
+  Comparer& comparer() { return comparer_; }
   // Before the store is closed.
   void Stop();
 
  private:
-  enum class Job : uint8_t { kNone, kInspect, kAwaitHeals, kWatchLost };
+  enum class Job : uint8_t { kNone, kInspect, kAwaitHeals, kWatchLost, kCompare };
 
   void OnTime();
   void OnDone(const absl::Status& status) override;
   void OnInspected();
   void OnHealsAwaited();
+  void CompareNext();
+  void OnCompared(const ChunkKey& chunk, const Comparer::Outcome& outcome);
+  void Count(uint64_t found);
   void GoOn();
   void Begin();
   void End();
@@ -48,6 +54,7 @@ class Scrubber : private chunkstore::InspectOp {
   const ChainContext& context_;
   DiskHost& disk_;
   const Duration every_;
+  Comparer comparer_;
   KeptScrub kept_;  // but for `lost`
   std::vector<Flaw> lost_;
   uint64_t order_ = 0;

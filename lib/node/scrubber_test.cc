@@ -70,8 +70,9 @@ class ScrubberTest : public testing::Test {
   const std::vector<uint8_t> data = Bytes(1);
 };
 
-// That copy is on the node in the middle, which no client has told of the volume.
+// That copy is on the node in the middle, which nobody has told of the volume.
 TEST_F(ScrubberTest, HealsFromTheOnlyCopyThatIsWhole) {
+  Restart(2);
   Damage(1);
   Damage(3);
   cluster.answers_for_line = true;
@@ -116,6 +117,42 @@ TEST_F(ScrubberTest, MoreLostBlocksThanAreListedHoldUntilAScrubFindsNone) {
   cluster.RunFor(Duration::Seconds(30));
   EXPECT_FALSE(Scrub(2).more_lost());
   EXPECT_EQ(Said(2).lost_size(), 0);
+}
+
+// As a bug would leave it: all that disk 2 has is right by its own checksums.
+TEST_F(ScrubberTest, AMirrorThatDiffersIsToldUntilAScrubFindsItEqual) {
+  cluster.answers_for_line = true;
+  chunkstore::ChunkStore* store = nullptr;
+  cluster.node(2).change_options = [&](NodeOptions& options) {
+    options.open_store = [&](const auto& how, const auto& uuid, auto done) {
+      chunkstore::ChunkStore::Open(how, uuid, [&, done = std::move(done)](auto opened) mutable {
+        store = opened->get();
+        done(std::move(opened));
+      });
+    };
+  };
+  Restart(2);
+  EXPECT_EQ(Scrub(1).found(), 0u);
+  EXPECT_EQ(Said(1).chunks_not_compared(), 0u);
+  Entry hole;
+  hole.place = {cluster.line().lineage, ChunkIndex(), cluster.line().newest().id, {10, 1}};
+  hole.version = Version(Epoch(1), 2);
+  hole.kind = EntryKind::kHole;
+  hole.arrival = Arrival::kCommitted;
+  ASSERT_EQ(client->Write(1, 500, data), wire::Result::kOk);
+  store->AppendEntry(cluster.chain(), hole);
+  ASSERT_EQ(Scrub(1).differences_size(), 1);
+  EXPECT_EQ(Said(1).differences(0).other_disk(), 2u);
+  EXPECT_EQ(Said(1).found() - Said(1).healed(), 1u);
+  ASSERT_EQ(client->Write(1, 10, data), wire::Result::kOk);
+  EXPECT_EQ(Said(1).differences_size(), 1);
+  EXPECT_EQ(Scrub(1).differences_size(), 0);
+}
+
+TEST_F(ScrubberTest, WhatCannotBeComparedIsCounted) {
+  cluster.node(3).Crash();
+  EXPECT_EQ(Scrub(1).chunks_not_compared(), 1u);
+  EXPECT_EQ(Said(1).found(), 0u);
 }
 
 TEST_F(ScrubberTest, StandsWhilePausedAndGoesOnWhereItWasAfterARestart) {

@@ -26,6 +26,10 @@ class SimLink final : public control::MetadataLink, private control::MetadataLin
   }
   void Send(const ToMetadata& message) override {
     if (message.has_alarm() && !site_.rot) site_.ledger.Alarmed(message.alarm().text());
+    for (const DiskRoom& room : message.heartbeat().disks()) {
+      if (room.scrub().differences().empty()) continue;
+      site_.ledger.Alarmed("mirrors differ: " + room.scrub().differences(0).ShortDebugString());
+    }
     if (!site_.seams.to_metadata) return inner_->Send(message);
     ToMetadata changed = message;
     site_.seams.to_metadata(host_, changed);

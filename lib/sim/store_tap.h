@@ -67,6 +67,13 @@ class StoreTap : public chunkstore::ChunkStore {
   const std::map<LineageId, model::Line>& lines() const override { return inner_->lines(); }
   void Inspect(chunkstore::InspectOp* op) override { inner_->Inspect(op); }
   void InspectAgain(chunkstore::InspectOp* op) override { inner_->InspectAgain(op); }
+  std::optional<std::pair<ChunkKey, ChainId>> NextChunk(const ChunkKey& from) const override {
+    return inner_->NextChunk(from);
+  }
+  void Summarize(ChainId chain, const ChunkKey& chunk,
+                 absl::AnyInvocable<void(absl::StatusOr<ChunkSummary>)> done) override {
+    inner_->Summarize(chain, chunk, std::move(done));
+  }
   void CountLayers(chunkstore::LayerCounter* counter) const override {
     inner_->CountLayers(counter);
   }

@@ -56,6 +56,8 @@ constexpr TypeInfo kTypes[] = {
     {FrameType::kRepairRead, "RepairRead"},
     {FrameType::kRepairAnswer, "RepairAnswer"},
     {FrameType::kCompareRequest, "CompareRequest"},
+    {FrameType::kSummaryAsk, "SummaryAsk"},
+    {FrameType::kSummaryAnswer, "SummaryAnswer"},
 };
 constexpr size_t kTypeCount = std::variant_size_v<Message>;
 static_assert(std::size(kTypes) == kTypeCount);
@@ -265,6 +267,8 @@ SP_ENCODE(SyncEnd)
 SP_ENCODE(RepairRead)
 SP_ENCODE(RepairAnswer)
 SP_ENCODE(CompareRequest)
+SP_ENCODE(SummaryAsk)
+SP_ENCODE(SummaryAnswer)
 #undef SP_ENCODE
 
 }  // namespace storpool::wire

@@ -49,6 +49,8 @@ enum class FrameType : uint8_t {
   kRepairRead = 33,
   kRepairAnswer = 34,
   kCompareRequest = 35,
+  kSummaryAsk = 36,
+  kSummaryAnswer = 37,
   kKeepAlive = 255,  // says only that the sender lives; never a Message
 };
 
@@ -57,6 +59,7 @@ enum class FrameType : uint8_t {
 constexpr uint16_t ProtocolOf(FrameType type) {
   if (type <= FrameType::kRepairAnswer || type == FrameType::kKeepAlive) return 1;
   if (type == FrameType::kCompareRequest) return 2;
+  if (type <= FrameType::kSummaryAnswer) return 3;
   return UINT16_MAX;  // a newer type without a line above can never be sent
 }
 

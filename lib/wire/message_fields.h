@@ -410,4 +410,21 @@ void Fields(A& a, M& m) {
   }
 }
 
+template <class A, Is<SummaryAsk> M>
+void Fields(A& a, M& m) {
+  CommonFields(a, m.common);
+  a.Slot(a.header().number, m.number);
+  ChunkFields(a, m.chunk);
+}
+
+template <class A, Is<SummaryAnswer> M>
+void Fields(A& a, M& m) {
+  CommonFields(a, m.common);
+  a.Slot(a.header().number, m.number);
+  a.Slot(a.header().line_version, m.summary.line_version);
+  a(m.summary.committed);
+  a.List(m.summary.parts, 16, false, [](A& l, auto& part) { l(part.highest), l(part.sum); });
+  if (!m.summary.parts.empty() && m.summary.parts.size() != ChunkSummary::kParts) a.Fail();
+}
+
 }  // namespace storpool::wire

@@ -247,6 +247,13 @@ class Sampler {
     m.chunk = AnyChunk();
     m.blocks = AnyRange(kRequestBlocksMax);
   }
+  void Make(SummaryAsk& m) { m = {AnyCommon(), Any<uint64_t>(), AnyChunk()}; }
+  void Make(SummaryAnswer& m) {
+    m.common = AnyCommon();
+    Set(m.number, m.summary.line_version, m.summary.committed);
+    m.summary.parts.resize(Any<bool>() ? ChunkSummary::kParts : 0);
+    for (ChunkSummary::Part& part : m.summary.parts) Set(part.highest, part.sum);
+  }
   void Make(RepairAnswer& m) {
     m.common = AnyCommon();
     Set(m.number);

@@ -17,6 +17,7 @@
 #include "lib/base/buffer.h"
 #include "lib/base/chain_record.h"
 #include "lib/base/checksums.h"
+#include "lib/base/chunk_summary.h"
 #include "lib/base/digest.h"
 #include "lib/base/entry.h"
 #include "lib/base/request_window.h"
@@ -27,7 +28,7 @@
 namespace storpool::wire {
 
 inline constexpr uint16_t kProtocolMin = 1;
-inline constexpr uint16_t kProtocolMax = 2;
+inline constexpr uint16_t kProtocolMax = 3;
 
 // ---- Connection ----------------------------------------------------------------------------
 
@@ -366,11 +367,26 @@ struct RepairAnswer {
   std::vector<Entry> entries;  // what this mirror has of them, verified; may be fewer
 };
 
+// ---- Scrub (4.15) --------------------------------------------------------------------------
+
+struct SummaryAsk {
+  Common common;
+  uint64_t number = 0;
+  ChunkKey chunk;
+};
+
+struct SummaryAnswer {
+  Common common;
+  uint64_t number = 0;
+  ChunkSummary summary;
+};
+
 using Message =
     std::variant<Hello, WriteRequest, WriteAnswer, ReadRequest, ReadAnswer, ConfigHint, LineHint,
                  Forward, Progress, Resend, RelayAnswer, Adopted, Level, Leveled, Fetch, FetchEntry,
                  FetchEnd, PromiseRequest, PromiseAnswer, Release, Confirm, ConfirmAnswer,
                  CreditAsk, CreditGrant, SyncOpen, SyncBegin, SyncStream, SyncScan, SyncChunkEnd,
-                 SyncScanEnd, SyncAck, SyncEnd, RepairRead, RepairAnswer, CompareRequest>;
+                 SyncScanEnd, SyncAck, SyncEnd, RepairRead, RepairAnswer, CompareRequest,
+                 SummaryAsk, SummaryAnswer>;
 
 }  // namespace storpool::wire

@@ -28,7 +28,7 @@ ROLES = {
     "admin": """AccessLock ClusterLevelRaise DiskEject DiskForget DiskUpdate MetadataAdd
         MetadataBackup MetadataRemove PlacementGroupDelete PlacementGroupUpdate RelocatorSet
         ServiceForget TemplateCreate TemplateDelete TemplateUpdate TokenCreate TokenDelete
-        TokenList DiskScrub""",
+        TokenList DiskScrub DiskAdd DiskRemove DiskLocate""",
 }
 BY_TICKET = "MetadataJoin"
 CODE = grpc.StatusCode

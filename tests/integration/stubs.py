@@ -10,7 +10,7 @@ import grpc
 def run_protoc(*options):
     files = [f"storpool/v1/{name}.proto" for name in (
         "admin", "admin_access", "admin_iscsi", "admin_volumes", "cluster", "control",
-        "control_volumes", "iscsi", "service")]
+        "control_drives", "control_volumes", "iscsi", "service")]
     subprocess.run(["/usr/bin/protoc", f"-I{os.path.abspath('proto')}", *options, *files],
                    check=True)
 

@@ -196,6 +196,19 @@ class Values {
     set_(m.number, m.layer, m.version);
     return m;
   }
+  Message Of(SummaryAsk m) {
+    m.common = OneCommon();
+    m.chunk = OneChunk();
+    set_(m.number);
+    return m;
+  }
+  Message Of(SummaryAnswer m) {
+    m.common = OneCommon();
+    m.summary.parts.resize(ChunkSummary::kParts);
+    ChunkSummary::Part& part = m.summary.parts.front();
+    set_(m.number, m.summary.line_version, m.summary.committed, part.highest, part.sum);
+    return m;
+  }
   Message Of(RepairAnswer m) {
     m.common = OneCommon();
     set_(m.number);

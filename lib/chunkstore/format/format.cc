@@ -174,7 +174,9 @@ bool RecordReader::DecodeContents(std::span<const uint8_t> body, Record* record)
   if (record->kind == RecordKind::kRun) {
     return Take(&body, &record->run) && TakeSpan(&body, record->run.count, &record->tables) &&
            std::ranges::all_of(record->tables, [](const TableRow& t) {
-             return IsTableSize(t.pages) && IsStrip(t.last_strip) && FirstKeyOf(t) <= LastKeyOf(t);
+             return IsTableSize(t.pages) && t.parity_pages <= 1 &&
+                    IsTableSize(t.pages + t.parity_pages) && IsStrip(t.last_strip) &&
+                    FirstKeyOf(t) <= LastKeyOf(t);
            });
   }
   if (!Take(&body, &record->list)) return false;

@@ -289,7 +289,7 @@ static_assert(sizeof(LineRemoved) == 24);
 
 inline constexpr uint32_t kLinePieceMax = 1024;  // layers, and removed ones, of a record
 
-struct TableRecord {  // its pages are the payload
+struct TableRecord {  // its pages, parity included, are the payload
   uint64_t number = 0;
   uint32_t pages = 0;
   uint32_t reserved = 0;
@@ -304,7 +304,8 @@ struct TableRow {
   uint32_t first_layer = 0;
   uint32_t last_layer = 0;
   uint32_t weight = 0;  // of its patches together
-  uint32_t pages = 0;   // with the summary
+  uint16_t pages = 0;   // with the summary
+  uint16_t parity_pages = 0;  // behind those: one, or none
 };
 static_assert(sizeof(TableRow) == 48);
 

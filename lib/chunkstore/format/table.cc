@@ -120,6 +120,17 @@ absl::Status CheckPage(const PageOwner& owner, const TableRow& table, uint32_t p
                                           intact ? " is malformed" : " has a wrong checksum"));
 }
 
+void MakePageOfOthers(const TableRow& table, uint32_t page, uint8_t* bytes) {
+  constexpr size_t kWords = kPageBytes / sizeof(uint64_t);
+  uint64_t sum[kWords] = {};
+  for (uint32_t other = 0; other <= table.pages; ++other) {
+    if (other == page) continue;
+    const auto* words = reinterpret_cast<const uint64_t*>(bytes + size_t{other} * kPageBytes);
+    for (size_t i = 0; i < kWords; ++i) sum[i] ^= words[i];
+  }
+  std::memcpy(bytes + size_t{page} * kPageBytes, sum, kPageBytes);
+}
+
 void TableBuilder::Begin(std::span<uint8_t> memory, bool filtered) {
   SP_CHECK(memory.size() >= 2 * size_t{kPageBytes} && memory.size() / kPageBytes <= kTablePagesMax);
   memory_ = memory;

@@ -83,7 +83,9 @@ class PatchPage {
 
 inline PatchKey FirstKeyOf(const TableRow& t) { return {t.first_strip, t.first_layer}; }
 inline PatchKey LastKeyOf(const TableRow& t) { return {t.last_strip, t.last_layer}; }
-inline uint32_t BlocksOfTable(const TableRow& t) { return t.pages * (kPageBytes / kBlockBytes); }
+// On the device, with its parity.
+inline uint32_t BytesOfTable(const TableRow& t) { return (t.pages + t.parity_pages) * kPageBytes; }
+inline uint32_t BlocksOfTable(const TableRow& t) { return BytesOfTable(t) / kBlockBytes; }
 
 // What a page must fit: whose it is, and where blocks can lie.
 struct PageOwner {
@@ -96,6 +98,10 @@ void SealPage(uint64_t store, uint64_t table, uint32_t page, uint8_t* bytes);
 // `bytes` is kPageBytes long and aligned to 8.
 absl::Status CheckPage(const PageOwner& owner, const TableRow& table, uint32_t page,
                        const uint8_t* bytes);
+
+// All pages of a table that has parity, that one included, add up to zeroes by exclusive or. This
+// makes one of them, or the parity, anew from the others.
+void MakePageOfOthers(const TableRow& table, uint32_t page, uint8_t* bytes);
 
 // Makes a table of patches that come in the order of their keys.
 class TableBuilder {
@@ -114,7 +120,7 @@ class TableBuilder {
  private:
   uint8_t* AddHeader(const PackedPatch& patch);
   void AddToFilter(const PackedPatch& patch);
-  uint8_t* page() const { return memory_.data() + size_t{row_.pages - 1} * kPageBytes; }
+  uint8_t* page() const { return memory_.data() + (size_t{row_.pages} - 1) * kPageBytes; }
   Summary& summary() const { return *reinterpret_cast<Summary*>(memory_.data()); }
 
   std::span<uint8_t> memory_;

@@ -16,7 +16,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const PageOwner owner{.store = 1, .first_location = 0, .end_location = uint64_t{1} << 32};
   TableRow table{.last_strip = UINT64_MAX, .first_layer = UINT32_MAX};
   table.pages = reinterpret_cast<const PageHeader*>(bytes)->count % (kTablePagesMax - 1) + 1;
-  table.pages = std::max(table.pages, 2u);
+  table.pages = std::max<uint16_t>(table.pages, 2);
 
   SealPage(owner.store, table.number, 0, bytes);
   if (CheckPage(owner, table, 0, bytes).ok()) {

@@ -105,9 +105,9 @@ absl::Status OpenError(const std::string& path, int error) {
 }
 
 // Keeps others of ours from these bytes, through whatever name, until the descriptor is closed.
-absl::Status Lock(int fd, const DiskPlace& place, const std::string& text) {
+absl::Status Lock(int fd, const DiskPlace& place, const std::string& text, bool is_only_read) {
   struct flock lock = {};
-  lock.l_type = F_WRLCK;
+  lock.l_type = is_only_read ? F_RDLCK : F_WRLCK;
   lock.l_whence = SEEK_SET;
   lock.l_start = static_cast<off_t>(place.offset_bytes);
   lock.l_len = static_cast<off_t>(place.size_bytes);  // 0: to the end, wherever that is
@@ -154,10 +154,11 @@ absl::StatusOr<OpenedDisk> OpenDisk(const std::string& text, const DiskOptions& 
     return absl::InvalidArgumentError(absl::StrCat(path, " is neither a file nor a block device"));
   }
   const int exclusive = disk.is_block_device && !place->is_range() ? O_EXCL : 0;
-  Fd fd(open(path.c_str(), O_RDWR | O_DIRECT | O_CLOEXEC | exclusive));
+  const int use = options.is_only_read ? O_RDONLY : O_RDWR;
+  Fd fd(open(path.c_str(), use | O_DIRECT | O_CLOEXEC | exclusive));
   if (fd.get() < 0) return OpenError(text, errno);
   disk.fd = fd.get();
-  SP_RETURN_IF_ERROR(Lock(fd.get(), *place, text));
+  SP_RETURN_IF_ERROR(Lock(fd.get(), *place, text, options.is_only_read));
   if (disk.is_block_device && place->is_range()) SP_RETURN_IF_ERROR(CheckUnclaimed(path, text));
   SP_RETURN_IF_ERROR(disk.is_block_device ? InspectBlockDevice(path, file, &disk)
                                           : InspectFile(path, file, &disk));

@@ -20,6 +20,8 @@ struct DiskOptions {
   // Give the space of discarded ranges of a file back to its file system. Appends into such holes
   // are slower, so only for files that should stay small. Block devices discard if they can.
   bool discard_file = false;
+  // It cannot be written, and others who only read may have it, too, if it is a file.
+  bool is_only_read = false;
 };
 
 // A disk that this process holds alone, until `fd` is closed.

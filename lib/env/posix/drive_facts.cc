@@ -45,6 +45,7 @@ DriveFacts FactsInSysfs(const std::string& folder) {
   facts.device_class = FactIn(drive / "queue/rotational") == "1"       ? "hdd"
                        : drive.filename().string().starts_with("nvme") ? "nvme"
                                                                        : "ssd";
+  facts.kernel_name = drive.filename();
   facts.model = FactIn(drive / "device/model");
   // Where NVMe has it, where virtio has it, and the page in which SCSI and SATA say it.
   facts.serial = FactIn(drive / "device/serial");

@@ -12,6 +12,7 @@ struct DriveFacts {
   std::string device_class;  // "nvme", "ssd", "hdd", "file"
   std::string model;
   std::string serial;
+  std::string kernel_name = {};  // "sda", also of its partitions
 };
 
 // Of a file or block device that is open. A file has a class only.

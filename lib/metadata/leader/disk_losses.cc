@@ -12,9 +12,11 @@ void DiskLosses::OnFailed(const PeerState& peer, const DiskFailed& message) {
   // One that an operator has taken out must not come back in this life.
   if (!in && (known || !record->ejected_by_operator())) return;
   failed_[message.disk()] = message.reason();
-  context_.AddAlarm(NameOf(peer),
-                    absl::StrCat("disk ", message.disk(), " failed: ", message.reason(),
-                                 in ? "; it leaves its chains" : "; it is out already"));
+  if (!message.removed()) {
+    context_.AddAlarm(NameOf(peer),
+                      absl::StrCat("disk ", message.disk(), " failed: ", message.reason(),
+                                   in ? "; it leaves its chains" : "; it is out already"));
+  }
   context_.changed();
 }
 

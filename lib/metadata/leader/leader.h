@@ -25,6 +25,7 @@
 #include "lib/metadata/leader/context.h"
 #include "lib/metadata/leader/controllers.h"
 #include "lib/metadata/leader/disk_losses.h"
+#include "lib/metadata/leader/drive_orders.h"
 #include "lib/metadata/leader/ejection.h"
 #include "lib/metadata/leader/expiry.h"
 #include "lib/metadata/leader/fences.h"
@@ -89,6 +90,8 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   // Passes it on to the disk's node. Returns what DiskRoom::scrub_order says once it is followed.
   absl::StatusOr<uint64_t> OrderScrub(const Disk& disk, ScrubAction action);
 
+  DriveOrders& drive_orders() { return drive_orders_; }
+
   // `from` is whom it is about, "node 3". It is logged, too.
   void AddAlarm(const std::string& from, const std::string& text) { context_.AddAlarm(from, text); }
   // They have been read. What still holds is seen elsewhere.
@@ -140,6 +143,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   Ejection ejection_{context_};
   DiskLosses disk_losses_{context_};
   SlowOrders slow_orders_{context_};
+  DriveOrders drive_orders_{context_};
   Relocator relocator_{context_};
   Fences fences_{context_};
   Membership membership_{context_, {ejection_, disk_losses_, relocator_, fences_}};

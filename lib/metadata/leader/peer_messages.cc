@@ -118,6 +118,7 @@ void Leader::OnHeartbeat(const PeerState& peer, const Heartbeat& message) {
     slow_orders_.Heard(peer.id, room);
   }
   if (peer.kind == PeerKind::kNode) live_.SetOpening(peer.id, message);
+  if (peer.kind == PeerKind::kNode) drive_orders_.OnHeartbeat(peer.id, message);
   if (peer.kind == PeerKind::kClient) map_news_.OnHeartbeat(peer.id, message);
 }
 
@@ -143,6 +144,7 @@ void Leader::WelcomeNode(const PeerState& peer) {
   SendDrops(context_, disks);
   fences_.OnNodeHere();
   horizon_orders_.OnNodeHere(peer, disks);
+  drive_orders_.OnNodeHere(peer, disks);
 }
 
 // Holds and fills go on where they were (9.3); a new process has new sessions, and no fill.

@@ -1,0 +1,124 @@
+// Commands that a node has to carry out on its drives: add, remove, locate.
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "lib/api/admin.h"
+#include "lib/api/disk_health.h"
+#include "lib/metadata/leader/leader.h"
+#include "lib/metadata/state/errors.h"
+
+namespace storpool::api {
+namespace {
+
+// Less than callers wait by default.
+constexpr Duration kDrivePatience = Duration::Seconds(45);
+constexpr size_t kPathBytesMax = 4096;
+
+absl::Status NoSuchDisk(uint32_t id) {
+  return metadata::ObjectDoesNotExist(
+      absl::StrCat("there is no disk ", id, "; disk list shows all"));
+}
+
+absl::Status StatusOf(uint32_t node, const DriveAnswer& answer) {
+  const std::string text = absl::StrCat("node ", node, ": ", answer.error());
+  switch (static_cast<absl::StatusCode>(answer.code())) {
+    case absl::StatusCode::kOk:
+      return absl::OkStatus();
+    case absl::StatusCode::kAlreadyExists:
+      return metadata::ObjectExists(text);
+    case absl::StatusCode::kUnimplemented:
+      return absl::UnimplementedError(text);
+    default:
+      return metadata::InvalidParam(text);
+  }
+}
+
+// `make` makes the answer once the node has followed the order. A removal shows in the state, too.
+template <class Answer, class Make>
+void Order(metadata::Leader& leader, uint32_t node, const DriveOrder& order, Done<Answer> done,
+           Make make) {
+  const absl::StatusOr<uint64_t> id = leader.drive_orders().Send(node, order);
+  if (!id.ok()) return done(id.status());
+  metadata::Caller caller = done.caller();
+  leader.WaitUntil(
+      [&leader, id = *id, order](const metadata::State& state, const metadata::LiveView&) {
+        const DriveAnswer* answer = leader.drive_orders().AnswerTo(id);
+        const metadata::DiskRecord* disk = state.FindDisk(order.remove());
+        const bool is_in =
+            order.has_remove() && disk != nullptr && disk->disk().state() == Disk::UP;
+        return answer != nullptr && (answer->code() != 0 || !is_in);
+      },
+      kDrivePatience,
+      [&leader, id = *id, node, make, done = std::move(done)](const absl::Status& waited) mutable {
+        const DriveAnswer* answer = leader.drive_orders().AnswerTo(id);
+        if (!waited.ok() || answer == nullptr) {
+          return done(metadata::Busy(absl::StrCat(
+              "node ", node, " is not done yet, as if the drive did not answer; see its log")));
+        }
+        if (answer->code() != 0) return done(StatusOf(node, *answer));
+        Answer made = make(*answer);
+        made.set_generation(leader.state().cluster().generation());
+        done(std::move(made));
+      },
+      std::move(caller));
+}
+
+}  // namespace
+
+void Admin::Call(const DiskAddRequest& request, Done<DiskAddAnswer> done) {
+  if (state().FindNode(request.node()) == nullptr) {
+    return done(metadata::ObjectDoesNotExist(
+        absl::StrCat("there is no node ", request.node(), "; service list shows all")));
+  }
+  const std::string& path = request.path();
+  if (!path.starts_with('/') || path.size() > kPathBytesMax ||
+      path.find('\0') != std::string::npos) {
+    return done(metadata::InvalidParam("the path of a disk begins with /, as its node sees it"));
+  }
+  DriveOrder order;
+  order.set_add(path);
+  Order(leader_, request.node(), order, std::move(done), [this](const DriveAnswer& added) {
+    DiskAddAnswer answer;
+    answer.set_disk(added.disk());
+    const metadata::DiskRecord* disk = state().FindDisk(added.disk());
+    if (disk != nullptr && disk->ejected_by_operator()) {
+      answer.set_info(absl::StrCat("it is still ejected: 'disk ", added.disk(), " return'"));
+    } else if (disk != nullptr && !disk->device().added()) {
+      answer.set_info(
+          "metadata keeps no paths at this level of the cluster: name it in --disks "
+          "of its node, too");
+    }
+    return answer;
+  });
+}
+
+void Admin::Call(const DiskRemoveRequest& request, Done<ChangeAnswer> done) {
+  const uint32_t id = request.disk();
+  const metadata::DiskRecord* disk = state().FindDisk(id);
+  if (disk == nullptr) return done(NoSuchDisk(id));
+  const uint32_t chains = disk->disk().state() == Disk::UP ? ChainsOnlyOn(id, state()) : 0;
+  if (chains > 0 && !request.force()) {
+    return done(metadata::Busy(absl::StrCat("disk ", id, " has the only copy of ", chains,
+                                            " chains that is up; move them first: 'disk ", id,
+                                            " softEject'; with 'force yes' they stand still")));
+  }
+  DriveOrder order;
+  order.set_remove(id);
+  Order(leader_, disk->disk().node(), order, std::move(done),
+        [](const DriveAnswer&) { return ChangeAnswer(); });
+}
+
+void Admin::Call(const DiskLocateRequest& request, Done<ChangeAnswer> done) {
+  const metadata::DiskRecord* disk = state().FindDisk(request.disk());
+  if (disk == nullptr) return done(NoSuchDisk(request.disk()));
+  DriveOrder order;
+  if (request.off()) {
+    order.set_locate_off(request.disk());
+  } else {
+    order.set_locate(request.disk());
+  }
+  Order(leader_, disk->disk().node(), order, std::move(done),
+        [](const DriveAnswer&) { return ChangeAnswer(); });
+}
+
+}  // namespace storpool::api

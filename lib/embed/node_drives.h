@@ -1,0 +1,81 @@
+// The real drives of a node: opens their devices beside the reactor, watches a folder for new ones,
+// asks each for its health, and lights its lamp.
+//
+// Always holds: nothing here waits for a drive once the node has started; a device is destroyed
+// only when the node has given it back, or has ended and says that it does not hang. Reactor thread
+// only.
+#pragma once
+
+#include <list>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "lib/embed/node_server.h"
+#include "lib/env/posix/disk_opening.h"
+#include "lib/env/posix/drive_requests.h"
+#include "lib/env/posix/posix_device.h"
+#include "lib/node/node.h"
+
+namespace storpool::embed {
+
+class NodeDrives : public node::DriveBay {
+ public:
+  // Both outlive it.
+  NodeDrives(env::PosixReactor& reactor, const NodeServerOptions& options);
+
+  // Those of the options and of the folder, for NodeOptions::disks. It waits a moment for each.
+  std::vector<node::NodeDisk> OpenFirst();
+  // The node has been started with those: it gets the rest of them, and what appears.
+  void Serve(node::Node& node);
+  // The node is called no more. False: a drive hangs, so that the node must stay, too.
+  bool End();
+
+  void Open(const std::string& path, absl::AnyInvocable<void(node::NodeDisk)> done) override;
+  void Release(env::Device& device) override;
+  void Locate(env::Device& device, bool on, absl::AnyInvocable<void(absl::Status)> done) override;
+
+ private:
+  struct Drive {
+    std::string path;
+    std::string kernel_name;  // empty: it is a file
+    std::unique_ptr<env::PosixDevice> device;
+    std::optional<DriveHealth> health;
+    std::optional<env::DriveRequest> asked;  // for its health
+    Instant ask_at;
+    bool has_complained = false;
+  };
+  struct Opening {
+    std::string path;
+    env::DiskOpening disk;
+    absl::AnyInvocable<void(node::NodeDisk)> done;
+    std::optional<size_t> first_place = std::nullopt;  // until it is said to be missing
+  };
+  // What the entries of the folder are, by path: another drive may get the name of one that is
+  // gone.
+  using Entries = std::map<std::string, std::pair<uint64_t, uint64_t>>;
+
+  node::NodeDisk Take(const std::string& path, env::DiskOpening& opening);
+  Entries ReadFolder() const;
+  bool IsHeld(const std::string& path) const;
+  void Look();
+  void LookAtOpenings();
+  void LookAtFolder();
+  void LookAtHealth(Drive& drive);
+
+  env::PosixReactor& reactor_;
+  const NodeServerOptions& options_;
+  node::Node* node_ = nullptr;
+  std::list<Drive> drives_;
+  std::list<Opening> openings_;
+  std::list<std::pair<env::DriveRequest, absl::AnyInvocable<void(absl::Status)>>> lamps_;
+  std::list<absl::AnyInvocable<void()>> refusals_;
+  Entries entries_;
+  Instant missing_at_, folder_at_;
+  env::Timer look_;
+};
+
+}  // namespace storpool::embed

@@ -1,0 +1,62 @@
+#include "lib/json/smart.h"
+
+#include "gtest/gtest.h"
+
+namespace storpool::json {
+namespace {
+
+std::string Read(const std::string& members, const std::string& passed = "true") {
+  const auto health = ReadSmart(R"({"smart_status":{"passed":)" + passed + "}," + members + "}");
+  return health ? health->ShortDebugString() : "none";
+}
+
+TEST(SmartTest, OfNvme) {
+  EXPECT_EQ(Read(R"("nvme_smart_health_information_log":{"critical_warning":0,"available_spare":100,
+      "available_spare_threshold":10,"percentage_used":3,"media_errors":0},
+      "temperature":{"current":65},"power_on_time":{"hours":2401})"),
+            "wear_percent: 3 media_errors: 0 temperature_celsius: 65 power_on_hours: 2401");
+  EXPECT_EQ(Read(R"("nvme_smart_health_information_log":{"critical_warning":1,"available_spare":4,
+      "available_spare_threshold":10,"percentage_used":104})",
+                 "false"),
+            R"(is_failing: true wear_percent: 104 concerns: "only 4 % of its spare room left" )"
+            R"(concerns: "104 % worn")");
+}
+
+TEST(SmartTest, HeatAloneIsNoFailure) {
+  EXPECT_EQ(Read(R"("nvme_smart_health_information_log":{"critical_warning":2})", "false"),
+            R"(concerns: "a temperature beyond its limits")");
+}
+
+TEST(SmartTest, OfAta) {
+  EXPECT_EQ(
+      Read(R"("rotation_rate":7200,"temperature":{"current":61},"ata_smart_attributes":{"table":[
+      {"id":1,"name":"Raw_Read_Error_Rate","value":83,"raw":{"value":199781349}},
+      {"id":5,"name":"Reallocated_Sector_Ct","value":100,"raw":{"value":4294967304}},
+      {"id":197,"name":"Current_Pending_Sector","value":100,"raw":{"value":2}}]})"),
+      R"(media_errors: 10 temperature_celsius: 61 concerns: "61 C hot" )"
+      R"(concerns: "10 media errors")");
+  EXPECT_EQ(Read(R"("ata_smart_attributes":{"table":[{"name":"Wear_Leveling_Count","value":88}]})"),
+            "wear_percent: 12");
+}
+
+TEST(SmartTest, OfScsi) {
+  EXPECT_EQ(
+      Read(R"("temperature":{"current":62,"drive_trip":85},"rotation_rate":7200,
+      "scsi_grown_defect_list":1,"scsi_percentage_used_endurance_indicator":7,
+      "scsi_error_counter_log":{"read":{"total_uncorrected_errors":2}})"),
+      R"(wear_percent: 7 media_errors: 3 temperature_celsius: 62 concerns: "3 media errors")");
+}
+
+TEST(SmartTest, WhatIsOddIsNotKnown) {
+  for (const char* text :
+       {"", "[]", "7", R"({"smartctl":{"exit_status":2}})", R"({"smart_status":1})"}) {
+    EXPECT_FALSE(ReadSmart(text).has_value()) << text;
+  }
+  EXPECT_EQ(
+      Read(R"("temperature":{"current":"hot"},"ata_smart_attributes":{"table":[7,[],{"name":1}]},
+      "nvme_smart_health_information_log":{"media_errors":-1,"percentage_used":1.5})"),
+      "");
+}
+
+}  // namespace
+}  // namespace storpool::json
