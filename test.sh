@@ -142,7 +142,8 @@ threaded_targets() {
 
 # Where bytes from the disk and the wire are read, and where they are kept; --all takes more.
 sanitized_always=(//lib/base/... //lib/block/... //lib/chain/... //lib/chunkstore/...
-  //lib/client/... //lib/env/... //lib/frontends/... //lib/node/... //lib/wire/...)
+  //lib/client/... //lib/env/... //lib/frontends/... //lib/loose/... //lib/node/...
+  //lib/wire/...)
 
 # Processes that a test of this workspace has left behind; prints their ids.
 leftovers() {

@@ -7,10 +7,10 @@ usage() {
   cat <<'END'
 Usage: bazel run -c opt //:install -- [--prefix=/usr/local] [--destdir=FOLDER] [--remove]
 
-Installs storpoolctl (also as storpool), storpool_confget and the daemons storpool_metadata,
-storpool_node and storpool_client, their manual pages, completion for bash and zsh, units for
-systemd, and share/storpool/storpool.conf, to be copied to /etc; of the library libstorpool.so,
-storpool.h, libstorpool.pc for pkg-config, and the .proto files of the control plane.
+Installs storpoolctl (also as storpool), storpool_confget, storpool_disk, the daemons
+storpool_metadata, storpool_node and storpool_client, their manual pages, completion for bash and
+zsh, units for systemd, and share/storpool/storpool.conf, to be copied to /etc; of the library
+libstorpool.so, storpool.h, libstorpool.pc for pkg-config, and the .proto files of the API.
 
   --prefix=FOLDER   below which bin/, lib/, include/ and share/ lie
   --destdir=FOLDER  goes before all of that, for those who make packages
@@ -50,7 +50,7 @@ file() {
 naming_prefix() {
   file 644 "$1" "$2"
   [[ -n $remove ]] ||
-    sed -i -e "s|^prefix=.*|prefix=$prefix|" -e "s|=/usr/bin/|=$prefix/bin/|" "$to/$2"
+    sed -i -e "s|^prefix=.*|prefix=$prefix|" -E -e "s|(=\"?)/usr/bin/|\1$prefix/bin/|" "$to/$2"
 }
 
 # also NAME LINK: another name in the same folder.
@@ -65,6 +65,8 @@ also() {
 file 755 cli/storpoolctl bin/storpoolctl
 also bin/storpoolctl storpool
 file 755 cli/storpool_confget bin/storpool_confget
+file 755 cli/disk/storpool_disk bin/storpool_disk
+file 644 docs/man/storpool_disk.8 share/man/man8/storpool_disk.8
 units=lib/systemd/system
 for daemon in metadata node client; do
   file 755 "daemons/$daemon/storpool_$daemon" "bin/storpool_$daemon"
@@ -72,6 +74,9 @@ for daemon in metadata node client; do
   naming_prefix "daemons/system/storpool_$daemon.service" "$units/storpool_$daemon.service"
 done
 naming_prefix daemons/system/storpool_node.service "$units/storpool_node@.service"
+naming_prefix daemons/system/storpool_drives@.service "$units/storpool_drives@.service"
+file 644 daemons/system/storpool_drives.socket "$units/storpool_drives.socket"
+naming_prefix daemons/system/61-storpool-disks.rules lib/udev/rules.d/61-storpool-disks.rules
 file 644 daemons/system/sysusers.conf lib/sysusers.d/storpool.conf
 file 644 daemons/system/tmpfiles.conf lib/tmpfiles.d/storpool.conf
 file 644 daemons/system/61-storpool.rules lib/udev/rules.d/61-storpool.rules
@@ -94,6 +99,6 @@ done
 if [[ -n $remove ]]; then
   echo "removed from $to"
 else
-  echo "installed below $to: storpoolctl (also storpool), storpool_confget, storpool_metadata," \
-    "storpool_node, storpool_client, libstorpool"
+  echo "installed below $to: storpoolctl (also storpool), storpool_confget, storpool_disk," \
+    "storpool_metadata, storpool_node, storpool_client, libstorpool"
 fi

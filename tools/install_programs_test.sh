@@ -50,7 +50,8 @@ fi
 protoc -I"$folder/here/include" --descriptor_set_out="$folder/x" storpool/v1/service.proto ||
   fail "the .proto files do not find each other"
 SYSTEMD_UNIT_PATH=$folder/here/lib/systemd/system: systemd-analyze verify --man=no \
-  storpool_{metadata,node,node@2,client}.service || fail "systemd does not like the units"
+  storpool_{metadata,node,node@2,client,drives@1}.service storpool_drives.socket ||
+  fail "systemd does not like the units"
 
 "$1" --prefix=relative >/dev/null 2>&1
 (($? == 2)) || fail "a relative prefix is taken"

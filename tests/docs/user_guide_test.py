@@ -16,7 +16,7 @@ from tools.cluster import free_port
 
 GUIDE = "docs/user-guide.md"
 PROGRAMS = ("daemons/metadata/storpool_metadata", "daemons/node/storpool_node",
-            "daemons/client/storpool_client", "cli/storpoolctl")
+            "daemons/client/storpool_client", "cli/storpoolctl", "cli/disk/storpool_disk")
 LIMIT_S = 600
 
 

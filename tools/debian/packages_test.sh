@@ -29,7 +29,7 @@ done
 diff -r "$folder/a" "$folder/b" || fail "the same sources make other packages"
 
 units=usr/lib/systemd/system
-holds storpool etc/storpool.conf usr/bin/storpool{,ctl,_confget,_metadata,_node,_client} \
+holds storpool etc/storpool.conf usr/bin/storpool{,ctl,_confget,_disk,_metadata,_node,_client} \
   $units/storpool_{metadata,node,node@,client}.service usr/share/man/man8/storpool.8.gz \
   usr/share/man/man8/storpool_node.8.gz usr/share/bash-completion/completions/storpool \
   usr/lib/{sysusers,tmpfiles}.d/storpool.conf usr/lib/udev/rules.d/61-storpool.rules

@@ -1,0 +1,89 @@
+// storpool_disk: disks whose node does not run.
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <iostream>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cli/disk/session.h"
+#include "lib/embed/program.h"
+#include "lib/env/posix/drive_requests.h"
+
+namespace storpool::cli {
+namespace {
+
+constexpr char kUsage[] = R"(Looks into disks whose node does not run. It never writes to them.
+
+  storpool_disk [-j] info DISK...         whose each is, and how full
+  storpool_disk [-j] verify DISK...       reads all; says what is damaged, and where
+  storpool_disk [-j] dump DISK [SEGMENT]  its batches and records
+  storpool_disk [-j] list DISK...         the volumes and snapshots on them
+  storpool_disk [-j] export WHAT FILE DISK...
+                                          one of those to a new raw file; WHAT is
+                                          a volume's id, or an image of the list
+
+For udev and systemd:
+  storpool_disk identify DEVICE           STORPOOL_DISK=ID, if it is a disk
+  storpool_disk serve                     one request of a node about a drive
+
+DISK is a file, a block device, or PATH@OFFSET+SIZE. -j: JSON, one value a line.
+Exit code 0: all is well; 1: it failed; 2: wrong words; 3: damage, or not whole.
+)";
+
+DiskExit Serve(DiskSession&, const std::vector<std::string>&) {
+  env::ServeDriveConnection(STDIN_FILENO, STDOUT_FILENO);
+  return kAllWell;
+}
+
+struct DiskCommand {
+  std::string_view name;
+  size_t words_min, words_max;
+  DiskExit (*run)(DiskSession&, const std::vector<std::string>&);
+};
+constexpr std::array<DiskCommand, 7> kCommands = {{{"info", 1, SIZE_MAX, ShowDisks},
+                                                   {"verify", 1, SIZE_MAX, VerifyDisks},
+                                                   {"dump", 1, 2, DumpDisk},
+                                                   {"list", 1, SIZE_MAX, ListVolumes},
+                                                   {"export", 3, SIZE_MAX, ExportVolume},
+                                                   {"identify", 1, 1, IdentifyDisk},
+                                                   {"serve", 0, 0, Serve}}};
+
+DiskExit Misused(const std::string& why) {
+  std::cerr << "storpool_disk: " << why << "; see storpool_disk --help\n";
+  return kMisused;
+}
+
+DiskExit Run(std::vector<std::string> words) {
+  const bool prints_json = std::erase(words, "-j") > 0;
+  for (const std::string& word : words) {
+    if (!word.starts_with('-')) continue;
+    if (word == "--version") {
+      std::cout << "storpool_disk " << embed::kVersion << "\n";
+    } else if (word == "--help" || word == "-h") {
+      std::cout << kUsage;
+    } else {
+      return Misused("there is no option " + word);
+    }
+    return kAllWell;
+  }
+  if (words.empty()) return Misused("name a command");
+  const auto* command = std::ranges::find(kCommands, words.front(), &DiskCommand::name);
+  if (command == kCommands.end()) return Misused("there is no command " + words.front());
+  words.erase(words.begin());
+  if (words.size() < command->words_min || words.size() > command->words_max) {
+    return Misused(std::string(command->name) + (words.size() < command->words_min
+                                                     ? " needs more words"
+                                                     : " takes fewer words"));
+  }
+  DiskSession session(prints_json);
+  const DiskExit code = command->run(session, words);
+  return std::cout.flush() ? code : session.Complain(absl::UnknownError("cannot write the answer"));
+}
+
+}  // namespace
+}  // namespace storpool::cli
+
+int main(int argc, char** argv) { return storpool::cli::Run({argv + 1, argv + argc}); }

@@ -1,0 +1,54 @@
+// What the commands of storpool_disk share: the disks that were named, and how it speaks.
+//
+// Always holds: devices are opened for reading only; progress goes to standard error.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "lib/env/posix/posix_device.h"
+#include "lib/json/json.h"
+#include "lib/loose/loose_disk.h"
+
+namespace storpool::cli {
+
+enum DiskExit : int { kAllWell = 0, kFailed = 1, kMisused = 2, kDamageFound = 3 };
+
+class DiskSession {
+ public:
+  explicit DiskSession(bool prints_json);
+
+  bool prints_json() const { return prints_json_; }
+  const loose::Loop& loop() const { return loop_; }
+  // It lives as long as the session. Errors name the path.
+  absl::StatusOr<loose::LooseDisk*> Open(const std::string& path);
+  // Those that open and recover; of the others it complains.
+  std::vector<loose::LooseDisk*> RecoverAll(const std::vector<std::string>& paths);
+  // On a terminal one line that changes, else a line every ten seconds.
+  loose::Progress ProgressOf(const std::string& what);
+  // One line of JSON, or the text.
+  void Print(const json::Json& data, const std::string& text);
+  DiskExit Complain(const absl::Status& why, DiskExit code = kFailed);
+
+ private:
+  void ClearProgress();
+
+  const bool prints_json_;
+  bool shows_progress_ = false;
+  env::PosixReactor reactor_;
+  BufferPool pool_;
+  const loose::Loop loop_;
+  std::vector<std::unique_ptr<env::PosixDevice>> devices_;
+  std::vector<std::unique_ptr<loose::LooseDisk>> disks_;
+};
+
+// The commands; `words` are those behind their names, as many as they need.
+DiskExit ShowDisks(DiskSession& session, const std::vector<std::string>& words);
+DiskExit VerifyDisks(DiskSession& session, const std::vector<std::string>& words);
+DiskExit DumpDisk(DiskSession& session, const std::vector<std::string>& words);
+DiskExit ListVolumes(DiskSession& session, const std::vector<std::string>& words);
+DiskExit ExportVolume(DiskSession& session, const std::vector<std::string>& words);
+DiskExit IdentifyDisk(DiskSession& session, const std::vector<std::string>& words);
+
+}  // namespace storpool::cli

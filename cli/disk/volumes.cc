@@ -1,0 +1,160 @@
+// list, export: what some disks have together.
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "cli/disk/session.h"
+#include "cli/output/table.h"
+#include "lib/base/check.h"
+#include "lib/base/size.h"
+#include "lib/env/posix/descriptor.h"
+#include "lib/loose/export.h"
+
+namespace storpool::cli {
+namespace {
+
+struct Image {
+  const model::Line* line = nullptr;
+  LayerId layer;
+};
+
+absl::StatusOr<loose::Catalog> CatalogOf(DiskSession& session,
+                                         const std::vector<std::string>& paths) {
+  const std::vector<loose::LooseDisk*> disks = session.RecoverAll(paths);
+  if (disks.empty()) return absl::NotFoundError("none of the disks opens");
+  return loose::Catalog::Of(disks);
+}
+
+std::string NameOf(LineageId lineage, LayerId layer) {
+  return absl::StrCat(lineage.value(), "@", layer.value());
+}
+
+// A volume that has changed its template has a newer lineage, and its snapshots keep the older one.
+absl::StatusOr<Image> FindImage(const loose::Catalog& catalog, const std::string& name) {
+  const std::vector<std::string> parts = absl::StrSplit(name, '@');
+  uint64_t id = 0;
+  uint32_t layer = 0;
+  const bool is_volume = parts.size() == 1;
+  Image image;
+  if (absl::SimpleAtoi(parts[0], &id) &&
+      (is_volume || (parts.size() == 2 && absl::SimpleAtoi(parts[1], &layer)))) {
+    for (const auto& [lineage, line] : catalog.lines()) {
+      if (is_volume && line.volume.value() == id) image = {&line, line.newest().id};
+      if (!is_volume && lineage.value() == id) image = {&line, LayerId(layer)};
+    }
+  }
+  if (image.line != nullptr && image.line->Find(image.layer) != nullptr) return image;
+  return absl::NotFoundError(absl::StrCat("these disks have no ", is_volume ? "volume " : "image ",
+                                          name, "; storpool_disk list shows what they have"));
+}
+
+absl::Status WriteAll(int fd, const std::string& path, uint64_t offset,
+                      std::span<const uint8_t> bytes) {
+  while (!bytes.empty()) {
+    const ssize_t written = pwrite(fd, bytes.data(), bytes.size(), static_cast<off_t>(offset));
+    if (written <= 0)
+      return absl::ErrnoToStatus(written < 0 ? errno : ENOSPC, "cannot write " + path);
+    bytes = bytes.subspan(static_cast<size_t>(written));
+    offset += static_cast<uint64_t>(written);
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::vector<loose::Gap>> WriteImage(DiskSession& session,
+                                                   const loose::Catalog& catalog,
+                                                   const Image& image, const std::string& path) {
+  const env::Descriptor file(open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  const auto size_bytes = static_cast<off_t>(image.line->Find(image.layer)->size_bytes);
+  if (file.fd() < 0 || ftruncate(file.fd(), size_bytes) != 0) {
+    return absl::ErrnoToStatus(errno, "cannot make " + path);
+  }
+  auto gaps = loose::Export(
+      session.loop(), catalog, *image.line, image.layer,
+      [&](uint64_t offset, std::span<const uint8_t> bytes) {
+        return WriteAll(file.fd(), path, offset, bytes);
+      },
+      session.ProgressOf(path));
+  if (gaps.ok() && fsync(file.fd()) != 0) return absl::ErrnoToStatus(errno, "cannot write " + path);
+  return gaps;
+}
+
+std::pair<const char*, const char*> WordsOf(loose::Gap::Why why) {
+  switch (why) {
+    case loose::Gap::Why::kMissing:
+      return {"missing", "are on none of these disks: zeroes stand there"};
+    case loose::Gap::Why::kDamaged:
+      return {"damaged", "are damaged on all that have them: zeroes stand there"};
+    case loose::Gap::Why::kMayBeOld:
+      break;
+  }
+  return {"old", "may be old: none of these disks has served them to the end"};
+}
+
+}  // namespace
+
+DiskExit ListVolumes(DiskSession& session, const std::vector<std::string>& words) {
+  const absl::StatusOr<loose::Catalog> catalog = CatalogOf(session, words);
+  if (!catalog.ok()) return session.Complain(catalog.status());
+  using Align = Table::Align;
+  Table table(
+      {{"image"}, {"volume", Align::kRight}, {"kind"}, {"size", Align::kRight}, {"parent"}});
+  json::Json all = json::Json::array();
+  for (const auto& [lineage, line] : catalog->lines()) {
+    const std::optional<model::ForeignParent>& foreign = line.foreign_parent;
+    std::string parent = foreign ? NameOf(foreign->lineage, foreign->layer) : "";
+    for (const model::Layer& layer : line.layers) {
+      const std::string name = NameOf(lineage, layer.id);
+      const char* kind = &layer == &line.newest() && !layer.sealed ? "volume" : "snapshot";
+      table.AddRow(
+          {name, absl::StrCat(line.volume.value()), kind, SizeCell(layer.size_bytes), parent});
+      all.push_back({{"image", name},
+                     {"volume", line.volume.value()},
+                     {"kind", kind},
+                     {"size", layer.size_bytes},
+                     {"parent", std::exchange(parent, name)}});
+    }
+  }
+  session.Print(all, table.Text(0));
+  return kAllWell;
+}
+
+// The file gets its name only when it is whole, so that nobody takes a part for it.
+DiskExit ExportVolume(DiskSession& session, const std::vector<std::string>& words) {
+  const std::string& path = words[1];
+  if (access(path.c_str(), F_OK) == 0) {
+    return session.Complain(absl::AlreadyExistsError(path + " exists: name a new file"));
+  }
+  const absl::StatusOr<loose::Catalog> catalog =
+      CatalogOf(session, {words.begin() + 2, words.end()});
+  if (!catalog.ok()) return session.Complain(catalog.status());
+  const absl::StatusOr<Image> image = FindImage(*catalog, words[0]);
+  if (!image.ok()) return session.Complain(image.status());
+  const std::string partial = path + ".partial";
+  const auto gaps = WriteImage(session, *catalog, *image, partial);
+  if (!gaps.ok()) return session.Complain(gaps.status());
+  if (gaps->empty() && std::rename(partial.c_str(), path.c_str()) != 0) {
+    return session.Complain(absl::ErrnoToStatus(errno, "cannot rename " + partial));
+  }
+  const uint64_t size_bytes = image->line->Find(image->layer)->size_bytes;
+  json::Json data = {{"file", gaps->empty() ? path : partial},
+                     {"size", size_bytes},
+                     {"gaps", json::Json::array()}};
+  std::string text;
+  for (const loose::Gap& gap : *gaps) {
+    const auto [word, sentence] = WordsOf(gap.why);
+    data["gaps"].push_back({{"offset", gap.offset_bytes}, {"size", gap.size_bytes}, {"why", word}});
+    absl::StrAppend(&text, FormatSize(gap.size_bytes), " at offset ", gap.offset_bytes, " ",
+                    sentence, "\n");
+  }
+  absl::StrAppend(&text, gaps->empty() ? path : partial, ": ", FormatSize(size_bytes),
+                  gaps->empty() ? ", whole\n" : ", not whole: name more disks, if there are any\n");
+  session.Print(data, text);
+  return gaps->empty() ? kAllWell : kDamageFound;
+}
+
+}  // namespace storpool::cli
