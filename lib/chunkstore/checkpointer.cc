@@ -29,7 +29,7 @@ Checkpointer::Checkpointer(StoreCore& core, uint64_t checkpoint_log_bytes)
     : core_(core),
       log_bytes_(checkpoint_log_bytes / (core.device.info().rotational ? 4 : 1)),
       tables_(core),
-      indexed_(core.segments.size()) {}
+      indexed_(core.superblock.segments) {}
 
 bool Checkpointer::IsDue() const {
   if (core_.victims_half_moved) return false;

@@ -8,10 +8,19 @@
 namespace storpool::chunkstore {
 
 SegmentTable::SegmentTable(const Superblock& superblock)
-    : segments_(superblock.segments),
-      indexed_(superblock.segments),
-      segment_bytes_(superblock.segment_bytes),
-      free_count_(superblock.segments) {}
+    : segment_bytes_(superblock.segment_bytes), free_count_(superblock.segments) {
+  segments_.reserve(superblock.segments);
+  indexed_.reserve(superblock.segments);
+}
+
+// Touching fresh memory is what takes the time: 15 ms for all of a drive of 16 TB.
+bool SegmentTable::MakeSomeRows() {
+  constexpr uint32_t kRowsAtOnce = 16384;
+  const uint32_t rows = std::min(size() + kRowsAtOnce, free_count_);
+  segments_.resize(rows);
+  indexed_.resize(rows);
+  return rows == free_count_;
+}
 
 // With its counter, that of a checkpoint, and its place in a list.
 uint64_t SegmentTable::memory_bytes() const {

@@ -57,6 +57,8 @@ class SegmentTable {
   bool contradicted() const { return contradicted_; }
   uint64_t memory_bytes() const;
 
+  // Opening, first of all, until it is true: then there is a row for each segment.
+  [[nodiscard]] bool MakeSomeRows();
   // Opening: what the disk says; then which segments are free; at last, that this was all.
   void Restore(uint32_t segment, StreamId stream, uint64_t sequence);
   void RestoreIndexed(uint32_t segment, uint32_t blocks);
