@@ -97,6 +97,10 @@ def one_machine(machine: Machine) -> None:
     owners = machine.run("stat -c %U " + " ".join(f"/proc/{pid}" for pid in processes(machine)))
     expect(set(owners.split()), {"storpool"}, "the user of the daemons")
 
+    step("nodes have no rights, and ask the helper about their drives")
+    machine.run("(storpoolctl disk 101 locate 2>&1 || true) | grep 'no lamp at the bay'; "
+                "test $(systemctl show --property=NAccepted --value storpool_drives.socket) -ge 4")
+
 
 def upgrade(machine: Machine) -> None:
     step("an upgrade restarts no daemon")
