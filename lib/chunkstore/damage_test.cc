@@ -335,7 +335,9 @@ TEST_F(DamageTest, ADamagedPageIsNotTakenForNoEntry) {
   // The only table stands before the contents.
   const CheckpointRoot root = Super().root;
   const StreamPosition contents = root.streams[static_cast<int>(StreamId::kIndex)];
-  disk_.FlipBit(SegmentOffset(Super(), contents.segment) + contents.offset_bytes - 1, 1);
+  const uint64_t end = SegmentOffset(Super(), contents.segment) + contents.offset_bytes;
+  disk_.FlipBit(end - kPageBytes - 1, 1);
+  disk_.FlipBit(end - 2, 1);  // its parity, too
   Open();
   const TestRead read(*life_, kKey, {{kLayer}}, {1, 1});
   EXPECT_TRUE(absl::IsDataLoss(read.status())) << read.status();

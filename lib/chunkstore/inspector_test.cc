@@ -222,6 +222,35 @@ TEST_F(InspectorTest, AReadThatComesUponADamagedPageHasItMendedAndAScrubTellsOfI
   EXPECT_EQ(Scrub().mended_pages, std::vector{at});
 }
 
+TEST_F(InspectorTest, PowerMayFailAtEachOperationOfMendingATable) {
+  life_ = nullptr;
+  disk_.FlipBit(TableAt() + kPageBytes + 100, 1);
+  const env::MemoryDisk damaged = disk_;
+  bool was_cut = true;
+  for (uint64_t cut = 1; was_cut && !HasFailure(); ++cut) {
+    disk_ = damaged;
+    Open();
+    disk_.CutPowerAt(disk_.operations() + cut);
+    struct : InspectOp {
+      void OnDone(const absl::Status&) override {}
+    } step;
+    while (!step.at_end && !disk_.power_lost()) {
+      life_->store().Inspect(&step);
+      life_->Run();
+    }
+    was_cut = disk_.power_lost();
+    life_ = nullptr;
+    Random random(cut);
+    disk_.PowerCut(random);
+    Open();
+    EXPECT_TRUE(ReadsAllRight()) << cut;
+    EXPECT_TRUE(Scrub().lost_pages.empty());
+    EXPECT_TRUE(Scrub().is_clean());
+    EXPECT_TRUE(was_cut || cut > 5);
+    life_ = nullptr;
+  }
+}
+
 // Also where the cache has them no more, and blocks cannot be looked up.
 TEST_F(InspectorTest, TwoDamagedPagesOfATableAreToldAndDoNotFailTheDisk) {
   const uint64_t at = TableAt();

@@ -211,7 +211,8 @@ TEST_F(RoomTest, TrimmedStripsTakeFortyBytesEach) {
   Open();
   const StoreUsage usage = life_->store().usage();
   EXPECT_EQ(usage.entries, kChunks * kBlocksPerChunk);
-  EXPECT_LE(usage.index_bytes, kChunks * kStripsPerChunk * 44);
+  constexpr uint64_t kParityBytes = uint64_t{2} * kPageBytes;  // They fill two tables.
+  EXPECT_LE(usage.index_bytes - kParityBytes, kChunks * kStripsPerChunk * 44);
   EXPECT_EQ(usage.usable_bytes, usable);
 }
 

@@ -47,7 +47,7 @@ std::optional<size_t> Drives::PlaceOf(DiskId disk) const {
 
 void Drives::Retire(size_t place, const absl::Status& why) {
   Drive& drive = drives_[place];
-  drive.device->GiveUp(why, Duration());
+  if (drive.device != nullptr) drive.device->GiveUp(why, Duration());
   drive.given_up = false;
 }
 

@@ -16,7 +16,8 @@ class CanaryTest : public testing::TestWithParam<Canary> {};
 TEST_P(CanaryTest, IsFound) {
   for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
     const ChildReport report = RunInChild({.seed = seed, .seams = GetParam().seams});
-    if (report.ok) continue;
+    // A scrub may come upon it first, but the checkers have to find it without one.
+    if (report.ok || report.error.find("mirrors differ") != std::string::npos) continue;
     std::printf("%s is found by seed %llu: %s\n", GetParam().name.c_str(),
                 static_cast<unsigned long long>(seed), report.error.c_str());
     const std::regex name("[ ,](" + GetParam().violated + ")[:,]");
