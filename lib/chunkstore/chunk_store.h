@@ -199,6 +199,7 @@ class InspectOp {
 
   // 0 begins; set to where to go on, which holds in a later life too.
   uint32_t place = 0;
+  bool is_short = false;  // it reads an eighth of that, if it is not a table
   bool at_end = false;  // set by the store, as all below
   uint64_t live_bytes = 0;
   // Blocks that have to be written anew (AppendHeal).

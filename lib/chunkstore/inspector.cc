@@ -12,7 +12,8 @@ namespace storpool::chunkstore {
 namespace {
 
 // Of one step.
-constexpr uint64_t kInspectedBytes = 1u << 20;
+constexpr uint32_t kInspectedBytes = 1u << 20;
+constexpr uint32_t kShortBytes = 128u << 10;
 constexpr uint64_t kSearchSteps = 2048;
 constexpr size_t kHiddenBlocksMax = 64;
 
@@ -118,41 +119,53 @@ Task Inspector::InspectTable(InspectOp* op, bool* is_done) {
   co_return absl::IsDataLoss(read) ? absl::OkStatus() : read;
 }
 
+// It may end in the middle of a batch: what dies there meanwhile stays as it is until the segment
+// is free, and then the visit is over.
 Task Inspector::InspectBatches(InspectOp* op, bool* is_done) {
   SegmentWalk& walk = *visit_->walk;
-  for (const uint64_t until = walk.at() + kInspectedBytes; walk.at() < until && !core_.closing;) {
+  const uint32_t step_bytes = op->is_short ? kShortBytes : kInspectedBytes;
+  walk.set_read_bytes_max(step_bytes);
+  const uint64_t until = walk.at() + step_bytes;
+  for (uint64_t read_bytes = 0; read_bytes < step_bytes && !core_.closing;) {
+    if (visit_->next_piece < walk.live().pieces.size()) {
+      SP_RETURN_CO(co_await VerifySome(op, &read_bytes));
+      continue;
+    }
+    if (walk.at() >= until) break;
     bool found = false;
-    SP_RETURN_CO(co_await walk.Next(kRequestBlocksMax, &found));
+    SP_RETURN_CO(co_await NextBatch(&found));
     if (!found) {
       *is_done = OnWalkEnded();
       break;
     }
-    const size_t flaws = op->flaws.size();
-    SP_RETURN_CO(co_await VerifyLive(op));
-    // Those that are healed leave the segment, and must not stand in for hidden ones.
-    visit_->blocks_found +=
-        walk.live().blocks.size() - (visit_->is_second_walk ? 0 : op->flaws.size() - flaws);
+    co_await core_.Pace(1);
   }
   co_return absl::OkStatus();
 }
 
-Task Inspector::VerifyLive(InspectOp* op) {
+Task Inspector::NextBatch(bool* found) {
+  SP_RETURN_CO(co_await visit_->walk->Next(kShortBytes / kBlockBytes, found));
+  if (*found) visit_->next_piece = 0;
+  co_return absl::OkStatus();
+}
+
+Task Inspector::VerifySome(InspectOp* op, uint64_t* read_bytes) {
   const LiveBlocks& live = visit_->walk->live();
   std::vector<Buffer> payloads;
-  for (size_t next = 0; next < live.pieces.size();) {
-    SP_RETURN_CO(co_await visit_->walk->Read(next, &payloads));
-    for (const Buffer& payload : payloads) {
-      const LivePiece& piece = live.pieces[next++];
-      for (uint32_t i = 0; i < piece.record.block_count; ++i) {
-        bool is_intact = live.IsIntact(piece, payload, i);
-        if (!is_intact) SP_RETURN_CO(co_await IsIntactAlone(live, piece, i, &is_intact));
-        if (!is_intact) AddFlaw(op, live, piece, i, /*is_readable=*/false);
-      }
-      co_await core_.Pace(uint64_t{4} * piece.record.block_count);
+  SP_RETURN_CO(co_await visit_->walk->Read(visit_->next_piece, &payloads));
+  for (const Buffer& payload : payloads) {
+    const LivePiece& piece = live.pieces[visit_->next_piece++];
+    for (uint32_t i = 0; i < piece.record.block_count; ++i) {
+      bool is_intact = live.IsIntact(piece, payload, i);
+      if (!is_intact) SP_RETURN_CO(co_await IsIntactAlone(live, piece, i, &is_intact));
+      if (!is_intact) AddFlaw(op, live, piece, i, /*is_readable=*/false);
+      // Those that are healed leave the segment, and must not stand in for hidden ones.
+      if (is_intact || visit_->is_second_walk) ++visit_->blocks_found;
     }
+    *read_bytes += piece.end() - piece.at;
+    if (!visit_->is_second_walk) op->live_bytes += piece.end() - piece.at;
+    co_await core_.Pace(uint64_t{4} * piece.record.block_count);
   }
-  if (!visit_->is_second_walk) op->live_bytes += live.blocks.size() * kBlockBytes;
-  co_await core_.Pace(1);
   co_return absl::OkStatus();
 }
 
@@ -171,7 +184,7 @@ bool Inspector::OnWalkEnded() {
     return is_open && core_.clients_write;  // It grows, and its turn comes with the next scrub.
   }
   visit.is_second_walk = true;
-  visit.blocks_found = 0;
+  visit.blocks_found = visit.next_piece = 0;
   visit.walk = std::make_unique<SegmentWalk>(core_, visit.segment);
   return false;
 }
@@ -197,10 +210,10 @@ Task Inspector::Search(InspectOp* op, bool* is_done) {
   *is_done = false;
   bool goes_on = false;
   SP_RETURN_CO(co_await core_.AwaitSealedLog());
-  SP_RETURN_CO(co_await visit_->walk->Next(kRequestBlocksMax, &goes_on));
+  SP_RETURN_CO(co_await NextBatch(&goes_on));
   if (goes_on) {
     visit_->is_searching = false;
-    co_return co_await VerifyLive(op);
+    co_return absl::OkStatus();
   }
   for (const LivePiece& piece : hidden.pieces) {
     bool is_intact = false;

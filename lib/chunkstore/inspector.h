@@ -31,6 +31,7 @@ class Inspector {
     uint32_t segment = kNoSegment;
     uint64_t sequence = 0;
     std::unique_ptr<SegmentWalk> walk;
+    size_t next_piece = 0;  // of the walk's batch
     uint64_t blocks_found = 0;
     bool is_second_walk = false;
     // The walk has ended and blocks are missing: the index is searched, from this chunk and block
@@ -48,7 +49,8 @@ class Inspector {
   Task AwaitMendedTables(InspectOp* op);
   Task InspectTable(InspectOp* op, bool* is_done);
   Task InspectBatches(InspectOp* op, bool* is_done);
-  Task VerifyLive(InspectOp* op);
+  Task NextBatch(bool* found);
+  Task VerifySome(InspectOp* op, uint64_t* read_bytes);
   bool OnWalkEnded();
   Task Search(InspectOp* op, bool* is_done);
   bool SearchChunk(const Chunk& chunk, Index::Hold& hold, LiveBlocks* hidden);

@@ -147,6 +147,15 @@ TEST_F(InspectorTest, FindsBlocksThatAreRottenUnreadableMisdirectedStaleOrSwappe
   EXPECT_TRUE(life_->failure().ok());
 }
 
+TEST_F(InspectorTest, ShortStepsReadLittleAndMissNothing) {
+  Write({1000, 200}, 1);
+  for (const uint32_t block : {1031, 1032, 1199}) disk_.FlipBit(PlaceOf(block), 0);
+  is_short = true;
+  const Findings found = Scrub([this] { EXPECT_LT(live_bytes, 256u << 10); });
+  EXPECT_EQ(found.damaged, (Blocks{1031, 1032, 1199}));
+  EXPECT_EQ(found.bytes, uint64_t{kBlocks + 200} * kBlockBytes);
+}
+
 TEST_F(InspectorTest, WhatIsHealedOrWrittenOverIsNoFlawAnyMore) {
   for (const uint32_t block : {1, 2, 3}) disk_.FlipBit(PlaceOf(block), 0);
   while (flaws.empty() && !at_end) {
@@ -290,7 +299,9 @@ TEST_F(InspectorTest, WritesAndCleaningMeanwhileAreNoDamage) {
           kChain, EntryOf({static_cast<uint32_t>(random.Below(4000)), 8}, ++sequence));
     }
   };
-  while (sequence < 6000 && !HasFailure()) EXPECT_TRUE(Scrub(write_some).is_clean());
+  for (; sequence < 12000 && !HasFailure(); is_short = !is_short) {
+    EXPECT_TRUE(Scrub(write_some).is_clean());
+  }
 }
 
 }  // namespace

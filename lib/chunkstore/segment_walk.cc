@@ -9,7 +9,6 @@ namespace {
 
 // Before large batches a look at the descriptor is enough; small ones are read many at a time.
 constexpr uint32_t kPeekBytes = 16u << 10;
-constexpr uint32_t kWindowBytes = 1u << 20;
 constexpr uint32_t kLargeBatchBytes = 64u << 10;
 // Dead blocks between live ones are read along up to here.
 constexpr uint64_t kGapBytes = 64u << 10;
@@ -41,7 +40,7 @@ Task SegmentWalk::Next(uint32_t blocks_max, bool* found) {
     }
     end = payload_at_ + uint64_t{header_.payload_blocks} * kBlockBytes;
     const bool large = end - at_ >= kLargeBatchBytes;
-    window_bytes_ = large ? kPeekBytes : kWindowBytes;
+    window_bytes_ = large ? kPeekBytes : read_bytes_max_;
     has_it = large || end <= window_at_ + window_.size() || window_at_ == at_;
     if (!has_it) window_ = Buffer();  // It is read whole, with its followers.
   }
@@ -58,7 +57,7 @@ Task SegmentWalk::Read(size_t first, std::vector<Buffer>* payloads) {
   const uint64_t at = pieces[first].at;
   size_t end = first + 1;
   while (end < pieces.size() && pieces[end].at - pieces[end - 1].end() <= kGapBytes &&
-         pieces[end].end() - at <= kRequestBytesMax) {
+         pieces[end].end() - at <= read_bytes_max_) {
     ++end;
   }
   payloads->clear();

@@ -32,6 +32,8 @@ class SegmentWalk {
  public:
   SegmentWalk(StoreCore& core, uint32_t segment);
 
+  // A MiB unless it is told; at least 128 KiB, which any small batch fits.
+  void set_read_bytes_max(uint32_t bytes) { read_bytes_max_ = bytes; }
   // To the next batch, if one is `found`. Its pieces have at most `blocks_max` blocks.
   Task Next(uint32_t blocks_max, bool* found);
   const LiveBlocks& live() const { return live_; }
@@ -56,6 +58,7 @@ class SegmentWalk {
   Buffer window_;  // a piece of the device that has the descriptor
   uint64_t window_at_ = 0;
   uint32_t window_bytes_;  // of the next one
+  uint32_t read_bytes_max_ = kRequestBytesMax;
   LiveBlocks live_;
   // Room to work in.
   Patch patch_;

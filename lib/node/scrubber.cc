@@ -17,7 +17,12 @@ constexpr Duration kWatchLost = Duration::Seconds(1);
 // It doubles, so mirrors have some five seconds in all.
 constexpr Duration kHealPatienceFirst = Duration::Millis(20);
 constexpr Duration kHealPatienceMax = Duration::Seconds(3);
+// Times as long as a step took. A drive that seeks is let work more, or it would never be through.
 constexpr int64_t kRestBesideClients = 15;
+constexpr int64_t kRestOfFastDrive = 47;
+// A step that took less has waited for no seek: then a MiB would hold a request up many times as
+// long as that takes.
+constexpr Duration kFastStep = Duration::Millis(3);
 // A step that has verified nothing may be waiting for the store.
 constexpr Duration kRestWithoutProgress = Duration::Millis(5);
 constexpr size_t kLostMax = 64;
@@ -308,7 +313,10 @@ Duration Scrubber::Rest() {
     requests += disk->counters().reads + disk->counters().writes;
   }
   const bool beside_clients = std::exchange(client_requests_, requests) != requests;
-  return std::max(step_took_ * (beside_clients ? kRestBesideClients : 1),
+  is_short = beside_clients && step_took_ < kFastStep;
+  return std::max(step_took_ * (is_short         ? kRestOfFastDrive
+                                : beside_clients ? kRestBesideClients
+                                                 : 1),
                   live_bytes == 0 ? kRestWithoutProgress : Duration());
 }
 
