@@ -76,7 +76,7 @@ bool NodeDrives::End() {
     options_.log->Log(env::LogLevel::kError, "node",
                       absl::StrCat("disk ", drive.path, " still does not answer: it stays in use ",
                                    "until this process has ended"));
-    static_cast<void>(drive.device.release());
+    drive.device.release();  // NOLINT(bugprone-unused-return-value): it is never destroyed
   }
   return are_calm;
 }

@@ -73,7 +73,7 @@ class DrivesTest(unittest.TestCase):
     def test_other_disks_serve_while_drives_are_added_replaced_and_removed(self):
         with RunningCluster(size_mib=64, disk_size="256M") as cluster:
             cluster.ctl("placementGroup", "others", "create",
-                        *"addDisk 101 addDisk 201 addDisk 301".split())
+                        *(word for disk in ("101", "201", "301") for word in ("addDisk", disk)))
             cluster.ctl("volume", "other", "create", "size", "256M", "replication", "3", "placeAll",
                         "others")
             cluster.ctl("attach", "volume", "other", "client", "1")

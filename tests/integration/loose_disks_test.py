@@ -40,7 +40,7 @@ def make_history(cluster):
     cluster.ctl("attach", "volume", "clone", "client", "1")
     qemu_io(cluster, "clone", "write -P 30 3M 6k", "write -z 5M 8k", "write -P 31 199M 4k")
     qemu_io(cluster, VOLUME, "write -P 40 4M 2M", "write -P 41 130M 4k")
-    return states + [copy_of(cluster, VOLUME), copy_of(cluster, "clone")]
+    return [*states, copy_of(cluster, VOLUME), copy_of(cluster, "clone")]
 
 
 class LooseDisksTest(unittest.TestCase):
@@ -65,7 +65,7 @@ class LooseDisksTest(unittest.TestCase):
                 listed = storpool_disk("list", *one, *other)[0]
                 snapshots = [i["image"] for i in listed
                              if (i["volume"], i["kind"]) == (volume, "snapshot")]
-                for what, right in zip(snapshots + [volume, clone], expected, strict=True):
+                for what, right in zip([*snapshots, volume, clone], expected, strict=True):
                     made = self.export(cluster, what, one + other)
                     self.assertTrue(filecmp.cmp(made["file"], right, shallow=False), what)
             storpool_disk("verify", *sets[0])

@@ -2,8 +2,14 @@
 import unittest
 
 from tests.integration.fixture import MIB, VOLUME, RunningCluster
-from tests.integration.loose import (READ_PATTERNS, DiskFile, damage_blocks, qemu_io, storpool_disk,
-                                     write_patterns)
+from tests.integration.loose import (
+    READ_PATTERNS,
+    DiskFile,
+    damage_blocks,
+    qemu_io,
+    storpool_disk,
+    write_patterns,
+)
 
 DISKS = (101, 201, 301)
 
