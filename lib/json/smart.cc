@@ -46,7 +46,8 @@ void ReadNvmeLog(const Json& log, DriveHealth& health) {
   AddMediaErrors(CountAt(log, {"media_errors"}), health);
   const auto spare = CountAt(log, {"available_spare"});
   const auto least = CountAt(log, {"available_spare_threshold"});
-  if (spare && least && *spare < std::min(*least + 10, 100u)) {
+  // Virtual drives say 0 for both.
+  if (spare && least && *least > 0 && *spare < std::min(*least + 10, 100u)) {
     health.add_concerns(absl::StrCat("only ", *spare, " % of its spare room left"));
   }
   if (CountAt(log, {"critical_warning"}) == kTemperatureWarning) {

@@ -22,6 +22,12 @@ TEST(SmartTest, OfNvme) {
             R"(concerns: "104 % worn")");
 }
 
+TEST(SmartTest, ADriveWithoutAThresholdHasNoSpareRoomToLose) {
+  EXPECT_EQ(Read(R"("nvme_smart_health_information_log":{"available_spare":0,
+      "available_spare_threshold":0})"),
+            "");
+}
+
 TEST(SmartTest, HeatAloneIsNoFailure) {
   EXPECT_EQ(Read(R"("nvme_smart_health_information_log":{"critical_warning":2})", "false"),
             R"(concerns: "a temperature beyond its limits")");
