@@ -43,15 +43,21 @@ Task Cleaner::Run() {
   co_return core_.failure;
 }
 
+// What moving costs the index may take back what it has freed, now more and now less. So while no
+// client needs room a round gains only what no round before it has had.
 Task Cleaner::Rounds() {
   const SegmentTable& segments = core_.segments;
+  uint32_t to_beat = 0;
   for (uint32_t without_gain = 0; NeedsSpace() && without_gain < kRoundsWithoutGainMax;) {
     const uint32_t before = segments.free_count();
+    const uint32_t log_segment = core_.log().segment();
     SP_RETURN_CO(co_await MakeSpace());
     if (tried_.empty() && segments.emptied_count() == 0 && !segments.SparseIndexSegment()) break;
     SP_RETURN_CO(co_await checkpointer_.AskAndWait());
     while (reclaimer_.busy() && NeedsSpace()) co_await core_.Progress();
-    without_gain = segments.free_count() > before ? 0 : without_gain + 1;
+    const bool is_needed = core_.log_waits || core_.log().segment() != log_segment;
+    to_beat = is_needed ? before : std::max(to_beat, before);
+    without_gain = segments.free_count() > to_beat ? 0 : without_gain + 1;
   }
   co_return core_.failure;
 }
