@@ -96,11 +96,16 @@ void Admin::Call(const DiskRemoveRequest& request, Done<ChangeAnswer> done) {
   const uint32_t id = request.disk();
   const metadata::DiskRecord* disk = state().FindDisk(id);
   if (disk == nullptr) return done(NoSuchDisk(id));
-  const uint32_t chains = disk->disk().state() == Disk::UP ? ChainsOnlyOn(id, state()) : 0;
+  const uint32_t chains = ChainsOnlyOn(id, state());
   if (chains > 0 && !request.force()) {
-    return done(metadata::Busy(absl::StrCat("disk ", id, " has the only copy of ", chains,
-                                            " chains that is up; move them first: 'disk ", id,
-                                            " softEject'; with 'force yes' they stand still")));
+    // One that is out may return by itself, unless it is removed.
+    const std::string way =
+        disk->disk().state() == Disk::UP
+            ? absl::StrCat("move them first: 'disk ", id, " softEject'")
+            : absl::StrCat("bring it back, or give them up: 'disk ", id, " forget force yes'");
+    return done(metadata::Busy(absl::StrCat(
+        "disk ", id, " has the only copy of ", chains, " chains, or the others are not up; ", way,
+        "; after 'disk ", id, " remove force yes' they stand still")));
   }
   DriveOrder order;
   order.set_remove(id);

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdlib>
 #include <filesystem>
 
@@ -52,7 +53,7 @@ std::vector<node::NodeDisk> NodeDrives::OpenFirst() {
     disks.push_back(Missing(path, absl::OkStatus()));
   };
   for (const std::string& path : options_.disks) begin(path);
-  entries_ = ReadFolder();
+  if (!options_.disk_folder.empty()) entries_ = ReadFolder().value_or(Entries());
   for (const auto& [path, identity] : entries_) {
     if (!IsHeld(path)) begin(path);
   }
@@ -165,14 +166,19 @@ void NodeDrives::LookAtOpenings() {
   }
 }
 
-NodeDrives::Entries NodeDrives::ReadFolder() const {
+std::optional<NodeDrives::Entries> NodeDrives::ReadFolder() {
   Entries entries;
-  std::error_code error;  // udev makes the folder with its first link
+  std::error_code error;
   for (std::filesystem::directory_iterator it(options_.disk_folder, error), end;
        !error && it != end; it.increment(error)) {
     struct stat file;
     const bool is_hidden = it->path().filename().string().starts_with('.');
-    if (is_hidden || stat(it->path().c_str(), &file) != 0) continue;
+    if (is_hidden) continue;
+    if (stat(it->path().c_str(), &file) != 0) {
+      const auto known = entries_.find(it->path());
+      if (errno != ENOENT && known != entries_.end()) entries.insert(*known);
+      continue;
+    }
     // A new file that was written a moment ago is still being initialised.
     const bool is_in_the_making = node_ != nullptr && !entries_.contains(it->path()) &&
                                   std::abs(reactor_.clock().WallSeconds() - file.st_mtime) < 2;
@@ -180,6 +186,16 @@ NodeDrives::Entries NodeDrives::ReadFolder() const {
       entries[it->path()] = {file.st_dev, file.st_ino};
     }
   }
+  // udev makes the folder with its first link, and takes it away with its last.
+  const bool is_absent = error == std::errc::no_such_file_or_directory;
+  if (std::exchange(folder_error_, error) != error && error) {
+    options_.log->Log(is_absent ? env::LogLevel::kInfo : env::LogLevel::kError, "node",
+                      absl::StrCat("the folder of disks ", options_.disk_folder,
+                                   is_absent ? " is not there: it is looked for each second"
+                                             : " cannot be read, so its disks stay as they are: " +
+                                                   error.message()));
+  }
+  if (error && !is_absent) return std::nullopt;
   return entries;
 }
 
@@ -193,7 +209,7 @@ bool NodeDrives::IsHeld(const std::string& path) const {
 // What is gone is let go first: a new drive may have its name, or its disk's id.
 void NodeDrives::LookAtFolder() {
   folder_at_ = reactor_.Now() + kLookAtFolder;
-  const Entries now = ReadFolder();
+  const Entries now = ReadFolder().value_or(entries_);
   const size_t gone = std::erase_if(entries_, [&](const auto& entry) {
     const auto found = now.find(entry.first);
     if (found != now.end() && found->second == entry.second) return false;
@@ -206,7 +222,8 @@ void NodeDrives::LookAtFolder() {
   }
 }
 
-// What a drive has said last holds while it sleeps.
+// What a drive has said last holds while it sleeps, and when it cannot be asked any more: a failing
+// one must not seem well for that.
 void NodeDrives::LookAtHealth(Drive& drive) {
   if (!drive.asked) {
     if (reactor_.Now() >= drive.ask_at) drive.asked.emplace("health " + drive.kernel_name);
@@ -216,13 +233,15 @@ void NodeDrives::LookAtHealth(Drive& drive) {
   const absl::StatusOr<std::string> said = drive.asked->Take();
   drive.asked.reset();
   drive.ask_at = reactor_.Now() + options_.health_every;
-  if (said.ok()) {
-    if (auto health = json::ReadSmart(*said)) drive.health = std::move(health);
-  }
-  if (drive.health || std::exchange(drive.has_complained, true)) return;
-  options_.log->Log(env::LogLevel::kInfo, "node",
-                    absl::StrCat("the health of ", drive.path, " is not known: ",
-                                 said.ok() ? "smartctl tells none" : said.status().message()));
+  std::optional<DriveHealth> health = said.ok() ? json::ReadSmart(*said) : std::nullopt;
+  const std::string why =
+      health ? "" : (said.ok() ? "smartctl tells none" : std::string(said.status().message()));
+  if (health) drive.health = std::move(health);
+  if (std::exchange(drive.why_unknown, why) == why || why.empty()) return;
+  options_.log->Log(
+      drive.health ? env::LogLevel::kWarning : env::LogLevel::kInfo, "node",
+      absl::StrCat("the health of ", drive.path,
+                   drive.health ? " stays as it was last told: " : " is not known: ", why));
 }
 
 }  // namespace storpool::embed

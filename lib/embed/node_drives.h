@@ -1,9 +1,9 @@
 // The real drives of a node: opens their devices beside the reactor, watches a folder for new ones,
 // asks each for its health, and lights its lamp.
 //
-// Always holds: nothing here waits for a drive once the node has started; a device is destroyed
-// only when the node has given it back, or has ended and says that it does not hang. Reactor thread
-// only.
+// Always holds: once the node has started no drive is opened or asked on the reactor; a device is
+// destroyed only when the node has given it back, or has ended and says that it does not hang.
+// Reactor thread only.
 #pragma once
 
 #include <list>
@@ -11,6 +11,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -46,7 +47,7 @@ class NodeDrives : public node::DriveBay {
     std::optional<DriveHealth> health;
     std::optional<env::DriveRequest> asked;  // for its health
     Instant ask_at;
-    bool has_complained = false;
+    std::string why_unknown;  // as the log has said last
   };
   struct Opening {
     std::string path;
@@ -59,7 +60,8 @@ class NodeDrives : public node::DriveBay {
   using Entries = std::map<std::string, std::pair<uint64_t, uint64_t>>;
 
   node::NodeDisk Take(const std::string& path, env::DiskOpening& opening);
-  Entries ReadFolder() const;
+  // None: it cannot be told now, which is no reason to let go of anything.
+  std::optional<Entries> ReadFolder();
   bool IsHeld(const std::string& path) const;
   void Look();
   void LookAtOpenings();
@@ -74,6 +76,7 @@ class NodeDrives : public node::DriveBay {
   std::list<std::pair<env::DriveRequest, absl::AnyInvocable<void(absl::Status)>>> lamps_;
   std::list<absl::AnyInvocable<void()>> refusals_;
   Entries entries_;
+  std::error_code folder_error_;  // of the last look
   Instant missing_at_, folder_at_;
   env::Timer look_;
 };

@@ -8,7 +8,7 @@ import unittest
 
 import nbd
 
-from tests.integration.fixture import RunningCluster, in_background, restart
+from tests.integration.fixture import RunningCluster, in_background, pause, restart, wait_for_line
 from tests.integration.load import Load
 from tools.cluster import CommandFailed
 
@@ -132,12 +132,18 @@ class DrivesTest(unittest.TestCase):
             cluster.ctl("disk", "init", junk, "id", "102", "cluster", cluster.cluster_file)
             cluster.ctl("disk", "add", junk, "server", "1")
             self.assertTrue(cluster.status()["healthy"])
+            cluster.ctl("disk", "101", "remove", "force", "yes")
+            self.refused(cluster, "has the only copy.*bring it back", "disk", "101", "replace",
+                         os.path.join(cluster.folder, "new101"))
+            cluster.ctl("disk", "add", cluster.nodes[1].disks[0], "server", "1")
+            cluster.wait_healthy()
             self.assertEqual(cluster.nodes[1].stop(), 0)
 
     def test_disks_come_and_go_with_the_entries_of_a_folder(self):
         with RunningCluster(size_mib=64, disk_size="256M") as cluster:
             folder = os.path.join(cluster.folder, "links")
-            os.mkdir(folder)
+            os.mkdir(folder + ".real")
+            os.symlink(folder + ".real", folder)
             os.symlink(cluster.nodes[1].disks[0], os.path.join(folder, "sda"))
             os.symlink(new_disk(cluster, 102), os.path.join(folder, "sdb"))
             restart(cluster, cluster.nodes[1], disk_folder=folder)
@@ -148,6 +154,12 @@ class DrivesTest(unittest.TestCase):
             os.rename(os.path.join(folder, ".next"), os.path.join(folder, "sdb"))
             wait_for(cluster, 104, "up")
             self.assertEqual(info(cluster, 102)["reason"], "its device is gone")
+
+            os.symlink(folder, folder + ".loop")  # It cannot be read then, not even by root.
+            os.rename(folder + ".loop", folder)
+            wait_for_line(cluster, cluster.nodes[1], "cannot be read, so its disks stay")
+            pause(1.5)
+            self.assertEqual([info(cluster, disk)["status"] for disk in (101, 103)], ["up", "up"])
             self.assertEqual(cluster.status()["alarms"], [])
 
     def test_signs_of_age_are_shown_and_told(self):
@@ -185,6 +197,9 @@ class DrivesTest(unittest.TestCase):
             say(False, 101)
             self.assertIn("disk 102 says that it is failing (101 % worn)",
                           cluster.status()["reasons"][0])
+            os.remove(os.path.join(cluster.folder, "smartctl"))
+            wait_for_line(cluster, cluster.nodes[1], "last told: smartctl is not installed")
+            self.assertTrue(info(cluster, 102)["health"]["failing"])
             self.refused(cluster, "no lamp at the bay of loop", "disk", "102", "locate")
 
 
