@@ -206,7 +206,16 @@ void Scrubber::CompareNext() {
 
 void Scrubber::OnCompared(const ChunkKey& chunk, const Comparer::Outcome& outcome) {
   DiskScrub& scrub = *kept_.mutable_scrub();
-  if (!outcome.is_whole) scrub.set_chunks_not_compared(scrub.chunks_not_compared() + 1);
+  if (!outcome.is_whole) {
+    scrub.set_chunks_not_compared(scrub.chunks_not_compared() + 1);
+    // What an earlier scrub has found there is not disproved.
+    for (const MirrorDifference& earlier : scrub.differences()) {
+      if (earlier.first().lineage() == chunk.lineage.value() &&
+          earlier.first().offset_bytes() / kChunkBytes == chunk.chunk.value()) {
+        AddOnce(earlier, *kept_.mutable_differences());
+      }
+    }
+  }
   Count(outcome.differences.size());
   for (const auto& [other, block] : outcome.differences) {
     MirrorDifference difference;

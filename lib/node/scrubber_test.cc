@@ -144,9 +144,28 @@ TEST_F(ScrubberTest, AMirrorThatDiffersIsToldUntilAScrubFindsItEqual) {
   ASSERT_EQ(Scrub(1).differences_size(), 1);
   EXPECT_EQ(Said(1).differences(0).other_disk(), 2u);
   EXPECT_EQ(Said(1).found() - Said(1).healed(), 1u);
+  cluster.node(2).Crash();
+  EXPECT_EQ(Scrub(1).differences_size(), 1) << "it could not be compared";
+  ASSERT_TRUE(cluster.node(2).Start().ok());
+  ASSERT_TRUE(cluster.NameAndOpen({1, 2, 3}));
   ASSERT_EQ(client->Write(1, 10, data), wire::Result::kOk);
   EXPECT_EQ(Said(1).differences_size(), 1);
   EXPECT_EQ(Scrub(1).differences_size(), 0);
+}
+
+TEST_F(ScrubberTest, TheMemberInTheMiddleHasAskedForTheLineOfWhatItStores) {
+  const auto asks = [this] {
+    return std::ranges::count_if(cluster.received, [](const ToMetadata& message) {
+      return std::ranges::any_of(message.subscribe().sections(), [](const SectionVersion& one) {
+        return one.section().starts_with("line/");
+      });
+    });
+  };
+  Restart(2);  // It has no line, and has forgotten that it wants one.
+  const auto before = asks();
+  ASSERT_EQ(client->Write(1, 11, data), wire::Result::kOk);
+  cluster.RunFor(Duration::Millis(100));
+  EXPECT_EQ(asks(), before + 1);
 }
 
 TEST_F(ScrubberTest, WhatCannotBeComparedIsCounted) {
