@@ -2,7 +2,6 @@
 
 #include <optional>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/limits.h"
 
@@ -13,13 +12,6 @@ namespace {
 constexpr Duration kLookAtLeaving = Duration::Millis(20);
 constexpr int kCalmLooks = 2;
 constexpr Duration kAnswerFor = Duration::Seconds(10);
-
-// A path may be any bytes, and metadata could not read a message with a text that is no UTF-8.
-std::string Legible(const std::string& text) {
-  Alarm probe;
-  probe.set_text(text);
-  return Alarm().ParseFromString(probe.SerializeAsString()) ? text : absl::CHexEscape(text);
-}
 
 uint32_t DiskOf(const DriveOrder& order) {
   return order.has_remove() ? order.remove()
@@ -123,7 +115,7 @@ void DriveChanges::Refuse(uint64_t order, const std::string& path, const absl::S
                                ? absl::StrCat(path, ": ", why.message())
                                : std::string(why.message());
   if (order != kNoOrder) return Answer(order, absl::Status(why.code(), text));
-  reports_.Alarm(absl::StrCat("node ", services_.self.value(), " is without ", Legible(text)));
+  reports_.Alarm(absl::StrCat("node ", services_.self.value(), " is without ", text));
 }
 
 void DriveChanges::Locate(uint64_t order, size_t place, bool on) {

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/limits.h"
 #include "lib/control/convert.h"
@@ -31,13 +30,9 @@ std::string Text(std::span<const uint8_t> bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
-// A path may be any bytes, and metadata could not read a registration with a text that is no UTF-8.
 DiskDevice DeviceOf(const NodeDisk& disk) {
   DiskDevice device;
-  device.set_path(disk.name);
-  if (!DiskDevice().ParseFromString(device.SerializeAsString())) {
-    device.set_path(absl::CHexEscape(disk.name));
-  }
+  device.set_path(Legible(disk.name));
   device.set_model(disk.model);
   device.set_serial(disk.serial);
   device.set_added(disk.is_added);

@@ -2,7 +2,15 @@
 
 #include <algorithm>
 
+#include "absl/strings/escaping.h"
+
 namespace storpool::node {
+
+std::string Legible(const std::string& text) {
+  Alarm probe;
+  probe.set_text(text);
+  return Alarm().ParseFromString(probe.SerializeAsString()) ? text : absl::CHexEscape(text);
+}
 
 Reports::Reports(Services& services, control::MetadataLink& link)
     : services_(services), link_(link), raised_timer_(services.reactor, [this] { SendRaised(); }) {}
@@ -19,7 +27,7 @@ void Reports::Send(const ToMetadata& message) {
 void Reports::Alarm(const std::string& text) {
   services_.Log(env::LogLevel::kError, text);
   ToMetadata message;
-  message.mutable_alarm()->set_text(text);
+  message.mutable_alarm()->set_text(Legible(text));
   Send(message);
 }
 
@@ -34,7 +42,7 @@ void Reports::DiskFailed(DiskId disk, const absl::Status& why) {
   failed_.emplace(disk, why);
   ToMetadata message;
   message.mutable_disk_failed()->set_disk(disk.value());
-  message.mutable_disk_failed()->set_reason(std::string(why.message()));
+  message.mutable_disk_failed()->set_reason(Legible(std::string(why.message())));
   message.mutable_disk_failed()->set_removed(absl::IsCancelled(why));
   Send(message);
 }

@@ -16,6 +16,9 @@
 
 namespace storpool::node {
 
+// A path may be any bytes, and metadata could not read a message with a text that is no UTF-8.
+std::string Legible(const std::string& text);
+
 class Reports {
  public:
   Reports(Services& services, control::MetadataLink& link);
