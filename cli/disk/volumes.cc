@@ -27,7 +27,13 @@ absl::StatusOr<loose::Catalog> CatalogOf(DiskSession& session,
                                          const std::vector<std::string>& paths) {
   const std::vector<loose::LooseDisk*> disks = session.RecoverAll(paths);
   if (disks.empty()) return absl::NotFoundError("none of the disks opens");
-  return loose::Catalog::Of(disks);
+  absl::StatusOr<loose::Catalog> catalog = loose::Catalog::Of(disks);
+  if (catalog.ok() && !catalog->without_line().empty()) {
+    session.Complain(absl::NotFoundError(absl::StrCat(
+        "these disks have data of ", catalog->without_line().size(),
+        " more volumes, but not what is needed to read it: name those of another node, too")));
+  }
+  return catalog;
 }
 
 std::string NameOf(LineageId lineage, LayerId layer) {
@@ -126,15 +132,17 @@ DiskExit ListVolumes(DiskSession& session, const std::vector<std::string>& words
 // The file gets its name only when it is whole, so that nobody takes a part for it.
 DiskExit ExportVolume(DiskSession& session, const std::vector<std::string>& words) {
   const std::string& path = words[1];
-  if (access(path.c_str(), F_OK) == 0) {
-    return session.Complain(absl::AlreadyExistsError(path + " exists: name a new file"));
+  const std::string partial = path + ".partial";
+  for (const std::string& name : {path, partial}) {
+    if (access(name.c_str(), F_OK) != 0) continue;
+    return session.Complain(
+        absl::AlreadyExistsError(name + " exists: remove it, or name a new file"));
   }
   const absl::StatusOr<loose::Catalog> catalog =
       CatalogOf(session, {words.begin() + 2, words.end()});
   if (!catalog.ok()) return session.Complain(catalog.status());
   const absl::StatusOr<Image> image = FindImage(*catalog, words[0]);
   if (!image.ok()) return session.Complain(image.status());
-  const std::string partial = path + ".partial";
   const auto gaps = WriteImage(session, *catalog, *image, partial);
   if (!gaps.ok()) return session.Complain(gaps.status());
   if (gaps->empty() && std::rename(partial.c_str(), path.c_str()) != 0) {

@@ -7,13 +7,12 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/limits.h"
 #include "lib/control/convert.h"
 #include "lib/placement/locate.h"
 
 namespace storpool::loose {
 namespace {
-
-constexpr uint32_t kTableChainsMin = 64;
 
 // Of epoch 0, without members, if it knows none.
 model::ChainConfig LastOpenedOf(const ChainRecord& record) {
@@ -40,6 +39,14 @@ absl::StatusOr<Catalog> Catalog::Of(const std::vector<LooseDisk*>& disks) {
     }
     for (const auto& [chain, record] : disk->chains()) holders[chain].push_back(disk);
   }
+  for (LooseDisk* disk : disks) {
+    for (auto next = disk->store().NextChunk({}); next;) {
+      const LineageId lineage = next->first.lineage;
+      if (!catalog.lines_.contains(lineage)) catalog.without_line_.insert(lineage);
+      if (lineage.value() == UINT64_MAX) break;
+      next = disk->store().NextChunk({LineageId(lineage.value() + 1), ChunkIndex()});
+    }
+  }
   std::erase_if(catalog.lines_, [](const auto& one) { return one.second.dropped; });
   for (auto& [chain, some] : holders) catalog.AddChain(chain, std::move(some));
   return catalog;
@@ -61,16 +68,17 @@ void Catalog::AddChain(ChainId chain, std::vector<LooseDisk*> disks) {
                             member->store.value() == disk->superblock().store &&
                             record.epoch >= opened.epoch;
     // Nothing is written in an epoch before its members have kept that it has opened.
-    const bool is_current = !record.damaged && (has_served || opened.epoch == Epoch());
-    return std::tuple(is_current, record.epoch,
-                      record.pending.empty() ? record.committed : record.pending.back().version);
+    const Version newest =
+        record.pending.empty() ? record.committed : record.pending.back().version;
+    const bool is_unused = opened.epoch == Epoch() && newest == Version();
+    return std::tuple(!record.damaged && (has_served || is_unused), record.epoch, newest);
   };
   std::ranges::stable_sort(disks, std::greater(), rank);
   const auto current = std::ranges::count_if(disks, [&](auto* d) { return std::get<0>(rank(d)); });
   chains_[chain] = {std::move(disks), static_cast<size_t>(current)};
   // No disk is told a table's size. One that is guessed too small would show by missing chains,
   // unless these disks had all of its lower half and none of the upper: placement deals them out.
-  uint32_t& size = table_sizes_.try_emplace(chain.table(), kTableChainsMin).first->second;
+  uint32_t& size = table_sizes_.try_emplace(chain.table(), kChainsPerTableFirst).first->second;
   size = std::max(size, std::bit_ceil(chain.index() + 1u));
 }
 

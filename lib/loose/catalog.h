@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <vector>
 
 #include "lib/loose/loose_disk.h"
@@ -26,6 +27,9 @@ class Catalog {
 
   // Those that are not dropped.
   const std::map<LineageId, model::Line>& lines() const { return lines_; }
+  // The disks have data of these, but not the line by which to read it: a member in the middle of a
+  // chain kept none in the first release.
+  const std::set<LineageId>& without_line() const { return without_line_; }
   // nullptr: none of the disks has its chain.
   const Copies* CopiesOf(const model::Line& line, ChunkIndex chunk) const;
 
@@ -33,6 +37,7 @@ class Catalog {
   void AddChain(ChainId chain, std::vector<LooseDisk*> disks);
 
   std::map<LineageId, model::Line> lines_;
+  std::set<LineageId> without_line_;
   std::map<ChainId, Copies> chains_;
   std::map<TableId, uint32_t> table_sizes_;
 };

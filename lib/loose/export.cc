@@ -44,10 +44,10 @@ class Exporter {
  private:
   bool IsSurelyEmpty(uint64_t begin) const;
   absl::Status TakeFrom(const Source& source, Piece& piece);
-  // False: no disk can say what the blocks are.
-  bool Read(const Source& source, Piece& piece);
+  // Why no disk can say what the blocks are; none: one has.
+  std::optional<Gap::Why> Read(const Source& source, Piece& piece);
   // Whether block `i` of what was read is data to be written.
-  bool Settle(const Source& source, Piece& piece, uint32_t i, bool is_known);
+  bool Settle(const Source& source, Piece& piece, uint32_t i, std::optional<Gap::Why> unread);
   void Repair(const Source& source, const Piece& piece, uint32_t i);
   void AddGap(const Gap& gap);
 
@@ -106,10 +106,10 @@ absl::Status Exporter::TakeFrom(const Source& source, Piece& piece) {
     if (piece.OffsetOf(i) >= source.size_bytes) piece.is_settled[i] = true;
   }
   if (std::ranges::count(piece.is_settled, true) == piece.count) return absl::OkStatus();
-  const bool is_known = Read(source, piece);
+  const std::optional<Gap::Why> unread = Read(source, piece);
   uint32_t run = 0;  // of blocks of data before `i`
   for (uint32_t i = 0; i <= piece.count; ++i) {
-    if (i < piece.count && !piece.is_settled[i] && Settle(source, piece, i, is_known)) {
+    if (i < piece.count && !piece.is_settled[i] && Settle(source, piece, i, unread)) {
       ++run;
     } else if (run > 0) {
       const uint64_t begin = piece.OffsetOf(i - std::exchange(run, 0));
@@ -121,10 +121,11 @@ absl::Status Exporter::TakeFrom(const Source& source, Piece& piece) {
   return absl::OkStatus();
 }
 
-bool Exporter::Settle(const Source& source, Piece& piece, uint32_t i, bool is_known) {
-  piece.is_settled[i] = !is_known || results_[i].state != State::kAbsent;
-  if (!is_known) {
-    piece.gaps[i] = Gap::Why::kMissing;
+bool Exporter::Settle(const Source& source, Piece& piece, uint32_t i,
+                      std::optional<Gap::Why> unread) {
+  piece.is_settled[i] = unread || results_[i].state != State::kAbsent;
+  if (unread) {
+    piece.gaps[i] = unread;
     return false;
   }
   if (results_[i].state == State::kDamaged) Repair(source, piece, i);
@@ -133,10 +134,10 @@ bool Exporter::Settle(const Source& source, Piece& piece, uint32_t i, bool is_kn
 }
 
 // A disk whose index turns out to be damaged fails; then the next one is the best.
-bool Exporter::Read(const Source& source, Piece& piece) {
+std::optional<Gap::Why> Exporter::Read(const Source& source, Piece& piece) {
   const Catalog::Copies* copies =
       source.line == nullptr ? nullptr : catalog_.CopiesOf(*source.line, piece.chunk());
-  if (copies == nullptr) return false;
+  if (copies == nullptr) return Gap::Why::kMissing;
   for (size_t n = 0; n < copies->disks.size(); ++n) {
     const absl::Status read =
         copies->disks[n]->ReadBlocks(*source.line, source.layer, piece.chunk(), piece.first_block(),
@@ -145,9 +146,9 @@ bool Exporter::Read(const Source& source, Piece& piece) {
     for (uint32_t i = 0; i < piece.count && n >= copies->current; ++i) {
       if (!piece.is_settled[i]) piece.gaps[i] = Gap::Why::kMayBeOld;
     }
-    return true;
+    return std::nullopt;
   }
-  return false;
+  return Gap::Why::kDamaged;
 }
 
 void Exporter::Repair(const Source& source, const Piece& piece, uint32_t i) {

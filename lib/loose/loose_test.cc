@@ -112,6 +112,23 @@ TEST_F(LooseTest, ASyncingDiskAloneMayBeOld) {
   EXPECT_TRUE(gaps_.empty());
 }
 
+TEST_F(LooseTest, ACopyWhoseConfigCannotBeReadMayBeOld) {
+  lives_[0]->store().AppendAdopt(kChain, Epoch(1), "\xff");
+  lives_[0]->Run();
+  EXPECT_EQ(Exported({0}), 1u);
+  EXPECT_EQ(gaps_, (std::vector<Gap>{{Gap::Why::kMayBeOld, 0, kVolumeBytes}}));
+}
+
+TEST_F(LooseTest, DataWithoutALineIsNotPassedOverInSilence) {
+  lives_[0]->store().AppendHeal(
+      kChain, chunkstore::MakeEntry(pool_, EntryKind::kData, {LineageId(12), ChunkIndex(0)}, kLayer,
+                                    {0, 1}, Version(Epoch(1), 2), Arrival::kCommitted));
+  lives_[0]->Run();
+  LooseDisk* disk = Loose(0);
+  ASSERT_TRUE(disk->Recover().ok());
+  EXPECT_EQ(Catalog::Of({disk})->without_line(), std::set{LineageId(12)});
+}
+
 TEST_F(LooseTest, ADiskWhoseLogIsDamagedSaysWhereAndIsNotBelieved) {
   for (const uint16_t id : {0, 1}) Write(id, 2);
   lives_[0]->Idle();

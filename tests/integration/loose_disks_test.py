@@ -101,6 +101,7 @@ class LooseDisksTest(unittest.TestCase):
 
         with RunningCluster(size_mib=64, disk_size="256M") as cluster:
             write_patterns(cluster, VOLUME)
+            volume = id_of(cluster, VOLUME)
             cluster.stop()
             first, second, third = (DiskFile(node.disks[0]) for node in cluster.nodes.values())
             self.assertEqual(storpool_disk("info", first.path)[0]["stored"], 8 * MIB + 9 * 4096)
@@ -112,6 +113,8 @@ class LooseDisksTest(unittest.TestCase):
             self.assertEqual(found(second.path), [("checkpoint", at)])
             pages = third.page(0) + third.page(1)
             self.assertEqual(found(third.path), [("page", at) for at in pages])
+            gaps = self.export(cluster, volume, [third.path], code=3)["gaps"]
+            self.assertEqual({gap["why"] for gap in gaps}, {"damaged"})
 
     def test_wrong_words_and_what_is_no_disk(self):
         for words in ([], ["erase", "x"], ["info"], ["dump", "a", "b", "c"], ["info", "--all"]):
