@@ -66,6 +66,22 @@ TEST_F(ChunkStoreTest, PendingIsReadByHeadsOnlyUntilCommitted) {
   EXPECT_EQ(read[3].state, State::kAbsent);
 }
 
+TEST_F(ChunkStoreTest, ASecondBatchGoesBesideTheFirstWhenItIsAsLarge) {
+  disk_.set_latency([](const env::DeviceIo&) { return Duration::Millis(10); });
+  const uint64_t before = life_->device().counters().writes;
+  uint32_t sequence = 0;
+  const auto writes_after = [&](BlockRange range) {
+    EXPECT_TRUE(store().Reserve(uint64_t{range.count} * kBlockBytes));
+    store().AppendEntry(kChain,
+                        MakeEntry(pool_, EntryKind::kData, kKey, kLayer, range, V(1, ++sequence)));
+    life_->Run();
+    return life_->device().counters().writes - before;
+  };
+  EXPECT_EQ(writes_after({0, 2}), 1u);
+  EXPECT_EQ(writes_after({2, 1}), 1u);
+  EXPECT_EQ(writes_after({3, 1}), 2u);
+}
+
 TEST_F(ChunkStoreTest, UnwrittenPayloadIsReadFromMemory) {
   ASSERT_TRUE(store().Reserve(kBlockBytes));
   store().AppendEntry(kChain, MakeEntry(pool_, EntryKind::kData, kKey, kLayer, {4, 1}, V(1, 1)));

@@ -131,6 +131,20 @@ class MixedTest(unittest.TestCase):
         self.with_each_release(self.resync_both_ways, {"node1", "metadata", "client1"}, nodes=2,
                                replication=2)
 
+    def scrub_and_change_drives(self, cluster):
+        with Load(cluster, self):
+            cluster.ctl("disk", "201", "scrub", "start")
+            cluster.wait("the scrub has ended",
+                         lambda: not cluster.ctl_json("disk", "201", "scrub")["scrubbing"])
+            said = cluster.ctl_json("disk", "201", "scrub")
+            self.assertEqual((said["scrubFound"], said["chunksNotCompared"]), (0, 1))
+            with self.assertRaisesRegex(CommandFailed, "notSupported.*changes no drives"):
+                cluster.ctl("disk", "101", "remove")
+            self.assertTrue(cluster.status()["healthy"])
+
+    def test_a_released_node_is_asked_nothing_new(self):
+        self.with_each_release(self.scrub_and_change_drives, {"node1"})
+
     def upgrade(self, cluster):
         with Load(cluster, self) as load:
             for process in (*cluster.nodes.values(), cluster.metadata, cluster.client):

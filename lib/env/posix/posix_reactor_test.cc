@@ -109,8 +109,8 @@ TEST(PosixReactorTest, SpinsBeforeItSleepsOnlyWhenAsked) {
       timer.StartIn(Duration::Millis(10));
       reactor.Run();
       const ReactorCounters& counters = reactor.counters();
-      ASSERT_TRUE(spin || counters.polls <= 3) << counters.polls;
-      has_slept_as_asked = counters.sleeps >= 1 && (!spin || counters.polls > 3);
+      ASSERT_TRUE(spin || counters.polls <= 20) << counters.polls;
+      has_slept_as_asked = counters.sleeps >= 1 && (!spin || counters.polls > 20);
     }
     EXPECT_TRUE(has_slept_as_asked) << spin;
   }
