@@ -7,6 +7,8 @@
 #include <malloc.h>
 
 #include <algorithm>
+#include <cinttypes>
+#include <cstdio>
 #include <ctime>
 #include <vector>
 
@@ -36,7 +38,7 @@ class Watch {
       if (!begins) {
         seconds_ += now - began_;
         longest_ = std::max(longest_, now - began_);
-        if (now - began_ > 0.005) ++over_;
+        if (now - began_ > 0.005) ReportLongTurn(now - began_);
         if (++turns_ % 4096 == 0) Weigh();
       }
       began_ = now;
@@ -61,6 +63,12 @@ class Watch {
   }
 
  private:
+  // Each run makes the same turns: one that is long in a single run was interrupted by the machine.
+  void ReportLongTurn(double seconds) {
+    ++over_;
+    std::fprintf(stderr, "turn %" PRIu64 " took %.1f ms\n", turns_, seconds * 1e3);
+  }
+
   const SparseMedium& medium_;
   double began_ = 0, seconds_ = 0, longest_ = 0;
   uint64_t turns_ = 0, over_ = 0, memory_bytes_ = 0;

@@ -13,6 +13,11 @@
 
 namespace storpool::chunkstore {
 
+// What an allocation takes of glibc's heap, at least.
+constexpr size_t HeapBytes(size_t size_bytes) {
+  return size_bytes == 0 ? 0 : (size_bytes + sizeof(size_t) + 15) / 16 * 16;
+}
+
 class PackedBytes {
  public:
   static constexpr size_t kGroupBytes = 32 * sizeof(uint32_t);
@@ -34,7 +39,7 @@ class PackedBytes {
 
   size_t size() const { return groups_.size() * kGroupBytes; }
   size_t memory_bytes() const {
-    return groups_.size() * sizeof(Group) + words_.size() * sizeof(uint32_t);
+    return HeapBytes(groups_.size() * sizeof(Group)) + HeapBytes(words_.size() * sizeof(uint32_t));
   }
 
   // `zeroes` gets the bytes from `offset` on.

@@ -8,12 +8,12 @@
 #include <array>
 #include <cstdint>
 #include <cstring>
+#include <map>
 #include <memory>
 #include <optional>
 #include <utility>
 #include <vector>
 
-#include "absl/container/btree_map.h"
 #include "lib/base/check.h"
 #include "lib/base/crc32c.h"
 #include "lib/chunkstore/chunk_store.h"
@@ -42,7 +42,7 @@ class SparseMedium {
          batch.stream != static_cast<uint8_t>(StreamId::kIndex))) {
       return;
     }
-    kept_bytes_ += pieces_.emplace(at, bytes).first->second.memory_bytes();
+    kept_bytes_ += kNodeBytes + pieces_.emplace(at, bytes).first->second.memory_bytes();
   }
   void Read(uint64_t at, const env::IoSlice& slice) const {
     std::memset(slice.data, 0, slice.size_bytes);
@@ -59,14 +59,18 @@ class SparseMedium {
   // What is written over in part is dead as a whole, since segments are written from their begin.
   void Erase(uint64_t at, uint64_t end) {
     for (auto it = pieces_.lower_bound(at); it != pieces_.end() && it->first < end;) {
-      kept_bytes_ -= it->second.memory_bytes();
+      kept_bytes_ -= kNodeBytes + it->second.memory_bytes();
       it = pieces_.erase(it);
     }
   }
 
  private:
+  // Of the map. A full drive of 16 TB has half a million pieces, which the store must not pay for.
+  static constexpr size_t kNodeBytes =
+      HeapBytes(4 * sizeof(void*) + sizeof(uint64_t) + sizeof(PackedBytes));
+
   const env::DeviceInfo info_;
-  absl::btree_map<uint64_t, PackedBytes> pieces_;
+  std::map<uint64_t, PackedBytes> pieces_;
   uint64_t kept_bytes_ = 0;
   bool keeps_descriptors_ = true;
 };
