@@ -25,22 +25,6 @@ Buffer::Buffer(const Buffer& other)
   if (block_ != nullptr) ++block_->references;
 }
 
-Buffer::Buffer(Buffer&& other) noexcept
-    : block_(std::exchange(other.block_, nullptr)),
-      data_(std::exchange(other.data_, nullptr)),
-      size_(std::exchange(other.size_, 0)) {}
-
-Buffer& Buffer::operator=(Buffer other) noexcept {
-  std::swap(block_, other.block_);
-  std::swap(data_, other.data_);
-  std::swap(size_, other.size_);
-  return *this;
-}
-
-Buffer::~Buffer() {
-  if (block_ != nullptr) Release(block_);
-}
-
 void Buffer::Release(Block* block) {
   SP_CHECK(block->references > 0);
   if (--block->references == 0) block->pool->Return(block);

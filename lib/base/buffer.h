@@ -19,9 +19,20 @@ class Buffer {
  public:
   Buffer() = default;
   Buffer(const Buffer& other);
-  Buffer(Buffer&& other) noexcept;
-  Buffer& operator=(Buffer other) noexcept;
-  ~Buffer();
+  // These three are inline: a write is moved some dozen times on its way through a node.
+  Buffer(Buffer&& other) noexcept
+      : block_(std::exchange(other.block_, nullptr)),
+        data_(std::exchange(other.data_, nullptr)),
+        size_(std::exchange(other.size_, 0)) {}
+  Buffer& operator=(Buffer other) noexcept {
+    std::swap(block_, other.block_);
+    std::swap(data_, other.data_);
+    std::swap(size_, other.size_);
+    return *this;
+  }
+  ~Buffer() {
+    if (block_ != nullptr) Release(block_);
+  }
 
   uint8_t* data() const { return data_; }
   size_t size() const { return size_; }

@@ -9,8 +9,6 @@ Effects::Effects(Effects&& other) noexcept = default;
 Effects& Effects::operator=(Effects&& other) noexcept = default;
 Effects::~Effects() = default;
 
-Effect Effects::Take(size_t i) { return std::move(list_[i]); }
-
 void Effects::Clear() { list_.clear(); }
 
 template <class E>

@@ -219,7 +219,7 @@ using Effect = std::variant<Persist, SetCommitted, StoreRead, StoreExtent, Store
 // A list that keeps its memory. While executing it the shell may call replicas with the same list:
 // what they add stands behind and is executed in its turn.
 //
-//   for (size_t i = 0; i < effects.size(); ++i) Execute(effects.Take(i));
+//   for (size_t i = 0; i < effects.size(); ++i) Execute(Effect(std::move(effects[i])));
 //   effects.Clear();
 //
 // All of it stands in effects.cc: whoever only passes a list on compiles none of its variants.
@@ -235,7 +235,7 @@ class Effects {
   size_t size() const { return list_.size(); }
   bool empty() const { return list_.empty(); }
   const Effect& operator[](size_t i) const { return list_[i]; }
-  Effect Take(size_t i);
+  Effect& operator[](size_t i) { return list_[i]; }  // valid until the next Add
   void Clear();
 
  private:

@@ -29,8 +29,8 @@ bool ChainHost::is_tail() const {
 void ChainHost::Run() {
   running_ = true;
   for (size_t i = 0; i < effects_.size(); ++i) {
-    chain::Effect effect = effects_.Take(i);
-    std::visit([this](auto&& e) { Do(std::move(e)); }, std::move(effect));
+    // Doing it may add to the list, which moves.
+    std::visit([this]<class E>(E& effect) { Do(E(std::move(effect))); }, effects_[i]);
   }
   effects_.Clear();
   running_ = false;

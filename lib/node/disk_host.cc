@@ -136,13 +136,14 @@ void DiskHost::LoadChains() {
 ChainHost& DiskHost::Make(const ChainRecord& record, std::optional<model::NamedConfig> config) {
   std::unique_ptr<ChainHost>& host = chains_[record.chain];
   host = std::make_unique<ChainHost>(services_, context_, *this, record, std::move(config));
+  by_id_[record.chain] = host.get();
   context_.chains.Add(*host);
   return *host;
 }
 
 ChainHost* DiskHost::Find(ChainId chain) const {
-  const auto it = chains_.find(chain);
-  return it == chains_.end() ? nullptr : it->second.get();
+  const auto it = by_id_.find(chain);
+  return it == by_id_.end() ? nullptr : it->second;
 }
 
 ChainHost& DiskHost::FindOrMake(ChainId chain) {

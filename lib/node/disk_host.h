@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/flat_hash_map.h"
 #include "absl/functional/any_invocable.h"
 #include "lib/chain/effects.h"
 #include "lib/chain/replica.h"
@@ -104,6 +105,7 @@ class DiskHost : private chunkstore::StoreEvents {
   std::vector<std::unique_ptr<ScanRun>> scans_;
   std::vector<ScanRun*> free_scans_;
   absl::btree_map<ChainId, std::unique_ptr<ChainHost>> chains_;
+  absl::flat_hash_map<ChainId, ChainHost*> by_id_;  // the same, for each message
   std::vector<ChainHost*> awaiting_;  // have records that are not durable
   struct Waiter {
     uint64_t position;

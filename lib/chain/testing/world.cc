@@ -319,7 +319,7 @@ void World::Run(DiskId disk, const ReplicaStep& step) {
 
 void World::Execute(DiskId disk, Effects& effects) {
   for (size_t i = 0; i < effects.size(); ++i) {
-    Effect effect = effects.Take(i);
+    Effect effect = std::move(effects[i]);
     if (tamper && !tamper(disk, effect)) continue;
     const std::string line_of_trace = Describe(disk, effect);
     if (!line_of_trace.empty()) trace.push_back(line_of_trace);

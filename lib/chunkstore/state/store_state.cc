@@ -57,12 +57,14 @@ EntryRecord ToRecord(ChainId chain, const Entry& entry) {
 ChunkKey KeyOf(const EntryRecord& e) { return {LineageId(e.lineage), ChunkIndex(e.chunk)}; }
 
 ChainState* StoreState::FindChain(ChainId chain) {
-  const auto it = chains_.find(chain);
-  return it == chains_.end() ? nullptr : &it->second;
+  const auto it = by_id_.find(chain);
+  return it == by_id_.end() ? nullptr : it->second;
 }
 
 ChainState& StoreState::Ensure(ChainId chain) {
+  if (ChainState* state = FindChain(chain)) return *state;
   ChainState& state = chains_[chain];
+  by_id_[chain] = &state;
   state.record.chain = chain;
   return state;
 }
@@ -315,6 +317,7 @@ void StoreState::DiscardChain(ChainId id) {
   chain.record = std::move(fresh);
   chain.applied = chain.written = chain.marked = chain.proven = Version();
   if (!chain.pending.empty() || chain.listed_dirty) return;
+  by_id_.erase(id);
   chains_.erase(id);
 }
 

@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/container/flat_hash_map.h"
 #include "lib/base/buffer.h"
 #include "lib/base/chain_record.h"
 #include "lib/chunkstore/format/format.h"
@@ -89,6 +90,7 @@ class StoreState {
   BufferPool& pool_;
   Index& index_;
   std::map<ChainId, ChainState> chains_;  // stable addresses
+  absl::flat_hash_map<ChainId, ChainState*> by_id_;  // the same, for each write
   std::map<std::string, std::string> notes_;
   StoreLines lines_;
   std::string partial_note_;

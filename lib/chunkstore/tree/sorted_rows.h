@@ -70,15 +70,11 @@ class SortedRows {
 
   // Of the first row whose key is not lower.
   Position LowerBound(const Key& key) const {
-    const auto behind = std::partition_point(slots_.begin(), slots_.end(),
-                                             [&](const Slot& s) { return !(key < s.first); });
-    if (behind == slots_.begin()) return {};
-    const Leaf& leaf = *(behind - 1)->leaf;
-    const Row* row = std::partition_point(leaf.rows, leaf.rows + leaf.size,
-                                          [&](const Row& r) { return r.key() < key; });
-    const auto next = static_cast<size_t>(behind - slots_.begin());
-    if (row == leaf.rows + leaf.size) return {next, 0};
-    return {next - 1, static_cast<uint32_t>(row - leaf.rows)};
+    if (found_.leaf >= slots_.size() || found_.row >= slots_[found_.leaf].leaf->size ||
+        At(found_)->key() != key) {
+      found_ = Search(key);
+    }
+    return found_;
   }
   // nullptr at the end.
   const Row* At(Position at) const {
@@ -141,6 +137,17 @@ class SortedRows {
   };
   static constexpr size_t kBytesPerLeaf = sizeof(Leaf) + 2 * sizeof(Slot) + 4 * sizeof(Leaf*);
 
+  Position Search(const Key& key) const {
+    const auto behind = std::partition_point(slots_.begin(), slots_.end(),
+                                             [&](const Slot& s) { return !(key < s.first); });
+    if (behind == slots_.begin()) return {};
+    const Leaf& leaf = *(behind - 1)->leaf;
+    const Row* row = std::partition_point(leaf.rows, leaf.rows + leaf.size,
+                                          [&](const Row& r) { return r.key() < key; });
+    const auto next = static_cast<size_t>(behind - slots_.begin());
+    if (row == leaf.rows + leaf.size) return {next, 0};
+    return {next - 1, static_cast<uint32_t>(row - leaf.rows)};
+  }
   Leaf* NewLeaf() {
     if (spare_.empty()) {
       spare_.reserve(leaves_.capacity());
@@ -186,6 +193,7 @@ class SortedRows {
   std::vector<std::unique_ptr<Leaf>> leaves_;
   std::vector<Leaf*> spare_;
   size_t size_ = 0;
+  mutable Position found_;  // only a guess: who has looked for a key often does so again
 };
 
 }  // namespace storpool::chunkstore
