@@ -49,9 +49,9 @@ Task ChunkStoreImpl::Recover(uint32_t* percent) {
     start_index();
     SP_RETURN_CO(co_await recovery.ApplyIndex());
   }
-  recovery.ListFreeSegments();
+  SP_RETURN_CO(co_await recovery.ListFreeSegments());
   SP_RETURN_CO(co_await recovery.ApplyLog(&checkpointer_.logged()));
-  core_.segments.EndRestore();
+  SP_RETURN_CO(co_await recovery.ListUsedSegments());
   settler_.EndReplay();
   recovered_chains_ = core_.state.CopyChains();
   LoadDamage();

@@ -31,8 +31,9 @@ class Recovery {
   Task ApplyIndex();
   Task WalkLog();
   Task ListSurelyFreeSegments();
-  void ListFreeSegments();
+  Task ListFreeSegments();
   Task ApplyLog(LogAmount* replayed);
+  Task ListUsedSegments();  // last, in both
 
   // After WalkLog.
   bool damaged() const { return damaged_; }
@@ -78,6 +79,8 @@ class Recovery {
   Task AfterBatch(const BatchHeader& batch);
   void RestoreFromHeader(uint32_t segment);
   void Pin(uint32_t segment);
+  Task ListFree(std::span<const uint32_t> announced);
+  Task ForEachSegment(absl::FunctionRef<void(uint32_t)> visit);
   Walk StartOf(StreamId stream) const;
   void TruncateTo(Walk* walk, size_t batches);
   std::vector<uint32_t> Continuations(const Walk& walk, uint64_t least, uint64_t above) const;
@@ -89,6 +92,7 @@ class Recovery {
   }
 
   StoreCore& core_;
+  const bool changes_format_ = !core_.is_current();
   uint32_t* const percent_;
   DeviceWindow window_;
   std::map<uint32_t, Header> headers_;  // those that were read

@@ -95,7 +95,7 @@ Task Recovery::AfterBatch(const BatchHeader& batch) {
   if (!core_.is_current()) core_.Wake();
   while (!core_.is_current() && core_.ok() && !core_.index.backlog().empty())
     co_await core_.Progress();
-  co_await core_.Pace(batch.descriptor_bytes / 32);
+  co_await core_.Pace(batch.descriptor_bytes / 16);
   co_return core_.failure;
 }
 
@@ -162,28 +162,52 @@ Task Recovery::ListSurelyFreeSegments() {
     const bool of_survivors = stream == StreamId::kSurvivors1 || stream == StreamId::kSurvivors2;
     if (of_survivors && h.segment_sequence > root.segment_sequence) Pin(segment);
   }
-  segments.ListFree({});
-  co_return absl::OkStatus();
+  co_return co_await ListFree({});
 }
 
 // Closed is what the root refers to, where its log stood, and what an accepted batch was written to
 // since; it becomes free by the next checkpoint at the earliest. All else is free: the root and the
 // replay behind it need nothing of it (4.10). A store that died at work with its last segments in
 // use finds here those that its last checkpoint freed.
-void Recovery::ListFreeSegments() {
+Task Recovery::ListFreeSegments() {
   SegmentTable& segments = core_.segments;
   Pin(StartOf(StreamId::kLog).at.segment);
   for (const uint32_t segment : core_.contents_segments) Pin(segment);
   for (const Accepted& batch : log_.batches) Pin(batch.segment);
-  for (uint32_t i = 0; i < segments.size(); ++i) {
+  const auto judge = [&](uint32_t i) {
     const SegmentTable::State state = segments[i].state;
     if (segments.LiveBlocks(i) > 0) {
       if (state == SegmentTable::State::kFree) RestoreFromHeader(i);
     } else if (state == SegmentTable::State::kClosed && !pinned_.contains(i)) {
       segments.RestoreAsFree(i);
     }
+  };
+  SP_RETURN_CO(co_await ForEachSegment(judge));
+  co_return co_await ListFree(announced_);
+}
+
+Task Recovery::ListFree(std::span<const uint32_t> announced) {
+  core_.segments.BeginFreeList(announced);
+  const auto list = [this](uint32_t segment) { core_.segments.ListIfFree(segment); };
+  co_return co_await ForEachSegment(list);
+}
+
+Task Recovery::ListUsedSegments() {
+  core_.segments.EndRestore();
+  const auto list = [this](uint32_t segment) { core_.segments.ListIfUsed(segment); };
+  co_return co_await ForEachSegment(list);
+}
+
+// While a disk of format 1 is changed its index is being written, which must not meet half a list.
+Task Recovery::ForEachSegment(absl::FunctionRef<void(uint32_t)> visit) {
+  constexpr uint32_t kSegmentsAtOnce = 4096;
+  for (uint32_t segment = 0; segment < core_.segments.size();) {
+    visit(segment++);
+    if (segment % kSegmentsAtOnce == 0 && !changes_format_) {
+      co_await core_.Pace(kSegmentsAtOnce / 16);
+    }
   }
-  segments.ListFree(announced_);
+  co_return core_.failure;
 }
 
 Task Recovery::ApplyLog(LogAmount* replayed) {

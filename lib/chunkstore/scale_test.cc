@@ -100,6 +100,21 @@ TEST_F(ScaleTest, OpeningReadsNothingForEachSegment) {
   EXPECT_GT(store.store().usage().entries, 19'900u);
 }
 
+uint64_t TurnsOfOpening(uint64_t size_bytes) {
+  SparseMedium medium({.size_bytes = size_bytes, .sector_bytes = 4096});
+  SparseStore(medium).Format();
+  uint64_t turns = 0;
+  SparseStore(medium, [&](bool begins) { turns += begins; }).Open(1);
+  return turns;
+}
+
+// A turn makes the rows of 16,384 segments, or walks over 65,536 for one of three lists.
+TEST(OpeningTest, GoesThroughTheSegmentsInPieces) {
+  constexpr uint64_t kMoreSegments = (uint64_t{15} << 40) / (32 << 20);
+  EXPECT_GE(TurnsOfOpening(uint64_t{16} << 40) - TurnsOfOpening(uint64_t{1} << 40),
+            kMoreSegments / 16'384 + 3 * kMoreSegments / 65'536 - 3);
+}
+
 TEST_F(ScaleTest, OnlyAfterAKillIsTheRestOfTheLogsSegmentSearched) {
   const auto bytes_read_by_opening = [this](uint32_t epoch, bool stops) {
     SparseStore store(medium_);

@@ -51,7 +51,7 @@ void SegmentTable::RaiseSequence(uint64_t sequence) {
   last_sequence_ = std::max(last_sequence_, sequence);
 }
 
-void SegmentTable::ListFree(std::span<const uint32_t> announced) {
+void SegmentTable::BeginFreeList(std::span<const uint32_t> announced) {
   for (const uint32_t i : announced) {
     if (segments_[i].state != State::kFree || std::exchange(segments_[i].announced, true)) continue;
     announced_.push_back(i);
@@ -59,20 +59,23 @@ void SegmentTable::ListFree(std::span<const uint32_t> announced) {
   announced_durable_ = announced_.size();
   announced_count_ = announced.size();
   unannounced_.clear();
-  for (uint32_t i = 0; i < size(); ++i) {
-    if (segments_[i].state == State::kFree && !segments_[i].announced) unannounced_.push_back(i);
-  }
+}
+
+void SegmentTable::ListIfFree(uint32_t segment) {
+  const Segment& s = segments_[segment];
+  if (s.state == State::kFree && !s.announced) unannounced_.push_back(segment);
 }
 
 void SegmentTable::EndRestore() {
   restored_ = true;
   of_index_.clear();
-  for (uint32_t i = 0; i < size(); ++i) {
-    const Segment& s = segments_[i];
-    if (s.state == State::kFree) continue;
-    if (s.stream == StreamId::kIndex) of_index_.push_back(i);
-    if (s.state == State::kClosed && LiveBlocks(i) == 0) emptied_.push_back(i);
-  }
+}
+
+void SegmentTable::ListIfUsed(uint32_t segment) {
+  const Segment& s = segments_[segment];
+  if (s.state == State::kFree) return;
+  if (s.stream == StreamId::kIndex) of_index_.push_back(segment);
+  if (s.state == State::kClosed && LiveBlocks(segment) == 0) emptied_.push_back(segment);
 }
 
 void SegmentTable::Grow(uint32_t segments) {

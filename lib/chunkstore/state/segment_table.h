@@ -64,8 +64,11 @@ class SegmentTable {
   void RestoreIndexed(uint32_t segment, uint32_t blocks);
   void RestoreAsFree(uint32_t segment);
   void RaiseSequence(uint64_t sequence);
-  void ListFree(std::span<const uint32_t> announced);
+  // Each of these two is followed by its other, for all segments in their order.
+  void BeginFreeList(std::span<const uint32_t> announced);
+  void ListIfFree(uint32_t segment);
   void EndRestore();
+  void ListIfUsed(uint32_t segment);
   // The device has more segments now.
   void Grow(uint32_t segments);
 
