@@ -11,7 +11,7 @@ namespace {
 // Until the backlog is settled what it replaces counts as stored, and a disk that is nearly full
 // has no room. So much reading is worth waiting for.
 constexpr uint64_t kPagesAtOpen = 2048;
-constexpr uint64_t kPagesAtOpenRotational = 16;
+constexpr uint64_t kPagesAtOpenRotational = 8;
 
 }  // namespace
 
