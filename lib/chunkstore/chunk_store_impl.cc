@@ -107,7 +107,10 @@ void ChunkStoreImpl::OnPhase(env::Phase) {
 uint32_t ChunkStoreImpl::SegmentsToLeave(const Batch& batch) const {
   const Room room = core_.room();
   if (batch.owner->stream() == StreamId::kIndex) return 0;
-  if (batch.owner != &core_.log()) return room.checkpoint_segments - 1;
+  if (batch.owner != &core_.log()) {
+    // It takes one of the checkpoint's only if that would free none without it.
+    return room.checkpoint_segments - (core_.segments.emptied_count() == 0 ? 1 : 0);
+  }
   if (batch.payload_blocks > 0) return room.kept_segments();
   return cleaner_.busy() ? room.cleaning_segments() - 1 : room.checkpoint_segments;
 }
@@ -117,6 +120,12 @@ std::optional<uint32_t> ChunkStoreImpl::TakeSegment(const Batch& batch) {
   std::optional<uint32_t> segment;
   if (core_.segments.free_count() > SegmentsToLeave(batch)) segment = core_.segments.Take(stream);
   if (segment) {
+    // What is left must not be used up by tables while emptied segments wait for a checkpoint.
+    if (core_.is_current() && core_.segments.free_count() < core_.room().checkpoint_segments &&
+        core_.segments.emptied_count() > 0 && checkpointer_.is_between_roots()) {
+      core_.victims_half_moved = false;
+      checkpointer_.Ask();
+    }
     core_.Wake();
   } else if (stream == StreamId::kLog) {
     LetLogWait();

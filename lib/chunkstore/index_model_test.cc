@@ -95,6 +95,9 @@ TEST(IndexModelTest, HoldsWhatTheModelHolds) {
   EXPECT_GT(reused, 20u);
 }
 
+// Merges and the cleaner compete for the last free segment, while seven emptied ones wait.
+TEST(IndexModelTest, ACheckpointComesBeforeTheLastSegmentIsUsedUp) { RunSeed(50391); }
+
 bool IsFoundOut(const Loss& loss) {
   testing::TestPartResultArray found;
   const testing::ScopedFakeTestPartResultReporter reporter(
