@@ -31,13 +31,7 @@ constexpr BlockMask MaskOf(BlockRange blocks, uint32_t strip) {
   return MaskBelow(blocks.end() > begin ? blocks.end() - begin : 0) &
          ~MaskBelow(blocks.first > begin ? blocks.first - begin : 0);
 }
-// Not std::popcount, which is a call into a library where the build must run on any x86-64.
-constexpr uint32_t CountOf(BlockMask mask) {
-  mask -= mask >> 1 & 0x5555555555555555u;
-  mask = (mask & 0x3333333333333333u) + (mask >> 2 & 0x3333333333333333u);
-  return static_cast<uint32_t>(((mask + (mask >> 4)) & 0x0f0f0f0f0f0f0f0fu) * 0x0101010101010101u >>
-                               56);
-}
+constexpr uint32_t CountOf(BlockMask mask) { return static_cast<uint32_t>(std::popcount(mask)); }
 // What a patch counts for when runs are compared: one that only takes away may take a whole strip.
 constexpr uint32_t WeightOf(BlockMask mask) { return mask == 0 ? kStripBlocks : CountOf(mask); }
 
