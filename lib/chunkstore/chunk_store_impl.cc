@@ -108,7 +108,7 @@ uint32_t ChunkStoreImpl::SegmentsToLeave(const Batch& batch) const {
   const Room room = core_.room();
   if (batch.owner->stream() == StreamId::kIndex) return 0;
   if (batch.owner != &core_.log()) {
-    // It takes one of the checkpoint's only if that would free none without it.
+    // Survivors may have one of the checkpoint's segments only while it would free none.
     return room.checkpoint_segments - (core_.segments.emptied_count() == 0 ? 1 : 0);
   }
   if (batch.payload_blocks > 0) return room.kept_segments();

@@ -64,7 +64,7 @@ class SegmentTable {
   void RestoreIndexed(uint32_t segment, uint32_t blocks);
   void RestoreAsFree(uint32_t segment);
   void RaiseSequence(uint64_t sequence);
-  // Each of these two is followed by its other, for all segments in their order.
+  // ListIfFree follows BeginFreeList, and ListIfUsed EndRestore, for all segments in their order.
   void BeginFreeList(std::span<const uint32_t> announced);
   void ListIfFree(uint32_t segment);
   void EndRestore();
