@@ -255,18 +255,23 @@ paths:
   /MaintenanceComplete:
     post:
       operationId: MaintenanceComplete
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      requestBody: {content: {application/json: {schema: {$ref: "#/components/schemas/MaintenanceComplete"}}}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {$ref: "#/components/schemas/Change"}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /MaintenanceList:
     get:
       operationId: MaintenanceList
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {$ref: "#/components/schemas/MaintenanceList"}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /MaintenanceSet:
     post:
       operationId: MaintenanceSet
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      requestBody: {content: {application/json: {schema: {$ref: "#/components/schemas/MaintenanceSet"}}}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {$ref: "#/components/schemas/Change"}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /NetworkPeersList:
     get:
       operationId: NetworkPeersList
@@ -936,6 +941,9 @@ components:
     Rebase: {type: object, properties: {parentName: {type: string}}}
     DiskForget: {type: object, properties: {force: {type: boolean, description: Also if no other copy of some chains is up}}}
     DiskDescription: {type: object, required: [description], properties: {description: {type: string, maxLength: 30}}}
+    MaintenanceSet: {type: object, required: [nodeId, duration], properties: {nodeId: {type: integer}, duration: {type: integer, description: Seconds}, description: {type: string, maxLength: 200}, minOkReplicas: {type: integer}, maxReplicationDecrease: {type: integer}, votingSafetyMargin: {type: integer}, maxNodesInMaintenance: {type: integer}}}
+    MaintenanceComplete: {type: object, required: [nodeId], properties: {nodeId: {type: integer}}}
+    MaintenanceList: {type: object, required: [nodes], properties: {nodes: {type: array, items: {type: object, required: [nodeId, started, duration, description, overrun, remaining]}}}}
     Buckets: {type: object, required: [buckets], properties: {buckets: {type: object, additionalProperties: {type: integer}}}}
     Bucket: {type: object, required: [name, version, pairs]}
     IscsiChange: {type: object, required: [commands], properties: {commands: {type: array, items: {$ref: "#/components/schemas/IscsiCommand"}}}}

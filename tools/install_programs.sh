@@ -81,6 +81,8 @@ file 644 daemons/system/sysusers.conf lib/sysusers.d/storpool.conf
 file 644 daemons/system/tmpfiles.conf lib/tmpfiles.d/storpool.conf
 file 644 daemons/system/61-storpool.rules lib/udev/rules.d/61-storpool.rules
 file 644 daemons/system/storpool.conf share/storpool/storpool.conf
+file 644 daemons/monitoring/alerts.yml share/storpool/alerts.yml
+file 644 daemons/monitoring/grafana.json share/storpool/grafana.json
 file 644 docs/man/storpoolctl.8 share/man/man8/storpoolctl.8
 also share/man/man8/storpoolctl.8 storpool.8
 completions=share/bash-completion/completions

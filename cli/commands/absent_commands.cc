@@ -17,7 +17,6 @@ Command Absent(std::string_view pattern, std::string_view why) {
 
 std::vector<Command> AbsentCommands() {
   return {Absent("balancer [WORDS]", json::kNoBalancer),
-          Absent("maintenance [WORDS]", json::kNoMaintenance),
           Absent("mgmtConfig [WORDS]", json::kNoSettings),
           Absent("location [WORDS]", json::kNoRemote),
           Absent("cluster [WORDS]", json::kNoRemote),

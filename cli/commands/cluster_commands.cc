@@ -16,14 +16,13 @@
 namespace storpool::cli {
 namespace {
 
-constexpr int64_t kAlarmSeconds = 86400;
 constexpr size_t kAlarmsShown = 10;
 
 // The newest of the last day, indented as reasons are.
 std::string AlarmLines(const StatusAnswer& answer, int64_t now_seconds) {
   std::vector<const RaisedAlarm*> recent;
   for (const RaisedAlarm& alarm : answer.alarms()) {
-    if (alarm.at_seconds() > now_seconds - kAlarmSeconds) recent.push_back(&alarm);
+    if (IsCurrent(alarm, now_seconds)) recent.push_back(&alarm);
   }
   const size_t left_out = recent.size() - std::min(recent.size(), kAlarmsShown);
   std::string text;
@@ -137,7 +136,7 @@ std::vector<Command> ClusterCommands() {
                                "another one if that cannot be found out."}},
        .details = "Further reasons stand below it, what will be one if nobody does anything, and "
                   "what was alarming in the last day: the newest ten, in UTC. Without check the "
-                  "exit code is 0 as long as metadata answers.",
+                  "exit code is 0 as long as metadata answers. explain says what to do.",
        .run = ShowCluster},
       {.pattern = "alarm clear",
        .summary = "Forget the alarms that status shows",

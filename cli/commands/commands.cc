@@ -16,7 +16,8 @@ constexpr char kDeclinedPayload[] = "storpoolctl.declined";
 
 std::vector<Command> AllCommands() {
   std::vector<Command> all;
-  for (auto commands : {ClusterCommands,        MetadataCommands,     MetadataSharingCommands,
+  for (auto commands : {ClusterCommands,        HealthCommands,       MaintenanceCommands,
+                        MachineCommands,        MetadataCommands,     MetadataSharingCommands,
                         MetadataStatusCommands, DiskListCommands,     DiskCommands,
                         DriveCommands,          ScrubCommands,        PlacementGroupCommands,
                         TemplateCommands,       VolumeCommands,       VolumeStatusCommands,

@@ -10,6 +10,9 @@
 namespace storpool::cli {
 
 std::vector<Command> ClusterCommands();
+std::vector<Command> HealthCommands();
+std::vector<Command> MaintenanceCommands();
+std::vector<Command> MachineCommands();
 std::vector<Command> AccessCommands();
 std::vector<Command> IscsiListCommands();
 std::vector<Command> IscsiPortalCommands();
@@ -44,6 +47,8 @@ std::vector<Command> AbsentCommands();
 // "OK", and info if there is any.
 Output ChangeOutput(const ChangeAnswer& answer);
 absl::StatusOr<Output> ChangeOutput(const absl::StatusOr<ChangeAnswer>& answer);
+// Of the last day, and not acknowledged.
+bool IsCurrent(const RaisedAlarm& alarm, int64_t now_seconds);
 // "ID" of "disk ID forget".
 Parameter DiskIdParameter();
 // Of a command without a server: no generation.

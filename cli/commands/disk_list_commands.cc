@@ -84,6 +84,9 @@ std::string NotesOn(const DiskInfo& info) {
   if (info.has_opened_percent()) return absl::StrCat(disk, " is ", reason, "\n");
   return absl::StrCat(
       reason.empty() ? "" : absl::StrCat(disk, " is ", StateOf(info), ": ", reason, "\n"),
+      info.rebuild_in_seconds() == 0 ? ""
+                                     : absl::StrCat("other disks take the chains of ", disk, " in ",
+                                                    FormatSeconds(info.rebuild_in_seconds()), "\n"),
       new_room.empty() ? "" : absl::StrCat(disk, " has new room: ", new_room, "\n"),
       progress.empty() ? "" : absl::StrCat("scrub of ", disk, ": ", progress, "\n"),
       info.scrub().found() == 0
@@ -161,17 +164,32 @@ absl::StatusOr<Output> ListPerformance(Session& session, const Arguments&) {
   return ListAs(session,
                 {{"disk", Align::kRight},
                  {"server", Align::kRight},
-                 {"class"},
+                 {.title = "class", .spare = 4},
                  {"reads", Align::kRight},
-                 {"read", Align::kRight},
+                 {.title = "read", .align = Align::kRight, .spare = 2},
                  {"writes", Align::kRight},
-                 {"written", Align::kRight}},
+                 {.title = "written", .align = Align::kRight, .spare = 2},
+                 {.title = "IOPS", .align = Align::kRight, .spare = 1},
+                 {.title = "read us", .align = Align::kRight, .spare = 3},
+                 {"read p99", Align::kRight},
+                 {.title = "write us", .align = Align::kRight, .spare = 3},
+                 {"write p99", Align::kRight}},
                 [](const DiskInfo& info) -> std::vector<Cell> {
                   const Disk& disk = info.disk();
-                  return {absl::StrCat(disk.id()),       absl::StrCat(disk.node()),
-                          disk.device_class(),           absl::StrCat(info.reads()),
-                          SizeCell(info.read_bytes()),   absl::StrCat(info.writes()),
-                          SizeCell(info.written_bytes())};
+                  const Rates& now = info.rates();
+                  const auto micros = [](uint32_t us) { return us == 0 ? "-" : absl::StrCat(us); };
+                  return {absl::StrCat(disk.id()),
+                          absl::StrCat(disk.node()),
+                          disk.device_class(),
+                          absl::StrCat(info.reads()),
+                          SizeCell(info.read_bytes()),
+                          absl::StrCat(info.writes()),
+                          SizeCell(info.written_bytes()),
+                          absl::StrCat(now.reads_per_second() + now.writes_per_second()),
+                          micros(now.read_us()),
+                          micros(now.read_p99_us()),
+                          micros(now.write_us()),
+                          micros(now.write_p99_us())};
                 });
 }
 
@@ -240,7 +258,10 @@ std::vector<Command> DiskListCommands() {
        .summary = "List the disks: class, groups, path, serial",
        .run = ListInfo},
       {.pattern = "disk list performance",
-       .summary = "List the disks: what clients read and wrote since their nodes started",
+       .summary = "List the disks: what clients read and write, and how long that takes",
+       .details = "Counts are since their nodes started, and every mirror counts a write. IOPS and "
+                  "times are of the last second, in microseconds: until a read is verified, until "
+                  "a write is durable on that disk.",
        .run = ListPerformance},
       {.pattern = "disk ID info", .summary = "Show one disk", .values = {id}, .run = ShowDisk},
   };

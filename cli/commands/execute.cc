@@ -129,7 +129,7 @@ int Perform(const Options& options, const std::vector<Command>& commands,
   world.out << Rendered(*output, options.form, world.columns());
   const bool only_rows = options.form == Form::kCsv || options.form == Form::kRaw;
   if (only_rows && !output->missing.empty()) world.err << where << NotCounted(*output);
-  return output->code_tells && !output->all_well ? kNotWell : kOk;
+  return output->exit_code.value_or(output->code_tells && !output->all_well ? kNotWell : kOk);
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 #include "absl/strings/str_cat.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/policy.h"
+#include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/base/size.h"
 #include "lib/json/placement.h"
@@ -32,7 +33,8 @@ absl::StatusOr<Output> ListTemplates(Session& session, const Arguments&) {
                {.title = "bw", .align = Align::kRight, .spare = 6},
                {.title = "parent", .spare = 4},
                {.title = "volumes", .align = Align::kRight, .spare = 3},
-               {"avail.", Align::kRight}});
+               {"avail.", Align::kRight},
+               {.title = "minCopies", .align = Align::kRight, .spare = 7}});
   json::Json data = json::Json::array();
   for (const TemplateInfo& info : answer->templates()) {
     data.push_back(json::JsonOf(info));
@@ -40,7 +42,8 @@ absl::StatusOr<Output> ListTemplates(Session& session, const Arguments&) {
     table.AddRow({t.name(), SizeOrNone(t.size_bytes()), absl::StrCat(t.replication()),
                   t.place_head(), t.place_all(), t.place_tail(), IopsCell(t.limits()),
                   BandwidthCell(t.limits()), info.parent_name(), absl::StrCat(info.volumes()),
-                  SizeCell(info.free_bytes())});
+                  SizeCell(info.free_bytes()),
+                  t.min_copies() > 1 ? absl::StrCat(t.min_copies()) : "-"});
   }
   return Output{.data = data, .generation = answer->generation(), .table = table};
 }
@@ -84,13 +87,21 @@ std::string ParentOf(const Arguments& arguments) {
   return parent == kNoLimit ? "" : parent;
 }
 
+// An older release would pass over minCopies without a word; it has no settings either.
+absl::Status CheckKnowsMinCopies(Session& session, const Arguments& arguments) {
+  return arguments.Has("minCopies") ? session.admin.Call(SettingsListRequest()).status()
+                                    : absl::OkStatus();
+}
+
 absl::StatusOr<Output> MakeTemplate(Session& session, const Arguments& arguments) {
+  SP_RETURN_IF_ERROR(CheckKnowsMinCopies(session, arguments));
   TemplateCreateRequest request;
   request.set_name(arguments.Text("NAME"));
   request.set_replication(arguments.Id("replication"));
   request.set_place_all(arguments.Text("placeAll"));
   request.set_place_head(arguments.Text("placeHead"));
   request.set_place_tail(arguments.Text("placeTail"));
+  request.set_min_copies(arguments.Id("minCopies"));
   request.set_size_bytes(arguments.Number("size"));
   request.set_parent(ParentOf(arguments));
   if (const auto limits = GivenLimits(arguments)) {
@@ -109,6 +120,7 @@ TemplateUpdateRequest TemplateChangeOf(const Arguments& arguments) {
   if (arguments.Has("placeAll")) request.set_place_all(arguments.Text("placeAll"));
   if (arguments.Has("placeHead")) request.set_place_head(arguments.Text("placeHead"));
   if (arguments.Has("placeTail")) request.set_place_tail(arguments.Text("placeTail"));
+  if (arguments.Has("minCopies")) request.set_min_copies(arguments.Id("minCopies"));
   if (arguments.Has("size")) request.set_size_bytes(arguments.Number("size"));
   if (const auto limits = GivenLimits(arguments)) *request.mutable_limits() = *limits;
   if (arguments.Has("parent")) request.set_parent(ParentOf(arguments));
@@ -117,6 +129,7 @@ TemplateUpdateRequest TemplateChangeOf(const Arguments& arguments) {
 }
 
 absl::StatusOr<Output> ChangeTemplate(Session& session, const Arguments& arguments) {
+  SP_RETURN_IF_ERROR(CheckKnowsMinCopies(session, arguments));
   const TemplateUpdateRequest request = TemplateChangeOf(arguments);
   if (request.propagate() && arguments.Text("propagate") != "yes" &&
       !Confirmed(session, absl::StrCat("This changes all volumes and snapshots of template ",
@@ -152,17 +165,25 @@ absl::StatusOr<Output> RemoveTemplate(Session& session, const Arguments& argumen
 std::vector<Parameter> TemplateParameters(const PlacementHelp& help, bool create) {
   std::vector<Parameter> placement = PlacementParameters(help);
   placement[0].required = create;
-  return Joined({placement,
-                 {{.word = "size",
-                   .value = "SIZE",
-                   .kind = Kind::kSize,
-                   .help = "Of volumes that are made without one, such as 10G; 0: none.",
-                   .choices = {kNoLimit}},
-                  {.word = "parent",
-                   .value = "SNAPSHOT",
-                   .help = create ? "New volumes are clones of it."
-                                  : "New volumes are clones of it; - for none."}},
-                 LimitParameters()});
+  return Joined(
+      {placement,
+       {{.word = "minCopies",
+         .value = "N",
+         .kind = Kind::kNumber,
+         .help =
+             "Writes wait while fewer mirrors serve; else 1. It holds at once for all its volumes.",
+         .min = 1,
+         .max = kReplicationMax},
+        {.word = "size",
+         .value = "SIZE",
+         .kind = Kind::kSize,
+         .help = "Of volumes that are made without one, such as 10G; 0: none.",
+         .choices = {kNoLimit}},
+        {.word = "parent",
+         .value = "SNAPSHOT",
+         .help = create ? "New volumes are clones of it."
+                        : "New volumes are clones of it; - for none."}},
+       LimitParameters()});
 }
 
 std::vector<Parameter> OnlyTemplateChange() {

@@ -145,10 +145,14 @@ TEST_F(Transcript, MonitoringIsToldByTheExitCode) {
       << out_.str();
   admin_.healthy = false;
   EXPECT_EQ(RunArguments({"status"}), kOk);
+  EXPECT_EQ(RunArguments({"status", "monitor"}), 2);
+  EXPECT_TRUE(out_.str().starts_with("STORPOOL CRITICAL - node 3 is down / out | disks_up="));
   EXPECT_EQ(RunArguments({"status", "check"}), kNotWell);
   EXPECT_EQ(RunArguments({"-j", "status", "check"}), kNotWell);
   admin_.unreachable_times = 1;
   EXPECT_EQ(RunArguments({"status", "check"}), kFailed);
+  admin_.unreachable_times = 1;
+  EXPECT_EQ(RunArguments({"status", "monitor"}), 3);
 }
 
 TEST_F(Transcript, StatusSaysWhatWasAlarmingInTheLastDay) {

@@ -23,10 +23,12 @@ void Check(bool holds) {
   if (!holds) std::abort();
 }
 
-bool HasPath(const Command& command) {
-  const auto is_path = [](const Parameter& parameter) { return parameter.kind == Kind::kPath; };
-  return std::ranges::any_of(command.values, is_path) ||
-         std::ranges::any_of(command.parameters, is_path);
+bool KeepsSpaces(const Command& command) {
+  const auto keeps_spaces = [](const Parameter& parameter) {
+    return parameter.kind == Kind::kPath || parameter.kind == Kind::kPhrase;
+  };
+  return std::ranges::any_of(command.values, keeps_spaces) ||
+         std::ranges::any_of(command.parameters, keeps_spaces);
 }
 
 void CheckUnderstood(const Parsed& parsed, const std::vector<Word>& words) {
@@ -41,7 +43,7 @@ void CheckUnderstood(const Parsed& parsed, const std::vector<Word>& words) {
       Check(chosen || (value.number >= parameter.min && value.number <= parameter.max));
     }
   }
-  if (HasPath(command)) return;
+  if (KeepsSpaces(command)) return;
   std::vector<std::string> one_by_one;
   for (const Word& word : words) one_by_one.push_back(word.text);
   const std::vector<Command> commands = AllCommands();

@@ -24,6 +24,11 @@ constexpr char kUsage[] = R"(Looks into disks whose node does not run. It never 
   storpool_disk [-j] export WHAT FILE DISK...
                                           one of those to a new raw file; WHAT is
                                           a volume's id, or an image of the list
+  storpool_disk [-j] rebuild-metadata FOLDER DISK...
+                                          metadata anew, when it and all backups
+                                          are lost; FOLDER has the cluster file
+  storpool_disk [-j] summary FILE DISK... a small file that stands for these
+                                          disks there, on another machine
 
 For udev and systemd:
   storpool_disk identify DEVICE           STORPOOL_DISK=ID, if it is a disk
@@ -43,13 +48,16 @@ struct DiskCommand {
   size_t words_min, words_max;
   DiskExit (*run)(DiskSession&, const std::vector<std::string>&);
 };
-constexpr std::array<DiskCommand, 7> kCommands = {{{"info", 1, SIZE_MAX, ShowDisks},
-                                                   {"verify", 1, SIZE_MAX, VerifyDisks},
-                                                   {"dump", 1, 2, DumpDisk},
-                                                   {"list", 1, SIZE_MAX, ListVolumes},
-                                                   {"export", 3, SIZE_MAX, ExportVolume},
-                                                   {"identify", 1, 1, IdentifyDisk},
-                                                   {"serve", 0, 0, Serve}}};
+constexpr std::array<DiskCommand, 9> kCommands = {
+    {{"info", 1, SIZE_MAX, ShowDisks},
+     {"verify", 1, SIZE_MAX, VerifyDisks},
+     {"dump", 1, 2, DumpDisk},
+     {"list", 1, SIZE_MAX, ListVolumes},
+     {"export", 3, SIZE_MAX, ExportVolume},
+     {"summary", 2, SIZE_MAX, SummarizeDisks},
+     {"rebuild-metadata", 2, SIZE_MAX, RebuildMetadata},
+     {"identify", 1, 1, IdentifyDisk},
+     {"serve", 0, 0, Serve}}};
 
 DiskExit Misused(const std::string& why) {
   std::cerr << "storpool_disk: " << why << "; see storpool_disk --help\n";

@@ -49,6 +49,8 @@ DiskExit VerifyDisks(DiskSession& session, const std::vector<std::string>& words
 DiskExit DumpDisk(DiskSession& session, const std::vector<std::string>& words);
 DiskExit ListVolumes(DiskSession& session, const std::vector<std::string>& words);
 DiskExit ExportVolume(DiskSession& session, const std::vector<std::string>& words);
+DiskExit SummarizeDisks(DiskSession& session, const std::vector<std::string>& words);
+DiskExit RebuildMetadata(DiskSession& session, const std::vector<std::string>& words);
 DiskExit IdentifyDisk(DiskSession& session, const std::vector<std::string>& words);
 
 }  // namespace storpool::cli

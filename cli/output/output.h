@@ -23,6 +23,7 @@ struct Output {
   bool all_well = true;
   std::string progress = {};
   bool code_tells = false;  // without --watch, too, the exit code says whether all is well
+  std::optional<int> exit_code = std::nullopt;  // of a command that has its own
 };
 
 // A line that says so; empty if nothing is missing. JSON has it beside the data and people read it

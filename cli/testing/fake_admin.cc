@@ -6,6 +6,7 @@
 
 #include <utility>
 
+#include "cli/testing/fake_health.h"
 #include "cli/testing/fake_objects.h"
 #include "lib/rpc/api_error.h"
 
@@ -52,6 +53,18 @@ void Fill(FakeAdmin&, const DiskAddRequest&, DiskAddAnswer& answer) {
   answer.set_disk(109);
 }
 
+void Fill(FakeAdmin&, const GovernorStatusRequest&, GovernorStatusAnswer& answer) {
+  answer = WorkOfGovernor();
+}
+void Fill(FakeAdmin&, const MaintenanceStatusRequest& request, MaintenanceStatusAnswer& answer) {
+  answer = OutlookOf(request.node());
+}
+void Fill(FakeAdmin&, const MaintenanceListRequest&, MaintenanceListAnswer& answer) {
+  answer = NodesInMaintenance();
+}
+void Fill(FakeAdmin&, const SettingsListRequest&, SettingsListAnswer& answer) {
+  answer.mutable_settings()->set_rebuild_delay_seconds(600);
+}
 void Fill(FakeAdmin&, const ServiceListRequest&, ServiceListAnswer& answer) { answer = Services(); }
 void Fill(FakeAdmin&, const DiskListRequest&, DiskListAnswer& answer) { answer = Disks(); }
 void Fill(FakeAdmin&, const PlacementGroupListRequest& request, PlacementGroupListAnswer& answer) {
@@ -95,10 +108,12 @@ void Fill(FakeAdmin& fake, const MetadataStatusRequest&, MetadataStatusAnswer& a
 
 void Fill(FakeAdmin& fake, const StatusRequest&, StatusAnswer& answer) {
   answer = StatusOf(fake.healthy);
+  AddExplanations(answer);
   if (!fake.warning.empty()) answer.add_warnings(fake.warning);
   for (int i = 0; i < fake.alarms; ++i) {
     RaisedAlarm& alarm = *answer.add_alarms();
     alarm.set_at_seconds(FakeAdmin::kNowSeconds - fake.alarm_minutes * 60 * (fake.alarms - i));
+    alarm.set_number(static_cast<uint64_t>(i) + 1);
     alarm.set_from("node 3");
     alarm.set_text("disk 301 failed: attempt " + std::to_string(i + 1));
   }

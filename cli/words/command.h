@@ -20,6 +20,7 @@ enum class Kind {
   kFlag,       // the word alone; one of the choices may follow it
   kText,       // any word
   kPath,       // may have spaces if it begins its argument
+  kPhrase,     // likewise
   kRest,       // all words that are left
   kNumber,     // between min and max, or one of the choices
   kSize,       // bytes

@@ -91,6 +91,7 @@ absl::StatusOr<uint64_t> NumberOf(const Parameter& parameter, std::string_view t
     case Kind::kFlag:
     case Kind::kText:
     case Kind::kPath:
+    case Kind::kPhrase:
     case Kind::kRest:
     case Kind::kTag:
     case Kind::kChoice:
@@ -134,7 +135,7 @@ absl::StatusOr<Arguments::Value> ReadNumber(const Parameter& parameter,
 absl::StatusOr<Arguments::Value> ReadValue(const Parameter& parameter,
                                            const std::vector<Word>& words, size_t& at) {
   const Word& word = words[at];
-  if (parameter.kind == Kind::kPath) {
+  if (parameter.kind == Kind::kPath || parameter.kind == Kind::kPhrase) {
     at += word.words_of_argument;
     return Arguments::Value{word.argument};
   }

@@ -6,6 +6,7 @@
 #include "lib/base/check.h"
 #include "lib/embed/client_server.h"
 #include "lib/embed/encryption.h"
+#include "lib/embed/metrics_door.h"
 #include "lib/embed/program.h"
 #include "lib/env/posix/file_log.h"
 
@@ -37,6 +38,7 @@ ABSL_FLAG(std::string, iscsi_chap, "",
           "whoever reaches --iscsi may read and write what is attached here");
 ABSL_FLAG(std::string, encryption, "auto", storpool::embed::kEncryptionHelp);
 ABSL_FLAG(std::string, authority, "", storpool::embed::kAuthorityHelp);
+ABSL_FLAG(std::string, metrics, "", storpool::embed::kMetricsHelp);
 ABSL_FLAG(std::string, log_level, "info", "debug, info, warning or error");
 
 namespace {
@@ -89,6 +91,9 @@ int main(int argc, char** argv) {
   };
   const auto client = storpool::embed::ClientServer::Start(*options);
   if (!client.ok()) return StartFailed(kProgram, client.status());
+  const auto metrics =
+      storpool::embed::ServeMetrics(**client, absl::GetFlag(FLAGS_metrics), options->cluster, *log);
+  if (!metrics.ok()) return StartFailed(kProgram, metrics.status());
   log->Log(storpool::env::LogLevel::kInfo, kProgram,
            absl::StrCat("client ", options->id.value(), " exports at ", (*client)->nbd_address()));
   return ending.Wait();

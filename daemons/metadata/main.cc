@@ -30,6 +30,10 @@ ABSL_FLAG(std::string, floating_address, "",
           "ADDRESS/BITS[@INTERFACE], such as 10.0.0.9/24, the same for all daemons of metadata: "
           "the machine of the one that leads has it besides its own address, and the JSON API "
           "listens there, too, at the port of --http");
+ABSL_FLAG(
+    std::string, metrics, "",
+    "address of the status page and of /metrics for Prometheus, which want a token of the cluster, "
+    "HOST:PORT; https://HOST:PORT for TLS by the cluster's authority; unless given, there is none");
 ABSL_FLAG(std::string, log_level, "info", "debug, info, warning or error");
 
 namespace {
@@ -71,6 +75,7 @@ int main(int argc, char** argv) {
       .certificate = absl::GetFlag(FLAGS_certificate),
       .key = absl::GetFlag(FLAGS_key),
       .names = storpool::embed::SplitPaths(absl::GetFlag(FLAGS_names)),
+      .metrics = absl::GetFlag(FLAGS_metrics),
   };
   const bool http_by_default = options.http.empty();
   if (http_by_default) options.http = kHttpAddress;

@@ -6,6 +6,7 @@
 #include "lib/base/check.h"
 #include "lib/base/size.h"
 #include "lib/embed/encryption.h"
+#include "lib/embed/metrics_door.h"
 #include "lib/embed/node_server.h"
 #include "lib/embed/program.h"
 #include "lib/env/posix/file_log.h"
@@ -42,6 +43,7 @@ ABSL_FLAG(bool, never_paused, false,
           "paused all the same, some may return old data for a moment");
 ABSL_FLAG(std::string, encryption, "auto", storpool::embed::kEncryptionHelp);
 ABSL_FLAG(std::string, authority, "", storpool::embed::kAuthorityHelp);
+ABSL_FLAG(std::string, metrics, "", storpool::embed::kMetricsHelp);
 ABSL_FLAG(std::string, log_level, "info", "debug, info, warning or error");
 
 namespace {
@@ -104,6 +106,9 @@ int main(int argc, char** argv) {
   };
   const auto node = storpool::embed::NodeServer::Start(*options);
   if (!node.ok()) return StartFailed(kProgram, node.status());
+  const auto metrics =
+      storpool::embed::ServeMetrics(**node, absl::GetFlag(FLAGS_metrics), options->cluster, *log);
+  if (!metrics.ok()) return StartFailed(kProgram, metrics.status());
   log->Log(storpool::env::LogLevel::kInfo, kProgram,
            absl::StrCat("node ", options->id.value(), " listens at ", (*node)->address()));
   return ending.Wait();

@@ -9,6 +9,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -38,6 +39,7 @@ class State;
 
 namespace storpool::api {
 
+class Findings;
 class MetadataGroup;
 struct VolumePage;
 
@@ -50,7 +52,7 @@ class Admin final : public Commands {
     // Those that share its log, which outlive the Admin; nullptr: it has its log for itself.
     MetadataGroup* group = nullptr;
     env::Entropy* entropy = nullptr;  // for tokens; outlives the Admin
-    // What its operator should know of its doors, if it has any.
+    // What its operator should know of the certificate of its doors, if it has any.
     std::function<std::vector<std::string>()> door_warnings = nullptr;
   };
 
@@ -59,12 +61,25 @@ class Admin final : public Commands {
   // Known only once the daemon listens.
   void set_address(std::string address) { self_.address = std::move(address); }
 
+  // Now and then, so that findings are known from their begin, not from when somebody asks.
+  void NoteOnsets();
+
   void Call(const StatusRequest& request, Done<StatusAnswer> done);
   void Call(const AlarmClearRequest& request, Done<ChangeAnswer> done);
+  void Call(const AlarmAcknowledgeRequest& request, Done<ChangeAnswer> done);
   void Call(const ServiceListRequest& request, Done<ServiceListAnswer> done);
   void Call(const ServiceForgetRequest& request, Done<ChangeAnswer> done);
   // At once if there is a change already.
   void Call(const ChangesRequest& request, Done<ChangesAnswer> done);
+
+  void Call(const TrafficListRequest& request, Done<TrafficListAnswer> done);
+  void Call(const GovernorStatusRequest& request, Done<GovernorStatusAnswer> done);
+  void Call(const SettingsListRequest& request, Done<SettingsListAnswer> done);
+  void Call(const SettingsUpdateRequest& request, Done<ChangeAnswer> done);
+  void Call(const MaintenanceStatusRequest& request, Done<MaintenanceStatusAnswer> done);
+  void Call(const MaintenanceListRequest& request, Done<MaintenanceListAnswer> done);
+  void Call(const MaintenanceSetRequest& request, Done<ChangeAnswer> done);
+  void Call(const MaintenanceCompleteRequest& request, Done<ChangeAnswer> done);
 
   void Call(const DiskListRequest& request, Done<DiskListAnswer> done);
   void Call(const DiskForgetRequest& request, Done<ChangeAnswer> done);
@@ -148,7 +163,13 @@ class Admin final : public Commands {
   const metadata::State& state() const;
   const metadata::LiveView& live() const;
   MetadataStatusAnswer StatusOfMetadata() const;
-  void AddIscsiWarnings(StatusAnswer& answer) const;
+  Findings OfIscsi() const;
+  // In the order of `status`.
+  Findings FindAll(StatusAnswer& answer) const;
+  void AddFindings(StatusAnswer& answer);
+  // What the state cannot know: who is silent just now, and where metadata runs.
+  void AddLiveObstacles(const MaintenanceStatusRequest& request,
+                        MaintenanceStatusAnswer& answer) const;
   void Change(metadata::Command command, Done<ChangeAnswer> done);
   // `snapshot`: only one, or only a volume.
   absl::StatusOr<Volume> Find(const std::string& name, std::optional<bool> snapshot) const;
@@ -179,6 +200,7 @@ class Admin final : public Commands {
   metadata::Leader& leader_;
   const env::Clock& clock_;
   Self self_;
+  std::map<std::pair<std::string, std::string>, int64_t> onsets_;  // by kind and subject
 };
 
 // The kind that a request names, if it does: true for a snapshot.

@@ -16,6 +16,7 @@ TEST(OnlyAsks, HoldsForAllButChanges) {
 #include "storpool/v1/admin_methods.inc"
 #undef SP_ADMIN_METHOD
   EXPECT_EQ(changes, (std::set<std::string>{"AccessLock",
+                                            "AlarmAcknowledge",
                                             "AlarmClear",
                                             "Attach",
                                             "AttachReconnect",
@@ -26,6 +27,8 @@ TEST(OnlyAsks, HoldsForAllButChanges) {
                                             "DiskUpdate",
                                             "IscsiChange",
                                             "KeyValueChange",
+                                            "MaintenanceComplete",
+                                            "MaintenanceSet",
                                             "MetadataAdd",
                                             "MetadataJoin",
                                             "MetadataRemove",
@@ -34,6 +37,7 @@ TEST(OnlyAsks, HoldsForAllButChanges) {
                                             "PlacementGroupUpdate",
                                             "RelocatorSet",
                                             "ServiceForget",
+                                            "SettingsUpdate",
                                             "SnapshotCreate",
                                             "TemplateCreate",
                                             "TemplateDelete",

@@ -57,6 +57,15 @@ DiskScrub WithNames(const DiskScrub& scrub, const metadata::State& state) {
   return named;
 }
 
+std::vector<std::string> GroupsOf(uint32_t disk, const metadata::State& state) {
+  std::vector<std::string> names;
+  for (const auto& [id, group] : state.groups()) {
+    if (std::ranges::find(group.disks(), disk) != group.disks().end())
+      names.push_back(group.name());
+  }
+  return names;
+}
+
 uint32_t ChainsOnlyOn(uint32_t disk, const metadata::State& state) {
   const auto is_up = [&](uint32_t id) {
     const metadata::DiskRecord* record = state.FindDisk(id);

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "lib/metadata/leader/live_view.h"
 #include "lib/metadata/state/state.h"
@@ -19,6 +20,9 @@ uint32_t UsedPercent(const DiskRoom& room);
 
 // Its lost blocks say whose they are; those of what has been deleted are left out.
 DiskScrub WithNames(const DiskScrub& scrub, const metadata::State& state);
+
+// The names of the placement groups that it is in.
+std::vector<std::string> GroupsOf(uint32_t disk, const metadata::State& state);
 
 // Chains that no disk but this serves and is up: without it nobody has what they hold.
 uint32_t ChainsOnlyOn(uint32_t disk, const metadata::State& state);

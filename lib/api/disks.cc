@@ -69,10 +69,11 @@ void Admin::Call(const DiskListRequest&, Done<DiskListAnswer> done) {
       info->set_writes(room->writes());
       info->set_written_bytes(room->written_bytes());
     }
-    for (const auto& [group_id, group] : state().groups()) {
-      if (std::ranges::find(group.disks(), disk) != group.disks().end()) {
-        info->add_placement_groups(group.name());
-      }
+    for (std::string& group : GroupsOf(disk, state())) info->add_placement_groups(std::move(group));
+    const auto& working = live().activities().disks();
+    if (working.contains(disk)) *info->mutable_rates() = working.at(disk).rates();
+    if (const auto left = leader_.disk_losses().RebuildIn(disk, clock_.Now())) {
+      info->set_rebuild_in_seconds(static_cast<uint64_t>(left->millis() + 999) / 1000);
     }
   }
   CountChains(state(), live(), answer);

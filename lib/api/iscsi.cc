@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/api/admin.h"
 #include "lib/api/admin_methods.h"
+#include "lib/api/findings.h"
 #include "lib/api/roles.h"
 #include "lib/metadata/leader/leader.h"
 
@@ -82,29 +83,37 @@ void Admin::Call(const IscsiChangeRequest& request, Done<ChangeAnswer> done) {
          });
 }
 
-void Admin::AddIscsiWarnings(StatusAnswer& answer) const {
+Findings Admin::OfIscsi() const {
+  Findings findings;
+  const auto warn = [&findings](std::string subject, std::string text) {
+    findings.Add(Finding::WARNING, "iscsi", std::move(subject), std::move(text))
+        .Because("a portal needs its client, and an address that is free on that machine's network")
+        .Until("each portal's client runs and has its address")
+        .Remedy("see which portals are not served, and by whom", {"storpoolctl iscsi portal list"});
+  };
   const IscsiSettings& settings = metadata::IscsiOf(state());
   const metadata::Controllers& controllers = leader_.controllers();
   for (const uint32_t id : metadata::ControllersOf(settings)) {
     if (!controllers.IsHeard(id)) {
-      answer.add_warnings(
-          absl::StrCat("iSCSI controller ", id,
-                       " does not answer: start its storpool_client, or delete its portals"));
+      warn(Subject("client", id),
+           absl::StrCat("iSCSI controller ", id,
+                        " does not answer: start its storpool_client, or delete its portals"));
     }
     for (const IscsiReport::Address& address : controllers.ReportOf(id).addresses()) {
       if (address.trouble().empty()) continue;
-      answer.add_warnings(absl::StrCat("iSCSI controller ", id, ": ", address.trouble()));
+      warn(Subject("client", id), absl::StrCat("iSCSI controller ", id, ": ", address.trouble()));
     }
   }
   const auto orphan = std::ranges::find_if(settings.targets(), [&](const IscsiTarget& target) {
     return !target.exports().empty() &&
            !controllers.IsHeard(metadata::ControllerOf(state(), target.volume()));
   });
-  if (orphan == settings.targets().end()) return;
-  answer.add_warnings(
-      absl::StrCat("nobody serves ", orphan->name(),
-                   ": it needs a running client with a portal in its groups, to which the volume "
-                   "is not attached otherwise; see iscsi target list"));
+  if (orphan == settings.targets().end()) return findings;
+  warn(orphan->name(),
+       absl::StrCat("nobody serves ", orphan->name(),
+                    ": it needs a running client with a portal in its groups, to which the volume "
+                    "is not attached otherwise; see iscsi target list"));
+  return findings;
 }
 
 }  // namespace storpool::api

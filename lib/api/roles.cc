@@ -13,22 +13,45 @@ namespace {
 
 using metadata::Visitor;
 
-constexpr std::string_view kToRead[] = {
-    "AccessStatus",       "AttachList",     "Changes",         "ClientStatus", "ClusterLevel",
-    "DiskList",           "IscsiList",      "KeyValueBuckets", "KeyValueRead", "MetadataStatus",
-    "PlacementGroupList", "RelocatorDisks", "RelocatorStatus", "ServiceList",  "SnapshotList",
-    "SpaceList",          "Status",         "TaskList",        "TemplateList", "VolumeDescribe",
-    "VolumeInfo",         "VolumeList",     "VolumeStatus"};
+constexpr std::string_view kToRead[] = {"AccessStatus",
+                                        "AttachList",
+                                        "Changes",
+                                        "ClientStatus",
+                                        "ClusterLevel",
+                                        "DiskList",
+                                        "IscsiList",
+                                        "KeyValueBuckets",
+                                        "KeyValueRead",
+                                        "MetadataStatus",
+                                        "PlacementGroupList",
+                                        "RelocatorDisks",
+                                        "RelocatorStatus",
+                                        "ServiceList",
+                                        "SnapshotList",
+                                        "SpaceList",
+                                        "Status",
+                                        "TaskList",
+                                        "TemplateList",
+                                        "VolumeDescribe",
+                                        "VolumeInfo",
+                                        "VolumeList",
+                                        "VolumeStatus",
+                                        "TrafficList",
+                                        "GovernorStatus",
+                                        "SettingsList",
+                                        "MaintenanceStatus",
+                                        "MaintenanceList"};
 constexpr std::string_view kToOperate[] = {
     "AlarmClear",     "Attach",       "AttachReconnect", "Detach",       "IscsiChange",
     "KeyValueChange", "Reassign",     "SnapshotCreate",  "VolumeCreate", "VolumeDelete",
-    "VolumeFreeze",   "VolumeRebase", "VolumeRevert",    "VolumeUpdate"};
+    "VolumeFreeze",   "VolumeRebase", "VolumeRevert",    "VolumeUpdate", "AlarmAcknowledge"};
 constexpr std::string_view kToAdminister[] = {
     "ClusterLevelRaise",    "DiskEject",      "DiskForget",     "DiskUpdate",
     "MetadataAdd",          "MetadataBackup", "MetadataRemove", "PlacementGroupDelete",
     "PlacementGroupUpdate", "RelocatorSet",   "ServiceForget",  "TemplateCreate",
     "TemplateDelete",       "TemplateUpdate", "DiskScrub",      "DiskAdd",
-    "DiskRemove",           "DiskLocate"};
+    "DiskRemove",           "DiskLocate",     "SettingsUpdate", "MaintenanceSet",
+    "MaintenanceComplete"};
 // These want an admin's key while the cluster is not locked, too: so nobody locks himself out, and
 // no stranger makes a token for later.
 constexpr std::string_view kToKeepKeys[] = {"AccessLock", "TokenCreate", "TokenDelete",

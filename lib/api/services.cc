@@ -73,13 +73,18 @@ void Admin::Call(const ServiceListRequest&, Done<ServiceListAnswer> done) {
   metadata->set_address(self_.address);
   metadata->set_version(self_.version);
   metadata->set_up_since_seconds(live().started_seconds());
+  const auto add_clock = [this](metadata::PeerKind kind, Service& service) {
+    const auto ahead = live().activities().clock_ahead_seconds(kind, service.id());
+    if (ahead && service.up()) service.set_clock_ahead_seconds(*ahead);
+  };
   for (const auto& [id, node] : state().nodes()) {
-    *answer.add_services() = Shown(node, state(), live());
+    add_clock(metadata::PeerKind::kNode, *answer.add_services() = Shown(node, state(), live()));
   }
   const std::set<uint32_t> controllers = metadata::ControllersOf(metadata::IscsiOf(state()));
   for (const auto& [id, client] : state().clients()) {
     Service& shown = *answer.add_services() = Shown(client, live());
     shown.set_iscsi_controller(controllers.contains(id));
+    add_clock(metadata::PeerKind::kClient, shown);
   }
   answer.set_generation(generation());
   done(std::move(answer));

@@ -224,5 +224,52 @@ TEST_F(StatusTest, TheLevelIsRaisedOnceNobodyHoldsItBack) {
   EXPECT_EQ(Call<ClusterLevelAnswer>(ClusterLevelRequest())->level(), held->level_max());
 }
 
+TEST_F(StatusTest, AFindingIsKnownFromItsOnsetUntilItEnds) {
+  const int64_t began = cluster.clock.WallSeconds();
+  cluster.node(1).stored_bytes = cluster.node(1).disks[0].size_bytes() / 100 * 87;
+  cluster.Run(Duration::Seconds(1));
+  admin->NoteOnsets();
+  cluster.Run(Duration::Seconds(30));
+  EXPECT_LE(Status()->findings(0).since_seconds(), began + 2);
+  const uint64_t stored_bytes = std::exchange(cluster.node(1).stored_bytes, 0);
+  cluster.Run(Duration::Seconds(1));
+  EXPECT_EQ(Status()->findings_size(), 0);
+  cluster.node(1).stored_bytes = stored_bytes;
+  cluster.Run(Duration::Seconds(1));
+  EXPECT_GT(Status()->findings(0).since_seconds(), began + 30);
+}
+
+TEST_F(StatusTest, GrowthWarnsOnceItHasLastedADay) {
+  const auto pass = [this](int64_t hours) {
+    cluster.clock.AdvanceTo(cluster.clock.Now() + Duration::Seconds(hours * 3600));
+    for (uint32_t id = 1; id <= 3; ++id) {
+      cluster.node(id).stored_bytes += cluster.node(id).disks[0].size_bytes() / 240 * hours;
+    }
+    cluster.Run(Duration::Seconds(5));
+  };
+  cluster.Run(Duration::Seconds(2));
+  EXPECT_FALSE(Status()->capacity().has_full_in_seconds());
+  EXPECT_EQ(Status()->capacity().provisioned_bytes(), uint64_t{3} << 30);
+  pass(12);
+  EXPECT_NEAR(Status()->capacity().full_in_seconds() / 3600, 228, 1);
+  EXPECT_EQ(Status()->warnings_size(), 0);
+  pass(13);
+  EXPECT_EQ(Status()->findings(0).kind(), "cluster-filling");
+}
+
+TEST_F(StatusTest, AlarmsAreAcknowledgedOneByOneOrAll) {
+  cluster.leader().AddAlarm("node 1", "one");
+  cluster.leader().AddAlarm("node 1", "two");
+  AlarmAcknowledgeRequest request;
+  request.set_number(3);
+  EXPECT_TRUE(absl::IsNotFound(Call<ChangeAnswer>(request).status()));
+  request.set_number(Status()->alarms(1).number());
+  ASSERT_TRUE(Call<ChangeAnswer>(request).ok());
+  EXPECT_FALSE(Status()->alarms(0).acknowledged());
+  EXPECT_TRUE(Status()->alarms(1).acknowledged());
+  ASSERT_TRUE(Call<ChangeAnswer>(AlarmAcknowledgeRequest()).ok());
+  EXPECT_TRUE(Status()->alarms(0).acknowledged());
+}
+
 }  // namespace
 }  // namespace storpool::api

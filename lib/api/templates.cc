@@ -112,6 +112,7 @@ void Admin::Call(const TemplateCreateRequest& request, Done<ChangeAnswer> done) 
   create.set_size_bytes(request.size_bytes());
   if (request.has_limits()) *create.mutable_limits() = request.limits();
   create.set_parent(request.parent());
+  create.set_min_copies(request.min_copies());
   Change(std::move(command), std::move(done));
 }
 

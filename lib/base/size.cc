@@ -95,4 +95,14 @@ std::string FormatSize(uint64_t size_bytes) {
   return absl::StrFormat("%.*f %ciB", decimals, value, kUnits[power - 1]);
 }
 
+std::string FormatSeconds(uint64_t seconds) {
+  const auto two = [](uint64_t large, const char* unit, uint64_t small, const char* small_unit) {
+    return absl::StrCat(large, unit, small == 0 ? "" : absl::StrCat(" ", small, small_unit));
+  };
+  if (seconds < 60) return absl::StrCat(seconds, " s");
+  if (seconds < 3600) return two(seconds / 60, " min", seconds % 60, " s");
+  if (seconds < 86400) return two(seconds / 3600, " h", seconds / 60 % 60, " min");
+  return two(seconds / 86400, " d", seconds / 3600 % 24, " h");
+}
+
 }  // namespace storpool

@@ -1,4 +1,4 @@
-// Sizes as people write and read them; all units are binary.
+// Sizes as people write and read them, in binary units; and lengths of time.
 #pragma once
 
 #include <cstdint>
@@ -16,5 +16,8 @@ absl::StatusOr<uint64_t> ParseSize(std::string_view text);
 
 // "2 GiB", "1.5 TiB", "512 B": one decimal below 100 where it is not exact.
 std::string FormatSize(uint64_t size_bytes);
+
+// "45 s", "9 min 58 s", "3 h 20 min", "12 d 4 h": the two largest units.
+std::string FormatSeconds(uint64_t seconds);
 
 }  // namespace storpool

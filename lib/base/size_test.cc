@@ -93,5 +93,12 @@ TEST(Size, IsWrittenWithOneDecimalWhereItMatters) {
   for (const auto& [bytes, text] : cases) EXPECT_EQ(FormatSize(bytes), text) << bytes;
 }
 
+TEST(FormatSeconds, SaysTheTwoLargestUnits) {
+  EXPECT_EQ(FormatSeconds(0), "0 s");
+  EXPECT_EQ(FormatSeconds(598), "9 min 58 s");
+  EXPECT_EQ(FormatSeconds(3601), "1 h");
+  EXPECT_EQ(FormatSeconds(90000), "1 d 1 h");
+}
+
 }  // namespace
 }  // namespace storpool

@@ -93,6 +93,8 @@ struct StoreUsage {
   // Live blocks that could not be read when they were to be moved: they stay where they are until
   // they are healed or written over.
   uint64_t unreadable_bytes = 0;
+  uint64_t cleaned_bytes = 0;   // room that moving survivors has won in this life
+  uint64_t to_clean_bytes = 0;  // until the cleaner rests; 0: it does
 };
 
 class StoreEvents {
@@ -165,8 +167,9 @@ class ScanOp {
   ChunkKey chunk;
   Version above;
   uint64_t cursor = 0;         // 0 begins; set to where to go on
+  uint32_t blocks_max = kRequestBlocksMax;  // of payload in a step; 1 to that
   bool at_end = false;         // set by the store
-  std::vector<Entry> entries;  // about kRequestBytesMax of payload at most
+  std::vector<Entry> entries;
   struct Damaged {
     LayerId layer;
     uint32_t block = 0;  // of the chunk

@@ -63,6 +63,8 @@ StoreUsage ChunkStoreImpl::usage() const {
   usage.memory_bytes = core_.FixedMemoryBytes() + core_.cache.memory_bytes();
   usage.steps = core_.steps();
   usage.unreadable_bytes = core_.segments.unreadable_blocks() * kBlockBytes;
+  usage.cleaned_bytes = survivors_.freed_bytes();
+  usage.to_clean_bytes = cleaner_.LeftBytes();
   return usage;
 }
 

@@ -30,6 +30,14 @@ void Cleaner::Kick() {
   core_.Wake();
 }
 
+uint64_t Cleaner::LeftBytes() const {
+  if (!kicked_) return 0;
+  const Room room = core_.room();
+  const uint32_t has = core_.segments.free_count() + core_.segments.emptied_count();
+  return uint64_t{room.enough_segments() - std::min(has, room.enough_segments())} *
+         room.segment_bytes;
+}
+
 Task Cleaner::Run() {
   while (core_.ok()) {
     co_await core_.Progress();

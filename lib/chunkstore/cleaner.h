@@ -28,6 +28,8 @@ class Cleaner {
   // Begins, if free segments are few.
   void Kick();
   bool busy() const { return kicked_; }
+  // What it is yet to free; 0 while it rests.
+  uint64_t LeftBytes() const;
 
  private:
   bool NeedsSpace() const;

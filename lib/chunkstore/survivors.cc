@@ -63,7 +63,7 @@ Task Survivors::MoveLive(StreamWriter& to, SegmentWalk& victim) {
 }
 
 void Survivors::BeginRound() {
-  freed_bytes_ = 0;
+  freed_before_bytes_ += std::exchange(freed_bytes_, 0);
   log_bytes_before_ = core_.log().bytes_written();
 }
 

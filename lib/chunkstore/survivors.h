@@ -18,6 +18,8 @@ class Survivors {
   explicit Survivors(StoreCore& core);
 
   void BeginRound();
+  // In all rounds of this life.
+  uint64_t freed_bytes() const { return freed_before_bytes_ + freed_bytes_; }
   // One call of these two at a time.
   Task MoveOut(uint32_t segment);
   // Until the index knows all that has been moved.
@@ -38,6 +40,7 @@ class Survivors {
 
   StoreCore& core_;
   LiveBlocks landed_;  // durable in their new places
+  uint64_t freed_before_bytes_ = 0;
   uint64_t freed_bytes_ = 0;       // in this round
   uint64_t log_bytes_before_ = 0;  // it
   Patch patch_;                    // room to work in

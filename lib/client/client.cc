@@ -60,6 +60,7 @@ Client::~Client() = default;
 void Client::Start() {
   followed_ = {"disks", absl::StrCat("attachments/", options_.id.value())};
   tick_.StartIn(kTick);
+  reported_at_ = reactor_.Now();
   metadata_.Start(this);
 }
 
@@ -150,6 +151,7 @@ void Client::Reconcile() {
     const auto it = volumes_.find(VolumeId(attachment.volume()));
     if (it != volumes_.end()) {
       if (attachment.compares()) it->second.volume->set_compares();
+      it->second.volume->SetMinCopies(attachment.min_copies());
       if (attachment.detaching()) TakeDetach(it->second);
       continue;
     }
@@ -250,6 +252,7 @@ void Client::Open(const Attachment& attachment, const storpool::Volume& descript
                         attachment.generation()));
   HoldOpened(*attached.volume);
   if (attachment.compares()) attached.volume->set_compares();
+  attached.volume->SetMinCopies(attachment.min_copies());
   attached.for_iscsi = attachment.for_iscsi() && controller_ != nullptr;
   if (controller_ != nullptr) controller_->OnAttached(attachment, *attached.limits);
   if (!attached.for_iscsi) events_.OnAttached(*attached.volume, *attached.limits);
@@ -294,6 +297,7 @@ void Client::Close(std::map<VolumeId, Attached>::iterator it, const absl::Status
   it->second.limits->SetLimits({});  // what waits there ends too
   log_.Log(env::LogLevel::kInfo, "client",
            absl::StrCat("volume ", volume.name(), ": ", volume.ended().message()));
+  of_ended_ += volume.traffic();
   over_[volume.session().volume] = volume.session().generation;
   if (!it->second.for_iscsi) events_.OnGone(volume, volume.ended());
   ended_.push_back(std::move(it->second));
@@ -305,6 +309,7 @@ void Client::Close(std::map<VolumeId, Attached>::iterator it, const absl::Status
 // detaches whose requests have ended.
 void Client::Tick() {
   tick_.StartIn(kTick);
+  starvation_.Look();
   for (auto& [id, fill] : fills_in_order_) {
     if (fill.session == nullptr) continue;
     fill.session->volume().OnTick();

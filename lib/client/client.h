@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "lib/base/buffer.h"
+#include "lib/base/latencies.h"
 #include "lib/block/limit_device.h"
 #include "lib/client/controller_events.h"
 #include "lib/client/volume/fill_session.h"
@@ -27,6 +28,7 @@
 #include "lib/env/entropy.h"
 #include "lib/env/log_sink.h"
 #include "lib/env/reactor.h"
+#include "lib/env/starvation.h"
 #include "lib/env/stream.h"
 #include "lib/link/connection.h"
 
@@ -113,6 +115,9 @@ class Client final : private control::MetadataLink::Handler,
   bool registered() const { return registered_; }
   // "location.cluster", once registered.
   const std::string& cluster_name() const { return cluster_name_; }
+  ClientFigures Figures() const;
+  // None: metadata has not said.
+  const std::optional<Readers>& readers() const { return readers_; }
 
  private:
   struct Attached {
@@ -124,6 +129,7 @@ class Client final : private control::MetadataLink::Handler,
     bool detach_asked = false;  // the owner does not know yet whether it may go
     bool detaching = false;     // the owner agreed; waits for requests to end
     bool detached = false;      // and metadata was told
+    Traffic reported = {};      // of the volume's, what heartbeats have said
   };
 
   // A snapshot that asks for a session which is granted, and not open here yet.
@@ -190,6 +196,7 @@ class Client final : private control::MetadataLink::Handler,
   bool FollowLines(LineageId lineage, LayerId layer);
   void Subscribe(const std::set<std::string>& sections);
   void SendHeartbeat();
+  void AddActivity(Heartbeat& heartbeat);  // client_figures.cc
   void SendReady(const Attached& attached, bool is_attached, const absl::Status& error);
   void SayDetached(const Attachment& attachment);
 
@@ -244,6 +251,10 @@ class Client final : private control::MetadataLink::Handler,
   uint64_t heartbeat_number_ = 0;
   Duration heartbeat_every_;
   std::string cluster_name_;
+  Traffic of_ended_;  // volumes
+  Instant reported_at_;
+  env::Starvation starvation_{reactor_.clock(), log_};
+  std::optional<Readers> readers_;
   env::Timer heartbeat_;
   env::Timer register_again_;
   env::Timer tick_;

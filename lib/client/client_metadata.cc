@@ -92,6 +92,7 @@ void Client::OnLinkMessage(const FromMetadata& message) {
   if (message.has_controller() && controller_ != nullptr) {
     return controller_->OnMessage(message.controller());
   }
+  if (message.has_readers()) readers_ = message.readers();
   if (message.has_fill()) return OnFillOrder(message.fill());
   if (message.has_end_connections()) {
     const auto it = volumes_.find(VolumeId(message.end_connections().volume()));
@@ -216,6 +217,7 @@ void Client::SendHeartbeat() {
     section.set_section(mine);
     section.set_version(known->second);
   }
+  AddActivity(heartbeat);
   metadata_.Send(message);
   RepeatSnapshots();
 }

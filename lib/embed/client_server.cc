@@ -1,6 +1,7 @@
 #include "lib/embed/client_server.h"
 
 #include <atomic>
+#include <functional>
 
 #include "absl/strings/str_cat.h"
 #include "lib/client/client.h"
@@ -29,6 +30,14 @@ class ClientServer::Impl {
         [this](absl::AnyInvocable<void(absl::Status)> done) { done(StartOnReactor()); });
   }
   const std::string& nbd_address() const { return nbd_address_; }
+
+  // Returns a copy of what `ask` says on the reactor.
+  template <class Value, class Ask>
+  Value Copy(Ask ask) {
+    Value value;
+    thread_.Run([&] { value = std::invoke(ask, *client_); });
+    return value;
+  }
 
   env::Reactor& reactor() { return thread_.reactor(); }
   void Run(absl::AnyInvocable<void()> fn) { thread_.Run(std::move(fn)); }
@@ -163,6 +172,14 @@ absl::StatusOr<std::unique_ptr<ClientServer>> ClientServer::Start(
   auto impl = std::make_unique<Impl>(options);
   SP_RETURN_IF_ERROR(impl->Start());
   return std::unique_ptr<ClientServer>(new ClientServer(std::move(impl)));
+}
+
+ClientFigures ClientServer::Figures() const {
+  return impl_->Copy<ClientFigures>(&client::Client::Figures);
+}
+
+std::optional<Readers> ClientServer::readers() const {
+  return impl_->Copy<std::optional<Readers>>(&client::Client::readers);
 }
 
 const std::string& ClientServer::nbd_address() const { return impl_->nbd_address(); }

@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -16,6 +17,11 @@
 #include "lib/block/block_device.h"
 #include "lib/embed/cluster_file.h"
 #include "lib/env/log_sink.h"
+
+namespace storpool {
+class ClientFigures;
+class Readers;
+}  // namespace storpool
 
 namespace storpool::embed {
 
@@ -58,6 +64,10 @@ class ClientServer {
 
   // With the port that was taken.
   const std::string& nbd_address() const;
+
+  // What it has counted (figures.proto), and who may read that. Any thread but its own.
+  ClientFigures Figures() const;
+  std::optional<Readers> readers() const;
 
   // An attached volume or snapshot, for synchronous use from any thread. It blocks until there is
   // an answer; through failures of nodes that is a matter of seconds.

@@ -3,11 +3,15 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/api/keys.h"
 #include "lib/base/check.h"
+#include "lib/embed/metrics_door.h"
 #include "lib/embed/token_file.h"
 #include "lib/env/posix/host.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/env/tls/identity.h"
+#include "lib/http/monitoring.h"
+#include "lib/http/status_page.h"
 #include "lib/rpc/key.h"
 
 namespace storpool::embed {
@@ -68,7 +72,30 @@ absl::Status MetadataDoors::Open(const std::optional<env::InterfaceAddress>& flo
   grpc_ = *std::move(server);
   // The address may hold port 0: the daemon is told the real one when it is known.
   thread_.Run([this] { daemon_.set_address(grpc_->address()); });
+  SP_RETURN_IF_ERROR(OpenMetrics());
   return options_.http.empty() ? absl::OkStatus() : OpenHttp(floating);
+}
+
+metadata::Visitor MetadataDoors::VisitorWith(const std::string& token) const {
+  metadata::Visitor visitor;
+  if (!api::IsTokenOf(cluster_.keys.secret_key, token)) return visitor;
+  visitor.set_key(metadata::Visitor::TOKEN);
+  visitor.set_token_digest(api::DigestOfToken(token));
+  return visitor;
+}
+
+absl::Status MetadataDoors::OpenMetrics() {
+  const auto handle = [this](const http::Request& request, http::Reply reply) {
+    auto visitor = std::make_shared<metadata::Visitor>(VisitorWith(http::TokenOf(request.head)));
+    visitor->set_from(request.head.from);
+    http::ServeStatusPage(request.head, metadata::Caller(request.caller).As(std::move(visitor)),
+                          thread_.reactor(), guarded_, std::move(reply));
+  };
+  auto server =
+      OpenDoor({options_.metrics, cluster_.keys.secret_key, options_.log,
+                [this](const std::string& token) { return IsLetIn(VisitorWith(token)); }, handle});
+  if (server.ok()) metrics_ = *std::move(server);
+  return server.status();
 }
 
 absl::Status MetadataDoors::OpenHttp(const std::optional<env::InterfaceAddress>& floating) {
@@ -109,6 +136,7 @@ absl::Status MetadataDoors::OpenHttp(const std::optional<env::InterfaceAddress>&
 }
 
 void MetadataDoors::Shut() {
+  metrics_.reset();
   floating_http_.reset();
   http_.reset();
   grpc_.reset();
@@ -116,10 +144,6 @@ void MetadataDoors::Shut() {
 
 std::vector<std::string> MetadataDoors::Warnings() const {
   std::vector<std::string> warnings;
-  if (!daemon_.state().cluster().locked()) {
-    warnings.emplace_back(
-        "the cluster is not locked: whoever reaches metadata may do everything; 'access lock'");
-  }
   if (std::string own = certificate_->Warning(); !own.empty()) warnings.push_back(std::move(own));
   return warnings;
 }

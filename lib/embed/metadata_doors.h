@@ -1,6 +1,6 @@
-// The doors of a metadata daemon, gRPC and the JSON API, with their certificate and their guard.
+// The doors of a metadata daemon, gRPC, the JSON API and the page, with certificate and guard.
 //
-// Always holds: no command comes from either to the daemon but through the guard.
+// Always holds: no command comes from any to the daemon but through the guard.
 #pragma once
 
 #include <memory>
@@ -45,6 +45,8 @@ class MetadataDoors {
  private:
   absl::Status MakeCertificate(const std::optional<env::InterfaceAddress>& floating);
   absl::Status OpenHttp(const std::optional<env::InterfaceAddress>& floating);
+  absl::Status OpenMetrics();
+  metadata::Visitor VisitorWith(const std::string& token) const;
   bool IsLetIn(const metadata::Visitor& visitor);
 
   const MetadataServerOptions& options_;
@@ -60,7 +62,7 @@ class MetadataDoors {
   rpc::AdminService admin_;
   std::unique_ptr<GrpcServer> grpc_;
   std::unique_ptr<http::JsonApi> json_api_;
-  std::unique_ptr<http::Server> http_, floating_http_;
+  std::unique_ptr<http::Server> http_, floating_http_, metrics_;
 };
 
 }  // namespace storpool::embed

@@ -15,11 +15,13 @@
 #include "lib/base/digest.h"
 #include "lib/embed/metadata_folder.h"
 #include "lib/embed/sharing/metadata_log_file.h"
+#include "lib/env/memory/memory_key_value.h"
 #include "lib/env/posix/file_log.h"
 #include "lib/env/posix/posix_clock.h"
 #include "lib/env/posix/posix_reactor.h"
 #include "lib/env/rocksdb/rocks_database.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/metadata/state/ark.h"
 #include "lib/metadata/state/backup.h"
 #include "lib/metadata/state/keys.h"
 #include "lib/model/cluster_level.h"
@@ -244,10 +246,9 @@ absl::StatusOr<ClusterFile> InitMetadata(const std::string& folder, const std::s
   return cluster;
 }
 
-absl::Status RestoreMetadata(const std::string& backup, const std::string& folder) {
-  SP_RETURN_IF_ERROR(CheckNoStore(folder));
-  const absl::StatusOr<std::string> content = ReadBackup(backup);
-  if (!content.ok()) return content.status();
+// `backup` names `content` in errors.
+static absl::Status RestoreFrom(const std::string& content, const std::string& backup,
+                                const std::string& folder) {
   if (absl::Status s = MakeFolder(folder); !s.ok()) return s;
   const absl::StatusOr<ClusterFile> cluster = LoadClusterFile(ClusterFilePath(folder));
   if (!cluster.ok() && !absl::IsNotFound(cluster.status())) return cluster.status();
@@ -258,7 +259,7 @@ absl::Status RestoreMetadata(const std::string& backup, const std::string& folde
     if (!database.ok()) return database.status();
     auto state = (*database)->Store("state");
     if (!state.ok()) return state.status();
-    const absl::Status restored = metadata::Restore(*content, **state);
+    const absl::Status restored = metadata::Restore(content, **state);
     if (!restored.ok()) {
       return absl::Status(restored.code(), absl::StrCat(backup, ": ", restored.message()));
     }
@@ -278,6 +279,33 @@ absl::Status RestoreMetadata(const std::string& backup, const std::string& folde
     if (absl::Status s = BeginTermAnew(**daemon); !s.ok()) return s;
   }
   return FinishStore(folder);
+}
+
+absl::Status RestoreMetadata(const std::string& backup, const std::string& folder) {
+  SP_RETURN_IF_ERROR(CheckNoStore(folder));
+  const absl::StatusOr<std::string> content = ReadBackup(backup);
+  return content.ok() ? RestoreFrom(*content, backup, folder) : content.status();
+}
+
+absl::StatusOr<metadata::Rebuilt> RebuildMetadata(const metadata::DiskSummaries& disks,
+                                                  const std::string& folder) {
+  SP_RETURN_IF_ERROR(CheckNoStore(folder));
+  const absl::StatusOr<ClusterFile> cluster = LoadClusterFile(ClusterFilePath(folder));
+  if (absl::IsNotFound(cluster.status())) {
+    return absl::NotFoundError(
+        absl::StrCat("copy the cluster file of any node to ", ClusterFilePath(folder), " first"));
+  }
+  if (!cluster.ok()) return cluster.status();
+  env::MemoryKeyValueStore store;
+  const std::string uuid(cluster->uuid.begin(), cluster->uuid.end());
+  absl::StatusOr<metadata::Rebuilt> rebuilt =
+      metadata::Rebuild(disks, uuid, AsText(SecretKey(cluster->secret)), store);
+  if (!rebuilt.ok()) return rebuilt;
+  std::string content;
+  SP_RETURN_IF_ERROR(
+      metadata::Backup(store, [&content](std::string_view piece) { content += piece; }));
+  SP_RETURN_IF_ERROR(RestoreFrom(content, "what the disks have", folder));
+  return rebuilt;
 }
 
 }  // namespace storpool::embed

@@ -20,6 +20,11 @@ namespace storpool::env {
 class RocksDatabase;
 }  // namespace storpool::env
 
+namespace storpool::metadata {
+class DiskSummaries;
+struct Rebuilt;
+}  // namespace storpool::metadata
+
 namespace storpool::embed {
 
 class MetadataStore {
@@ -74,5 +79,9 @@ absl::StatusOr<ClusterFile> InitMetadata(const std::string& folder, const std::s
 // kAlreadyExists if there is one; a cluster file that is there must be that of the backup. The
 // daemon names and grants nothing before every known node has registered (R22).
 absl::Status RestoreMetadata(const std::string& backup, const std::string& folder);
+
+// The same from what disks have (lib/metadata/state/ark.h). The folder has the cluster file.
+absl::StatusOr<metadata::Rebuilt> RebuildMetadata(const metadata::DiskSummaries& disks,
+                                                  const std::string& folder);
 
 }  // namespace storpool::embed

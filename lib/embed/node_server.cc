@@ -1,6 +1,7 @@
 #include "lib/embed/node_server.h"
 
 #include <algorithm>
+#include <functional>
 #include <string>
 #include <utility>
 
@@ -67,6 +68,14 @@ class NodeServer::Impl {
     return started;
   }
   const std::string& address() const { return address_; }
+
+  // Returns a copy of what `ask` says on the reactor.
+  template <class Value, class Ask>
+  Value Copy(Ask ask) {
+    Value value;
+    thread_.Run([&] { value = std::invoke(ask, *node_); });
+    return value;
+  }
 
  private:
   absl::Status MakeParts() {
@@ -155,6 +164,12 @@ absl::StatusOr<std::unique_ptr<NodeServer>> NodeServer::Start(const NodeServerOp
   auto impl = std::make_unique<Impl>(options);
   SP_RETURN_IF_ERROR(impl->Start());
   return std::unique_ptr<NodeServer>(new NodeServer(std::move(impl)));
+}
+
+NodeFigures NodeServer::Figures() const { return impl_->Copy<NodeFigures>(&node::Node::Figures); }
+
+std::optional<Readers> NodeServer::readers() const {
+  return impl_->Copy<std::optional<Readers>>(&node::Node::readers);
 }
 
 const std::string& NodeServer::address() const { return impl_->address(); }

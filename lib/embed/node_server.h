@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -12,6 +13,11 @@
 #include "lib/base/types.h"
 #include "lib/embed/cluster_file.h"
 #include "lib/env/log_sink.h"
+
+namespace storpool {
+class NodeFigures;
+class Readers;
+}  // namespace storpool
 
 namespace storpool::embed {
 
@@ -64,6 +70,10 @@ class NodeServer {
 
   // With the port that was taken.
   const std::string& address() const;
+
+  // What it has counted (figures.proto), and who may read that. Any thread but its own.
+  NodeFigures Figures() const;
+  std::optional<Readers> readers() const;
 
  private:
   class Impl;

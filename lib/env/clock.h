@@ -14,6 +14,8 @@ class Clock {
   virtual Instant Now() const = 0;
   // Seconds since 1970, for people only: no promise and no order depends on it.
   virtual int64_t WallSeconds() const = 0;
+  // For how long the calling thread has been ready to run, and got no processor.
+  virtual Duration WaitedForProcessor() const { return {}; }
 };
 
 }  // namespace storpool::env

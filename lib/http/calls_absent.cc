@@ -12,7 +12,6 @@ absl::StatusOr<Run> Absent(std::string_view why) {
 
 absl::StatusOr<Run> NoRemote(const Input&) { return Absent(json::kNoRemote); }
 absl::StatusOr<Run> NoBalancer(const Input&) { return Absent(json::kNoBalancer); }
-absl::StatusOr<Run> NoMaintenance(const Input&) { return Absent(json::kNoMaintenance); }
 absl::StatusOr<Run> NoActiveRequests(const Input&) { return Absent(json::kNoActiveRequests); }
 absl::StatusOr<Run> NoRetrim(const Input&) { return Absent(json::kNoRetrim); }
 absl::StatusOr<Run> NoVag(const Input&) { return Absent(json::kNoVag); }
@@ -40,9 +39,6 @@ std::vector<Call> AbsentCalls() {
       {Method::kPost, "LocationRename", 0, NoRemote},
       {Method::kPost, "LocationUpdate", 0, NoRemote},
       {Method::kGet, "LocationsList", 0, NoRemote},
-      {Method::kPost, "MaintenanceComplete", 0, NoMaintenance},
-      {Method::kGet, "MaintenanceList", 0, NoMaintenance},
-      {Method::kPost, "MaintenanceSet", 0, NoMaintenance},
       {Method::kPost, "RemoteBridgeAdd", 0, NoRemote},
       {Method::kPost, "RemoteBridgeRemove", 0, NoRemote},
       {Method::kGet, "RemoteBridgesList", 0, NoRemote},

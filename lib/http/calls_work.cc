@@ -1,8 +1,9 @@
-// Calls about what is under way: tasks, the relocator, clients that follow.
+// Calls about what is under way: tasks, the relocator, maintenance, clients that follow.
 #include <utility>
 
 #include "lib/base/limits.h"
 #include "lib/http/calls.h"
+#include "lib/json/health.h"
 #include "lib/json/placement.h"
 #include "lib/json/work.h"
 
@@ -48,6 +49,20 @@ Run Clients(const ClientStatusRequest& request) {
   });
 }
 
+absl::StatusOr<Run> ListMaintenance(const Input&) {
+  return Ask<MaintenanceListAnswer>(
+      MaintenanceListRequest(),
+      [](const MaintenanceListAnswer& answer) { return json::JsonOf(answer); });
+}
+
+absl::StatusOr<Run> BeginMaintenance(const Input& input) {
+  return Change(json::ReadMaintenanceSet(input.body));
+}
+
+absl::StatusOr<Run> EndMaintenance(const Input& input) {
+  return Change(json::ReadMaintenanceComplete(input.body));
+}
+
 absl::StatusOr<Run> AllClients(const Input&) { return Clients(ClientStatusRequest()); }
 
 absl::StatusOr<Run> AwaitClient(const Input& input) {
@@ -66,6 +81,9 @@ std::vector<Call> WorkCalls() {
   return {
       {Method::kGet, "ClientConfigWait", 1, AwaitClient},
       {Method::kGet, "ClientsConfigDump", 0, AllClients},
+      {Method::kPost, "MaintenanceComplete", 0, EndMaintenance},
+      {Method::kGet, "MaintenanceList", 0, ListMaintenance},
+      {Method::kPost, "MaintenanceSet", 0, BeginMaintenance},
       {Method::kGet, "TasksList", 0, Tasks},
       {Method::kGet, "VolumeRelocatorDisksList", 0, RelocatorDisks},
       {Method::kGet, "VolumeRelocatorSnapshotDisks", 1, RelocatorDisksOfSnapshot},

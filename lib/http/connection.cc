@@ -198,7 +198,8 @@ class StreamConnection final : public Connection,
     sending_ = true;
     answer_.version(11);
     answer_.result(response.status);
-    answer_.set(beast::http::field::content_type, "application/json");
+    answer_.set(beast::http::field::content_type, response.content_type);
+    for (const auto& [name, value] : response.headers) answer_.set(name, value);
     answer_.set(beast::http::field::cache_control, "private");
     answer_.keep_alive(false);
     answer_.body() = std::move(response.body);

@@ -329,8 +329,6 @@ TEST_F(JsonApiTest, AChangeSaysItsGenerationAlsoIfItIsNone) {
 }
 
 TEST_F(JsonApiTest, WhatIsNotHereNamesTheWayOut) {
-  EXPECT_THAT(Error(Method::kPost, "MaintenanceSet").at("descr").get<std::string>(),
-              HasSubstr("stop the node"));
   EXPECT_THAT(Error(Method::kPost, "DiskRetrim/10").at("descr").get<std::string>(),
               HasSubstr("retrimmed"));
   EXPECT_THAT(Error(Method::kGet, "VolumeBalancerStatus").at("descr").get<std::string>(),

@@ -6,6 +6,8 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 
@@ -30,7 +32,9 @@ struct Request {
 
 struct Response {
   unsigned status = 200;
-  std::string body;  // JSON, always
+  std::string body;
+  std::string content_type = "application/json";
+  std::vector<std::pair<std::string, std::string>> headers = {};  // further ones
 };
 
 // Makes the answer to a request; called on the server's thread.

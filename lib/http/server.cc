@@ -41,8 +41,8 @@ uint32_t ConnectionsMax(uint32_t wanted) {
       std::min<uint64_t>(quarter, wanted == 0 ? kHttpConnectionsMax : wanted));
 }
 
-absl::Status CannotListen(const std::string& address, const error_code& error) {
-  const std::string text = absl::StrCat("the JSON API cannot listen on ", address, ": ",
+absl::Status CannotListen(const ServerOptions& options, const error_code& error) {
+  const std::string text = absl::StrCat(options.name, " cannot listen on ", options.listen, ": ",
                                         error.message(), "; choose another address or port");
   return error == asio::error::access_denied ? absl::PermissionDeniedError(text)
                                              : absl::UnavailableError(text);
@@ -134,7 +134,7 @@ class Server::Core {
     if (!parsed.ok()) return parsed.status();
     if (parsed->is_unix()) {
       return absl::InvalidArgumentError(
-          absl::StrCat("the JSON API needs HOST:PORT, not ", options_.listen));
+          absl::StrCat(options_.name, " needs HOST:PORT, not ", options_.listen));
     }
     tcp::endpoint endpoint;
     std::memcpy(endpoint.data(), parsed->raw(), parsed->size_bytes);
@@ -145,7 +145,7 @@ class Server::Core {
     if (!error && options_.listen_ahead) ListenAhead(acceptor_.native_handle());
     if (!error) acceptor_.bind(endpoint, error);
     if (!error) acceptor_.listen(asio::socket_base::max_listen_connections, error);
-    if (error) return CannotListen(options_.listen, error);
+    if (error) return CannotListen(options_, error);
     address_ = env::SocketAddress::Local(acceptor_.native_handle()).ToString();
     return absl::OkStatus();
   }

@@ -10,16 +10,13 @@ inline constexpr std::string_view kNoBalancer =
     "there is no balancer that computes allocations of its own: chains are spread over the disks "
     "of their groups by capacity, and the relocator moves them (relocator status, "
     "VolumeRelocatorStatus)";
-inline constexpr std::string_view kNoMaintenance =
-    "there is no maintenance mode: stop the node; it has ten minutes to come back before other "
-    "disks take its chains";
 inline constexpr std::string_view kNoSettings =
-    "there are no settings of the cluster, but for relocator on and off";
+    "there is no such setting of the cluster; mgmtConfig list shows those that there are";
 inline constexpr std::string_view kNoRemote = "there are no remote locations, bridges or backups";
 inline constexpr std::string_view kNoDiskTest =
     "a disk that was ejected is not tested here; disk ID return lets it in again";
 inline constexpr std::string_view kNoRecoverySetting =
-    "how much a disk recovers at a time cannot be set";
+    "the pace of recovery follows what clients feel; mgmtConfig backgroundLimit caps it";
 inline constexpr std::string_view kNoIgnore =
     "each chain waits for its own mirrors only; disk ID forget (DiskForget) names a disk that is "
     "gone";

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/limits.h"
 #include "lib/json/fields.h"
+#include "lib/json/health.h"
 
 namespace storpool::json {
 namespace {
@@ -142,6 +143,8 @@ Json JsonOf(const DiskInfo& info) {
     AddScrubbing(info.scrub(), json);
   }
   AddOwn(info, json);
+  if (up) json["perSecond"] = JsonOf(info.rates());
+  if (info.has_rebuild_in_seconds()) json["rebuildInSeconds"] = info.rebuild_in_seconds();
   return json;
 }
 

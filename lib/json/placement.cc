@@ -68,6 +68,7 @@ Json JsonOf(const TemplateInfo& info) {
   json["size"] = SizeOrNone(t.size_bytes());
   json["reuseServer"] = false;
   AddLimits(t.limits(), json);
+  json["minCopies"] = std::max(t.min_copies(), 1u);
   json["volumesCount"] = info.volumes();
   json["stored"] = {{"capacity", info.capacity_bytes()}, {"free", info.free_bytes()}};
   return json;

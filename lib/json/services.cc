@@ -25,6 +25,7 @@ Json ServiceFields(const Service& service, uint32_t id) {
 Json AlarmsOf(const StatusAnswer& status) {
   Json json = Json::array();
   for (const auto& alarm : status.alarms()) {
+    if (alarm.acknowledged()) continue;
     json.push_back({{"time", alarm.at_seconds()}, {"from", alarm.from()}, {"text", alarm.text()}});
   }
   return json;

@@ -49,6 +49,7 @@ struct Appender {
 
 void ChainHost::Do(chain::Persist&& e) {
   const bool discard = std::holds_alternative<chain::AppendDiscardChain>(e.record);
+  bool is_of_client = false;
   if (const auto* append = std::get_if<chain::AppendEntry>(&e.record)) {
     if (!append->heals) UseRoom(append->entry.payload.size());
     // A member in the middle needs no line, but whoever reads its disk without the others does.
@@ -58,19 +59,30 @@ void ChainHost::Do(chain::Persist&& e) {
         !disk_.store().lines().contains(lineage)) {
       context_.events.OnLineWanted(lineage);
     }
-    if (append->entry.number != 0) {  // a client's: every mirror writes it
-      ++disk_.counters().writes;
-      disk_.counters().written_bytes += uint64_t{append->entry.place.blocks.count} * kBlockBytes;
-    }
+    is_of_client = append->entry.number != 0;
+    if (is_of_client) CountWrite(append->entry);
   }
   const uint64_t position = std::visit(Appender{disk_.store(), chain_}, std::move(e.record));
+  if (is_of_client) disk_.TimeWrite(position, services_.reactor.Now());
   if (!awaits_) disk_.AwaitsDurable(this);
   awaits_ = true;
   records_.Push(position);
   if (discard) disk_.OnDiscarded(chain_, position);
 }
 
-void ChainHost::Do(chain::SetCommitted&& e) { disk_.store().SetCommitted(chain_, e.committed); }
+// Every mirror writes it.
+void ChainHost::CountWrite(const Entry& entry) {
+  const Instant now = services_.reactor.Now();
+  ++disk_.counters().writes;
+  disk_.counters().written_bytes += uint64_t{entry.place.blocks.count} * kBlockBytes;
+  services_.throttle.OnClient(now);
+  if (is_tail()) commits_.Start(entry.version.raw(), now);
+}
+
+void ChainHost::Do(chain::SetCommitted&& e) {
+  commits_.StopUpTo(e.committed.raw(), services_.reactor.Now(), disk_.counters().commits);
+  disk_.store().SetCommitted(chain_, e.committed);
+}
 void ChainHost::Do(chain::StoreRead&& e) { disk_.Read(*this, std::move(e)); }
 void ChainHost::Do(chain::StoreScan&& e) { disk_.Scan(*this, e); }
 void ChainHost::Do(chain::StorePendingAbove&& e) { disk_.ReadPending(*this, e); }
@@ -125,6 +137,7 @@ void ChainHost::Do(chain::AnswerWrite&& e) {
 
 void ChainHost::Do(chain::AnswerRead&& e) {
   if (e.answer.result == wire::Result::kOk) {
+    services_.throttle.OnClient(services_.reactor.Now());
     ++disk_.counters().reads;
     disk_.counters().read_bytes += uint64_t{e.answer.blocks} * kBlockBytes;
   }

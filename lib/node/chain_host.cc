@@ -1,5 +1,6 @@
 #include "lib/node/chain_host.h"
 
+#include <utility>
 #include <variant>
 
 #include "lib/node/chain_table.h"
@@ -41,7 +42,7 @@ void ChainHost::Run() {
 void ChainHost::NoticeConfig() {
   const model::ChainConfig& named = replica_.config().named;
   if (named.epoch == seen_epoch_ && named.opened == seen_opened_) return;
-  seen_epoch_ = named.epoch;
+  if (std::exchange(seen_epoch_, named.epoch) != named.epoch) commits_.Clear();
   seen_opened_ = named.opened;
   context_.events.OnConfig(chain_, named.epoch);
 }

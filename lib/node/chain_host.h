@@ -17,6 +17,7 @@
 #include "lib/node/client_links.h"
 #include "lib/node/reports.h"
 #include "lib/node/services.h"
+#include "lib/node/stopwatches.h"
 
 namespace storpool::node {
 
@@ -76,6 +77,7 @@ class ChainHost {
   // The disk serves in the newest config that this member has adopted, as its head, as its tail.
   bool is_head() const;
   bool is_tail() const;
+  size_t copies() const { return replica_.config().named.serving_count(); }
   Epoch epoch() const { return replica_.config().named.epoch; }
   Instant deadline() const { return deadline_; }
   // The node is to learn it from metadata.
@@ -92,6 +94,7 @@ class ChainHost {
   void NoticeConfig();
   void NoticeDeadline();
   void UseRoom(uint64_t size_bytes);
+  void CountWrite(const Entry& entry);
 
   void Do(chain::Persist&& e);
   void Do(chain::SetCommitted&& e);
@@ -124,6 +127,7 @@ class ChainHost {
   bool running_ = false;
   uint64_t room_bytes_ = 0;  // reserved in the store for this chain, not yet used
   RecordPositions records_;
+  Stopwatches commits_;  // by version
   bool awaits_ = false;  // is in its disk's list
   uint64_t durable_record_ = 0;
   Instant deadline_ = Instant::Max();

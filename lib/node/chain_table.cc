@@ -130,6 +130,12 @@ void ChainTable::DeliverQueued() {
   delivering_.clear();
 }
 
+uint64_t ChainTable::ScanBytesOut() const {
+  uint64_t bytes = 0;
+  for (const ChainHost* host : all_) bytes += host->replica().scan_bytes_out();
+  return bytes;
+}
+
 void ChainTable::OnDeadline(Instant at) {
   if (at == Instant::Max()) return;
   if (!timer_.active() || at < timer_.at()) timer_.StartAt(at);

@@ -55,6 +55,8 @@ class ChainTable {
   bool Takes(DiskId disk, wire::FrameType type) const;
 
   void OnDeadline(Instant at);
+  // What all sources of resyncs have sent, and their targets have not acknowledged.
+  uint64_t ScanBytesOut() const;
 
  private:
   void OnTimer();

@@ -19,6 +19,7 @@ class DiskHost::ReadRun : public chunkstore::ReadOp {
   void Start(ChainHost& host, chain::StoreRead&& read) {
     host_ = &host;
     id_ = read.id;
+    began_ = disk_.services_.reactor.Now();
     line = std::move(read.line);
     layer = read.layer;
     found_.resize(read.blocks.count);
@@ -34,6 +35,8 @@ class DiskHost::ReadRun : public chunkstore::ReadOp {
   }
   void OnDone(const absl::Status& status) override {
     ChainHost& host = *host_;
+    // A head's look at a block is part of a write.
+    if (!include_pending) disk_.counters_.store_reads.Add(disk_.services_.reactor.Now() - began_);
     host.Step([&](chain::Replica& r, Instant now, chain::Effects& out) {
       r.OnStoreRead({id_, status.ok(), found_, std::move(payload_)}, now, out);
     });
@@ -46,6 +49,7 @@ class DiskHost::ReadRun : public chunkstore::ReadOp {
   DiskHost& disk_;
   ChainHost* host_ = nullptr;
   uint64_t id_ = 0;
+  Instant began_;
   std::vector<BlockResult> found_;
   Buffer payload_;
 };
@@ -61,12 +65,16 @@ class DiskHost::ScanRun : public chunkstore::ScanOp {
     above = scan.above;
     cursor = scan.cursor;
     of_resync_ = scan.of_resync;
+    began_ = disk_.services_.reactor.Now();
+    blocks_max = of_resync_ ? disk_.services_.throttle.StepBlocks(disk_.drive_.info().rotational)
+                            : kRequestBlocksMax;
     at_end = false;
     entries.clear();
     disk_.store().Scan(this);
   }
   void OnDone(const absl::Status& status) override {
     ChainHost& host = *host_;
+    if (of_resync_) Charge();
     // No older than the line by which the store had handed over when it looked (S7).
     const model::Line* line = disk_.directory_.FindLine(chunk.lineage);
     const LineVersion line_version = line == nullptr ? LineVersion() : line->version;
@@ -82,9 +90,18 @@ class DiskHost::ScanRun : public chunkstore::ScanOp {
   }
 
  private:
+  void Charge() {
+    uint64_t size_bytes = 0;
+    for (const Entry& entry : entries) size_bytes += entry.payload.size();
+    disk_.counters_.copied_bytes += size_bytes;
+    disk_.services_.throttle.Charge(disk_.id(), {began_, size_bytes, host_->copies() == 1,
+                                                 disk_.store().usage().cleaned_bytes});
+  }
+
   DiskHost& disk_;
   ChainHost* host_ = nullptr;
   uint64_t id_ = 0;
+  Instant began_;
   bool of_resync_ = false;
 };
 
@@ -168,8 +185,10 @@ void DiskHost::Read(ChainHost& host, chain::StoreRead&& read) {
 // A resync waits while the node's others have much under way; a level-out does not.
 void DiskHost::Scan(ChainHost& host, const chain::StoreScan& scan) {
   if (!scan.of_resync) return StartScan(host, scan);
-  scan_queue_.Add(own_.disk, [this, &host, scan] { StartScan(host, scan); });
+  scan_queue_.Add(own_.disk, host.copies(), [this, &host, scan] { StartScan(host, scan); });
 }
+
+bool DiskHost::is_copying() const { return scan_queue_.IsBusy(own_.disk); }
 
 void DiskHost::StartScan(ChainHost& host, const chain::StoreScan& scan) {
   if (free_scans_.empty()) {
@@ -212,6 +231,7 @@ void DiskHost::WhenDurable(uint64_t position, absl::AnyInvocable<void()> done) {
 }
 
 void DiskHost::OnDurable(uint64_t position) {
+  writes_.StopUpTo(position, services_.reactor.Now(), counters_.store_writes);
   // By index: what a replica does may make others await, behind it.
   for (size_t i = 0; i < awaiting_.size(); ++i) awaiting_[i]->OnDurable(position);
   size_t kept = 0;

@@ -11,6 +11,7 @@
 #include "absl/container/btree_map.h"
 #include "absl/container/flat_hash_map.h"
 #include "absl/functional/any_invocable.h"
+#include "lib/base/latencies.h"
 #include "lib/chain/effects.h"
 #include "lib/chain/replica.h"
 #include "lib/chunkstore/chunk_store.h"
@@ -20,6 +21,7 @@
 #include "lib/node/scan_queue.h"
 #include "lib/node/scrubber.h"
 #include "lib/node/services.h"
+#include "lib/node/stopwatches.h"
 #include "lib/node/watched_device.h"
 #include "lib/wire/messages.h"
 
@@ -31,6 +33,11 @@ struct DiskCounters {
   uint64_t read_bytes = 0;
   uint64_t writes = 0;
   uint64_t written_bytes = 0;
+  Latencies store_reads, store_writes;  // until verified, until durable here
+  Latencies commits;                    // as a tail: until durable on all mirrors
+  uint64_t copied_bytes = 0;            // for resyncs
+
+  Traffic AtStore() const { return {store_reads, store_writes, read_bytes, written_bytes}; }
 };
 
 class DiskHost : private chunkstore::StoreEvents {
@@ -71,6 +78,10 @@ class DiskHost : private chunkstore::StoreEvents {
   void Scan(ChainHost& host, const chain::StoreScan& scan);
   void ReadPending(ChainHost& host, const chain::StorePendingAbove& pending);
   void AwaitsDurable(ChainHost* host) { awaiting_.push_back(host); }
+  // The record at `position` is a write of a client.
+  void TimeWrite(uint64_t position, Instant now) { writes_.Start(position, now); }
+  // It has steps of resyncs to do.
+  bool is_copying() const;
   void OnDiscarded(ChainId chain, uint64_t position);
 
   // What each chain may have on loan when the disk is full (4.11).
@@ -100,6 +111,7 @@ class DiskHost : private chunkstore::StoreEvents {
   std::string damage_;
   bool failed_ = false;
   DiskCounters counters_;
+  Stopwatches writes_;  // by position
   std::vector<std::unique_ptr<ReadRun>> reads_;
   std::vector<ReadRun*> free_reads_;
   std::vector<std::unique_ptr<ScanRun>> scans_;

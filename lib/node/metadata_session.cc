@@ -160,6 +160,12 @@ void MetadataSession::OnLinkMessage(const FromMetadata& message) {
     OnScrub(message.scrub());
   } else if (message.has_drive()) {
     changes_.OnOrder(message.drive());
+  } else if (message.has_pace()) {
+    services_.throttle.OnOrder(message.pace());
+  } else if (message.has_readers()) {
+    readers_ = message.readers();
+  } else if (message.has_ark()) {
+    ark_.OnPiece(message.ark());
   }
   // Not needed here: NotLeader (the link follows it).
 }
@@ -212,6 +218,12 @@ void MetadataSession::SayLinesIfDue() {
   if (!drives_.opening() && std::exchange(owes_lines_, false)) lines_.SayHere();
 }
 
+NodeFigures MetadataSession::Figures() {
+  NodeFigures figures = meter_.Figures();
+  figures.set_registered(reports_.registered());
+  return figures;
+}
+
 void MetadataSession::BeatNow() {
   if (reports_.registered()) Beat();
 }
@@ -245,6 +257,7 @@ void MetadataSession::Beat() {
     if (const auto health = disk->given().health()) *room.mutable_health() = *health;
   }
   changes_.Report(beat);
+  meter_.AddActivity(beat);
   for (const Drives::Progress& progress : drives_.progress()) {
     DiskOpening& opening = *beat.add_opening();
     opening.set_disk(progress.disk.value());

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -14,6 +15,8 @@
 #include "lib/directory/directory.h"
 #include "lib/env/entropy.h"
 #include "lib/model/chain_config.h"
+#include "lib/node/ark_keeper.h"
+#include "lib/node/meter.h"
 #include "lib/node/reports.h"
 #include "lib/node/services.h"
 
@@ -56,6 +59,9 @@ class MetadataSession : private control::MetadataLink::Handler {
   void BeatNow();
   void Stop();
 
+  NodeFigures Figures();
+  const std::optional<Readers>& readers() const { return readers_; }
+
  private:
   static constexpr char kDisksSection[] = "disks";
 
@@ -95,6 +101,9 @@ class MetadataSession : private control::MetadataLink::Handler {
   Peers& peers_;
   const Drives& drives_;
   DriveChanges& changes_;
+  Meter meter_{services_, chains_};
+  ArkKeeper ark_{chains_};
+  std::optional<Readers> readers_;
   uint64_t term_ = 0;
   uint64_t beats_ = 0;
   bool stopped_ = false;

@@ -87,7 +87,6 @@ class Node::Impl : private ChainEvents, private DriveChanges::Host {
   absl::Status AddDisk(size_t place, std::unique_ptr<chunkstore::ChunkStore> store);
   absl::Status Listen();
   void Finish(const absl::Status& status);
-  uint64_t ScanBytesOut() const;
   void LookWhetherDone();
   void StopServing();
   void CloseAll();
@@ -156,7 +155,7 @@ Node::Impl::Impl(NodeOptions options, env::Reactor& reactor, env::Network& netwo
              .self = {}},
       reports_(services_, metadata),
       chains_(services_, directory_, peer_links_),
-      scans_(reactor, [this] { return ScanBytesOut(); }),
+      scans_(reactor, services_.throttle, [this] { return chains_.ScanBytesOut(); }),
       leases_(services_, chains_, peer_links_, options_.clock_may_stand_still),
       lines_(services_, chains_, reports_, directory_),
       space_(services_, chains_, lines_, reports_),
@@ -399,12 +398,6 @@ void Node::Impl::Finish(const absl::Status& status) {
   });
 }
 
-uint64_t Node::Impl::ScanBytesOut() const {
-  uint64_t bytes = 0;
-  for (const ChainHost* host : chains_.all()) bytes += host->replica().scan_bytes_out();
-  return bytes;
-}
-
 void Node::Impl::Stop(absl::AnyInvocable<void(absl::Status)> done) {
   done_ = std::move(done);
   starting_ = false;
@@ -481,6 +474,10 @@ bool Node::hangs(const env::Device& device) const {
   return hangs(impl_->drives_.PlaceOf(device).value_or(SIZE_MAX));
 }
 bool Node::registered() const { return impl_->reports_.registered(); }
+NodeFigures Node::Figures() const { return impl_->metadata_.Figures(); }
+
+const std::optional<Readers>& Node::readers() const { return impl_->metadata_.readers(); }
+
 BufferPool& Node::pool() { return impl_->pool_; }
 
 std::vector<ChainHere> Node::chains() const {

@@ -122,6 +122,9 @@ class Node {
   std::string address() const;
   bool registered() const;  // with metadata
   std::vector<ChainHere> chains() const;
+  NodeFigures Figures() const;
+  // None: metadata has not said.
+  const std::optional<Readers>& readers() const;
   BufferPool& pool();
 
  private:

@@ -1,6 +1,7 @@
 #include "lib/node/scan_queue.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "lib/base/limits.h"
@@ -13,11 +14,13 @@ constexpr Duration kScanAgain = Duration::Millis(1);
 
 }  // namespace
 
-ScanQueue::ScanQueue(env::Reactor& reactor, std::function<uint64_t()> bytes_out)
-    : bytes_out_(std::move(bytes_out)), timer_(reactor, [this] { Pump(); }) {}
+ScanQueue::ScanQueue(env::Reactor& reactor, const Throttle& throttle,
+                     std::function<uint64_t()> bytes_out)
+    : throttle_(throttle), bytes_out_(std::move(bytes_out)), timer_(reactor, [this] { Pump(); }) {}
 
-void ScanQueue::Add(DiskId disk, absl::AnyInvocable<void()> start) {
-  waiting_.push_back({disk, std::move(start)});
+void ScanQueue::Add(DiskId disk, size_t copies, absl::AnyInvocable<void()> start) {
+  waiting_.insert(std::ranges::upper_bound(waiting_, copies, {}, &Step::copies),
+                  {disk, copies, std::move(start)});
   Pump();
 }
 
@@ -38,19 +41,34 @@ void ScanQueue::Stop() {
   timer_.Stop();
 }
 
+bool ScanQueue::IsBusy(DiskId disk) const {
+  const auto running = running_on_.find(disk);
+  return (running != running_on_.end() && running->second > 0) ||
+         std::ranges::find(waiting_, disk, &Step::disk) != waiting_.end();
+}
+
 void ScanQueue::Pump() {
+  const uint64_t running_max = throttle_.is_tight() ? 1 : kRunningMax;
   // A step brings a request's worth of payload, about.
   while (!waiting_.empty() && bytes_out_() + (running_ + 1) * kRequestBytesMax <= kBytesMax) {
-    const auto next = std::ranges::find_if(
-        waiting_, [this](const Step& step) { return running_on_[step.disk] < kRunningMax; });
-    if (next == waiting_.end()) return;  // until one ends
+    std::optional<Duration> soonest;
+    const auto next = std::ranges::find_if(waiting_, [&](const Step& step) {
+      if (running_on_[step.disk] >= running_max) return false;  // until one ends
+      const Duration wait = throttle_.WaitOf(step.disk);
+      soonest = std::min(soonest.value_or(wait), wait);
+      return wait == Duration();
+    });
+    if (next == waiting_.end()) {
+      if (soonest) timer_.StartIn(*soonest);
+      return;
+    }
     Step step = std::move(*next);
     waiting_.erase(next);
     ++running_;
     ++running_on_[step.disk];
     step.start();
   }
-  if (!waiting_.empty() && !timer_.active()) timer_.StartIn(kScanAgain);
+  if (!waiting_.empty()) timer_.StartIn(kScanAgain);
 }
 
 }  // namespace storpool::node

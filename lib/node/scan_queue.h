@@ -1,8 +1,9 @@
 // Scans of resyncs (design 5.6): one budget of memory for all sources of a node, of however many
 // chains it is the tail. Those beyond it wait here.
 //
-// Invariant: on each disk first come, first served; what is scanned or on its way to a target never
-// exceeds the budget, and no disk has all of it.
+// Invariant: on each disk the chain with the fewest copies goes first, then who came first, as fast
+// as the throttle lets them; what is scanned or on its way to a target never exceeds the budget,
+// and no disk has all of it.
 #pragma once
 
 #include <cstdint>
@@ -13,6 +14,7 @@
 #include "absl/functional/any_invocable.h"
 #include "lib/base/types.h"
 #include "lib/env/reactor.h"
+#include "lib/node/throttle.h"
 
 namespace storpool::node {
 
@@ -23,24 +25,29 @@ class ScanQueue {
   static constexpr uint64_t kRunningMax = 16;
 
   // `bytes_out`: what all sources have sent, and their targets have not acknowledged.
-  ScanQueue(env::Reactor& reactor, std::function<uint64_t()> bytes_out);
+  ScanQueue(env::Reactor& reactor, const Throttle& throttle, std::function<uint64_t()> bytes_out);
 
-  // Calls `start`, now or later. It begins one step of a scan of this disk.
-  void Add(DiskId disk, absl::AnyInvocable<void()> start);
+  // Calls `start`, now or later. It begins one step of a scan of this disk, for a chain that has so
+  // many copies.
+  void Add(DiskId disk, size_t copies, absl::AnyInvocable<void()> start);
   // A step has ended, and what it found was sent.
   void OnEnded(DiskId disk);
   // Its store is gone: what waits for it is dropped, and what was under way has ended.
   void Forget(DiskId disk);
   void Stop();
+  // Whether steps of this disk wait, or are under way.
+  bool IsBusy(DiskId disk) const;
 
  private:
   struct Step {
     DiskId disk;
+    size_t copies;
     absl::AnyInvocable<void()> start;
   };
 
   void Pump();
 
+  const Throttle& throttle_;
   const std::function<uint64_t()> bytes_out_;
   std::deque<Step> waiting_;
   uint64_t running_ = 0;

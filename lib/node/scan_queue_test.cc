@@ -13,11 +13,12 @@ TEST(ScanQueueTest, AllSourcesTogetherStayWithinTheBudget) {
   env::ManualReactor reactor;
   uint64_t out = 0;
   uint64_t started = 0;
-  ScanQueue queue(reactor, [&] { return out; });
+  const Throttle throttle(reactor);
+  ScanQueue queue(reactor, throttle, [&] { return out; });
   constexpr uint64_t kSteps = ScanQueue::kBytesMax / kRequestBytesMax;
   std::vector<uint64_t> order;
   for (uint64_t i = 0; i < 3 * kSteps; ++i) {
-    queue.Add(DiskOf(i), [&, i] {
+    queue.Add(DiskOf(i), 2, [&, i] {
       ++started;
       order.push_back(i);
     });
@@ -46,12 +47,13 @@ TEST(ScanQueueTest, AllSourcesTogetherStayWithinTheBudget) {
 
 TEST(ScanQueueTest, ADiskThatHangsStopsNoOther) {
   env::ManualReactor reactor;
-  ScanQueue queue(reactor, [] { return uint64_t{0}; });
+  const Throttle throttle(reactor);
+  ScanQueue queue(reactor, throttle, [] { return uint64_t{0}; });
   uint64_t hanging = 0, well = 0;
-  for (int i = 0; i < 200; ++i) queue.Add(DiskId(1), [&] { ++hanging; });
+  for (int i = 0; i < 200; ++i) queue.Add(DiskId(1), 2, [&] { ++hanging; });
   EXPECT_EQ(hanging, ScanQueue::kRunningMax);
   for (int i = 0; i < 40; ++i) {
-    queue.Add(DiskId(2), [&] { ++well; });
+    queue.Add(DiskId(2), 2, [&] { ++well; });
     EXPECT_EQ(well, static_cast<uint64_t>(i) + 1);
     queue.OnEnded(DiskId(2));
   }

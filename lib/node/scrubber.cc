@@ -13,6 +13,8 @@ namespace {
 constexpr char kScrubKey[] = "scrub";
 constexpr Duration kSaveEvery = Duration::Seconds(10);
 constexpr Duration kLookAtSchedule = Duration::Seconds(60);
+// Chains that lack a mirror go first (6.10).
+constexpr Duration kLookAtCopies = Duration::Millis(100);
 constexpr Duration kWatchLost = Duration::Seconds(1);
 // It doubles, so mirrors have some five seconds in all.
 constexpr Duration kHealPatienceFirst = Duration::Millis(20);
@@ -183,6 +185,11 @@ void Scrubber::OnTime() {
     const Duration look = every_ > Duration() ? std::min(every_, kLookAtSchedule) : kLookAtSchedule;
     return timer_.StartIn(lost_.empty() ? look : kWatchLost);
   }
+  const Duration wait = disk_.is_copying() ? kLookAtCopies : services_.throttle.WaitOf(disk_.id());
+  if (wait > Duration()) {
+    kept_.set_worked_us(kept_.worked_us() + static_cast<uint64_t>(wait.nanos() / 1000));
+    return timer_.StartIn(wait);
+  }
   step_began_ = services_.reactor.clock().Now();
   if (kept_.compares()) return CompareNext();
   job_ = Job::kInspect;
@@ -300,6 +307,9 @@ void Scrubber::AddLost(const Flaw& flaw) {
 
 void Scrubber::GoOn() {
   job_ = Job::kNone;
+  services_.throttle.Charge(disk_.id(), {.began = step_began_,
+                                         .size_bytes = live_bytes,
+                                         .cleaned_bytes = disk_.store().usage().cleaned_bytes});
   const Duration rest = Rest();
   const Duration took = services_.reactor.clock().Now() - step_began_;
   kept_.set_worked_us(kept_.worked_us() + static_cast<uint64_t>((took + rest).nanos() / 1000));

@@ -25,6 +25,7 @@ class Scrubber : private chunkstore::InspectOp {
 
   void OnOrder(const ScrubOrder& order);
   void Report(DiskRoom& room) const;
+  uint64_t found_ever() const { return kept_.scrub().found_ever(); }
   Comparer& comparer() { return comparer_; }
   // Before the store is closed.
   void Stop();

@@ -9,6 +9,7 @@
 #include "lib/base/types.h"
 #include "lib/env/log_sink.h"
 #include "lib/env/reactor.h"
+#include "lib/node/throttle.h"
 
 namespace storpool::node {
 
@@ -34,6 +35,7 @@ struct Services {
   NodeId self;
   Instant started;
   Graveyard& graveyard;
+  Throttle throttle{reactor};
 
   void Log(env::LogLevel level, std::string_view text) const { log.Log(level, "node", text); }
 };

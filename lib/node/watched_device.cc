@@ -32,6 +32,7 @@ struct WatchedDevice::Request final : env::DeviceIo {
   env::DeviceIo* outer = nullptr;
   Side* side = nullptr;
   uint64_t size_bytes = 0;
+  Instant began;
 };
 
 struct WatchedDevice::TestRead final : env::DeviceIo {
@@ -76,7 +77,8 @@ void WatchedDevice::Queue(env::DeviceIo* io) {
                   : io->op == env::DeviceIo::Op::kDiscard ? &discards_
                                                           : &writes_;
   if (request->side->under_way++ == 0) request->side->looks = 0;
-  request->side->pace.Begin(reactor_.Now());
+  request->began = reactor_.Now();
+  request->side->pace.Begin(request->began);
   if (!look_.active()) look_.StartIn(kLookAtRequests);
   device_.Queue(request);
 }
@@ -84,7 +86,13 @@ void WatchedDevice::Queue(env::DeviceIo* io) {
 void WatchedDevice::Done(Request* request, const absl::Status& status) {
   --request->side->under_way;
   request->side->looks = 0;
-  request->side->pace.End(request->size_bytes, reactor_.Now());
+  const Instant now = reactor_.Now();
+  request->side->pace.End(request->size_bytes, now);
+  if (!status.ok()) {
+    ++traffic_.errors;
+  } else if (request->side != &discards_) {
+    traffic_.Add(request->side == &reads_, request->size_bytes, now - request->began);
+  }
   env::DeviceIo* outer = request->outer;
   spare_.push_back(request);
   outer->OnDone(status);

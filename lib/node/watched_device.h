@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "lib/base/latencies.h"
 #include "lib/env/device.h"
 #include "lib/env/reactor.h"
 #include "lib/node/pace.h"
@@ -42,6 +43,8 @@ class WatchedDevice final : public env::Device {
     Duration read, write;
   };
   Paces TakePaces();
+  // Flushes count as writes.
+  const Traffic& traffic() const { return traffic_; }
 
   // It is slow: gives it up, though it answers. Its test is passed by reads that take no longer
   // than `enough`.
@@ -69,6 +72,7 @@ class WatchedDevice final : public env::Device {
   env::Reactor& reactor_;
   const OnGivenUp on_given_up_;
   absl::Status given_up_;
+  Traffic traffic_;
   Side reads_, writes_, discards_;  // writes_: flushes too; discards may take long
   std::vector<std::unique_ptr<Request>> requests_;
   std::vector<Request*> spare_;

@@ -145,6 +145,17 @@ class Bindings(BoundCluster):
             {"deletePortalGroup": {"name": "san"}}]})
         api.volumeDelete("LUN_1")
 
+    def test_a_maintenance_lives(self):
+        api = self.api
+        wanted = {"nodeId": 2, "duration": 600, "description": "a new disk"}
+        self.fails("busy", api.maintenanceSet, {**wanted, "minOkReplicas": 3})
+        api.maintenanceSet({**wanted, "maxReplicationDecrease": 1})
+        [node] = api.maintenanceList().nodes
+        self.assertEqual((node.nodeId, node.description, node.overrun), (2, "a new disk", False))
+        self.assertIn(node.remaining, range(570, 601))
+        api.maintenanceComplete({"nodeId": 2})
+        self.assertEqual(api.maintenanceList().nodes, [])
+
     def test_prefixes_are_aliases(self):
         several = self.spapi.Api(self.running.host, self.running.port, self.running.token,
                                  multiCluster=True)

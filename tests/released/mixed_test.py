@@ -162,6 +162,24 @@ class MixedTest(unittest.TestCase):
             snapshot_and_clone(cluster)
             self.assertEqual(load.writer.reconnects, reconnects)
 
+    def roll(self, cluster):
+        with Load(cluster, self) as load:
+            cluster.upgrade(cluster.metadata)
+            for number, node in cluster.nodes.items():
+                cluster.ctl("--watch", "maintenance", "check", "node", str(number))
+                node.stop()
+                wait_for_writes(cluster, load.writer)
+                with self.assertRaises(CommandFailed):
+                    cluster.ctl("maintenance", "check", "node", str(3 - number))
+                node.command[0] = cluster.programs["storpool_node"]
+                node.start()
+                cluster.wait_services()
+            self.assertEqual(load.writer.reconnects, 0)
+
+    def test_rolling_upgrade_by_maintenance_check(self):
+        self.with_each_release(self.roll, {"node1", "node2", "metadata", "client1"}, nodes=2,
+                               replication=2)
+
     def released_programs_are_told(self, cluster):
         for program, *words in (("storpoolctl", "status"),
                                 ("storpool_client", "--id=9", "--nbd=127.0.0.1:0",
@@ -189,6 +207,7 @@ class MixedTest(unittest.TestCase):
         [release] = [name for name, its_programs in self.releases.items()
                      if its_programs == cluster.released_programs]
         lines = releases.lines("answers.txt")[release]
+        lines = [line for line in lines if not line.endswith(" maintenance list")]  # It has come.
         self.assertEqual(interface.answers_again(storpoolctl, cluster, lines), lines,
                          f"one of storpoolctl and metadata is of {release}, and scripts for it "
                          "know another exit code, or another error (EXIT ERROR WORDS)")

@@ -61,7 +61,6 @@ move "libstorpool$abi" "usr/lib/$library"
 move libstorpool-dev usr/lib/libstorpool.so usr/lib/pkgconfig usr/include
 mkdir "$files/etc"
 mv "$files/usr/share/storpool/storpool.conf" "$files/etc/storpool.conf"
-rmdir "$files/usr/share/storpool"
 mv "$files" "$work/storpool"
 
 # dpkg's tools read control and changelog in debian/.

@@ -37,6 +37,7 @@ void Lane::TakeAim() {
   const model::ChainConfig* config = Config();
   if (config == nullptr) return;
   const size_t serving = config->serving_count();
+  if (side_ == Side::kHead && serving < owner_.min_copies()) return;
   const size_t primary = side_ == Side::kHead ? 0 : serving - 1;
   aim_.epoch = config->epoch;
   aim_.primary = attempts_ % serving == 0;

@@ -25,6 +25,8 @@ class LaneOwner {
   virtual void Transmit(Request& request) = 0;
   // What was sent to request.sent_to counts no more.
   virtual void Forget(Request& request) = 0;
+  // No write is sent in a config with fewer serving members.
+  virtual uint32_t min_copies() const = 0;
 };
 
 class Lane {

@@ -29,6 +29,7 @@ struct Call : ListNode<Call> {
   block::BlockIo* io = nullptr;
   uint32_t parts_left = 0;
   absl::Status status;
+  Instant began;
   bool out = false;  // has its turn (turns.h)
   // kBlockStatus: a bit for each block that it touches, set where there is data.
   std::vector<uint64_t> data_bits;

@@ -108,6 +108,11 @@ void Volume::OnChain(ChainId chain) {
   session->reads().OnChain();
 }
 
+void Volume::SetMinCopies(uint32_t min_copies) {
+  if (std::exchange(min_copies_, min_copies) == min_copies) return;
+  EachChain([](ChainSession& chain) { chain.writes().OnChain(); });
+}
+
 bool Volume::Reads(const std::vector<LineageId>& lineages) const {
   return !lines_.complete() || std::ranges::any_of(lines_.lines, [&](const Ancestor& line) {
     return std::ranges::binary_search(lineages, line.lineage);

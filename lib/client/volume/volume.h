@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "lib/base/latencies.h"
 #include "lib/block/block_device.h"
 #include "lib/client/volume/ancestry.h"
 #include "lib/client/volume/base_fill.h"
@@ -97,6 +98,10 @@ class Volume final : public block::BlockDevice,
   void set_name(std::string name) { identity_.name = std::move(name); }
   // Every node knows CompareRequest from now on.
   void set_compares() { compares_ = true; }
+  // Writes wait while their chain has fewer mirrors (6.11).
+  void SetMinCopies(uint32_t min_copies);
+  // Of its callers, in this session.
+  const Traffic& traffic() const { return traffic_; }
   const std::string& global_id() const { return identity_.global_id; }
   uint32_t position() const { return identity_.position; }
   const Session& session() const { return identity_.session; }
@@ -144,6 +149,7 @@ class Volume final : public block::BlockDevice,
   // LaneOwner
   void Transmit(Request& request) override;
   void Forget(Request& request) override;
+  uint32_t min_copies() const override { return min_copies_; }
   // TurnTaker
   void OnTurn(Call* call) override;
   // env::PhaseHook: completes what needs no chain.
@@ -168,6 +174,7 @@ class Volume final : public block::BlockDevice,
   void CompleteSoon(Call* call, absl::Status status);
   void FinishPart(Request* request, const absl::Status& status);
   void Finish(Call* call);
+  void Count(const Call& call);
   void FillExtents(Call& call) const;
   void EndPart(Request* request, const absl::Status& status);
   // Copies what was read to the caller. Nothing if the read was sent again.
@@ -217,6 +224,8 @@ class Volume final : public block::BlockDevice,
   VolumeEvents& events_;
   absl::Status ended_;
   bool compares_ = false;
+  uint32_t min_copies_ = 0;
+  Traffic traffic_;
   Ancestry lines_;
   LayerId write_layer_;
   std::vector<TableChains> tables_;

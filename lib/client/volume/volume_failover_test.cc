@@ -326,5 +326,30 @@ TEST_F(VolumeFailoverTest, ADamagedBlockIsAFinalError) {
   EXPECT_TRUE(io->done == 1 && absl::IsDataLoss(io->status)) << io->status;
 }
 
+TEST_F(VolumeFailoverTest, WritesWaitForEnoughCopiesAndReadsDoNot) {
+  volume->SetMinCopies(2);
+  LearnOpened(3, {1});
+  Write(0, 4096);
+  Read(8192, 4096);
+  Run();
+  Pass(5000);
+  volume->OnTick();
+  Run();
+  nodes.Take<wire::ReadRequest>("n1");
+  EXPECT_TRUE(std::ranges::none_of(nodes.At("n1").received, [](const wire::Message& message) {
+    return std::holds_alternative<wire::WriteRequest>(message);
+  }));
+  LearnOpened(4, {2, 1});
+  Run();
+  EXPECT_EQ(nodes.Take<wire::WriteRequest>("n2").epoch, Epoch(4));
+  LearnOpened(5, {3});
+  Run();
+  EXPECT_EQ(nodes.At("n3").opened, 1);  // for the read
+  nodes.At("n3").received.clear();
+  volume->SetMinCopies(1);
+  Run();
+  EXPECT_EQ(nodes.Take<wire::WriteRequest>("n3").epoch, Epoch(5));
+}
+
 }  // namespace
 }  // namespace storpool::client

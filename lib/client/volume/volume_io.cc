@@ -76,6 +76,7 @@ absl::Status Volume::Check(const block::BlockIo& io) const {
 void Volume::Start(block::BlockIo* io) {
   Call* call = context_.calls.Take();
   call->io = io;
+  call->began = context_.reactor.Now();
   const absl::Status status = Check(*io);
   // A completed write is durable already: a flush has nothing left to do (design 9.2).
   if (!status.ok() || io->op == block::BlockOp::kFlush) return CompleteSoon(call, status);
@@ -378,10 +379,24 @@ void Volume::FinishPart(Request* request, const absl::Status& status) {
 void Volume::Finish(Call* call) {
   block::BlockIo* io = call->io;
   if (io->op == block::BlockOp::kBlockStatus && call->status.ok()) FillExtents(*call);
+  Count(*call);
   const absl::Status status = std::move(call->status);
   if (call->out) context_.turns.Done(*this, *call);
   context_.calls.Return(call);
   io->OnDone(status);
+}
+
+// A comparison that differs has not failed.
+void Volume::Count(const Call& call) {
+  const block::BlockIo& io = *call.io;
+  if (io.op == block::BlockOp::kFlush || io.op == block::BlockOp::kBlockStatus) return;
+  if (!call.status.ok()) {
+    traffic_.errors += !absl::IsFailedPrecondition(call.status);
+    return;
+  }
+  const bool is_hole = io.op == block::BlockOp::kTrim || io.op == block::BlockOp::kWriteZeroes;
+  traffic_.Add(io.op == block::BlockOp::kRead, is_hole ? 0 : io.size_bytes,
+               context_.reactor.Now() - call.began);
 }
 
 void Volume::FillExtents(Call& call) const {

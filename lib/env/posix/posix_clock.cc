@@ -5,6 +5,7 @@
 #endif
 
 #include <ctime>
+#include <fstream>
 
 namespace storpool::env {
 
@@ -15,6 +16,13 @@ Instant PosixClock::Now() const {
 }
 
 int64_t PosixClock::WallSeconds() const { return time(nullptr); }
+
+// The time in which its cgroup was throttled is part of it.
+Duration PosixClock::WaitedForProcessor() const {
+  int64_t ran_ns = 0, waited_ns = 0;
+  std::ifstream("/proc/thread-self/schedstat") >> ran_ns >> waited_ns;
+  return Duration::Nanos(waited_ns);
+}
 
 bool PosixClock::MayStandStill() {
 #ifdef __x86_64__

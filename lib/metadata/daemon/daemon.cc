@@ -12,6 +12,8 @@ namespace {
 constexpr char kComponent[] = "metadata";
 constexpr Duration kAskAgain = Duration::Seconds(1);
 
+constexpr Duration kNoteOnsets = Duration::Seconds(10);
+
 Options WithTerm(Options options, uint64_t term) {
   options.term = term;
   return options;
@@ -23,7 +25,13 @@ Daemon::Led::Led(Daemon& daemon, uint64_t term)
     : leader(daemon.reactor_, *daemon.replica_, daemon.log_, daemon.sink_,
              WithTerm(daemon.settings_.leader, term)),
       admin(leader, daemon.reactor_.clock(), daemon.self_),
-      commands(admin, daemon.log_) {}
+      commands(admin, daemon.log_),
+      onsets(daemon.reactor_, [this] {
+        admin.NoteOnsets();
+        onsets.StartIn(kNoteOnsets);
+      }) {
+  onsets.StartIn(kNoteOnsets);
+}
 
 Daemon::Daemon(env::Reactor& reactor, env::KeyValueStore& state, env::ReplicatedLog& log,
                env::LogSink& sink, Settings settings)

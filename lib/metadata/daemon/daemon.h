@@ -66,6 +66,7 @@ class Daemon {
     Leader leader;
     api::Admin admin;
     CurrentCommands commands;
+    env::Timer onsets;
   };
   using BackupPieces = api::Commands::BackupPieces;
 

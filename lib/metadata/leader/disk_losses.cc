@@ -1,6 +1,9 @@
 #include "lib/metadata/leader/disk_losses.h"
 
+#include <algorithm>
+
 #include "absl/strings/str_cat.h"
+#include "lib/metadata/state/maintenance.h"
 
 namespace storpool::metadata {
 
@@ -49,9 +52,43 @@ void DiskLosses::OnOut(const std::map<uint32_t, std::string>& disks) {
 std::set<uint32_t> DiskLosses::GivenUp(Instant now) const {
   std::set<uint32_t> gone;
   for (const auto& [disk, since] : down_since_) {
-    if (now - since >= context_.options.rebuild_delay) gone.insert(disk);
+    if (RebuildIn(disk, now) == Duration()) gone.insert(disk);
   }
   return gone;
+}
+
+Duration DiskLosses::rebuild_delay() const {
+  const ClusterSettings& settings = state_.cluster().settings();
+  if (!settings.has_rebuild_delay_seconds()) return context_.options.rebuild_delay;
+  return Duration::Seconds(static_cast<int64_t>(settings.rebuild_delay_seconds()));
+}
+
+std::optional<Duration> DiskLosses::RebuildIn(uint32_t disk, Instant now) const {
+  const DiskRecord* record = state_.FindDisk(disk);
+  if (record == nullptr || record->disk().state() == Disk::UP) return std::nullopt;
+  const auto since = down_since_.find(disk);
+  const Duration waited = since == down_since_.end() ? Duration() : now - since->second;
+  return std::max(rebuild_delay() - waited, MaintenanceLeft(record->disk().node(), now));
+}
+
+// The time of day counts once, for how much another leader has seen of it, and can only shorten it.
+void DiskLosses::NoteMaintenance(const Command& command) {
+  if (command.has_set_maintenance())
+    maintenance_ends_.erase(command.set_maintenance().maintenance().node());
+  std::erase_if(maintenance_ends_,
+                [this](const auto& end) { return MaintenanceOf(state_, end.first) == nullptr; });
+  for (const Maintenance& one : state_.cluster().maintenance()) {
+    const auto duration = static_cast<int64_t>(one.duration_seconds());
+    const int64_t passed = context_.reactor.clock().WallSeconds() - one.started_seconds();
+    maintenance_ends_.try_emplace(
+        one.node(),
+        context_.Now() + Duration::Seconds(duration - std::clamp<int64_t>(passed, 0, duration)));
+  }
+}
+
+Duration DiskLosses::MaintenanceLeft(uint32_t node, Instant now) const {
+  const auto end = maintenance_ends_.find(node);
+  return end == maintenance_ends_.end() ? Duration() : std::max(end->second - now, Duration());
 }
 
 }  // namespace storpool::metadata

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -35,12 +36,21 @@ class DiskLosses {
   void OnOut(const std::map<uint32_t, std::string>& disks);
   // Those that are not waited for any more.
   std::set<uint32_t> GivenUp(Instant now) const;
+  // Until then; none: it is not out.
+  std::optional<Duration> RebuildIn(uint32_t disk, Instant now) const;
+  Duration rebuild_delay() const;
+
+  // When the leader begins, and after every command.
+  void NoteMaintenance(const Command& command);
+  // Zero: it is overrun, or there is none.
+  Duration MaintenanceLeft(uint32_t node, Instant now) const;
 
  private:
   const Context& context_;
   const State& state_;
   std::map<uint32_t, std::string> failed_;  // that are to go out, and why
   std::map<uint32_t, Instant> down_since_;  // disks, as this leader saw it
+  std::map<uint32_t, Instant> maintenance_ends_;  // by node
 };
 
 }  // namespace storpool::metadata

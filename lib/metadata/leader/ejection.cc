@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "lib/metadata/state/maintenance.h"
 
 namespace storpool::metadata {
 
@@ -50,7 +51,7 @@ void Ejection::EjectGone(Instant now) {
   }
   for (uint32_t id : detection_.Tick(up, now)) {
     if (!ejected_.insert(id).second) continue;
-    if (context_.live.node(id).stopped) {
+    if (context_.live.node(id).stopped || MaintenanceOf(state_, id) != nullptr) {
       context_.sink.Log(env::LogLevel::kInfo, "metadata",
                         absl::StrCat("node ", id, " was stopped: its disks leave their chains"));
       continue;

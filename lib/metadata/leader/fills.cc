@@ -61,6 +61,11 @@ void Fills::Decide() {
   });
 }
 
+std::string Fills::ErrorOf(uint64_t lineage) const {
+  const auto failed = failed_.find(lineage);
+  return failed == failed_.end() ? "" : failed->second.error;
+}
+
 void Fills::OnClientHere(uint32_t client) {
   std::erase_if(orders_, [&](const auto& order) { return order.second.first == client; });
 }

@@ -25,6 +25,8 @@ class Fills {
   void Decide();
   // A client has registered: a new process has no fill, so it is told again.
   void OnClientHere(uint32_t client);
+  // Why the last session of this lineage has stopped; empty: none has, or it goes on since.
+  std::string ErrorOf(uint64_t lineage) const;
   void OnReport(uint32_t client, const FillReport& message);
 
  private:

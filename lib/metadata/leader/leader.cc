@@ -8,6 +8,7 @@
 #include "lib/base/check.h"
 #include "lib/metadata/leader/chain_orders.h"
 #include "lib/metadata/leader/drop_orders.h"
+#include "lib/metadata/leader/reader_orders.h"
 #include "lib/metadata/state/errors.h"
 
 namespace storpool::metadata {
@@ -43,6 +44,7 @@ absl::Status Leader::Start() {
   SP_RETURN_IF_ERROR(expiry_.Start(now));
   live_.Start(reactor_.clock().WallSeconds());
   ejection_.Start(now);
+  disk_losses_.NoteMaintenance(Command());
   membership_.Start();
   restoration_.Start(now);
   replica_.set_listener(this);
@@ -54,6 +56,9 @@ absl::Status Leader::Start() {
 void Leader::OnApplied(const Command& command, const Outcome& outcome, uint64_t generation_before) {
   if (outcome.status.ok()) expiry_.OnApplied(command, outcome.result);
   if (outcome.status.ok()) controllers_.OnApplied(command);
+  if (outcome.status.ok()) disk_losses_.NoteMaintenance(command);
+  if (outcome.status.ok()) SendReadersIfChanged(context_, command);
+  ark_orders_.OnApplied();
   proposals_.OnApplied(command, outcome);
   relocator_.OnApplied(command, generation_before);
   TellOf(outcome.events);
@@ -128,7 +133,10 @@ void Leader::Tick() {
   restoration_.Tick(now);
   expiry_.Tick(now);
   controllers_.Tick(now);
+  pace_orders_.Tick(now);
+  starvation_.Look();
   Settle();
+  ark_orders_.Tick(now);
 }
 
 void Leader::SendAlive(Instant now) {

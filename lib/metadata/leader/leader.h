@@ -21,6 +21,8 @@
 #include "lib/env/log_sink.h"
 #include "lib/env/reactor.h"
 #include "lib/env/replicated_log.h"
+#include "lib/env/starvation.h"
+#include "lib/metadata/leader/ark_orders.h"
 #include "lib/metadata/leader/caller.h"
 #include "lib/metadata/leader/context.h"
 #include "lib/metadata/leader/controllers.h"
@@ -37,6 +39,7 @@
 #include "lib/metadata/leader/membership.h"
 #include "lib/metadata/leader/openings.h"
 #include "lib/metadata/leader/options.h"
+#include "lib/metadata/leader/pace_orders.h"
 #include "lib/metadata/leader/peers.h"
 #include "lib/metadata/leader/proposals.h"
 #include "lib/metadata/leader/registration.h"
@@ -96,6 +99,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   void AddAlarm(const std::string& from, const std::string& text) { context_.AddAlarm(from, text); }
   // They have been read. What still holds is seen elsewhere.
   void ClearAlarms() { live_.ClearAlarms(); }
+  bool AcknowledgeAlarm(uint64_t number) { return live_.Acknowledge(number); }
 
   uint64_t term() const { return options_.term; }
   const State& state() const { return state_; }
@@ -103,6 +107,9 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   const LineProgress& lines() const { return line_orders_.progress(); }
   const FenceProgress& fences() const { return fences_.progress(); }
   const Controllers& controllers() const { return controllers_; }
+  const DiskLosses& disk_losses() const { return disk_losses_; }
+  const Fills& fills() const { return fills_; }
+  const env::Starvation& starvation() const { return starvation_; }
 
   void OnPeer(control::Peer* peer) override;
   void OnPeerMessage(control::Peer* peer, const ToMetadata& message) override;
@@ -149,6 +156,8 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   Membership membership_{context_, {ejection_, disk_losses_, relocator_, fences_}};
   Openings openings_{context_};
   HorizonOrders horizon_orders_{context_};
+  PaceOrders pace_orders_{context_};
+  ArkOrders ark_orders_{context_};
   // Volumes.
   LineOrders line_orders_{context_};
   Snapshots snapshots_{context_, line_orders_.progress()};
@@ -158,6 +167,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   Expiry expiry_{context_};
   Controllers controllers_{context_};
 
+  env::Starvation starvation_{reactor_.clock(), context_.sink};
   uint64_t scrub_orders_ = 0;  // the id of the last
   bool settle_posted_ = false;
   Instant alive_at_;  // when peers get the next sign of life

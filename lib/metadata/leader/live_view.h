@@ -14,7 +14,10 @@
 #include <vector>
 
 #include "lib/base/types.h"
+#include "lib/metadata/leader/activities.h"
 #include "lib/metadata/leader/bad_links.h"
+#include "lib/metadata/leader/governor.h"
+#include "lib/metadata/leader/growth.h"
 #include "storpool/v1/admin.pb.h"
 #include "storpool/v1/control.pb.h"
 
@@ -34,6 +37,10 @@ struct PeerFacts {
   uint64_t generation = 0;
   uint64_t change = 0;  // the number of its last coming or going
 };
+
+inline bool IsScrubbing(const DiskScrub& scrub) {
+  return scrub.began_seconds() != 0 && scrub.paused_seconds() == 0;
+}
 
 class LiveView {
  public:
@@ -71,6 +78,10 @@ class LiveView {
   // Why the relocator cannot go on, or empty.
   const std::string& relocation_blocked() const { return relocation_blocked_; }
   const BadLinks& bad_links() const { return bad_links_; }
+  const Activities& activities() const { return activities_; }
+  const Governor& governor() const { return governor_; }
+  const Growth& growth() const { return growth_; }
+  bool has_resyncs() const { return !resyncs_.empty(); }
   size_t rooms() const { return rooms_.size(); }
   int64_t started_seconds() const { return started_seconds_; }
 
@@ -98,8 +109,13 @@ class LiveView {
   void AddFailedOperation(uint64_t operation, std::string why);
   void AddAlarm(int64_t at_seconds, const std::string& from, const std::string& text);
   void ClearAlarms() { alarms_.clear(); }
+  // 0: all. False: there is no such alarm.
+  bool Acknowledge(uint64_t alarm);
   void SetRelocationBlocked(std::string why) { relocation_blocked_ = std::move(why); }
   BadLinks& bad_links() { return bad_links_; }
+  Activities& activities() { return activities_; }
+  Governor& governor() { return governor_; }
+  Growth& growth() { return growth_; }
 
  private:
   template <class Map, class Key>
@@ -128,6 +144,9 @@ class LiveView {
   uint64_t last_change_ = 0;
   std::string relocation_blocked_;
   BadLinks bad_links_;
+  Activities activities_;
+  Governor governor_;
+  Growth growth_;
   int64_t started_seconds_ = 0;
 };
 

@@ -7,6 +7,7 @@
 #include "lib/metadata/leader/chain_orders.h"
 #include "lib/metadata/leader/drop_orders.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/metadata/leader/reader_orders.h"
 
 namespace storpool::metadata {
 
@@ -117,12 +118,15 @@ void Leader::OnHeartbeat(const PeerState& peer, const Heartbeat& message) {
     live_.SetRoom(room);
     slow_orders_.Heard(peer.id, room);
   }
+  pace_orders_.OnHeartbeat(peer, message);
   if (peer.kind == PeerKind::kNode) live_.SetOpening(peer.id, message);
   if (peer.kind == PeerKind::kNode) drive_orders_.OnHeartbeat(peer.id, message);
   if (peer.kind == PeerKind::kClient) map_news_.OnHeartbeat(peer.id, message);
 }
 
 void Leader::OnJoined(const PeerState& peer) {
+  live_.activities().Forget(peer.kind, peer.id);
+  SendReaders(context_, peer);
   if (peer.kind == PeerKind::kNode) {
     WelcomeNode(peer);
   } else {
@@ -145,6 +149,8 @@ void Leader::WelcomeNode(const PeerState& peer) {
   fences_.OnNodeHere();
   horizon_orders_.OnNodeHere(peer, disks);
   drive_orders_.OnNodeHere(peer, disks);
+  pace_orders_.OnNodeHere(peer.id);
+  ark_orders_.OnNodeHere(peer);
 }
 
 // Holds and fills go on where they were (9.3); a new process has new sessions, and no fill.

@@ -7,6 +7,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/state/iscsi.h"
+#include "lib/metadata/state/maintenance.h"
 #include "lib/metadata/state/volume_limits.h"
 #include "lib/model/cluster_level.h"
 
@@ -89,6 +90,7 @@ Attachment ForItsClient(const State& state, const AttachmentRecord& record) {
   Attachment shown = state.Shown(record);
   if (state.cluster_level() < model::kIscsiLevel) return shown;
   shown.set_compares(true);
+  shown.set_min_copies(MinCopiesOf(state, *state.FindVolume(shown.volume())));
   shown.set_scsi_name(ScsiNameOf(state, *state.FindVolume(shown.volume())));
   const ScsiReservations* kept = state.records().reservations.Find(shown.volume());
   if (kept != nullptr && shown.rights() == READ_WRITE) *shown.mutable_reservations() = *kept;

@@ -38,6 +38,20 @@ absl::StatusOr<uint64_t> ParentOf(const Records& r, const std::string& snapshot)
       absl::StrCat(snapshot, " is a volume; the parent of a template's volumes is ", "a snapshot"));
 }
 
+absl::Status CheckMinCopies(const Template& t) {
+  if (t.min_copies() <= t.replication()) return absl::OkStatus();
+  return InvalidParam(absl::StrCat("template ", t.name(), ": minCopies ", t.min_copies(),
+                                   " is more than its replication ", t.replication()));
+}
+
+// The clients of its volumes learn how many copies their writes need now.
+void TellMinCopies(Records& r, uint32_t id, Outcome& out) {
+  for (const auto& [key, attachment] : r.attachments.all()) {
+    if (r.volumes.Find(key.first)->template_id() == id)
+      TouchAttachment(r, key.first, key.second, out);
+  }
+}
+
 // The template that the command makes, its parent and its table apart.
 Template Created(const Records& r, const CreateTemplate& c) {
   Template t;
@@ -48,6 +62,7 @@ Template Created(const Records& r, const CreateTemplate& c) {
   t.set_place_head(c.place_head().empty() ? t.place_all() : c.place_head());
   t.set_place_tail(c.place_tail().empty() ? t.place_all() : c.place_tail());
   t.set_size_bytes(c.size_bytes());
+  t.set_min_copies(c.min_copies());
   if (c.has_limits()) *t.mutable_limits() = c.limits();
   return t;
 }
@@ -70,6 +85,8 @@ absl::StatusOr<Template> Updated(const Records& r, const Template& known,
     t.set_size_bytes(update.size_bytes());
   }
   if (update.has_replication()) t.set_replication(update.replication());
+  if (update.has_min_copies()) t.set_min_copies(update.min_copies());
+  SP_RETURN_IF_ERROR(CheckMinCopies(t));
   if (update.has_place_all()) {
     t.set_place_all(update.place_all().empty() ? "default" : update.place_all());
   }
@@ -154,6 +171,7 @@ absl::Status Apply(Records& r, const CreateTemplate& c, Outcome& out) {
   }
   if (c.size_bytes() != 0) SP_RETURN_IF_ERROR(AsInvalid(model::ValidateVolumeSize(c.size_bytes())));
   Template t = Created(r, c);
+  SP_RETURN_IF_ERROR(CheckMinCopies(t));
   const absl::StatusOr<uint64_t> parent = ParentOf(r, c.parent());
   if (!parent.ok()) return parent.status();
   t.set_parent(*parent);
@@ -186,6 +204,7 @@ absl::Status Apply(Records& r, const UpdateTemplate& c, Outcome& out) {
     if (!table.ok()) return Of(update.name(), table.status());
     t->set_table(*table);
   }
+  if (known->min_copies() != 0 || t->min_copies() != 0) TellMinCopies(r, t->id(), out);
   r.templates.Put(t->id(), *t);
   if (t->table() != before) EraseTableIfUnused(r, before, out);
   if (update.propagate()) Propagate(r, *t, out);
@@ -199,6 +218,7 @@ absl::Status Apply(Records& r, const DeleteTemplate& c, Outcome& out) {
   const Template* known = FindTemplate(r, c.name());
   if (known == nullptr) return NoTemplate(c.name());
   const uint32_t id = known->id();
+  if (known->min_copies() != 0) TellMinCopies(r, id, out);
   r.templates.Erase(id);
   ShowTemplate(r, id, 0, "");
   const std::map<uint64_t, Table> tables = r.tables.all();

@@ -13,6 +13,7 @@ constexpr int kLastOfLevel1 = Command::kSetRelocator;  // free numbers below it 
 constexpr uint32_t kRepeatsLevel = 2;
 constexpr uint32_t kVersionsLevel = 2;
 constexpr uint32_t kAccessLevel = 2;
+constexpr uint32_t kMaintenanceLevel = 3;
 
 uint32_t LevelOfKind(const Command& command) {
   switch (command.what_case()) {
@@ -28,6 +29,10 @@ uint32_t LevelOfKind(const Command& command) {
     case Command::kMoveAddresses:
     case Command::kKeepReservations:
       return model::kIscsiLevel;
+    case Command::kUpdateSettings:
+    case Command::kSetMaintenance:
+    case Command::kCompleteMaintenance:
+      return kMaintenanceLevel;
     default:  // a newer command without a line above can never be proposed
       return command.what_case() <= kLastOfLevel1 ? model::kClusterLevelMin
                                                   : model::kClusterLevelMax + 1;
@@ -55,6 +60,10 @@ uint32_t LevelOfFields(const Command& command) {
   if (command.table_chains() != 0 ||
       std::ranges::any_of(command.node_joined().node().disks(), has_device)) {
     level = std::max(level, kManyDrivesLevel);
+  }
+  if (command.create_template().min_copies() != 0 ||
+      command.update_template().update().min_copies() != 0) {
+    level = std::max(level, kMaintenanceLevel);
   }
   const VolumeUpdateRequest& update = command.update_volume().update();
   if (!update.run_if_version_is().empty() ||

@@ -104,6 +104,12 @@ absl::Status ApplyOne(Records& r, const Command& command, Outcome& out) {
       return Apply(r, command.create_token(), out);
     case Command::kDeleteToken:
       return Apply(r, command.delete_token(), out);
+    case Command::kUpdateSettings:
+      return Apply(r, command.update_settings(), out);
+    case Command::kSetMaintenance:
+      return Apply(r, command.set_maintenance(), out);
+    case Command::kCompleteMaintenance:
+      return Apply(r, command.complete_maintenance(), out);
     default:
       return ApplyToVolumes(r, command, out);
   }

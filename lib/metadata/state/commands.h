@@ -42,6 +42,11 @@ absl::Status Apply(Records& r, const UpdateDisk& c, Outcome& out);
 absl::Status Apply(Records& r, const ForgetDisk& c, Outcome& out);
 absl::Status Apply(Records& r, const SetRelocator& c, Outcome& out);
 
+// apply_maintenance.cc
+absl::Status Apply(Records& r, const ClusterSettings& c, Outcome& out);
+absl::Status Apply(Records& r, const SetMaintenance& c, Outcome& out);
+absl::Status Apply(Records& r, const MaintenanceCompleteRequest& c, Outcome& out);
+
 // apply_groups.cc
 absl::Status Apply(Records& r, const UpdateGroup& c, Outcome& out);
 absl::Status Apply(Records& r, const DeleteGroup& c, Outcome& out);

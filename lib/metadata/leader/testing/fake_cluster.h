@@ -103,6 +103,8 @@ class FakeNode : public FakePeer {
   ScrubOrder scrub_order;  // the last that it has followed
   std::vector<DiskOpening> opening;
   std::vector<SlowDisk> slow_orders;
+  PaceOrder pace;  // the last
+  std::string ark_base, ark_changes;
   std::set<uint64_t> dropped_lineages;
   std::set<uint32_t> former_chains;
   std::map<uint32_t, Horizon> horizons;

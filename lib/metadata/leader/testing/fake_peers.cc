@@ -168,6 +168,11 @@ void FakeNode::NewLife() {
 }
 
 void FakeNode::Take(const FromMetadata& message) {
+  if (message.has_pace()) pace = message.pace();
+  if (message.has_ark()) {
+    std::string& note = message.ark().of_changes() ? ark_changes : ark_base;
+    note = note.substr(0, message.ark().offset_bytes()) + message.ark().data();
+  }
   if (message.has_scrub() && follows_scrub_orders) scrub_order = message.scrub();
   if (message.registered().restoring()) {
     ToMetadata here;

@@ -1,0 +1,193 @@
+// maintenance ..., mgmtConfig ...: nodes that are to be stopped, and the settings of the cluster.
+
+#include "absl/strings/str_cat.h"
+#include "cli/commands/commands.h"
+#include "cli/commands/policy.h"
+#include "cli/words/values.h"
+#include "lib/base/limits.h"
+#include "lib/base/size.h"
+#include "lib/json/health.h"
+
+namespace storpool::cli {
+namespace {
+
+MaintenanceMargins MarginsOf(const Arguments& arguments) {
+  MaintenanceMargins margins;
+  margins.set_copies_min(arguments.Id("minOkReplicas"));
+  if (arguments.Has("maxReplicationDecrease"))
+    margins.set_copies_lacking_max(arguments.Id("maxReplicationDecrease"));
+  if (arguments.Has("maxNodesInMaintenance"))
+    margins.set_nodes_max(arguments.Id("maxNodesInMaintenance"));
+  if (arguments.Has("votingSafetyMargin"))
+    margins.set_metadata_spare_min(arguments.Id("votingSafetyMargin"));
+  return margins;
+}
+
+absl::StatusOr<Output> CheckMaintenance(Session& session, const Arguments& arguments) {
+  MaintenanceStatusRequest request;
+  request.set_node(arguments.Id("ID"));
+  *request.mutable_margins() = MarginsOf(arguments);
+  const absl::StatusOr<MaintenanceStatusAnswer> answer = session.admin.Call(request);
+  if (!answer.ok()) return answer.status();
+  std::string text = absl::StrCat("node ", request.node(), answer->may_stop() ? " may" : " may not",
+                                  " be stopped now\n");
+  for (const std::string& obstacle : answer->obstacles())
+    absl::StrAppend(&text, "  ", obstacle, "\n");
+  for (const std::string& note : answer->notes()) absl::StrAppend(&text, "  note: ", note, "\n");
+  return Output{.data = json::JsonOf(*answer),
+                .generation = answer->generation(),
+                .text = text,
+                .work_goes_on = !answer->may_stop() && answer->passes_by_itself(),
+                .all_well = answer->may_stop(),
+                .progress = answer->may_stop() ? "" : answer->obstacles(0),
+                .code_tells = true};
+}
+
+absl::StatusOr<Output> BeginMaintenance(Session& session, const Arguments& arguments) {
+  MaintenanceSetRequest request;
+  request.set_node(arguments.Id("ID"));
+  request.set_duration_seconds(arguments.Number("duration"));
+  request.set_description(arguments.Text("description"));
+  *request.mutable_margins() = MarginsOf(arguments);
+  return ChangeOutput(session.admin.Call(request));
+}
+
+absl::StatusOr<Output> CompleteMaintenance(Session& session, const Arguments& arguments) {
+  MaintenanceCompleteRequest request;
+  request.set_node(arguments.Id("ID"));
+  return ChangeOutput(session.admin.Call(request));
+}
+
+absl::StatusOr<Output> ListMaintenance(Session& session, const Arguments&) {
+  const absl::StatusOr<MaintenanceListAnswer> answer = session.admin.Call(MaintenanceListRequest());
+  if (!answer.ok()) return answer.status();
+  Table table({{"nodeId", Table::Align::kRight},
+               {"started"},
+               {"remaining", Table::Align::kRight},
+               {"description", Table::Align::kLeft, true}});
+  for (const MaintenanceListAnswer::One& one : answer->nodes()) {
+    const uint64_t left = one.remaining_seconds();
+    table.AddRow({absl::StrCat(one.maintenance().node()),
+                  FormatMoment(one.maintenance().started_seconds()),
+                  {left == 0 ? "overrun" : FormatSeconds(left), absl::StrCat(left)},
+                  one.maintenance().description()});
+  }
+  return Output{.data = json::JsonOf(*answer), .generation = answer->generation(), .table = table};
+}
+
+absl::StatusOr<Output> ListSettings(Session& session, const Arguments&) {
+  const absl::StatusOr<SettingsListAnswer> answer = session.admin.Call(SettingsListRequest());
+  if (!answer.ok()) return answer.status();
+  const uint64_t delay = answer->settings().rebuild_delay_seconds();
+  const uint64_t limit = answer->settings().background_limit_bytes_per_second();
+  return Output{
+      .data = {{"rebuildDelay", delay},
+               {"backgroundLimit", limit == 0 ? json::Json(nullptr) : json::Json(limit)}},
+      .generation = answer->generation(),
+      .table = Table::Properties({{"rebuildDelay", {FormatSeconds(delay), absl::StrCat(delay)}},
+                                  {"backgroundLimit", limit == 0 ? Cell("-") : SizeCell(limit)}})};
+}
+
+absl::StatusOr<Output> SetRebuildDelay(Session& session, const Arguments& arguments) {
+  SettingsUpdateRequest request;
+  request.mutable_settings()->set_rebuild_delay_seconds(arguments.Number("TIME"));
+  return ChangeOutput(session.admin.Call(request));
+}
+
+absl::StatusOr<Output> SetBackgroundLimit(Session& session, const Arguments& arguments) {
+  SettingsUpdateRequest request;
+  request.mutable_settings()->set_background_limit_bytes_per_second(arguments.Number("RATE"));
+  return ChangeOutput(session.admin.Call(request));
+}
+
+std::vector<Parameter> MarginParameters() {
+  const auto margin = [](std::string_view word, std::string_view help) {
+    return Parameter{
+        .word = word, .value = "N", .kind = Kind::kNumber, .help = help, .max = kNodeIdMax + 1};
+  };
+  return {
+      margin("minOkReplicas",
+             "So many copies of everything must stay; else one, or what minCopies of its template "
+             "says."),
+      margin("maxReplicationDecrease", "Nothing may lack more copies."),
+      margin("maxNodesInMaintenance", "No more nodes may be in maintenance, this one included."),
+      margin("votingSafetyMargin",
+             "So many daemons of metadata beyond a majority must run on other machines.")};
+}
+
+std::vector<Command> SettingsCommands() {
+  return {
+      {.pattern = "mgmtConfig list",
+       .summary = "Show the settings of the cluster",
+       .run = ListSettings},
+      {.pattern = "mgmtConfig rebuildDelay TIME",
+       .summary = "Say how long a disk is waited for before others take its chains",
+       .values = {{.word = "TIME",
+                   .value = "TIME",
+                   .kind = Kind::kDuration,
+                   .help = "Such as 30m; at first it is 10m."}},
+       .details = "It holds for disks that are out already, too; disk list and explain count down.",
+       .example = "mgmtConfig rebuildDelay 30m",
+       .run = SetRebuildDelay},
+      {.pattern = "mgmtConfig backgroundLimit RATE",
+       .summary = "Cap what each disk reads for resyncs, rebuilds, moves and scrubs",
+       .values = {{.word = "RATE",
+                   .value = "RATE",
+                   .kind = Kind::kBandwidth,
+                   .help = "A second, such as 50M; - for none.",
+                   .choices = {kNoLimit}}},
+       .details = "Cleaning is not capped: writes would stop.",
+       .example = "mgmtConfig backgroundLimit 50M",
+       .run = SetBackgroundLimit},
+  };
+}
+
+}  // namespace
+
+std::vector<Command> MaintenanceCommands() {
+  const Parameter id = {.word = "ID",
+                        .value = "ID",
+                        .kind = Kind::kNumber,
+                        .help = "0 to 63; see service list.",
+                        .max = kNodeIdMax};
+  std::vector<Command> commands = {
+      {.pattern = "maintenance check node ID",
+       .summary = "Say whether a node may be stopped now, and if not, what to wait for",
+       .values = {id},
+       .parameters = MarginParameters(),
+       .may_watch = true,
+       .details =
+           "It may if all volumes go on without it and without the nodes that are in maintenance. "
+           "The exit code is 0 if so, 4 if not. With --watch it waits for what passes by itself.",
+       .example = "maintenance check node 3",
+       .run = CheckMaintenance},
+      {.pattern = "maintenance set node ID",
+       .summary = "Check that a node may be stopped, and keep its place meanwhile",
+       .values = {id},
+       .parameters = Joined({{{.word = "duration",
+                               .value = "TIME",
+                               .kind = Kind::kDuration,
+                               .help = "So long no other disks take its chains, such as 30m.",
+                               .required = true},
+                              {.word = "description",
+                               .value = "TEXT",
+                               .kind = Kind::kPhrase,
+                               .help = "Why, for others; in quotes if it has spaces."}},
+                             MarginParameters()}),
+       .details = "It stops nothing. Until maintenance complete the node counts as stopped for "
+                  "checks of others, and raises no alarm by going.",
+       .example = "maintenance set node 3 duration 30m description kernel",
+       .run = BeginMaintenance},
+      {.pattern = "maintenance complete node ID",
+       .summary = "End the maintenance of a node",
+       .values = {id},
+       .run = CompleteMaintenance},
+      {.pattern = "maintenance list",
+       .summary = "List the nodes in maintenance",
+       .run = ListMaintenance},
+  };
+  for (Command& command : SettingsCommands()) commands.push_back(std::move(command));
+  return commands;
+}
+
+}  // namespace storpool::cli

@@ -1,0 +1,67 @@
+#include "cli/testing/fake_health.h"
+
+#include "cli/testing/fake_objects.h"
+
+namespace storpool::cli {
+
+void AddExplanations(StatusAnswer& status) {
+  Capacity& capacity = *status.mutable_capacity();
+  capacity.set_usable_bytes(3000 * kGiB);
+  capacity.set_stored_bytes(600 * kGiB);
+  capacity.set_free_bytes(2400 * kGiB);
+  capacity.set_provisioned_bytes(4096 * kGiB);
+  capacity.set_growth_bytes_per_day(100 * kGiB);
+  capacity.set_growth_over_seconds(7200);
+  capacity.set_full_in_seconds(uint64_t{24} * 86400);
+  if (status.healthy()) return;
+  Finding& finding = *status.add_findings();
+  finding.set_severity(Finding::CRITICAL);
+  finding.set_kind("node-down");
+  finding.set_text("node 3 is down | out");
+  finding.set_since_seconds(kFakeNowSeconds - 62);
+  finding.set_cause("it was stopped");
+  finding.set_ends("it is back");
+  Finding::Remedy& remedy = *finding.add_remedies();
+  remedy.set_text("start it");
+  remedy.set_machine("node 3");
+  remedy.add_commands("systemctl restart storpool_node");
+  finding.add_remedies()->set_text("wait");
+}
+
+GovernorStatusAnswer WorkOfGovernor() {
+  GovernorStatusAnswer answer;
+  answer.set_beside_clients(true);
+  answer.set_pace_bytes_per_second(kGiB / 32);
+  answer.set_latency_percent(130);
+  GovernorStatusAnswer::Work& work = *answer.add_work();
+  work.set_kind("rebuild");
+  work.set_disks(2);
+  work.set_done_bytes(kGiB);
+  work.set_left_bytes(10 * kGiB);
+  work.set_bytes_per_second(kGiB / 16);
+  work.set_left_seconds(160);
+  return answer;
+}
+
+MaintenanceStatusAnswer OutlookOf(uint32_t node) {
+  MaintenanceStatusAnswer answer;
+  answer.set_may_stop(node == 1);
+  if (node == 1) answer.add_notes("64 chains of template t will have only one copy meanwhile");
+  if (node != 1)
+    answer.add_obstacles("64 chains of template t would have no copy: bring back disks 101");
+  return answer;
+}
+
+MaintenanceListAnswer NodesInMaintenance() {
+  MaintenanceListAnswer answer;
+  for (const uint32_t node : {1, 2}) {
+    MaintenanceListAnswer::One& one = *answer.add_nodes();
+    one.mutable_maintenance()->set_node(node);
+    one.mutable_maintenance()->set_started_seconds(kFakeNowSeconds - 60);
+    one.mutable_maintenance()->set_description("a new disk");
+    one.set_remaining_seconds(node == 1 ? 540 : 0);
+  }
+  return answer;
+}
+
+}  // namespace storpool::cli

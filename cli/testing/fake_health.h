@@ -1,0 +1,17 @@
+// What the cluster of fake_objects.h says of its health and its work.
+#pragma once
+
+#include <cstdint>
+
+#include "storpool/v1/admin.pb.h"
+
+namespace storpool::cli {
+
+// Findings for its reasons, and its capacity.
+void AddExplanations(StatusAnswer& status);
+GovernorStatusAnswer WorkOfGovernor();
+// Only node 1 may be stopped.
+MaintenanceStatusAnswer OutlookOf(uint32_t node);
+MaintenanceListAnswer NodesInMaintenance();
+
+}  // namespace storpool::cli

@@ -1,0 +1,147 @@
+// Commands about what the cluster is busy with: for clients, and in the background.
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <set>
+#include <tuple>
+#include <utility>
+
+#include "lib/api/admin.h"
+#include "lib/api/chain_health.h"
+#include "lib/metadata/leader/leader.h"
+#include "lib/metadata/leader/relocation.h"
+#include "lib/metadata/state/volume_parts.h"
+
+namespace storpool::api {
+namespace {
+
+constexpr size_t kBusiestMax = 100;
+
+struct WorkSum {
+  const char* kind;
+  std::set<uint32_t> disks = {};
+  uint64_t done_bytes = 0;
+  uint64_t left_bytes = 0;
+  uint64_t bytes_per_second = 0;
+  std::optional<uint64_t> left_seconds = std::nullopt;
+
+  // Of work that each disk does by itself: the slowest says when all is done.
+  void AddOfDisk(uint32_t disk, uint64_t done, uint64_t left, uint64_t rate) {
+    disks.insert(disk);
+    done_bytes += done;
+    left_bytes += left;
+    bytes_per_second += rate;
+    if (rate > 0) left_seconds = std::max(left_seconds.value_or(0), (left + rate - 1) / rate);
+  }
+  void AddTo(GovernorStatusAnswer& answer) const {
+    if (disks.empty()) return;
+    GovernorStatusAnswer::Work& work = *answer.add_work();
+    work.set_kind(kind);
+    work.set_disks(static_cast<uint32_t>(disks.size()));
+    work.set_done_bytes(done_bytes);
+    work.set_left_bytes(left_bytes);
+    work.set_bytes_per_second(bytes_per_second);
+    if (left_seconds) work.set_left_seconds(*left_seconds);
+  }
+};
+
+// In the order in which they are served.
+std::array<WorkSum, 3> CopiesOf(const metadata::State& state, const metadata::LiveView& live) {
+  std::array<WorkSum, 3> kinds = {{{"resync"}, {"rebuild"}, {"relocation"}}};
+  const metadata::ChainSizes sizes(state, live);
+  for (const auto& [raw, record] : state.chains()) {
+    std::set<uint32_t> targets(record.arriving().begin(), record.arriving().end());
+    for (const ChainMember& member : record.config().named().members()) {
+      if (member.role() == CHAIN_ROLE_SYNCING) targets.insert(member.disk());
+    }
+    for (const uint32_t disk : targets) {
+      const metadata::DiskRecord* target = state.FindDisk(disk);
+      if (target == nullptr || target->disk().state() != Disk::UP) continue;
+      const bool arrives = std::ranges::count(record.arriving(), disk) > 0;
+      WorkSum& sum = kinds[!arrives ? 0 : record.urgent() ? 1 : 2];
+      const ResyncLeft* left = live.resync(static_cast<uint32_t>(raw), disk);
+      sum.disks.insert(disk);
+      sum.done_bytes += left != nullptr ? left->done_bytes() : 0;
+      sum.left_bytes += left != nullptr ? left->left_bytes() : arrives ? sizes.Of(record) : 0;
+    }
+  }
+  const uint64_t rate = live.activities().copied_bytes_per_second();
+  uint64_t before_bytes = 0;
+  for (WorkSum& sum : kinds) {
+    sum.bytes_per_second = before_bytes == 0 ? rate : 0;
+    before_bytes += sum.left_bytes;
+    if (rate > 0) sum.left_seconds = (before_bytes + rate - 1) / rate;
+  }
+  return kinds;
+}
+
+}  // namespace
+
+void Admin::Call(const GovernorStatusRequest&, Done<GovernorStatusAnswer> done) {
+  GovernorStatusAnswer answer;
+  for (const WorkSum& sum : CopiesOf(state(), live())) sum.AddTo(answer);
+  WorkSum scrubs{"scrub"}, cleaning{"cleaning"};
+  for (const auto& [id, record] : state().disks()) {
+    const DiskRoom* room = live().room(record.disk().id());
+    if (room == nullptr || record.disk().state() != Disk::UP ||
+        !metadata::IsScrubbing(room->scrub()))
+      continue;
+    const DiskScrub& scrub = room->scrub();
+    scrubs.AddOfDisk(room->disk(), scrub.done_bytes(), scrub.left_bytes(),
+                     scrub.bytes_per_second());
+  }
+  for (const auto& [id, disk] : live().activities().disks()) {
+    if (disk.to_clean_bytes() > 0)
+      cleaning.AddOfDisk(id, 0, disk.to_clean_bytes(), disk.cleaned_bytes_per_second());
+  }
+  scrubs.AddTo(answer);
+  cleaning.AddTo(answer);
+  const metadata::Governor& governor = live().governor();
+  answer.set_beside_clients(governor.clients_are_active(clock_.Now()));
+  answer.set_pace_bytes_per_second(governor.pace());
+  answer.set_latency_percent(governor.latency_percent());
+  answer.set_limit_bytes_per_second(
+      state().cluster().settings().background_limit_bytes_per_second());
+  answer.set_generation(generation());
+  done(std::move(answer));
+}
+
+void Admin::Call(const TrafficListRequest&, Done<TrafficListAnswer> done) {
+  TrafficListAnswer answer;
+  for (const auto& sample : live().activities().samples()) *answer.add_samples() = sample;
+  std::map<uint64_t, Rates> rates = live().activities().Volumes(clock_.Now());
+  std::map<uint64_t, std::vector<uint32_t>> clients;
+  for (const auto& [key, record] : state().attachments())
+    clients[key.first].push_back(record.attachment().client());
+  std::vector<std::tuple<uint64_t, bool, uint64_t>> order;  // how idle, detached, id
+  for (const auto& [id, volume] : state().volumes()) {
+    if (volume.deleted() || (volume.snapshot() && !clients.contains(id))) continue;
+    const auto used = rates.find(id);
+    const uint64_t requests =
+        used == rates.end() ? 0
+                            : used->second.reads_per_second() + used->second.writes_per_second();
+    order.emplace_back(UINT64_MAX - requests, !clients.contains(id), id);
+  }
+  const auto end = order.begin() + static_cast<ptrdiff_t>(std::min(order.size(), kBusiestMax));
+  std::ranges::partial_sort(order, end);
+  order.erase(end, order.end());
+  std::map<uint32_t, std::string> words;  // by table
+  for (const auto& [idle, detached, id] : order) {
+    const Volume& volume = *state().FindVolume(id);
+    const uint32_t table = state().FindLine(volume.lineage())->table();
+    if (!words.contains(table))
+      words[table] = HealthOfTable(*state().FindTable(table), state(), live()).Word();
+    TrafficListAnswer::OfVolume& one = *answer.add_volumes();
+    one.set_name(metadata::NameOf(volume));
+    one.set_size_bytes(volume.size_bytes());
+    one.set_template_name(state().Shown(volume).template_name());
+    one.set_status(words[table]);
+    one.mutable_clients()->Add(clients[id].begin(), clients[id].end());
+    *one.mutable_rates() = rates[id];
+  }
+  answer.set_generation(generation());
+  done(std::move(answer));
+}
+
+}  // namespace storpool::api

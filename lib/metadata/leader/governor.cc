@@ -1,0 +1,99 @@
+#include "lib/metadata/leader/governor.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace storpool::metadata {
+namespace {
+
+// Longer than from one heartbeat to the next.
+constexpr Duration kWindow = Duration::Millis(1000);
+constexpr Duration kWindowMax = Duration::Seconds(4);
+// With fewer requests a p99 is chance, so the window lasts longer.
+constexpr uint64_t kWindowRequests = 200;
+constexpr uint64_t kSideRequestsMin = 20;
+constexpr Duration kClientsLinger = Duration::Seconds(2);
+constexpr Duration kListenEvery = Duration::Seconds(60);
+constexpr int kCutsMax = 8;
+constexpr uint32_t kHurtsPercent = 150;
+constexpr uint32_t kUnfeltPercent = 125;
+
+std::array<const Latencies*, 2> SidesOf(const Traffic& traffic) {
+  return {&traffic.reads, &traffic.writes};
+}
+
+}  // namespace
+
+void Governor::Heard(const Traffic& traffic, Instant now) {
+  if (traffic.count() == 0) return;
+  window_ += traffic;
+  clients_until_ = now + kClientsLinger;
+}
+
+void Governor::Tick(bool has_work, uint64_t fastest, Instant now) {
+  if (has_work == (phase_ == Phase::kIdle)) {
+    phase_ = has_work ? Phase::kWorking : Phase::kIdle;
+    pace_ = kPaceFirst;
+    cuts_ = 0;
+    latency_percent_ = 0;
+    listen_at_ = now + kListenEvery;
+    window_ = {};
+    window_began_ = now;
+  }
+  const bool has_enough =
+      window_.count() >= kWindowRequests || phase_ == Phase::kSettling || !clients_are_active(now);
+  if (now - window_began_ < (has_enough ? kWindow : kWindowMax)) return;
+  window_began_ = now;
+  const Traffic heard = std::exchange(window_, {});
+  switch (phase_) {
+    case Phase::kIdle:
+      return LearnQuiet(heard);
+    case Phase::kWorking:
+      return Judge(heard, fastest, now);
+    case Phase::kSettling:
+      phase_ = Phase::kListening;
+      return;
+    case Phase::kListening:
+      LearnQuiet(heard);
+      phase_ = Phase::kWorking;
+      cuts_ = 0;
+      listen_at_ = now + kListenEvery;
+      return;
+  }
+}
+
+// One stall must not pass for what is usual; a figure that is measured on purpose counts in full.
+void Governor::LearnQuiet(const Traffic& heard) {
+  for (size_t side = 0; side < quiet_p99_.size(); ++side) {
+    const Latencies& latencies = *SidesOf(heard)[side];
+    if (latencies.count() < kSideRequestsMin) continue;
+    const Duration p99 = latencies.Percentile(99);
+    Duration& quiet = quiet_p99_[side];
+    const bool is_anew = quiet == Duration() || phase_ == Phase::kListening;
+    quiet = is_anew ? p99 : (quiet + std::min(p99, quiet * 3 / 2)) / 2;
+  }
+}
+
+void Governor::Judge(const Traffic& heard, uint64_t fastest, Instant now) {
+  int64_t percent = 0;
+  bool is_unknown = false;
+  for (size_t side = 0; side < quiet_p99_.size(); ++side) {
+    const Latencies& latencies = *SidesOf(heard)[side];
+    if (latencies.count() < kSideRequestsMin) continue;
+    const int64_t quiet_ns = quiet_p99_[side].nanos();
+    is_unknown = is_unknown || quiet_ns == 0;
+    if (quiet_ns != 0)
+      percent = std::max(percent, latencies.Percentile(99).nanos() * 100 / quiet_ns);
+  }
+  latency_percent_ = static_cast<uint32_t>(std::min<int64_t>(percent, UINT32_MAX));
+  cuts_ = percent > kHurtsPercent ? cuts_ + 1 : 0;
+  if (cuts_ > 0) {
+    pace_ = std::max(kPaceMin, pace_ * 2 / 3);
+  } else if (percent <= kUnfeltPercent && !is_unknown && fastest >= pace_ / 2) {
+    pace_ = pace_ * 4 / 3;  // only one that is used: else it would take long to bite again
+  }
+  if (is_unknown || cuts_ >= kCutsMax || (percent != 0 && now >= listen_at_))
+    phase_ = Phase::kSettling;
+}
+
+}  // namespace storpool::metadata

@@ -1,0 +1,85 @@
+// Settings of the cluster, and nodes in maintenance.
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/base/check.h"
+#include "lib/metadata/state/commands.h"
+#include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/maintenance.h"
+#include "lib/metadata/state/versions.h"
+
+namespace storpool::metadata {
+namespace {
+
+constexpr uint64_t kPatienceSecondsMax = uint64_t{365} * 24 * 3600;
+constexpr size_t kMaintenanceTextBytesMax = 200;
+// With less a resync could not keep up with a step a second of a hard disk.
+constexpr uint64_t kBackgroundLimitMin = 1u << 20;
+
+// False: it was not in maintenance.
+bool EraseMaintenance(ClusterRecord& cluster, uint32_t node) {
+  const auto found = std::ranges::find(cluster.maintenance(), node, &Maintenance::node);
+  if (found == cluster.maintenance().end()) return false;
+  cluster.mutable_maintenance()->erase(found);
+  return true;
+}
+
+}  // namespace
+
+absl::Status Apply(Records& r, const ClusterSettings& c, Outcome& out) {
+  if (c.rebuild_delay_seconds() > kPatienceSecondsMax) {
+    return InvalidParam("the rebuild delay is a year at most");
+  }
+  const uint64_t limit = c.background_limit_bytes_per_second();
+  if (limit != 0 && limit < kBackgroundLimitMin) {
+    return InvalidParam("the limit of work in the background is at least 1 MiB a second, or none");
+  }
+  ClusterRecord cluster = r.cluster;
+  cluster.mutable_settings()->MergeFrom(c);
+  if (cluster.settings().SerializeAsString() == r.cluster.settings().SerializeAsString()) {
+    return absl::OkStatus();
+  }
+  PutCluster(r, cluster);
+  BumpGeneration(r, out);
+  return absl::OkStatus();
+}
+
+// Judged here, in the order of the log: of two that ask at once, the second sees the first.
+absl::Status Apply(Records& r, const SetMaintenance& c, Outcome& out) {
+  const Maintenance& wanted = c.maintenance();
+  SP_RETURN_IF_ERROR(CheckNodeIsKnown(r, wanted.node()));
+  if (wanted.duration_seconds() == 0 || wanted.duration_seconds() > kPatienceSecondsMax) {
+    return InvalidParam("a maintenance lasts from a second to a year");
+  }
+  const auto is_control = [](unsigned char letter) { return letter < ' ' || letter == 0x7f; };
+  if (wanted.description().size() > kMaintenanceTextBytesMax ||
+      std::ranges::any_of(wanted.description(), is_control)) {
+    return InvalidParam(absl::StrCat("the description is one line of at most ",
+                                     kMaintenanceTextBytesMax, " bytes"));
+  }
+  const StopOutlook outlook = OutlookWithout(r, wanted.node(), c.margins());
+  if (!outlook.obstacles.empty()) {
+    const std::string text =
+        absl::StrCat("node ", wanted.node(),
+                     " may not be stopped now: ", absl::StrJoin(outlook.obstacles, "; "));
+    return outlook.passes_by_itself ? BusyForNow(text) : Busy(text);
+  }
+  ClusterRecord cluster = r.cluster;
+  EraseMaintenance(cluster, wanted.node());
+  *cluster.add_maintenance() = wanted;
+  PutCluster(r, cluster);
+  BumpGeneration(r, out);
+  return absl::OkStatus();
+}
+
+absl::Status Apply(Records& r, const MaintenanceCompleteRequest& c, Outcome& out) {
+  ClusterRecord cluster = r.cluster;
+  if (!EraseMaintenance(cluster, c.node())) return CheckNodeIsKnown(r, c.node());
+  PutCluster(r, cluster);
+  BumpGeneration(r, out);
+  return absl::OkStatus();
+}
+
+}  // namespace storpool::metadata

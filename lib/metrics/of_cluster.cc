@@ -1,0 +1,107 @@
+// The metrics of metadata.
+
+#include <algorithm>
+#include <set>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "lib/metrics/exposition.h"
+#include "lib/metrics/metrics.h"
+
+namespace storpool::metrics {
+namespace {
+
+constexpr Exposition::Name kLeads = {"metadata_leads", "1 at the daemon of metadata that leads."};
+
+void AddHealth(const StatusAnswer& status, Exposition& out) {
+  out.Gauge({"healthy", "1 if 'storpoolctl status' calls the cluster healthy."}, {},
+            status.healthy());
+  std::set<std::pair<std::string, std::string>> said;  // the worst of each comes first
+  for (const Finding& finding : status.findings()) {
+    if (!said.emplace(finding.kind(), finding.subject()).second) continue;
+    out.Gauge({"finding", "1 for each thing that 'storpoolctl explain' explains."},
+              {{"kind", finding.kind()},
+               {"subject", finding.subject()},
+               {"level", absl::AsciiStrToLower(Finding::Severity_Name(finding.severity()))}},
+              1);
+  }
+  out.Gauge({"alarms", "Alarms that nobody has acknowledged."}, {},
+            static_cast<uint64_t>(
+                std::ranges::count(status.alarms(), false, &RaisedAlarm::acknowledged)));
+  constexpr Exposition::Name kChains = {
+      "chains", "Chains: all, and those that are degraded, syncing or down."};
+  out.Gauge(kChains, {{"state", "all"}}, status.chains());
+  out.Gauge(kChains, {{"state", "degraded"}}, status.chains_degraded());
+  out.Gauge(kChains, {{"state", "syncing"}}, status.chains_syncing());
+  out.Gauge(kChains, {{"state", "down"}}, status.chains_down());
+  out.Gauge({"volumes", "Volumes."}, {}, status.volumes());
+  out.Gauge({"snapshots", "Snapshots."}, {}, status.snapshots());
+  const Capacity& capacity = status.capacity();
+  out.Gauge({"cluster_usable_bytes", "Room for data on all disks that are up."}, {},
+            capacity.usable_bytes());
+  out.Gauge({"cluster_stored_bytes", "Data on all disks that are up, mirrors included."}, {},
+            capacity.stored_bytes());
+  out.Gauge(
+      {"cluster_provisioned_bytes", "What all volumes would take if they were written whole."}, {},
+      capacity.provisioned_bytes());
+}
+
+void AddMembers(const ServiceListAnswer& services, const DiskListAnswer& disks,
+                const MaintenanceListAnswer& maintenance, Exposition& out) {
+  for (const Service& service : services.services()) {
+    const std::string id = absl::StrCat(service.id());
+    if (service.kind() == "server")
+      out.Gauge({"node_up", "1 while metadata hears the node."}, {{"node", id}}, service.up());
+    if (service.kind() == "client")
+      out.Gauge({"client_up", "1 while metadata hears the client."}, {{"client", id}},
+                service.up());
+  }
+  for (const DiskInfo& info : disks.disks()) {
+    const Exposition::Labels labels = {{"node", absl::StrCat(info.disk().node())},
+                                       {"disk", absl::StrCat(info.disk().id())}};
+    out.Gauge({"disk_up", "1 while the disk may serve."}, labels, info.disk().state() == Disk::UP);
+    if (!info.has_rebuild_in_seconds()) continue;
+    out.Gauge({"disk_rebuild_in_seconds", "Until other disks take the chains of one that is out."},
+              labels, info.rebuild_in_seconds());
+  }
+  for (const MaintenanceListAnswer::One& one : maintenance.nodes()) {
+    out.Gauge({"maintenance_left_seconds", "Of a node in maintenance; 0 if that is overrun."},
+              {{"node", absl::StrCat(one.maintenance().node())}}, one.remaining_seconds());
+  }
+}
+
+void AddWork(const GovernorStatusAnswer& governor, Exposition& out) {
+  out.Gauge({"governor_pace_bytes",
+             "What each disk may read a second for work in the background, beside clients."},
+            {}, governor.pace_bytes_per_second());
+  for (const char* kind : {"resync", "rebuild", "relocation", "scrub", "cleaning"}) {
+    const auto work = std::ranges::find(governor.work(), kind, &GovernorStatusAnswer::Work::kind);
+    const bool is_there = work != governor.work().end();
+    out.Gauge({"work_left_bytes", "Work in the background that is yet to be done."},
+              {{"kind", kind}}, is_there ? work->left_bytes() : 0);
+    if (!is_there || !work->has_left_seconds()) continue;
+    out.Gauge({"work_left_seconds", "How long that takes at the present pace."}, {{"kind", kind}},
+              work->left_seconds());
+  }
+}
+
+}  // namespace
+
+std::string TextOfLeader(const StatusAnswer& status, const ServiceListAnswer& services,
+                         const DiskListAnswer& disks, const GovernorStatusAnswer& governor,
+                         const MaintenanceListAnswer& maintenance) {
+  Exposition out;
+  out.Gauge(kLeads, {}, 1);
+  AddHealth(status, out);
+  AddMembers(services, disks, maintenance, out);
+  AddWork(governor, out);
+  return out.Text();
+}
+
+std::string TextOfFollower() {
+  Exposition out;
+  out.Gauge(kLeads, {}, 0);
+  return out.Text();
+}
+
+}  // namespace storpool::metrics

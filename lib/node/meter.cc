@@ -1,0 +1,73 @@
+#include "lib/node/meter.h"
+
+#include <utility>
+
+#include "lib/control/figures.h"
+#include "lib/node/chain_table.h"
+#include "lib/node/disk_host.h"
+
+namespace storpool::node {
+
+Meter::Meter(Services& services, const ChainTable& chains)
+    : services_(services),
+      chains_(chains),
+      starvation_(services.reactor.clock(), services.log),
+      reported_at_(services.reactor.Now()) {}
+
+void Meter::AddActivity(Heartbeat& beat) {
+  const Duration span = services_.reactor.Now() - reported_at_;
+  if (span < control::kActivitySpanMin) return;
+  reported_at_ = services_.reactor.Now();
+  starvation_.Look();
+  Activity& activity = *beat.mutable_activity();
+  activity.set_span_us(static_cast<uint64_t>(span.nanos() / 1000));
+  activity.set_now_seconds(services_.reactor.clock().WallSeconds());
+  activity.set_starved_percent(starvation_.percent());
+  for (DiskHost* disk : chains_.disks()) {
+    if (!disk->failed()) AddDisk(*disk, span, activity);
+  }
+}
+
+void Meter::AddDisk(DiskHost& disk, Duration span, Activity& activity) {
+  const chunkstore::StoreUsage usage = disk.store().usage();
+  const Counts now{disk.own().incarnation, disk.counters().AtStore(), disk.counters().copied_bytes,
+                   usage.cleaned_bytes};
+  Counts before = std::exchange(reported_[disk.id()], now);
+  if (before.life != now.life) before = {};
+  const Traffic since = now.traffic.Since(before.traffic);
+  const uint64_t copied_bytes = now.copied_bytes - before.copied_bytes;
+  if (since.count() == 0 && copied_bytes == 0 && usage.to_clean_bytes == 0) return;
+  Activity::OfDisk& one = *activity.add_disks();
+  one.set_disk(disk.id().value());
+  *one.mutable_rates() = control::RatesOf(since, span);
+  one.set_copied_bytes_per_second(control::PerSecond(copied_bytes, span));
+  one.set_cleaned_bytes_per_second(
+      control::PerSecond(now.cleaned_bytes - before.cleaned_bytes, span));
+  one.set_to_clean_bytes(usage.to_clean_bytes);
+}
+
+NodeFigures Meter::Figures() {
+  starvation_.Look();  // without metadata there is no heartbeat
+  NodeFigures figures;
+  figures.set_node(services_.self.value());
+  figures.set_starved_percent(starvation_.percent());
+  for (DiskHost* disk : chains_.disks()) {
+    const chunkstore::StoreUsage usage = disk->store().usage();
+    NodeFigures::OfDisk& one = *figures.add_disks();
+    one.set_disk(disk->id().value());
+    *one.mutable_drive() = control::ToMessage(disk->drive().traffic());
+    *one.mutable_store() = control::ToMessage(disk->counters().AtStore());
+    *one.mutable_commits() = control::ToMessage(disk->counters().commits);
+    one.set_usable_bytes(usage.usable_bytes);
+    one.set_stored_bytes(usage.stored_bytes);
+    one.set_free_bytes(usage.free_bytes);
+    one.set_memory_bytes(usage.memory_bytes);
+    one.set_copied_bytes(disk->counters().copied_bytes);
+    one.set_cleaned_bytes(usage.cleaned_bytes);
+    one.set_damage_found(disk->scrubber().found_ever());
+    one.set_failed(disk->failed());
+  }
+  return figures;
+}
+
+}  // namespace storpool::node

@@ -1,0 +1,77 @@
+"""What a client feels of a rebuild: p99 of fio over NBD while the chains of one of four disks go to
+the others, beside its p99 just before; and how fast the rebuild is beside it, and alone.
+
+Exit code 1 if p99 more than doubles."""
+
+import argparse
+import os
+import sys
+import time
+
+from tests.bench.results import say
+from tests.bench.scrub_bench import CASES, fio
+from tests.integration.fixture import RunningCluster
+from tools.cluster import Cluster
+
+
+def left_bytes(cluster: Cluster) -> int:
+    return sum(work["remainingBytes"] for work in cluster.ctl_json("governor", "status")["work"]
+               if work["kind"] in ("resync", "rebuild", "relocation"))
+
+
+def stored_elsewhere(cluster: Cluster) -> int:
+    return int(cluster.ctl_json("capacity")["stored"])
+
+
+def measure(cluster: Cluster, kind: str, depth: int, seconds: float) -> dict[str, object]:
+    log = os.path.join(cluster.folder, "load")
+    with fio(cluster, f"--rw={kind}", "--bs=4k", f"--iodepth={depth}", "--runtime=1h",
+             "--time_based", f"--write_lat_log={log}", "--log_unix_epoch=1") as load:
+        try:
+            time.sleep(1)
+            quiet = time.time()
+            time.sleep(seconds / 2)
+            began = time.time()
+            cluster.ctl("disk", "401", "eject")
+            stored = stored_elsewhere(cluster)
+            time.sleep(2)
+            while time.time() < began + seconds and left_bytes(cluster) > 0:
+                time.sleep(1)
+            ended, copied = time.time(), stored_elsewhere(cluster) - stored
+        finally:
+            load.terminate()
+    cluster.wait("the rebuild has ended", lambda: cluster.status()["chainsDegraded"] == 0, 600)
+    alone = (stored_elsewhere(cluster) - stored - copied) / (time.time() - ended)
+    cluster.ctl("disk", "401", "return")
+    cluster.wait("the disk has its chains again", lambda: not cluster.ctl_json("explain"), 600)
+    with open(log + "_clat.1.log", encoding="ascii") as lines:
+        requests = [(int(at) / 1e3, int(took)) for at, took, *_ in (n.split(",") for n in lines)]
+
+    def figures(first: float, end: float) -> tuple[float, int]:
+        took = sorted(one for at, one in requests if first <= at < end)
+        return len(took) / (end - first), took[len(took) * 99 // 100]
+
+    without, beside = figures(quiet, began), figures(began, ended)
+    return {"case": f"{kind}-qd{depth}", "p99": round(beside[1] / without[1], 2),
+            "iops": round(beside[0] / without[0], 2), "seconds": round(ended - began),
+            "rebuild_mib_s": int(copied / (ended - began)) >> 20, "alone_mib_s": int(alone) >> 20,
+            "met": beside[1] <= 2 * without[1] and copied > 0}
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--seconds", type=float, default=20, help="of rebuild beside the client")
+    parser.add_argument("--json", action="store_true", help="one object a line")
+    options = parser.parse_args()
+    results = []
+    with RunningCluster(size_mib=3072, disk_size="12G", nodes=4) as cluster:
+        fio(cluster, "--rw=write", "--bs=1m", "--iodepth=8").wait()
+        cluster.ctl("mgmtConfig", "rebuildDelay", "0")
+        for kind, depth in CASES:
+            results.append(measure(cluster, kind, depth, options.seconds))
+            say(results[-1:], options.json)
+    return 0 if all(result["met"] for result in results) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

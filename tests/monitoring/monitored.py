@@ -1,0 +1,26 @@
+"""A cluster on loopback whose daemons all have --metrics."""
+
+from collections.abc import Sequence
+
+from tests.integration.fixture import RunningCluster, programs
+from tests.monitoring.prometheus import name_of
+from tools.cluster import Cluster, Process
+
+
+class WithMetrics(Cluster):
+    metrics: dict[str, str]  # addresses, by "metadata", "node1", "client1"
+
+    def _process(self, role: str, number: int, command: list[str],
+                 disks: Sequence[str] = ()) -> Process:
+        process: Process = super()._process(role, number, command, disks)
+        address = self.metrics[name_of(process)] = f"127.0.0.1:{self._port()}"
+        process.set_flags(metrics=address)
+        return process
+
+
+class MonitoredCluster(RunningCluster):
+    def new_cluster(self) -> WithMetrics:
+        cluster = WithMetrics(self.folder, programs(), nodes=self.nodes, sparse=True,
+                              disks_per_node=self.disks_per_node, disk_size=self.disk_size)
+        cluster.metrics = {}
+        return cluster
