@@ -117,7 +117,7 @@ def judge(cluster, dice):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--clusters", type=int, default=4)
-    parser.add_argument("--first-seed", type=int, default=1)
+    parser.add_argument("--first-seed", type=int, default=7)  # From here both answers occur.
     options = parser.parse_args()
     for seed in range(options.first_seed, options.first_seed + options.clusters):
         dice = random.Random(seed)

@@ -50,15 +50,16 @@ class Scene:
         self.stack.push(end)
         self.cluster.wait("it writes", lambda: writer.writes > 0)
 
-    def fill(self, part: float) -> None:
-        """Of a disk, evenly over all chains; beyond 1 until writes fail."""
+    def fill(self, part: float, chunks: int = CHUNKS) -> None:
+        """Of a disk, evenly over so many chunks; beyond 1 until writes fail."""
         usable = self.cluster.ctl_json("capacity")["usable"] // len(self.cluster.nodes)
-        piece = int(usable * part / CHUNKS) // 4096 * 4096
+        piece = int(usable * part / chunks) // 4096 * 4096
         device = nbd.NBD()
         device.connect_uri(self.cluster.nbd_uri(VOLUME))
-        for chunk in range(CHUNKS):
-            with contextlib.suppress(*([nbd.Error] if part > 1 else [])):
-                device.pwrite(b"x" * piece, chunk * 32 * MIB)
+        for chunk in range(chunks):
+            for at in range(0, piece, 2 * MIB):
+                with contextlib.suppress(*([nbd.Error] if part > 1 else [])):
+                    device.pwrite(b"x" * min(2 * MIB, piece - at), chunk * 32 * MIB + at)
         device.shutdown()
 
 
@@ -171,7 +172,11 @@ def disk_slow(scene: Scene) -> None:
 
 @state("disk-filling", "volumes and snapshots have")
 def disks_fill(scene: Scene) -> None:
-    scene.fill(0.87)
+    for percent in range(70, 90, 3):  # What is promised to chains counts, too.
+        scene.fill(percent / 100, chunks=10)
+        time.sleep(1)
+        if scene.cluster.ctl_json("explain"):
+            break
 
 
 @state("disk-full", "volumes and snapshots have", "DataAtRisk")
@@ -206,7 +211,7 @@ def no_disk_for_a_mirror(scene: Scene) -> None:
 
 @state("no-place-for-mirror", "room", disks_per_node=2)
 def no_room_for_a_mirror(scene: Scene) -> None:
-    scene.fill(0.6)
+    scene.fill(0.56, chunks=32)
     scene.ctl("disk 301 remove")
     scene.ctl("disk 301 forget")
 
