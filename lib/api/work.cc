@@ -70,6 +70,9 @@ std::array<WorkSum, 3> CopiesOf(const metadata::State& state, const metadata::Li
   uint64_t before_bytes = 0;
   for (WorkSum& sum : kinds) {
     sum.bytes_per_second = before_bytes == 0 ? rate : 0;
+    // Chains that have arrived are in no plan any more.
+    if (before_bytes == 0)
+      sum.done_bytes = std::max(sum.done_bytes, live.activities().copied_bytes());
     before_bytes += sum.left_bytes;
     if (rate > 0) sum.left_seconds = (before_bytes + rate - 1) / rate;
   }

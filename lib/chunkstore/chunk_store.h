@@ -167,9 +167,8 @@ class ScanOp {
   ChunkKey chunk;
   Version above;
   uint64_t cursor = 0;         // 0 begins; set to where to go on
-  uint32_t blocks_max = kRequestBlocksMax;  // of payload in a step; 1 to that
   bool at_end = false;         // set by the store
-  std::vector<Entry> entries;
+  std::vector<Entry> entries;  // about kRequestBytesMax of payload at most
   struct Damaged {
     LayerId layer;
     uint32_t block = 0;  // of the chunk

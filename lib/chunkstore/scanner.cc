@@ -91,7 +91,7 @@ bool Scanner::CollectPatch(ScanOp* op, const Patch& patch, Step* step) const {
     if (cursor < op->cursor || e.version() <= op->above) continue;
     const uint32_t block = patch.key.strip_of_chunk() * kStripBlocks + b;
     const bool joins = !op->entries.empty() && Continues(op->entries.back(), layer, block, e);
-    if ((!e.is_hole() && step->checksums.size() >= op->blocks_max) ||
+    if ((!e.is_hole() && step->checksums.size() >= kRequestBlocksMax) ||
         (!joins && op->entries.size() >= kScanEntriesMax)) {
       op->cursor = cursor;
       return false;

@@ -66,8 +66,6 @@ class DiskHost::ScanRun : public chunkstore::ScanOp {
     cursor = scan.cursor;
     of_resync_ = scan.of_resync;
     began_ = disk_.services_.reactor.Now();
-    blocks_max = of_resync_ ? disk_.services_.throttle.StepBlocks(disk_.drive_.info().rotational)
-                            : kRequestBlocksMax;
     at_end = false;
     entries.clear();
     disk_.store().Scan(this);

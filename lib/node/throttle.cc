@@ -8,8 +8,6 @@
 namespace storpool::node {
 namespace {
 
-constexpr uint64_t kStepsPerSecond = 256;
-constexpr uint64_t kStepBlocksMin = 8;
 // Those who wait ask again so soon: an order may have let them go.
 constexpr Duration kWaitMax = Duration::Millis(100);
 // Timers are late. So much of that is made up for.
@@ -27,7 +25,7 @@ uint64_t Throttle::RateFor(bool is_last_copy) const {
   const bool is_beside_clients =
       reactor_.Now() < clients_until_ || (is_ordered() && order_.clients_are_active());
   if (!is_beside_clients) return limit;
-  uint64_t pace = is_ordered() ? order_.bytes_per_second() : 0;
+  uint64_t pace = order_.bytes_per_second();
   if (pace == 0) pace = kPaceBytesPerSecond;
   if (is_last_copy) pace = std::max(pace, kLastCopyBytesPerSecond);
   return limit == 0 ? pace : std::min(pace, limit);
@@ -38,13 +36,6 @@ Duration Throttle::WaitOf(DiskId disk) const {
   const auto account = accounts_.find(disk);
   if (!is_tight() || account == accounts_.end()) return {};
   return std::clamp(account->second.next_step - reactor_.Now(), Duration(), kWaitMax);
-}
-
-uint32_t Throttle::StepBlocks(bool seeks) const {
-  const uint64_t rate = RateFor(/*is_last_copy=*/false);
-  if (rate == 0 || seeks) return kRequestBlocksMax;
-  return static_cast<uint32_t>(std::clamp<uint64_t>(rate / kStepsPerSecond / kBlockBytes,
-                                                    kStepBlocksMin, kRequestBlocksMax));
 }
 
 // Cleaning never waits, since writes would. It takes up to half of what the others may do.

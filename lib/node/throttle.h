@@ -1,8 +1,8 @@
 // The node's end of the governor (design 6.10): says when each disk may begin its next step of work
-// in the background, and how large that is.
+// in the background.
 //
 // Always holds: what a disk reads for such work stays below the operator's limit, and beside
-// clients below the pace; a hold, and all else of an order but the limit, ends by itself.
+// clients below the pace; a hold ends by itself.
 #pragma once
 
 #include <cstdint>
@@ -16,7 +16,7 @@ namespace storpool::node {
 
 class Throttle {
  public:
-  // Beside clients, while metadata says nothing.
+  // Beside clients, until metadata says another; an older one never does.
   static constexpr uint64_t kPaceBytesPerSecond = 16u << 20;
   // For chains with one copy, whatever clients feel.
   static constexpr uint64_t kLastCopyBytesPerSecond = 16u << 20;
@@ -32,8 +32,6 @@ class Throttle {
   bool is_tight() const { return RateFor(/*is_last_copy=*/false) != 0; }
   // How long the disk's next step must wait, as things stand.
   Duration WaitOf(DiskId disk) const;
-  // Many small steps hold a request up less than a large one, unless each begins with a seek.
-  uint32_t StepBlocks(bool seeks) const;
 
   struct Step {
     Instant began;

@@ -6,7 +6,6 @@
 
 #include <vector>
 
-#include "lib/base/limits.h"
 #include "lib/env/memory/manual_reactor.h"
 #include "lib/node/scan_queue.h"
 
@@ -24,7 +23,7 @@ class ThrottleTest : public testing::Test {
     for (int ms = 0; ms < 1000; ++ms, reactor.AdvanceBy(Duration::Millis(1))) {
       if (has_clients) throttle.OnClient(reactor.Now());
       if (throttle.WaitOf(kDisk) > Duration()) continue;
-      const uint64_t size_bytes = uint64_t{throttle.StepBlocks(false)} * kBlockBytes;
+      const uint64_t size_bytes = kMib / 8;
       done_bytes += size_bytes;
       throttle.Charge(kDisk,
                       {reactor.Now(), size_bytes, is_last_copy, cleaned_bytes += cleaned_a_step});
@@ -40,15 +39,13 @@ class ThrottleTest : public testing::Test {
 };
 
 TEST_F(ThrottleTest, OnlyClientsSlowItDown) {
-  EXPECT_EQ(MibInASecond(), 1000u);
+  EXPECT_EQ(MibInASecond(), 125u);
   has_clients = true;
   EXPECT_EQ(MibInASecond(), 16u);
-  EXPECT_EQ(throttle.StepBlocks(/*seeks=*/false), 16u);
-  EXPECT_EQ(throttle.StepBlocks(/*seeks=*/true), kRequestBlocksMax);
   EXPECT_EQ(MibInASecond(false, /*cleaned_a_step=*/kMib), 8u);
 }
 
-TEST_F(ThrottleTest, AnOrderHoldsForSomeSecondsAndItsLimitForEver) {
+TEST_F(ThrottleTest, AHoldEndsByItselfAndPaceAndLimitStay) {
   order.set_clients_are_active(true);
   order.set_bytes_per_second(4 * kMib);
   order.set_limit_bytes_per_second(50 * kMib);
@@ -60,6 +57,8 @@ TEST_F(ThrottleTest, AnOrderHoldsForSomeSecondsAndItsLimitForEver) {
   EXPECT_EQ(MibInASecond(/*is_last_copy=*/true), 0u);
   reactor.AdvanceBy(Throttle::kOrderLasts);
   EXPECT_EQ(MibInASecond(), 50u);
+  has_clients = true;
+  EXPECT_EQ(MibInASecond(), 4u);
 }
 
 TEST_F(ThrottleTest, TheLimitCapsALastCopyToo) {

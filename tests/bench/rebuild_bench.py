@@ -36,7 +36,7 @@ def measure(cluster: Cluster, kind: str, depth: int, seconds: float) -> dict[str
             stored = stored_elsewhere(cluster)
             time.sleep(2)
             while time.time() < began + seconds and left_bytes(cluster) > 0:
-                time.sleep(1)
+                time.sleep(3)
             ended, copied = time.time(), stored_elsewhere(cluster) - stored
         finally:
             load.terminate()
@@ -61,13 +61,15 @@ def measure(cluster: Cluster, kind: str, depth: int, seconds: float) -> dict[str
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seconds", type=float, default=20, help="of rebuild beside the client")
+    parser.add_argument("--volume-mib", type=int, default=3072)
+    parser.add_argument("--depth", type=int, choices=(1, 32), help="only the cases of this one")
     parser.add_argument("--json", action="store_true", help="one object a line")
     options = parser.parse_args()
     results = []
-    with RunningCluster(size_mib=3072, disk_size="12G", nodes=4) as cluster:
+    with RunningCluster(size_mib=options.volume_mib, disk_size="12G", nodes=4) as cluster:
         fio(cluster, "--rw=write", "--bs=1m", "--iodepth=8").wait()
         cluster.ctl("mgmtConfig", "rebuildDelay", "0")
-        for kind, depth in CASES:
+        for kind, depth in (case for case in CASES if options.depth in (None, case[1])):
             results.append(measure(cluster, kind, depth, options.seconds))
             say(results[-1:], options.json)
     return 0 if all(result["met"] for result in results) else 1

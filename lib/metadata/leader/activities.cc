@@ -54,6 +54,7 @@ void Activities::Sample(Instant now, int64_t wall_seconds) {
   TrafficListAnswer::Sample& sample = samples_.emplace_back();
   sample.set_at_seconds(wall_seconds);
   *sample.mutable_rates() = rates;
+  copied_bytes_ += copied;
   // What a rebuild of an hour ago has left of the mean says nothing of this one.
   const bool is_anew = copied_bytes_per_second_ < copied / 8;
   copied_bytes_per_second_ = is_anew ? copied : (copied_bytes_per_second_ * 7 + copied) / 8;

@@ -37,6 +37,9 @@ class Activities {
   uint32_t starved_percent(PeerKind kind, uint32_t id) const;
   // Of this daemon's clock.
   std::optional<int64_t> clock_ahead_seconds(PeerKind kind, uint32_t id) const;
+  // Since the present work began, about.
+  uint64_t copied_bytes() const { return copied_bytes_; }
+  void ForgetCopies() { copied_bytes_ = 0; }
 
  private:
   struct Last {
@@ -48,6 +51,7 @@ class Activities {
   std::map<uint32_t, Activity::OfDisk> disks_;
   std::deque<TrafficListAnswer::Sample> samples_;
   uint64_t copied_bytes_per_second_ = 0;
+  uint64_t copied_bytes_ = 0;
 };
 
 }  // namespace storpool::metadata

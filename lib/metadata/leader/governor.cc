@@ -13,6 +13,8 @@ constexpr Duration kWindowMax = Duration::Seconds(4);
 constexpr uint64_t kWindowRequests = 200;
 constexpr uint64_t kSideRequestsMin = 20;
 constexpr Duration kClientsLinger = Duration::Seconds(2);
+// Chains move some at a time: the gap between two of them is not the end.
+constexpr Duration kWorkLingers = Duration::Seconds(5);
 constexpr Duration kListenEvery = Duration::Seconds(60);
 constexpr int kCutsMax = 8;
 constexpr uint32_t kHurtsPercent = 150;
@@ -30,9 +32,11 @@ void Governor::Heard(const Traffic& traffic, Instant now) {
   clients_until_ = now + kClientsLinger;
 }
 
-void Governor::Tick(bool has_work, uint64_t fastest, Instant now) {
-  if (has_work == (phase_ == Phase::kIdle)) {
-    phase_ = has_work ? Phase::kWorking : Phase::kIdle;
+void Governor::Tick(bool is_busy, uint64_t fastest, Instant now) {
+  if (is_busy) work_until_ = now + kWorkLingers;
+  if (has_work() != (now < work_until_)) {
+    phase_ = has_work() ? Phase::kIdle : Phase::kWorking;
+    has_hurt_ = false;
     pace_ = kPaceFirst;
     cuts_ = 0;
     latency_percent_ = 0;
@@ -88,9 +92,11 @@ void Governor::Judge(const Traffic& heard, uint64_t fastest, Instant now) {
   latency_percent_ = static_cast<uint32_t>(std::min<int64_t>(percent, UINT32_MAX));
   cuts_ = percent > kHurtsPercent ? cuts_ + 1 : 0;
   if (cuts_ > 0) {
-    pace_ = std::max(kPaceMin, pace_ * 2 / 3);
+    pace_ = std::max(kPaceMin, pace_ / 2);
+    has_hurt_ = true;
   } else if (percent <= kUnfeltPercent && !is_unknown && fastest >= pace_ / 2) {
-    pace_ = pace_ * 4 / 3;  // only one that is used: else it would take long to bite again
+    // Only one that is used: else it would take long to bite again.
+    pace_ += pace_ / (has_hurt_ ? 8 : 2);
   }
   if (is_unknown || cuts_ >= kCutsMax || (percent != 0 && now >= listen_at_))
     phase_ = Phase::kSettling;

@@ -2,7 +2,8 @@
 // of their requests, and with the time.
 //
 // Rules: the p99 of reads, and that of writes, are compared with what they are without such work.
-// The pace falls when one is half as high again, and rises when both are within a quarter. What
+// The pace is halved when one is half as high again, and rises when both are within a quarter: fast
+// until it has first hurt, then slowly, so that few seconds are spent above what clients bear. What
 // clients ask changes, so now and then, and when slowing down does not help, all work is held to
 // measure anew.
 #pragma once
@@ -17,15 +18,16 @@ namespace storpool::metadata {
 class Governor {
  public:
   // Of each disk, in bytes a second. Work ends some day, whatever clients feel.
-  static constexpr uint64_t kPaceMin = 4u << 20;
-  static constexpr uint64_t kPaceFirst = 16u << 20;
+  static constexpr uint64_t kPaceMin = 2u << 20;
+  static constexpr uint64_t kPaceFirst = 4u << 20;
 
   // What has ended at a client since its last heartbeat.
   void Heard(const Traffic& traffic, Instant now);
   // `fastest`: what the busiest disk does in the background, in bytes a second.
-  void Tick(bool has_work, uint64_t fastest, Instant now);
+  void Tick(bool is_busy, uint64_t fastest, Instant now);
 
   bool clients_are_active(Instant now) const { return now < clients_until_; }
+  bool has_work() const { return phase_ != Phase::kIdle; }
   uint64_t pace() const { return pace_; }
   bool holds() const { return phase_ == Phase::kSettling || phase_ == Phase::kListening; }
   // The worse p99, of that without work; 0: it is not known.
@@ -44,7 +46,9 @@ class Governor {
   Instant window_began_;
   Instant clients_until_;
   std::array<Duration, 2> quiet_p99_;  // of reads, of writes; zero: it is not known
+  Instant work_until_;
   Instant listen_at_;
+  bool has_hurt_ = false;  // this work
   int cuts_ = 0;  // in a row
   uint32_t latency_percent_ = 0;
 };

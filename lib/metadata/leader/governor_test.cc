@@ -20,11 +20,13 @@ class GovernorTest : public testing::Test {
       const uint64_t used =
           has_work && !governor.holds() ? std::min(governor.pace(), disk_bytes) : 0;
       holds += governor.holds();
+      seconds_over_cliff += used > cliff_bytes;
+      const Duration usual = used > cliff_bytes ? quiet * 5 : quiet;
       Traffic traffic;
       for (int n = 0; n < 1000; ++n) {
         traffic.Add(/*is_read=*/true, 4096, Duration::Millis(50));
         traffic.Add(/*is_read=*/false, 4096,
-                    quiet + quiet * static_cast<int64_t>(used / kMib) / mib_per_quiet);
+                    usual + quiet * static_cast<int64_t>(used / kMib) / mib_per_quiet);
       }
       governor.Heard(traffic, now);
       governor.Tick(has_work, used, now);
@@ -36,7 +38,9 @@ class GovernorTest : public testing::Test {
   Duration quiet = Duration::Micros(500);
   int64_t mib_per_quiet = 400;
   uint64_t disk_bytes = UINT64_MAX;
+  uint64_t cliff_bytes = UINT64_MAX;  // a higher pace makes writes five times as long
   int holds = 0;
+  int seconds_over_cliff = 0;
 };
 
 TEST_F(GovernorTest, ThePaceIsWhatClientsCanSpare) {
@@ -49,6 +53,23 @@ TEST_F(GovernorTest, ThePaceIsWhatClientsCanSpare) {
   EXPECT_LE(governor.pace(), 24 * kMib);
   EXPECT_LE(governor.latency_percent(), 150u);
   EXPECT_EQ(holds, 0);
+}
+
+TEST_F(GovernorTest, FewSecondsAreSpentAboveWhatClientsBear) {
+  cliff_bytes = 40 * kMib;
+  Run(3, false);
+  Run(50, true);
+  EXPECT_GE(seconds_over_cliff, 1);
+  EXPECT_LE(seconds_over_cliff, 8);
+}
+
+TEST_F(GovernorTest, AGapBetweenTwoChainsIsNotTheEndOfWork) {
+  Run(3, false);
+  Run(20, true);
+  Run(2, false);
+  EXPECT_GE(governor.pace(), 70 * kMib);
+  Run(5, false);
+  EXPECT_EQ(governor.pace(), Governor::kPaceFirst);
 }
 
 TEST_F(GovernorTest, WorkNeverStops) {

@@ -36,7 +36,7 @@ void PaceOrders::Tick(Instant now) {
   LiveView& live = context_.live;
   live.activities().Sample(now, context_.reactor.clock().WallSeconds());
   SampleGrowth(now);
-  bool has_work = live.has_resyncs();
+  bool is_busy = live.has_resyncs();
   uint64_t fastest = 0;
   for (const auto& [id, disk] : live.activities().disks()) {
     fastest = std::max(fastest, disk.copied_bytes_per_second());
@@ -45,10 +45,12 @@ void PaceOrders::Tick(Instant now) {
     const DiskRoom* room = live.room(record.disk().id());
     if (room == nullptr || record.disk().state() != Disk::UP || !IsScrubbing(room->scrub()))
       continue;
-    has_work = true;
+    is_busy = true;
     fastest = std::max(fastest, room->scrub().bytes_per_second());
   }
-  live.governor().Tick(has_work, fastest, now);
+  live.governor().Tick(is_busy, fastest, now);
+  const bool has_work = live.governor().has_work();
+  if (!has_work) live.activities().ForgetCopies();
   const FromMetadata order = Order();
   const uint64_t limit = order.pace().limit_bytes_per_second();
   const bool is_news = std::exchange(told_limit_, limit) != limit;
