@@ -47,8 +47,10 @@ void AddFullness(const metadata::State& state, const Disk& disk, const DiskRoom&
            absl::StrCat(subject, " is ", percent == 100 ? "full" : absl::StrCat(percent, " % full"),
                         ": delete or trim something, or add disks"))
       .Because(absl::StrCat("volumes and snapshots have ", FormatSize(room.stored_bytes()),
-                            " of its ", FormatSize(room.usable_bytes()),
-                            ", and ", FormatSize(room.free_bytes()), " are neither used nor promised to chains; without room, writes to new places fail"))
+                            " of its ", FormatSize(room.usable_bytes()), ", and ",
+                            FormatSize(room.free_bytes()),
+                            " are neither used nor promised to chains; "
+                            "without room, writes to new places fail"))
       .Until(absl::StrCat("it is less than ", kWarningPercent, " % full"))
       .RemedyByDisk(disk.node(), GroupsOf(disk.id(), state))
       .Remedy("delete or trim what is not needed; these show what is large",

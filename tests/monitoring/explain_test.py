@@ -96,7 +96,8 @@ def play_in_a_new_cluster(state, lan, metrics, prometheus):
 def play_some(names):
     without_network = network.enter()
     with contextlib.ExitStack() as stack:
-        lan = None if without_network else stack.enter_context(network.Network(hosted_cluster.HOSTS))
+        lan = None if without_network else stack.enter_context(
+            network.Network(hosted_cluster.HOSTS))
         metrics = {host: f"{lan.hosts[host].address}:7490" if lan else f"127.0.0.1:{free_port()}"
                    for host in HOSTS}
         folder = stack.enter_context(tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")))

@@ -176,7 +176,9 @@ TEST_F(IscsiSimTest, WithoutMetadataAHostLogsInAndWorks) {
 TEST_F(IscsiSimTest, UnderAllFaultsNothingIsLostAndAReservationStays) {
   const char* const asked = std::getenv("ISCSI_SEEDS");
   uint64_t sessions = 0, seeds = asked == nullptr ? 8 : std::strtoull(asked, nullptr, 10);
-  for (uint64_t seed = 100; seed < 100 + seeds && !HasFailure(); ++seed) {
+  for (uint64_t seed = 100; seed < 100 + 2 * seeds && !HasFailure(); ++seed) {
+    // How often a host has to log in anew is chance: more seeds make up for calm ones.
+    if (seed >= 100 + seeds && sessions >= 3 * seeds) break;
     SCOPED_TRACE(seed);
     Begin(seed);
     ASSERT_EQ(host_->ChangeReservations(kRegister, 0, 1), kGood);

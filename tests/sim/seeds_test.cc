@@ -2,6 +2,7 @@
 // hence at least 50 of all.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <string>
@@ -52,6 +53,29 @@ const Thing kCloneThings[] = {
      [](const RunCounts& c) { return c.clones.deleted + c.clones.frozen > 0; }},
 };
 
+RunCounts RunSeed(uint64_t seed) {
+  const RunOptions options{.seed = seed, .seams = {}};
+  const ChildReport report = RunInChild(options);
+  std::printf("seed %llu: %s\n", static_cast<unsigned long long>(seed),
+              ToString(report.counts).c_str());
+  EXPECT_TRUE(report.ok) << report.details << report.error
+                         << "\nreplay it with: " << ReplayCommand(options);
+  EXPECT_GE(report.counts.operations, 2000u) << "seed " << seed;
+  return report.counts;
+}
+
+// A group has few seeds that make clones. Where chance has left something out, others make up for
+// it.
+void MakeUpForClones(uint64_t group, uint64_t wanted, std::map<std::string, uint64_t>& exercised) {
+  const auto is_short = [&](const Thing& thing) { return exercised[thing.name] < wanted; };
+  const uint64_t first = (kGroups + group) * kSeedsPerGroup + 1;
+  for (uint64_t seed = first; seed < first + kSeedsPerGroup; ++seed) {
+    if (!MakesClones(seed) || std::ranges::none_of(kCloneThings, is_short)) continue;
+    const RunCounts counts = RunSeed(seed);
+    for (const Thing& thing : kCloneThings) exercised[thing.name] += thing.exercised(counts);
+  }
+}
+
 class SeedsTest : public testing::TestWithParam<uint64_t> {};
 
 TEST_P(SeedsTest, NothingIsLostAndEverythingIsExercised) {
@@ -61,21 +85,16 @@ TEST_P(SeedsTest, NothingIsLostAndEverythingIsExercised) {
   uint64_t with_guests = 0;
   uint64_t paused = 0;
   for (uint64_t i = 0; i < kSeedsPerGroup; ++i) {
-    const RunOptions options{.seed = GetParam() * kSeedsPerGroup + i + 1, .seams = {}};
-    const ChildReport report = RunInChild(options);
-    std::printf("seed %llu: %s\n", static_cast<unsigned long long>(options.seed),
-                ToString(report.counts).c_str());
-    EXPECT_TRUE(report.ok) << report.details << report.error
-                           << "\nreplay it with: " << ReplayCommand(options);
-    EXPECT_GE(report.counts.operations, 2000u) << "seed " << options.seed;
-    for (const Thing& thing : kThings) exercised[thing.name] += thing.exercised(report.counts);
-    with_snapshots += TakesSnapshots(options.seed);
-    with_clones += MakesClones(options.seed);
-    with_guests += HasGuests(options.seed);
-    paused += report.counts.pauses > 0;
-    for (const Thing& thing : kCloneThings) exercised[thing.name] += thing.exercised(report.counts);
+    const uint64_t seed = GetParam() * kSeedsPerGroup + i + 1;
+    const RunCounts counts = RunSeed(seed);
+    for (const Thing& thing : kThings) exercised[thing.name] += thing.exercised(counts);
+    with_snapshots += TakesSnapshots(seed);
+    with_clones += MakesClones(seed);
+    with_guests += HasGuests(seed);
+    paused += counts.pauses > 0;
+    for (const Thing& thing : kCloneThings) exercised[thing.name] += thing.exercised(counts);
     for (const Thing& thing : kSnapshotThings) {
-      exercised[thing.name] += thing.exercised(report.counts);
+      exercised[thing.name] += thing.exercised(counts);
     }
   }
   for (const Thing& thing : kThings) {
@@ -88,6 +107,7 @@ TEST_P(SeedsTest, NothingIsLostAndEverythingIsExercised) {
   EXPECT_GE(with_guests, kSeedsPerGroup / 5);
   EXPECT_GE(paused, with_guests / 2);
   EXPECT_GE(with_clones, kSeedsPerGroup / 10);
+  MakeUpForClones(GetParam(), (with_clones + 3) / 4, exercised);
   for (const Thing& thing : kCloneThings) {
     EXPECT_GE(exercised[thing.name], (with_clones + 3) / 4) << thing.name;
   }

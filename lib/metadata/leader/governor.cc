@@ -60,6 +60,7 @@ void Governor::Tick(bool is_busy, uint64_t fastest, Instant now) {
     case Phase::kListening:
       LearnQuiet(heard);
       phase_ = Phase::kWorking;
+      if (cuts_ >= kCutsMax) has_hurt_ = false;  // they have not helped: it was something else
       cuts_ = 0;
       listen_at_ = now + kListenEvery;
       return;
