@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <array>
 #include <span>
 #include <string>
@@ -12,6 +13,7 @@
 namespace storpool::api {
 namespace {
 
+using metadata::FakeNode;
 using testing::HasSubstr;
 
 class MaintenanceTest : public ApiTest {
@@ -45,6 +47,10 @@ class MaintenanceTest : public ApiTest {
     add.set_name("default");
     add.add_add_disks(40);
     ASSERT_TRUE(Call<ChangeAnswer>(add).ok());
+  }
+  bool Finds(const std::string& kind) {
+    const StatusAnswer status = *Call<StatusAnswer>(StatusRequest());
+    return std::ranges::count(status.findings(), kind, &Finding::kind) > 0;
   }
   DiskInfo InfoOf(int place) { return Call<DiskListAnswer>(DiskListRequest())->disks(place); }
 };
@@ -147,6 +153,54 @@ TEST_F(MaintenanceTest, TheRebuildWaitsForTheDelayAndForMaintenance) {
   EXPECT_EQ(InfoOf(3).chains(), 0u);
   cluster.Run(Duration::Seconds(30));
   EXPECT_EQ(InfoOf(3).chains(), 64u);
+}
+
+TEST_F(MaintenanceTest, WhatIsUnderWayIsAFindingUntilItIsOver) {
+  RaiseLevel();
+  ASSERT_TRUE(Set(1, 60).ok());
+  EXPECT_TRUE(Finds("maintenance"));
+  const auto let = [this](bool FakeNode::*what, bool may) {
+    for (uint32_t id = 1; id <= 4; ++id) cluster.node(id).*what = may;
+  };
+  AddSpareDisk();
+  let(&FakeNode::opens, false);
+  RelocatorSetRequest on;
+  on.set_on(true);
+  ASSERT_TRUE(Call<ChangeAnswer>(on).ok());
+  cluster.Run(Duration::Seconds(2));
+  EXPECT_TRUE(Finds("chains-moving"));
+  EXPECT_TRUE(Finds("chains-changing"));
+  let(&FakeNode::opens, true);
+  cluster.Run(Duration::Seconds(120));
+  for (const char* kind : {"maintenance", "chains-moving", "chains-changing"})
+    EXPECT_FALSE(Finds(kind)) << kind;
+}
+
+TEST_F(MaintenanceTest, WhatIsDoneCountsUntilTheWorkIsOver) {
+  cluster.node(1).Kill(true);
+  cluster.Run(Duration::Seconds(2));
+  cluster.node(1).promotes = false;
+  cluster.node(1).Start();
+  cluster.Run(Duration::Seconds(2));
+  ToMetadata beat, progress;
+  beat.mutable_heartbeat()->mutable_activity()->add_disks()->set_copied_bytes_per_second(1000);
+  const ChainConfig config = cluster.state().chains().begin()->second.config().named();
+  ResyncLeft& left = *progress.mutable_member_bases()->add_resyncs();
+  left.set_chain(config.chain());
+  left.set_epoch(config.epoch());
+  left.set_disk(10);
+  cluster.node(2).Say(progress);
+  for (int second = 0; second < 4; ++second) {
+    cluster.node(2).Say(beat);
+    cluster.Run(Duration::Seconds(1));
+  }
+  const auto work = Call<GovernorStatusAnswer>(GovernorStatusRequest())->work(0);
+  EXPECT_EQ(work.kind(), "resync");
+  EXPECT_NEAR(work.done_bytes(), 4000, 1000);
+  cluster.node(1).promotes = true;
+  cluster.node(1).Promote();
+  cluster.Run(Duration::Seconds(10));
+  EXPECT_EQ(cluster.leader().live().activities().copied_bytes(), 0u);
 }
 
 TEST_F(MaintenanceTest, NodesLearnTheLimitAlsoWhenTheyComeLater) {
