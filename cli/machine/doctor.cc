@@ -55,8 +55,8 @@ void ExamineClocks(const Machine& machine, const Surroundings& around, Advices& 
   }
 }
 
-void ExaminePath(const Surroundings::Daemon& daemon, uint32_t nearest_us, Advices& out) {
-  const PathProbe& path = *daemon.path;
+void ExaminePath(const Surroundings::Daemon& daemon, const PathProbe& path, uint32_t nearest_us,
+                 Advices& out) {
   const std::string who = absl::StrCat(daemon.name, " (", daemon.address, ")");
   if (!path.error.empty()) {
     return out.push_back({"ports", absl::StrCat(who, " cannot be reached from here: ", path.error),
@@ -97,7 +97,7 @@ void ExamineNetwork(const Machine& machine, const Surroundings& around, Advices&
       nearest_us = std::min(nearest_us, daemon.path->round_trip_us);
   }
   for (const Surroundings::Daemon& daemon : around.daemons) {
-    if (daemon.path) ExaminePath(daemon, nearest_us, out);
+    if (daemon.path) ExaminePath(daemon, *daemon.path, nearest_us, out);
   }
   for (const std::string& link : around.bad_links) {
     out.push_back({"network", link + " do not hear each other, in one direction or in both",

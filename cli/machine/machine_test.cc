@@ -73,9 +73,9 @@ TEST_F(MachineTest, ClocksAndNetwork) {
   ExpectNew("clocks", "hpet");
   around.daemons[1].clock_ahead_seconds = -90;
   ExpectNew("clocks", "node 2 is 1 min 30 s behind");
-  around.daemons[1].path->lost = 2;
+  around.daemons[1].path = PathProbe{.error = "", .tries = 20, .lost = 2, .round_trip_us = 100};
   ExpectNew("network", "2 of 20");
-  around.daemons[2].path->round_trip_us = 900;
+  around.daemons[2].path = PathProbe{.error = "", .tries = 20, .round_trip_us = 900};
   ExpectNew("network", "takes 900 us");
   around.bad_links = {"nodes 1 and 2"};
   ExpectNew("network", "nodes 1 and 2");

@@ -94,8 +94,9 @@ absl::Status MetadataDoors::OpenMetrics() {
   auto server =
       OpenDoor({options_.metrics, cluster_.keys.secret_key, options_.log,
                 [this](const std::string& token) { return IsLetIn(VisitorWith(token)); }, handle});
-  if (server.ok()) metrics_ = *std::move(server);
-  return server.status();
+  if (!server.ok()) return server.status();
+  metrics_ = *std::move(server);
+  return absl::OkStatus();
 }
 
 absl::Status MetadataDoors::OpenHttp(const std::optional<env::InterfaceAddress>& floating) {

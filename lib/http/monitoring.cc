@@ -9,7 +9,7 @@ namespace storpool::http {
 
 std::string TokenOf(const Head& head) {
   const std::string& header = head.authorization;
-  const std::string rest = header.substr(header.find(' ') + 1);
+  std::string rest = header.substr(header.find(' ') + 1);
   if (absl::StartsWithIgnoreCase(header, "Bearer ")) return rest;
   std::string pair;
   if (!absl::StartsWithIgnoreCase(header, "Basic ") || !absl::Base64Unescape(rest, &pair))

@@ -21,14 +21,16 @@ ROLES = {
     "read": """AccessStatus AttachList Changes ClientStatus ClusterLevel DiskList IscsiList
         KeyValueBuckets KeyValueRead MetadataStatus PlacementGroupList RelocatorDisks
         RelocatorStatus ServiceList SnapshotList SpaceList Status TaskList TemplateList
-        VolumeDescribe VolumeInfo VolumeList VolumeStatus Watch""",
+        VolumeDescribe VolumeInfo VolumeList VolumeStatus Watch TrafficList GovernorStatus
+        SettingsList MaintenanceStatus MaintenanceList""",
     "operate": """AlarmClear Attach AttachReconnect Detach IscsiChange KeyValueChange Reassign
         SnapshotCreate VolumeCreate VolumeDelete VolumeFreeze VolumeRebase VolumeRevert
-        VolumeUpdate""",
+        VolumeUpdate AlarmAcknowledge""",
     "admin": """AccessLock ClusterLevelRaise DiskEject DiskForget DiskUpdate MetadataAdd
         MetadataBackup MetadataRemove PlacementGroupDelete PlacementGroupUpdate RelocatorSet
         ServiceForget TemplateCreate TemplateDelete TemplateUpdate TokenCreate TokenDelete
-        TokenList DiskScrub DiskAdd DiskRemove DiskLocate""",
+        TokenList DiskScrub DiskAdd DiskRemove DiskLocate SettingsUpdate MaintenanceSet
+        MaintenanceComplete""",
 }
 BY_TICKET = "MetadataJoin"
 CODE = grpc.StatusCode

@@ -1,4 +1,5 @@
 """gRPC as a control plane in Python speaks it: stubs that protoc makes, TLS, a token."""
+import glob
 import importlib
 import os
 import subprocess
@@ -8,9 +9,7 @@ import grpc
 
 
 def run_protoc(*options):
-    files = [f"storpool/v1/{name}.proto" for name in (
-        "admin", "admin_access", "admin_iscsi", "admin_volumes", "cluster", "control",
-        "control_drives", "control_volumes", "iscsi", "service")]
+    files = sorted(glob.glob("storpool/v1/*.proto", root_dir="proto"))
     subprocess.run(["/usr/bin/protoc", f"-I{os.path.abspath('proto')}", *options, *files],
                    check=True)
 

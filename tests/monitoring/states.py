@@ -264,7 +264,7 @@ def clone_without_a_client(scene: Scene) -> None:
 
 @state("maintenance-overrun", "new kernel")
 def maintenance_overrun(scene: Scene) -> None:
-    scene.cluster.ctl(*"maintenance set node 1 duration 1s description".split(), "new kernel")
+    scene.cluster.ctl("maintenance set node 1 duration 1s description", "new kernel")
 
 
 @state("restoring", "more than the backup")
