@@ -164,8 +164,7 @@ class CommitsAhead final : public StoreTap {
 
 std::vector<Canary> Canaries() {
   return {
-      // I8: a disk that has lost a part of its checkpoint does not open.
-      {"NoFlush", "I1|I8|5.3a|5.5b|has forgotten epoch [0-9]+", NoFlush()},
+      {"NoFlush", "I1|5.3a|5.5b|has forgotten epoch [0-9]+", NoFlush()},
       {"CommitWithoutOneReport", "I1", CommitWithoutOneReport()},
       {"LevelIsTheMaximum", "alarm|I1|I3|I8", LevelIsTheMaximum()},
       {"NoVoid", "I3|I5", WithStore<KeepsVoided>()},
