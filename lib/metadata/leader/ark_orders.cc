@@ -78,7 +78,13 @@ bool ArkOrders::MakeBase() {
   changes_.clear();
   base_.clear();
   has_news_ = true;
-  if (!read.ok()) return false;
+  if (!read.ok()) {
+    context_.AddAlarm("metadata",
+                      "cannot read its records for rebuild-metadata, which would bring "
+                      "back an old state: " +
+                          std::string(read.message()));
+    return false;
+  }
   const bool was_too_large =
       std::exchange(is_too_large_, base.ByteSizeLong() > model::kArkBytesMax);
   if (!is_too_large_) {
