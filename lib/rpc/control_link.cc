@@ -7,12 +7,12 @@
 #include <grpcpp/support/client_callback.h>
 
 #include <condition_variable>
-#include <deque>
 #include <mutex>
 #include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/control/outbox.h"
 #include "lib/rpc/headers.h"
 
 namespace storpool::rpc {
@@ -53,8 +53,8 @@ class ControlLink::Call final : public grpc::ClientBidiReactor<ToMetadata, FromM
   void Send(const ToMetadata& message) {
     std::lock_guard lock(mutex_);
     if (stopped_) return;
-    outgoing_.push_back(message);
-    if (outgoing_.size() == 1) StartWrite(&outgoing_.front());
+    outbox_.Add(message);
+    if (!writes_) WriteNext();
   }
 
   void Cancel() {
@@ -96,9 +96,9 @@ class ControlLink::Call final : public grpc::ClientBidiReactor<ToMetadata, FromM
 
   void OnWriteDone(bool ok) override {
     std::lock_guard lock(mutex_);
-    outgoing_.pop_front();
+    writes_ = false;
     if (!ok) return StopOnce();
-    if (!stopped_ && !outgoing_.empty()) StartWrite(&outgoing_.front());
+    if (!stopped_ && !outbox_.empty()) WriteNext();
   }
 
   void OnDone(const grpc::Status& status) override {
@@ -127,6 +127,14 @@ class ControlLink::Call final : public grpc::ClientBidiReactor<ToMetadata, FromM
     });
   }
 
+  // With mutex_ held. Those that wait leave together.
+  void WriteNext() {
+    writes_ = true;
+    outgoing_ = outbox_.Take();
+    StartWrite(&outgoing_,
+               outbox_.empty() ? grpc::WriteOptions() : grpc::WriteOptions().set_buffer_hint());
+  }
+
   void StopOnce() {  // mutex_ is held
     if (!std::exchange(stopped_, true)) RemoveHold();
   }
@@ -140,7 +148,9 @@ class ControlLink::Call final : public grpc::ClientBidiReactor<ToMetadata, FromM
   std::mutex mutex_;  // guards what follows
   std::condition_variable all_done_;
   std::shared_ptr<grpc::ClientContext> context_ = std::make_shared<grpc::ClientContext>();
-  std::deque<ToMetadata> outgoing_;  // the first one is being written
+  control::Outbox outbox_;
+  ToMetadata outgoing_;
+  bool writes_ = false;  // that one
   bool stopped_ = false;
   bool done_ = false;
 };
