@@ -3,6 +3,7 @@
 #include <sched.h>
 #include <sys/eventfd.h>
 #include <sys/syscall.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -27,6 +28,7 @@ struct SchedulingAttributes {
 };
 static_assert(sizeof(SchedulingAttributes) == 48);
 
+constexpr int kWokenEarlyWhenBusy = 8;
 constexpr Duration kSliceOfCore = Duration::Micros(300);
 
 // A turn is short, and others wait for what it sends. A thread that asks for short slices is let in
@@ -46,14 +48,17 @@ PosixReactor::PosixReactor(const Options& options)
     : options_(options),
       epoll_fd_(epoll_create1(EPOLL_CLOEXEC)),
       wake_fd_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
+      alarm_fd_(timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK)),
       now_(clock_.Now()),
       receive_buffer_(pool_.Allocate(kReceiveBytes)) {
-  SP_CHECK(epoll_fd_ >= 0 && wake_fd_ >= 0);
+  SP_CHECK(epoll_fd_ >= 0 && wake_fd_ >= 0 && alarm_fd_ >= 0);
   // Edge-triggered, so that nobody has to read it: each write is an event of its own.
   Control(EPOLL_CTL_ADD, wake_fd_, EPOLLIN | EPOLLET, nullptr);
+  Control(EPOLL_CTL_ADD, alarm_fd_, EPOLLIN | EPOLLET, nullptr);
 }
 
 PosixReactor::~PosixReactor() {
+  close(alarm_fd_);
   close(wake_fd_);
   close(epoll_fd_);
 }
@@ -177,6 +182,20 @@ void PosixReactor::Poll(Duration wait) {
   now_ = clock_.Now();
 }
 
+// A sleep with a limit starts a timer of the kernel and cancels it, each time. A busy reactor
+// leaves one running instead, and takes it that this may ring for nothing.
+bool PosixReactor::AlarmRingsWithin(Duration wait) {
+  const Instant now = clock_.Now();
+  if (alarm_at_ > now && alarm_at_ <= now + wait) return true;
+  if (woken_early_ < kWokenEarlyWhenBusy) return false;
+  alarm_at_ = now + wait;
+  const int64_t at_ns = (alarm_at_ - Instant::FromNanos(0)).nanos();
+  const itimerspec at = {{}, {at_ns / 1'000'000'000, at_ns % 1'000'000'000}};
+  ++counters_.controls;
+  SP_CHECK(timerfd_settime(alarm_fd_, TFD_TIMER_ABSTIME, &at, nullptr) == 0);
+  return true;
+}
+
 int PosixReactor::EpollWait(Duration wait) {
   ++counters_.polls;
   int count;
@@ -185,7 +204,10 @@ int PosixReactor::EpollWait(Duration wait) {
   } else {
     ++counters_.sleeps;
     const timespec limit = {wait.nanos() / 1'000'000'000, wait.nanos() % 1'000'000'000};
-    count = epoll_pwait2(epoll_fd_, events_.data(), kEventsMax, &limit, nullptr);
+    count = epoll_pwait2(epoll_fd_, events_.data(), kEventsMax,
+                         AlarmRingsWithin(wait) ? nullptr : &limit, nullptr);
+    const bool by_work = count > 1 || (count == 1 && events_[0].data.ptr != nullptr);
+    woken_early_ = by_work ? std::min(woken_early_ + 1, kWokenEarlyWhenBusy) : 0;
   }
   SP_CHECK(count >= 0 || errno == EINTR);
   return std::max(count, 0);

@@ -84,12 +84,16 @@ class PosixReactor : public Reactor {
   void Wake();
   void Poll(Duration wait);
   int EpollWait(Duration wait);
+  bool AlarmRingsWithin(Duration wait);
   void RunPosted();
 
   const Options options_;
   const PosixClock clock_;
   const int epoll_fd_;
   const int wake_fd_;
+  const int alarm_fd_;
+  Instant alarm_at_;
+  int woken_early_ = 0;  // sleeps in a row that something has ended before their time
   Instant now_;
   Duration expected_within_;  // after this turn
   bool in_turn_ = false;

@@ -3,6 +3,7 @@
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -113,6 +114,27 @@ TEST(PosixReactorTest, SpinsBeforeItSleepsOnlyWhenAsked) {
       has_slept_as_asked = counters.sleeps >= 1 && (!spin || counters.polls > 20);
     }
     EXPECT_TRUE(has_slept_as_asked) << spin;
+  }
+}
+
+// It has set an alarm for its first, far limit by then.
+TEST(PosixReactorTest, ABusyOneWakesForATimerThatIsSoonerThanAllBefore) {
+  struct Ignoring final : FdHandler {
+    void OnEvents(uint32_t) override {}
+  } handler;
+  PosixReactor reactor;
+  const int ready = eventfd(1, EFD_CLOEXEC);
+  reactor.Watch(ready, EPOLLIN, &handler);
+  const uint64_t controls = reactor.counters().controls;
+  for (int turn = 0; turn < 100; ++turn) reactor.Turn(Duration::Seconds(3600));
+  EXPECT_EQ(reactor.counters().controls, controls + 1) << "one alarm serves all these sleeps";
+  reactor.Unwatch(ready, &handler);
+  close(ready);
+  for (int round = 0; round < 3; ++round) {
+    Timer timer(reactor, [&] { reactor.Stop(); });
+    timer.StartIn(Duration::Millis(2));
+    reactor.Run();
+    EXPECT_FALSE(timer.active());
   }
 }
 
