@@ -67,6 +67,12 @@ absl::StatusOr<Output> AttachOne(Session& session, const Arguments& arguments, c
   request.set_rights(read_only ? READ_ONLY : READ_WRITE);
   request.set_no_wait(arguments.Has("noWait"));
   request.set_timeout_seconds(arguments.Id("timeout"));
+  request.set_exclusive(arguments.Has("exclusive"));
+  if (request.exclusive()) {
+    // Metadata that does not know this question would pass over the word, and attach.
+    const auto level = session.admin.Call(ClusterLevelRequest());
+    if (!level.ok()) return level.status();
+  }
   const absl::StatusOr<AttachAnswer> answer =
       session.admin.Call(request, Timeout(arguments));
   if (!answer.ok()) return answer.status();
@@ -97,6 +103,9 @@ absl::StatusOr<Output> Attach(Session& session, const Arguments& arguments) {
   }
   if (arguments.Has("force") && !arguments.Has("detach")) {
     return UsageError("\"force yes\" is for \"detach all\"");
+  }
+  if (arguments.Has("exclusive") && (clients->size() > 1 || arguments.Has("detach"))) {
+    return UsageError("\"exclusive\" is for one client, and without \"detach all\"");
   }
   const bool read_only = what->snapshot || arguments.Text("mode") == "ro";
   if (clients->size() == 1 && !arguments.Has("detach")) {
@@ -136,6 +145,7 @@ absl::StatusOr<Output> Detach(Session& session, const Arguments& arguments) {
     for (const uint32_t client : *clients) one.add_detach(client);
     one.set_force(arguments.Has("force"));
     request.set_wait(true);
+    if (arguments.Has("timeout")) request.set_timeout_seconds(arguments.Id("timeout"));
     return ChangeOutput(
         session.admin.Call(request, AdminClient::kForEver));
   }
@@ -144,6 +154,7 @@ absl::StatusOr<Output> Detach(Session& session, const Arguments& arguments) {
   request.set_snapshot(what->snapshot);
   if (!all) request.set_client((*clients)[0]);
   request.set_all(all);
+  request.set_timeout_seconds(arguments.Id("timeout"));
   request.set_force(arguments.Has("force"));
   return ChangeOutput(
       session.admin.Call(request, AdminClient::kForEver));
@@ -233,6 +244,9 @@ std::vector<Parameter> AttachParameters() {
                    .min = 1,
                    .max = 86400},
                   {.word = "noWait", .kind = Kind::kFlag, .help = "Do not wait for the client."},
+                  {.word = "exclusive",
+                   .kind = Kind::kFlag,
+                   .help = "Only if no other client writes it; else nothing is done."},
                   {.word = "detach",
                    .value = "all",
                    .kind = Kind::kChoice,
@@ -259,6 +273,12 @@ std::vector<Parameter> DetachParameters() {
                    .choices = {"all"}},
                   HereParameter(),
                   {.word = "all", .kind = Kind::kFlag, .help = "From every client."},
+                  {.word = "timeout",
+                   .value = "SECONDS",
+                   .kind = Kind::kDuration,
+                   .help = "How long to wait before it says busy, and goes on; else 10.",
+                   .min = 1,
+                   .max = 86400},
                   {.word = "force",
                    .value = "yes",
                    .kind = Kind::kChoice,

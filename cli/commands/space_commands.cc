@@ -1,4 +1,5 @@
-// volume usedSpace, snapshot space: what is stored, what it costs, what a deletion would free.
+// volume usedSpace, snapshot space, snapshot changes: what is stored and where, what it costs, what
+// a deletion would free.
 #include <string>
 #include <utility>
 
@@ -81,6 +82,26 @@ absl::StatusOr<Output> Snapshots(Session& session, const Arguments& arguments) {
   return ShowSpace(session, arguments.Text("NAME"), true);
 }
 
+absl::StatusOr<Output> ChangedRanges(Session& session, const Arguments& arguments) {
+  SnapshotChangesRequest request;
+  request.set_snapshot(arguments.Text("NAME"));
+  request.set_since(arguments.Text("since"));
+  Table table({{"offset", Align::kRight}, {"size", Align::kRight}});
+  json::Json data = json::Json::array();
+  while (true) {
+    const absl::StatusOr<SnapshotChangesAnswer> page = session.admin.Call(request);
+    if (!page.ok()) return page.status();
+    for (const SnapshotChangesAnswer::Range& range : page->ranges()) {
+      table.AddRow({absl::StrCat(range.offset_bytes()), absl::StrCat(range.size_bytes())});
+      data.push_back({{"offset", range.offset_bytes()}, {"size", range.size_bytes()}});
+    }
+    if (page->next_offset_bytes() >= page->size_bytes()) {
+      return Output{.data = data, .generation = page->generation(), .table = table};
+    }
+    request.set_offset_bytes(page->next_offset_bytes());
+  }
+}
+
 }  // namespace
 
 std::vector<Command> SpaceCommands() {
@@ -102,6 +123,16 @@ std::vector<Command> SpaceCommands() {
       {.pattern = "snapshot NAME space",
        .summary = "Show what one snapshot stores, and what deleting it would free",
        .run = Snapshots},
+      {.pattern = "snapshot NAME changes",
+       .summary = "List where a snapshot holds data, or differs from an older one",
+       .parameters = {{.word = "since",
+                       .value = "SNAPSHOT",
+                       .help = "One that it has come from; else all that holds data is listed."}},
+       .details =
+           "Ranges of bytes, for backups: all else is as in the older one, or zeroes. What was "
+           "written with the same bytes is listed, too.",
+       .example = "snapshot tuesday changes since monday",
+       .run = ChangedRanges},
   };
 }
 

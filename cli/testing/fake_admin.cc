@@ -138,6 +138,15 @@ void Fill(FakeAdmin& fake, const SpaceListRequest& request, SpaceListAnswer& ans
   answer.set_missing(fake.not_counted);
 }
 
+// Two pages, with a range in each.
+void Fill(FakeAdmin&, const SnapshotChangesRequest& request, SnapshotChangesAnswer& answer) {
+  answer.set_generation(kFakeGeneration);
+  answer.set_size_bytes(8 * kGiB);
+  answer.set_next_offset_bytes(request.offset_bytes() + 4 * kGiB);
+  answer.add_ranges()->set_offset_bytes(request.offset_bytes() + 4096);
+  answer.mutable_ranges(0)->set_size_bytes(8192);
+}
+
 void Fill(FakeAdmin&, const VolumeCreateRequest& request, VolumeCreateAnswer& answer) {
   answer.set_name(request.name());
   answer.set_global_id("sofia.one.3");

@@ -6,6 +6,7 @@
 #include "lib/base/check.h"
 #include "lib/embed/client_server.h"
 #include "lib/embed/encryption.h"
+#include "lib/embed/local/local_door.h"
 #include "lib/embed/metrics_door.h"
 #include "lib/embed/program.h"
 #include "lib/env/posix/file_log.h"
@@ -36,6 +37,11 @@ ABSL_FLAG(std::string, iscsi, "",
 ABSL_FLAG(std::string, iscsi_chap, "",
           "file of CHAP accounts, USER SECRET [TARGET_USER TARGET_SECRET] a line; unless given, "
           "whoever reaches --iscsi may read and write what is attached here");
+ABSL_FLAG(
+    std::string, socket, "",
+    "path of a unix socket, such as /run/storpool/client.sock, at which programs of this user "
+    "and of root ask which device a volume is, and whether it is blank: storpool_csi does; "
+    "unless given, there is none");
 ABSL_FLAG(std::string, encryption, "auto", storpool::embed::kEncryptionHelp);
 ABSL_FLAG(std::string, authority, "", storpool::embed::kAuthorityHelp);
 ABSL_FLAG(std::string, metrics, "", storpool::embed::kMetricsHelp);
@@ -94,6 +100,8 @@ int main(int argc, char** argv) {
   const auto metrics =
       storpool::embed::ServeMetrics(**client, absl::GetFlag(FLAGS_metrics), options->cluster, *log);
   if (!metrics.ok()) return StartFailed(kProgram, metrics.status());
+  const auto local = storpool::embed::ServeLocally(**client, absl::GetFlag(FLAGS_socket));
+  if (!local.ok()) return StartFailed(kProgram, local.status());
   log->Log(storpool::env::LogLevel::kInfo, kProgram,
            absl::StrCat("client ", options->id.value(), " exports at ", (*client)->nbd_address()));
   return ending.Wait();

@@ -119,6 +119,7 @@ class Admin final : public Commands {
   void Call(const SnapshotCreateRequest& request, Done<SnapshotCreateAnswer> done);
   // Asks the nodes; `busy` when one does not answer.
   void Call(const SpaceListRequest& request, Done<SpaceListAnswer> done);
+  void Call(const SnapshotChangesRequest& request, Done<SnapshotChangesAnswer> done);
 
   // Answers when the client has the volume (its device is named), unless no_wait; `busy` when that
   // takes longer than was asked for.

@@ -52,12 +52,16 @@ void Admin::Call(const AttachRequest& asked, Done<AttachAnswer> done) {
   attach.set_client(request.client());
   attach.set_rights(request.rights());
   attach.set_snapshot(request.snapshot());
+  attach.set_exclusive(request.exclusive());
   const Key key(volume->id(), request.client());
   auto wait = [this, key, request,
                done = std::move(done)](absl::StatusOr<metadata::CommandResult> r) mutable {
     if (!r.ok()) return done(r.status());
     AttachAnswer answer;
     answer.set_generation(r->generation());
+    if (const auto it = state().attachments().find(key); it != state().attachments().end()) {
+      answer.set_first_generation(it->second.attachment().first_generation());
+    }
     if (request.no_wait()) return done(std::move(answer));
     metadata::Caller caller = done.caller();
     auto settled = [key](const metadata::State& s, const metadata::LiveView&) {
@@ -116,7 +120,8 @@ void Admin::Call(const DetachRequest& asked, Done<ChangeAnswer> done) {
       const auto vain = std::ranges::find_if(left, is_vain);
       done(WhyStillThere(vain == left.end() ? *left.front() : **vain, leader_));
     };
-    leader_.WaitUntil(settled, TimeToAnswer(0), std::move(report), std::move(caller));
+    leader_.WaitUntil(settled, TimeToAnswer(request.timeout_seconds()), std::move(report),
+                      std::move(caller));
   };
   const auto left = LeftOf(request, volume->id(), state());
   const bool is_under_way = std::ranges::all_of(left, [&](const auto* record) {

@@ -71,9 +71,10 @@ void Admin::Call(const DiskAddRequest& request, Done<DiskAddAnswer> done) {
         absl::StrCat("there is no node ", request.node(), "; service list shows all")));
   }
   const std::string& path = request.path();
-  if (!path.starts_with('/') || path.size() > kPathBytesMax ||
+  if (!(path.starts_with('/') || path.starts_with("nvme:")) || path.size() > kPathBytesMax ||
       path.find('\0') != std::string::npos) {
-    return done(metadata::InvalidParam("the path of a disk begins with /, as its node sees it"));
+    return done(
+        metadata::InvalidParam("the path of a disk begins with / or nvme:, as its node sees it"));
   }
   DriveOrder order;
   order.set_add(path);

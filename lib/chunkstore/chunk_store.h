@@ -153,6 +153,14 @@ struct LayerCounter {
   bool waits = false;           // for the device: there is no use in going on at once
   bool at_end = false;
   std::map<LayerId, LayerCount> counts;
+  // Instead of counting: which blocks have an entry in some layers (design 9.10).
+  struct Marking {
+    LayerId above, up_to;
+    bool holes = false;  // count, too
+    ChunkIndex end;
+    std::map<uint64_t, uint64_t> marks = {};  // a bit for each block, by strip of the volume
+  };
+  std::optional<Marking> marking;
 };
 
 // One step of a scan for a resync (design 5.6): committed entries of one chunk, all layers, whose

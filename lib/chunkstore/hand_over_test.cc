@@ -400,6 +400,29 @@ TEST_F(HandOverTest, CountsWhatLayersHoldAndWhatWouldGo) {
   }
 }
 
+TEST_F(HandOverTest, MarksTheBlocksOfSomeLayersWhereverTheirEntriesStand) {
+  Keep(LineOf(2, {LayerOf(1), LayerOf(2), LayerOf(3), LayerOf(4)}));
+  Append(1, {0, 25});
+  Append(2, {1, 2});
+  Append(2, {4, 1}, EntryKind::kHole);
+  Append(3, {6, 1});
+  Append(4, {7, 1});
+  Keep(LineOf(3, {LayerOf(1), LayerOf(3), LayerOf(4)},
+              {{LayerId(2), LayerId(3), kSize, LineVersion(3)}}));
+  const auto marks = [&](bool holes, uint32_t chunks) {
+    LayerCounter counter;
+    counter.lineage = kKey.lineage;
+    counter.line = store().lines().at(kKey.lineage).view;
+    counter.chains = {kChain};
+    counter.marking = {LayerId(1), LayerId(3), holes, ChunkIndex(kKey.chunk.value() + chunks)};
+    while (!counter.at_end) store().CountLayers(&counter);
+    return counter.marking->marks[uint64_t{kKey.chunk.value()} * kStripsPerChunk];
+  };
+  EXPECT_EQ(marks(true, 1), 0b1010110u);
+  EXPECT_EQ(marks(false, 1), 0b1000110u);
+  EXPECT_EQ(marks(true, 0), 0u);
+}
+
 // Mirrors hand over at different times, or have not heard of it: what one sends the other ends
 // equal.
 TEST(HandOverMirrorsTest, EndEqual) {

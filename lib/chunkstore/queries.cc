@@ -10,6 +10,19 @@ namespace {
 // Of one call of CountLayers.
 constexpr uint64_t kCountStepsMax = 2048;
 
+// A patch may be seen twice.
+void Mark(const Patch& patch, ChunkIndex chunk, const model::LineView& line,
+          LayerCounter::Marking& marking) {
+  const model::LineView::Owner owner = line.OwnerOf(LayerId(patch.key.layer));
+  if (owner.layer <= marking.above || owner.layer > marking.up_to) return;
+  const uint32_t strip = patch.key.strip_of_chunk();
+  BlockMask mask = patch.mask & BlocksBelow(chunk, strip, owner.dead_from_bytes);
+  for (const uint32_t block : BlocksOf(mask)) {
+    if (!marking.holes && patch.entries[block].is_hole()) mask &= ~MaskOf(block);
+  }
+  if (mask != 0) marking.marks[uint64_t{chunk.value()} * kStripsPerChunk + strip] |= mask;
+}
+
 // Whole strips, from counter->next_block on. False: the chunk is not at its end.
 bool CountChunk(const Index& index, const Chunk& chunk, uint64_t until_step, Index::Hold& hold,
                 LayerCounter* counter) {
@@ -31,8 +44,13 @@ bool CountChunk(const Index& index, const Chunk& chunk, uint64_t until_step, Ind
       counter->next_block = block;
       stopped = index.steps() >= until_step;
     }
-    if (!stopped) strip.Add(patch);
-    return !stopped;
+    if (stopped) return false;
+    if (counter->marking.has_value()) {
+      Mark(patch, chunk.name.chunk, *counter->line, *counter->marking);
+    } else {
+      strip.Add(patch);
+    }
+    return true;
   });
   if (counter->waits || stopped) return false;
   end_strip();
@@ -85,7 +103,8 @@ void ChunkStoreImpl::CountLayers(LayerCounter* counter) const {
   for (uint64_t until_step = index.steps() + kCountStepsMax; index.steps() < until_step;
        until_step -= 2) {
     const Chunk* chunk = index.chunks().NextOfLineage({counter->lineage, counter->next});
-    counter->at_end = chunk == nullptr;
+    counter->at_end = chunk == nullptr ||
+                      (counter->marking.has_value() && chunk->name.chunk >= counter->marking->end);
     if (counter->at_end) break;
     if (chunk->name.chunk != counter->next) counter->next_block = 0;
     counter->next = chunk->name.chunk;

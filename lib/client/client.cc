@@ -238,6 +238,7 @@ void Client::Open(const Attachment& attachment, const storpool::Volume& descript
   identity.name = attachment.volume_name();
   identity.global_id = attachment.global_id();
   identity.position = attachment.pos();
+  identity.first_generation = attachment.first_generation();
   identity.read_only = attachment.rights() == READ_ONLY || attachment.snapshot();
   for (const Attachment::ChainFloor& floor : attachment.floors()) {
     identity.floors[ChainId::FromRaw(floor.chain())] = Epoch(floor.epoch());

@@ -17,6 +17,7 @@
 #include "lib/frontends/kernel/choice.h"
 #include "lib/frontends/kernel/linux/open_driver.h"
 #include "lib/rpc/control_link.h"
+#include "storpool/v1/local.pb.h"
 
 namespace storpool::embed {
 
@@ -37,6 +38,27 @@ class ClientServer::Impl {
     Value value;
     thread_.Run([&] { value = std::invoke(ask, *client_); });
     return value;
+  }
+
+  // On the reactor.
+  LocalStatusAnswer LocalStatus() const {
+    LocalStatusAnswer answer;
+    answer.set_client(options_.id.value());
+    answer.set_cluster_name(client_->cluster_name());
+    answer.set_hears_metadata(client_->registered());
+    const std::optional<kernel::Devices>& devices = exports_->devices();
+    answer.set_makes_devices(devices.has_value());
+    if (!devices.has_value()) return answer;
+    for (const kernel::Devices::Present& present : devices->List()) {
+      LocalDevice& device = *answer.add_devices();
+      device.set_global_id(present.global_id);
+      device.set_path(present.path);
+      device.set_size_bytes(present.state.size_bytes);
+      device.set_read_only(present.state.read_only);
+      device.set_served(present.usable);
+      device.set_first_generation(present.state.first_generation.value_or(0));
+    }
+    return answer;
   }
 
   env::Reactor& reactor() { return thread_.reactor(); }
@@ -180,6 +202,12 @@ ClientFigures ClientServer::Figures() const {
 
 std::optional<Readers> ClientServer::readers() const {
   return impl_->Copy<std::optional<Readers>>(&client::Client::readers);
+}
+
+LocalStatusAnswer ClientServer::LocalStatus() const {
+  LocalStatusAnswer answer;
+  impl_->Run([&] { answer = impl_->LocalStatus(); });
+  return answer;
 }
 
 const std::string& ClientServer::nbd_address() const { return impl_->nbd_address(); }

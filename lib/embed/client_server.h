@@ -20,6 +20,7 @@
 
 namespace storpool {
 class ClientFigures;
+class LocalStatusAnswer;
 class Readers;
 }  // namespace storpool
 
@@ -68,6 +69,8 @@ class ClientServer {
   // What it has counted (figures.proto), and who may read that. Any thread but its own.
   ClientFigures Figures() const;
   std::optional<Readers> readers() const;
+  // Its block devices (local.proto). Likewise.
+  LocalStatusAnswer LocalStatus() const;
 
   // An attached volume or snapshot, for synchronous use from any thread. It blocks until there is
   // an answer; through failures of nodes that is a matter of seconds.

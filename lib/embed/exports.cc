@@ -143,7 +143,8 @@ void Exports::OnAttached(client::Volume& volume, block::BlockDevice& limited) {
   SP_CHECK(volumes_.try_emplace(volume.session().volume, Exported{&volume, device}).second);
   options_.log->Log(env::LogLevel::kInfo, "client", absl::StrCat("attached ", volume.name()));
   if (devices_.has_value()) {
-    devices_->Offer(volume.global_id(), volume.name(), volume.position(), *device);
+    devices_->Offer(volume.global_id(), volume.name(), volume.position(), *device,
+                    volume.first_generation());
   }
   waiters_.Check();
 }

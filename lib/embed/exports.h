@@ -39,6 +39,9 @@ class Exports final : public client::ClientEvents, public nbd::ExportDirectory {
   VolumeId FindVolume(std::string_view name) const;
   std::string GlobalIdOf(std::string_view name) const;  // empty: there is none
   absl::Status NotAttached(std::string_view name) const;
+  // None: volumes are no block devices here.
+  const std::optional<kernel::Devices>& devices() const { return devices_; }
+
   // As those of ClientServer.
   void AwaitRegistered(Duration timeout, Waiters::Done done);
   void AwaitDevice(const std::string& name, Duration timeout, Waiters::Done done);

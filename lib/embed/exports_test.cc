@@ -23,6 +23,7 @@ struct Told {
   uint64_t size_bytes = 0;
   bool detaching = false;
   uint64_t iops = 0;
+  uint32_t first_generation = 0;
 };
 
 class ExportsTest : public testing::Test {
@@ -72,7 +73,8 @@ class ExportsTest : public testing::Test {
       a.set_global_id("g" + std::to_string(told.id));
       a.set_client(9);
       a.set_rights(READ_WRITE);
-      a.set_generation(3);
+      a.set_generation(3 + told.first_generation);
+      a.set_first_generation(told.first_generation);
       a.set_granted(true);
       a.set_detaching(told.detaching);
       a.set_layer(1);
@@ -294,6 +296,15 @@ TEST_F(ExportsWithDevicesTest, AMountedVolumeIsDetachedByForceOnly) {
   Tell({});
   Settle();
   EXPECT_TRUE(nodes_of_kernel_.empty());
+}
+
+TEST_F(ExportsWithDevicesTest, AVolumeThatWasAwayUnnoticedGetsANewDevice) {
+  Tell({{.id = 1, .name = "db1", .size_bytes = kMib, .first_generation = 1}});
+  Settle();
+  nodes_of_kernel_["g1"].open = true;
+  Tell({{.id = 1, .name = "db1", .size_bytes = kMib, .first_generation = 5}});
+  Settle();
+  EXPECT_FALSE(nodes_of_kernel_.at("g1").open);
 }
 
 TEST_F(ExportsWithDevicesTest, AnEndLeavesDevicesToTheNextLife) {

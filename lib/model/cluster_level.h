@@ -13,5 +13,8 @@ inline constexpr uint32_t kClusterLevelMin = 1;
 inline constexpr uint32_t kClusterLevelMax = 3;
 // From here on every node compares and writes, and metadata keeps what iSCSI needs.
 inline constexpr uint32_t kIscsiLevel = 3;
+// What lib/csi needs: exclusive attachments, their first generations, snapshots of several writers,
+// changed blocks, clones that free themselves.
+inline constexpr uint32_t kContainersLevel = 3;
 
 }  // namespace storpool::model

@@ -12,6 +12,7 @@
 #include "lib/node/drive_changes.h"
 #include "lib/node/drives.h"
 #include "lib/node/lines.h"
+#include "lib/node/marks.h"
 #include "lib/node/peers.h"
 #include "lib/node/space.h"
 
@@ -44,7 +45,8 @@ DiskDevice DeviceOf(const NodeDisk& disk) {
 MetadataSession::MetadataSession(Services& services, NodeIdentity identity, env::Entropy& entropy,
                                  control::MetadataLink& link, directory::Directory& directory,
                                  Reports& reports, ChainTable& chains, Lines& lines, Space& space,
-                                 Peers& peers, const Drives& drives, DriveChanges& changes)
+                                 Marks& marks, Peers& peers, const Drives& drives,
+                                 DriveChanges& changes)
     : services_(services),
       identity_(std::move(identity)),
       entropy_(entropy),
@@ -54,6 +56,7 @@ MetadataSession::MetadataSession(Services& services, NodeIdentity identity, env:
       chains_(chains),
       lines_(lines),
       space_(space),
+      marks_(marks),
       peers_(peers),
       drives_(drives),
       changes_(changes),
@@ -152,6 +155,8 @@ void MetadataSession::OnLinkMessage(const FromMetadata& message) {
     OnHorizons(message.horizons());
   } else if (message.has_lines()) {
     lines_.OnOrder(message.lines());
+  } else if (message.has_marks()) {
+    marks_.OnOrder(message.marks());
   } else if (message.has_space()) {
     space_.OnOrder(message.space());
   } else if (message.has_slow_disk()) {

@@ -28,6 +28,7 @@ class DriveChanges;
 class Drives;
 class Lines;
 class Peers;
+class Marks;
 class Space;
 
 struct NodeIdentity {
@@ -45,7 +46,7 @@ class MetadataSession : private control::MetadataLink::Handler {
  public:
   MetadataSession(Services& services, NodeIdentity identity, env::Entropy& entropy,
                   control::MetadataLink& link, directory::Directory& directory, Reports& reports,
-                  ChainTable& chains, Lines& lines, Space& space, Peers& peers,
+                  ChainTable& chains, Lines& lines, Space& space, Marks& marks, Peers& peers,
                   const Drives& drives, DriveChanges& changes);
 
   void SetProcess(Incarnation process) { identity_.process = process; }
@@ -98,6 +99,7 @@ class MetadataSession : private control::MetadataLink::Handler {
   ChainTable& chains_;
   Lines& lines_;
   Space& space_;
+  Marks& marks_;
   Peers& peers_;
   const Drives& drives_;
   DriveChanges& changes_;

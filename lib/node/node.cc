@@ -18,6 +18,7 @@
 #include "lib/node/drives.h"
 #include "lib/node/leases.h"
 #include "lib/node/lines.h"
+#include "lib/node/marks.h"
 #include "lib/node/metadata_session.h"
 #include "lib/node/peers.h"
 #include "lib/node/scan_queue.h"
@@ -110,6 +111,7 @@ class Node::Impl : private ChainEvents, private DriveChanges::Host {
   Leases leases_;
   Lines lines_;
   Space space_;
+  Marks marks_;
   Peers peers_;
   Clients clients_;
   Doorstep doorstep_;
@@ -159,11 +161,12 @@ Node::Impl::Impl(NodeOptions options, env::Reactor& reactor, env::Network& netwo
       leases_(services_, chains_, peer_links_, options_.clock_may_stand_still),
       lines_(services_, chains_, reports_, directory_),
       space_(services_, chains_, lines_, reports_),
+      marks_(services_, chains_, lines_, reports_),
       peers_(services_, local_, network, peer_links_, chains_, leases_, reports_),
       clients_(services_, client_links_, chains_, lines_, leases_),
       doorstep_(services_, local_, clients_, peers_),
       metadata_(services_, MakeIdentity(), entropy, metadata, directory_, reports_, chains_, lines_,
-                space_, peers_, drives_, changes_),
+                space_, marks_, peers_, drives_, changes_),
       chain_context_{chains_, client_links_, reports_, leases_, *this},
       drives_(options_, services_,
               {.on_given_up = [this](size_t place,
@@ -434,6 +437,7 @@ void Node::Impl::StopServing() {
   lines_.Stop();
   scans_.Stop();
   space_.Stop();
+  marks_.Stop();
 }
 
 void Node::Impl::CloseAll() {

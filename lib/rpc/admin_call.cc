@@ -28,8 +28,13 @@ std::string PathOf(const google::protobuf::Message& request) {
 grpc::Status CallAdmin(grpc::Channel& channel, grpc::ClientContext& context,
                        const google::protobuf::Message& request,
                        google::protobuf::Message& answer) {
+  return CallMethod(channel, context, PathOf(request), request, answer);
+}
+
+grpc::Status CallMethod(grpc::Channel& channel, grpc::ClientContext& context,
+                        const std::string& path, const google::protobuf::Message& request,
+                        google::protobuf::Message& answer) {
   using google::protobuf::MessageLite;
-  const std::string path = PathOf(request);
   const grpc::internal::RpcMethod method(path.c_str(), grpc::internal::RpcMethod::NORMAL_RPC);
   return grpc::internal::BlockingUnaryCall<MessageLite, MessageLite>(&channel, method, &context,
                                                                      request, &answer);

@@ -24,6 +24,11 @@ std::string PathOf(const google::protobuf::Message& request);
 grpc::Status CallAdmin(grpc::Channel& channel, grpc::ClientContext& context,
                        const google::protobuf::Message& request, google::protobuf::Message& answer);
 
+// The same for the method at `path`, of any service.
+grpc::Status CallMethod(grpc::Channel& channel, grpc::ClientContext& context,
+                        const std::string& path, const google::protobuf::Message& request,
+                        google::protobuf::Message& answer);
+
 // Gives the pieces of a backup in order. The first that is refused ends it, as cancelled.
 grpc::Status ReadBackup(grpc::Channel& channel, grpc::ClientContext& context,
                         const std::function<bool(const std::string& piece)>& on_piece);

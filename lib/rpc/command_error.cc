@@ -23,6 +23,7 @@ grpc::Status ToGrpc(const absl::Status& status) {
   }
   ApiError error;
   error.set_name(std::string(metadata::ErrorName(status)));
+  error.set_reason(metadata::ErrorReason(status));
   error.set_descr(std::string(status.message()));
   error.set_transient(status.code() == absl::StatusCode::kUnavailable);
   error.set_unanswered(api::IsUnanswered(status));

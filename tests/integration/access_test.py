@@ -22,7 +22,7 @@ ROLES = {
         KeyValueBuckets KeyValueRead MetadataStatus PlacementGroupList RelocatorDisks
         RelocatorStatus ServiceList SnapshotList SpaceList Status TaskList TemplateList
         VolumeDescribe VolumeInfo VolumeList VolumeStatus Watch TrafficList GovernorStatus
-        SettingsList MaintenanceStatus MaintenanceList""",
+        SettingsList MaintenanceStatus MaintenanceList SnapshotChanges""",
     "operate": """AlarmClear Attach AttachReconnect Detach IscsiChange KeyValueChange Reassign
         SnapshotCreate VolumeCreate VolumeDelete VolumeFreeze VolumeRebase VolumeRevert
         VolumeUpdate AlarmAcknowledge""",

@@ -56,6 +56,7 @@ struct VolumeIdentity {
   // S2: nothing is sent to these chains in a lower epoch.
   absl::btree_map<ChainId, Epoch> floors;
   uint32_t position = 0;  // among the attachments of this client
+  uint32_t first_generation = 0;  // of its attachment
 };
 
 // How a session went on in the layer of a snapshot.
@@ -104,6 +105,7 @@ class Volume final : public block::BlockDevice,
   const Traffic& traffic() const { return traffic_; }
   const std::string& global_id() const { return identity_.global_id; }
   uint32_t position() const { return identity_.position; }
+  uint32_t first_generation() const { return identity_.first_generation; }
   const Session& session() const { return identity_.session; }
   LineageId lineage() const { return identity_.lineage; }
   // What foreign parents may have of it; 0 without one.

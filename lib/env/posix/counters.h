@@ -10,7 +10,7 @@ struct ReactorCounters {
   uint64_t turns = 0;
   uint64_t polls = 0;     // epoll_wait
   uint64_t sleeps = 0;    // polls that were allowed to wait
-  uint64_t controls = 0;  // epoll_ctl
+  uint64_t controls = 0;  // epoll_ctl, timerfd_settime
   uint64_t wakes = 0;     // eventfd writes by other threads that found the reactor asleep
 
   uint64_t receives = 0;

@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <bit>
 #include <cerrno>
 #include <cstddef>
 #include <cstring>
@@ -51,6 +52,26 @@ uint64_t SizeOf(const DeviceIo& io) {
 
 bool IsFlush(const iocb* control) { return control->aio_lio_opcode == IO_CMD_FDSYNC; }
 
+// The same request for io_uring.
+void Translate(const iocb& control, io_uring_sqe& entry) {
+  entry.fd = control.aio_fildes;
+  entry.user_data = std::bit_cast<uint64_t>(control.data);
+  if (IsFlush(&control)) {
+    entry.opcode = IORING_OP_FSYNC;
+    entry.fsync_flags = IORING_FSYNC_DATASYNC;
+    return;
+  }
+  const int what = control.aio_lio_opcode;
+  entry.opcode = what == IO_CMD_PREAD    ? IORING_OP_READ
+                 : what == IO_CMD_PWRITE ? IORING_OP_WRITE
+                 : what == IO_CMD_PREADV ? IORING_OP_READV
+                                         : IORING_OP_WRITEV;
+  entry.addr = std::bit_cast<uint64_t>(control.u.c.buf);
+  entry.len = static_cast<uint32_t>(control.u.c.nbytes);
+  entry.off = static_cast<uint64_t>(control.u.c.offset);
+  entry.rw_flags = control.aio_rw_flags;
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<PosixDevice>> PosixDevice::Open(PosixReactor& reactor,
@@ -83,6 +104,13 @@ PosixDevice::PosixDevice(PosixReactor& reactor, std::string path, const OpenedDi
 }
 
 absl::Status PosixDevice::Start() {
+  if (options_.uses_io_uring) {
+    auto ring = IoRing::Open(kUnderWayMax);
+    if (!ring.ok()) return ring.status();
+    ring_ = *std::move(ring);
+    reactor_.Watch(ring_->event_fd(), EPOLLIN | EPOLLET, this);
+    return absl::OkStatus();
+  }
   const int result = io_setup(options_.kernel_events, &context_);
   if (result == 0) return absl::OkStatus();
   context_ = nullptr;
@@ -95,6 +123,13 @@ PosixDevice::~PosixDevice() {
   reactor_.Unschedule(this);
   reactor_.Unwatch(event_fd_, this);
   if (context_ != nullptr) io_destroy(context_);  // waits for what is under way
+  if (ring_ != nullptr) {
+    reactor_.Unwatch(ring_->event_fd(), this);
+    while (under_way_ > 0) {
+      ring_->Enter(1);
+      for (IoRing::Answer answer; ring_->Take(answer);) --under_way_;
+    }
+  }
   close(event_fd_);
   close(disk_.fd);
 }
@@ -157,12 +192,20 @@ void PosixDevice::PrepareFlush(DeviceIo* io) {
   ++counters_.flushes;
 }
 
-void PosixDevice::OnEvents(uint32_t) { reactor_.Schedule(Phase::kSubmit, this); }
+void PosixDevice::OnEvents(uint32_t) {
+  ring_has_news_ = true;
+  reactor_.Schedule(Phase::kSubmit, this);
+}
 
 void PosixDevice::OnPhase(Phase) {
   in_phase_ = true;
-  Submit();
-  Reap();
+  if (ring_ == nullptr) {
+    Submit();
+    Reap();
+  } else {
+    SubmitToRing();
+    ReapRing();
+  }
   if (first_queued_ < queued_.size() && under_way_ == 0) {
     SubmitSoon();  // nothing of ours will wake us
   }
@@ -195,6 +238,30 @@ void PosixDevice::Submit() {
     queued_.erase(queued_.begin(), queued_.begin() + static_cast<ptrdiff_t>(first_queued_));
     first_queued_ = 0;
   }
+}
+
+// One call submits, and lets the kernel say what has ended.
+void PosixDevice::SubmitToRing() {
+  const size_t count = std::min<size_t>(queued_.size(), kUnderWayMax - under_way_);
+  for (const iocb* control : std::span(queued_).first(count)) Translate(*control, ring_->Queue());
+  queued_.erase(queued_.begin(), queued_.begin() + static_cast<ptrdiff_t>(count));
+  under_way_ += static_cast<int>(count);
+  if (!std::exchange(ring_has_news_, false) && ring_->idle()) return;
+  ring_->Enter(0);
+  counters_.submits += count > 0;
+  ++(count > 0 ? reactor_.counters().io_submits : reactor_.counters().io_getevents);
+  if (ring_->idle()) return;
+  ++counters_.short_submits;
+  if (!next_turn_.active()) next_turn_.StartIn(Duration());
+}
+
+void PosixDevice::ReapRing() {
+  for (IoRing::Answer answer; ring_->Take(answer);) {
+    --under_way_;
+    ++reactor_.counters().io_done;
+    Ended(std::bit_cast<DeviceIo*>(answer.tag), answer.result);
+  }
+  if (!queued_.empty() && under_way_ < kUnderWayMax) SubmitSoon();
 }
 
 // The kernel did not even begin the first of the queued requests.

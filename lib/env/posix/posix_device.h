@@ -1,6 +1,6 @@
-// A file or block device through libaio. All requests of a turn go to the kernel with one io_submit
-// in Phase::kSubmit; completions are taken from the ring in memory, without a system call, in the
-// same phase or when the eventfd wakes the reactor.
+// A file or block device through libaio or io_uring. All requests of a turn go to the kernel with
+// one system call in Phase::kSubmit; completions are taken from a ring in memory, in the same phase
+// or when an eventfd wakes the reactor.
 //
 // Durable writes carry RWF_DSYNC; with FlushBy::kFdsync a flush follows each instead. See README.md
 // for the measurements behind the default. Invariant: OnDone(OK) of a durable write comes only
@@ -18,11 +18,13 @@
 #include "lib/env/posix/blocking_thread.h"
 #include "lib/env/posix/disk_file.h"
 #include "lib/env/posix/drive_facts.h"
+#include "lib/env/posix/io_ring.h"
 #include "lib/env/posix/posix_reactor.h"
+#include "lib/env/posix/real_device.h"
 
 namespace storpool::env {
 
-class PosixDevice : public Device, private FdHandler, private PhaseHook {
+class PosixDevice : public RealDevice, private FdHandler, private PhaseHook {
  public:
   static constexpr int kUnderWayMax = 256;
   enum class FlushBy { kDsyncWrite, kFdsync };
@@ -31,6 +33,8 @@ class PosixDevice : public Device, private FdHandler, private PhaseHook {
     FlushBy flush_by = FlushBy::kDsyncWrite;
     // What the kernel is asked to keep track of; fewer make it answer EAGAIN (for tests).
     int kernel_events = kUnderWayMax;
+    // Then the device is made, used and destroyed on one thread.
+    bool uses_io_uring = false;
   };
 
   // `place`: a file or block device, or a range of its bytes (disk_place.h). Errors: those of
@@ -53,9 +57,9 @@ class PosixDevice : public Device, private FdHandler, private PhaseHook {
   const DeviceInfo& info() const override { return disk_.info; }
   void Queue(DeviceIo* io) override;
   Counters counters() const override { return counters_; }
-  DriveFacts facts() const { return FactsOfDrive(disk_.fd); }
-  // Since it was opened; info() stays as it was.
-  uint64_t GrownBytes() const { return GrownBytesOf(disk_); }
+  DriveFacts facts() const override { return FactsOfDrive(disk_.fd); }
+  std::string way() const override { return ring_ == nullptr ? "libaio" : "io_uring"; }
+  uint64_t GrownBytes() const override { return GrownBytesOf(disk_); }
 
  private:
   PosixDevice(PosixReactor& reactor, std::string path, const OpenedDisk& disk,
@@ -67,6 +71,8 @@ class PosixDevice : public Device, private FdHandler, private PhaseHook {
   void PrepareFlush(DeviceIo* io);
   void SubmitSoon();
   void Submit();
+  void SubmitToRing();
+  void ReapRing();
   void Refused(int error);
   void Reap();
   void Ended(DeviceIo* io, int64_t result);
@@ -78,8 +84,10 @@ class PosixDevice : public Device, private FdHandler, private PhaseHook {
   const std::string path_;
   const OpenedDisk disk_;
   const Options options_;
-  const int event_fd_;
+  const int event_fd_;  // of libaio
   io_context_t context_ = nullptr;
+  std::unique_ptr<IoRing> ring_;  // instead of it
+  bool ring_has_news_ = false;
   Counters counters_;
   int under_way_ = 0;
   int silent_under_way_ = 0;   // of those: they end in io_submit and signal nothing (tmpfs)

@@ -14,6 +14,8 @@ struct DeviceState {
   uint64_t size_bytes = 0;
   bool read_only = false;
   bool served = false;  // by this process; else its requests wait in the kernel
+  // Of the attachment that it was made for; none: that is not known any more.
+  std::optional<uint32_t> first_generation = 0;
 
   bool operator==(const DeviceState&) const = default;
 };
@@ -25,6 +27,9 @@ enum class Step {
   kResize,
   kRename,
   kReplace,  // the kernel asks only once whether a device may be written: it ends, and is made anew
+  // Of a former attachment: others may have written since, and what the kernel still has in memory
+  // would land on that. It ends unserved, whoever has it open.
+  kDiscard,
 };
 
 // The next step from `there` to `wanted`; nullopt: there is no device yet. First of all it is

@@ -26,10 +26,11 @@ Devices::Devices(env::Reactor& reactor, env::LogSink& log, Driver& driver)
 }
 
 void Devices::Offer(const std::string& global_id, const std::string& name, uint32_t position,
-                    block::BlockDevice& device) {
+                    block::BlockDevice& device, uint32_t first_generation) {
   Entry& entry = entries_[global_id];
   entry.name = name;
   entry.position = position;
+  entry.first_generation = first_generation;
   entry.device = &device;
   entry.settled = entry.released = entry.unattached = false;
   Advance(global_id);
@@ -60,6 +61,17 @@ bool Devices::Settled(const std::string& global_id) const {
 bool Devices::Has(const std::string& global_id) const {
   const auto it = entries_.find(global_id);
   return it != entries_.end() && it->second.there.has_value();
+}
+
+std::vector<Devices::Present> Devices::List() const {
+  std::vector<Present> all;
+  for (const auto& [id, entry] : entries_) {
+    if (!entry.there.has_value() || entry.dead) continue;
+    const bool usable = entry.device != nullptr && entry.settled && entry.there->served;
+    all.push_back({id, driver_.PathOf(id), *entry.there, usable});
+    if (usable) all.back().state.first_generation = entry.first_generation;
+  }
+  return all;
 }
 
 std::optional<absl::Status> Devices::Release(const std::string& global_id) {
@@ -116,13 +128,17 @@ void Devices::Advance(const std::string& global_id) {
                               .position = entry.position,
                               .size_bytes = keeps_size ? entry.there->size_bytes : info.size_bytes,
                               .read_only = info.read_only,
-                              .served = true};
+                              .served = true,
+                              .first_generation = entry.first_generation};
   if (entry.releasing && !entry.there.has_value()) {
     entry.releasing = false;
     entry.released = true;
   }
   if (entry.released) return;
   const Step step = NextStep(wanted, entry.there);
+  if (step == Step::kDiscard || (entry.dead && entry.there.has_value())) {
+    return End(global_id, entry, true);
+  }
   // To end for a detach, it must be served: closing it writes what the kernel still has in memory.
   if (step == Step::kReplace || (entry.releasing && step != Step::kReconnect)) {
     End(global_id, entry, false);
@@ -140,7 +156,8 @@ void Devices::Take(Step step, const std::string& global_id, Entry& entry,
                              .name = entry.name,
                              .position = entry.position,
                              .size_bytes = wanted.size_bytes,
-                             .read_only = wanted.read_only};
+                             .read_only = wanted.read_only,
+                             .first_generation = entry.first_generation};
   auto done = [this, step, global_id, wanted](const absl::Status& status) {
     OnStep(step, global_id, wanted, status);
   };
@@ -165,7 +182,7 @@ void Devices::OnStep(Step step, const std::string& global_id, const DeviceState&
   } else if (!status.ok()) {
     Failed(global_id, entry, status);
   } else {
-    if (step == Step::kCreate) entry.keeps_size = false;
+    if (step == Step::kCreate) entry.keeps_size = entry.dead = false;
     DeviceState there = entry.there.value_or(wanted);
     if (step == Step::kCreate) there.file_name.clear();  // that is the next step
     if (step == Step::kResize) there.size_bytes = wanted.size_bytes;
@@ -188,9 +205,10 @@ void Devices::OnStep(Step step, const std::string& global_id, const DeviceState&
 void Devices::End(const std::string& global_id, Entry& entry, bool force) {
   entry.stepping = true;
   if (force) {
+    entry.dead = true;
     log_.Log(env::LogLevel::kWarning, "devices",
              absl::StrCat("volume ", entry.name,
-                          " is attached to this client no more: its device ends, and whoever still "
+                          " was detached from this client: its device ends, and whoever still "
                           "has it open gets errors"));
   }
   driver_.End(global_id, force,

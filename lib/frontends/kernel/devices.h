@@ -3,14 +3,15 @@
 //
 // Invariants: a device is served only while its volume has a session, so that the fence comes first
 // (design 5.9); until then its requests wait in the kernel. One that somebody has open ends only
-// when its volume is attached here no more. Each device takes one step at a time; what fails is
-// tried again, and holds up no other. Reactor thread only.
+// when the attachment that it was made for is over. Each device takes one step at a time; what
+// fails is tried again, and holds up no other. Reactor thread only.
 #pragma once
 
 #include <map>
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -29,7 +30,7 @@ class Devices final : private Driver::Events {
 
   // The volume has a session: `device` serves it until Withdraw.
   void Offer(const std::string& global_id, const std::string& name, uint32_t position,
-             block::BlockDevice& device);
+             block::BlockDevice& device, uint32_t first_generation = 0);
   void Rename(const std::string& global_id, const std::string& name);
   // The session is over. What it has not answered is sent again to the next one.
   void Withdraw(const std::string& global_id);
@@ -48,6 +49,15 @@ class Devices final : private Driver::Events {
   // There is a device of this volume; a former life of this client may have left it.
   bool Has(const std::string& global_id) const;
 
+  // Those that are there and not ending.
+  struct Present {
+    std::string global_id;
+    std::string path;
+    DeviceState state;
+    bool usable = false;  // served, and as it should be
+  };
+  std::vector<Present> List() const;
+
   // Answers what is under way and leaves all devices to the next life of this client.
   void Stop(absl::AnyInvocable<void()> done);
 
@@ -55,6 +65,7 @@ class Devices final : private Driver::Events {
   struct Entry {
     std::string name;
     uint32_t position = 0;
+    uint32_t first_generation = 0;
     block::BlockDevice* device = nullptr;  // while there is a session
     std::optional<DeviceState> there;
     bool stepping = false;
@@ -62,6 +73,7 @@ class Devices final : private Driver::Events {
     bool settled = false;
     bool keeps_size = false;  // the driver cannot resize it
     bool unattached = false;  // it ends, whoever has it open
+    bool dead = false;        // likewise, and nothing takes that back
     bool releasing = false;   // it ends if nobody has it open
     bool released = false;
     std::optional<absl::Status> refusal;  // why it was not; not told yet

@@ -143,6 +143,25 @@ TEST_F(DevicesTest, ANewSessionTakesTheDeviceOver) {
   EXPECT_TRUE(nodes_["a.b.1"].state.served);
 }
 
+// The client has not heard that the volume was away, or was dead meanwhile.
+TEST_F(DevicesTest, ADeviceOfAFormerAttachmentIsNeverServedAgain) {
+  uint32_t first_generation = 1;
+  devices_->Offer("a.b.1", "db1", 0, volume_, first_generation);
+  Settle();
+  for (const bool restarts : {false, true}) {
+    nodes_["a.b.1"].open = true;
+    restarts ? Restart() : devices_->Withdraw("a.b.1");
+    EXPECT_FALSE(devices_->List().at(0).usable);
+    devices_->Offer("a.b.1", "db1", 0, volume_, ++first_generation);
+    EXPECT_TRUE(driver_->served.empty());
+    EXPECT_TRUE(devices_->List().empty());
+    Settle();
+    EXPECT_FALSE(nodes_["a.b.1"].open) << "it is the old one, with its dirty pages";
+    EXPECT_TRUE(devices_->List().at(0).usable);
+    EXPECT_EQ(devices_->List().at(0).state.first_generation, first_generation);
+  }
+}
+
 TEST_F(DevicesTest, OtherRightsNeedANewDevice) {
   devices_->Offer("a.b.1", "db1", 0, volume_);
   Settle();

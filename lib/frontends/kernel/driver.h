@@ -23,6 +23,7 @@ struct DeviceOrder {
   uint32_t position = 0;  // at this client: N of /dev/sp-N
   uint64_t size_bytes = 0;
   bool read_only = false;
+  uint32_t first_generation = 0;  // of its attachment; Start tells it again
 };
 
 class Driver {
@@ -41,6 +42,9 @@ class Driver {
 
   // Once, first. The devices that a former life of this client has left, by global id.
   virtual std::map<std::string, DeviceState> Start(Events* events) = 0;
+
+  // Of a device that is there: "/dev/nbd3".
+  virtual std::string PathOf(const std::string& global_id) const = 0;
 
   // One at a time for each volume; `done` comes in a later turn. kNotFound: the kernel does not
   // have this device any more. kCreate, kReconnect: `device` is served from now on, until

@@ -11,6 +11,7 @@ namespace {
 constexpr std::string_view kNameKey = "STORPOOL_NAME=";
 constexpr std::string_view kIdKey = "\nSTORPOOL_ID=";
 constexpr std::string_view kPositionKey = "\nSTORPOOL_POS=";
+constexpr std::string_view kGenerationKey = "\nSTORPOOL_FIRST_GENERATION=";
 
 // Those that udev leaves as they are in the name of a link, but for the slash.
 bool IsPlain(char c) {
@@ -25,6 +26,12 @@ std::string ValueIn(std::string_view text, std::string_view key) {
   if (at == std::string_view::npos) return "";
   text.remove_prefix(at + key.size());
   return std::string(text.substr(0, text.find('\n')));
+}
+
+std::optional<uint32_t> NumberIn(std::string_view text, std::string_view key) {
+  uint32_t number = 0;
+  if (!absl::SimpleAtoi(ValueIn(text, key), &number)) return std::nullopt;
+  return number;
 }
 
 }  // namespace
@@ -49,9 +56,11 @@ std::string LinkById(std::string_view global_id) {
 
 std::string LinkByPosition(uint32_t position) { return absl::StrCat("sp-", position); }
 
-std::string UdevText(std::string_view volume, std::string_view global_id, uint32_t position) {
+std::string UdevText(std::string_view volume, std::string_view global_id, uint32_t position,
+                     uint32_t first_generation) {
   return absl::StrCat(std::string(kNameKey), FileName(volume), std::string(kIdKey),
-                      FileName(global_id), std::string(kPositionKey), position, "\n");
+                      FileName(global_id), std::string(kPositionKey), position,
+                      std::string(kGenerationKey), first_generation, "\n");
 }
 
 std::string FileNameIn(std::string_view udev_text) {
@@ -63,9 +72,11 @@ std::string FileNameIn(std::string_view udev_text) {
 std::string GlobalIdIn(std::string_view udev_text) { return ValueIn(udev_text, kIdKey); }
 
 std::optional<uint32_t> PositionIn(std::string_view udev_text) {
-  uint32_t position = 0;
-  if (!absl::SimpleAtoi(ValueIn(udev_text, kPositionKey), &position)) return std::nullopt;
-  return position;
+  return NumberIn(udev_text, kPositionKey);
+}
+
+std::optional<uint32_t> FirstGenerationIn(std::string_view udev_text) {
+  return NumberIn(udev_text, kGenerationKey);
 }
 
 }  // namespace storpool::kernel

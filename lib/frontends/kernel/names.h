@@ -20,11 +20,13 @@ std::string LinkById(std::string_view global_id);
 std::string LinkByPosition(uint32_t position);
 
 // What 61-storpool.rules reads of a device, and back.
-std::string UdevText(std::string_view volume, std::string_view global_id, uint32_t position);
+std::string UdevText(std::string_view volume, std::string_view global_id, uint32_t position,
+                     uint32_t first_generation = 0);
 // The name of the volume as it stands there, in the way of FileName; empty if there is none.
 std::string FileNameIn(std::string_view udev_text);
 // Likewise the global id, which has only characters that stand for themselves.
 std::string GlobalIdIn(std::string_view udev_text);
 std::optional<uint32_t> PositionIn(std::string_view udev_text);
+std::optional<uint32_t> FirstGenerationIn(std::string_view udev_text);
 
 }  // namespace storpool::kernel

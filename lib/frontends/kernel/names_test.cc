@@ -24,8 +24,12 @@ TEST(Names, NoNameLeavesItsFolderOrMeansAnythingToUdev) {
 }
 
 TEST(Names, WhatUdevIsToldCanBeReadBack) {
-  const std::string text = UdevText("a\nSTORPOOL_ID=x", "a.b.3", 7);
-  EXPECT_EQ(text, "STORPOOL_NAME=a\\x0aSTORPOOL_ID=x\nSTORPOOL_ID=a.b.3\nSTORPOOL_POS=7\n");
+  const std::string text = UdevText("a\nSTORPOOL_ID=x", "a.b.3", 7, 5);
+  EXPECT_EQ(text,
+            "STORPOOL_NAME=a\\x0aSTORPOOL_ID=x\nSTORPOOL_ID=a.b.3\nSTORPOOL_POS=7\n"
+            "STORPOOL_FIRST_GENERATION=5\n");
+  EXPECT_EQ(FirstGenerationIn(text), 5u);
+  EXPECT_EQ(FirstGenerationIn(""), std::nullopt);
   EXPECT_EQ(GlobalIdIn(text), "a.b.3");
   EXPECT_EQ(PositionIn(text), 7u);
   EXPECT_EQ(PositionIn("STORPOOL_NAME=a\nSTORPOOL_ID=b\n"), std::nullopt) << "of the last release";

@@ -4,17 +4,18 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "lib/base/types.h"
 
 namespace storpool::metadata {
 
 struct HeldSession {
+  uint64_t volume = 0;
   uint32_t client = 0;
   uint32_t generation = 0;
   uint32_t layer = 0;     // that it is to write from the release on
@@ -31,13 +32,12 @@ struct Hold {
   std::optional<Instant> released;
   bool closing = false;                             // what ends it is in the log
   std::string doomed;                               // why it is to be given up
-  std::map<uint64_t, HeldSession> sessions;         // by volume
+  std::vector<HeldSession> sessions;                // a volume may have several
   std::set<std::pair<uint64_t, uint32_t>> renewed;  // volume, generation: these count per volume
 
   template <class Condition>
   bool All(Condition condition) const {
-    return std::all_of(sessions.begin(), sessions.end(),
-                       [&](const auto& entry) { return condition(entry.second); });
+    return std::ranges::all_of(sessions, condition);
   }
 };
 

@@ -22,9 +22,9 @@ void Resend(const Context& context, uint64_t id, const Hold& hold, uint32_t clie
 
 void SendHold(const Context& context, uint64_t id, const Hold& hold, uint32_t only_client) {
   std::map<uint32_t, FromMetadata> messages;
-  for (const auto& [volume, session] : hold.sessions) {
+  for (const HeldSession& session : hold.sessions) {
     if (only_client != 0 && session.client != only_client) continue;
-    const Volume* known = context.state.FindVolume(volume);
+    const Volume* known = context.state.FindVolume(session.volume);
     const LayerRecord* layer =
         known == nullptr ? nullptr : context.state.FindLayer(known->lineage(), session.layer);
     if (layer == nullptr) continue;  // it went, after its session; the hold ends with that
@@ -33,7 +33,7 @@ void SendHold(const Context& context, uint64_t id, const Hold& hold, uint32_t on
     order.set_alone(hold.All([&](const HeldSession& s) { return s.client == session.client; }));
     order.set_timeout_ms(static_cast<uint32_t>(context.options.hold_time.millis()));
     HeldVolume& held = *order.add_volumes();
-    held.set_volume(volume);
+    held.set_volume(session.volume);
     held.set_generation(session.generation);
     *held.mutable_line() = LineFor(context.state, known->lineage(), layer->changed() - 1);
   }
@@ -45,7 +45,7 @@ void SendHold(const Context& context, uint64_t id, const Hold& hold, uint32_t on
 void SendRelease(const Context& context, uint64_t id, const Hold& hold) {
   FromMetadata message;
   message.mutable_snapshot_release()->set_id(id);
-  for (const auto& [volume, session] : hold.sessions) {
+  for (const HeldSession& session : hold.sessions) {
     context.peers.Send(PeerKind::kClient, session.client, message);
   }
 }
@@ -53,7 +53,7 @@ void SendRelease(const Context& context, uint64_t id, const Hold& hold) {
 void SendOver(const Context& context, uint64_t id, const Hold& hold) {
   FromMetadata message;
   message.mutable_snapshot_over()->set_id(id);
-  for (const auto& [volume, session] : hold.sessions) {
+  for (const HeldSession& session : hold.sessions) {
     context.peers.Send(PeerKind::kClient, session.client, message);
   }
 }
@@ -72,10 +72,12 @@ HeldSession* FindHeld(Holds& holds, uint64_t id, uint64_t volume, uint32_t clien
                       uint32_t generation) {
   const auto hold = holds.find(id);
   if (hold == holds.end()) return nullptr;
-  const auto it = hold->second.sessions.find(volume);
-  if (it == hold->second.sessions.end()) return nullptr;
-  HeldSession& session = it->second;
-  return session.client == client && session.generation == generation ? &session : nullptr;
+  for (HeldSession& session : hold->second.sessions) {
+    if (session.volume == volume && session.client == client && session.generation == generation) {
+      return &session;
+    }
+  }
+  return nullptr;
 }
 
 void TakeAnswer(const SnapshotReleased& message, HeldSession& session) {

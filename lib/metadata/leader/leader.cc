@@ -107,6 +107,7 @@ void Leader::Settle() {
   if (!state_.cluster().restoring()) line_orders_.Send();  // else what nodes have may be newer
   Decide();
   space_questions_.Finish();
+  mark_questions_.Finish();
   horizon_orders_.Send();
   waits_.Check();
   replica_.WriteApplied();

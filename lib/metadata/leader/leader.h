@@ -36,6 +36,7 @@
 #include "lib/metadata/leader/line_orders.h"
 #include "lib/metadata/leader/live_view.h"
 #include "lib/metadata/leader/map_news.h"
+#include "lib/metadata/leader/mark_questions.h"
 #include "lib/metadata/leader/membership.h"
 #include "lib/metadata/leader/openings.h"
 #include "lib/metadata/leader/options.h"
@@ -93,6 +94,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   // Passes it on to the disk's node. Returns what DiskRoom::scrub_order says once it is followed.
   absl::StatusOr<uint64_t> OrderScrub(const Disk& disk, ScrubAction action);
 
+  MarkQuestions& mark_questions() { return mark_questions_; }
   DriveOrders& drive_orders() { return drive_orders_; }
 
   // `from` is whom it is about, "node 3". It is logged, too.
@@ -164,6 +166,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   SessionMoves session_moves_{context_};
   Fills fills_{context_};
   SpaceQuestions space_questions_{context_};
+  MarkQuestions mark_questions_{context_};
   Expiry expiry_{context_};
   Controllers controllers_{context_};
 

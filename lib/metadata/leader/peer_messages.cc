@@ -79,6 +79,8 @@ void Leader::OnNodeMessage(const PeerState& peer, const ToMetadata& message) {
       return line_orders_.OnKept(peer, message.lines_kept());
     case ToMetadata::kLinesHere:
       return restoration_.OnLinesHere(peer, message.lines_here());
+    case ToMetadata::kMarks:
+      return mark_questions_.OnAnswer(message.marks());
     case ToMetadata::kSpace:
       return space_questions_.OnAnswer(peer.id, message.space());
     case ToMetadata::kLeaving:

@@ -19,7 +19,8 @@ void SessionMoves::Decide() {
     Step(volume, static_cast<uint32_t>(client), now);
   }
   std::erase_if(moves_, [&](const auto& move) {
-    const auto& [volume, session] = *move.second.sessions.begin();
+    const HeldSession& session = move.second.sessions.front();
+    const uint64_t volume = session.volume;
     const auto known = state_.attachments().find({volume, session.client});
     const bool behind = state_.behind().contains({volume, session.client}) &&
                         known->second.attachment().generation() == session.generation;
@@ -34,20 +35,21 @@ void SessionMoves::Step(uint64_t volume, uint32_t client, Instant now) {
   const Attachment& a = state_.attachments().at({volume, client}).attachment();
   if (!a.granted() || !context_.live.client(client).up) return;  // its fence comes, or it does
   auto it = std::find_if(moves_.begin(), moves_.end(), [&](const auto& move) {
-    const auto& [held_volume, session] = *move.second.sessions.begin();
-    return held_volume == volume && session.client == client &&
+    const HeldSession& session = move.second.sessions.front();
+    return session.volume == volume && session.client == client &&
            session.generation == a.generation();
   });
   if (it == moves_.end()) {
     const uint64_t id = kMoveIds | (context_.options.term << 32 | next_move_++);
     it = moves_.try_emplace(id).first;
-    HeldSession& session = it->second.sessions[volume];
+    HeldSession& session = it->second.sessions.emplace_back();
+    session.volume = volume;
     session.client = client;
     session.generation = a.generation();
     session.layer = state_.NewestLayer(known.lineage());
   }
   Hold& hold = it->second;
-  const HeldSession& session = hold.sessions.begin()->second;
+  const HeldSession& session = hold.sessions.front();
   if (hold.closing) return;
   if (!hold.sent || (!session.answered && now - *hold.sent >= context_.options.hold_time * 2)) {
     hold.sent = now;

@@ -37,8 +37,8 @@ void Snapshots::Step(const OperationRecord& operation, Instant now) {
   if (silent || now - hold.since >= context_.options.snapshot_time) {
     hold.doomed = WhoIsLate(operation, hold);
   }
-  for (const auto& [volume, session] : hold.sessions) {
-    const auto a = state_.attachments().find({volume, session.client});
+  for (const HeldSession& session : hold.sessions) {
+    const auto a = state_.attachments().find({session.volume, session.client});
     const bool same = a != state_.attachments().end() &&
                       a->second.attachment().generation() == session.generation;
     if (!same) hold.doomed = "a session of the group has changed meanwhile";
@@ -59,9 +59,11 @@ void Snapshots::Step(const OperationRecord& operation, Instant now) {
     if (!lines_.IsDurable(state_, one.snapshot().lineage(), one.version())) return;
   }
   for (const auto& one : operation.snapshots()) {
-    const auto session = hold.sessions.find(one.volume());
-    if (session == hold.sessions.end()) continue;
-    context_.live.AddPause(one.snapshot().id(), session->second.pause);
+    Duration pause;
+    for (const HeldSession& session : hold.sessions) {
+      if (session.volume == one.volume()) pause = std::max(pause, session.pause);
+    }
+    if (pause > Duration()) context_.live.AddPause(one.snapshot().id(), pause);
   }
   Seal(operation.id(), hold);
 }
@@ -71,22 +73,23 @@ bool Snapshots::MayHold(const OperationRecord& operation, Hold& hold) {
   bool ready = true;
   for (const auto& one : operation.snapshots()) {
     ready = ready && lines_.IsDurable(state_, one.snapshot().lineage(), one.version());
-    const AttachmentRecord* writer = state_.WriterBelow(one.volume(), one.next_layer());
-    if (writer == nullptr) continue;
-    const Attachment& a = writer->attachment();
-    if (!a.granted()) {
-      ready = false;  // its fence is under way
-    } else if (const PeerFacts client = context_.live.client(a.client()); !client.up) {
-      ready = false;
-      // Its fence fails what it has under way: not for a link that is down for a moment, as all are
-      // when metadata has just begun.
-      const Instant since = std::max(hold.since, client.last_heard);
-      if (context_.Now() - since >= context_.options.ejection) Renew(a, hold);
-    } else {
-      HeldSession& session = hold.sessions[one.volume()];
-      session.client = a.client();
-      session.generation = a.generation();
-      session.layer = one.next_layer();
+    for (const AttachmentRecord* writer : state_.WritersBelow(one.volume(), one.next_layer())) {
+      const Attachment& a = writer->attachment();
+      if (!a.granted()) {
+        ready = false;  // its fence is under way
+      } else if (const PeerFacts client = context_.live.client(a.client()); !client.up) {
+        ready = false;
+        // Its fence fails what it has under way: not for a link that is down for a moment, as all
+        // are when metadata has just begun.
+        const Instant since = std::max(hold.since, client.last_heard);
+        if (context_.Now() - since >= context_.options.ejection) Renew(a, hold);
+      } else {
+        HeldSession& session = hold.sessions.emplace_back();
+        session.volume = one.volume();
+        session.client = a.client();
+        session.generation = a.generation();
+        session.layer = one.next_layer();
+      }
     }
   }
   if (!ready) hold.sessions.clear();
@@ -107,9 +110,9 @@ void Snapshots::Seal(uint64_t operation, Hold& hold) {
   Command command;
   SealSnapshots& seal = *command.mutable_seal_snapshots();
   seal.set_operation(operation);
-  for (const auto& [volume, session] : hold.sessions) {
+  for (const HeldSession& session : hold.sessions) {
     SessionMoved& held = *seal.add_held();
-    held.set_volume(volume);
+    held.set_volume(session.volume);
     held.set_client(session.client);
     held.set_generation(session.generation);
   }
@@ -131,7 +134,7 @@ std::string Snapshots::WhoIsLate(const OperationRecord& operation, const Hold& h
   if (!disks.empty()) {
     return absl::StrCat("disks ", absl::StrJoin(disks, ", "), " do not answer; see status");
   }
-  for (const auto& [volume, session] : hold.sessions) {
+  for (const HeldSession& session : hold.sessions) {
     if (!session.answered) return absl::StrCat("client ", session.client, " does not answer");
   }
   return "the chains and clients concerned did not all answer in time; see status";

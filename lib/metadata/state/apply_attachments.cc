@@ -8,6 +8,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/metadata/state/attachments.h"
@@ -46,7 +47,9 @@ absl::Status CheckWriter(const Records& r, const Volume& volume, Rights rights) 
 }
 
 absl::Status CheckAttach(const Records& r, const Volume& volume, uint32_t client, Rights rights) {
-  if (!r.clients.contains(client)) return InvalidParam("No such client registered");
+  if (!r.clients.contains(client)) {
+    return Because("noSuchClient", InvalidParam("No such client registered"));
+  }
   SP_RETURN_IF_ERROR(CheckNotServed(r, volume, client));
   if (const AttachmentRecord* known = r.attachments.Find({volume.id(), client})) {
     if (known->attachment().detaching()) {
@@ -60,8 +63,19 @@ absl::Status CheckAttach(const Records& r, const Volume& volume, uint32_t client
   const auto used = std::distance(r.attachments_by_client.lower_bound({client, 0}),
                                   r.attachments_by_client.lower_bound({client + 1, 0}));
   if (used < static_cast<int64_t>(kAttachmentsPerClientMax)) return absl::OkStatus();
-  return InvalidParam(absl::StrCat("client ", client, " has ", kAttachmentsPerClientMax,
-                                   " attachments, no more are possible"));
+  return Because("tooManyAttachments",
+                 InvalidParam(absl::StrCat("client ", client, " has ", kAttachmentsPerClientMax,
+                                           " attachments, no more are possible")));
+}
+
+// One that is being detached counts until its fence is over: it may still write.
+absl::Status CheckNoOtherWriter(const Records& r, const Volume& volume, uint32_t client) {
+  std::vector<uint32_t> others = WritingClients(r, volume.id());
+  std::erase(others, client);
+  if (others.empty()) return absl::OkStatus();
+  return Because("writtenElsewhere",
+                 Busy(absl::StrCat(Called(volume), " is attached read-write to client ",
+                                   absl::StrJoin(others, ", "), "; detach it there first")));
 }
 
 // With `next` it is attached again afterwards, with these rights. By value: what it is of changes
@@ -202,6 +216,7 @@ absl::Status Apply(Records& r, const Attach& c, Outcome& out) {
   const absl::StatusOr<Rights> rights = RightsFor(*found, c.rights());
   if (!rights.ok()) return rights.status();
   SP_RETURN_IF_ERROR(CheckAttach(r, *found, c.client(), *rights));
+  if (c.exclusive()) SP_RETURN_IF_ERROR(CheckNoOtherWriter(r, *found, c.client()));
   if (r.attachments.contains({found->id(), c.client()})) return absl::OkStatus();
   AddAttachment(r, *found, c.client(), *rights, false, out);
   BumpGeneration(r, out);
@@ -243,8 +258,9 @@ absl::Status Apply(Records& r, const Reassign& c, Outcome& out) {
       const auto used = std::distance(r.attachments_by_client.lower_bound({client, 0}),
                                       r.attachments_by_client.lower_bound({client + 1, 0}));
       if (used + ++more[client] > static_cast<int64_t>(kAttachmentsPerClientMax)) {
-        return InvalidParam(absl::StrCat("client ", client, " would have more than ",
-                                         kAttachmentsPerClientMax, " attachments"));
+        return Because("tooManyAttachments",
+                       InvalidParam(absl::StrCat("client ", client, " would have more than ",
+                                                 kAttachmentsPerClientMax, " attachments")));
       }
     }
     moves.push_back(*std::move(move));

@@ -47,6 +47,7 @@ absl::Status Apply(Records& r, const RevertVolume& c, Outcome& out) {
     BeginLine(r, std::move(line), volume, out);
     r.volumes.Put(volume.id(), volume);
     r.fills.Erase(before);
+    FillIfFarFromBase(r, volume);
     Collect(r, before, newest, Why::kOther, out);
   }
   out.result.set_id(volume.id());

@@ -55,15 +55,15 @@ absl::Status Apply(Records& r, const SealSnapshots& c, Outcome& out) {
   for (const SessionMoved& s : c.held()) held[{s.volume(), s.client()}] = s.generation();
   std::vector<AttachmentRecord> moved;
   for (const auto& one : record.snapshots()) {
-    const AttachmentRecord* writer = WriterBelow(r, one.volume(), one.next_layer());
-    if (writer == nullptr) continue;
-    const Attachment& a = writer->attachment();
-    const auto it = held.find({one.volume(), a.client()});
-    if (it == held.end() || it->second != a.generation() || !a.granted()) {
-      return BusyForNow("a session of the group has changed meanwhile");
+    for (const AttachmentRecord* writer : WritersBelow(r, one.volume(), one.next_layer())) {
+      const Attachment& a = writer->attachment();
+      const auto it = held.find({one.volume(), a.client()});
+      if (it == held.end() || it->second != a.generation() || !a.granted()) {
+        return BusyForNow("a session of the group has changed meanwhile");
+      }
+      moved.push_back(*writer);
+      moved.back().mutable_attachment()->set_layer(one.next_layer());
     }
-    moved.push_back(*writer);
-    moved.back().mutable_attachment()->set_layer(one.next_layer());
   }
   std::optional<NewVolume> clone;
   if (record.has_clone()) {

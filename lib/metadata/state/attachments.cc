@@ -15,22 +15,31 @@ bool IsWriter(const AttachmentRecord& record) {
 
 }  // namespace
 
-const AttachmentRecord* WriterBelow(const Records& r, uint64_t volume, uint32_t layer) {
+std::vector<const AttachmentRecord*> WritersBelow(const Records& r, uint64_t volume,
+                                                  uint32_t layer) {
+  std::vector<const AttachmentRecord*> writers;
   auto it = r.attachments.all().lower_bound({volume, 0});
   for (; it != r.attachments.all().end() && it->first.first == volume; ++it) {
-    if (IsWriter(it->second) && it->second.attachment().layer() < layer) return &it->second;
+    if (IsWriter(it->second) && it->second.attachment().layer() < layer) {
+      writers.push_back(&it->second);
+    }
   }
-  return nullptr;
+  return writers;
+}
+
+std::vector<uint32_t> WritingClients(const Records& r, uint64_t volume) {
+  std::vector<uint32_t> clients;
+  auto it = r.attachments.all().lower_bound({volume, 0});
+  for (; it != r.attachments.all().end() && it->first.first == volume; ++it) {
+    if (it->second.attachment().rights() == READ_WRITE || it->second.next_rights() == READ_WRITE) {
+      clients.push_back(it->second.attachment().client());
+    }
+  }
+  return clients;
 }
 
 absl::Status CheckOneWriter(const Records& r, const Volume& volume) {
-  uint32_t writers = 0;
-  auto it = r.attachments.all().lower_bound({volume.id(), 0});
-  for (; it != r.attachments.all().end() && it->first.first == volume.id(); ++it) {
-    // Also one that will be when its fence is over: it is not held, and writes the newest layer.
-    writers +=
-        it->second.attachment().rights() == READ_WRITE || it->second.next_rights() == READ_WRITE;
-  }
+  const size_t writers = WritingClients(r, volume.id()).size();
   if (writers <= 1) return absl::OkStatus();
   return Busy(absl::StrCat("volume ", NameOf(volume), " is attached read-write to ", writers,
                            " clients; with more than one it cannot be held"));

@@ -2,15 +2,18 @@
 #pragma once
 
 #include <cstdint>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "lib/metadata/state/records.h"
 
 namespace storpool::metadata {
 
-// A read-write session of the volume that may write a layer older than `layer`; nullptr if there
-// is none.
-const AttachmentRecord* WriterBelow(const Records& r, uint64_t volume, uint32_t layer);
+// The read-write sessions of the volume that may write a layer older than `layer`.
+std::vector<const AttachmentRecord*> WritersBelow(const Records& r, uint64_t volume,
+                                                  uint32_t layer);
+// Also those that will write when their fence is over.
+std::vector<uint32_t> WritingClients(const Records& r, uint64_t volume);
 absl::Status CheckOneWriter(const Records& r, const Volume& volume);
 absl::Status CheckDetached(const Records& r, const Volume& volume);
 // From some client.

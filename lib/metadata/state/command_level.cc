@@ -56,6 +56,7 @@ uint32_t LevelOf(const SnapshotCreateRequest& create) {
 uint32_t LevelOfFields(const Command& command) {
   uint32_t level = command.has_request() ? kRepeatsLevel : model::kClusterLevelMin;
   if (command.reassign().for_iscsi()) level = model::kIscsiLevel;
+  if (command.attach().exclusive()) level = model::kContainersLevel;
   const auto has_device = [](const DiskHere& disk) { return disk.has_device(); };
   if (command.table_chains() != 0 ||
       std::ranges::any_of(command.node_joined().node().disks(), has_device)) {

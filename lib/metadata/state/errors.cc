@@ -10,6 +10,7 @@ namespace storpool::metadata {
 namespace {
 
 constexpr char kPayloadUrl[] = "storpool.error";
+constexpr char kReasonUrl[] = "storpool.reason";
 
 constexpr std::string_view kDoesNotExist = "objectDoesNotExist";
 constexpr std::string_view kExists = "objectExists";
@@ -47,6 +48,15 @@ absl::Status InsufficientResources(std::string_view text) {
 
 absl::Status VersionMismatch(std::string_view text) {
   return Make(absl::StatusCode::kFailedPrecondition, kMismatch, text);
+}
+
+absl::Status Because(std::string_view reason, absl::Status status) {
+  status.SetPayload(kReasonUrl, absl::Cord(std::string(reason)));
+  return status;
+}
+
+std::string ErrorReason(const absl::Status& status) {
+  return std::string(status.GetPayload(kReasonUrl).value_or(absl::Cord()));
 }
 
 std::string_view ErrorName(const absl::Status& status) {

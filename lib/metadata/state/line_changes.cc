@@ -8,9 +8,11 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/limits.h"
 #include "lib/metadata/state/chain_tables.h"
+#include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/lines.h"
 #include "lib/metadata/state/volume_parts.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
 namespace {
@@ -80,6 +82,14 @@ void StartFill(Records& r, const Volume& volume) {
   fill.set_end(static_cast<uint32_t>(
       (std::min(line.parent_size_bytes(), volume.size_bytes()) + kChunkBytes - 1) / kChunkBytes));
   r.fills.Put(line.lineage(), fill);
+}
+
+void FillIfFarFromBase(Records& r, const Volume& volume) {
+  // Half of the row is left for the clones that are made while this one copies.
+  if (ClusterLevel(r) >= model::kContainersLevel &&
+      Ancestors(r, volume.lineage()).size() >= kForeignParentsMax / 2) {
+    StartFill(r, volume);
+  }
 }
 
 absl::Status CheckRoomForLayer(const Records& r, const Volume& volume) {

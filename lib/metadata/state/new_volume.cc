@@ -84,8 +84,10 @@ absl::StatusOr<NewVolume> PlanVolume(const Records& r, const CreateVolume& c,
   SP_RETURN_IF_ERROR(CheckTagCount(volume));
   if (parent == nullptr) return plan;
   if (volume.size_bytes() < parent->size_bytes()) {
-    return InvalidParam(absl::StrCat(what, " would be smaller than its parent, which has ",
-                                     parent->size_bytes(), " bytes; clone it, then shrink it"));
+    return Because(
+        "smallerThanParent",
+        InvalidParam(absl::StrCat(what, " would be smaller than its parent, which has ",
+                                  parent->size_bytes(), " bytes; clone it, then shrink it")));
   }
   SP_RETURN_IF_ERROR(SetParent(r, plan.line, *parent));
   return plan;
@@ -121,6 +123,7 @@ void PutNewVolume(Records& r, NewVolume plan, uint64_t id, Outcome& out) {
   PutCluster(r, cluster);
   r.volumes.Put(id, plan.volume);
   NewLine(r, std::move(plan.line), plan.volume.size_bytes(), out);
+  FillIfFarFromBase(r, plan.volume);
   out.result.set_id(id);
   out.result.set_global_id(plan.volume.global_id());
 }

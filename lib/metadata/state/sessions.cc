@@ -1,12 +1,16 @@
 #include "lib/metadata/state/sessions.h"
 
+#include <algorithm>
 #include <set>
 #include <vector>
 
+#include "lib/metadata/state/attachments.h"
+#include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/collecting.h"
 #include "lib/metadata/state/fences.h"
 #include "lib/metadata/state/lines.h"
 #include "lib/metadata/state/versions.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
 namespace {
@@ -14,6 +18,12 @@ namespace {
 uint32_t LayerFor(const Records& r, const Volume& volume, Rights rights) {
   if (volume.snapshot()) return volume.layer();
   return rights == READ_WRITE ? NewestLayer(r, volume.lineage()) : 0;
+}
+
+bool HasOtherWriter(const Records& r, const Attachment& a) {
+  return ClusterLevel(r) >= model::kContainersLevel &&
+         std::ranges::any_of(WritingClients(r, a.volume()),
+                             [&](uint32_t client) { return client != a.client(); });
 }
 
 }  // namespace
@@ -46,6 +56,7 @@ void AddAttachment(Records& r, Volume volume, uint32_t client, Rights rights, bo
   a.set_rights(rights);
   a.set_pos(pos);
   a.set_generation(volume.next_generation());
+  if (ClusterLevel(r) >= model::kContainersLevel) a.set_first_generation(a.generation());
   record.set_waits(waits);
   volume.set_next_generation(volume.next_generation() + 1);
   r.volumes.Put(volume.id(), volume);
@@ -69,15 +80,16 @@ void BeginSession(Records& r, AttachmentRecord record, Outcome& out) {
   if (r.cluster.restoring()) StartFence(r, a.volume(), a.client(), FenceRecord::GRANT, out);
 }
 
-// From now on, in the newest layer. While a snapshot of a group is being made a writer waits for
-// its end: in the new layer of its volume it would be ahead of those that still write the old
-// layers of theirs (9.3).
+// From now on, in the newest layer. While a snapshot of a group, or of several writers, is being
+// made a writer waits for its end: in the new layer it would be ahead of those that still write the
+// old ones (9.3).
 void GrantOrHoldBack(const Records& r, AttachmentRecord& record) {
   Attachment& a = *record.mutable_attachment();
   const Volume& volume = *r.volumes.Find(a.volume());
   const auto operation = r.operations_of.find(volume.lineage());
-  record.set_held_back(a.rights() == READ_WRITE && operation != r.operations_of.end() &&
-                       r.operations.Find(operation->second)->snapshots_size() > 1);
+  record.set_held_back(
+      a.rights() == READ_WRITE && operation != r.operations_of.end() &&
+      (r.operations.Find(operation->second)->snapshots_size() > 1 || HasOtherWriter(r, a)));
   a.set_granted(!record.held_back());
   a.set_layer(LayerFor(r, volume, a.rights()));
 }

@@ -20,6 +20,7 @@
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volume_parts.h"
 #include "lib/metadata/state/volumes.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
 namespace {
@@ -27,7 +28,7 @@ namespace {
 // No session may write the line's newest layer, and no request of a former one can turn up: the
 // chains where a fence was bound to a name only have opened since (S2).
 bool IsQuiet(const Records& r, const Volume& volume) {
-  return WriterBelow(r, volume.id(), std::numeric_limits<uint32_t>::max()) == nullptr &&
+  return WritersBelow(r, volume.id(), std::numeric_limits<uint32_t>::max()).empty() &&
          AllOpen(r, r.lines.Find(volume.lineage())->table());
 }
 
@@ -53,7 +54,7 @@ absl::StatusOr<OperationRecord> PlanSnapshots(const Records& r, const CreateSnap
       return InvalidParam(absl::StrCat("volume ", NameOf(*volume), " is in the group twice"));
     }
     SP_RETURN_IF_ERROR(CheckRoomForLayer(r, *volume));
-    SP_RETURN_IF_ERROR(CheckOneWriter(r, *volume));
+    if (ClusterLevel(r) < model::kContainersLevel) SP_RETURN_IF_ERROR(CheckOneWriter(r, *volume));
     OperationRecord::One& one = *plan.add_snapshots();
     one.set_volume(volume->id());
     Volume& snapshot = *one.mutable_snapshot();

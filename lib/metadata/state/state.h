@@ -130,8 +130,8 @@ class State {
   auto ChainsOfTable(uint32_t table) const { return metadata::ChainsOfTable(records_, table); }
   auto DisksOfTable(uint32_t table) const { return metadata::DisksOfTable(records_, table); }
   bool AllOpen(uint32_t table) const { return metadata::AllOpen(records_, table); }
-  auto WriterBelow(uint64_t volume, uint32_t layer) const {
-    return metadata::WriterBelow(records_, volume, layer);
+  auto WritersBelow(uint64_t volume, uint32_t layer) const {
+    return metadata::WritersBelow(records_, volume, layer);
   }
   bool IsDetachFenced(uint64_t volume, uint32_t client) const {
     return metadata::IsDetachFenced(records_, volume, client);

@@ -40,7 +40,7 @@ absl::Status Links::Announce(const std::string& node, const DeviceOrder& volume)
   fs::create_directories(fs::path(path).parent_path(), error);
   if (error) return FileError(error, path);
   std::ofstream file(path + ".new");
-  file << UdevText(volume.name, volume.global_id, volume.position);
+  file << UdevText(volume.name, volume.global_id, volume.position, volume.first_generation);
   file.close();
   if (!file) return absl::UnavailableError(absl::StrCat(path, ".new cannot be written"));
   fs::rename(path + ".new", path, error);
@@ -49,7 +49,8 @@ absl::Status Links::Announce(const std::string& node, const DeviceOrder& volume)
 
 absl::Status Links::Name(const std::string& node, const DeviceOrder& volume) const {
   const std::string former = TextOf(node);
-  const bool is_new = former != UdevText(volume.name, volume.global_id, volume.position);
+  const bool is_new =
+      former != UdevText(volume.name, volume.global_id, volume.position, volume.first_generation);
   if (is_new) {
     SP_RETURN_IF_ERROR(Announce(node, volume));
     LetUdevLook(node);
@@ -102,6 +103,10 @@ std::optional<uint32_t> Links::PositionOf(const std::string& node) const {
   const std::optional<uint32_t> position = PositionIn(TextOf(node));
   if (!position.has_value() || !LeadsTo(node, LinkByPosition(*position))) return std::nullopt;
   return position;
+}
+
+std::optional<uint32_t> Links::FirstGenerationOf(const std::string& node) const {
+  return FirstGenerationIn(TextOf(node));
 }
 
 std::string Links::GlobalIdOf(const std::string& node) const { return GlobalIdIn(TextOf(node)); }

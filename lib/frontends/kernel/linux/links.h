@@ -32,6 +32,7 @@ class Links {
   std::optional<uint32_t> PositionOf(const std::string& node) const;  // likewise
   // Of the volume that was announced for the device; empty if none was.
   std::string GlobalIdOf(const std::string& node) const;
+  std::optional<uint32_t> FirstGenerationOf(const std::string& node) const;  // likewise
 
  private:
   std::string TextOf(const std::string& node) const;

@@ -89,7 +89,8 @@ std::map<std::string, NbdKernel::Device> LinuxNbd::Find() {
                                   .position = links_.PositionOf(node),
                                   .size_bytes = sectors * kSectorBytes,
                                   .read_only = LineOf(entry.path() / "ro") == "1",
-                                  .served = false}};
+                                  .served = false,
+                                  .first_generation = links_.FirstGenerationOf(node)}};
   }
   return found;
 }

@@ -15,7 +15,7 @@
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/env/posix/descriptor.h"
-#include "lib/frontends/kernel/linux/command_ring.h"
+#include "lib/env/posix/io_ring.h"
 #include "lib/frontends/kernel/linux/privileges.h"
 #include "lib/frontends/kernel/linux/sysfs.h"
 
@@ -47,7 +47,7 @@ struct Call {
 int Do(const Call& call) {
   const env::Descriptor control(open(kControl, O_RDWR | O_CLOEXEC));
   if (control.fd() < 0) return errno;
-  const auto ring = CommandRing::Open(1);
+  const auto ring = env::IoRing::Open(1);
   if (!ring.ok()) return EPERM;
   UblkControl command = {};
   command.dev_id = call.number;
@@ -56,7 +56,7 @@ int Do(const Call& call) {
   command.addr = reinterpret_cast<uint64_t>(call.body);
   command.data[0] = call.value;
   (*ring)->Queue(control.fd(), call.operation, command, 0);
-  CommandRing::Answer answer;
+  env::IoRing::Answer answer;
   do {
     (*ring)->Enter(1);
   } while (!(*ring)->Take(answer));
@@ -112,7 +112,7 @@ ublk_params ParamsFor(const DeviceOrder& order) {
 
 absl::StatusOr<std::unique_ptr<LinuxUblk>> LinuxUblk::Open(std::string owner) {
   SP_RETURN_IF_ERROR(PrepareToServeDevices());
-  SP_RETURN_IF_ERROR(CommandRing::Open(1).status());
+  SP_RETURN_IF_ERROR(env::IoRing::Open(1).status());
   uint64_t features = 0;
   const int error =
       Do({.operation = kUblkGetFeatures, .body = &features, .body_bytes = sizeof features});
@@ -154,7 +154,8 @@ std::map<std::string, LinuxUblk::Device> LinuxUblk::Find() {
                                     .position = links_.PositionOf(node),
                                     .size_bytes = SizeOf(node),
                                     .read_only = IsReadOnly(node),
-                                    .served = false}};
+                                    .served = false,
+                                    .first_generation = links_.FirstGenerationOf(node)}};
     }
   }
   return found;

@@ -81,6 +81,10 @@ void NbdDriver::RunServing(const std::string& global_id, block::BlockDevice& dev
       });
 }
 
+std::string NbdDriver::PathOf(const std::string& global_id) const {
+  return absl::StrCat("/dev/nbd", devices_.at(global_id).number);
+}
+
 void NbdDriver::Create(const DeviceOrder& order, block::BlockDevice& device, Done done) {
   const auto made = std::make_shared<uint32_t>();
   RunServing(

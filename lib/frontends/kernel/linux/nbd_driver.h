@@ -28,6 +28,7 @@ class NbdDriver final : public Driver, private nbd::ExportDirectory {
   ~NbdDriver() override;
 
   std::map<std::string, DeviceState> Start(Events* events) override;
+  std::string PathOf(const std::string& global_id) const override;
   void Create(const DeviceOrder& order, block::BlockDevice& device, Done done) override;
   void Reconnect(const DeviceOrder& order, block::BlockDevice& device, Done done) override;
   void Resize(const DeviceOrder& order, Done done) override;

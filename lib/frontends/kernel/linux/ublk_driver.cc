@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 
 namespace storpool::kernel {
@@ -27,6 +28,10 @@ void UblkDriver::Run(const std::string& global_id, Step step, Done done) {
   const auto status = std::make_shared<absl::Status>();
   device.thread->Run([this, status, step = std::move(step)]() mutable { *status = step(*kernel_); },
                      [status, done = std::move(done)]() mutable { done(*status); });
+}
+
+std::string UblkDriver::PathOf(const std::string& global_id) const {
+  return absl::StrCat("/dev/ublkb", devices_.at(global_id).number);
 }
 
 void UblkDriver::Create(const DeviceOrder& order, block::BlockDevice& device, Done done) {

@@ -64,7 +64,7 @@ absl::StatusOr<std::unique_ptr<UblkQueue>> UblkQueue::Open(env::PosixReactor& re
   const std::string path = absl::StrCat("/dev/ublkc", number);
   const int file = open(path.c_str(), O_RDWR | O_CLOEXEC);
   if (file < 0) return absl::ErrnoToStatus(errno, path);
-  auto ring = CommandRing::Open(kUblkDepth);
+  auto ring = env::IoRing::Open(kUblkDepth);
   if (!ring.ok()) {
     close(file);
     return ring.status();
@@ -76,7 +76,7 @@ absl::StatusOr<std::unique_ptr<UblkQueue>> UblkQueue::Open(env::PosixReactor& re
   return queue;
 }
 
-UblkQueue::UblkQueue(env::PosixReactor& reactor, int file, std::unique_ptr<CommandRing> ring,
+UblkQueue::UblkQueue(env::PosixReactor& reactor, int file, std::unique_ptr<env::IoRing> ring,
                      absl::AnyInvocable<void()> on_unserved)
     : reactor_(reactor),
       file_(file),
@@ -117,14 +117,14 @@ absl::Status UblkQueue::Fetch() {
     const WithoutAdmin without;
     ring_->Enter(0);
   }
-  CommandRing::Answer refused;  // there can be no request yet
+  env::IoRing::Answer refused;  // there can be no request yet
   if (!ring_->Take(refused)) return absl::OkStatus();
   return absl::ErrnoToStatus(-refused.result, "the kernel gives no requests");
 }
 
 void UblkQueue::OnPhase(env::Phase) {
   ring_->Enter(0);
-  for (CommandRing::Answer next; ring_->Take(next);) {
+  for (env::IoRing::Answer next; ring_->Take(next);) {
     Request& request = requests_[next.tag];
     if (next.result != UBLK_IO_RES_OK) {
       ended_ = true;

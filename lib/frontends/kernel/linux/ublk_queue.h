@@ -12,8 +12,8 @@
 #include "absl/status/statusor.h"
 #include "lib/block/block_device.h"
 #include "lib/env/posix/descriptor.h"
+#include "lib/env/posix/io_ring.h"
 #include "lib/env/posix/posix_reactor.h"
-#include "lib/frontends/kernel/linux/command_ring.h"
 #include "lib/frontends/kernel/linux/ublk_words.h"
 
 namespace storpool::kernel {
@@ -45,7 +45,7 @@ class UblkQueue final : private env::FdHandler, private env::PhaseHook {
  private:
   class Request;
 
-  UblkQueue(env::PosixReactor& reactor, int file, std::unique_ptr<CommandRing> ring,
+  UblkQueue(env::PosixReactor& reactor, int file, std::unique_ptr<env::IoRing> ring,
             absl::AnyInvocable<void()> on_unserved);
   absl::Status Map();
   absl::Status Fetch();
@@ -61,7 +61,7 @@ class UblkQueue final : private env::FdHandler, private env::PhaseHook {
 
   env::PosixReactor& reactor_;
   const env::Descriptor file_;
-  const std::unique_ptr<CommandRing> ring_;
+  const std::unique_ptr<env::IoRing> ring_;
   absl::AnyInvocable<void()> on_unserved_;
   const ublksrv_io_desc* asked_ = nullptr;  // by tag; the kernel writes it
   std::unique_ptr<Request[]> requests_;     // by tag

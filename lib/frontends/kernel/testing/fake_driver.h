@@ -40,11 +40,13 @@ class FakeDriver final : public Driver {
     for (const auto& [id, node] : nodes_) left[id] = node.state;
     return left;
   }
+  std::string PathOf(const std::string& global_id) const override { return "/dev/" + global_id; }
   void Create(const DeviceOrder& order, block::BlockDevice& device, Done done) override {
     Serve(order.global_id, device);
     Step(order.global_id, std::move(done), [this, order] {
       EXPECT_FALSE(nodes_.contains(order.global_id)) << "two devices of one volume";
-      nodes_[order.global_id].state = {"", std::nullopt, order.size_bytes, order.read_only, true};
+      nodes_[order.global_id].state = {
+          "", std::nullopt, order.size_bytes, order.read_only, true, order.first_generation};
       return absl::OkStatus();
     });
   }

@@ -93,6 +93,7 @@ class FakeNode : public FakePeer {
   bool applies = true;  // what a line removed
   // What layers hold: 4 KiB in the first one, 512 bytes of them for it alone.
   bool counts = true;
+  std::map<std::pair<uint64_t, uint32_t>, std::map<uint64_t, uint64_t>> marks;  // lineage, layer
   std::map<uint64_t, Line> lines;  // ordered
   int layers_ordered = 0;          // in all orders
   uint64_t stored_bytes = 0;       // on each of its disks
@@ -121,6 +122,7 @@ class FakeNode : public FakePeer {
   void TryOpen();
   void TakeOpened(const ChainConfig& config);
   void AnswerRaises();
+  void AnswerMarks(const MarksOrder& order);
   std::map<uint32_t, NamedConfig> coordinating_;
 };
 

@@ -201,6 +201,7 @@ void FakeNode::Take(const FromMetadata& message) {
   }
   if (message.has_lines()) SayLines();
   if (message.has_slow_disk()) slow_orders.push_back(message.slow_disk());
+  if (message.has_marks() && counts) AnswerMarks(message.marks());
   if (message.has_space() && counts) {
     ToMetadata answer;
     answer.mutable_space()->set_id(message.space().id());
@@ -305,6 +306,19 @@ void FakeNode::TryOpen() {
     it = coordinating_.erase(it);
     Say(message);
   }
+}
+
+void FakeNode::AnswerMarks(const MarksOrder& order) {
+  ToMetadata answer;
+  answer.mutable_marks()->set_id(order.id());
+  for (uint32_t layer = order.above_layer() + 1; layer <= order.up_to_layer(); ++layer) {
+    for (const auto& [place, mask] : marks[{order.lineage(), layer}]) {
+      const uint64_t chunk = place * MarkQuestions::kBlocksPerMark / kBlocksPerChunk;
+      if (chunk < order.first_chunk() || chunk >= order.end_chunk()) continue;
+      (*answer.mutable_marks()->mutable_marks())[place] |= mask;
+    }
+  }
+  Say(answer);
 }
 
 void FakeNode::AnswerRaises() {

@@ -1,5 +1,5 @@
-// The part of io_uring that drivers need which take commands: one thread queues them, and takes
-// what came of them. By system calls; liburing of Debian 12 has no commands.
+// The part of io_uring that disks and drivers need: one thread queues requests, and takes what came
+// of them. By system calls; liburing of Debian 12 has no commands for drivers.
 //
 // Invariant: kernel work for this ring runs only within Enter, never as a signal that interrupts
 // the thread's other calls.
@@ -15,24 +15,27 @@
 #include "absl/status/statusor.h"
 #include "lib/env/posix/descriptor.h"
 
-namespace storpool::kernel {
+namespace storpool::env {
 
-class CommandRing {
+class IoRing {
  public:
   struct Answer {
     uint64_t tag = 0;
     int32_t result = 0;  // negative: an errno
   };
 
-  // For at most `entries` commands at once, all of them from the thread that calls this.
-  static absl::StatusOr<std::unique_ptr<CommandRing>> Open(uint32_t entries);
-  CommandRing(const CommandRing&) = delete;
-  CommandRing& operator=(const CommandRing&) = delete;
-  ~CommandRing();
+  // For at most `entries` requests at once, all of them from the thread that calls this. The driver
+  // of NVMe wants `long_answers`.
+  static absl::StatusOr<std::unique_ptr<IoRing>> Open(uint32_t entries, bool long_answers = false);
+  IoRing(const IoRing&) = delete;
+  IoRing& operator=(const IoRing&) = delete;
+  ~IoRing();
 
   // Becomes readable when Enter has something to do.
   int event_fd() const { return event_.fd(); }
 
+  // Queues a request, all zeroes, which the caller fills in.
+  io_uring_sqe& Queue();
   // Queues a command for the driver behind `file`.
   template <class Body>
   void Queue(int file, uint32_t operation, const Body& body, uint64_t tag) {
@@ -55,12 +58,12 @@ class CommandRing {
     size_t size_bytes = 0;
   };
 
-  CommandRing(int ring, int event) : ring_(ring), event_(event) {}
+  IoRing(int ring, int event) : ring_(ring), event_(event) {}
   absl::Status Map(const io_uring_params& params);
   void Queue(int file, uint32_t operation, const void* body, size_t size_bytes, uint64_t tag);
 
-  const env::Descriptor ring_;
-  const env::Descriptor event_;
+  const Descriptor ring_;
+  const Descriptor event_;
   Mapping rings_, entries_;
   std::atomic<uint32_t>* queue_tail_ = nullptr;
   uint32_t queue_mask_ = 0;
@@ -68,7 +71,8 @@ class CommandRing {
   std::atomic<uint32_t>* answers_tail_ = nullptr;
   uint32_t answers_mask_ = 0;
   const io_uring_cqe* answers_ = nullptr;
+  uint32_t answer_stride_ = 1;
   uint32_t queued_ = 0;
 };
 
-}  // namespace storpool::kernel
+}  // namespace storpool::env

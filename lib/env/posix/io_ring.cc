@@ -1,4 +1,4 @@
-#include "lib/frontends/kernel/linux/command_ring.h"
+#include "lib/env/posix/io_ring.h"
 
 #include <sys/eventfd.h>
 #include <sys/mman.h>
@@ -9,7 +9,7 @@
 
 #include "lib/base/check.h"
 
-namespace storpool::kernel {
+namespace storpool::env {
 namespace {
 
 std::atomic<uint32_t>* Word(void* rings, uint32_t offset) {
@@ -18,9 +18,10 @@ std::atomic<uint32_t>* Word(void* rings, uint32_t offset) {
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<CommandRing>> CommandRing::Open(uint32_t entries) {
+absl::StatusOr<std::unique_ptr<IoRing>> IoRing::Open(uint32_t entries, bool long_answers) {
   io_uring_params params = {};
   params.flags = IORING_SETUP_SQE128 | IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN;
+  if (long_answers) params.flags |= IORING_SETUP_CQE32;
   const long ring = syscall(__NR_io_uring_setup, entries, &params);
   if (ring < 0) {
     return absl::ErrnoToStatus(
@@ -28,13 +29,13 @@ absl::StatusOr<std::unique_ptr<CommandRing>> CommandRing::Open(uint32_t entries)
         "io_uring is not to be had; see the setting kernel.io_uring_disabled, and filters of "
         "system calls");
   }
-  std::unique_ptr<CommandRing> made(
-      new CommandRing(static_cast<int>(ring), eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)));
+  std::unique_ptr<IoRing> made(
+      new IoRing(static_cast<int>(ring), eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)));
   SP_RETURN_IF_ERROR(made->Map(params));
   return made;
 }
 
-absl::Status CommandRing::Map(const io_uring_params& params) {
+absl::Status IoRing::Map(const io_uring_params& params) {
   const int event = event_.fd();
   if (event < 0 ||
       syscall(__NR_io_uring_register, ring_.fd(), IORING_REGISTER_EVENTFD, &event, 1) != 0) {
@@ -48,7 +49,9 @@ absl::Status CommandRing::Map(const io_uring_params& params) {
     return true;
   };
   // Both rings are in one mapping, since Linux 5.4.
-  const size_t rings_bytes = params.cq_off.cqes + params.cq_entries * sizeof(io_uring_cqe);
+  answer_stride_ = (params.flags & IORING_SETUP_CQE32) != 0 ? 2 : 1;
+  const size_t rings_bytes =
+      params.cq_off.cqes + params.cq_entries * answer_stride_ * sizeof(io_uring_cqe);
   if (!map(rings_, rings_bytes, IORING_OFF_SQ_RING) ||
       !map(entries_, params.sq_entries * kEntryBytes, IORING_OFF_SQES)) {
     return absl::ErrnoToStatus(errno, "the memory of an io_uring");
@@ -64,41 +67,47 @@ absl::Status CommandRing::Map(const io_uring_params& params) {
   return absl::OkStatus();
 }
 
-CommandRing::~CommandRing() {
+IoRing::~IoRing() {
   for (const Mapping& mapping : {rings_, entries_}) {
     if (mapping.at != nullptr) munmap(mapping.at, mapping.size_bytes);
   }
 }
 
-void CommandRing::Queue(int file, uint32_t operation, const void* body, size_t size_bytes,
-                        uint64_t tag) {
+// The kernel looks at it in Enter, not before.
+io_uring_sqe& IoRing::Queue() {
   SP_CHECK(queued_ <= queue_mask_);
   const uint32_t tail = queue_tail_->load(std::memory_order_relaxed);
   auto* entry = reinterpret_cast<io_uring_sqe*>(static_cast<uint8_t*>(entries_.at) +
                                                 (tail & queue_mask_) * kEntryBytes);
   std::memset(static_cast<void*>(entry), 0, kEntryBytes);
-  entry->opcode = IORING_OP_URING_CMD;
-  entry->fd = file;
-  entry->cmd_op = operation;
-  entry->user_data = tag;
-  std::memcpy(entry->cmd, body, size_bytes);
   queue_tail_->store(tail + 1, std::memory_order_release);
   ++queued_;
+  return *entry;
 }
 
-void CommandRing::Enter(uint32_t answers) {
+void IoRing::Queue(int file, uint32_t operation, const void* body, size_t size_bytes,
+                   uint64_t tag) {
+  io_uring_sqe& entry = Queue();
+  entry.opcode = IORING_OP_URING_CMD;
+  entry.fd = file;
+  entry.cmd_op = operation;
+  entry.user_data = tag;
+  std::memcpy(entry.cmd, body, size_bytes);
+}
+
+void IoRing::Enter(uint32_t answers) {
   const long taken = syscall(__NR_io_uring_enter, ring_.fd(), queued_, answers,
                              IORING_ENTER_GETEVENTS, nullptr, 0);
   if (taken > 0) queued_ -= static_cast<uint32_t>(taken);
 }
 
-bool CommandRing::Take(Answer& answer) {
+bool IoRing::Take(Answer& answer) {
   const uint32_t head = answers_head_->load(std::memory_order_relaxed);
   if (head == answers_tail_->load(std::memory_order_acquire)) return false;
-  const io_uring_cqe& entry = answers_[head & answers_mask_];
+  const io_uring_cqe& entry = answers_[(head & answers_mask_) * answer_stride_];
   answer = {entry.user_data, entry.res};
   answers_head_->store(head + 1, std::memory_order_release);
   return true;
 }
 
-}  // namespace storpool::kernel
+}  // namespace storpool::env
