@@ -10,6 +10,8 @@
 
 #include "cli/disk/session.h"
 #include "lib/embed/program.h"
+#include "lib/env/nvme/binding.h"
+#include "lib/env/nvme/protocol.h"
 #include "lib/env/posix/drive_requests.h"
 
 namespace storpool::cli {
@@ -30,11 +32,15 @@ constexpr char kUsage[] = R"(Looks into disks whose node does not run. It never 
   storpool_disk [-j] summary FILE DISK... a small file that stands for these
                                           disks there, on another machine
 
+NVMe drives that a node is to drive itself, as root:
+  storpool_disk [-j] bind ADDRESS         takes it from the kernel, if unused
+  storpool_disk [-j] unbind ADDRESS       gives it back
 For udev and systemd:
   storpool_disk identify DEVICE           STORPOOL_DISK=ID, if it is a disk
   storpool_disk serve                     one request of a node about a drive
 
-DISK is a file, a block device, or PATH@OFFSET+SIZE. -j: JSON, one value a line.
+DISK is a file, a device or nvme:ADDRESS; a range of one is DISK@OFFSET+SIZE.
+-j: JSON, one value a line.
 Exit code 0: all is well; 1: it failed; 2: wrong words; 3: damage, or not whole.
 )";
 
@@ -43,12 +49,26 @@ DiskExit Serve(DiskSession&, const std::vector<std::string>&) {
   return kAllWell;
 }
 
+template <bool binds>
+DiskExit ChangeDriver(DiskSession& session, const std::vector<std::string>& words) {
+  const absl::StatusOr<std::string> address =
+      env::nvme::ParsePciAddress(words[0].starts_with("nvme:") ? words[0].substr(5) : words[0]);
+  if (!address.ok()) return session.Complain(address.status(), kMisused);
+  const env::nvme::Bindings bindings;
+  const absl::Status status = binds ? bindings.Bind(*address) : bindings.Unbind(*address);
+  if (!status.ok()) return session.Complain(status);
+  session.Print(
+      {{"address", *address}, {"bound", binds}},
+      binds ? "it is the disk nvme:" + *address + " now\n" : *address + " is the kernel's\n");
+  return kAllWell;
+}
+
 struct DiskCommand {
   std::string_view name;
   size_t words_min, words_max;
   DiskExit (*run)(DiskSession&, const std::vector<std::string>&);
 };
-constexpr std::array<DiskCommand, 9> kCommands = {
+constexpr std::array<DiskCommand, 11> kCommands = {
     {{"info", 1, SIZE_MAX, ShowDisks},
      {"verify", 1, SIZE_MAX, VerifyDisks},
      {"dump", 1, 2, DumpDisk},
@@ -56,6 +76,8 @@ constexpr std::array<DiskCommand, 9> kCommands = {
      {"export", 3, SIZE_MAX, ExportVolume},
      {"summary", 2, SIZE_MAX, SummarizeDisks},
      {"rebuild-metadata", 2, SIZE_MAX, RebuildMetadata},
+     {"bind", 1, 1, ChangeDriver<true>},
+     {"unbind", 1, 1, ChangeDriver<false>},
      {"identify", 1, 1, IdentifyDisk},
      {"serve", 0, 0, Serve}}};
 

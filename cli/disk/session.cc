@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/size.h"
+#include "lib/env/nvme/any_disk.h"
 
 namespace storpool::cli {
 
@@ -18,7 +19,7 @@ DiskSession::DiskSession(bool prints_json)
             }} {}
 
 absl::StatusOr<loose::LooseDisk*> DiskSession::Open(const std::string& path) {
-  auto device = env::PosixDevice::Open(reactor_, path, {.disk = {.is_only_read = true}});
+  auto device = env::nvme::OpenAnyDevice(reactor_, path, {.is_only_read = true});
   if (!device.ok()) return device.status();
   auto disk = loose::LooseDisk::Identify(loop_, *devices_.emplace_back(*std::move(device)), path);
   if (!disk.ok()) return disk.status();

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/env/posix/posix_device.h"
+#include "lib/env/posix/real_device.h"
 #include "lib/json/json.h"
 #include "lib/loose/loose_disk.h"
 
@@ -39,7 +39,7 @@ class DiskSession {
   env::PosixReactor reactor_;
   BufferPool pool_;
   const loose::Loop loop_;
-  std::vector<std::unique_ptr<env::PosixDevice>> devices_;
+  std::vector<std::unique_ptr<env::RealDevice>> devices_;
   std::vector<std::unique_ptr<loose::LooseDisk>> disks_;
 };
 

@@ -25,7 +25,12 @@ ABSL_FLAG(
 ABSL_FLAG(
     std::string, disks, "",
     "files or block devices made by 'storpoolctl disk init', PATH[,PATH...]; of a large drive "
-    "also ranges of bytes, PATH@OFFSET+SIZE");
+    "also ranges of bytes, PATH@OFFSET+SIZE. For PATH also nvme:ADDRESS, a drive that "
+    "'storpool_disk bind' has taken from the kernel, or the character device of one, /dev/ng0n1");
+ABSL_FLAG(
+    std::string, io, "auto",
+    "how files and block devices are driven: libaio, io_uring, or auto, which takes io_uring for "
+    "a solid-state drive where a short trial finds that it costs less CPU");
 ABSL_FLAG(std::string, disk_folder, "",
           "a folder in which each file or block device is a disk too, from when it appears until "
           "it goes; udev keeps /dev/storpool-disks so");
@@ -83,6 +88,7 @@ absl::StatusOr<storpool::embed::NodeServerOptions> Options() {
   options.disk_memory_bytes = *disk_memory;
   options.scrub_every =
       storpool::Duration::Seconds(int64_t{absl::GetFlag(FLAGS_scrub_days)} * 24 * 3600);
+  options.io = absl::GetFlag(FLAGS_io);
   options.never_paused = absl::GetFlag(FLAGS_never_paused);
   options.encryption = absl::GetFlag(FLAGS_encryption);
   options.authority = absl::GetFlag(FLAGS_authority);

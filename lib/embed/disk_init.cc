@@ -16,8 +16,8 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/limits.h"
 #include "lib/chunkstore/chunk_store.h"
+#include "lib/env/nvme/any_disk.h"
 #include "lib/env/posix/disk_place.h"
-#include "lib/env/posix/posix_device.h"
 #include "lib/env/posix/posix_reactor.h"
 
 namespace storpool::embed {
@@ -87,16 +87,27 @@ const char* NameOf(const std::vector<char>& bytes) {
   return "something that is not ours";
 }
 
-absl::Status CheckEmpty(const DiskInitOptions& options, const env::DiskPlace& place) {
-  const int fd = open(place.path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return absl::ErrnoToStatus(errno, Named(options));
-  const absl::Cleanup close_file = [fd] { close(fd); };
-  std::vector<char> bytes(kLookBytes);
-  const ssize_t size =
-      pread(fd, bytes.data(), bytes.size(), static_cast<off_t>(place.offset_bytes));
-  if (size < 0) return absl::ErrnoToStatus(errno, Named(options));
-  const auto end = bytes.begin() + size;
-  if (std::all_of(bytes.begin(), end, [](char c) { return c == 0; })) return absl::OkStatus();
+// It outlives the device, which may not answer.
+struct FirstBytes final : env::DeviceIo {
+  void OnDone(const absl::Status& status) override { *done = status; }
+  Buffer bytes;
+  env::IoSlice slice;
+  std::shared_ptr<std::optional<absl::Status>> done =
+      std::make_shared<std::optional<absl::Status>>();
+};
+
+absl::Status CheckEmpty(env::Device& device, env::PosixReactor& reactor,
+                        const DiskInitOptions& options, FirstBytes& read) {
+  if (device.info().size_bytes == 0) return absl::OkStatus();
+  read.bytes = reactor.pool().Allocate(std::min<uint64_t>(kLookBytes, device.info().size_bytes));
+  read.slice = {read.bytes.data(), read.bytes.size()};
+  read.slices = {&read.slice, 1};
+  device.Queue(&read);
+  const absl::StatusOr<absl::Status> status = Await(reactor, options, read.done);
+  if (!status.ok()) return status.status();
+  if (!status->ok()) return *status;
+  const std::vector<char> bytes(read.bytes.data(), read.bytes.data() + read.bytes.size());
+  if (std::ranges::all_of(bytes, [](char c) { return c == 0; })) return absl::OkStatus();
   return absl::AlreadyExistsError(
       absl::StrCat(Named(options), " is not empty: it holds ", NameOf(bytes),
                    "; name another one, or with \"force yes\" all its data is lost"));
@@ -123,8 +134,10 @@ absl::StatusOr<bool> MakeFile(const DiskInitOptions& options, const env::DiskPla
     return absl::InvalidArgumentError(
         absl::StrCat(Named(options), " is a range and says its size; leave \"size\" out"));
   }
-  struct stat stat;
-  if (::stat(place.path.c_str(), &stat) != 0) {
+  struct stat stat = {};
+  if (env::nvme::IsPciDrive(place.path)) {
+    stat.st_mode = S_IFBLK;
+  } else if (::stat(place.path.c_str(), &stat) != 0) {
     if (errno != ENOENT) return absl::ErrnoToStatus(errno, Named(options));
     if (place.is_range()) {
       return absl::NotFoundError(absl::StrCat("there is no ", place.path, " to take a range of"));
@@ -138,7 +151,7 @@ absl::StatusOr<bool> MakeFile(const DiskInitOptions& options, const env::DiskPla
     if (!made.ok()) return made;
     return true;
   }
-  if (S_ISBLK(stat.st_mode) && options.size_bytes != 0) {
+  if ((S_ISBLK(stat.st_mode) || S_ISCHR(stat.st_mode)) && options.size_bytes != 0) {
     return absl::InvalidArgumentError(
         absl::StrCat(Named(options),
                      " is a block device and has its size; leave \"size\" out to take all of it"));
@@ -167,12 +180,12 @@ absl::StatusOr<InitializedDisk> InitDisk(const DiskInitOptions& options, env::En
     if (made) unlink(options.path.c_str());
   };
   env::PosixReactor reactor;
-  absl::StatusOr<std::unique_ptr<env::PosixDevice>> device =
-      env::PosixDevice::Open(reactor, options.path);
+  FirstBytes first_bytes;
+  const auto device = env::nvme::OpenAnyDevice(reactor, options.path);
   if (!device.ok()) return device.status();
   if (!*made && !options.force) {
     if (absl::Status s = CheckNotOurs(**device, reactor, options); !s.ok()) return s;
-    if (absl::Status s = CheckEmpty(options, *place); !s.ok()) return s;
+    if (absl::Status s = CheckEmpty(**device, reactor, options, first_bytes); !s.ok()) return s;
   }
   const StoreId store(entropy.Next() | 1);  // never 0: that stands for none
   if (absl::Status s = Format(**device, reactor, options, store); !s.ok()) return s;

@@ -8,6 +8,7 @@
 #include <filesystem>
 
 #include "absl/strings/str_cat.h"
+#include "lib/env/nvme/any_disk.h"
 #include "lib/env/posix/disk_place.h"
 #include "lib/json/smart.h"
 
@@ -39,13 +40,13 @@ absl::Status Silent() {
 
 }  // namespace
 
-NodeDrives::NodeDrives(env::PosixReactor& reactor, const NodeServerOptions& options)
-    : reactor_(reactor), options_(options), look_(reactor, [this] { Look(); }) {}
+NodeDrives::NodeDrives(env::PosixReactor& reactor, const NodeServerOptions& options, env::IoWish io)
+    : reactor_(reactor), options_(options), io_(io), look_(reactor, [this] { Look(); }) {}
 
 std::vector<node::NodeDisk> NodeDrives::OpenFirst() {
   std::vector<node::NodeDisk> disks;
   const auto begin = [&](const std::string& path) {
-    env::DiskOpening opening(path);
+    env::DiskOpening opening = Begin(path);
     if (opening.HasEnded(kOpenInTurn)) return disks.push_back(Take(path, opening));
     const size_t place = disks.size();
     const auto provide = [this, place](node::NodeDisk d) { node_->Provide(place, std::move(d)); };
@@ -82,9 +83,17 @@ bool NodeDrives::End() {
   return are_calm;
 }
 
+env::DiskOpening NodeDrives::Begin(const std::string& path) const {
+  return env::DiskOpening([path, io = io_] { return env::nvme::OpenAnyDisk(path, {}, io); });
+}
+
 node::NodeDisk NodeDrives::Take(const std::string& path, env::DiskOpening& opening) {
-  auto made = env::PosixDevice::Over(reactor_, path, opening.Take(), {});
+  absl::StatusOr<env::DeviceMaker> make = opening.Take();
+  if (!make.ok()) return Missing(path, make.status());
+  auto made = (*make)(reactor_);
   if (!made.ok()) return Missing(path, made.status());
+  options_.log->Log(env::LogLevel::kInfo, "node",
+                    absl::StrCat(path, " is driven by ", (*made)->way()));
   const env::DriveFacts facts = (*made)->facts();
   Drive& drive = drives_.emplace_back();
   drive.path = path;
@@ -104,7 +113,7 @@ void NodeDrives::Open(const std::string& path, absl::AnyInvocable<void(node::Nod
     refusals_.emplace_back(
         [path, done = std::move(done)]() mutable { done(Missing(path, Silent())); });
   } else {
-    openings_.push_back({path, env::DiskOpening(path), std::move(done)});
+    openings_.push_back({path, Begin(path), std::move(done)});
   }
   look_.StartIn(kLookWhileAsking);
 }
@@ -117,8 +126,11 @@ void NodeDrives::Locate(env::Device& device, bool on, absl::AnyInvocable<void(ab
   const Drive& drive =
       *std::ranges::find_if(drives_, [&](const Drive& one) { return one.device.get() == &device; });
   if (drive.kernel_name.empty()) {
-    refusals_.emplace_back([path = drive.path, done = std::move(done)]() mutable {
-      done(absl::UnimplementedError(path + " is a file, and has no bay"));
+    const char* why = drive.device->facts().device_class == "file"
+                          ? " is a file, and has no bay"
+                          : " is not the kernel's, which alone knows its bay";
+    refusals_.emplace_back([text = drive.path + why, done = std::move(done)]() mutable {
+      done(absl::UnimplementedError(text));
     });
   } else {
     lamps_.emplace_back(env::DriveRequest((on ? "locate " : "locate_off ") + drive.kernel_name),

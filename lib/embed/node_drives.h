@@ -18,7 +18,7 @@
 #include "lib/embed/node_server.h"
 #include "lib/env/posix/disk_opening.h"
 #include "lib/env/posix/drive_requests.h"
-#include "lib/env/posix/posix_device.h"
+#include "lib/env/posix/io_choice.h"
 #include "lib/node/node.h"
 
 namespace storpool::embed {
@@ -26,7 +26,7 @@ namespace storpool::embed {
 class NodeDrives : public node::DriveBay {
  public:
   // Both outlive it.
-  NodeDrives(env::PosixReactor& reactor, const NodeServerOptions& options);
+  NodeDrives(env::PosixReactor& reactor, const NodeServerOptions& options, env::IoWish io);
 
   // Those of the options and of the folder, for NodeOptions::disks. It waits a moment for each.
   std::vector<node::NodeDisk> OpenFirst();
@@ -42,8 +42,8 @@ class NodeDrives : public node::DriveBay {
  private:
   struct Drive {
     std::string path;
-    std::string kernel_name;  // empty: it is a file
-    std::unique_ptr<env::PosixDevice> device;
+    std::string kernel_name;  // empty: it is a file, or the kernel does not drive it
+    std::unique_ptr<env::RealDevice> device;
     std::optional<DriveHealth> health;
     std::optional<env::DriveRequest> asked;  // for its health
     Instant ask_at;
@@ -59,6 +59,7 @@ class NodeDrives : public node::DriveBay {
   // gone.
   using Entries = std::map<std::string, std::pair<uint64_t, uint64_t>>;
 
+  env::DiskOpening Begin(const std::string& path) const;
   node::NodeDisk Take(const std::string& path, env::DiskOpening& opening);
   // None: it cannot be told now, which is no reason to let go of anything.
   std::optional<Entries> ReadFolder();
@@ -70,6 +71,7 @@ class NodeDrives : public node::DriveBay {
 
   env::PosixReactor& reactor_;
   const NodeServerOptions& options_;
+  const env::IoWish io_;
   node::Node* node_ = nullptr;
   std::list<Drive> drives_;
   std::list<Opening> openings_;

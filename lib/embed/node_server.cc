@@ -83,6 +83,8 @@ class NodeServer::Impl {
     if (!encryption.ok()) return encryption.status();
     const auto key = MemberKey(options_.cluster, *encryption, options_.authority);
     if (!key.ok()) return key.status();
+    const absl::StatusOr<env::IoWish> io = env::ParseIoWish(options_.io);
+    if (!io.ok()) return io.status();
     env::PosixReactor& reactor = thread_.reactor();
     node::NodeOptions options{
         .id = options_.id,
@@ -104,7 +106,7 @@ class NodeServer::Impl {
                         "this machine is virtual and may be paused unnoticed: tails confirm each "
                         "read with the other mirrors, unless --never_paused says that it is not");
     }
-    drives_ = std::make_unique<NodeDrives>(reactor, options_);
+    drives_ = std::make_unique<NodeDrives>(reactor, options_, *io);
     options.disks = drives_->OpenFirst();
     options.bay = drives_.get();
     network_ = std::make_unique<env::PosixNetwork>(reactor);

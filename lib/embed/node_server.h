@@ -50,6 +50,8 @@ struct NodeServerOptions {
   std::string disk_folder = "";
   // How often smartctl is asked about each drive; zero: never.
   Duration health_every = Duration::Seconds(600);
+  // How files and block devices are driven: "libaio", "io_uring", or "auto" for what costs less.
+  std::string io = "auto";
 };
 
 // kInvalidArgument: nobody could be told this address, since it is that of no one machine

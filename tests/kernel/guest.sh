@@ -11,19 +11,22 @@ Usage: guest.sh [OPTION]... COMMAND
   -l "A B"     modules to load; those that they need come along
   -f FROM[:TO] puts a file into the guest; programs bring their libraries
   -a "..."     further arguments of qemu
+  -c "..."     further words for the kernel
   -m MIB       memory, 512 unless given
   -t SECONDS   time limit, 120 unless given
   -v           shows the guest's console
 TEXT
 }
 
-package='linux-image-6.12*-cloud-amd64' modules='' files=() qemu='' memory=512 limit=120 console=
-while getopts 'k:l:f:a:m:t:v' option; do
+package='linux-image-6.12*-cloud-amd64' modules='' files=() qemu=''
+words='' memory=512 limit=120 console=
+while getopts 'k:l:f:a:c:m:t:v' option; do
   case $option in
     k) package=$OPTARG ;;
     l) modules=$OPTARG ;;
     f) files+=("$OPTARG") ;;
     a) qemu=$OPTARG ;;
+    c) words=$OPTARG ;;
     m) memory=$OPTARG ;;
     t) limit=$OPTARG ;;
     v) console=file:/dev/stderr ;;
@@ -135,7 +138,8 @@ reader=$!
 timeout -k 5 "$limit" qemu-system-x86_64 -M q35 -accel tcg,thread=multi -cpu max,-cx16 -smp 2 \
   -m "$memory" -nodefaults -no-user-config -display none -no-reboot \
   -serial "${console:-file:$work/console}" -kernel "$kernel/boot/vmlinuz-$release" \
-  -initrd "$work/initrd" -append 'console=ttyS0 quiet panic=-1 edd=off' -device virtio-serial-pci \
+  -initrd "$work/initrd" -append "console=ttyS0 quiet panic=-1 edd=off $words" \
+  -device virtio-serial-pci \
   -chardev file,id=out,path="$work/out" -device virtserialport,chardev=out,name=out \
   -chardev file,id=status,path="$work/status" -device virtserialport,chardev=status,name=status \
   $qemu </dev/null >&2 8>&- || true

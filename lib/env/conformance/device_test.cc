@@ -151,7 +151,7 @@ TEST_P(DeviceTest, ManyRandomRequestsMatchAModel) {
   EXPECT_TRUE(ReadAll() == model);
 }
 
-INSTANTIATE_TEST_SUITE_P(Worlds, DeviceTest, testing::ValuesIn(AllWorlds()), WorldName);
+INSTANTIATE_TEST_SUITE_P(Worlds, DeviceTest, testing::ValuesIn(AllDeviceWorlds()), WorldName);
 
 }  // namespace
 }  // namespace storpool::env

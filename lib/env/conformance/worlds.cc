@@ -1,6 +1,7 @@
 #include <unistd.h>
 
 #include <cstdlib>
+#include <iostream>
 
 #include "lib/base/check.h"
 #include "lib/env/checked_device.h"
@@ -9,6 +10,10 @@
 #include "lib/env/memory/manual_reactor.h"
 #include "lib/env/memory/memory_device.h"
 #include "lib/env/memory/memory_network.h"
+#include "lib/env/nvme/any_disk.h"
+#include "lib/env/nvme/nvme_device.h"
+#include "lib/env/nvme/testing/fake_channel.h"
+#include "lib/env/nvme/testing/one_io.h"
 #include "lib/env/posix/disk_file.h"
 #include "lib/env/posix/posix_device.h"
 #include "lib/env/posix/posix_network.h"
@@ -46,7 +51,9 @@ class MemoryWorld : public World {
 
 class PosixWorld : public World {
  public:
-  PosixWorld(bool unix_sockets, PosixDevice::FlushBy flush_by) : unix_sockets_(unix_sockets) {
+  PosixWorld(bool unix_sockets, PosixDevice::FlushBy flush_by, bool uses_io_uring = false)
+      : unix_sockets_(unix_sockets) {
+    device_options_.uses_io_uring = uses_io_uring;
     device_options_.flush_by = flush_by;
     device_options_.disk.discard_file = !unix_sockets;
     // On a real file system where there is one: O_DIRECT and flushes as in production.
@@ -81,6 +88,9 @@ class PosixWorld : public World {
     return unix_sockets_ ? "unix:" + socket_folder_ + "/socket" : "127.0.0.1:0";
   }
 
+ protected:
+  PosixReactor reactor_;
+
  private:
   std::string disk_path() const { return folder_ + "/disk"; }
 
@@ -88,12 +98,52 @@ class PosixWorld : public World {
   PosixDevice::Options device_options_;
   std::string folder_;
   std::string socket_folder_;
-  PosixReactor reactor_;
   PosixNetwork network_{reactor_};
   CheckedNetwork checked_{network_};
 };
 
+// A drive in memory; or the disk `place`, which is overwritten.
+class NvmeWorld : public PosixWorld {
+ public:
+  explicit NvmeWorld(std::string place) : PosixWorld(false, {}), place_(std::move(place)) {
+    nvme::OneIo zeroes(DeviceIo::Op::kWrite, 0, kDiskBytes);
+    SP_CHECK(zeroes.Run(reactor_, *Open()).ok());
+  }
+  std::unique_ptr<Device> OpenDevice() override { return std::make_unique<CheckedDevice>(Open()); }
+
+ private:
+  std::unique_ptr<Device> Open() {
+    if (!place_.empty()) return nvme::OpenAnyDevice(reactor_, place_).value();
+    nvme::NvmeDevice::Options options;
+    options.identity.info = {.size_bytes = kDiskBytes, .can_discard = true};
+    options.identity.transfer_bytes_max = nvme::kSlotBytes;
+    return std::make_unique<nvme::NvmeDevice>(reactor_, options,
+                                              std::make_unique<nvme::FakeChannel>(drive_));
+  }
+
+  const std::string place_;
+  nvme::FakeDrive drive_ = {std::vector<uint8_t>(kDiskBytes)};
+};
+
 }  // namespace
+
+std::vector<WorldKind> AllDeviceWorlds() {
+  if (const char* place = std::getenv("OVERWRITE_DISK")) {
+    return {{"Named", [place] { return std::make_unique<NvmeWorld>(place); }}};
+  }
+  using FlushBy = PosixDevice::FlushBy;
+  std::vector<WorldKind> worlds = AllWorlds();
+  worlds.push_back({"Nvme", [] { return std::make_unique<NvmeWorld>(""); }});
+  if (const absl::Status ring = IoRing::Open(1).status(); !ring.ok()) {
+    std::cerr << "The worlds of io_uring are left out: " << ring << "\n";
+    return worlds;
+  }
+  worlds.push_back(
+      {"IoUring", [] { return std::make_unique<PosixWorld>(false, FlushBy::kDsyncWrite, true); }});
+  worlds.push_back(
+      {"IoUringFdsync", [] { return std::make_unique<PosixWorld>(true, FlushBy::kFdsync, true); }});
+  return worlds;
+}
 
 std::vector<WorldKind> AllWorlds() {
   using FlushBy = PosixDevice::FlushBy;
