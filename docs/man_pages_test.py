@@ -1,7 +1,7 @@
 """The man pages of the daemons say what their --help says, and all man pages are well-formed.
 
 `bazel run //docs:man_pages_test` in a workspace writes the daemons' pages anew instead.
-Arguments: the three daemons.
+Arguments: the daemons.
 """
 import os
 import re
@@ -28,6 +28,11 @@ ABOUT = {
         "the client daemon of a libstorpool cluster",
         "Has the volumes that\n.B storpoolctl attach\ngives to it, and exports each under its name "
         "over NBD; on Linux also as a block device,\n.IR /dev/storpool/ NAME."),
+    "storpool_csi": (
+        "volumes of a libstorpool cluster for Kubernetes",
+        "A driver of the Container Storage Interface. Its controller makes volumes and gives them "
+        "to machines; its node service mounts those that the client daemon of its machine has. "
+        "Manifests are in\n.IR /usr/share/storpool/kubernetes ."),
 }
 FILES = """.SH FILES
 .TP

@@ -8,9 +8,10 @@ usage() {
 Usage: bazel run -c opt //:install -- [--prefix=/usr/local] [--destdir=FOLDER] [--remove]
 
 Installs storpoolctl (also as storpool), storpool_confget, storpool_disk, the daemons
-storpool_metadata, storpool_node and storpool_client, their manual pages, completion for bash and
-zsh, units for systemd, and share/storpool/storpool.conf, to be copied to /etc; of the library
-libstorpool.so, storpool.h, libstorpool.pc for pkg-config, and the .proto files of the API.
+storpool_metadata, storpool_node, storpool_client and storpool_csi, their manual pages, completion
+for bash and zsh, units for systemd, manifests for Kubernetes, and share/storpool/storpool.conf, to
+be copied to /etc; of the library libstorpool.so, storpool.h, libstorpool.pc for pkg-config, and the
+.proto files of the API.
 
   --prefix=FOLDER   below which bin/, lib/, include/ and share/ lie
   --destdir=FOLDER  goes before all of that, for those who make packages
@@ -73,6 +74,11 @@ for daemon in metadata node client; do
   file 644 "docs/man/storpool_$daemon.8" "share/man/man8/storpool_$daemon.8"
   naming_prefix "daemons/system/storpool_$daemon.service" "$units/storpool_$daemon.service"
 done
+file 755 daemons/csi/storpool_csi bin/storpool_csi
+file 644 docs/man/storpool_csi.8 share/man/man8/storpool_csi.8
+for manifest in daemons/csi/kubernetes/*.yaml; do
+  file 644 "$manifest" "share/storpool/${manifest#daemons/csi/}"
+done
 naming_prefix daemons/system/storpool_node.service "$units/storpool_node@.service"
 naming_prefix daemons/system/storpool_drives@.service "$units/storpool_drives@.service"
 file 644 daemons/system/storpool_drives.socket "$units/storpool_drives.socket"
@@ -102,5 +108,5 @@ if [[ -n $remove ]]; then
   echo "removed from $to"
 else
   echo "installed below $to: storpoolctl (also storpool), storpool_confget, storpool_disk," \
-    "storpool_metadata, storpool_node, storpool_client, libstorpool"
+    "storpool_metadata, storpool_node, storpool_client, storpool_csi, libstorpool"
 fi

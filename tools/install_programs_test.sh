@@ -16,12 +16,12 @@ cd / || exit 1
 for program in storpoolctl storpool; do
   "$at/bin/$program" --help >/dev/null || fail "$program --help ends with $?"
 done
-for program in storpool_metadata storpool_node storpool_client; do
+for program in storpool_metadata storpool_node storpool_client storpool_csi; do
   [[ $("$at/bin/$program" --version) == "$program $2" ]] || fail "$program is not release $2"
 done
 "$at/bin/storpool_confget" >/dev/null || fail "storpool_confget ends with $?"
 [[ $("$at/bin/storpool" --complete volu) == volume* ]] || fail "storpool completes nothing"
-for page in storpoolctl storpool storpool_metadata storpool_node storpool_client; do
+for page in storpoolctl storpool storpool_metadata storpool_node storpool_client storpool_csi; do
   grep -q '^\.TH ' "$at/share/man/man8/$page.8" || fail "no manual page $page"
 done
 grep -q '^complete .* storpool$' "$at/share/bash-completion/completions/storpool" ||

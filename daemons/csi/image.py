@@ -1,0 +1,126 @@
+"""Makes the image of storpool_csi, without a network or a container engine.
+
+It has the program of our package, and those that it runs and their libraries from the packages of
+this machine. The same files give the same image, byte for byte. The archive is read by ctr, podman,
+docker and skopeo.
+"""
+import argparse
+import glob
+import hashlib
+import io
+import json
+import os
+import re
+import subprocess
+import sys
+import tarfile
+import tempfile
+
+PROGRAM = "/usr/bin/storpool_csi"
+TOOLS = {"util-linux": ["blkid"], "e2fsprogs": ["e2fsck", "mke2fs", "resize2fs"],
+         "xfsprogs": ["mkfs.xfs", "xfs_growfs"]}
+ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
+
+
+def said_by(*words: str) -> str:
+    return subprocess.run(words, stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
+
+
+def files_for(program: str) -> dict[str, str]:
+    """Where each file of the image is here."""
+    files = {PROGRAM: program}
+    for package, names in TOOLS.items():
+        for name in names:
+            found = list(filter(os.path.exists, (f"/usr/sbin/{name}", f"/sbin/{name}")))
+            if not found:
+                raise FileNotFoundError(f"{name} is missing: apt-get install {package}")
+            files[f"/usr/sbin/{name}"] = found[0]
+    libraries = set(re.findall(r"(/\S+) \(0x", said_by("ldd", *files.values())))
+    files |= {path: path for path in (*libraries, "/etc/mke2fs.conf")}
+    owners = said_by("dpkg-query", "--search",
+                     *(f"*/{os.path.basename(path)}" for path in libraries))
+    for package in {*re.findall(r"(?m)^([\w.+-]+):", owners), *TOOLS}:
+        files |= {path: path for path in glob.glob(f"/usr/share/doc/{package}/copyright")}
+    return files
+
+
+def archive_of(files: dict[str, tuple[bytes, int]], folders: tuple[str, ...] = ()) -> bytes:
+    """A tar file of these contents and modes, all root's and of no date."""
+    all_folders = {*folders}
+    for path in files:
+        all_folders |= {path[:found.start()] for found in re.finditer("/", path)}
+    out = io.BytesIO()
+    with tarfile.open(fileobj=out, mode="w") as archive:
+        for folder in sorted(all_folders):
+            entry = tarfile.TarInfo(folder)
+            entry.type, entry.mode = tarfile.DIRTYPE, 0o1777 if folder == "tmp" else 0o755
+            archive.addfile(entry)
+        for path, (content, mode) in sorted(files.items()):
+            entry = tarfile.TarInfo(path)
+            entry.size, entry.mode = len(content), mode
+            archive.addfile(entry, io.BytesIO(content))
+    return out.getvalue()
+
+
+def layer_of(files: dict[str, str]) -> bytes:
+    contents = {}
+    for path, here in files.items():
+        with open(here, "rb") as file:
+            contents[path[1:]] = file.read(), 0o755 if os.access(here, os.X_OK) else 0o644
+    return archive_of(contents, ("dev", "proc", "run", "sys", "tmp"))
+
+
+def image_of(layer: bytes, version: str) -> bytes:
+    files = {}
+
+    def blob(content: bytes, kind: str) -> dict[str, object]:
+        digest = hashlib.sha256(content).hexdigest()
+        files[f"blobs/sha256/{digest}"] = content, 0o644
+        return {"mediaType": f"application/vnd.oci.image.{kind}", "digest": f"sha256:{digest}",
+                "size": len(content)}
+
+    def path_of(described: dict[str, object]) -> str:
+        return "blobs/" + str(described["digest"]).replace(":", "/")
+
+    rootfs = blob(layer, "layer.v1.tar")
+    config = blob(json.dumps({
+        "architecture": ARCHITECTURES.get(os.uname().machine, os.uname().machine), "os": "linux",
+        "config": {"Entrypoint": [PROGRAM], "Env": ["PATH=/usr/sbin:/usr/bin"]},
+        "rootfs": {"type": "layers", "diff_ids": [rootfs["digest"]]}}).encode(), "config.v1+json")
+    manifest = blob(json.dumps({
+        "schemaVersion": 2, "mediaType": "application/vnd.oci.image.manifest.v1+json",
+        "config": config, "layers": [rootfs]}).encode(), "manifest.v1+json")
+    name = f"storpool-csi:{version}"
+    manifest["annotations"] = {"org.opencontainers.image.ref.name": name}
+    for path, value in {
+        "oci-layout": {"imageLayoutVersion": "1.0.0"},
+        "index.json": {"schemaVersion": 2, "manifests": [manifest]},
+        "manifest.json": [{"Config": path_of(config), "RepoTags": [name],
+                           "Layers": [path_of(rootfs)]}],
+    }.items():
+        files[path] = json.dumps(value).encode(), 0o644
+    return archive_of(files)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="bazel run //:image --", description=__doc__)
+    parser.add_argument("package", help="storpool_VERSION_ARCH.deb, as //:packages makes it")
+    parser.add_argument("--out", default="storpool-csi.tar", help="default: %(default)s")
+    options = parser.parse_args()
+    os.chdir(os.environ.get("BUILD_WORKING_DIRECTORY", "."))
+    try:
+        with tempfile.TemporaryDirectory() as folder:
+            said_by("dpkg-deb", "--extract", options.package, folder)
+            files = files_for(folder + PROGRAM)
+            notice = "/usr/share/doc/storpool/copyright"
+            layer = layer_of(files | {notice: folder + notice})
+        version = said_by("dpkg-deb", "--field", options.package, "Version")
+        with open(options.out, "wb") as out:
+            out.write(image_of(layer, version))
+    except (OSError, subprocess.CalledProcessError) as error:
+        sys.exit(f"image: {error}")
+    print(f"{options.out} has the image storpool-csi:{version}")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,154 @@
+// storpool_csi: volumes for Kubernetes, by the Container Storage Interface.
+#include <algorithm>
+#include <cstdlib>
+#include <fstream>
+#include <iostream>
+#include <iterator>
+#include <string>
+
+#include "absl/flags/flag.h"
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
+#include "lib/base/check.h"
+#include "lib/csi/driver.h"
+#include "lib/csi/linux/linux_host.h"
+#include "lib/csi/linux/remote_cluster.h"
+#include "lib/csi/linux/thread_claims.h"
+#include "lib/csi/publishing.h"
+#include "lib/embed/program.h"
+#include "lib/env/posix/file_log.h"
+#include "lib/env/tls/certificate_check.h"
+#include "lib/model/names.h"
+#include "lib/rpc/socket_server.h"
+
+ABSL_FLAG(std::string, services, "", "what this process is: controller, node, or controller,node");
+ABSL_FLAG(std::string, endpoint, "",
+          "the socket at which Kubernetes calls, unix:///PATH.sock; unless given, CSI_ENDPOINT");
+ABSL_FLAG(
+    std::string, metadata, std::string(storpool::embed::kMetadataAddress),
+    "of the controller: address of the metadata daemon, HOST:PORT[,HOST:PORT...]: tried in turn");
+ABSL_FLAG(
+    std::string, token_file, "",
+    "of the controller: a file with what 'storpoolctl token NAME create role operate' prints");
+ABSL_FLAG(std::string, authority, "",
+          "of the controller: a file with what 'storpoolctl access authority' prints");
+ABSL_FLAG(std::string, instance, "kubernetes",
+          "of the controller: its volumes and snapshots are those with the tag csi=INSTANCE; each "
+          "Kubernetes of a cluster has its own");
+ABSL_FLAG(std::string, list_unclaimed, "",
+          "of the controller: serves nothing, but lists its volumes and snapshots whose ids do not "
+          "stand in this file; - is the standard input");
+ABSL_FLAG(std::string, client_socket, "/run/storpool/client.sock",
+          "of the node service: the socket of this machine's storpool_client");
+ABSL_FLAG(std::string, file_system, "ext4",
+          "of the node service: ext4 or xfs, for blank volumes whose storage class names none");
+ABSL_FLAG(
+    std::string, scratch, "/tmp",
+    "of the node service: a folder in which a new file system is made as a sparse file of the "
+    "volume's size, and copied from there");
+ABSL_FLAG(std::string, log_level, "info", "debug, info, warning or error");
+
+namespace storpool::csi {
+namespace {
+
+constexpr char kProgram[] = "storpool_csi";
+constexpr char kUsage[] =
+    "Gives volumes to Kubernetes, by the Container Storage Interface.\n"
+    "  storpool_csi --services=controller --endpoint=unix:///PATH.sock\n"
+    "    --metadata=HOST:PORT --token_file=FILE --authority=FILE\n"
+    "  storpool_csi --services=node --endpoint=unix:///PATH.sock";
+
+absl::StatusOr<std::unique_ptr<Cluster>> ClusterOfFlags() {
+  const std::string token_file = absl::GetFlag(FLAGS_token_file);
+  const std::string instance = absl::GetFlag(FLAGS_instance);
+  SP_RETURN_IF_ERROR(embed::CheckGiven(token_file, kProgram, "--token_file=FILE"));
+  SP_RETURN_IF_ERROR(
+      embed::CheckGiven(absl::GetFlag(FLAGS_authority), kProgram, "--authority=FILE"));
+  SP_RETURN_IF_ERROR(embed::CheckGiven(instance, kProgram, "--instance=NAME"));
+  SP_RETURN_IF_ERROR(model::ValidateTag(kInstanceTag, instance, true));
+  const std::vector<std::string> addresses = embed::SplitAddresses(absl::GetFlag(FLAGS_metadata));
+  if (addresses.empty()) return absl::InvalidArgumentError("--metadata names no address");
+  rpc::Key key;
+  std::ifstream(token_file) >> key.word;
+  if (key.word.empty() || !std::ranges::all_of(key.word, absl::ascii_isgraph)) {
+    return absl::InvalidArgumentError(absl::StrCat("there is no token to be read in ", token_file));
+  }
+  const absl::StatusOr<std::string> authority =
+      env::LoadAuthorities(absl::GetFlag(FLAGS_authority));
+  if (!authority.ok()) return authority.status();
+  key.authority = *authority;
+  key.says = absl::StrCat(kProgram, "@", instance);
+  return MakeRemoteCluster(addresses, key);
+}
+
+absl::Status PrintUnclaimed(const std::string& path) {
+  std::ifstream file(path == "-" ? "/dev/stdin" : path);
+  if (!file) return absl::NotFoundError(absl::StrCat("cannot read ", path));
+  const std::set<std::string> known(std::istream_iterator<std::string>(file), {});
+  const auto cluster = ClusterOfFlags();
+  if (!cluster.ok()) return cluster.status();
+  const auto lines = ListUnclaimed(Inventory(**cluster, absl::GetFlag(FLAGS_instance)), known);
+  if (!lines.ok()) return lines.status();
+  for (const std::string& line : *lines) std::cout << line << "\n";
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::string> SocketOfFlags() {
+  const char* of_kubernetes = std::getenv("CSI_ENDPOINT");
+  std::string endpoint = absl::GetFlag(FLAGS_endpoint);
+  if (endpoint.empty() && of_kubernetes != nullptr) endpoint = of_kubernetes;
+  const std::string path(absl::StripPrefix(absl::StripPrefix(endpoint, "unix:"), "//"));
+  if (path.starts_with('/')) return path;
+  return absl::InvalidArgumentError("give --endpoint=unix:///PATH.sock, or CSI_ENDPOINT");
+}
+
+// The exit code, once it has served.
+absl::StatusOr<int> Serve(embed::Ending& ending, env::LogSink& log) {
+  const std::string services = absl::GetFlag(FLAGS_services);
+  if (services != "controller" && services != "node" && services != "controller,node") {
+    return absl::InvalidArgumentError("give --services=controller, node, or controller,node");
+  }
+  if (!IsFileSystem(absl::GetFlag(FLAGS_file_system)))
+    return absl::InvalidArgumentError("--file_system is ext4 or xfs");
+  const absl::StatusOr<std::string> socket = SocketOfFlags();
+  if (!socket.ok()) return socket.status();
+  const auto cluster = services == "node" ? std::unique_ptr<Cluster>() : ClusterOfFlags();
+  if (!cluster.ok()) return cluster.status();
+  std::unique_ptr<Inventory> inventory;
+  if (*cluster != nullptr)
+    inventory = std::make_unique<Inventory>(**cluster, absl::GetFlag(FLAGS_instance));
+  const std::unique_ptr<Host> host =
+      MakeLinuxHost(absl::GetFlag(FLAGS_client_socket), absl::GetFlag(FLAGS_scratch));
+  const NodeService node(*host, log, absl::GetFlag(FLAGS_file_system));
+  ThreadClaims claims;
+  const Driver driver(std::string(embed::kVersion), inventory.get(),
+                      services == "controller" ? nullptr : &node, claims, log);
+  const auto server = rpc::SocketServer::Start(*socket, [&driver](rpc::SocketCall& call) {
+    return driver.Serve(call.method(), call.request(),
+                        [&call](const std::string& bytes) { return call.Send(bytes); });
+  });
+  if (!server.ok()) return server.status();
+  log.Log(env::LogLevel::kInfo, kProgram, absl::StrCat("serves ", services, " at ", *socket));
+  driver.Sweep();
+  return ending.Wait();
+}
+
+}  // namespace
+}  // namespace storpool::csi
+
+int main(int argc, char** argv) {
+  using storpool::csi::kProgram;
+  using storpool::embed::StartFailed;
+  storpool::embed::Ending ending;
+  storpool::embed::ParseFlags(kProgram, storpool::csi::kUsage, argc, argv);
+  if (const std::string ids = absl::GetFlag(FLAGS_list_unclaimed); !ids.empty()) {
+    const absl::Status listed = storpool::csi::PrintUnclaimed(ids);
+    return listed.ok() ? 0 : StartFailed(kProgram, listed);
+  }
+  const auto level = storpool::embed::ParseLogLevel(absl::GetFlag(FLAGS_log_level));
+  if (!level.ok()) return StartFailed(kProgram, level.status());
+  const auto log = storpool::env::FileLog::ToStderr(*level);
+  const absl::StatusOr<int> code = storpool::csi::Serve(ending, *log);
+  return code.ok() ? *code : StartFailed(kProgram, code.status());
+}

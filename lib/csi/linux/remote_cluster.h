@@ -1,0 +1,18 @@
+// Metadata over gRPC, for the controller. Any thread.
+//
+// Always holds: a command goes to another daemon only if the former one surely has not got it.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "lib/csi/cluster.h"
+#include "lib/rpc/key.h"
+
+namespace storpool::csi {
+
+std::unique_ptr<Cluster> MakeRemoteCluster(const std::vector<std::string>& addresses,
+                                           const rpc::Key& key);
+
+}  // namespace storpool::csi

@@ -1,0 +1,87 @@
+"""The manifests and the image fit the program."""
+import glob
+import hashlib
+import io
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tarfile
+import tempfile
+import unittest
+
+import yaml
+
+from daemons.csi.image import said_by
+
+PROGRAM = "daemons/csi/storpool_csi"
+VERSION = said_by(PROGRAM, "--version").split()[-1]
+
+
+def objects(kind: str) -> list[dict]:
+    found = []
+    for path in glob.glob("daemons/csi/kubernetes/*.yaml"):
+        with open(path, encoding="utf-8") as file:
+            found += [one for one in yaml.safe_load_all(file) if one["kind"] == kind]
+    return found
+
+
+class ManifestsTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.controller, self.node = (objects(kind)[0]["spec"]["template"]["spec"]
+                                      for kind in ("Deployment", "DaemonSet"))
+
+    def test_options_and_images_exist(self) -> None:
+        known = re.findall(r"\w+", said_by(PROGRAM, "--help"))
+        images = {one["name"]: one["newTag"] for one in objects("Kustomization")[0]["images"]}
+        self.assertEqual(images["storpool-csi"], VERSION)
+        self.assertEqual(set(images), {one["image"] for pod in (self.controller, self.node)
+                                       for one in pod["containers"]})
+        for pod in (self.controller, self.node):
+            driver = pod["containers"][0]
+            for word in driver["args"]:
+                self.assertIn(word[2:].split("=")[0], known)
+            for setting in driver.get("env", ()):
+                self.assertIn(setting["name"], known)
+
+    def test_the_node_service_gets_no_key(self) -> None:
+        self.assertFalse(self.node["automountServiceAccountToken"])
+        self.assertNotRegex(yaml.dump(self.node), "(?i)secret|/etc|/var/lib/storpool")
+
+    def make_image(self, folder: str) -> bytes:
+        subprocess.run([sys.executable, "daemons/csi/image.py", f"{folder}/p.deb",
+                        f"--out={folder}/image"], check=True)
+        with open(f"{folder}/image", "rb") as file:
+            return file.read()
+
+    def test_the_image_is_always_the_same_and_its_programs_need_nothing_else(self) -> None:
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        for path in ("DEBIAN", "usr/bin", "usr/share/doc/storpool"):
+            os.makedirs(f"{folder}/p/{path}", 0o755)
+        shutil.copy(PROGRAM, f"{folder}/p/usr/bin")
+        for path in ("DEBIAN/control", "usr/share/doc/storpool/copyright"):
+            with open(f"{folder}/p/{path}", "w", encoding="utf-8") as file:
+                file.write(f"Package: storpool\nVersion: {VERSION}\nArchitecture: all\n")
+        said_by("dpkg-deb", "-Znone", "--build", f"{folder}/p", f"{folder}/p.deb")
+        image = self.make_image(folder)
+        self.assertTrue(image == self.make_image(folder))
+        archive = self.enterContext(tarfile.open(fileobj=io.BytesIO(image)))
+
+        def blob(described: dict) -> bytes:
+            content = archive.extractfile("blobs/" + described["digest"].replace(":", "/")).read()
+            self.assertEqual(f"sha256:{hashlib.sha256(content).hexdigest()}", described["digest"])
+            return content
+        manifest = json.loads(blob(json.load(archive.extractfile("index.json"))["manifests"][0]))
+        entry = json.loads(blob(manifest["config"]))["config"]["Entrypoint"][0]
+        with tarfile.open(fileobj=io.BytesIO(blob(manifest["layers"][0]))) as layer:
+            layer.extractall(f"{folder}/root")
+        for program in (f"{folder}/root{entry}", *glob.glob(f"{folder}/root/usr/sbin/*")):
+            for library in re.findall(r"(/\S+) \(0x", said_by("ldd", program)):
+                self.assertTrue(os.path.exists(f"{folder}/root{library}"), library)
+        self.assertIn(VERSION, said_by(f"{folder}/root{entry}", "--version"))
+
+
+if __name__ == "__main__":
+    unittest.main()
