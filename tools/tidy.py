@@ -79,7 +79,7 @@ def clang_tidy(unit: str, chosen: list[str]) -> tuple[bool, str]:
                        "-std=c99" if unit.endswith(".c") else "-std=c++20", *INCLUDES)
     output = re.sub(r"\d+ warnings? generated\.\n", "", output)  # In headers of the system.
     if re.search(r"\.pb\.h' file not found", output):
-        output += "\nThe build makes this header: bazel build //proto/... //third_party/etcd"
+        output += "\nThe build makes this header: bazel build //proto/... //third_party/..."
     return good, output
 
 

@@ -12,8 +12,8 @@
 
 #include "absl/status/statusor.h"
 #include "lib/base/types.h"
-#include "storpool/csi.pb.h"
 #include "storpool/v1/local.pb.h"
+#include "third_party/csi/storpool/csi.pb.h"
 
 namespace storpool::csi {
 

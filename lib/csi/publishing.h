@@ -10,7 +10,7 @@
 
 #include "absl/status/statusor.h"
 #include "lib/csi/inventory.h"
-#include "storpool/csi.pb.h"
+#include "third_party/csi/storpool/csi.pb.h"
 
 namespace storpool::csi {
 

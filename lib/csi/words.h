@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "absl/status/status.h"
-#include "storpool/csi.pb.h"
+#include "third_party/csi/storpool/csi.pb.h"
 
 namespace storpool::csi {
 

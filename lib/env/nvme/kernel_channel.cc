@@ -39,8 +39,9 @@ class KernelChannel final : public Channel {
     if (!memory.ok()) return memory.status();
     memory_ = *std::move(memory);
     auto ring = IoRing::Open(kSlots, /*long_answers=*/true);
-    if (ring.ok()) ring_ = *std::move(ring);
-    return ring.status();
+    if (!ring.ok()) return ring.status();
+    ring_ = *std::move(ring);
+    return absl::OkStatus();
   }
   int file() const { return file_.fd(); }
 

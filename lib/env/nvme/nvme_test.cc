@@ -48,6 +48,7 @@ TEST_F(NvmeDeviceTest, ADurableWriteIsCutAtWhatTheDriveTakesAndEachPieceIsForced
   write.durable = true;
   ASSERT_EQ(write.Run(reactor_, *device_), absl::OkStatus());
   std::vector<std::pair<uint32_t, uint32_t>> pieces;
+  pieces.reserve(drive_.commands.size());
   for (const Command& command : drive_.commands) pieces.emplace_back(command.dw10, command.dw12);
   EXPECT_EQ(pieces, (decltype(pieces){{2048 + 120, 7 | kForceUnitAccess},
                                       {2048 + 128, 127 | kForceUnitAccess},
