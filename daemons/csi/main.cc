@@ -98,7 +98,7 @@ absl::StatusOr<std::string> SocketOfFlags() {
   const char* of_kubernetes = std::getenv("CSI_ENDPOINT");
   std::string endpoint = absl::GetFlag(FLAGS_endpoint);
   if (endpoint.empty() && of_kubernetes != nullptr) endpoint = of_kubernetes;
-  const std::string path(absl::StripPrefix(absl::StripPrefix(endpoint, "unix:"), "//"));
+  std::string path(absl::StripPrefix(absl::StripPrefix(endpoint, "unix:"), "//"));
   if (path.starts_with('/')) return path;
   return absl::InvalidArgumentError("give --endpoint=unix:///PATH.sock, or CSI_ENDPOINT");
 }

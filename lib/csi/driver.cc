@@ -54,7 +54,7 @@ CapabilitiesResponse Can(std::initializer_list<int> types) {
 }
 
 template <class Response>
-auto Always(Response response) {
+auto Always(const Response& response) {
   return [response](const Nothing&) { return absl::StatusOr<Response>(response); };
 }
 
@@ -68,7 +68,7 @@ std::string AtNode(const std::string& volume_id) { return volume_id + " on this 
 }  // namespace
 
 template <class Request, class Answer, class Subject>
-void Driver::Add(const std::string& path, Answer answer, Subject subject) {
+void Driver::Add(const std::string& path, const Answer& answer, Subject subject) {
   methods_["/csi.v1." + path] = [this, answer, subject](const std::string& bytes,
                                                         const Send& send) {
     Request request;
@@ -152,9 +152,9 @@ void Driver::AddSnapshots(const Inventory& inventory) {
   Add<GroupSnapshotRequest>("GroupController/DeleteVolumeGroupSnapshot", with(DeleteGroup),
                             &GroupSnapshotRequest::group_snapshot_id);
   Add<GroupSnapshotRequest>("GroupController/GetVolumeGroupSnapshot", with(GetGroup));
-  const auto stream = [&inventory](auto example, auto call) -> Method {
-    return [&inventory, call](const std::string& bytes, const Send& send) {
-      decltype(example) request;
+  const auto stream = [&inventory](const auto& example, auto call) -> Method {
+    return [&inventory, example, call](const std::string& bytes, const Send& send) {
+      auto request = example;
       if (!request.ParseFromString(bytes)) return Garbled();
       return call(inventory, request, [&](const GetMetadataResponse& blocks) {
         return send(blocks.SerializeAsString());

@@ -42,7 +42,7 @@ class Driver {
 
   // `subject`: what a request claims; nullptr, or empty: nothing.
   template <class Request, class Answer, class Subject = std::nullptr_t>
-  void Add(const std::string& path, Answer answer, Subject subject = nullptr);
+  void Add(const std::string& path, const Answer& answer, Subject subject = nullptr);
   void AddIdentity(std::string version);
   void AddController(const Inventory& inventory);
   void AddSnapshots(const Inventory& inventory);

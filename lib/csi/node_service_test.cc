@@ -47,6 +47,7 @@ class NodeServiceTest : public testing::Test, public env::LogSink, public Claims
   // "PATH:NUMBER" of each mount; a cover has 0.
   std::vector<std::string> Table() const {
     std::vector<std::string> table;
+    table.reserve(host_.mounts.size());
     for (const Mount& mount : host_.mounts)
       table.push_back(mount.path + ":" + std::to_string(mount.device_number));
     return table;

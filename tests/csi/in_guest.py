@@ -73,10 +73,10 @@ class InGuest(unittest.TestCase):
             list(pool.map(Worker.start, (cls.one, cls.two)))
 
     def run(self, result: Any = None) -> Any:
-        before = len(result.failures + result.errors)
+        before = result.failures + result.errors
         super().run(result)
-        if len(result.failures + result.errors) > before:
-            print((result.failures + result.errors)[-1][1], self.one.logs(), self.two.logs(),
+        if new := [one for one in result.failures + result.errors if one not in before]:
+            print(new[-1][1], self.one.logs(), self.two.logs(),
                   sep="\n----\n", flush=True)
 
     def give(self, worker: Worker, volume: str, kind: str, **more: Any) -> dict[str, Any]:

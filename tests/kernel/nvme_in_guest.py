@@ -21,6 +21,8 @@ FILES = ["cli/storpoolctl:/bin/storpoolctl", "cli/disk/storpool_disk:/bin/storpo
          "/usr/bin/setpriv:/bin/setpriv.real"]
 MODULES = "nvme vfio-pci vfio_iommu_type1"
 CLUSTER = "cluster /tmp/metadata/cluster"
+# What no disk takes is sent again and again, and an emulated network carries little.
+FEW_AT_ONCE = "nbdcopy --connections=1 --requests=8 --request-size=65536"
 WITHOUT_LOCKING = "setpriv.real --bounding-set -ipc_lock"
 
 
@@ -60,10 +62,10 @@ class OnKernel(unittest.TestCase):
         wait_for("the kernel has all drives", lambda: cls.guest.run("ls /dev/ng6n1")[0] == 0)
 
     def run(self, result: Any = None) -> Any:
-        before = len(result.failures + result.errors)
+        before = result.failures + result.errors
         super().run(result)
-        if len(result.failures + result.errors) > before:
-            print((result.failures + result.errors)[-1][1],
+        if new := [one for one in result.failures + result.errors if one not in before]:
+            print(new[-1][1],
                   self.guest.run("tail -n 25 /tmp/node.log; dmesg | tail")[1], flush=True)
 
     def driver_of(self, address: str) -> str:
@@ -198,7 +200,7 @@ END""")
         limits = dict.fromkeys(("bps_rd", "bps_wr", "iops", "iops_rd", "iops_wr"), 0)
         self.guest.monitor("block_set_io_throttle", device="d4", bps=1, **limits)
         began = time.monotonic()
-        self.guest.spawn("slow", f"nbdcopy /tmp/data {uri}")
+        self.guest.spawn("slow", f"{FEW_AT_ONCE} /tmp/data {uri}")
         self.is_equal(other)
         self.await_disk(105, "ejected", 35)
         print(f"a silent drive was out after {time.monotonic() - began:.1f} s")
@@ -209,7 +211,7 @@ END""")
         self.is_equal(other)
 
     def is_removed(self, uri: str, other: str) -> None:
-        self.guest.spawn("load", f"sh -c 'while nbdcopy /tmp/data {uri}; do true; done'")
+        self.guest.spawn("load", f"sh -c 'while {FEW_AT_ONCE} /tmp/data {uri}; do true; done'")
         time.sleep(2)
         times = self.guest.do("read a _ </proc/uptime\n"
                               f"echo 1 >/sys/bus/pci/devices/{PULLED}/remove\n"

@@ -64,7 +64,6 @@ class PosixWorld : public World {
     std::string short_pattern = "/tmp/world.XXXXXX";
     SP_CHECK(mkdtemp(short_pattern.data()) != nullptr);
     socket_folder_ = short_pattern;
-    SP_CHECK(CreateDiskFile(disk_path(), kDiskBytes, /*sparse=*/false).ok());
   }
   ~PosixWorld() override {
     unlink(disk_path().c_str());
@@ -79,6 +78,9 @@ class PosixWorld : public World {
     reactor_.RunUntil([] { return false; }, time);
   }
   std::unique_ptr<Device> OpenDevice() override {
+    if (access(disk_path().c_str(), F_OK) != 0) {
+      SP_CHECK(CreateDiskFile(disk_path(), kDiskBytes, /*sparse=*/false).ok());
+    }
     auto device = PosixDevice::Open(reactor_, disk_path(), device_options_);
     SP_CHECK(device.ok());
     return std::make_unique<CheckedDevice>(*std::move(device));
