@@ -95,10 +95,16 @@ void IoRing::Queue(int file, uint32_t operation, const void* body, size_t size_b
   std::memcpy(entry.cmd, body, size_bytes);
 }
 
+// Newer kernels do only so much work in one call, and say nothing of the rest: requests that have
+// ended would wait for ever. So a call that has brought several answers is followed by another.
 void IoRing::Enter(uint32_t answers) {
-  const long taken = syscall(__NR_io_uring_enter, ring_.fd(), queued_, answers,
-                             IORING_ENTER_GETEVENTS, nullptr, 0);
-  if (taken > 0) queued_ -= static_cast<uint32_t>(taken);
+  uint32_t before = 0;
+  do {
+    before = answers_tail_->load(std::memory_order_acquire);
+    const long taken = syscall(__NR_io_uring_enter, ring_.fd(), queued_, answers,
+                               IORING_ENTER_GETEVENTS, nullptr, 0);
+    if (taken > 0) queued_ -= static_cast<uint32_t>(taken);
+  } while (answers_tail_->load(std::memory_order_acquire) - before > 1);
 }
 
 bool IoRing::Take(Answer& answer) {

@@ -1,0 +1,30 @@
+#include "lib/env/posix/io_ring.h"
+
+#include <gtest/gtest.h>
+#include <poll.h>
+#include <sys/eventfd.h>
+
+namespace storpool::env {
+namespace {
+
+TEST(IoRingTest, OneEnterBringsAllThatHasEnded) {
+  constexpr int kRequests = 100;
+  const auto ring = IoRing::Open(128);
+  if (!ring.ok()) GTEST_SKIP() << ring.status();
+  const Descriptor awaited(eventfd(0, EFD_CLOEXEC));
+  for (int i = 0; i < kRequests; ++i) {
+    io_uring_sqe& entry = (*ring)->Queue();
+    entry.opcode = IORING_OP_POLL_ADD;
+    entry.fd = awaited.fd();
+    entry.poll32_events = POLLIN;
+  }
+  (*ring)->Enter(0);
+  ASSERT_EQ(eventfd_write(awaited.fd(), 1), 0);
+  (*ring)->Enter(0);
+  int answers = 0;
+  for (IoRing::Answer answer; (*ring)->Take(answer);) ++answers;
+  EXPECT_EQ(answers, kRequests);
+}
+
+}  // namespace
+}  // namespace storpool::env
