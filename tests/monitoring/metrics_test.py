@@ -41,7 +41,8 @@ class MetricsTest(unittest.TestCase):
         with MonitoredCluster(disks_per_node=4, disk_size="256M") as cluster:
             token = make_token(cluster)
             cluster.wait_healthy()
-            qemu_io(cluster, VOLUME, "write 0 4k", "write 32M 8k", "read 0 4k")
+            # Behind the blocks that Load writes, and verifies also if it has not.
+            qemu_io(cluster, VOLUME, "write 16M 4k", "write 32M 8k", "read 16M 4k")
             text = ""
             for address in cluster.metrics.values():
                 status, one = get(f"http://{address}/metrics", f"Bearer {token}")
