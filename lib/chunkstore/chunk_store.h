@@ -207,8 +207,9 @@ class InspectOp {
   virtual ~InspectOp() = default;
   virtual void OnDone(const absl::Status& status) = 0;
 
-  // 0 begins; set to where to go on, which holds in a later life too.
+  // Both 0 begins; set to where to go on, which holds in a later life too.
   uint32_t place = 0;
+  uint64_t last_sequence = 0;  // of segments when it began: the log's newer ones are passed over
   bool is_short = false;  // it reads an eighth of that, if it is not a table
   bool at_end = false;  // set by the store, as all below
   uint64_t live_bytes = 0;

@@ -39,11 +39,17 @@ Task Inspector::RunJob(InspectOp* op, Task job) {
   co_return status;
 }
 
-// Places are all segments twice: first for their tables, then for their blocks.
-bool Inspector::HoldsAnything(uint32_t place) const {
+// Places are all segments twice: first for their tables, then for their blocks. Beside clients a
+// scrub is slower than the log grows: were it to follow that, it would end when the disk is full.
+bool Inspector::HasWorkAt(const InspectOp& op) const {
   const SegmentTable& segments = core_.segments;
-  if (place >= segments.size()) return segments.indexed()[place - segments.size()] > 0;
-  return segments[place].stream == StreamId::kIndex && segments[place].held_blocks > 0;
+  const uint32_t number = op.place % segments.size();
+  const SegmentTable::Segment& segment = segments[number];
+  if (op.place < segments.size()) {
+    return segment.stream == StreamId::kIndex && segment.held_blocks > 0;
+  }
+  const bool is_newer = segment.sequence > op.last_sequence;
+  return segments.indexed()[number] > 0 && !(is_newer && segment.stream == StreamId::kLog);
 }
 
 Task Inspector::Step(InspectOp* op) {
@@ -51,8 +57,9 @@ Task Inspector::Step(InspectOp* op) {
   op->flaws.clear();
   op->lost_pages.clear();
   op->live_bytes = op->mended = 0;
+  if (op->last_sequence == 0) op->last_sequence = segments.last_sequence();
   SP_RETURN_CO(co_await AwaitMendedTables(op));
-  for (; op->place < 2 * segments.size() && !HoldsAnything(op->place); ++op->place) {
+  for (; op->place < 2 * segments.size() && !HasWorkAt(*op); ++op->place) {
     if (op->place % 256 == 255) co_await core_.Pace(16);
   }
   op->at_end = op->place >= 2 * segments.size();

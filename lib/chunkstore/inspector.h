@@ -45,7 +45,7 @@ class Inspector {
   void Start(InspectOp* op, Task job);
   Task RunJob(InspectOp* op, Task job);
   Task Step(InspectOp* op);
-  bool HoldsAnything(uint32_t place) const;
+  bool HasWorkAt(const InspectOp& op) const;
   Task AwaitMendedTables(InspectOp* op);
   Task InspectTable(InspectOp* op, bool* is_done);
   Task InspectBatches(InspectOp* op, bool* is_done);

@@ -103,7 +103,7 @@ class InspectorTest : public testing::Test, public InspectOp {
   // `between` the steps.
   Findings Scrub(const std::function<void()>& between = [] {}) {
     Findings all;
-    place = 0;
+    last_sequence = place = 0;
     for (at_end = false; !at_end && !HasFailure(); between()) {
       life_->store().Inspect(this);
       life_->Run();
@@ -287,6 +287,18 @@ TEST_F(InspectorTest, SummariesDifferByWhatBothHaveCommittedAndByNothingElse) {
   EXPECT_EQ(Summary().FirstDifference(before), std::nullopt) << "it may be on its way there";
   before.committed = Version(Epoch(1), 2);
   EXPECT_EQ(Summary().FirstDifference(before), 192u);
+}
+
+TEST_F(InspectorTest, DoesNotFollowALogThatGrowsFasterThanItReads) {
+  uint32_t next = kBlocks;
+  const Findings found = Scrub([&] {
+    for (int i = 0; i < 20 && next + kOfBatch <= kBlocksPerChunk; ++i, next += kOfBatch) {
+      Write({next, kOfBatch}, 1);
+    }
+  });
+  EXPECT_LE(found.bytes, uint64_t{kBlocks} * kBlockBytes + Super().segment_bytes);
+  disk_.FlipBit(PlaceOf(next - 1), 1);
+  EXPECT_EQ(Scrub().damaged, Blocks{next - 1}) << "the next scrub reads the rest";
 }
 
 TEST_F(InspectorTest, WritesAndCleaningMeanwhileAreNoDamage) {

@@ -194,6 +194,7 @@ void Scrubber::OnTime() {
   if (kept_.compares()) return CompareNext();
   job_ = Job::kInspect;
   place = kept_.place();
+  last_sequence = kept_.last_sequence();
   disk_.store().Inspect(this);
 }
 
@@ -315,6 +316,7 @@ void Scrubber::GoOn() {
   kept_.set_worked_us(kept_.worked_us() + static_cast<uint64_t>((took + rest).nanos() / 1000));
   if (!kept_.compares()) {
     kept_.set_place(place);
+    kept_.set_last_sequence(last_sequence);
     kept_.set_compares(at_end && lost_pages.empty());
   }
   if (at_end && !kept_.compares()) {
