@@ -85,6 +85,7 @@ Task Cleaner::MakeSpace() {
     });
     if (segments.free_count() + segments.emptied_count() + moving >= room.enough_segments()) break;
     if (!HasRoomForVictim(room)) break;  // the checkpoint frees some
+    if (IsCheckpointWorthwhile(room)) checkpointer_.Ask();
     if (chosen_.empty()) {
       SP_RETURN_CO(co_await ChooseVictims());
       if (chosen_.empty()) break;
@@ -109,6 +110,14 @@ Task Cleaner::MakeSpace() {
     if (segments[victim].sequence == sequence) SetAside(victim);
   }
   co_return absl::OkStatus();
+}
+
+// Survivors use up free segments, and victims give none back before a checkpoint. Were that asked
+// for only at the end of a long round, clients would come down to the kept ones and stand still.
+bool Cleaner::IsCheckpointWorthwhile(const Room& room) const {
+  return core_.clients_write && checkpointer_.is_between_roots() && !reclaimer_.busy() &&
+         core_.segments.free_count() <= room.kept_segments() + room.round_segments() &&
+         core_.segments.emptied_count() >= room.round_segments();
 }
 
 // Crashes leave segments half used, and may leave fewer free ones than the cleaner ever would. Then

@@ -35,6 +35,7 @@ class Cleaner {
   bool NeedsSpace() const;
   Task Rounds();
   Task MakeSpace();
+  bool IsCheckpointWorthwhile(const Room& room) const;
   bool HasRoomForVictim(const Room& room) const;
   bool MayClean(uint32_t segment) const;
   Task ChooseVictims();

@@ -40,7 +40,8 @@ struct Room {
   // Cleaning begins below this, and goes on for some more: each round ends with a checkpoint, and
   // while it runs clients must not come down to the kept ones, or they stand still until its end.
   uint32_t low_segments() const { return kept_segments() + 4 + segments / 24; }
-  uint32_t enough_segments() const { return low_segments() + 4 + segments / 48; }
+  uint32_t round_segments() const { return 4 + segments / 48; }
+  uint32_t enough_segments() const { return low_segments() + round_segments(); }
   // Down to here the cleaner spares clients; below it they would soon stand still.
   uint32_t hurry_segments() const { return kept_segments() + 2 + segments / 96; }
   uint64_t usable_bytes() const { return PercentForClients(94); }

@@ -129,11 +129,8 @@ TEST_F(ScaleTest, OnlyAfterAKillIsTheRestOfTheLogsSegmentSearched) {
   EXPECT_GT(bytes_read_by_opening(3, /*stops=*/false), 24u << 20);
 }
 
-// Freeing twice what is written, of victims that live to 85 %, writes 12 bytes for each. At full
-// speed it is 18.
-TEST(CleaningPaceTest, CleaningIsSpreadOverWhatClientsWrite) {
-  SparseMedium medium({.size_bytes = uint64_t{1} << 30, .sector_bytes = 4096});
-  SparseStore store(medium);
+// Returns the blocks that it has written.
+uint64_t FillToFourFifths(SparseStore& store) {
   store.Format();
   store.Open(1);
   const uint64_t blocks = store.store().usage().usable_bytes / 10 * 8 / kBlockBytes;
@@ -141,6 +138,33 @@ TEST(CleaningPaceTest, CleaningIsSpreadOverWhatClientsWrite) {
     store.Write(block, kRequestBlocksMax);
     store.Finish();
   }
+  return blocks;
+}
+
+TEST(CleaningPaceTest, NoWriteWaitsForTheEndOfARound) {
+  SparseMedium medium({.size_bytes = uint64_t{1} << 30, .sector_bytes = 4096});
+  uint64_t turns = 0;
+  SparseStore store(medium, [&](bool begins) { turns += begins ? 1 : 0; });
+  const uint64_t blocks = FillToFourFifths(store);
+  Random random(1);
+  uint64_t most_turns = 0;
+  for (int batch = 0; batch < 5000; ++batch) {
+    for (int i = 0; i < 32; ++i) store.Write(random.Below(blocks), 1);
+    turns = 0;
+    store.Finish();
+    most_turns = std::max(most_turns, turns);
+    while (turns < 8) store.Turn();
+  }
+  EXPECT_GT(store.store().usage().cleaned_bytes, uint64_t{256} << 20);
+  EXPECT_EQ(most_turns, 2u);
+}
+
+// Freeing twice what is written, of victims that live to 85 %, writes 12 bytes for each. At full
+// speed it is 18.
+TEST(CleaningPaceTest, CleaningIsSpreadOverWhatClientsWrite) {
+  SparseMedium medium({.size_bytes = uint64_t{1} << 30, .sector_bytes = 4096});
+  SparseStore store(medium);
+  const uint64_t blocks = FillToFourFifths(store);
   Random random(1);
   constexpr uint64_t kWindowBlocks = 512;
   uint64_t most_bytes = 0;
