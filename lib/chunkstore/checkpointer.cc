@@ -72,7 +72,7 @@ Task Checkpointer::Run() {
   while (core_.ok()) {
     if (!HasWork()) {
       asleep_ = true;
-      co_await core_.Progress();
+      co_await core_.Rest();
       asleep_ = false;
       continue;
     }

@@ -210,9 +210,11 @@ void ChunkStoreImpl::ApplyBatch(const Batch& batch) {
   SP_CHECK(reader.status().ok());
 }
 
+// Most batches of the log have nobody in the store waiting for them, and a Wake would cost a turn.
 void ChunkStoreImpl::OnBatchDurable(Batch& batch) {
-  core_.Wake();
-  if (batch.owner != &core_.log()) {
+  const bool is_of_log = batch.owner == &core_.log();
+  if (!is_of_log || !core_.all_rest() || core_.log().has_unsealed() || denied_) core_.Wake();
+  if (!is_of_log) {
     if (batch.owner->stream() != StreamId::kIndex) survivors_.OnDurable(batch);
     return;
   }

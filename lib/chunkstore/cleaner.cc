@@ -40,7 +40,7 @@ uint64_t Cleaner::LeftBytes() const {
 
 Task Cleaner::Run() {
   while (core_.ok()) {
-    co_await core_.Progress();
+    co_await core_.Rest();
     if (!kicked_) continue;
     SP_RETURN_CO(co_await Rounds());
     kicked_ = false;

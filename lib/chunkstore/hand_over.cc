@@ -86,7 +86,11 @@ Task HandOver::RunLines() {
   }
   while (core_.ok()) {
     const auto passed = [this](LineageId lineage) { return HasPassed(lineage); };
-    if (core_.closing || std::ranges::all_of(to_hand_over_, passed)) co_await core_.Progress();
+    if (to_hand_over_.empty()) {
+      co_await core_.Rest();
+    } else if (core_.closing || std::ranges::all_of(to_hand_over_, passed)) {
+      co_await core_.Progress();
+    }
     Tell();
     for (const LineageId lineage : std::vector(to_hand_over_.begin(), to_hand_over_.end())) {
       if (!HasPassed(lineage) && !core_.closing) SP_RETURN_CO(co_await Pass(lineage));
@@ -123,7 +127,7 @@ Task HandOver::RunDropped() {
       co_await core_.Pace(steps);
     }
     if (dropped.empty() || core_.closing) {
-      co_await core_.Progress();
+      co_await core_.Rest();
       continue;
     }
     size_t count = dropped.size();

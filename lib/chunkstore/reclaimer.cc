@@ -9,7 +9,7 @@ Task Reclaimer::Run() {
   SegmentTable& segments = core_.segments;
   while (core_.ok()) {
     if (!HasWork()) {
-      co_await core_.Progress();
+      co_await core_.Rest();
       continue;
     }
     working_ = true;

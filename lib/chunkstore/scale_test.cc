@@ -87,6 +87,15 @@ TEST_P(DropTest, TheChunksOfALineageAreGoneAtOnceAndGoInPieces) {
 }
 INSTANTIATE_TEST_SUITE_P(Stops, DropTest, testing::Bool());
 
+TEST_F(ScaleTest, AWriteForWhichNoPartWaitsLeavesNoTurnBehind) {
+  SparseStore store(medium_);
+  store.Open(1);
+  WriteScattered(store, 1);
+  store.Rest();
+  WriteScattered(store, 1);
+  EXPECT_FALSE(store.Turn());
+}
+
 TEST_F(ScaleTest, OpeningReadsNothingForEachSegment) {
   {
     SparseStore store(medium_);

@@ -28,7 +28,7 @@ bool Settler::HoldsLog() const {
 Task Settler::Run() {
   while (core_.ok()) {
     if (!HasWork()) {
-      co_await core_.Progress();
+      co_await core_.Rest();
       continue;
     }
     working_ = true;

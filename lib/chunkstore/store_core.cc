@@ -91,6 +91,7 @@ void StoreCore::HoldForContents(uint32_t segment) {
 
 void StoreCore::ResumeWaiters() {
   resuming_.swap(waiters_);
+  resting_ = 0;
   for (const std::coroutine_handle<> h : resuming_) h.resume();
   resuming_.clear();
 }

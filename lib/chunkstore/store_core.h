@@ -59,6 +59,12 @@ class StoreCore {
   void ResumeWaiters();
   // Until the next Wake.
   Waiter Progress() { return {waiters_}; }
+  // The same for a part that has nothing to do, and gets no work by the log becoming durable.
+  Waiter Rest() {
+    ++resting_;
+    return Progress();
+  }
+  bool all_rest() const { return waiters_.size() == resting_; }
   // After a call of the index has said no: until it is worth trying again.
   Task Await(Index::Hold& hold);
   // Until the device has what the log has sealed so far, and the index may name.
@@ -104,6 +110,7 @@ class StoreCore {
   env::LogSink& log_sink_;
   std::unique_ptr<StreamWriter> writers_[kStreams];
   std::vector<std::coroutine_handle<>> waiters_;
+  size_t resting_ = 0;  // of those
   std::vector<std::coroutine_handle<>> paced_;
   std::vector<std::coroutine_handle<>> resuming_;
   env::Timer next_turn_;
