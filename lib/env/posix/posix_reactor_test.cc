@@ -16,7 +16,9 @@
 #include "gtest/gtest.h"
 #include "lib/base/limits.h"
 #include "lib/env/posix/blocking_thread.h"
+#include "lib/env/posix/descriptor.h"
 #include "lib/env/posix/posix_network.h"
+#include "lib/env/posix/posix_stream.h"
 #include "lib/env/posix/socket_address.h"
 #include "lib/env/posix/testing/allocation_counter.h"
 
@@ -222,6 +224,41 @@ TEST(PosixStreamTest, SteadyStateAllocatesNothingAndTakesThreeSystemCallsAMessag
   EXPECT_EQ(after.sends - before.sends, 2000u);
   EXPECT_LE(after.system_calls() - before.system_calls(), 2000u * 3 + 200);
   EXPECT_EQ(after.bytes_copied - before.bytes_copied, 2000u * 64);
+}
+
+TEST(PosixStreamTest, ForwardsWaitForReportsOnlyWhileSuchFollowThem) {
+  struct Disk final : PhaseHook {
+    void OnPhase(Phase) override {
+      was_asked_first = stream->unsent_bytes() > 0;
+      if (reports) stream->Send(report);
+    }
+    Stream* stream = nullptr;
+    std::array<uint8_t, 8> report = {};
+    bool reports = false;
+    bool was_asked_first = false;
+  } disk;
+  PosixReactor reactor;
+  std::array<int, 2> ends = {};
+  ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()), 0);
+  const Descriptor peer(ends[1]);
+  Echo handler;
+  PosixStream stream(reactor, ends[0], "peer");
+  stream.set_handler(&handler);
+  disk.stream = &stream;
+  const auto sends_of_turn = [&](size_t forward_bytes, bool reports) {
+    const uint64_t before = reactor.counters().sends;
+    disk.reports = reports;
+    reactor.Post([&] { stream.Send(reactor.pool().AllocateZeroed(forward_bytes)); });
+    reactor.Schedule(Phase::kSubmit, &disk);
+    reactor.Turn(Duration());
+    EXPECT_EQ(stream.unsent_bytes(), 0u);
+    return reactor.counters().sends - before;
+  };
+  EXPECT_EQ(sends_of_turn(100, true), 2u);
+  for (int i = 0; i < 20; ++i) EXPECT_EQ(sends_of_turn(100, i % 4 == 3), 1u);
+  EXPECT_EQ(sends_of_turn(64 << 10, true), 2u) << "a large one does not wait";
+  for (int i = 0; i < 20; ++i) sends_of_turn(100, false);
+  EXPECT_FALSE(disk.was_asked_first);
 }
 
 TEST(PosixStreamTest, QueuesWhatTheSocketDoesNotTake) {

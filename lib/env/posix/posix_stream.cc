@@ -18,6 +18,10 @@ namespace storpool::env {
 namespace {
 
 constexpr size_t kPiecesMax = 128;  // of one send
+// A stream that has had reports behind its forwards waits for them in so many turns that send.
+constexpr int kTurnsOfOneSend = 8;
+// From here on the bytes cost much more than the call.
+constexpr size_t kWorthOwnSendBytes = 64u << 10;
 
 void SetNumber(int fd, int level, int option, int64_t value) {
   const int number = static_cast<int>(value);
@@ -110,9 +114,20 @@ void PosixStream::UpdateWatch() {
   watched_ = wanted;
 }
 
+// A call of the kernel costs more than all else that a small write does, and wakes the peer. So
+// forwards leave before the disk is asked only while no reports would follow them in the turn.
 void PosixStream::ScheduleSend() {
   if (state_ != State::kOpen || socket_full_) return;
-  reactor_.Schedule(reactor_.past_forward() ? Phase::kReport : Phase::kForward, this);
+  const uint64_t turn = reactor_.counters().turns;
+  if (reactor_.past_forward()) {
+    if (forwarded_in_turn_ == turn) turns_of_one_send_ = kTurnsOfOneSend + 1;
+    return reactor_.Schedule(Phase::kReport, this);
+  }
+  if (std::exchange(forwarded_in_turn_, turn) != turn && turns_of_one_send_ > 0) {
+    --turns_of_one_send_;
+  }
+  const bool waits = turns_of_one_send_ > 0 && queue_.size_bytes() < kWorthOwnSendBytes;
+  reactor_.Schedule(waits ? Phase::kReport : Phase::kForward, this);
 }
 
 void PosixStream::Send(std::span<const uint8_t> bytes) {
