@@ -14,6 +14,7 @@
 #include <filesystem>
 #include <fstream>
 #include <iterator>
+#include <optional>
 #include <string>
 
 #include "gtest/gtest.h"
@@ -289,6 +290,63 @@ TEST_F(PosixDeviceTest, AWriteThatNeedsNoFlushCountsNone) {
   Run(write);
   EXPECT_TRUE(write.status.ok());
   EXPECT_EQ(device->counters().flushes, 0u);
+}
+
+TEST_F(PosixDeviceTest, WritesThatHaveEndedAreToldBeforeThePhasesAndReadsAfterTheSubmit) {
+  struct Timed final : DeviceIo {
+    void OnDone(const absl::Status&) override { was_late = reactor->past_forward(); }
+    PosixReactor* reactor = nullptr;
+    std::optional<bool> was_late;
+  } io;
+  Open({});
+  const Buffer memory = pool.AllocateZeroed(1 << 20);
+  const IoSlice slice{memory.data(), memory.size()};
+  io.reactor = &reactor;
+  io.slices = {&slice, 1};
+  for (const DeviceIo::Op op : {DeviceIo::Op::kRead, DeviceIo::Op::kWrite}) {
+    io.op = op;
+    // One that ends in the turn that submits it says nothing.
+    int tries = 0;
+    do {
+      if (++tries > 100) GTEST_SKIP() << "every request here ends at once";
+      io.was_late.reset();
+      device->Queue(&io);
+      reactor.Turn(Duration());
+    } while (io.was_late.has_value());
+    ASSERT_TRUE(reactor.RunUntil([&] { return io.was_late.has_value(); }, Duration::Seconds(10)));
+    EXPECT_EQ(io.was_late, op == DeviceIo::Op::kRead);
+  }
+}
+
+TEST(PosixMemoryDeviceTest, OverIoUringItNeedsNoThreadAndNoSecondTurn) {
+  if (const absl::Status ring = IoRing::Open(1).status(); !ring.ok()) GTEST_SKIP() << ring;
+  const auto threads = [] {
+    return std::ranges::distance(std::filesystem::directory_iterator("/proc/self/task"));
+  };
+  std::string folder = "/dev/shm/storpool-device-test.XXXXXX";
+  ASSERT_NE(mkdtemp(folder.data()), nullptr);
+  ASSERT_TRUE(CreateDiskFile(folder + "/d", 1 << 20, false).ok());
+  PosixReactor reactor;
+  const auto device =
+      PosixDevice::Open(reactor, folder + "/d", {.disk = {}, .uses_io_uring = true});
+  std::filesystem::remove_all(folder);
+  ASSERT_TRUE(device.ok()) << device.status();
+  const Buffer memory = reactor.pool().AllocateZeroed(4096);
+  const IoSlice slice{memory.data(), memory.size()};
+  const auto threads_before = threads();
+  for (const DeviceIo::Op op : {DeviceIo::Op::kWrite, DeviceIo::Op::kRead, DeviceIo::Op::kFlush}) {
+    EXPECT_LE(threads(), threads_before);  // Only a flush takes one.
+    Io io;
+    io.op = op;
+    io.durable = op == DeviceIo::Op::kWrite;
+    if (op != DeviceIo::Op::kFlush) io.slices = {&slice, 1};
+    (*device)->Queue(&io);
+    reactor.Turn(Duration());
+    ASSERT_TRUE(io.done);
+    EXPECT_TRUE(io.status.ok()) << io.status;
+  }
+  reactor.Turn(Duration());
+  EXPECT_EQ(reactor.counters().io_getevents, 0u);
 }
 
 // On tmpfs a request ends while it is submitted: its end asks for the next one.

@@ -20,7 +20,8 @@ std::atomic<uint32_t>* Word(void* rings, uint32_t offset) {
 
 absl::StatusOr<std::unique_ptr<IoRing>> IoRing::Open(uint32_t entries, bool long_answers) {
   io_uring_params params = {};
-  params.flags = IORING_SETUP_SQE128 | IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN;
+  params.flags = IORING_SETUP_SQE128 | IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN |
+                 IORING_SETUP_TASKRUN_FLAG;
   if (long_answers) params.flags |= IORING_SETUP_CQE32;
   const long ring = syscall(__NR_io_uring_setup, entries, &params);
   if (ring < 0) {
@@ -57,9 +58,11 @@ absl::Status IoRing::Map(const io_uring_params& params) {
     return absl::ErrnoToStatus(errno, "the memory of an io_uring");
   }
   queue_tail_ = Word(rings_.at, params.sq_off.tail);
+  queue_flags_ = Word(rings_.at, params.sq_off.flags);
   queue_mask_ = params.sq_entries - 1;
   answers_head_ = Word(rings_.at, params.cq_off.head);
   answers_tail_ = Word(rings_.at, params.cq_off.tail);
+  answers_flags_ = Word(rings_.at, params.cq_off.flags);
   answers_mask_ = params.cq_entries - 1;
   answers_ = reinterpret_cast<const io_uring_cqe*>(Word(rings_.at, params.cq_off.cqes));
   auto* order = reinterpret_cast<uint32_t*>(Word(rings_.at, params.sq_off.array));
@@ -95,16 +98,21 @@ void IoRing::Queue(int file, uint32_t operation, const void* body, size_t size_b
   std::memcpy(entry.cmd, body, size_bytes);
 }
 
-// Newer kernels do only so much work in one call, and say nothing of the rest: requests that have
-// ended would wait for ever. So a call that has brought several answers is followed by another.
+void IoRing::Silence() { answers_flags_->fetch_or(IORING_CQ_EVENTFD_DISABLED); }
+
+// Newer kernels do only so much work in one call, and give no event for the rest: requests that
+// have ended would wait for ever. Their flag tells of it, but may be left standing when nothing is
+// there, so it is believed only as often as there can be requests.
 void IoRing::Enter(uint32_t answers) {
-  uint32_t before = 0;
-  do {
-    before = answers_tail_->load(std::memory_order_acquire);
+  for (uint32_t calls = 0; calls <= queue_mask_; ++calls) {
     const long taken = syscall(__NR_io_uring_enter, ring_.fd(), queued_, answers,
                                IORING_ENTER_GETEVENTS, nullptr, 0);
+    SP_CHECK(taken >= 0 || errno == EINTR || errno == EAGAIN || errno == EBUSY || errno == ENOMEM);
     if (taken > 0) queued_ -= static_cast<uint32_t>(taken);
-  } while (answers_tail_->load(std::memory_order_acquire) - before > 1);
+    if ((queue_flags_->load(std::memory_order_acquire) & IORING_SQ_TASKRUN) == 0) break;
+  }
+  // The kernel stops at a request that it refuses, and when it lacks memory.
+  if (queued_ > 0) eventfd_write(event_.fd(), 1);
 }
 
 bool IoRing::Take(Answer& answer) {

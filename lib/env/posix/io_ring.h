@@ -33,6 +33,8 @@ class IoRing {
 
   // Becomes readable when Enter has something to do.
   int event_fd() const { return event_.fd(); }
+  // Answers make it readable no more: for who always waits for them in Enter.
+  void Silence();
 
   // Queues a request, all zeroes, which the caller fills in.
   io_uring_sqe& Queue();
@@ -42,7 +44,8 @@ class IoRing {
     static_assert(sizeof(Body) <= kBodyBytes);
     Queue(file, operation, &body, sizeof(body), tag);
   }
-  // Submits what was queued, and waits until so many answers are there.
+  // Submits what was queued, and waits until so many answers are there, or a signal comes. What the
+  // kernel has not taken stays queued, and makes the event readable.
   void Enter(uint32_t answers);
   // False: there is none.
   bool Take(Answer& answer);
@@ -66,9 +69,11 @@ class IoRing {
   const Descriptor event_;
   Mapping rings_, entries_;
   std::atomic<uint32_t>* queue_tail_ = nullptr;
+  std::atomic<uint32_t>* queue_flags_ = nullptr;
   uint32_t queue_mask_ = 0;
   std::atomic<uint32_t>* answers_head_ = nullptr;
   std::atomic<uint32_t>* answers_tail_ = nullptr;
+  std::atomic<uint32_t>* answers_flags_ = nullptr;
   uint32_t answers_mask_ = 0;
   const io_uring_cqe* answers_ = nullptr;
   uint32_t answer_stride_ = 1;

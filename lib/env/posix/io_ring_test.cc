@@ -26,5 +26,20 @@ TEST(IoRingTest, OneEnterBringsAllThatHasEnded) {
   EXPECT_EQ(answers, kRequests);
 }
 
+TEST(IoRingTest, WhatStandsBehindARefusedRequestAsksForAnotherEnter) {
+  const auto ring = IoRing::Open(4);
+  if (!ring.ok()) GTEST_SKIP() << ring.status();
+  (*ring)->Silence();
+  (*ring)->Queue().opcode = UINT8_MAX;
+  (*ring)->Queue().opcode = IORING_OP_NOP;
+  (*ring)->Enter(0);
+  ASSERT_FALSE((*ring)->idle());
+  eventfd_t events = 0;
+  EXPECT_EQ(eventfd_read((*ring)->event_fd(), &events), 0);
+  (*ring)->Enter(0);
+  EXPECT_TRUE((*ring)->idle());
+  EXPECT_EQ(eventfd_read((*ring)->event_fd(), &events), -1);
+}
+
 }  // namespace
 }  // namespace storpool::env

@@ -104,18 +104,25 @@ PosixDevice::PosixDevice(PosixReactor& reactor, std::string path, const OpenedDi
 }
 
 absl::Status PosixDevice::Start() {
-  if (options_.uses_io_uring) {
-    auto ring = IoRing::Open(kUnderWayMax);
-    if (!ring.ok()) return ring.status();
-    ring_ = *std::move(ring);
-    reactor_.Watch(ring_->event_fd(), EPOLLIN | EPOLLET, this);
-    return absl::OkStatus();
-  }
+  if (options_.uses_io_uring) return StartRing();
   const int result = io_setup(options_.kernel_events, &context_);
   if (result == 0) return absl::OkStatus();
   context_ = nullptr;
   return absl::ErrnoToStatus(
       -result, absl::StrCat(path_, ": io_setup; raise fs.aio-max-nr if the system has run out"));
+}
+
+// io_uring hands each request for tmpfs to a thread of its own, unless it is told that the file
+// never blocks; then it does it at once, as libaio does.
+absl::Status PosixDevice::StartRing() {
+  auto ring = IoRing::Open(kUnderWayMax);
+  if (!ring.ok()) return ring.status();
+  ring_ = *std::move(ring);
+  reactor_.Watch(ring_->event_fd(), EPOLLIN | EPOLLET, this);
+  if (!disk_.is_memory) return absl::OkStatus();
+  ring_->Silence();
+  if (fcntl(disk_.fd, F_SETFL, O_DIRECT | O_NONBLOCK) == 0) return absl::OkStatus();
+  return absl::ErrnoToStatus(errno, path_);
 }
 
 PosixDevice::~PosixDevice() {
@@ -178,6 +185,7 @@ void PosixDevice::Prepare(DeviceIo* io) {
   }
   if (!disk_.is_memory) io_set_eventfd(control, event_fd_);
   const uint64_t size = SizeOf(*io);
+  if (!write) ++reads_unanswered_;
   ++(write ? counters_.writes : counters_.reads);
   (write ? counters_.bytes_written : counters_.bytes_read) += size;
 }
@@ -192,7 +200,11 @@ void PosixDevice::PrepareFlush(DeviceIo* io) {
   ++counters_.flushes;
 }
 
+// Writes that have ended are told before the phases: so their reports leave with the forwards of
+// this turn, and the batch that has waited for them goes to the drive in this turn, too. Not beside
+// reads: the drive would stand idle while their answers are sent.
 void PosixDevice::OnEvents(uint32_t) {
+  if (ring_ == nullptr && reads_unanswered_ == 0) return Reap();
   ring_has_news_ = true;
   reactor_.Schedule(Phase::kSubmit, this);
 }
@@ -246,13 +258,12 @@ void PosixDevice::SubmitToRing() {
   for (const iocb* control : std::span(queued_).first(count)) Translate(*control, ring_->Queue());
   queued_.erase(queued_.begin(), queued_.begin() + static_cast<ptrdiff_t>(count));
   under_way_ += static_cast<int>(count);
-  if (!std::exchange(ring_has_news_, false) && ring_->idle()) return;
-  ring_->Enter(0);
+  const auto awaited = static_cast<uint32_t>(disk_.is_memory ? under_way_ : 0);
+  if (!std::exchange(ring_has_news_, false) && ring_->idle() && awaited == 0) return;
+  ring_->Enter(awaited);
   counters_.submits += count > 0;
   ++(count > 0 ? reactor_.counters().io_submits : reactor_.counters().io_getevents);
-  if (ring_->idle()) return;
-  ++counters_.short_submits;
-  if (!next_turn_.active()) next_turn_.StartIn(Duration());
+  if (!ring_->idle()) ++counters_.short_submits;
 }
 
 void PosixDevice::ReapRing() {
@@ -261,13 +272,16 @@ void PosixDevice::ReapRing() {
     ++reactor_.counters().io_done;
     Ended(std::bit_cast<DeviceIo*>(answer.tag), answer.result);
   }
-  if (!queued_.empty() && under_way_ < kUnderWayMax) SubmitSoon();
+  // More room in the queue, or a signal has ended the wait for a ring that is silent.
+  if ((!queued_.empty() && under_way_ < kUnderWayMax) || (disk_.is_memory && under_way_ > 0)) {
+    SubmitSoon();
+  }
 }
 
 // The kernel did not even begin the first of the queued requests.
 void PosixDevice::Refused(int error) {
   auto* io = static_cast<DeviceIo*>(queued_[first_queued_++]->data);
-  io->OnDone(Failure(*io, error));
+  Ended(io, -error);
 }
 
 void PosixDevice::Reap() {
@@ -296,6 +310,7 @@ void PosixDevice::Reap() {
 
 void PosixDevice::Ended(DeviceIo* io, int64_t result) {
   const bool flush = IsFlush(Control(io));
+  if (io->op == DeviceIo::Op::kRead) --reads_unanswered_;
   if (result < 0) {
     return io->OnDone(Failure(*io, static_cast<int>(-result)));
   }

@@ -1,6 +1,6 @@
 // A file or block device through libaio or io_uring. All requests of a turn go to the kernel with
 // one system call in Phase::kSubmit; completions are taken from a ring in memory, in the same phase
-// or when an eventfd wakes the reactor.
+// or as soon as an eventfd tells of them.
 //
 // Durable writes carry RWF_DSYNC; with FlushBy::kFdsync a flush follows each instead. See README.md
 // for the measurements behind the default. Invariant: OnDone(OK) of a durable write comes only
@@ -65,6 +65,7 @@ class PosixDevice : public RealDevice, private FdHandler, private PhaseHook {
   PosixDevice(PosixReactor& reactor, std::string path, const OpenedDisk& disk,
               const Options& options);
   absl::Status Start();
+  absl::Status StartRing();
   void OnEvents(uint32_t epoll_events) override;
   void OnPhase(Phase phase) override;
   void Prepare(DeviceIo* io);
@@ -93,6 +94,7 @@ class PosixDevice : public RealDevice, private FdHandler, private PhaseHook {
   int silent_under_way_ = 0;   // of those: they end in io_submit and signal nothing (tmpfs)
   std::vector<iocb*> queued_;  // prepared, in order; those before first_queued_ are submitted
   size_t first_queued_ = 0;
+  int reads_unanswered_ = 0;  // queued or under way
   bool in_phase_ = false;
   Timer next_turn_;  // submits what ends of requests in memory have asked for
   std::unique_ptr<BlockingThread> blocking_;  // discards
