@@ -13,8 +13,6 @@
 namespace storpool::bench {
 namespace {
 
-constexpr double kWarmUpSeconds = 0.5;
-
 void Sleep(double seconds) { std::this_thread::sleep_for(std::chrono::duration<double>(seconds)); }
 
 double NowSeconds() {
@@ -104,7 +102,7 @@ absl::StatusOr<Round> Measurement::Run(const Case& what, double seconds, uint64_
          .block_bytes = what.block_bytes,
          .depth = what.depth,
          .seed = seed});
-  Sleep(kWarmUpSeconds);
+  Sleep(std::min(kWarmUpSeconds, seconds));
   SetMeasuring(true);
   const Reading before = Read();
   Sleep(seconds);

@@ -16,6 +16,9 @@
 
 namespace storpool::bench {
 
+// Before each round; before a shorter one as long as that.
+inline constexpr double kWarmUpSeconds = 0.5;
+
 struct Round {
   CaseResult result;
   OperationCosts costs;  // without the probe only the sleeps
