@@ -19,7 +19,7 @@ import nbd
 from tests.csi.calls import Controller
 from tests.csi.worker import KUBELET, MIGRATION_PORT, Worker
 from tests.integration.fixture import RunningCluster
-from tests.kernel.small_guest import wait_for, why_no_guest
+from tests.kernel.small_guest import GuestTest, wait_for, why_no_guest
 from tools.cluster import Cluster, free_port
 
 MKFS = {"mke2fs", "mkfs.xfs"}
@@ -51,7 +51,7 @@ def damage(path: str, text: bytes) -> int:
     return count
 
 
-class InGuest(unittest.TestCase):
+class InGuest(GuestTest):
     cluster: Cluster
     controller: Controller
     one: Worker
@@ -72,12 +72,8 @@ class InGuest(unittest.TestCase):
         with concurrent.futures.ThreadPoolExecutor() as pool:
             list(pool.map(Worker.start, (cls.one, cls.two)))
 
-    def run(self, result: Any = None) -> Any:
-        before = result.failures + result.errors
-        super().run(result)
-        if new := [one for one in result.failures + result.errors if one not in before]:
-            print(new[-1][1], self.one.logs(), self.two.logs(),
-                  sep="\n----\n", flush=True)
+    def logs(self) -> str:
+        return f"{self.one.logs()}\n----\n{self.two.logs()}"
 
     def give(self, worker: Worker, volume: str, kind: str, **more: Any) -> dict[str, Any]:
         return worker.request(volume, self.controller.publish(volume, worker.client, **more), kind,

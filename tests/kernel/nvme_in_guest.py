@@ -7,9 +7,8 @@ import shutil
 import tempfile
 import time
 import unittest
-from typing import Any
 
-from tests.kernel.small_guest import SmallGuest, wait_for, why_no_guest
+from tests.kernel.small_guest import GuestTest, SmallGuest, wait_for, why_no_guest
 
 SMALL, LARGE, BAD, PULLED, SLOW, SHARED = (f"0000:00:1{n}.0" for n in range(6))
 BAD_BYTE = 2 << 20  # as lib/env/nvme/drive_test.cc has it
@@ -45,7 +44,7 @@ def drives(folder: str) -> str:
     return " ".join(words)
 
 
-class OnKernel(unittest.TestCase):
+class OnKernel(GuestTest):
     kernel = ""
     has_iommu = True
     guest: SmallGuest
@@ -61,12 +60,8 @@ class OnKernel(unittest.TestCase):
         cls.guest.start()
         wait_for("the kernel has all drives", lambda: cls.guest.run("ls /dev/ng6n1")[0] == 0)
 
-    def run(self, result: Any = None) -> Any:
-        before = result.failures + result.errors
-        super().run(result)
-        if new := [one for one in result.failures + result.errors if one not in before]:
-            print(new[-1][1],
-                  self.guest.run("tail -n 25 /tmp/node.log; dmesg | tail")[1], flush=True)
+    def logs(self) -> str:
+        return self.guest.run("tail -n 25 /tmp/node.log; dmesg | tail")[1]
 
     def driver_of(self, address: str) -> str:
         return os.path.basename(self.guest.do(f"readlink /sys/bus/pci/devices/{address}/driver"))

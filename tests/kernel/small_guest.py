@@ -9,7 +9,9 @@ import socket
 import subprocess
 import tempfile
 import time
+import unittest
 from collections.abc import Callable, Iterable
+from typing import Any
 
 from tools.cluster import free_port
 
@@ -28,6 +30,19 @@ def why_no_guest() -> str:
     """Empty if there can be one."""
     missing = [program for program in NEEDED if not shutil.which(program)]
     return f"{', '.join(missing)} missing: tools/install.sh guest" if missing else ""
+
+
+class GuestTest(unittest.TestCase):
+    """Tells of a failure at once, while the guest is still as that has left it."""
+
+    def logs(self) -> str:
+        raise NotImplementedError
+
+    def run(self, result: Any = None) -> Any:
+        before = result.failures + result.errors
+        super().run(result)
+        if new := [one for one in result.failures + result.errors if one not in before]:
+            print(new[-1][1], self.logs(), sep="\n----\n", flush=True)
 
 
 def wait_for(what: str, condition: Callable[[], object], limit_s: float = 60) -> None:
