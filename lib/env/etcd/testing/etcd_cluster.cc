@@ -164,8 +164,12 @@ void EtcdCluster::Kill(int member) {
   waitpid(pid, nullptr, 0);
 }
 
+// Its other threads go on until the one that takes the signal has had a core.
 void EtcdCluster::Stop(int member) {
-  SP_CHECK(kill(members_.at(static_cast<size_t>(member)).pid, SIGSTOP) == 0);
+  const pid_t pid = members_.at(static_cast<size_t>(member)).pid;
+  SP_CHECK(kill(pid, SIGSTOP) == 0);
+  siginfo_t info = {};
+  SP_CHECK(waitid(P_PID, static_cast<id_t>(pid), &info, WSTOPPED | WEXITED | WNOWAIT) == 0);
 }
 
 void EtcdCluster::Continue(int member) {
