@@ -119,6 +119,7 @@ mount -t tmpfs tmp /tmp
 for module in /modules/*; do insmod "$module" || echo "insmod $module failed"; done
 ip link set lo up
 for port in /sys/class/virtio-ports/*; do ln -s "/dev/${port##*/}" "/run/$(cat "$port/name")"; done
+echo "the command begins"
 sh /command >/run/out 2>&1 </dev/null
 echo $? >/run/status
 sync
@@ -134,15 +135,26 @@ mkfifo "$work/out"
 exec 8<>"$work/out"
 cat <"$work/out" 8>&- &
 reader=$!
-# shellcheck disable=SC2086  # what is in $qemu are several arguments
-timeout -k 5 "$limit" qemu-system-x86_64 -M q35 -accel tcg,thread=multi -cpu max,-cx16 -smp 2 \
-  -m "$memory" -nodefaults -no-user-config -display none -no-reboot \
-  -serial "${console:-file:$work/console}" -kernel "$kernel/boot/vmlinuz-$release" \
-  -initrd "$work/initrd" -append "console=ttyS0 quiet panic=-1 edd=off $words" \
-  -device virtio-serial-pci \
-  -chardev file,id=out,path="$work/out" -device virtserialport,chardev=out,name=out \
-  -chardev file,id=status,path="$work/status" -device virtserialport,chardev=status,name=status \
-  $qemu </dev/null >&2 8>&- || true
+boot() {
+  # shellcheck disable=SC2086  # what is in $qemu are several arguments
+  timeout -k 5 "$limit" qemu-system-x86_64 -M q35 -accel tcg,thread=multi -cpu max,-cx16 -smp 2 \
+    -m "$memory" -nodefaults -no-user-config -display none -no-reboot \
+    -serial "${console:-file:$work/console}" -kernel "$kernel/boot/vmlinuz-$release" \
+    -initrd "$work/initrd" -append "console=ttyS0 quiet panic=-1 edd=off $words" \
+    -device virtio-serial-pci \
+    -chardev file,id=out,path="$work/out" -device virtserialport,chardev=out,name=out \
+    -chardev file,id=status,path="$work/status" -device virtserialport,chardev=status,name=status \
+    $qemu </dev/null >&2 8>&- || true
+}
+# With two emulated processors a kernel now and then dies of its own int3 while it patches its code.
+died_at_boot() {
+  grep -qs 'Oops: int3' "$work/console" && ! grep -q 'the command begins' "$work/console"
+}
+boot
+if died_at_boot; then
+  echo "guest.sh: the kernel died before the command began; it is booted once more" >&2
+  boot
+fi
 exec 8>&-
 wait "$reader"
 status=$(<"$work/status")
