@@ -9,7 +9,8 @@ namespace storpool::chunkstore {
 namespace {
 
 // Until the backlog is settled what it replaces counts as stored, and a disk that is nearly full
-// has no room. So much reading is worth waiting for.
+// has no room. There so much reading is worth waiting for.
+constexpr uint64_t kNearlyFullFreeBytes = uint64_t{4} << 30;
 constexpr uint64_t kPagesAtOpen = 2048;
 constexpr uint64_t kPagesAtOpenRotational = 8;
 
@@ -22,7 +23,8 @@ Task ChunkStoreImpl::Open(uint32_t* percent) {
   SP_RETURN_CO(co_await WriteFirstBatch());
   const uint64_t pages = core_.page_reader.pages_read() +
                          (core_.device.info().rotational ? kPagesAtOpenRotational : kPagesAtOpen);
-  while (core_.ok() && settler_.busy() && core_.page_reader.pages_read() < pages) {
+  while (core_.ok() && settler_.busy() && core_.page_reader.pages_read() < pages &&
+         usage().free_bytes < kNearlyFullFreeBytes) {
     co_await core_.Progress();
   }
   if (percent != nullptr) *percent = 100;

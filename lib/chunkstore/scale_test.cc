@@ -109,6 +109,41 @@ TEST_F(ScaleTest, OpeningReadsNothingForEachSegment) {
   EXPECT_GT(store.store().usage().entries, 19'900u);
 }
 
+// Of a drive whose process was killed while it wrote over its data: whether what that has replaced
+// is known to be free when the drive opens.
+bool OpensWithItsBacklogSettled(uint64_t size_bytes) {
+  constexpr uint64_t kBlocks = (512 << 20) / kBlockBytes;
+  SparseMedium medium({.size_bytes = size_bytes, .sector_bytes = 4096});
+  SparseStore(medium).Format();
+  Random random(1);
+  {
+    SparseStore store(medium);
+    store.Open(1);
+    for (uint64_t block = 0; block < kBlocks; block += kRequestBlocksMax) {
+      store.Write(block, kRequestBlocksMax);
+      store.Finish();
+    }
+    store.Close();
+  }
+  {
+    SparseStore store(medium);
+    store.Open(2);
+    for (int i = 0; i < 2000; ++i) store.Write(random.Below(kBlocks), 1);
+    store.Finish();
+  }
+  SparseStore store(medium);
+  store.Open(3);
+  const uint64_t stored_bytes = store.store().usage().stored_bytes;
+  store.Rest();
+  EXPECT_EQ(store.store().usage().stored_bytes, kBlocks * kBlockBytes);
+  return stored_bytes == kBlocks * kBlockBytes;
+}
+
+TEST(OpeningTest, WaitsForTheBacklogOnlyWhereRoomIsShort) {
+  EXPECT_TRUE(OpensWithItsBacklogSettled(uint64_t{1} << 30));
+  EXPECT_FALSE(OpensWithItsBacklogSettled(uint64_t{1} << 40));
+}
+
 uint64_t TurnsOfOpening(uint64_t size_bytes) {
   SparseMedium medium({.size_bytes = size_bytes, .sector_bytes = 4096});
   SparseStore(medium).Format();
