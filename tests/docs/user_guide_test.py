@@ -64,7 +64,7 @@ def script(text):
     for number, line in commands(text):
         quoted = line.replace("'", "'\\''")
         lines += [f"echo '{GUIDE}:{number}: {quoted}'", line, *known(line)]
-    lines.append("storpoolctl status | grep '^cluster home.one healthy:'")
+    lines.append("until_healthy")
     return "\n".join(lines)
 
 
@@ -89,6 +89,15 @@ until_known() {
     sleep 0.1
   done
   echo "$1 $2 is not known after a minute" >&2
+  return 1
+}
+# Chains without a chunk of any volume may be in step a little later than all volumes.
+until_healthy() {
+  for _ in $(seq 100); do
+    if storpoolctl status | grep '^cluster home.one healthy:'; then return; fi
+    sleep 0.1
+  done
+  storpoolctl status
   return 1
 }
 """
