@@ -132,6 +132,8 @@ struct RoomAnswer {
   Reserve asked;
   bool granted = false;
   uint64_t loan_bytes = 0;  // where it is not: what the disk lends each of its chains
+  // Where it is not: it would be, but for what other resyncs of the disk hold until they end.
+  bool held_by_resyncs = false;
 };
 struct ReturnRoom {
   uint64_t bytes = 0;

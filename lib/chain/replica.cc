@@ -298,7 +298,7 @@ void Replica::OnStorePending(StorePendingResult&& result, Instant, Effects& out)
 
 void Replica::OnRoom(const RoomAnswer& answer, Instant now, Effects& out) {
   if (answer.asked.purpose == RoomFor::kSync) {
-    OnSyncRoom(*state_, answer.asked.bytes, answer.granted, now, out);
+    OnSyncRoom(*state_, answer, now, out);
   } else {
     OnCreditRoom(*state_, answer, now, out);
   }
@@ -350,6 +350,8 @@ uint64_t Replica::scan_bytes_out() const {
   }
   return bytes;
 }
+
+uint64_t Replica::sync_room_bytes() const { return state_->sync_target.room_bytes; }
 
 const model::NamedConfig& Replica::config() const { return state_->config; }
 

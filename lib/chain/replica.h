@@ -119,6 +119,8 @@ class Replica {
   Instant next_timer() const;
   // What was scanned and sent to targets of resyncs, and is not acknowledged.
   uint64_t scan_bytes_out() const;
+  // What it has reserved as the target of a resync, and has not used.
+  uint64_t sync_room_bytes() const;
   // The config that this member has adopted; epoch 0 if none.
   const model::NamedConfig& config() const;
   // For invariant checkers and tests; never for logic.

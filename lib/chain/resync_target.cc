@@ -37,8 +37,10 @@ void AskRoom(ReplicaState& s, Effects& out) {
 bool TakeRoom(ReplicaState& s, const Entry& entry, Instant now, Effects& out) {
   SyncTarget& sync = s.sync_target;
   if (entry.payload.size() > sync.room_bytes) {
-    out.Add(Alarm{"chain " + ToString(s.chain) + ": disk " + std::to_string(s.self.disk.value()) +
-                  " is too full to be resynced"});
+    if (!sync.room_held_by_others) {
+      out.Add(Alarm{"chain " + ToString(s.chain) + ": disk " + std::to_string(s.self.disk.value()) +
+                    " is too full to be resynced"});
+    }
     s.sync_from = now + kFullRetry;
     EndSession(s, "the target is full", now, out);
     return false;
@@ -137,17 +139,20 @@ void StartSync(ReplicaState& s, Instant now, Effects& out) {
   AskRoom(s, out);
 }
 
-void OnSyncRoom(ReplicaState& s, uint64_t bytes, bool granted, Instant now, Effects& out) {
+void OnSyncRoom(ReplicaState& s, const RoomAnswer& answer, Instant now, Effects& out) {
   SyncTarget& sync = s.sync_target;
+  const uint64_t bytes = answer.asked.bytes;
+  const bool granted = answer.granted;
   if (!sync.room_asked) {  // of a session that is over
     if (granted) out.Add(ReturnRoom{bytes});
     return;
   }
   sync.room_asked = false;
+  sync.room_held_by_others = answer.held_by_resyncs;
   if (granted) sync.room_bytes += bytes;
   if (sync.stage != SyncTarget::Stage::kRoom) return;
   if (granted && s.connected.contains(Source(s))) return SendOpen(s, out);
-  if (!granted) {
+  if (!granted && !sync.room_held_by_others) {
     out.Add(Alarm{"chain " + ToString(s.chain) + ": no room on disk " +
                   std::to_string(s.self.disk.value()) + " to be resynced"});
     s.sync_from = now + kFullRetry;

@@ -250,6 +250,7 @@ struct SyncTarget {
   Ring<ScannedChunk> chunks;     // ended, not yet counted
   uint64_t room_bytes = 0;       // reserved and not yet used
   bool room_asked = false;
+  bool room_held_by_others = false;  // why the last question was denied: the disk is not full
   bool scan_ended = false;
   bool complete = false;         // every chunk is scanned and durable
   uint64_t complete_record = 0;  // that says so (R16)

@@ -224,7 +224,7 @@ bool OnSyncPending(ReplicaState& s, StorePendingResult& result, Effects& out);
 
 // ---- resync_target.cc (5.6) -----------------------------------------------------------------
 void StartSync(ReplicaState& s, Instant now, Effects& out);
-void OnSyncRoom(ReplicaState& s, uint64_t bytes, bool granted, Instant now, Effects& out);
+void OnSyncRoom(ReplicaState& s, const RoomAnswer& answer, Instant now, Effects& out);
 void OnSyncBegin(ReplicaState& s, const wire::SyncBegin& begin, Effects& out);
 void OnSyncStream(ReplicaState& s, wire::SyncStream&& stream, Instant now, Effects& out);
 void OnSyncScanned(ReplicaState& s, wire::SyncScan&& scan, Instant now, Effects& out);

@@ -103,10 +103,15 @@ void ChainHost::Do(chain::StoreListChunks&& e) {
 
 void ChainHost::Do(chain::Reserve&& e) {
   const bool granted = disk_.store().Reserve(e.bytes);
-  if (granted) room_bytes_ += e.bytes;
-  Step([&](chain::Replica& r, Instant now, chain::Effects& out) {
-    r.OnRoom({e, granted, granted ? 0 : disk_.LoanBytes()}, now, out);
-  });
+  chain::RoomAnswer answer{e, granted};
+  if (granted) {
+    room_bytes_ += e.bytes;
+  } else {
+    answer.loan_bytes = disk_.LoanBytes();
+    answer.held_by_resyncs =
+        e.purpose == chain::RoomFor::kSync && e.bytes <= disk_.FreeBytesAfterResyncs(*this);
+  }
+  Step([&](chain::Replica& r, Instant now, chain::Effects& out) { r.OnRoom(answer, now, out); });
 }
 
 void ChainHost::Do(chain::ReturnRoom&& e) {

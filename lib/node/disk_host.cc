@@ -224,6 +224,14 @@ uint64_t DiskHost::LoanBytes() const {
   return std::min<uint64_t>(share, kRequestBytesMax);
 }
 
+uint64_t DiskHost::FreeBytesAfterResyncs(const ChainHost& asker) const {
+  uint64_t bytes = store_->usage().free_bytes;
+  for (const auto& [chain, host] : chains_) {
+    if (host.get() != &asker) bytes += host->replica().sync_room_bytes();
+  }
+  return bytes;
+}
+
 void DiskHost::WhenDurable(uint64_t position, absl::AnyInvocable<void()> done) {
   waiters_.push_back({position, std::move(done)});
 }

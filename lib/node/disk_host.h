@@ -86,6 +86,8 @@ class DiskHost : private chunkstore::StoreEvents {
 
   // What each chain may have on loan when the disk is full (4.11).
   uint64_t LoanBytes() const;
+  // What is free, and what its chains other than `asker` hold for their resyncs and have not used.
+  uint64_t FreeBytesAfterResyncs(const ChainHost& asker) const;
 
   // Calls `done` when the store's records up to `position` are durable; never if it fails.
   void WhenDurable(uint64_t position, absl::AnyInvocable<void()> done);

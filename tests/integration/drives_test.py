@@ -162,6 +162,16 @@ class DrivesTest(unittest.TestCase):
             self.assertEqual([info(cluster, disk)["status"] for disk in (101, 103)], ["up", "up"])
             self.assertEqual(cluster.status()["alarms"], [])
 
+    def test_a_disk_with_less_room_than_all_its_resyncs_take_is_not_said_to_be_full(self):
+        with RunningCluster(size_mib=64, disk_size="128M") as cluster:
+            cluster.nodes[1].stop()
+            cluster.wait("its chains go on without it", lambda: not cluster.status()["healthy"])
+            pause(1)
+            cluster.nodes[1].start()
+            cluster.wait_services()
+            cluster.wait_healthy()
+            self.assertEqual(cluster.status()["alarms"], [])
+
     def test_signs_of_age_are_shown_and_told(self):
         with RunningCluster(size_mib=64, disk_size="256M") as cluster:
             backing, said = new_disk(cluster, 102), os.path.join(cluster.folder, "said")

@@ -131,6 +131,7 @@ std::string Scenario::Command(const Words& words) {
     world_->RemoveLayer(LayerId(static_cast<uint32_t>(std::stoul(words.at(1)))), verb == "merge");
   } else if (verb == "full" || verb == "room") {
     world_->room_denied = verb == "full";
+    world_->room_held_by_resyncs = Has(words, "of-resyncs");
     world_->loan_bytes = Number(words, "lends", kRequestBlocksMax) * kBlockBytes;
   } else if (verb == "settle") {
     world_->Settle(words.size() > 1 ? std::stoll(words[1]) : 0);
@@ -319,6 +320,7 @@ std::string Scenario::Expect(const Words& words) {
   }
   if (words[0] == "block") return ExpectBlock(words);
   if (words[0] == "alarm") return world_->alarms.empty() ? "no alarm" : "";
+  if (words[0] == "no-alarm") return world_->alarms.empty() ? "" : world_->alarms.front();
   if (words[0] == "windows") {
     const size_t known = world_->store(Disk(words.at(1)[0])).durable().record.windows.size();
     return known == std::stoul(words.at(2)) ? "" : "there are " + std::to_string(known);

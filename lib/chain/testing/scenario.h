@@ -27,12 +27,14 @@
 //   backup | restore           what metadata knows of the chain is kept, or is that again
 //   crash a | start a [damaged] | cut ab | mend ab | raise CLIENT GENERATION
 //   full [lends=BLOCKS] | room no disk has room; each lends that to a chain
+//   full of-resyncs            the same, but resyncs of other chains hold it
 //   pause a | go-on a          its machine stands still, and its clock does not count that
 //   damage a B                 block B of layer 1 is damaged there
 //   > text                     the next line of the trace that the last command left
 //   expect a: serving 2 open D=1.3 W=1.3 pending=0
 //   expect answer N ok [copy=T]   among the answers to writes so far
 //   expect windows a N         so many sessions are known on the disk
+//   expect alarm | no-alarm    so far
 //   expect level-failed        a config could not open without somebody
 //   expect not-ready           nobody can open the newest name
 //   expect read X|zeroes|absent|REFUSAL

@@ -358,7 +358,7 @@ void World::ExecuteOne(DiskId disk, Effect& effect) {
     });
   } else if (auto* reserve = std::get_if<Reserve>(&effect)) {
     later([this, r, ask = *reserve](Instant now, Effects& out) {
-      r->OnRoom({ask, !room_denied, loan_bytes}, now, out);
+      r->OnRoom({ask, !room_denied, loan_bytes, room_held_by_resyncs}, now, out);
     });
   } else if (auto* need = std::get_if<NeedLine>(&effect)) {
     later([this, r, ask = *need](Instant now, Effects& out) {

@@ -106,6 +106,7 @@ class World {
   std::vector<std::string> level_failures;
   std::vector<std::string> trace;
   bool room_denied = false;
+  bool room_held_by_resyncs = false;  // is why
   uint64_t loan_bytes = 0;  // to each chain, while it is
   bool leases = true;  // tails ask for promises
   BufferPool& pool() { return *pool_; }
