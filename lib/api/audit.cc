@@ -1,5 +1,7 @@
 #include "lib/api/audit.h"
 
+#include <algorithm>
+
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/civil_time.h"
@@ -15,6 +17,7 @@ constexpr size_t kAuditFieldBytesMax = 16384;
 // ,"name":"value". Bytes that are no printable ASCII stand as \xNN, whatever they were meant to be.
 std::string AuditField(const char* name, std::string_view value) {
   std::string field = absl::StrCat(",\"", name, "\":\"");
+  field.reserve(field.size() + std::min(value.size(), kAuditFieldBytesMax) + 16);
   for (const char c : value.substr(0, kAuditFieldBytesMax)) {
     if (c < ' ' || c > '~') {
       absl::StrAppend(&field, "\\\\x", absl::BytesToHexString({&c, 1}));
@@ -23,7 +26,8 @@ std::string AuditField(const char* name, std::string_view value) {
     if (c == '"' || c == '\\') field += '\\';
     field += c;
   }
-  return field + (value.size() > kAuditFieldBytesMax ? "...\"" : "\"");
+  field += value.size() > kAuditFieldBytesMax ? "...\"" : "\"";
+  return field;
 }
 
 std::string WithoutSecrets(const google::protobuf::Message& request) {
@@ -54,9 +58,11 @@ void Audit::Ended(const std::string& asked, const absl::Status& outcome) {
 }
 
 void Audit::Say(const std::string& asked, std::string_view result, std::string_view error) {
-  const absl::CivilSecond now = absl::CivilSecond(1970) + clock_.WallSeconds();
-  write_(absl::StrCat(R"({"time":")", absl::FormatCivilTime(now), "Z\"",
-                      AuditField("result", result), asked,
+  const int64_t now_s = clock_.WallSeconds();
+  if (time_.empty() || now_s != time_s_)
+    time_ = absl::FormatCivilTime(absl::CivilSecond(1970) + now_s);
+  time_s_ = now_s;
+  write_(absl::StrCat(R"({"time":")", time_, "Z\"", AuditField("result", result), asked,
                       error.empty() ? "" : AuditField("error", error), "}\n"));
 }
 

@@ -34,6 +34,8 @@ class Audit {
 
   const env::Clock& clock_;
   const Write write_;
+  int64_t time_s_ = 0;
+  std::string time_;  // that in words, which take longer to make than the rest of a line
 };
 
 }  // namespace storpool::api

@@ -15,6 +15,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "absl/synchronization/mutex.h"
 #include "lib/base/saved_text.h"
 #include "lib/embed/flag_settings.h"
 
@@ -138,6 +139,9 @@ void ParseFlags(std::string_view program, std::string_view usage, int argc, char
     std::puts(absl::StrCat(std::string(program), " ", std::string(kVersion)).c_str());
     std::exit(0);
   }
+  // Debian builds Abseil with its aids for debugging: each lock that gRPC takes would go into a
+  // graph of all locks first.
+  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   absl::SetProgramUsageMessage(std::string(usage));
   if (const absl::Status set = SetFlags(program); !set.ok()) std::exit(StartFailed(program, set));
   const std::vector<char*> left = absl::ParseCommandLine(argc, argv);

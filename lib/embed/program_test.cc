@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdlib>
 
+#include "absl/synchronization/mutex.h"
 #include "lib/env/posix/file_log.h"
 
 namespace storpool::embed {
@@ -50,6 +51,22 @@ TEST(Split, GivesAnAddressWithoutPortMetadatas) {
       (std::vector<std::string>{"10.0.0.1:7480", "host2:7480", "[::1]:7480", "[fe80::7]:7480"}));
   const std::vector<std::string> whole = {"[::1]:1", "unix:/run/m", "dns:///m:1"};
   EXPECT_EQ(SplitAddresses("[::1]:1 unix:/run/m dns:///m:1"), whole);
+}
+
+// The graph of locks would end the program here.
+[[noreturn]] void LockInBothOrders() {
+  std::string name = "daemon";
+  char* words = name.data();
+  ParseFlags(name, "", 1, &words);
+  absl::Mutex a, b;
+  for (const auto& [first, second] : {std::pair(&a, &b), std::pair(&b, &a)}) {
+    const absl::MutexLock outer(first), inner(second);
+  }
+  _exit(42);
+}
+
+TEST(ParseFlags, ADaemonKeepsNoGraphOfItsLocks) {
+  EXPECT_EXIT(LockInBothOrders(), testing::ExitedWithCode(42), "");
 }
 
 // What a daemon does whose log goes to a pipe, once nobody reads that any more.

@@ -33,6 +33,14 @@ Doorman::Connection Doorman::ConnectionOf(const std::string& peer) const {
   return found == connections_.end() ? Connection{peer} : found->second;
 }
 
+bool Doorman::IsToken(const std::string& word, const std::string& digest) const {
+  const std::lock_guard lock(mutex_);
+  if (api::IsSameKey(digest, sealed_digest_)) return true;
+  if (!api::IsTokenOf(cluster_.secret_key, word)) return false;
+  sealed_digest_ = digest;
+  return true;
+}
+
 std::shared_ptr<const metadata::Visitor> Doorman::Identify(
     const grpc::ServerContextBase& context) const {
   using metadata::Visitor;
@@ -50,9 +58,9 @@ std::shared_ptr<const metadata::Visitor> Doorman::Identify(
         !visitor->ParseFromString(HeaderOf(headers, kVisitorHeader))) {
       visitor->set_key(Visitor::WRONG);
     }
-  } else if (api::IsTokenOf(cluster_.secret_key, word)) {
+  } else if (std::string digest = api::DigestOfToken(word); IsToken(word, digest)) {
     visitor->set_key(Visitor::TOKEN);
-    visitor->set_token_digest(api::DigestOfToken(word));
+    visitor->set_token_digest(std::move(digest));
   } else {
     visitor->set_key(Visitor::WRONG);
   }

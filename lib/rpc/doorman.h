@@ -43,12 +43,16 @@ class Doorman {
 
  private:
   Connection ConnectionOf(const std::string& peer) const;
+  // `digest` is that of `word`.
+  bool IsToken(const std::string& word, const std::string& digest) const;
 
   const Cluster cluster_;
   const std::string member_word_;
   mutable std::mutex mutex_;
   // By gRPC's name of the peer. Descriptors are used again, so this does not grow.
   std::map<std::string, Connection> connections_;
+  // Of the last token whose seal was right: a control plane comes with the same one all day.
+  mutable std::string sealed_digest_;
 };
 
 }  // namespace storpool::rpc

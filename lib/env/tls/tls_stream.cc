@@ -125,6 +125,8 @@ void TlsStream::Receive() {
                                             "TLS: ", reason == nullptr ? "broken off" : reason));
       return Fail(status);
     }
+    // OpenSSL takes long to find out that there is nothing.
+    if (BIO_ctrl_pending(in_) == 0 && SSL_has_pending(ssl_) == 0) return;
   }
 }
 
