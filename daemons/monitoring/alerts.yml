@@ -26,8 +26,10 @@ groups:
           description: Something stands still or is lost, or would be with one disk more. Run "storpoolctl explain".
       - alert: StorpoolDegraded
         expr: >-
-          storpool_finding{level="degraded"} unless
-          (storpool_finding{kind=~"node-down|disk-opening|chains-.*"} and on () storpool_maintenance_left_seconds > 0)
+          storpool_finding{level="degraded"}
+          unless (storpool_finding{kind=~"disk-opening|chains-.*"} and on () storpool_maintenance_left_seconds > 0)
+          unless (storpool_finding{kind="node-down"} and on (subject)
+          label_replace(storpool_maintenance_left_seconds > 0, "subject", "node $1", "node", "(.+)"))
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -37,12 +37,22 @@ tests:
   - name: maintenance excuses its node until it is overrun, and no disk
     interval: 1m
     input_series:
-      - {series: 'storpool_finding{kind="node-down", level="degraded"}', values: 1x20}
+      - {series: 'storpool_finding{kind="node-down", subject="node 1", level="degraded"}', values: 1x20}
       - {series: 'storpool_finding{kind="disk-failed", level="degraded"}', values: 1x20}
-      - {series: 'storpool_maintenance_left_seconds', values: 600-60x10 0x10}
+      - {series: 'storpool_maintenance_left_seconds{node="1"}', values: 600-60x10 0x10}
     promql_expr_test:
       - {eval_time: 8m, expr: 'count(ALERTS{alertname="StorpoolDegraded", alertstate="firing"})', exp_samples: [{value: 1}]}
       - {eval_time: 17m, expr: 'count(ALERTS{alertname="StorpoolDegraded", alertstate="firing"})', exp_samples: [{value: 2}]}
+  - name: maintenance excuses no other node
+    interval: 1m
+    input_series:
+      - {series: 'storpool_finding{kind="node-down", subject="node 1", level="degraded"}', values: 1x10}
+      - {series: 'storpool_finding{kind="node-down", subject="node 12", level="degraded"}', values: 1x10}
+      - {series: 'storpool_maintenance_left_seconds{node="1"}', values: 900-60x10}
+    promql_expr_test:
+      - eval_time: 8m
+        expr: count by (subject) (ALERTS{alertname="StorpoolDegraded", alertstate="firing"})
+        exp_samples: [{labels: '{subject="node 12"}', value: 1}]
   - name: a disk fills
     interval: 1m
     input_series:
