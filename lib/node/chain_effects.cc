@@ -212,9 +212,8 @@ void ChainHost::Do(chain::Raised&& e) {
 }
 
 void ChainHost::Do(chain::Alarm&& e) {
-  context_.reports.Alarm(absl::StrCat("disk ", disk_.id().value(), " of node ",
-                                      services_.self.value(), ", chain ", ToString(chain_), ": ",
-                                      e.text));
+  context_.reports.Alarm(
+      absl::StrCat("disk ", disk_.id().value(), " of node ", services_.self.value(), ", ", e.text));
 }
 
 }  // namespace storpool::node

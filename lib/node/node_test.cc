@@ -270,6 +270,7 @@ TEST(NodeTest, AResyncOfMoreThanFitsEndsAndTheDiskGoesOn) {
   ASSERT_TRUE(cluster.NameAndOpen({1, 2}, {3}));
   ASSERT_TRUE(cluster.RunUntil(Duration::Seconds(20),
                                [&] { return small.log.Has("is too full to be resynced"); }));
+  EXPECT_TRUE(small.log.Has("node 3, chain " + ToString(cluster.chain()) + ": disk 3 is too full"));
   cluster.RunFor(Duration::Seconds(5));
   EXPECT_FALSE(cluster.promotable.has_value());
   const ToMetadata* beat = LastSent(cluster, [](const ToMetadata& m) {
