@@ -12,6 +12,11 @@
 namespace storpool::chunkstore {
 
 struct Run {
+  // A vector that grows would rather copy a deque than move it: megabytes in one turn.
+  Run() = default;
+  Run(Run&&) = default;
+  Run& operator=(Run&&) = default;
+
   PatchKey from;  // a merge has taken all before it
   std::deque<TableRow> tables;
   uint64_t weight = 0;

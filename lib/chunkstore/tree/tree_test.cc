@@ -48,6 +48,14 @@ TEST(SortedRowsTest, ASnapshotStaysAsItWasWhileRowsComeAndGo) {
   }
 }
 
+TEST(RunTest, ItsTablesStayWhereTheyAreWhenMoreRunsCome) {
+  std::vector<chunkstore::Run> runs(1);
+  runs[0].Push({});
+  const TableRow* table = &runs[0].tables[0];
+  runs.resize(runs.capacity() + 1);
+  EXPECT_EQ(&runs[0].tables[0], table);
+}
+
 // A full drive of 16 TiB, and twice as many writes as merge it once.
 TEST(DueMergeTest, KeepsRunsFewAndWritesAnEntryAboutTwentyTimes) {
   constexpr uint64_t kOldest = 3'200'000'000;
