@@ -14,6 +14,13 @@ bool IsOfContents(RecordKind kind) {
   return kind >= RecordKind::kRun && kind <= RecordKind::kHandedOver;
 }
 
+// A record of the log, and each row of the backlog, is looked for in tables that are too large for
+// the processor's cache.
+uint64_t StepsToRestore(const Record& record) {
+  constexpr uint64_t kStepsOfASearch = 16;
+  return kStepsOfASearch * (1 + record.backlog.size()) + 2 * record.chunks.size();
+}
+
 }  // namespace
 
 // Format 1 says nothing of where its streams go on: all headers are read.
@@ -86,6 +93,8 @@ Task Recovery::Visit(const Accepted& batch, RecordVisitor visit) {
   while (reader.Next(&record)) {
     SP_RETURN_CO(visit(record, location));
     location += uint64_t{record.payload_blocks} * kUnitsPerBlock;
+    // The index of a disk that changes its format is at work, and must not meet half a batch.
+    if (!changes_format_) co_await core_.Pace(StepsToRestore(record));
   }
   co_return reader.status();
 }

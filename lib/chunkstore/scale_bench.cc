@@ -98,7 +98,18 @@ void WriteBlocks(SparseStore& store, uint64_t count, Place place) {
   store.Finish();
 }
 
+// A life is a new process. Here malloc would sort in its turns what the life before has freed, ten
+// thousand pieces with each call.
+void TidyHeap() {
+  malloc_trim(0);
+  for (int i = 0; i < 1000; ++i) {
+    std::vector<uint8_t> piece(8192);
+    benchmark::DoNotOptimize(piece.data());
+  }
+}
+
 void ReportOpening(benchmark::State& state, const std::string& name, SparseMedium& medium) {
+  TidyHeap();
   Watch watch(medium);
   SparseStore store(medium, watch.Hook());
   store.Open(100);
@@ -108,6 +119,7 @@ void ReportOpening(benchmark::State& state, const std::string& name, SparseMediu
   const double drive =
       medium.info().rotational ? seeks * 8e-3 + bytes / 150e6 : seeks * 1e-4 + bytes / 1e9;
   state.counters[name + "_s"] = watch.seconds() + drive;
+  state.counters[name + "_longest_turn_ms"] = watch.longest_seconds() * 1e3;
   state.counters[name + "_reads"] = static_cast<double>(did.reads);
   store.Close();
 }

@@ -109,6 +109,21 @@ TEST_F(ScaleTest, OpeningReadsNothingForEachSegment) {
   EXPECT_GT(store.store().usage().entries, 19'900u);
 }
 
+// So many take a millisecond.
+TEST_F(ScaleTest, ATurnReplaysNoMoreThan400SmallWrites) {
+  constexpr uint64_t kWrites = 100'000;
+  {
+    SparseStore store(medium_);
+    store.Open(1);
+    for (uint64_t i = 0; i < kWrites; ++i) store.Write(random_.Below(kChunks * kBlocksPerChunk), 1);
+    store.Finish();
+  }
+  uint64_t turns = 0;
+  SparseStore store(medium_, [&](bool begins) { turns += begins ? 1 : 0; });
+  store.Open(2);
+  EXPECT_GT(turns - store.device().counters().reads, kWrites / 400);
+}
+
 // Of a drive whose process was killed while it wrote over its data: whether what that has replaced
 // is known to be free when the drive opens.
 bool OpensWithItsBacklogSettled(uint64_t size_bytes) {

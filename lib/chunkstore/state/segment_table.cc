@@ -15,7 +15,7 @@ SegmentTable::SegmentTable(const Superblock& superblock)
 
 // Touching fresh memory is what takes the time: 15 ms for all of a drive of 16 TB.
 bool SegmentTable::MakeSomeRows() {
-  constexpr uint32_t kRowsAtOnce = 16384;
+  constexpr uint32_t kRowsAtOnce = 4096;
   const uint32_t rows = std::min(size() + kRowsAtOnce, free_count_);
   segments_.resize(rows);
   indexed_.resize(rows);
