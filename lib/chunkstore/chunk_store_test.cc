@@ -82,6 +82,24 @@ TEST_F(ChunkStoreTest, ASecondBatchGoesBesideTheFirstWhenItIsAsLarge) {
   EXPECT_EQ(writes_after({3, 1}), 2u);
 }
 
+TEST_F(ChunkStoreTest, FourBatchesAreUnderWayOnlyIfTheyAreMoreThanHalfFull) {
+  disk_.set_latency([](const env::DeviceIo&) { return Duration::Millis(10); });
+  uint32_t sequence = 0;
+  const auto under_way_of_six = [&](uint32_t blocks) {
+    life_->Idle();
+    const uint64_t before = life_->device().counters().writes;
+    for (int i = 0; i < 6; ++i) {
+      EXPECT_TRUE(store().Reserve(uint64_t{blocks} * kBlockBytes));
+      store().AppendEntry(
+          kChain, MakeEntry(pool_, EntryKind::kData, kKey, kLayer, {0, blocks}, V(1, ++sequence)));
+      life_->Run();
+    }
+    return life_->device().counters().writes - before;
+  };
+  EXPECT_EQ(under_way_of_six(8), 2u);
+  EXPECT_EQ(under_way_of_six(kRequestBlocksMax / 2 + 1), 4u);
+}
+
 TEST_F(ChunkStoreTest, UnwrittenPayloadIsReadFromMemory) {
   ASSERT_TRUE(store().Reserve(kBlockBytes));
   store().AppendEntry(kChain, MakeEntry(pool_, EntryKind::kData, kKey, kLayer, {4, 1}, V(1, 1)));

@@ -225,6 +225,38 @@ TEST_F(DamageTest, WhatStandsBehindATornBatchStaysGone) {
   EXPECT_EQ(record.pending[2].version, V(5));
 }
 
+// Of four large batches under way any may be torn by a power cut, and all others whole.
+class TornTest : public DamageTest, public testing::WithParamInterface<uint32_t> {};
+
+TEST_P(TornTest, TheLogEndsBeforeTheFirstLargeBatchThatIsTorn) {
+  Write(1);
+  disk_.set_latency([](const env::DeviceIo&) { return Duration::Seconds(1); });
+  for (uint32_t i = 0; i < 4; ++i) {
+    ASSERT_TRUE(life_->store().Reserve(kRequestBytesMax));
+    life_->store().AppendEntry(
+        kChain, MakeEntry(pool_, EntryKind::kData, kKey, kLayer, {0, kRequestBlocksMax}, V(2 + i)));
+    life_->Run();
+  }
+  life_ = nullptr;
+  disk_.set_latency(nullptr);
+  disk_.LandAbandoned();
+  size_t whole = 1;
+  for (uint32_t i = 0; i < 4; ++i) {
+    const uint64_t batch = FindBatch(2 + i);
+    if ((GetParam() >> i & 1) != 0) disk_.FlipBit(batch + (i % 2 == 0 ? 20 : 9000), 1);
+    if (GetParam() % (2u << i) == 0) ++whole;
+  }
+  Open();
+  EXPECT_FALSE(life_->store().damaged());
+  EXPECT_EQ(Pending(), whole);
+  Write(6);
+  Crash();
+  Open();
+  EXPECT_FALSE(life_->store().damaged());
+  EXPECT_EQ(Pending(), whole + 1);
+}
+INSTANTIATE_TEST_SUITE_P(EachSubset, TornTest, testing::Range(0u, 16u));
+
 TEST_F(DamageTest, ABatchInTheWrongPlaceIsNotAccepted) {
   for (uint32_t i = 1; i <= 3; ++i) Write(i);
   Crash();

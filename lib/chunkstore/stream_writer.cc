@@ -114,11 +114,18 @@ uint32_t StreamWriter::BytesOf(const Batch& batch) const {
 }
 
 void StreamWriter::PokeBut(size_t last) {
-  while (!failed_ && unsealed() > last && sealed_ < kUnderWayMax) {
+  while (!failed_ && unsealed() > last) {
     Batch& batch = *queue_[sealed_];
+    if (sealed_ >= UnderWayMaxWith(batch)) return;
     if (sealed_ > 0 && (batch.drain_first || IsWorthFilling(batch))) return;
     if (!Seal(batch)) return;
   }
+}
+
+// Small writes that wait fill the next batch. Large ones are a batch each, so two at a time would
+// bound them by the time of a flush rather than by the drive's speed.
+uint32_t StreamWriter::UnderWayMaxWith(const Batch& batch) const {
+  return stream_ == StreamId::kLog && batch.payload_blocks > kBatchBlocksMax / 2 ? 4 : 2;
 }
 
 // Each batch costs a flush. One that is smaller than the one under way would mostly wait for that

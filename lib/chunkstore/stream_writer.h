@@ -1,8 +1,8 @@
 // One stream of the store (log, survivors, index): a queue of batches in memory, of which the first
 // are sealed and under way to the device (design 4.2).
 //
-// Always holds: batches are sealed in the order they were opened; at most two are under way; one is
-// reported durable only when all before it are; each is one durable device write inside one
+// Always holds: batches are sealed in the order they were opened; at most four are under way; one
+// is reported durable only when all before it are; each is one durable device write inside one
 // segment; in steady state nothing is allocated.
 #pragma once
 
@@ -83,7 +83,6 @@ class StreamHost {
 class StreamWriter {
  public:
   static constexpr uint32_t kHeaderRoom = 4096;
-  static constexpr uint32_t kUnderWayMax = 2;
 
   StreamWriter(StreamId stream, const Superblock& superblock, SegmentTable& segments,
                env::Device& device, BufferPool& pool, StreamHost& host);
@@ -126,6 +125,7 @@ class StreamWriter {
  private:
   friend class Batch;
   void PokeBut(size_t last);
+  uint32_t UnderWayMaxWith(const Batch& batch) const;
   bool IsWorthFilling(const Batch& batch) const;
   Batch* NewBatch();
   void CloseSegment();
