@@ -223,6 +223,7 @@ Task Recovery::TryBatch(Walk* walk, uint32_t segment, uint32_t offset, bool* acc
   walk->segment_incarnation = h.incarnation;
   walk->at = {{h.number, h.crc, 0}, h.segment_sequence, segment, OffsetBehind(h)};
   *accepted = true;
+  co_await core_.Pace(h.descriptor_bytes / 64);  // One read may bring megabytes of descriptors.
   co_return absl::OkStatus();
 }
 

@@ -1,4 +1,6 @@
 // What must not grow with a drive, counted in steps, reads and bytes (design 4.4, 4.6).
+#include <set>
+
 #include "gtest/gtest.h"
 #include "lib/base/random.h"
 #include "lib/chunkstore/testing/sparse_device.h"
@@ -122,6 +124,25 @@ TEST_F(ScaleTest, ATurnReplaysNoMoreThan400SmallWrites) {
   SparseStore store(medium_, [&](bool begins) { turns += begins ? 1 : 0; });
   store.Open(2);
   EXPECT_GT(turns - store.device().counters().reads, kWrites / 400);
+}
+
+// One read of a hard disk brings all of these contents. To check them is the first 15 % of opening.
+TEST(OpeningTest, WhatOneReadBringsIsCheckedInSeveralTurns) {
+  SparseMedium medium({.size_bytes = uint64_t{1} << 40, .sector_bytes = 4096, .rotational = true});
+  {
+    SparseStore store(medium);
+    store.Format();
+    store.Open(1);
+    for (uint64_t chunk = 0; chunk < kChunks; ++chunk) store.Write(chunk * kBlocksPerChunk, 1);
+    store.Finish();
+    store.Close();
+  }
+  std::set<uint32_t> seen;
+  SparseStore store(medium, [&](bool) {
+    if (store.opened_percent() < 15) seen.insert(store.opened_percent());
+  });
+  store.Open(2);
+  EXPECT_GT(seen.size(), 5u);
 }
 
 // Of a drive whose process was killed while it wrote over its data: whether what that has replaced

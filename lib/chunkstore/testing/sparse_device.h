@@ -143,6 +143,7 @@ class SparseStore : private StoreEvents, private env::LogSink {
     epoch_ = Epoch(epoch);
     ChunkStore::Options options{device_, reactor_, pool_, *this};
     options.budget_bytes = budget_bytes;
+    options.opened_percent = &opened_percent_;
     ChunkStore::Open(options, {}, [this](absl::StatusOr<std::unique_ptr<ChunkStore>> store) {
       if (Must(store.status())) store_ = *std::move(store);
     });
@@ -195,6 +196,7 @@ class SparseStore : private StoreEvents, private env::LogSink {
   }
 
   ChunkStore& store() { return *store_; }
+  uint32_t opened_percent() const { return opened_percent_; }
   const SparseDevice& device() const { return device_; }
 
  private:
@@ -215,6 +217,7 @@ class SparseStore : private StoreEvents, private env::LogSink {
   TurnWatch watch_;
   Buffer payload_;
   std::unique_ptr<ChunkStore> store_;
+  uint32_t opened_percent_ = 0;
   Epoch epoch_;
   uint32_t sequence_ = 0;
   uint64_t last_ = 0;
