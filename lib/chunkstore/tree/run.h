@@ -14,8 +14,8 @@ namespace storpool::chunkstore {
 struct Run {
   // A vector that grows would rather copy a deque than move it: megabytes in one turn.
   Run() = default;
-  Run(Run&&) = default;
-  Run& operator=(Run&&) = default;
+  Run(Run&&) noexcept = default;
+  Run& operator=(Run&&) noexcept = default;
 
   PatchKey from;  // a merge has taken all before it
   std::deque<TableRow> tables;
