@@ -52,8 +52,9 @@ TEST(CasesTest, OptionsChooseAndErrorsName) {
   EXPECT_EQ(small->disk_bytes, 0u);
   EXPECT_EQ(ParseOptions({"--disk-mib=1024"})->disk_bytes, 1024u << 20);
   EXPECT_TRUE(small->counters);
-  for (const char* bad : {"--seconds=0", "--rounds=x", "--what", "--case=foo", "--floor=", "--dir=",
-                          "--volume-mib=31", "--volume-mib=x", "--disk-mib=0", "--disk-mib=x"}) {
+  for (const char* bad : {"--seconds=0", "--rounds=x", "--what", "--case=foo",
+                          "--floor=", "--dir=", "--volume-mib=31", "--volume-mib=x", "--disk-mib=0",
+                          "--disk-mib=x", "--programs="}) {
     EXPECT_FALSE(ParseOptions({bad}).ok()) << bad;
   }
 }

@@ -89,6 +89,8 @@ absl::StatusOr<BenchOptions> ParseOptions(const std::vector<std::string>& argume
     } else if (parts[0] == "--disk-mib") {
       good = absl::SimpleAtoi(value, &mib) && mib >= 512 && mib <= uint64_t{1} << 20;
       options.disk_bytes = mib << 20;
+    } else if (parts[0] == "--programs") {
+      good = !(options.programs = value).empty();
     } else if (parts[0] == "--case") {
       const absl::StatusOr<Case> c = ParseCase(value);
       if (!c.ok()) return c.status();
@@ -106,8 +108,8 @@ absl::StatusOr<BenchOptions> ParseOptions(const std::vector<std::string>& argume
       return absl::InvalidArgumentError(
           absl::StrCat("option '", argument,
                        "' is unknown or wrong: --case=NAME --seconds=S --rounds=N --json "
-                       "--floor=PATH --dir=FOLDER --volume-mib=N --disk-mib=N --confirm-reads "
-                       "--counters"));
+                       "--floor=PATH --dir=FOLDER --volume-mib=N --disk-mib=N "
+                       "--programs=FOLDER --confirm-reads --counters"));
     }
   }
   if (options.cases.empty()) options.cases = GatedCases();

@@ -37,16 +37,17 @@ struct BenchOptions {
   std::string floor_program;  // empty: our own; else ours runs too, to be compared
   uint64_t volume_bytes = uint64_t{4} << 30;
   uint64_t disk_bytes = 0;  // 0: chosen for the volume and the place
+  std::string programs;     // a folder of daemons to measure; empty: those of this build
   // Nodes in a virtual machine confirm each read with other mirrors, as they do unless told that it
   // is never paused.
   bool confirm_reads = false;
-  std::string folder;       // of ext4, for disks; empty: a temporary one
+  std::string folder;  // of ext4, for disks; empty: a temporary one
   bool counters =
       false;  // counts instead of measuring: slower, and says what an operation asks for
 };
 
 // --case=NAME (repeated) --seconds=S --rounds=N --json --floor=PATH --dir=FOLDER --volume-mib=N
-// --confirm-reads --counters. An error says what is wrong.
+// --disk-mib=N --programs=FOLDER --confirm-reads --counters. An error says what is wrong.
 absl::StatusOr<BenchOptions> ParseOptions(const std::vector<std::string>& arguments);
 
 }  // namespace storpool::bench

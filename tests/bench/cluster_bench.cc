@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
 #include "tests/bench/bench_cluster.h"
 #include "tests/bench/cases.h"
 #include "tests/bench/floor_program.h"
@@ -29,6 +30,12 @@ constexpr uint64_t kMiB = 1 << 20;
 constexpr uint64_t kFloorFileBytes = 512 * kMiB;  // of the reference program
 
 void Say(const std::string& text) { std::fprintf(stderr, "%s\n", text.c_str()); }
+
+// The bytes show whether cleaning ran beside it.
+void SayRound(const Round& round, const CaseResult& floor) {
+  std::fprintf(stderr, "%.0f IOPS, the floor %.0f; for a byte the nodes read %.2f and wrote %.2f\n",
+               round.result.iops, floor.iops, round.bytes_read, round.bytes_written);
+}
 
 uint64_t AvailableMemory() {
   std::ifstream file("/proc/meminfo");
@@ -162,6 +169,7 @@ class Bench {
     // minutes, and blocks there are written for the first time as they would be in use.
     cluster_options.preallocate = first.place == Place::kTmpfs;
     cluster_options.replicas = first.replicas;
+    cluster_options.programs = options_.programs;
     if (!options_.confirm_reads) {
       cluster_options.node_environment.push_back("STORPOOL_NODE_NEVER_PAUSED=true");
     }
@@ -200,6 +208,7 @@ class Bench {
     Round last;
     for (uint32_t i = 0; i < options_.rounds; ++i) {
       for (size_t f = 0; f < programs.size(); ++f) {
+        SP_RETURN_IF_ERROR(measurement.AwaitRest());
         const absl::StatusOr<FloorResult> floor =
             RunFloor(FloorOf(programs[f], c.place, cluster), c);
         if (!floor.ok()) return floor.status();
@@ -209,6 +218,7 @@ class Bench {
       if (!round.ok()) return round.status();
       last = *round;
       ours.push_back(last.result);
+      if (options_.disk_bytes > 0 && !floors.empty()) SayRound(last, floors[0].back());
     }
     if (options_.counters) {
       std::printf("%s\n", CostsToJson(c, last.costs).c_str());

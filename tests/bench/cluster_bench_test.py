@@ -1,6 +1,7 @@
 """The bench runs: real daemons, a small volume, short rounds; what it prints has its shape."""
 import json
 import os
+import re
 import signal
 import subprocess
 import unittest
@@ -52,6 +53,18 @@ class ClusterBench(unittest.TestCase):
         self.assertEqual(unflushed["nodes"]["flushes"], 0)
         self.assertGreater(flushed["client"]["system_calls"], 1)
         self.assertEqual(flushed["client"]["submits"], 0)
+
+    def test_a_round_on_small_disks_says_what_the_nodes_have_written(self):
+        said = start("--case=write-1m-qd1-r3-ext4").communicate()[1]
+        written = re.search(r"the nodes read [0-9.]+ and wrote ([0-9.]+)", said)
+        self.assertTrue(written, said)
+        self.assertGreater(float(written[1]), 0.5)
+
+    def test_the_daemons_come_from_the_folder_that_is_named(self):
+        run = start("--case=read-4k-qd1-r1-tmpfs", "--programs=/no/such/folder")
+        said = run.communicate()[1]
+        self.assertEqual(run.returncode, 1, said)
+        self.assertIn("/no/such/folder", said)
 
     def test_nothing_stays_behind(self):
         run = start("--json", "--case=read-4k-qd1-r1-tmpfs")

@@ -43,6 +43,7 @@ absl::Status Compare(const BenchOptions& options, const FrontEnd& front_end) {
       options.folder.empty() ? std::filesystem::temp_directory_path().string() : options.folder;
   ClusterOptions cluster_options = front_end.cluster;
   cluster_options.folder = absl::StrCat(place, "/storpool-front-end-bench.", getpid());
+  cluster_options.programs = options.programs;
   cluster_options.volumes = {kNative, kGuestVolume};
   cluster_options.volume_bytes = options.volume_bytes;
   cluster_options.disk_bytes =

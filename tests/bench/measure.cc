@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "lib/env/posix/posix_clock.h"
-#include "tests/bench/process_cpu.h"
 
 namespace storpool::bench {
 namespace {
@@ -81,6 +80,15 @@ double Measurement::IdleShare(double seconds) {
   return static_cast<double>(CpuNanos(daemons) - before) / 1e9 / (NowSeconds() - began);
 }
 
+absl::Status Measurement::AwaitRest() {
+  for (const double end = NowSeconds() + 60; NowSeconds() < end;) {
+    const DeviceBytes before = DeviceBytesOf(cluster_.nodes());
+    Sleep(0.2);
+    if (DeviceBytesOf(cluster_.nodes()) == before) return absl::OkStatus();
+  }
+  return absl::DeadlineExceededError("the nodes still use their disks a minute after the load");
+}
+
 Measurement::Reading Measurement::Read() const {
   std::vector<pid_t> all = cluster_.metadata_and_nodes();
   all.push_back(getpid());
@@ -88,7 +96,8 @@ Measurement::Reading Measurement::Read() const {
                   .cpu_nanos = static_cast<double>(CpuNanos(all)),
                   .sleeps = static_cast<double>(Sleeps(all)),
                   .client = {},
-                  .nodes = {}};
+                  .nodes = {},
+                  .devices = DeviceBytesOf(cluster_.nodes())};
   if (probe_folder_.empty()) return reading;
   const pid_t self = getpid();
   reading.client = ReadProbes(probe_folder_, {&self, 1});
@@ -126,6 +135,10 @@ absl::StatusOr<Round> Measurement::Run(const Case& what, double seconds, uint64_
   round.costs.sleeps = (after.sleeps - before.sleeps) / operations;
   round.costs.client = after.client.Since(before.client).Each(operations);
   round.costs.nodes = after.nodes.Since(before.nodes).Each(operations);
+  const double asked_bytes = operations * what.block_bytes * (what.read ? 1 : what.replicas);
+  round.bytes_read = static_cast<double>(after.devices.read - before.devices.read) / asked_bytes;
+  round.bytes_written =
+      static_cast<double>(after.devices.written - before.devices.written) / asked_bytes;
   return round;
 }
 

@@ -12,6 +12,7 @@
 #include "tests/bench/cases.h"
 #include "tests/bench/load.h"
 #include "tests/bench/probe.h"
+#include "tests/bench/process_cpu.h"
 #include "tests/bench/report.h"
 
 namespace storpool::bench {
@@ -22,6 +23,9 @@ inline constexpr double kWarmUpSeconds = 0.5;
 struct Round {
   CaseResult result;
   OperationCosts costs;  // without the probe only the sleeps
+  // By the nodes, from and to devices, for each byte that the mirrors were asked for.
+  double bytes_read = 0;
+  double bytes_written = 0;
 };
 
 class Measurement {
@@ -38,6 +42,8 @@ class Measurement {
   absl::Status Fill();
   // The share of one core that the daemons use while nobody asks for anything.
   double IdleShare(double seconds);
+  // Until the nodes leave their devices alone. Cleaning outlasts the load that has caused it.
+  absl::Status AwaitRest();
   // `seed` chooses the places; every round has its own.
   absl::StatusOr<Round> Run(const Case& what, double seconds, uint64_t seed);
 
@@ -45,6 +51,7 @@ class Measurement {
   struct Reading {  // totals so far
     double seconds = 0, cpu_nanos = 0, sleeps = 0;
     ProbeCounts client, nodes;
+    DeviceBytes devices;
   };
   Reading Read() const;
   void Start(const LoadOptions& options);

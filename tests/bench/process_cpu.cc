@@ -43,4 +43,17 @@ uint64_t Sleeps(std::span<const pid_t> pids) {
   });
 }
 
+DeviceBytes DeviceBytesOf(std::span<const pid_t> pids) {
+  DeviceBytes sum;
+  for (const pid_t pid : pids) {
+    std::ifstream file("/proc/" + std::to_string(pid) + "/io");
+    std::string name;
+    for (uint64_t bytes = 0; file >> name >> bytes;) {
+      if (name == "read_bytes:") sum.read += bytes;
+      if (name == "write_bytes:") sum.written += bytes;
+    }
+  }
+  return sum;
+}
+
 }  // namespace storpool::bench

@@ -1,4 +1,4 @@
-// CPU time and wake-ups of processes, from /proc.
+// CPU time, wake-ups and device bytes of processes, from /proc.
 #pragma once
 
 #include <sys/types.h>
@@ -12,5 +12,13 @@ namespace storpool::bench {
 uint64_t CpuNanos(std::span<const pid_t> pids);
 // How often their threads have gone to sleep, waiting for something: each costs a wake-up.
 uint64_t Sleeps(std::span<const pid_t> pids);
+
+// What they have had read from devices and written to them; files in memory do not count.
+struct DeviceBytes {
+  uint64_t read = 0;
+  uint64_t written = 0;
+  bool operator==(const DeviceBytes&) const = default;
+};
+DeviceBytes DeviceBytesOf(std::span<const pid_t> pids);
 
 }  // namespace storpool::bench

@@ -18,6 +18,7 @@ ClusterOptions ClusterFor(const BenchOptions& options, const Case& what, const s
   cluster.disk_bytes =
       options.disk_bytes > 0 ? options.disk_bytes : 3 * options.volume_bytes + (512 << 20);
   cluster.preallocate = what.place == Place::kTmpfs;
+  cluster.programs = options.programs;
   cluster.replicas = what.replicas;
   if (!options.confirm_reads) cluster.node_environment = {"STORPOOL_NODE_NEVER_PAUSED=true"};
   return cluster;
