@@ -115,6 +115,15 @@ TEST_F(FormatTest, SuperblockRoundTripAndGeometry) {
   }
 }
 
+TEST_F(FormatTest, ADiskHasTwoThousandSegmentsWhereTheirSizeAllows) {
+  for (const auto& [gib, mib] :
+       {std::pair<uint64_t, uint32_t>{1, 2}, {2, 4}, {15, 4}, {63, 16}, {64, 32}, {16'384, 32}}) {
+    Superblock s;
+    ASSERT_TRUE(ChooseGeometry({.size_bytes = gib << 30}, &s).ok());
+    EXPECT_EQ(s.segment_bytes >> 20, mib) << gib << " GiB";
+  }
+}
+
 TEST_F(FormatTest, IndexEntryHoldsTheExtremes) {
   const Version version(Epoch(kEpochMax), UINT32_MAX);
   const IndexEntry e = IndexEntry::Make(version, IndexEntry::kHole - 1, 0xdeadbeef);

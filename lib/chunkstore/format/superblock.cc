@@ -22,6 +22,13 @@ constexpr uint32_t SegmentBytesFor(uint64_t data_bytes) {
   return static_cast<uint32_t>(data_bytes + data_bytes / kRequestBytesMax * kRoomPerRequest + 4096);
 }
 
+// The smaller a segment, the less of a victim lives, and the less is kept back in free ones. Below
+// 4 MiB its end wastes more than that saves, so only a disk that would have too few goes there.
+uint64_t SegmentDataFor(uint64_t size_bytes) {
+  const uint64_t least = size_bytes < (uint64_t{2} << 30) ? kSegmentDataMin : 2 * kSegmentDataMin;
+  return std::clamp<uint64_t>(std::bit_floor(size_bytes / 2048), least, kSegmentBytes);
+}
+
 uint32_t SuperblockCrc(Superblock superblock) {
   superblock.crc = 0;
   return Crc32c(&superblock, sizeof superblock);
@@ -94,8 +101,7 @@ bool GrowGeometry(const env::DeviceInfo& info, Superblock* s) {
 absl::Status ChooseGeometry(const env::DeviceInfo& info, Superblock* s) {
   s->size_bytes = info.size_bytes;
   s->sector_bytes = info.sector_bytes;
-  const uint64_t wanted = std::bit_floor(std::max<uint64_t>(info.size_bytes / 512, 1));
-  s->segment_bytes = SegmentBytesFor(std::clamp<uint64_t>(wanted, kSegmentDataMin, kSegmentBytes));
+  s->segment_bytes = SegmentBytesFor(SegmentDataFor(info.size_bytes));
   const uint64_t least =
       2 * kAreaBytes + 4096 + uint64_t{kSegmentsMin} * SegmentBytesFor(kSegmentDataMin);
   if (info.size_bytes < least) {
