@@ -52,7 +52,8 @@ Task Cleaner::Run() {
 }
 
 // What moving costs the index may take back what it has freed, now more and now less. So while no
-// client needs room a round gains only what no round before it has had.
+// client needs room a round gains only what no round before it has had. What the log has taken
+// meanwhile is gain, too: a cleaner that gave up beside it would leave it waiting for ever.
 Task Cleaner::Rounds() {
   const SegmentTable& segments = core_.segments;
   uint32_t to_beat = 0;
@@ -63,9 +64,9 @@ Task Cleaner::Rounds() {
     if (tried_.empty() && segments.emptied_count() == 0 && !segments.SparseIndexSegment()) break;
     SP_RETURN_CO(co_await checkpointer_.AskAndWait());
     while (reclaimer_.busy() && NeedsSpace()) co_await core_.Progress();
-    const bool is_needed = core_.log_waits || core_.log().segment() != log_segment;
-    to_beat = is_needed ? before : std::max(to_beat, before);
-    without_gain = segments.free_count() > to_beat ? 0 : without_gain + 1;
+    const bool log_went_on = core_.log().segment() != log_segment;
+    to_beat = core_.log_waits || log_went_on ? before : std::max(to_beat, before);
+    without_gain = log_went_on || segments.free_count() > to_beat ? 0 : without_gain + 1;
   }
   co_return core_.failure;
 }
