@@ -74,12 +74,16 @@ Task Cleaner::Rounds() {
 // Cleans as much as the free segments allow, leaving enough for the checkpoint that frees them.
 Task Cleaner::MakeSpace() {
   const SegmentTable& segments = core_.segments;
-  const Room room = core_.room();
   chosen_.clear();
   tried_.clear();
   survivors_.BeginRound();
   const uint64_t retired = core_.index.patches_retired();
   while (core_.ok() && !core_.stopping()) {
+    if (!survivors_.WantsVictim()) {
+      co_await core_.Progress();
+      continue;
+    }
+    const Room room = core_.room();
     // What is still on its way from a victim counts as moved.
     const auto moving = std::ranges::count_if(tried_, [&](const auto& tried) {
       return segments[tried.first].sequence == tried.second && segments.LiveBlocks(tried.first) > 0;
@@ -93,13 +97,17 @@ Task Cleaner::MakeSpace() {
       continue;
     }
     const uint32_t victim = chosen_.back();
+    if (MayClean(victim) && !survivors_.MayBegin(victim)) {
+      co_await core_.Progress();
+      continue;
+    }
     chosen_.pop_back();
     if (!MayClean(victim)) continue;
     // A root between two victims' begin and end would keep both them and their copies: after a
     // crash there would be less room than before.
     if (segments.free_count() < room.kept_segments()) core_.victims_half_moved = true;
     tried_[victim] = segments[victim].sequence;
-    SP_RETURN_CO(co_await survivors_.MoveOut(victim));
+    survivors_.Begin(victim);
   }
   SP_RETURN_CO(co_await survivors_.Drain());
   core_.victims_half_moved = false;

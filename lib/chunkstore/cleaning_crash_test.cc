@@ -28,7 +28,7 @@ class Ledger {
   void Step(StoreLife& life) {
     const uint64_t dice = random_.Below(100);
     uint32_t count = 1 + static_cast<uint32_t>(random_.Below(dice < 25 ? 4 : 48));
-    if (dice < 4) count = kRequestBlocksMax;
+    if (dice < large_percent_) count = kRequestBlocksMax;
     const auto at = static_cast<uint32_t>(random_.Below(written_ - count));
     const auto kind = dice >= 92 ? EntryKind::kHole : EntryKind::kData;
     const auto arrival = dice >= 80 && dice < 92 ? Arrival::kCommitted : Arrival::kPending;
@@ -85,6 +85,7 @@ class Ledger {
   size_t open() const { return open_.size(); }
   // Steps write to the first so many blocks from now on.
   void set_written(uint32_t blocks) { written_ = blocks; }
+  void set_large_percent(uint32_t percent) { large_percent_ = percent; }
   uint64_t denied() const { return denied_; }
 
  private:
@@ -127,6 +128,7 @@ class Ledger {
   }
 
   uint32_t written_;
+  uint32_t large_percent_ = 4;
   std::vector<Block> content_;
   std::deque<Op> open_;
   Random random_;
@@ -142,12 +144,16 @@ class CleaningCrashTest : public testing::Test {
   }
   void WorkAndDie(StoreLife& life, Ledger& ledger, uint64_t deaths) {
     disk_.set_latency([&](const env::DeviceIo&) {
+      using Op = env::DeviceIo::Op;
+      most_reads_ = std::max(most_reads_, life.device().CountUnderWay(Op::kRead, 16 << 10));
+      most_large_writes_ =
+          std::max(most_large_writes_, life.device().CountUnderWay(Op::kWrite, kRequestBytesMax));
       if (!HasFailure() && deaths_ < deaths)
         DieHere(disk_, ledger, life.durable(), disk_.operations());
       return Duration();
     });
     for (int turn = 0; deaths_ < deaths && !HasFailure(); ++turn) {
-      for (int i = 0; i < 3; ++i) ledger.Step(life);
+      for (int i = 0; i < steps_a_turn_; ++i) ledger.Step(life);
       life.reactor().RunTurn();
       if (turn % 3 == 0) life.Run();
       ledger.Commit(life, 6);
@@ -201,8 +207,11 @@ class CleaningCrashTest : public testing::Test {
 
   BufferPool pool_;
   env::MemoryDisk disk_;
+  int steps_a_turn_ = 3;
   uint64_t deaths_ = 0;
   uint64_t died_in_recovery_ = 0;
+  size_t most_reads_ = 0;  // under way together, at a death
+  size_t most_large_writes_ = 0;
   std::optional<IndexLimits> limits_;
 };
 
@@ -222,6 +231,23 @@ TEST_F(CleaningCrashTest, AtEveryDeviceOperation) {
   EXPECT_GT(died_in_recovery_, deaths_ / 4);
   EXPECT_GT(life.device().counters().reads, reads) << "nothing was cleaned";
   EXPECT_GT(life.device().counters().discards, 0u);
+}
+
+TEST_F(CleaningCrashTest, WhileVictimsMoveSideBySideAndFourLargeBatchesAreUnderWay) {
+  StoreLife life(&disk_, pool_);
+  ASSERT_TRUE(life.Open(limits_).ok());
+  Ledger ledger(4096, 3);
+  ledger.Fill(life);
+  ledger.set_large_percent(75);
+  while (life.device().counters().discards == 0) {
+    ledger.Step(life);
+    life.Run();
+    ledger.Commit(life, 4);
+  }
+  steps_a_turn_ = 5;
+  WorkAndDie(life, ledger, 120);
+  EXPECT_GE(most_reads_, 2u);
+  EXPECT_EQ(most_large_writes_, 4u);
 }
 
 // The cleaner asks an index that is on the device, and has to wait for it.

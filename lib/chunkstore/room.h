@@ -14,9 +14,10 @@ namespace storpool::chunkstore {
 struct Room {
   uint32_t segments = 0;
   uint32_t segment_bytes = 0;
-  uint32_t index_segments = 0;  // one whole index
-  uint32_t root_segments = 0;   // the same with what is dead in it
+  uint32_t index_segments = 0;       // one whole index
+  uint32_t root_segments = 0;        // the same with what is dead in it
   uint32_t checkpoint_segments = 0;  // what one checkpoint writes
+  bool clients_write = false;
 
   // `index_now`: its bytes now; holes, and strips of few blocks, may make it larger than that of a
   // full disk.
@@ -37,13 +38,16 @@ struct Room {
   uint32_t cleaning_segments() const { return checkpoint_segments + 3; }
   // Data of clients never takes the last ones.
   uint32_t kept_segments() const { return cleaning_segments() + 2; }
+  // Room that is kept free is room in which nothing dies, so victims have more to move. Half of it
+  // is therefore made only while clients rest, and takes their next burst.
+  uint32_t spare_segments() const { return segments / (clients_write ? 48 : 24); }
   // Cleaning begins below this, and goes on for some more: each round ends with a checkpoint, and
   // while it runs clients must not come down to the kept ones, or they stand still until its end.
-  uint32_t low_segments() const { return kept_segments() + 4 + segments / 24; }
-  uint32_t round_segments() const { return 4 + segments / 48; }
+  uint32_t low_segments() const { return kept_segments() + 4 + spare_segments(); }
+  uint32_t round_segments() const { return 4 + spare_segments() / 2; }
   uint32_t enough_segments() const { return low_segments() + round_segments(); }
   // Down to here the cleaner spares clients; below it they would soon stand still.
-  uint32_t hurry_segments() const { return kept_segments() + 2 + segments / 96; }
+  uint32_t hurry_segments() const { return kept_segments() + 2 + spare_segments() / 4; }
   uint64_t usable_bytes() const { return PercentForClients(94); }
   // What may be pending beyond that, of data that takes the place of data. Victims of the cleaner
   // must still have a part that is worth it.

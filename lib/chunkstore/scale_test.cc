@@ -188,11 +188,11 @@ uint64_t TurnsOfOpening(uint64_t size_bytes) {
   return turns;
 }
 
-// A turn makes the rows of 16,384 segments, or walks over 65,536 for one of three lists.
+// A turn makes the rows of 4,096 segments, or walks over 65,536 for one of three lists.
 TEST(OpeningTest, GoesThroughTheSegmentsInPieces) {
   constexpr uint64_t kMoreSegments = (uint64_t{15} << 40) / (32 << 20);
   EXPECT_GE(TurnsOfOpening(uint64_t{16} << 40) - TurnsOfOpening(uint64_t{1} << 40),
-            kMoreSegments / 16'384 + 3 * kMoreSegments / 65'536 - 3);
+            kMoreSegments / 4'096 + 3 * kMoreSegments / 65'536 - 3);
 }
 
 TEST_F(ScaleTest, OnlyAfterAKillIsTheRestOfTheLogsSegmentSearched) {
@@ -210,10 +210,10 @@ TEST_F(ScaleTest, OnlyAfterAKillIsTheRestOfTheLogsSegmentSearched) {
 }
 
 // Returns the blocks that it has written.
-uint64_t FillToFourFifths(SparseStore& store) {
+uint64_t FillTo(SparseStore& store, uint64_t percent) {
   store.Format();
   store.Open(1);
-  const uint64_t blocks = store.store().usage().usable_bytes / 10 * 8 / kBlockBytes;
+  const uint64_t blocks = store.store().usage().usable_bytes / 100 * percent / kBlockBytes;
   for (uint64_t block = 0; block < blocks; block += kRequestBlocksMax) {
     store.Write(block, kRequestBlocksMax);
     store.Finish();
@@ -225,7 +225,7 @@ TEST(CleaningPaceTest, NoWriteWaitsForTheEndOfARound) {
   SparseMedium medium({.size_bytes = uint64_t{1} << 30, .sector_bytes = 4096});
   uint64_t turns = 0;
   SparseStore store(medium, [&](bool begins) { turns += begins ? 1 : 0; });
-  const uint64_t blocks = FillToFourFifths(store);
+  const uint64_t blocks = FillTo(store, 80);
   Random random(1);
   uint64_t most_turns = 0;
   for (int batch = 0; batch < 5000; ++batch) {
@@ -244,7 +244,7 @@ TEST(CleaningPaceTest, NoWriteWaitsForTheEndOfARound) {
 TEST(CleaningPaceTest, CleaningIsSpreadOverWhatClientsWrite) {
   SparseMedium medium({.size_bytes = uint64_t{1} << 30, .sector_bytes = 4096});
   SparseStore store(medium);
-  const uint64_t blocks = FillToFourFifths(store);
+  const uint64_t blocks = FillTo(store, 80);
   Random random(1);
   constexpr uint64_t kWindowBlocks = 512;
   uint64_t most_bytes = 0;
@@ -261,6 +261,68 @@ TEST(CleaningPaceTest, CleaningIsSpreadOverWhatClientsWrite) {
 }
 
 // No life lasts until a checkpoint is due by what it has written itself.
+// Free segments become no more, round after round.
+TEST(CleaningPaceTest, GoesOnWhileClientsTakeAllThatItFrees) {
+  SparseMedium medium({.size_bytes = uint64_t{1} << 30, .sector_bytes = 4096});
+  SparseStore store(medium);
+  const uint64_t blocks = FillTo(store, 95);
+  Random random(1);
+  for (uint64_t i = 0; i < blocks / 2; ++i) {
+    store.Write(random.Below(blocks), 1);
+    if (i % 32 == 31) store.Finish();
+  }
+  EXPECT_GT(store.store().usage().cleaned_bytes, blocks / 4 * kBlockBytes);
+}
+
+// Writes MiBs over at random, on a disk that they fill to less than a half.
+class LargeWritesTest : public testing::Test {
+ protected:
+  static constexpr uint64_t kVolumeMibs = 7 << 10;
+
+  LargeWritesTest() {
+    store_.Format();
+    store_.Open(1);
+    for (uint64_t mib = 0; mib < kVolumeMibs; ++mib) {
+      store_.Write(mib * kRequestBlocksMax, kRequestBlocksMax);
+      store_.Finish();
+    }
+  }
+  // Returns the turns that they took.
+  uint64_t WriteOver(int mibs) {
+    for (int i = 0; i < mibs; ++i) {
+      store_.Write(random_.Below(kVolumeMibs) * kRequestBlocksMax, kRequestBlocksMax);
+    }
+    turns_ = 0;
+    store_.Finish();
+    return turns_;
+  }
+  StoreUsage usage() { return store_.store().usage(); }
+
+  SparseMedium medium_{{.size_bytes = uint64_t{16} << 30, .sector_bytes = 4096}};
+  uint64_t turns_ = 0;
+  SparseStore store_{medium_, [this](bool begins) { turns_ += begins ? 1 : 0; }};
+  Random random_{1};
+};
+
+// Each read takes a turn here, and a victim several for each MiB.
+TEST_F(LargeWritesTest, CleaningKeepsUpWhereOneVictimAtATimeWouldNot) {
+  uint64_t most_turns = 0;
+  for (int i = 0; i < 8000; ++i) most_turns = std::max(most_turns, WriteOver(3));
+  EXPECT_GT(usage().cleaned_bytes, uint64_t{4} << 30);
+  EXPECT_EQ(most_turns, 2u);
+}
+
+TEST_F(LargeWritesTest, WhatIsCleanedWhileClientsRestTakesTheirNextBurst) {
+  while (usage().cleaned_bytes == 0) WriteOver(1);
+  while (usage().to_clean_bytes > 0) WriteOver(1);
+  const uint64_t beside_clients_bytes = usage().cleaned_bytes;
+  store_.Pause();
+  const uint64_t at_rest_bytes = usage().cleaned_bytes;
+  EXPECT_GT(at_rest_bytes - beside_clients_bytes, uint64_t{256} << 20);
+  for (int i = 0; i < 600; ++i) WriteOver(1);
+  EXPECT_EQ(usage().cleaned_bytes, at_rest_bytes);
+}
+
 TEST_F(ScaleTest, KillAfterKillReplayStaysBounded) {
   for (uint32_t life = 1; life <= 12; ++life) {
     SparseStore store(medium_);

@@ -64,8 +64,10 @@ Room StoreCore::room() const {
   const uint64_t contents = index_bytes() - table_bytes + table_bytes / 4096 + state_bytes +
                             uint64_t{segments.size()} * sizeof(SegmentRow) +
                             index.backlog().size() * sizeof(BacklogRow);
-  return Room::Of(segments.size(), segments.segment_bytes(), index_bytes() - table_bytes / 3,
-                  3 * limits.memory_table_bytes + segments.segment_bytes() / 2 + contents);
+  Room room = Room::Of(segments.size(), segments.segment_bytes(), index_bytes() - table_bytes / 3,
+                       3 * limits.memory_table_bytes + segments.segment_bytes() / 2 + contents);
+  room.clients_write = clients_write;
+  return room;
 }
 
 uint64_t StoreCore::FixedMemoryBytes() const {

@@ -16,9 +16,9 @@ uint32_t BodyBytes(uint32_t blocks) {
 }  // namespace
 
 Survivors::Survivors(StoreCore& core) : core_(core) {
-  const uint32_t part = core.segments.segment_blocks() / 16;
+  const uint32_t part = core.segments.segment_blocks() / 4;
   for (const StreamId stream : {StreamId::kSurvivors1, StreamId::kSurvivors2}) {
-    core.writer(stream).set_blocks_max(std::clamp<uint32_t>(part, 32, kBatchBlocksMax));
+    core.writer(stream).set_blocks_max(std::min(part, kBatchBlocksMax));
   }
 }
 
@@ -69,10 +69,48 @@ void Survivors::BeginRound() {
 
 // Beside clients it frees twice what they write, a little with each of their batches: at full speed
 // it would be done sooner, and they would feel it.
+uint64_t Survivors::DueBytes() const {
+  return 2 * (core_.log().bytes_written() - log_bytes_before_);
+}
+
 bool Survivors::IsAhead() const {
   return core_.ok() && core_.clients_write && !core_.closing && !core_.log_waits &&
-         freed_bytes_ > 2 * (core_.log().bytes_written() - log_bytes_before_) &&
-         core_.segments.free_count() > core_.room().hurry_segments();
+         freed_bytes_ > DueBytes() && core_.segments.free_count() > core_.room().hurry_segments();
+}
+
+size_t Survivors::CountMoving() const {
+  return std::ranges::count_if(moving_, [](const Moving& m) { return !m.task.done(); });
+}
+
+StreamId Survivors::StreamFor(uint32_t victim) const {
+  return core_.segments[victim].stream == StreamId::kLog ? StreamId::kSurvivors1
+                                                         : StreamId::kSurvivors2;
+}
+
+// A victim is read piece after piece, and each read waits in the drive behind the clients' writes.
+// One at a time does not keep up with large ones; where it does, more would only be felt.
+bool Survivors::WantsVictim() const {
+  const size_t count = CountMoving();
+  const bool lags = freed_bytes_ + core_.segments.segment_bytes() < DueBytes();
+  return count == 0 || (lags && count < moving_.size());
+}
+
+bool Survivors::MayBegin(uint32_t victim) const {
+  if (CountMoving() == 0) return true;
+  uint32_t live = core_.segments.LiveBlocks(victim);
+  for (const Moving& other : moving_) {
+    if (other.task.done()) continue;
+    if (StreamFor(other.victim) != StreamFor(victim)) return false;
+    live += core_.segments.LiveBlocks(other.victim);
+  }
+  return WantsVictim() && live < core_.segments.segment_blocks();
+}
+
+void Survivors::Begin(uint32_t victim) {
+  SP_CHECK(MayBegin(victim));
+  Moving& moving = *std::ranges::find_if(moving_, [](const Moving& m) { return m.task.done(); });
+  moving = {victim, MoveOut(victim)};
+  moving.task.Start();
 }
 
 // The victim may become empty meanwhile, and must not be used again while it is read.
@@ -80,14 +118,13 @@ Task Survivors::MoveOut(uint32_t segment) {
   core_.segments.AddReader(core_.segments.LocationOf(segment));
   const absl::Status status = co_await MoveAll(segment);
   core_.segments.DropReader(core_.segments.LocationOf(segment));
-  co_return status;
+  core_.Wake();
+  co_return core_.FailIf(status);
 }
 
 // Moves what lives to the stream one class up. The last batch may stay open for the next victim.
 Task Survivors::MoveAll(uint32_t segment) {
-  const SegmentTable::Segment& s = core_.segments[segment];
-  StreamWriter& to =
-      core_.writer(s.stream == StreamId::kLog ? StreamId::kSurvivors1 : StreamId::kSurvivors2);
+  StreamWriter& to = core_.writer(StreamFor(segment));
   SegmentWalk victim(core_, segment);
   const LiveBlocks& live = victim.live();
   for (uint32_t left = core_.segments.LiveBlocks(segment); left > 0;) {
@@ -170,6 +207,7 @@ Task Survivors::AwaitStreams() {
 }
 
 Task Survivors::Drain() {
+  while (core_.ok() && CountMoving() > 0) co_await core_.Progress();
   for (const StreamId stream : {StreamId::kSurvivors1, StreamId::kSurvivors2}) {
     while (core_.ok() && !core_.writer(stream).idle()) {
       core_.writer(stream).Poke();

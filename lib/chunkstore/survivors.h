@@ -3,8 +3,11 @@
 //
 // Always holds: the index is told of a copy only when that is durable. Nobody replays survivors: a
 // victim is kept until a checkpoint knows the new places, so a crash only undoes some cleaning.
+// Victims that are moved side by side need no more room than one might: they go to one stream, and
+// together less of them lives than a segment holds.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <vector>
 
@@ -20,9 +23,12 @@ class Survivors {
   void BeginRound();
   // In all rounds of this life.
   uint64_t freed_bytes() const { return freed_before_bytes_ + freed_bytes_; }
-  // One call of these two at a time.
-  Task MoveOut(uint32_t segment);
-  // Until the index knows all that has been moved.
+  // Whether another victim could begin now, and whether this one can.
+  bool WantsVictim() const;
+  bool MayBegin(uint32_t victim) const;
+  // Its end wakes the store; what goes wrong fails the store.
+  void Begin(uint32_t victim);
+  // Until all that have begun are moved, and the index knows it.
   Task Drain();
 
   // Of batches of the survivor streams.
@@ -30,15 +36,25 @@ class Survivors {
   void OnDurable(const Batch& batch);
 
  private:
+  struct Moving {
+    uint32_t victim = 0;
+    Task task;
+  };
+
+  size_t CountMoving() const;
+  StreamId StreamFor(uint32_t victim) const;
+  Task MoveOut(uint32_t segment);
   Task MoveAll(uint32_t segment);
   Task MoveLive(StreamWriter& to, SegmentWalk& victim);
   void Move(StreamWriter& to, const LiveBlocks& live, const LivePiece& piece,
             const Buffer& payload);
   Task AwaitStreams();
   Task TellIndex();
+  uint64_t DueBytes() const;
   bool IsAhead() const;
 
   StoreCore& core_;
+  std::array<Moving, 4> moving_;
   LiveBlocks landed_;  // durable in their new places
   uint64_t freed_before_bytes_ = 0;
   uint64_t freed_bytes_ = 0;       // in this round

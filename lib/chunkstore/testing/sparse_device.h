@@ -179,14 +179,19 @@ class SparseStore : private StoreEvents, private env::LogSink {
     store_->Overdraw(entry.payload.size());
     last_ = store_->AppendEntry(ChainId(TableId(1), chunk % 256), std::move(entry));
   }
-  // Until what was written is durable.
+  // Until what was written is durable. A store that rests before that would rest for ever.
   void Finish() {
-    while (durable_ < last_) Turn();
+    while (durable_ < last_) SP_CHECK(Turn());
   }
   // Until it has nothing to do.
   void Rest() {
     while (Turn()) {
     }
+  }
+  // The same, after so long a time that it takes its clients for resting.
+  void Pause() {
+    reactor_.AdvanceBy(Duration::Millis(200));
+    Rest();
   }
   bool Turn() {
     if (watch_ != nullptr) watch_(true);

@@ -65,6 +65,14 @@ class CrashDevice : public env::Device {
       Done(read, absl::OkStatus());
     }
   }
+  // Requests under way of at least so many bytes.
+  size_t CountUnderWay(env::DeviceIo::Op op, uint64_t least_bytes) const {
+    return std::ranges::count_if(open_, [&](const auto& open) {
+      uint64_t bytes = 0;
+      for (const env::IoSlice& slice : open->slices) bytes += slice.size_bytes;
+      return open->op == op && bytes >= least_bytes;
+    });
+  }
   const env::DeviceInfo& info() const override { return info_; }
   Counters counters() const override { return inner_->counters(); }
   void Queue(env::DeviceIo* io) override {
