@@ -246,7 +246,7 @@ TEST_F(CleaningCrashTest, WhileVictimsMoveSideBySideAndFourLargeBatchesAreUnderW
   }
   steps_a_turn_ = 5;
   WorkAndDie(life, ledger, 120);
-  EXPECT_GE(most_reads_, 2u);
+  EXPECT_GE(most_reads_, 3u);  // One victim and the index make two.
   EXPECT_EQ(most_large_writes_, 4u);
 }
 

@@ -265,7 +265,7 @@ TEST(CleaningPaceTest, CleaningIsSpreadOverWhatClientsWrite) {
 TEST(CleaningPaceTest, GoesOnWhileClientsTakeAllThatItFrees) {
   SparseMedium medium({.size_bytes = uint64_t{1} << 30, .sector_bytes = 4096});
   SparseStore store(medium);
-  const uint64_t blocks = FillTo(store, 95);
+  const uint64_t blocks = FillTo(store, 98);
   Random random(1);
   for (uint64_t i = 0; i < blocks / 2; ++i) {
     store.Write(random.Below(blocks), 1);
