@@ -17,7 +17,7 @@ namespace {
 using chunkstore::ChunkStore;
 
 // Of large segments, so that no checkpoint falls due, which allocates, before the test wants one.
-constexpr uint64_t kDiskBytes = uint64_t{16} << 30;
+constexpr uint64_t kDiskBytes = uint64_t{64} << 30;
 constexpr uint32_t kVolumeBlocks = 8192;
 const ChainId kChain(TableId(1), 1);
 
