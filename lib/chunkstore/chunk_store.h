@@ -95,6 +95,8 @@ struct StoreUsage {
   uint64_t unreadable_bytes = 0;
   uint64_t cleaned_bytes = 0;   // room that moving survivors has won in this life
   uint64_t to_clean_bytes = 0;  // until the cleaner rests; 0: it does
+  // Holes, or pieces of them, that are not in the index yet: what they free still counts as stored.
+  uint64_t trims_under_way = 0;
 };
 
 class StoreEvents {
@@ -210,8 +212,8 @@ class InspectOp {
   // Both 0 begins; set to where to go on, which holds in a later life too.
   uint32_t place = 0;
   uint64_t last_sequence = 0;  // of segments when it began: the log's newer ones are passed over
-  bool is_short = false;  // it reads an eighth of that, if it is not a table
-  bool at_end = false;  // set by the store, as all below
+  bool is_short = false;       // it reads an eighth of that, if it is not a table
+  bool at_end = false;         // set by the store, as all below
   uint64_t live_bytes = 0;
   // Blocks that have to be written anew (AppendHeal).
   std::vector<Flaw> flaws;

@@ -58,6 +58,31 @@ TEST_F(WaitingTest, WritesWaitForPagesOnlyWhenTheBacklogIsFull) {
   EXPECT_EQ(life.store().usage().stored_bytes, kBlockBytes);
 }
 
+TEST_F(WaitingTest, ATrimIsUnderWayUntilItsRoomIsFree) {
+  const Version version(Epoch(1), ++sequence_);
+  {
+    StoreLife life(&disk_, pool_);
+    ASSERT_TRUE(life.Open(kTinyLimits).ok());
+    life.store().AppendEntry(kChain,
+                             MakeEntry(pool_, EntryKind::kHole, kKey, kLayer, {0, 1}, version));
+    life.Run();
+    EXPECT_EQ(life.store().usage().trims_under_way, 1u);
+    ASSERT_TRUE(life.Close().ok());
+  }
+  StoreLife life(&disk_, pool_);
+  ASSERT_TRUE(life.Open(kTinyLimits).ok());
+  EXPECT_EQ(life.store().usage().trims_under_way, 1u);  // pending still
+  life.device().HoldReads(true);
+  life.store().SetCommitted(kChain, version);
+  life.Run();
+  EXPECT_EQ(life.store().usage().trims_under_way, 1u);  // in the backlog
+  EXPECT_EQ(life.store().usage().stored_bytes, kBlockBytes);
+  life.device().HoldReads(false);
+  life.Run();
+  EXPECT_EQ(life.store().usage().trims_under_way, 0u);
+  EXPECT_EQ(life.store().usage().stored_bytes, 0u);
+}
+
 // Trims take next to no log, so its bytes would never stop them.
 TEST_F(WaitingTest, TheLogWaitsForACheckpointThatIsFarBehind) {
   IndexLimits limits = kTinyLimits;

@@ -101,8 +101,19 @@ void ChainHost::Do(chain::StoreListChunks&& e) {
   });
 }
 
+// Only a denied credit fails a client's write. An epoch must not wait for its first one: its own
+// trims are committed only when it has opened.
+bool ChainHost::WaitsForTrims(const chain::Reserve& ask) {
+  if (ask.purpose != chain::RoomFor::kCredit || !replica_.config().named.opened) return false;
+  if (disk_.store().usage().trims_under_way == 0) return false;
+  return disk_.trim_wait().Add([this, ask] {
+    Step([&](chain::Replica&, Instant, chain::Effects& out) { out.Add(chain::Reserve(ask)); });
+  });
+}
+
 void ChainHost::Do(chain::Reserve&& e) {
   const bool granted = disk_.store().Reserve(e.bytes);
+  if (!granted && WaitsForTrims(e)) return;
   chain::RoomAnswer answer{e, granted};
   if (granted) {
     room_bytes_ += e.bytes;

@@ -93,6 +93,7 @@ class ChainHost {
   void Run();
   void NoticeConfig();
   void NoticeDeadline();
+  bool WaitsForTrims(const chain::Reserve& ask);
   void UseRoom(uint64_t size_bytes);
   void CountWrite(const Entry& entry);
 

@@ -113,6 +113,7 @@ DiskHost::DiskHost(Services& services, const ChainContext& context,
       scan_queue_(scan_queue),
       drive_(drive),
       given_(given),
+      trim_wait_(services.reactor),
       store_(std::move(store)) {
   const chunkstore::StoreIdentity& identity = store_->identity();
   own_ = {identity.disk, identity.store, identity.incarnation};

@@ -22,6 +22,7 @@
 #include "lib/node/scrubber.h"
 #include "lib/node/services.h"
 #include "lib/node/stopwatches.h"
+#include "lib/node/trim_wait.h"
 #include "lib/node/watched_device.h"
 #include "lib/wire/messages.h"
 
@@ -84,6 +85,7 @@ class DiskHost : private chunkstore::StoreEvents {
   bool is_copying() const;
   void OnDiscarded(ChainId chain, uint64_t position);
 
+  TrimWait& trim_wait() { return trim_wait_; }
   // What each chain may have on loan when the disk is full (4.11).
   uint64_t LoanBytes() const;
   // What is free, and what its chains other than `asker` hold for their resyncs and have not used.
@@ -120,12 +122,13 @@ class DiskHost : private chunkstore::StoreEvents {
   std::vector<ScanRun*> free_scans_;
   absl::btree_map<ChainId, std::unique_ptr<ChainHost>> chains_;
   absl::flat_hash_map<ChainId, ChainHost*> by_id_;  // the same, for each message
-  std::vector<ChainHost*> awaiting_;  // have records that are not durable
+  std::vector<ChainHost*> awaiting_;                // have records that are not durable
   struct Waiter {
     uint64_t position;
     absl::AnyInvocable<void()> done;
   };
   std::vector<Waiter> waiters_;
+  TrimWait trim_wait_;
   std::unique_ptr<Scrubber> scrubber_;
   // Last, so that it goes first: nothing is called any more while the others go.
   std::unique_ptr<chunkstore::ChunkStore> store_;

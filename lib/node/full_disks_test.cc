@@ -1,5 +1,5 @@
 // Full disks (design 4.11): what takes the place of data goes on, what needs new room is refused at
-// once, and nothing waits for ever.
+// once unless a trim is about to give some, and nothing waits for ever.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -40,6 +40,16 @@ class FullDisksTest : public testing::Test {
         client_->Read(2, {block % kBlocksPerChunk, blocks}, ChunkIndex(block / kBlocksPerChunk));
     return std::ranges::equal(answer.payload.span(), Bytes(seed_, blocks));
   }
+  // From now on the tail's drive takes so long for whatever it does.
+  void SlowDownTheTail(Duration latency) {
+    cluster_.node(2).disk.set_latency([latency](const env::DeviceIo&) { return latency; });
+  }
+  // How long it takes until a write that needs new room is refused.
+  Duration TimeToRefuse() {
+    const Instant began = cluster_.clock.Now();
+    EXPECT_EQ(Write(filled_, 1), wire::Result::kNoSpace);
+    return cluster_.clock.Now() - began;
+  }
 
   TestCluster cluster_;
   std::unique_ptr<TestClient> client_;
@@ -76,6 +86,56 @@ TEST_F(FullDisksTest, APieceOfABlockIsWritten) {
   EXPECT_EQ(client_->Write(1, filled_ % kBlocksPerChunk, std::span(block).first(kSectorBytes),
                            ChunkIndex(filled_ / kBlocksPerChunk)),
             wire::Result::kNoSpace);
+}
+
+// The head hears that the trim is committed only after the client has.
+TEST_F(FullDisksTest, WhatATrimHasFreedIsWrittenAtOnce) {
+  ASSERT_EQ(client_->Await(client_->StartTrim(1, {0, 2048})), wire::Result::kOk);
+  for (uint32_t i = 0; i < 6; ++i) {
+    ASSERT_EQ(Write(filled_ + i * 256, 256), wire::Result::kOk) << i;
+    ASSERT_TRUE(Holds(filled_ + i * 256, 256));
+  }
+}
+
+TEST_F(FullDisksTest, ATrimThatIsStuckIsWaitedForOnce) {
+  EXPECT_LT(TimeToRefuse(), Duration::Millis(10));
+  SlowDownTheTail(Duration::Millis(1800));
+  const uint64_t trim = client_->StartTrim(1, {0, 2048});
+  const Duration first = TimeToRefuse();
+  EXPECT_GE(first, Duration::Seconds(1));
+  EXPECT_LT(first, Duration::Millis(1100));
+  cluster_.RunFor(Duration::Millis(300));
+  EXPECT_LT(TimeToRefuse(), Duration::Millis(10));
+  ASSERT_FALSE(client_->written.contains(trim));
+
+  SlowDownTheTail(Duration());
+  cluster_.RunFor(Duration::Seconds(11));
+  while (Write(filled_, 256) == wire::Result::kOk) filled_ += 256;
+  SlowDownTheTail(Duration::Millis(100));
+  client_->StartTrim(1, {2048, 2048});
+  EXPECT_EQ(Write(filled_, 256), wire::Result::kOk);
+}
+
+// The head has not heard that the trim is committed, and will not before the epoch has opened.
+TEST_F(FullDisksTest, AnEpochOpensWithoutWaitingForATrim) {
+  ASSERT_EQ(client_->Await(client_->StartTrim(1, {0, 2048})), wire::Result::kOk);
+  const Instant began = cluster_.clock.Now();
+  ASSERT_TRUE(cluster_.NameAndOpen({1, 2}));
+  EXPECT_LT(cluster_.clock.Now() - began, Duration::Millis(500));
+  for (uint32_t i = 0; i < 6; ++i) ASSERT_EQ(Write(filled_ + i * 256, 256), wire::Result::kOk) << i;
+}
+
+// The ask of the epoch that is over is answered all the same, or the next would wait for it.
+TEST_F(FullDisksTest, AnEpochEndsWhileAWriteWaitsForATrim) {
+  SlowDownTheTail(Duration::Millis(20));
+  client_->StartTrim(1, {0, 2048});
+  const uint64_t write = client_->StartWrite(1, filled_ % kBlocksPerChunk, Bytes(1, 256),
+                                             ChunkIndex(filled_ / kBlocksPerChunk));
+  cluster_.RunFor(Duration::Millis(1));
+  ASSERT_FALSE(client_->written.contains(write));
+  ASSERT_TRUE(cluster_.NameAndOpen({1, 2}));
+  ASSERT_EQ(client_->Await(client_->StartTrim(1, {0, 2048})), wire::Result::kOk);
+  EXPECT_EQ(Write(filled_, 256), wire::Result::kOk);
 }
 
 // In a new layer nothing has a place yet: the snapshot keeps its own.

@@ -61,6 +61,8 @@ class Index {
   Backlog& backlog() { return backlog_; }
   const Backlog& backlog() const { return backlog_; }
   uint64_t backlog_blocks() const { return backlog_blocks_; }
+  // Every other row has one block.
+  uint64_t backlog_holes() const { return backlog_.size() - backlog_blocks_; }
   uint64_t rows_settled() const { return rows_settled_; }
   uint64_t patches_retired() const { return patches_retired_; }  // by sweeps
   // Patches and rows that were looked at so far: a measure of CPU time.

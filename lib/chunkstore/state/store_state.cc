@@ -176,6 +176,7 @@ void StoreState::ApplyPending(const Record& record, uint64_t location, uint64_t 
       }
     }
     if (e.block_count > 0) ++index_.chunks().Ensure(KeyOf(e), chain.record.chain).pending;
+    if (pending.entry.kind == EntryKind::kHole) ++pending_holes_;
     it = chain.pending.Insert(std::move(pending));
   }
   if (HasPayload(it->entry)) {
@@ -193,6 +194,7 @@ void StoreState::AddUnsealed(ChainId id, Entry entry, uint64_t memory_location) 
   }
   if (HasPayload(entry)) unsealed_blocks_ += entry.place.blocks.count;
   if (entry.place.blocks.count > 0) ++index_.chunks().Ensure(KeyOf(entry.place), id).pending;
+  if (entry.kind == EntryKind::kHole) ++pending_holes_;
   entry.payload = Buffer();
   chain.pending.Insert({std::move(entry), memory_location});
 }
@@ -207,6 +209,7 @@ void StoreState::Release(const PendingEntry& p) {
       pending_blocks_ -= blocks;
     }
   }
+  if (p.entry.kind == EntryKind::kHole) --pending_holes_;
   if (blocks == 0) return;
   const ChunkKey key = KeyOf(p.entry.place);
   Chunk& chunk = index_.chunks().Ensure(key, ChainId());

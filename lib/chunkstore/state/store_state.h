@@ -71,6 +71,7 @@ class StoreState {
             unsealed_blocks_) *
            kBlockBytes;
   }
+  uint64_t trims_under_way() const { return pending_holes_ + index_.backlog_holes(); }
   std::map<ChainId, ChainRecord> CopyChains() const;
 
  private:
@@ -89,7 +90,7 @@ class StoreState {
   SegmentTable& segments_;
   BufferPool& pool_;
   Index& index_;
-  std::map<ChainId, ChainState> chains_;  // stable addresses
+  std::map<ChainId, ChainState> chains_;             // stable addresses
   absl::flat_hash_map<ChainId, ChainState*> by_id_;  // the same, for each write
   std::map<std::string, std::string> notes_;
   StoreLines lines_;
@@ -98,6 +99,7 @@ class StoreState {
   std::vector<uint32_t> seeded_;
   uint64_t pending_blocks_ = 0;  // on the device
   uint64_t unsealed_blocks_ = 0;
+  uint64_t pending_holes_ = 0;
 };
 
 }  // namespace storpool::chunkstore

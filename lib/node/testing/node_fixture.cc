@@ -153,8 +153,7 @@ bool TestClient::ready(uint16_t node) const {
   return it != connections_.end() && it->second->ready();
 }
 
-uint64_t TestClient::StartWrite(uint16_t node, uint32_t block, std::span<const uint8_t> data,
-                                ChunkIndex chunk) {
+wire::WriteRequest TestClient::NextRequest(uint32_t block, ChunkIndex chunk) {
   wire::WriteRequest w;
   w.chain = cluster_.chain();
   w.chunk = chunk;
@@ -173,6 +172,20 @@ uint64_t TestClient::StartWrite(uint16_t node, uint32_t block, std::span<const u
   w.lineage = line.lineage;
   w.layer = line.newest().id;
   w.first_sector = block * kSectorsPerBlock;
+  return w;
+}
+
+uint64_t TestClient::StartTrim(uint16_t node, BlockRange blocks, ChunkIndex chunk) {
+  wire::WriteRequest w = NextRequest(blocks.first, chunk);
+  w.op = wire::WriteOp::kHole;
+  w.sectors = blocks.count * kSectorsPerBlock;
+  Send(node, w);
+  return number_;
+}
+
+uint64_t TestClient::StartWrite(uint16_t node, uint32_t block, std::span<const uint8_t> data,
+                                ChunkIndex chunk) {
+  wire::WriteRequest w = NextRequest(block, chunk);
   w.sectors = static_cast<uint32_t>(data.size() / kSectorBytes);
   w.payload = pool_.Copy(data);
   w.checksums = Checksums((data.size() + kBlockBytes - 1) / kBlockBytes, pool_);
@@ -187,7 +200,10 @@ uint64_t TestClient::StartWrite(uint16_t node, uint32_t block, std::span<const u
 
 wire::Result TestClient::Write(uint16_t node, uint32_t block, std::span<const uint8_t> data,
                                ChunkIndex chunk) {
-  const uint64_t number = StartWrite(node, block, data, chunk);
+  return Await(StartWrite(node, block, data, chunk));
+}
+
+wire::Result TestClient::Await(uint64_t number) {
   EXPECT_TRUE(cluster_.RunUntil(Duration::Seconds(2), [&] { return written.contains(number); }));
   return written.contains(number) ? written[number] : wire::Result::kMediaError;
 }

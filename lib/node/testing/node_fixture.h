@@ -120,6 +120,10 @@ class TestClient : public link::Connection::Handler {
   // A write that nobody waits for; its number.
   uint64_t StartWrite(uint16_t node, uint32_t block, std::span<const uint8_t> data,
                       ChunkIndex chunk = ChunkIndex());
+  // A trim that nobody waits for; its number.
+  uint64_t StartTrim(uint16_t node, BlockRange blocks, ChunkIndex chunk = ChunkIndex());
+  // The answer to a write or trim, waited for.
+  wire::Result Await(uint64_t number);
   wire::ReadAnswer Read(uint16_t node, BlockRange blocks, ChunkIndex chunk = ChunkIndex());
 
   BufferPool& pool() { return pool_; }
@@ -132,6 +136,7 @@ class TestClient : public link::Connection::Handler {
   std::map<uint64_t, wire::ReadAnswer> reads;
   std::vector<std::string> ends;  // why connections ended
  private:
+  wire::WriteRequest NextRequest(uint32_t block, ChunkIndex chunk);
   void OnReady(link::Connection&) override {}
   void OnMessage(link::Connection& connection, wire::Message&& message) override;
   void OnClosed(link::Connection& connection, const absl::Status& reason) override;
@@ -183,7 +188,7 @@ class TestCluster {
   env::VirtualClock clock;
   env::MemoryNetwork network;
   std::vector<ToMetadata> received;
-  bool restoring = false;  // as metadata tells those who register
+  bool restoring = false;         // as metadata tells those who register
   bool answers_for_line = false;  // when a node subscribes to it
   std::optional<storpool::Promotable> promotable;
 
