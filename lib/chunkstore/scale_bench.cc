@@ -215,25 +215,26 @@ void BM_Cleaning(benchmark::State& state) {
                               : blocks / 5 + random.Below(blocks / 5 * 4);
   };
   Fill(store, blocks);
-  const uint64_t room = medium.info().size_bytes / kBlockBytes - blocks;
-  WriteBlocks(store, 3 * room, place);
+  // Blocks that are seldom written take a whole drive of writes and more to find their segments.
+  const uint64_t drive_blocks = medium.info().size_bytes / kBlockBytes;
+  WriteBlocks(store, 2 * drive_blocks, place);
   for (auto _ : state) {
     const env::Device::Counters before = store.device().counters();
     const double seconds = watch.seconds();
-    WriteBlocks(store, room, place);
-    const auto written = static_cast<double>(room * kBlockBytes);
+    WriteBlocks(store, drive_blocks, place);
+    const auto written = static_cast<double>(drive_blocks * kBlockBytes);
     state.counters["written"] =
         static_cast<double>(store.device().counters().bytes_written - before.bytes_written) /
         written;
-    state.counters["cpu_us"] = (watch.seconds() - seconds) * 1e6 / static_cast<double>(room);
+    state.counters["cpu_us"] =
+        (watch.seconds() - seconds) * 1e6 / static_cast<double>(drive_blocks);
   }
   watch.Report(state);
 }
 BENCHMARK(BM_Cleaning)
     ->Iterations(1)
     ->Unit(benchmark::kSecond)
-    ->ArgsProduct({{4}, {50, 70, 80, 90}, {0}})
-    ->Args({4, 80, 1});
+    ->ArgsProduct({{4}, {50, 70, 80, 90}, {0, 1}});
 
 }  // namespace
 }  // namespace storpool::chunkstore
