@@ -3,13 +3,15 @@
 //
 // Always holds: what a Hold has asked for stays until it is released, beyond the limit if need be,
 // so each try gets further than the one before; a page never changes, since its table does not.
+// Pages are found by linear hashing, with the buckets in the slabs: a table that is hashed anew as
+// a whole would stop the store for the longer, the larger its budget is.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <memory>
 #include <vector>
 
-#include "absl/container/flat_hash_map.h"
 #include "lib/chunkstore/format/format.h"
 
 namespace storpool::chunkstore {
@@ -20,6 +22,7 @@ class PageCache {
     static constexpr uint64_t kNoPage = UINT64_MAX;
     uint8_t* bytes = nullptr;  // kPageBytes, aligned for the device
     uint64_t page = kNoPage;   // table * kTablePagesMax + its number in that
+    Frame* next = nullptr;     // in the bucket of its page
     uint32_t holds = 0;
     bool loaded = false;
     bool used = false;  // since the hand has passed
@@ -72,17 +75,24 @@ class PageCache {
   struct alignas(kBlockBytes) SlabBytes {
     uint8_t bytes[kSlabFrames * kPageBytes];
   };
+  using Buckets = std::array<Frame*, kSlabFrames>;
   struct Slab {
     std::unique_ptr<SlabBytes> memory;
     Frame frames[kSlabFrames];
+    Buckets buckets = {};
   };
-  // With what the allocator loses by alignment, and the map at its emptiest.
+  // With what the allocator loses by alignment, and the list of spare frames while it doubles.
   static constexpr uint64_t kSlabBytes =
-      sizeof(SlabBytes) + kBlockBytes + sizeof(Slab) + kSlabFrames * 40;
+      sizeof(SlabBytes) + kBlockBytes + sizeof(Slab) + 3 * kSlabFrames * sizeof(void*);
 
   static uint64_t NameOf(const TableRow& table, uint32_t page) {
     return table.number * kTablePagesMax + page;
   }
+  Frame*& BucketOf(uint64_t page);
+  Frame* Find(uint64_t page);
+  void Link(Frame* frame);
+  void Unlink(const Frame* frame);
+  void LinkAnew(const Buckets& buckets);
   Frame* TakeSpare();
   Frame* Evict();
   void Grow();
@@ -90,7 +100,6 @@ class PageCache {
   Source& source_;
   std::vector<std::unique_ptr<Slab>> slabs_;
   std::vector<Frame*> spare_;
-  absl::flat_hash_map<uint64_t, Frame*> frames_;
   size_t hand_ = 0;
 };
 
