@@ -31,10 +31,14 @@ constexpr uint64_t kFloorFileBytes = 512 * kMiB;  // of the reference program
 
 void Say(const std::string& text) { std::fprintf(stderr, "%s\n", text.c_str()); }
 
-// The bytes show whether cleaning ran beside it.
-void SayRound(const Round& round, const CaseResult& floor) {
-  std::fprintf(stderr, "%.0f IOPS, the floor %.0f; for a byte the nodes read %.2f and wrote %.2f\n",
-               round.result.iops, floor.iops, round.bytes_read, round.bytes_written);
+// The bytes show whether cleaning ran beside it. The kernel counts none for tmpfs.
+void SayRound(const Round& round, const CaseResult& floor, Place place) {
+  std::fprintf(stderr, "%.0f IOPS, the floor %.0f", round.result.iops, floor.iops);
+  if (place != Place::kTmpfs) {
+    std::fprintf(stderr, "; for a byte the nodes read %.2f and wrote %.2f", round.bytes_read,
+                 round.bytes_written);
+  }
+  std::fprintf(stderr, "\n");
 }
 
 uint64_t AvailableMemory() {
@@ -218,7 +222,7 @@ class Bench {
       if (!round.ok()) return round.status();
       last = *round;
       ours.push_back(last.result);
-      if (options_.disk_bytes > 0 && !floors.empty()) SayRound(last, floors[0].back());
+      if (options_.disk_bytes > 0 && !floors.empty()) SayRound(last, floors[0].back(), c.place);
     }
     if (options_.counters) {
       std::printf("%s\n", CostsToJson(c, last.costs).c_str());
