@@ -163,6 +163,16 @@ TEST(ProcessCpuTest, SleepsAreCounted) {
   EXPECT_GT(Sleeps({&self, 1}), before);
 }
 
+TEST(ProcessCpuTest, WorkThatNoDeviceSeesIsNoRest) {
+  const pid_t self = getpid();
+  EXPECT_FALSE(RestDuring({&self, 1}, [&] {
+    for (const uint64_t end = CpuNanos({&self, 1}) + kRestCpuNanos; CpuNanos({&self, 1}) < end;) {
+    }
+  }));
+  const pid_t nobody = 1 << 22;
+  EXPECT_TRUE(RestDuring({&nobody, 1}, [] {}));
+}
+
 TEST(FloorTest, MeasuresEveryLengthOfChainForWritesAndReads) {
   FloorOptions options;
   options.depth = 4;

@@ -82,11 +82,9 @@ double Measurement::IdleShare(double seconds) {
 
 absl::Status Measurement::AwaitRest() {
   for (const double end = NowSeconds() + 60; NowSeconds() < end;) {
-    const DeviceBytes before = DeviceBytesOf(cluster_.nodes());
-    Sleep(0.2);
-    if (DeviceBytesOf(cluster_.nodes()) == before) return absl::OkStatus();
+    if (RestDuring(cluster_.nodes(), [] { Sleep(0.2); })) return absl::OkStatus();
   }
-  return absl::DeadlineExceededError("the nodes still use their disks a minute after the load");
+  return absl::DeadlineExceededError("the nodes still work a minute after the load");
 }
 
 Measurement::Reading Measurement::Read() const {

@@ -42,7 +42,7 @@ class Measurement {
   absl::Status Fill();
   // The share of one core that the daemons use while nobody asks for anything.
   double IdleShare(double seconds);
-  // Until the nodes leave their devices alone. Cleaning outlasts the load that has caused it.
+  // Until the nodes have nothing to do. Cleaning outlasts the load that has caused it.
   absl::Status AwaitRest();
   // `seed` chooses the places; every round has its own.
   absl::StatusOr<Round> Run(const Case& what, double seconds, uint64_t seed);

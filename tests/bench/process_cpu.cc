@@ -56,4 +56,11 @@ DeviceBytes DeviceBytesOf(std::span<const pid_t> pids) {
   return sum;
 }
 
+bool RestDuring(std::span<const pid_t> pids, const std::function<void()>& wait) {
+  const DeviceBytes bytes = DeviceBytesOf(pids);
+  const uint64_t cpu_nanos = CpuNanos(pids);
+  wait();
+  return DeviceBytesOf(pids) == bytes && CpuNanos(pids) < cpu_nanos + kRestCpuNanos;
+}
+
 }  // namespace storpool::bench

@@ -4,6 +4,7 @@
 #include <sys/types.h>
 
 #include <cstdint>
+#include <functional>
 #include <span>
 
 namespace storpool::bench {
@@ -20,5 +21,10 @@ struct DeviceBytes {
   bool operator==(const DeviceBytes&) const = default;
 };
 DeviceBytes DeviceBytesOf(std::span<const pid_t> pids);
+
+// Whether they leave devices and processors alone while `wait` runs. Work on files in memory shows
+// only as CPU time; less than kRestCpuNanos is that of heartbeats.
+inline constexpr uint64_t kRestCpuNanos = 10'000'000;
+bool RestDuring(std::span<const pid_t> pids, const std::function<void()>& wait);
 
 }  // namespace storpool::bench
