@@ -1,6 +1,7 @@
 #include "lib/chunkstore/tree/page_cache.h"
 
 #include <cstring>
+#include <utility>
 #include <vector>
 
 #include "gtest/gtest.h"
@@ -38,11 +39,13 @@ class PageCacheTest : public testing::Test, private PageCache::Source {
 
   uint64_t allowed_bytes_ = UINT64_MAX;
   PageCache cache_{*this};
+  std::vector<const PageCache::Frame*> fetched_;
 
  private:
   void Load(const TableRow& table, uint32_t, PageCache::Frame* frame) override {
     std::memcpy(frame->bytes, &table.number, sizeof table.number);
     PageCache::Loaded(frame);
+    fetched_.push_back(frame);
   }
   uint64_t CacheBytes() const override { return allowed_bytes_; }
 };
@@ -59,6 +62,26 @@ TEST_F(PageCacheTest, FindsEachPageWhileItGrowsAndShrinks) {
     allowed_bytes_ = cache_.memory_bytes() - 1;
     cache_.Shrink();
     ASSERT_EQ(CountFound(kPages), kPages * cache_.memory_bytes() / full_bytes);
+  }
+}
+
+// Both bounds hold at any size: a table that is hashed anew breaks the first, one that never grows
+// the second.
+TEST_F(PageCacheTest, GrowingLinksFewPagesAnewAndKeepsBucketsShort) {
+  std::vector<const PageCache::Frame*> next;
+  for (uint64_t number = 0; number < 4200; ++number) {
+    Fetch(number * number);
+    next.push_back(fetched_.back()->next);
+    int linked_anew = 0;
+    for (size_t i = 0; i < next.size(); ++i) {
+      if (std::exchange(next[i], fetched_[i]->next) != fetched_[i]->next) ++linked_anew;
+    }
+    ASSERT_LE(linked_anew, 128) << "with " << number << " pages";
+  }
+  for (const PageCache::Frame* frame : fetched_) {
+    int behind = 0;
+    while ((frame = frame->next) != nullptr) ++behind;
+    ASSERT_LE(behind, 16);
   }
 }
 
