@@ -145,9 +145,8 @@ class ControlPlaneTest(unittest.TestCase):
         follower = next(one for one in cluster.all_metadata() if one is not leader)
         with secure_channel(cluster.addresses[follower.number], *self.key) as channel:
             stub = self.service.AdminStub(channel)
-            # The follower has just been started, and may not listen yet.
             watch = Follower(stub.Watch(self.admin.ChangesRequest(
-                kinds=[self.admin.ChangesRequest.VOLUMES]), wait_for_ready=True))
+                kinds=[self.admin.ChangesRequest.VOLUMES])))
             self.assertTrue(watch.began.wait(30), watch.error)
             in_go = subprocess.Popen([self.go_client, cluster.addresses[follower.number], "follow",
                                       "seen", str(SEEN)], stdout=subprocess.PIPE, text=True,

@@ -2,6 +2,7 @@
 import json
 import os
 import signal
+import socket
 import time
 import urllib.request
 
@@ -76,7 +77,7 @@ class SharedMetadata(Cluster):
         return pause_s
 
     def join(self, number, *more):
-        """A further daemon, by a ticket, starts."""
+        """A further daemon, by a ticket, starts and listens."""
         ticket = self.ctl_json("metadata", "add")["ticket"]
         self.ctl("metadata", "join", ticket, "folder", self.folder_of(number), *more)
         daemon = self._process("metadata", number, [
@@ -84,6 +85,8 @@ class SharedMetadata(Cluster):
             f"--listen={self.addresses[number]}", f"--http={self.http_addresses[number]}"])
         self.more_metadata.append(daemon)
         daemon.start()
+        self.wait(f"metadata {number} listens", lambda: listens(self.addresses[number]),
+                  poll_s=0.02)
         return daemon
 
     def all_metadata(self):
@@ -115,6 +118,15 @@ class SharedMetadata(Cluster):
         terms = {daemon: int(led(daemon)[-1].rsplit(" ", 1)[1])
                  for daemon in self.all_metadata() if led(daemon)}
         return max(terms, key=terms.get)
+
+
+def listens(address):
+    host, port = address.rsplit(":", 1)
+    try:
+        socket.create_connection((host, int(port)), timeout=5).close()
+    except OSError:
+        return False
+    return True
 
 
 def is_well(etcd_address):
