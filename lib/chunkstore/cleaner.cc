@@ -61,7 +61,7 @@ Task Cleaner::Rounds() {
     const uint32_t before = segments.free_count();
     const uint32_t log_segment = core_.log().segment();
     SP_RETURN_CO(co_await MakeSpace());
-    if (tried_.empty() && segments.emptied_count() == 0 && !segments.SparseIndexSegment()) break;
+    if (tried_count_ == 0 && segments.emptied_count() == 0 && !segments.SparseIndexSegment()) break;
     SP_RETURN_CO(co_await checkpointer_.AskAndWait());
     while (reclaimer_.busy() && NeedsSpace()) co_await core_.Progress();
     const bool log_went_on = core_.log().segment() != log_segment;
@@ -75,7 +75,9 @@ Task Cleaner::Rounds() {
 Task Cleaner::MakeSpace() {
   const SegmentTable& segments = core_.segments;
   chosen_.clear();
-  tried_.clear();
+  tried_count_ = 0;
+  tried_.assign(segments.size(), false);
+  not_empty_.clear();
   survivors_.BeginRound();
   const uint64_t retired = core_.index.patches_retired();
   while (core_.ok() && !core_.stopping()) {
@@ -85,9 +87,8 @@ Task Cleaner::MakeSpace() {
     }
     const Room room = core_.room();
     // What is still on its way from a victim counts as moved.
-    const auto moving = std::ranges::count_if(tried_, [&](const auto& tried) {
-      return segments[tried.first].sequence == tried.second && segments.LiveBlocks(tried.first) > 0;
-    });
+    ForgetEmptyVictims();
+    const size_t moving = not_empty_.size();
     if (segments.free_count() + segments.emptied_count() + moving >= room.enough_segments()) break;
     if (!HasRoomForVictim(room)) break;  // the checkpoint frees some
     if (IsCheckpointWorthwhile(room)) checkpointer_.Ask();
@@ -106,7 +107,9 @@ Task Cleaner::MakeSpace() {
     // A root between two victims' begin and end would keep both them and their copies: after a
     // crash there would be less room than before.
     if (segments.free_count() < room.kept_segments()) core_.victims_half_moved = true;
-    tried_[victim] = segments[victim].sequence;
+    ++tried_count_;
+    tried_[victim] = true;
+    not_empty_.push_back({victim, segments[victim].sequence});
     survivors_.Begin(victim);
   }
   SP_RETURN_CO(co_await survivors_.Drain());
@@ -115,10 +118,16 @@ Task Cleaner::MakeSpace() {
   if (retired != core_.index.patches_retired() || core_.index.chunks().has_dropped()) {
     co_return absl::OkStatus();
   }
-  for (const auto& [victim, sequence] : tried_) {
-    if (segments[victim].sequence == sequence) SetAside(victim);
-  }
+  ForgetEmptyVictims();
+  for (const Victim& victim : not_empty_) SetAside(victim.segment);
   co_return absl::OkStatus();
+}
+
+void Cleaner::ForgetEmptyVictims() {
+  std::erase_if(not_empty_, [&segments = core_.segments](const Victim& victim) {
+    return segments[victim.segment].sequence != victim.sequence ||
+           segments.LiveBlocks(victim.segment) == 0;
+  });
 }
 
 // Survivors use up free segments, and victims give none back before a checkpoint. Were that asked
@@ -132,7 +141,7 @@ bool Cleaner::IsCheckpointWorthwhile(const Room& room) const {
 // Crashes leave segments half used, and may leave fewer free ones than the cleaner ever would. Then
 // it goes on by one victim a round, which takes one segment at most and gives one back.
 bool Cleaner::HasRoomForVictim(const Room& room) const {
-  const bool is_only_hope = tried_.empty() && core_.segments.emptied_count() == 0;
+  const bool is_only_hope = tried_count_ == 0 && core_.segments.emptied_count() == 0;
   return core_.segments.free_count() >=
          (is_only_hope ? room.checkpoint_segments : room.cleaning_segments());
 }
@@ -159,7 +168,7 @@ Task Cleaner::ChooseVictims() {
         static_cast<float>(segments.LiveBlocks(i)) / static_cast<float>(segments.segment_blocks());
     const auto age = static_cast<float>(segments.last_sequence() - segments[i].sequence + 1);
     const float score = short_of_room ? 1 - u : (1 - u) * std::pow(age, 0.7F) / (1 + u);
-    if ((best.size() == count && score <= best.front().first) || tried_.contains(i)) continue;
+    if ((best.size() == count && score <= best.front().first) || tried_[i]) continue;
     if (best.size() == count) {
       std::ranges::pop_heap(best, std::greater());
       best.pop_back();

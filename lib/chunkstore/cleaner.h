@@ -6,7 +6,6 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <vector>
 
@@ -32,9 +31,15 @@ class Cleaner {
   uint64_t LeftBytes() const;
 
  private:
+  struct Victim {
+    uint32_t segment = 0;
+    uint64_t sequence = 0;  // when it was tried
+  };
+
   bool NeedsSpace() const;
   Task Rounds();
   Task MakeSpace();
+  void ForgetEmptyVictims();
   bool IsCheckpointWorthwhile(const Room& room) const;
   bool HasRoomForVictim(const Room& room) const;
   bool MayClean(uint32_t segment) const;
@@ -48,7 +53,10 @@ class Cleaner {
   bool kicked_ = false;
   std::optional<uint64_t> gave_up_at_;  // SegmentTable::changes() then
   std::vector<uint32_t> chosen_;        // the best last
-  std::map<uint32_t, uint64_t> tried_;  // in this round, each with its sequence then
+  // Of this round. One on a large drive has tens of thousands of victims: none walks over them.
+  uint32_t tried_count_ = 0;
+  std::vector<bool> tried_;  // by segment
+  std::vector<Victim> not_empty_;
 };
 
 }  // namespace storpool::chunkstore
