@@ -199,7 +199,7 @@ void ChunkStoreImpl::SetCommitted(ChainId chain, Version committed) {
   if (!core_.state.dirty().empty() && !idle_timer_.active() && core_.ok() && !core_.closing) {
     idle_timer_.StartIn(Duration::Millis(20));
   }
-  const bool has_work = !core_.index.backlog().empty() || core_.index.tree().has_frozen();
+  const bool has_work = settler_.busy() || core_.index.tree().has_frozen();
   if (denied_ || core_.log_waits || has_work) core_.Wake();
 }
 

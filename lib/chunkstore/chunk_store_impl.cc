@@ -11,6 +11,9 @@ namespace {
 
 // How long the log must be silent before a witness is written.
 constexpr Duration kIdle = Duration::Millis(20);
+// How long before clients count as resting. A busy one leaves the log idle, too, each time all its
+// writes wait for other disks.
+constexpr Duration kRest = Duration::Millis(100);
 
 }  // namespace
 
@@ -30,7 +33,8 @@ ChunkStoreImpl::ChunkStoreImpl(const Options& options, const Superblock& superbl
       inspector_(core_, checkpointer_),
       summarizer_(core_),
       counting_(core_.cache),
-      idle_timer_(core_.reactor, [this] { OnIdle(); }) {
+      idle_timer_(core_.reactor, [this] { OnIdle(); }),
+      rest_timer_(core_.reactor, [this] { OnRest(); }) {
   std::ranges::copy(superblock.cluster, identity_.cluster.begin());
   identity_.disk = DiskId(superblock.disk);
   identity_.store = StoreId(superblock.store);
@@ -187,7 +191,10 @@ uint64_t ChunkStoreImpl::TakeSequences(uint32_t count) {
 void ChunkStoreImpl::OnSealed(Batch& batch) {
   if (batch.owner == &core_.log()) {
     core_.log_waits = false;
-    if (batch.payload_blocks > 0) core_.clients_write = true;
+    if (batch.payload_blocks > 0) {
+      core_.clients_write = true;
+      settler_.Gather(usage().free_bytes);
+    }
     ApplyBatch(batch);
   } else if (batch.owner->stream() != StreamId::kIndex) {
     survivors_.OnSealed(batch);
@@ -220,7 +227,8 @@ void ChunkStoreImpl::OnBatchDurable(Batch& batch) {
     return;
   }
   if (batch.forced) witnessed_ = batch.header.number;
-  if (!idle_timer_.active()) idle_timer_.StartIn(kIdle);
+  idle_timer_.StartIn(kIdle);
+  if (batch.payload_blocks > 0) rest_timer_.StartIn(kRest);
   if (batch.last_position == 0) return;
   if (events_ != nullptr) events_->OnDurable(batch.last_position);
   hand_over_.OnDurable(batch.last_position);
@@ -233,8 +241,19 @@ void ChunkStoreImpl::OnIdle() {
     idle_timer_.StartIn(kIdle);
     return;
   }
-  if (std::exchange(core_.clients_write, false) && cleaner_.busy()) core_.Wake();
+  settler_.EndGathering();
   if (witnessed_ < core_.log().durable_number() || !core_.state.dirty().empty()) AppendWitness();
+  cleaner_.Kick();
+}
+
+void ChunkStoreImpl::OnRest() {
+  if (!core_.ok() || core_.closing) return;
+  if (core_.log().has_unsealed()) {
+    rest_timer_.StartIn(kRest);
+    return;
+  }
+  core_.clients_write = false;
+  if (cleaner_.busy()) core_.Wake();
   cleaner_.Kick();
 }
 
@@ -289,6 +308,7 @@ Task ChunkStoreImpl::RunClose(absl::AnyInvocable<void(absl::Status)> done) {
     }
   }
   if (!core_.ok()) status = core_.failure;
+  if (status.ok()) status = co_await settler_.SettleCached();
   if (status.ok()) status = co_await checkpointer_.AskAndWait();
   if (status.ok()) {
     AppendWitness();

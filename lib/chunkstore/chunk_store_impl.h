@@ -126,6 +126,7 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   void LetLogWait();
   void ApplyBatch(const Batch& batch);
   void OnIdle();
+  void OnRest();
   void AppendWitness();
   void TellRoom();
   bool PartsAreBusy();
@@ -150,6 +151,7 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   std::set<ChainId> damaged_chains_;
   std::map<ChainId, ChainRecord> recovered_chains_;
   env::Timer idle_timer_;
+  env::Timer rest_timer_;
   uint64_t position_ = 0;
   uint64_t reserved_bytes_ = 0;
   bool denied_ = false;     // Reserve said no since OnRoom

@@ -111,6 +111,28 @@ TEST_F(ScaleTest, OpeningReadsNothingForEachSegment) {
   EXPECT_GT(store.store().usage().entries, 19'900u);
 }
 
+// What they replace counts as stored until they are settled.
+TEST_F(ScaleTest, SmallWritesGatherUpToALimitAndUntilTheLogFallsIdle) {
+  SparseStore store(medium_);
+  store.Open(1);
+  for (uint64_t block = 0; block < kBlocksPerChunk; block += kRequestBlocksMax) {
+    store.Write(block, kRequestBlocksMax);
+  }
+  const auto extra_blocks = [&] {
+    return store.store().usage().stored_bytes / kBlockBytes - kBlocksPerChunk;
+  };
+  uint64_t most = 0;
+  for (int batch = 0; batch < 200; ++batch) {
+    for (int i = 0; i < 32; ++i) store.Write(random_.Below(kBlocksPerChunk), 1);
+    store.Rest();
+    most = std::max(most, extra_blocks());
+  }
+  EXPECT_GT(most, 512u);
+  EXPECT_LT(most, 1024u);
+  store.Pause();
+  EXPECT_EQ(extra_blocks(), 0u);
+}
+
 // So many take a millisecond.
 TEST_F(ScaleTest, ATurnReplaysNoMoreThan400SmallWrites) {
   constexpr uint64_t kWrites = 100'000;
@@ -221,6 +243,16 @@ uint64_t FillTo(SparseStore& store, uint64_t percent) {
   return blocks;
 }
 
+TEST(FullDiskTest, NothingGathersWhereItsRoomCouldBeMissed) {
+  SparseMedium medium({.size_bytes = uint64_t{1} << 30, .sector_bytes = 4096});
+  SparseStore store(medium);
+  FillTo(store, 90);
+  const uint64_t stored_bytes = store.store().usage().stored_bytes;
+  store.Write(0, 1);
+  store.Finish();
+  EXPECT_EQ(store.store().usage().stored_bytes, stored_bytes);
+}
+
 TEST(CleaningPaceTest, NoWriteWaitsForTheEndOfARound) {
   SparseMedium medium({.size_bytes = uint64_t{1} << 30, .sector_bytes = 4096});
   uint64_t turns = 0;
@@ -239,8 +271,8 @@ TEST(CleaningPaceTest, NoWriteWaitsForTheEndOfARound) {
   EXPECT_EQ(most_turns, 2u);
 }
 
-// Freeing twice what is written, of victims that live to 85 %, writes 12 bytes for each. At full
-// speed it is 18.
+// Freeing at most twice what is written, of victims that live to 85 %, writes 12 bytes for each. At
+// full speed it is 18.
 TEST(CleaningPaceTest, CleaningIsSpreadOverWhatClientsWrite) {
   SparseMedium medium({.size_bytes = uint64_t{1} << 30, .sector_bytes = 4096});
   SparseStore store(medium);
@@ -260,7 +292,24 @@ TEST(CleaningPaceTest, CleaningIsSpreadOverWhatClientsWrite) {
   EXPECT_LT(most_bytes, 15 * kWindowBlocks * kBlockBytes);
 }
 
-// No life lasts until a checkpoint is due by what it has written itself.
+TEST(CleaningPaceTest, FreesLittleMoreThanClientsWrite) {
+  SparseMedium medium({.size_bytes = uint64_t{1} << 30, .sector_bytes = 4096});
+  SparseStore store(medium);
+  const uint64_t blocks = FillTo(store, 70);
+  Random random(1);
+  const auto write_batch = [&] {
+    for (int i = 0; i < 32; ++i) store.Write(random.Below(blocks), 1);
+    store.Rest();
+  };
+  while (store.store().usage().cleaned_bytes == 0) write_batch();
+  constexpr uint64_t kBytes = 16 << 20;
+  for (uint64_t bytes = 0; bytes < kBytes; bytes += 32 * kBlockBytes) write_batch();
+  const StoreUsage usage = store.store().usage();
+  EXPECT_GT(usage.to_clean_bytes, 0u) << "the round has ended";
+  EXPECT_GT(usage.cleaned_bytes, kBytes);
+  EXPECT_LT(usage.cleaned_bytes, kBytes * 3 / 2);
+}
+
 // Free segments become no more, round after round.
 TEST(CleaningPaceTest, GoesOnWhileClientsTakeAllThatItFrees) {
   SparseMedium medium({.size_bytes = uint64_t{1} << 30, .sector_bytes = 4096});
@@ -323,6 +372,31 @@ TEST_F(LargeWritesTest, WhatIsCleanedWhileClientsRestTakesTheirNextBurst) {
   EXPECT_EQ(usage().cleaned_bytes, at_rest_bytes);
 }
 
+TEST_F(LargeWritesTest, ClientsThatWaitForOtherDisksDoNotCountAsResting) {
+  while (usage().cleaned_bytes == 0) WriteOver(1);
+  while (usage().to_clean_bytes > 0) WriteOver(1);
+  const uint64_t before_bytes = usage().cleaned_bytes;
+  for (int i = 0; i < 10; ++i) {
+    WriteOver(1);
+    store_.Pause(Duration::Millis(50));
+  }
+  EXPECT_EQ(usage().cleaned_bytes, before_bytes);
+}
+
+TEST_F(ScaleTest, NoWitnessIsWrittenBetweenWritesThatFollowClosely) {
+  SparseStore store(medium_);
+  store.Open(1);
+  const uint64_t before = store.device().counters().writes;
+  for (int i = 0; i < 20; ++i) {
+    WriteScattered(store, 1);
+    store.Pause(Duration::Millis(15));
+  }
+  EXPECT_EQ(store.device().counters().writes - before, 20u);
+  store.Pause(Duration::Millis(15));
+  EXPECT_EQ(store.device().counters().writes - before, 21u);
+}
+
+// No life lasts until a checkpoint is due by what it has written itself.
 TEST_F(ScaleTest, KillAfterKillReplayStaysBounded) {
   for (uint32_t life = 1; life <= 12; ++life) {
     SparseStore store(medium_);

@@ -89,7 +89,7 @@ class StoreCore {
   absl::Status failure;
   bool closing = false;
   bool log_waits = false;           // for a segment, a checkpoint or the backlog
-  bool clients_write = false;       // the log has had payload since it was last idle
+  bool clients_write = false;       // the log has had payload a moment ago
   bool victims_half_moved = false;  // with no room to spare, so no checkpoint may begin
   uint64_t next_sequence = 1;       // log-wide
   uint64_t next_table = 1;

@@ -65,12 +65,15 @@ Task Survivors::MoveLive(StreamWriter& to, SegmentWalk& victim) {
 void Survivors::BeginRound() {
   freed_before_bytes_ += std::exchange(freed_bytes_, 0);
   log_bytes_before_ = core_.log().bytes_written();
+  round_bytes_ = uint64_t{core_.room().round_segments()} * core_.segments.segment_bytes();
 }
 
-// Beside clients it frees twice what they write, a little with each of their batches: at full speed
-// it would be done sooner, and they would feel it.
+// Beside clients it frees a quarter more than they write, a little with each of their batches:
+// faster it would be done sooner, and they would feel it the more. So a round should end when they
+// have written four times what it is to gain; one that lasts longer frees twice what they write.
 uint64_t Survivors::DueBytes() const {
-  return 2 * (core_.log().bytes_written() - log_bytes_before_);
+  const uint64_t written_bytes = core_.log().bytes_written() - log_bytes_before_;
+  return 2 * written_bytes - 3 * std::min(written_bytes / 4, round_bytes_);
 }
 
 bool Survivors::IsAhead() const {

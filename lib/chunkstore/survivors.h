@@ -59,6 +59,7 @@ class Survivors {
   uint64_t freed_before_bytes_ = 0;
   uint64_t freed_bytes_ = 0;       // in this round
   uint64_t log_bytes_before_ = 0;  // it
+  uint64_t round_bytes_ = 0;       // what it is to gain
   Patch patch_;                    // room to work in
 };
 

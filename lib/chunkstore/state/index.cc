@@ -67,7 +67,9 @@ void Index::PutPage(const PageRecord& record, std::span<const IndexEntry> entrie
 }
 
 void Index::Put(Chunk& chunk, Patch& patch) {
-  const bool known = tree_.HasRoom() && Settle(patch.key, cached_) &&
+  const bool is_gathered = gathers_ && std::has_single_bit(patch.mask) &&
+                           !patch.entries[*BlocksOf(patch.mask)].is_hole();
+  const bool known = !is_gathered && tree_.HasRoom() && Settle(patch.key, cached_) &&
                      tree_.Get(patch.key, patch.mask, cached_, &old_);
   cached_.Release();
   if (known) {

@@ -1,6 +1,7 @@
 // The index of one disk: where each committed block is (design 4.4). Chunks are in memory, their
 // entries in the tree. An entry comes into the tree when what it replaces is known; if that takes
-// a read it waits in the *backlog*, where it is found all the same, until it is *settled*.
+// a read, or is left for later, it waits in the *backlog*, where it is found all the same, until it
+// is *settled*.
 //
 // Always holds: an entry gives way only to one of the same or a higher version; each data entry in
 // the tree is indexed once in the segment table, each in the backlog held once; so the counters are
@@ -69,6 +70,9 @@ class Index {
   uint64_t steps() const { return steps_; }
   uint64_t memory_bytes() const;
 
+  // While it gathers, single blocks of data go to the backlog without a look at the tree.
+  void set_gathers(bool gathers) { gathers_ = gathers; }
+  bool gathers() const { return gathers_; }
   // None of these three waits. `crcs` are seeded, one for each block from range.first on.
   void PutData(Chunk& chunk, LayerId layer, BlockRange range, Version version, uint64_t location,
                std::span<const uint32_t> crcs);
@@ -106,6 +110,7 @@ class Index {
   ChunkTable chunks_;
   Tree tree_;
   Backlog backlog_;
+  bool gathers_ = false;
   uint64_t arrivals_ = 0;
   uint64_t backlog_blocks_ = 0;
   uint64_t rows_settled_ = 0;

@@ -188,9 +188,9 @@ class SparseStore : private StoreEvents, private env::LogSink {
     while (Turn()) {
     }
   }
-  // The same, after so long a time that it takes its clients for resting.
-  void Pause() {
-    reactor_.AdvanceBy(Duration::Millis(200));
+  // The same after some time; unless told, so long that it takes its clients for resting.
+  void Pause(Duration time = Duration::Millis(200)) {
+    reactor_.AdvanceBy(time);
     Rest();
   }
   bool Turn() {

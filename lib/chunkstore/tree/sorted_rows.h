@@ -68,6 +68,13 @@ class SortedRows {
   size_t bytes_in_use() const { return slots_.size() * kBytesPerLeaf; }
   size_t memory_bytes() const { return leaves_.size() * kBytesPerLeaf; }
 
+  // Memory for so many rows, in leaves that are a quarter full.
+  void Reserve(size_t rows) {
+    const size_t leaves = rows / (kLeafRows / 4) + 1;
+    slots_.reserve(leaves);
+    while (leaves_.size() < leaves) AddSpare();
+  }
+
   // Of the first row whose key is not lower.
   Position LowerBound(const Key& key) const {
     if (found_.leaf >= slots_.size() || found_.row >= slots_[found_.leaf].leaf->size ||
@@ -148,11 +155,13 @@ class SortedRows {
     if (row == leaf.rows + leaf.size) return {next, 0};
     return {next - 1, static_cast<uint32_t>(row - leaf.rows)};
   }
+  void AddSpare() {
+    leaves_.push_back(std::make_unique<Leaf>());
+    spare_.reserve(leaves_.capacity());
+    spare_.push_back(leaves_.back().get());
+  }
   Leaf* NewLeaf() {
-    if (spare_.empty()) {
-      spare_.reserve(leaves_.capacity());
-      spare_.push_back(leaves_.emplace_back(std::make_unique<Leaf>()).get());
-    }
+    if (spare_.empty()) AddSpare();
     Leaf* leaf = spare_.back();
     spare_.pop_back();
     leaf->size = 0;
