@@ -10,8 +10,9 @@ namespace {
 // W travels alone after kCommitSilenceMs, at instants that all chains share: a node that is tail of
 // many wakes its peers once for all of them.
 Instant SilenceEnds(Instant now) {
-  constexpr int64_t kGrid = Duration::Millis(kCommitSilenceMs).nanos();
-  return Instant::FromNanos((now.nanos() / kGrid + 2) * kGrid);
+  constexpr Duration kSilence = Duration::Millis(kCommitSilenceMs);
+  constexpr int64_t kGrid = 2 * kSilence.nanos();
+  return Instant::FromNanos(((now + kSilence).nanos() / kGrid + 1) * kGrid);
 }
 
 // Nothing is ever committed by anyone but the tail of an open epoch (5.2.5).

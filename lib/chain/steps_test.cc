@@ -1,9 +1,9 @@
 // What steps ask of their shell, and keep, where no lesson of testdata/ can see it.
+#include "lib/chain/steps.h"
+
 #include <gtest/gtest.h>
 
 #include <vector>
-
-#include "lib/chain/steps.h"
 
 namespace storpool::chain {
 namespace {
@@ -233,6 +233,26 @@ TEST_F(TargetTest, ALineIsAskedForOnceHoweverManyChunksNeedIt) {
   EXPECT_EQ(state_.chunk_bases.size(), 100u);
   Learn(4);
   EXPECT_EQ(state_.chunk_bases.size(), 101u);
+}
+
+class TailTest : public StepsTest {
+ protected:
+  TailTest() : StepsTest(model::Role::kServing) { state_.role = Role::kServing; }
+};
+
+// A commit each millisecond, of which each is told before the next.
+TEST_F(TailTest, WTravelsAloneAfter5To15MsAtInstantsThatAreTenApart) {
+  state_.reports = {{DiskId(1), Version()}};
+  for (uint32_t ms = 1; ms <= 40; ++ms) {
+    const Instant now = Instant() + Duration::Millis(ms);
+    state_.durable = Version(kEpoch, ms);
+    OnReport(state_, DiskId(1), state_.durable, now, effects_);
+    EXPECT_GT(state_.commit_due, now + Duration::Millis(5));
+    EXPECT_LE(state_.commit_due, now + Duration::Millis(15));
+    EXPECT_EQ(state_.commit_due.nanos() % Duration::Millis(10).nanos(), 0);
+    TellCommitted(state_, effects_);
+    EXPECT_EQ(Take<Send>().size(), 1u);
+  }
 }
 
 TEST(FailedStoreTest, NothingIsAppendedToItAnyMore) {

@@ -3,7 +3,8 @@
 // Contract: bytes arrive in order and without gaps, or the stream closes. OnClosed comes exactly
 // once, is the last call, and comes also for a stream that could not connect; after Close() no
 // call comes any more. What Send was given leaves in the next Phase::kReport at the latest, and in
-// Phase::kForward before it unless that would likely cost a second send. Reactor thread only.
+// Phase::kForward before it unless that would likely cost a second send, or keep a drive idle.
+// Reactor thread only.
 #pragma once
 
 #include <cstdint>

@@ -181,6 +181,31 @@ class PosixDeviceTest : public DiskFileTest {
   std::unique_ptr<PosixDevice> device;
 };
 
+// One that ends while it is submitted, as all do in memory, leaves no drive idle between turns.
+TEST_F(PosixDeviceTest, TellsTheReactorOfWritesThatEndBetweenTurns) {
+  struct Write final : DeviceIo {
+    void OnDone(const absl::Status&) override { was_told = reactor->writes_have_ended(); }
+    PosixReactor* reactor = nullptr;
+    std::optional<bool> was_told;
+  } write;
+  Open({});
+  const Buffer memory = pool.AllocateZeroed(4096);
+  const IoSlice slice{memory.data(), memory.size()};
+  write.reactor = &reactor;
+  write.op = DeviceIo::Op::kWrite;
+  write.durable = true;
+  write.slices = {&slice, 1};
+  for (int i = 0; i < 20; ++i) {
+    write.was_told.reset();
+    device->Queue(&write);
+    reactor.Turn(Duration());
+    if (write.was_told) continue;
+    ASSERT_TRUE(
+        reactor.RunUntil([&] { return write.was_told.has_value(); }, Duration::Seconds(10)));
+    EXPECT_EQ(write.was_told, true);
+  }
+}
+
 TEST_F(PosixDeviceTest, AShortReadIsAnErrorThatNamesItsPlace) {
   Open({});
   ASSERT_EQ(truncate(Path("d").c_str(), 512 << 10), 0);

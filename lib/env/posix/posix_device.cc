@@ -204,7 +204,10 @@ void PosixDevice::PrepareFlush(DeviceIo* io) {
 // this turn, and the batch that has waited for them goes to the drive in this turn, too. Not beside
 // reads: the drive would stand idle while their answers are sent.
 void PosixDevice::OnEvents(uint32_t) {
-  if (ring_ == nullptr && reads_unanswered_ == 0) return Reap();
+  if (ring_ == nullptr && reads_unanswered_ == 0) {
+    reactor_.OnWritesEnded();
+    return Reap();
+  }
   ring_has_news_ = true;
   reactor_.Schedule(Phase::kSubmit, this);
 }

@@ -144,6 +144,7 @@ void PosixReactor::Turn(Duration wait) {
   hooks_.Run(Phase::kSubmit);
   hooks_.Run(Phase::kReport);
   past_forward_ = false;
+  writes_have_ended_ = false;
   in_turn_ = false;
 }
 

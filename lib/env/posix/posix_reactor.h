@@ -67,6 +67,9 @@ class PosixReactor : public Reactor {
   // True once this turn's kForward has begun and kReport is still to come or under way: what is
   // queued to be sent now leaves in kReport (lib/env/stream.h).
   bool past_forward() const { return past_forward_; }
+  // A device says so before the phases of a turn; it holds until that turn ends.
+  void OnWritesEnded() { writes_have_ended_ = true; }
+  bool writes_have_ended() const { return writes_have_ended_; }
   // Where bulk receives land before they are handed on.
   std::span<uint8_t> receive_buffer() { return receive_buffer_.span(); }
   BufferPool& pool() { return pool_; }
@@ -98,6 +101,7 @@ class PosixReactor : public Reactor {
   Duration expected_within_;  // after this turn
   bool in_turn_ = false;
   bool past_forward_ = false;
+  bool writes_have_ended_ = false;
   PhaseQueue hooks_;
   TimerQueue timers_;
   ReactorCounters counters_;

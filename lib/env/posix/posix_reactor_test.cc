@@ -261,6 +261,35 @@ TEST(PosixStreamTest, ForwardsWaitForReportsOnlyWhileSuchFollowThem) {
   EXPECT_FALSE(disk.was_asked_first);
 }
 
+TEST(PosixStreamTest, SmallSendsWaitForADriveWhoseWritesHaveEnded) {
+  struct Disk final : PhaseHook {
+    void OnPhase(Phase) override { was_asked_first = stream->unsent_bytes() > 0; }
+    Stream* stream = nullptr;
+    bool was_asked_first = false;
+  } disk;
+  PosixReactor reactor;
+  std::array<int, 2> ends = {};
+  ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()), 0);
+  const Descriptor peer(ends[1]);
+  Echo handler;
+  PosixStream stream(reactor, ends[0], "peer");
+  stream.set_handler(&handler);
+  disk.stream = &stream;
+  const auto disk_comes_first = [&](size_t bytes, bool writes_have_ended) {
+    reactor.Post([&] {
+      stream.Send(reactor.pool().AllocateZeroed(bytes));
+      if (writes_have_ended) reactor.OnWritesEnded();
+    });
+    reactor.Schedule(Phase::kSubmit, &disk);
+    reactor.Turn(Duration());
+    EXPECT_EQ(stream.unsent_bytes(), 0u);
+    return disk.was_asked_first;
+  };
+  EXPECT_TRUE(disk_comes_first(100, true));
+  EXPECT_FALSE(disk_comes_first(100, false));
+  EXPECT_FALSE(disk_comes_first(64 << 10, true));
+}
+
 TEST(PosixStreamTest, QueuesWhatTheSocketDoesNotTake) {
   PosixReactor reactor;
   PosixNetwork network(reactor);

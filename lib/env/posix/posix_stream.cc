@@ -248,9 +248,16 @@ void PosixStream::HandOn(std::span<const uint8_t> bytes, const LifeWatch& watch)
   }
 }
 
-void PosixStream::OnPhase(Phase) {
+// A send wakes the peer, which may take this core: a drive that has fallen idle gets its work
+// first.
+void PosixStream::OnPhase(Phase phase) {
   if (state_ == State::kFailed) return Fail(std::exchange(failure_, absl::OkStatus()));
-  if (state_ == State::kOpen && !socket_full_) SendQueued();
+  if (state_ != State::kOpen || socket_full_) return;
+  if (phase == Phase::kForward && reactor_.writes_have_ended() &&
+      queue_.size_bytes() < kWorthOwnSendBytes) {
+    return reactor_.Schedule(Phase::kReport, this);
+  }
+  SendQueued();
 }
 
 void PosixStream::SendQueued() {
