@@ -197,7 +197,7 @@ uint64_t ChunkStoreImpl::AppendNote(std::string key, std::string value) {
 void ChunkStoreImpl::SetCommitted(ChainId chain, Version committed) {
   core_.state.SetCommitted(chain, committed);
   if (!core_.state.dirty().empty() && !idle_timer_.active() && core_.ok() && !core_.closing) {
-    idle_timer_.StartIn(Duration::Millis(20));
+    idle_timer_.StartIn(kIdle);
   }
   const bool has_work = settler_.busy() || core_.index.tree().has_frozen();
   if (denied_ || core_.log_waits || has_work) core_.Wake();

@@ -9,8 +9,10 @@
 namespace storpool::chunkstore {
 namespace {
 
-// Each costs an opening a seek.
-constexpr uint32_t kAnnouncedMaxRotational = 48;
+// Each costs an opening a seek, and that after a stop has less time. But the fewer there are, the
+// more checkpoints, each of which adds a run to every lookup.
+constexpr uint32_t kAnnouncedMaxRotational = 96;
+constexpr uint32_t kAnnouncedMaxAtStopRotational = 48;
 
 }  // namespace
 
@@ -116,6 +118,14 @@ Task Checkpointer::Checkpoint() {
   co_return absl::OkStatus();
 }
 
+uint32_t Checkpointer::SegmentsToAnnounce() const {
+  const uint32_t rotational =
+      core_.closing ? kAnnouncedMaxAtStopRotational : kAnnouncedMaxRotational;
+  return static_cast<uint32_t>(
+      std::clamp<uint64_t>(2 * log_bytes_ / core_.segments.segment_bytes(), kAnnouncedMin,
+                           core_.device.info().rotational ? rotational : kAnnouncedMax));
+}
+
 Task Checkpointer::WriteContents(CheckpointRoot* root) {
   SegmentTable& segments = core_.segments;
   StreamWriter& stream = core_.writer(StreamId::kIndex);
@@ -127,10 +137,7 @@ Task Checkpointer::WriteContents(CheckpointRoot* root) {
   for (int i = 0; i < kStreams; ++i) {
     root->streams[i] = core_.writer(static_cast<StreamId>(i)).position();
   }
-  const auto announced = static_cast<uint32_t>(std::clamp<uint64_t>(
-      2 * log_bytes_ / segments.segment_bytes(), kAnnouncedMin,
-      core_.device.info().rotational ? kAnnouncedMaxRotational : kAnnouncedMax));
-  Contents contents(core_, segments.BeginCheckpoint(announced), indexed_);
+  Contents contents(core_, segments.BeginCheckpoint(SegmentsToAnnounce()), indexed_);
   core_.index.tree().Freeze();
   if (core_.index.tree().has_frozen()) SP_RETURN_CO(co_await tables_.WriteFrozen());
   core_.Wake();  // the tree has room

@@ -54,6 +54,7 @@ class Checkpointer {
   bool IsDue() const;
   bool HasWork();
   Task Checkpoint();
+  uint32_t SegmentsToAnnounce() const;
   Task WriteContents(CheckpointRoot* root);
   Task AwaitLog(CheckpointRoot* root);
 

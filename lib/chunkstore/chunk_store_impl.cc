@@ -9,8 +9,6 @@
 namespace storpool::chunkstore {
 namespace {
 
-// How long the log must be silent before a witness is written.
-constexpr Duration kIdle = Duration::Millis(20);
 // How long before clients count as resting. A busy one leaves the log idle, too, each time all its
 // writes wait for other disks.
 constexpr Duration kRest = Duration::Millis(100);
@@ -52,6 +50,11 @@ void ChunkStoreImpl::Start(Task task) {
   tasks_.back().Start();
 }
 
+uint64_t ChunkStoreImpl::FreeBytes() const {
+  const uint64_t usable = core_.room().usable_bytes();
+  return usable - std::min(usable, core_.state.stored_bytes() + reserved_bytes_);
+}
+
 StoreUsage ChunkStoreImpl::usage() const {
   StoreUsage usage;
   usage.size_bytes = core_.superblock.size_bytes;
@@ -59,8 +62,7 @@ StoreUsage ChunkStoreImpl::usage() const {
   usage.loan_bytes = core_.room().loan_bytes();
   usage.stored_bytes = core_.state.stored_bytes();
   usage.reserved_bytes = reserved_bytes_;
-  const uint64_t taken = usage.stored_bytes + reserved_bytes_;
-  usage.free_bytes = usage.usable_bytes > taken ? usage.usable_bytes - taken : 0;
+  usage.free_bytes = FreeBytes();
   usage.entries = core_.index.chunks().entries();
   usage.chunks = core_.index.chunks().rows().size();
   usage.index_bytes = core_.index_bytes();
@@ -94,7 +96,7 @@ void ChunkStoreImpl::Unreserve(uint64_t bytes) {
 }
 
 void ChunkStoreImpl::TellRoom() {
-  if (!denied_ || events_ == nullptr || usage().free_bytes < kBlockBytes) return;
+  if (!denied_ || events_ == nullptr || FreeBytes() < kBlockBytes) return;
   denied_ = false;
   events_->OnRoom();
 }
@@ -193,7 +195,7 @@ void ChunkStoreImpl::OnSealed(Batch& batch) {
     core_.log_waits = false;
     if (batch.payload_blocks > 0) {
       core_.clients_write = true;
-      settler_.Gather(usage().free_bytes);
+      settler_.Gather(FreeBytes());
     }
     ApplyBatch(batch);
   } else if (batch.owner->stream() != StreamId::kIndex) {

@@ -94,6 +94,9 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   void Close(absl::AnyInvocable<void(absl::Status)> done) override;
 
  private:
+  // How long the log must be silent before a witness is written.
+  static constexpr Duration kIdle = Duration::Millis(20);
+
   // env::PhaseHook
   void OnPhase(env::Phase phase) override;
   // StreamHost
@@ -128,6 +131,7 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   void OnIdle();
   void OnRest();
   void AppendWitness();
+  uint64_t FreeBytes() const;
   void TellRoom();
   bool PartsAreBusy();
   Task RunClose(absl::AnyInvocable<void(absl::Status)> done);

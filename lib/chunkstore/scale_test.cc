@@ -1,8 +1,11 @@
 // What must not grow with a drive, counted in steps, reads and bytes (design 4.4, 4.6).
 #include <set>
+#include <vector>
 
 #include "gtest/gtest.h"
 #include "lib/base/random.h"
+#include "lib/chunkstore/format/superblock.h"
+#include "lib/chunkstore/state/segment_table.h"
 #include "lib/chunkstore/testing/sparse_device.h"
 
 namespace storpool::chunkstore {
@@ -98,6 +101,28 @@ TEST_F(ScaleTest, AWriteForWhichNoPartWaitsLeavesNoTurnBehind) {
   EXPECT_FALSE(store.Turn());
 }
 
+TEST_F(ScaleTest, ASecondBatchIsBegunOnlyWhenItIsWorthItsFlush) {
+  SparseStore store(medium_);
+  store.Open(1);
+  const auto go_side_by_side = [&](uint32_t first_blocks, uint32_t second_blocks) {
+    store.Pause();
+    const uint64_t before = store.device().counters().writes;
+    store.Write(0, first_blocks);
+    store.Turn();
+    store.Write(0, second_blocks);
+    store.Turn();
+    const uint64_t writes = store.device().counters().writes - before;
+    store.Finish();
+    return writes == 2;
+  };
+  EXPECT_TRUE(go_side_by_side(4, 4));
+  EXPECT_FALSE(go_side_by_side(4, 3));
+  EXPECT_FALSE(go_side_by_side(5, 9));
+  EXPECT_FALSE(go_side_by_side(32, 63));
+  EXPECT_TRUE(go_side_by_side(32, 64));
+  EXPECT_TRUE(go_side_by_side(33, 33));
+}
+
 TEST_F(ScaleTest, OpeningReadsNothingForEachSegment) {
   {
     SparseStore store(medium_);
@@ -133,6 +158,27 @@ TEST_F(ScaleTest, SmallWritesGatherUpToALimitAndUntilTheLogFallsIdle) {
   EXPECT_EQ(extra_blocks(), 0u);
 }
 
+// After an opening no page is in the cache, so the trim comes through the backlog, too.
+TEST_F(ScaleTest, ATrimDoesNotWaitWithSmallWritesThatGather) {
+  {
+    SparseStore store(medium_);
+    store.Open(1);
+    store.Write(0, kRequestBlocksMax);
+    store.Close();
+  }
+  SparseStore store(medium_);
+  store.Open(2);
+  Entry trim;
+  trim.place = {LineageId(1), ChunkIndex(0), LayerId(1), {0, kRequestBlocksMax}};
+  trim.version = Version(Epoch(2), 1);
+  trim.kind = EntryKind::kHole;
+  trim.arrival = Arrival::kCommitted;
+  store.store().AppendEntry(ChainId(TableId(1), 0), std::move(trim));
+  store.Write(kBlocksPerChunk, 1);
+  store.Rest();
+  EXPECT_EQ(store.store().usage().stored_bytes, kBlockBytes);
+}
+
 // So many take a millisecond.
 TEST_F(ScaleTest, ATurnReplaysNoMoreThan400SmallWrites) {
   constexpr uint64_t kWrites = 100'000;
@@ -165,6 +211,101 @@ TEST(OpeningTest, WhatOneReadBringsIsCheckedInSeveralTurns) {
   });
   store.Open(2);
   EXPECT_GT(seen.size(), 5u);
+}
+
+// Its segments have 4 MiB, so the seeks for their headers limit how many a root announces.
+class SmallHardDiskTest : public testing::Test {
+ protected:
+  static constexpr env::DeviceInfo kDisk = {
+      .size_bytes = uint64_t{4} << 30, .sector_bytes = 4096, .rotational = true};
+
+  static void WriteMibs(SparseStore& store, uint64_t first, uint64_t count) {
+    for (uint64_t mib = first; mib < first + count; ++mib) {
+      store.Write(mib * kRequestBlocksMax, kRequestBlocksMax);
+      store.Finish();
+    }
+  }
+  // The drive's part of it, at 8 ms a seek and 150 MB/s.
+  static double SecondsOfOpening(SparseMedium& medium, uint32_t epoch) {
+    SparseStore store(medium);
+    store.Open(epoch);
+    const env::Device::Counters did = store.device().counters();
+    return static_cast<double>(store.device().seeks()) * 8e-3 +
+           static_cast<double>(did.bytes_read + did.bytes_written) / 150e6;
+  }
+  static uint64_t CheckpointsOf(const SparseMedium& medium) {
+    std::vector<uint8_t> block(kSuperblockBytes);
+    medium.Read(0, {block.data(), block.size()});
+    Superblock superblock;
+    EXPECT_TRUE(DecodeSuperblock(block, &superblock).ok());
+    return superblock.root.checkpoint;
+  }
+};
+
+TEST_F(SmallHardDiskTest, HasACheckpointForEach192MibAndOpensInTime) {
+  for (const bool stops : {false, true}) {
+    SparseMedium medium(kDisk);
+    {
+      SparseStore store(medium);
+      store.Format();
+      store.Open(1);
+      WriteMibs(store, 0, 60);
+      const uint64_t before = CheckpointsOf(medium);
+      WriteMibs(store, 60, 1870);  // The next one is all but due.
+      EXPECT_EQ(CheckpointsOf(medium) - before, 9u);
+      if (stops) store.Close();
+    }
+    EXPECT_LT(SecondsOfOpening(medium, 2), stops ? 0.7 : 4.0);
+  }
+}
+
+// The checkpoint of a stop takes announced segments back, while the log has yet to go on.
+TEST_F(SmallHardDiskTest, LosesNothingWhereverItsStopIsCutShort) {
+  constexpr uint64_t kBeforeMibs = 200;
+  constexpr uint64_t kMibs = kBeforeMibs + 40;
+  bool closed = false;
+  for (int turns = 0; !closed; ++turns) {
+    SparseMedium medium(kDisk);
+    uint64_t durable_mibs = 0;
+    {
+      SparseStore store(medium);
+      store.Format();
+      store.Open(1);
+      WriteMibs(store, 0, kBeforeMibs);
+      for (uint64_t mib = kBeforeMibs; mib < kMibs; ++mib) {
+        store.Write(mib * kRequestBlocksMax, kRequestBlocksMax);
+      }
+      store.store().Close([&](const absl::Status& status) { closed = status.ok(); });
+      for (int i = 0; i < turns; ++i) store.Turn();
+      durable_mibs = kMibs - store.undurable_records();
+    }
+    SparseStore store(medium);
+    store.Open(2);
+    store.Rest();
+    ASSERT_FALSE(store.store().damaged()) << turns;
+    ASSERT_GE(store.store().usage().entries, durable_mibs * kRequestBlocksMax) << turns;
+    ASSERT_LT(turns, 1000);
+  }
+}
+
+TEST(SegmentTableTest, WhatIsAnnouncedNoMoreIsFreeForAllButTheLog) {
+  Superblock superblock;
+  superblock.segments = 24;
+  superblock.segment_bytes = 4 << 20;
+  SegmentTable table(superblock);
+  ASSERT_TRUE(table.MakeSomeRows());
+  for (uint32_t i = 0; i < table.size(); ++i) table.ListIfFree(i);
+  table.EndRestore();
+  table.BeginCheckpoint(20);
+  table.CheckpointDurable();
+  const std::vector<uint32_t> announced = table.BeginCheckpoint(16);
+  std::vector<uint32_t> of_log;
+  while (const auto segment = table.Take(StreamId::kLog)) of_log.push_back(*segment);
+  EXPECT_EQ(of_log.size(), 16u);
+  EXPECT_EQ(of_log, announced);
+  while (table.Take(StreamId::kIndex)) {
+  }
+  EXPECT_EQ(table.free_count(), 0u);
 }
 
 // Of a drive whose process was killed while it wrote over its data: whether what that has replaced

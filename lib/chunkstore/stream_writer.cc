@@ -128,11 +128,14 @@ uint32_t StreamWriter::UnderWayMaxWith(const Batch& batch) const {
   return stream_ == StreamId::kLog && batch.payload_blocks > kBatchBlocksMax / 2 ? 4 : 2;
 }
 
-// Each batch costs a flush. One that is smaller than the one under way would mostly wait for that
-// anyway, and leave those who come a moment later to wait for both.
+// Each batch costs a flush. One that is not much larger than the one under way would mostly wait
+// for that anyway, and leave those who come a moment later to wait for both. A few writes do not
+// wait for each other, and large ones keep the drive busy only side by side.
 bool StreamWriter::IsWorthFilling(const Batch& batch) const {
+  const uint32_t under_way = queue_.front()->payload_blocks;
+  const bool is_of_many_small = under_way > 4 && under_way <= 32;
   return stream_ == StreamId::kLog && unsealed() == 1 &&
-         batch.payload_blocks < queue_.front()->payload_blocks;
+         batch.payload_blocks < (is_of_many_small ? 2 * under_way : under_way);
 }
 
 void StreamWriter::CloseSegment() {

@@ -183,9 +183,13 @@ void SegmentTable::DropReader(uint64_t location) {
   ++changes_;
 }
 
-// What the root before it announced stays announced: until this one is durable either may count.
+// Until this root is durable the one before it may count: so the log takes only what both announce.
 std::vector<uint32_t> SegmentTable::BeginCheckpoint(uint32_t count) {
   ++checkpoints_begun_;
+  while (announced_.size() > count) {
+    const uint32_t segment = TakeAnnounced(announced_.size() - 1);
+    if (segments_[segment].state == State::kFree) unannounced_.push_front(segment);
+  }
   const auto announce = [this](uint32_t segment) {
     if (!std::exchange(segments_[segment].announced, true)) announced_.push_back(segment);
   };

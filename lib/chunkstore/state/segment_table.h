@@ -88,7 +88,7 @@ class SegmentTable {
   void DropReader(uint64_t location);
 
   // A checkpoint begins: what is empty now may be freed when its root is durable. Returns where the
-  // log may go on by that root, at most `count` segments.
+  // log may go on by that root, at most `count` segments; it takes no others from now on.
   std::vector<uint32_t> BeginCheckpoint(uint32_t count);
   // Its root is durable in both superblocks.
   void CheckpointDurable();
