@@ -140,6 +140,7 @@ TEST_F(ScrubberTest, AMirrorThatDiffersIsToldUntilAScrubFindsItEqual) {
   hole.kind = EntryKind::kHole;
   hole.arrival = Arrival::kCommitted;
   ASSERT_EQ(client->Write(1, 500, data), wire::Result::kOk);
+  cluster.RunFor(Duration::Millis(100));  // The hole counts once all know a W above it.
   store->AppendEntry(cluster.chain(), hole);
   ASSERT_EQ(Scrub(1).differences_size(), 1);
   EXPECT_EQ(Said(1).differences(0).other_disk(), 2u);
