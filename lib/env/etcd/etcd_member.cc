@@ -31,6 +31,13 @@ grpc::ChannelArguments Arguments() {
   return arguments;
 }
 
+// Which of these gRPC says is chance: whether a read or a write is first to find out, and whether
+// the member had left bytes unread, which makes its close a reset.
+bool IsHangUp(absl::string_view reason) {
+  return reason == "Socket closed" || reason == "Endpoint read failed" ||
+         reason == "Connection reset by peer" || reason == "Broken pipe";
+}
+
 }  // namespace
 
 absl::Status EtcdMember::Error(const grpc::Status& status) const {
@@ -51,8 +58,7 @@ std::string EtcdMember::WhyNoConnection(absl::string_view reason) const {
   if (reason == "certificate verify failed") {
     return absl::StrCat("its certificate does not hold before ", authority_path);
   }
-  const bool hung_up = reason == "Socket closed" || reason == "Endpoint read failed";
-  if (!hung_up) return absl::StrCat("no connection: ", reason);
+  if (!IsHangUp(reason)) return absl::StrCat("no connection: ", reason);
   return absl::StrCat("it hangs up, as a member does that ",
                       certificate_path.empty() ? "expects TLS" : "refuses " + certificate_path);
 }
