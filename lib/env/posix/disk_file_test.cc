@@ -195,15 +195,15 @@ TEST_F(PosixDeviceTest, TellsTheReactorOfWritesThatEndBetweenTurns) {
   write.op = DeviceIo::Op::kWrite;
   write.durable = true;
   write.slices = {&slice, 1};
-  for (int i = 0; i < 20; ++i) {
+  int tries = 0;
+  do {
+    if (++tries > 100) GTEST_SKIP() << "every write here ends in the turn that submits it";
     write.was_told.reset();
     device->Queue(&write);
     reactor.Turn(Duration());
-    if (write.was_told) continue;
-    ASSERT_TRUE(
-        reactor.RunUntil([&] { return write.was_told.has_value(); }, Duration::Seconds(10)));
-    EXPECT_EQ(write.was_told, true);
-  }
+  } while (write.was_told.has_value());
+  ASSERT_TRUE(reactor.RunUntil([&] { return write.was_told.has_value(); }, Duration::Seconds(10)));
+  EXPECT_EQ(write.was_told, true);
 }
 
 TEST_F(PosixDeviceTest, AShortReadIsAnErrorThatNamesItsPlace) {

@@ -226,68 +226,66 @@ TEST(PosixStreamTest, SteadyStateAllocatesNothingAndTakesThreeSystemCallsAMessag
   EXPECT_EQ(after.bytes_copied - before.bytes_copied, 2000u * 64);
 }
 
-TEST(PosixStreamTest, ForwardsWaitForReportsOnlyWhileSuchFollowThem) {
-  struct Disk final : PhaseHook {
-    void OnPhase(Phase) override {
-      was_asked_first = stream->unsent_bytes() > 0;
-      if (reports) stream->Send(report);
-    }
-    Stream* stream = nullptr;
-    std::array<uint8_t, 8> report = {};
-    bool reports = false;
-    bool was_asked_first = false;
-  } disk;
-  PosixReactor reactor;
-  std::array<int, 2> ends = {};
-  ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()), 0);
-  const Descriptor peer(ends[1]);
-  Echo handler;
-  PosixStream stream(reactor, ends[0], "peer");
-  stream.set_handler(&handler);
-  disk.stream = &stream;
-  const auto sends_of_turn = [&](size_t forward_bytes, bool reports) {
-    const uint64_t before = reactor.counters().sends;
-    disk.reports = reports;
-    reactor.Post([&] { stream.Send(reactor.pool().AllocateZeroed(forward_bytes)); });
-    reactor.Schedule(Phase::kSubmit, &disk);
-    reactor.Turn(Duration());
-    EXPECT_EQ(stream.unsent_bytes(), 0u);
-    return reactor.counters().sends - before;
+// A stream beside a disk, which is asked in each turn.
+class OrderOfSendsTest : public testing::Test, private PhaseHook {
+ protected:
+  struct Happens {
+    size_t forward_bytes = 100;
+    bool disk_reports = false;
+    bool writes_have_ended = false;
   };
-  EXPECT_EQ(sends_of_turn(100, true), 2u);
-  for (int i = 0; i < 20; ++i) EXPECT_EQ(sends_of_turn(100, i % 4 == 3), 1u);
-  EXPECT_EQ(sends_of_turn(64 << 10, true), 2u) << "a large one does not wait";
-  for (int i = 0; i < 20; ++i) sends_of_turn(100, false);
-  EXPECT_FALSE(disk.was_asked_first);
+
+  OrderOfSendsTest() { stream_.set_handler(&handler_); }
+  uint64_t SendsOfTurn(const Happens& happens) {
+    const uint64_t before = reactor_.counters().sends;
+    reports_ = happens.disk_reports;
+    reactor_.Post([&] {
+      stream_.Send(reactor_.pool().AllocateZeroed(happens.forward_bytes));
+      if (happens.writes_have_ended) reactor_.OnWritesEnded();
+    });
+    reactor_.Schedule(Phase::kSubmit, this);
+    reactor_.Turn(Duration());
+    EXPECT_EQ(stream_.unsent_bytes(), 0u);
+    return reactor_.counters().sends - before;
+  }
+  bool DiskComesFirst(const Happens& happens) {
+    SendsOfTurn(happens);
+    return disk_came_first_;
+  }
+
+ private:
+  static std::array<int, 2> MakeEnds() {
+    std::array<int, 2> ends = {};
+    EXPECT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()), 0);
+    return ends;
+  }
+  void OnPhase(Phase) override {
+    disk_came_first_ = stream_.unsent_bytes() > 0;
+    if (reports_) stream_.Send(std::array<uint8_t, 8>{});
+  }
+
+  PosixReactor reactor_;
+  const std::array<int, 2> ends_ = MakeEnds();
+  const Descriptor peer_{ends_[1]};
+  Echo handler_;
+  PosixStream stream_{reactor_, ends_[0], "peer"};
+  bool reports_ = false;
+  bool disk_came_first_ = false;
+};
+
+TEST_F(OrderOfSendsTest, ForwardsWaitForReportsOnlyWhileSuchFollowThem) {
+  EXPECT_EQ(SendsOfTurn({.disk_reports = true}), 2u);
+  for (int i = 0; i < 20; ++i) EXPECT_EQ(SendsOfTurn({.disk_reports = i % 4 == 3}), 1u);
+  EXPECT_EQ(SendsOfTurn({.forward_bytes = 64 << 10, .disk_reports = true}), 2u)
+      << "a large one does not wait";
+  for (int i = 0; i < 19; ++i) SendsOfTurn({});
+  EXPECT_FALSE(DiskComesFirst({}));
 }
 
-TEST(PosixStreamTest, SmallSendsWaitForADriveWhoseWritesHaveEnded) {
-  struct Disk final : PhaseHook {
-    void OnPhase(Phase) override { was_asked_first = stream->unsent_bytes() > 0; }
-    Stream* stream = nullptr;
-    bool was_asked_first = false;
-  } disk;
-  PosixReactor reactor;
-  std::array<int, 2> ends = {};
-  ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()), 0);
-  const Descriptor peer(ends[1]);
-  Echo handler;
-  PosixStream stream(reactor, ends[0], "peer");
-  stream.set_handler(&handler);
-  disk.stream = &stream;
-  const auto disk_comes_first = [&](size_t bytes, bool writes_have_ended) {
-    reactor.Post([&] {
-      stream.Send(reactor.pool().AllocateZeroed(bytes));
-      if (writes_have_ended) reactor.OnWritesEnded();
-    });
-    reactor.Schedule(Phase::kSubmit, &disk);
-    reactor.Turn(Duration());
-    EXPECT_EQ(stream.unsent_bytes(), 0u);
-    return disk.was_asked_first;
-  };
-  EXPECT_TRUE(disk_comes_first(100, true));
-  EXPECT_FALSE(disk_comes_first(100, false));
-  EXPECT_FALSE(disk_comes_first(64 << 10, true));
+TEST_F(OrderOfSendsTest, SmallSendsWaitForADriveWhoseWritesHaveEnded) {
+  EXPECT_TRUE(DiskComesFirst({.writes_have_ended = true}));
+  EXPECT_FALSE(DiskComesFirst({}));
+  EXPECT_FALSE(DiskComesFirst({.forward_bytes = 64 << 10, .writes_have_ended = true}));
 }
 
 TEST(PosixStreamTest, QueuesWhatTheSocketDoesNotTake) {

@@ -114,8 +114,6 @@ void PosixStream::UpdateWatch() {
   watched_ = wanted;
 }
 
-// A call of the kernel costs more than all else that a small write does, and wakes the peer. So
-// forwards leave before the disk is asked only while no reports would follow them in the turn.
 void PosixStream::ScheduleSend() {
   if (state_ != State::kOpen || socket_full_) return;
   const uint64_t turn = reactor_.counters().turns;
@@ -126,8 +124,7 @@ void PosixStream::ScheduleSend() {
   if (std::exchange(forwarded_in_turn_, turn) != turn && turns_of_one_send_ > 0) {
     --turns_of_one_send_;
   }
-  const bool waits = turns_of_one_send_ > 0 && queue_.size_bytes() < kWorthOwnSendBytes;
-  reactor_.Schedule(waits ? Phase::kReport : Phase::kForward, this);
+  reactor_.Schedule(Phase::kForward, this);
 }
 
 void PosixStream::Send(std::span<const uint8_t> bytes) {
@@ -248,13 +245,14 @@ void PosixStream::HandOn(std::span<const uint8_t> bytes, const LifeWatch& watch)
   }
 }
 
-// A send wakes the peer, which may take this core: a drive that has fallen idle gets its work
-// first.
+// A call of the kernel costs more than all else that a small write does. So small forwards leave
+// before the disk is asked only if no reports would follow them in the turn, and no drive has just
+// fallen idle.
 void PosixStream::OnPhase(Phase phase) {
   if (state_ == State::kFailed) return Fail(std::exchange(failure_, absl::OkStatus()));
   if (state_ != State::kOpen || socket_full_) return;
-  if (phase == Phase::kForward && reactor_.writes_have_ended() &&
-      queue_.size_bytes() < kWorthOwnSendBytes) {
+  const bool disk_first = turns_of_one_send_ > 0 || reactor_.writes_have_ended();
+  if (phase == Phase::kForward && disk_first && queue_.size_bytes() < kWorthOwnSendBytes) {
     return reactor_.Schedule(Phase::kReport, this);
   }
   SendQueued();
