@@ -98,6 +98,51 @@ TEST(IndexModelTest, HoldsWhatTheModelHolds) {
 // Merges and the cleaner compete for the last free segment, while seven emptied ones wait.
 TEST(IndexModelTest, ACheckpointComesBeforeTheLastSegmentIsUsedUp) { RunSeed(50391); }
 
+// Returns whether the stop had ended before its device operation of that number.
+bool CutPowerInStop(uint64_t operation) {
+  SCOPED_TRACE("operation " + std::to_string(operation));
+  BufferPool pool;
+  IndexModel model(1);
+  env::MemoryDisk disk({.size_bytes = 160 << 20, .sector_bytes = 4096, .rotational = true});
+  EXPECT_TRUE(StoreLife(&disk, pool).Format({.disk = DiskId(1), .store = StoreId(1)}).ok());
+  uint64_t durable = 0;
+  bool stopped = false;
+  {
+    StoreLife life(&disk, pool);
+    const IndexLimits limits{.memory_table_bytes = 256 << 10,
+                             .backlog_rows = 4096,
+                             .replay_rows = 1024,
+                             .cache_bytes = 1 << 20,
+                             .table_pages = 16};
+    EXPECT_TRUE(life.Open(limits).ok());
+    for (int i = 0; i < 60; ++i) model.Step(life);
+    life.Idle();  // A new disk announces few; this makes a checkpoint.
+    for (int i = 0; i < 130; ++i) model.Step(life);
+    disk.CutPowerAt(disk.operations() + operation);
+    stopped = life.Close().ok();
+    durable = life.durable();
+  }
+  model.ForgetReads();
+  disk.CutPowerAt(0);
+  Random random(operation);
+  disk.PowerCut(random);
+  StoreLife life(&disk, pool);
+  EXPECT_TRUE(life.Open().ok());
+  if (!life.open()) return true;
+  EXPECT_FALSE(life.store().damaged());
+  model.Survived(life, durable);
+  model.Verify(life);
+  return stopped;
+}
+
+// A root of this hard disk announces more segments than that of a stop may, so the stop takes some
+// back, while the log has yet to go on into others.
+TEST(IndexModelTest, AStopLosesNothingWhereverPowerFails) {
+  uint64_t operation = 1;
+  while (!CutPowerInStop(operation) && !HasFailure()) ASSERT_LT(++operation, 300u);
+  EXPECT_GT(operation, 10u);
+}
+
 bool IsFoundOut(const Loss& loss) {
   testing::TestPartResultArray found;
   const testing::ScopedFakeTestPartResultReporter reporter(

@@ -5,7 +5,6 @@
 #include "gtest/gtest.h"
 #include "lib/base/random.h"
 #include "lib/chunkstore/format/superblock.h"
-#include "lib/chunkstore/state/segment_table.h"
 #include "lib/chunkstore/testing/sparse_device.h"
 
 namespace storpool::chunkstore {
@@ -257,55 +256,6 @@ TEST_F(SmallHardDiskTest, HasACheckpointForEach192MibAndOpensInTime) {
     }
     EXPECT_LT(SecondsOfOpening(medium, 2), stops ? 0.7 : 4.0);
   }
-}
-
-// The checkpoint of a stop takes announced segments back, while the log has yet to go on.
-TEST_F(SmallHardDiskTest, LosesNothingWhereverItsStopIsCutShort) {
-  constexpr uint64_t kBeforeMibs = 200;
-  constexpr uint64_t kMibs = kBeforeMibs + 40;
-  bool closed = false;
-  for (int turns = 0; !closed; ++turns) {
-    SparseMedium medium(kDisk);
-    uint64_t durable_mibs = 0;
-    {
-      SparseStore store(medium);
-      store.Format();
-      store.Open(1);
-      WriteMibs(store, 0, kBeforeMibs);
-      for (uint64_t mib = kBeforeMibs; mib < kMibs; ++mib) {
-        store.Write(mib * kRequestBlocksMax, kRequestBlocksMax);
-      }
-      store.store().Close([&](const absl::Status& status) { closed = status.ok(); });
-      for (int i = 0; i < turns; ++i) store.Turn();
-      durable_mibs = kMibs - store.undurable_records();
-    }
-    SparseStore store(medium);
-    store.Open(2);
-    store.Rest();
-    ASSERT_FALSE(store.store().damaged()) << turns;
-    ASSERT_GE(store.store().usage().entries, durable_mibs * kRequestBlocksMax) << turns;
-    ASSERT_LT(turns, 1000);
-  }
-}
-
-TEST(SegmentTableTest, WhatIsAnnouncedNoMoreIsFreeForAllButTheLog) {
-  Superblock superblock;
-  superblock.segments = 24;
-  superblock.segment_bytes = 4 << 20;
-  SegmentTable table(superblock);
-  ASSERT_TRUE(table.MakeSomeRows());
-  for (uint32_t i = 0; i < table.size(); ++i) table.ListIfFree(i);
-  table.EndRestore();
-  table.BeginCheckpoint(20);
-  table.CheckpointDurable();
-  const std::vector<uint32_t> announced = table.BeginCheckpoint(16);
-  std::vector<uint32_t> of_log;
-  while (const auto segment = table.Take(StreamId::kLog)) of_log.push_back(*segment);
-  EXPECT_EQ(of_log.size(), 16u);
-  EXPECT_EQ(of_log, announced);
-  while (table.Take(StreamId::kIndex)) {
-  }
-  EXPECT_EQ(table.free_count(), 0u);
 }
 
 // Of a drive whose process was killed while it wrote over its data: whether what that has replaced

@@ -201,7 +201,6 @@ class SparseStore : private StoreEvents, private env::LogSink {
   }
 
   ChunkStore& store() { return *store_; }
-  uint64_t undurable_records() const { return last_ - durable_; }
   uint32_t opened_percent() const { return opened_percent_; }
   const SparseDevice& device() const { return device_; }
 

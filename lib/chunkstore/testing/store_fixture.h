@@ -143,10 +143,9 @@ class StoreLife : public StoreEvents {
   }
 
   absl::Status Format(const FormatOptions& options) {
-    absl::Status result = absl::UnavailableError("did not end");
-    chunkstore::Format(*device_, reactor_, pool_, options, [&](absl::Status s) { result = s; });
-    reactor_.RunUntilIdle();
-    return result;
+    chunkstore::Format(*device_, reactor_, pool_, options, TakeResult());
+    Run();
+    return result_;
   }
   absl::Status Open(std::optional<IndexLimits> limits = std::nullopt,
                     const ClusterUuid& cluster = {}) {
@@ -164,10 +163,9 @@ class StoreLife : public StoreEvents {
     return open_status_;
   }
   absl::Status Close() {
-    absl::Status result = absl::UnavailableError("did not end");
-    store_->Close([&](absl::Status s) { result = s; });
+    store_->Close(TakeResult());
     Run();
-    return result;
+    return result_;
   }
   void Run() { reactor_.RunUntilIdle(); }
   void Idle() { reactor_.AdvanceBy(Duration::Millis(200)); }
@@ -189,6 +187,12 @@ class StoreLife : public StoreEvents {
   void OnRoom() override { ++rooms_; }
 
  private:
+  // What a power cut holds up ends only with this life, long after the call that asked.
+  absl::AnyInvocable<void(absl::Status)> TakeResult() {
+    result_ = absl::UnavailableError("did not end");
+    return [this](absl::Status status) { result_ = std::move(status); };
+  }
+
   BufferPool& pool_;
   uint64_t checkpoint_log_bytes_;
   NullLog log_;
@@ -196,6 +200,7 @@ class StoreLife : public StoreEvents {
   std::unique_ptr<CrashDevice> device_;
   std::unique_ptr<ChunkStore> store_;
   absl::Status open_status_ = absl::UnavailableError("did not end");
+  absl::Status result_;  // of Format or Close
   absl::Status failure_;
   uint64_t durable_ = 0;
   uint64_t rooms_ = 0;
