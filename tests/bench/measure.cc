@@ -66,6 +66,15 @@ absl::Status Measurement::Finish(double limit_seconds) {
   return load_->status();
 }
 
+// A virtual disk may stand still for longer than a round: that makes a slow round, not a failure.
+void Measurement::AwaitOneMeasured(double limit_seconds) {
+  for (const double end = NowSeconds() + limit_seconds; NowSeconds() < end; Sleep(0.01)) {
+    bool has_one = false;
+    on_device_([&](block::BlockDevice&) { has_one = load_->latencies().count() > 0; });
+    if (has_one) return;
+  }
+}
+
 absl::Status Measurement::Fill() {
   Start({.read = false, .sequential = true, .block_bytes = 1 << 20, .depth = 8, .seed = 1});
   return Finish(1800);
@@ -113,6 +122,7 @@ absl::StatusOr<Round> Measurement::Run(const Case& what, double seconds, uint64_
   SetMeasuring(true);
   const Reading before = Read();
   Sleep(seconds);
+  AwaitOneMeasured(60);
   const Reading after = Read();
   on_device_([&](block::BlockDevice&) {
     load_->SetMeasuring(false);

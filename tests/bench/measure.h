@@ -57,6 +57,7 @@ class Measurement {
   void Start(const LoadOptions& options);
   void SetMeasuring(bool measuring);
   // Waits until all that is under way has ended.
+  void AwaitOneMeasured(double limit_seconds);
   absl::Status Finish(double limit_seconds);
 
   BenchCluster& cluster_;

@@ -1,8 +1,10 @@
 // Today's daemons beside those of a release: a cluster of each, under the same load by turns. The
 // client is today's in both.
 #include <algorithm>
+#include <cmath>
 #include <cstdio>
 #include <filesystem>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -16,10 +18,16 @@
 namespace storpool::bench {
 namespace {
 
-// The median passes over what the machine does now and then; the sum of all rounds shows what the
-// daemons do now and then.
-absl::Status CompareCase(Measurement& released, Measurement& today, const Case& what,
-                         const BenchOptions& options) {
+// Today's to the released, of one case on one pair of clusters. The median passes over what the
+// machine does now and then; the sum of all rounds shows what the daemons do now and then.
+struct Ratios {
+  double iops = 0;
+  double iops_in_all = 0;
+  double cpu = 0;
+};
+
+absl::StatusOr<Ratios> CompareCase(Measurement& released, Measurement& today, const Case& what,
+                                   const BenchOptions& options) {
   std::vector<CaseResult> ratios;
   double iops_now = 0;
   double iops_then = 0;
@@ -34,31 +42,56 @@ absl::Status CompareCase(Measurement& released, Measurement& today, const Case& 
     ratio.cpu_us_per_op = now.cpu_us_per_op / then.cpu_us_per_op;
   }
   const CaseResult median = Median(ratios);
-  std::ranges::sort(ratios, {}, &CaseResult::iops);
-  std::printf("%-26s %6.2f   %.2f to %.2f %6.2f %6.2f\n", what.Name().c_str(), median.iops,
-              ratios[ratios.size() / 4].iops, ratios[ratios.size() * 3 / 4].iops,
-              iops_now / iops_then, median.cpu_us_per_op);
-  std::fflush(stdout);
-  return absl::OkStatus();
+  return Ratios{median.iops, iops_now / iops_then, median.cpu_us_per_op};
 }
 
+// The cases have one place and one number of copies.
+absl::StatusOr<std::vector<Ratios>> CompareOnNewClusters(const std::string& programs,
+                                                         std::span<const Case> cases,
+                                                         const BenchOptions& options,
+                                                         bool today_first) {
+  ClusterOptions of_release = ClusterFor(options, cases.front(), "released");
+  of_release.programs = programs;
+  const ClusterOptions of_today = ClusterFor(options, cases.front(), "today");
+  const auto one = BenchCluster::Start(today_first ? of_today : of_release);
+  if (!one.ok()) return one.status();
+  const auto other = BenchCluster::Start(today_first ? of_release : of_today);
+  if (!other.ok()) return other.status();
+  Measurement first(**one, ""), second(**other, "");
+  SP_RETURN_IF_ERROR(first.Fill());
+  SP_RETURN_IF_ERROR(second.Fill());
+  std::vector<Ratios> all;
+  for (const Case& what : cases) {
+    const auto ratios = today_first ? CompareCase(second, first, what, options)
+                                    : CompareCase(first, second, what, options);
+    if (!ratios.ok()) return ratios.status();
+    all.push_back(*ratios);
+  }
+  return all;
+}
+
+void Print(const Case& what, const Ratios& as_first, const Ratios& as_second) {
+  const auto mean = [&](double Ratios::*of) { return std::sqrt(as_first.*of * as_second.*of); };
+  std::printf("%-26s %6.2f %9.2f %9.2f %6.2f %6.2f\n", what.Name().c_str(), mean(&Ratios::iops),
+              as_first.iops, as_second.iops, mean(&Ratios::iops_in_all), mean(&Ratios::cpu));
+  std::fflush(stdout);
+}
+
+// A device may favour the cluster that was made later, whatever its programs: so each is, once.
 absl::Status Compare(const std::string& programs, const BenchOptions& options) {
-  std::printf("%-26s %6s   %-12s %6s %6s\n", "today / released", "IOPS", "middle half", "in all",
-              "CPU");
+  std::printf("%-26s %6s %9s %9s %6s %6s\n", "today / released", "IOPS", "as first", "as second",
+              "in all", "CPU");
   for (auto first = options.cases.begin(); first != options.cases.end();) {
     const auto end = std::find_if(first, options.cases.end(), [&](const Case& other) {
       return other.place != first->place || other.replicas != first->replicas;
     });
-    ClusterOptions of_release = ClusterFor(options, *first, "released");
-    of_release.programs = programs;
-    const auto old_cluster = BenchCluster::Start(of_release);
-    if (!old_cluster.ok()) return old_cluster.status();
-    const auto new_cluster = BenchCluster::Start(ClusterFor(options, *first, "today"));
-    if (!new_cluster.ok()) return new_cluster.status();
-    Measurement released(**old_cluster, ""), today(**new_cluster, "");
-    SP_RETURN_IF_ERROR(released.Fill());
-    SP_RETURN_IF_ERROR(today.Fill());
-    for (; first != end; ++first) SP_RETURN_IF_ERROR(CompareCase(released, today, *first, options));
+    const std::span<const Case> cases(first, end);
+    const auto as_first = CompareOnNewClusters(programs, cases, options, /*today_first=*/true);
+    if (!as_first.ok()) return as_first.status();
+    const auto as_second = CompareOnNewClusters(programs, cases, options, /*today_first=*/false);
+    if (!as_second.ok()) return as_second.status();
+    for (size_t i = 0; i < cases.size(); ++i) Print(cases[i], (*as_first)[i], (*as_second)[i]);
+    first = end;
   }
   return absl::OkStatus();
 }
