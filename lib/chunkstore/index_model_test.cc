@@ -161,10 +161,7 @@ TEST(IndexModelTest, FindsALostTable) {
   }));
 }
 
-// A full disk whose cleaner makes many small runs, which once took all the room that it freed.
-TEST(IndexModelTest, RunsDoNotPileUpOnAFullDisk) { RunSeed(1047); }
-
-// There the tables that cleaning makes take what it frees.
+// A full disk, on which the tables that cleaning makes take what it frees.
 TEST(IndexModelTest, CleaningThatGetsNowhereEnds) { RunSeed(20295); }
 
 // Space is then used again that the root on the disk still needs.

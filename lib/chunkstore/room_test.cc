@@ -302,6 +302,22 @@ TEST_F(RoomTest, WhatTakesThePlaceOfDataGoesBeyondAFullDisk) {
   writer.Verify(*life_);
 }
 
+// The cleaner of a full disk makes such runs, which would take all the room that it frees.
+TEST_F(RoomTest, RunsOfNextToNothingDoNotPileUp) {
+  IndexLimits checkpoint_for_each_write = kTinyLimits;
+  checkpoint_for_each_write.replay_rows = 1;
+  StoreLife life(&disk_, pool_);
+  ASSERT_TRUE(life.Open(checkpoint_for_each_write).ok());
+  Writer writer(1);
+  for (int i = 0; i < 500; ++i) {
+    ASSERT_TRUE(writer.Write(life, 0, 1));
+    writer.Commit(life);
+    life.Idle();
+  }
+  writer.Verify(life);
+  EXPECT_LT(life.store().usage().index_bytes, 256u << 10);
+}
+
 // Overwritten at 100 % of what is usable: slow, but never stuck (design 4.9).
 TEST_F(RoomTest, OverwrittenWhileFull) {
   Random random(3);
