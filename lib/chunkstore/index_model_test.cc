@@ -95,8 +95,8 @@ TEST(IndexModelTest, HoldsWhatTheModelHolds) {
   EXPECT_GT(reused, 20u);
 }
 
-// Merges and the cleaner compete for the last free segment, while seven emptied ones wait.
-TEST(IndexModelTest, ACheckpointComesBeforeTheLastSegmentIsUsedUp) { RunSeed(50391); }
+// Merges and the cleaner compete for the last free segment, while emptied ones wait.
+TEST(IndexModelTest, ACheckpointComesBeforeTheLastSegmentIsUsedUp) { RunSeed(200892); }
 
 // Returns whether the stop had ended before its device operation of that number.
 bool CutPowerInStop(uint64_t operation) {
