@@ -12,6 +12,8 @@
 #include <atomic>
 #include <cstring>
 #include <thread>
+#include <utility>
+#include <vector>
 
 #include "gtest/gtest.h"
 #include "lib/base/limits.h"
@@ -286,6 +288,36 @@ TEST_F(OrderOfSendsTest, SmallSendsWaitForADriveWhoseWritesHaveEnded) {
   EXPECT_TRUE(DiskComesFirst({.writes_have_ended = true}));
   EXPECT_FALSE(DiskComesFirst({}));
   EXPECT_FALSE(DiskComesFirst({.forward_bytes = 64 << 10, .writes_have_ended = true}));
+}
+
+TEST(PosixStreamTest, AfterALargePayloadLittleIsTakenInBulk) {
+  struct Receiver final : StreamHandler {
+    void OnBytes(std::span<const uint8_t> bytes) override { bulks.push_back(bytes.size()); }
+    std::span<uint8_t> DirectTarget() override { return target; }
+    void OnFilled(size_t size_bytes) override { target = target.subspan(size_bytes); }
+    void OnClosed(const absl::Status&) override {}
+    std::span<uint8_t> target;
+    std::vector<size_t> bulks;
+  } receiver;
+  PosixReactor reactor;
+  std::array<int, 2> ends = {};
+  ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()), 0);
+  const Descriptor peer(ends[1]);
+  PosixStream stream(reactor, ends[0], "peer");
+  stream.set_handler(&receiver);
+  std::vector<uint8_t> memory(1 << 20);
+  const auto bulks_of = [&](size_t bytes) {
+    EXPECT_EQ(write(ends[1], memory.data(), bytes), static_cast<ssize_t>(bytes));
+    for (int turn = 0; turn < 4; ++turn) reactor.Turn(Duration());
+    return std::exchange(receiver.bulks, {});
+  };
+  using Sizes = std::vector<size_t>;
+  EXPECT_EQ(bulks_of(64 << 10), Sizes{64 << 10});
+  receiver.target = memory;
+  for (int i = 0; i < 16; ++i) EXPECT_EQ(bulks_of(64 << 10), Sizes{});
+  EXPECT_EQ(bulks_of(100), Sizes{100}) << "a report between two large ones changes nothing";
+  EXPECT_EQ(bulks_of(64 << 10), (Sizes{16 << 10, 48 << 10}));
+  EXPECT_EQ(bulks_of(64 << 10), Sizes{64 << 10});
 }
 
 TEST(PosixStreamTest, QueuesWhatTheSocketDoesNotTake) {

@@ -22,6 +22,8 @@ constexpr size_t kPiecesMax = 128;  // of one send
 constexpr int kTurnsOfOneSend = 8;
 // From here on the bytes cost much more than the call.
 constexpr size_t kWorthOwnSendBytes = 64u << 10;
+// Enough for what stands before a large payload.
+constexpr size_t kBulkAfterLargeBytes = 16u << 10;
 
 void SetNumber(int fd, int level, int option, int64_t value) {
   const int number = static_cast<int>(value);
@@ -203,9 +205,13 @@ void PosixStream::FinishConnect() {
 }
 
 // One system call: into the handler's target as far as it has one, the rest into the bulk buffer.
+// What lands there is copied, and a large payload is mostly followed by another: so after one only
+// little is taken in bulk, until that little turns out too little.
 void PosixStream::Receive() {
-  const std::span<uint8_t> bulk = reactor_.receive_buffer();
+  std::span<uint8_t> bulk = reactor_.receive_buffer();
   const std::span<uint8_t> target = handler_->DirectTarget();
+  if (target.size() > bulk.size()) after_large_ = true;
+  if (after_large_) bulk = bulk.first(kBulkAfterLargeBytes);
   ssize_t got;
   if (target.empty()) {
     got = recv(fd_, bulk.data(), bulk.size(), 0);
@@ -224,6 +230,7 @@ void PosixStream::Receive() {
   const auto size = static_cast<size_t>(got);
   counters.bytes_received += size;
   const size_t direct = std::min(size, target.size());
+  if (size - direct == bulk.size()) after_large_ = false;
   const LifeWatch watch(&watch_);
   if (direct > 0) {
     counters.bytes_received_direct += direct;

@@ -60,6 +60,7 @@ class PosixStream : public Stream, private FdHandler, private PhaseHook {
   State state_ = State::kOpen;
   bool paused_ = true;        // reads nothing
   bool socket_full_ = false;  // waits for EPOLLOUT
+  bool after_large_ = false;  // a payload that the bulk buffer could not have held
   uint32_t watched_ = 0;
   uint64_t forwarded_in_turn_ = 0;  // the last one in which it was given something before kBatch
   int turns_of_one_send_ = 0;       // that are left, with that one
