@@ -56,8 +56,8 @@ class Measurement {
   Reading Read() const;
   void Start(const LoadOptions& options);
   void SetMeasuring(bool measuring);
-  // Waits until all that is under way has ended.
   void AwaitOneMeasured(double limit_seconds);
+  // Waits until all that is under way has ended.
   absl::Status Finish(double limit_seconds);
 
   BenchCluster& cluster_;
