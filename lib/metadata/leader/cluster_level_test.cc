@@ -5,6 +5,7 @@
 #include <google/protobuf/unknown_field_set.h>
 #include <gtest/gtest.h>
 
+#include "lib/metadata/leader/sections.h"
 #include "lib/metadata/leader/testing/fake_cluster.h"
 #include "lib/metadata/state/backup.h"
 #include "lib/metadata/state/command_level.h"
@@ -59,6 +60,28 @@ TEST_F(ClusterLevelTest, EveryCommandOfTheFirstReleaseIsOfLevelOneAndNoNewerOne)
   }
   EXPECT_EQ(first, 37);
   EXPECT_EQ(LevelOf(Raise(2)), 2u);
+}
+
+TEST_F(ClusterLevelTest, CommandsAddedAfterLevelThreeWaitForLevelFour) {
+  const google::protobuf::OneofDescriptor* what = Command::descriptor()->FindOneofByName("what");
+  for (int i = 0; i < what->field_count(); ++i) {
+    const google::protobuf::FieldDescriptor* field = what->field(i);
+    Command command;
+    command.GetReflection()->MutableMessage(&command, field);
+    EXPECT_EQ(LevelOf(command) >= 4, field->number() > Command::kCompleteMaintenance)
+        << field->name();
+  }
+}
+
+TEST_F(ClusterLevelTest, NodesLearnOfLevelFourFromTheDisksSection) {
+  cluster.Standard();
+  ASSERT_TRUE(Do(Raise(3)).ok());
+  const Section before = SectionsAbove(cluster.state(), "disks", 0, TakesChanges::kNo).at(0);
+  EXPECT_EQ(before.disks().cluster_level(), 0u);
+  ASSERT_TRUE(Do(Raise(4)).ok());
+  const auto after = SectionsAbove(cluster.state(), "disks", before.version(), TakesChanges::kNo);
+  ASSERT_EQ(after.size(), 1u);
+  EXPECT_EQ(after[0].disks().cluster_level(), 4u);
 }
 
 TEST_F(ClusterLevelTest, ARaiseWaitsForEveryKnownProgramAlsoOneThatIsDown) {

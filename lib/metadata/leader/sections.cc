@@ -29,6 +29,9 @@ Section Disks(const State& state) {
   DisksSection& content = *section.mutable_disks();
   for (const auto& [id, node] : state.nodes()) *content.add_nodes() = node;
   for (const auto& [id, record] : state.disks()) *content.add_disks() = record.disk();
+  if (state.cluster_level() >= model::kRecoveryLevel) {
+    content.set_cluster_level(state.cluster_level());
+  }
   return section;
 }
 

@@ -281,6 +281,7 @@ absl::Status Apply(Records& r, const RaiseClusterLevel& c, Outcome& out) {
   if (c.to() >= model::kIscsiLevel) {
     for (const auto& [id, client] : r.clients.all()) TouchAttachments(r, id, out);  // They compare.
   }
+  if (c.to() >= model::kRecoveryLevel) Touch(r, "disks", out);  // tells nodes the level
   BumpGeneration(r, out);
   return absl::OkStatus();
 }
