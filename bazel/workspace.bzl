@@ -1,4 +1,4 @@
-"""What a workspace needs that uses this one: docs/embedding.md has the lines."""
+"""What a workspace needs that uses this one: docs/library.md has the lines."""
 
 # Bazel 4's built-in WORKSPACE suffix wants to download these; ours are enough for C++ and offline.
 _STAND_INS = [

@@ -1,6 +1,6 @@
 #!/bin/sh
-# The exit codes of the real program (docs/cli.md), as far as they need no server; and that what it
-# makes is refused when it would be overwritten. Arguments: the program, its release.
+# The exit codes of the real program (docs/reference/cli.md), as far as they need no server; and
+# that what it makes is refused when it would be overwritten. Arguments: the program, its release.
 set -u
 ctl=$(pwd)/$1 version=$2
 folder=$(mktemp -d)

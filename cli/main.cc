@@ -1,4 +1,4 @@
-// storpoolctl: administers a cluster, in StorPool's words. docs/cli.md, storpoolctl(8).
+// storpoolctl: administers a cluster, in StorPool's words. docs/reference/cli.md, storpoolctl(8).
 #include <grpc/support/log.h>
 #include <signal.h>
 #include <sys/ioctl.h>

@@ -1,7 +1,7 @@
 openapi: 3.0.3
 info:
   title: The JSON API of libstorpool
-  description: StorPool's JSON API over HTTP; docs/json-api.md says more, docs/compatibility.md what is not here.
+  description: StorPool's JSON API over HTTP; docs/reference/json-api.md says more, docs/reference/compatibility.md what is not here.
   version: "1.0"
 servers:
   - url: http://127.0.0.1:81/ctrl/1.0

@@ -10,7 +10,7 @@
 
 namespace storpool::cli {
 
-// Part of the contract with scripts (docs/cli.md).
+// Part of the contract with scripts (docs/reference/cli.md).
 enum ExitCode : int {
   kOk = 0,
   kUsage = 1,         // the words were not understood

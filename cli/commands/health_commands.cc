@@ -191,7 +191,8 @@ std::vector<Command> HealthCommands() {
        .summary = "Say of all that is not as it should be: since when, why, and what to do",
        .details =
            "The worst comes first. Each remedy is enough by itself; words in capitals stand for "
-           "what only you know. The word in brackets stands in docs/troubleshooting.md, too.",
+           "what only you know. The word in brackets stands in docs/operations/troubleshooting.md, "
+           "too.",
        .run = Explain},
       {.pattern = "status monitor",
        .summary = "Show one line for Nagios, Icinga or Zabbix, with their exit codes",

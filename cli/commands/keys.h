@@ -1,5 +1,5 @@
-// The key with which storpoolctl comes to metadata (docs/access.md): the one that was named, or a
-// cluster file of this machine that its user may read.
+// The key with which storpoolctl comes to metadata (docs/operations/security.md): the one that was
+// named, or a cluster file of this machine that its user may read.
 //
 // Always holds: one that was named is the only one that is tried.
 #pragma once

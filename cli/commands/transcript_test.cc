@@ -459,10 +459,10 @@ TEST(ManPage, IsWhatTheTableOfCommandsSays) {
 }
 
 TEST(Guide, NamesEveryCommand) {
-  const std::string guide = GoldenText("docs/cli.md");
+  const std::string guide = GoldenText("docs/reference/cli.md");
   for (const Command& command : AllCommands()) {
     EXPECT_NE(guide.find(std::string(command.pattern)), std::string::npos)
-        << "docs/cli.md lacks " << command.pattern;
+        << "docs/reference/cli.md lacks " << command.pattern;
   }
 }
 

@@ -1,5 +1,6 @@
 # Alerts for a libstorpool cluster whose daemons Prometheus reads as the job "storpool"
-# (docs/monitoring.md). What metadata finds wrong is one metric, so new kinds need no new rule.
+# (docs/operations/monitoring.md). What metadata finds wrong is one metric, so new kinds need no new
+# rule.
 groups:
   - name: storpool
     rules:

@@ -1,5 +1,5 @@
 // The audit log: who has asked for which change, from where, and how it ended. One object of JSON a
-// line (docs/access.md).
+// line (docs/operations/security.md).
 //
 // Always holds: a change has its line before it is carried out; no line has a key; whatever a
 // visitor says stays within its field, and is bounded.

@@ -1,8 +1,8 @@
 // What is not as it should be in a cluster, each with its cause, what ends it, and what to do: the
 // one source of `status`, `explain`, the page and the metrics of health.
 //
-// Always holds: each kind has a section in docs/troubleshooting.md. What is DEGRADED or worse is a
-// reason of `status`, so a kind is never made worse: scripts wait for health.
+// Always holds: each kind has a section in docs/operations/troubleshooting.md. What is DEGRADED or
+// worse is a reason of `status`, so a kind is never made worse: scripts wait for health.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Who may do what (docs/access.md).
+// Who may do what (docs/operations/security.md).
 //
 // Always holds: a command without a line in the table of roles.cc is refused to everybody.
 #pragma once

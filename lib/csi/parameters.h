@@ -1,5 +1,5 @@
-// What storage classes and attributes classes say (docs/kubernetes.md), and how large a volume is
-// to be.
+// What storage classes and attributes classes say (docs/integrations/kubernetes.md), and how large
+// a volume is to be.
 //
 // Always holds: a key that is not known is an error, unless it is the sidecars' own.
 #pragma once

@@ -44,11 +44,12 @@ struct ClientServerOptions {
   // "auto": volumes are block devices of this machine, too, /dev/storpool/NAME, if it can have
   // some; else the log says why not. "nbd", "ublk": by that driver of Linux. "none": they are not.
   std::string devices = "none";
-  // "auto", "control", "data" or "strict" (docs/access.md).
+  // "auto", "control", "data" or "strict" (docs/operations/security.md).
   std::string encryption = "auto";
   // A file in PEM form: who has signed metadata's own certificate. Empty: the cluster's authority.
   std::string authority = "";
-  // "host:port" at which volumes are iSCSI targets, each one a path to them (docs/iscsi.md).
+  // "host:port" at which volumes are iSCSI targets, each one a path to them
+  // (docs/integrations/iscsi.md).
   std::vector<std::string> iscsi = {};
   // A file of accounts, one of which initiators need. Empty: whoever comes is let in.
   std::string iscsi_chap = "";

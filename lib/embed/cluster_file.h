@@ -24,7 +24,8 @@ struct ClusterFile {
   std::string secret;  // as bytes; SecretKey (lib/base/digest.h) makes the key of proofs from it
 };
 
-// How a cluster begins (docs/access.md). One that is unlocked takes programs of all releases.
+// How a cluster begins (docs/operations/security.md). One that is unlocked takes programs of all
+// releases.
 enum class Doors { kLocked, kUnlocked };
 
 // Its uuid says so, where older programs read past it: they get as far as metadata, which tells

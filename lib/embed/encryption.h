@@ -1,5 +1,5 @@
-// How much of what a node, a client or storpoolctl says is encrypted (docs/access.md), and the key
-// and the network that follow from it.
+// How much of what a node, a client or storpoolctl says is encrypted (docs/operations/security.md),
+// and the key and the network that follow from it.
 //
 // Always holds: who has the file of a cluster that was made locked never speaks to metadata in the
 // clear, whatever his setting, so nobody can pose as metadata of an older release.

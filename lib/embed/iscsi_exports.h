@@ -1,4 +1,4 @@
-// The iSCSI of one client (docs/iscsi.md), wired to this machine. Reactor thread only.
+// The iSCSI of one client (docs/integrations/iscsi.md), wired to this machine. Reactor thread only.
 #pragma once
 
 #include <memory>

@@ -33,7 +33,7 @@ struct MetadataServerOptions {
   std::string certificate = "", key = "";
   // Hosts that the cluster's certificate is for, beside the name and addresses of this machine.
   std::vector<std::string> names = {};
-  // For the status page and Prometheus (docs/monitoring.md); empty: none.
+  // For the status page and Prometheus (docs/operations/monitoring.md); empty: none.
   std::string metrics = "";
 };
 

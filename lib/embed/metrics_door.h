@@ -1,4 +1,4 @@
-// The door at which a daemon is monitored (docs/monitoring.md), on a thread of its own.
+// The door at which a daemon is monitored (docs/operations/monitoring.md), on a thread of its own.
 //
 // Always holds: in a cluster that is locked nothing is answered without a token. A node or client
 // that metadata has not told which tokens hold takes any that the cluster has ever made.

@@ -37,7 +37,7 @@ struct NodeServerOptions {
   // passes. Reads then rest on promises, as on hardware (design 5.4). If it is paused all the same,
   // they may return what was there before the pause.
   bool never_paused = false;
-  // "auto", "control", "data" or "strict" (docs/access.md).
+  // "auto", "control", "data" or "strict" (docs/operations/security.md).
   std::string encryption = "auto";
   // A file in PEM form: who has signed metadata's own certificate. Empty: the cluster's authority.
   std::string authority = "";

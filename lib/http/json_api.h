@@ -1,6 +1,6 @@
-// StorPool's JSON API (docs/json-api.md): an HTTP request becomes a call, the call admin commands
-// on metadata's reactor, their answer the response with the envelope. Long polls cost a connection,
-// never a thread.
+// StorPool's JSON API (docs/reference/json-api.md): an HTTP request becomes a call, the call admin
+// commands on metadata's reactor, their answer the response with the envelope. Long polls cost a
+// connection, never a thread.
 #pragma once
 
 #include <cstdint>

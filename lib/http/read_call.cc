@@ -26,9 +26,10 @@ unsigned HttpStatus(const absl::Status& status) {
 }
 
 Response UnknownCall(std::string_view query) {
-  return ErrorResponse(
-      404, "unknownCall",
-      absl::StrCat("there is no call ", std::string(query), "; see docs/compatibility.md"), false);
+  return ErrorResponse(404, "unknownCall",
+                       absl::StrCat("there is no call ", std::string(query),
+                                    "; see docs/reference/compatibility.md"),
+                       false);
 }
 
 // The call whose name the words begin with and whose arguments are the rest.

@@ -1,4 +1,4 @@
-// What each daemon shows to Prometheus (docs/monitoring.md). Pure.
+// What each daemon shows to Prometheus (docs/operations/monitoring.md). Pure.
 //
 // Always holds: names and labels that were released keep their meanings.
 #pragma once

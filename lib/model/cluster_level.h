@@ -1,6 +1,6 @@
 // The level of a cluster says how new every program is that may run in it. What older programs do
 // not know waits until the operator has raised the level: commands in the log of metadata, and
-// whatever follows from them (docs/compatibility.md).
+// whatever follows from them (docs/reference/compatibility.md).
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 """The public Python package `storpool`, unchanged: each of its calls is answered by the truth, or
-by an error that says which feature is not here, as docs/compatibility.md lists it."""
+by an error that says which feature is not here, as docs/reference/compatibility.md lists it."""
 import re
 import unittest
 
@@ -8,7 +8,7 @@ from tests.integration.iscsi import SECRET, USER, url_of
 from tests.integration.libiscsi import HOST, Session
 
 GIB = 1 << 30
-TABLE = "docs/compatibility.md"
+TABLE = "docs/reference/compatibility.md"
 ERROR = "honest error"
 
 

@@ -47,8 +47,8 @@ def judge(tests, *urls):
 
 
 def documented(name):
-    """What docs/compatibility.md says of a test, or of its suite."""
-    with open("docs/compatibility.md", encoding="utf-8") as page:
+    """What docs/reference/compatibility.md says of a test, or of its suite."""
+    with open("docs/reference/compatibility.md", encoding="utf-8") as page:
         for verdict, names in re.findall(r"^\| (skipped|failed) \|(.*?)\|", page.read(), re.M):
             if {name, name.split(".")[0]} & set(re.findall(r"`(.*?)`", names)):
                 return verdict

@@ -122,7 +122,7 @@ def text_of(*paths):
 def play_all():
     alerts = set(re.findall(r"alert: Storpool(\w+)", text_of(RULES)))
     assert alerts <= set(re.findall(r"\w+", text_of("tests/monitoring/states.py")))
-    told = set(re.findall(r"`([a-z-]+)`", text_of("docs/troubleshooting.md")))
+    told = set(re.findall(r"`([a-z-]+)`", text_of("docs/operations/troubleshooting.md")))
     assert {state.kind for state in STATES} <= told
     names = [state.make.__name__ for state in STATES]
     parts = [subprocess.Popen([sys.executable, sys.argv[0], *names[i::SIDE_BY_SIDE]])

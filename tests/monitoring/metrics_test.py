@@ -50,7 +50,7 @@ class MetricsTest(unittest.TestCase):
                 promtool("check", "metrics", text=one)
                 text += one
             self.requests_are_counted_at_each_hop(text)
-            with open("docs/monitoring.md", encoding="utf-8") as page:
+            with open("docs/operations/monitoring.md", encoding="utf-8") as page:
                 told = set(re.findall(r"`(\w+)`", page.read()))
             self.assertEqual(set(re.findall(r"# TYPE storpool_(\w+)", text)) - told, set())
             self.board_has_data(cluster, token)

@@ -1,4 +1,4 @@
-# kubectl apply -k THIS-FOLDER; docs/kubernetes.md says what comes before.
+# kubectl apply -k THIS-FOLDER; docs/integrations/kubernetes.md says what comes before.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: storpool
