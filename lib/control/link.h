@@ -7,6 +7,7 @@
 #pragma once
 
 #include <memory>
+#include <string>
 
 #include "absl/status/status.h"
 #include "storpool/v1/control.pb.h"
@@ -38,6 +39,8 @@ class Peer {
   virtual void Send(const FromMetadata& message) = 0;
   // No message of this peer arrives any more; OnPeerGone is not called.
   virtual void Close() = 0;
+  // The host that the connection comes from, for messages; empty if unknown.
+  virtual std::string remote_host() const { return ""; }
 };
 
 // What carries links gives connections and messages to this; metadata implements it. A Peer stays
