@@ -1,4 +1,4 @@
-// dump: the batches and records of a disk, by the names of docs/disk-format.md.
+// dump: the batches and records of a disk, by the names of docs/internals/disk-format.md.
 #include <array>
 #include <iterator>
 

@@ -9,7 +9,7 @@
 
 namespace storpool {
 
-// Sizes of the data model. All of them are part of the disk format (docs/disk-format.md).
+// Sizes of the data model. All of them are part of the disk format (docs/internals/disk-format.md).
 inline constexpr uint32_t kSectorBytes = 512;       // what front ends address
 inline constexpr uint32_t kBlockBytes = 4096;       // the unit of versions and checksums
 inline constexpr uint32_t kChunkBytes = 32u << 20;  // the unit of placement
@@ -25,7 +25,7 @@ inline constexpr uint32_t kRequestBlocksMax = kRequestBytesMax / kBlockBytes;
 // A payload of at least this size is received straight into its aligned buffer (design 4.14).
 inline constexpr uint32_t kDirectReceiveBytes = 16u << 10;
 
-// Frames: header, then a typed body, then the payload (docs/wire-format.md).
+// Frames: header, then a typed body, then the payload (docs/internals/wire-format.md).
 inline constexpr uint32_t kFrameHeaderBytes = 64;
 inline constexpr uint32_t kFrameBodyBytesMax = 8u << 10;
 

@@ -1,5 +1,5 @@
 // Has the index stream: writes checkpoints when they are due, and tables in between. Says when the
-// log must wait for one (design 4.6; docs/disk-format.md section 5).
+// log must wait for one (design 4.6; docs/internals/disk-format.md section 5).
 //
 // Always holds: what an opening has to replay is bounded, over all lives: in bytes by the segments
 // that the root has announced, in rows by HoldsLog. A checkpoint never waits for a log that waits.

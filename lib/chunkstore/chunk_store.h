@@ -1,5 +1,5 @@
-// One disk: a log-structured store of blocks, design section 4. docs/disk-format.md is the truth
-// about its bytes.
+// One disk: a log-structured store of blocks, design section 4. docs/internals/disk-format.md is
+// the truth about its bytes.
 //
 // Records of all chains of the disk go into one log, in the order of the Append calls. Each gets a
 // position, counted from 1 in every incarnation; OnDurable(p) says that every record up to p

@@ -1,5 +1,5 @@
 // The contents of a checkpoint: all that a store needs in memory to open. It is taken in one turn,
-// and written in many, beside I/O. docs/disk-format.md section 5.
+// and written in many, beside I/O. docs/internals/disk-format.md section 5.
 //
 // Always holds: what is written is of that one instant, so counters, chunks, backlog and tree
 // agree.

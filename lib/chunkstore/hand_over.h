@@ -1,6 +1,6 @@
 // Lines of layers on their way to the disk, and what follows from them: entries of removed layers
-// go to whose they are now, those of dropped chunks are freed (design 4.7, 4.8; docs/disk-format.md
-// section 3). Index only, a bounded piece a turn, beside I/O.
+// go to whose they are now, those of dropped chunks are freed (design 4.7, 4.8;
+// docs/internals/disk-format.md section 3). Index only, a bounded piece a turn, beside I/O.
 //
 // Always holds: nothing of it is logged, since the line alone decides whose an entry is, so after a
 // crash it is done again; a read that waits for pages is answered by the line that it came with.

@@ -1,4 +1,4 @@
-// From a superblock to a store that serves: docs/disk-format.md sections 6 and 7.
+// From a superblock to a store that serves: docs/internals/disk-format.md sections 6 and 7.
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"

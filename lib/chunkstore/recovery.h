@@ -1,4 +1,5 @@
-// Builds the state of a store from its disk: docs/disk-format.md section 6. Writes nothing.
+// Builds the state of a store from its disk: docs/internals/disk-format.md section 6. Writes
+// nothing.
 //
 // Always holds: what is accepted of the log is an unbroken hash chain from the checkpoint on;
 // recovering again from the same disk gives the same result.

@@ -1,5 +1,6 @@
 // One connection between two processes of a cluster, over one byte stream: frames both ways after a
-// hello in which each side has proved that it knows the cluster's secret (docs/wire-format.md).
+// hello in which each side has proved that it knows the cluster's secret
+// (docs/internals/wire-format.md).
 //
 // Contract: OnReady comes once, before any message; OnClosed at most once, as the last call, for
 // every end that Close() did not ask for. No call comes from within Send, Close or the constructor.

@@ -1,4 +1,4 @@
-// Messages to bytes and back (docs/wire-format.md).
+// Messages to bytes and back (docs/internals/wire-format.md).
 //
 // Invariant: Decode gives a message only if every length, count and range in it is within its limit
 // and every checksum fits, those of data payloads included; otherwise an error that says what is

@@ -82,7 +82,8 @@ TEST(CodecTest, TypeNumbersFollowTheAlternatives) {
   }
 }
 
-// A change of these bytes is a change of the protocol: docs/wire-format.md and kProtocolMax first.
+// A change of these bytes is a change of the protocol: docs/internals/wire-format.md and
+// kProtocolMax first.
 TEST(CodecTest, GoldenBytes) {
   BufferPool pool;
   std::ifstream file("lib/wire/testdata/golden.txt");

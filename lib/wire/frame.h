@@ -1,4 +1,4 @@
-// The header of a frame and the numbers of the types (docs/wire-format.md).
+// The header of a frame and the numbers of the types (docs/internals/wire-format.md).
 //
 // Invariant: a header that CheckHeader accepted has lengths within the limits and a type that this
 // protocol knows.

@@ -1,5 +1,6 @@
-// The fields of every message, in the order of docs/wire-format.md: Fields(archive, message) writes
-// them with a FieldWriter and reads them with a FieldReader. Ranges are checked while reading.
+// The fields of every message, in the order of docs/internals/wire-format.md: Fields(archive,
+// message) writes them with a FieldWriter and reads them with a FieldReader. Ranges are checked
+// while reading.
 #pragma once
 
 #include <algorithm>

@@ -1,5 +1,6 @@
 // The messages of the data path as plain structs (design 5, 6.3): client with member, member with
-// member. codec.h knows their bytes; docs/wire-format.md describes them. Nothing here acts.
+// member. codec.h knows their bytes; docs/internals/wire-format.md describes them. Nothing here
+// acts.
 //
 // Payloads are whole blocks in a shared Buffer, except in a WriteRequest, which may begin and end
 // within a block. Checksums are CRC-32C without seed.

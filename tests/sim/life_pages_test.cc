@@ -1,5 +1,5 @@
-// The pages docs/life-of-a-*.md against what passes between the processes: each page names every
-// step from one to another in a line that begins with "- `hop` ".
+// The pages docs/internals/life-of-a-*.md against what passes between the processes: each page
+// names every step from one to another in a line that begins with "- `hop` ".
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -22,7 +22,7 @@ using wire::FrameType;
 
 std::set<std::string> HopsOfThePage(const std::string& page) {
   std::set<std::string> hops;
-  std::ifstream file("docs/" + page);
+  std::ifstream file("docs/internals/" + page);
   const std::string mark = "- `hop` ";
   for (std::string line; std::getline(file, line);) {
     const size_t at = line.find(mark);

@@ -59,7 +59,8 @@ class FakeStore {
   uint64_t MakeDurable(size_t count);
   size_t not_durable() const { return records_not_durable_; }
   void Crash();
-  // At once, and as if it was durable: what a crash takes back is done again (docs/disk-format.md).
+  // At once, and as if it was durable: what a crash takes back is done again
+  // (docs/internals/disk-format.md).
   void HandOver(const std::shared_ptr<const model::LineView>& by);
 
   BlockRange Extent(const ChunkKey& chunk, BlockRange blocks) const;

@@ -1,4 +1,4 @@
-// The bytes of segments, batches and records: docs/disk-format.md sections 2 and 3.
+// The bytes of segments, batches and records: docs/internals/disk-format.md sections 2 and 3.
 //
 // Always holds: what the decoder hands out lies inside the bytes it was given and obeys every limit
 // (ranges inside a chunk, counts, kinds); anything else is an error, never a crash.
@@ -50,7 +50,7 @@ struct SegmentHeader {
   uint64_t store = 0;
   uint64_t incarnation = 0;
   uint64_t segment_sequence = 0;
-  BatchName before;  // the last batch of the stream before the first one here
+  BatchName before;       // the last batch of the stream before the first one here
   uint32_t previous = 0;  // the stream's segment before this one in this life, plus one
   uint32_t reserved2 = 0;
 };
@@ -303,8 +303,8 @@ struct TableRow {
   uint64_t last_strip = 0;
   uint32_t first_layer = 0;
   uint32_t last_layer = 0;
-  uint32_t weight = 0;  // of its patches together
-  uint16_t pages = 0;   // with the summary
+  uint32_t weight = 0;        // of its patches together
+  uint16_t pages = 0;         // with the summary
   uint16_t parity_pages = 0;  // behind those: one, or none
 };
 static_assert(sizeof(TableRow) == 48);

@@ -1,4 +1,4 @@
-// The two copies of the superblock: docs/disk-format.md section 1.
+// The two copies of the superblock: docs/internals/disk-format.md section 1.
 //
 // Always holds: a copy is written only when the other one is whole; generations only rise.
 #pragma once

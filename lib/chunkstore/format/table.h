@@ -1,5 +1,5 @@
 // The bytes of a table: sorted patches in pages, behind a summary that says in which page a key
-// would be, and whether it is worth looking. docs/disk-format.md section 4.
+// would be, and whether it is worth looking. docs/internals/disk-format.md section 4.
 //
 // Always holds: a page is looked into only after CheckPage has passed it; then all that it hands
 // out lies inside it, and all places inside the segments.

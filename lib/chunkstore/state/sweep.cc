@@ -1,5 +1,5 @@
 // Layers and chunks that are no more: their entries go to whose they are now, or are freed (design
-// 4.8; docs/disk-format.md section 3).
+// 4.8; docs/internals/disk-format.md section 3).
 #include "lib/chunkstore/state/index.h"
 #include "lib/chunkstore/state/layer_count.h"
 
