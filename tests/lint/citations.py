@@ -1,10 +1,12 @@
-"""What comments and pages cite exists: rules, such as 5.5c, design 4.12, R8 or S2, stand in
-docs/design.md; files that a page names are in the tree."""
+"""What comments and pages cite exists: rules, such as 5.5c, design 4.12, R8 or S2, are defined
+once in docs/internals; files that a page names are in the tree."""
 import re
 
-from tests.lint.source_tree import Finding
+from tests.lint.source_tree import Finding, SourceTree
 
-DESIGN = "docs/design.md"
+DESIGN = "docs/internals/"
+# These pages number their own sections, which are not rules.
+_FORMAT_PAGE = "-format.md"
 # What defines one: "**5.5c.** ..." at the beginning of a line, or the heading of a section.
 _DEFINED = re.compile(r"(?m)^(?:\*\*([\w.]+)\.\*\*|#+ (\d+(?:\.\d+)?)\.? )")
 
@@ -53,11 +55,26 @@ def _files(tree):
                 yield Finding(source.path, number, "citation", f"{match.group(1)} does not exist")
 
 
+def _definitions(tree: SourceTree) -> tuple[set[str], set[Finding]]:
+    """The numbers of all rules and sections, and findings about numbers used twice."""
+    pages: dict[str, str] = {}
+    findings = set()
+    for path, source in tree.files.items():
+        if not path.startswith((DESIGN, "docs/design")) or path.endswith(_FORMAT_PAGE):
+            continue
+        for number, match in source.find(_DEFINED, source.text):
+            rule = match.group(1) or match.group(2)
+            if rule in pages:
+                findings.add(Finding(path, number, "citation",
+                                     f"{pages[rule]} already defines {rule}"))
+            pages.setdefault(rule, path)
+    return set(pages), findings
+
+
 def check(tree):
     """Findings about citations of what is not in the design, or not in the repository."""
-    findings = set(_files(tree))
-    design = tree.files.get(DESIGN)
-    defined = {name for pair in _DEFINED.findall(design.text if design else "") for name in pair}
+    defined, findings = _definitions(tree)
+    findings.update(_files(tree))
     for source in tree.files.values():
         if source.path.startswith("third_party/") or source.path == "LICENSE":
             continue

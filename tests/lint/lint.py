@@ -17,7 +17,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(HERE)))
 
 # pylint: disable=wrong-import-position
 from tests.lint import (  # noqa: E402
-    citations, layers, real_world, released, source_tree, style, tree_rules)
+    citations, layers, links, real_world, released, source_tree, style, tree_rules)
 
 ALLOWED = "tests/lint/allowed.txt"
 
@@ -48,6 +48,7 @@ def run(root):
     styled, notes = style.check(tree)
     findings += styled
     findings += tree_rules.check(tree, table)
+    findings += links.check(tree)
     findings += released.check(tree)
     findings += citations.check(tree)
     used = {(f.rule, f.path) for f in findings}

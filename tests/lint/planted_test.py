@@ -5,7 +5,7 @@ import tempfile
 import unittest
 
 from tests.lint import (
-    citations, layers, lint, real_world, released, source_tree, style, tree_rules)
+    citations, layers, links, lint, real_world, released, source_tree, style, tree_rules)
 
 TABLE = """# the table
 base:
@@ -13,12 +13,15 @@ env: base
 chain: base
 env/posix*: base env
 """
-README = "# x\n" + "".join(f"| [`lib/{row}`](lib/{row}/README.md) | what |\n"
-                           for row in ("base", "env", "chain", "env/posix"))
+MAP = "# x\n" + "".join(f"| [`lib/{row}`](../lib/{row}/README.md) | what |\n"
+                        for row in ("base", "env", "chain", "env/posix"))
 HEADER = "// What it is for.\n#pragma once\n"
 CLEAN = {
     "lib/LAYERS": TABLE,
-    "README.md": README,
+    tree_rules.MAP: MAP,
+    "README.md": "# Use `a_b`, [c](lib)\n## Twice\n## Twice\n```\n# Code\nf[0](x)\n```\n"
+                 "[a](#use-a_b-c) [b](#twice-1) [c](docs/internals/disk.md#4-one-disk) `f[0](x)`\n"
+                 "[d](https://example.org/docs/none.md) docs/internals/disk.md\n",
     "tests/lint/allowed.txt": "# nothing\n",
     released.LIST: "# 1 released files\nlib/base/types.h\n",
     "lib/base/types.h": HEADER + "struct Id {};\n",
@@ -31,7 +34,9 @@ CLEAN = {
                          "int Use(Reader& reader) { return reader.read() + reader.open(); }\n"
                          "int Later() { auto send = [] { return 1; }; return send(); }\n",
     "lib/chain/step_test.cc": "#include <thread>\nstd::thread helper;\n",
-    "docs/design.md": "## 4. One disk\n**4.2.** Batch.\n**5.5c.** Level.\n**R8.** Or else.\n",
+    "docs/internals/disk.md": "## 4. One disk\n**4.2.** Batch.\n",
+    "docs/internals/chain.md": "**5.5c.** Level.\n**R8.** Or else.\n",
+    "docs/internals/disk-format.md": "## 4. Tables\n## 6. Recovery\n",
     "lib/chain/cited.cc": "// 5.5c, as in (4.2, R8), (design\n// 4) and R8b.\n"
                           "int x = Cost(9.5);  // 4.2\n"
                           "// Versions (1.2), 7.3.0, 9.1-2; 5.5 x as fast, S3-like, %6.1f.\n",
@@ -110,7 +115,17 @@ PLANTED = [
     ("machine-path", {"README.md": "cd /ho" + "me/me/storpool\n"}),
     ("registry-host", {"README.md": "pip from https://py" + "pi.org/simple\n"}),
     ("link", {"README.md": "[x](docs/none.md)\n"}),
-    ("map", {"README.md": "| `lib/gone` | x |\n"}),
+    ("link", {"README.md": "[two\nlines](none.md)\n"}),
+    ("link", {"README.md": "[x]: none.md\n"}),
+    ("link", {"README.md": '<img src="none.png">\n'}),
+    ("link", {"README.md": "[x](#twice-2)\n"}),
+    ("link", {"README.md": "[x](#code)\n"}),
+    ("link", {"lib/chain/README.md": "[x](../../README.md#none)\n"}),
+    ("link", {"lib/chain/step.cc": "// See docs/none.md.\n"}),
+    ("link", {"lib/chain/step.cc": "// See docs/internals/disk.md#none.\n"}),
+    ("link", {"docs/man/x.8": "See docs/none.md.\n"}),
+    ("citation", {"docs/internals/chain.md": "**4.2.** Again.\n"}),
+    ("map", {tree_rules.MAP: "| `lib/gone` | x |\n"}),
     ("map", {"lib/LAYERS": "wire: base\n"}),
     ("citation", {"lib/chain/step.cc": "int x;  // as 5.5d says\n"}),
     ("citation", {"lib/chain/step.cc": "int x;  // 4.3\n"}),
@@ -127,7 +142,7 @@ PLANTED = [
     ("released", {released.LIST: "lib/env/clock.h\n"}),
 ]
 # Violations by what is missing: rule, file to remove.
-REMOVED = [("readme", "lib/chain/README.md"), ("map", "README.md"), ("layers", "lib/LAYERS"),
+REMOVED = [("readme", "lib/chain/README.md"), ("map", tree_rules.MAP), ("layers", "lib/LAYERS"),
            ("released", released.LIST)]
 
 
@@ -225,7 +240,7 @@ class PlantedTest(unittest.TestCase):
 
     def test_every_rule_has_a_planted_violation(self):
         rules = set(real_world.NEVER) | set(real_world.LOGIC)
-        for module in (citations, layers, lint, real_world, released, source_tree, style,
+        for module in (citations, layers, links, lint, real_world, released, source_tree, style,
                        tree_rules):
             with open(module.__file__, encoding="utf-8") as text:
                 rules |= set(re.findall(r'inding\([^\n]*\s*"([a-z-]+)",', text.read()))

@@ -11,7 +11,7 @@ Finding = collections.namedtuple("Finding", "path line rule text")
 
 # Kinds of files that are read; everything else (images, disk images, corpora) is only listed.
 TEXT = (".h", ".cc", ".c", ".proto", ".py", ".sh", ".bzl", ".bazel", ".md", ".txt", ".rc", ".run",
-        ".yml", ".yaml", ".service")
+        ".yml", ".yaml", ".service", ".8", ".conf", ".html")
 TEXT_NAMES = ("LAYERS", "WORKSPACE", "LICENSE", ".bazelrc", ".bazelignore", ".clang-format",
               ".clang-tidy", ".gitignore", "run")
 

@@ -1,20 +1,19 @@
-"""Rules about files as such: none is dead, links lead somewhere, the README's map is true."""
+"""Rules about files as such: none is dead, and the map of folders is true."""
 import fnmatch
 import posixpath
 import re
 
 from tests.lint.source_tree import Finding
 
+MAP = "docs/architecture.md"
 # Top folders whose code and scripts must belong to the build.
 BUILT = ("lib", "daemons", "cli", "bindings", "tests", "proto", "bazel", "docs")
 SOURCES = (".h", ".cc", ".c", ".proto", ".py", ".sh", ".bzl")
-# The root's scripts and what tools/ holds are run by people: some other file must name them.
-_LINK = re.compile(r"\[[^\]\n]*\]\(([^)\s]+)\)")
 
 
 def check(tree, layers):
-    """Findings about dead files, links and the map of folders in README.md."""
-    return _dead_files(tree) + list(_links(tree)) + _map(tree, layers)
+    """Findings about dead files and the map of folders."""
+    return _dead_files(tree) + _map(tree, layers)
 
 
 def _build_file(tree, path):
@@ -59,6 +58,7 @@ def _dead_files(tree):
         if not path.endswith(SOURCES) or path.startswith("third_party/stubs/"):
             continue
         name = posixpath.basename(path)
+        # Scripts of the root and of tools/ are run by people: some other file must name them.
         if path.endswith((".sh", ".bzl")) or not path.startswith(BUILT):
             if not any(name in text for other, text in everything.items() if other != path):
                 findings.append(Finding(path, 1, "dead-file", "no other file names it"))
@@ -75,34 +75,20 @@ def _dead_files(tree):
     return findings
 
 
-def _links(tree):
-    for source in tree.files.values():
-        if not source.path.endswith(".md"):
-            continue
-        for number, line in enumerate(source.lines, 1):
-            for target in _LINK.findall(line):
-                if re.match(r"[a-z]+:|#", target):
-                    continue
-                path = posixpath.normpath(posixpath.join(posixpath.dirname(source.path),
-                                                         target.split("#")[0]))
-                if not any(p == path or p.startswith(path + "/") for p in tree.paths):
-                    yield Finding(source.path, number, "link", f"{target} does not exist")
-
-
 def _map(tree, layers):
-    """Each row of lib/LAYERS has its line in the README's table of folders, and the reverse."""
-    readme = tree.files.get("README.md")
-    if readme is None:
-        return [Finding("README.md", 1, "map", "the README is missing")]
+    """Each row of lib/LAYERS has its line in the map's tables of folders, and the reverse."""
+    page = tree.files.get(MAP)
+    if page is None:
+        return [Finding(MAP, 1, "map", "the map of folders is missing")]
     listed, findings = {}, []
-    for number, line in enumerate(readme.lines, 1):
+    for number, line in enumerate(page.lines, 1):
         match = re.match(r"\|\s*\[?`(lib/[\w/]+?)/?`", line)
         if match:
             listed[match.group(1)[len("lib/"):]] = number
     for row in layers.rows:
         if row not in listed:
-            findings.append(Finding("README.md", 1, "map", f"the table lacks lib/{row}"))
+            findings.append(Finding(MAP, 1, "map", f"the table lacks lib/{row}"))
     for folder, number in listed.items():
         if folder not in layers.rows:
-            findings.append(Finding("README.md", number, "map", f"lib/{folder} is no row"))
+            findings.append(Finding(MAP, number, "map", f"lib/{folder} is no row"))
     return findings
