@@ -1,5 +1,5 @@
-// storpool_confget: prints the settings of this machine (lib/embed/settings.h), as StorPool's tool
-// of that name does for scripts and plug-ins.
+// storpool_confget: prints the settings of this machine (lib/server/config/settings.h), as
+// StorPool's tool of that name does for scripts and plug-ins.
 //
 //   storpool_confget [-S] [-s HOST] [-f FILE] [KEY...]
 //
@@ -11,7 +11,7 @@
 #include <string>
 #include <utility>
 
-#include "lib/embed/settings.h"
+#include "lib/server/config/settings.h"
 
 namespace {
 

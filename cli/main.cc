@@ -16,9 +16,9 @@
 #include "cli/commands/run.h"
 #include "cli/output/table.h"
 #include "cli/terminal_editor.h"
-#include "lib/embed/settings.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/rpc/channel.h"
+#include "lib/server/config/settings.h"
 
 namespace {
 

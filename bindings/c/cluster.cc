@@ -11,9 +11,9 @@
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/embed/cluster_file.h"
-#include "lib/embed/encryption.h"
-#include "lib/embed/program.h"
 #include "lib/env/posix/file_log.h"
+#include "lib/server/listeners/encryption.h"
+#include "lib/server/process/program.h"
 
 namespace storpool::capi {
 namespace {

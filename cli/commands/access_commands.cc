@@ -8,8 +8,8 @@
 #include "cli/words/values.h"
 #include "lib/base/check.h"
 #include "lib/embed/metadata_folder.h"
-#include "lib/embed/private_file.h"
 #include "lib/env/tls/identity.h"
+#include "lib/server/config/private_file.h"
 
 namespace storpool::cli {
 namespace {
@@ -47,7 +47,7 @@ absl::StatusOr<Output> UnlockCluster(Session& session, const Arguments&) {
 absl::StatusOr<Output> ShowAuthority(Session& session, const Arguments&) {
   const absl::StatusOr<embed::ClusterFile> cluster = ClusterFileOf(session.options, session.world);
   if (!cluster.ok()) return cluster.status();
-  const std::string authority = env::DoorAuthority(SecretKey(cluster->secret));
+  const std::string authority = env::ListenerAuthority(SecretKey(cluster->secret));
   return LocalOutput({{"authority", authority}}, authority);
 }
 
@@ -57,7 +57,7 @@ absl::StatusOr<Output> MakeCertificate(Session& session, const Arguments& argume
   const uint64_t days = arguments.Has("days") ? arguments.Number("days") : kCertificateDays;
   const auto lifetime_seconds = static_cast<int64_t>(days * 24 * 3600);
   const int64_t now = session.world.now_seconds();
-  const absl::StatusOr<env::Identity> made = env::MakeDoorIdentity(
+  const absl::StatusOr<env::Identity> made = env::MakeListenerIdentity(
       SecretKey(cluster->secret), {arguments.Text("NAME"), {}, lifetime_seconds}, now);
   if (!made.ok()) return made.status();
   const std::string folder = arguments.Text("FOLDER");

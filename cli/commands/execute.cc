@@ -14,8 +14,8 @@
 #include "cli/words/help.h"
 #include "cli/words/parser.h"
 #include "cli/words/rewording.h"
-#include "lib/embed/program.h"
 #include "lib/json/changes.h"
+#include "lib/server/process/program.h"
 
 namespace storpool::cli {
 namespace {

@@ -7,9 +7,9 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "lib/embed/encryption.h"
 #include "lib/embed/metadata_folder.h"
 #include "lib/env/tls/certificate_check.h"
+#include "lib/server/listeners/encryption.h"
 
 namespace storpool::cli {
 namespace {

@@ -10,7 +10,7 @@
 #include "cli/commands/commands.h"
 #include "lib/base/size.h"
 #include "lib/embed/metadata_store.h"
-#include "lib/embed/private_file.h"
+#include "lib/server/config/private_file.h"
 
 namespace storpool::cli {
 namespace {

@@ -6,14 +6,14 @@
 #include "cli/commands/commands.h"
 #include "lib/base/check.h"
 #include "lib/embed/metadata_folder.h"
-#include "lib/embed/private_file.h"
-#include "lib/embed/sharing/etcd_place.h"
-#include "lib/embed/sharing/metadata_sharing.h"
-#include "lib/embed/sharing/own_member.h"
-#include "lib/embed/sharing/ticket.h"
-#include "lib/embed/token_file.h"
-#include "lib/env/etcd/etcd_keeper.h"
+#include "lib/env/etcd/etcd_supervisor.h"
 #include "lib/env/posix/file_log.h"
+#include "lib/server/config/private_file.h"
+#include "lib/server/config/token_file.h"
+#include "lib/server/membership/etcd_place.h"
+#include "lib/server/membership/metadata_sharing.h"
+#include "lib/server/membership/own_member.h"
+#include "lib/server/membership/ticket.h"
 
 namespace storpool::cli {
 namespace {

@@ -19,7 +19,7 @@
 #include "lib/env/posix/posix_reactor.h"
 #include "lib/metadata/leader/testing/fake_cluster.h"
 #include "lib/rpc/admin_service.h"
-#include "lib/rpc/testing/open_door.h"
+#include "lib/rpc/testing/open_access.h"
 
 namespace storpool::cli {
 namespace {
@@ -35,7 +35,7 @@ class RealAdmin : public testing::Test {
   RealAdmin()
       : admin_((cluster_.Standard(), cluster_.leader()), reactor_.clock(),
                api::Admin::Self{"here", "0"}),
-        service_(reactor_, admin_, rpc::SomeDoorman()) {
+        service_(reactor_, admin_, rpc::TestAuthenticator()) {
     grpc::ServerBuilder builder;
     builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port_);
     builder.RegisterService(&service_);

@@ -9,7 +9,7 @@
 #include "cli/commands/script.h"
 #include "cli/commands/shell.h"
 #include "cli/words/help.h"
-#include "lib/embed/program.h"
+#include "lib/server/process/program.h"
 
 namespace storpool::cli {
 namespace {

@@ -30,7 +30,7 @@ struct World {
   bool err_is_terminal = false;  // then progress is shown
   // Of the terminal that `out` is, which may change; 0: it is none.
   std::function<size_t()> columns = [] { return size_t{0}; };
-  // Of storpool.conf, its folder and the environment (lib/embed/settings.h).
+  // Of storpool.conf, its folder and the environment (lib/server/config/settings.h).
   std::map<std::string, std::string> settings;
   env::Entropy& entropy;
   AdminClient::Connect connect;

@@ -22,7 +22,7 @@
 #include "cli/testing/fake_admin.h"
 #include "cli/testing/golden.h"
 #include "cli/words/help.h"
-#include "lib/embed/program.h"
+#include "lib/server/process/program.h"
 
 namespace storpool::cli {
 namespace {

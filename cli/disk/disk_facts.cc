@@ -8,7 +8,7 @@
 #include "cli/disk/session.h"
 #include "cli/output/table.h"
 #include "lib/base/size.h"
-#include "lib/loose/verify.h"
+#include "lib/offline/verify.h"
 
 namespace storpool::cli {
 namespace {
@@ -18,7 +18,7 @@ std::string ClusterOf(const chunkstore::Superblock& super) {
       absl::string_view(reinterpret_cast<const char*>(super.cluster), sizeof super.cluster));
 }
 
-DiskExit ShowOne(DiskSession& session, loose::LooseDisk& disk) {
+DiskExit ShowOne(DiskSession& session, offline::OfflineDisk& disk) {
   json::Json data = json::Json::object();
   std::vector<std::pair<std::string, Cell>> rows;
   const auto add = [&](const char* key, const json::Json& value, bool is_size = false) {
@@ -51,9 +51,9 @@ DiskExit ShowOne(DiskSession& session, loose::LooseDisk& disk) {
   return recovered.ok() ? kAllWell : kFailed;
 }
 
-DiskExit VerifyOne(DiskSession& session, loose::LooseDisk& disk) {
+DiskExit VerifyOne(DiskSession& session, offline::OfflineDisk& disk) {
   uint64_t found = 0;
-  const auto tell = [&](const loose::Damage& damage) {
+  const auto tell = [&](const offline::Damage& damage) {
     ++found;
     json::Json data = {{"path", disk.name()}, {"damage", damage.kind}, {"text", damage.text}};
     if (damage.offset_bytes) data["offset"] = *damage.offset_bytes;
@@ -63,7 +63,7 @@ DiskExit VerifyOne(DiskSession& session, loose::LooseDisk& disk) {
                   absl::StrCat(disk.name(), ": ", damage.kind, where, ": ", damage.text, "\n"));
   };
   const absl::StatusOr<uint64_t> verified =
-      loose::Verify(disk, tell, session.ProgressOf(disk.name()));
+      offline::Verify(disk, tell, session.ProgressOf(disk.name()));
   if (!verified.ok()) {
     return session.Complain(
         absl::UnknownError(
@@ -78,11 +78,11 @@ DiskExit VerifyOne(DiskSession& session, loose::LooseDisk& disk) {
 }
 
 DiskExit ForEach(DiskSession& session, const std::vector<std::string>& paths,
-                 DiskExit (*work)(DiskSession&, loose::LooseDisk&)) {
+                 DiskExit (*work)(DiskSession&, offline::OfflineDisk&)) {
   DiskExit worst = kAllWell;
   for (const std::string& path : paths) {
     DiskSession alone(session.prints_json());  // So that memory is that of one disk.
-    const absl::StatusOr<loose::LooseDisk*> disk = alone.Open(path);
+    const absl::StatusOr<offline::OfflineDisk*> disk = alone.Open(path);
     const DiskExit failure = absl::IsDataLoss(disk.status()) ? kDamageFound : kFailed;
     if (&path != &paths.front() && work == ShowOne && !session.prints_json())
       session.Print({}, "\n");

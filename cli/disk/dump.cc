@@ -5,7 +5,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "cli/disk/session.h"
-#include "lib/loose/batches.h"
+#include "lib/offline/batches.h"
 
 namespace storpool::cli {
 namespace {
@@ -115,7 +115,7 @@ std::string LineOf(const std::string& name, const Json& fields) {
   return line + "\n";
 }
 
-void PrintBatch(DiskSession& session, uint32_t segment, const loose::FoundBatch& batch) {
+void PrintBatch(DiskSession& session, uint32_t segment, const offline::FoundBatch& batch) {
   const chunkstore::BatchHeader& header = batch.header;
   Json data = {{"segment", segment},
                {"offset", batch.offset_bytes},
@@ -145,7 +145,7 @@ void PrintBatch(DiskSession& session, uint32_t segment, const loose::FoundBatch&
 }  // namespace
 
 DiskExit DumpDisk(DiskSession& session, const std::vector<std::string>& words) {
-  const absl::StatusOr<loose::LooseDisk*> disk = session.Open(words[0]);
+  const absl::StatusOr<offline::OfflineDisk*> disk = session.Open(words[0]);
   if (!disk.ok()) return session.Complain(disk.status());
   uint32_t first = 0, end = (*disk)->superblock().segments;
   if (words.size() > 1) {
@@ -158,9 +158,9 @@ DiskExit DumpDisk(DiskSession& session, const std::vector<std::string>& words) {
   }
   DiskExit code = kAllWell;
   for (uint32_t segment = first; segment < end; ++segment) {
-    const absl::Status read = loose::VisitBatches(
+    const absl::Status read = offline::VisitBatches(
         **disk, segment,
-        [&](const loose::FoundBatch& batch) { PrintBatch(session, segment, batch); });
+        [&](const offline::FoundBatch& batch) { PrintBatch(session, segment, batch); });
     if (!read.ok()) code = session.Complain(read);
   }
   return code;

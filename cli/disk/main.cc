@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "cli/disk/session.h"
-#include "lib/embed/program.h"
 #include "lib/env/nvme/binding.h"
 #include "lib/env/nvme/protocol.h"
 #include "lib/env/posix/drive_requests.h"
+#include "lib/server/process/program.h"
 
 namespace storpool::cli {
 namespace {

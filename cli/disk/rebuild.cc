@@ -11,9 +11,9 @@
 #include "lib/base/check.h"
 #include "lib/base/digest.h"
 #include "lib/embed/metadata_store.h"
-#include "lib/embed/private_file.h"
-#include "lib/loose/summary.h"
-#include "lib/metadata/state/ark.h"
+#include "lib/metadata/state/metadata_copy.h"
+#include "lib/offline/summary.h"
+#include "lib/server/config/private_file.h"
 
 namespace storpool::cli {
 namespace {
@@ -47,11 +47,11 @@ absl::StatusOr<metadata::DiskSummaries> Summarize(DiskSession& session,
     const absl::StatusOr<bool> is_summary = AddSummary(path, all);
     if (!is_summary.ok()) return is_summary.status();
     if (*is_summary) continue;
-    const std::vector<loose::LooseDisk*> disks = session.RecoverAll({path});
+    const std::vector<offline::OfflineDisk*> disks = session.RecoverAll({path});
     if (disks.empty())
       return absl::UnknownError("nothing was made: stop the disk's node, or go on without naming " +
                                 path);
-    *all.add_disks() = loose::SummaryOf(*disks.front());
+    *all.add_disks() = offline::SummaryOf(*disks.front());
   }
   return all;
 }

@@ -18,18 +18,19 @@ DiskSession::DiskSession(bool prints_json)
               while (!is_done()) reactor_.Turn(Duration::Seconds(1));
             }} {}
 
-absl::StatusOr<loose::LooseDisk*> DiskSession::Open(const std::string& path) {
+absl::StatusOr<offline::OfflineDisk*> DiskSession::Open(const std::string& path) {
   auto device = env::nvme::OpenAnyDevice(reactor_, path, {.is_only_read = true});
   if (!device.ok()) return device.status();
-  auto disk = loose::LooseDisk::Identify(loop_, *devices_.emplace_back(*std::move(device)), path);
+  auto disk =
+      offline::OfflineDisk::Identify(loop_, *devices_.emplace_back(*std::move(device)), path);
   if (!disk.ok()) return disk.status();
   return disks_.emplace_back(*std::move(disk)).get();
 }
 
-std::vector<loose::LooseDisk*> DiskSession::RecoverAll(const std::vector<std::string>& paths) {
-  std::vector<loose::LooseDisk*> disks;
+std::vector<offline::OfflineDisk*> DiskSession::RecoverAll(const std::vector<std::string>& paths) {
+  std::vector<offline::OfflineDisk*> disks;
   for (const std::string& path : paths) {
-    const absl::StatusOr<loose::LooseDisk*> disk = Open(path);
+    const absl::StatusOr<offline::OfflineDisk*> disk = Open(path);
     const absl::Status status = disk.ok() ? (*disk)->Recover() : disk.status();
     if (status.ok()) {
       disks.push_back(*disk);
@@ -40,7 +41,7 @@ std::vector<loose::LooseDisk*> DiskSession::RecoverAll(const std::vector<std::st
   return disks;
 }
 
-loose::Progress DiskSession::ProgressOf(const std::string& what) {
+offline::Progress DiskSession::ProgressOf(const std::string& what) {
   const bool is_terminal = isatty(STDERR_FILENO) == 1;
   const Duration every = is_terminal ? Duration::Millis(250) : Duration::Seconds(10);
   return [this, what, is_terminal, every, next = reactor_.Now() + every](uint64_t done,

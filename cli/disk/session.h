@@ -9,7 +9,7 @@
 
 #include "lib/env/posix/real_device.h"
 #include "lib/json/json.h"
-#include "lib/loose/loose_disk.h"
+#include "lib/offline/offline_disk.h"
 
 namespace storpool::cli {
 
@@ -20,13 +20,13 @@ class DiskSession {
   explicit DiskSession(bool prints_json);
 
   bool prints_json() const { return prints_json_; }
-  const loose::Loop& loop() const { return loop_; }
+  const offline::Loop& loop() const { return loop_; }
   // It lives as long as the session. Errors name the path.
-  absl::StatusOr<loose::LooseDisk*> Open(const std::string& path);
+  absl::StatusOr<offline::OfflineDisk*> Open(const std::string& path);
   // Those that open and recover; of the others it complains.
-  std::vector<loose::LooseDisk*> RecoverAll(const std::vector<std::string>& paths);
+  std::vector<offline::OfflineDisk*> RecoverAll(const std::vector<std::string>& paths);
   // On a terminal one line that changes, else a line every ten seconds.
-  loose::Progress ProgressOf(const std::string& what);
+  offline::Progress ProgressOf(const std::string& what);
   // One line of JSON, or the text.
   void Print(const json::Json& data, const std::string& text);
   DiskExit Complain(const absl::Status& why, DiskExit code = kFailed);
@@ -38,9 +38,9 @@ class DiskSession {
   bool shows_progress_ = false;
   env::PosixReactor reactor_;
   BufferPool pool_;
-  const loose::Loop loop_;
+  const offline::Loop loop_;
   std::vector<std::unique_ptr<env::RealDevice>> devices_;
-  std::vector<std::unique_ptr<loose::LooseDisk>> disks_;
+  std::vector<std::unique_ptr<offline::OfflineDisk>> disks_;
 };
 
 // The commands; `words` are those behind their names, as many as they need.

@@ -13,7 +13,7 @@
 #include "lib/base/check.h"
 #include "lib/base/size.h"
 #include "lib/env/posix/descriptor.h"
-#include "lib/loose/export.h"
+#include "lib/offline/export.h"
 
 namespace storpool::cli {
 namespace {
@@ -23,11 +23,11 @@ struct Image {
   LayerId layer;
 };
 
-absl::StatusOr<loose::Catalog> CatalogOf(DiskSession& session,
-                                         const std::vector<std::string>& paths) {
-  const std::vector<loose::LooseDisk*> disks = session.RecoverAll(paths);
+absl::StatusOr<offline::Catalog> CatalogOf(DiskSession& session,
+                                           const std::vector<std::string>& paths) {
+  const std::vector<offline::OfflineDisk*> disks = session.RecoverAll(paths);
   if (disks.empty()) return absl::NotFoundError("none of the disks opens");
-  absl::StatusOr<loose::Catalog> catalog = loose::Catalog::Of(disks);
+  absl::StatusOr<offline::Catalog> catalog = offline::Catalog::Of(disks);
   if (catalog.ok() && !catalog->without_line().empty()) {
     session.Complain(absl::NotFoundError(absl::StrCat(
         "these disks have data of ", catalog->without_line().size(),
@@ -41,7 +41,7 @@ std::string NameOf(LineageId lineage, LayerId layer) {
 }
 
 // A volume that has changed its template has a newer lineage, and its snapshots keep the older one.
-absl::StatusOr<Image> FindImage(const loose::Catalog& catalog, const std::string& name) {
+absl::StatusOr<Image> FindImage(const offline::Catalog& catalog, const std::string& name) {
   const std::vector<std::string> parts = absl::StrSplit(name, '@');
   uint64_t id = 0;
   uint32_t layer = 0;
@@ -71,15 +71,15 @@ absl::Status WriteAll(int fd, const std::string& path, uint64_t offset,
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::vector<loose::Gap>> WriteImage(DiskSession& session,
-                                                   const loose::Catalog& catalog,
-                                                   const Image& image, const std::string& path) {
+absl::StatusOr<std::vector<offline::Gap>> WriteImage(DiskSession& session,
+                                                     const offline::Catalog& catalog,
+                                                     const Image& image, const std::string& path) {
   const env::Descriptor file(open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
   const auto size_bytes = static_cast<off_t>(image.line->Find(image.layer)->size_bytes);
   if (file.fd() < 0 || ftruncate(file.fd(), size_bytes) != 0) {
     return absl::ErrnoToStatus(errno, "cannot make " + path);
   }
-  auto gaps = loose::Export(
+  auto gaps = offline::Export(
       session.loop(), catalog, *image.line, image.layer,
       [&](uint64_t offset, std::span<const uint8_t> bytes) {
         return WriteAll(file.fd(), path, offset, bytes);
@@ -89,13 +89,13 @@ absl::StatusOr<std::vector<loose::Gap>> WriteImage(DiskSession& session,
   return gaps;
 }
 
-std::pair<const char*, const char*> WordsOf(loose::Gap::Why why) {
+std::pair<const char*, const char*> WordsOf(offline::Gap::Why why) {
   switch (why) {
-    case loose::Gap::Why::kMissing:
+    case offline::Gap::Why::kMissing:
       return {"missing", "are on none of these disks: zeroes stand there"};
-    case loose::Gap::Why::kDamaged:
+    case offline::Gap::Why::kDamaged:
       return {"damaged", "are damaged on all that have them: zeroes stand there"};
-    case loose::Gap::Why::kMayBeOld:
+    case offline::Gap::Why::kMayBeOld:
       break;
   }
   return {"old", "may be old: none of these disks has served them to the end"};
@@ -104,7 +104,7 @@ std::pair<const char*, const char*> WordsOf(loose::Gap::Why why) {
 }  // namespace
 
 DiskExit ListVolumes(DiskSession& session, const std::vector<std::string>& words) {
-  const absl::StatusOr<loose::Catalog> catalog = CatalogOf(session, words);
+  const absl::StatusOr<offline::Catalog> catalog = CatalogOf(session, words);
   if (!catalog.ok()) return session.Complain(catalog.status());
   using Align = Table::Align;
   Table table(
@@ -138,7 +138,7 @@ DiskExit ExportVolume(DiskSession& session, const std::vector<std::string>& word
     return session.Complain(
         absl::AlreadyExistsError(name + " exists: remove it, or name a new file"));
   }
-  const absl::StatusOr<loose::Catalog> catalog =
+  const absl::StatusOr<offline::Catalog> catalog =
       CatalogOf(session, {words.begin() + 2, words.end()});
   if (!catalog.ok()) return session.Complain(catalog.status());
   const absl::StatusOr<Image> image = FindImage(*catalog, words[0]);
@@ -153,7 +153,7 @@ DiskExit ExportVolume(DiskSession& session, const std::vector<std::string>& word
                      {"size", size_bytes},
                      {"gaps", json::Json::array()}};
   std::string text;
-  for (const loose::Gap& gap : *gaps) {
+  for (const offline::Gap& gap : *gaps) {
     const auto [word, sentence] = WordsOf(gap.why);
     data["gaps"].push_back({{"offset", gap.offset_bytes}, {"size", gap.size_bytes}, {"why", word}});
     absl::StrAppend(&text, FormatSize(gap.size_bytes), " at offset ", gap.offset_bytes, " ",

@@ -57,7 +57,7 @@ void Fill(FakeAdmin&, const GovernorStatusRequest&, GovernorStatusAnswer& answer
   answer = WorkOfGovernor();
 }
 void Fill(FakeAdmin&, const MaintenanceStatusRequest& request, MaintenanceStatusAnswer& answer) {
-  answer = OutlookOf(request.node());
+  answer = FaultToleranceOf(request.node());
 }
 void Fill(FakeAdmin&, const MaintenanceListRequest&, MaintenanceListAnswer& answer) {
   answer = NodesInMaintenance();

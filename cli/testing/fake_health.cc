@@ -43,7 +43,7 @@ GovernorStatusAnswer WorkOfGovernor() {
   return answer;
 }
 
-MaintenanceStatusAnswer OutlookOf(uint32_t node) {
+MaintenanceStatusAnswer FaultToleranceOf(uint32_t node) {
   MaintenanceStatusAnswer answer;
   answer.set_may_stop(node == 1);
   if (node == 1) answer.add_notes("64 chains of template t will have only one copy meanwhile");

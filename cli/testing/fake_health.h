@@ -11,7 +11,7 @@ namespace storpool::cli {
 void AddExplanations(StatusAnswer& status);
 GovernorStatusAnswer WorkOfGovernor();
 // Only node 1 may be stopped.
-MaintenanceStatusAnswer OutlookOf(uint32_t node);
+MaintenanceStatusAnswer FaultToleranceOf(uint32_t node);
 MaintenanceListAnswer NodesInMaintenance();
 
 }  // namespace storpool::cli

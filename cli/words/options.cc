@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "lib/embed/program.h"
+#include "lib/server/process/program.h"
 
 namespace storpool::cli {
 namespace {

@@ -5,11 +5,11 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/embed/client_server.h"
-#include "lib/embed/encryption.h"
-#include "lib/embed/local/local_door.h"
-#include "lib/embed/metrics_door.h"
-#include "lib/embed/program.h"
+#include "lib/embed/local/local_listener.h"
 #include "lib/env/posix/file_log.h"
+#include "lib/server/listeners/encryption.h"
+#include "lib/server/listeners/metrics_listener.h"
+#include "lib/server/process/program.h"
 
 ABSL_FLAG(std::string, id, "", "id of this client, 1..4095; one process of an id at a time");
 ABSL_FLAG(std::string, name, "", "name of this client, for people");

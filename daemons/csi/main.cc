@@ -16,11 +16,11 @@
 #include "lib/csi/linux/remote_cluster.h"
 #include "lib/csi/linux/thread_claims.h"
 #include "lib/csi/publishing.h"
-#include "lib/embed/program.h"
 #include "lib/env/posix/file_log.h"
 #include "lib/env/tls/certificate_check.h"
 #include "lib/model/names.h"
 #include "lib/rpc/socket_server.h"
+#include "lib/server/process/program.h"
 
 ABSL_FLAG(std::string, services, "", "what this process is: controller, node, or controller,node");
 ABSL_FLAG(std::string, endpoint, "",

@@ -4,9 +4,9 @@
 #include "absl/flags/flag.h"
 #include "absl/strings/str_cat.h"
 #include "lib/embed/metadata_server.h"
-#include "lib/embed/program.h"
 #include "lib/env/address/rights.h"
 #include "lib/env/posix/file_log.h"
+#include "lib/server/process/program.h"
 
 ABSL_FLAG(std::string, folder, "", "folder made by 'storpoolctl metadata init'");
 ABSL_FLAG(std::string, listen, std::string(storpool::embed::kMetadataAddress),

@@ -5,11 +5,11 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/base/size.h"
-#include "lib/embed/encryption.h"
-#include "lib/embed/metrics_door.h"
 #include "lib/embed/node_server.h"
-#include "lib/embed/program.h"
 #include "lib/env/posix/file_log.h"
+#include "lib/server/listeners/encryption.h"
+#include "lib/server/listeners/metrics_listener.h"
+#include "lib/server/process/program.h"
 
 ABSL_FLAG(std::string, id, "", "id of this node, 0..63");
 ABSL_FLAG(std::string, name, "", "name of this node, for people");

@@ -53,7 +53,7 @@ class Admin final : public Commands {
     MetadataGroup* group = nullptr;
     env::Entropy* entropy = nullptr;  // for tokens; outlives the Admin
     // What its operator should know of the certificate of its doors, if it has any.
-    std::function<std::vector<std::string>()> door_warnings = nullptr;
+    std::function<std::vector<std::string>()> listener_warnings = nullptr;
   };
 
   // `leader` and `clock` outlive the Admin.

@@ -3,8 +3,8 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "lib/api/chain_health.h"
 #include "lib/base/limits.h"
+#include "lib/health/chain_health.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/placing.h"
 #include "lib/metadata/state/volume_parts.h"
@@ -25,8 +25,9 @@ std::string WhyFenced(const Attachment& a, const metadata::Leader& leader) {
   const metadata::FenceRecord* fence = FenceOf(a, leader.state());
   if (fence == nullptr) return "";
   const Table& table = *leader.state().FindTable(fence->table());
-  const std::string down = WhatIsDown("of " + metadata::NameOfTable(leader.state(), table),
-                                      HealthOfTable(table, leader.state(), leader.live()));
+  const std::string down =
+      health::WhatIsDown("of " + metadata::NameOfTable(leader.state(), table),
+                         health::HealthOfTable(table, leader.state(), leader.live()));
   return absl::StrCat(leader.fences().Waiting(leader.state(), *fence).size(), " of ",
                       table.chains(), " chains have not ended its former session",
                       down.empty() ? "" : "; ", down);

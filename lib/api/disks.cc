@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/admin.h"
-#include "lib/api/disk_health.h"
+#include "lib/health/disk_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
 
@@ -40,7 +40,7 @@ void Admin::Call(const DiskListRequest&, Done<DiskListAnswer> done) {
   for (const auto& [id, record] : state().disks()) {
     DiskInfo* info = answer.add_disks();
     *info->mutable_disk() = record.disk();
-    info->mutable_disk()->set_state_reason(ReasonOf(record, state(), live()));
+    info->mutable_disk()->set_state_reason(health::ReasonOf(record, state(), live()));
     const uint32_t disk = record.disk().id();
     if (record.disk().state() != Disk::UP) {
       info->set_left_generation(record.left_generation());
@@ -57,7 +57,7 @@ void Admin::Call(const DiskListRequest&, Done<DiskListAnswer> done) {
     if (const DiskRoom* room = live().room(disk)) {
       if (record.disk().state() == Disk::UP) {
         info->set_grown_bytes(room->grown_bytes());
-        if (room->has_scrub()) *info->mutable_scrub() = WithNames(room->scrub(), state());
+        if (room->has_scrub()) *info->mutable_scrub() = health::WithNames(room->scrub(), state());
         if (room->has_health()) *info->mutable_health() = room->health();
       }
       info->set_usable_bytes(room->usable_bytes());
@@ -69,7 +69,8 @@ void Admin::Call(const DiskListRequest&, Done<DiskListAnswer> done) {
       info->set_writes(room->writes());
       info->set_written_bytes(room->written_bytes());
     }
-    for (std::string& group : GroupsOf(disk, state())) info->add_placement_groups(std::move(group));
+    for (std::string& group : health::GroupsOf(disk, state()))
+      info->add_placement_groups(std::move(group));
     const auto& working = live().activities().disks();
     if (working.contains(disk)) *info->mutable_rates() = working.at(disk).rates();
     if (const auto left = leader_.disk_losses().RebuildIn(disk, clock_.Now())) {
@@ -84,12 +85,12 @@ void Admin::Call(const DiskListRequest&, Done<DiskListAnswer> done) {
 void Admin::Call(const DiskForgetRequest& request, Done<ChangeAnswer> done) {
   const metadata::DiskRecord* disk = state().FindDisk(request.disk());
   const bool is_away = disk != nullptr && disk->disk().state() != Disk::UP;
-  const uint32_t chains = is_away ? ChainsOnlyOn(request.disk(), state()) : 0;
+  const uint32_t chains = is_away ? health::ChainsOnlyOn(request.disk(), state()) : 0;
   if (chains > 0 && !request.force()) {
-    return done(metadata::Busy(absl::StrCat(
-        "disk ", request.disk(), " has the only copy of ", chains,
-        " chains, or the others are not up: bring it back, or one of those; 'disk ", request.disk(),
-        " forget force yes' gives up what they hold")));
+    return done(metadata::Busy(
+        absl::StrCat("disk ", request.disk(), " has the only copy of ", chains,
+                     " chains, or the others are not up: bring it back, or one of those; 'disk ",
+                     request.disk(), " forget force yes' gives up what they hold")));
   }
   metadata::Command command;
   command.mutable_forget_disk()->set_disk(request.disk());

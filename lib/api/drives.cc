@@ -3,7 +3,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/admin.h"
-#include "lib/api/disk_health.h"
+#include "lib/health/disk_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
 
@@ -97,7 +97,7 @@ void Admin::Call(const DiskRemoveRequest& request, Done<ChangeAnswer> done) {
   const uint32_t id = request.disk();
   const metadata::DiskRecord* disk = state().FindDisk(id);
   if (disk == nullptr) return done(NoSuchDisk(id));
-  const uint32_t chains = ChainsOnlyOn(id, state());
+  const uint32_t chains = health::ChainsOnlyOn(id, state());
   if (chains > 0 && !request.force()) {
     // One that is out may return by itself, unless it is removed.
     const std::string way =

@@ -9,8 +9,8 @@
 #include "absl/strings/str_cat.h"
 #include "lib/api/admin.h"
 #include "lib/api/admin_methods.h"
-#include "lib/api/findings.h"
 #include "lib/api/roles.h"
+#include "lib/health/findings.h"
 #include "lib/metadata/leader/leader.h"
 
 namespace storpool::api {
@@ -83,8 +83,8 @@ void Admin::Call(const IscsiChangeRequest& request, Done<ChangeAnswer> done) {
          });
 }
 
-Findings Admin::OfIscsi() const {
-  Findings findings;
+health::Findings Admin::OfIscsi() const {
+  health::Findings findings;
   const auto warn = [&findings](std::string subject, std::string text) {
     findings.Add(Finding::WARNING, "iscsi", std::move(subject), std::move(text))
         .Because("a portal needs its client, and an address that is free on that machine's network")
@@ -95,13 +95,14 @@ Findings Admin::OfIscsi() const {
   const metadata::Controllers& controllers = leader_.controllers();
   for (const uint32_t id : metadata::ControllersOf(settings)) {
     if (!controllers.IsHeard(id)) {
-      warn(Subject("client", id),
+      warn(health::Subject("client", id),
            absl::StrCat("iSCSI controller ", id,
                         " does not answer: start its storpool_client, or delete its portals"));
     }
     for (const IscsiReport::Address& address : controllers.ReportOf(id).addresses()) {
       if (address.trouble().empty()) continue;
-      warn(Subject("client", id), absl::StrCat("iSCSI controller ", id, ": ", address.trouble()));
+      warn(health::Subject("client", id),
+           absl::StrCat("iSCSI controller ", id, ": ", address.trouble()));
     }
   }
   const auto orphan = std::ranges::find_if(settings.targets(), [&](const IscsiTarget& target) {

@@ -1,7 +1,8 @@
 // The texts by which somebody gets in: tokens, and what members make of the cluster's secret.
 //
 // Always holds: none of them tells anything of the secret. A token carries the cluster's seal, so a
-// door knows one that was never made without asking; whether it still holds, only the state says.
+// listener knows one that was never made without asking; whether it still holds, only the state
+// says.
 #pragma once
 
 #include <cstdint>

@@ -56,12 +56,12 @@ void Admin::AddLiveObstacles(const MaintenanceStatusRequest& request,
 
 void Admin::Call(const MaintenanceStatusRequest& request, Done<MaintenanceStatusAnswer> done) {
   if (absl::Status s = metadata::CheckNodeIsKnown(state(), request.node()); !s.ok()) return done(s);
-  const metadata::StopOutlook outlook =
-      metadata::OutlookWithout(state(), request.node(), request.margins());
+  const metadata::StopCheck check =
+      metadata::CheckNodeStop(state(), request.node(), request.margins());
   MaintenanceStatusAnswer answer;
-  answer.mutable_obstacles()->Add(outlook.obstacles.begin(), outlook.obstacles.end());
-  answer.mutable_notes()->Add(outlook.notes.begin(), outlook.notes.end());
-  answer.set_passes_by_itself(outlook.passes_by_itself);
+  answer.mutable_obstacles()->Add(check.obstacles.begin(), check.obstacles.end());
+  answer.mutable_notes()->Add(check.notes.begin(), check.notes.end());
+  answer.set_passes_by_itself(check.passes_by_itself);
   AddLiveObstacles(request, answer);
   answer.set_may_stop(answer.obstacles().empty());
   answer.set_generation(generation());

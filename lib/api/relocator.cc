@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "lib/api/admin.h"
-#include "lib/api/chain_health.h"
+#include "lib/health/chain_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/relocation.h"
 #include "lib/metadata/state/volume_parts.h"
@@ -55,10 +55,10 @@ void AddLayerTasks(const metadata::Leader& leader, TaskListAnswer& answer) {
 void Admin::Call(const RelocatorStatusRequest&, Done<RelocatorStatusAnswer> done) {
   RelocatorStatusAnswer answer;
   answer.set_on(!state().cluster().relocator_off());
-  answer.set_blocked(WhyMovesWait(state(), live()));
+  answer.set_blocked(health::WhyMovesWait(state(), live()));
   std::set<uint32_t> tables, disks;
   for (const auto& [raw, record] : state().chains()) {
-    if (!ShouldMove(record, state())) continue;
+    if (!health::ShouldMove(record, state())) continue;
     tables.insert(static_cast<uint32_t>(raw >> 16));
     answer.set_chains_to_move(answer.chains_to_move() + 1);
     if (!metadata::IsMoving(record)) continue;

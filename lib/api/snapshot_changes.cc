@@ -70,10 +70,10 @@ absl::StatusOr<Between> WhatIsBetween(const metadata::State& state,
 }
 
 // The bytes from `begin` to the answer's next offset, which it lowers if the page is full.
-void AddRanges(const Between& between, const metadata::MarkQuestions::Marks& marks, uint64_t begin,
-               SnapshotChangesAnswer& answer) {
+void AddRanges(const Between& between, const metadata::ChangedBlockQueries::Bitmaps& marks,
+               uint64_t begin, SnapshotChangesAnswer& answer) {
   std::vector<std::pair<uint64_t, uint64_t>> pieces = {{between.cut_bytes, between.cut_end_bytes}};
-  constexpr uint64_t kBits = metadata::MarkQuestions::kBlocksPerMark;
+  constexpr uint64_t kBits = metadata::ChangedBlockQueries::kBlocksPerBitmap;
   for (const auto& [place, mask] : marks) {
     for (uint64_t left = mask; left != 0;) {
       const int first = std::countr_zero(left);
@@ -127,7 +127,7 @@ void Admin::Call(const SnapshotChangesRequest& request, Done<SnapshotChangesAnsw
   }
   metadata::Caller caller = done.caller();
   auto report = [this, request, asked = *between, end, done = std::move(done)](
-                    const absl::StatusOr<metadata::MarkQuestions::Marks>& marks) mutable {
+                    const absl::StatusOr<metadata::ChangedBlockQueries::Bitmaps>& marks) mutable {
     if (!marks.ok()) return done(marks.status());
     // Entries of a layer that went meanwhile were on their way to another one.
     const absl::StatusOr<Between> now = WhatIsBetween(state(), request);
@@ -143,7 +143,7 @@ void Admin::Call(const SnapshotChangesRequest& request, Done<SnapshotChangesAnsw
     AddRanges(asked, *marks, request.offset_bytes(), answer);
     done(std::move(answer));
   };
-  leader_.mark_questions().Ask(orders, std::move(report), std::move(caller));
+  leader_.changed_block_queries().Ask(orders, std::move(report), std::move(caller));
 }
 
 }  // namespace storpool::api

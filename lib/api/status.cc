@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/admin.h"
-#include "lib/api/findings.h"
+#include "lib/health/findings.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/model/cluster_level.h"
@@ -25,10 +25,11 @@ void CountVolumes(const metadata::State& state, StatusAnswer& answer) {
   }
 }
 
-Findings OfDoors(const metadata::State& state, const std::vector<std::string>& of_certificate) {
-  Findings findings;
+health::Findings OfListeners(const metadata::State& state,
+                             const std::vector<std::string>& of_certificate) {
+  health::Findings findings;
   if (!state.cluster().locked()) {
-    FindingDraft draft = findings.Add(
+    health::FindingDraft draft = findings.Add(
         Finding::WARNING, "not-locked", "cluster",
         "the cluster is not locked: whoever reaches metadata may do everything; 'access lock'");
     std::vector<std::string> commands = {"storpoolctl access lock"};
@@ -50,28 +51,30 @@ Findings OfDoors(const metadata::State& state, const std::vector<std::string>& o
 
 }  // namespace
 
-Findings Admin::FindAll(StatusAnswer& answer) const {
+health::Findings Admin::FindAll(StatusAnswer& answer) const {
   const Instant now = clock_.Now();
-  const Findings nodes = OfNodes(leader_, now, answer), disks = OfDisks(leader_, now, answer),
-                 links = OfLinks(leader_);
-  Findings causes = nodes;
+  const health::Findings nodes = health::OfNodes(leader_, now, answer),
+                         disks = health::OfDisks(leader_, now, answer),
+                         links = health::OfLinks(leader_);
+  health::Findings causes = nodes;
   causes.Append(disks);
   causes.Append(links);
-  const ChainFindings chains = OfChains(leader_, causes, now, answer);
-  Findings all = chains.dangers;
-  for (const Findings& more :
-       {OfMetadata(StatusOfMetadata()), nodes, disks, chains.others, OfClients(leader_, answer),
-        links, OfIscsi(), OfStarvation(leader_), OfCapacity(leader_, answer),
-        OfMaintenance(leader_, now), OfMoves(leader_), OfFills(leader_)}) {
+  const health::ChainFindings chains = health::OfChains(leader_, causes, now, answer);
+  health::Findings all = chains.dangers;
+  for (const health::Findings& more :
+       {health::OfMetadata(StatusOfMetadata()), nodes, disks, chains.others,
+        health::OfClients(leader_, answer), links, OfIscsi(), health::OfStarvation(leader_),
+        health::OfCapacity(leader_, answer), health::OfMaintenance(leader_, now),
+        health::OfMoves(leader_), health::OfFills(leader_)}) {
     all.Append(more);
   }
-  if (self_.door_warnings) all.Append(OfDoors(state(), self_.door_warnings()));
-  all.Append(OfRestoration(leader_));
+  if (self_.listener_warnings) all.Append(OfListeners(state(), self_.listener_warnings()));
+  all.Append(health::OfRestoration(leader_));
   return all;
 }
 
 void Admin::AddFindings(StatusAnswer& answer) {
-  const Findings findings = FindAll(answer);
+  const health::Findings findings = FindAll(answer);
   decltype(onsets_) onsets;
   for (const Finding& finding : findings.all()) {
     if (finding.severity() >= Finding::DEGRADED) answer.add_reasons(finding.text());

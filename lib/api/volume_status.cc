@@ -8,7 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/api/admin.h"
-#include "lib/api/chain_health.h"
+#include "lib/health/chain_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/relocation.h"
 #include "lib/metadata/state/volume_parts.h"
@@ -16,7 +16,7 @@
 namespace storpool::api {
 namespace {
 
-std::string ReasonFor(const TableHealth& health) {
+std::string ReasonFor(const health::TableHealth& health) {
   const std::string disks = absl::StrJoin(health.missing_disks, ", ");
   const std::string last = health.last_copies == 0 ? ""
                                                    : absl::StrCat("; ", health.last_copies,
@@ -35,7 +35,7 @@ std::string ReasonFor(const TableHealth& health) {
   return "";
 }
 
-VolumeStatus StatusOf(const Volume& volume, const Table& table, const TableHealth& health) {
+VolumeStatus StatusOf(const Volume& volume, const Table& table, const health::TableHealth& health) {
   VolumeStatus status;
   status.set_name(volume.name());
   status.set_global_id(volume.global_id());
@@ -97,14 +97,15 @@ void Admin::Call(const VolumeStatusRequest& request, Done<VolumeStatusAnswer> do
   const bool moves = std::ranges::any_of(
       state().chains(), [](const auto& chain) { return metadata::IsMoving(chain.second); });
   if (!moves) {
-    answer.set_moves_wait_for(state().cluster().relocator_off() ? "the relocator is off"
-                                                                : WhyMovesWait(state(), live()));
+    answer.set_moves_wait_for(state().cluster().relocator_off()
+                                  ? "the relocator is off"
+                                  : health::WhyMovesWait(state(), live()));
   }
-  std::map<uint32_t, TableHealth> health;  // many volumes share a table
+  std::map<uint32_t, health::TableHealth> health;  // many volumes share a table
   for (const Volume* volume : wanted) {
     const Table& table = *state().FindTable(state().FindLine(volume->lineage())->table());
     const auto [it, is_new] = health.try_emplace(table.id());
-    if (is_new) it->second = HealthOfTable(table, state(), live());
+    if (is_new) it->second = health::HealthOfTable(table, state(), live());
     VolumeStatus& status = *answer.add_volumes();
     status = StatusOf(state().Shown(*volume), table, it->second);
     AddWork(leader_, *volume, status);

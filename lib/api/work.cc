@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "lib/api/admin.h"
-#include "lib/api/chain_health.h"
+#include "lib/health/chain_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/relocation.h"
 #include "lib/metadata/state/volume_parts.h"
@@ -134,7 +134,7 @@ void Admin::Call(const TrafficListRequest&, Done<TrafficListAnswer> done) {
     const Volume& volume = *state().FindVolume(id);
     const uint32_t table = state().FindLine(volume.lineage())->table();
     if (!words.contains(table))
-      words[table] = HealthOfTable(*state().FindTable(table), state(), live()).Word();
+      words[table] = health::HealthOfTable(*state().FindTable(table), state(), live()).Word();
     TrafficListAnswer::OfVolume& one = *answer.add_volumes();
     one.set_name(metadata::NameOf(volume));
     one.set_size_bytes(volume.size_bytes());

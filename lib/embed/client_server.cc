@@ -5,11 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/client/client.h"
-#include "lib/embed/encryption.h"
 #include "lib/embed/exports.h"
 #include "lib/embed/iscsi_exports.h"
-#include "lib/embed/program.h"
-#include "lib/embed/reactor_thread.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/env/posix/posix_network.h"
 #include "lib/env/tls/identity.h"
@@ -17,6 +14,9 @@
 #include "lib/frontends/kernel/choice.h"
 #include "lib/frontends/kernel/linux/open_driver.h"
 #include "lib/rpc/control_link.h"
+#include "lib/server/listeners/encryption.h"
+#include "lib/server/process/program.h"
+#include "lib/server/process/reactor_thread.h"
 #include "storpool/v1/local.pb.h"
 
 namespace storpool::embed {
@@ -122,7 +122,7 @@ class ClientServer::Impl {
          .name = absl::StrCat("client ", options_.id.value(), " of ", options_.cluster.name),
          .log = options_.log});
     if (!certificate.ok()) return certificate.status();
-    return [made = env::TlsCredentials::Showing(*certificate, env::DoorAuthority(key))] {
+    return [made = env::TlsCredentials::Showing(*certificate, env::ListenerAuthority(key))] {
       return made;
     };
   }

@@ -4,12 +4,12 @@
 #include <memory>
 #include <vector>
 
-#include "lib/controller/controller.h"
 #include "lib/embed/client_server.h"
 #include "lib/env/address/linux_addresses.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/env/posix/posix_reactor.h"
 #include "lib/env/posix/sparing_log.h"
+#include "lib/frontends/iscsi/controller/controller.h"
 
 namespace storpool::embed {
 

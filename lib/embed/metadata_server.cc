@@ -7,15 +7,15 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/unanswered.h"
-#include "lib/embed/leader_address.h"
-#include "lib/embed/metadata_doors.h"
+#include "lib/embed/metadata_listeners.h"
 #include "lib/embed/metadata_store.h"
-#include "lib/embed/program.h"
-#include "lib/embed/reactor_thread.h"
-#include "lib/embed/sharing/metadata_log.h"
 #include "lib/env/posix/posix_entropy.h"
-#include "lib/metadata/daemon/daemon.h"
 #include "lib/rpc/leader_commands.h"
+#include "lib/server/listeners/leader_address.h"
+#include "lib/server/membership/metadata_log.h"
+#include "lib/server/metadata_daemon/daemon.h"
+#include "lib/server/process/program.h"
+#include "lib/server/process/reactor_thread.h"
 
 namespace storpool::embed {
 
@@ -24,7 +24,7 @@ class MetadataServer::Impl {
   explicit Impl(const MetadataServerOptions& options) : options_(options) {}
 
   ~Impl() {
-    if (doors_ != nullptr) doors_->Shut();  // their last posts run before what follows
+    if (listeners_ != nullptr) listeners_->Shut();  // their last posts run before what follows
     thread_.Run([this] {
       floating_.reset();
       daemon_.reset();
@@ -42,10 +42,10 @@ class MetadataServer::Impl {
     const absl::Status opened = thread_.Await<absl::Status>(
         [this](absl::AnyInvocable<void(absl::Status)> done) { done(StartDaemon()); });
     SP_RETURN_IF_ERROR(opened);
-    return doors_->Open(floating_address_);
+    return listeners_->Open(floating_address_);
   }
-  const std::string& address() const { return doors_->address(); }
-  std::string http_address() const { return doors_->http_address(); }
+  const std::string& address() const { return listeners_->address(); }
+  std::string http_address() const { return listeners_->http_address(); }
 
   absl::Status WaitForServices(const Services& wanted) {
     return thread_.Await<absl::Status>([&](absl::AnyInvocable<void(absl::Status)> done) {
@@ -68,19 +68,19 @@ class MetadataServer::Impl {
   }
 
  private:
-  absl::StatusOr<MetadataDoors::Cluster> ClusterOfDaemon() const {
+  absl::StatusOr<MetadataListeners::Cluster> ClusterOfDaemon() const {
     std::error_code ignored;
     const std::string path = std::filesystem::absolute(ClusterFilePath(options_.folder), ignored);
     const metadata::ClusterRecord& record = daemon_->state().cluster();
     Digest key;
     if (record.secret().size() == key.size()) {
       std::ranges::copy(record.secret(), key.begin());
-      return MetadataDoors::Cluster{record.name(), {key, record.uuid(), path}};
+      return MetadataListeners::Cluster{record.name(), {key, record.uuid(), path}};
     }
     // It is yet to take the state of another daemon.
     const absl::StatusOr<ClusterFile> file = LoadClusterFile(path);
     if (!file.ok()) return file.status();
-    return MetadataDoors::Cluster{
+    return MetadataListeners::Cluster{
         file->name, {SecretKey(file->secret), {file->uuid.begin(), file->uuid.end()}, path}};
   }
 
@@ -99,7 +99,7 @@ class MetadataServer::Impl {
     settings.self.version = kVersion;
     settings.self.group = log_->group();
     settings.self.entropy = &entropy_;
-    settings.self.door_warnings = [this] { return doors_->Warnings(); };
+    settings.self.listener_warnings = [this] { return listeners_->Warnings(); };
     rpc::Key key;
     if (log_->group() != nullptr) {
       const absl::StatusOr<ClusterFile> file = LoadClusterFile(ClusterFilePath(options_.folder));
@@ -114,9 +114,10 @@ class MetadataServer::Impl {
     daemon_ = std::make_unique<metadata::Daemon>(reactor, store_->state(), log_->log(),
                                                  *options_.log, std::move(settings));
     SP_RETURN_IF_ERROR(daemon_->Start());
-    absl::StatusOr<MetadataDoors::Cluster> cluster = ClusterOfDaemon();
+    absl::StatusOr<MetadataListeners::Cluster> cluster = ClusterOfDaemon();
     if (!cluster.ok()) return cluster.status();
-    doors_ = std::make_unique<MetadataDoors>(options_, *std::move(cluster), thread_, *daemon_);
+    listeners_ =
+        std::make_unique<MetadataListeners>(options_, *std::move(cluster), thread_, *daemon_);
     return absl::OkStatus();
   }
 
@@ -165,7 +166,7 @@ class MetadataServer::Impl {
   std::unique_ptr<MetadataLog> log_;
   std::unique_ptr<metadata::Daemon> daemon_;
   std::unique_ptr<env::FloatingAddress> floating_;
-  std::unique_ptr<MetadataDoors> doors_;
+  std::unique_ptr<MetadataListeners> listeners_;
 };
 
 MetadataServer::MetadataServer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}

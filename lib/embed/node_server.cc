@@ -9,16 +9,16 @@
 #include "lib/base/check.h"
 #include "lib/base/size.h"
 #include "lib/chunkstore/chunk_store.h"
-#include "lib/embed/encryption.h"
 #include "lib/embed/node_drives.h"
-#include "lib/embed/program.h"
-#include "lib/embed/reactor_thread.h"
 #include "lib/env/posix/posix_clock.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/env/posix/posix_network.h"
 #include "lib/env/posix/socket_address.h"
 #include "lib/node/node.h"
 #include "lib/rpc/control_link.h"
+#include "lib/server/listeners/encryption.h"
+#include "lib/server/process/program.h"
+#include "lib/server/process/reactor_thread.h"
 
 namespace storpool::embed {
 namespace {
@@ -124,7 +124,7 @@ class NodeServer::Impl {
   ReactorThread thread_;
   // On the reactor.
   std::unique_ptr<env::PosixNetwork> network_;
-  std::unique_ptr<env::Network> data_network_;              // the same, with encryption
+  std::unique_ptr<env::Network> data_network_;  // the same, with encryption
   std::unique_ptr<NodeDrives> drives_;
   std::unique_ptr<rpc::ControlLink> metadata_;
   std::unique_ptr<node::Node> node_;

@@ -1,4 +1,4 @@
-// What the doors for monitoring share: the token of a request, and their plain answers.
+// What the listeners for monitoring share: the token of a request, and their plain answers.
 //
 // Always holds: a token is taken as Prometheus sends it (Bearer) and as a browser does (Basic, with
 // any user), never from the path, which gets into logs.

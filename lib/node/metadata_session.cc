@@ -8,11 +8,11 @@
 #include "lib/control/convert.h"
 #include "lib/model/cluster_level.h"
 #include "lib/node/chain_table.h"
+#include "lib/node/changed_blocks.h"
 #include "lib/node/disk_host.h"
 #include "lib/node/drive_changes.h"
 #include "lib/node/drives.h"
 #include "lib/node/lines.h"
-#include "lib/node/marks.h"
 #include "lib/node/peers.h"
 #include "lib/node/space.h"
 
@@ -45,7 +45,7 @@ DiskDevice DeviceOf(const NodeDisk& disk) {
 MetadataSession::MetadataSession(Services& services, NodeIdentity identity, env::Entropy& entropy,
                                  control::MetadataLink& link, directory::Directory& directory,
                                  Reports& reports, ChainTable& chains, Lines& lines, Space& space,
-                                 Marks& marks, Peers& peers, const Drives& drives,
+                                 ChangedBlocks& marks, Peers& peers, const Drives& drives,
                                  DriveChanges& changes)
     : services_(services),
       identity_(std::move(identity)),
@@ -56,7 +56,7 @@ MetadataSession::MetadataSession(Services& services, NodeIdentity identity, env:
       chains_(chains),
       lines_(lines),
       space_(space),
-      marks_(marks),
+      changed_blocks_(marks),
       peers_(peers),
       drives_(drives),
       changes_(changes),
@@ -156,7 +156,7 @@ void MetadataSession::OnLinkMessage(const FromMetadata& message) {
   } else if (message.has_lines()) {
     lines_.OnOrder(message.lines());
   } else if (message.has_marks()) {
-    marks_.OnOrder(message.marks());
+    changed_blocks_.OnOrder(message.marks());
   } else if (message.has_space()) {
     space_.OnOrder(message.space());
   } else if (message.has_slow_disk()) {
@@ -170,7 +170,7 @@ void MetadataSession::OnLinkMessage(const FromMetadata& message) {
   } else if (message.has_readers()) {
     readers_ = message.readers();
   } else if (message.has_ark()) {
-    ark_.OnPiece(message.ark());
+    metadata_copy_.OnPiece(message.ark());
   }
   // Not needed here: NotLeader (the link follows it).
 }

@@ -15,7 +15,7 @@
 #include "lib/directory/directory.h"
 #include "lib/env/entropy.h"
 #include "lib/model/chain_config.h"
-#include "lib/node/ark_keeper.h"
+#include "lib/node/metadata_copy_writer.h"
 #include "lib/node/meter.h"
 #include "lib/node/reports.h"
 #include "lib/node/services.h"
@@ -28,7 +28,7 @@ class DriveChanges;
 class Drives;
 class Lines;
 class Peers;
-class Marks;
+class ChangedBlocks;
 class Space;
 
 struct NodeIdentity {
@@ -46,8 +46,8 @@ class MetadataSession : private control::MetadataLink::Handler {
  public:
   MetadataSession(Services& services, NodeIdentity identity, env::Entropy& entropy,
                   control::MetadataLink& link, directory::Directory& directory, Reports& reports,
-                  ChainTable& chains, Lines& lines, Space& space, Marks& marks, Peers& peers,
-                  const Drives& drives, DriveChanges& changes);
+                  ChainTable& chains, Lines& lines, Space& space, ChangedBlocks& marks,
+                  Peers& peers, const Drives& drives, DriveChanges& changes);
 
   void SetProcess(Incarnation process) { identity_.process = process; }
   void SetAddress(std::string address) { identity_.address = std::move(address); }
@@ -99,12 +99,12 @@ class MetadataSession : private control::MetadataLink::Handler {
   ChainTable& chains_;
   Lines& lines_;
   Space& space_;
-  Marks& marks_;
+  ChangedBlocks& changed_blocks_;
   Peers& peers_;
   const Drives& drives_;
   DriveChanges& changes_;
   Meter meter_{services_, chains_};
-  ArkKeeper ark_{chains_};
+  MetadataCopyWriter metadata_copy_{chains_};
   std::optional<Readers> readers_;
   uint64_t term_ = 0;
   uint64_t beats_ = 0;

@@ -11,6 +11,7 @@
 #include "lib/directory/directory.h"
 #include "lib/link/connection.h"
 #include "lib/node/chain_table.h"
+#include "lib/node/changed_blocks.h"
 #include "lib/node/clients.h"
 #include "lib/node/disk_host.h"
 #include "lib/node/doorstep.h"
@@ -18,7 +19,6 @@
 #include "lib/node/drives.h"
 #include "lib/node/leases.h"
 #include "lib/node/lines.h"
-#include "lib/node/marks.h"
 #include "lib/node/metadata_session.h"
 #include "lib/node/peers.h"
 #include "lib/node/scan_queue.h"
@@ -111,7 +111,7 @@ class Node::Impl : private ChainEvents, private DriveChanges::Host {
   Leases leases_;
   Lines lines_;
   Space space_;
-  Marks marks_;
+  ChangedBlocks changed_blocks_;
   Peers peers_;
   Clients clients_;
   Doorstep doorstep_;
@@ -129,7 +129,7 @@ class Node::Impl : private ChainEvents, private DriveChanges::Host {
   bool stopping_ = false;
   bool serving_ = false;
   env::Timer opening_timer_;
-  std::vector<std::string> alarms_;     // that metadata has not been told
+  std::vector<std::string> alarms_;  // that metadata has not been told
   env::Timer tell_timer_;
   absl::AnyInvocable<void(absl::Status)> done_;
   absl::Status close_status_;
@@ -161,12 +161,12 @@ Node::Impl::Impl(NodeOptions options, env::Reactor& reactor, env::Network& netwo
       leases_(services_, chains_, peer_links_, options_.clock_may_stand_still),
       lines_(services_, chains_, reports_, directory_),
       space_(services_, chains_, lines_, reports_),
-      marks_(services_, chains_, lines_, reports_),
+      changed_blocks_(services_, chains_, lines_, reports_),
       peers_(services_, local_, network, peer_links_, chains_, leases_, reports_),
       clients_(services_, client_links_, chains_, lines_, leases_),
       doorstep_(services_, local_, clients_, peers_),
       metadata_(services_, MakeIdentity(), entropy, metadata, directory_, reports_, chains_, lines_,
-                space_, marks_, peers_, drives_, changes_),
+                space_, changed_blocks_, peers_, drives_, changes_),
       chain_context_{chains_, client_links_, reports_, leases_, *this},
       drives_(options_, services_,
               {.on_given_up = [this](size_t place,
@@ -437,7 +437,7 @@ void Node::Impl::StopServing() {
   lines_.Stop();
   scans_.Stop();
   space_.Stop();
-  marks_.Stop();
+  changed_blocks_.Stop();
 }
 
 void Node::Impl::CloseAll() {

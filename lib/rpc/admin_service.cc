@@ -11,7 +11,7 @@
 
 #include "lib/api/unanswered.h"
 #include "lib/rpc/command_error.h"
-#include "lib/rpc/passed.h"
+#include "lib/rpc/forwarding.h"
 #include "lib/rpc/watch_stream.h"
 
 namespace storpool::rpc {
@@ -62,8 +62,9 @@ std::unique_ptr<grpc::internal::RpcServiceMethod> StreamMethod(
 
 }  // namespace
 
-AdminService::AdminService(env::Reactor& reactor, api::Commands& commands, const Doorman& doorman)
-    : reactor_(reactor), commands_(commands), doorman_(doorman) {
+AdminService::AdminService(env::Reactor& reactor, api::Commands& commands,
+                           const Authenticator& authenticator)
+    : reactor_(reactor), commands_(commands), authenticator_(authenticator) {
   struct Method {
     const char* path;
     const Message& request;
@@ -85,15 +86,15 @@ AdminService::AdminService(env::Reactor& reactor, api::Commands& commands, const
 }
 
 void AdminService::Run(UnaryCall& call, const std::shared_ptr<Message>& answer) {
-  const bool passed = IsPassed(call.context());
+  const bool passed = IsForwarded(call.context());
   if (passed && !commands_.runs_here()) return call.Finish(ToGrpc(api::NoLeader()));
   commands_.Run(call.request<Message>(), answer,
-                metadata::Caller(call.present()).As(doorman_.Identify(call.context())),
+                metadata::Caller(call.present()).As(authenticator_.Identify(call.context())),
                 [this, &call, answer, passed](const absl::Status& status) {
                   if (passed && !absl::IsUnauthenticated(status)) {
                     SetGeneration(call.context(), commands_.generation());
                   }
-                  doorman_.ShowWay(status, call.context());
+                  authenticator_.ShowWay(status, call.context());
                   status.ok() ? call.Answer(*answer) : call.Finish(ToGrpc(status));
                 });
 }
@@ -101,13 +102,13 @@ void AdminService::Run(UnaryCall& call, const std::shared_ptr<Message>& answer) 
 void AdminService::AddBackup() {
   auto open = [this](grpc::CallbackServerContext* context, const MetadataBackupRequest*) {
     auto* stream = new BackupStream;
-    reactor_.Post([this, stream, context, passed = IsPassed(*context)] {
+    reactor_.Post([this, stream, context, passed = IsForwarded(*context)] {
       if (passed && !commands_.runs_here()) return stream->Start(api::NoLeader());
       auto take = [this, stream, context](absl::StatusOr<api::Commands::BackupPieces> pieces) {
-        doorman_.ShowWay(pieces.status(), *context);
+        authenticator_.ShowWay(pieces.status(), *context);
         stream->Start(std::move(pieces));
       };
-      commands_.Backup({take, metadata::Caller().As(doorman_.Identify(*context))});
+      commands_.Backup({take, metadata::Caller().As(authenticator_.Identify(*context))});
     });
     return stream;
   };
@@ -118,7 +119,7 @@ void AdminService::AddBackup() {
 
 void AdminService::AddWatch() {
   auto open = [this](grpc::CallbackServerContext* context, const ChangesRequest* request) {
-    return new WatchStream(reactor_, commands_, *request, doorman_.Identify(*context));
+    return new WatchStream(reactor_, commands_, *request, authenticator_.Identify(*context));
   };
   AddMethod(StreamMethod<ChangesRequest, ChangesAnswer>("/storpool.Admin/Watch", std::move(open))
                 .release());

@@ -6,7 +6,7 @@
 
 #include "lib/api/commands.h"
 #include "lib/env/reactor.h"
-#include "lib/rpc/doorman.h"
+#include "lib/rpc/authenticator.h"
 #include "lib/rpc/unary_service.h"
 
 namespace storpool::rpc {
@@ -16,7 +16,7 @@ namespace storpool::rpc {
 class AdminService final : public UnaryService {
  public:
   // All outlive the gRPC server that this service is registered with.
-  AdminService(env::Reactor& reactor, api::Commands& commands, const Doorman& doorman);
+  AdminService(env::Reactor& reactor, api::Commands& commands, const Authenticator& authenticator);
 
  private:
   // On the reactor. `answer` is an empty one.
@@ -26,7 +26,7 @@ class AdminService final : public UnaryService {
 
   env::Reactor& reactor_;
   api::Commands& commands_;
-  const Doorman& doorman_;
+  const Authenticator& authenticator_;
 };
 
 }  // namespace storpool::rpc

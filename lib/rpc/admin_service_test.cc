@@ -25,7 +25,7 @@
 #include "lib/rpc/admin_call.h"
 #include "lib/rpc/api_error.h"
 #include "lib/rpc/command_error.h"
-#include "lib/rpc/testing/open_door.h"
+#include "lib/rpc/testing/open_access.h"
 #include "storpool/v1/service.grpc.pb.h"
 
 namespace storpool::rpc {
@@ -129,7 +129,7 @@ class AdminServiceTest : public testing::Test {
   AdminServiceTest()
       : admin_((cluster_.Standard(), cluster_.leader()), reactor_.clock(),
                api::Admin::Self{"here", "0"}),
-        service_(reactor_, admin_, SomeDoorman()) {
+        service_(reactor_, admin_, TestAuthenticator()) {
     grpc::ServerBuilder builder;
     int port = 0;
     builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port);

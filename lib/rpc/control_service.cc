@@ -23,15 +23,16 @@ namespace {
 class PeerStream final : public grpc::ServerBidiReactor<ToMetadata, FromMetadata>,
                          public control::Peer {
  public:
-  PeerStream(env::Reactor& reactor, control::PeerHandler& handler, const ControlService::Door& door,
-             grpc::CallbackServerContext& context)
+  PeerStream(env::Reactor& reactor, control::PeerHandler& handler,
+             const ControlService::Access& access, grpc::CallbackServerContext& context)
       : reactor_(reactor),
         handler_(handler),
-        door_(door),
-        visitor_(door.doorman.Identify(context)),
+        access_(access),
+        visitor_(access.authenticator.Identify(context)),
         knows_tls_(context.client_metadata().contains(kTimeHeader)) {
     const std::string clock = ClockWarning(visitor_->from(), context.client_metadata());
-    if (is_member() && !clock.empty()) door_.refusals.Log(env::LogLevel::kWarning, "access", clock);
+    if (is_member() && !clock.empty())
+      access_.refusals.Log(env::LogLevel::kWarning, "access", clock);
     context.AddInitialMetadata(kTimeHeader, TimeHere());
     reactor_.Post([this] { handler_.OnPeer(this); });
     StartSendInitialMetadata();  // tells the other end that it is connected
@@ -63,7 +64,7 @@ class PeerStream final : public grpc::ServerBidiReactor<ToMetadata, FromMetadata
     }
     reactor_.Post([this, message = std::move(incoming_)] {
       if (closed_) return;
-      if (!is_member() && door_.is_locked()) return TurnAway();
+      if (!is_member() && access_.is_locked()) return TurnAway();
       was_heard_ = true;
       handler_.OnPeerMessage(this, message);
     });
@@ -107,9 +108,9 @@ class PeerStream final : public grpc::ServerBidiReactor<ToMetadata, FromMetadata
           has_key ? "it does not know the secret of this cluster; copy the cluster file to it"
                   : "the cluster is locked, and this program speaks no TLS; install the release "
                     "that the others run");
-      door_.refusals.Log(env::LogLevel::kWarning, "access",
-                         absl::StrCat("refused a node or client at ", visitor_->from(), ": ",
-                                      message.refused().reason()));
+      access_.refusals.Log(env::LogLevel::kWarning, "access",
+                           absl::StrCat("refused a node or client at ", visitor_->from(), ": ",
+                                        message.refused().reason()));
       Send(message);
     }
     handler_.OnPeerGone(this, /*refused=*/false);
@@ -125,23 +126,23 @@ class PeerStream final : public grpc::ServerBidiReactor<ToMetadata, FromMetadata
 
   env::Reactor& reactor_;
   control::PeerHandler& handler_;
-  const ControlService::Door& door_;
+  const ControlService::Access& access_;
   const std::shared_ptr<const metadata::Visitor> visitor_;
   const bool knows_tls_;
   std::atomic<bool> was_heard_ = false;  // No address that a stranger names is probed.
-  bool closed_ = false;                // reactor only
-  ToMetadata incoming_;                // gRPC's reading thread only
-  std::string node_address_;           // likewise, read after the last message
-  std::mutex mutex_;                   // guards what follows
-  std::deque<FromMetadata> outgoing_;  // the first one is being written
+  bool closed_ = false;                  // reactor only
+  ToMetadata incoming_;                  // gRPC's reading thread only
+  std::string node_address_;             // likewise, read after the last message
+  std::mutex mutex_;                     // guards what follows
+  std::deque<FromMetadata> outgoing_;    // the first one is being written
   bool closing_ = false;
   bool finished_ = false;
 };
 
 }  // namespace
 
-ControlService::ControlService(env::Reactor& reactor, control::PeerHandler& handler, Door door)
-    : door_(std::move(door)) {
+ControlService::ControlService(env::Reactor& reactor, control::PeerHandler& handler, Access access)
+    : access_(std::move(access)) {
   using grpc::internal::RpcServiceMethod;
   // As the generated service does it, without its templates (unary_service.h).
   auto method = std::make_unique<RpcServiceMethod>(
@@ -149,7 +150,7 @@ ControlService::ControlService(env::Reactor& reactor, control::PeerHandler& hand
   method->SetServerApiType(RpcServiceMethod::ApiType::CALL_BACK);
   method->SetHandler(new grpc::internal::CallbackBidiHandler<ToMetadata, FromMetadata>(
       [this, &reactor, &handler](grpc::CallbackServerContext* context) {
-        return new PeerStream(reactor, handler, door_, *context);
+        return new PeerStream(reactor, handler, access_, *context);
       }));
   AddMethod(method.release());
 }

@@ -13,24 +13,24 @@
 #include "lib/control/link.h"
 #include "lib/env/log_sink.h"
 #include "lib/env/reactor.h"
-#include "lib/rpc/doorman.h"
+#include "lib/rpc/authenticator.h"
 
 namespace storpool::rpc {
 
 class ControlService final : public grpc::Service {
  public:
   // Who is let in: while the cluster is locked, only members.
-  struct Door {
-    const Doorman& doorman;
+  struct Access {
+    const Authenticator& authenticator;
     std::function<bool()> is_locked;  // on the reactor
     env::LogSink& refusals;
   };
 
   // All must outlive the gRPC server that this service is registered with, and its last posts.
-  ControlService(env::Reactor& reactor, control::PeerHandler& handler, Door door);
+  ControlService(env::Reactor& reactor, control::PeerHandler& handler, Access access);
 
  private:
-  const Door door_;
+  const Access access_;
 };
 
 }  // namespace storpool::rpc

@@ -12,12 +12,12 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "lib/control/door.h"
+#include "lib/control/peer_router.h"
 #include "lib/env/posix/posix_network.h"
 #include "lib/env/posix/posix_reactor.h"
 #include "lib/rpc/control_link.h"
 #include "lib/rpc/control_service.h"
-#include "lib/rpc/testing/open_door.h"
+#include "lib/rpc/testing/open_access.h"
 #include "lib/rpc/testing/silent_listener.h"
 
 namespace storpool::rpc {
@@ -56,11 +56,11 @@ FromMetadata AliveIn(uint64_t term) {
   return message;
 }
 
-// A metadata daemon that leads until its door says otherwise: notes what it hears of peers.
+// A metadata daemon that leads until its router says otherwise: notes what it hears of peers.
 class Daemon final : public control::PeerHandler {
  public:
-  explicit Daemon(env::Reactor& reactor) : service_(reactor, door, OpenDoor()) {
-    door.LeadHere(*this);
+  explicit Daemon(env::Reactor& reactor) : service_(reactor, router, OpenAccess()) {
+    router.LeadHere(*this);
   }
 
   // On `port`, 0 for any.
@@ -94,7 +94,7 @@ class Daemon final : public control::PeerHandler {
   std::vector<std::string> heard;
   std::vector<bool> gone;         // whether each was refused
   std::vector<bool> wants_alive;  // each that registered
-  control::Door door;
+  control::PeerRouter router;
 
  private:
   ControlService service_;
@@ -230,7 +230,7 @@ TEST_F(ControlTest, ADaemonThatFollowsShowsTheWay) {
   daemon_.Start();
   Daemon follower(reactor_);
   follower.Start();
-  follower.door.LeadElsewhere(daemon_.address());
+  follower.router.LeadElsewhere(daemon_.address());
   StartLink({follower.address()});
   ASSERT_TRUE(Until([&] { return daemon_.wants_alive.size() == 1; }));
   EXPECT_TRUE(daemon_.wants_alive[0]);  // there is another one
@@ -240,12 +240,12 @@ TEST_F(ControlTest, ADaemonThatFollowsShowsTheWay) {
 
 TEST_F(ControlTest, WhileNobodyLeadsItIsAskedNowAndThen) {
   daemon_.Start();
-  daemon_.door.LeadElsewhere("");
+  daemon_.router.LeadElsewhere("");
   StartLink({daemon_.address()});
   EXPECT_FALSE(reactor_.RunUntil([] { return false; }, Duration::Seconds(2)));
   EXPECT_GT(owner_.ups, 3);
   EXPECT_LT(owner_.ups, 60);
-  daemon_.door.LeadHere(daemon_);
+  daemon_.router.LeadHere(daemon_);
   ASSERT_TRUE(Until([this] { return !daemon_.wants_alive.empty(); }));
   EXPECT_FALSE(daemon_.wants_alive[0]);  // there is nobody else to go to
 }
@@ -282,12 +282,12 @@ TEST_F(ControlTest, AFormerLeaderIsLeft) {
   Connect({daemon_.address(), former.address()});
   daemon_.peers[0]->Send(LeaderOf(5));
   ASSERT_TRUE(Until([this] { return owner_.heard.size() == 1; }));
-  daemon_.door.LeadHere(daemon_);  // closes the link
+  daemon_.router.LeadHere(daemon_);  // closes the link
   for (const FromMetadata& message : {LeaderOf(4), AliveIn(4)}) {
     ASSERT_TRUE(Until([&] { return former.peers.size() == 1; }));
     former.peers[0]->Send(message);
     ASSERT_TRUE(Until([&] { return former.peers.empty() && daemon_.peers.size() == 1; }));
-    daemon_.door.LeadHere(daemon_);
+    daemon_.router.LeadHere(daemon_);
   }
   EXPECT_EQ(owner_.heard.size(), 1u);  // and nothing was heard of it
   End(former);

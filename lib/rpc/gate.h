@@ -18,14 +18,14 @@
 #include "lib/env/log_sink.h"
 #include "lib/env/posix/posix_network.h"
 #include "lib/env/tls/tls_credentials.h"
-#include "lib/rpc/doorman.h"
+#include "lib/rpc/authenticator.h"
 
 namespace storpool::rpc {
 
 class Gate {
  public:
   // Takes over `fd`.
-  using Serve = std::function<void(int fd, const Doorman::Connection& connection)>;
+  using Serve = std::function<void(int fd, const Authenticator::Connection& connection)>;
 
   // `reactor` and `refusals` outlive it.
   Gate(env::PosixReactor& reactor, std::shared_ptr<env::ServerCertificate> certificate,

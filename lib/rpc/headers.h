@@ -1,4 +1,4 @@
-// What our programs say to each other beside a call, in gRPC's metadata, about the door.
+// The gRPC headers that our programs use for authentication.
 #pragma once
 
 #include <grpcpp/support/string_ref.h>

@@ -1,4 +1,4 @@
-// What somebody brings to metadata's door, and how he knows that it is metadata's.
+// A caller's credentials for metadata, and the CA by which the caller verifies metadata.
 //
 // Always holds: the key itself travels only over TLS, to who has shown the right certificate.
 #pragma once

@@ -20,8 +20,8 @@
 #include "lib/rpc/admin_call.h"
 #include "lib/rpc/channel.h"
 #include "lib/rpc/command_error.h"
+#include "lib/rpc/forwarding.h"
 #include "lib/rpc/headers.h"
-#include "lib/rpc/passed.h"
 #include "storpool/v1/metadata.pb.h"
 
 namespace storpool::rpc {
@@ -51,7 +51,7 @@ absl::Status OutcomeOf(const grpc::Status& status, const Message& request) {
 }  // namespace
 
 // A command on its way. gRPC has it until its end.
-struct LeaderCommands::Passed {
+struct LeaderCommands::ForwardedCall {
   grpc::ClientContext context;
   std::unique_ptr<Message> request;
   std::shared_ptr<Message> answer;  // or, of a backup:
@@ -114,13 +114,13 @@ LeaderCommands::LeaderCommands(env::Reactor& reactor, const std::string& address
 
 LeaderCommands::~LeaderCommands() {
   *self_ = nullptr;
-  for (const std::shared_ptr<Passed>& call : calls_) call->context.TryCancel();
+  for (const std::shared_ptr<ForwardedCall>& call : calls_) call->context.TryCancel();
   under_way_->WaitForNone();
 }
 
 void LeaderCommands::Run(const Message& request, std::shared_ptr<Message> answer,
                          metadata::Caller caller, Ended ended) {
-  auto call = std::make_shared<Passed>();
+  auto call = std::make_shared<ForwardedCall>();
   call->request.reset(request.New());
   call->request->CopyFrom(request);
   call->answer = std::move(answer);
@@ -130,7 +130,7 @@ void LeaderCommands::Run(const Message& request, std::shared_ptr<Message> answer
 }
 
 void LeaderCommands::Backup(api::Done<BackupPieces> done) {
-  auto call = std::make_shared<Passed>();
+  auto call = std::make_shared<ForwardedCall>();
   call->request = std::make_unique<MetadataBackupRequest>();
   call->pieces = std::make_shared<BackupPieces>();
   call->caller = done.caller();
@@ -140,10 +140,10 @@ void LeaderCommands::Backup(api::Done<BackupPieces> done) {
   Pass(std::move(call));
 }
 
-void LeaderCommands::Pass(std::shared_ptr<Passed> call) {
+void LeaderCommands::Pass(std::shared_ptr<ForwardedCall> call) {
   WhenConnected([this, call = std::move(call)](bool connected) {
     if (!connected || call->caller.gone()) return call->ended(api::NoLeader());
-    MarkPassed(call->context);
+    MarkForwarded(call->context);
     if (const metadata::Visitor* visitor = call->caller.visitor()) {
       call->context.AddMetadata(kVisitorHeader, visitor->SerializeAsString());
     }
@@ -161,7 +161,7 @@ void LeaderCommands::WhenConnected(absl::AnyInvocable<void(bool connected)> then
   if (channel_->GetState(false) == GRPC_CHANNEL_READY) return then(true);
   waiting_.push_back(std::move(then));
   if (waiting_.size() > 1) return;
-  auto greeting = std::make_shared<Passed>();
+  auto greeting = std::make_shared<ForwardedCall>();
   greeting->request = std::make_unique<google::protobuf::Empty>();
   greeting->answer = std::make_shared<google::protobuf::Empty>();
   greeting->context.set_deadline(std::chrono::system_clock::now() + kGreetingLimit);
@@ -172,7 +172,7 @@ void LeaderCommands::WhenConnected(absl::AnyInvocable<void(bool connected)> then
   });
 }
 
-void LeaderCommands::Send(const std::shared_ptr<Passed>& call, const std::string& path,
+void LeaderCommands::Send(const std::shared_ptr<ForwardedCall>& call, const std::string& path,
                           OnEnd on_end) {
   calls_.insert(call);
   if (!look_.active()) look_.StartIn(kLookEvery);
@@ -204,7 +204,7 @@ void LeaderCommands::Send(const std::shared_ptr<Passed>& call, const std::string
 }
 
 void LeaderCommands::EndForGone() {
-  for (const std::shared_ptr<Passed>& call : calls_) {
+  for (const std::shared_ptr<ForwardedCall>& call : calls_) {
     if (call->caller.gone()) call->context.TryCancel();
   }
   if (!calls_.empty()) look_.StartIn(kLookEvery);

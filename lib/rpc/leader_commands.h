@@ -43,21 +43,21 @@ class LeaderCommands final : public api::Commands {
   bool runs_here() const override { return false; }
 
  private:
-  struct Passed;
+  struct ForwardedCall;
   class BackupReader;
   class UnderWay;
   using OnEnd = std::function<void(const grpc::Status& status)>;
 
-  void Pass(std::shared_ptr<Passed> call);
+  void Pass(std::shared_ptr<ForwardedCall> call);
   void WhenConnected(absl::AnyInvocable<void(bool connected)> then);
   // `on_end` runs on the reactor.
-  void Send(const std::shared_ptr<Passed>& call, const std::string& path, OnEnd on_end);
+  void Send(const std::shared_ptr<ForwardedCall>& call, const std::string& path, OnEnd on_end);
   void EndForGone();
 
   env::Reactor& reactor_;
   std::shared_ptr<grpc::Channel> channel_;  // none: nobody leads
   std::vector<absl::AnyInvocable<void(bool connected)>> waiting_;
-  std::set<std::shared_ptr<Passed>> calls_;
+  std::set<std::shared_ptr<ForwardedCall>> calls_;
   env::Timer look_;  // for callers who have gone
   uint64_t generation_ = 0;
   std::shared_ptr<UnderWay> under_way_;

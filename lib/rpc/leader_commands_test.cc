@@ -19,7 +19,7 @@
 #include "lib/metadata/leader/testing/fake_cluster.h"
 #include "lib/rpc/admin_call.h"
 #include "lib/rpc/admin_service.h"
-#include "lib/rpc/testing/open_door.h"
+#include "lib/rpc/testing/open_access.h"
 #include "lib/rpc/unary_service.h"
 
 namespace storpool::rpc {
@@ -149,10 +149,10 @@ class TwoDaemonsTest : public LeaderCommandsTest {
   metadata::FakeCluster cluster_;
   api::Admin admin_{(cluster_.Standard(), cluster_.leader()), reactor_.clock(),
                     api::Admin::Self{"here", "0"}};
-  AdminService leader_service_{reactor_, admin_, SomeDoorman()};
+  AdminService leader_service_{reactor_, admin_, TestAuthenticator()};
   Server leader_{leader_service_};
   LeaderCommands passing_{reactor_, leader_.address()};
-  AdminService follower_service_{reactor_, passing_, SomeDoorman()};
+  AdminService follower_service_{reactor_, passing_, TestAuthenticator()};
   Server follower_{follower_service_};
 };
 

@@ -8,8 +8,8 @@
 #include "lib/base/check.h"
 #include "lib/env/memory/memory_key_value.h"
 #include "lib/env/memory/memory_log.h"
-#include "lib/env/shared_log/shared_log.h"
-#include "lib/metadata/daemon/daemon.h"
+#include "lib/metadata/shared_log/shared_log.h"
+#include "lib/server/metadata_daemon/daemon.h"
 #include "storpool/v1/metadata_log.pb.h"
 
 namespace storpool::sim {
@@ -79,7 +79,7 @@ class SimMetadata::Daemon {
     site.log.Add(host_, "starts");
     SP_CHECK(life_->daemon->Start().ok());
     if (!metadata_.store_) Lead(term_ + 1);
-    site.control.MetadataUp(*life_->reactor, life_->daemon->door(), host_);
+    site.control.MetadataUp(*life_->reactor, life_->daemon->peer_router(), host_);
   }
 
   void Crash(bool power_lost) {
@@ -112,22 +112,22 @@ class SimMetadata::Daemon {
     World& world = metadata_.site_.world;
     life_->entropy = std::make_unique<SeededEntropy>(world.random().Fork());
     life_->store = metadata_.store_->MakeClient(*life_->reactor, host_);
-    env::SharedLog::Options options;
+    shared_log::SharedLog::Options options;
     options.prefix = kPrefix;
     options.daemon = options.address = host_;
     options.joins = true;
-    env::SharedLog::Events events;
-    events.on_leader = [this](const env::SharedLog::Leader& leader) {
+    shared_log::SharedLog::Events events;
+    events.on_leader = [this](const shared_log::SharedLog::Leader& leader) {
       leader.here ? Lead(leader.term) : life_->daemon->LeadElsewhere(leader.address);
     };
     events.on_halt = [this](const absl::Status& why) {
       metadata_.site_.log.Add(host_, why.ToString());
       SP_CHECK(why.ok());
     };
-    life_->log = std::make_unique<env::SharedLog>(*life_->reactor, *life_->store, *life_->entropy,
-                                                  options, events);
-    env::SharedLog::Begin(*life_->store, kPrefix, *life_->entropy, {}, 0,
-                          [](const absl::Status&) {});  // one of them has begun it
+    life_->log = std::make_unique<shared_log::SharedLog>(*life_->reactor, *life_->store,
+                                                         *life_->entropy, options, events);
+    shared_log::SharedLog::Begin(*life_->store, kPrefix, *life_->entropy, {}, 0,
+                                 [](const absl::Status&) {});  // one of them has begun it
   }
 
   void Lead(uint64_t term) {

@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/chunkstore/chunk_store.h"
-#include "lib/controller/controller.h"
+#include "lib/frontends/iscsi/controller/controller.h"
 #include "lib/sim/wire_tap.h"
 
 namespace storpool::sim {

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "lib/embed/reactor_thread.h"
 #include "lib/env/posix/posix_network.h"
+#include "lib/server/process/reactor_thread.h"
 #include "tests/bench/measure.h"
 
 namespace storpool::bench {

@@ -10,7 +10,7 @@ import time
 
 from tests.bench.results import say
 from tests.integration.fixture import VOLUME
-from tests.integration.loose import qemu_io
+from tests.integration.offline import qemu_io
 from tests.monitoring.monitored import MonitoredCluster
 from tests.monitoring.prometheus import Prometheus, make_token
 

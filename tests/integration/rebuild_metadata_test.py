@@ -6,7 +6,7 @@ import time
 import unittest
 
 from tests.integration.fixture import VOLUME, RunningCluster
-from tests.integration.loose import qemu_io, storpool_disk
+from tests.integration.offline import qemu_io, storpool_disk
 
 LISTS = (("volume", "list"), ("snapshot", "list"), ("placementGroup", "list"))
 ARK_S = 2.5  # until disks have a change

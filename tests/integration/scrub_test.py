@@ -2,7 +2,7 @@
 import unittest
 
 from tests.integration.fixture import MIB, VOLUME, RunningCluster
-from tests.integration.loose import (
+from tests.integration.offline import (
     READ_PATTERNS,
     DiskFile,
     damage_blocks,

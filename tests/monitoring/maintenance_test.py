@@ -13,7 +13,7 @@ import time
 import nbd
 
 from tests.integration.fixture import MIB, programs
-from tests.integration.loose import qemu_io
+from tests.integration.offline import qemu_io
 from tools.cluster import Cluster, CommandFailed
 
 PATIENCE_S = 3  # without any answer

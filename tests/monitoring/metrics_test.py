@@ -11,7 +11,7 @@ import urllib.request
 
 from tests.integration.fixture import VOLUME, restart
 from tests.integration.load import Load
-from tests.integration.loose import qemu_io
+from tests.integration.offline import qemu_io
 from tests.monitoring.monitored import MonitoredCluster
 from tests.monitoring.prometheus import RULES, Prometheus, get, make_token
 

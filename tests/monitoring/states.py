@@ -15,7 +15,7 @@ import nbd
 
 from tests.chaos.network import Network, dies_with_us
 from tests.integration.fixture import MIB, VOLUME, in_background
-from tests.integration.loose import DiskFile, qemu_io
+from tests.integration.offline import DiskFile, qemu_io
 from tests.integration.stamps import StampWriter
 from tests.monitoring.newcomer import Newcomer
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "lib/env/shared_log/shared_log.h"
+#include "lib/metadata/shared_log/shared_log.h"
 #include "lib/sim/seeded_entropy.h"
 #include "lib/sim/store_service.h"
 #include "lib/sim/world.h"
@@ -17,7 +17,7 @@
 namespace storpool::sim {
 namespace {
 
-using env::SharedLog;
+using shared_log::SharedLog;
 using Position = env::ReplicatedLog::Position;
 
 constexpr size_t kDaemons = 3;
@@ -41,7 +41,7 @@ class Daemon {
   void StandStill(bool still);
   bool running() const { return life_ != nullptr; }
   bool leads() const { return running() && life_->log->leader().here; }
-  std::vector<env::Roster::Daemon> roster() const { return life_->log->daemons(); }
+  std::vector<shared_log::Roster::Daemon> roster() const { return life_->log->daemons(); }
   std::string host() const { return absl::StrCat("metadata", number_); }
   const Disk& disk() const { return disk_; }
   void Propose();
@@ -278,11 +278,11 @@ void LogWorld::CheckAll() {
 
 // Who leads knows that all run, and that none lacks anything.
 void LogWorld::CheckRoster() {
-  world_.RunFor(env::Roster::kRenewEvery * 2);
+  world_.RunFor(shared_log::Roster::kRenewEvery * 2);
   for (const auto& daemon : daemons_) {
     if (!daemon->leads()) continue;
     size_t well = 0;
-    for (const env::Roster::Daemon& one : daemon->roster()) {
+    for (const shared_log::Roster::Daemon& one : daemon->roster()) {
       well += one.runs && one.commands_behind == 0;
     }
     if (well != kDaemons) Find(absl::StrCat(daemon->host(), " sees only ", well, " daemons well"));

@@ -9,7 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
-#include "lib/env/shared_log/shared_log.h"
+#include "lib/metadata/shared_log/shared_log.h"
 #include "lib/sim/seeded_entropy.h"
 #include "lib/sim/store_service.h"
 #include "lib/sim/world.h"
@@ -17,8 +17,8 @@
 namespace storpool::sim {
 namespace {
 
-using env::Roster;
-using env::SharedLog;
+using shared_log::Roster;
+using shared_log::SharedLog;
 
 constexpr Duration kLong = Duration::Seconds(30);
 

@@ -15,7 +15,7 @@ std::string ListenUrl(const std::string& address) {
 }
 
 // "a=https://10.0.0.1:7489,b=https://10.0.0.2:7489".
-std::string Cluster(const EtcdKept& kept, const EtcdView& view) {
+std::string Cluster(const EtcdMemberConfig& kept, const EtcdView& view) {
   std::string all = absl::StrCat(kept.name, "=https://", kept.peer_address);
   if (view.founds || !view.members) return all;
   for (const EtcdPeer& member : *view.members) {
@@ -27,12 +27,12 @@ std::string Cluster(const EtcdKept& kept, const EtcdView& view) {
 
 }  // namespace
 
-const EtcdPeer* FindKept(const EtcdKept& kept, const std::vector<EtcdPeer>& members) {
+const EtcdPeer* FindKept(const EtcdMemberConfig& kept, const std::vector<EtcdPeer>& members) {
   const auto it = std::ranges::find(members, kept.peer_address, &EtcdPeer::peer_address);
   return it == members.end() ? nullptr : &*it;
 }
 
-EtcdStep NextStep(const EtcdKept& kept, const EtcdView& view) {
+EtcdStep NextStep(const EtcdMemberConfig& kept, const EtcdView& view) {
   const EtcdPeer* const listed = view.members ? FindKept(kept, *view.members) : nullptr;
   const bool is_other = listed != nullptr && !listed->name.empty() && listed->name != kept.name;
   if (view.runs) return listed != nullptr && listed->learns ? EtcdStep::kPromote : EtcdStep::kNone;
@@ -47,7 +47,7 @@ EtcdStep NextStep(const EtcdKept& kept, const EtcdView& view) {
   return listed == nullptr ? EtcdStep::kAdd : EtcdStep::kRun;
 }
 
-std::vector<std::string> CommandOf(const std::string& program, const EtcdKept& kept,
+std::vector<std::string> CommandOf(const std::string& program, const EtcdMemberConfig& kept,
                                    const EtcdView& view) {
   return {
       program,

@@ -1,5 +1,5 @@
-// How a member comes into an etcd cluster that runs, and stays there: what its keeper does next.
-// Pure: EtcdKeeper asks the members, and runs the program.
+// How a member comes into an etcd cluster that runs, and stays there: what its supervisor does
+// next. Pure: EtcdSupervisor asks the members, and runs the program.
 //
 // It enters as a learner, which has no vote, and gets one when it has all the others have. So a
 // cluster never waits for a member that is not there yet.
@@ -12,7 +12,7 @@
 
 namespace storpool::env {
 
-struct EtcdKept {              // the member that is kept here
+struct EtcdMemberConfig {      // the member that is kept here
   std::string folder;          // of its data
   std::string name;            // no other member has it
   std::string client_address;  // HOST:PORT, where its clients find it,
@@ -46,13 +46,13 @@ enum class EtcdStep {
   kRemoved,  // it was taken out for good
 };
 
-EtcdStep NextStep(const EtcdKept& kept, const EtcdView& view);
+EtcdStep NextStep(const EtcdMemberConfig& kept, const EtcdView& view);
 
 // nullptr: it is not among them.
-const EtcdPeer* FindKept(const EtcdKept& kept, const std::vector<EtcdPeer>& members);
+const EtcdPeer* FindKept(const EtcdMemberConfig& kept, const std::vector<EtcdPeer>& members);
 
 // The command line that runs it; `program` is the path of etcd.
-std::vector<std::string> CommandOf(const std::string& program, const EtcdKept& kept,
+std::vector<std::string> CommandOf(const std::string& program, const EtcdMemberConfig& kept,
                                    const EtcdView& view);
 
 }  // namespace storpool::env

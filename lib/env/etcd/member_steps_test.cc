@@ -7,13 +7,13 @@
 namespace storpool::env {
 namespace {
 
-const EtcdKept kKept = {.folder = "/data",
-                        .name = "c",
-                        .client_address = "10.0.0.3:7488",
-                        .peer_address = "10.0.0.3:7489",
-                        .authority_path = "ca",
-                        .certificate_path = "certificate",
-                        .key_path = "key"};
+const EtcdMemberConfig kKept = {.folder = "/data",
+                                .name = "c",
+                                .client_address = "10.0.0.3:7488",
+                                .peer_address = "10.0.0.3:7489",
+                                .authority_path = "ca",
+                                .certificate_path = "certificate",
+                                .key_path = "key"};
 const EtcdPeer kA = {1, "a", "10.0.0.1:7489", {"10.0.0.1:7488"}, false};
 const EtcdPeer kB = {2, "b", "10.0.0.2:7489", {"10.0.0.2:7488"}, false};
 
@@ -77,7 +77,7 @@ TEST(MemberStepsTest, AStartGoesThroughFewChanges) {
 }
 
 TEST(MemberStepsTest, ListensWhereItCan) {
-  EtcdKept kept = kKept;
+  EtcdMemberConfig kept = kKept;
   kept.client_address = "host3:7488";
   kept.peer_address = "[fe80::1]:7489";
   const std::vector<std::string> command = CommandOf("etcd", kept, {});

@@ -28,7 +28,7 @@ using Number = Owned<BIGNUM, BN_clear_free>;
 
 constexpr char kCurve[] = "prime256v1";  // the one that every client of TLS has
 constexpr char kAuthorityName[] = "storpool cluster";
-constexpr char kDoorAuthorityName[] = "storpool cluster doors";
+constexpr char kListenerAuthorityName[] = "storpool cluster doors";
 constexpr int64_t kGoodBeforeSeconds = int64_t{7} * 24 * 3600;
 // No end, as X.509 has it (RFC 5280, 4.1.2.5).
 constexpr char kFrom[] = "20200101000000Z";
@@ -147,13 +147,13 @@ Signer SignerOf(std::span<const uint8_t> secret, const std::string& name) {
   return {std::move(key), std::move(authority)};
 }
 
-Signer SignerOfDoors(std::span<const uint8_t> secret) {
-  return SignerOf(KeyedDigest(secret, "the doors"), kDoorAuthorityName);
+Signer SignerOfListeners(std::span<const uint8_t> secret) {
+  return SignerOf(KeyedDigest(secret, "the doors"), kListenerAuthorityName);
 }
 
 // Without a lifetime it has no end.
-absl::StatusOr<Identity> Sign(const Signer& signer, const DoorSubject& subject, const char* usage,
-                              int64_t now_seconds) {
+absl::StatusOr<Identity> Sign(const Signer& signer, const ListenerSubject& subject,
+                              const char* usage, int64_t now_seconds) {
   const absl::StatusOr<std::string> names = AlternativeNames(subject.hosts);
   if (!names.ok()) return names.status();
   X509& authority = *signer.certificate;
@@ -182,18 +182,18 @@ absl::StatusOr<Identity> MakeIdentity(std::span<const uint8_t> secret, const std
   return Sign(SignerOf(secret, kAuthorityName), {name, hosts}, "serverAuth,clientAuth", 0);
 }
 
-absl::StatusOr<Identity> MakeDoorIdentity(std::span<const uint8_t> secret,
-                                          const DoorSubject& subject, int64_t now_seconds) {
+absl::StatusOr<Identity> MakeListenerIdentity(std::span<const uint8_t> secret,
+                                              const ListenerSubject& subject, int64_t now_seconds) {
   SP_CHECK(subject.lifetime_seconds > 0);
   if (subject.name.empty() || !std::ranges::all_of(subject.name, absl::ascii_isprint)) {
     return absl::InvalidArgumentError("the name in a certificate has printable letters of ASCII");
   }
-  return Sign(SignerOfDoors(secret), subject, subject.hosts.empty() ? "clientAuth" : "serverAuth",
-              now_seconds);
+  return Sign(SignerOfListeners(secret), subject,
+              subject.hosts.empty() ? "clientAuth" : "serverAuth", now_seconds);
 }
 
-std::string DoorAuthority(std::span<const uint8_t> secret) {
-  return Pem(*SignerOfDoors(secret).certificate);
+std::string ListenerAuthority(std::span<const uint8_t> secret) {
+  return Pem(*SignerOfListeners(secret).certificate);
 }
 
 bool IsHost(const std::string& host) {

@@ -3,7 +3,7 @@
 //
 // Always holds: whoever has the secret can prove himself to all others that have it, and nobody
 // else can. There are two authorities. That of etcd's members signs for nobody else, so its
-// certificates have no end. That of the doors (gRPC, the JSON API, NBD) signs for guests, too:
+// certificates have no end. That of the listeners (gRPC, the JSON API, NBD) signs for guests, too:
 // theirs end, and open no etcd.
 #pragma once
 
@@ -27,17 +27,17 @@ struct Identity {           // in PEM form
 absl::StatusOr<Identity> MakeIdentity(std::span<const uint8_t> secret, const std::string& name,
                                       const std::vector<std::string>& hosts);
 
-struct DoorSubject {
+struct ListenerSubject {
   std::string name;                // for people; printable letters
   std::vector<std::string> hosts;  // of a server; none: it is a client
   int64_t lifetime_seconds = 0;
 };
 
 // It is good since a week before `now_seconds`, for whose clock is behind.
-absl::StatusOr<Identity> MakeDoorIdentity(std::span<const uint8_t> secret,
-                                          const DoorSubject& subject, int64_t now_seconds);
-// The certificate of the doors' authority, in PEM form. It is no secret, and has no end.
-std::string DoorAuthority(std::span<const uint8_t> secret);
+absl::StatusOr<Identity> MakeListenerIdentity(std::span<const uint8_t> secret,
+                                              const ListenerSubject& subject, int64_t now_seconds);
+// The certificate of the listeners' authority, in PEM form. It is no secret, and has no end.
+std::string ListenerAuthority(std::span<const uint8_t> secret);
 
 // Whether it can stand in a certificate: an address, or the name of a machine.
 bool IsHost(const std::string& host);

@@ -62,30 +62,31 @@ TEST(IdentityTest, AHostThatIsNoneIsNamed) {
   EXPECT_NE(made.status().message().find("\"a,DNS:b\""), std::string::npos) << made.status();
 }
 
-TEST(DoorIdentity, IsGoodForItsHostsAndItsTimeOnly) {
+TEST(ListenerIdentity, IsGoodForItsHostsAndItsTimeOnly) {
   constexpr int64_t kNow = 1'800'000'000, kDay = 86400;
   const Digest ours = SecretKey("ours");
-  const std::string authority = DoorAuthority(ours);
-  const std::string shown = MakeDoorIdentity(ours, {"x", {"a", "::1"}, kDay}, kNow)->certificate;
+  const std::string authority = ListenerAuthority(ours);
+  const std::string shown =
+      MakeListenerIdentity(ours, {"x", {"a", "::1"}, kDay}, kNow)->certificate;
   EXPECT_TRUE(CheckCertificate(shown, authority, "a", kNow - 7 * kDay).ok());
   EXPECT_TRUE(CheckCertificate(shown, authority, "::1", kNow + kDay).ok());
   EXPECT_TRUE(absl::IsOutOfRange(CheckCertificate(shown, authority, "a", kNow + kDay + 1)));
   // Members forgive dates, so these must not hide anything worse.
   EXPECT_EQ(CheckCertificate(shown, authority, "b", 0),
             absl::NotFoundError("shows a certificate for a, ::1, not for b"));
-  const std::string theirs = DoorAuthority(SecretKey("theirs"));
+  const std::string theirs = ListenerAuthority(SecretKey("theirs"));
   EXPECT_TRUE(absl::IsUnauthenticated(CheckCertificate(shown + authority, theirs, "a", 0)));
   EXPECT_TRUE(absl::IsUnauthenticated(CheckCertificate("", authority, "a", kNow)));
 }
 
-TEST(DoorIdentity, OfAGuestMakesNoServerAndOpensNoEtcd) {
+TEST(ListenerIdentity, OfAGuestMakesNoServerAndOpensNoEtcd) {
   constexpr int64_t kNow = 1'800'000'000;
   const Digest ours = SecretKey("ours");
-  const std::string guest = MakeDoorIdentity(ours, {"a", {}, 60}, kNow)->certificate;
-  EXPECT_TRUE(absl::IsUnauthenticated(CheckCertificate(guest, DoorAuthority(ours), "a", kNow)));
-  const std::string door = MakeDoorIdentity(ours, {"a", {"a"}, 60}, kNow)->certificate;
+  const std::string guest = MakeListenerIdentity(ours, {"a", {}, 60}, kNow)->certificate;
+  EXPECT_TRUE(absl::IsUnauthenticated(CheckCertificate(guest, ListenerAuthority(ours), "a", kNow)));
+  const std::string listener = MakeListenerIdentity(ours, {"a", {"a"}, 60}, kNow)->certificate;
   const std::string of_etcd = MakeIdentity(ours, "a", {"a"})->authority;
-  EXPECT_TRUE(absl::IsUnauthenticated(CheckCertificate(door, of_etcd, "a", kNow)));
+  EXPECT_TRUE(absl::IsUnauthenticated(CheckCertificate(listener, of_etcd, "a", kNow)));
 }
 
 }  // namespace

@@ -68,7 +68,7 @@ absl::Status ServerCertificate::Renew() {
   if (had_one && now > made_seconds_ - kDaySeconds && now < made_seconds_ + kLifetimeSeconds / 3) {
     return absl::OkStatus();
   }
-  const absl::StatusOr<Identity> made = MakeDoorIdentity(
+  const absl::StatusOr<Identity> made = MakeListenerIdentity(
       options_.secret_key, {options_.name, AllHosts(options_), kLifetimeSeconds}, now);
   if (!made.ok()) return made.status();
   of_cluster_ = std::make_unique<Pair>(made->certificate, made->key);

@@ -1,4 +1,4 @@
-// The certificate that a door shows: one of the cluster's authority, or the operator's own.
+// The certificate that a listener shows: one of the cluster's authority, or the operator's own.
 //
 // Always holds: the former is made anew, when somebody comes, once a third of its life is over or
 // the clock was set back; the latter is read anew when its files have changed, and the last good

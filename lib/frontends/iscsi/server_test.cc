@@ -56,8 +56,8 @@ TEST_F(IscsiTest, OnlyWhoSendsPromptlyAndOneAtATimeKeepsTheThreadAwake) {
     return target_.reactor.expectations() > before;
   };
   EXPECT_FALSE(is_awake_after(Duration::Seconds(1), 1));
-  EXPECT_TRUE(is_awake_after(Promptness::kPrompt, 1));
-  EXPECT_FALSE(is_awake_after(Promptness::kPrompt + Duration::Micros(1), 1));
+  EXPECT_TRUE(is_awake_after(BusyPolling::kPrompt, 1));
+  EXPECT_FALSE(is_awake_after(BusyPolling::kPrompt + Duration::Micros(1), 1));
   EXPECT_TRUE(is_awake_after(Duration(), 1));
   EXPECT_FALSE(is_awake_after(Duration(), 2));
 }

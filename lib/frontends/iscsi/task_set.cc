@@ -38,7 +38,7 @@ TaskSet::TaskSet(env::Reactor& reactor, std::shared_ptr<scsi::Unit> unit, Sessio
       session_(std::move(session)),
       host_(host),
       window_(first.window()),
-      promptness_(reactor),
+      busy_polling_(reactor),
       senders_{&first} {
   unit_->Join(*this);
 }
@@ -74,7 +74,7 @@ absl::Status TaskSet::OnCommand(Sender& sender, const Header& command, Buffer pl
   if (spare_.empty()) {
     spare_.push_back(std::make_unique<Transfer>(*unit_, static_cast<Owner&>(*this)));
   }
-  promptness_.OnCommand();
+  busy_polling_.OnCommand();
   auto behind = live_.end();
   while (behind != live_.begin() && !behind[-1]->Precedes(command.Get(Word::kCmdSn))) --behind;
   Transfer& transfer = **live_.insert(behind, std::move(spare_.back()));
@@ -122,7 +122,7 @@ void TaskSet::OnTransferOver(Transfer& transfer) {
   const auto place = std::ranges::find(live_, &transfer, &std::unique_ptr<Transfer>::get);
   spare_.push_back(std::move(*place));
   live_.erase(place);
-  if (live_.empty()) promptness_.OnIdle();
+  if (live_.empty()) busy_polling_.OnIdle();
   window_->set_held(live_.size());
 }
 

@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
+#include "lib/frontends/iscsi/busy_polling.h"
 #include "lib/frontends/iscsi/login.h"
-#include "lib/frontends/iscsi/promptness.h"
 #include "lib/frontends/iscsi/transfer.h"
 
 namespace storpool::iscsi {
@@ -71,7 +71,7 @@ class TaskSet final : private Transfer::Owner {
   const SessionName session_;
   Host& host_;
   const std::shared_ptr<CommandWindow> window_;
-  Promptness promptness_;
+  BusyPolling busy_polling_;
   std::vector<Sender*> senders_;
   std::vector<std::unique_ptr<Transfer>> live_;  // in the order of their numbers
   std::vector<std::unique_ptr<Transfer>> spare_;

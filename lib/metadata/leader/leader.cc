@@ -58,7 +58,7 @@ void Leader::OnApplied(const Command& command, const Outcome& outcome, uint64_t 
   if (outcome.status.ok()) controllers_.OnApplied(command);
   if (outcome.status.ok()) disk_losses_.NoteMaintenance(command);
   if (outcome.status.ok()) SendReadersIfChanged(context_, command);
-  ark_orders_.OnApplied();
+  metadata_copy_sender_.OnApplied();
   proposals_.OnApplied(command, outcome);
   relocator_.OnApplied(command, generation_before);
   TellOf(outcome.events);
@@ -107,7 +107,7 @@ void Leader::Settle() {
   if (!state_.cluster().restoring()) line_orders_.Send();  // else what nodes have may be newer
   Decide();
   space_questions_.Finish();
-  mark_questions_.Finish();
+  changed_block_queries_.Finish();
   horizon_orders_.Send();
   waits_.Check();
   replica_.WriteApplied();
@@ -137,7 +137,7 @@ void Leader::Tick() {
   pace_orders_.Tick(now);
   starvation_.Look();
   Settle();
-  ark_orders_.Tick(now);
+  metadata_copy_sender_.Tick(now);
 }
 
 void Leader::SendAlive(Instant now) {

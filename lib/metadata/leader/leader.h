@@ -22,8 +22,8 @@
 #include "lib/env/reactor.h"
 #include "lib/env/replicated_log.h"
 #include "lib/env/starvation.h"
-#include "lib/metadata/leader/ark_orders.h"
 #include "lib/metadata/leader/caller.h"
+#include "lib/metadata/leader/changed_block_queries.h"
 #include "lib/metadata/leader/context.h"
 #include "lib/metadata/leader/controllers.h"
 #include "lib/metadata/leader/disk_losses.h"
@@ -36,8 +36,8 @@
 #include "lib/metadata/leader/line_orders.h"
 #include "lib/metadata/leader/live_view.h"
 #include "lib/metadata/leader/map_news.h"
-#include "lib/metadata/leader/mark_questions.h"
 #include "lib/metadata/leader/membership.h"
+#include "lib/metadata/leader/metadata_copy_sender.h"
 #include "lib/metadata/leader/openings.h"
 #include "lib/metadata/leader/options.h"
 #include "lib/metadata/leader/pace_orders.h"
@@ -94,7 +94,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   // Passes it on to the disk's node. Returns what DiskRoom::scrub_order says once it is followed.
   absl::StatusOr<uint64_t> OrderScrub(const Disk& disk, ScrubAction action);
 
-  MarkQuestions& mark_questions() { return mark_questions_; }
+  ChangedBlockQueries& changed_block_queries() { return changed_block_queries_; }
   DriveOrders& drive_orders() { return drive_orders_; }
 
   // `from` is whom it is about, "node 3". It is logged, too.
@@ -159,14 +159,14 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   Openings openings_{context_};
   HorizonOrders horizon_orders_{context_};
   PaceOrders pace_orders_{context_};
-  ArkOrders ark_orders_{context_};
+  MetadataCopySender metadata_copy_sender_{context_};
   // Volumes.
   LineOrders line_orders_{context_};
   Snapshots snapshots_{context_, line_orders_.progress()};
   SessionMoves session_moves_{context_};
   Fills fills_{context_};
   SpaceQuestions space_questions_{context_};
-  MarkQuestions mark_questions_{context_};
+  ChangedBlockQueries changed_block_queries_{context_};
   Expiry expiry_{context_};
   Controllers controllers_{context_};
 

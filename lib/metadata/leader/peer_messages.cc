@@ -80,7 +80,7 @@ void Leader::OnNodeMessage(const PeerState& peer, const ToMetadata& message) {
     case ToMetadata::kLinesHere:
       return restoration_.OnLinesHere(peer, message.lines_here());
     case ToMetadata::kMarks:
-      return mark_questions_.OnAnswer(message.marks());
+      return changed_block_queries_.OnAnswer(message.marks());
     case ToMetadata::kSpace:
       return space_questions_.OnAnswer(peer.id, message.space());
     case ToMetadata::kLeaving:
@@ -152,7 +152,7 @@ void Leader::WelcomeNode(const PeerState& peer) {
   horizon_orders_.OnNodeHere(peer, disks);
   drive_orders_.OnNodeHere(peer, disks);
   pace_orders_.OnNodeHere(peer.id);
-  ark_orders_.OnNodeHere(peer);
+  metadata_copy_sender_.OnNodeHere(peer);
 }
 
 // Holds and fills go on where they were (9.3); a new process has new sessions, and no fill.

@@ -59,12 +59,11 @@ absl::Status Apply(Records& r, const SetMaintenance& c, Outcome& out) {
     return InvalidParam(absl::StrCat("the description is one line of at most ",
                                      kMaintenanceTextBytesMax, " bytes"));
   }
-  const StopOutlook outlook = OutlookWithout(r, wanted.node(), c.margins());
-  if (!outlook.obstacles.empty()) {
-    const std::string text =
-        absl::StrCat("node ", wanted.node(),
-                     " may not be stopped now: ", absl::StrJoin(outlook.obstacles, "; "));
-    return outlook.passes_by_itself ? BusyForNow(text) : Busy(text);
+  const StopCheck check = CheckNodeStop(r, wanted.node(), c.margins());
+  if (!check.obstacles.empty()) {
+    const std::string text = absl::StrCat(
+        "node ", wanted.node(), " may not be stopped now: ", absl::StrJoin(check.obstacles, "; "));
+    return check.passes_by_itself ? BusyForNow(text) : Busy(text);
   }
   ClusterRecord cluster = r.cluster;
   EraseMaintenance(cluster, wanted.node());

@@ -45,8 +45,8 @@ absl::Status IscsiDraft::SetChap(const IscsiCommand::Account& account) {
   }
   *(*initiator)->mutable_chap() = chap;
   // Else the target could be made to answer its own challenge (RFC 7143, 9.2.1).
-  const auto opens = [](const IscsiChap& proof, const IscsiChap& door) {
-    return !door.secret().empty() && proof.target_secret() == door.secret();
+  const auto opens = [](const IscsiChap& proof, const IscsiChap& account) {
+    return !account.secret().empty() && proof.target_secret() == account.secret();
   };
   for (const IscsiInitiator& other : settings_.initiators()) {
     if (!opens(chap, other.chap()) && !opens(other.chap(), chap)) continue;

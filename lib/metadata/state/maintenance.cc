@@ -80,33 +80,33 @@ std::string WayOutOf(const Shortage& shortage, uint32_t needed, uint32_t replica
   return ways.empty() ? "they lack a mirror; see 'explain'" : absl::StrJoin(ways, ", or ");
 }
 
-void AddTableOutlook(const Records& r, const Table& table, uint32_t node, uint32_t needed,
-                     StopOutlook& outlook) {
+void CheckTable(const Records& r, const Table& table, uint32_t node, uint32_t needed,
+                StopCheck& check) {
   Shortage shortage;
   for (const uint32_t chain : ChainsOfTable(r, table.id())) {
     AddShortage(r, r.chains.Find(chain)->config(), node, needed, shortage);
   }
   const std::string which = " chains of " + NameOfTable(r, table);
   if (shortage.changing > 0) {
-    outlook.obstacles.push_back(
+    check.obstacles.push_back(
         absl::StrCat(shortage.changing, which, " are changing members: wait until they are open"));
   }
   if (shortage.short_of_copies > 0) {
-    outlook.obstacles.push_back(
+    check.obstacles.push_back(
         absl::StrCat(shortage.short_of_copies, which, " would have ",
                      needed == 1 ? "no copy" : absl::StrCat("fewer than ", needed, " copies"), ": ",
                      WayOutOf(shortage, needed, table.replication())));
-    outlook.passes_by_itself = outlook.passes_by_itself && !shortage.lacks_a_way;
+    check.passes_by_itself = check.passes_by_itself && !shortage.lacks_a_way;
   } else if (shortage.with_one_copy > 0) {
-    outlook.notes.push_back(
+    check.notes.push_back(
         absl::StrCat(shortage.with_one_copy, which, " will have only one copy meanwhile"));
   }
 }
 
 }  // namespace
 
-StopOutlook OutlookWithout(const Records& r, uint32_t node, const MaintenanceMargins& margins) {
-  StopOutlook outlook;
+StopCheck CheckNodeStop(const Records& r, uint32_t node, const MaintenanceMargins& margins) {
+  StopCheck check;
   std::map<uint32_t, uint32_t> for_writes = MinCopiesOfTables(r);
   for (const auto& [id, table] : r.tables.all()) {
     if (!r.lines_on.contains(table.id())) continue;
@@ -115,20 +115,19 @@ StopOutlook OutlookWithout(const Records& r, uint32_t node, const MaintenanceMar
     const uint32_t needed =
         std::max({1u, for_writes[table.id()], margins.copies_min(),
                   table.replication() - std::min(may_lack, table.replication())});
-    AddTableOutlook(r, table, node, needed, outlook);
+    CheckTable(r, table, node, needed, check);
   }
   const uint32_t others = r.cluster.maintenance_size() - (MaintenanceOf(r, node) != nullptr);
   if (margins.has_nodes_max() && others >= margins.nodes_max()) {
-    outlook.obstacles.push_back(absl::StrCat(
-        "at most ", margins.nodes_max(), " nodes may be in maintenance: see 'maintenance list'"));
-    outlook.passes_by_itself = false;
+    check.obstacles.push_back(absl::StrCat("at most ", margins.nodes_max(),
+                                           " nodes may be in maintenance: see 'maintenance list'"));
+    check.passes_by_itself = false;
   }
   if (r.cluster.restoring()) {
-    outlook.obstacles.emplace_back(
-        "metadata was restored, and changes no chain yet: see 'explain'");
-    outlook.passes_by_itself = false;
+    check.obstacles.emplace_back("metadata was restored, and changes no chain yet: see 'explain'");
+    check.passes_by_itself = false;
   }
-  return outlook;
+  return check;
 }
 
 const Maintenance* MaintenanceOf(const Records& r, uint32_t node) {

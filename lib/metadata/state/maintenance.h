@@ -13,13 +13,13 @@
 
 namespace storpool::metadata {
 
-struct StopOutlook {
+struct StopCheck {
   std::vector<std::string> obstacles;  // for people, each with what to wait for
   bool passes_by_itself = true;        // all of them do
   std::vector<std::string> notes;
 };
 
-StopOutlook OutlookWithout(const Records& r, uint32_t node, const MaintenanceMargins& margins);
+StopCheck CheckNodeStop(const Records& r, uint32_t node, const MaintenanceMargins& margins);
 
 // nullptr: it is not in maintenance.
 const Maintenance* MaintenanceOf(const Records& r, uint32_t node);

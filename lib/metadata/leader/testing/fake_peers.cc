@@ -313,7 +313,7 @@ void FakeNode::AnswerMarks(const MarksOrder& order) {
   answer.mutable_marks()->set_id(order.id());
   for (uint32_t layer = order.above_layer() + 1; layer <= order.up_to_layer(); ++layer) {
     for (const auto& [place, mask] : marks[{order.lineage(), layer}]) {
-      const uint64_t chunk = place * MarkQuestions::kBlocksPerMark / kBlocksPerChunk;
+      const uint64_t chunk = place * ChangedBlockQueries::kBlocksPerBitmap / kBlocksPerChunk;
       if (chunk < order.first_chunk() || chunk >= order.end_chunk()) continue;
       (*answer.mutable_marks()->mutable_marks())[place] |= mask;
     }

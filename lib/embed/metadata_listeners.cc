@@ -1,0 +1,154 @@
+#include "lib/embed/metadata_listeners.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "lib/api/keys.h"
+#include "lib/base/check.h"
+#include "lib/env/posix/host.h"
+#include "lib/env/posix/posix_entropy.h"
+#include "lib/env/tls/identity.h"
+#include "lib/http/monitoring.h"
+#include "lib/http/status_page.h"
+#include "lib/rpc/key.h"
+#include "lib/server/config/token_file.h"
+#include "lib/server/listeners/metrics_listener.h"
+
+namespace storpool::embed {
+
+MetadataListeners::MetadataListeners(const MetadataServerOptions& options, Cluster cluster,
+                                     ReactorThread& thread, metadata::Daemon& daemon)
+    : options_(options),
+      cluster_(std::move(cluster)),
+      thread_(thread),
+      daemon_(daemon),
+      refusals_(*options.log, thread.reactor().clock()),
+      audit_(options.folder, *options.log),
+      guarded_(
+          daemon.commands(),
+          [&daemon]() -> const metadata::Records& { return daemon.state().records(); },
+          api::Audit(thread.reactor().clock(),
+                     [this](std::string_view line) { audit_.Write(line); }),
+          refusals_),
+      authenticator_(cluster_.keys),
+      control_(
+          thread.reactor(), daemon.peer_router(),
+          {authenticator_, [&daemon] { return daemon.state().cluster().locked(); }, refusals_}),
+      admin_(thread.reactor(), guarded_, authenticator_) {}
+
+absl::Status MetadataListeners::MakeCertificate(
+    const std::optional<env::InterfaceAddress>& floating) {
+  std::vector<std::string> hosts = options_.names;
+  if (floating.has_value()) hosts.push_back(env::HostOf(floating->WithPort("")));
+  for (const std::string& address : {options_.listen, options_.http}) {
+    const std::string host = env::HostOf(address);
+    if (env::IsHost(host) && (hosts.empty() || hosts.back() != host)) hosts.push_back(host);
+  }
+  auto made = env::ServerCertificate::Make({.secret_key = cluster_.keys.secret_key,
+                                            .name = "metadata of " + cluster_.name,
+                                            .hosts = std::move(hosts),
+                                            .certificate_path = options_.certificate,
+                                            .key_path = options_.key,
+                                            .host_for_members = rpc::kHostForMembers,
+                                            .log = options_.log});
+  if (made.ok()) certificate_ = *made;
+  return made.status();
+}
+
+bool MetadataListeners::IsLetIn(const metadata::Visitor& visitor) {
+  bool is = false;
+  thread_.Run([&] { is = api::StandingOf(visitor, daemon_.state().records()).ok(); });
+  return is;
+}
+
+absl::Status MetadataListeners::Open(const std::optional<env::InterfaceAddress>& floating) {
+  SP_RETURN_IF_ERROR(MakeCertificate(floating));
+  auto server = GrpcServer::Start(
+      {.address = options_.listen,
+       .services = {&control_, &admin_},
+       .certificate = certificate_,
+       .authenticator = &authenticator_,
+       .may_reflect = [this](const metadata::Visitor& visitor) { return IsLetIn(visitor); },
+       .refusals = &refusals_});
+  if (!server.ok()) return server.status();
+  grpc_ = *std::move(server);
+  // The address may hold port 0: the daemon is told the real one when it is known.
+  thread_.Run([this] { daemon_.set_address(grpc_->address()); });
+  SP_RETURN_IF_ERROR(OpenMetrics());
+  return options_.http.empty() ? absl::OkStatus() : OpenHttp(floating);
+}
+
+metadata::Visitor MetadataListeners::VisitorWith(const std::string& token) const {
+  metadata::Visitor visitor;
+  if (!api::IsTokenOf(cluster_.keys.secret_key, token)) return visitor;
+  visitor.set_key(metadata::Visitor::TOKEN);
+  visitor.set_token_digest(api::DigestOfToken(token));
+  return visitor;
+}
+
+absl::Status MetadataListeners::OpenMetrics() {
+  const auto handle = [this](const http::Request& request, http::Reply reply) {
+    auto visitor = std::make_shared<metadata::Visitor>(VisitorWith(http::TokenOf(request.head)));
+    visitor->set_from(request.head.from);
+    http::ServeStatusPage(request.head, metadata::Caller(request.caller).As(std::move(visitor)),
+                          thread_.reactor(), guarded_, std::move(reply));
+  };
+  auto server = StartListener(
+      {options_.metrics, cluster_.keys.secret_key, options_.log,
+       [this](const std::string& token) { return IsLetIn(VisitorWith(token)); }, handle});
+  if (!server.ok()) return server.status();
+  metrics_ = *std::move(server);
+  return absl::OkStatus();
+}
+
+absl::Status MetadataListeners::OpenHttp(const std::optional<env::InterfaceAddress>& floating) {
+  env::PosixEntropy entropy;
+  absl::StatusOr<std::string> token = TakeToken(options_.folder, entropy);
+  if (!token.ok()) return token.status();
+  json_api_ = std::make_unique<http::JsonApi>(
+      thread_.reactor(), guarded_,
+      http::JsonApi::Identity{*std::move(token), cluster_.name, cluster_.keys.secret_key});
+  http::ServerOptions options;
+  options.listen = options_.http;
+  options.listen_ahead = floating.has_value() && IsAt(options_.http, *floating);
+  if (options_.http_certificate == "cluster" && options_.http_key.empty()) {
+    options.certificate = certificate_;
+  } else {
+    options.certificate_file = options_.http_certificate;
+    options.key_file = options_.http_key;
+  }
+  options.admit = [this](const http::Head& head) {
+    std::optional<http::Response> refusal = json_api_->Admit(head);
+    if (refusal.has_value() && refusal->status == 401) {
+      refusals_.Log(env::LogLevel::kWarning, "access",
+                    absl::StrCat("refused a call of the JSON API from ", head.from,
+                                 ": it has no token of this cluster; see its SP_AUTH_TOKEN"));
+    }
+    return refusal;
+  };
+  options.handle = [this](http::Request request, http::Reply reply) {
+    json_api_->Handle(std::move(request), std::move(reply));
+  };
+  options.log = &refusals_;
+  auto server = http::Server::Start(options);
+  if (!server.ok()) return server.status();
+  http_ = *std::move(server);
+  if (floating.has_value())
+    floating_http_ = ServeAt(*floating, http_->address(), std::move(options));
+  return absl::OkStatus();
+}
+
+void MetadataListeners::Shut() {
+  metrics_.reset();
+  floating_http_.reset();
+  http_.reset();
+  grpc_.reset();
+}
+
+std::vector<std::string> MetadataListeners::Warnings() const {
+  std::vector<std::string> warnings;
+  if (std::string own = certificate_->Warning(); !own.empty()) warnings.push_back(std::move(own));
+  return warnings;
+}
+
+}  // namespace storpool::embed

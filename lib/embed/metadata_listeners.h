@@ -1,0 +1,68 @@
+// The listeners of a MetadataServer (gRPC, JSON API, dashboard), with their TLS certificate.
+//
+// Invariant: every command from a listener is authorized by api::GuardedCommands.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "lib/api/guarded_commands.h"
+#include "lib/embed/metadata_server.h"
+#include "lib/env/posix/sparing_log.h"
+#include "lib/http/json_api.h"
+#include "lib/rpc/admin_service.h"
+#include "lib/rpc/control_service.h"
+#include "lib/server/audit/audit_file.h"
+#include "lib/server/listeners/grpc_server.h"
+#include "lib/server/listeners/leader_address.h"
+
+namespace storpool::embed {
+
+class MetadataListeners {
+ public:
+  struct Cluster {
+    std::string name;
+    rpc::Authenticator::Cluster keys;
+  };
+
+  // On the daemon's `thread`. The daemon ends after Shut, and before this; the others outlive it.
+  MetadataListeners(const MetadataServerOptions& options, Cluster cluster, ReactorThread& thread,
+                    metadata::Daemon& daemon);
+
+  // Both on another thread. Errors name the address or file and the way out.
+  absl::Status Open(const std::optional<env::InterfaceAddress>& floating);
+  // No call comes any more; their last posts may be on their way.
+  void Shut();
+
+  const std::string& address() const { return grpc_->address(); }
+  std::string http_address() const { return http_ == nullptr ? "" : http_->address(); }
+  // For `status`; on the daemon's thread, for a command that came after Open.
+  std::vector<std::string> Warnings() const;
+
+ private:
+  absl::Status MakeCertificate(const std::optional<env::InterfaceAddress>& floating);
+  absl::Status OpenHttp(const std::optional<env::InterfaceAddress>& floating);
+  absl::Status OpenMetrics();
+  metadata::Visitor VisitorWith(const std::string& token) const;
+  bool IsLetIn(const metadata::Visitor& visitor);
+
+  const MetadataServerOptions& options_;
+  const Cluster cluster_;
+  ReactorThread& thread_;
+  metadata::Daemon& daemon_;
+  env::SparingLog refusals_;
+  AuditFile audit_;
+  api::GuardedCommands guarded_;
+  std::shared_ptr<env::ServerCertificate> certificate_;
+  rpc::Authenticator authenticator_;
+  rpc::ControlService control_;
+  rpc::AdminService admin_;
+  std::unique_ptr<GrpcServer> grpc_;
+  std::unique_ptr<http::JsonApi> json_api_;
+  std::unique_ptr<http::Server> http_, floating_http_, metrics_;
+};
+
+}  // namespace storpool::embed

@@ -1,0 +1,88 @@
+#include "lib/health/disk_health.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "lib/metadata/state/volume_parts.h"
+
+namespace storpool::health {
+namespace {
+
+// False: it is nobody's any more.
+bool Name(LostBlock& block, const metadata::State& state) {
+  const Line* line = state.FindLine(block.lineage());
+  const metadata::LayerRecord* layer = state.FindLayer(block.lineage(), block.layer());
+  if (line == nullptr || line->dropped()) return false;
+  const bool of_snapshot = layer != nullptr && layer->snapshot() != 0;
+  const Volume* volume = state.FindVolume(of_snapshot ? layer->snapshot() : line->volume());
+  if (volume == nullptr) return false;
+  block.set_volume(metadata::NameOf(*volume));
+  block.set_snapshot(of_snapshot);
+  return true;
+}
+
+}  // namespace
+
+std::string ReasonOf(const metadata::DiskRecord& record, const metadata::State& state,
+                     const metadata::LiveView& live) {
+  const Disk& disk = record.disk();
+  if (const auto percent = live.opened_percent(disk)) {
+    return absl::StrCat("opening, ", *percent, " %");
+  }
+  const Node* node = state.FindNode(disk.node());
+  // It went down with its node, which is back.
+  if (disk.state() == Disk::DOWN && node != nullptr && node->up()) {
+    return absl::StrCat("node ", disk.node(), " runs without it, and its log says why");
+  }
+  return disk.state_reason();
+}
+
+uint32_t UsedPercent(const DiskRoom& room) {
+  const uint64_t usable = room.usable_bytes();
+  if (usable == 0) return 0;
+  const uint64_t used = usable - std::min(room.free_bytes(), usable);
+  return static_cast<uint32_t>(static_cast<double>(used) * 100 / static_cast<double>(usable));
+}
+
+DiskScrub WithNames(const DiskScrub& scrub, const metadata::State& state) {
+  DiskScrub named = scrub;
+  named.clear_lost();
+  named.clear_differences();
+  for (LostBlock block : scrub.lost()) {
+    if (Name(block, state)) *named.add_lost() = block;
+  }
+  for (MirrorDifference difference : scrub.differences()) {
+    if (Name(*difference.mutable_first(), state)) *named.add_differences() = difference;
+  }
+  return named;
+}
+
+std::vector<std::string> GroupsOf(uint32_t disk, const metadata::State& state) {
+  std::vector<std::string> names;
+  for (const auto& [id, group] : state.groups()) {
+    if (std::ranges::find(group.disks(), disk) != group.disks().end())
+      names.push_back(group.name());
+  }
+  return names;
+}
+
+uint32_t ChainsOnlyOn(uint32_t disk, const metadata::State& state) {
+  const auto is_up = [&](uint32_t id) {
+    const metadata::DiskRecord* record = state.FindDisk(id);
+    return record != nullptr && record->disk().state() == Disk::UP;
+  };
+  uint32_t count = 0;
+  for (const auto& [raw, chain] : state.chains()) {
+    const ChainConfig& named = chain.config().named();
+    bool serves = false, others = false;
+    for (const ChainMember& m : (named.opened() ? named : chain.config().last_opened()).members()) {
+      if (m.role() != CHAIN_ROLE_SERVING) continue;
+      serves = serves || m.disk() == disk;
+      others = others || (m.disk() != disk && is_up(m.disk()));
+    }
+    count += serves && !others;
+  }
+  return count;
+}
+
+}  // namespace storpool::health

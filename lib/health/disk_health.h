@@ -1,0 +1,30 @@
+// How a disk is, in the words that `status` and `disk list` use. Pure.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "lib/metadata/leader/live_view.h"
+#include "lib/metadata/state/state.h"
+#include "storpool/v1/control.pb.h"
+
+namespace storpool::health {
+
+// Of a disk that is not up: why, as far as it is so now.
+std::string ReasonOf(const metadata::DiskRecord& record, const metadata::State& state,
+                     const metadata::LiveView& live);
+
+// Of what clients may use; 0 if it is not known.
+uint32_t UsedPercent(const DiskRoom& room);
+
+// Its lost blocks say whose they are; those of what has been deleted are left out.
+DiskScrub WithNames(const DiskScrub& scrub, const metadata::State& state);
+
+// The names of the placement groups that it is in.
+std::vector<std::string> GroupsOf(uint32_t disk, const metadata::State& state);
+
+// Chains that no disk but this serves and is up: without it nobody has what they hold.
+uint32_t ChainsOnlyOn(uint32_t disk, const metadata::State& state);
+
+}  // namespace storpool::health

@@ -1,0 +1,66 @@
+#include "lib/health/findings.h"
+
+#include "absl/strings/str_cat.h"
+#include "lib/base/size.h"
+
+namespace storpool::health {
+
+FindingDraft& FindingDraft::Because(std::string cause) {
+  finding_.set_cause(std::move(cause));
+  return *this;
+}
+
+FindingDraft& FindingDraft::Until(std::string ends) {
+  finding_.set_ends(std::move(ends));
+  return *this;
+}
+
+FindingDraft& FindingDraft::Since(int64_t seconds) {
+  finding_.set_since_seconds(seconds);
+  return *this;
+}
+
+FindingDraft& FindingDraft::Remedy(std::string text, const std::vector<std::string>& commands,
+                                   std::string machine) {
+  Finding::Remedy& remedy = *finding_.add_remedies();
+  remedy.set_text(std::move(text));
+  for (const std::string& command : commands) remedy.add_commands(command);
+  remedy.set_machine(std::move(machine));
+  return *this;
+}
+
+FindingDraft& FindingDraft::Remedy(const Finding::Remedy& remedy) {
+  *finding_.add_remedies() = remedy;
+  return *this;
+}
+
+FindingDraft& FindingDraft::RemedyByDisk(uint32_t node, const std::vector<std::string>& groups) {
+  std::vector<std::string> commands = {"storpoolctl disk init PATH id NEW_ID",
+                                       absl::StrCat("storpoolctl disk add PATH server ", node)};
+  for (const std::string& group : groups) {
+    commands.push_back(absl::StrCat("storpoolctl placementGroup ", group, " addDisk NEW_ID"));
+  }
+  return Remedy("add a disk", commands, Subject("node", node));
+}
+
+FindingDraft Findings::Add(Finding::Severity severity, std::string kind, std::string subject,
+                           std::string text) {
+  Finding& finding = all_.emplace_back();
+  finding.set_severity(severity);
+  finding.set_kind(std::move(kind));
+  finding.set_subject(std::move(subject));
+  finding.set_text(std::move(text));
+  return FindingDraft(finding);
+}
+
+std::string Subject(const char* what, uint64_t id) { return absl::StrCat(what, " ", id); }
+
+std::string WhenRebuilt(const metadata::Leader& leader, uint32_t disk, Instant now) {
+  const int64_t millis = leader.disk_losses().RebuildIn(disk, now).value_or(Duration()).millis();
+  if (millis == 0)
+    return "it is not waited for any more: other disks take its chains, as far as there are some";
+  return absl::StrCat("in ", FormatSeconds(static_cast<uint64_t>(millis + 999) / 1000),
+                      " other disks take its chains");
+}
+
+}  // namespace storpool::health

@@ -1,0 +1,81 @@
+// What is not as it should be in a cluster, each with its cause, what ends it, and what to do: the
+// one source of `status`, `explain`, the page and the metrics of health.
+//
+// Always holds: each kind has a section in docs/operations/troubleshooting.md. What is DEGRADED or
+// worse is a reason of `status`, so a kind is never made worse: scripts wait for health.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "lib/health/chain_health.h"
+#include "lib/metadata/leader/leader.h"
+#include "storpool/v1/admin.pb.h"
+
+namespace storpool::health {
+
+// Adds to one finding.
+class FindingDraft {
+ public:
+  explicit FindingDraft(Finding& finding) : finding_(finding) {}
+
+  FindingDraft& Because(std::string cause);
+  FindingDraft& Until(std::string ends);
+  FindingDraft& Since(int64_t seconds);
+  FindingDraft& Remedy(std::string text, const std::vector<std::string>& commands = {},
+                       std::string machine = "");
+  FindingDraft& Remedy(const Finding::Remedy& remedy);
+  // By a further disk of this node, in these groups.
+  FindingDraft& RemedyByDisk(uint32_t node, const std::vector<std::string>& groups);
+
+ private:
+  Finding& finding_;
+};
+
+class Findings {
+ public:
+  FindingDraft Add(Finding::Severity severity, std::string kind, std::string subject,
+                   std::string text);
+  void Append(const Findings& more) { all_.insert(all_.end(), more.all_.begin(), more.all_.end()); }
+  const std::deque<Finding>& all() const { return all_; }
+
+ private:
+  std::deque<Finding> all_;
+};
+
+// "node 3".
+std::string Subject(const char* what, uint64_t id);
+// "in 9 min 58 s other disks take its chains", for a disk that is out.
+std::string WhenRebuilt(const metadata::Leader& leader, uint32_t disk, Instant now);
+
+// Those below also count into `answer` what they look at.
+
+// findings_of_services.cc
+Findings OfNodes(const metadata::Leader& leader, Instant now, StatusAnswer& answer);
+Findings OfClients(const metadata::Leader& leader, StatusAnswer& answer);
+Findings OfLinks(const metadata::Leader& leader);
+Findings OfStarvation(const metadata::Leader& leader);
+Findings OfMaintenance(const metadata::Leader& leader, Instant now);
+Findings OfMetadata(const MetadataStatusAnswer& metadata);
+Findings OfRestoration(const metadata::Leader& leader);
+
+// findings_of_disks.cc
+Findings OfDisks(const metadata::Leader& leader, Instant now, StatusAnswer& answer);
+Findings OfCapacity(const metadata::Leader& leader, StatusAnswer& answer);
+
+// findings_of_chains.cc. `causes`: those of nodes, disks and links, whose remedies are theirs, too.
+struct ChainFindings {
+  Findings dangers;  // what stands still, or would be lost with one disk more
+  Findings others;
+};
+ChainFindings OfChains(const metadata::Leader& leader, const Findings& causes, Instant now,
+                       StatusAnswer& answer);
+
+// findings_of_work.cc
+Findings OfMoves(const metadata::Leader& leader);
+Findings OfFills(const metadata::Leader& leader);
+
+}  // namespace storpool::health

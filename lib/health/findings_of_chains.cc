@@ -1,0 +1,202 @@
+// Findings about chains. Most of them follow from a node, a disk or a link, and have its remedies.
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/base/size.h"
+#include "lib/health/findings.h"
+#include "lib/metadata/state/maintenance.h"
+#include "lib/metadata/state/placing.h"
+
+namespace storpool::health {
+namespace {
+
+// One table, with what is needed to explain it.
+struct TableCase {
+  const metadata::Leader& leader;
+  const Findings& causes;
+  const Table& table;
+  const TableHealth& health;
+  Instant now;
+
+  std::string subject() const { return metadata::NameOfTable(leader.state(), table); }
+  std::string Chains(uint32_t count) const { return absl::StrCat(count, " chains of ", subject()); }
+};
+
+// Those that keep these disks out of their chains.
+std::vector<const Finding*> CausesOf(const TableCase& c, const std::set<uint32_t>& disks) {
+  std::set<std::string> subjects;
+  bool some_are_up = false;
+  for (const uint32_t id : disks) {
+    const metadata::DiskRecord* record = c.leader.state().FindDisk(id);
+    if (record == nullptr) continue;
+    if (record->disk().state() == Disk::UP) {
+      some_are_up = true;
+    } else {
+      subjects.insert({Subject("disk", id), Subject("node", record->disk().node())});
+    }
+  }
+  std::vector<const Finding*> found;
+  for (const Finding& cause : c.causes.all()) {
+    if (subjects.contains(cause.subject()) || (some_are_up && cause.kind() == "link-bad"))
+      found.push_back(&cause);
+  }
+  return found;
+}
+
+// A new disk helps most where the table has the least room: on a node that it does not use, if any.
+uint32_t NodeWithLeastRoom(const TableCase& c) {
+  const metadata::State& state = c.leader.state();
+  std::map<uint32_t, uint64_t> free_bytes;
+  for (const auto& [id, node] : state.nodes()) {
+    if (node.up()) free_bytes[node.id()] = 0;
+  }
+  for (const uint32_t id : state.DisksOfTable(c.table.id())) {
+    const Disk& disk = state.FindDisk(id)->disk();
+    const DiskRoom* room = c.leader.live().room(id);
+    if (room != nullptr && disk.state() == Disk::UP)
+      free_bytes[disk.node()] += room->free_bytes() + 1;
+  }
+  const auto least =
+      std::ranges::min_element(free_bytes, {}, [](const auto& one) { return one.second; });
+  return least == free_bytes.end() ? 0 : least->first;
+}
+
+// No disk that is waited for explains it, and the relocator finds no other.
+bool LacksPlace(const TableCase& c) {
+  const auto is_awaited = [&](uint32_t disk) {
+    return c.leader.disk_losses().RebuildIn(disk, c.now).value_or(Duration()) > Duration();
+  };
+  return !c.leader.live().relocation_blocked().empty() &&
+         std::ranges::none_of(c.health.missing_disks, is_awaited);
+}
+
+void ExplainLack(const TableCase& c, const std::set<uint32_t>& disks, FindingDraft draft) {
+  const std::vector<const Finding*> causes = CausesOf(c, disks);
+  std::vector<std::string> texts;
+  int64_t since = 0;
+  for (const Finding* cause : causes) {
+    texts.push_back(absl::StrCat(cause->subject(), " (", cause->kind(), ")"));
+    since = std::max(since, cause->since_seconds());
+    draft.Remedy(cause->remedies(0));
+  }
+  draft.Since(since);
+  if (c.health.down == 0 && LacksPlace(c)) {
+    draft.Because("no disk can take another mirror: " + c.leader.live().relocation_blocked());
+    const std::set<std::string> groups = {c.table.place_head(), c.table.place_all(),
+                                          c.table.place_tail()};
+    draft.RemedyByDisk(NodeWithLeastRoom(c), {groups.begin(), groups.end()});
+  } else if (!causes.empty()) {
+    draft.Because("it follows from " + absl::StrJoin(texts, ", "));
+  } else if (c.health.down > 0) {
+    draft.Because("the disks that have their data were forgotten")
+        .Remedy(
+            "start a node with one of those disks; without them the data is lost, and the volumes "
+            "can only be deleted");
+  } else {
+    draft.Because("their new mirrors do not have all data yet")
+        .Remedy("wait; this shows how long", {"storpoolctl governor status"});
+  }
+}
+
+uint32_t ChainsWithFewer(const TableCase& c, uint32_t copies) {
+  const metadata::State& state = c.leader.state();
+  uint32_t count = 0;
+  for (const uint32_t chain : state.ChainsOfTable(c.table.id())) {
+    const ChainHealth one =
+        HealthOf(chain, *state.FindChain(chain), c.table.replication(), state, c.leader.live());
+    count += !one.down && one.copies < copies;
+  }
+  return count;
+}
+
+void AddDangers(const TableCase& c, uint32_t min_copies, Findings& findings) {
+  const TableHealth& health = c.health;
+  if (health.down > 0) {
+    ExplainLack(c, health.waited_for,
+                findings
+                    .Add(Finding::CRITICAL, "chains-down", c.subject(),
+                         WhatIsDown("of " + c.subject(), health))
+                    .Until("a disk that served each of them last is back; so long their reads and "
+                           "writes wait"));
+  }
+  if (const uint32_t count = health.degraded == 0 ? 0 : ChainsWithFewer(c, min_copies); count > 0) {
+    FindingDraft draft =
+        findings.Add(Finding::CRITICAL, "writes-wait", c.subject(),
+                     absl::StrCat("writes to ", c.Chains(count), " wait: they have fewer than ",
+                                  min_copies, " copies"));
+    ExplainLack(c, health.missing_disks,
+                draft.Until("enough mirrors serve, or the template asks for fewer"));
+    draft.Remedy("let writes go on with fewer copies",
+                 {"storpoolctl template NAME update minCopies 1"});
+  }
+  if (health.last_copies > 0) {
+    ExplainLack(
+        c, health.missing_disks,
+        findings
+            .Add(Finding::CRITICAL, "last-copy", c.subject(),
+                 absl::StrCat(c.Chains(health.last_copies), " have only one copy: they lack disks ",
+                              absl::StrJoin(health.missing_disks, ", ")))
+            .Until("another mirror serves"));
+  }
+}
+
+void AddSyncing(const TableCase& c, Findings& findings) {
+  FindingDraft draft = findings.Add(Finding::DEGRADED, "chains-syncing", c.subject(),
+                                    c.Chains(c.health.syncing) + " are syncing");
+  draft.Because("a mirror is back, and gets what was written without it")
+      .Until(absl::StrCat("it has got that, some ", FormatSize(c.health.syncing_bytes)));
+  const uint64_t limit = c.leader.state().cluster().settings().background_limit_bytes_per_second();
+  if (limit != 0) {
+    draft.Remedy(absl::StrCat("lift the limit of ", FormatSize(limit), " a second"),
+                 {"storpoolctl mgmtConfig backgroundLimit -"});
+  }
+  draft.Remedy("wait; this shows how long", {"storpoolctl governor status"});
+}
+
+void AddOthers(const TableCase& c, Findings& findings) {
+  const TableHealth& health = c.health;
+  if (health.chains - health.open > health.down) {
+    findings
+        .Add(Finding::DEGRADED, "chains-changing", c.subject(),
+             c.Chains(health.chains - health.open - health.down) + " are changing members")
+        .Because("a mirror has come or gone, and the others agree on what they have")
+        .Until("they have, within seconds; so long their reads and writes wait")
+        .Remedy("wait; if it lasts, alarms say which disk cannot", {"storpoolctl alarm list"});
+  }
+  if (health.syncing > 0) return AddSyncing(c, findings);
+  if (health.lack_one == 0) return;
+  const std::string disks = absl::StrJoin(health.missing_disks, ", ");
+  ExplainLack(c, health.missing_disks,
+              findings
+                  .Add(Finding::DEGRADED, LacksPlace(c) ? "no-place-for-mirror" : "chains-degraded",
+                       c.subject(),
+                       absl::StrCat(c.Chains(health.lack_one), " lack a mirror",
+                                    disks.empty() ? "" : ": disks " + disks))
+                  .Until("the mirror is back, or another disk has got its data"));
+}
+
+}  // namespace
+
+ChainFindings OfChains(const metadata::Leader& leader, const Findings& causes, Instant now,
+                       StatusAnswer& answer) {
+  ChainFindings findings;
+  std::map<uint32_t, uint32_t> min_copies = metadata::MinCopiesOfTables(leader.state());
+  for (const auto& [id, table] : leader.state().tables()) {
+    const TableHealth health = HealthOfTable(table, leader.state(), leader.live());
+    answer.set_chains(answer.chains() + health.chains);
+    answer.set_chains_open(answer.chains_open() + health.open);
+    answer.set_chains_degraded(answer.chains_degraded() + health.degraded);
+    answer.set_chains_syncing(answer.chains_syncing() + health.syncing);
+    answer.set_chains_down(answer.chains_down() + health.down);
+    const TableCase one{leader, causes, table, health, now};
+    AddDangers(one, min_copies[table.id()], findings.dangers);
+    AddOthers(one, findings.others);
+  }
+  return findings;
+}
+
+}  // namespace storpool::health

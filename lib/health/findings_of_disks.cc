@@ -1,0 +1,254 @@
+// Findings about disks, their drives, and their room.
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/base/limits.h"
+#include "lib/base/size.h"
+#include "lib/health/disk_health.h"
+#include "lib/health/findings.h"
+#include "lib/metadata/leader/slow_disks.h"
+
+namespace storpool::health {
+namespace {
+
+// How full a disk may be before somebody should do something, and when it is late for that.
+constexpr uint32_t kWarningPercent = 85;
+constexpr uint32_t kFullPercent = 90;
+// Time to buy disks. Growth over less than a day may be one night's copy.
+constexpr uint64_t kDaySeconds = 86400;
+constexpr uint64_t kFullSoonSeconds = 14 * kDaySeconds;
+
+// A head asks for room in pieces of this size at most: with less, some writes are refused (4.11).
+bool IsFull(const DiskRoom& room) {
+  return room.usable_bytes() > 0 && room.free_bytes() < kCreditPieceBytesMax;
+}
+
+Finding::Remedy Replacement(const Disk& disk) {
+  Finding::Remedy remedy;
+  remedy.set_text("put another drive in its place");
+  remedy.add_commands("storpoolctl disk init PATH id NEW_ID");
+  remedy.add_commands(absl::StrCat("storpoolctl disk ", disk.id(), " replace PATH"));
+  remedy.set_machine(Subject("node", disk.node()));
+  return remedy;
+}
+
+void AddFullness(const metadata::State& state, const Disk& disk, const DiskRoom& room,
+                 Findings& findings) {
+  const uint32_t percent = IsFull(room) ? 100 : UsedPercent(room);
+  if (percent < kWarningPercent) return;
+  const std::string subject = Subject("disk", disk.id());
+  const Finding::Severity severity = percent == 100            ? Finding::CRITICAL
+                                     : percent >= kFullPercent ? Finding::DEGRADED
+                                                               : Finding::WARNING;
+  findings
+      .Add(severity, percent == 100 ? "disk-full" : "disk-filling", subject,
+           absl::StrCat(subject, " is ", percent == 100 ? "full" : absl::StrCat(percent, " % full"),
+                        ": delete or trim something, or add disks"))
+      .Because(absl::StrCat("volumes and snapshots have ", FormatSize(room.stored_bytes()),
+                            " of its ", FormatSize(room.usable_bytes()), ", and ",
+                            FormatSize(room.free_bytes()),
+                            " are neither used nor promised to chains; "
+                            "without room, writes to new places fail"))
+      .Until(absl::StrCat("it is less than ", kWarningPercent, " % full"))
+      .RemedyByDisk(disk.node(), GroupsOf(disk.id(), state))
+      .Remedy("delete or trim what is not needed; these show what is large",
+              {"storpoolctl volume usedSpace", "storpoolctl snapshot space"});
+}
+
+void AddNewRoom(const Disk& disk, const DiskRoom& room, Findings& findings) {
+  if (room.grown_bytes() == 0) return;
+  findings
+      .Add(Finding::WARNING, "disk-enlarged", Subject("disk", disk.id()),
+           absl::StrCat("the device of disk ", disk.id(), " was enlarged by ",
+                        FormatSize(room.grown_bytes()), ": restart node ", disk.node(),
+                        " to use the new room ('systemctl restart storpool_node')"))
+      .Because("a disk takes the size of its device when it is opened")
+      .Until("its node has started anew")
+      .Remedy("restart its node, when it may be stopped",
+              {absl::StrCat("storpoolctl --watch maintenance check node ", disk.node()),
+               "systemctl restart storpool_node"},
+              Subject("node", disk.node()));
+}
+
+// The first of a disk's lost blocks stands for all. A mirror that is away may still have it.
+void AddLostBlocks(uint32_t disk, const DiskScrub& scrub, Findings& findings) {
+  if (scrub.lost().empty()) return;
+  const LostBlock& first = scrub.lost(0);
+  findings
+      .Add(
+          Finding::CRITICAL, "blocks-lost", Subject("disk", disk),
+          absl::StrCat(
+              "4 KiB at offset ", first.offset_bytes(), " of ",
+              first.snapshot() ? "snapshot " : "volume ", first.volume(), " are damaged on disk ",
+              disk, ", and no mirror has brought them: if none is away or syncing, write them anew",
+              first.snapshot() ? " in its volume, and delete it" : "",
+              scrub.lost_size() > 1 ? absl::StrCat("; 'disk ", disk, " scrub' shows more") : ""))
+      .Because(
+          "a scrub has found other bytes than were written, and no mirror that is there has the "
+          "right ones")
+      .Until("a mirror that has them is back, or they are written over, trimmed or deleted")
+      .Remedy("write them anew, from a backup of the volume; this lists them",
+              {absl::StrCat("storpoolctl disk ", disk, " scrub")});
+}
+
+void AddScrubFindings(const Disk& disk, const DiskScrub& scrub, Findings& findings) {
+  const std::string subject = Subject("disk", disk.id());
+  const std::string scrub_again = absl::StrCat("storpoolctl ", subject, " scrub start");
+  if (scrub.damaged_pages() > 0) {
+    findings
+        .Add(Finding::DEGRADED, "index-damaged", subject,
+             absl::StrCat(
+                 "the index of ", subject,
+                 " is damaged, and it will fail: copy off what only it has, then replace it"))
+        .Because("more pages of one table are damaged than its parity heals")
+        .Until("the disk is replaced")
+        .Remedy(Replacement(disk));
+  }
+  if (scrub.more_lost()) {
+    findings
+        .Add(Finding::DEGRADED, "blocks-lost", subject,
+             absl::StrCat(subject, " has more damaged blocks than '", subject,
+                          " scrub' lists: scrub it again when those are mended"))
+        .Because("a disk remembers only the first of its lost blocks")
+        .Until("a whole scrub finds nothing that it cannot heal")
+        .Remedy("scrub it again", {scrub_again});
+  }
+  if (!scrub.differences().empty()) {
+    const MirrorDifference& difference = scrub.differences(0);
+    findings
+        .Add(
+            Finding::CRITICAL, "mirrors-differ", subject,
+            absl::StrCat(
+                "disks ", disk.id(), " and ", difference.other_disk(),
+                " differ in the 256 KiB at offset ", difference.first().offset_bytes(),
+                " of volume ", difference.first().volume(),
+                " or its snapshots: replace the one that differs from all others, and scrub again"))
+        .Because("no fault of a drive leads there: suspect the memory of a machine, or a bug")
+        .Until("a whole scrub finds no difference")
+        .Remedy("scrub the other one, too, and replace the one that differs from all",
+                {absl::StrCat("storpoolctl disk ", difference.other_disk(), " scrub start")});
+  }
+  AddLostBlocks(disk.id(), scrub, findings);
+}
+
+void AddSignsOfAge(const Disk& disk, const DriveHealth& health, Findings& findings) {
+  const std::string subject = Subject("disk", disk.id());
+  const std::string concerns = absl::StrJoin(health.concerns(), ", ");
+  if (!health.is_failing() && concerns.empty()) return;
+  const std::string text =
+      health.is_failing() ? absl::StrCat("the drive of ", subject, " says that it is failing",
+                                         concerns.empty() ? "" : absl::StrCat(" (", concerns, ")"),
+                                         ": replace it now ('", subject, " replace PATH')")
+                          : absl::StrCat("look after the drive of ", subject, ": ", concerns);
+  findings
+      .Add(health.is_failing() ? Finding::DEGRADED : Finding::WARNING, "drive-ages", subject, text)
+      .Because("the drive says so itself, when smartctl asks it")
+      .Until("it says so no more, or is replaced")
+      .Remedy(Replacement(disk));
+}
+
+void AddDiskOut(const metadata::Leader& leader, const metadata::DiskRecord& record, Instant now,
+                Findings& findings) {
+  const Disk& disk = record.disk();
+  const std::string subject = Subject("disk", disk.id()), node = Subject("node", disk.node());
+  const std::string reason = ReasonOf(record, leader.state(), leader.live());
+  const bool by_operator = record.ejected_by_operator();
+  const bool is_slow = metadata::SlowDisks::IsReason(disk.state_reason());
+  const char* kind = by_operator                  ? "disk-ejected"
+                     : disk.state() == Disk::DOWN ? "disk-missing"
+                     : is_slow                    ? "disk-slow"
+                                                  : "disk-failed";
+  const std::string way = by_operator ? absl::StrCat("take it back: '", subject, " return'")
+                                      : absl::StrCat("restart ", node, ", which tests it");
+  FindingDraft draft = findings.Add(Finding::DEGRADED, kind, subject,
+                                    absl::StrCat(subject, " is out: ", reason, "; ", way,
+                                                 "; or forget it: '", subject, " forget'"));
+  draft.Because(reason)
+      .Until("the disk is back, replaced or forgotten; " + WhenRebuilt(leader, disk.id(), now))
+      .Since(record.down_since_seconds());
+  if (by_operator) {
+    draft.Remedy("take it back", {absl::StrCat("storpoolctl ", subject, " return")});
+  } else {
+    draft.Remedy("see that the drive is there and well (cable, bay, 'dmesg'), then have it tested",
+                 {"systemctl restart storpool_node"}, node);
+  }
+  draft.Remedy(Replacement(disk))
+      .Remedy("go on without it", {absl::StrCat("storpoolctl ", subject, " forget")});
+}
+
+}  // namespace
+
+Findings OfDisks(const metadata::Leader& leader, Instant now, StatusAnswer& answer) {
+  const metadata::State& state = leader.state();
+  const metadata::LiveView& live = leader.live();
+  Findings findings;
+  for (const auto& [id, record] : state.disks()) {
+    answer.set_disks(answer.disks() + 1);
+    const Disk& disk = record.disk();
+    if (disk.state() == Disk::UP) {
+      answer.set_disks_up(answer.disks_up() + 1);
+      const DiskRoom* room = live.room(disk.id());
+      if (room == nullptr) continue;
+      AddFullness(state, disk, *room, findings);
+      AddNewRoom(disk, *room, findings);
+      AddScrubFindings(disk, WithNames(room->scrub(), state), findings);
+      AddSignsOfAge(disk, room->health(), findings);
+    } else if (live.opened_percent(disk) && !record.ejected_by_operator()) {
+      findings
+          .Add(Finding::DEGRADED, "disk-opening", Subject("disk", id),
+               absl::StrCat("disk ", id, " is ", ReasonOf(record, state, live)))
+          .Because("its node has started, and reads the disk's log, or changes its format")
+          .Until("it is open")
+          .Remedy("wait");
+    } else if (const Node* node = state.FindNode(disk.node()); node == nullptr || node->up()) {
+      AddDiskOut(leader, record, now, findings);
+    }
+  }
+  return findings;
+}
+
+Findings OfCapacity(const metadata::Leader& leader, StatusAnswer& answer) {
+  const metadata::State& state = leader.state();
+  Capacity& capacity = *answer.mutable_capacity();
+  for (const auto& [id, record] : state.disks()) {
+    const DiskRoom* room = leader.live().room(record.disk().id());
+    if (room == nullptr || record.disk().state() != Disk::UP) continue;
+    capacity.set_usable_bytes(capacity.usable_bytes() + room->usable_bytes());
+    capacity.set_stored_bytes(capacity.stored_bytes() + room->stored_bytes());
+    capacity.set_free_bytes(capacity.free_bytes() + room->free_bytes());
+  }
+  for (const auto& [id, volume] : state.volumes()) {
+    if (volume.snapshot() || volume.deleted()) continue;
+    const uint64_t bytes =
+        volume.size_bytes() *
+        state.FindTable(state.FindLine(volume.lineage())->table())->replication();
+    capacity.set_provisioned_bytes(std::min(capacity.provisioned_bytes(), UINT64_MAX - bytes) +
+                                   bytes);
+  }
+  const metadata::Growth& growth = leader.live().growth();
+  capacity.set_growth_bytes_per_day(growth.bytes_per_day());
+  capacity.set_growth_over_seconds(static_cast<uint64_t>(growth.span().millis() / 1000));
+  Findings findings;
+  if (growth.bytes_per_day() <= 0) return findings;
+  const double days =
+      static_cast<double>(capacity.free_bytes()) / static_cast<double>(growth.bytes_per_day());
+  capacity.set_full_in_seconds(static_cast<uint64_t>(std::min(days, 1e6) * kDaySeconds));
+  if (capacity.growth_over_seconds() < kDaySeconds ||
+      capacity.full_in_seconds() >= kFullSoonSeconds)
+    return findings;
+  findings
+      .Add(Finding::WARNING, "cluster-filling", "cluster",
+           absl::StrCat("at its growth the cluster is full in ",
+                        FormatSeconds(capacity.full_in_seconds()), ": add disks"))
+      .Because(absl::StrCat("its disks have got ",
+                            FormatSize(static_cast<uint64_t>(growth.bytes_per_day())),
+                            " more each day"))
+      .Until("there is room for two weeks")
+      .Remedy("add disks, or delete what is not needed; these show what is large",
+              {"storpoolctl volume usedSpace", "storpoolctl snapshot space"});
+  return findings;
+}
+
+}  // namespace storpool::health

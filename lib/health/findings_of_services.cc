@@ -1,0 +1,212 @@
+// Findings about daemons, and the network between them.
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/base/size.h"
+#include "lib/health/findings.h"
+#include "lib/metadata/state/maintenance.h"
+
+namespace storpool::health {
+namespace {
+
+using metadata::PeerKind;
+
+std::string WhyNodeIsDown(const metadata::LiveView& live, uint32_t node) {
+  if (live.node(node).stopped) return "it was stopped";
+  if (const uint32_t percent = live.activities().starved_percent(PeerKind::kNode, node)) {
+    return absl::StrCat("it was starved before it fell silent: it waited for a processor ", percent,
+                        " % of the time");
+  }
+  return "it does not answer metadata: it has ended or hangs, or its machine is off or cut off";
+}
+
+void AddNodeDown(const metadata::Leader& leader, uint32_t node, const std::vector<uint32_t>& disks,
+                 Instant now, Findings& findings) {
+  const std::string subject = Subject("node", node);
+  const Maintenance* maintenance = metadata::MaintenanceOf(leader.state(), node);
+  std::vector<std::string> forget;
+  int64_t since = 0;
+  for (const uint32_t disk : disks) {
+    forget.push_back(absl::StrCat("storpoolctl disk ", disk, " forget"));
+    since = std::max(since, leader.state().FindDisk(disk)->down_since_seconds());
+  }
+  forget.push_back(absl::StrCat("storpoolctl service ", subject, " forget"));
+  findings
+      .Add(Finding::DEGRADED, "node-down", subject,
+           subject + (maintenance != nullptr ? " is down for maintenance"
+                                             : " is down: start it, or look at its log"))
+      .Because(WhyNodeIsDown(leader.live(), node))
+      .Until("the node is back; " + WhenRebuilt(leader, disks.front(), now))
+      .Since(since)
+      .Remedy("start it anew; if that fails, 'journalctl -u storpool_node' says why",
+              {"systemctl restart storpool_node"}, subject)
+      .Remedy("if it never comes back, give it up", forget);
+}
+
+void AddStarved(const std::string& subject, const std::string& unit, uint32_t percent,
+                Findings& findings) {
+  if (percent == 0) return;
+  findings
+      .Add(Finding::WARNING, "starved", subject,
+           absl::StrCat(subject, " is starved: it waits for a processor ", percent,
+                        " % of the time"))
+      .Because("other programs take the cores that it runs on, or its cgroup is throttled")
+      .Until("it gets a processor when it needs one")
+      .Remedy("reserve cores for the daemons",
+              {"storpoolctl cg conf", "systemctl daemon-reload", "systemctl restart " + unit},
+              subject);
+}
+
+void AddBadLink(const std::string& ends, const std::string& machine, Findings& findings) {
+  findings
+      .Add(Finding::WARNING, "link-bad", ends,
+           ends + " do not hear each other: look at the network between them")
+      .Because(
+          "metadata hears both, so what is lost is lost between them, in one direction or in both")
+      .Until("nobody has complained for 6 s; for up to a minute, if it comes again and again")
+      .Remedy(
+          "mend the network between them (firewall, routes, MTU, cables); this tries it from there",
+          {"storpoolctl doctor"}, machine);
+}
+
+}  // namespace
+
+// A node without disks, or a client without attachments, that is down is missed by nobody.
+Findings OfNodes(const metadata::Leader& leader, Instant now, StatusAnswer& answer) {
+  std::map<uint32_t, std::vector<uint32_t>> disks;
+  for (const auto& [id, record] : leader.state().disks())
+    disks[record.disk().node()].push_back(record.disk().id());
+  Findings findings;
+  for (const auto& [id, node] : leader.state().nodes()) {
+    if (!node.up() && !disks.contains(node.id())) continue;
+    answer.set_nodes(answer.nodes() + 1);
+    answer.set_nodes_up(answer.nodes_up() + node.up());
+    if (!node.up()) AddNodeDown(leader, node.id(), disks[node.id()], now, findings);
+  }
+  return findings;
+}
+
+Findings OfClients(const metadata::Leader& leader, StatusAnswer& answer) {
+  std::set<uint64_t> used;
+  for (const auto& [key, attachment] : leader.state().attachments()) used.insert(key.second);
+  Findings findings;
+  for (const auto& [id, client] : leader.state().clients()) {
+    const bool up = leader.live().client(client.id()).up;
+    if (!up && !used.contains(id)) continue;
+    answer.set_clients(answer.clients() + 1);
+    answer.set_clients_up(answer.clients_up() + up);
+    if (up) continue;
+    const std::string subject = Subject("client", id);
+    findings
+        .Add(Finding::DEGRADED, "client-down", subject,
+             subject + " is down: start it, or look at its log")
+        .Because("it has volumes attached, and no connection with metadata")
+        .Until("the client is back, or has no volume any more")
+        .Remedy("start it anew; if that fails, 'journalctl -u storpool_client' says why",
+                {"systemctl restart storpool_client"}, subject)
+        .Remedy("take its volumes from it; 'attach list' shows them",
+                {absl::StrCat("storpoolctl detach volume NAME ", subject, " force yes")});
+  }
+  return findings;
+}
+
+Findings OfLinks(const metadata::Leader& leader) {
+  Findings findings;
+  const metadata::BadLinks& links = leader.live().bad_links();
+  for (const auto& [one, other] : links.nodes()) {
+    AddBadLink(absl::StrCat("nodes ", one, " and ", other), Subject("node", one), findings);
+  }
+  for (const auto& [client, nodes] : links.clients()) {
+    AddBadLink(absl::StrCat("client ", client, " and node ", absl::StrJoin(nodes, ", ")),
+               Subject("client", client), findings);
+  }
+  return findings;
+}
+
+Findings OfStarvation(const metadata::Leader& leader) {
+  Findings findings;
+  const metadata::LiveView& live = leader.live();
+  AddStarved("metadata", "storpool_metadata", leader.starvation().percent(), findings);
+  for (const auto& [id, node] : leader.state().nodes()) {
+    if (!node.up()) continue;
+    AddStarved(Subject("node", id), "storpool_node",
+               live.activities().starved_percent(PeerKind::kNode, node.id()), findings);
+  }
+  for (const auto& [id, client] : leader.state().clients()) {
+    if (!live.client(client.id()).up) continue;
+    AddStarved(Subject("client", id), "storpool_client",
+               live.activities().starved_percent(PeerKind::kClient, client.id()), findings);
+  }
+  return findings;
+}
+
+Findings OfMaintenance(const metadata::Leader& leader, Instant now) {
+  Findings findings;
+  for (const Maintenance& one : leader.state().cluster().maintenance()) {
+    const std::string subject = Subject("node", one.node());
+    const int64_t left_ms = leader.disk_losses().MaintenanceLeft(one.node(), now).millis();
+    FindingDraft draft =
+        left_ms == 0
+            ? findings.Add(Finding::WARNING, "maintenance-overrun", subject,
+                           absl::StrCat("the maintenance of ", subject,
+                                        " is overrun: 'maintenance complete ", subject, "'"))
+            : findings.Add(
+                  Finding::NOTE, "maintenance", subject,
+                  absl::StrCat(subject, " is in maintenance for another ",
+                               FormatSeconds(static_cast<uint64_t>(left_ms + 999) / 1000)));
+    draft
+        .Because("an operator has set it" +
+                 (one.description().empty() ? "" : ": " + one.description()))
+        .Until("it is completed; so long the node counts as stopped when another one is checked")
+        .Since(one.started_seconds())
+        .Remedy("say that it is over", {"storpoolctl maintenance complete " + subject});
+  }
+  return findings;
+}
+
+// Without some of its own daemons metadata goes on, and so does the cluster.
+Findings OfMetadata(const MetadataStatusAnswer& metadata) {
+  Findings findings;
+  const auto explain = [](FindingDraft draft) {
+    draft.Because("a daemon of metadata, or its etcd, is away or not well")
+        .Until("all that 'metadata status' lists run and answer")
+        .Remedy("see which it is, and start it; 'metadata remove' is for one that is lost",
+                {"storpoolctl metadata status"});
+  };
+  if (metadata.stands_still())
+    explain(findings.Add(Finding::CRITICAL, "metadata", "metadata", metadata.outlook()));
+  for (const std::string& warning : metadata.warnings()) {
+    explain(findings.Add(Finding::WARNING, "metadata", "metadata", warning));
+  }
+  return findings;
+}
+
+Findings OfRestoration(const metadata::Leader& leader) {
+  Findings findings;
+  const metadata::ClusterRecord& cluster = leader.state().cluster();
+  if (!cluster.restoring() || cluster.restore_waits_for().empty()) return findings;
+  const auto& nodes = cluster.restore_waits_for();
+  const auto absent =
+      std::ranges::find_if(nodes, [&](uint32_t node) { return !leader.live().node(node).up; });
+  FindingDraft draft = findings.Add(
+      Finding::CRITICAL, "restoring", "metadata",
+      absl::StrCat("restored from a backup: waits for node ", absl::StrJoin(nodes, ", "),
+                   " to register; 'service node ID forget' is for one that never will"));
+  draft.Because("nodes may know more than the backup, so nothing is changed before each has spoken")
+      .Until("every known node has registered, or is forgotten");
+  if (absent == nodes.end()) {
+    draft.Remedy("wait some seconds");
+    return findings;
+  }
+  const std::string node = Subject("node", *absent);
+  draft.Remedy("start it", {"systemctl restart storpool_node"}, node)
+      .Remedy("if it never comes back, give it up",
+              {absl::StrCat("storpoolctl service ", node, " forget")});
+  return findings;
+}
+
+}  // namespace storpool::health

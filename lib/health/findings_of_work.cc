@@ -1,0 +1,134 @@
+// Findings about work that was asked for: moves, drains and fills.
+
+#include <algorithm>
+#include <map>
+
+#include "absl/strings/str_cat.h"
+#include "lib/health/disk_health.h"
+#include "lib/health/findings.h"
+#include "lib/metadata/leader/relocation.h"
+#include "lib/metadata/state/volume_parts.h"
+
+namespace storpool::health {
+namespace {
+
+struct Moves {
+  uint32_t planned = 0;
+  uint32_t under_way = 0;
+  std::map<uint32_t, uint32_t> to_drain;  // by disk in soft eject: its chains
+};
+
+Moves MovesOf(const metadata::State& state) {
+  Moves moves;
+  for (const auto& [raw, record] : state.chains()) {
+    // What a lost disk needs is a matter of its chains' health.
+    const bool is_planned = metadata::IsToMove(record) && !record.urgent();
+    moves.planned += is_planned;
+    moves.under_way += is_planned && metadata::IsMoving(record);
+    for (const ChainMember& member : record.config().named().members()) {
+      const metadata::DiskRecord* disk = state.FindDisk(member.disk());
+      if (disk != nullptr && disk->disk().soft_eject() != Disk::SOFT_EJECT_OFF)
+        ++moves.to_drain[member.disk()];
+    }
+  }
+  return moves;
+}
+
+// False: nothing holds it up.
+bool AddDrain(const metadata::Leader& leader, const Disk& disk, uint32_t chains, bool stands,
+              Findings& findings) {
+  const std::string subject = Subject("disk", disk.id());
+  const std::string ends =
+      absl::StrCat("its ", chains, " chains lie elsewhere, or the soft eject is cancelled");
+  if (disk.soft_eject() == Disk::SOFT_EJECT_PAUSED) {
+    findings
+        .Add(Finding::NOTE, "drain-paused", subject,
+             absl::StrCat("the soft eject of ", subject, " is paused"))
+        .Because("an operator has paused it")
+        .Until(ends)
+        .Remedy("let it go on", {absl::StrCat("storpoolctl ", subject, " softEject")});
+    return true;
+  }
+  if (!stands) return false;
+  const std::string& why = leader.live().relocation_blocked();
+  findings
+      .Add(Finding::WARNING, "drain-blocked", subject,
+           absl::StrCat(subject, " cannot be emptied: ", why))
+      .Because("no disk can take its chains: " + why)
+      .Until(ends)
+      .RemedyByDisk(disk.node(), GroupsOf(disk.id(), leader.state()))
+      .Remedy("keep the disk", {absl::StrCat("storpoolctl ", subject, " softEjectCancel")});
+  return true;
+}
+
+}  // namespace
+
+Findings OfMoves(const metadata::Leader& leader) {
+  const metadata::State& state = leader.state();
+  const Moves moves = MovesOf(state);
+  const std::string& blocked = leader.live().relocation_blocked();
+  const bool stands = !blocked.empty() && moves.under_way == 0;
+  Findings findings;
+  size_t held = 0;
+  for (const auto& [disk, chains] : moves.to_drain) {
+    held += AddDrain(leader, state.FindDisk(disk)->disk(), chains, stands, findings);
+  }
+  if (state.cluster().relocator_off()) {
+    if (moves.planned == 0 && held == moves.to_drain.size()) return findings;
+    findings
+        .Add(Finding::NOTE, "relocator-off", "relocator",
+             "chains are to move, and the relocator is off")
+        .Because("an operator has switched it off")
+        .Until("it is on, and has moved them")
+        .Remedy("switch it on", {"storpoolctl relocator on"});
+  } else if (moves.planned > 0 && (!stands || held == 0)) {
+    findings
+        .Add(Finding::NOTE, "chains-moving", "relocator",
+             absl::StrCat(moves.planned, " chains are to move"))
+        .Because(absl::StrCat("a group or a template has changed, or a disk is emptied",
+                              stands ? "; they wait, since " + blocked : ""))
+        .Until("they lie where they should")
+        .Remedy("wait; this shows how long", {"storpoolctl governor status"});
+  }
+  return findings;
+}
+
+Findings OfFills(const metadata::Leader& leader) {
+  const metadata::State& state = leader.state();
+  const auto is_up = [&](const auto& client) {
+    return leader.live().client(client.second.id()).up;
+  };
+  Findings findings;
+  for (const auto& [lineage, fill] : state.fills()) {
+    const Volume* volume = state.FindVolume(fill.volume());
+    if (fill.done() || volume == nullptr) continue;
+    const std::string subject = metadata::Called(*volume);
+    const std::string ends = absl::StrCat(
+        "all ", fill.end(), " chunks are copied from its parents; ", fill.next(), " are");
+    const std::string error = leader.fills().ErrorOf(lineage);
+    if (std::ranges::none_of(state.clients(), is_up)) {
+      findings
+          .Add(Finding::WARNING, "fill-waits", subject,
+               subject + " cannot be made independent: no client runs")
+          .Because("clients do the copying")
+          .Until(ends)
+          .Remedy("start a client", {"systemctl restart storpool_client"},
+                  state.clients().empty() ? "" : Subject("client", state.clients().begin()->first));
+    } else if (!error.empty()) {
+      findings
+          .Add(Finding::WARNING, "fill-waits", subject,
+               absl::StrCat(subject, " cannot be made independent: ", error))
+          .Because(error)
+          .Until(ends)
+          .Remedy("mend that; it is tried again every 5 s");
+    } else {
+      findings.Add(Finding::NOTE, "clone-fills", subject, subject + " is being made independent")
+          .Because("it was rebased, or given another template; it can be used meanwhile")
+          .Until(ends)
+          .Remedy("wait", {"storpoolctl --watch task list"});
+    }
+  }
+  return findings;
+}
+
+}  // namespace storpool::health

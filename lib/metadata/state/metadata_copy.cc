@@ -1,0 +1,194 @@
+#include "lib/metadata/state/metadata_copy.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
+#include "lib/base/limits.h"
+#include "lib/metadata/state/chains.h"
+#include "lib/metadata/state/keys.h"
+#include "lib/metadata/state/records.h"
+
+namespace storpool::metadata {
+namespace {
+
+// Not among them: chains, which disks know themselves; the settings of iSCSI, which have secrets;
+// buckets, which may be large; what is of one log only.
+constexpr std::string_view kMetadataCopyPrefixes[] = {
+    kClusterKey,   kSectionPrefix, "node/", "disk/",   "client/",  "group/", "template/",
+    "table/",      "volume/",      "line/", "layer/",  "removed/", "lost/",  "fill/",
+    "attachment/", "fence/",       "drop/", "former/", "token/"};
+
+// The newest that a disk has whole: its changes count only if they are of its base.
+std::optional<Ark> NewestMetadataCopy(const DiskSummaries& disks) {
+  std::optional<Ark> newest;
+  for (const DiskSummaries::One& disk : disks.disks()) {
+    Ark ark, changes;
+    if (disk.ark_base().empty() || !ark.ParseFromString(disk.ark_base())) continue;
+    if (changes.ParseFromString(disk.ark_changes()) && changes.base_version() == ark.version()) {
+      ark.MergeFrom(changes);
+    }
+    if (!newest || newest->version() < ark.version()) newest = std::move(ark);
+  }
+  return newest;
+}
+
+// What the disks have adopted of one chain.
+struct Adopted {
+  ChainConfig opened;  // the newest
+  ChainConfig named;   // likewise, opened or not
+};
+
+std::map<uint32_t, Adopted> AdoptedOf(const DiskSummaries& disks) {
+  std::map<uint32_t, Adopted> chains;
+  for (const DiskSummaries::One& disk : disks.disks()) {
+    for (const NamedConfig& config : disk.configs()) {
+      Adopted& chain = chains[config.named().chain()];
+      const ChainConfig& opened = config.named().opened() ? config.named() : config.last_opened();
+      if (opened.epoch() > chain.opened.epoch()) chain.opened = opened;
+      if (config.named().epoch() > chain.named.epoch()) chain.named = config.named();
+    }
+  }
+  return chains;
+}
+
+// Nothing is written in an epoch before its members have kept that it has opened. So the newest
+// such has all that was acknowledged, whatever was named since.
+ChainRecord RecordOfChain(const Adopted& adopted, uint32_t replication) {
+  ChainRecord record;
+  const ChainConfig& config = adopted.opened.epoch() != 0 ? adopted.opened : adopted.named;
+  *record.mutable_config()->mutable_named() = config;
+  record.set_epoch_floor(adopted.named.epoch());
+  for (const ChainMember& member : config.members()) {
+    if (record.desired_size() < static_cast<int>(replication)) record.add_desired(member.disk());
+  }
+  return record;
+}
+
+// Of a chain that none of the given disks has. As served by one that is missing it stays down,
+// where a new one would answer with zeroes. With all disks given it has never held anything.
+Adopted StandIn(uint32_t chain, const Records& r, const std::vector<uint32_t>& missing) {
+  const Disk& disk =
+      r.disks.Find(missing.empty() ? r.disks.all().begin()->first : missing.front())->disk();
+  Adopted adopted;
+  adopted.named.set_chain(chain);
+  adopted.named.set_epoch(1);
+  adopted.named.set_opened(!missing.empty());
+  ChainMember& member = *adopted.named.add_members();
+  member.set_disk(disk.id());
+  member.set_store(disk.store());
+  member.set_role(CHAIN_ROLE_SERVING);
+  return adopted;
+}
+
+void AddChains(const DiskSummaries& disks, uint64_t version, Records& r, Rebuilt& rebuilt) {
+  const std::map<uint32_t, Adopted> adopted = AdoptedOf(disks);
+  for (const auto& [id, table] : r.tables.all()) {
+    for (const uint32_t chain : ChainsOfTable(r, table.id())) {
+      const auto found = adopted.find(chain);
+      const bool is_known = found != adopted.end();
+      ChainRecord record = RecordOfChain(
+          is_known ? found->second : StandIn(chain, r, rebuilt.missing_disks), table.replication());
+      record.set_changed(version);
+      // A disk that has joined it again since must not be told to drop it.
+      for (const ChainMember& member : record.config().named().members()) {
+        r.formers.Erase({member.disk(), chain});
+      }
+      r.chains.Put(chain, std::move(record));
+      ++rebuilt.chains;
+      rebuilt.chains_without_disk += !is_known && !rebuilt.missing_disks.empty();
+    }
+  }
+}
+
+// Their targets are not known any more.
+void EraseIscsiAttachments(Records& r) {
+  std::set<Records::Pair> attachments;
+  std::vector<uint64_t> fences;
+  for (const auto& [key, record] : r.attachments.all()) {
+    if (record.attachment().for_iscsi()) attachments.insert(key);
+  }
+  for (const auto& [id, fence] : r.fences.all()) {
+    if (attachments.contains({fence.raise().volume(), fence.raise().client()}))
+      fences.push_back(id);
+  }
+  for (const Records::Pair& key : attachments) r.attachments.Erase(key);
+  for (const uint64_t id : fences) r.fences.Erase(id);
+}
+
+absl::Status LoadMetadataCopy(const Ark& ark, env::KeyValueStore& store, Records& r) {
+  env::KeyValueBatch batch;
+  for (const Ark::Record& record : ark.records()) {
+    if (!IsInMetadataCopy(record.key())) continue;
+    record.has_value() ? batch.Put(record.key(), record.value()) : batch.Delete(record.key());
+  }
+  SP_RETURN_IF_ERROR(store.Write(batch, /*sync=*/false));
+  SP_RETURN_IF_ERROR(r.Load(store));
+  const auto is_sound = [](const auto& table) {
+    return table.second.chains() <= kChainsPerTableMax;
+  };
+  if (r.disks.all().empty() || !std::ranges::all_of(r.tables.all(), is_sound)) {
+    return absl::DataLossError("what the disks have of metadata is damaged");
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+bool IsInMetadataCopy(std::string_view key) {
+  return std::ranges::any_of(kMetadataCopyPrefixes,
+                             [key](std::string_view prefix) { return key.starts_with(prefix); });
+}
+
+void AddToMetadataCopy(std::string_view key, std::optional<std::string_view> value, Ark& ark) {
+  if (!IsInMetadataCopy(key)) return;
+  Ark::Record& record = *ark.add_records();
+  record.set_key(std::string(key));
+  if (!value) return;
+  record.set_value(std::string(*value));
+  if (key != kClusterKey) return;
+  ClusterRecord cluster;
+  SP_CHECK(cluster.ParseFromString(record.value()));  // the state has just made or loaded it
+  cluster.clear_secret();
+  record.set_value(cluster.SerializeAsString());
+}
+
+absl::StatusOr<Rebuilt> Rebuild(const DiskSummaries& disks, std::string_view uuid,
+                                std::string_view secret_key, env::KeyValueStore& store) {
+  std::set<Records::Pair> given;  // disk, store
+  for (const DiskSummaries::One& disk : disks.disks()) {
+    if (disk.cluster() != uuid) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("disk ", disk.disk(), " is of another cluster than the cluster file"));
+    }
+    given.insert({disk.disk(), disk.store()});
+  }
+  const std::optional<Ark> ark = NewestMetadataCopy(disks);
+  if (!ark) {
+    return absl::NotFoundError(
+        "none of these disks has names and templates: each node of this release keeps them on its "
+        "two disks with the lowest ids; without them 'storpool_disk export' gets the data");
+  }
+  Records r;
+  SP_RETURN_IF_ERROR(LoadMetadataCopy(*ark, store, r));
+  Rebuilt rebuilt;
+  for (const auto& [id, record] : r.disks.all()) {
+    if (!given.contains({id, record.disk().store()}))
+      rebuilt.missing_disks.push_back(static_cast<uint32_t>(id));
+  }
+  for (const auto& [id, volume] : r.volumes.all()) {
+    (volume.snapshot() ? rebuilt.snapshots : rebuilt.volumes) += !volume.deleted();
+  }
+  AddChains(disks, ark->version(), r, rebuilt);
+  EraseIscsiAttachments(r);
+  ClusterRecord cluster = r.cluster;
+  cluster.set_secret(std::string(secret_key));
+  cluster.set_version_base(ark->version());
+  PutCluster(r, cluster);
+  SP_RETURN_IF_ERROR(store.Write(r.batch, /*sync=*/false));
+  return rebuilt;
+}
+
+}  // namespace storpool::metadata

@@ -1,0 +1,59 @@
+#include "lib/server/config/settings.h"
+
+#include <dirent.h>
+
+#include <algorithm>
+#include <fstream>
+#include <iterator>
+#include <memory>
+
+#include "lib/env/posix/host.h"
+
+namespace storpool::embed {
+namespace {
+
+std::vector<std::string> ConfFilesOf(const std::string& folder) {
+  std::vector<std::string> paths;
+  const std::unique_ptr<DIR, int (*)(DIR*)> entries(opendir(folder.c_str()), closedir);
+  if (entries == nullptr) return paths;
+  while (const dirent* entry = readdir(entries.get())) {
+    const std::string name = entry->d_name;
+    if (name[0] != '.' && name.ends_with(".conf")) paths.push_back(folder + "/" + name);
+  }
+  std::ranges::sort(paths);
+  return paths;
+}
+
+}  // namespace
+
+std::vector<std::string> SharedSettings() {
+  return {"SP_OURID",       "STORPOOL_METADATA",  "SP_CLI_PROMPT",      "STORPOOL_CLUSTER",
+          "STORPOOL_TOKEN", "STORPOOL_AUTHORITY", "STORPOOL_ENCRYPTION"};
+}
+
+absl::StatusOr<FileSettings> LoadSettings(const std::string& path, std::string_view host) {
+  std::vector<std::string> paths = ConfFilesOf(path + ".d");
+  paths.insert(paths.begin(), path);
+  FileSettings settings;
+  for (const std::string& one : paths) {
+    std::ifstream file(one, std::ios::binary);
+    if (!file) continue;
+    const std::string text{std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
+    if (absl::Status s = AddSettings(text, one, host, settings); !s.ok()) return s;
+  }
+  return settings;
+}
+
+void AddEnvironment(const char* const* environment, Settings& settings) {
+  for (; *environment != nullptr; ++environment) {
+    const std::string variable = *environment;
+    const size_t equals = variable.find('=');
+    const bool ours = variable.starts_with("SP_") || variable.starts_with("STORPOOL_");
+    if (!ours || equals == std::string::npos) continue;
+    settings[variable.substr(0, equals)] = variable.substr(equals + 1);
+  }
+}
+
+std::string HostName() { return env::NameHere(); }
+
+}  // namespace storpool::embed

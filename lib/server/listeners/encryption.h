@@ -1,0 +1,47 @@
+// How much of what a node, a client or storpoolctl says is encrypted (docs/operations/security.md),
+// and the key and the network that follow from it.
+//
+// Always holds: who has the file of a cluster that was made locked never speaks to metadata in the
+// clear, whatever his setting, so nobody can pose as metadata of an older release.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "lib/env/stream.h"
+#include "lib/rpc/key.h"
+#include "lib/server/config/cluster_file.h"
+
+namespace storpool::embed {
+
+// Each is all that those before it are.
+enum class Encryption {
+  kAuto,     // the talk with metadata, unless that is too old for it
+  kControl,  // that, always
+  kData,     // connections that it opens to nodes
+  kStrict,   // a node takes no others
+};
+
+// For --help of the daemons.
+inline constexpr char kEncryptionHelp[] =
+    "auto: the talk with metadata is encrypted, unless that is of a release without TLS; control: "
+    "it always is; data: so are connections that this opens to nodes; strict: and a node refuses "
+    "others";
+inline constexpr char kAuthorityHelp[] =
+    "PEM file: who has signed metadata's own certificate; unless given, the cluster's authority is "
+    "trusted, which needs no file";
+
+// "auto" or nothing, "control", "data", "strict".
+absl::StatusOr<Encryption> ParseEncryption(std::string_view text);
+
+// `authority_path`: empty for the cluster's own.
+absl::StatusOr<rpc::Key> MemberKey(const ClusterFile& cluster, Encryption encryption,
+                                   const std::string& authority_path);
+
+// For the data path, over `inner`, which outlives it. It takes encrypted connections in any case.
+std::unique_ptr<env::Network> DataNetwork(env::Network& inner, const ClusterFile& cluster,
+                                          Encryption encryption);
+
+}  // namespace storpool::embed

@@ -1,0 +1,82 @@
+#include "lib/server/listeners/metrics_listener.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
+#include "lib/api/keys.h"
+#include "lib/env/posix/host.h"
+#include "lib/env/posix/posix_clock.h"
+#include "lib/env/posix/sparing_log.h"
+#include "lib/env/tls/server_certificate.h"
+#include "lib/http/monitoring.h"
+
+namespace storpool::embed {
+namespace {
+
+// Few come here, and each takes a little of the daemon's own thread.
+constexpr uint32_t kMetricsConnectionsMax = 64;
+
+struct MetricsRefusals {
+  explicit MetricsRefusals(env::LogSink& to) : log(to, clock) {}
+  env::PosixClock clock;
+  env::SparingLog log;
+};
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<http::Server>> StartListener(MetricsListener listener) {
+  if (listener.address.empty()) return nullptr;
+  absl::string_view address = listener.address;
+  const bool is_secured = absl::ConsumePrefix(&address, "https://");
+  absl::ConsumePrefix(&address, "http://");
+  const auto refusals = std::make_shared<MetricsRefusals>(*listener.log);
+  http::ServerOptions options;
+  options.name = "--metrics";
+  options.listen = std::string(address);
+  options.connections_max = kMetricsConnectionsMax;
+  options.log = &refusals->log;
+  if (is_secured) {
+    auto certificate = env::ServerCertificate::Make({.secret_key = listener.secret_key,
+                                                     .name = "metrics",
+                                                     .hosts = {env::HostOf(options.listen)},
+                                                     .log = listener.log});
+    if (!certificate.ok()) return certificate.status();
+    options.certificate = *std::move(certificate);
+  }
+  options.admit = [refusals, admits = std::move(listener.admits)](
+                      const http::Head& head) -> std::optional<http::Response> {
+    const std::string token = http::TokenOf(head);
+    if (admits(token)) {
+      if (head.method == http::Method::kGet) return std::nullopt;
+      return http::PlainResponse(405, "nothing can be changed here");
+    }
+    // A browser asks without one first.
+    if (!token.empty()) {
+      refusals->log.Log(env::LogLevel::kWarning, "access",
+                        absl::StrCat("refused metrics to ", head.from,
+                                     ": its token is not of this cluster, or was deleted"));
+    }
+    return http::AskForToken();
+  };
+  options.handle = std::move(listener.handle);
+  auto server = http::Server::Start(std::move(options));
+  if (server.ok())
+    listener.log->Log(env::LogLevel::kInfo, "metrics", "are at " + (*server)->address());
+  return server;
+}
+
+bool MayRead(const std::optional<Readers>& readers, const Digest& secret_key,
+             const std::string& token) {
+  if (readers && readers->anybody()) return true;
+  if (!api::IsTokenOf(secret_key, token)) return false;
+  return !readers || std::ranges::count(readers->token_digests(), api::DigestOfToken(token)) > 0;
+}
+
+http::Response MetricsOrNotFound(const http::Head& head, const std::function<std::string()>& text) {
+  return http::PathOf(head) == "/metrics" ? http::MetricsResponse(text())
+                                          : http::PlainResponse(404, "here is only /metrics");
+}
+
+}  // namespace storpool::embed

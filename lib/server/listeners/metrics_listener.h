@@ -1,0 +1,59 @@
+// The HTTP listener for a daemon's metrics. It runs on its own thread.
+//
+// Invariant: if the cluster requires authentication, every request needs a token. Until a node or
+// client has received the list of valid tokens, it accepts any token that the cluster has issued.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "lib/base/digest.h"
+#include "lib/env/log_sink.h"
+#include "lib/http/server.h"
+#include "lib/metrics/metrics.h"
+#include "lib/server/config/cluster_file.h"
+#include "storpool/v1/control.pb.h"
+
+namespace storpool::embed {
+
+inline constexpr char kMetricsHelp[] =
+    "address at which Prometheus reads /metrics, with a token of the cluster, HOST:PORT; "
+    "https://HOST:PORT for TLS by the cluster's authority; unless given, there is none";
+
+struct MetricsListener {
+  std::string address;  // as --metrics
+  Digest secret_key = {};
+  env::LogSink* log = nullptr;  // outlives the server
+  // Both on the listener's thread. The token may be empty.
+  std::function<bool(const std::string& token)> admits;
+  std::function<void(http::Request request, http::Reply reply)> handle;
+};
+
+// nullptr without an address. Errors name the address and the way out.
+absl::StatusOr<std::unique_ptr<http::Server>> StartListener(MetricsListener listener);
+
+bool MayRead(const std::optional<Readers>& readers, const Digest& secret_key,
+             const std::string& token);
+http::Response MetricsOrNotFound(const http::Head& head, const std::function<std::string()>& text);
+
+// Of a NodeServer or a ClientServer, which outlives the listener.
+template <class Member>
+absl::StatusOr<std::unique_ptr<http::Server>> ServeMetrics(Member& member,
+                                                           const std::string& address,
+                                                           const ClusterFile& cluster,
+                                                           env::LogSink& log) {
+  const Digest key = SecretKey(cluster.secret);
+  return StartListener(
+      {address, key, &log,
+       [&member, key](const std::string& token) { return MayRead(member.readers(), key, token); },
+       [&member](const http::Request& request, http::Reply reply) {
+         reply([&member, head = request.head] {
+           return MetricsOrNotFound(head, [&member] { return metrics::TextOf(member.Figures()); });
+         });
+       }});
+}
+
+}  // namespace storpool::embed

@@ -1,0 +1,12 @@
+// Describes whether metadata would keep its quorum after losing one more daemon or etcd member, and
+// what the operator should do first. Pure.
+#pragma once
+
+#include "storpool/v1/admin.pb.h"
+
+namespace storpool::embed {
+
+// Fills `outlook`, `stands_still` and `warnings` from the daemons and members in `answer`.
+void AddFaultTolerance(MetadataStatusAnswer& answer);
+
+}  // namespace storpool::embed

@@ -1,0 +1,90 @@
+#include "lib/server/membership/metadata_group.h"
+
+#include <utility>
+
+#include "lib/env/posix/host.h"
+#include "lib/server/membership/fault_tolerance.h"
+
+namespace storpool::embed {
+namespace {
+
+constexpr Duration kTryAgain = Duration::Millis(200);
+constexpr Duration kTryFor = Duration::Seconds(8);
+
+}  // namespace
+
+MetadataStatusAnswer EtcdMetadataGroup::Status() const {
+  MetadataStatusAnswer answer;
+  answer.set_term(log_.leader().term);
+  for (const shared_log::Roster::Daemon& daemon : log_.daemons()) {
+    MetadataStatusAnswer::Daemon& one = *answer.add_daemons();
+    one.set_name(daemon.name);
+    one.set_address(daemon.address);
+    one.set_leads(daemon.own && log_.leader().here);
+    one.set_runs(daemon.runs);
+    one.set_commands_behind(daemon.commands_behind);
+  }
+  for (const env::EtcdMemberHealth& member : etcd_->members()) {
+    MetadataStatusAnswer::EtcdMember& one = *answer.add_etcd();
+    one.set_name(member.name);
+    one.set_address(member.address);
+    one.set_answers(member.answers);
+    one.set_leads(member.leads);
+    one.set_lacks_majority(member.lacks_leader);
+    one.set_version(member.version);
+    one.set_database_bytes(member.database_bytes);
+    one.set_quota_bytes(member.quota_bytes);
+    for (const std::string& alarm : member.alarms) one.add_alarms(alarm);
+  }
+  AddFaultTolerance(answer);
+  return answer;
+}
+
+void EtcdMetadataGroup::Remove(const MetadataRemoveRequest& request,
+                               absl::AnyInvocable<void(absl::Status)> done) {
+  absl::StatusOr<std::string> name = log_.Removable(request.daemon(), request.force());
+  if (name.ok() && removal_.done) name = absl::UnavailableError("another daemon is being removed");
+  if (!name.ok()) return done(name.status());
+  std::string host;
+  for (const shared_log::Roster::Daemon& one : log_.daemons()) {
+    if (one.name == *name) host = env::HostOf(one.address);
+  }
+  removal_ = {*std::move(name), std::move(host), std::move(done), reactor_.Now() + kTryFor,
+              supervisor_ == nullptr};
+  Continue();
+}
+
+void EtcdMetadataGroup::Continue() {
+  const auto on_step = [this](const absl::Status& status) { OnStep(status); };
+  if (removal_.member_is_gone) return log_.Remove(removal_.name, on_step);
+  supervisor_->Remove(removal_.name, removal_.host, on_step);
+}
+
+void EtcdMetadataGroup::OnStep(const absl::Status& status) {
+  if (status.ok() && !std::exchange(removal_.member_is_gone, true)) return Continue();
+  // The member that was asked may be the one that has just left.
+  if (absl::IsUnavailable(status) && reactor_.Now() < removal_.until) {
+    return again_.StartIn(kTryAgain);
+  }
+  std::exchange(removal_.done, nullptr)(status);
+}
+
+absl::StatusOr<std::string> EtcdMetadataGroup::MakeTicket() {
+  metadata::MetadataTicket ticket;
+  ticket.set_etcd_is_own(supervisor_ != nullptr);
+  for (const shared_log::Roster::Daemon& daemon : log_.daemons()) {
+    if (daemon.runs) ticket.add_addresses(daemon.address);
+  }
+  if (ticket.addresses().empty()) {
+    return absl::UnavailableError("this daemon has only begun to lead: try again");
+  }
+  return tickets_.Make(reactor_.Now(), std::move(ticket), entropy_);
+}
+
+absl::StatusOr<std::string> EtcdMetadataGroup::TakeTicket(const std::string& id) {
+  const absl::StatusOr<metadata::MetadataWelcome> welcome = welcome_();
+  if (!welcome.ok()) return welcome.status();
+  return tickets_.Take(reactor_.Now(), id, *welcome, entropy_);
+}
+
+}  // namespace storpool::embed

@@ -1,0 +1,67 @@
+// The metadata daemons that share a log in etcd, for api::Admin.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "lib/api/metadata_group.h"
+#include "lib/env/entropy.h"
+#include "lib/env/etcd/etcd_health.h"
+#include "lib/env/etcd/etcd_supervisor.h"
+#include "lib/env/reactor.h"
+#include "lib/metadata/shared_log/shared_log.h"
+#include "lib/server/membership/ticket.h"
+
+namespace storpool::embed {
+
+class EtcdMetadataGroup final : public api::MetadataGroup {
+ public:
+  // What a daemon that joins is told, as it is then.
+  using Welcome = std::function<absl::StatusOr<metadata::MetadataWelcome>()>;
+
+  // All outlive it.
+  EtcdMetadataGroup(env::Reactor& reactor, env::Entropy& entropy, shared_log::SharedLog& log,
+                    Welcome welcome)
+      : reactor_(reactor),
+        entropy_(entropy),
+        log_(log),
+        welcome_(std::move(welcome)),
+        again_(reactor, [this] { Continue(); }) {}
+
+  void set_health(std::unique_ptr<env::EtcdHealth> health) { etcd_ = std::move(health); }
+  // The daemons run the members of etcd themselves: who is removed takes his along. `supervisor`
+  // outlives the group.
+  void set_supervisor(env::EtcdSupervisor* supervisor) { supervisor_ = supervisor; }
+
+  MetadataStatusAnswer Status() const override;
+  void Remove(const MetadataRemoveRequest& request,
+              absl::AnyInvocable<void(absl::Status)> done) override;
+  absl::StatusOr<std::string> MakeTicket() override;
+  absl::StatusOr<std::string> TakeTicket(const std::string& id) override;
+
+ private:
+  // Of one daemon, in two steps: its member of etcd goes while it may still be needed to agree,
+  // then its place in the log. Each is safe to repeat.
+  struct Removal {
+    std::string name, host;
+    absl::AnyInvocable<void(absl::Status)> done = nullptr;
+    Instant until;
+    bool member_is_gone = false;
+  };
+  void Continue();
+  void OnStep(const absl::Status& status);
+
+  env::Reactor& reactor_;
+  env::Entropy& entropy_;
+  shared_log::SharedLog& log_;
+  const Welcome welcome_;
+  std::unique_ptr<env::EtcdHealth> etcd_;
+  env::EtcdSupervisor* supervisor_ = nullptr;
+  Tickets tickets_;
+  Removal removal_;  // the one that is under way; without `done`: none is
+  env::Timer again_;
+};
+
+}  // namespace storpool::embed

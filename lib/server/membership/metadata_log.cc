@@ -1,0 +1,231 @@
+#include "lib/server/membership/metadata_log.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
+#include "lib/env/posix/posix_entropy.h"
+#include "lib/metadata/shared_log/shared_log.h"
+#include "lib/metadata/state/keys.h"
+#include "lib/metadata/state/state.h"
+#include "lib/server/config/token_file.h"
+#include "lib/server/membership/etcd_place.h"
+#include "lib/server/membership/metadata_group.h"
+#include "lib/server/membership/own_member.h"
+#include "lib/server/metadata_store/metadata_log_file.h"
+#include "storpool/v1/metadata.pb.h"
+
+namespace storpool::embed {
+namespace {
+
+constexpr Duration kBeginAgain = Duration::Millis(500);
+
+bool IsLoopback(const std::string& address) {
+  return absl::StartsWith(address, "127.") || absl::StartsWith(address, "localhost:") ||
+         absl::StartsWith(address, "[::1]:");
+}
+
+// Others are told to come there.
+absl::Status CheckReachable(const std::string& address, const EtcdPlace& etcd) {
+  const std::string host = address.substr(0, address.rfind(':'));
+  const bool any = host.empty() || host == "0.0.0.0" || host == "[::]";
+  const bool all_here = etcd.own
+                            ? IsLoopback(etcd.own->client_address)
+                            : std::all_of(etcd.members.begin(), etcd.members.end(), IsLoopback);
+  if (!any && !absl::EndsWith(address, ":0") && (all_here || !IsLoopback(address))) {
+    return absl::OkStatus();
+  }
+  return absl::InvalidArgumentError(
+      absl::StrCat("others cannot find this daemon at ", address,
+                   ": as it shares its log, let it listen at the address that they use "
+                   "(--listen=HOST:PORT, or STORPOOL_METADATA_LISTEN)"));
+}
+
+// The log of a cluster is found by its uuid.
+absl::Status CheckCluster(const MetadataStore& store, const ClusterFile& cluster,
+                          const std::string& folder) {
+  const absl::StatusOr<std::string> record = store.state().Get(metadata::kClusterKey);
+  if (absl::IsNotFound(record.status())) return absl::OkStatus();  // it has yet to take a state
+  metadata::ClusterRecord known;
+  if (!record.ok()) return record.status();
+  if (known.ParseFromString(*record) &&
+      known.uuid() == std::string(cluster.uuid.begin(), cluster.uuid.end())) {
+    return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError(
+      absl::StrCat(ClusterFilePath(folder),
+                   " is not of the cluster whose metadata is beside it: copy it again "
+                   "from another machine"));
+}
+
+class EmbeddedLog final : public MetadataLog {
+ public:
+  EmbeddedLog(MetadataStore& store, Events events) : store_(store), events_(std::move(events)) {}
+  env::ReplicatedLog& log() override { return store_.log(); }
+  void Start() override { events_.lead_here(store_.term()); }
+
+ private:
+  MetadataStore& store_;
+  const Events events_;
+};
+
+class SharedMetadataLog final : public MetadataLog {
+ public:
+  struct Place {
+    std::string folder;
+    MetadataLogFile file;
+    ClusterFile cluster;
+    std::string address;
+  };
+
+  // `etcd` is as this daemon reaches it.
+  SharedMetadataLog(Place place, MetadataStore& store, const EtcdPlace& etcd,
+                    std::unique_ptr<env::EtcdStore> shared, env::Reactor& reactor, Events events)
+      : place_(std::move(place)),
+        file_(place_.file),
+        prefix_(LogPrefix(place_.cluster)),
+        store_(store),
+        etcd_(etcd),
+        reactor_(reactor),
+        shared_(std::move(shared)),
+        events_(std::move(events)),
+        log_(reactor, *shared_, entropy_, SharedLogOptions(place_.cluster, file_, place_.address),
+             LogEvents()),
+        group_(reactor, entropy_, log_, [this] { return Welcome(); }),
+        begin_(reactor, [this] { Begin(); }) {}
+
+  absl::Status FollowHealth() {
+    auto health = FollowEtcdHealth(etcd_, reactor_);
+    if (!health.ok()) return health.status();
+    group_.set_health(*std::move(health));
+    return absl::OkStatus();
+  }
+
+  // Runs the member of etcd that belongs to this daemon.
+  absl::Status Keep(const env::EtcdMemberConfig& kept, env::LogSink& sink) {
+    env::EtcdSupervisor::Options options{kept, file_.etcd.members, file_.enters, &sink};
+    std::erase(options.others, kept.client_address);
+    auto supervisor = env::EtcdSupervisor::Start(
+        reactor_, std::move(options),
+        {[this] {
+           file_.enters = false;
+           SaveFile();
+         },
+         [this](const std::vector<std::string>& members) { UseMembers(members); }});
+    if (!supervisor.ok()) return supervisor.status();
+    supervisor_ = *std::move(supervisor);
+    group_.set_supervisor(supervisor_.get());
+    return absl::OkStatus();
+  }
+
+  env::ReplicatedLog& log() override { return log_; }
+  api::MetadataGroup* group() override { return &group_; }
+  void Start() override {
+    if (file_.begins) Begin();
+  }
+
+ private:
+  shared_log::SharedLog::Events LogEvents() {
+    return {[this](const shared_log::SharedLog::Leader& leader) {
+              if (std::exchange(file_.joins, false)) SaveFile();
+              leader.here ? events_.lead_here(leader.term) : events_.lead_elsewhere(leader.address);
+            },
+            events_.on_halt};
+  }
+
+  // This daemon brings the log along. Until the store has it nobody leads.
+  void Begin() {
+    metadata::State state(store_.state());
+    if (const absl::Status loaded = state.Load(); !loaded.ok()) return events_.on_halt(loaded);
+    shared_log::SharedLog::Begin(*shared_, prefix_, entropy_, {state.applied(), state.digest()},
+                                 store_.term(), [this](const absl::Status& begun) {
+                                   if (begun.ok() || absl::IsAlreadyExists(begun))
+                                     return HasBegun();
+                                   begin_.StartIn(kBeginAgain);
+                                 });
+  }
+  void HasBegun() {
+    file_.begins = false;
+    SaveFile();
+  }
+  // What it has done is over. If that cannot be said, the next start does it again, to no harm.
+  void SaveFile() { SaveMetadataLogFile(place_.folder, file_).IgnoreError(); }
+
+  void UseMembers(const std::vector<std::string>& members) {
+    etcd_.members = members;
+    shared_->UseMembers(members);
+    // Its files could be used a moment ago.
+    FollowHealth().IgnoreError();
+    if (std::exchange(file_.etcd.members, members) != members) SaveFile();
+  }
+
+  // For a further daemon.
+  absl::StatusOr<metadata::MetadataWelcome> Welcome() {
+    const absl::StatusOr<std::string> token = TakeToken(place_.folder, entropy_);
+    if (!token.ok()) return token.status();
+    metadata::MetadataWelcome welcome;
+    welcome.set_cluster_file(FormatClusterFile(place_.cluster));
+    welcome.set_token(*token);
+    for (const std::string& member : etcd_.members) welcome.add_etcd(member);
+    return welcome;
+  }
+
+  const Place place_;
+  MetadataLogFile file_;
+  const std::string prefix_;
+  MetadataStore& store_;
+  EtcdPlace etcd_;
+  env::Reactor& reactor_;
+  env::PosixEntropy entropy_;
+  std::unique_ptr<env::EtcdSupervisor> supervisor_;  // ends when nobody needs it any more
+  const std::unique_ptr<env::EtcdStore> shared_;
+  const Events events_;
+  shared_log::SharedLog log_;
+  EtcdMetadataGroup group_;
+  env::Timer begin_;
+};
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<MetadataLog>> MetadataLog::Open(const std::string& folder,
+                                                               MetadataStore& store,
+                                                               const std::string& address,
+                                                               env::Reactor& reactor,
+                                                               env::LogSink& sink, Events events) {
+  absl::StatusOr<std::optional<MetadataLogFile>> file = LoadMetadataLogFile(folder);
+  if (!file.ok()) return file.status();
+  if (!file->has_value()) return std::make_unique<EmbeddedLog>(store, std::move(events));
+  if ((*file)->ends) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("the log of ", folder,
+                     " is on its way back: finish that ('storpoolctl metadata "
+                     "unshare ",
+                     folder, "'), then start again"));
+  }
+  SP_RETURN_IF_ERROR(CheckReachable(address, (*file)->etcd));
+  const absl::StatusOr<ClusterFile> cluster = LoadClusterFile(ClusterFilePath(folder));
+  if (!cluster.ok()) return cluster.status();
+  SP_RETURN_IF_ERROR(CheckCluster(store, *cluster, folder));
+  EtcdPlace etcd = (*file)->etcd;
+  env::EtcdMemberConfig kept;
+  if (etcd.own) {
+    const absl::StatusOr<env::EtcdMemberConfig> prepared =
+        PrepareOwnMember(folder, **file, *cluster);
+    if (!prepared.ok()) return prepared.status();
+    kept = *prepared;
+    etcd = PlaceWithOwnMember(kept, etcd.members);
+  }
+  auto shared = ConnectEtcd(etcd, reactor);
+  if (!shared.ok()) return shared.status();
+  auto log = std::make_unique<SharedMetadataLog>(
+      SharedMetadataLog::Place{folder, **std::move(file), *cluster, address}, store, etcd,
+      *std::move(shared), reactor, std::move(events));
+  SP_RETURN_IF_ERROR(log->FollowHealth());
+  if (etcd.own) SP_RETURN_IF_ERROR(log->Keep(kept, sink));
+  return log;
+}
+
+}  // namespace storpool::embed

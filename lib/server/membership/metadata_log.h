@@ -1,0 +1,46 @@
+// The log that a metadata daemon follows: the one in its folder, which it leads alone, or one that
+// it shares with others (metadata_log_file.h).
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "lib/api/metadata_group.h"
+#include "lib/env/log_sink.h"
+#include "lib/env/reactor.h"
+#include "lib/env/replicated_log.h"
+#include "lib/server/metadata_store/metadata_store.h"
+
+namespace storpool::embed {
+
+class MetadataLog {
+ public:
+  struct Events {
+    // This daemon leads from now on, in this term; or another one does, at this address (empty:
+    // nobody is known to).
+    std::function<void(uint64_t term)> lead_here;
+    std::function<void(const std::string& address)> lead_elsewhere;
+    // It can be followed no longer.
+    std::function<void(const absl::Status& why)> on_halt;
+  };
+
+  // `address` is where others find this daemon. `store`, `reactor` and `sink` outlive the log;
+  // reactor thread only.
+  static absl::StatusOr<std::unique_ptr<MetadataLog>> Open(const std::string& folder,
+                                                           MetadataStore& store,
+                                                           const std::string& address,
+                                                           env::Reactor& reactor,
+                                                           env::LogSink& sink, Events events);
+  virtual ~MetadataLog() = default;
+
+  virtual env::ReplicatedLog& log() = 0;
+  // Who shares it; nullptr: nobody.
+  virtual api::MetadataGroup* group() { return nullptr; }
+  // Whoever follows has subscribed.
+  virtual void Start() = 0;
+};
+
+}  // namespace storpool::embed

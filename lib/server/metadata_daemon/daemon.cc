@@ -1,0 +1,113 @@
+#include "lib/server/metadata_daemon/daemon.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
+#include "lib/metadata/state/backup.h"
+
+namespace storpool::metadata {
+namespace {
+
+constexpr char kComponent[] = "metadata";
+constexpr Duration kAskAgain = Duration::Seconds(1);
+
+constexpr Duration kNoteOnsets = Duration::Seconds(10);
+
+Options WithTerm(Options options, uint64_t term) {
+  options.term = term;
+  return options;
+}
+
+}  // namespace
+
+Daemon::Led::Led(Daemon& daemon, uint64_t term)
+    : leader(daemon.reactor_, *daemon.replica_, daemon.log_, daemon.sink_,
+             WithTerm(daemon.settings_.leader, term)),
+      admin(leader, daemon.reactor_.clock(), daemon.self_),
+      commands(admin, daemon.log_),
+      onsets(daemon.reactor_, [this] {
+        admin.NoteOnsets();
+        onsets.StartIn(kNoteOnsets);
+      }) {
+  onsets.StartIn(kNoteOnsets);
+}
+
+Daemon::Daemon(env::Reactor& reactor, env::KeyValueStore& state, env::ReplicatedLog& log,
+               env::LogSink& sink, Settings settings)
+    : reactor_(reactor),
+      store_(state),
+      log_(log),
+      sink_(sink),
+      settings_(std::move(settings)),
+      self_(settings_.self),
+      elsewhere_(settings_.elsewhere("")),
+      commands_(*elsewhere_),
+      ask_(reactor, [this] { AskForState(); }) {}
+
+// Whoever answers commands ends before what he answers to.
+Daemon::~Daemon() {
+  led_.reset();
+  elsewhere_.reset();
+}
+
+absl::Status Daemon::Start() {
+  replica_ = std::make_unique<Replica>(store_, log_, sink_);
+  return replica_->Start([this] { OnGap(); });
+}
+
+// Nobody leads here: a leader has applied all of the log.
+void Daemon::OnGap() {
+  SP_CHECK(led_ == nullptr);
+  sink_.Log(env::LogLevel::kInfo, kComponent,
+            absl::StrCat("the log no longer has what follows entry ", state().applied(),
+                         ": takes the state of the daemon that leads"));
+  AskForState();
+}
+
+void Daemon::AskForState() {
+  commands_.Backup([this](absl::StatusOr<BackupPieces> pieces) {
+    const absl::Status taken = pieces.ok() ? TakeState(*pieces) : pieces.status();
+    if (taken.ok()) return;
+    sink_.Log(env::LogLevel::kWarning, kComponent,
+              absl::StrCat("cannot take the state of another daemon yet: ",
+                           std::string(taken.message())));
+    ask_.StartIn(kAskAgain);
+  });
+}
+
+absl::Status Daemon::TakeState(const BackupPieces& pieces) {
+  std::string backup;
+  for (const MetadataBackupPiece& piece : pieces) backup += piece.data();
+  SP_RETURN_IF_ERROR(Install(backup, settings_.cluster, store_));
+  SP_RETURN_IF_ERROR(Start());
+  sink_.Log(
+      env::LogLevel::kInfo, kComponent,
+      absl::StrCat("has the state of the daemon that leads, up to entry ", state().applied()));
+  return absl::OkStatus();
+}
+
+absl::Status Daemon::LeadHere(uint64_t term) {
+  SP_CHECK(led_ == nullptr);
+  led_ = std::make_unique<Led>(*this, term);
+  SP_RETURN_IF_ERROR(led_->leader.Start());
+  commands_.Switch(led_->commands);
+  elsewhere_.reset();
+  router_.LeadHere(led_->leader);
+  return absl::OkStatus();
+}
+
+void Daemon::LeadElsewhere(const std::string& address) {
+  router_.LeadElsewhere(address);
+  auto next = settings_.elsewhere(address);
+  commands_.Switch(*next);
+  elsewhere_ = std::move(next);
+  led_.reset();
+}
+
+void Daemon::set_address(const std::string& address) {
+  self_.address = address;
+  if (led_ != nullptr) led_->admin.set_address(address);
+}
+
+}  // namespace storpool::metadata

@@ -1,0 +1,89 @@
+#include "lib/server/metadata_store/metadata_folder.h"
+
+#include <filesystem>
+#include <system_error>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
+#include "lib/server/config/private_file.h"
+
+namespace storpool::embed {
+namespace {
+
+// With those above it that are not there. Each is durable when the one above it is; so is one that
+// an earlier attempt has made.
+absl::Status CreateFolders(const std::string& folder) {
+  namespace fs = std::filesystem;
+  std::error_code error;
+  const fs::path whole = fs::absolute(folder, error).lexically_normal();
+  const fs::path last = whole.has_filename() ? whole : whole.parent_path();  // else "a/" ends in ""
+  std::vector<fs::path> made = {last};
+  for (fs::path above = last.parent_path(); !error && !fs::exists(above, error);) {
+    made.push_back(above);
+    above = above.parent_path();
+  }
+  fs::create_directories(last, error);
+  if (error) {
+    return absl::ErrnoToStatus(error.value(), absl::StrCat("cannot make the folder ", folder));
+  }
+  for (const fs::path& path : made) SP_RETURN_IF_ERROR(SyncFolderOf(path));
+  return absl::OkStatus();
+}
+
+// A store that is being made has another name, so that a half-made one is never taken for whole.
+std::string UnfinishedPath(const std::string& folder) { return folder + "/store.unfinished"; }
+
+}  // namespace
+
+std::string ClusterFilePath(const std::string& folder) { return folder + "/cluster"; }
+std::string StorePath(const std::string& folder) { return folder + "/store"; }
+
+// Ours alone if it is made here. One that is there stays as it is: it may be /srv; what is secret
+// in it (the cluster file, the token, the store) has a mode of its own. But who may write in it
+// could put something else in their place.
+absl::Status MakeFolder(const std::string& folder) {
+  using std::filesystem::perms;
+  std::error_code error;
+  const bool there = std::filesystem::exists(folder, error);
+  SP_RETURN_IF_ERROR(CreateFolders(folder));
+  if (!there) {
+    std::filesystem::permissions(folder, perms::owner_all, error);
+  } else {
+    const perms mode = std::filesystem::status(folder, error).permissions();
+    if (!error && (mode & (perms::group_write | perms::others_write)) != perms::none) {
+      return absl::PermissionDeniedError(
+          absl::StrCat("others may write in the folder ", folder,
+                       ": name a folder that is not there yet, or chmod go-w ", folder));
+    }
+  }
+  if (!error) return absl::OkStatus();
+  return absl::ErrnoToStatus(error.value(), absl::StrCat("cannot use the folder ", folder));
+}
+
+absl::Status CheckNoStore(const std::string& folder) {
+  std::error_code error;
+  if (!std::filesystem::exists(StorePath(folder), error)) return absl::OkStatus();
+  return absl::AlreadyExistsError(absl::StrCat(
+      folder, " holds the metadata of a cluster already; name another folder, or remove this one"));
+}
+
+// What RocksDB writes in it is readable by all, and the key of the cluster is among it.
+absl::StatusOr<std::string> BeginStore(const std::string& folder) {
+  std::error_code error;
+  std::string store = UnfinishedPath(folder);
+  std::filesystem::remove_all(store, error);
+  if (!error) std::filesystem::create_directory(store, error);
+  if (!error) std::filesystem::permissions(store, std::filesystem::perms::owner_all, error);
+  if (!error) return store;
+  return absl::ErrnoToStatus(error.value(), absl::StrCat("cannot write in ", folder));
+}
+
+absl::Status FinishStore(const std::string& folder) {
+  std::error_code error;
+  std::filesystem::rename(UnfinishedPath(folder), StorePath(folder), error);
+  if (!error) return SyncFolderOf(StorePath(folder));
+  return absl::ErrnoToStatus(error.value(), absl::StrCat("cannot write in ", folder));
+}
+
+}  // namespace storpool::embed
