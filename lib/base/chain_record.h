@@ -4,6 +4,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -59,6 +60,9 @@ struct ChainRecord {
   // Durable records of the chain were lost (4.2): what is here counts for nothing until the chain
   // has been discarded. The store says it on loading.
   bool damaged = false;
+  // Chunks whose index was lost and could not be rebuilt with certainty. They must be resynced in
+  // full, whatever their base is. Set by the store on loading.
+  std::set<ChunkKey> uncertain = {};
 };
 
 }  // namespace storpool
