@@ -89,9 +89,9 @@ absl::Status sp_cluster::Set(std::string_view key, const std::string& value) {
     if (!level.ok()) return level.status();
     log_ = storpool::env::FileLog::ToStderr(*level);
   } else {
-    return absl::InvalidArgumentError(
-        absl::StrCat("no such setting: ", std::string(key),
-                     "; there are metadata, client, cluster, encryption, authority and log"));
+    return absl::InvalidArgumentError(absl::StrCat(
+        "no such setting: ", std::string(key),
+        "; valid settings are metadata, client, cluster, encryption, authority and log"));
   }
   return absl::OkStatus();
 }
@@ -109,8 +109,8 @@ absl::Status sp_cluster::Connect(int64_t timeout_ms) {
 absl::Status sp_cluster::Start(int64_t timeout_ms) {
   if (storpool::capi::IsForked()) {
     return absl::UnavailableError(
-        "this process was forked by one that had connected to a cluster, and gRPC does not work in "
-        "it: connect after the fork only, or let the child exec a program");
+        "gRPC does not work in a process that was forked after connecting to a cluster: connect "
+        "only after the fork, or exec a program in the child");
   }
   storpool::capi::WatchForks();
   const auto file = embed::LoadClusterFile(cluster_file_);

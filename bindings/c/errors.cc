@@ -50,19 +50,19 @@ const char* sp_strerror(int error) {
     case SP_EBUSY:
       return "the volume is in use";
     case SP_ENOSPC:
-      return "the cluster has no room";
+      return "the cluster is out of space";
     case SP_EIO:
       return "all copies of the data are damaged or lost";
     case SP_EFENCED:
       return "the session of the volume has ended";
     case SP_ETIMEDOUT:
-      return "not within the time given";
+      return "timed out";
     case SP_EUNAVAILABLE:
       return "not connected, or being closed";
     case SP_EDEADLOCK:
-      return "this call waits: not from within a callback";
+      return "a blocking call is not allowed in a callback";
     case SP_EINTERNAL:
-      return "a bug of the library";
+      return "internal error in the library";
     default:
       return "unknown error";
   }

@@ -97,12 +97,12 @@ int Submit(sp_volume* volume, const Wanted& wanted) {
     return cluster.Failed(SP_EINVAL, absl::StrCat("volume ", volume->name, ": ", what));
   };
   const bool copies = wanted.op == BlockOp::kRead || wanted.op == BlockOp::kWrite;
-  if (wanted.done == nullptr) return invalid("a request without a function to call back");
-  if (copies && wanted.memory == nullptr) return invalid("a request without a buffer");
+  if (wanted.done == nullptr) return invalid("the request has no callback");
+  if (copies && wanted.memory == nullptr) return invalid("the request has no buffer");
   if (wanted.op != BlockOp::kFlush &&
       (wanted.size_bytes == 0 || wanted.size_bytes % storpool::kSectorBytes != 0 ||
        wanted.offset_bytes % storpool::kSectorBytes != 0)) {
-    return invalid("offset and size of a request are multiples of 512, its size is not 0");
+    return invalid("offset and size must be multiples of 512, and size must not be 0");
   }
   const bool changes = wanted.op != BlockOp::kRead && wanted.op != BlockOp::kFlush;
   if (changes && volume->read_only) {
@@ -176,7 +176,8 @@ int sp_volume_open(sp_cluster* cluster, const char* name, int mode, int64_t time
   if (cluster == nullptr) return SP_EINVAL;
   if (const int why = cluster->WhyNotWait(); why != SP_OK) return why;
   if (name == nullptr || volume == nullptr || (mode != SP_READ_ONLY && mode != SP_READ_WRITE)) {
-    return cluster->Failed(SP_EINVAL, "no name, no place for the volume, or an unknown mode");
+    return cluster->Failed(SP_EINVAL,
+                           "the name or the output pointer is null, or the mode is unknown");
   }
   if (cluster->client() == nullptr) {
     return cluster->Failed(SP_EUNAVAILABLE, "not connected: call sp_cluster_connect first");

@@ -39,7 +39,8 @@ void Admin::Call(const TokenListRequest&, Done<TokenListAnswer> done) {
 
 void Admin::Call(const TokenCreateRequest& request, Done<TokenCreateAnswer> done) {
   if (self_.entropy == nullptr) {
-    return done(absl::InternalError("this metadata has no randomness to make tokens of"));
+    return done(
+        absl::InternalError("this metadata server has no random source to generate tokens"));
   }
   const std::string& key = state().cluster().secret();
   TokenCreateAnswer answer;

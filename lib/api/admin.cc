@@ -25,7 +25,7 @@ void Admin::Change(metadata::Command command, Done<ChangeAnswer> done) {
                     if (!r.ok()) return done(r.status());
                     ChangeAnswer answer;
                     answer.set_generation(r->generation());
-                    if (!r->changed()) answer.set_info("nothing changed: it was so already");
+                    if (!r->changed()) answer.set_info("nothing changed: already in that state");
                     done(std::move(answer));
                   });
 }

@@ -216,7 +216,7 @@ absl::Status Admin::ResolveDeleteTime(Request& request) const {
   const int64_t now = clock_.WallSeconds();
   if (request.has_delete_after_seconds()) {
     if (request.delete_after_seconds() > kAgeMaxSeconds) {
-      return metadata::InvalidParam("deleteAfter is longer than anybody can wait");
+      return metadata::InvalidParam("deleteAfter is too large");
     }
     const int64_t after = static_cast<int64_t>(request.delete_after_seconds());
     request.set_delete_at_seconds(after == 0 ? 0 : now + after);

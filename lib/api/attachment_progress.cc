@@ -29,7 +29,7 @@ std::string WhyFenced(const Attachment& a, const metadata::Leader& leader) {
       health::WhatIsDown("of " + metadata::NameOfTable(leader.state(), table),
                          health::HealthOfTable(table, leader.state(), leader.live()));
   return absl::StrCat(leader.fences().Waiting(leader.state(), *fence).size(), " of ",
-                      table.chains(), " chains have not ended its former session",
+                      table.chains(), " chains have not fenced its previous session",
                       down.empty() ? "" : "; ", down);
 }
 
@@ -65,15 +65,16 @@ absl::Status WhyStillThere(const metadata::AttachmentRecord& record,
   if (!record.detach_error().empty()) return metadata::Busy(record.detach_error());
   if (const std::string why = WhyFenced(a, leader); !why.empty()) {
     return metadata::BusyForNow(absl::StrCat("client ", a.client(), " may still use ", what, ": ",
-                                             why, "; the detach goes on by itself"));
+                                             why, "; the detach continues in the background"));
   }
   if (!leader.live().client(a.client()).up) {
-    return metadata::Busy(absl::StrCat("client ", a.client(), " is down: it gives ", what,
-                                       " back when it returns; 'detach ", what, " client ",
-                                       a.client(), " force yes' does not wait for it"));
+    return metadata::Busy(absl::StrCat("client ", a.client(), " is down and will release ", what,
+                                       " when it returns; 'detach ", what, " client ", a.client(),
+                                       " force yes' does not wait for it"));
   }
-  return metadata::BusyForNow(absl::StrCat("client ", a.client(), " has not given ", what,
-                                           " back yet; it goes on; see attach list"));
+  return metadata::BusyForNow(
+      absl::StrCat("client ", a.client(), " has not released ", what,
+                   " yet; the detach continues in the background; see attach list"));
 }
 
 absl::Status WhyNotThere(const metadata::AttachmentRecord& record, const metadata::Leader& leader) {
@@ -82,9 +83,9 @@ absl::Status WhyNotThere(const metadata::AttachmentRecord& record, const metadat
   const bool up = leader.live().client(a.client()).up;
   return metadata::BusyForNow(
       absl::StrCat(metadata::Called(*leader.state().FindVolume(a.volume())),
-                   " is not there yet on client ", a.client(), why.empty() ? "" : ": ", why,
-                   up ? "; it goes on; see attach list"
-                      : "; it will be as soon as that client runs; see service list"));
+                   " is not ready yet on client ", a.client(), why.empty() ? "" : ": ", why,
+                   up ? "; the attach continues in the background; see attach list"
+                      : "; the attach completes when that client starts; see service list"));
 }
 
 }  // namespace storpool::api

@@ -232,7 +232,7 @@ void Admin::Call(const ClientStatusRequest& request, Done<ClientStatusAnswer> do
             answer.clients(), [](const auto& c) { return c.status() == "updating"; });
         if (late == answer.clients().end()) return done(std::move(answer));
         done(metadata::BusyForNow(absl::StrCat(
-            "client ", late->id(), " does not follow yet: it has configuration ",
+            "client ", late->id(), " has not caught up yet: it has configuration ",
             late->client_generation(), " of ", late->generation(), "; see service list")));
       },
       std::move(caller));

@@ -87,10 +87,10 @@ void Admin::Call(const DiskForgetRequest& request, Done<ChangeAnswer> done) {
   const bool is_away = disk != nullptr && disk->disk().state() != Disk::UP;
   const uint32_t chains = is_away ? health::ChainsOnlyOn(request.disk(), state()) : 0;
   if (chains > 0 && !request.force()) {
-    return done(metadata::Busy(
-        absl::StrCat("disk ", request.disk(), " has the only copy of ", chains,
-                     " chains, or the others are not up: bring it back, or one of those; 'disk ",
-                     request.disk(), " forget force yes' gives up what they hold")));
+    return done(metadata::Busy(absl::StrCat(
+        "disk ", request.disk(), " has the only copy of ", chains,
+        " chains, or their other copies are down: bring back this disk or another copy; 'disk ",
+        request.disk(), " forget force yes' discards their data")));
   }
   metadata::Command command;
   command.mutable_forget_disk()->set_disk(request.disk());
@@ -113,7 +113,7 @@ void Admin::Call(const DiskScrubRequest& request, Done<ChangeAnswer> done) {
         absl::StrCat("there is no disk ", id, "; disk list shows all")));
   }
   if (request.action() == SCRUB_ACTION_UNSPECIFIED || !ScrubAction_IsValid(request.action())) {
-    return done(metadata::InvalidParam("the action of a scrub is to start, pause or continue"));
+    return done(metadata::InvalidParam("the scrub action must be start, pause or continue"));
   }
   const absl::StatusOr<uint64_t> order = leader_.OrderScrub(disk->disk(), request.action());
   if (!order.ok()) return done(order.status());

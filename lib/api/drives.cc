@@ -53,7 +53,8 @@ void Order(metadata::Leader& leader, uint32_t node, const DriveOrder& order, Don
         const DriveAnswer* answer = leader.drive_orders().AnswerTo(id);
         if (!waited.ok() || answer == nullptr) {
           return done(metadata::Busy(absl::StrCat(
-              "node ", node, " is not done yet, as if the drive did not answer; see its log")));
+              "node ", node,
+              " has not finished; the drive may be unresponsive; see the node's log")));
         }
         if (answer->code() != 0) return done(StatusOf(node, *answer));
         Answer made = make(*answer);
@@ -74,7 +75,7 @@ void Admin::Call(const DiskAddRequest& request, Done<DiskAddAnswer> done) {
   if (!(path.starts_with('/') || path.starts_with("nvme:")) || path.size() > kPathBytesMax ||
       path.find('\0') != std::string::npos) {
     return done(
-        metadata::InvalidParam("the path of a disk begins with / or nvme:, as its node sees it"));
+        metadata::InvalidParam("a disk path must begin with / or nvme: and be valid on its node"));
   }
   DriveOrder order;
   order.set_add(path);
@@ -86,8 +87,8 @@ void Admin::Call(const DiskAddRequest& request, Done<DiskAddAnswer> done) {
       answer.set_info(absl::StrCat("it is still ejected: 'disk ", added.disk(), " return'"));
     } else if (disk != nullptr && !disk->device().added()) {
       answer.set_info(
-          "metadata keeps no paths at this level of the cluster: name it in --disks "
-          "of its node, too");
+          "metadata does not store disk paths at this feature level: also add the path to the "
+          "node's --disks");
     }
     return answer;
   });
@@ -100,13 +101,13 @@ void Admin::Call(const DiskRemoveRequest& request, Done<ChangeAnswer> done) {
   const uint32_t chains = health::ChainsOnlyOn(id, state());
   if (chains > 0 && !request.force()) {
     // One that is out may return by itself, unless it is removed.
-    const std::string way =
-        disk->disk().state() == Disk::UP
-            ? absl::StrCat("move them first: 'disk ", id, " softEject'")
-            : absl::StrCat("bring it back, or give them up: 'disk ", id, " forget force yes'");
+    const std::string way = disk->disk().state() == Disk::UP
+                                ? absl::StrCat("move them first: 'disk ", id, " softEject'")
+                                : absl::StrCat("bring it back, or discard their data: 'disk ", id,
+                                               " forget force yes'");
     return done(metadata::Busy(absl::StrCat(
-        "disk ", id, " has the only copy of ", chains, " chains, or the others are not up; ", way,
-        "; after 'disk ", id, " remove force yes' they stand still")));
+        "disk ", id, " has the only copy of ", chains, " chains, or their other copies are down; ",
+        way, "; after 'disk ", id, " remove force yes' their I/O blocks")));
   }
   DriveOrder order;
   order.set_remove(id);

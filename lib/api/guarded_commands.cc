@@ -10,7 +10,7 @@ namespace storpool::api {
 absl::StatusOr<GuardedCommands::Leave> GuardedCommands::Enter(
     const google::protobuf::Message& request, const metadata::Caller& caller, bool is_audited) {
   if (caller.visitor() == nullptr) {
-    return absl::UnauthenticatedError("the front end has not said who asks");
+    return absl::UnauthenticatedError("the front end did not identify the caller");
   }
   const metadata::Visitor& visitor = *caller.visitor();
   const absl::StatusOr<Standing> standing = Permit(visitor, request, records_());

@@ -76,7 +76,7 @@ void Admin::Call(const IscsiChangeRequest& request, Done<ChangeAnswer> done) {
            auto report = [answer = *std::move(answer),
                           done = std::move(done)](const absl::Status& waited) mutable {
              if (!waited.ok())
-               answer.set_info("it is kept, but not in force everywhere yet; see status");
+               answer.set_info("the change is saved but not yet applied everywhere; see status");
              done(std::move(answer));
            };
            leader_.WaitUntil(is_in_force, kAnswerTime, std::move(report), std::move(caller));
@@ -87,9 +87,10 @@ health::Findings Admin::OfIscsi() const {
   health::Findings findings;
   const auto warn = [&findings](std::string subject, std::string text) {
     findings.Add(Finding::WARNING, "iscsi", std::move(subject), std::move(text))
-        .Because("a portal needs its client, and an address that is free on that machine's network")
+        .Because("a portal needs a running client and an unused address on that host's network")
         .Until("each portal's client runs and has its address")
-        .Remedy("see which portals are not served, and by whom", {"storpoolctl iscsi portal list"});
+        .Remedy("list the portals that are down and their controllers",
+                {"storpoolctl iscsi portal list"});
   };
   const IscsiSettings& settings = metadata::IscsiOf(state());
   const metadata::Controllers& controllers = leader_.controllers();
@@ -111,9 +112,9 @@ health::Findings Admin::OfIscsi() const {
   });
   if (orphan == settings.targets().end()) return findings;
   warn(orphan->name(),
-       absl::StrCat("nobody serves ", orphan->name(),
-                    ": it needs a running client with a portal in its groups, to which the volume "
-                    "is not attached otherwise; see iscsi target list"));
+       absl::StrCat("no controller serves ", orphan->name(),
+                    ": it needs a running client that has a portal in its groups and no other "
+                    "attachment of the volume; see iscsi target list"));
   return findings;
 }
 

@@ -29,8 +29,8 @@ void Admin::AddLiveObstacles(const MaintenanceStatusRequest& request,
     const metadata::PeerFacts facts = live().node(node.id());
     const bool is_heard = facts.up && clock_.Now() - facts.last_heard < kDoubtfulSilence;
     if (is_heard || !node.up() || id == request.node()) continue;
-    answer.add_obstacles(
-        absl::StrCat("node ", id, " has just fallen silent: wait until it is back, or out"));
+    answer.add_obstacles(absl::StrCat(
+        "node ", id, " has just stopped responding: wait until it is back or marked down"));
   }
   const MetadataStatusAnswer daemons = StatusOfMetadata();
   const std::string_view machine = MachineOf(state().FindNode(request.node())->address());
@@ -40,17 +40,17 @@ void Admin::AddLiveObstacles(const MaintenanceStatusRequest& request,
   const int64_t spare = elsewhere - (daemons.daemons_size() / 2 + 1);
   const MaintenanceMargins& margins = request.margins();
   if (daemons.stands_still()) {
-    answer.add_obstacles("no chain could go on without the node: " + daemons.outlook());
+    answer.add_obstacles("no chain could fail over from the node: " + daemons.outlook());
     answer.set_passes_by_itself(false);
   } else if (margins.has_metadata_spare_min() && spare < int64_t{margins.metadata_spare_min()}) {
     answer.add_obstacles(
         absl::StrCat("only ", elsewhere, " of ", daemons.daemons_size(),
-                     " daemons of metadata run on other machines: see 'metadata status'"));
+                     " metadata daemons run on other machines: see 'metadata status'"));
     answer.set_passes_by_itself(false);
   } else if (spare < 0) {
     answer.add_notes(
-        "metadata needs this machine, and chains need metadata to go on without a node: "
-        "stop the node first, and the machine when 'status' has seen that");
+        "metadata needs this machine, and chains need metadata to fail over: stop the node first, "
+        "and shut down the machine once 'status' shows the node as down");
   }
 }
 

@@ -17,7 +17,7 @@ MetadataStatusAnswer Admin::StatusOfMetadata() const {
   daemon.set_address(self_.address);
   daemon.set_leads(true);
   daemon.set_runs(true);
-  answer.set_outlook("it is alone, and while it is away nothing can be changed");
+  answer.set_outlook("no high availability: while this daemon is down, nothing can be changed");
   return answer;
 }
 
@@ -29,7 +29,7 @@ void Admin::Call(const MetadataStatusRequest&, Done<MetadataStatusAnswer> done) 
 
 void Admin::Call(const MetadataRemoveRequest& request, Done<ChangeAnswer> done) {
   if (self_.group == nullptr) {
-    return done(metadata::Busy("there is one metadata daemon, and it stays"));
+    return done(metadata::Busy("the only metadata daemon cannot be removed"));
   }
   auto answer = [generation = generation(), done = std::move(done)](absl::Status status) mutable {
     if (absl::IsFailedPrecondition(status)) {
@@ -45,9 +45,9 @@ void Admin::Call(const MetadataRemoveRequest& request, Done<ChangeAnswer> done) 
 
 void Admin::Call(const MetadataAddRequest&, Done<MetadataAddAnswer> done) {
   if (self_.group == nullptr) {
-    return done(metadata::Busy(
-        "this metadata has its log for itself: 'metadata share FOLDER' moves it to where others "
-        "can join, while storpool_metadata is stopped"));
+    return done(
+        metadata::Busy("metadata is not set up for high availability: stop storpool_metadata and "
+                       "run 'metadata share FOLDER' so that other daemons can join"));
   }
   absl::StatusOr<std::string> ticket = self_.group->MakeTicket();
   if (!ticket.ok()) return done(ticket.status());
@@ -58,7 +58,7 @@ void Admin::Call(const MetadataAddRequest&, Done<MetadataAddAnswer> done) {
 
 void Admin::Call(const MetadataJoinRequest& request, Done<MetadataJoinAnswer> done) {
   absl::StatusOr<std::string> sealed =
-      self_.group == nullptr ? absl::StatusOr<std::string>(metadata::Busy("nobody can join it"))
+      self_.group == nullptr ? absl::StatusOr<std::string>(metadata::Busy("no daemon can join it"))
                              : self_.group->TakeTicket(request.ticket_id());
   if (!sealed.ok()) return done(sealed.status());
   MetadataJoinAnswer answer;

@@ -39,7 +39,7 @@ absl::StatusOr<PagePlace> ReadPlace(const std::string& text) {
   const size_t end = text.find(kSeparator);
   if (end == std::string::npos || !absl::SimpleAtoi(text.substr(0, end), &place.id)) {
     return metadata::InvalidParam(
-        "page: give back what an answer has as next_page, or nothing for the first one");
+        "page: pass next_page from the previous response, or omit it for the first page");
   }
   place.name = text.substr(end + 1);
   return place;

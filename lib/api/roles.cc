@@ -64,8 +64,8 @@ bool ChangesPortals(const google::protobuf::Message& request) {
 absl::Status WantsKey(const std::string& because) {
   return absl::UnauthenticatedError(
       absl::StrCat(because,
-                   ": come over TLS with its cluster file (storpoolctl --cluster=FILE) or a token "
-                   "(STORPOOL_TOKEN); programs of a release without TLS have to be upgraded"));
+                   ": connect over TLS with its cluster file (storpoolctl --cluster=FILE) or a "
+                   "token (STORPOOL_TOKEN); upgrade programs that do not support TLS"));
 }
 
 absl::StatusOr<Standing> StandingOfToken(const std::string& digest,
@@ -75,7 +75,7 @@ absl::StatusOr<Standing> StandingOfToken(const std::string& digest,
     return Standing{"token " + record.token().name(), record.token().role()};
   }
   return absl::UnauthenticatedError(
-      "this token was deleted: an admin makes another with 'storpoolctl token NAME create'");
+      "this token was deleted: an admin can create another with 'storpoolctl token NAME create'");
 }
 
 }  // namespace
@@ -85,7 +85,7 @@ absl::StatusOr<Standing> StandingOf(const Visitor& visitor, const metadata::Reco
   switch (visitor.key()) {
     case Visitor::NONE:
       if (records.cluster.locked())
-        return WantsKey(absl::StrCat("cluster ", cluster, " is locked"));
+        return WantsKey(absl::StrCat("cluster ", cluster, " is locked (authentication required)"));
       return Standing{"anybody", ACCESS_ROLE_ADMIN};
     case Visitor::TOKEN:
       return StandingOfToken(visitor.token_digest(), records);
@@ -94,9 +94,9 @@ absl::StatusOr<Standing> StandingOf(const Visitor& visitor, const metadata::Reco
     case Visitor::SECRET:
       return Standing{"the cluster file", ACCESS_ROLE_ADMIN};
     default:
-      return absl::UnauthenticatedError(absl::StrCat(
-          "this token or cluster file is not of cluster ", cluster,
-          ": copy it again, whole, or look whether metadata's address is that of your cluster"));
+      return absl::UnauthenticatedError(
+          absl::StrCat("this token or cluster file does not belong to cluster ", cluster,
+                       ": copy it again in full, and check the metadata address"));
   }
 }
 
@@ -107,7 +107,8 @@ absl::StatusOr<Standing> Permit(const Visitor& visitor, const google::protobuf::
   absl::StatusOr<Standing> standing = StandingOf(visitor, records);
   if (!standing.ok()) return standing;
   if (visitor.key() == Visitor::NONE && IsAmong(kToKeepKeys, command)) {
-    return WantsKey(absl::StrCat(command, " needs a key of cluster ", records.cluster.name()));
+    return WantsKey(
+        absl::StrCat(command, " needs credentials for cluster ", records.cluster.name()));
   }
   const AccessRole needed = ChangesPortals(request) ? ACCESS_ROLE_ADMIN : RoleFor(command);
   if (needed == ACCESS_ROLE_UNSPECIFIED) {
@@ -116,7 +117,7 @@ absl::StatusOr<Standing> Permit(const Visitor& visitor, const google::protobuf::
   if (standing->role >= needed) return standing;
   return absl::PermissionDeniedError(
       absl::StrCat(standing->who, " has the role ", NameOfRole(standing->role), ", and ", command,
-                   " needs ", NameOfRole(needed), ": use a token that has it"));
+                   " needs ", NameOfRole(needed), ": use a token with that role"));
 }
 
 std::string CommandOf(const google::protobuf::Message& request) {

@@ -55,7 +55,7 @@ absl::StatusOr<uint32_t> Admin::FindClient(const std::string& name, uint32_t id)
     if (found != 0) {
       return metadata::InvalidParam(absl::StrCat("clients ", found, " and ", client.id(),
                                                  " are both named ", name,
-                                                 ": say which, by its id"));
+                                                 ": specify the client by id"));
     }
     found = client.id();
   }
@@ -101,7 +101,7 @@ void Admin::Call(const ServiceForgetRequest& request, Done<ChangeAnswer> done) {
       forget.set_client(request.client());
       break;
     case ServiceForgetRequest::WHO_NOT_SET:
-      return done(metadata::InvalidParam("it names neither a node nor a client"));
+      return done(metadata::InvalidParam("specify a node or a client"));
   }
   Change(std::move(command), std::move(done));
 }

@@ -59,9 +59,9 @@ absl::StatusOr<Between> WhatIsBetween(const metadata::State& state,
     const Line& line = *state.FindLine(lineage);
     if (arrived || (request.since().empty() && !line.has_foreign_parent())) return between;
     if (!line.has_foreign_parent()) {
-      return metadata::InvalidParam(absl::StrCat(metadata::Called(*newer), " has not come from ",
-                                                 metadata::Called(*older),
-                                                 ", or was rebased since; copy all of it"));
+      return metadata::InvalidParam(
+          absl::StrCat(metadata::Called(*newer), " does not descend from ",
+                       metadata::Called(*older), ", or was rebased since; copy all of it"));
     }
     between.cut_bytes = std::min(between.cut_bytes, line.parent_size_bytes());
     lineage = line.parent_lineage();
@@ -103,9 +103,9 @@ void AddRanges(const Between& between, const metadata::ChangedBlockQueries::Bitm
 
 void Admin::Call(const SnapshotChangesRequest& request, Done<SnapshotChangesAnswer> done) {
   if (metadata::ClusterLevel(state().records()) < model::kContainersLevel) {
-    return done(
-        metadata::Busy(absl::StrCat("changed blocks wait for level ", model::kContainersLevel,
-                                    " of the cluster; see 'metadata level'")));
+    return done(metadata::Busy(absl::StrCat("listing changed blocks needs feature level ",
+                                            model::kContainersLevel,
+                                            " of the cluster; see 'metadata level'")));
   }
   const absl::StatusOr<Between> between = WhatIsBetween(state(), request);
   if (!between.ok()) return done(between.status());

@@ -29,22 +29,22 @@ health::Findings OfListeners(const metadata::State& state,
                              const std::vector<std::string>& of_certificate) {
   health::Findings findings;
   if (!state.cluster().locked()) {
-    health::FindingDraft draft = findings.Add(
-        Finding::WARNING, "not-locked", "cluster",
-        "the cluster is not locked: whoever reaches metadata may do everything; 'access lock'");
+    health::FindingDraft draft =
+        findings.Add(Finding::WARNING, "not-locked", "cluster",
+                     "the cluster is not locked: anyone who can reach metadata "
+                     "has full access without authentication; 'access lock'");
     std::vector<std::string> commands = {"storpoolctl access lock"};
     if (state.cluster_level() < model::kClusterLevelMax)
       commands.insert(commands.begin(), "storpoolctl metadata level raise");
-    draft.Because("it was made by an older release, or unlocked on purpose")
+    draft.Because("it was created by an older release, or unlocked on purpose")
         .Until("it is locked")
-        .Remedy("lock it, when all its programs are upgraded and control planes have tokens",
-                commands);
+        .Remedy("lock it once all programs are upgraded and control planes have tokens", commands);
   }
   for (const std::string& warning : of_certificate) {
     findings.Add(Finding::WARNING, "certificate", "metadata", warning)
-        .Because("the certificate of --certificate is yours, so metadata cannot renew it")
-        .Until("its file has one that is good")
-        .Remedy("put a new one into that file; it is read without a restart");
+        .Because("metadata cannot renew a certificate supplied with --certificate")
+        .Until("the file holds a valid certificate")
+        .Remedy("put a new certificate into that file; it is reloaded without a restart");
   }
   return findings;
 }

@@ -22,7 +22,7 @@ absl::Status LeaderLost(const google::protobuf::Message& request) {
   if (OnlyAsks(request)) return NoLeader();
   return MarkUnanswered(absl::UnknownError(absl::StrCat(
       "metadata's leader was lost before it answered ", request.GetDescriptor()->name(),
-      ": look whether it was done before you say it again")));
+      ": check whether it took effect before you retry")));
 }
 
 absl::Status MarkUnanswered(absl::Status status) {

@@ -26,11 +26,11 @@ std::string ReasonFor(const health::TableHealth& health) {
                         absl::StrJoin(health.waited_for, ", "));
   }
   if (health.open < health.chains) return "chains are changing members; this takes a moment";
-  if (health.syncing > 0) return absl::StrCat("disks ", disks, " receive what they missed", last);
+  if (health.syncing > 0) return absl::StrCat("disks ", disks, " are resyncing", last);
   if (health.degraded > 0) {
     return absl::StrCat(
         last.empty() ? "a mirror is missing: disks " : "mirrors are missing: disks ", disks,
-        "; it goes on without", last);
+        "; I/O continues", last);
   }
   return "";
 }
@@ -66,7 +66,7 @@ void AddWork(const metadata::Leader& leader, const Volume& volume, VolumeStatus&
   const bool is_read =
       volume.snapshot() && leader.state().Clones(volume.lineage(), volume.layer()) > 0;
   if (volume.deleted() && is_read) {
-    status.set_reason("deleted; it goes when the clones that read it are gone or rebased");
+    status.set_reason("deleted; it is removed once its clones are deleted or rebased");
   } else if (volume.deleted()) {
     const metadata::LineProgress::Work work = leader.lines().WorkOn(volume.lineage());
     status.set_work("deleting");

@@ -123,8 +123,8 @@ void Admin::AfterOperation(uint64_t operation, metadata::Caller caller,
 absl::Status Admin::FailureOf(uint64_t operation) const {
   const std::string why = live().failure(operation);
   return metadata::BusyForNow(
-      absl::StrCat("the snapshot could not be made: ", why.empty() ? "it was given up" : why,
-                   "; the volumes go on; try again"));
+      absl::StrCat("the snapshot could not be created: ", why.empty() ? "it was aborted" : why,
+                   "; I/O continues; try again"));
 }
 
 void Admin::Call(const VolumeCreateRequest& request, Done<VolumeCreateAnswer> done) {
@@ -132,8 +132,7 @@ void Admin::Call(const VolumeCreateRequest& request, Done<VolumeCreateAnswer> do
   *command.mutable_create_volume()->mutable_create() = request;
   command.mutable_create_volume()->set_now_seconds(clock_.WallSeconds());
   NameRequest(request.request_id(), request, command);
-  auto created = [this,
-                  done = std::move(done)](absl::StatusOr<metadata::CommandResult> r) mutable {
+  auto created = [this, done = std::move(done)](absl::StatusOr<metadata::CommandResult> r) mutable {
     if (!r.ok()) return done(r.status());
     metadata::Caller caller = done.caller();
     auto report = [this, r = *r, done = std::move(done)](const absl::Status& waited) mutable {

@@ -19,7 +19,7 @@ constexpr size_t kDecimalsMax = 9;  // more say nothing about a size
 
 absl::Status NotASize(std::string_view text, const char* why) {
   return absl::InvalidArgumentError(absl::StrCat(
-      "\"", std::string(text), "\" is no size: ", why,
+      "\"", std::string(text), "\" is not a valid size: ", why,
       "; write a number of bytes, or one with K, M, G, T or P (binary units), such as 100G or "
       "1.5T"));
 }
@@ -54,14 +54,14 @@ absl::StatusOr<uint64_t> ParseSize(std::string_view text) {
     rest.remove_prefix(1);
     decimals = TakeDigits(rest);
     if (decimals.empty() || decimals.size() > kDecimalsMax) {
-      return NotASize(text, "behind the point stand 1 to 9 digits");
+      return NotASize(text, "the decimal point must be followed by 1 to 9 digits");
     }
   }
-  if (rest.starts_with(',')) return NotASize(text, "a comma may not stand in it");
+  if (rest.starts_with(',')) return NotASize(text, "commas are not allowed");
   if (rest.starts_with(' ') && rest.size() > 1) rest.remove_prefix(1);
   const uint64_t factor = FactorOf(rest);
   if (factor == 0) return NotASize(text, "unknown unit");
-  if (factor == 1 && !decimals.empty()) return NotASize(text, "there are no parts of a byte");
+  if (factor == 1 && !decimals.empty()) return NotASize(text, "it is not a whole number of bytes");
 
   uint64_t number = 0;
   if (!absl::SimpleAtoi(whole, &number) || number > std::numeric_limits<uint64_t>::max() / factor) {

@@ -57,7 +57,7 @@ class BlankCheck {
     } else if (!look.first.hole) {
       blank_ = false;
     } else if (!is_wanted_()) {
-      blank_ = absl::CancelledError("whoever asked has gone");
+      blank_ = absl::CancelledError("the caller has gone");
     } else {
       look.offset_bytes += look.first.size_bytes;
       look.size_bytes -= look.first.size_bytes;

@@ -69,7 +69,7 @@ void EndPass(ReplicaState& s, SyncSource& source, Instant now, Effects& out) {
                 " cannot be resynced to the end: " + source.lost +
                 " is damaged here and no other mirror has it (" +
                 std::to_string(source.unfinished.size()) +
-                " chunks have such blocks); write over it, or bring the mirror back that has it"});
+                " chunks have such blocks); overwrite it, or bring back a mirror that has it"});
 }
 
 // The next step of the scan, as far as the target's acknowledgements allow.
@@ -98,7 +98,7 @@ bool LookAfter(ReplicaState& s, SyncSource& source, Instant now, Effects& out) {
   if (now < source.look_at) return true;
   const DiskId target = source.target;
   out.Add(Alarm{"chain " + ToString(s.chain) + ": disk " + std::to_string(target.value()) +
-                " does not make durable what it is sent: its resync waits for the disk"});
+                " is not persisting the data it receives: its resync is stalled"});
   EndSource(s, target, "the target makes nothing durable", out);
   return false;
 }

@@ -153,7 +153,7 @@ void OnSyncRoom(ReplicaState& s, const RoomAnswer& answer, Instant now, Effects&
   if (sync.stage != SyncTarget::Stage::kRoom) return;
   if (granted && s.connected.contains(Source(s))) return SendOpen(s, out);
   if (!granted && !sync.room_held_by_others) {
-    out.Add(Alarm{"chain " + ToString(s.chain) + ": no room on disk " +
+    out.Add(Alarm{"chain " + ToString(s.chain) + ": no space on disk " +
                   std::to_string(s.self.disk.value()) + " to be resynced"});
     s.sync_from = now + kFullRetry;
   }

@@ -181,7 +181,7 @@ void Client::TakeNames(const AttachmentsSection& section) {
     const auto it = volumes_.find(VolumeId(attachment.volume()));
     if (it == volumes_.end() || it->second.volume->name() == attachment.volume_name()) continue;
     log_.Log(env::LogLevel::kInfo, "client",
-             absl::StrCat("volume ", it->second.volume->name(), " is called ",
+             absl::StrCat("volume ", it->second.volume->name(), " is named ",
                           attachment.volume_name(), " now"));
     it->second.volume->set_name(attachment.volume_name());
     if (!it->second.for_iscsi) renamed.push_back(&it->second);
@@ -202,7 +202,7 @@ void Client::TakeLimits(const AttachmentsSection& section) {
     log_.Log(env::LogLevel::kInfo, "client",
              absl::StrCat("volume ", it->second.volume->name(), ": ", limits.operations_per_second,
                           " operations and ", limits.bytes_per_second,
-                          " bytes a second, 0 means no limit"));
+                          " bytes per second, 0 means no limit"));
   }
 }
 
@@ -273,7 +273,7 @@ std::optional<absl::Status> Client::AskToDetach(Volume& volume) {
   if (holders.empty()) return events_.OnDetach(volume);
   return absl::FailedPreconditionError(absl::StrCat("volume ", volume.name(), " is open at client ",
                                                     options_.id.value(), ": by ", holders,
-                                                    "; end that, or detach it with force"));
+                                                    "; close it there, or detach it with force"));
 }
 
 void Client::TakeDetach(Attached& attached) {

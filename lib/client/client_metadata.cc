@@ -62,7 +62,7 @@ void Client::Register() {
 void Client::OnLinkDown(const absl::Status& reason) {
   if (registered_) {
     log_.Log(env::LogLevel::kWarning, "client",
-             absl::StrCat("metadata is not reachable, I/O goes on: ", reason.message()));
+             absl::StrCat("metadata is not reachable, I/O continues: ", reason.message()));
   }
   link_up_ = registered_ = false;
   heartbeat_.Stop();
@@ -102,8 +102,7 @@ void Client::OnLinkMessage(const FromMetadata& message) {
 
 void Client::OnRegistered(const Registered& message) {
   if (message.term() < term_) {
-    log_.Log(env::LogLevel::kWarning, "client",
-             "a former leader of metadata answered; it is asked again");
+    log_.Log(env::LogLevel::kWarning, "client", "a former metadata leader answered; retrying");
     return register_again_.StartIn(kRegisterAgain);
   }
   term_ = message.term();

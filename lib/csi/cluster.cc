@@ -29,9 +29,9 @@ absl::StatusOr<std::string> NameIfFit(Cluster& cluster) {
   const absl::StatusOr<ClusterLevelAnswer> level = cluster.Call(ClusterLevelRequest());
   if (!level.ok()) return level.status();
   if (level->level() < model::kContainersLevel) {
-    return absl::FailedPreconditionError(absl::StrCat("the cluster is at level ", level->level(),
-                                                      ", and this needs ", model::kContainersLevel,
-                                                      ": storpoolctl metadata level raise"));
+    return absl::FailedPreconditionError(
+        absl::StrCat("the cluster is at feature level ", level->level(), ", and this needs ",
+                     model::kContainersLevel, ": storpoolctl metadata level raise"));
   }
   const absl::StatusOr<StatusAnswer> status = cluster.Call(StatusRequest());
   if (!status.ok()) return status.status();

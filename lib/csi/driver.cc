@@ -59,7 +59,7 @@ auto Always(const Response& response) {
 }
 
 absl::Status Garbled() {
-  return absl::InvalidArgumentError("the request is no message of this method");
+  return absl::InvalidArgumentError("the request cannot be parsed for this method");
 }
 
 // Controller and node service may run in one process, and are not in each other's way.
@@ -76,7 +76,7 @@ void Driver::Add(const std::string& path, const Answer& answer, Subject subject)
     std::string claimed;
     if constexpr (!std::is_null_pointer_v<Subject>) claimed = std::invoke(subject, request);
     if (!claimed.empty() && !claims_.Take(claimed)) {
-      return absl::AbortedError(absl::StrCat("another call works on ", claimed));
+      return absl::AbortedError(absl::StrCat("another operation is in progress on ", claimed));
     }
     const auto response = answer(request);
     if (!claimed.empty()) claims_.Release(claimed);
@@ -213,7 +213,7 @@ void Driver::Sweep() const {
   }
   if (!status.ok())
     log_.Log(env::LogLevel::kWarning, "csi",
-             absl::StrCat("dead mounts may be left: ", status.message()));
+             absl::StrCat("stale mounts may remain: ", status.message()));
 }
 
 }  // namespace storpool::csi

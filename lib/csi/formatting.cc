@@ -72,16 +72,16 @@ absl::StatusOr<FileSystem> FindOrMakeFileSystem(Host& host, HeldDevice& device,
     return absl::FailedPreconditionError(
         absl::StrCat("volume ", wish.volume_id, " holds ", *found, ", not ",
                      wish.asked.empty() ? "ext4 or xfs" : wish.asked,
-                     ", and is never formatted: claim it as what it is"));
+                     ", and will not be reformatted: request its existing type"));
   }
   const absl::StatusOr<bool> blank = host.AskIsBlank(wish.volume_id);
   if (!blank.ok()) return blank.status();
   if (*blank) return Format(device, wish, false);
   return absl::FailedPreconditionError(
       absl::StrCat("volume ", wish.volume_id,
-                   " holds data but no file system that is known, and is never formatted: look at "
+                   " holds data but no known file system, and will not be formatted: inspect "
                    "/dev/storpool-byid/",
-                   wish.volume_id, " on this node; blkdiscard makes it empty"));
+                   wish.volume_id, " on this node; blkdiscard erases it"));
 }
 
 // xfs mends itself by its log.
@@ -103,7 +103,7 @@ absl::Status GrowFileSystem(Host& host, const HeldDevice& device, const Mount& w
   if (!exit.ok() || exit->code == 0) return exit.status();
   return absl::InternalError(absl::StrCat(
       "the file system of volume ", writable.volume_id,
-      " does not grow; if it has errors, stop its pod, which checks it when it starts again: ",
+      " cannot be expanded; if it has errors, restart its pod to run a file system check: ",
       Said(*exit)));
 }
 

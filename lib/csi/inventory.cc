@@ -46,9 +46,10 @@ absl::StatusOr<storpool::Volume> Inventory::Find(const std::string& id, Kind kin
   if (!info.ok()) return info.status();
   if (TagOf(info->volume(), kInstanceTag) == instance_) return info->volume();
   const char* what = kind == Kind::kSnapshot ? "snapshot " : "volume ";
-  return absl::FailedPreconditionError(absl::StrCat(
-      what, info->volume().name(), " is not of this Kubernetes; to hand it over: storpoolctl ",
-      what, "~", id, " update tag ", kInstanceTag, "=", instance_));
+  return absl::FailedPreconditionError(
+      absl::StrCat(what, info->volume().name(),
+                   " does not belong to this Kubernetes cluster; to import it: storpoolctl ", what,
+                   "~", id, " update tag ", kInstanceTag, "=", instance_));
 }
 
 absl::StatusOr<storpool::Volume> Inventory::FindNamed(const std::string& name, Kind kind) const {
@@ -60,7 +61,7 @@ absl::StatusOr<storpool::Volume> Inventory::FindNamed(const std::string& name, K
   if (TagOf(found, kInstanceTag) == instance_ && found.snapshot() == (kind == Kind::kSnapshot))
     return found;
   return absl::AlreadyExistsError(
-      absl::StrCat("the cluster has something else that is called ", name));
+      absl::StrCat("the cluster already has another object named ", name));
 }
 
 absl::StatusOr<Inventory::Page> Inventory::List(Kind kind, const Tag& tag, int32_t entries_max,
@@ -80,7 +81,7 @@ absl::StatusOr<Inventory::Page> Inventory::List(Kind kind, const Tag& tag, int32
     const absl::StatusOr<VolumeListAnswer> some =
         kind == Kind::kSnapshot ? ask(SnapshotListRequest()) : ask(VolumeListRequest());
     if (absl::IsInvalidArgument(some.status())) {
-      return absl::AbortedError("starting_token is none of ours: list from the beginning");
+      return absl::AbortedError("starting_token is invalid: list from the beginning");
     }
     if (!some.ok()) return some.status();
     for (const VolumeInfoAnswer& info : some->volumes()) {

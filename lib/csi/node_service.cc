@@ -22,9 +22,9 @@ const LocalDevice* DeviceOf(const LocalStatusAnswer& status, const std::string& 
 
 absl::Status CheckMakesDevices(const LocalStatusAnswer& status) {
   if (status.makes_devices()) return absl::OkStatus();
-  return absl::FailedPreconditionError(
-      absl::StrCat("client ", status.client(),
-                   " makes no block devices: set STORPOOL_CLIENT_DEVICES=auto, and see its log"));
+  return absl::FailedPreconditionError(absl::StrCat(
+      "client ", status.client(),
+      " has block devices disabled: set STORPOOL_CLIENT_DEVICES=auto, and see its log"));
 }
 
 const Mount* TopmostAt(const std::vector<Mount>& mounts, const std::string& path) {
@@ -111,8 +111,8 @@ absl::StatusOr<NodeService::Here> NodeService::AwaitDevice(const std::string& vo
       continue;
     }
     here.held = nullptr;
-    lacks =
-        absl::StrCat(is_there ? "has not grown" : "is no device", " at client ", status->client());
+    lacks = absl::StrCat(is_there ? "has not grown" : "has no block device", " at client ",
+                         status->client());
     SP_RETURN_IF_ERROR(
         Sweep(volume_id));  // ublk makes no new device before the dead one is closed.
     host_.Pause(kLookForDevice);
@@ -131,7 +131,8 @@ absl::StatusOr<NodeService::Here> NodeService::Prepare(
   const auto told = request.publish_context().find(kFirstGenerationKey);
   if (told != request.publish_context().end() &&
       !absl::SimpleAtoi(told->second, &first_generation)) {
-    return absl::InvalidArgumentError("publish_context is not what the controller has said");
+    return absl::InvalidArgumentError(
+        "publish_context does not match what the controller returned");
   }
   absl::StatusOr<Here> here = AwaitDevice(request.volume_id(), first_generation, 0);
   if (here.ok()) SP_RETURN_IF_ERROR(Sweep(request.volume_id()));
@@ -240,8 +241,8 @@ absl::StatusOr<Nothing> NodeService::Publish(const NodePublishVolumeRequest& req
   if (!there.ok()) return there.status();
   if (const std::optional<Mount>& mount = *there; mount.has_value()) {
     if (mount->read_only == read_only && mount->is_raw == capability.has_block()) return Nothing();
-    return absl::AlreadyExistsError(
-        absl::StrCat("volume ", request.volume_id(), " is published there in another way"));
+    return absl::AlreadyExistsError(absl::StrCat(
+        "volume ", request.volume_id(), " is already published there with different options"));
   }
   const absl::StatusOr<std::vector<Mount>> mounts = host_.Mounts();
   if (!mounts.ok()) return mounts.status();
@@ -351,8 +352,8 @@ absl::StatusOr<VolumeHealthResponse> NodeService::GetVolumeHealth(
   entry.set_status(VolumeHealth::INACCESSIBLE);
   const bool waits = dead->empty() && device != nullptr;
   entry.set_reason(waits ? "WaitsForSession" : "Detached");
-  entry.set_message(waits ? "its requests wait until the client has heard from metadata"
-                          : "it was taken from this node; a pod that uses it must be started anew");
+  entry.set_message(waits ? "its I/O is blocked until the client reaches metadata"
+                          : "it was taken from this node; restart any pod that uses it");
   return response;
 }
 
@@ -366,8 +367,9 @@ absl::StatusOr<NodeGetStorageHealthResponse> NodeService::GetStorageHealth(const
                                 : NodeGetStorageHealthResponse::STORAGE_UNREACHABLE);
   health.set_reason(usable.ok() ? "NoMetadata" : "NoClient");
   health.set_message(
-      usable.ok() ? "the client does not hear metadata: its volumes go on, and it gets no others"
-                  : std::string(usable.message()));
+      usable.ok()
+          ? "the client cannot reach metadata: I/O continues, but no volumes can be attached"
+          : std::string(usable.message()));
   return response;
 }
 

@@ -35,14 +35,15 @@ absl::Status ReadLimit(const std::string& key, const std::string& value, const c
     limits.set_iops(iops);
   } else if (key == "bw") {
     const absl::StatusOr<uint64_t> bytes = ParseSize(amount);
-    if (!bytes.ok()) return wrong("bytes a second, such as 100M");
+    if (!bytes.ok()) return wrong("bytes per second, such as 100M");
     limits.set_bandwidth_bytes(*bytes);
   } else if (key == "limitType") {
     if (value != "total" && value != "perGiB") return wrong("total or perGiB");
     limits.set_per_gib(value == "perGiB");
   } else if (!key.starts_with(kOfSidecars)) {
-    return absl::InvalidArgumentError(absl::StrCat("there is no parameter ", key, "; there are ",
-                                                   others, "iops, bw and limitType"));
+    return absl::InvalidArgumentError(absl::StrCat("there is no parameter ", key,
+                                                   "; valid parameters are ", others,
+                                                   "iops, bw and limitType"));
   }
   return absl::OkStatus();
 }

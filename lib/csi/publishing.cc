@@ -18,7 +18,7 @@ constexpr uint32_t kPlainDetachSeconds = 2;
 absl::StatusOr<uint32_t> ClientOf(const std::string& node_id) {
   uint32_t client = 0;
   if (absl::SimpleAtoi(node_id, &client) && client != 0) return client;
-  return absl::NotFoundError("no node has such an id; ours are the numbers of clients");
+  return absl::NotFoundError("no such node id; node ids are client ids");
 }
 
 absl::Status Detach(Cluster& cluster, const std::string& volume_id, uint32_t client) {

@@ -40,7 +40,7 @@ absl::Status Take(const Inventory& inventory, const SnapshotCreateRequest& creat
 }
 
 absl::Status StillBeingMade(const std::string& name) {
-  return absl::AbortedError(absl::StrCat("snapshot ", name, " is still being made"));
+  return absl::AbortedError(absl::StrCat("snapshot ", name, " is still being created"));
 }
 
 Tag TagLike(const std::string& name, const std::string& value) {
@@ -87,7 +87,7 @@ absl::Status SendChanges(const Inventory& inventory, const std::string& since_id
   blocks.set_volume_capacity_bytes(static_cast<int64_t>(snapshot->size_bytes()));
   constexpr int kBlocksAtOnce = 4096;
   const int most = results_max == 0 ? kBlocksAtOnce : std::min(results_max, kBlocksAtOnce);
-  const absl::Status gone = absl::CancelledError("whoever asked has gone");
+  const absl::Status gone = absl::CancelledError("the caller has gone");
   while (request.offset_bytes() < snapshot->size_bytes()) {
     const absl::StatusOr<SnapshotChangesAnswer> page = inventory.cluster().Call(request);
     if (!page.ok()) return page.status();
@@ -123,7 +123,8 @@ absl::StatusOr<SnapshotResponse> CreateSnapshot(const Inventory& inventory,
   if (!snapshot.ok())
     return absl::IsNotFound(snapshot.status()) ? StillBeingMade(name) : snapshot.status();
   if (TagOf(*snapshot, kFromVolumeTag) != request.source_volume_id()) {
-    return absl::AlreadyExistsError(absl::StrCat("snapshot ", name, " exists, of another volume"));
+    return absl::AlreadyExistsError(
+        absl::StrCat("snapshot ", name, " already exists for another volume"));
   }
   SnapshotResponse response;
   *response.mutable_snapshot() = SnapshotOf(*snapshot);
@@ -193,7 +194,8 @@ absl::StatusOr<GroupSnapshotResponse> CreateGroup(const Inventory& inventory,
   for (const Snapshot& member : group->group_snapshot().snapshots())
     found.insert(member.source_volume_id());
   if (found == volumes) return group;
-  return absl::AlreadyExistsError(absl::StrCat("the group ", name, " exists, of other volumes"));
+  return absl::AlreadyExistsError(
+      absl::StrCat("the group ", name, " already exists for other volumes"));
 }
 
 absl::StatusOr<GroupSnapshotResponse> GetGroup(const Inventory& inventory,

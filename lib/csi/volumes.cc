@@ -123,7 +123,7 @@ absl::StatusOr<VolumeResponse> CreateVolume(const Inventory& inventory,
   if (!requisite.empty() &&
       std::ranges::none_of(requisite, [&](const Topology& one) { return Allows(one, *cluster); })) {
     return absl::ResourceExhaustedError(
-        absl::StrCat("none of the nodes that are asked for is a client of cluster ", *cluster));
+        absl::StrCat("none of the requested nodes is a client of cluster ", *cluster));
   }
   // First by its name: source or template may be gone since an answer was lost.
   const std::string name = NameFor(request.name());
@@ -133,7 +133,7 @@ absl::StatusOr<VolumeResponse> CreateVolume(const Inventory& inventory,
     volume = inventory.FindNamed(name, Inventory::Kind::kVolume);
   }
   if (absl::IsNotFound(volume.status()))
-    return absl::AbortedError(absl::StrCat("volume ", name, " is still being made"));
+    return absl::AbortedError(absl::StrCat("volume ", name, " is still being created"));
   if (!volume.ok()) return volume.status();
   SP_RETURN_IF_ERROR(CheckIsAsAsked(*volume, request, *wanted));
   VolumeResponse response;

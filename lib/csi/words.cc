@@ -23,7 +23,7 @@ absl::Status CheckId(const std::string& id) {
       std::ranges::all_of(id, fits)) {
     return absl::OkStatus();
   }
-  return absl::NotFoundError("no volume or snapshot has such an id; ours look like home.one.7");
+  return absl::NotFoundError("no such volume or snapshot id; ids look like home.one.7");
 }
 
 Topology TopologyOf(const std::string& cluster) {
@@ -45,7 +45,7 @@ absl::Status CheckCapability(const VolumeCapability& capability) {
   if (mode == VolumeCapability::MULTI_NODE_SINGLE_WRITER ||
       mode == VolumeCapability::MULTI_NODE_MULTI_WRITER) {
     return absl::InvalidArgumentError(
-        "a file system that is written cannot be on several nodes: claim ReadWriteOnce, or "
+        "a writable file system cannot be mounted on several nodes: use ReadWriteOnce, or "
         "volumeMode Block");
   }
   const std::string& type = capability.mount().fs_type();

@@ -144,9 +144,9 @@ class ClientServer::Impl {
     if (driver.ok()) {
       driver_ = *std::move(driver);
     } else {
-      options_.log->Log(env::LogLevel::kWarning, "client",
-                        absl::StrCat("volumes are no block devices of this machine: ",
-                                     driver.status().message()));
+      options_.log->Log(
+          env::LogLevel::kWarning, "client",
+          absl::StrCat("kernel block devices are unavailable: ", driver.status().message()));
     }
   }
 

@@ -34,7 +34,7 @@ absl::StatusOr<Result> Await(env::PosixReactor& reactor, const DiskInitOptions& 
                              const std::shared_ptr<std::optional<Result>>& result) {
   if (reactor.RunUntil([&] { return result->has_value(); }, kPatience)) return **result;
   return absl::DeadlineExceededError(
-      absl::StrCat(Named(options), " does not answer; look at the system's log"));
+      absl::StrCat(Named(options), " does not answer; check the system log"));
 }
 
 // What is there already, if it is worth keeping.
@@ -84,7 +84,7 @@ const char* NameOf(const std::vector<char>& bytes) {
       return mark.name;
     }
   }
-  return "something that is not ours";
+  return "unrecognised data";
 }
 
 // It outlives the device, which may not answer.
@@ -110,7 +110,7 @@ absl::Status CheckEmpty(env::Device& device, env::PosixReactor& reactor,
   if (std::ranges::all_of(bytes, [](char c) { return c == 0; })) return absl::OkStatus();
   return absl::AlreadyExistsError(
       absl::StrCat(Named(options), " is not empty: it holds ", NameOf(bytes),
-                   "; name another one, or with \"force yes\" all its data is lost"));
+                   "; specify another one, or with \"force yes\" all its data is lost"));
 }
 
 absl::Status Format(env::Device& device, env::PosixReactor& reactor, const DiskInitOptions& options,
@@ -132,7 +132,7 @@ absl::Status Format(env::Device& device, env::PosixReactor& reactor, const DiskI
 absl::StatusOr<bool> MakeFile(const DiskInitOptions& options, const env::DiskPlace& place) {
   if (place.is_range() && options.size_bytes != 0) {
     return absl::InvalidArgumentError(
-        absl::StrCat(Named(options), " is a range and says its size; leave \"size\" out"));
+        absl::StrCat(Named(options), " is a range, which includes its size; omit \"size\""));
   }
   struct stat stat = {};
   if (env::nvme::IsPciDrive(place.path)) {
@@ -143,8 +143,8 @@ absl::StatusOr<bool> MakeFile(const DiskInitOptions& options, const env::DiskPla
       return absl::NotFoundError(absl::StrCat("there is no ", place.path, " to take a range of"));
     }
     if (options.size_bytes == 0) {
-      return absl::NotFoundError(absl::StrCat("there is no ", options.path,
-                                              "; say \"size\" to make a file, such as size 10G"));
+      return absl::NotFoundError(absl::StrCat(
+          "there is no ", options.path, "; specify \"size\" to create a file, such as size 10G"));
     }
     const absl::Status made =
         env::CreateDiskFile(options.path, options.size_bytes, options.sparse, options.progress);
@@ -152,15 +152,14 @@ absl::StatusOr<bool> MakeFile(const DiskInitOptions& options, const env::DiskPla
     return true;
   }
   if ((S_ISBLK(stat.st_mode) || S_ISCHR(stat.st_mode)) && options.size_bytes != 0) {
-    return absl::InvalidArgumentError(
-        absl::StrCat(Named(options),
-                     " is a block device and has its size; leave \"size\" out to take all of it"));
+    return absl::InvalidArgumentError(absl::StrCat(
+        Named(options), " is a block device with a fixed size; omit \"size\" to use all of it"));
   }
   if (S_ISREG(stat.st_mode) && options.size_bytes != 0 &&
       static_cast<uint64_t>(stat.st_size) != options.size_bytes) {
     return absl::AlreadyExistsError(
         absl::StrCat(Named(options), " exists and has ", stat.st_size,
-                     " bytes; remove it, or leave \"size\" out to take it as it is"));
+                     " bytes; remove it, or omit \"size\" to use it as it is"));
   }
   return false;
 }

@@ -95,7 +95,7 @@ void Exports::AwaitRegistered(Duration timeout, Waiters::Done done) {
   auto late = [this] {
     return absl::StrCat(
         "metadata at ", absl::StrJoin(options_.metadata, ", "),
-        refusal_.empty() ? " has not answered client " : " has not yet taken in client ",
+        refusal_.empty() ? " has not answered client " : " has not yet accepted client ",
         options_.id.value(), refusal_.empty() ? "" : ": ", refusal_);
   };
   waiters_.Add(timeout, std::move(look), std::move(late), std::move(done));
@@ -107,7 +107,7 @@ void Exports::AwaitDevice(const std::string& name, Duration timeout, Waiters::Do
     return std::nullopt;
   };
   auto late = [this, name] {
-    return absl::StrCat("volume ", name, " is not there yet on client ", options_.id.value(),
+    return absl::StrCat("volume ", name, " is not ready yet on client ", options_.id.value(),
                         "; see volume status");
   };
   waiters_.Add(timeout, std::move(look), std::move(late), std::move(done));
@@ -197,7 +197,7 @@ std::optional<absl::Status> Exports::OnDetach(client::Volume& volume) {
   }
   return absl::FailedPreconditionError(
       absl::StrCat("volume ", volume.name(), " is open at client ", options_.id.value(), ": by ",
-                   absl::StrJoin(holders, ", "), "; end that, or detach it with force"));
+                   absl::StrJoin(holders, ", "), "; close it there, or detach it with force"));
 }
 
 void Exports::OnGone(client::Volume& volume, const absl::Status& reason) {
@@ -217,7 +217,7 @@ void Exports::OnRefused(std::string_view reason, bool final) {
   if (refusal_ != reason) {
     options_.log->Log(env::LogLevel::kError, "client",
                       absl::StrCat("metadata refuses client ", options_.id.value(), ": ",
-                                   std::string(reason), final ? "" : "; it is asked again"));
+                                   std::string(reason), final ? "" : "; retrying"));
   }
   refusal_ = reason;
   refused_finally_ = final;

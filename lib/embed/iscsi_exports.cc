@@ -20,7 +20,7 @@ absl::StatusOr<std::vector<iscsi::Account>> ReadAccounts(const std::string& path
   if (fs::is_regular_file(facts)) file.open(path, std::ios::binary);
   if (!file.is_open()) return absl::NotFoundError("it cannot be read");
   if ((facts.permissions() & (fs::perms::group_all | fs::perms::others_all)) != fs::perms::none) {
-    return absl::PermissionDeniedError("it may be read by others; chmod 600 " + path);
+    return absl::PermissionDeniedError("it is readable by other users; chmod 600 " + path);
   }
   return iscsi::ParseAccounts(std::string(std::istreambuf_iterator<char>(file), {}));
 }

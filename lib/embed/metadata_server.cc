@@ -129,7 +129,7 @@ class MetadataServer::Impl {
     store_ = *std::move(store);
     if (!store_->damage().ok()) {
       options_.log->Log(env::LogLevel::kWarning, "metadata",
-                        absl::StrCat("begins anew, from another daemon's state: ",
+                        absl::StrCat("reloading the state from another daemon: ",
                                      std::string(store_->damage().message())));
     }
     const MetadataLog::Events events{
@@ -139,7 +139,7 @@ class MetadataServer::Impl {
           if (floating_ != nullptr) floating_->Take();
         },
         [this](const std::string& address) {
-          Say(address.empty() ? "nobody is known to lead" : absl::StrCat(address, " leads"));
+          Say(address.empty() ? "no leader is known" : absl::StrCat(address, " leads"));
           if (floating_ != nullptr) floating_->GiveUp();
           daemon_->LeadElsewhere(address);
         },

@@ -35,7 +35,8 @@ node::NodeDisk Missing(const std::string& path, const absl::Status& why) {
 
 absl::Status Silent() {
   return absl::DeadlineExceededError(
-      "it does not answer when it is opened: look at the kernel's log; it joins if it ever does");
+      "it does not answer while being opened: check the kernel log; it joins as soon as it "
+      "responds");
 }
 
 }  // namespace
@@ -128,7 +129,7 @@ void NodeDrives::Locate(env::Device& device, bool on, absl::AnyInvocable<void(ab
   if (drive.kernel_name.empty()) {
     const char* why = drive.device->facts().device_class == "file"
                           ? " is a file, and has no bay"
-                          : " is not the kernel's, which alone knows its bay";
+                          : " does not use the kernel driver, so its bay is unknown";
     refusals_.emplace_back([text = drive.path + why, done = std::move(done)]() mutable {
       done(absl::UnimplementedError(text));
     });
@@ -202,8 +203,8 @@ std::optional<NodeDrives::Entries> NodeDrives::ReadFolder() {
   const bool is_absent = error == std::errc::no_such_file_or_directory;
   if (std::exchange(folder_error_, error) != error && error) {
     options_.log->Log(is_absent ? env::LogLevel::kInfo : env::LogLevel::kError, "node",
-                      absl::StrCat("the folder of disks ", options_.disk_folder,
-                                   is_absent ? " is not there: it is looked for each second"
+                      absl::StrCat("the disk directory ", options_.disk_folder,
+                                   is_absent ? " does not exist: checking again every second"
                                              : " cannot be read, so its disks stay as they are: " +
                                                    error.message()));
   }
@@ -253,7 +254,7 @@ void NodeDrives::LookAtHealth(Drive& drive) {
   options_.log->Log(
       drive.health ? env::LogLevel::kWarning : env::LogLevel::kInfo, "node",
       absl::StrCat("the health of ", drive.path,
-                   drive.health ? " stays as it was last told: " : " is not known: ", why));
+                   drive.health ? " keeps its last reported value: " : " is not known: ", why));
 }
 
 }  // namespace storpool::embed

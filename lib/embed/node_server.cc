@@ -102,9 +102,10 @@ class NodeServer::Impl {
         .scrub_every = options_.scrub_every,
     };
     if (options.clock_may_stand_still) {
-      options_.log->Log(env::LogLevel::kInfo, "node",
-                        "this machine is virtual and may be paused unnoticed: tails confirm each "
-                        "read with the other mirrors, unless --never_paused says that it is not");
+      options_.log->Log(
+          env::LogLevel::kInfo, "node",
+          "this machine is virtual and may be paused unnoticed: read leases are off and each read "
+          "is confirmed with the other mirrors; set --never_paused if it is never paused");
     }
     drives_ = std::make_unique<NodeDrives>(reactor, options_, *io);
     options.disks = drives_->OpenFirst();
@@ -145,8 +146,8 @@ absl::Status CheckListen(std::string_view address) {
   if (!any) return absl::OkStatus();
   return absl::InvalidArgumentError(
       absl::StrCat("a node cannot listen at ", std::string(address),
-                   ": clients and other nodes are told where it listens; name the address of this "
-                   "machine that they reach, such as --listen=10.0.0.2:7481"));
+                   ": this address is advertised to clients and other nodes; specify an address "
+                   "that they can reach, such as --listen=10.0.0.2:7481"));
 }
 
 // A node starts without a disk that it cannot open, but this is no disk that is missing.

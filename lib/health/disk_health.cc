@@ -32,7 +32,7 @@ std::string ReasonOf(const metadata::DiskRecord& record, const metadata::State& 
   const Node* node = state.FindNode(disk.node());
   // It went down with its node, which is back.
   if (disk.state() == Disk::DOWN && node != nullptr && node->up()) {
-    return absl::StrCat("node ", disk.node(), " runs without it, and its log says why");
+    return absl::StrCat("node ", disk.node(), " is running without it; see the node's log");
   }
   return disk.state_reason();
 }

@@ -58,9 +58,9 @@ std::string Subject(const char* what, uint64_t id) { return absl::StrCat(what, "
 std::string WhenRebuilt(const metadata::Leader& leader, uint32_t disk, Instant now) {
   const int64_t millis = leader.disk_losses().RebuildIn(disk, now).value_or(Duration()).millis();
   if (millis == 0)
-    return "it is not waited for any more: other disks take its chains, as far as there are some";
+    return "the rebuild delay has passed: its chains are rebuilt on other disks where possible";
   return absl::StrCat("in ", FormatSeconds(static_cast<uint64_t>(millis + 999) / 1000),
-                      " other disks take its chains");
+                      " its chains will be rebuilt on other disks");
 }
 
 }  // namespace storpool::health

@@ -27,7 +27,7 @@ bool IsFull(const DiskRoom& room) {
 
 Finding::Remedy Replacement(const Disk& disk) {
   Finding::Remedy remedy;
-  remedy.set_text("put another drive in its place");
+  remedy.set_text("replace the drive");
   remedy.add_commands("storpoolctl disk init PATH id NEW_ID");
   remedy.add_commands(absl::StrCat("storpoolctl disk ", disk.id(), " replace PATH"));
   remedy.set_machine(Subject("node", disk.node()));
@@ -46,14 +46,13 @@ void AddFullness(const metadata::State& state, const Disk& disk, const DiskRoom&
       .Add(severity, percent == 100 ? "disk-full" : "disk-filling", subject,
            absl::StrCat(subject, " is ", percent == 100 ? "full" : absl::StrCat(percent, " % full"),
                         ": delete or trim something, or add disks"))
-      .Because(absl::StrCat("volumes and snapshots have ", FormatSize(room.stored_bytes()),
-                            " of its ", FormatSize(room.usable_bytes()), ", and ",
-                            FormatSize(room.free_bytes()),
-                            " are neither used nor promised to chains; "
-                            "without room, writes to new places fail"))
+      .Because(absl::StrCat(
+          "volumes and snapshots use ", FormatSize(room.stored_bytes()), " of its ",
+          FormatSize(room.usable_bytes()), ", and ", FormatSize(room.free_bytes()),
+          " are neither used nor reserved; without free space, writes to unallocated blocks fail"))
       .Until(absl::StrCat("it is less than ", kWarningPercent, " % full"))
       .RemedyByDisk(disk.node(), GroupsOf(disk.id(), state))
-      .Remedy("delete or trim what is not needed; these show what is large",
+      .Remedy("delete or trim unneeded data; these commands show what uses the space",
               {"storpoolctl volume usedSpace", "storpoolctl snapshot space"});
 }
 
@@ -63,10 +62,10 @@ void AddNewRoom(const Disk& disk, const DiskRoom& room, Findings& findings) {
       .Add(Finding::WARNING, "disk-enlarged", Subject("disk", disk.id()),
            absl::StrCat("the device of disk ", disk.id(), " was enlarged by ",
                         FormatSize(room.grown_bytes()), ": restart node ", disk.node(),
-                        " to use the new room ('systemctl restart storpool_node')"))
-      .Because("a disk takes the size of its device when it is opened")
-      .Until("its node has started anew")
-      .Remedy("restart its node, when it may be stopped",
+                        " to use the new space ('systemctl restart storpool_node')"))
+      .Because("a disk reads the size of its device only when it is opened")
+      .Until("its node has restarted")
+      .Remedy("restart its node once that is safe",
               {absl::StrCat("storpoolctl --watch maintenance check node ", disk.node()),
                "systemctl restart storpool_node"},
               Subject("node", disk.node()));
@@ -77,19 +76,17 @@ void AddLostBlocks(uint32_t disk, const DiskScrub& scrub, Findings& findings) {
   if (scrub.lost().empty()) return;
   const LostBlock& first = scrub.lost(0);
   findings
-      .Add(
-          Finding::CRITICAL, "blocks-lost", Subject("disk", disk),
-          absl::StrCat(
-              "4 KiB at offset ", first.offset_bytes(), " of ",
-              first.snapshot() ? "snapshot " : "volume ", first.volume(), " are damaged on disk ",
-              disk, ", and no mirror has brought them: if none is away or syncing, write them anew",
-              first.snapshot() ? " in its volume, and delete it" : "",
-              scrub.lost_size() > 1 ? absl::StrCat("; 'disk ", disk, " scrub' shows more") : ""))
-      .Because(
-          "a scrub has found other bytes than were written, and no mirror that is there has the "
-          "right ones")
-      .Until("a mirror that has them is back, or they are written over, trimmed or deleted")
-      .Remedy("write them anew, from a backup of the volume; this lists them",
+      .Add(Finding::CRITICAL, "blocks-lost", Subject("disk", disk),
+           absl::StrCat(
+               "4 KiB at offset ", first.offset_bytes(), " of ",
+               first.snapshot() ? "snapshot " : "volume ", first.volume(), " are damaged on disk ",
+               disk,
+               ", and no mirror has repaired them: if no mirror is down or syncing, overwrite them",
+               first.snapshot() ? " in the volume and delete the snapshot" : "",
+               scrub.lost_size() > 1 ? absl::StrCat("; 'disk ", disk, " scrub' shows more") : ""))
+      .Because("a scrub found corrupt data, and no available mirror has a good copy")
+      .Until("a mirror with a good copy returns, or the blocks are overwritten, trimmed or deleted")
+      .Remedy("restore the blocks from a backup of the volume; this command lists them",
               {absl::StrCat("storpoolctl disk ", disk, " scrub")});
 }
 
@@ -99,10 +96,10 @@ void AddScrubFindings(const Disk& disk, const DiskScrub& scrub, Findings& findin
   if (scrub.damaged_pages() > 0) {
     findings
         .Add(Finding::DEGRADED, "index-damaged", subject,
-             absl::StrCat(
-                 "the index of ", subject,
-                 " is damaged, and it will fail: copy off what only it has, then replace it"))
-        .Because("more pages of one table are damaged than its parity heals")
+             absl::StrCat("the index of ", subject,
+                          " is damaged, and the disk will fail: copy off any data that has no "
+                          "other replica, then replace it"))
+        .Because("one index table has more damaged pages than its parity can repair")
         .Until("the disk is replaced")
         .Remedy(Replacement(disk));
   }
@@ -110,24 +107,23 @@ void AddScrubFindings(const Disk& disk, const DiskScrub& scrub, Findings& findin
     findings
         .Add(Finding::DEGRADED, "blocks-lost", subject,
              absl::StrCat(subject, " has more damaged blocks than '", subject,
-                          " scrub' lists: scrub it again when those are mended"))
-        .Because("a disk remembers only the first of its lost blocks")
-        .Until("a whole scrub finds nothing that it cannot heal")
+                          " scrub' lists: repair the listed blocks, then scrub again"))
+        .Because("a disk records only a limited number of lost blocks")
+        .Until("a full scrub finds no unrepairable blocks")
         .Remedy("scrub it again", {scrub_again});
   }
   if (!scrub.differences().empty()) {
     const MirrorDifference& difference = scrub.differences(0);
     findings
-        .Add(
-            Finding::CRITICAL, "mirrors-differ", subject,
-            absl::StrCat(
-                "disks ", disk.id(), " and ", difference.other_disk(),
-                " differ in the 256 KiB at offset ", difference.first().offset_bytes(),
-                " of volume ", difference.first().volume(),
-                " or its snapshots: replace the one that differs from all others, and scrub again"))
-        .Because("no fault of a drive leads there: suspect the memory of a machine, or a bug")
-        .Until("a whole scrub finds no difference")
-        .Remedy("scrub the other one, too, and replace the one that differs from all",
+        .Add(Finding::CRITICAL, "mirrors-differ", subject,
+             absl::StrCat("disks ", disk.id(), " and ", difference.other_disk(),
+                          " differ in the 256 KiB at offset ", difference.first().offset_bytes(),
+                          " of volume ", difference.first().volume(),
+                          " or its snapshots: replace the disk that differs from all others, and "
+                          "scrub again"))
+        .Because("a drive fault cannot cause this: suspect faulty RAM or a bug")
+        .Until("a full scrub finds no difference")
+        .Remedy("scrub the other disk too, and replace the disk that differs from all others",
                 {absl::StrCat("storpoolctl disk ", difference.other_disk(), " scrub start")});
   }
   AddLostBlocks(disk.id(), scrub, findings);
@@ -138,14 +134,14 @@ void AddSignsOfAge(const Disk& disk, const DriveHealth& health, Findings& findin
   const std::string concerns = absl::StrJoin(health.concerns(), ", ");
   if (!health.is_failing() && concerns.empty()) return;
   const std::string text =
-      health.is_failing() ? absl::StrCat("the drive of ", subject, " says that it is failing",
+      health.is_failing() ? absl::StrCat("the drive of ", subject, " reports that it is failing",
                                          concerns.empty() ? "" : absl::StrCat(" (", concerns, ")"),
                                          ": replace it now ('", subject, " replace PATH')")
-                          : absl::StrCat("look after the drive of ", subject, ": ", concerns);
+                          : absl::StrCat("check the drive of ", subject, ": ", concerns);
   findings
       .Add(health.is_failing() ? Finding::DEGRADED : Finding::WARNING, "drive-ages", subject, text)
-      .Because("the drive says so itself, when smartctl asks it")
-      .Until("it says so no more, or is replaced")
+      .Because("the drive reports this in its SMART data")
+      .Until("the SMART warning clears, or the drive is replaced")
       .Remedy(Replacement(disk));
 }
 
@@ -160,7 +156,7 @@ void AddDiskOut(const metadata::Leader& leader, const metadata::DiskRecord& reco
                      : disk.state() == Disk::DOWN ? "disk-missing"
                      : is_slow                    ? "disk-slow"
                                                   : "disk-failed";
-  const std::string way = by_operator ? absl::StrCat("take it back: '", subject, " return'")
+  const std::string way = by_operator ? absl::StrCat("return it to service: '", subject, " return'")
                                       : absl::StrCat("restart ", node, ", which tests it");
   FindingDraft draft = findings.Add(Finding::DEGRADED, kind, subject,
                                     absl::StrCat(subject, " is out: ", reason, "; ", way,
@@ -169,13 +165,13 @@ void AddDiskOut(const metadata::Leader& leader, const metadata::DiskRecord& reco
       .Until("the disk is back, replaced or forgotten; " + WhenRebuilt(leader, disk.id(), now))
       .Since(record.down_since_seconds());
   if (by_operator) {
-    draft.Remedy("take it back", {absl::StrCat("storpoolctl ", subject, " return")});
+    draft.Remedy("return it to service", {absl::StrCat("storpoolctl ", subject, " return")});
   } else {
-    draft.Remedy("see that the drive is there and well (cable, bay, 'dmesg'), then have it tested",
+    draft.Remedy("check the drive (cable, bay, 'dmesg'), then restart the node to test it",
                  {"systemctl restart storpool_node"}, node);
   }
   draft.Remedy(Replacement(disk))
-      .Remedy("go on without it", {absl::StrCat("storpoolctl ", subject, " forget")});
+      .Remedy("continue without it", {absl::StrCat("storpoolctl ", subject, " forget")});
 }
 
 }  // namespace
@@ -199,7 +195,7 @@ Findings OfDisks(const metadata::Leader& leader, Instant now, StatusAnswer& answ
       findings
           .Add(Finding::DEGRADED, "disk-opening", Subject("disk", id),
                absl::StrCat("disk ", id, " is ", ReasonOf(record, state, live)))
-          .Because("its node has started, and reads the disk's log, or changes its format")
+          .Because("its node has started and is replaying the disk's log or upgrading its format")
           .Until("it is open")
           .Remedy("wait");
     } else if (const Node* node = state.FindNode(disk.node()); node == nullptr || node->up()) {
@@ -240,13 +236,12 @@ Findings OfCapacity(const metadata::Leader& leader, StatusAnswer& answer) {
     return findings;
   findings
       .Add(Finding::WARNING, "cluster-filling", "cluster",
-           absl::StrCat("at its growth the cluster is full in ",
+           absl::StrCat("at the current growth rate the cluster will be full in ",
                         FormatSeconds(capacity.full_in_seconds()), ": add disks"))
-      .Because(absl::StrCat("its disks have got ",
-                            FormatSize(static_cast<uint64_t>(growth.bytes_per_day())),
-                            " more each day"))
-      .Until("there is room for two weeks")
-      .Remedy("add disks, or delete what is not needed; these show what is large",
+      .Because(absl::StrCat("stored data grows by ",
+                            FormatSize(static_cast<uint64_t>(growth.bytes_per_day())), " per day"))
+      .Until("there is enough free space for two weeks")
+      .Remedy("add disks, or delete unneeded data; these commands show what uses the space",
               {"storpoolctl volume usedSpace", "storpoolctl snapshot space"});
   return findings;
 }

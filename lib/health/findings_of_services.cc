@@ -18,10 +18,11 @@ using metadata::PeerKind;
 std::string WhyNodeIsDown(const metadata::LiveView& live, uint32_t node) {
   if (live.node(node).stopped) return "it was stopped";
   if (const uint32_t percent = live.activities().starved_percent(PeerKind::kNode, node)) {
-    return absl::StrCat("it was starved before it fell silent: it waited for a processor ", percent,
-                        " % of the time");
+    return absl::StrCat("it was starved before it stopped responding: it waited for a CPU ",
+                        percent, " % of the time");
   }
-  return "it does not answer metadata: it has ended or hangs, or its machine is off or cut off";
+  return "it does not answer metadata: the process has exited or hangs, or its host is off or "
+         "unreachable";
 }
 
 void AddNodeDown(const metadata::Leader& leader, uint32_t node, const std::vector<uint32_t>& disks,
@@ -38,13 +39,13 @@ void AddNodeDown(const metadata::Leader& leader, uint32_t node, const std::vecto
   findings
       .Add(Finding::DEGRADED, "node-down", subject,
            subject + (maintenance != nullptr ? " is down for maintenance"
-                                             : " is down: start it, or look at its log"))
+                                             : " is down: start it, or check its log"))
       .Because(WhyNodeIsDown(leader.live(), node))
       .Until("the node is back; " + WhenRebuilt(leader, disks.front(), now))
       .Since(since)
-      .Remedy("start it anew; if that fails, 'journalctl -u storpool_node' says why",
+      .Remedy("restart it; if that fails, see 'journalctl -u storpool_node'",
               {"systemctl restart storpool_node"}, subject)
-      .Remedy("if it never comes back, give it up", forget);
+      .Remedy("if it is permanently lost, forget it", forget);
 }
 
 void AddStarved(const std::string& subject, const std::string& unit, uint32_t percent,
@@ -52,10 +53,9 @@ void AddStarved(const std::string& subject, const std::string& unit, uint32_t pe
   if (percent == 0) return;
   findings
       .Add(Finding::WARNING, "starved", subject,
-           absl::StrCat(subject, " is starved: it waits for a processor ", percent,
-                        " % of the time"))
-      .Because("other programs take the cores that it runs on, or its cgroup is throttled")
-      .Until("it gets a processor when it needs one")
+           absl::StrCat(subject, " is starved: it waits for a CPU ", percent, " % of the time"))
+      .Because("other programs use its cores, or its cgroup is throttled")
+      .Until("it gets enough CPU time")
       .Remedy("reserve cores for the daemons",
               {"storpoolctl cg conf", "systemctl daemon-reload", "systemctl restart " + unit},
               subject);
@@ -64,13 +64,12 @@ void AddStarved(const std::string& subject, const std::string& unit, uint32_t pe
 void AddBadLink(const std::string& ends, const std::string& machine, Findings& findings) {
   findings
       .Add(Finding::WARNING, "link-bad", ends,
-           ends + " do not hear each other: look at the network between them")
+           ends + " cannot reach each other: check the network between them")
       .Because(
-          "metadata hears both, so what is lost is lost between them, in one direction or in both")
-      .Until("nobody has complained for 6 s; for up to a minute, if it comes again and again")
-      .Remedy(
-          "mend the network between them (firewall, routes, MTU, cables); this tries it from there",
-          {"storpoolctl doctor"}, machine);
+          "both can reach metadata, so packets are lost between the two, in one or both directions")
+      .Until("no failure has been reported for 6 s (up to a minute if the link is flapping)")
+      .Remedy("fix the network between them (firewall, routes, MTU, cables); this command tests it",
+              {"storpoolctl doctor"}, machine);
 }
 
 }  // namespace
@@ -103,12 +102,12 @@ Findings OfClients(const metadata::Leader& leader, StatusAnswer& answer) {
     const std::string subject = Subject("client", id);
     findings
         .Add(Finding::DEGRADED, "client-down", subject,
-             subject + " is down: start it, or look at its log")
-        .Because("it has volumes attached, and no connection with metadata")
-        .Until("the client is back, or has no volume any more")
-        .Remedy("start it anew; if that fails, 'journalctl -u storpool_client' says why",
+             subject + " is down: start it, or check its log")
+        .Because("it has volumes attached but is not connected to metadata")
+        .Until("the client is back, or has no volumes attached")
+        .Remedy("restart it; if that fails, see 'journalctl -u storpool_client'",
                 {"systemctl restart storpool_client"}, subject)
-        .Remedy("take its volumes from it; 'attach list' shows them",
+        .Remedy("detach its volumes by force; 'attach list' shows them",
                 {absl::StrCat("storpoolctl detach volume NAME ", subject, " force yes")});
   }
   return findings;
@@ -153,17 +152,17 @@ Findings OfMaintenance(const metadata::Leader& leader, Instant now) {
         left_ms == 0
             ? findings.Add(Finding::WARNING, "maintenance-overrun", subject,
                            absl::StrCat("the maintenance of ", subject,
-                                        " is overrun: 'maintenance complete ", subject, "'"))
+                                        " is overdue: 'maintenance complete ", subject, "'"))
             : findings.Add(
                   Finding::NOTE, "maintenance", subject,
                   absl::StrCat(subject, " is in maintenance for another ",
                                FormatSeconds(static_cast<uint64_t>(left_ms + 999) / 1000)));
     draft
-        .Because("an operator has set it" +
+        .Because("an operator started it" +
                  (one.description().empty() ? "" : ": " + one.description()))
-        .Until("it is completed; so long the node counts as stopped when another one is checked")
+        .Until("it is completed; until then, checks of other nodes treat this node as stopped")
         .Since(one.started_seconds())
-        .Remedy("say that it is over", {"storpoolctl maintenance complete " + subject});
+        .Remedy("end the maintenance", {"storpoolctl maintenance complete " + subject});
   }
   return findings;
 }
@@ -172,10 +171,12 @@ Findings OfMaintenance(const metadata::Leader& leader, Instant now) {
 Findings OfMetadata(const MetadataStatusAnswer& metadata) {
   Findings findings;
   const auto explain = [](FindingDraft draft) {
-    draft.Because("a daemon of metadata, or its etcd, is away or not well")
-        .Until("all that 'metadata status' lists run and answer")
-        .Remedy("see which it is, and start it; 'metadata remove' is for one that is lost",
-                {"storpoolctl metadata status"});
+    draft.Because("a metadata daemon or an etcd member is down or unhealthy")
+        .Until("all daemons and members in 'metadata status' are up")
+        .Remedy(
+            "find the one that is down and start it; use 'metadata remove' if it is permanently "
+            "lost",
+            {"storpoolctl metadata status"});
   };
   if (metadata.stands_still())
     explain(findings.Add(Finding::CRITICAL, "metadata", "metadata", metadata.outlook()));
@@ -195,8 +196,11 @@ Findings OfRestoration(const metadata::Leader& leader) {
   FindingDraft draft = findings.Add(
       Finding::CRITICAL, "restoring", "metadata",
       absl::StrCat("restored from a backup: waits for node ", absl::StrJoin(nodes, ", "),
-                   " to register; 'service node ID forget' is for one that never will"));
-  draft.Because("nodes may know more than the backup, so nothing is changed before each has spoken")
+                   " to register; use 'service node ID forget' if a node is permanently lost"));
+  draft
+      .Because(
+          "nodes may have newer state than the backup, so changes are blocked until all have "
+          "registered")
       .Until("every known node has registered, or is forgotten");
   if (absent == nodes.end()) {
     draft.Remedy("wait some seconds");
@@ -204,7 +208,7 @@ Findings OfRestoration(const metadata::Leader& leader) {
   }
   const std::string node = Subject("node", *absent);
   draft.Remedy("start it", {"systemctl restart storpool_node"}, node)
-      .Remedy("if it never comes back, give it up",
+      .Remedy("if it is permanently lost, forget it",
               {absl::StrCat("storpoolctl service ", node, " forget")});
   return findings;
 }

@@ -38,22 +38,22 @@ Moves MovesOf(const metadata::State& state) {
 bool AddDrain(const metadata::Leader& leader, const Disk& disk, uint32_t chains, bool stands,
               Findings& findings) {
   const std::string subject = Subject("disk", disk.id());
-  const std::string ends =
-      absl::StrCat("its ", chains, " chains lie elsewhere, or the soft eject is cancelled");
+  const std::string ends = absl::StrCat(
+      "its ", chains, " chains have moved to other disks, or the soft eject is cancelled");
   if (disk.soft_eject() == Disk::SOFT_EJECT_PAUSED) {
     findings
         .Add(Finding::NOTE, "drain-paused", subject,
              absl::StrCat("the soft eject of ", subject, " is paused"))
         .Because("an operator has paused it")
         .Until(ends)
-        .Remedy("let it go on", {absl::StrCat("storpoolctl ", subject, " softEject")});
+        .Remedy("resume it", {absl::StrCat("storpoolctl ", subject, " softEject")});
     return true;
   }
   if (!stands) return false;
   const std::string& why = leader.live().relocation_blocked();
   findings
       .Add(Finding::WARNING, "drain-blocked", subject,
-           absl::StrCat(subject, " cannot be emptied: ", why))
+           absl::StrCat(subject, " cannot be drained: ", why))
       .Because("no disk can take its chains: " + why)
       .Until(ends)
       .RemedyByDisk(disk.node(), GroupsOf(disk.id(), leader.state()))
@@ -77,18 +77,19 @@ Findings OfMoves(const metadata::Leader& leader) {
     if (moves.planned == 0 && held == moves.to_drain.size()) return findings;
     findings
         .Add(Finding::NOTE, "relocator-off", "relocator",
-             "chains are to move, and the relocator is off")
+             "chains need to move, but the relocator is off")
         .Because("an operator has switched it off")
         .Until("it is on, and has moved them")
         .Remedy("switch it on", {"storpoolctl relocator on"});
   } else if (moves.planned > 0 && (!stands || held == 0)) {
     findings
         .Add(Finding::NOTE, "chains-moving", "relocator",
-             absl::StrCat(moves.planned, " chains are to move"))
-        .Because(absl::StrCat("a group or a template has changed, or a disk is emptied",
-                              stands ? "; they wait, since " + blocked : ""))
-        .Until("they lie where they should")
-        .Remedy("wait; this shows how long", {"storpoolctl governor status"});
+             absl::StrCat(moves.planned, " chains need to move"))
+        .Because(
+            absl::StrCat("a placement group or template has changed, or a disk is being drained",
+                         stands ? "; they are blocked because " + blocked : ""))
+        .Until("all chains have moved")
+        .Remedy("wait; this command shows the remaining time", {"storpoolctl governor status"});
   }
   return findings;
 }
@@ -104,12 +105,12 @@ Findings OfFills(const metadata::Leader& leader) {
     if (fill.done() || volume == nullptr) continue;
     const std::string subject = metadata::Called(*volume);
     const std::string ends = absl::StrCat(
-        "all ", fill.end(), " chunks are copied from its parents; ", fill.next(), " are");
+        "all ", fill.end(), " chunks are copied from its parents; ", fill.next(), " are done");
     const std::string error = leader.fills().ErrorOf(lineage);
     if (std::ranges::none_of(state.clients(), is_up)) {
       findings
           .Add(Finding::WARNING, "fill-waits", subject,
-               subject + " cannot be made independent: no client runs")
+               subject + " cannot be made independent: no client is running")
           .Because("clients do the copying")
           .Until(ends)
           .Remedy("start a client", {"systemctl restart storpool_client"},
@@ -120,7 +121,7 @@ Findings OfFills(const metadata::Leader& leader) {
                absl::StrCat(subject, " cannot be made independent: ", error))
           .Because(error)
           .Until(ends)
-          .Remedy("mend that; it is tried again every 5 s");
+          .Remedy("fix the cause; the copy is retried every 5 s");
     } else {
       findings.Add(Finding::NOTE, "clone-fills", subject, subject + " is being made independent")
           .Because("it was rebased, or given another template; it can be used meanwhile")

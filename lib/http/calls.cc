@@ -43,7 +43,7 @@ absl::StatusOr<uint32_t> IdOf(const std::string& text, std::string_view what, ui
   uint32_t id = 0;
   if (absl::SimpleAtoi(text, &id) && id <= max) return id;
   return absl::InvalidArgumentError(
-      absl::StrCat("\"", text, "\" is no ", std::string(what), " id: 0 to ", max));
+      absl::StrCat("\"", text, "\" is not a valid ", std::string(what), " id: 0 to ", max));
 }
 
 const std::vector<Call>& AllCalls() {

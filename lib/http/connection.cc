@@ -108,10 +108,9 @@ class StreamConnection final : public Connection,
   void NotSecured(const Error& error) {
     if (plan_.options->log != nullptr && error.category() == asio::error::get_ssl_category()) {
       plan_.options->log->Log(env::LogLevel::kWarning, "http",
-                              request_.head.from + " has failed at the handshake (" +
-                                  error.message() +
-                                  "): it needs https, the authority of the certificate, a name "
-                                  "that stands in it, and a clock that is right");
+                              request_.head.from + " failed the TLS handshake (" + error.message() +
+                                  "): it must use https, trust the certificate's CA, use a name in "
+                                  "the certificate, and have a correct clock");
     }
     Close();
   }

@@ -53,11 +53,11 @@ std::optional<Response> JsonApi::Admit(const Head& head) const {
     return ErrorResponse(405, "invalidParam", "the API has GET and POST only", false);
   }
   if (Identify(head)->key() != metadata::Visitor::WRONG) return std::nullopt;
-  return ErrorResponse(401, "unauthorized",
-                       absl::StrCat("the header 'Authorization: ", std::string(kScheme),
-                                    "TOKEN' is missing, or its token is not that of this cluster "
-                                    "(SP_AUTH_TOKEN)"),
-                       false);
+  return ErrorResponse(
+      401, "unauthorized",
+      absl::StrCat("the header 'Authorization: ", std::string(kScheme),
+                   "TOKEN' is missing, or its token is not valid for this cluster (SP_AUTH_TOKEN)"),
+      false);
 }
 
 Response JsonApi::Rendered(Render render, uint64_t generation, bool all_clusters) const {

@@ -34,8 +34,8 @@ Response MetricsResponse(std::string text) {
 Response AskForToken() {
   Response response = PlainResponse(
       401,
-      "this needs a token of the cluster, as a bearer's or as the password of any user; "
-      "'storpoolctl token monitoring create role read' makes one");
+      "authentication required: send a token of the cluster as a bearer token or as the password "
+      "of any user; 'storpoolctl token monitoring create role read' creates one");
   response.headers = {
       {"WWW-Authenticate", "Basic realm=\"libstorpool: any user, and a token as the password\""}};
   return response;

@@ -35,7 +35,7 @@ std::optional<std::string> Decoded(std::string_view text) {
 }
 
 absl::Status BadEscape() {
-  return absl::InvalidArgumentError("the path has a '%' that is no escape");
+  return absl::InvalidArgumentError("the path has an invalid '%' escape");
 }
 
 absl::Status ReadQuery(std::string_view query, Path& path) {
@@ -68,7 +68,7 @@ absl::Status ReadWords(std::string_view rest, Path& path) {
     if (end == std::string_view::npos) break;
     rest.remove_prefix(end + 1);
   }
-  if (path.words.front().empty()) return absl::InvalidArgumentError("the path asks for nothing");
+  if (path.words.front().empty()) return absl::InvalidArgumentError("the path names no call");
   return absl::OkStatus();
 }
 

@@ -55,7 +55,7 @@ absl::StatusOr<Input> InputOf(const Call& call, const Path& path, const Request&
   for (const std::string& argument : input.arguments) {
     if (argument.empty()) {
       return absl::InvalidArgumentError(
-          absl::StrCat(std::string(call.name), "/ is followed by no name"));
+          absl::StrCat(std::string(call.name), "/ must be followed by a name"));
     }
   }
   if (path.multi_cluster) input.cluster = cluster;

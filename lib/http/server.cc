@@ -119,12 +119,13 @@ class Server::Core {
     tls_->use_certificate_chain_file(options_.certificate_file, error);
     if (error) {
       return absl::InvalidArgumentError(
-          absl::StrCat(options_.certificate_file, " is no certificate: ", error.message()));
+          absl::StrCat(options_.certificate_file, " is not a certificate: ", error.message()));
     }
     tls_->use_private_key_file(options_.key_file, asio::ssl::context::pem, error);
     if (error) {
-      return absl::InvalidArgumentError(absl::StrCat(
-          options_.key_file, " is no key of ", options_.certificate_file, ": ", error.message()));
+      return absl::InvalidArgumentError(absl::StrCat(options_.key_file, " is not the key of ",
+                                                     options_.certificate_file, ": ",
+                                                     error.message()));
     }
     return absl::OkStatus();
   }

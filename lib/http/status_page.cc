@@ -94,7 +94,8 @@ Response ResponseOf(absl::StatusOr<Render> render) {
 
 Response ResponseOf(std::string_view path) {
   const auto* file = std::ranges::find(kPageFiles, path, &PageFile::path);
-  if (file == kPageFiles.end()) return PlainResponse(404, "here are the page at /, and /metrics");
+  if (file == kPageFiles.end())
+    return PlainResponse(404, "only the dashboard at / and /metrics are served here");
   return {200,
           file->text,
           file->type,

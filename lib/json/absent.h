@@ -7,27 +7,26 @@
 namespace storpool::json {
 
 inline constexpr std::string_view kNoBalancer =
-    "there is no balancer that computes allocations of its own: chains are spread over the disks "
-    "of their groups by capacity, and the relocator moves them (relocator status, "
-    "VolumeRelocatorStatus)";
+    "there is no separate balancer: chains are spread over the disks of their groups by capacity, "
+    "and the relocator rebalances them (relocator status, VolumeRelocatorStatus)";
 inline constexpr std::string_view kNoSettings =
-    "there is no such setting of the cluster; mgmtConfig list shows those that there are";
+    "there is no such cluster setting; mgmtConfig list shows the settings";
 inline constexpr std::string_view kNoRemote = "there are no remote locations, bridges or backups";
 inline constexpr std::string_view kNoDiskTest =
-    "a disk that was ejected is not tested here; disk ID return lets it in again";
+    "ejected disks are not tested on request; disk ID return puts a disk back into service";
 inline constexpr std::string_view kNoRecoverySetting =
-    "the pace of recovery follows what clients feel; mgmtConfig backgroundLimit caps it";
+    "the recovery rate adapts to client latency; mgmtConfig backgroundLimit caps it";
 inline constexpr std::string_view kNoIgnore =
     "each chain waits for its own mirrors only; disk ID forget (DiskForget) names a disk that is "
     "gone";
 inline constexpr std::string_view kNoAbandon =
     "a lost copy needs no order here: disk ID forget (DiskForget) names a disk that is gone";
 inline constexpr std::string_view kNoRetrim = "disks are not retrimmed on request";
-inline constexpr std::string_view kNoActiveRequests = "requests under way are not listed";
+inline constexpr std::string_view kNoActiveRequests = "requests in flight are not listed";
 inline constexpr std::string_view kNoVag =
-    "there are no volume allocation groups; volume NAME describe (VolumeDescribe) says where a "
-    "volume lies";
+    "there are no volume allocation groups; volume NAME describe (VolumeDescribe) shows a volume's "
+    "placement";
 inline constexpr std::string_view kNoObjects =
-    "disks do not list their objects; disk list (DisksList) has their room";
+    "disks do not list their objects; disk list (DisksList) shows their space usage";
 
 }  // namespace storpool::json

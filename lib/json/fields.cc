@@ -129,7 +129,7 @@ void Fields::Tags(std::string_view name, google::protobuf::RepeatedPtrField<Tag>
   for (const auto& [key, tag_value] : value->items()) {
     if (tag_value.is_null()) continue;
     if (!tag_value.is_string() && !tag_value.is_number()) {
-      return Wrong(name, absl::StrCat("has a value of ", key, " that is no text"));
+      return Wrong(name, absl::StrCat("has a value of ", key, " that is not a string"));
     }
     Tag* tag = tags->Add();
     tag->set_name(key);

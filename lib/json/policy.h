@@ -29,7 +29,7 @@ void ReadLimits(Fields& fields, AnyLimits& limits) {
     limits.set_bandwidth_bytes(*units * kBandwidthUnitBytes);
   }
   if (auto type = fields.Text("limitType")) {
-    if (*type != "total" && *type != "perGiB") fields.Wrong("limitType", "is total or perGiB");
+    if (*type != "total" && *type != "perGiB") fields.Wrong("limitType", "must be total or perGiB");
     limits.set_per_gib(*type == "perGiB");
   }
 }

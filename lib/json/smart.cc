@@ -48,7 +48,7 @@ void ReadNvmeLog(const Json& log, DriveHealth& health) {
   const auto least = CountAt(log, {"available_spare_threshold"});
   // Virtual drives say 0 for both.
   if (spare && least && *least > 0 && *spare < std::min(*least + 10, 100u)) {
-    health.add_concerns(absl::StrCat("only ", *spare, " % of its spare room left"));
+    health.add_concerns(absl::StrCat("only ", *spare, " % of its spare capacity left"));
   }
   if (CountAt(log, {"critical_warning"}) == kTemperatureWarning) {
     health.set_is_failing(false);

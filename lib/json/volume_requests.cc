@@ -144,7 +144,7 @@ absl::StatusOr<OnAttached> ReadDelete(const Json& body) {
     } else if (*word == "detachForce") {
       on_attached = OnAttached::kDetachForce;
     } else if (*word != "fail") {
-      fields.Wrong("onAttached", "is fail, detach or detachForce");
+      fields.Wrong("onAttached", "must be fail, detach or detachForce");
     }
   }
   return Finished(fields, on_attached);

@@ -124,7 +124,7 @@ absl::Status Connection::OnHello(const wire::Hello& hello) {
   peer_ = hello;
   // Nobody else's proof, and not our own sent back.
   if (!EqualDigests(hello.proof, ProofOf(hello, !accepted_))) {
-    return absl::PermissionDeniedError("its cluster secret is not ours");
+    return absl::PermissionDeniedError("its cluster secret does not match");
   }
   if (!accepted_) SendHello(true);
   BecomeReady();
@@ -179,7 +179,7 @@ void Connection::OnTick() {
     const std::string what =
         state_ == State::kConnecting
             ? "cannot be reached (no answer)"
-            : absl::StrCat("has not been heard for ", kSilentTicksMax * kTickMs, " ms");
+            : absl::StrCat("has not responded for ", kSilentTicksMax * kTickMs, " ms");
     return Fail(absl::DeadlineExceededError(what));
   }
   if (state_ == State::kReady && !sent_) {

@@ -11,21 +11,21 @@
 namespace storpool::metrics {
 namespace {
 
-constexpr Exposition::Name kLeads = {"metadata_leads", "1 at the daemon of metadata that leads."};
+constexpr Exposition::Name kLeads = {"metadata_leads", "1 if this metadata daemon is the leader."};
 
 void AddHealth(const StatusAnswer& status, Exposition& out) {
-  out.Gauge({"healthy", "1 if 'storpoolctl status' calls the cluster healthy."}, {},
+  out.Gauge({"healthy", "1 if 'storpoolctl status' reports the cluster as healthy."}, {},
             status.healthy());
   std::set<std::pair<std::string, std::string>> said;  // the worst of each comes first
   for (const Finding& finding : status.findings()) {
     if (!said.emplace(finding.kind(), finding.subject()).second) continue;
-    out.Gauge({"finding", "1 for each thing that 'storpoolctl explain' explains."},
+    out.Gauge({"finding", "1 for each finding of 'storpoolctl explain'."},
               {{"kind", finding.kind()},
                {"subject", finding.subject()},
                {"level", absl::AsciiStrToLower(Finding::Severity_Name(finding.severity()))}},
               1);
   }
-  out.Gauge({"alarms", "Alarms that nobody has acknowledged."}, {},
+  out.Gauge({"alarms", "Unacknowledged alarms."}, {},
             static_cast<uint64_t>(
                 std::ranges::count(status.alarms(), false, &RaisedAlarm::acknowledged)));
   constexpr Exposition::Name kChains = {
@@ -37,13 +37,12 @@ void AddHealth(const StatusAnswer& status, Exposition& out) {
   out.Gauge({"volumes", "Volumes."}, {}, status.volumes());
   out.Gauge({"snapshots", "Snapshots."}, {}, status.snapshots());
   const Capacity& capacity = status.capacity();
-  out.Gauge({"cluster_usable_bytes", "Room for data on all disks that are up."}, {},
+  out.Gauge({"cluster_usable_bytes", "Usable capacity of all disks that are up."}, {},
             capacity.usable_bytes());
   out.Gauge({"cluster_stored_bytes", "Data on all disks that are up, mirrors included."}, {},
             capacity.stored_bytes());
-  out.Gauge(
-      {"cluster_provisioned_bytes", "What all volumes would take if they were written whole."}, {},
-      capacity.provisioned_bytes());
+  out.Gauge({"cluster_provisioned_bytes", "Space that all volumes would use if fully written."}, {},
+            capacity.provisioned_bytes());
 }
 
 void AddMembers(const ServiceListAnswer& services, const DiskListAnswer& disks,
@@ -51,37 +50,42 @@ void AddMembers(const ServiceListAnswer& services, const DiskListAnswer& disks,
   for (const Service& service : services.services()) {
     const std::string id = absl::StrCat(service.id());
     if (service.kind() == "server")
-      out.Gauge({"node_up", "1 while metadata hears the node."}, {{"node", id}}, service.up());
+      out.Gauge({"node_up", "1 while the node is connected to metadata."}, {{"node", id}},
+                service.up());
     if (service.kind() == "client")
-      out.Gauge({"client_up", "1 while metadata hears the client."}, {{"client", id}},
+      out.Gauge({"client_up", "1 while the client is connected to metadata."}, {{"client", id}},
                 service.up());
   }
   for (const DiskInfo& info : disks.disks()) {
     const Exposition::Labels labels = {{"node", absl::StrCat(info.disk().node())},
                                        {"disk", absl::StrCat(info.disk().id())}};
-    out.Gauge({"disk_up", "1 while the disk may serve."}, labels, info.disk().state() == Disk::UP);
+    out.Gauge({"disk_up", "1 while the disk is up."}, labels, info.disk().state() == Disk::UP);
     if (!info.has_rebuild_in_seconds()) continue;
-    out.Gauge({"disk_rebuild_in_seconds", "Until other disks take the chains of one that is out."},
+    out.Gauge({"disk_rebuild_in_seconds",
+               "Time until the chains of a disk that is out are rebuilt on other disks."},
               labels, info.rebuild_in_seconds());
   }
   for (const MaintenanceListAnswer::One& one : maintenance.nodes()) {
-    out.Gauge({"maintenance_left_seconds", "Of a node in maintenance; 0 if that is overrun."},
-              {{"node", absl::StrCat(one.maintenance().node())}}, one.remaining_seconds());
+    out.Gauge(
+        {"maintenance_left_seconds", "Time left in the node's maintenance window; 0 if overdue."},
+        {{"node", absl::StrCat(one.maintenance().node())}}, one.remaining_seconds());
   }
 }
 
 void AddWork(const GovernorStatusAnswer& governor, Exposition& out) {
-  out.Gauge({"governor_pace_bytes",
-             "What each disk may read a second for work in the background, beside clients."},
-            {}, governor.pace_bytes_per_second());
+  out.Gauge(
+      {"governor_pace_bytes",
+       "Bytes per second that each disk may read for background work while clients are active."},
+      {}, governor.pace_bytes_per_second());
   for (const char* kind : {"resync", "rebuild", "relocation", "scrub", "cleaning"}) {
     const auto work = std::ranges::find(governor.work(), kind, &GovernorStatusAnswer::Work::kind);
     const bool is_there = work != governor.work().end();
-    out.Gauge({"work_left_bytes", "Work in the background that is yet to be done."},
-              {{"kind", kind}}, is_there ? work->left_bytes() : 0);
+    out.Gauge({"work_left_bytes", "Remaining background work."}, {{"kind", kind}},
+              is_there ? work->left_bytes() : 0);
     if (!is_there || !work->has_left_seconds()) continue;
-    out.Gauge({"work_left_seconds", "How long that takes at the present pace."}, {{"kind", kind}},
-              work->left_seconds());
+    out.Gauge(
+        {"work_left_seconds", "Estimated time to finish background work at the current rate."},
+        {{"kind", kind}}, work->left_seconds());
   }
 }
 

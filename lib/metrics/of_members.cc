@@ -28,38 +28,38 @@ void AddTraffic(const TrafficNames& names, const Labels& labels, const TrafficCo
 }
 
 void AddVitals(const Labels& labels, bool registered, uint32_t starved_percent, Exposition& out) {
-  out.Gauge({"registered", "1 while the daemon has a connection with metadata."}, labels,
-            registered);
+  out.Gauge({"registered", "1 while the daemon is connected to metadata."}, labels, registered);
   out.Measure({"starved_ratio",
-               "Part of the time that the daemon waits for a processor; 0 unless it is starved."},
+               "Fraction of time that the daemon waits for a CPU; 0 unless it is starved."},
               labels, starved_percent / 100.0);
 }
 
 void AddDisk(const Labels& labels, const NodeFigures::OfDisk& disk, Exposition& out) {
   constexpr TrafficNames kNames = {
       {"disk_request_seconds",
-       "Time of requests by hop: at the drive; in the store, until verified or durable; at a tail, "
+       "Request latency by hop: at the drive; in the store, until verified or durable; at a tail, "
        "until durable on all mirrors."},
       {"disk_bytes_total",
-       "Bytes read and written: at the drive all of them, in the store those of clients."}};
+       "Bytes read and written: all I/O at the drive, client I/O in the store."}};
   AddTraffic(kNames, With(labels, {{"hop", "drive"}}), disk.drive(), out);
   AddTraffic(kNames, With(labels, {{"hop", "store"}}), disk.store(), out);
   out.Histogram(kNames.seconds, With(labels, {{"hop", "mirrors"}, {"op", "write"}}),
                 disk.commits());
-  out.Counter({"disk_errors_total", "Requests that the drive has answered with an error."}, labels,
+  out.Counter({"disk_errors_total", "I/O errors returned by the drive."}, labels,
               disk.drive().errors());
   out.Counter({"disk_damage_total", "Damaged blocks and pages that scrubs have found."}, labels,
               disk.damage_found());
   out.Counter({"disk_copied_bytes_total", "Bytes sent to other mirrors in the background."}, labels,
               disk.copied_bytes());
-  out.Counter({"disk_cleaned_bytes_total", "Room that cleaning has won."}, labels,
+  out.Counter({"disk_cleaned_bytes_total", "Space reclaimed by garbage collection."}, labels,
               disk.cleaned_bytes());
-  out.Gauge({"disk_failed", "1 if its node has given the disk up."}, labels, disk.failed());
-  out.Gauge({"disk_usable_bytes", "Room for data of clients."}, labels, disk.usable_bytes());
+  out.Gauge({"disk_failed", "1 if the node has marked the disk as failed."}, labels, disk.failed());
+  out.Gauge({"disk_usable_bytes", "Usable capacity for client data."}, labels, disk.usable_bytes());
   out.Gauge({"disk_stored_bytes", "Data of volumes and snapshots."}, labels, disk.stored_bytes());
-  out.Gauge({"disk_free_bytes", "Room that is neither used nor promised."}, labels,
+  out.Gauge({"disk_free_bytes", "Free space: neither used nor reserved."}, labels,
             disk.free_bytes());
-  out.Gauge({"disk_memory_bytes", "Memory of its index and cache."}, labels, disk.memory_bytes());
+  out.Gauge({"disk_memory_bytes", "Memory used by the disk's index and cache."}, labels,
+            disk.memory_bytes());
 }
 
 }  // namespace
@@ -79,18 +79,18 @@ std::string TextOf(const ClientFigures& client) {
   const Labels labels = {{"client", absl::StrCat(client.client())}};
   AddVitals(labels, client.registered(), client.starved_percent(), out);
   AddTraffic({{"client_request_seconds",
-               "Time of requests to all volumes of the client, from behind their limits."},
+               "Request latency over all volumes of the client, excluding QoS throttling."},
               {"client_bytes_total", "Bytes read from and written to all volumes of the client."}},
              labels, client.traffic(), out);
-  out.Counter({"client_errors_total", "Requests to all volumes of the client that have failed."},
-              labels, client.traffic().errors());
+  out.Counter({"client_errors_total", "Failed requests over all volumes of the client."}, labels,
+              client.traffic().errors());
   for (const ClientFigures::OfVolume& volume : client.volumes()) {
     const Labels of_volume = With(labels, {{"volume", volume.name()}});
     AddTraffic(
-        {{"volume_request_seconds", "Time of requests to the volume, from behind its limits."},
+        {{"volume_request_seconds", "Request latency of the volume, excluding QoS throttling."},
          {"volume_bytes_total", "Bytes read from and written to the volume."}},
         of_volume, volume.traffic(), out);
-    out.Counter({"volume_errors_total", "Requests to the volume that have failed."}, of_volume,
+    out.Counter({"volume_errors_total", "Failed requests to the volume."}, of_volume,
                 volume.traffic().errors());
   }
   return out.Text();

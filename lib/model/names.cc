@@ -108,9 +108,9 @@ absl::Status ValidateVolumeSize(uint64_t size_bytes) {
         absl::StrCat("size ", size_bytes, " is above the largest volume of ", kVolumeBytesMax));
   }
   if (size_bytes == 0 || size_bytes % kSectorBytes != 0) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("size ", size_bytes, " is not a positive multiple of ", kSectorBytes,
-                     " bytes; the next that is: ", (size_bytes / kSectorBytes + 1) * kSectorBytes));
+    return absl::InvalidArgumentError(absl::StrCat(
+        "size ", size_bytes, " is not a positive multiple of ", kSectorBytes,
+        " bytes; the next valid size is ", (size_bytes / kSectorBytes + 1) * kSectorBytes));
   }
   return absl::OkStatus();
 }

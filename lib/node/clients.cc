@@ -118,7 +118,7 @@ void Clients::OnMessage(Client& client, wire::Message&& message) {
   } else {
     Forget(client.ref(),
            absl::DataLossError(absl::StrCat("it sent a ", wire::TypeName(wire::TypeOf(message)),
-                                            ", as no client may")));
+                                            ", which clients may not send")));
   }
 }
 

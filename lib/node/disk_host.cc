@@ -126,10 +126,10 @@ void DiskHost::LoadChains() {
   const std::map<ChainId, ChainRecord> found = store_->TakeChains();
   const auto damaged = std::ranges::count_if(found, [](const auto& c) { return c.second.damaged; });
   if (damaged > 0) {
-    damage_ = absl::StrCat("disk ", own_.disk.value(), " (", name(),
-                           ") has lost what was durable: ", damaged, " of its ", found.size(),
-                           " chains are filled anew from their ",
-                           "other mirrors; replace it if that comes again");
+    damage_ =
+        absl::StrCat("disk ", own_.disk.value(), " (", name(), ") has lost durable data: ", damaged,
+                     " of its ", found.size(), " chains are rebuilt from their ",
+                     "other mirrors; replace the drive if this recurs");
     services_.Log(env::LogLevel::kError, damage_);
   }
   for (const auto& [chain, record] : found) {

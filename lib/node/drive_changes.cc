@@ -36,7 +36,8 @@ void DriveChanges::Stop() {
 
 void DriveChanges::OnOrder(const DriveOrder& order) {
   if (bay_ == nullptr || order.what_case() == DriveOrder::WHAT_NOT_SET) {
-    return Answer(order.id(), absl::UnimplementedError("it cannot do that with its drives"));
+    return Answer(order.id(),
+                  absl::UnimplementedError("the node does not support this drive operation"));
   }
   if (order.has_add()) {
     if (order.id() == kNoOrder && drives_.PlaceOf(order.add())) return;
@@ -62,8 +63,8 @@ void DriveChanges::Add(uint64_t order, const std::string& path, bool is_added) {
   const std::optional<size_t> known = drives_.PlaceOf(path);
   if (known && (drives_.given(*known).device != nullptr || drives_.given(*known).missing.ok())) {
     return Refuse(order, path,
-                  absl::AlreadyExistsError("the node has it already; if its disk is out, 'disk ID "
-                                           "remove' lets go of it"));
+                  absl::AlreadyExistsError(
+                      "the node already has it; if its disk is out, 'disk ID remove' releases it"));
   }
   const size_t place = known ? *known : drives_.AddPlace();
   drives_.given(place) = {.name = path, .device_class = ""};
@@ -115,7 +116,7 @@ void DriveChanges::Refuse(uint64_t order, const std::string& path, const absl::S
                                ? absl::StrCat(path, ": ", why.message())
                                : std::string(why.message());
   if (order != kNoOrder) return Answer(order, absl::Status(why.code(), text));
-  reports_.Alarm(absl::StrCat("node ", services_.self.value(), " is without ", text));
+  reports_.Alarm(absl::StrCat("node ", services_.self.value(), " is running without ", text));
 }
 
 void DriveChanges::Locate(uint64_t order, size_t place, bool on) {

@@ -125,8 +125,8 @@ void MetadataSession::FillDisk(DiskHost& disk, storpool::DiskHere& message) cons
 void MetadataSession::OnLinkDown(const absl::Status& reason) {
   if (reports_.registered()) {
     services_.Log(env::LogLevel::kWarning,
-                  absl::StrCat("metadata is lost: ", std::string(reason.message()),
-                               "; reads and writes go on"));
+                  absl::StrCat("lost the connection to metadata: ", std::string(reason.message()),
+                               "; I/O continues"));
   }
   reports_.set_registered(false);
   beat_.Stop();
@@ -181,7 +181,7 @@ void MetadataSession::OnRefused(const Refused& refused) {
   if (std::exchange(refusal_, refused.reason()) != refused.reason()) {
     services_.Log(env::LogLevel::kError,
                   absl::StrCat("metadata refuses node ", services_.self.value(), ": ",
-                               refused.reason(), refused.final() ? "" : "; it is asked again"));
+                               refused.reason(), refused.final() ? "" : "; retrying"));
   }
   if (!refused.final()) return register_again_.StartIn(kRegisterAgain);
   if (identity_.on_refused) identity_.on_refused(refused.reason());
@@ -189,7 +189,7 @@ void MetadataSession::OnRefused(const Refused& refused) {
 
 void MetadataSession::OnRegistered(const Registered& registered) {
   if (registered.term() < term_) {
-    services_.Log(env::LogLevel::kWarning, "a metadata leader of the past answered; asked again");
+    services_.Log(env::LogLevel::kWarning, "a former metadata leader answered; retrying");
     return register_again_.StartIn(kRegisterAgain);
   }
   term_ = registered.term();

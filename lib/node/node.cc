@@ -328,8 +328,9 @@ void Node::Impl::OnAllOpened() {
 
 void Node::Impl::GoOnWithout(const absl::Status& why) {
   services_.Log(env::LogLevel::kError,
-                absl::StrCat(std::string(why.message()), "; the node goes on without it"));
-  TellSoon(absl::StrCat("node ", options_.id.value(), " is without ", std::string(why.message())));
+                absl::StrCat(std::string(why.message()), "; the node continues without it"));
+  TellSoon(absl::StrCat("node ", options_.id.value(), " is running without ",
+                        std::string(why.message())));
 }
 
 void Node::Impl::TellSoon(const std::string& alarm) {

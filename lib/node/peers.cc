@@ -215,8 +215,8 @@ void Peers::OnMessage(Peer& peer, link::Connection& connection, wire::Message&& 
     if (links_.Find(common->from) == &connection) {
       chains_.Deliver(std::move(message));
     } else if (!Names(connection.peer(), common->from)) {
-      peer.Drop(absl::DataLossError(
-          absl::StrCat("it spoke for disk ", common->from.value(), ", which is not its own")));
+      peer.Drop(absl::DataLossError(absl::StrCat("it sent a message for disk ",
+                                                 common->from.value(), ", which is not its own")));
     }
   } else if (const auto* request = std::get_if<wire::PromiseRequest>(&message)) {
     connection.Send(leases_.OnRequest(peer.node(), *request));
@@ -224,7 +224,7 @@ void Peers::OnMessage(Peer& peer, link::Connection& connection, wire::Message&& 
     leases_.OnAnswer(peer.node(), *answer);
   } else {
     peer.Drop(absl::DataLossError(absl::StrCat("it sent a ", wire::TypeName(wire::TypeOf(message)),
-                                               ", as only a client may")));
+                                               ", which only clients may send")));
   }
 }
 

@@ -56,7 +56,7 @@ void Scrubber::Load() {
   if (!kept_.ParseFromString(disk_.store().Note(kScrubKey).value_or(""))) {
     services_.Log(env::LogLevel::kWarning,
                   absl::StrCat("disk ", disk_.id().value(),
-                               ": its note of scrubs cannot be read; they begin anew"));
+                               ": its scrub progress cannot be read; scrubbing starts over"));
     kept_.Clear();
   }
   for (const KeptScrub::Flaw& f : kept_.lost()) {
@@ -160,9 +160,9 @@ void Scrubber::End() {
   if (scrub.found() == scrub.healed()) scrub.clear_more_lost();
   Save();
   const std::string text = absl::StrCat("the scrub of disk ", disk_.id().value(), " has found ",
-                                        scrub.found(), " errors, and healed ", scrub.healed());
+                                        scrub.found(), " errors, and repaired ", scrub.healed());
   services_.Log(scrub.found() == 0 ? env::LogLevel::kInfo : env::LogLevel::kWarning, text);
-  if (scrub.found() > 0) context_.reports.Alarm(text + ": if it goes on, replace the drive");
+  if (scrub.found() > 0) context_.reports.Alarm(text + ": if errors recur, replace the drive");
 }
 
 void Scrubber::OnTime() {

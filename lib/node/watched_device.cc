@@ -110,7 +110,7 @@ void WatchedDevice::Look() {
     look_.Stop();
     given_up_ = absl::UnavailableError(absl::StrCat(
         "it has not answered a ", side == &reads_ ? "read" : "write", " for ",
-        (kLookAtRequests * kLooksMax).millis() / 1000, " s: look at the drive and its cable"));
+        (kLookAtRequests * kLooksMax).millis() / 1000, " s: check the drive and its cable"));
     return on_given_up_(given_up_);
   }
 }

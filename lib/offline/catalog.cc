@@ -30,8 +30,9 @@ absl::StatusOr<Catalog> Catalog::Of(const std::vector<OfflineDisk*>& disks) {
   std::map<ChainId, std::vector<OfflineDisk*>> holders;
   for (OfflineDisk* disk : disks) {
     if (!std::ranges::equal(disk->superblock().cluster, disks.front()->superblock().cluster)) {
-      return absl::InvalidArgumentError(absl::StrCat(disks.front()->name(), " and ", disk->name(),
-                                                     " are of two clusters: name those of one"));
+      return absl::InvalidArgumentError(
+          absl::StrCat(disks.front()->name(), " and ", disk->name(),
+                       " belong to different clusters: specify the disks of one cluster"));
     }
     for (const auto& [lineage, line] : disk->store().lines()) {
       model::Line& newest = catalog.lines_[lineage];

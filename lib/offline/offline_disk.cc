@@ -24,7 +24,7 @@ absl::StatusOr<std::unique_ptr<OfflineDisk>> OfflineDisk::Identify(const Loop& l
                                                                    std::string name) {
   std::unique_ptr<OfflineDisk> disk(new OfflineDisk(loop, device, std::move(name)));
   uint64_t end = device.info().size_bytes;
-  const absl::Status foreign = absl::NotFoundError(disk->name_ + " is no disk of a cluster");
+  const absl::Status foreign = absl::NotFoundError(disk->name_ + " is not a disk of any cluster");
   if (end < 3 * chunkstore::kAreaBytes) return foreign;
   auto& [first, second] = disk->copies_;
   first = disk->ReadCopy(chunkstore::SuperblockOffset(end, 0));

@@ -17,10 +17,10 @@ void VerifySuperblocks(const OfflineDisk& disk, const Tell& tell) {
   uint64_t may_lag = 0;
   for (const OfflineDisk::SuperblockCopy& copy : disk.copies()) {
     if (!copy.read.ok()) {
-      tell({"superblock", copy.offset_bytes, "it is not valid; the other copy counts"});
+      tell({"superblock", copy.offset_bytes, "it is not valid; the other copy is used"});
     } else if (copy.read->store != disk.superblock().store ||
                copy.read->generation + may_lag < disk.superblock().generation) {
-      tell({"superblock", copy.offset_bytes, "it is stale; the other copy counts"});
+      tell({"superblock", copy.offset_bytes, "it is stale; the other copy is used"});
     }
     may_lag = 1;
   }
@@ -42,8 +42,9 @@ absl::Status VerifyRecovery(OfflineDisk& disk, const Tell& tell) {
   SP_RETURN_IF_ERROR(recovered);
   if (disk.store().damaged()) {
     tell({"log", std::nullopt,
-          disk.complaints().empty() ? "records were lost once, and not all chains are filled anew"
-                                    : disk.complaints().front()});
+          disk.complaints().empty()
+              ? "records were lost earlier, and not all chains have been rebuilt"
+              : disk.complaints().front()});
   }
   for (const auto& [chain, record] : disk.chains()) {
     if (record.pending.empty()) continue;
@@ -89,7 +90,7 @@ absl::StatusOr<uint64_t> Verify(OfflineDisk& disk, const Tell& tell, const Progr
     disk.store().Inspect(&step);
     SP_RETURN_IF_ERROR(step.Wait(disk.loop()));
     for (const uint64_t at : step.mended_pages) {
-      tell({"page", at, "a page of the index is not valid; its parity makes up for it"});
+      tell({"page", at, "a page of the index is not valid; it can be rebuilt from parity"});
     }
     for (const uint64_t at : step.lost_pages) {
       tell({"page", at, "a page of the index is not valid, and lost"});

@@ -159,15 +159,14 @@ absl::Status Spread::Missing() const {
         full.push_back(absl::StrCat(d->id.value()));
       }
     }
-    groups.push_back(absl::StrCat(
-        "placement group ", name, " has ",
-        domains.empty() ? "no disk that is up and not in softEject"
-                        : "disks on " + absl::StrJoin(domains, ", ")));
+    groups.push_back(absl::StrCat("placement group ", name, " has ",
+                                  domains.empty() ? "no disk that is up and not in softEject"
+                                                  : "disks on " + absl::StrJoin(domains, ", ")));
   }
   return absl::ResourceExhaustedError(
       absl::StrCat("replication ", replication, " needs disks on ", replication,
                    " different nodes or fault sets; ", absl::StrJoin(groups, "; "),
-                   full.empty() ? "" : "; without room: disks " + absl::StrJoin(full, ", "),
+                   full.empty() ? "" : "; out of space: disks " + absl::StrJoin(full, ", "),
                    "; add disks of other nodes with 'placementGroup NAME addDisk ID'"));
 }
 

@@ -48,9 +48,9 @@ class Verifier final : public tls::ExternalCertificateVerifier {
              "addresses, or copy the cluster file again";
     }
     if (absl::IsNotFound(fault)) {
-      return ": call it by one of these, or add the name (storpool_metadata --names)";
+      return ": connect by one of these names, or add the name (storpool_metadata --names)";
     }
-    return ": correct its address, or name who has signed it in STORPOOL_AUTHORITY";
+    return ": correct its address, or set STORPOOL_AUTHORITY to the file of its CA";
   }
 
   const std::string address_;

@@ -242,7 +242,7 @@ void ControlLink::OnMessage(uint64_t call, const FromMetadata& message) {
   if (const auto term = TermOf(message); term.has_value() && !search_.OnTerm(*term)) {
     log_.Log(env::LogLevel::kWarning, "metadata link",
              absl::StrCat("a former leader of metadata answered at ", next_.address));
-    return Leave("it leads no more");
+    return Leave("it is no longer the leader");
   }
   if (message.has_registered()) {
     was_taken_in_ = true;

@@ -106,8 +106,8 @@ class PeerStream final : public grpc::ServerBidiReactor<ToMetadata, FromMetadata
       message.mutable_refused()->set_final(true);
       message.mutable_refused()->set_reason(
           has_key ? "it does not know the secret of this cluster; copy the cluster file to it"
-                  : "the cluster is locked, and this program speaks no TLS; install the release "
-                    "that the others run");
+                  : "the cluster is locked (authentication required), and this program does not "
+                    "support TLS; install the release that the others run");
       access_.refusals.Log(env::LogLevel::kWarning, "access",
                            absl::StrCat("refused a node or client at ", visitor_->from(), ": ",
                                         message.refused().reason()));

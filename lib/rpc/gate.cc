@@ -90,10 +90,10 @@ class Gate::Passage {
   void OnLeftUnheard(const absl::Status& reason) {
     if (outer_.has_begun()) {
       Complain(absl::StrCat(
-          "has left at the handshake",
+          "disconnected during the TLS handshake",
           absl::IsUnauthenticated(reason) ? absl::StrCat(" (", reason.message(), ")") : "",
-          ", as one does who refuses this daemon's certificate (", gate_.certificate_->Describe(),
-          "): look at its cluster file or authority, the name that it calls, and its clock"));
+          ", probably rejecting this daemon's certificate (", gate_.certificate_->Describe(),
+          "): check its cluster file or CA, the host name that it connects to, and its clock"));
     }
     End();
   }
@@ -165,8 +165,8 @@ absl::StatusOr<std::string> Gate::Listen(const std::string& address) {
   }
   return absl::UnavailableError(
       absl::StrCat("cannot listen on ", address,
-                   ": the port is in use or the address is not of this machine; choose another "
-                   "--listen, or stop the process that holds it"));
+                   ": the port is in use or the address is not local; choose another --listen, or "
+                   "stop the process that holds it"));
 }
 
 void Gate::Shut() { listeners_.clear(); }

@@ -24,7 +24,7 @@ std::string ClockWarning(const std::string& who, const Headers& headers) {
   if (std::abs(ahead) < kHourSeconds) return "";
   return absl::StrCat("the clock of ", who, " is ", (std::abs(ahead) / (kHourSeconds / 2) + 1) / 2,
                       " hours ", ahead > 0 ? "ahead of" : "behind",
-                      " this machine's: set both by NTP; volumes go on meanwhile");
+                      " this machine's: synchronise both with NTP; I/O is not affected");
 }
 
 }  // namespace storpool::rpc

@@ -41,9 +41,9 @@ absl::Status OutcomeOf(const grpc::Status& status, const Message& request) {
   if (status.ok()) return absl::OkStatus();
   if (!status.error_details().empty()) return FromGrpc(status);
   if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
-    return absl::UnimplementedError(absl::StrCat(
-        "the storpool_metadata that leads is of an older release that cannot do this (",
-        request.GetDescriptor()->name(), "): update it"));
+    return absl::UnimplementedError(
+        absl::StrCat("the metadata leader runs an older release that cannot do this (",
+                     request.GetDescriptor()->name(), "): update it"));
   }
   return api::LeaderLost(request);
 }

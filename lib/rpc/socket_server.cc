@@ -71,7 +71,7 @@ absl::Status MakeWayFor(const std::string& path) {
   const env::Descriptor probe(socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (connect(probe.fd(), address->raw(), address->size_bytes) == 0) {
     return absl::AlreadyExistsError(
-        absl::StrCat("another process listens at ", path, ": stop it, or name another socket"));
+        absl::StrCat("another process listens at ", path, ": stop it, or specify another socket"));
   }
   std::error_code error;
   const std::filesystem::path folder = std::filesystem::path(path).parent_path();
@@ -102,7 +102,7 @@ absl::StatusOr<std::unique_ptr<SocketServer>> SocketServer::Start(const std::str
   parts->server = builder.BuildAndStart();
   if (parts->server == nullptr) {
     return absl::PermissionDeniedError(absl::StrCat(
-        "cannot listen at ", path, ": name a socket in a folder that this user may write"));
+        "cannot listen at ", path, ": name a socket in a directory that this user may write"));
   }
   std::unique_ptr<SocketServer> server(new SocketServer(std::move(parts)));
   if (chmod(path.c_str(), S_IRUSR | S_IWUSR) != 0) return absl::ErrnoToStatus(errno, path);

@@ -41,8 +41,8 @@ void Volume::GoOnComparing(Call* call) {
     return AddParts(call, RequestKind::kCompare, io.size_bytes);
   }
   std::ranges::copy(found.span(), io.target.begin());
-  call->status = absl::FailedPreconditionError(absl::StrCat(
-      "volume ", name(), " holds other bytes than were expected at ", io.offset_bytes));
+  call->status = absl::FailedPreconditionError(
+      absl::StrCat("volume ", name(), " does not match the expected data at ", io.offset_bytes));
   Finish(call);
 }
 

@@ -56,7 +56,7 @@ absl::Status Volume::Check(const block::BlockIo& io) const {
   if (io.size_bytes == 0 || io.size_bytes % kSectorBytes != 0 ||
       io.offset_bytes % kSectorBytes != 0) {
     return absl::InvalidArgumentError(
-        absl::StrCat("a request to volume ", name(), " is no multiple of 512 bytes"));
+        absl::StrCat("a request to volume ", name(), " is not a multiple of 512 bytes"));
   }
   if (io.offset_bytes > size || io.size_bytes > size - io.offset_bytes) {
     return absl::OutOfRangeError(absl::StrCat("a request goes beyond the end of volume ", name(),
@@ -263,7 +263,7 @@ std::optional<absl::Status> Volume::BadAnswer(Request* request, const absl::Stat
                    std::string_view(failed.message().data(), failed.message().size()));
   if (++request->bad_answers > kBadAnswersMax) {
     return Failed(*request, absl::StatusCode::kInternal,
-                  "the node's answers do not fit what was asked");
+                  "the node's response does not match the request");
   }
   request->chain->reads().Repeat(request);
   return std::nullopt;

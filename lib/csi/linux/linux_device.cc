@@ -84,8 +84,9 @@ class LinuxDevice final : public HeldDevice {
     SP_RETURN_IF_ERROR(OpenToWrite());
     const env::Descriptor file(open(scratch_.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, 0600));
     if (file.fd() < 0 || ftruncate(file.fd(), static_cast<off_t>(size_bytes_)) != 0) {
-      return HostError(errno, absl::StrCat("--scratch=", scratch_, " must take a sparse file of ",
-                                           size_bytes_, " bytes, as tmpfs and xfs do"));
+      return HostError(errno,
+                       absl::StrCat("--scratch=", scratch_, " must support a sparse file of ",
+                                    size_bytes_, " bytes, as tmpfs and xfs do"));
     }
     std::vector<std::string> words = mkfs;
     words.push_back(absl::StrCat("/proc/", getpid(), "/fd/", file.fd()));

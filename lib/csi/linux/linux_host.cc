@@ -145,7 +145,7 @@ class LinuxHost final : public Host {
       return absl::OkStatus();
     }
     return HostError(errno, absl::StrCat("cannot mount ", device, " as ", file_system,
-                                         "; the kernel's log says why"));
+                                         "; the kernel log says why"));
   }
 
   absl::Status Bind(const std::string& from, const std::string& path, bool read_only) override {

@@ -30,7 +30,7 @@ absl::StatusOr<bool> IsBlank(ClientServer& client, const std::string& global_id,
             });
       });
   while (blank.wait_for(std::chrono::milliseconds(100)) != std::future_status::ready) {
-    if (!call.is_wanted()) return absl::CancelledError("whoever asked has gone");
+    if (!call.is_wanted()) return absl::CancelledError("the caller has gone");
   }
   return blank.get();
 }
@@ -45,7 +45,7 @@ absl::Status AnswerLocally(ClientServer& client, rpc::SocketCall& call) {
   }
   LocalContentRequest request;
   if (!request.ParseFromString(call.request())) {
-    return absl::InvalidArgumentError("this is no LocalContentRequest");
+    return absl::InvalidArgumentError("the request is not a LocalContentRequest");
   }
   const absl::StatusOr<bool> blank = IsBlank(client, request.global_id(), call);
   if (!blank.ok()) return blank.status();

@@ -32,10 +32,10 @@ using Hardware = std::array<uint8_t, ETH_ALEN>;
 
 absl::Status ErrorOf(int error, const InterfaceAddress& address) {
   const std::string what =
-      absl::StrCat("cannot tell the neighbours that ", address.Host(), " has moved here");
+      absl::StrCat("cannot announce by ARP that ", address.Host(), " has moved here");
   if (error == EPERM) {
     return absl::PermissionDeniedError(absl::StrCat(
-        what, ": give this process the capability CAP_NET_RAW, as the unit of systemd does"));
+        what, ": give this process the capability CAP_NET_RAW, as the systemd unit does"));
   }
   return absl::ErrnoToStatus(error, what);
 }
@@ -47,9 +47,10 @@ absl::StatusOr<Hardware> HardwareOf(int socket, int interface, const InterfaceAd
     return ErrorOf(errno, address);
   }
   if (request.ifr_hwaddr.sa_family != ARPHRD_ETHER) {
-    return absl::UnimplementedError(absl::StrCat(
-        request.ifr_name, " is no Ethernet: its neighbours find out by themselves that ",
-        address.Host(), " has moved here, which may take minutes"));
+    return absl::UnimplementedError(
+        absl::StrCat(request.ifr_name,
+                     " is not an Ethernet interface: other hosts must discover on their own that ",
+                     address.Host(), " has moved here, which may take minutes"));
   }
   Hardware hardware;
   std::memcpy(hardware.data(), request.ifr_hwaddr.sa_data, hardware.size());

@@ -86,7 +86,7 @@ void FloatingAddress::Say(Step step, const absl::Status& status) {
   if (std::exchange(is_here_, is_here) == is_here) return;
   sink_.Log(LogLevel::kInfo, kComponent,
             absl::StrCat(options_.address.ToString(),
-                         is_here ? " is on this machine now" : " was taken away"));
+                         is_here ? " is on this machine now" : " was removed from this machine"));
 }
 
 }  // namespace storpool::env

@@ -14,7 +14,7 @@ namespace storpool::env {
 absl::StatusOr<InterfaceAddress> InterfaceAddress::Parse(std::string_view text) {
   const absl::Status refusal = absl::InvalidArgumentError(
       absl::StrCat("\"", std::string(text),
-                   "\" is no address with its network: write ADDRESS/BITS or "
+                   "\" is not an address with a prefix length: write ADDRESS/BITS or "
                    "ADDRESS/BITS@INTERFACE, such as 10.0.0.9/24"));
   InterfaceAddress address;
   const size_t at = text.find('@');

@@ -46,7 +46,7 @@ absl::Status ErrorOf(int error, const InterfaceAddress& address, const std::stri
     return absl::PermissionDeniedError(
         absl::StrCat(what, " ", address.ToString(),
                      ": this process may not change addresses; give it the capability "
-                     "CAP_NET_ADMIN, as the unit of systemd does"));
+                     "CAP_NET_ADMIN, as the systemd unit does"));
   }
   return absl::ErrnoToStatus(error, absl::StrCat(what, " ", address.ToString()));
 }
@@ -82,9 +82,10 @@ absl::Status CheckOurs(const std::vector<Found>& all, const InterfaceAddress& ad
   const auto foreign = std::ranges::find_if(
       all, [&](const Found& found) { return found.own == address.bytes && found.lasts; });
   if (foreign == all.end()) return absl::OkStatus();
-  return absl::AlreadyExistsError(absl::StrCat(
-      address.Host(), " was put on ", NameOf(foreign->interface),
-      " by the configuration of this machine: an address that moves must be in that of none"));
+  return absl::AlreadyExistsError(absl::StrCat(address.Host(), " was put on ",
+                                               NameOf(foreign->interface),
+                                               " by the configuration of this machine: a floating "
+                                               "address must not be configured on any host"));
 }
 
 // The interface where the address belongs: the one with the smallest network that it is in.

@@ -56,10 +56,10 @@ absl::Status EtcdMember::Error(const grpc::Status& status) const {
 std::string EtcdMember::WhyNoConnection(absl::string_view reason) const {
   reason = absl::StripAsciiWhitespace(reason);
   if (reason == "certificate verify failed") {
-    return absl::StrCat("its certificate does not hold before ", authority_path);
+    return absl::StrCat("its certificate cannot be verified with ", authority_path);
   }
   if (!IsHangUp(reason)) return absl::StrCat("no connection: ", reason);
-  return absl::StrCat("it hangs up, as a member does that ",
+  return absl::StrCat("it closed the connection; it probably ",
                       certificate_path.empty() ? "expects TLS" : "refuses " + certificate_path);
 }
 

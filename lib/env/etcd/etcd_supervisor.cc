@@ -102,7 +102,7 @@ const EtcdMember& EtcdSupervisor::NextAsked() { return asked_[next_asked_++ % as
 void EtcdSupervisor::Look() {
   const bool ran = std::exchange(view_.runs, child_ != nullptr && child_->Running());
   if (ran && !view_.runs) {
-    Say(absl::StrCat("its member of etcd is gone, and starts again: ", child_->how_it_ended()));
+    Say(absl::StrCat("its etcd member exited and is restarting: ", child_->how_it_ended()));
     return look_.StartIn(kStartAgain);
   }
   const EtcdMember member = NextAsked();
@@ -135,7 +135,7 @@ void EtcdSupervisor::OnMemberList(const etcd::MemberListResponse& answer) {
 void EtcdSupervisor::Take(EtcdStep step, const EtcdMember& answered) {
   const auto report = [this](const grpc::Status& status) {
     if (!status.ok())
-      Say(absl::StrCat("etcd does not take this member in: ", status.error_message()));
+      Say(absl::StrCat("etcd does not accept this member: ", status.error_message()));
   };
   switch (step) {
     case EtcdStep::kNone:
@@ -168,7 +168,7 @@ void EtcdSupervisor::Take(EtcdStep step, const EtcdMember& answered) {
           [](const grpc::Status&, const etcd::MemberPromoteResponse&) {});
     }
     case EtcdStep::kRemoved:
-      return Say("its member of etcd was removed, and does not run any more");
+      return Say("its etcd member was removed and has stopped");
   }
 }
 

@@ -37,7 +37,7 @@ std::set<std::string> NamesIn(const std::string& folder) {
 absl::Status Tell(const std::string& path, const std::string& text) {
   const Descriptor file(open(path.c_str(), O_WRONLY | O_CLOEXEC));
   if (file.fd() >= 0 && write(file.fd(), text.data(), text.size()) >= 0) return absl::OkStatus();
-  return absl::ErrnoToStatus(errno, absl::StrCat("cannot write ", path, ", which takes root"));
+  return absl::ErrnoToStatus(errno, absl::StrCat("cannot write ", path, ", which requires root"));
 }
 
 // The kernel tells only of those who claim a device.
@@ -79,10 +79,11 @@ absl::StatusOr<std::string> Bindings::GroupOf(const std::string& address) const 
   const std::string group = TargetOf(FolderOf(address) + "/iommu_group");
   std::error_code none;
   if (group.empty() || fs::exists(absl::StrCat(root_, "/dev/vfio/noiommu-", group), none)) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        address,
-        " is behind no IOMMU, and could write anywhere in memory: switch that on in the "
-        "firmware and by intel_iommu=on for the kernel, or name the drive's device in /dev"));
+    return absl::FailedPreconditionError(
+        absl::StrCat(address,
+                     " is not behind an IOMMU and could write anywhere in memory: enable the IOMMU "
+                     "in the firmware and with the kernel parameter intel_iommu=on, or use the "
+                     "drive's device in /dev"));
   }
   for (const std::string& other : NamesIn(FolderOf(address) + "/iommu_group/devices")) {
     const std::string driver = DriverOf(other);
@@ -92,7 +93,7 @@ absl::StatusOr<std::string> Bindings::GroupOf(const std::string& address) const 
     }
     return absl::FailedPreconditionError(
         absl::StrCat(address, " shares IOMMU group ", group, " with ", other, " (", driver,
-                     "): put the drive into another slot, or name its device in /dev"));
+                     "): put the drive into another slot, or use its device in /dev"));
   }
   return absl::StrCat(root_, "/dev/vfio/", group);
 }
@@ -100,9 +101,9 @@ absl::StatusOr<std::string> Bindings::GroupOf(const std::string& address) const 
 absl::StatusOr<std::string> Bindings::GroupOfBound(const std::string& address) const {
   absl::StatusOr<std::string> group = GroupOf(address);
   if (!group.ok() || DriverOf(address) == kVfio) return group;
-  return absl::FailedPreconditionError(absl::StrCat(address,
-                                                    " is the kernel's: 'storpool_disk bind ",
-                                                    address, "' takes it, if nothing uses it"));
+  return absl::FailedPreconditionError(
+      absl::StrCat(address, " is bound to the kernel driver: 'storpool_disk bind ", address,
+                   "' rebinds it if it is not in use"));
 }
 
 // The controller nvme0 has nvme0n1, or nvme0c0n1 as a path to that; the numbers may differ.
@@ -118,9 +119,9 @@ absl::Status Bindings::CheckUnused(const std::string& address) const {
       const Descriptor claim(
           open(absl::StrCat(root_, "/dev/", name).c_str(), O_RDONLY | O_EXCL | O_CLOEXEC));
       if (claim.fd() < 0) {
-        return absl::ErrnoToStatus(errno,
-                                   absl::StrCat(address, " stays the kernel's; unmount /dev/", name,
-                                                " or stop what uses it, as root"));
+        return absl::ErrnoToStatus(
+            errno, absl::StrCat(address, " stays bound to the kernel driver; unmount /dev/", name,
+                                " or stop what uses it, as root"));
       }
       devices.insert({name, "ng" + name.substr(4)});
       for (const std::string& part : NamesIn(absl::StrCat(root_, "/sys/block/", name))) {
@@ -131,7 +132,7 @@ absl::Status Bindings::CheckUnused(const std::string& address) const {
   const std::string user = WhoHasOpen(root_, devices);
   if (user.empty()) return absl::OkStatus();
   return absl::FailedPreconditionError(
-      absl::StrCat(address, " stays the kernel's: ", user, "; stop it"));
+      absl::StrCat(address, " stays bound to the kernel driver: ", user, "; stop it"));
 }
 
 absl::Status Bindings::Give(const std::string& address, const std::string& driver) const {
@@ -154,8 +155,9 @@ absl::Status Bindings::Bind(const std::string& address) const {
   }
   if (DriverOf(address) != kVfio) {
     SP_RETURN_IF_ERROR(Give(address, ""));
-    return absl::FailedPreconditionError(absl::StrCat("vfio-pci does not take ", address,
-                                                      ", so the kernel has it again; see its log"));
+    return absl::FailedPreconditionError(
+        absl::StrCat("vfio-pci rejected ", address,
+                     ", so it was returned to the kernel driver; see the kernel log"));
   }
   const ::group* disk = getgrnam("disk");
   if (disk != nullptr &&
@@ -172,8 +174,8 @@ absl::Status Bindings::Unbind(const std::string& address) const {
   if (const Descriptor claim(open(group->c_str(), O_RDWR | O_CLOEXEC));
       claim.fd() < 0 && errno == EBUSY) {
     return absl::FailedPreconditionError(
-        absl::StrCat("a process drives ", address,
-                     ": stop it, or take its disks out by 'storpoolctl disk ID remove'"));
+        absl::StrCat("a process is using ", address,
+                     ": stop it, or remove its disks with 'storpoolctl disk ID remove'"));
   }
   return Give(address, "");
 }

@@ -147,7 +147,7 @@ absl::Status Controller::SwitchOn(Duration pause) {
       (low & 0xffff) >= QueuePair::kEntries - 1 && (high >> 16 & 15) == 0 && (high & 15) <= 4;
   if (!fits) {
     return absl::FailedPreconditionError(
-        "its queues, pages or doorbells are of an unusual size: name its device in /dev");
+        "its queues, pages or doorbells are of an unusual size: use its device in /dev");
   }
   const Duration limit = Duration::Millis(int64_t{500} * ((low >> 24) + 1));
   r.Register(kConfiguration) = r.Register(kConfiguration) & ~kEnable;
@@ -197,7 +197,7 @@ absl::Status Controller::Identify() {
   std::memcpy(active.data(), page.data(), sizeof active);
   if (active[0] == 0 || active[1] != 0) {
     return absl::FailedPreconditionError(
-        "it must have exactly one namespace: else name their devices in /dev");
+        "it must have exactly one namespace: otherwise use their devices in /dev");
   }
   SP_RETURN_IF_ERROR(
       Ask({.opcode = Opcode::kIdentify, .dw10 = kTheController}, kPageBytes).status());
@@ -219,7 +219,7 @@ absl::Status Controller::MakeSeats(std::unique_ptr<QueuePair> first) {
   if (!granted.ok()) return granted.status();
   const uint32_t vectors = function_->CountVectors();
   if (vectors < 2)
-    return absl::FailedPreconditionError("it has too few interrupts: name its device in /dev");
+    return absl::FailedPreconditionError("it has too few interrupts: use its device in /dev");
   const uint32_t count =
       std::min({kSeatsMax, (*granted & 0xffff) + 1, (*granted >> 16) + 1, vectors - 1});
   std::vector<int> events = {-1};  // Admin commands are waited for by looking.
@@ -250,8 +250,8 @@ absl::StatusOr<Controller::Seat*> Controller::TakeSeat(const DiskPlace& place) {
   }
   const auto seat = std::ranges::find(seats_, false, &Seat::is_taken);
   if (seat == seats_.end()) {
-    return absl::ResourceExhaustedError(
-        absl::StrCat("the drive has queues for ", seats_.size(), " disks: make fewer of it"));
+    return absl::ResourceExhaustedError(absl::StrCat("the drive has queues for ", seats_.size(),
+                                                     " disks: split it into fewer disks"));
   }
   seat->is_taken = true;
   seat->begin_bytes = place.offset_bytes;
@@ -291,7 +291,7 @@ void Controller::Leave(Seat& seat) {
   const std::lock_guard lock(mutex_);
   seat.is_taken = false;
   if (seat.queues != nullptr && !seat.queues->idle()) {
-    EndLocked(absl::UnavailableError("a disk on the drive was closed with commands under way"));
+    EndLocked(absl::UnavailableError("a disk on the drive was closed with commands in flight"));
   } else if (std::ranges::none_of(seats_, &Seat::is_taken)) {
     EndLocked(absl::CancelledError("the drive was closed"));
   }
@@ -307,7 +307,7 @@ void Controller::Check() {
   const uint32_t state = registers_->Register(kState);
   if ((state & kFatal) == 0) return;
   GiveUp(absl::UnavailableError(state == UINT32_MAX ? "the drive is gone"
-                                                    : "the drive says that it has failed"));
+                                                    : "the drive reports a fatal error"));
 }
 
 void Controller::GiveUp(const absl::Status& why) {

@@ -95,7 +95,8 @@ absl::StatusOr<Identity> IdentityByKernel(int file) {
     command.cdw10 = what;
     const int result = number < 0 ? number : ioctl(file, NVME_IOCTL_ADMIN_CMD, &command);
     if (result < 0)
-      return absl::ErrnoToStatus(errno, "it takes no commands; before Linux 6.2 only root's");
+      return absl::ErrnoToStatus(errno,
+                                 "it rejects NVMe commands; before Linux 6.2 they require root");
     if (result > 0) return StatusOf(result);
   }
   return IdentityOf(pages[kTheController], number, pages[kTheNamespace]);

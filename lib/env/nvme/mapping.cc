@@ -65,7 +65,7 @@ absl::StatusOr<std::unique_ptr<Mapping>> Mapping::OfRegisters(int fd, uint64_t o
   madvise(data, size_bytes, MADV_DONTFORK);
   std::unique_ptr<Mapping> mapping(new Mapping(data, size_bytes));
   if (Exchange(nullptr, mapping.get())) return mapping;
-  return absl::ResourceExhaustedError("this process drives too many drives");
+  return absl::ResourceExhaustedError("this process has too many drives open");
 }
 
 Mapping::~Mapping() {

@@ -123,7 +123,7 @@ absl::Status NvmeDevice::Refusal(const DeviceIo& io, uint64_t size_bytes) const 
   if (io.op == DeviceIo::Op::kFlush) return channel_->ended();
   if (size_bytes == 0 || (io.offset_bytes | size_bytes) % info().logical_sector_bytes != 0 ||
       io.offset_bytes > info().size_bytes || size_bytes > info().size_bytes - io.offset_bytes) {
-    return absl::OutOfRangeError("these are no whole sectors of it");
+    return absl::OutOfRangeError("the request does not cover whole sectors of the disk");
   }
   return channel_->ended();
 }
@@ -214,7 +214,7 @@ void NvmeDevice::Look() {
     if (slot.io == nullptr || ++slot.looks <= kLooksPerDeadline) continue;
     channel_->GiveUp(absl::DeadlineExceededError(
         absl::StrCat("the drive has not answered for ", options_.deadline.millis() / 1000,
-                     " s, and is switched off; 'disk add' tries it anew")));
+                     " s and was disabled; 'disk add' tries it again")));
     break;
   }
   reactor_.Schedule(Phase::kSubmit, this);

@@ -38,7 +38,7 @@ absl::StatusOr<Identity> IdentityOf(Page controller, uint32_t number, Page name_
   }
   const auto sectors = NumberAt<uint64_t>(name_space, 0);
   if (sectors == 0 || sectors > UINT64_MAX >> shift) {
-    return absl::FailedPreconditionError(absl::StrCat("it says that it has ", sectors, " sectors"));
+    return absl::FailedPreconditionError(absl::StrCat("it reports ", sectors, " sectors"));
   }
   Identity identity;
   DeviceInfo& info = identity.info;
@@ -88,8 +88,8 @@ absl::StatusOr<std::string> ParsePciAddress(const std::string& text) {
       shape, [](char c) { return absl::ascii_isxdigit(c); }, '0');
   // Behind Intel's VMD a domain has five digits.
   if (shape == "0000:00:00.0" || shape == "00000:00:00.0") return address;
-  return absl::InvalidArgumentError(
-      absl::StrCat("\"", text, "\" is no PCI address, such as 0000:41:00.0; lspci -D shows them"));
+  return absl::InvalidArgumentError(absl::StrCat(
+      "\"", text, "\" is not a PCI address, such as 0000:41:00.0; lspci -D lists them"));
 }
 
 }  // namespace storpool::env::nvme

@@ -20,7 +20,7 @@ absl::StatusOr<std::unique_ptr<VfioFunction>> VfioFunction::Open(const std::stri
   std::unique_ptr<VfioFunction> function(new VfioFunction(container, fd));
   if (fd < 0 && error == EBUSY) {
     return absl::FailedPreconditionError(
-        "it is in use by another process: stop it, or name another disk");
+        "it is in use by another process: stop it, or specify another disk");
   }
   if (fd < 0)
     return absl::ErrnoToStatus(error, absl::StrCat(group, " is for root and the group disk"));
@@ -49,7 +49,7 @@ absl::StatusOr<uint64_t> VfioFunction::Share(const Mapping& memory) {
 
 absl::StatusOr<std::unique_ptr<Mapping>> VfioFunction::TakeDevice(const std::string& address) {
   const int fd = ioctl(group_.fd(), VFIO_GROUP_GET_DEVICE_FD, address.c_str());
-  if (fd < 0) return absl::ErrnoToStatus(errno, "vfio does not give it");
+  if (fd < 0) return absl::ErrnoToStatus(errno, "vfio does not provide the device");
   device_ = std::make_unique<Descriptor>(fd);
   vfio_region_info bar = {sizeof bar, 0, VFIO_PCI_BAR0_REGION_INDEX, 0, 0, 0};
   vfio_region_info config = {sizeof config, 0, VFIO_PCI_CONFIG_REGION_INDEX, 0, 0, 0};

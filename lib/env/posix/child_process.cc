@@ -87,7 +87,7 @@ bool ChildProcess::Running() {
   const pid_t ended = waitpid(pid_, &status, WNOHANG);
   if (ended == 0) return true;
   pid_ = 0;
-  how_it_ended_ = ended < 0 ? "nobody knows how it ended" : Describe(status);
+  how_it_ended_ = ended < 0 ? "its exit status is unknown" : Describe(status);
   return false;
 }
 

@@ -95,7 +95,8 @@ absl::Status InspectFile(const std::string& path, const struct stat& file, Opene
 absl::Status OpenError(const std::string& path, int error) {
   if (error == EBUSY) {
     return absl::FailedPreconditionError(absl::StrCat(
-        path, " is in use (mounted, or held by another process): release it or name another disk"));
+        path,
+        " is in use (mounted, or held by another process): release it or specify another disk"));
   }
   if (error == EINVAL) {
     return absl::FailedPreconditionError(absl::StrCat(
@@ -114,7 +115,7 @@ absl::Status Lock(int fd, const DiskPlace& place, const std::string& text, bool 
   if (fcntl(fd, F_OFD_SETLK, &lock) == 0) return absl::OkStatus();
   if (errno != EAGAIN && errno != EACCES) return absl::ErrnoToStatus(errno, text);
   return absl::FailedPreconditionError(
-      absl::StrCat(text, " is in use by another process: stop it, or name another disk"));
+      absl::StrCat(text, " is in use by another process: stop it, or specify another disk"));
 }
 
 // A range of a drive cannot claim all of it: other ranges are others'. It can see that nobody has.
@@ -203,7 +204,7 @@ absl::Status Fill(int fd, const std::string& path, uint64_t size_bytes,
       return absl::ErrnoToStatus(
           written < 0 ? errno : ENOSPC,
           absl::StrCat("cannot write ", size_bytes, " bytes to ", path, ": after ", done,
-                       " bytes; make room or choose a smaller size"));
+                       " bytes; free some space or choose a smaller size"));
     }
     done += static_cast<uint64_t>(written);
     if (progress) progress(done);

@@ -94,7 +94,7 @@ absl::Status SetLamp(const std::string& folder, const std::string& drive, bool o
         errno,
         absl::StrCat("cannot write ", path, " (without root: start storpool_drives.socket)"));
   }
-  return absl::UnimplementedError(absl::StrCat("Linux knows of no lamp at the bay of ", drive,
+  return absl::UnimplementedError(absl::StrCat("Linux knows of no LED for the bay of ", drive,
                                                ": look for the serial that disk info shows"));
 }
 

@@ -65,7 +65,7 @@ absl::StatusOr<IoWish> ParseIoWish(const std::string& text) {
   if (text == "libaio") return IoWish::kLibaio;
   if (text == "io_uring") return IoWish::kIoUring;
   return absl::InvalidArgumentError(
-      absl::StrCat("--io=", text, " is none of auto, libaio and io_uring"));
+      absl::StrCat("--io=", text, " must be auto, libaio or io_uring"));
 }
 
 // The least of some rounds: whatever disturbs one only adds.

@@ -25,10 +25,9 @@ absl::StatusOr<std::unique_ptr<IoRing>> IoRing::Open(uint32_t entries, bool long
   if (long_answers) params.flags |= IORING_SETUP_CQE32;
   const long ring = syscall(__NR_io_uring_setup, entries, &params);
   if (ring < 0) {
-    return absl::ErrnoToStatus(
-        errno,
-        "io_uring is not to be had; see the setting kernel.io_uring_disabled, and filters of "
-        "system calls");
+    return absl::ErrnoToStatus(errno,
+                               "io_uring is unavailable; check the sysctl kernel.io_uring_disabled "
+                               "and any seccomp filter");
   }
   std::unique_ptr<IoRing> made(
       new IoRing(static_cast<int>(ring), eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)));

@@ -17,7 +17,7 @@ namespace {
 absl::Status BadAddress(std::string_view text) {
   return absl::InvalidArgumentError(
       absl::StrCat("address \"", std::string(text),
-                   "\" is none: write IPv4:PORT, [IPv6]:PORT, localhost:PORT or unix:PATH"));
+                   "\" is invalid: write IPv4:PORT, [IPv6]:PORT, localhost:PORT or unix:PATH"));
 }
 
 absl::StatusOr<SocketAddress> ParseUnix(std::string_view path) {
@@ -26,7 +26,7 @@ absl::StatusOr<SocketAddress> ParseUnix(std::string_view path) {
   if (path.empty() || path.size() >= sizeof un->sun_path) {
     return absl::InvalidArgumentError(absl::StrCat("socket path \"", std::string(path),
                                                    "\" must have 1 to ", sizeof un->sun_path - 1,
-                                                   " bytes: choose a shorter folder"));
+                                                   " bytes: choose a shorter directory"));
   }
   un->sun_family = AF_UNIX;
   std::memcpy(un->sun_path, path.data(), path.size());

@@ -133,7 +133,7 @@ absl::Status RocksDatabase::OpenFamilies(uint32_t level_max, bool read_only) {
   for (const std::string& name : names) {
     if (LevelOfFamily(name) > level_max) {
       return absl::FailedPreconditionError(
-          absl::StrCat("database ", path_, " is of a cluster whose level was raised to ",
+          absl::StrCat("database ", path_, " is of a cluster whose feature level was raised to ",
                        LevelOfFamily(name), ", and this program knows levels up to ", level_max,
                        ": install and start a newer release"));
     }
@@ -200,7 +200,7 @@ absl::Status RocksDatabase::Backup(const std::string& to_path) {
   std::error_code error;
   if (fs::exists(to_path, error)) {
     return absl::AlreadyExistsError(
-        absl::StrCat("backup folder ", to_path, " exists: choose another name"));
+        absl::StrCat("backup directory ", to_path, " exists: choose another name"));
   }
   const std::string what = absl::StrCat("backup of ", path_, " to ", to_path);
   const fs::path absolute = fs::absolute(to_path, error);

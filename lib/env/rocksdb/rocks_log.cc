@@ -42,7 +42,7 @@ absl::StatusOr<std::unique_ptr<RocksLog>> RocksLog::Open(RocksDatabase& database
 absl::Status RocksLog::Begin(rocksdb::DB& db, RocksWriter& writer,
                              rocksdb::ColumnFamilyHandle* family, const std::string& name,
                              uint64_t index) {
-  const std::string what = absl::StrCat(name, ": beginning it anew");
+  const std::string what = absl::StrCat(name, ": resetting it");
   rocksdb::WriteBatch changes;
   rocksdb::Status status = changes.DeleteRange(family, "e", "f");
   if (status.ok()) status = changes.Put(family, kTrimmedKey, EntryKey(index));

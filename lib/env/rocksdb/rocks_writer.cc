@@ -37,9 +37,10 @@ absl::Status RocksWriter::Fail(const std::string& what, const rocksdb::Status& s
     if (failure_.ok()) {
       const absl::Status why = RocksError(what, status);
       failure_ = absl::Status(
-          why.code(), absl::StrCat("database ", path_, " could not be written and takes no more ",
-                                   "changes: look for room, a quota or an error of its disk, then ",
-                                   "start again (", why.message(), ")"));
+          why.code(),
+          absl::StrCat("database ", path_, " could not be written and takes no more ",
+                       "changes: check its disk for free space, quotas and errors, then ",
+                       "start again (", why.message(), ")"));
     }
     failure = failure_;
     tell = std::exchange(tell_, nullptr);

@@ -95,7 +95,7 @@ absl::Status CheckWal(const std::string& path) {
       if (follower.Take(record, reader.damaged())) continue;
       return absl::DataLossError(
           absl::StrCat("its log lacks changes that were durable, before ", file.string(),
-                       " goes on; the disk or its file system has damaged it"));
+                       " continues; the disk or its file system has damaged it"));
     }
   }
   return absl::OkStatus();

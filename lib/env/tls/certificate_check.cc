@@ -21,10 +21,10 @@ absl::Status CheckDates(const X509& certificate, int64_t now_seconds) {
   const int64_t from = SecondsOf(X509_get0_notBefore(&certificate));
   const int64_t until = SecondsOf(X509_get0_notAfter(&certificate));
   if (from <= now_seconds && now_seconds <= until) return absl::OkStatus();
-  return absl::OutOfRangeError(
-      absl::StrCat("shows a certificate that is good from ", DateOf(from), " until ", DateOf(until),
-                   ", and here it is ", DateOf(now_seconds), ": set the clocks of both machines",
-                   now_seconds > until ? ", or renew it" : ""));
+  return absl::OutOfRangeError(absl::StrCat(
+      "presents a certificate that is valid from ", DateOf(from), " until ", DateOf(until),
+      ", but the local date is ", DateOf(now_seconds), ": set the clocks of both machines",
+      now_seconds > until ? ", or renew it" : ""));
 }
 
 }  // namespace
@@ -43,12 +43,12 @@ absl::Status CheckCertificate(std::string_view shown, std::string_view authoriti
   if (X509_verify_cert(check.get()) != 1) {
     ERR_clear_error();
     return absl::UnauthenticatedError(absl::StrCat(
-        "shows a certificate of \"", OwnerOf(own), "\" that is not of the authority trusted here (",
+        "presents a certificate of \"", OwnerOf(own), "\" that is not signed by the trusted CA (",
         X509_verify_cert_error_string(X509_STORE_CTX_get_error(check.get())), ")"));
   }
   if (!IsFor(own, host)) {
     return absl::NotFoundError(
-        absl::StrCat("shows a certificate for ", HostsOf(own), ", not for ", host));
+        absl::StrCat("presents a certificate for ", HostsOf(own), ", not for ", host));
   }
   const STACK_OF(X509)* const used = X509_STORE_CTX_get0_chain(check.get());
   for (int i = 0; i < sk_X509_num(used); ++i) {
@@ -61,7 +61,7 @@ absl::StatusOr<std::string> LoadAuthorities(const std::string& path) {
   absl::StatusOr<std::string> text = ReadPemFile(path);
   if (text.ok() && sk_X509_num(ReadCertificates(*text).get()) > 0) return text;
   return absl::InvalidArgumentError(
-      absl::StrCat("the authority ", path, text.ok() ? " has no certificate" : " cannot be read",
+      absl::StrCat("the CA file ", path, text.ok() ? " has no certificate" : " cannot be read",
                    ": name a file in PEM form, as 'storpoolctl access authority' prints it"));
 }
 

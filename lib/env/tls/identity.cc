@@ -125,7 +125,7 @@ absl::StatusOr<std::string> AlternativeNames(const std::vector<std::string>& hos
     const bool is_address = IsIpAddress(host);
     if (!IsHost(host)) {
       return absl::InvalidArgumentError(
-          absl::StrCat("\"", host, "\" is neither an address nor the name of a machine"));
+          absl::StrCat("\"", host, "\" is neither an address nor a host name"));
     }
     absl::StrAppend(&names, names.empty() ? "" : ",", is_address ? "IP:" : "DNS:", host);
   }
@@ -186,7 +186,7 @@ absl::StatusOr<Identity> MakeListenerIdentity(std::span<const uint8_t> secret,
                                               const ListenerSubject& subject, int64_t now_seconds) {
   SP_CHECK(subject.lifetime_seconds > 0);
   if (subject.name.empty() || !std::ranges::all_of(subject.name, absl::ascii_isprint)) {
-    return absl::InvalidArgumentError("the name in a certificate has printable letters of ASCII");
+    return absl::InvalidArgumentError("a name in a certificate must be printable ASCII");
   }
   return Sign(SignerOfListeners(secret), subject,
               subject.hosts.empty() ? "clientAuth" : "serverAuth", now_seconds);

@@ -89,7 +89,8 @@ void ServerCertificate::ReadOwn() {
   own_text_ = certificates + key;
   auto pair = std::make_unique<Pair>(certificates, key);
   if (pair->certificate == nullptr) {
-    own_fault_ = absl::InvalidArgumentError(path + " cannot be read, or is no certificate (PEM)");
+    own_fault_ =
+        absl::InvalidArgumentError(path + " cannot be read, or is not a certificate (PEM)");
   } else if (pair->key == nullptr ||
              X509_check_private_key(pair->certificate.get(), pair->key.get()) != 1) {
     ERR_clear_error();
@@ -98,8 +99,9 @@ void ServerCertificate::ReadOwn() {
   } else {
     own_fault_ = absl::OkStatus();
     own_ = std::move(pair);
-    options_.log->Log(LogLevel::kInfo, "tls",
-                      absl::StrCat("shows ", path, ", good until ", DateOf(own_->until_seconds())));
+    options_.log->Log(
+        LogLevel::kInfo, "tls",
+        absl::StrCat("using ", path, ", valid until ", DateOf(own_->until_seconds())));
   }
 }
 
@@ -124,7 +126,7 @@ bool ServerCertificate::Show(SSL* ssl) {
 std::string ServerCertificate::Describe() {
   const std::lock_guard lock(mutex_);
   const Pair& pair = own_ == nullptr ? *of_cluster_ : *own_;
-  return absl::StrCat("for ", HostsOf(*pair.certificate), ", good until ",
+  return absl::StrCat("for ", HostsOf(*pair.certificate), ", valid until ",
                       DateOf(pair.until_seconds()));
 }
 
@@ -133,13 +135,13 @@ std::string ServerCertificate::Warning() {
   if (own_ == nullptr) return "";
   ReadOwn();
   if (!own_fault_.ok()) {
-    return absl::StrCat(own_fault_.message(), ": mend it before metadata starts again");
+    return absl::StrCat(own_fault_.message(), ": fix it before metadata restarts");
   }
   const int64_t left_seconds = own_->until_seconds() - std::time(nullptr);
   if (left_seconds > kWarnBeforeSeconds) return "";
   return absl::StrCat("the certificate ", options_.certificate_path,
-                      left_seconds < 0 ? " has ended on " : " ends on ",
-                      DateOf(own_->until_seconds()), ": put a new one there");
+                      left_seconds < 0 ? " expired on " : " expires on ",
+                      DateOf(own_->until_seconds()), ": replace the file");
 }
 
 }  // namespace storpool::env

@@ -46,7 +46,7 @@ absl::Status TlsStream::OnFirstByte(uint8_t byte) {
   if (byte == SSL3_RT_HANDSHAKE) return Begin();
   if (begins == Begins::kIfPeerDoes) return absl::OkStatus();
   return absl::PermissionDeniedError(
-      "it does not encrypt, and has to: give it the setting STORPOOL_ENCRYPTION=data");
+      "it does not encrypt, but encryption is required: set STORPOOL_ENCRYPTION=data on it");
 }
 
 void TlsStream::Send(std::span<const uint8_t> bytes) {
@@ -91,7 +91,7 @@ void TlsStream::OnBytes(std::span<const uint8_t> bytes) {
     if (const absl::Status s = OnFirstByte(bytes[0]); !s.ok()) return Fail(s);
   }
   if (ssl_ == nullptr) return handler_->OnBytes(bytes);
-  if (has_gap_) return Fail(absl::DataLossError("TLS: the peer has broken off a message"));
+  if (has_gap_) return Fail(absl::DataLossError("TLS: the peer sent a truncated message"));
   size_t written = 0;
   SP_CHECK(BIO_write_ex(in_, bytes.data(), bytes.size(), &written) == 1 && written == bytes.size());
   Receive();

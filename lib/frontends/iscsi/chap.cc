@@ -48,12 +48,12 @@ std::string FaultOfLast(const std::vector<Account>& accounts) {
   const Account& last = accounts.back();
   if (last.secret.size() < kSecretBytesMin ||
       (!last.target_user.empty() && last.target_secret.size() < kSecretBytesMin)) {
-    return absl::StrCat("a secret has at least ", kSecretBytesMin, " characters");
+    return absl::StrCat("a secret must have at least ", kSecretBytesMin, " characters");
   }
   for (const Account& other : accounts) {
     if (&other != &last && other.user == last.user) return "this user has a line already";
     if (other.secret == last.target_secret || other.target_secret == last.secret) {
-      return "no secret of the target may be that of an initiator";
+      return "the target's secret must differ from every initiator's secret";
     }
   }
   return "";
@@ -105,9 +105,9 @@ absl::Status Chap::ChooseMethod(Keys& keys, std::string& answer) {
   const std::optional<std::string> offer = TakeKey(keys, "AuthMethod");
   const char* const method = accounts_.empty() ? "None" : "CHAP";
   if (!IsOffered(offer.value_or("None"), method)) {
-    return absl::UnauthenticatedError(accounts_.empty()
-                                          ? "it insists on CHAP, and has no account here"
-                                          : "it comes without CHAP: give it a user and a secret");
+    return absl::UnauthenticatedError(
+        accounts_.empty() ? "it requires CHAP but has no account here"
+                          : "it did not use CHAP: configure a user and a secret on it");
   }
   if (offer.has_value()) AddKey(answer, "AuthMethod", method);
   if (!accounts_.empty()) awaits_ = Awaits::kAlgorithm;
@@ -144,7 +144,7 @@ absl::Status Chap::Check(Keys& keys, std::string& answer) {
     const uint32_t id = ParseNumber(TakeKey(keys, "CHAP_I").value_or("")).value_or(UINT32_MAX);
     const std::string challenge = ParseBinary(TakeKey(keys, "CHAP_C").value_or(""));
     if (id > UINT8_MAX || challenge.empty() || challenge == challenge_) {
-      return absl::UnauthenticatedError("its CHAP challenge is none, or the target's own");
+      return absl::UnauthenticatedError("its CHAP challenge is invalid, or repeats the target's");
     }
     if (account->target_user.empty()) {
       return absl::UnauthenticatedError(

@@ -72,7 +72,7 @@ void Connection::OnRead(const absl::Status& status) {
   silences_ = 0;
   if (state_ > State::kServing) return;
   if (!status.ok()) {
-    Complain(absl::StrCat("is cut off: ", status.message()));
+    Complain(absl::StrCat("is disconnected: ", status.message()));
     return Close();
   }
   if (stream_->unsent_bytes() > kUnsentBytesMax) stream_->PauseReading();
@@ -232,9 +232,9 @@ void Connection::GoOn() {
 
 void Connection::OnTime() {
   if (state_ == State::kProved) {
-    return Refuse(LoginStatus::kUnavailable,
-                  "its target is not ready, or writes of its former session are under way; it may "
-                  "come again");
+    return Refuse(
+        LoginStatus::kUnavailable,
+        "its target is not ready, or its previous session has writes in flight; it may retry");
   }
   if (state_ == State::kServing && ++silences_ < 3) {
     if (silences_ == 2)
@@ -242,8 +242,8 @@ void Connection::OnTime() {
     return timer_.StartIn(kSilenceTime);
   }
   if (state_ != State::kLeaving) {
-    Complain(state_ == State::kLogin ? "is cut off: it has not logged in"
-                                     : "is cut off: it is silent");
+    Complain(state_ == State::kLogin ? "is disconnected: it has not logged in"
+                                     : "is disconnected: it stopped responding");
   }
   Close();
 }

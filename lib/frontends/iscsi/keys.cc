@@ -63,7 +63,7 @@ absl::StatusOr<Keys> ParseKeys(std::string_view text) {
     if (equals == 0 || equals > kKeyBytesMax)
       return absl::InvalidArgumentError("a text is not KEY=VALUE");
     if (!keys.emplace(pair.substr(0, equals), pair.substr(equals + 1)).second) {
-      return absl::InvalidArgumentError("a key comes twice");
+      return absl::InvalidArgumentError("duplicate key");
     }
   }
   return keys;

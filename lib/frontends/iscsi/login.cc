@@ -38,14 +38,15 @@ Login::Answer Login::Refuse(LoginStatus status, std::string why) const {
 
 Login::Answer Login::Step(const Header& request, std::string_view text) {
   request_ = request;
-  if (request.bytes[3] != 0) return Refuse(LoginStatus::kWrongVersion, "it wants a later iSCSI");
+  if (request.bytes[3] != 0)
+    return Refuse(LoginStatus::kWrongVersion, "it requires a newer iSCSI version");
   if (requests_++ == 0) stage_ = StageOf(request);
   if (StageOf(request) != stage_ || stage_ > kOperational ||
       (request.Has(kFinal) && !MayGoOn(request))) {
     return Refuse(LoginStatus::kInitiatorError, "the stages of its login are out of order");
   }
   if (text_.size() + text.size() > kTextBytesMax || requests_ > kLoginRequestsMax) {
-    return Refuse(LoginStatus::kInitiatorError, "its login has no end");
+    return Refuse(LoginStatus::kInitiatorError, "its login is too long");
   }
   text_ += text;
   if (request.Has(kContinue)) return {HeaderOfAnswer(static_cast<uint8_t>(stage_ << 2))};
@@ -85,7 +86,7 @@ Login::Answer Login::AnswerKeys(Keys keys) {
     if (!proved.ok()) return Refuse(LoginStatus::kNotAuthenticated, std::string(proved.message()));
   } else if (!chap_.is_content()) {
     return Refuse(LoginStatus::kNotAuthenticated,
-                  "it comes without CHAP: give it a user and a secret");
+                  "it did not use CHAP: configure a user and a secret on it");
   }
   for (const auto& [key, offer] : keys) {
     const std::string result = Negotiate(key, offer, terms_);

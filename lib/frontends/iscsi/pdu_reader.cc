@@ -50,7 +50,7 @@ absl::Status PduReader::Advance() {
       return absl::OkStatus();
     case Part::kBehindHeader: {
       if (digests_.header && !MatchesTrailer(header_.bytes)) {
-        return absl::DataLossError("the digest of a header is wrong: look at the network");
+        return absl::DataLossError("header digest mismatch: check the network");
       }
       if (data_bytes == 0) break;
       if (data_bytes > data_bytes_max_) {
@@ -70,7 +70,7 @@ absl::Status PduReader::Advance() {
       return absl::OkStatus();
     case Part::kBehindData:
       if (digests_.data && !MatchesTrailer(place_.span().first(data_bytes))) {
-        return absl::DataLossError("the digest of data is wrong: look at the network");
+        return absl::DataLossError("data digest mismatch: check the network");
       }
   }
   part_ = Part::kHeader;

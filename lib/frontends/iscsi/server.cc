@@ -54,9 +54,9 @@ void Server::MakeRoomFor(const Connection& connection) {
   }
   if (logins < kLoginsMax) return;
   Connection& pushed_out = neighbour == nullptr ? *oldest : *neighbour;
-  around_.refusals.Log(
-      env::LogLevel::kWarning, "iscsi",
-      absl::StrCat(pushed_out.machine(), " is cut off: ", kLoginsMax, " logins are under way"));
+  around_.refusals.Log(env::LogLevel::kWarning, "iscsi",
+                       absl::StrCat(pushed_out.machine(), " is disconnected: ", kLoginsMax,
+                                    " logins are in progress"));
   pushed_out.Close();
 }
 
@@ -84,12 +84,13 @@ void Server::OnProved(Connection& connection) {
   }
   if (login.session_handle() != 0) {
     if (former == nullptr || former->handle() != login.session_handle()) {
-      return connection.Refuse(LoginStatus::kNoSuchSession, "the session that it names is no more");
+      return connection.Refuse(LoginStatus::kNoSuchSession,
+                               "the requested session no longer exists");
     }
     if (former->login().connection_id() != login.connection_id()) {
       if (former->takes_sibling() && others < kConnectionsMax) return connection.Join(*former);
       return connection.Refuse(LoginStatus::kTooManyConnections,
-                               "its session has all the connections that it may");
+                               "its session has reached the connection limit");
     }
   }
   if (former == nullptr && others >= kConnectionsMax) {

@@ -57,7 +57,7 @@ absl::StatusOr<Buffer> TaskSet::PlaceFor(const Sender& sender, const Header& hea
   // Their task may have been aborted while they were on their way.
   if (transfer == nullptr) return pool.Allocate(header.data_bytes());
   if (!transfer->CameBy(sender))
-    return absl::InvalidArgumentError("data come by another connection than their command");
+    return absl::InvalidArgumentError("data arrived on a different connection than its command");
   return transfer->PlaceFor(header);
 }
 
@@ -67,7 +67,7 @@ absl::Status TaskSet::OnCommand(Sender& sender, const Header& command, Buffer pl
     return absl::OkStatus();
   }
   if (Find(command.task_tag()) != nullptr)
-    return absl::InvalidArgumentError("two commands have one tag");
+    return absl::InvalidArgumentError("two commands have the same tag");
   absl::StatusOr<Buffer> room = std::move(place);
   if (command.data_bytes() == 0) room = PlaceFor(sender, command);
   if (!room.ok()) return room.status();

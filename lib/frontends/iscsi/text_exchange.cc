@@ -21,7 +21,7 @@ absl::Status TextExchange::OnRequest(const Header& request, std::string_view tex
   if (request.Get(Word::kTransferTag) == kNoTag) request_.clear();
   if (request.Get(Word::kTransferTag) == kNoTag || !text.empty()) answer_.clear();
   if (request_.size() + text.size() > kTextBytesMax)
-    return absl::InvalidArgumentError("a text has no end");
+    return absl::InvalidArgumentError("a text request is too long");
   request_ += text;
   if (!request.Has(kContinue)) {
     const absl::StatusOr<Keys> keys = ParseKeys(std::exchange(request_, {}));

@@ -20,7 +20,7 @@ absl::StatusOr<Buffer> Transfer::RoomFor(const Header& command, const Terms& ter
   const uint32_t offered = OfferedBy(command);
   if (command.data_bytes() >
       (terms.immediate_data ? std::min(offered, terms.first_burst_bytes) : 0)) {
-    return absl::InvalidArgumentError("a command brings more data than it may");
+    return absl::InvalidArgumentError("a command carries more data than allowed");
   }
   return offered == 0 ? Buffer() : pool.Allocate(std::min(offered, scsi::kTransferBytesMax));
 }
@@ -65,7 +65,7 @@ absl::StatusOr<Buffer> Transfer::PlaceFor(const Header& data_out) const {
       data_out.Get(Word::kTransferTag) != (asked_times_ == 0 ? kNoTag : transfer_tag_) ||
       data_out.Get(Word::kOffset) != received_bytes_ ||
       data_out.data_bytes() > burst_end_bytes_ - received_bytes_) {
-    return absl::InvalidArgumentError("data come out of order, or unasked");
+    return absl::InvalidArgumentError("data arrived out of order or unsolicited");
   }
   return room_.Slice(received_bytes_, data_out.data_bytes());
 }

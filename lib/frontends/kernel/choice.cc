@@ -12,7 +12,7 @@ absl::StatusOr<Wish> WishFor(std::string_view setting) {
   if (setting == "ublk") return Wish::kUblk;
   if (setting == "none") return Wish::kNone;
   return absl::InvalidArgumentError(
-      absl::StrCat("--devices=", std::string(setting), " is none of auto, nbd, ublk and none"));
+      absl::StrCat("--devices=", std::string(setting), " must be auto, nbd, ublk or none"));
 }
 
 absl::StatusOr<Wish> ChooseDriver(Wish wish, const DriverFacts& nbd, const DriverFacts& ublk) {

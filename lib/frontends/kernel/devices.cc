@@ -208,8 +208,8 @@ void Devices::End(const std::string& global_id, Entry& entry, bool force) {
     entry.dead = true;
     log_.Log(env::LogLevel::kWarning, "devices",
              absl::StrCat("volume ", entry.name,
-                          " was detached from this client: its device ends, and whoever still "
-                          "has it open gets errors"));
+                          " was detached from this client: its device is removed, and programs "
+                          "that still have it open get I/O errors"));
   }
   driver_.End(global_id, force,
               [this, global_id](const absl::Status& status) { OnEnd(global_id, status); });
@@ -248,7 +248,7 @@ void Devices::Failed(const std::string& global_id, Entry& entry, const absl::Sta
   if (std::exchange(entry.failure, failure) == failure) return;
   log_.Log(env::LogLevel::kError, "devices",
            absl::StrCat("volume ", entry.name, " (", global_id, "), /dev/", LinkByName(entry.name),
-                        ": ", failure, "; it is tried again"));
+                        ": ", failure, "; retrying"));
 }
 
 void Devices::Wait(Entry& entry, Duration pause) {

@@ -98,9 +98,10 @@ Negotiation::Next Negotiation::OnOption(Option option, std::span<const uint8_t> 
     case Option::kSetMetaContext:
       return MetaContext(option, data, out);
     case Option::kStartTls:
-      *out += secured_ ? EncodeOptionReply(option, OptionReply::kErrInvalid, "there is TLS already")
-                       : EncodeOptionReply(option, OptionReply::kErrPolicy,
-                                           "this server has no TLS; connect without it");
+      *out += secured_
+                  ? EncodeOptionReply(option, OptionReply::kErrInvalid, "TLS is already active")
+                  : EncodeOptionReply(option, OptionReply::kErrPolicy,
+                                      "this server has no TLS; connect without it");
       return Next::kOption;
     default:
       *out += EncodeOptionReply(option, OptionReply::kErrUnsupported);
@@ -114,7 +115,7 @@ Negotiation::Next Negotiation::Unsecured(Option option, std::string* out) {
     return Next::kStartTls;
   }
   *out += EncodeOptionReply(option, OptionReply::kErrTlsRequired,
-                            "this server wants TLS: connect with it, as nbds://");
+                            "this server requires TLS: connect with nbds://");
   return Next::kOption;
 }
 

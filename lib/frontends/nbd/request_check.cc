@@ -29,9 +29,9 @@ uint16_t FlagsAllowed(Command command, bool structured_replies) {
 }
 
 Refusal CheckRange(const Request& request, const block::BlockDeviceInfo& info) {
-  if (request.size_bytes == 0) return {Error::kInvalid, "a request for nothing"};
+  if (request.size_bytes == 0) return {Error::kInvalid, "zero-length request"};
   if (request.offset_bytes % kSectorBytes != 0 || request.size_bytes % kSectorBytes != 0) {
-    return {Error::kInvalid, "offset or size is no multiple of 512"};
+    return {Error::kInvalid, "offset or size is not a multiple of 512"};
   }
   if (request.offset_bytes > info.size_bytes ||
       request.size_bytes > info.size_bytes - request.offset_bytes) {

@@ -113,7 +113,7 @@ void Session::StartTls(const std::string& answer) {
   if (started.ok()) return negotiation_.OnTls();
   host_.log().Log(env::LogLevel::kError, kComponent, View(started.message()));
   stream_->Send(Bytes(EncodeOptionReply(Option::kStartTls, OptionReply::kErrPolicy,
-                                        "TLS cannot begin: the log of this server says why")));
+                                        "cannot start TLS: see this server's log")));
 }
 
 void Session::AfterNegotiation(Negotiation::Next next, const std::string& answer) {
@@ -307,7 +307,7 @@ void Session::Abandon() {
 void Session::OnDeadline() {
   Break(state_ == State::kNegotiating
             ? absl::StrCat("it has opened no export in ", kNbdNegotiationMs / 1000, " s")
-            : absl::StrCat("its last answers have not left in ", kNbdDrainMs / 1000, " s"));
+            : absl::StrCat("its last replies could not be sent in ", kNbdDrainMs / 1000, " s"));
 }
 
 void Session::Break(std::string_view reason) {

@@ -68,7 +68,7 @@ void ChangedBlockQueries::OnAnswer(const MarksAnswer& message) {
 void ChangedBlockQueries::Finish() {
   for (Question& question : std::exchange(questions_, {})) {
     if (question.caller.gone())
-      question.failure.Update(absl::CancelledError("whoever asked has gone"));
+      question.failure.Update(absl::CancelledError("the caller has gone"));
     for (const auto& [id, node] : question.waits_for) {
       if (context_.Now() >= question.deadline ||
           context_.peers.Find(PeerKind::kNode, node) == nullptr) {

@@ -20,7 +20,8 @@ absl::StatusOr<uint64_t> DriveOrders::Send(uint32_t node, DriveOrder order) {
   }
   if (!peer->hello.takes_drive_orders()) {
     return absl::UnimplementedError(absl::StrCat(
-        "node ", node, " runs a release that changes no drives: start the installed one"));
+        "node ", node,
+        " runs a release that cannot add or remove drives: restart it with the installed release"));
   }
   // A node may still be answering the leader before this one.
   const uint64_t first = static_cast<uint64_t>(context_.reactor.clock().WallSeconds()) << 20;

@@ -34,8 +34,8 @@ void Ejection::OnSuspect(const PeerState& peer, const Suspect& message) {
                             : context_.live.bad_links().ClientComplains(peer.id, node, now);
   if (!news) return;
   context_.AddAlarm(NameOf(peer),
-                    absl::StrCat("does not hear node ", node, ", and metadata hears both: ",
-                                 "look at the network between them"));
+                    absl::StrCat("cannot reach node ", node, ", although both reach metadata: ",
+                                 "check the network between them"));
   context_.changed();
 }
 

@@ -128,7 +128,7 @@ void Fills::OnReport(uint32_t client, const FillReport& message) {
         context_.AddAlarm(
             absl::StrCat("client ", client),
             absl::StrCat("the copying for ", Called(*volume), " stopped: ", message.error(),
-                         "; another session goes on in ", kFillRest.millis() / 1000, " s"));
+                         "; retrying in ", kFillRest.millis() / 1000, " s"));
       }
       failed = {message.error(), context_.Now() + kFillRest};
       return Change(fill, 0, 0, 0, false);

@@ -156,8 +156,9 @@ absl::StatusOr<uint64_t> Leader::OrderScrub(const Disk& disk, ScrubAction action
     return BusyForNow(absl::StrCat("disk ", disk.id(), " is not up; see disk list"));
   }
   if (!room->has_scrub()) {
-    return absl::UnimplementedError(absl::StrCat(
-        "node ", disk.node(), " runs a release that does not scrub: start the installed one"));
+    return absl::UnimplementedError(
+        absl::StrCat("node ", disk.node(),
+                     " runs a release that does not scrub: restart it with the installed release"));
   }
   FromMetadata message;
   ScrubOrder& order = *message.mutable_scrub();
@@ -175,8 +176,8 @@ absl::Status Leader::EndConnections(uint64_t volume, uint32_t client) {
   }
   if (!peer->hello.client().ends_connections()) {
     return Busy(absl::StrCat("client ", client,
-                             " runs a release that cannot end connections: start ",
-                             "the installed one, or let its guests connect anew"));
+                             " runs a release that cannot end connections: restart it with ",
+                             "the installed release, or reconnect its guests"));
   }
   FromMetadata message;
   message.mutable_end_connections()->set_volume(volume);

@@ -37,7 +37,8 @@ absl::Status Lifetimes::Load(Instant now) {
     return good;
   }));
   if (good) return absl::OkStatus();
-  return absl::DataLossError("metadata store: the life of a snapshot is damaged; restore a backup");
+  return absl::DataLossError(
+      "metadata store: a snapshot's expiry record is damaged; restore a backup");
 }
 
 int64_t Lifetimes::LedSeconds(Instant now) const {

@@ -31,8 +31,8 @@ absl::Status CheckCanLeave(const State& state, const LiveView& live, const std::
     const auto& [key, a] = *it;
     if (a.waits() || !leaves(a.attachment())) continue;
     if (live.client(static_cast<uint32_t>(key.second)).up) continue;
-    return Busy(absl::StrCat("client ", key.second, " is down, so it cannot let go of ",
-                             Called(*volume), "; 'force yes' detaches it all the same"));
+    return Busy(absl::StrCat("client ", key.second, " is down, so it cannot release ",
+                             Called(*volume), "; 'force yes' detaches it anyway"));
   }
   return absl::OkStatus();
 }

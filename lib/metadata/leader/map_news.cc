@@ -40,10 +40,9 @@ void MapNews::OnSubscribe(PeerState& peer, const Subscribe& message) {
     (IsSection(wanted.section()) ? surplus : unknown).push_back(wanted.section());
   }
   if (!unknown.empty()) {
-    context_.AddAlarm(
-        NameOf(peer),
-        absl::StrCat("asks for ", unknown.size(),
-                     " sections of the map that there cannot be, such as ", unknown.back()));
+    context_.AddAlarm(NameOf(peer),
+                      absl::StrCat("asks for ", unknown.size(),
+                                   " invalid sections of the map, such as ", unknown.back()));
   }
   if (!surplus.empty()) {
     context_.AddAlarm(

@@ -80,8 +80,8 @@ bool MetadataCopySender::MakeBase() {
   has_news_ = true;
   if (!read.ok()) {
     context_.AddAlarm("metadata",
-                      "cannot read its records for rebuild-metadata, which would bring "
-                      "back an old state: " +
+                      "cannot read its records for the metadata copy on the data disks, so "
+                      "rebuild-metadata would restore an old state: " +
                           std::string(read.message()));
     return false;
   }
@@ -91,8 +91,8 @@ bool MetadataCopySender::MakeBase() {
     base_ = base.SerializeAsString();
   } else if (!was_too_large) {
     context_.AddAlarm("metadata",
-                      "knows more than disks can keep for rebuild-metadata, which would bring back "
-                      "an old state: keep backups");
+                      "the state is too large for the metadata copy on the data disks, so "
+                      "rebuild-metadata would restore an old state: keep backups");
   }
   return !is_too_large_;
 }

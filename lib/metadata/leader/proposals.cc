@@ -44,8 +44,8 @@ absl::Status Proposals::PrepareLevel(const Command& command) {
     SP_RETURN_IF_ERROR(context_.state.CheckRaise(command.raise_cluster_level()));
     return log_.RequireLevel(level);
   }
-  return Busy(absl::StrCat("this needs level ", level, " of the cluster, which is at level ",
-                           context_.state.cluster_level(),
+  return Busy(absl::StrCat("this needs feature level ", level,
+                           " of the cluster, which is at level ", context_.state.cluster_level(),
                            "; 'metadata level' shows how to raise it"));
 }
 
@@ -71,10 +71,9 @@ void Proposals::OnApplied(const Command& command, const Outcome& outcome) {
 void Proposals::OnAppended(uint64_t number, const absl::Status& status, ProposalDone done) {
   if (!status.ok()) {
     mine_.erase(number);
-    return done(
-        absl::IsFailedPrecondition(status)
-            ? BusyForNow("another metadata daemon leads now: nothing was changed; ask again")
-            : status);
+    return done(absl::IsFailedPrecondition(status)
+                    ? BusyForNow("the metadata leader has changed: nothing was changed; try again")
+                    : status);
   }
   const auto result = results_.find(number);
   SP_CHECK(result != results_.end());  // the replica got it first (env/replicated_log.h)

@@ -20,7 +20,7 @@ std::span<const uint8_t> Bytes(const std::string& text) {
 absl::Status Registration::CheckRegister(const Register& message) const {
   if (!state_.initialized()) {
     return absl::FailedPreconditionError(
-        "there is no cluster yet; make one with 'storpoolctl metadata init'");
+        "there is no cluster yet; create one with 'storpoolctl metadata init'");
   }
   const ClusterRecord& cluster = state_.cluster();
   if (message.cluster() != cluster.uuid()) {

@@ -224,9 +224,9 @@ RelocationTurn TakeTurns(const State& state, const LiveView& live,
       const DiskRoom* room = live.room(disk);
       const bool fits = room != nullptr && RoomOf(*room) >= bytes;
       if (!present.contains(disk)) {
-        turn.blocked = absl::StrCat("disk ", disk, " is to get chains and is not up");
+        turn.blocked = absl::StrCat("disk ", disk, " should receive chains but is not up");
       } else if (!fits) {
-        turn.blocked = absl::StrCat("disk ", disk, " has no room for more");
+        turn.blocked = absl::StrCat("disk ", disk, " has no free space");
       }
       may = may && fits && present.contains(disk);
     }

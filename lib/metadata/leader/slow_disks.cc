@@ -78,8 +78,8 @@ SlowDisks::Slow SlowDisks::Judge(uint32_t id, Facts& disk, Side side, Instant no
       .disk = id,
       .node = disk.node,
       .why = absl::StrFormat(
-          "%sa %s takes %.1f ms, with others of its kind %.1f ms; it returns by itself when "
-          "it is fast again: look at the drive and its cable",
+          "%sa %s takes %.1f ms, against %.1f ms on similar disks; it returns automatically when "
+          "its latency recovers: check the drive and its cable",
           kReason, side == kReads ? "read" : "write", speed.us() / 1000.0, *others_us / 1000.0),
       .enough_us = static_cast<uint32_t>(enough_us)};
 }

@@ -30,7 +30,7 @@ void Snapshots::Step(const OperationRecord& operation, Instant now) {
   if (is_new) hold.since = now;
   if (hold.closing) return;
   const bool late = !hold.All([](const HeldSession& s) { return !s.answered || s.in_time; });
-  if (late) hold.doomed = "a client went on by itself before all were held";
+  if (late) hold.doomed = "a client resumed I/O before all volumes were paused";
   // A client that lives has said by then how its hold ended.
   const bool silent = hold.sent && now - *hold.sent >= context_.options.hold_time * 2 &&
                       !hold.All([](const HeldSession& s) { return s.answered; });
@@ -193,7 +193,8 @@ void Snapshots::OnReleased(uint32_t client, const SnapshotReleased& message) {
   } else {  // of a hold that the former leader began: what it says counts
     const auto [hold, is_new] = holds_.try_emplace(message.id());
     if (is_new) hold->second.since = context_.Now();
-    if (!message.held()) hold->second.doomed = "a client went on by itself before all were held";
+    if (!message.held())
+      hold->second.doomed = "a client resumed I/O before all volumes were paused";
   }
   context_.changed();
 }

@@ -37,7 +37,7 @@ void SpaceQuestions::Ask(const std::set<uint64_t>& lineages, Done done, Caller c
   for (const auto& [node, wanted] : by_node) {
     PeerState* peer = context_.peers.Find(PeerKind::kNode, node);
     if (peer == nullptr) {
-      missing = absl::StrCat("node ", node, " is not there");
+      missing = absl::StrCat("node ", node, " is not connected");
       continue;
     }
     FromMetadata message;
@@ -81,7 +81,7 @@ void SpaceQuestions::Finish() {
   }
   for (Question& question : finished) {
     if (question.caller.gone()) {
-      question.done(absl::CancelledError("whoever asked has gone"));
+      question.done(absl::CancelledError("the caller has gone"));
     } else {
       question.done(std::move(question.space));
     }

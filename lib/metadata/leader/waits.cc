@@ -18,13 +18,13 @@ void Waits::Check() {
   for (auto it = waits_.begin(); it != waits_.end();) {
     const auto next = std::next(it);
     if (it->caller.gone()) {
-      results.push_back(absl::CancelledError("whoever waited has gone"));
+      results.push_back(absl::CancelledError("the caller has gone"));
       finished.splice(finished.end(), waits_, it);
     } else if (it->condition(context_.state, context_.live)) {
       results.push_back(absl::OkStatus());
       finished.splice(finished.end(), waits_, it);
     } else if (context_.Now() >= it->deadline) {
-      results.push_back(absl::DeadlineExceededError("it did not happen in time"));
+      results.push_back(absl::DeadlineExceededError("timed out"));
       finished.splice(finished.end(), waits_, it);
     }
     it = next;

@@ -26,7 +26,7 @@ absl::StatusOr<NewEntries> EntriesBehind(const env::ReplicatedLog::Position& kno
     for (std::string& command : *piece.mutable_commands()) {
       if (at.index == last.index && at != last) {
         return absl::AbortedError(absl::StrCat(
-            "the metadata log has another history than this daemon before entry ", last.index + 1));
+            "the metadata log diverges from this daemon's history before entry ", last.index + 1));
       }
       at = After(at, command);
       if (at.index <= last.index) continue;

@@ -84,12 +84,12 @@ absl::StatusOr<std::string> Roster::Removable(const std::string& daemon, bool fo
   }
   if (found == nullptr) {
     return absl::NotFoundError(absl::StrCat("there is no metadata daemon ", daemon,
-                                            ": 'metadata status' shows those that there are"));
+                                            ": 'metadata status' lists the daemons"));
   }
   const auto& [name, seen] = *found;
   if (seen_.size() == 1) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("the metadata daemon at ", seen.address, " is the last one, and stays"));
+    return absl::FailedPreconditionError(absl::StrCat("the metadata daemon at ", seen.address,
+                                                      " is the last one and cannot be removed"));
   }
   if (force) return name;
   if (absl::Status stands = CheckNotRunning(name, seen); !stands.ok()) return stands;
@@ -100,11 +100,11 @@ absl::Status Roster::CheckNotRunning(const std::string& name, const Seen& seen) 
   const std::string which = absl::StrCat("the metadata daemon at ", seen.address);
   if (name == own_) {
     return absl::FailedPreconditionError(
-        absl::StrCat(which, " leads: 'force' ends it, and another one takes over"));
+        absl::StrCat(which, " is the leader: 'force' stops it, and another daemon takes over"));
   }
   if (Runs(name, seen)) {
     return absl::FailedPreconditionError(
-        absl::StrCat(which, " runs, or did so until a moment ago: 'force' ends it"));
+        absl::StrCat(which, " is running, or was a moment ago: 'force' stops it"));
   }
   return absl::OkStatus();
 }

@@ -41,18 +41,17 @@ absl::Status NotLeading() { return absl::FailedPreconditionError("another metada
 absl::Status WhyUnknown(const std::vector<env::SharedStore::KeyValue>& tail) {
   if (tail.empty()) {
     return absl::DataLossError(
-        "the store has no metadata log of this cluster: it was emptied, or is another one. Keep "
-        "this "
-        "folder: 'storpoolctl metadata restore FOLDER NEWFOLDER' makes metadata again from it");
+        "the store has no metadata log of this cluster: it was emptied, or is the wrong store. "
+        "Keep this directory: 'storpoolctl metadata restore FOLDER NEWFOLDER' recovers metadata "
+        "from it");
   }
   return absl::FailedPreconditionError(
-      "this metadata daemon was removed ('metadata remove') and does not lead any more: to have it "
-      "again, remove its folder and make a new one ('metadata add')");
+      "this metadata daemon was removed ('metadata remove'): to add it again, delete its directory "
+      "and run 'metadata add'");
 }
 
 absl::Status NotKnown() {
-  return absl::UnknownError(
-      "nobody can say whether the change was made: look before you repeat it");
+  return absl::UnknownError("the outcome of the change is unknown: check before you retry");
 }
 
 }  // namespace

@@ -43,7 +43,7 @@ absl::Status Apply(Records& r, const AccessLockRequest& c, Outcome& out) {
 absl::Status Apply(Records& r, const TokenRecord& c, Outcome& out) {
   const AccessToken& token = c.token();
   if (!IsTokenName(token.name())) {
-    return InvalidParam(absl::StrCat("the name of a token has 1 to ", kTokenNameBytesMax,
+    return InvalidParam(absl::StrCat("a token name must have 1 to ", kTokenNameBytesMax,
                                      " letters, digits and - _ . @"));
   }
   if (token.role() < ACCESS_ROLE_READ || token.role() > ACCESS_ROLE_ADMIN) {
@@ -52,11 +52,11 @@ absl::Status Apply(Records& r, const TokenRecord& c, Outcome& out) {
   }
   if (KeyOfToken(r, token.name()) != 0) {
     return ObjectExists(absl::StrCat("token ", token.name(),
-                                     " exists already; if its text is lost, delete it first"));
+                                     " already exists; if its secret is lost, delete it first"));
   }
   if (r.tokens.all().size() >= kTokensMax) {
     return InsufficientResources(
-        absl::StrCat("there are ", kTokensMax, " tokens: delete those that nobody uses"));
+        absl::StrCat("there are ", kTokensMax, " tokens: delete unused ones"));
   }
   r.tokens.Put(VersionNow(r), c);
   BumpGeneration(r, out);

@@ -28,11 +28,11 @@ namespace {
 // READ_ONLY for a snapshot, READ_WRITE for a volume, unless told otherwise.
 absl::StatusOr<Rights> RightsFor(const Volume& volume, Rights wanted) {
   if (wanted != RIGHTS_UNSPECIFIED && wanted != READ_ONLY && wanted != READ_WRITE) {
-    return InvalidParam(absl::StrCat("attach ", Called(volume), ": rights are ro or rw"));
+    return InvalidParam(absl::StrCat("attach ", Called(volume), ": rights must be ro or rw"));
   }
   if (!volume.snapshot()) return wanted == RIGHTS_UNSPECIFIED ? READ_WRITE : wanted;
   if (volume.transient()) {
-    return InvalidParam(absl::StrCat(Called(volume), " is transient: nobody attaches it"));
+    return InvalidParam(absl::StrCat(Called(volume), " is transient and cannot be attached"));
   }
   if (wanted == READ_WRITE) {
     return InvalidParam(absl::StrCat(Called(volume), " is read only; clone it to write"));
@@ -43,7 +43,7 @@ absl::StatusOr<Rights> RightsFor(const Volume& volume, Rights wanted) {
 // An operation holds the writers that it knows.
 absl::Status CheckWriter(const Records& r, const Volume& volume, Rights rights) {
   if (rights != READ_WRITE || !r.operations_of.contains(volume.lineage())) return absl::OkStatus();
-  return BusyForNow(absl::StrCat("a snapshot of ", Called(volume), " is being made; try again"));
+  return BusyForNow(absl::StrCat("a snapshot of ", Called(volume), " is being created; try again"));
 }
 
 absl::Status CheckAttach(const Records& r, const Volume& volume, uint32_t client, Rights rights) {

@@ -15,11 +15,11 @@ namespace {
 absl::Status CheckSet(const KeyValueChangeRequest& change) {
   if (change.bucket().empty() || change.bucket().size() > kBucketNameBytesMax) {
     return InvalidParam(
-        absl::StrCat("a bucket's name has 1 to ", kBucketNameBytesMax, " characters"));
+        absl::StrCat("a bucket name must have 1 to ", kBucketNameBytesMax, " characters"));
   }
   for (const Tag& set : change.set()) {
     if (set.name().empty() || set.name().size() > kBucketNameBytesMax) {
-      return InvalidParam(absl::StrCat("bucket ", change.bucket(), ": a key has 1 to ",
+      return InvalidParam(absl::StrCat("bucket ", change.bucket(), ": a key must have 1 to ",
                                        kBucketNameBytesMax, " characters"));
     }
     if (set.value().size() > kBucketValueBytesMax) {

@@ -27,8 +27,8 @@ absl::Status Apply(Records& r, const RevertVolume& c, Outcome& out) {
   SP_RETURN_IF_ERROR(CheckRoomForLayer(r, *found));
   // Where a volume has moved to another template, its snapshots stayed behind.
   if (snapshot->on_volume() != found->id() && !IsAncestor(r, *snapshot, *found)) {
-    return InvalidParam(absl::StrCat("volume ", NameOf(*found), " has not come from snapshot ",
-                                     NameOf(*snapshot), "; make a clone of that instead"));
+    return InvalidParam(absl::StrCat("volume ", NameOf(*found), " does not descend from snapshot ",
+                                     NameOf(*snapshot), "; clone the snapshot instead"));
   }
   Volume volume = *found;
   const uint64_t before = volume.lineage();
@@ -61,16 +61,16 @@ absl::Status Apply(Records& r, const RebaseVolume& c, Outcome& out) {
   if (!volume.ok()) return volume.status();
   if (!rebase.parent().empty()) {
     return InvalidParam(absl::StrCat(
-        NameOf(*volume), " can be made independent of all its parents only (rebase to base); ",
-        "snapshots in its own line go by deleting them"));
+        NameOf(*volume), " can only be made independent of all its parents (rebase to base); ",
+        "to remove its own snapshots, delete them"));
   }
   const Line& line = *r.lines.Find(volume->lineage());
   if (!line.has_foreign_parent() || r.fills.contains(line.lineage())) {
     return absl::OkStatus();  // it is so already, or will be
   }
   if (volume->snapshot()) {
-    return InvalidParam(absl::StrCat("snapshot ", NameOf(*volume),
-                                     " takes no copies; rebase the volume that it is of"));
+    return InvalidParam(
+        absl::StrCat("snapshot ", NameOf(*volume), " cannot be rebased; rebase its volume"));
   }
   if (OldestLayer(r, line.lineage()) != NewestLayer(r, line.lineage())) {
     return Busy(absl::StrCat("volume ", NameOf(*volume),

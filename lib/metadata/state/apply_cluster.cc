@@ -43,19 +43,19 @@ absl::Status CheckNode(const Records& r, const NodeJoined& c) {
   std::set<uint32_t> seen;
   for (const DiskHere& here : node.disks()) {
     if (here.id() > kDiskIdMax || here.store() == 0) {
-      return InvalidParam(absl::StrCat("node ", node.id(), " gives disk ", here.id(),
-                                       ", which is no disk id from 0 to ", kDiskIdMax,
+      return InvalidParam(absl::StrCat("node ", node.id(), " reports disk ", here.id(),
+                                       ", which is not a disk id from 0 to ", kDiskIdMax,
                                        " or has no store"));
     }
     if (!seen.insert(here.id()).second) {
-      return InvalidParam(absl::StrCat("node ", node.id(), " gives disk ", here.id(), " twice"));
+      return InvalidParam(absl::StrCat("node ", node.id(), " reports disk ", here.id(), " twice"));
     }
     const DiskRecord* known = r.disks.Find(here.id());
     if (known == nullptr || known->disk().node() == node.id()) continue;
     const Node* other = r.nodes.Find(known->disk().node());
     if (known->disk().state() == Disk::UP && other != nullptr && other->up()) {
       return BusyForNow(absl::StrCat("disk ", here.id(), " is in use on node ", other->id(),
-                                     "; two nodes cannot give the same disk id"));
+                                     "; two nodes cannot use the same disk id"));
     }
     if (known->disk().store() != here.store()) {
       return InvalidParam(absl::StrCat("disk id ", here.id(), " belongs to a disk of node ",
@@ -173,8 +173,9 @@ absl::Status ForgetClient(Records& r, uint32_t id, Outcome& out) {
 
 absl::Status Apply(Records& r, const InitCluster& c, Outcome& out) {
   if (!r.cluster.uuid().empty()) {
-    return ObjectExists(absl::StrCat("cluster ", r.cluster.name(),
-                                     " exists here already; another one needs another folder"));
+    return ObjectExists(
+        absl::StrCat("cluster ", r.cluster.name(),
+                     " already exists here; a new cluster needs its own directory"));
   }
   if (c.uuid().size() != kUuidBytes || c.secret().size() != kSecretBytes) {
     return InvalidParam("a cluster needs a uuid of 16 bytes and a digest of its secret");

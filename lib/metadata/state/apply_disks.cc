@@ -63,13 +63,14 @@ absl::Status Apply(Records& r, const EjectDisk& c, Outcome& out) {
       return Busy(absl::StrCat("disk ", c.disk(), " is down, not ejected: ",
                                up ? "restart" : "start", " node ", record.disk().node()));
     }
-    return Busy(absl::StrCat("disk ", c.disk(), " is out by itself (", record.disk().state_reason(),
-                             "); restart node ", record.disk().node(), ", which tests it"));
+    return Busy(absl::StrCat("disk ", c.disk(), " was ejected automatically (",
+                             record.disk().state_reason(), "); restart node ", record.disk().node(),
+                             ", which tests it"));
   }
   if (record.failed_incarnation() == record.disk().incarnation()) {
     return Busy(absl::StrCat("disk ", c.disk(), " has failed meanwhile (",
                              record.disk().state_reason(), "); restart node ", record.disk().node(),
-                             ", which tests it, then take it back"));
+                             ", which tests it, then return it to service"));
   }
   record.set_ejected_by_operator(false);
   // It is as its node left it: nothing was read or written meanwhile.

@@ -58,7 +58,7 @@ absl::Status Apply(Records& r, const KeepReservations& c, Outcome&) {
   if (!CheckOneWriter(r, volume).ok()) {
     return Busy(absl::StrCat(
         Called(volume),
-        " is attached to other writers, whom no reservation would keep out; detach them"));
+        " is attached to other writers, which a reservation cannot exclude; detach them"));
   }
   r.reservations.Put(c.volume(), c.reservations());
   return absl::OkStatus();

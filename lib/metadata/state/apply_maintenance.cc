@@ -30,11 +30,11 @@ bool EraseMaintenance(ClusterRecord& cluster, uint32_t node) {
 
 absl::Status Apply(Records& r, const ClusterSettings& c, Outcome& out) {
   if (c.rebuild_delay_seconds() > kPatienceSecondsMax) {
-    return InvalidParam("the rebuild delay is a year at most");
+    return InvalidParam("the rebuild delay must be at most a year");
   }
   const uint64_t limit = c.background_limit_bytes_per_second();
   if (limit != 0 && limit < kBackgroundLimitMin) {
-    return InvalidParam("the limit of work in the background is at least 1 MiB a second, or none");
+    return InvalidParam("the background limit must be at least 1 MiB per second, or unlimited");
   }
   ClusterRecord cluster = r.cluster;
   cluster.mutable_settings()->MergeFrom(c);
@@ -51,12 +51,12 @@ absl::Status Apply(Records& r, const SetMaintenance& c, Outcome& out) {
   const Maintenance& wanted = c.maintenance();
   SP_RETURN_IF_ERROR(CheckNodeIsKnown(r, wanted.node()));
   if (wanted.duration_seconds() == 0 || wanted.duration_seconds() > kPatienceSecondsMax) {
-    return InvalidParam("a maintenance lasts from a second to a year");
+    return InvalidParam("the maintenance duration must be between a second and a year");
   }
   const auto is_control = [](unsigned char letter) { return letter < ' ' || letter == 0x7f; };
   if (wanted.description().size() > kMaintenanceTextBytesMax ||
       std::ranges::any_of(wanted.description(), is_control)) {
-    return InvalidParam(absl::StrCat("the description is one line of at most ",
+    return InvalidParam(absl::StrCat("the description must be one line of at most ",
                                      kMaintenanceTextBytesMax, " bytes"));
   }
   const StopCheck check = CheckNodeStop(r, wanted.node(), c.margins());

@@ -122,8 +122,9 @@ absl::Status Apply(Records& r, const FreezeVolume& c, Outcome& out) {
     return BusyForNow(absl::StrCat("volume ", NameOf(*found), " has chains that are not open"));
   }
   if (const FillRecord* fill = r.fills.Find(found->lineage()); fill != nullptr && !fill->done()) {
-    return BusyForNow(absl::StrCat("volume ", NameOf(*found),
-                                   " still copies from its former place; see task list"));
+    return BusyForNow(
+        absl::StrCat("volume ", NameOf(*found),
+                     " is still being copied from its previous placement; see task list"));
   }
   Volume volume = *found;
   volume.set_snapshot(true);

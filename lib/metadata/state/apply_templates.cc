@@ -35,7 +35,7 @@ absl::StatusOr<uint64_t> ParentOf(const Records& r, const std::string& snapshot)
   if (!parent.ok()) return parent.status();
   if (parent->snapshot()) return parent->id();
   return InvalidParam(
-      absl::StrCat(snapshot, " is a volume; the parent of a template's volumes is ", "a snapshot"));
+      absl::StrCat(snapshot, " is a volume; a template's parent must be ", "a snapshot"));
 }
 
 absl::Status CheckMinCopies(const Template& t) {

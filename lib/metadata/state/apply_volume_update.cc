@@ -34,7 +34,7 @@ absl::Status UpdateSnapshotParts(const VolumeUpdateRequest& update, Volume& volu
   if (!update.has_bind() && !update.has_delete_at_seconds()) return absl::OkStatus();
   if (!volume.snapshot()) {
     return InvalidParam(absl::StrCat("volume ", NameOf(volume),
-                                     " is no snapshot: it can be neither bound nor expire"));
+                                     " is not a snapshot: it cannot be bound or expire"));
   }
   if (update.has_bind()) volume.set_bound(update.bind());
   if (update.has_delete_at_seconds()) volume.set_delete_at_seconds(update.delete_at_seconds());
@@ -46,18 +46,19 @@ absl::Status CheckResize(const Records& r, const Volume& volume, uint64_t size_b
   if (size_bytes == volume.size_bytes()) return absl::OkStatus();
   SP_RETURN_IF_ERROR(AsInvalid(model::ValidateVolumeSize(size_bytes)));
   if (volume.snapshot()) {
-    return InvalidParam(absl::StrCat("snapshot ", NameOf(volume), " keeps its size"));
+    return InvalidParam(absl::StrCat("snapshot ", NameOf(volume), " cannot be resized"));
   }
   SP_RETURN_IF_ERROR(CheckRoomForLayer(r, volume));
   if (size_bytes > volume.size_bytes()) return absl::OkStatus();
   if (!shrink_ok) {
     return InvalidParam(absl::StrCat("volume ", NameOf(volume), " has ", volume.size_bytes(),
-                                     " bytes; to cut off what is beyond ", size_bytes,
-                                     " for ever, say shrinkOk"));
+                                     " bytes; to discard the data beyond ", size_bytes,
+                                     " permanently, add shrinkOk"));
   }
   if (size_bytes % kBlockBytes != 0) {  // what lies beyond is cut off by whole blocks
-    return InvalidParam(absl::StrCat("volume ", NameOf(volume), " shrinks to a multiple of ",
-                                     kBlockBytes, " bytes, not to ", size_bytes));
+    return InvalidParam(absl::StrCat("volume ", NameOf(volume),
+                                     " can only shrink to a multiple of ", kBlockBytes,
+                                     " bytes, not to ", size_bytes));
   }
   return CheckOneWriter(r, volume);
 }
@@ -153,7 +154,7 @@ absl::Status ChangePlace(Records& r, const VolumeUpdateRequest& update, Volume& 
   const bool moves = place->id() != r.lines.Find(volume.lineage())->table();
   if (volume.snapshot() && NamesPlacement(update) && moves) {
     return InvalidParam(absl::StrCat("snapshot ", NameOf(volume),
-                                     " stays where it is; clone it with another placement"));
+                                     " cannot be moved; clone it with another placement"));
   }
   if (moves && !volume.snapshot()) SP_RETURN_IF_ERROR(MoveTo(r, *place, volume, out));
   if (const Template* t = FindTemplate(r, update.template_name())) {

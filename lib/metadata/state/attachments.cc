@@ -42,7 +42,7 @@ absl::Status CheckOneWriter(const Records& r, const Volume& volume) {
   const size_t writers = WritingClients(r, volume.id()).size();
   if (writers <= 1) return absl::OkStatus();
   return Busy(absl::StrCat("volume ", NameOf(volume), " is attached read-write to ", writers,
-                           " clients; with more than one it cannot be held"));
+                           " clients; I/O can be paused for only one writer"));
 }
 
 absl::Status CheckDetached(const Records& r, const Volume& volume) {

@@ -102,7 +102,9 @@ bool JumpRecord(std::string_view key, std::string& value) {
   return true;
 }
 
-absl::Status CutOff() { return absl::DataLossError("the backup is damaged: a record is cut off"); }
+absl::Status CutOff() {
+  return absl::DataLossError("the backup is damaged: a record is truncated");
+}
 
 // Gives each record of the backup's body.
 absl::Status ForEach(std::string_view body,
@@ -166,21 +168,22 @@ absl::StatusOr<std::string_view> BodyOf(std::string_view backup) {
   if (!HasPrefix(backup, kMagic) ||
       !absl::SimpleAtoi(std::string(backup.substr(kMagic.size(), kLevelDigits)), &level) ||
       level < model::kClusterLevelMin) {
-    return absl::InvalidArgumentError("this is no backup of metadata (made by 'metadata backup')");
+    return absl::InvalidArgumentError(
+        "this is not a metadata backup (created by 'metadata backup')");
   }
   if (level > model::kClusterLevelMax) {
-    return absl::FailedPreconditionError(absl::StrCat("the backup is of a cluster at level ", level,
-                                                      ", this program knows levels up "
-                                                      "to ",
-                                                      model::kClusterLevelMax,
-                                                      "; restore it with a newer release"));
+    return absl::FailedPreconditionError(
+        absl::StrCat("the backup is of a cluster at feature level ", level,
+                     ", this program knows levels up "
+                     "to ",
+                     model::kClusterLevelMax, "; restore it with a newer release"));
   }
-  if (backup.size() < frame) return absl::DataLossError("the backup is cut off");
+  if (backup.size() < frame) return absl::DataLossError("the backup is truncated");
   const std::string_view content = backup.substr(0, backup.size() - sizeof(Digest));
   Sha256 hash;
   hash.Add(content);
   if (AsText(hash.Finish()) != backup.substr(content.size())) {
-    return absl::DataLossError("the backup is damaged: its checksum differs; take another one");
+    return absl::DataLossError("the backup is damaged: checksum mismatch; use another backup");
   }
   return content.substr(frame - sizeof(Digest));
 }
@@ -223,7 +226,7 @@ absl::Status Restore(std::string_view backup, env::KeyValueStore& store) {
   if (!body.ok()) return body.status();
   if (store.Get(kClusterKey).ok()) {
     return absl::AlreadyExistsError(
-        "there is a cluster in this folder already; restore into an empty one");
+        "there is a cluster in this directory already; restore into an empty one");
   }
   env::KeyValueBatch batch;
   ClusterRecord cluster;
@@ -236,7 +239,7 @@ absl::Status Install(std::string_view backup, std::string_view uuid, env::KeyVal
   const absl::StatusOr<std::string_view> body = BodyOf(backup);
   if (!body.ok()) return body.status();
   if (backup.substr(kMagic.size() + kLevelDigits, kUuidBytes) != uuid) {
-    return absl::InvalidArgumentError("what metadata knows there is of another cluster");
+    return absl::InvalidArgumentError("the metadata there belongs to another cluster");
   }
   env::KeyValueBatch batch;
   SP_RETURN_IF_ERROR(store.Scan("", [&batch](std::string_view key, std::string_view) {

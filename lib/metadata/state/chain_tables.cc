@@ -33,7 +33,8 @@ absl::StatusOr<std::vector<placement::Row>> RowsFor(const Records& r, const Tabl
   const uint32_t chains = r.table_chains;
   if (chains != 0 && (!std::has_single_bit(chains) || chains > kChainsPerTableMax)) {
     return InvalidParam(absl::StrCat("a table cannot have ", chains,
-                                     " chains: it has a power of two up to ", kChainsPerTableMax));
+                                     " chains: the number must be a power of two up to ",
+                                     kChainsPerTableMax));
   }
   const std::vector<placement::Disk> disks = PlaceableDisks(r);
   auto rows = chains == 0

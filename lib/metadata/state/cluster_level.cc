@@ -41,7 +41,7 @@ absl::Status CheckRaise(const Records& r, const RaiseClusterLevel& c) {
     names.resize(kNamesShown);
     names.push_back(absl::StrCat(more, " more"));
   }
-  return Busy(absl::StrCat("level ", c.to(), " is not known to the programs of ",
+  return Busy(absl::StrCat("feature level ", c.to(), " is not supported by the programs of ",
                            absl::StrJoin(names, ", "),
                            "; upgrade and start them, or forget those that do not come back: "
                            "'service ",
@@ -51,8 +51,7 @@ absl::Status CheckRaise(const Records& r, const RaiseClusterLevel& c) {
 absl::Status CheckKnowsLevel(const Records& r, uint32_t known) {
   if (std::max(known, model::kClusterLevelMin) >= ClusterLevel(r)) return absl::OkStatus();
   return InvalidParam(
-      absl::StrCat("its program is too old for this cluster, which was raised to "
-                   "level ",
+      absl::StrCat("its program is too old for this cluster, which was raised to feature level ",
                    ClusterLevel(r), "; install the release that the others run"));
 }
 

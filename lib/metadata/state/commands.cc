@@ -120,7 +120,7 @@ absl::Status ApplyOne(Records& r, const Command& command, Outcome& out) {
 absl::Status Apply(Records& r, const Command& command, Outcome& out) {
   if (r.cluster.uuid().empty() && command.what_case() != Command::kInit) {
     return absl::FailedPreconditionError(
-        "there is no cluster yet; make one with 'storpoolctl metadata init'");
+        "there is no cluster yet; create one with 'storpoolctl metadata init'");
   }
   SP_RETURN_IF_ERROR(CheckRestored(r, command));
   if (!command.has_request()) return ApplyOne(r, command, out);

@@ -61,7 +61,7 @@ absl::Status IscsiDraft::Take(const IscsiCommand& command) {
     case IscsiCommand::WHAT_NOT_SET:
       break;
   }
-  return InvalidParam("an iSCSI command says nothing, or is of a newer release");
+  return InvalidParam("an iSCSI command is empty, or needs a newer release");
 }
 
 absl::StatusOr<IscsiSettings> IscsiDraft::Finish() {

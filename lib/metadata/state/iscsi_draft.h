@@ -41,7 +41,7 @@ class IscsiDraft {
   template <class Item>
   static absl::Status Add(List<Item>& list, const char* kind, const std::string& name, int max) {
     if (Find(list, kind, name).ok())
-      return ObjectExists(absl::StrCat(kind, " ", name, " exists already"));
+      return ObjectExists(absl::StrCat(kind, " ", name, " already exists"));
     if (list.size() >= max) {
       return InsufficientResources(
           absl::StrCat("there are ", max, " ", kind, "s: delete one first"));

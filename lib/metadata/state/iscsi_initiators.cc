@@ -18,7 +18,7 @@ absl::Status CheckChapAccount(const std::string& user, const std::string& secret
     return absl::OkStatus();
   }
   return InvalidParam(
-      "CHAP needs a user, and a secret of 12 to 255 characters; Windows takes up to 16");
+      "CHAP needs a user, and a secret of 12 to 255 characters; Windows accepts up to 16");
 }
 
 }  // namespace
@@ -50,7 +50,8 @@ absl::Status IscsiDraft::SetChap(const IscsiCommand::Account& account) {
   };
   for (const IscsiInitiator& other : settings_.initiators()) {
     if (!opens(chap, other.chap()) && !opens(other.chap(), chap)) continue;
-    return InvalidParam("no secret of the target may be that of an initiator; choose another");
+    return InvalidParam(
+        "the target's secret must differ from every initiator's secret; choose another");
   }
   return absl::OkStatus();
 }
@@ -74,7 +75,7 @@ absl::Status IscsiDraft::SetInitiatorNetwork(const IscsiCommand::Network& networ
   const std::string& net = network.net();
   if (!model::Ipv4Network::Parse(net)) {
     return InvalidParam(
-        absl::StrCat(net, " is no IPv4 network, such as 10.0.0.0/24 or 10.0.0.7/32"));
+        absl::StrCat(net, " is not an IPv4 network, such as 10.0.0.0/24 or 10.0.0.7/32"));
   }
   const bool had =
       EraseFirst(*(*initiator)->mutable_nets(), [&](const auto& one) { return one == net; });

@@ -28,8 +28,8 @@ absl::Status AddAddress(IscsiPortalGroup& group, const IscsiAddress& address) {
   const uint32_t host_mask = UINT32_MAX >> address.prefix_bits();
   const uint32_t host = model::ParseIpv4(address.ip()).value_or(0) & host_mask;
   if (host == 0 || host == host_mask) {
-    return InvalidParam(
-        absl::StrCat(address.ip(), " stands for its whole network: name an unused address in it"));
+    return InvalidParam(absl::StrCat(
+        address.ip(), " is the address of the whole network: specify an unused address in it"));
   }
   if (group.addresses_size() >= kGroupAddressesMax) {
     return InsufficientResources(absl::StrCat("portalGroup ", group.name(), " has ",
@@ -57,7 +57,7 @@ absl::Status IscsiDraft::CheckNewAddress(const std::string& ip) const {
 absl::Status IscsiDraft::CreateGroup(const std::string& name) {
   const auto fits = [](char c) { return IsIqnCharacter(absl::ascii_tolower(c)) || c == '_'; };
   if (name.empty() || name.size() > kPortalGroupNameBytesMax || !std::ranges::all_of(name, fits)) {
-    return InvalidParam(absl::StrCat("the name of a portal group has 1 to ",
+    return InvalidParam(absl::StrCat("a portal group name must have 1 to ",
                                      kPortalGroupNameBytesMax, " letters, digits and _ - . :"));
   }
   return Add(*settings_.mutable_portal_groups(), "portalGroup", name, kPortalGroupsMax);
@@ -84,7 +84,7 @@ absl::Status IscsiDraft::AddGroupNetwork(const IscsiCommand::Network& network) {
   const std::optional<model::Ipv4Network> net = model::Ipv4Network::Parse(network.net());
   if (!net || net->prefix_bits < 8 || net->prefix_bits > 30) {
     return InvalidParam(absl::StrCat(
-        network.net(), " is no IPv4 address with a prefix of 8 to 30, such as 10.0.0.9/24"));
+        network.net(), " is not an IPv4 address with a prefix of 8 to 30, such as 10.0.0.9/24"));
   }
   SP_RETURN_IF_ERROR(CheckNewAddress(net->ip));
   for (const IscsiAddress& other : (*group)->addresses()) {
@@ -123,14 +123,14 @@ absl::Status IscsiDraft::CreatePortal(const IscsiCommand::Portal& portal) {
         absl::StrCat("there is no client ", portal.controller(),
                      " to be a controller; start storpool_client with that id"));
   }
-  if (portal.port() > UINT16_MAX) return InvalidParam("a port is 1 to 65535");
+  if (portal.port() > UINT16_MAX) return InvalidParam("the port must be 1 to 65535");
   SP_RETURN_IF_ERROR(CheckNewAddress(portal.ip()));
   for (IscsiAddress& floating : *(*group)->mutable_addresses()) {
     if (floating.home() != 0 || !NetworkOf(floating).Has(portal.ip())) continue;
     if (portal.port() != 0 && portal.port() != floating.port()) {
       if (HasPortalIn(**group, NetworkOf(floating))) {
-        return InvalidParam(
-            absl::StrCat("all portals of a network have one port; here it is ", floating.port()));
+        return InvalidParam(absl::StrCat("all portals of a network must use the same port, here ",
+                                         floating.port()));
       }
       floating.set_port(portal.port());
     }

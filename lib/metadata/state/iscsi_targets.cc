@@ -24,7 +24,7 @@ absl::StatusOr<IscsiTarget*> IscsiDraft::Target(const std::string& volume) {
       std::ranges::find(*settings_.mutable_targets(), found->id(), &IscsiTarget::volume);
   if (it != settings_.mutable_targets()->end()) return &*it;
   return ObjectDoesNotExist(absl::StrCat(
-      "volume ", volume, " is no iSCSI target; 'iscsi config target create' makes it one"));
+      "volume ", volume, " is not an iSCSI target; 'iscsi config target create' makes it one"));
 }
 
 absl::Status IscsiDraft::SetBaseName(const std::string& name) {

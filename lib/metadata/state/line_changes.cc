@@ -96,12 +96,12 @@ absl::Status CheckRoomForLayer(const Records& r, const Volume& volume) {
   const uint64_t lineage = volume.lineage();
   if (r.operations_of.contains(lineage)) {
     return BusyForNow(
-        absl::StrCat("a snapshot of volume ", NameOf(volume), " is being made; try again"));
+        absl::StrCat("a snapshot of volume ", NameOf(volume), " is being created; try again"));
   }
   const auto behind = r.behind.lower_bound({volume.id(), 0});
   if (behind != r.behind.end() && behind->first == volume.id()) {
     return BusyForNow(absl::StrCat("client ", behind->second,
-                                   " has not followed the last change of volume ", NameOf(volume),
+                                   " has not applied the last change of volume ", NameOf(volume),
                                    " yet; try again"));
   }
   if (NewestLayer(r, lineage) < kLayersMax) return absl::OkStatus();
@@ -112,7 +112,7 @@ absl::Status CheckRoomForLayer(const Records& r, const Volume& volume) {
     return absl::OkStatus();
   }
   return Busy(absl::StrCat("volume ", NameOf(volume), " has ", kLayersMax,
-                           " snapshots, with those in deletion; delete some first"));
+                           " snapshots, including those being deleted; delete some first"));
 }
 
 uint32_t AddLayer(Records& r, const Volume& volume, uint64_t size_bytes, Outcome& out) {

@@ -124,7 +124,8 @@ StopCheck CheckNodeStop(const Records& r, uint32_t node, const MaintenanceMargin
     check.passes_by_itself = false;
   }
   if (r.cluster.restoring()) {
-    check.obstacles.emplace_back("metadata was restored, and changes no chain yet: see 'explain'");
+    check.obstacles.emplace_back(
+        "metadata was restored and cannot change chains yet: see 'explain'");
     check.passes_by_itself = false;
   }
   return check;

@@ -130,7 +130,7 @@ absl::Status LoadMetadataCopy(const Ark& ark, env::KeyValueStore& store, Records
     return table.second.chains() <= kChainsPerTableMax;
   };
   if (r.disks.all().empty() || !std::ranges::all_of(r.tables.all(), is_sound)) {
-    return absl::DataLossError("what the disks have of metadata is damaged");
+    return absl::DataLossError("the metadata copy on the disks is damaged");
   }
   return absl::OkStatus();
 }
@@ -161,15 +161,15 @@ absl::StatusOr<Rebuilt> Rebuild(const DiskSummaries& disks, std::string_view uui
   for (const DiskSummaries::One& disk : disks.disks()) {
     if (disk.cluster() != uuid) {
       return absl::InvalidArgumentError(
-          absl::StrCat("disk ", disk.disk(), " is of another cluster than the cluster file"));
+          absl::StrCat("disk ", disk.disk(), " belongs to another cluster than the cluster file"));
     }
     given.insert({disk.disk(), disk.store()});
   }
   const std::optional<Ark> ark = NewestMetadataCopy(disks);
   if (!ark) {
     return absl::NotFoundError(
-        "none of these disks has names and templates: each node of this release keeps them on its "
-        "two disks with the lowest ids; without them 'storpool_disk export' gets the data");
+        "none of these disks has a metadata copy: each node keeps one on its two disks with the "
+        "lowest ids; without a copy, 'storpool_disk export' recovers the data");
   }
   Records r;
   SP_RETURN_IF_ERROR(LoadMetadataCopy(*ark, store, r));

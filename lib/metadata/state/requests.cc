@@ -8,15 +8,15 @@ namespace storpool::metadata {
 
 absl::StatusOr<const RequestRecord*> FindDone(const Records& r, const RequestKey& request) {
   if (request.id().empty() || request.id().size() > kRequestIdBytesMax) {
-    return InvalidParam(
-        absl::StrCat("a request id has 1 to ", kRequestIdBytesMax, " bytes: choose another one"));
+    return InvalidParam(absl::StrCat("a request id must have 1 to ", kRequestIdBytesMax,
+                                     " bytes: choose another one"));
   }
   const auto known = r.done.find(request.id());
   if (known == r.done.end()) return nullptr;
   const RequestRecord* record = r.requests.Find(known->second);
   if (record->request().digest() == request.digest()) return record;
-  return InvalidParam(absl::StrCat("request id ", request.id(),
-                                   " was that of another request: choose one that is new"));
+  return InvalidParam(
+      absl::StrCat("request id ", request.id(), " was used for another request: choose a new one"));
 }
 
 void KeepDone(Records& r, const RequestKey& request, const CommandResult& result) {

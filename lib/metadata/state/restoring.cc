@@ -73,10 +73,10 @@ void OpenSealed(Records& r, Outcome& out) {
 // A line that has changed here could hide what a node knows of it, and what was written there.
 absl::Status CheckRestored(const Records& r, const Command& command) {
   if (!r.cluster.restoring() || !ChangesLines(command.what_case())) return absl::OkStatus();
-  return BusyForNow(absl::StrCat("metadata was restored from a backup and waits for node ",
-                                 absl::StrJoin(r.cluster.restore_waits_for(), ", "),
-                                 " to register; 'service node ID forget' is for one that never "
-                                 "will"));
+  return BusyForNow(
+      absl::StrCat("metadata was restored from a backup and waits for node ",
+                   absl::StrJoin(r.cluster.restore_waits_for(), ", "),
+                   " to register; use 'service node ID forget' if a node is permanently lost"));
 }
 
 // Restoring is over once every known node has said what it knows, or is forgotten.

@@ -36,10 +36,10 @@ bool IsQuiet(const Records& r, const Volume& volume) {
 
 absl::StatusOr<OperationRecord> PlanSnapshots(const Records& r, const CreateSnapshots& c) {
   const SnapshotCreateRequest& create = c.create();
-  if (create.volumes().empty()) return InvalidParam("a snapshot of no volume");
+  if (create.volumes().empty()) return InvalidParam("a snapshot needs at least one volume");
   if (create.volumes_size() > static_cast<int>(kVolumesPerGroupMax)) {
-    return InvalidParam(
-        absl::StrCat("a group of more than ", kVolumesPerGroupMax, " volumes cannot be held"));
+    return InvalidParam(absl::StrCat("a group of more than ", kVolumesPerGroupMax,
+                                     " volumes cannot be snapshotted together"));
   }
   SP_RETURN_IF_ERROR(CheckTags(create.tags(), ClusterLevel(r)));
   OperationRecord plan;

@@ -13,7 +13,7 @@ absl::Status State::Load() {
   SP_RETURN_IF_ERROR(records_.Load(store_));
   if (cluster_level() > model::kClusterLevelMax) {
     return absl::FailedPreconditionError(
-        absl::StrCat("the cluster was raised to level ", cluster_level(),
+        absl::StrCat("the cluster was raised to feature level ", cluster_level(),
                      ": start storpool_metadata of a newer release"));
   }
   const auto applied = store_.Get(kAppliedKey);
@@ -37,8 +37,8 @@ Outcome State::Apply(uint64_t index, const Command& command, std::string_view di
 Outcome State::ApplyInMemory(uint64_t index, const Command& command, std::string_view digest) {
   SP_CHECK(index == applied_ + 1);
   if (LevelOf(command) > model::kClusterLevelMax) {  // skipped, it would make this another state
-    CheckFailed("the log has a command of a newer release: start storpool_metadata of that one",
-                __FILE__, __LINE__);
+    CheckFailed("the log has a command of a newer release: upgrade storpool_metadata", __FILE__,
+                __LINE__);
   }
   const size_t left = records_.batch.changes().size();
   records_.log_index = index;

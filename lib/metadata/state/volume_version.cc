@@ -35,9 +35,9 @@ absl::Status CheckVersion(const Volume& volume, const std::string& version) {
   if (version.empty()) return absl::OkStatus();
   const std::string now = VersionOf(volume);
   if (now == version) return absl::OkStatus();
-  return VersionMismatch(absl::StrCat(Called(volume), " was changed by somebody else: it is at ",
+  return VersionMismatch(absl::StrCat(Called(volume), " was changed concurrently: it is at ",
                                       "version ", now, ", not ", version,
-                                      "; read it again, and decide anew"));
+                                      "; read it again before you retry"));
 }
 
 }  // namespace storpool::metadata

@@ -97,7 +97,7 @@ absl::Status CheckDeletable(const Records& r, const Volume& volume) {
   SP_RETURN_IF_ERROR(CheckDetached(r, volume));
   if (r.operations_of.contains(volume.lineage()) && !volume.snapshot()) {
     return BusyForNow(
-        absl::StrCat("a snapshot of volume ", NameOf(volume), " is being made; try again"));
+        absl::StrCat("a snapshot of volume ", NameOf(volume), " is being created; try again"));
   }
   for (const auto& [id, t] : r.templates.all()) {
     if (t.parent() != volume.id()) continue;

@@ -90,9 +90,9 @@ absl::StatusOr<ClusterFile> ParseClusterFile(std::string_view text, const std::s
       good = FromHex(value, kSecretBytes, file.secret);
     }
     if (!good) {
-      return absl::InvalidArgumentError(absl::StrCat("cluster file ", path, ": line ", number,
-                                                     " is not understood; copy the file again from "
-                                                     "the folder of metadata"));
+      return absl::InvalidArgumentError(
+          absl::StrCat("cluster file ", path, ": line ", number,
+                       " is not understood; copy the file again from the metadata directory"));
     }
   }
   if (has_uuid && !file.name.empty() && !file.secret.empty()) return file;
@@ -101,29 +101,28 @@ absl::StatusOr<ClusterFile> ParseClusterFile(std::string_view text, const std::s
                    !has_uuid           ? "cluster"
                    : file.name.empty() ? "name"
                                        : "secret",
-                   "\"; copy the file again from the folder of metadata"));
+                   "\"; copy the file again from the metadata directory"));
 }
 
 absl::StatusOr<ClusterFile> LoadClusterFile(const std::string& path) {
   const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0 && errno == ENOENT) {
-    return absl::NotFoundError(
-        absl::StrCat("there is no cluster file ", path,
-                     "; storpoolctl metadata init makes one, copy it from the folder of metadata"));
+    return absl::NotFoundError(absl::StrCat(
+        "there is no cluster file ", path,
+        "; storpoolctl metadata init creates it; copy it from the metadata directory"));
   }
   if (fd < 0) return Failed(path, "open", errno);
   const absl::Cleanup close_file = [fd] { close(fd); };
   struct stat stat;
   if (fstat(fd, &stat) != 0) return Failed(path, "stat", errno);
   if (!S_ISREG(stat.st_mode)) {
-    return absl::InvalidArgumentError(absl::StrCat("cluster file ", path, " is no file"));
+    return absl::InvalidArgumentError(
+        absl::StrCat("cluster file ", path, " is not a regular file"));
   }
   if ((stat.st_mode & 077) != 0) {
-    return absl::PermissionDeniedError(
-        absl::StrCat("cluster file ", path,
-                     " holds the cluster's secret and may be read by "
-                     "others; chmod 600 ",
-                     path));
+    return absl::PermissionDeniedError(absl::StrCat(
+        "cluster file ", path,
+        " holds the cluster's secret and is readable by other users; chmod 600 ", path));
   }
   std::string text(kFileBytesMax, '\0');
   const ssize_t size = read(fd, text.data(), text.size());

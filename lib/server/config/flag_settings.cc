@@ -47,8 +47,8 @@ absl::Status CheckNames(std::string_view program, const std::vector<std::string>
     }
     const std::string of(program);
     return absl::InvalidArgumentError(absl::StrCat(settings.places[name], ": the setting ", name,
-                                                   " is no option of ", of, "; ", of,
-                                                   " --help names them all"));
+                                                   " is not an option of ", of, "; ", of,
+                                                   " --help lists the options"));
   }
   const std::vector<std::string> shared = SharedSettings();
   known.insert(known.end(), shared.begin(), shared.end());

@@ -184,7 +184,7 @@ absl::Status Reader::TakeLine(std::string_view said) {
   if (said.empty() || IsComment(said)) return absl::OkStatus();
   if (said.find('\0') != std::string_view::npos) {
     return absl::InvalidArgumentError(
-        absl::StrCat(Place(), " is damaged: it has bytes that are 0; write the file anew"));
+        absl::StrCat(Place(), " is damaged: it contains NUL bytes; recreate the file"));
   }
   if (const auto section = SectionOf(said)) {
     TakeSection(*section);
@@ -206,9 +206,9 @@ void Reader::TakeSection(std::string_view name) {
   section_ = HostKey(name);
   sections_[section_];  // is there, though it may say nothing
   if (section_ != host_ && std::ranges::find(kOfNoHost, section_) != kOfNoHost.end()) {
-    Doubt(absl::StrCat("[", std::string(name),
-                       "] is for a host of that name; what is for all stands above the first "
-                       "[HOST]"));
+    Doubt(absl::StrCat(
+        "[", std::string(name),
+        "] applies to a host of that name; put global settings above the first [HOST]"));
   }
 }
 
@@ -216,10 +216,11 @@ void Reader::TakeKey(std::string_view key, std::string_view rest) {
   const Value value = ReadValue(rest);
   const std::string name(key);
   if (name[0] == '[' || HasBlank(name)) {
-    Doubt(absl::StrCat("\"", name, "\" is no name of a setting; write KEY=VALUE"));
+    Doubt(absl::StrCat("\"", name, "\" is not a valid setting name; write KEY=VALUE"));
   }
   if (value.quote_is_open) {
-    Doubt(absl::StrCat("the quote of ", name, " does not end; it is taken as part of the value"));
+    Doubt(
+        absl::StrCat("the quote of ", name, " is not closed; it is treated as part of the value"));
   }
   sections_[section_].push_back({name, value.text, Place()});
 }
@@ -234,7 +235,7 @@ const std::vector<Reader::Said>* Reader::SectionOfHost() {
   if (names.size() > 1) {
     settings_.doubts.push_back(absl::StrCat(path_, ": this host is ", host_, ", which may be [",
                                             absl::StrJoin(names, "] or ["),
-                                            "]: none of them counts; write [", host_, "]"));
+                                            "]: all of them are ignored; write [", host_, "]"));
   }
   return nullptr;
 }
@@ -260,8 +261,8 @@ void DoubtNames(const std::vector<std::string>& known, FileSettings& settings) {
     const std::string_view nearest = NearestWord(key, names);
     // The beginning of a name is another name.
     if (nearest.empty() || nearest.size() > key.size() + 2) continue;
-    settings.doubts.push_back(
-        absl::StrCat(place, ": ", key, " is no setting; did you mean ", std::string(nearest), "?"));
+    settings.doubts.push_back(absl::StrCat(place, ": ", key, " is not a setting; did you mean ",
+                                           std::string(nearest), "?"));
   }
 }
 

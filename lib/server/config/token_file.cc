@@ -29,7 +29,7 @@ absl::StatusOr<std::string> Read(int fd, const std::string& path) {
   if (fstat(fd, &stat) != 0) return Failed(path, "stat", errno);
   if ((stat.st_mode & 077) != 0) {
     return absl::PermissionDeniedError(
-        absl::StrCat("token file ", path, " may be read by others; chmod 600 ", path));
+        absl::StrCat("token file ", path, " is readable by other users; chmod 600 ", path));
   }
   std::string text(kTokenTextMax + 2, '\0');
   const ssize_t size = read(fd, text.data(), text.size());
@@ -39,9 +39,9 @@ absl::StatusOr<std::string> Read(int fd, const std::string& path) {
   bool good = text.size() >= kTokenTextMin && text.size() <= kTokenTextMax;
   for (const char c : text) good &= absl::ascii_isgraph(static_cast<unsigned char>(c));
   if (good) return text;
-  return absl::InvalidArgumentError(
-      absl::StrCat("token file ", path, " holds no token: one line of ", kTokenTextMin, " to ",
-                   kTokenTextMax, " printable characters; remove it and a new one is made"));
+  return absl::InvalidArgumentError(absl::StrCat(
+      "token file ", path, " holds no token: one line of ", kTokenTextMin, " to ", kTokenTextMax,
+      " printable characters; remove it to have a new token generated"));
 }
 
 absl::Status Write(const std::string& token, const std::string& path) {

@@ -26,12 +26,12 @@ enum class Encryption {
 
 // For --help of the daemons.
 inline constexpr char kEncryptionHelp[] =
-    "auto: the talk with metadata is encrypted, unless that is of a release without TLS; control: "
-    "it always is; data: so are connections that this opens to nodes; strict: and a node refuses "
-    "others";
+    "auto: encrypt connections to metadata unless its release has no TLS; control: always encrypt "
+    "them; data: also encrypt connections to nodes; strict: like data, and a node rejects "
+    "unencrypted connections";
 inline constexpr char kAuthorityHelp[] =
-    "PEM file: who has signed metadata's own certificate; unless given, the cluster's authority is "
-    "trusted, which needs no file";
+    "PEM file of the certificate authority (CA) that signed metadata's certificate; default: the "
+    "cluster's built-in CA";
 
 // "auto" or nothing, "control", "data", "strict".
 absl::StatusOr<Encryption> ParseEncryption(std::string_view text);

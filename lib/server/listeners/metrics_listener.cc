@@ -50,13 +50,13 @@ absl::StatusOr<std::unique_ptr<http::Server>> StartListener(MetricsListener list
     const std::string token = http::TokenOf(head);
     if (admits(token)) {
       if (head.method == http::Method::kGet) return std::nullopt;
-      return http::PlainResponse(405, "nothing can be changed here");
+      return http::PlainResponse(405, "this endpoint is read-only");
     }
     // A browser asks without one first.
     if (!token.empty()) {
       refusals->log.Log(env::LogLevel::kWarning, "access",
                         absl::StrCat("refused metrics to ", head.from,
-                                     ": its token is not of this cluster, or was deleted"));
+                                     ": its token belongs to another cluster, or was deleted"));
     }
     return http::AskForToken();
   };
@@ -75,8 +75,9 @@ bool MayRead(const std::optional<Readers>& readers, const Digest& secret_key,
 }
 
 http::Response MetricsOrNotFound(const http::Head& head, const std::function<std::string()>& text) {
-  return http::PathOf(head) == "/metrics" ? http::MetricsResponse(text())
-                                          : http::PlainResponse(404, "here is only /metrics");
+  return http::PathOf(head) == "/metrics"
+             ? http::MetricsResponse(text())
+             : http::PlainResponse(404, "only /metrics is served here");
 }
 
 }  // namespace storpool::embed

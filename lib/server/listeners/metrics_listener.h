@@ -20,8 +20,8 @@
 namespace storpool::embed {
 
 inline constexpr char kMetricsHelp[] =
-    "address at which Prometheus reads /metrics, with a token of the cluster, HOST:PORT; "
-    "https://HOST:PORT for TLS by the cluster's authority; unless given, there is none";
+    "HOST:PORT on which to serve /metrics for Prometheus (needs a token); https://HOST:PORT uses "
+    "TLS with the cluster's CA; default: disabled";
 
 struct MetricsListener {
   std::string address;  // as --metrics

@@ -32,10 +32,10 @@ bool HasAlarm(const MetadataStatusAnswer& answer, const std::string& alarm) {
 // Empty if changes are possible.
 std::string WhyNothingChanges(const MetadataStatusAnswer& answer) {
   if (HasAlarm(answer, "NOSPACE")) return "etcd is full";
-  if (HasAlarm(answer, "CORRUPT")) return "the members of etcd hold different things";
+  if (HasAlarm(answer, "CORRUPT")) return "the etcd members have inconsistent data";
   if (answer.etcd().empty() || std::ranges::any_of(answer.etcd(), Votes)) return "";
   const auto answering = std::ranges::count_if(answer.etcd(), &Member::answers);
-  return absl::StrCat("etcd has no majority, as ", answering, " of ", answer.etcd_size(),
+  return absl::StrCat("etcd has no quorum: ", answering, " of ", answer.etcd_size(),
                       " members answer");
 }
 
@@ -44,9 +44,9 @@ std::string WhatMayBeLost(int64_t daemons, int64_t members) {
   const int64_t both = std::min(daemons, members);
   if (both > 1) return absl::StrCat("any ", both, " may be lost");
   if (both == 1) return "any one may be lost";
-  const char* which = members > 0   ? "the daemon that leads"
-                      : daemons > 0 ? "one more member of etcd"
-                                    : "one more daemon or member of etcd";
+  const char* which = members > 0   ? "the leader"
+                      : daemons > 0 ? "one more etcd member"
+                                    : "one more daemon or etcd member";
   return absl::StrCat("if ", which, " is lost, nothing can be changed");
 }
 
@@ -54,17 +54,17 @@ void AddDaemonWarnings(MetadataStatusAnswer& answer) {
   for (const Daemon& daemon : answer.daemons()) {
     const std::string which = absl::StrCat("the metadata daemon at ", daemon.address());
     if (!daemon.runs()) {
-      answer.add_warnings(absl::StrCat(which, " is away: start it; if it does not come back, ",
+      answer.add_warnings(absl::StrCat(which, " is down: start it; if it does not come back, ",
                                        "'metadata remove ", daemon.name(), "'"));
     } else if (!CanTakeOver(daemon)) {
-      answer.add_warnings(absl::StrCat(which, " is ", daemon.commands_behind(),
-                                       " commands behind: look at its log"));
+      answer.add_warnings(
+          absl::StrCat(which, " is ", daemon.commands_behind(), " commands behind: check its log"));
     }
   }
   if (std::ranges::count_if(answer.daemons(), &Daemon::runs) < 2) {
     answer.add_warnings(
-        "metadata's log is not trimmed, and fills etcd, while fewer than two daemons run: start "
-        "another one, or make one ('metadata add')");
+        "the metadata log is not trimmed and fills etcd while fewer than two daemons run: start "
+        "another daemon, or add one ('metadata add')");
   }
 }
 
@@ -81,17 +81,17 @@ void AddEtcdWarnings(MetadataStatusAnswer& answer) {
   for (const Member& member : answer.etcd()) {
     const std::string which = absl::StrCat("etcd at ", member.address());
     if (!member.answers()) {
-      answer.add_warnings(absl::StrCat(which, " does not answer: start it, or look at its log"));
+      answer.add_warnings(absl::StrCat(which, " does not answer: start it, or check its log"));
     }
     if (CanDiverge(member.version())) {
-      answer.add_warnings(absl::StrCat(which, " is ", member.version(),
-                                       ", whose members can differ after a crash: update it to "
-                                       "3.5.6 or later"));
+      answer.add_warnings(
+          absl::StrCat(which, " is ", member.version(),
+                       ", whose members can diverge after a crash: update it to 3.5.6 or later"));
     }
     if (member.database_bytes() > member.quota_bytes() / 2) {
       answer.add_warnings(absl::StrCat(which, " has filled ", FormatSize(member.database_bytes()),
                                        " of ", FormatSize(member.quota_bytes()),
-                                       ": 'etcdctl compact' and 'etcdctl defrag' make room"));
+                                       ": 'etcdctl compact' and 'etcdctl defrag' free space"));
     }
   }
   if (HasAlarm(answer, "NOSPACE")) {

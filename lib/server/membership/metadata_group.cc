@@ -76,7 +76,7 @@ absl::StatusOr<std::string> EtcdMetadataGroup::MakeTicket() {
     if (daemon.runs) ticket.add_addresses(daemon.address);
   }
   if (ticket.addresses().empty()) {
-    return absl::UnavailableError("this daemon has only begun to lead: try again");
+    return absl::UnavailableError("this daemon has only just become the leader: try again");
   }
   return tickets_.Make(reactor_.Now(), std::move(ticket), entropy_);
 }

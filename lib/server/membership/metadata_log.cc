@@ -39,8 +39,8 @@ absl::Status CheckReachable(const std::string& address, const EtcdPlace& etcd) {
     return absl::OkStatus();
   }
   return absl::InvalidArgumentError(
-      absl::StrCat("others cannot find this daemon at ", address,
-                   ": as it shares its log, let it listen at the address that they use "
+      absl::StrCat("other daemons cannot reach this daemon at ", address,
+                   ": for high availability it must listen on an address that they can reach "
                    "(--listen=HOST:PORT, or STORPOOL_METADATA_LISTEN)"));
 }
 
@@ -57,8 +57,8 @@ absl::Status CheckCluster(const MetadataStore& store, const ClusterFile& cluster
   }
   return absl::FailedPreconditionError(
       absl::StrCat(ClusterFilePath(folder),
-                   " is not of the cluster whose metadata is beside it: copy it again "
-                   "from another machine"));
+                   " and the metadata in its directory belong to different clusters: copy the file "
+                   "again from another machine"));
 }
 
 class EmbeddedLog final : public MetadataLog {
@@ -199,11 +199,10 @@ absl::StatusOr<std::unique_ptr<MetadataLog>> MetadataLog::Open(const std::string
   if (!file.ok()) return file.status();
   if (!file->has_value()) return std::make_unique<EmbeddedLog>(store, std::move(events));
   if ((*file)->ends) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("the log of ", folder,
-                     " is on its way back: finish that ('storpoolctl metadata "
-                     "unshare ",
-                     folder, "'), then start again"));
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the log of ", folder,
+        " is partly moved out of etcd: finish the move ('storpoolctl metadata unshare ", folder,
+        "'), then start again"));
   }
   SP_RETURN_IF_ERROR(CheckReachable(address, (*file)->etcd));
   const absl::StatusOr<ClusterFile> cluster = LoadClusterFile(ClusterFilePath(folder));

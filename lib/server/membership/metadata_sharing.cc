@@ -32,7 +32,7 @@ absl::Status CatchUp(MetadataStore& store, env::PosixReactor& reactor) {
   SP_RETURN_IF_ERROR(replica.Start([&gap] { gap = true; }));
   const auto done = [&] { return gap || replica.state().applied() >= store.log().last_index(); };
   if (!reactor.RunUntil(done, kPatience)) {
-    return absl::DeadlineExceededError("the log of metadata is not read in time; try again");
+    return absl::DeadlineExceededError("reading the metadata log timed out; try again");
   }
   return gap ? absl::DataLossError("the state of metadata is older than its log: restore a backup")
              : absl::OkStatus();

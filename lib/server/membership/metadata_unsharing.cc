@@ -37,7 +37,7 @@ class LastDaemon {
     metadata::Replica replica(store.state(), log, sink_);
     SP_RETURN_IF_ERROR(replica.Start([&halted] {
       halted = absl::FailedPreconditionError(
-          "this daemon lacks what others know: unshare the folder of one that has led of late");
+          "this daemon's state is out of date: unshare the directory of a recent leader");
     }));
     const auto leads = [&log] { return log.leader().here && !log.daemons().empty(); };
     reactor_.RunUntil([&] { return halted.has_value() || leads(); }, kStepLimit);
@@ -81,8 +81,7 @@ class LastDaemon {
   static absl::Status WhyNotLeading(const shared_log::SharedLog::Leader& leader) {
     if (leader.address.empty()) {
       return absl::UnavailableError(
-          "etcd does not answer, or has no majority: start it, or remove those of its members that "
-          "are lost");
+          "etcd does not answer, or has no quorum: start it, or remove its lost members");
     }
     return absl::FailedPreconditionError(
         absl::StrCat("the metadata daemon at ", leader.address,
@@ -105,7 +104,8 @@ absl::Status StayUnshared(const std::string& folder, const MetadataLogFile& file
   if (OpenMetadataStore(folder, reactor).ok()) return absl::OkStatus();
   SP_RETURN_IF_ERROR(SaveMetadataLogFile(folder, file));
   return absl::FailedPreconditionError(
-      "its log is just moving away: start storpool_metadata, wait until it leads, and repeat this");
+      "its log is being moved to etcd: start storpool_metadata, wait until it leads, and try "
+      "again");
 }
 
 absl::Status TakeLogBack(const std::string& folder, MetadataLogFile& file, env::Entropy& entropy,
@@ -127,13 +127,12 @@ absl::Status UnshareMetadata(const std::string& folder, env::Entropy& entropy, e
   if (!file.ok()) return file.status();
   if (!file->has_value()) {
     return absl::FailedPreconditionError(
-        absl::StrCat("the log of ", folder, " is in it already: nobody shares it"));
+        absl::StrCat("the log of ", folder, " is already local: it is not shared"));
   }
   if ((*file)->joins && !(*file)->begins) {
     return absl::FailedPreconditionError(
         absl::StrCat("no daemon has run on ", folder,
-                     " since it joined: remove it, and unshare the "
-                     "folder of the one that leads"));
+                     " since it joined: remove it, and unshare the leader's directory"));
   }
   SP_RETURN_IF_ERROR((*file)->begins ? StayUnshared(folder, **file)
                                      : TakeLogBack(folder, **file, entropy, sink));

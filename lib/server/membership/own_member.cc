@@ -18,7 +18,8 @@ absl::StatusOr<OwnMember> OwnMemberAt(const std::string& host, int port) {
   const std::string shown = is_ipv6 ? absl::StrCat("[", host, "]") : host;
   if (host.empty() || host == "0.0.0.0" || host == "::" || host == "[::]") {
     return absl::InvalidArgumentError(absl::StrCat(
-        "\"", host, "\" is no address by which the other machines find this one: say which it is"));
+        "\"", host,
+        "\" is not an address that other machines can reach: specify this machine's address"));
   }
   return OwnMember{absl::StrCat(shown, ":", port), absl::StrCat(shown, ":", port + 1)};
 }

@@ -46,15 +46,15 @@ absl::StatusOr<std::string> Tickets::Take(Instant now, const std::string& id,
   const auto node = open_.extract(id);
   if (node.empty() || node.mapped().until <= now) {
     return absl::NotFoundError(
-        "this ticket was used already, is older than an hour, or another daemon leads since it was "
-        "made: 'metadata add' makes a new one");
+        "this ticket was already used, is older than an hour, or was issued by a previous leader: "
+        "'metadata add' creates a new one");
   }
   return env::Seal(SecretKey(node.mapped().key), welcome.SerializeAsString(), entropy);
 }
 
 absl::StatusOr<metadata::MetadataTicket> ParseTicket(const std::string& text) {
   const absl::Status wrong = absl::InvalidArgumentError(
-      "this is no ticket, or not all of it: copy the whole line that 'metadata add' printed");
+      "the ticket is invalid or incomplete: copy the whole line that 'metadata add' printed");
   absl::string_view rest = absl::StripAsciiWhitespace(text);
   if (rest.substr(0, sizeof kBeginning - 1) != kBeginning) return wrong;
   rest.remove_prefix(sizeof kBeginning - 1);
@@ -75,7 +75,8 @@ absl::StatusOr<metadata::MetadataWelcome> OpenWelcome(const metadata::MetadataTi
   metadata::MetadataWelcome welcome;
   if (!opened.ok() || !welcome.ParseFromString(*opened)) {
     return absl::UnauthenticatedError(
-        "who answered is not the metadata that made this ticket: look who listens at its address");
+        "the server that answered did not issue this ticket: check what is listening at its "
+        "address");
   }
   return welcome;
 }

@@ -61,7 +61,7 @@ void Daemon::OnGap() {
   SP_CHECK(led_ == nullptr);
   sink_.Log(env::LogLevel::kInfo, kComponent,
             absl::StrCat("the log no longer has what follows entry ", state().applied(),
-                         ": takes the state of the daemon that leads"));
+                         ": fetching the leader's state"));
   AskForState();
 }
 
@@ -70,7 +70,7 @@ void Daemon::AskForState() {
     const absl::Status taken = pieces.ok() ? TakeState(*pieces) : pieces.status();
     if (taken.ok()) return;
     sink_.Log(env::LogLevel::kWarning, kComponent,
-              absl::StrCat("cannot take the state of another daemon yet: ",
+              absl::StrCat("cannot fetch the state of another daemon yet: ",
                            std::string(taken.message())));
     ask_.StartIn(kAskAgain);
   });
@@ -81,9 +81,8 @@ absl::Status Daemon::TakeState(const BackupPieces& pieces) {
   for (const MetadataBackupPiece& piece : pieces) backup += piece.data();
   SP_RETURN_IF_ERROR(Install(backup, settings_.cluster, store_));
   SP_RETURN_IF_ERROR(Start());
-  sink_.Log(
-      env::LogLevel::kInfo, kComponent,
-      absl::StrCat("has the state of the daemon that leads, up to entry ", state().applied()));
+  sink_.Log(env::LogLevel::kInfo, kComponent,
+            absl::StrCat("has the leader's state, up to entry ", state().applied()));
   return absl::OkStatus();
 }
 

@@ -25,7 +25,7 @@ absl::Status CreateFolders(const std::string& folder) {
   }
   fs::create_directories(last, error);
   if (error) {
-    return absl::ErrnoToStatus(error.value(), absl::StrCat("cannot make the folder ", folder));
+    return absl::ErrnoToStatus(error.value(), absl::StrCat("cannot create the directory ", folder));
   }
   for (const fs::path& path : made) SP_RETURN_IF_ERROR(SyncFolderOf(path));
   return absl::OkStatus();
@@ -53,19 +53,20 @@ absl::Status MakeFolder(const std::string& folder) {
     const perms mode = std::filesystem::status(folder, error).permissions();
     if (!error && (mode & (perms::group_write | perms::others_write)) != perms::none) {
       return absl::PermissionDeniedError(
-          absl::StrCat("others may write in the folder ", folder,
-                       ": name a folder that is not there yet, or chmod go-w ", folder));
+          absl::StrCat("other users can write to the directory ", folder,
+                       ": specify a new directory, or chmod go-w ", folder));
     }
   }
   if (!error) return absl::OkStatus();
-  return absl::ErrnoToStatus(error.value(), absl::StrCat("cannot use the folder ", folder));
+  return absl::ErrnoToStatus(error.value(), absl::StrCat("cannot use the directory ", folder));
 }
 
 absl::Status CheckNoStore(const std::string& folder) {
   std::error_code error;
   if (!std::filesystem::exists(StorePath(folder), error)) return absl::OkStatus();
   return absl::AlreadyExistsError(absl::StrCat(
-      folder, " holds the metadata of a cluster already; name another folder, or remove this one"));
+      folder,
+      " already holds the metadata of a cluster; specify another directory, or remove this one"));
 }
 
 // What RocksDB writes in it is readable by all, and the key of the cluster is among it.
@@ -76,14 +77,14 @@ absl::StatusOr<std::string> BeginStore(const std::string& folder) {
   if (!error) std::filesystem::create_directory(store, error);
   if (!error) std::filesystem::permissions(store, std::filesystem::perms::owner_all, error);
   if (!error) return store;
-  return absl::ErrnoToStatus(error.value(), absl::StrCat("cannot write in ", folder));
+  return absl::ErrnoToStatus(error.value(), absl::StrCat("cannot write to ", folder));
 }
 
 absl::Status FinishStore(const std::string& folder) {
   std::error_code error;
   std::filesystem::rename(UnfinishedPath(folder), StorePath(folder), error);
   if (!error) return SyncFolderOf(StorePath(folder));
-  return absl::ErrnoToStatus(error.value(), absl::StrCat("cannot write in ", folder));
+  return absl::ErrnoToStatus(error.value(), absl::StrCat("cannot write to ", folder));
 }
 
 }  // namespace storpool::embed

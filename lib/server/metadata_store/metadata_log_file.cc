@@ -69,8 +69,8 @@ absl::StatusOr<std::vector<std::string>> ParseEtcdMembers(const std::string& tex
   std::vector<std::string> members = absl::StrSplit(text, ',');
   for (const std::string& member : members) {
     if (IsAddress(member)) continue;
-    return absl::InvalidArgumentError(
-        absl::StrCat("\"", member, "\" is no address: write HOST:PORT, etcd's port is 2379"));
+    return absl::InvalidArgumentError(absl::StrCat(
+        "\"", member, "\" is not a valid address: write HOST:PORT (etcd's port is 2379)"));
   }
   return members;
 }
@@ -118,7 +118,7 @@ absl::StatusOr<MetadataLogFile> ParseMetadataLogFile(std::string_view text,
   }
   if (file.etcd.certificate.empty() != file.etcd.key.empty()) {
     return absl::InvalidArgumentError(
-        absl::StrCat(path, ": a certificate and its key belong together"));
+        absl::StrCat(path, ": a certificate and its key must be given together"));
   }
   return file;
 }

@@ -43,7 +43,7 @@ absl::StatusOr<uint64_t> NextTerm(env::KeyValueStore& store) {
   const absl::StatusOr<std::string> last = store.Get(kTermKey);
   uint64_t term = 0;
   if (last.ok() && !absl::SimpleAtoi(*last, &term)) {
-    return absl::DataLossError(absl::StrCat("the term \"", *last, "\" is no number"));
+    return absl::DataLossError(absl::StrCat("the term \"", *last, "\" is not a number"));
   }
   if (!last.ok() && !absl::IsNotFound(last.status())) return last.status();
   env::KeyValueBatch batch;
@@ -67,8 +67,8 @@ absl::StatusOr<ClusterFile> TakeClusterFile(const std::string& folder, const std
   absl::StatusOr<ClusterFile> there = LoadClusterFile(path);
   if (absl::IsNotFound(there.status())) return CreateClusterFile(path, name, entropy, doors);
   if (there.ok() && there->name != name) {
-    return absl::AlreadyExistsError(absl::StrCat(path, " is of the cluster ", there->name, ", not ",
-                                                 name, "; name another folder"));
+    return absl::AlreadyExistsError(absl::StrCat(path, " belongs to cluster ", there->name,
+                                                 ", not ", name, "; specify another directory"));
   }
   return there;
 }
@@ -107,7 +107,7 @@ absl::Status ProposeInit(const std::string& path, const std::vector<metadata::Co
     });
     if (!reactor.RunUntil([&done] { return done.has_value(); }, kPatience)) {
       return absl::DeadlineExceededError(
-          absl::StrCat(path, " does not answer; look at the system's log"));
+          absl::StrCat(path, " does not answer; check the system log"));
     }
     SP_RETURN_IF_ERROR(*done);
   }
@@ -121,15 +121,16 @@ absl::Status CheckLogReaches(const env::KeyValueStore& state, const env::Replica
   if (!value.ok() || !metadata::DecodeKey(*value, applied)) return absl::OkStatus();  // Load tells
   if (applied <= log.last_index()) return absl::OkStatus();
   return absl::DataLossError(absl::StrCat("the log of metadata ends at entry ", log.last_index(),
-                                          ", its state is of entry ", applied,
+                                          ", but its state is at entry ", applied,
                                           ": restore it from a backup"));
 }
 
 // `damage`, with the way out for whoever has no backup, or an old one.
 absl::Status OrRemains(const absl::Status& damage, const std::string& folder) {
-  return absl::DataLossError(absl::StrCat(
-      damage.message(), "; without one, what it knew before the damage can be had: storpoolctl ",
-      "metadata restore ", folder, " NEWFOLDER"));
+  return absl::DataLossError(
+      absl::StrCat(damage.message(),
+                   "; without a backup, recover the state from before the damage: storpoolctl ",
+                   "metadata restore ", folder, " NEWFOLDER"));
 }
 
 // A file; or a folder of metadata that is damaged, as it was before that.
@@ -166,7 +167,7 @@ absl::StatusOr<std::unique_ptr<env::RocksDatabase>> BeginAnew(const std::string&
   const std::string aside = folder + "/store.damaged";
   std::filesystem::remove_all(aside, error);
   if (!error) std::filesystem::rename(StorePath(folder), aside, error);
-  if (error) return absl::ErrnoToStatus(error.value(), absl::StrCat("cannot write in ", folder));
+  if (error) return absl::ErrnoToStatus(error.value(), absl::StrCat("cannot write to ", folder));
   const absl::StatusOr<std::string> path = BeginStore(folder);
   if (!path.ok()) return path.status();
   {
@@ -197,7 +198,7 @@ absl::StatusOr<std::unique_ptr<MetadataStore>> OpenMetadataStore(
     absl::AnyInvocable<void(const absl::Status&)> on_failure) {
   if (!std::filesystem::exists(StorePath(folder))) {
     return absl::NotFoundError(absl::StrCat("there is no metadata in ", folder,
-                                            "; make it: storpoolctl metadata init ", folder));
+                                            "; create it: storpoolctl metadata init ", folder));
   }
   const auto shared = LoadMetadataLogFile(folder);
   if (!shared.ok()) return shared.status();
@@ -268,7 +269,7 @@ static absl::Status RestoreFrom(const std::string& content, const std::string& b
     if (cluster.ok() &&
         loaded.cluster().uuid() != std::string(cluster->uuid.begin(), cluster->uuid.end())) {
       return absl::FailedPreconditionError(
-          absl::StrCat(backup, " is of another cluster than ", ClusterFilePath(folder)));
+          absl::StrCat(backup, " belongs to another cluster than ", ClusterFilePath(folder)));
     }
     if (loaded.cluster_level() > model::kClusterLevelMin) {
       const absl::Status closed = (*database)->RequireLevel(loaded.cluster_level());
@@ -304,7 +305,7 @@ absl::StatusOr<metadata::Rebuilt> RebuildMetadata(const metadata::DiskSummaries&
   std::string content;
   SP_RETURN_IF_ERROR(
       metadata::Backup(store, [&content](std::string_view piece) { content += piece; }));
-  SP_RETURN_IF_ERROR(RestoreFrom(content, "what the disks have", folder));
+  SP_RETURN_IF_ERROR(RestoreFrom(content, "the metadata copy on the disks", folder));
   return rebuilt;
 }
 

@@ -130,8 +130,9 @@ void ParseFlags(std::string_view program, std::string_view usage, int argc, char
   if (asks("--help")) {
     const std::string text = absl::StrCat(
         std::string(usage), "\n\n", HelpOfFlags(program), "  --help\n", "  --version\n\n",
-        "A setting stands in the environment or in ", std::string(kSettingsPath),
-        ".\nThe environment wins over the file, the command line over both.\n");
+        "Settings are read from the environment and from ", std::string(kSettingsPath),
+        ".\n"
+        "The environment overrides the file; the command line overrides both.\n");
     std::fputs(text.c_str(), stdout);
     std::exit(0);
   }
@@ -147,8 +148,8 @@ void ParseFlags(std::string_view program, std::string_view usage, int argc, char
   const std::vector<char*> left = absl::ParseCommandLine(argc, argv);
   if (left.size() < 2) return;
   std::exit(StartFailed(program, absl::InvalidArgumentError(absl::StrCat(
-                                     "\"", left[1], "\" is no flag; a value is one word with its ",
-                                     "flag, --flag=VALUE, without blanks; see --help"))));
+                                     "\"", left[1], "\" is not a flag; join a value to its ",
+                                     "flag, --flag=VALUE, without spaces; see --help"))));
 }
 
 absl::StatusOr<uint16_t> TakeId(std::string_view text, uint16_t min, uint16_t max) {
@@ -164,7 +165,7 @@ absl::StatusOr<uint16_t> TakeId(std::string_view text, uint16_t min, uint16_t ma
   }
   return absl::InvalidArgumentError(
       absl::StrCat("--id=", std::string(text), " is not in ", range,
-                   "; unless it is said, SP_OURID in /etc/storpool.conf stands for it"));
+                   "; the default is SP_OURID in /etc/storpool.conf"));
 }
 
 absl::Status CheckGiven(std::string_view value, std::string_view program, std::string_view flag) {
@@ -180,8 +181,8 @@ absl::StatusOr<env::LogLevel> ParseLogLevel(std::string_view text) {
   if (text == "info") return env::LogLevel::kInfo;
   if (text == "warning") return env::LogLevel::kWarning;
   if (text == "error") return env::LogLevel::kError;
-  return absl::InvalidArgumentError(absl::StrCat("--log_level=", std::string(text),
-                                                 " is none of debug, info, warning and error"));
+  return absl::InvalidArgumentError(
+      absl::StrCat("--log_level=", std::string(text), " must be debug, info, warning or error"));
 }
 
 std::vector<std::string> SplitAddresses(std::string_view text) {

@@ -29,9 +29,10 @@ absl::Status Controller::Listen(const std::string& address) {
   const absl::StatusOr<std::string> taken =
       own_server_.Listen(options_.network, {attached_.AddPort(), address});
   if (!taken.ok()) return taken.status();
-  options_.log.Log(env::LogLevel::kInfo, "iscsi",
-                   absl::StrCat("listens at ", *taken,
-                                options_.accounts.empty() ? ", for anybody" : ", with CHAP"));
+  options_.log.Log(
+      env::LogLevel::kInfo, "iscsi",
+      absl::StrCat("listens at ", *taken,
+                   options_.accounts.empty() ? ", without authentication" : ", with CHAP"));
   return absl::OkStatus();
 }
 
@@ -96,8 +97,8 @@ void Controller::OnTick(bool is_cut_off) {
   if (std::exchange(is_cut_off_, is_cut_off) != is_cut_off) {
     if (is_cut_off)
       options_.log.Log(env::LogLevel::kWarning, "iscsi",
-                       "another controller has taken over, and metadata says nothing: the portals "
-                       "are given up until it does");
+                       "another controller has taken over and metadata is unreachable: the portals "
+                       "are released until metadata responds");
     FollowSettings();
   }
   portals_.TryAgain();

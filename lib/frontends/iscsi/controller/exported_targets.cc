@@ -32,7 +32,7 @@ absl::StatusOr<std::vector<iscsi::Account>> ExportedTargets::AccountsOf(
   };
   if (!known->second->nets().empty() && std::ranges::none_of(known->second->nets(), has_him)) {
     return absl::PermissionDeniedError(
-        "it comes from none of its networks: iscsi config initiator NAME addNet");
+        "its address is outside its allowed networks: iscsi config initiator NAME addNet");
   }
   const IscsiChap& chap = known->second->chap();
   if (chap.username().empty()) return std::vector<iscsi::Account>();
@@ -77,7 +77,7 @@ absl::StatusOr<iscsi::Target> ExportedTargets::FindTarget(const iscsi::Visitor& 
       portals.push_back(EndpointOf(*one));
     }
   }
-  if (portals.empty()) return absl::UnavailableError("nobody serves it in this network");
+  if (portals.empty()) return absl::UnavailableError("no controller serves it in this network");
   if (std::ranges::count(portals, visitor.portal.address) == 0) {
     return iscsi::Target{nullptr, portals[target.volume() % portals.size()]};
   }

@@ -133,7 +133,8 @@ absl::Status Links::Make(const std::string& node, const std::string& link) const
   const fs::path path = folders_.dev + "/" + link;
   std::error_code error;
   if (IsTaken(link)) {
-    return absl::AlreadyExistsError(absl::StrCat(path.string(), " is no link: remove it"));
+    return absl::AlreadyExistsError(
+        absl::StrCat(path.string(), " is not a symbolic link: remove it"));
   }
   fs::create_directories(path.parent_path(), error);
   if (error) return FileError(error, path.string());

@@ -125,7 +125,7 @@ absl::StatusOr<std::unique_ptr<LinuxUblk>> LinuxUblk::Open(std::string owner) {
   constexpr uint64_t kNeeded = UBLK_F_USER_RECOVERY | UBLK_F_USER_RECOVERY_REISSUE | kUblkUserCopy;
   if ((features & kNeeded) != kNeeded) {
     return absl::UnimplementedError(
-        "the kernel's ublk driver is too old: Linux 6.5 has what it takes");
+        "the kernel's ublk driver is too old: Linux 6.5 or later is required");
   }
   return std::unique_ptr<LinuxUblk>(new LinuxUblk(std::move(owner), features));
 }
@@ -170,10 +170,10 @@ absl::StatusOr<uint32_t> LinuxUblk::Add(const DeviceOrder& order) {
   info.flags = UBLK_F_USER_RECOVERY | UBLK_F_USER_RECOVERY_REISSUE | kUblkUserCopy;
   info.ublksrv_flags = MarkOf(order.global_id);
   const int error = Do({kUblkAdd, kAnyNumber, &info, sizeof info});
-  if (error != 0) return absl::ErrnoToStatus(error, "the kernel makes no ublk device");
+  if (error != 0) return absl::ErrnoToStatus(error, "the kernel cannot create a ublk device");
   ublk_params params = ParamsFor(order);
   absl::Status status = Done(Do({kUblkSetParams, info.dev_id, &params, sizeof params}),
-                             "does not take its parameters", info.dev_id);
+                             "rejects its parameters", info.dev_id);
   // udev looks as soon as the device is there.
   if (status.ok()) status = links_.Announce(UblkNodeOf(info.dev_id), order);
   if (status.ok()) return info.dev_id;
@@ -195,7 +195,7 @@ absl::Status LinuxUblk::CheckIsOurs(uint32_t number, const std::string& global_i
   if (error == 0 && info.ublksrv_flags == MarkOf(global_id) && info.state != UBLK_S_DEV_DEAD) {
     return absl::OkStatus();
   }
-  if (error != 0 && error != ENODEV) return Done(error, "says nothing of itself", number);
+  if (error != 0 && error != ENODEV) return Done(error, "cannot be queried", number);
   return absl::NotFoundError(absl::StrCat("/dev/", UblkNodeOf(number), " was ended"));
 }
 
@@ -220,10 +220,10 @@ absl::Status LinuxUblk::EndRecovery(uint32_t number) {
 
 absl::Status LinuxUblk::Resize(uint32_t number, const DeviceOrder& order) {
   if (!resizes()) {
-    return absl::UnimplementedError(absl::StrCat(
-        "/dev/", UblkNodeOf(number), " keeps its size of ", SizeOf(UblkNodeOf(number)),
-        " bytes: ublk resizes devices from Linux 6.16 on. Attach the volume anew; with "
-        "--devices=nbd they grow in use"));
+    return absl::UnimplementedError(
+        absl::StrCat("/dev/", UblkNodeOf(number), " keeps its size of ", SizeOf(UblkNodeOf(number)),
+                     " bytes: ublk resizes devices from Linux 6.16 on. Reattach the volume; with "
+                     "--devices=nbd devices grow online"));
   }
   return Done(Do({.operation = kUblkUpdateSize,
                   .number = number,
