@@ -23,12 +23,12 @@ absl::StatusOr<Output> ShowAccess(Session& session, const Arguments&) {
   return Output{
       .data = {{"locked", answer->locked()}, {"who", answer->who()}, {"role", role}},
       .generation = answer->generation(),
-      .text = absl::StrCat(answer->locked() ? "locked" : "not locked", "; you are let in as ",
+      .text = absl::StrCat(answer->locked() ? "locked" : "not locked", "; you are connected as ",
                            answer->who(), ", with the role ", role, "\n")};
 }
 
 absl::StatusOr<Output> LockCluster(Session& session, const Arguments&) {
-  if (!Confirmed(session, "Whoever has neither a token nor the cluster file is refused then.")) {
+  if (!Confirmed(session, "Callers without a token or the cluster file will be rejected.")) {
     return Declined();
   }
   return ChangeOutput(session.admin.Call(AccessLockRequest()));
@@ -36,7 +36,8 @@ absl::StatusOr<Output> LockCluster(Session& session, const Arguments&) {
 
 absl::StatusOr<Output> UnlockCluster(Session& session, const Arguments&) {
   if (!Confirmed(session,
-                 "Whoever reaches metadata may then do everything, and take its secret.")) {
+                 "Anyone who can reach metadata will have full access, including to the cluster "
+                 "secret.")) {
     return Declined();
   }
   AccessLockRequest request;
@@ -66,7 +67,7 @@ absl::StatusOr<Output> MakeCertificate(Session& session, const Arguments& argume
   SP_RETURN_IF_ERROR(embed::WritePrivateFile(folder + "/client-key.pem", made->key));
   SP_RETURN_IF_ERROR(embed::WritePrivateFile(folder + "/client-cert.pem", made->certificate));
   return LocalOutput({{"ok", true}, {"folder", folder}, {"until", now + lifetime_seconds}},
-                     absl::StrCat("OK\n", folder, ": good until ",
+                     absl::StrCat("OK\n", folder, ": valid until ",
                                   FormatMoment(now + lifetime_seconds), " UTC\n"));
 }
 
@@ -108,50 +109,52 @@ absl::StatusOr<Output> RemoveToken(Session& session, const Arguments& arguments)
 std::vector<Command> AccessCommands() {
   return {
       {.pattern = "access status",
-       .summary = "Show whether the cluster is locked, and what you may do",
+       .summary = "Show whether authentication is required (locked), and your role",
        .run = ShowAccess},
       {.pattern = "access lock",
-       .summary = "Serve only who has a token or the cluster file, over TLS",
-       .details = "New clusters begin so. An older one needs 'metadata level raise' first. Volumes "
-                  "in use notice nothing; programs of releases without TLS are refused.",
+       .summary = "Require authentication: a token or the cluster file, over TLS",
+       .details = "New clusters are locked by default. An older cluster needs 'metadata level "
+                  "raise' first. I/O is not affected; releases without TLS are rejected.",
        .run = LockCluster},
       {.pattern = "access unlock",
-       .summary = "Serve whoever reaches metadata's port",
+       .summary = "Turn off authentication on metadata's port",
        .run = UnlockCluster},
       {.pattern = "access authority",
-       .summary = "Print the certificate by which holders of tokens know the cluster",
-       .details = "Needs the cluster file, and no server. It is no secret, and has no end.",
+       .summary = "Print the certificate of the cluster's certificate authority (CA)",
+       .details = "Token users need it to verify the server. It is public and does not expire. "
+                  "Works offline with the cluster file.",
        .run = ShowAuthority},
       {.pattern = "access certificate NAME FOLDER",
-       .summary = "Make what a client of NBD needs where storpool_client has --nbd_tls=cluster",
+       .summary = "Issue a TLS client certificate for NBD (storpool_client --nbd_tls=cluster)",
        .values = {{.word = "FOLDER",
                    .value = "FOLDER",
                    .kind = Kind::kPath,
-                   .help = "Gets ca-cert.pem, client-cert.pem and client-key.pem, as QEMU and "
-                           "libnbd want them."}},
+                   .help = "Output directory for ca-cert.pem, client-cert.pem and client-key.pem, "
+                           "as QEMU and libnbd expect them."}},
        .parameters = {{.word = "days",
                        .value = "N",
                        .kind = Kind::kNumber,
-                       .help = "For how long it is good; else 365. It cannot be taken back.",
+                       .help = "Validity period; default: 365. A certificate cannot be revoked.",
                        .min = 1,
                        .max = kCertificateDaysMax}},
-       .details = "Needs the cluster file, and no server.",
+       .details = "Works offline with the cluster file.",
        .example = "access certificate host7 /etc/pki/qemu",
        .run = MakeCertificate},
       {.pattern = "token list", .summary = "List the tokens and their roles", .run = ListTokens},
       {.pattern = "token NAME create",
-       .summary = "Make a token for gRPC, the JSON API and storpoolctl, and print it this once",
+       .summary = "Create an authentication token for gRPC, the JSON API and storpoolctl; it is "
+                  "shown only once",
        .parameters = {{.word = "role",
                        .value = "read|operate|admin",
                        .kind = Kind::kChoice,
-                       .help = "read changes nothing; operate may change volumes, snapshots, "
-                               "attachments, keys and alarms; admin everything.",
+                       .help = "read is read-only; operate may change volumes, snapshots, "
+                               "attachments, keys and alarms; admin has full access.",
                        .required = true,
                        .choices = {"read", "operate", "admin"}}},
        .example = "token openstack create role operate",
        .run = MakeToken},
       {.pattern = "token NAME delete NAME",
-       .summary = "End a token at once; say its name twice",
+       .summary = "Revoke a token immediately; repeat its name to confirm",
        .run = RemoveToken},
   };
 }

@@ -32,15 +32,16 @@ std::string Explain(const grpc::Status& status, const std::string& request,
                     const std::string& address, int64_t timeout) {
   if (status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) {
     return absl::StrCat("metadata at ", address, " has not answered within ", timeout,
-                        " s; what was asked may still happen");
+                        " s; the request may still take effect");
   }
   if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
-    return absl::StrCat("metadata at ", address, " is of an older release that cannot do this (",
+    return absl::StrCat("metadata at ", address, " runs an older release that cannot do this (",
                         request, "): update storpool_metadata");
   }
   if (status.error_code() != grpc::StatusCode::UNAVAILABLE) return status.error_message();
-  return absl::StrCat("metadata at ", address, " cannot be reached (", status.error_message(),
-                      "): start storpool_metadata, or name its address with --metadata=HOST:PORT");
+  return absl::StrCat(
+      "metadata at ", address, " cannot be reached (", status.error_message(),
+      "): start storpool_metadata, or specify its address with --metadata=HOST:PORT");
 }
 
 const char* NameOf(absl::StatusCode code) {
@@ -71,7 +72,7 @@ absl::Status MayBeDone(const grpc::Status& status, const std::string& request,
   error.set_name("busy");
   error.set_descr(absl::StrCat("the connection to metadata at ", address, " was lost (",
                                status.error_message(), ") before it answered ", request,
-                               ": look whether it was done before you say it again"));
+                               ": check whether it took effect before you retry"));
   return FromApiError(error, status.error_code());
 }
 

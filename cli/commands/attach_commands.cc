@@ -21,7 +21,7 @@ struct What {
 // "volume NAME" or "snapshot NAME", one of them.
 absl::StatusOr<What> Named(const Arguments& arguments) {
   if (arguments.Has("volume") == arguments.Has("snapshot")) {
-    return UsageError("it needs either \"volume NAME\" or \"snapshot NAME\"");
+    return UsageError("specify either \"volume NAME\" or \"snapshot NAME\"");
   }
   const bool snapshot = arguments.Has("snapshot");
   return What{arguments.Text(snapshot ? "snapshot" : "volume"), snapshot};
@@ -32,8 +32,8 @@ absl::StatusOr<uint32_t> Here(const Session& session) {
   const std::string text = session.world.Setting("SP_OURID");
   if (absl::SimpleAtoi(text, &id) && id >= 1 && id <= kClientIdMax) return id;
   return UsageError(
-      absl::StrCat("\"here\" is not known: SP_OURID in /etc/storpool.conf, or in the "
-                   "environment, is the id of this machine's client, 1 to ",
+      absl::StrCat("\"here\" is not known: set SP_OURID in /etc/storpool.conf or the environment "
+                   "to this machine's client id, 1 to ",
                    kClientIdMax, "; it is \"", text, "\""));
 }
 
@@ -73,8 +73,7 @@ absl::StatusOr<Output> AttachOne(Session& session, const Arguments& arguments, c
     const auto level = session.admin.Call(ClusterLevelRequest());
     if (!level.ok()) return level.status();
   }
-  const absl::StatusOr<AttachAnswer> answer =
-      session.admin.Call(request, Timeout(arguments));
+  const absl::StatusOr<AttachAnswer> answer = session.admin.Call(request, Timeout(arguments));
   if (!answer.ok()) return answer.status();
   json::Json data = json::JsonOfChange(answer->generation(), "");
   std::string text = "OK\n";
@@ -94,18 +93,18 @@ absl::StatusOr<Output> Attach(Session& session, const Arguments& arguments) {
   if (!what.ok()) return what.status();
   const absl::StatusOr<std::vector<uint32_t>> clients = Clients(session, arguments);
   if (!clients.ok()) return clients.status();
-  if (clients->empty()) return UsageError("it needs \"client ID\" or \"here\"");
+  if (clients->empty()) return UsageError("specify \"client ID\" or \"here\"");
   if (arguments.Has("noWait") && arguments.Has("timeout")) {
-    return UsageError("\"timeout\" and \"noWait\" exclude each other");
+    return UsageError("\"timeout\" and \"noWait\" are mutually exclusive");
   }
   if (what->snapshot && arguments.Text("mode") == "rw") {
-    return UsageError("a snapshot is attached with mode ro");
+    return UsageError("a snapshot can only be attached with mode ro");
   }
   if (arguments.Has("force") && !arguments.Has("detach")) {
-    return UsageError("\"force yes\" is for \"detach all\"");
+    return UsageError("\"force yes\" requires \"detach all\"");
   }
   if (arguments.Has("exclusive") && (clients->size() > 1 || arguments.Has("detach"))) {
-    return UsageError("\"exclusive\" is for one client, and without \"detach all\"");
+    return UsageError("\"exclusive\" takes one client and cannot be combined with \"detach all\"");
   }
   const bool read_only = what->snapshot || arguments.Text("mode") == "ro";
   if (clients->size() == 1 && !arguments.Has("detach")) {
@@ -120,8 +119,7 @@ absl::StatusOr<Output> Attach(Session& session, const Arguments& arguments) {
   for (const uint32_t client : *clients) read_only ? one.add_ro(client) : one.add_rw(client);
   request.set_wait(!arguments.Has("noWait"));
   if (arguments.Has("timeout")) request.set_timeout_seconds(arguments.Id("timeout"));
-  const absl::StatusOr<ChangeAnswer> moved =
-      session.admin.Call(request, Timeout(arguments));
+  const absl::StatusOr<ChangeAnswer> moved = session.admin.Call(request, Timeout(arguments));
   if (!moved.ok() || clients->size() > 1) return ChangeOutput(moved);
   // It is there: asked again only for where.
   return AttachOne(session, arguments, *what, (*clients)[0], read_only);
@@ -135,7 +133,7 @@ absl::StatusOr<Output> Detach(Session& session, const Arguments& arguments) {
   bool all = arguments.Has("all");
   for (const Arguments::Value& value : arguments.All("client")) all = all || value.text == "all";
   if (all != clients->empty()) {
-    return UsageError("it needs either \"client ID\" or \"here\", or \"all\"");
+    return UsageError("specify either \"client ID\", \"here\" or \"all\"");
   }
   if (clients->size() > 1) {
     ReassignRequest request;
@@ -146,8 +144,7 @@ absl::StatusOr<Output> Detach(Session& session, const Arguments& arguments) {
     one.set_force(arguments.Has("force"));
     request.set_wait(true);
     if (arguments.Has("timeout")) request.set_timeout_seconds(arguments.Id("timeout"));
-    return ChangeOutput(
-        session.admin.Call(request, AdminClient::kForEver));
+    return ChangeOutput(session.admin.Call(request, AdminClient::kForEver));
   }
   DetachRequest request;
   request.set_volume(what->name);
@@ -156,8 +153,7 @@ absl::StatusOr<Output> Detach(Session& session, const Arguments& arguments) {
   request.set_all(all);
   request.set_timeout_seconds(arguments.Id("timeout"));
   request.set_force(arguments.Has("force"));
-  return ChangeOutput(
-      session.admin.Call(request, AdminClient::kForEver));
+  return ChangeOutput(session.admin.Call(request, AdminClient::kForEver));
 }
 
 absl::StatusOr<Output> Reconnect(Session& session, const Arguments& arguments) {
@@ -179,8 +175,7 @@ absl::StatusOr<Output> Reconnect(Session& session, const Arguments& arguments) {
 }
 
 absl::StatusOr<Output> ListAttachments(Session& session, const Arguments&) {
-  const absl::StatusOr<AttachListAnswer> answer =
-      session.admin.Call(AttachListRequest());
+  const absl::StatusOr<AttachListAnswer> answer = session.admin.Call(AttachListRequest());
   if (!answer.ok()) return answer.status();
   Table table({{"client", Table::Align::kRight},
                {"volume"},
@@ -203,8 +198,8 @@ absl::StatusOr<Output> ListAttachments(Session& session, const Arguments&) {
 }
 
 std::vector<Parameter> Objects() {
-  return {{.word = "volume", .value = "NAME", .help = "Its name, or ~ and its global id."},
-          {.word = "snapshot", .value = "NAME", .help = "The same for a snapshot."}};
+  return {{.word = "volume", .value = "NAME", .help = "Volume name, or ~ and its global id."},
+          {.word = "snapshot", .value = "NAME", .help = "Snapshot name, or ~ and its global id."}};
 }
 
 // What StorPool's clients say where there are several clusters. With one nothing is remote.
@@ -212,7 +207,7 @@ Parameter OnRemoteAttached() {
   return {.word = "onRemoteAttached",
           .value = "WAY",
           .kind = Kind::kChoice,
-          .help = "For several clusters; with one there is no difference.",
+          .help = "Accepted for StorPool compatibility; no effect in a single cluster.",
           .choices = {"fail", "detach", "detachForce", "export"}};
 }
 
@@ -223,69 +218,70 @@ Parameter HereParameter() {
 }
 
 std::vector<Parameter> AttachParameters() {
-  return Joined({Objects(),
-                 {{.word = "client",
-                   .value = "ID",
-                   .kind = Kind::kNumber,
-                   .help = "1 to 4095; see service list. May be said many times.",
-                   .repeated = true,
-                   .min = 1,
-                   .max = kClientIdMax},
-                  HereParameter(),
-                  {.word = "mode",
-                   .value = "ro|rw",
-                   .kind = Kind::kChoice,
-                   .help = "Read only, or read and write; else rw, of a snapshot ro.",
-                   .choices = {"ro", "rw"}},
-                  {.word = "timeout",
-                   .value = "SECONDS",
-                   .kind = Kind::kDuration,
-                   .help = "How long to wait for the client, also such as 5m; else for ever.",
-                   .min = 1,
-                   .max = 86400},
-                  {.word = "noWait", .kind = Kind::kFlag, .help = "Do not wait for the client."},
-                  {.word = "exclusive",
-                   .kind = Kind::kFlag,
-                   .help = "Only if no other client writes it; else nothing is done."},
-                  {.word = "detach",
-                   .value = "all",
-                   .kind = Kind::kChoice,
-                   .help = "In the same step it is taken from all others: a move. No moment in "
-                           "which two have it.",
-                   .choices = {"all"}},
-                  {.word = "force",
-                   .value = "yes",
-                   .kind = Kind::kChoice,
-                   .help = "With detach all: also while it is open there.",
-                   .choices = {"yes"}},
-                  OnRemoteAttached()}});
+  return Joined(
+      {Objects(),
+       {{.word = "client",
+         .value = "ID",
+         .kind = Kind::kNumber,
+         .help = "1 to 4095; see service list. May be repeated.",
+         .repeated = true,
+         .min = 1,
+         .max = kClientIdMax},
+        HereParameter(),
+        {.word = "mode",
+         .value = "ro|rw",
+         .kind = Kind::kChoice,
+         .help = "Read-only or read-write; default: rw for a volume, ro for a snapshot.",
+         .choices = {"ro", "rw"}},
+        {.word = "timeout",
+         .value = "SECONDS",
+         .kind = Kind::kDuration,
+         .help = "How long to wait for the client, such as 30 or 5m; default: no limit.",
+         .min = 1,
+         .max = 86400},
+        {.word = "noWait", .kind = Kind::kFlag, .help = "Do not wait for the client."},
+        {.word = "exclusive",
+         .kind = Kind::kFlag,
+         .help = "Fail if another client has it attached read-write."},
+        {.word = "detach",
+         .value = "all",
+         .kind = Kind::kChoice,
+         .help = "Atomically detach it from all other clients, so that two never have it at once.",
+         .choices = {"all"}},
+        {.word = "force",
+         .value = "yes",
+         .kind = Kind::kChoice,
+         .help = "With detach all: even if it is open there.",
+         .choices = {"yes"}},
+        OnRemoteAttached()}});
 }
 
 std::vector<Parameter> DetachParameters() {
-  return Joined({Objects(),
-                 {{.word = "client",
-                   .value = "ID|all",
-                   .kind = Kind::kNumber,
-                   .help = "1 to 4095, or all. May be said many times.",
-                   .repeated = true,
-                   .min = 1,
-                   .max = kClientIdMax,
-                   .choices = {"all"}},
-                  HereParameter(),
-                  {.word = "all", .kind = Kind::kFlag, .help = "From every client."},
-                  {.word = "timeout",
-                   .value = "SECONDS",
-                   .kind = Kind::kDuration,
-                   .help = "How long to wait before it says busy, and goes on; else 10.",
-                   .min = 1,
-                   .max = 86400},
-                  {.word = "force",
-                   .value = "yes",
-                   .kind = Kind::kChoice,
-                   .help = "Also while it is open there, or the client does not answer: its "
-                           "requests fail from now on.",
-                   .choices = {"yes"}},
-                  OnRemoteAttached()}});
+  return Joined(
+      {Objects(),
+       {{.word = "client",
+         .value = "ID|all",
+         .kind = Kind::kNumber,
+         .help = "1 to 4095, or all. May be repeated.",
+         .repeated = true,
+         .min = 1,
+         .max = kClientIdMax,
+         .choices = {"all"}},
+        HereParameter(),
+        {.word = "all", .kind = Kind::kFlag, .help = "From every client."},
+        {.word = "timeout",
+         .value = "SECONDS",
+         .kind = Kind::kDuration,
+         .help = "How long to wait before reporting busy; default: 10. The detach continues in the "
+                 "background.",
+         .min = 1,
+         .max = 86400},
+        {.word = "force",
+         .value = "yes",
+         .kind = Kind::kChoice,
+         .help = "Detach even if it is open or the client is down; the client's I/O then fails.",
+         .choices = {"yes"}},
+        OnRemoteAttached()}});
 }
 
 }  // namespace
@@ -293,39 +289,35 @@ std::vector<Parameter> DetachParameters() {
 std::vector<Command> AttachCommands() {
   return {
       {.pattern = "attach list",
-       .summary = "List which clients have which volumes, and where",
+       .summary = "List attached volumes, their clients and addresses",
        .run = ListAttachments},
       {.pattern = "attach reconnect",
-       .summary = "Let those who use a volume over NBD connect anew, and see its new size",
-       .parameters = Joined({Objects(),
-                             {{.word = "client",
-                               .value = "ID",
-                               .kind = Kind::kNumber,
-                               .help = "At this client; else at all that have it. May be said many "
-                                       "times.",
-                               .repeated = true,
-                               .min = 1,
-                               .max = kClientIdMax},
-                              HereParameter()}}),
-       .details =
-           "What is under way is answered first. For guests that connect again by themselves, "
-           "such as QEMU's with reconnect-delay: others get errors.",
+       .summary = "Make a volume's NBD users reconnect, so that they see its new size",
+       .parameters = Joined(
+           {Objects(),
+            {{.word = "client",
+              .value = "ID",
+              .kind = Kind::kNumber,
+              .help = "Only on this client; default: all that have it attached. May be repeated.",
+              .repeated = true,
+              .min = 1,
+              .max = kClientIdMax},
+             HereParameter()}}),
+       .details = "Requests in flight complete first. Use it only for guests that reconnect "
+                  "automatically, such as QEMU with reconnect-delay; others get I/O errors.",
        .example = "attach reconnect volume db1",
        .run = Reconnect},
       {.pattern = "attach",
-       .summary = "Give a volume or snapshot to clients, and wait until it is there",
+       .summary = "Attach a volume or snapshot to clients, and wait until it is ready",
        .parameters = AttachParameters(),
-       .details =
-           "Says where the volume is now: an NBD address, and the block device of the client's "
-           "machine if it has one. With timeout, the volume stays attached when the time is over; "
-           "the client has it as soon as it runs.",
+       .details = "Prints the NBD address and, if there is one, the block device. After a timeout "
+                  "the attachment remains and takes effect when the client starts.",
        .example = "attach volume db1 client 1",
        .run = Attach},
       {.pattern = "detach",
-       .summary = "Take a volume or snapshot from a client, from some, or from all",
+       .summary = "Detach a volume or snapshot from one, several or all clients",
        .parameters = DetachParameters(),
-       .details = "The client lets requests under way end first. A volume that is open stays, "
-                  "unless forced.",
+       .details = "Requests in flight complete first. An open volume is detached only with force.",
        .example = "detach volume db1 client 1",
        .run = Detach},
   };

@@ -31,14 +31,13 @@ std::string AlarmLines(const StatusAnswer& answer, int64_t now_seconds) {
                     recent[i]->from(), ": ", recent[i]->text(), "\n");
   }
   if (left_out > 0) {
-    absl::StrAppend(&text, "  and ", left_out, " before; status -j has all\n");
+    absl::StrAppend(&text, "  and ", left_out, " earlier; status -j shows all");
   }
   return text;
 }
 
 absl::StatusOr<Output> ShowCluster(Session& session, const Arguments& arguments) {
-  const absl::StatusOr<StatusAnswer> answer =
-      session.admin.Call(StatusRequest());
+  const absl::StatusOr<StatusAnswer> answer = session.admin.Call(StatusRequest());
   if (!answer.ok()) return answer.status();
   std::string text = answer->summary() + "\n";
   // The summary names the first reason.
@@ -70,8 +69,7 @@ std::string UptimeText(int64_t seconds) {
 }
 
 absl::StatusOr<Output> ServiceList(Session& session, const Arguments&) {
-  const absl::StatusOr<ServiceListAnswer> answer =
-      session.admin.Call(ServiceListRequest());
+  const absl::StatusOr<ServiceListAnswer> answer = session.admin.Call(ServiceListRequest());
   if (!answer.ok()) return answer.status();
   Table table({{"kind"},
                {"id", Table::Align::kRight},
@@ -95,8 +93,7 @@ absl::StatusOr<Output> ServiceList(Session& session, const Arguments&) {
 }
 
 absl::StatusOr<Output> ClientStatus(Session& session, const Arguments&) {
-  const absl::StatusOr<ClientStatusAnswer> answer =
-      session.admin.Call(ClientStatusRequest());
+  const absl::StatusOr<ClientStatusAnswer> answer = session.admin.Call(ClientStatusRequest());
   if (!answer.ok()) return answer.status();
   Table table({{"client", Table::Align::kRight},
                {"status"},
@@ -129,50 +126,52 @@ absl::StatusOr<Output> ForgetClient(Session& session, const Arguments& arguments
 std::vector<Command> ClusterCommands() {
   return {
       {.pattern = "status",
-       .summary = "Show in one line how the cluster is, and why it is not healthy",
+       .summary = "Show cluster health",
        .parameters = {{.word = "check",
                        .kind = Kind::kFlag,
-                       .help = "For monitoring: the exit code is 0 if it is healthy, 4 if not, and "
-                               "another one if that cannot be found out."}},
-       .details = "Further reasons stand below it, what will be one if nobody does anything, and "
-                  "what was alarming in the last day: the newest ten, in UTC. Without check the "
-                  "exit code is 0 as long as metadata answers. explain says what to do.",
+                       .help = "For monitoring: exit with 0 if healthy, 4 if not, and another code "
+                               "if the state is unknown."}},
+       .details = "Prints a summary line, then further problems, warnings, and the ten newest "
+                  "alarms of the last day (times in UTC). Without check, the exit code is 0 "
+                  "whenever metadata answers. Run explain for remedies.",
        .run = ShowCluster},
       {.pattern = "alarm clear",
-       .summary = "Forget the alarms that status shows",
-       .details = "What still holds is a reason there, and stays.",
+       .summary = "Clear the alarms that status shows",
+       .details = "Problems that persist are still reported by status.",
        .run = ClearAlarms},
       {.pattern = "service list",
        .summary = "List the daemons: metadata, servers (nodes), clients",
        .terms = {{"server", "StorPool's word for a node."},
-                 {"active", "The metadata daemon that decides. There is one."},
-                 {"fault set", "Nodes of one may fail together; mirrors are never in the same."}},
+                 {"active", "The metadata leader."},
+                 {"fault set",
+                  "A failure domain, such as a rack: nodes that may fail together. Mirrors are "
+                  "placed in different fault sets. Set it with storpool_node --fault_set."}},
        .run = ServiceList},
       {.pattern = "service node ID forget",
-       .summary = "Forget a node that is down and does not come back",
+       .summary = "Forget a node that is permanently down",
        .values = {{.word = "ID",
                    .value = "ID",
                    .kind = Kind::kNumber,
                    .help = "0 to 63; see service list.",
                    .max = kNodeIdMax}},
-       .details = "Its disks are forgotten first. After metadata restore nothing is decided before "
-                  "every known node has registered: then this is for one that never will, also "
-                  "with disks. A node that starts again is known again.",
+       .details = "Forget its disks first. After metadata restore, changes are blocked until every "
+                  "known node has registered; this command then also accepts a lost node that has "
+                  "disks. A forgotten node registers again if it starts.",
        .example = "service node 3 forget",
        .run = ForgetNode},
       {.pattern = "service client ID forget",
-       .summary = "Forget a client that is down and does not come back",
+       .summary = "Forget a client that is permanently down",
        .values = {{.word = "ID",
                    .value = "ID",
                    .kind = Kind::kNumber,
                    .help = "1 to 4095; see service list.",
                    .min = 1,
                    .max = kClientIdMax}},
-       .details = "What it has attached is detached first, with force yes.",
+       .details = "Detach its volumes first, with force yes.",
        .example = "service client 7 forget",
        .run = ForgetClient},
       {.pattern = "client status",
-       .summary = "Show how far each client is with what was decided: ok, updating, down",
+       .summary = "Show whether each client has the current configuration: ok, updating, down",
        .run = ClientStatus},
   };
 }

@@ -87,7 +87,7 @@ std::string NotesOn(const DiskInfo& info) {
       info.rebuild_in_seconds() == 0 ? ""
                                      : absl::StrCat("other disks take the chains of ", disk, " in ",
                                                     FormatSeconds(info.rebuild_in_seconds()), "\n"),
-      new_room.empty() ? "" : absl::StrCat(disk, " has new room: ", new_room, "\n"),
+      new_room.empty() ? "" : absl::StrCat(disk, " has new space: ", new_room, "\n"),
       progress.empty() ? "" : absl::StrCat("scrub of ", disk, ": ", progress, "\n"),
       info.scrub().found() == 0
           ? ""
@@ -252,16 +252,16 @@ std::vector<Command> DiskListCommands() {
   const Parameter id = DiskIdParameter();
   return {
       {.pattern = "disk list",
-       .summary = "List the disks: size, use, chains, and why one is not up",
+       .summary = "List the disks: size, usage, chains and state",
        .run = ListDisks},
       {.pattern = "disk list info",
        .summary = "List the disks: class, groups, path, serial",
        .run = ListInfo},
       {.pattern = "disk list performance",
-       .summary = "List the disks: what clients read and write, and how long that takes",
-       .details = "Counts are since their nodes started, and every mirror counts a write. IOPS and "
-                  "times are of the last second, in microseconds: until a read is verified, until "
-                  "a write is durable on that disk.",
+       .summary = "List the disks: client IOPS, bytes transferred and latency",
+       .details = "Counters start when the node starts, and each mirror counts a write. IOPS and "
+                  "latency cover the last second. Latency is in microseconds, until a read is "
+                  "verified or a write is durable on that disk.",
        .run = ListPerformance},
       {.pattern = "disk ID info", .summary = "Show one disk", .values = {id}, .run = ShowDisk},
   };

@@ -85,7 +85,7 @@ absl::StatusOr<Output> ReplaceDrive(Session& session, const Arguments& arguments
   absl::StatusOr<DiskAddAnswer> added = AddTo(session, old->disk().node(), path);
   if (!added.ok()) return added.status();
   if (added->disk() == id)
-    return OutputOf(*added, path, "its chains are filled from their mirrors");
+    return OutputOf(*added, path, "its chains are being rebuilt from their mirrors");
   for (const std::string& group : old->placement_groups()) {
     SP_RETURN_IF_ERROR(PutInto(session, group, *added));
   }
@@ -119,11 +119,11 @@ std::vector<Command> DriveCommands() {
                           .value = "PATH",
                           .kind = Kind::kPath,
                           .help =
-                              "What disk init has made, on the node's machine; best by a name "
-                              "that lasts, as those in /dev/disk/by-id."};
+                              "A disk formatted by disk init, on the node's machine. Prefer a "
+                              "stable name from /dev/disk/by-id."};
   return {
       {.pattern = "disk add PATH",
-       .summary = "Give one more disk to a node that runs",
+       .summary = "Add a disk to a running node",
        .values = {path},
        .parameters = {{.word = "server",
                        .value = "ID",
@@ -131,37 +131,37 @@ std::vector<Command> DriveCommands() {
                        .help = "The node; see service list.",
                        .required = true,
                        .max = kNodeIdMax}},
-       .details = "It gets data once it is in a placementGroup. Metadata tells the node its path "
-                  "after each start, until the disk is forgotten.",
+       .details = "The disk receives data once it is in a placementGroup. The node reopens it "
+                  "after each restart, until the disk is forgotten.",
        .example = "disk add /dev/disk/by-id/wwn-0x5000c500a1b2c3d4 server 1",
        .run = AddDrive},
       {.pattern = "disk ID replace PATH",
-       .summary = "Put a new disk in the place of one, on the same node and in the same groups",
+       .summary = "Replace a disk with a new one on the same node and in the same groups",
        .values = {id, path},
-       .details = "An old one that is up is soft-ejected, so that all copies stay. One that is out "
-                  "is removed and forgotten, and the new one may have its id.",
+       .details = "If the old disk is up, it is soft-ejected, so redundancy is kept. If it is out, "
+                  "it is removed and forgotten, and the new disk may reuse its id.",
        .example = "disk 101 replace /dev/disk/by-id/wwn-0x5000c500a1b2c3d4",
        .run = ReplaceDrive},
       {.pattern = "disk ID remove",
-       .summary = "Have its node let go of a disk's drive, so that it can be pulled",
+       .summary = "Release a disk's drive from its node, so that it can be pulled",
        .values = {id},
        .parameters = {{.word = "force",
                        .value = "yes",
                        .kind = Kind::kChoice,
-                       .help = "Also if no other copy of some chains is up: they stand still.",
+                       .help = "Even if some chains have no other copy up: their I/O blocks.",
                        .choices = {"yes"}}},
-       .details = "Its chains go on with a copy less: softEject moves them first. It returns by "
-                  "disk add, or with the next start of its node, unless it is forgotten and not "
-                  "in --disks.",
+       .details = "Its chains continue with one copy fewer; use softEject first to avoid that. The "
+                  "disk returns with disk add or when its node restarts, unless it is forgotten "
+                  "and not in --disks.",
        .example = "disk 101 remove",
        .run = RemoveDrive},
       {.pattern = "disk ID locate [WHAT]",
-       .summary = "Light the lamp of a disk's bay, where its enclosure has one",
+       .summary = "Switch the LED of a disk's bay, if its enclosure has one",
        .values = {id,
                   {.word = "WHAT",
                    .value = "WHAT",
                    .kind = Kind::kChoice,
-                   .help = "on or off; else on.",
+                   .help = "on or off; default: on.",
                    .choices = {"on", "off"}}},
        .example = "disk 101 locate",
        .run = LocateDrive},

@@ -65,8 +65,8 @@ int ReportUnknown(const absl::Status& status, const std::vector<Word>& words, Fo
   const absl::StatusOr<Parsed> parsed = Parse(absent, words);
   if (!parsed.ok()) {
     const std::string meant = Reworded(AllCommands(), words);
-    const absl::Status no_command = absl::InvalidArgumentError(
-        absl::StrCat("this is no command; did you mean \"", meant, "\"?"));
+    const absl::Status no_command =
+        absl::InvalidArgumentError(absl::StrCat("unknown command; did you mean \"", meant, "\"?"));
     return ReportUsage(meant.empty() ? status : no_command, words, form, world, where);
   }
   const std::string why(parsed->command->summary);
@@ -120,7 +120,7 @@ int Perform(const Options& options, const std::vector<Command>& commands,
   Session session{world, admin, options};
   const auto run = [&] { return RunWithRetries(*parsed, session); };
   if (options.watch && !parsed->command->may_watch) {
-    return ReportUsage(absl::InvalidArgumentError("there is nothing to --watch"), words,
+    return ReportUsage(absl::InvalidArgumentError("this command does not support --watch"), words,
                        options.form, world, where);
   }
   const absl::StatusOr<Output> output = options.watch ? Watch(run, session) : run();
@@ -137,8 +137,7 @@ int Perform(const Options& options, const std::vector<Command>& commands,
 int Written(int code, World& world, const std::string& where) {
   if (world.out.flush()) return code;
   world.out.clear();  // the next line of a script may fail too, and say so
-  world.err << where
-            << "Error: internalError: what this prints cannot be written; is a disk full?\n";
+  world.err << where << "Error: internalError: the output cannot be written; is a disk full?\n";
   return code == kOk || code == kNotWell ? kFailed : code;
 }
 

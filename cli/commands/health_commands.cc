@@ -20,7 +20,7 @@ absl::StatusOr<StatusAnswer> StatusWithFindings(Session& session) {
   absl::StatusOr<StatusAnswer> status = session.admin.Call(StatusRequest());
   if (!status.ok() || status->has_capacity()) return status;
   return absl::UnimplementedError(
-      "metadata is of an older release that cannot say this: update storpool_metadata");
+      "metadata runs an older release that cannot report this: update storpool_metadata");
 }
 
 std::string ExplanationOf(const Finding& finding, int64_t now_seconds) {
@@ -138,17 +138,18 @@ absl::StatusOr<Output> ShowCapacity(Session& session, const Arguments&) {
 
 std::string PaceSentence(const GovernorStatusAnswer& governor) {
   std::string text =
-      governor.work().empty() ? "no work in the background"
+      governor.work().empty() ? "no background work"
       : governor.beside_clients()
-          ? absl::StrCat("beside clients: ", FormatSize(governor.pace_bytes_per_second()),
-                         " a second for each disk")
+          ? absl::StrCat("clients are active: ", FormatSize(governor.pace_bytes_per_second()),
+                         " per second for each disk")
           : "no client is active: at full speed";
   if (governor.latency_percent() != 0) {
-    absl::StrAppend(&text, "; p99 of clients is ", governor.latency_percent(),
-                    " % of that without");
+    absl::StrAppend(&text, "; client p99 latency is ", governor.latency_percent(),
+                    " % of baseline");
   }
   if (governor.limit_bytes_per_second() != 0) {
-    absl::StrAppend(&text, "; limit ", FormatSize(governor.limit_bytes_per_second()), " a second");
+    absl::StrAppend(&text, "; limit ", FormatSize(governor.limit_bytes_per_second()),
+                    " per second");
   }
   return text;
 }
@@ -188,23 +189,22 @@ bool IsCurrent(const RaisedAlarm& alarm, int64_t now_seconds) {
 std::vector<Command> HealthCommands() {
   return {
       {.pattern = "explain",
-       .summary = "Say of all that is not as it should be: since when, why, and what to do",
+       .summary = "Show each health problem with its start time, cause and remedies",
        .details =
-           "The worst comes first. Each remedy is enough by itself; words in capitals stand for "
-           "what only you know. The word in brackets stands in docs/operations/troubleshooting.md, "
-           "too.",
+           "The most severe finding comes first. Any one remedy is sufficient; words in capitals "
+           "are placeholders. Look up the code in brackets in docs/operations/troubleshooting.md.",
        .run = Explain},
       {.pattern = "status monitor",
        .summary = "Show one line for Nagios, Icinga or Zabbix, with their exit codes",
-       .details = "0: all is well. 1: not healthy, a warning, or an alarm of the last day that "
-                  "nobody has acknowledged. 2: something stands still or is lost, or would be with "
-                  "one disk more. 3: metadata does not answer.",
+       .details = "0: healthy. 1: not healthy, a warning, or an unacknowledged alarm of the last "
+                  "day. 2: I/O is blocked or data is lost, or would be after one more disk "
+                  "failure. 3: metadata does not answer.",
        .run = StatusForMonitor},
       {.pattern = "alarm list",
-       .summary = "List what was alarming since the daemon of metadata began to lead",
+       .summary = "List the alarms raised since the metadata leader took over",
        .run = ListAlarms},
       {.pattern = "alarm NUMBER acknowledge",
-       .summary = "Say that an alarm was seen: it is listed on, but counts no more",
+       .summary = "Acknowledge an alarm: it stays listed but no longer counts",
        .values = {{.word = "NUMBER",
                    .value = "NUMBER",
                    .kind = Kind::kNumber,
@@ -214,19 +214,21 @@ std::vector<Command> HealthCommands() {
        .example = "alarm all acknowledge",
        .run = AcknowledgeAlarm},
       {.pattern = "capacity",
-       .summary = "Show the room of the whole cluster, and how fast it fills",
-       .details = "Of the disks that are up, mirrors included. Growth is known ten minutes after a "
-                  "daemon of metadata has begun to lead, and taken over a week at most.",
-       .terms = {{"provisioned", "What all volumes would take if they were written whole."}},
+       .summary = "Show the cluster's used and free space, and its growth rate",
+       .details = "Covers the disks that are up, mirrors included. Growth is available ten minutes "
+                  "after a metadata leader takes over, and is averaged over at most a week.",
+       .terms = {{"provisioned",
+                  "Space that all volumes would use if fully written. With thin provisioning it "
+                  "may exceed the capacity."}},
        .run = ShowCapacity},
       {.pattern = "governor status",
-       .summary = "Show work in the background: its pace, what is left, and for how long",
+       .summary = "Show background work: its rate, and the bytes and time remaining",
        .may_watch = true,
-       .details = "The pace follows what clients feel; mgmtConfig backgroundLimit caps it. With "
-                  "--watch it ends once there is no work.",
-       .terms = {{"resync", "A mirror that is back gets what it has missed."},
-                 {"rebuild", "Other disks take the chains of one that is lost."},
-                 {"relocation", "Chains move to where templates and groups say."}},
+       .details = "The rate adapts to client latency; mgmtConfig backgroundLimit caps it. With "
+                  "--watch it exits when no work remains.",
+       .terms = {{"resync", "A mirror that has returned receives the writes it missed."},
+                 {"rebuild", "The chains of a lost disk are copied to other disks."},
+                 {"relocation", "Chains move to match templates and placement groups."}},
        .run = ShowGovernor},
   };
 }

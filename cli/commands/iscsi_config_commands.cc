@@ -88,63 +88,67 @@ Parameter ControllerParameter() {
 }  // namespace
 
 std::vector<Command> IscsiPortalCommands() {
-  const Parameter port{.word = "port",
-                       .value = "N",
-                       .kind = Kind::kNumber,
-                       .help = "Of all addresses of the group in this network; else 3260.",
-                       .min = 1,
-                       .max = UINT16_MAX};
+  const Parameter port{
+      .word = "port",
+      .value = "N",
+      .kind = Kind::kNumber,
+      .help = "TCP port of all the group's addresses in this network; default: 3260.",
+      .min = 1,
+      .max = UINT16_MAX};
   return {
       {.pattern = "iscsi config setBaseName NAME",
-       .summary = "Set how the names of new targets begin",
+       .summary = "Set the IQN prefix of new targets",
        .example = "iscsi config setBaseName iqn.2026-01.com.example",
        .run = ByName<&IscsiCommand::mutable_set_base_name>},
       {.pattern = "iscsi config portalGroup NAME create",
-       .summary = "Make a portal group",
+       .summary = "Create a portal group",
        .run = ByName<&IscsiCommand::mutable_create_portal_group>},
       {.pattern = "iscsi config portalGroup NAME delete",
        .summary = "Delete a portal group that has no portals and no exports",
        .run = ByName<&IscsiCommand::mutable_delete_portal_group>},
       {.pattern = "iscsi config portalGroup NAME addNet NET",
-       .summary = "Give a group a network, by an unused address that is to float in it",
+       .summary = "Add a network to a portal group, given as an unused floating address",
        .example = "iscsi config portalGroup san addNet 10.0.1.100/24",
        .run = ByNetwork<&IscsiCommand::mutable_add_group_network>},
       {.pattern = "iscsi config portalGroup NAME deleteNet NET",
-       .summary = "Take a network without portals from a group",
+       .summary = "Remove a network that has no portals from a portal group",
        .run = ByNetwork<&IscsiCommand::mutable_delete_group_network>},
       {.pattern = "iscsi config portal create",
-       .summary = "Let a client serve a portal group",
-       .parameters =
-           {NeededWord("portalGroup", "NAME", "Its group."),
-            NeededWord("address", "IP",
-                       "An unused one in a network of the group; it moves when the client fails."),
-            ControllerParameter(), port},
+       .summary = "Create a portal, through which a client serves a portal group",
+       .parameters = {NeededWord("portalGroup", "NAME", "The portal's group."),
+                      NeededWord("address", "IP",
+                                 "An unused address in one of the group's networks; it moves to "
+                                 "another controller on failover."),
+                      ControllerParameter(), port},
        .example = "iscsi config portal create portalGroup san address 10.0.1.101 controller 1",
        .run = ByPortal<&IscsiCommand::mutable_create_portal>},
       {.pattern = "iscsi config portal delete",
-       .summary = "Delete a portal; what needs it moves to other controllers",
-       .parameters = {NeededWord("address", "IP", "Of the portal.")},
+       .summary = "Delete a portal; targets that need it move to other controllers",
+       .parameters = {NeededWord("address", "IP", "The portal's address.")},
        .run = ByPortal<&IscsiCommand::mutable_delete_portal>},
   };
 }
 
 std::vector<Command> IscsiInitiatorCommands() {
   const std::vector<Parameter> chap = {
-      {.word = "username", .value = "USER", .help = "For CHAP; without one its name is believed."},
+      {.word = "username",
+       .value = "USER",
+       .help = "CHAP user; without one, the initiator's name is trusted."},
       {.word = "secret",
        .value = "SECRET",
-       .help = "12 to 16 characters suit all initiators. With -f no list of processes shows it."},
-      {.word = "targetUsername",
-       .value = "USER",
-       .help = "By which targets prove themselves to it."},
-      {.word = "targetSecret", .value = "SECRET", .help = "Likewise; that of no initiator."}};
+       .help = "CHAP secret; 12 to 16 characters suit all initiators. Use -f to keep it out of the "
+               "process list."},
+      {.word = "targetUsername", .value = "USER", .help = "The target's user for mutual CHAP."},
+      {.word = "targetSecret",
+       .value = "SECRET",
+       .help = "The target's secret for mutual CHAP; must differ from every initiator's secret."}};
   return {
       {.pattern = "iscsi config initiator NAME create",
-       .summary = "Let the initiator of this IQN log in",
+       .summary = "Allow the initiator with this IQN to log in",
        .parameters = chap,
        .run = ByAccount<&IscsiCommand::mutable_create_initiator>},
       {.pattern = "iscsi config initiator NAME setCHAP",
-       .summary = "Replace its users and secrets, for later logins",
+       .summary = "Replace an initiator's CHAP credentials for future logins",
        .parameters = chap,
        .wants_parameter = true,
        .run = ByAccount<&IscsiCommand::mutable_set_chap>},
@@ -152,38 +156,40 @@ std::vector<Command> IscsiInitiatorCommands() {
        .summary = "Delete an initiator that has no exports",
        .run = ByName<&IscsiCommand::mutable_delete_initiator>},
       {.pattern = "iscsi config initiator NAME addNet NET",
-       .summary = "Let it come from this network; with none it may from any",
+       .summary =
+           "Allow an initiator to connect from this network; with none listed, all are allowed",
        .example = "iscsi config initiator iqn.2026-01.com.example:esx1 addNet 10.0.1.0/24",
        .run = ByNetwork<&IscsiCommand::mutable_add_initiator_network>},
       {.pattern = "iscsi config initiator NAME deleteNet NET",
-       .summary = "Take a network from it",
+       .summary = "Remove a network from an initiator's allowed networks",
        .run = ByNetwork<&IscsiCommand::mutable_delete_initiator_network>},
   };
 }
 
 std::vector<Command> IscsiTargetCommands() {
-  const std::vector<Parameter> to = {NeededWord("initiator", "IQN", "To whom."),
-                                     NeededWord("portalGroup", "NAME", "By which portals."),
-                                     NeededWord("volume", "NAME", "One that is a target.")};
+  const std::vector<Parameter> to = {
+      NeededWord("initiator", "IQN", "The initiator."),
+      NeededWord("portalGroup", "NAME", "The portal group that it connects through."),
+      NeededWord("volume", "NAME", "A volume that is a target.")};
   return {
       {.pattern = "iscsi config target create NAME",
-       .summary = "Make a volume a target; its IQN never changes",
+       .summary = "Create a target for a volume; its IQN never changes",
        .run = ByName<&IscsiCommand::mutable_create_target>},
       {.pattern = "iscsi config target delete NAME",
-       .summary = "Delete a volume's target, and its reservations; its data stay",
+       .summary = "Delete a volume's target and reservations; the data is kept",
        .run = ByName<&IscsiCommand::mutable_delete_target>},
       {.pattern = "iscsi config target move NAME",
-       .summary = "Let another controller serve a volume's target",
+       .summary = "Move a volume's target to another controller",
        .parameters = {ControllerParameter()},
-       .details = "Initiators pause and log in again. A controller that has just come back gets it "
-                  "after 30 s.",
+       .details = "Initiators pause and log in again. A controller that has just returned takes "
+                  "over the target after 30 s.",
        .run = MoveTarget},
       {.pattern = "iscsi config export",
-       .summary = "Give a volume to an initiator",
+       .summary = "Export a volume to an initiator",
        .parameters = to,
        .run = ByExport<&IscsiCommand::mutable_create_export>},
       {.pattern = "iscsi config unexport",
-       .summary = "Take it from the initiator, whose sessions end at once",
+       .summary = "Remove an export; the initiator's sessions end immediately",
        .parameters = to,
        .run = ByExport<&IscsiCommand::mutable_delete_export>},
   };

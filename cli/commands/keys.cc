@@ -52,13 +52,13 @@ absl::StatusOr<rpc::Key> KeyOfToken(const std::string& token, const World& world
   key.word = std::string(absl::StripAsciiWhitespace(token));
   if (key.word.empty() || !std::ranges::all_of(key.word, absl::ascii_isgraph)) {
     return absl::InvalidArgumentError(
-        "STORPOOL_TOKEN is no token: copy it again, and nothing else");
+        "STORPOOL_TOKEN is not a valid token: copy it again, without extra characters");
   }
   const std::string path = world.Setting("STORPOOL_AUTHORITY");
   if (path.empty()) {
     return absl::InvalidArgumentError(
-        "a token is shown only to who proves to be metadata: set STORPOOL_AUTHORITY to a file with "
-        "what 'storpoolctl access authority' prints on a machine of the cluster");
+        "a token is sent only to a verified server: set STORPOOL_AUTHORITY to a file with the CA "
+        "certificate, which 'storpoolctl access authority' prints on a machine of the cluster");
   }
   const absl::StatusOr<std::string> authority = env::LoadAuthorities(path);
   if (!authority.ok()) return authority.status();
@@ -109,7 +109,7 @@ absl::StatusOr<embed::ClusterFile> ClusterFileOf(const Options& options, const W
   const std::vector<embed::ClusterFile> files = ReadableClusterFiles(world, "");
   if (!files.empty()) return files.front();
   return absl::InvalidArgumentError(
-      "this needs the cluster file: name it with --cluster=FILE, as a user who may read it");
+      "this command needs the cluster file: pass --cluster=FILE as a user who can read it");
 }
 
 }  // namespace storpool::cli

@@ -95,8 +95,8 @@ absl::StatusOr<Output> Doctor(Session& session, const Arguments&) {
   if (!asked.ok()) {
     all.push_back(
         {"ports",
-         absl::StrCat("the cluster's daemons and disks were not looked at: ", asked.message()),
-         "see that 'storpoolctl status' works here"});
+         absl::StrCat("the cluster's daemons and disks were not checked: ", asked.message()),
+         "make sure that 'storpoolctl status' works on this machine"});
   }
   json::Json data = json::Json::array();
   std::string text;
@@ -116,13 +116,13 @@ absl::StatusOr<ShareWish> WishOf(Session& session, const Arguments& arguments) {
   const ShareWish wish{!arguments.Has("dedicated"), arguments.Id("cores"),
                        arguments.Number("memory")};
   if (!wish.is_converged && (arguments.Has("cores") || arguments.Has("memory"))) {
-    return UsageError("a dedicated machine gives all its cores and memory: name neither");
+    return UsageError("a dedicated machine uses all its cores and memory: specify neither");
   }
   if (!wish.is_converged || arguments.Has("memory")) return wish;
   Surroundings around;
   if (const absl::Status asked = AddDisksHere(session, around); !asked.ok()) {
     return UsageError(absl::StrCat(
-        "say memory SIZE, since the disks of this machine are not known: ", asked.message()));
+        "specify memory SIZE, because the disks of this machine are not known: ", asked.message()));
   }
   return ShareWish{true, wish.cores, around.memory_needed_bytes};
 }
@@ -142,10 +142,12 @@ absl::StatusOr<Output> ConfigureShare(Session& session, const Arguments& argumen
       absl::StrAppend(&text, "\n", (machine.root() / path).string(), ":\n", content);
   } else {
     SP_RETURN_IF_ERROR(WriteShare(machine, share->files));
-    absl::StrAppend(
-        &text, "it holds after 'systemctl daemon-reload' and a restart of the daemons",
-        machine.has_cgroup_v2() ? "" : "; with cgroup v1 others leave those cpus at the next boot",
-        "\n");
+    absl::StrAppend(&text,
+                    "takes effect after 'systemctl daemon-reload' and a restart of the daemons",
+                    machine.has_cgroup_v2()
+                        ? ""
+                        : "; with cgroup v1, other processes leave those cpus at the next boot",
+                    "\n");
   }
   return LocalOutput({{"cgroupVersion", machine.has_cgroup_v2() ? 2 : 1},
                       {"cpus", FormatCpus(share->ours)},
@@ -157,7 +159,9 @@ absl::StatusOr<Output> ConfigureShare(Session& session, const Arguments& argumen
 
 absl::StatusOr<Output> RemoveShare(Session&, const Arguments& arguments) {
   SP_RETURN_IF_ERROR(WriteShare(MachineOf(arguments), {}));
-  return LocalOutput({{"ok", true}}, "OK\nit ends at the next boot\n");
+  return LocalOutput({{"ok", true}},
+                     "OK\n"
+                     "the reservation ends at the next boot\n");
 }
 
 // What follows `begin` in the first line that has it.
@@ -190,47 +194,50 @@ absl::StatusOr<Output> PrintShare(Session&, const Arguments& arguments) {
 }  // namespace
 
 std::vector<Command> MachineCommands() {
-  const Parameter root = {
-      .word = "root",
-      .value = "FOLDER",
-      .kind = Kind::kPath,
-      .help = "Where the machine's /etc, /proc and /sys are, as in a container; else /."};
+  const Parameter root = {.word = "root",
+                          .value = "FOLDER",
+                          .kind = Kind::kPath,
+                          .help =
+                              "Directory that holds the host's /etc, /proc and /sys, for use in a "
+                              "container; default: /."};
   return {
       {.pattern = "doctor",
-       .summary = "Look for what about this machine makes a cluster slow or unsafe",
-       .details = "Clocks, the network to each node (loss, MTU, round trips), C-states, drive "
-                  "caches, the spread of interrupts, memory and ports; each finding with its "
-                  "remedy. It changes nothing. The exit code is 4 if it has found something.",
+       .summary = "Check this machine for settings that make a cluster slow or unsafe",
+       .details = "Checks clocks, the network to each node (loss, MTU, latency), C-states, drive "
+                  "caches, interrupt distribution, memory and firewall ports, and prints a remedy "
+                  "for each finding. It changes nothing. The exit code is 4 if it finds a problem.",
        .run = Doctor},
       {.pattern = "cg conf",
        .summary = "Reserve cores and memory of this machine for the daemons: storpool.slice",
        .parameters = {{.word = "dedicated",
                        .kind = Kind::kFlag,
-                       .help = "It runs no guests: the daemons get all of it."},
+                       .help =
+                           "The machine runs no guests: give the daemons all cores and memory."},
                       {.word = "cores",
                        .value = "N",
                        .kind = Kind::kNumber,
-                       .help = "Whole ones; else three, or half of all if that is less.",
+                       .help =
+                           "Physical cores; default: three, or half of all cores if that is fewer.",
                        .min = 1,
                        .max = 4096},
                       {.word = "memory",
                        .value = "SIZE",
                        .kind = Kind::kSize,
-                       .help = "Else 1G, and what the disks of this machine take by default."},
+                       .help = "Default: 1G plus the default memory of this machine's disks."},
                       {.word = "noop",
                        .kind = Kind::kFlag,
-                       .help = "Print the files, and write none."},
+                       .help = "Print the files instead of writing them."},
                       root},
-       .details = "Writes files for systemd, for cgroup v1 or v2 as the machine has it; needs "
-                  "root. Guests, in machine.slice, get the memory that is left.",
+       .details = "Writes systemd files for the machine's cgroup version (v1 or v2); needs root. "
+                  "Guests in machine.slice get the remaining memory.",
        .example = "cg conf cores 4 memory 8G",
        .run = ConfigureShare},
       {.pattern = "cg print",
-       .summary = "List the daemons of this machine, with the cpus and cgroups that they have",
+       .summary = "List the daemons of this machine with their cpus and cgroups",
        .parameters = {root},
        .run = PrintShare},
       {.pattern = "cg remove",
-       .summary = "Take away what cg conf has written",
+       .summary = "Remove the files that cg conf wrote",
        .parameters = {root},
        .run = RemoveShare},
   };

@@ -107,12 +107,13 @@ std::vector<Parameter> MarginParameters() {
   };
   return {
       margin("minOkReplicas",
-             "So many copies of everything must stay; else one, or what minCopies of its template "
-             "says."),
-      margin("maxReplicationDecrease", "Nothing may lack more copies."),
-      margin("maxNodesInMaintenance", "No more nodes may be in maintenance, this one included."),
+             "Copies of all data that must stay available; default: one, or the template's "
+             "minCopies."),
+      margin("maxReplicationDecrease", "Maximum number of copies that any data may be missing."),
+      margin("maxNodesInMaintenance",
+             "Maximum number of nodes in maintenance, including this one."),
       margin("votingSafetyMargin",
-             "So many daemons of metadata beyond a majority must run on other machines.")};
+             "Metadata daemons beyond a quorum that must run on other machines.")};
 }
 
 std::vector<Command> SettingsCommands() {
@@ -121,12 +122,13 @@ std::vector<Command> SettingsCommands() {
        .summary = "Show the settings of the cluster",
        .run = ListSettings},
       {.pattern = "mgmtConfig rebuildDelay TIME",
-       .summary = "Say how long a disk is waited for before others take its chains",
+       .summary = "Set how long a disk may be out before its chains are rebuilt on other disks",
        .values = {{.word = "TIME",
                    .value = "TIME",
                    .kind = Kind::kDuration,
-                   .help = "Such as 30m; at first it is 10m."}},
-       .details = "It holds for disks that are out already, too; disk list and explain count down.",
+                   .help = "Such as 30m; initially 10m."}},
+       .details =
+           "Also applies to disks that are already out; disk list and explain show the time left.",
        .example = "mgmtConfig rebuildDelay 30m",
        .run = SetRebuildDelay},
       {.pattern = "mgmtConfig backgroundLimit RATE",
@@ -134,9 +136,9 @@ std::vector<Command> SettingsCommands() {
        .values = {{.word = "RATE",
                    .value = "RATE",
                    .kind = Kind::kBandwidth,
-                   .help = "A second, such as 50M; - for none.",
+                   .help = "Throughput per second, such as 50M; - for no limit.",
                    .choices = {kNoLimit}}},
-       .details = "Cleaning is not capped: writes would stop.",
+       .details = "Garbage collection is not capped, because writes would stall.",
        .example = "mgmtConfig backgroundLimit 50M",
        .run = SetBackgroundLimit},
   };
@@ -152,30 +154,31 @@ std::vector<Command> MaintenanceCommands() {
                         .max = kNodeIdMax};
   std::vector<Command> commands = {
       {.pattern = "maintenance check node ID",
-       .summary = "Say whether a node may be stopped now, and if not, what to wait for",
+       .summary = "Check whether a node can be stopped safely now",
        .values = {id},
        .parameters = MarginParameters(),
        .may_watch = true,
-       .details =
-           "It may if all volumes go on without it and without the nodes that are in maintenance. "
-           "The exit code is 0 if so, 4 if not. With --watch it waits for what passes by itself.",
+       .details = "It can if all volumes stay available without it and without the nodes in "
+                  "maintenance. The exit code is 0 if so, 4 if not. With --watch it waits for "
+                  "temporary obstacles to clear.",
        .example = "maintenance check node 3",
        .run = CheckMaintenance},
       {.pattern = "maintenance set node ID",
-       .summary = "Check that a node may be stopped, and keep its place meanwhile",
+       .summary = "Start the maintenance of a node, if it can be stopped safely",
        .values = {id},
-       .parameters = Joined({{{.word = "duration",
-                               .value = "TIME",
-                               .kind = Kind::kDuration,
-                               .help = "So long no other disks take its chains, such as 30m.",
-                               .required = true},
-                              {.word = "description",
-                               .value = "TEXT",
-                               .kind = Kind::kPhrase,
-                               .help = "Why, for others; in quotes if it has spaces."}},
-                             MarginParameters()}),
-       .details = "It stops nothing. Until maintenance complete the node counts as stopped for "
-                  "checks of others, and raises no alarm by going.",
+       .parameters =
+           Joined({{{.word = "duration",
+                     .value = "TIME",
+                     .kind = Kind::kDuration,
+                     .help = "How long to postpone the rebuild of its chains, such as 30m.",
+                     .required = true},
+                    {.word = "description",
+                     .value = "TEXT",
+                     .kind = Kind::kPhrase,
+                     .help = "The reason; quote it if it has spaces."}},
+                   MarginParameters()}),
+       .details = "This command does not stop the node. Until maintenance complete, checks of "
+                  "other nodes treat it as stopped, and stopping it raises no alarm.",
        .example = "maintenance set node 3 duration 30m description kernel",
        .run = BeginMaintenance},
       {.pattern = "maintenance complete node ID",

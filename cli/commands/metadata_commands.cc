@@ -17,14 +17,15 @@ namespace {
 
 constexpr char kDefaultClusterName[] = "local.one";
 constexpr std::string_view kFolderHelp =
-    "Is made unless it is there; one that holds a cluster, or that others may write in, is "
-    "refused.";
+    "The metadata directory, created if missing. It must not hold a cluster or be writable by "
+    "other users.";
 
 absl::StatusOr<Output> Backup(Session& session, const Arguments& arguments) {
   const std::string path = arguments.Text("FILE");
   std::error_code error;
   if (std::filesystem::exists(std::filesystem::symlink_status(path, error))) {
-    return absl::AlreadyExistsError(absl::StrCat(path, " exists; remove it, or name another file"));
+    return absl::AlreadyExistsError(
+        absl::StrCat(path, " exists; remove it, or specify another file"));
   }
   const absl::StatusOr<std::unique_ptr<embed::PrivateFile>> file = embed::PrivateFile::Begin(path);
   if (!file.ok()) return file.status();
@@ -57,7 +58,9 @@ absl::StatusOr<Output> MakeMetadata(Session& session, const Arguments& arguments
 absl::StatusOr<Output> Restore(Session&, const Arguments& arguments) {
   const std::string folder = arguments.Text("FOLDER");
   if (absl::Status s = embed::RestoreMetadata(arguments.Text("FILE"), folder); !s.ok()) return s;
-  std::string text = "OK\nmetadata decides nothing before every known node has registered\n";
+  std::string text =
+      "OK\n"
+      "metadata accepts no changes until every known node has registered\n";
   const std::string file = embed::ClusterFilePath(folder);
   if (!std::ifstream(file).good()) {
     absl::StrAppend(&text, "put the cluster file there: ", file, "\n");
@@ -68,7 +71,7 @@ absl::StatusOr<Output> Restore(Session&, const Arguments& arguments) {
 // "level 1; level 2 waits for node 2, client 7: ...".
 std::string Sentence(const ClusterLevelAnswer& answer) {
   std::string text = absl::StrCat("level ", answer.level());
-  if (answer.level() >= answer.level_max()) return text + ", the highest that metadata knows";
+  if (answer.level() >= answer.level_max()) return text + ", the highest that metadata supports";
   absl::StrAppend(&text, "; level ", answer.level_max());
   if (answer.held_back_by().empty()) return text + " is possible: 'metadata level raise'";
   return absl::StrCat(text, " waits for ", absl::StrJoin(answer.held_back_by(), ", "),
@@ -88,7 +91,7 @@ absl::StatusOr<Output> Level(Session& session, const Arguments&) {
 }
 
 absl::StatusOr<Output> RaiseLevel(Session& session, const Arguments&) {
-  if (!Confirmed(session, "Older programs cannot take part any more, and there is no way back.")) {
+  if (!Confirmed(session, "Older programs will be rejected, and this cannot be undone.")) {
     return Declined();
   }
   return ChangeOutput(session.admin.Call(ClusterLevelRaiseRequest()));
@@ -102,45 +105,45 @@ std::vector<Command> MetadataCommands() {
   };
   return {
       {.pattern = "metadata init FOLDER",
-       .summary = "Make a cluster: its name, its secret, and where metadata keeps what it knows",
+       .summary = "Create a cluster: its name, secret and metadata directory",
        .values = {path("FOLDER", kFolderHelp)},
        .parameters = {{.word = "name",
                        .value = "LOCATION.CLUSTER",
-                       .help = "Small letters and digits, and one dot; else local.one. It begins "
-                               "every global id."},
+                       .help = "Lower-case letters, digits and one dot; default: local.one. It is "
+                               "the prefix of every global id."},
                       {.word = "unlocked",
                        .kind = Kind::kFlag,
-                       .help = "Whoever reaches metadata may do everything, and programs of older "
-                               "releases may take part."}},
-       .details = "Needs no server. Writes FOLDER/cluster, the cluster file: whoever has it may "
-                  "join, so it is for the operator's eyes only.",
+                       .help = "No authentication: anyone who can reach metadata has full access, "
+                               "and older releases can join."}},
+       .details = "Works offline. Writes the cluster file FOLDER/cluster. Keep that file secret: "
+                  "anyone who has it can join the cluster.",
        .example = "metadata init /var/lib/storpool name sofia.one",
        .run = MakeMetadata},
       {.pattern = "metadata restore FILE FOLDER",
-       .summary = "Make metadata's folder from a backup, after the loss of the first",
-       .values = {path("FILE", "From metadata backup."), path("FOLDER", kFolderHelp)},
-       .details = "Needs no server. Put the cluster file into FOLDER too, then start "
-                  "storpool_metadata on it. Volumes stay attached meanwhile; nothing is changed "
-                  "before every known node has registered.",
+       .summary = "Restore a lost metadata directory from a backup",
+       .values = {path("FILE", "A file written by metadata backup."), path("FOLDER", kFolderHelp)},
+       .details =
+           "Works offline. Put the cluster file into FOLDER too, then start storpool_metadata on "
+           "it. Volumes stay attached; changes are blocked until every known node has registered.",
        .run = Restore},
       {.pattern = "metadata backup FILE",
-       .summary = "Copy everything metadata knows into a file",
+       .summary = "Back up all metadata to a file",
        .values = {path("FILE", "Must not exist.")},
-       .details = "Take one after every change of disks or volumes. It holds the key made of the "
-                  "cluster's secret, by which one may join: only you may read the file; guard it "
-                  "like the cluster file, and keep that too, which restore needs beside it.",
+       .details = "Take a backup after every change of disks or volumes. It contains a key that "
+                  "grants access to the cluster, so only its owner can read it; protect it like "
+                  "the cluster file. A restore needs both files.",
        .example = "metadata backup storpool-monday",
        .run = Backup},
       {.pattern = "metadata level",
-       .summary = "Show the level of the cluster, and which older programs hold it back",
-       .details = "What older programs would not understand waits for a higher level.",
+       .summary =
+           "Show the cluster's feature level, and which programs need an upgrade to raise it",
+       .details = "Features that older programs do not support stay off until the level is raised.",
        .run = Level},
       {.pattern = "metadata level raise",
-       .summary = "Raise the level of the cluster, once all its programs are upgraded",
-       .details =
-           "There is no way back: older daemons are refused from then on, and older programs "
-           "can neither open metadata's folder nor restore its backups. Refused while a "
-           "known node or client, also one that is down, has an older program.",
+       .summary = "Raise the cluster's feature level after an upgrade of all its programs",
+       .details = "This cannot be undone: older daemons are rejected, and older programs can "
+                  "neither open the metadata directory nor restore its backups. Refused while any "
+                  "known node or client, even one that is down, has an older release.",
        .run = RaiseLevel},
   };
 }

@@ -27,8 +27,8 @@ absl::StatusOr<embed::EtcdPlace> OwnEtcd(Session& session, const Arguments& argu
   const bool only_here = host.empty() || host == "localhost" || host.starts_with("127.");
   if (only_here && !arguments.Has("address")) {
     return absl::InvalidArgumentError(
-        "other machines have to find this one: set STORPOOL_METADATA_LISTEN=HOST:7480 in "
-        "/etc/storpool.conf, with its address in their network, or say 'address HOST'");
+        "other machines must be able to reach this one: set STORPOOL_METADATA_LISTEN=HOST:7480 in "
+        "/etc/storpool.conf to its address in their network, or add 'address HOST'");
   }
   absl::StatusOr<embed::OwnMember> own =
       embed::OwnMemberAt(host, arguments.Has("port") ? static_cast<int>(arguments.Number("port"))
@@ -46,7 +46,7 @@ absl::StatusOr<embed::EtcdPlace> ForeignEtcd(std::vector<std::string> members,
                          arguments.Text("key")};
   if (arguments.Has("certificate") != arguments.Has("key") ||
       (arguments.Has("certificate") && !arguments.Has("ca"))) {
-    return absl::InvalidArgumentError("ca, certificate and key belong together");
+    return absl::InvalidArgumentError("ca, certificate and key must be given together");
   }
   SP_RETURN_IF_ERROR(embed::CheckEtcd(place));
   return place;
@@ -67,8 +67,8 @@ absl::StatusOr<Output> Share(Session& session, const Arguments& arguments) {
   SP_RETURN_IF_ERROR(embed::ShareMetadata(folder, *place, session.world.entropy));
   return LocalOutput(
       {{"ok", true}, {"folder", folder}},
-      "OK\nstart storpool_metadata again; 'metadata add' makes a ticket for the next "
-      "one\n");
+      "OK\n"
+      "start storpool_metadata again; 'metadata add' creates a ticket for the next daemon\n");
 }
 
 absl::StatusOr<Output> Unshare(Session& session, const Arguments& arguments) {
@@ -85,7 +85,8 @@ absl::StatusOr<Output> Add(Session& session, const Arguments&) {
       {{"ok", true}, {"ticket", answer->ticket()}},
       absl::StrCat("On the new machine, within an hour:\n  storpoolctl metadata join ",
                    answer->ticket(),
-                   "\nWhoever has this ticket can join the cluster. It is good once.\n"));
+                   "\n"
+                   "Anyone who has this ticket can join the cluster. It can be used once.\n"));
 }
 
 absl::StatusOr<metadata::MetadataWelcome> Enter(AdminClient& there,
@@ -110,7 +111,7 @@ absl::StatusOr<std::string> BackupFrom(AdminClient& there) {
 absl::StatusOr<std::string> FolderToJoin(Session& session, const Arguments& arguments) {
   std::string folder = session.world.Setting("STORPOOL_METADATA_FOLDER");
   if (arguments.Has("folder")) folder = arguments.Text("folder");
-  if (folder.empty()) return absl::InvalidArgumentError("say where: 'folder FOLDER'");
+  if (folder.empty()) return absl::InvalidArgumentError("specify the directory: 'folder FOLDER'");
   SP_RETURN_IF_ERROR(embed::CheckNoStore(folder));
   SP_RETURN_IF_ERROR(embed::MakeFolder(folder));
   return folder;
@@ -157,16 +158,17 @@ std::vector<Parameter> EtcdParameters() {
   return {
       {.word = "address",
        .value = "HOST",
-       .help = "Where other machines find this one; else as in STORPOOL_METADATA_LISTEN."},
+       .help = "The address at which other machines reach this one; default: from "
+               "STORPOOL_METADATA_LISTEN."},
       {.word = "port",
        .value = "PORT",
        .kind = Kind::kNumber,
-       .help = "Of its member of etcd, which takes the next one, too; else 7488.",
+       .help = "First of the two consecutive ports of its etcd member; default: 7488.",
        .min = 1,
        .max = 65534},
-      file("ca", "For an etcd of your own with TLS, in PEM form: who signs its certificates."),
-      file("certificate", "Of this machine, signed by the same."),
-      file("key", "Of that certificate."),
+      file("ca", "For an external etcd with TLS: its CA certificate (PEM)."),
+      file("certificate", "This machine's certificate, signed by that CA."),
+      file("key", "The certificate's private key."),
   };
 }
 
@@ -177,40 +179,40 @@ std::vector<Command> MetadataSharingCommands() {
     return Parameter{.word = "FOLDER", .value = "FOLDER", .kind = Kind::kPath, .help = help};
   };
   std::vector<Parameter> sharing = EtcdParameters(), joining = EtcdParameters();
-  sharing.insert(sharing.begin(),
-                 {.word = "etcd",
-                  .value = "HOST:PORT,...",
-                  .help = "The members of an etcd that you run yourself, with commas between."});
+  sharing.insert(sharing.begin(), {.word = "etcd",
+                                   .value = "HOST:PORT,...",
+                                   .help = "Comma-separated members of an external etcd."});
   joining.insert(joining.begin(),
                  {.word = "folder",
                   .value = "FOLDER",
                   .kind = Kind::kPath,
-                  .help = "Of the new daemon; else as in STORPOOL_METADATA_FOLDER."});
+                  .help = "The new daemon's directory; default: STORPOOL_METADATA_FOLDER."});
   return {
       {.pattern = "metadata share FOLDER",
-       .summary = "Move metadata's log to where daemons on other machines can join it",
-       .values = {folder("Of a storpool_metadata that does not run now.")},
+       .summary = "Prepare metadata for high availability: move its log to etcd",
+       .values = {folder("The directory of a stopped storpool_metadata.")},
        .parameters = sharing,
-       .details =
-           "From its next start on storpool_metadata runs a member of etcd, too, and has its "
-           "log there. Volumes in use notice nothing; nothing can be changed until it runs "
-           "again. Older programs refuse the folder from then on.",
+       .details = "From its next start, storpool_metadata also runs an etcd member and stores its "
+                  "log there. I/O is not affected, but nothing can be changed until it runs again. "
+                  "Older releases can no longer open the directory.",
        .example = "metadata share /var/lib/storpool/metadata",
        .run = Share},
       {.pattern = "metadata add",
-       .summary = "Make a ticket for one more metadata daemon, on another machine",
+       .summary = "Create a ticket with which another metadata daemon joins, for high availability",
        .run = Add},
       {.pattern = "metadata join TICKET",
-       .summary = "Make this machine's metadata daemon, which takes over if others are lost",
-       .values = {{.word = "TICKET", .value = "TICKET", .help = "As metadata add printed it."}},
+       .summary = "Set up a metadata daemon on this machine, for high availability",
+       .values = {{.word = "TICKET",
+                   .value = "TICKET",
+                   .help = "The ticket that metadata add printed."}},
        .parameters = joining,
-       .details = "Needs nothing else: the cluster file and what metadata knows come with it.",
+       .details = "The cluster file and the metadata are fetched automatically.",
        .run = Join},
       {.pattern = "metadata unshare FOLDER",
-       .summary = "Take the log of the last metadata daemon back into its folder",
-       .values = {folder("Of a storpool_metadata that does not run now.")},
-       .details = "For when the others have been removed. Nothing can be changed until "
-                  "storpool_metadata runs again.",
+       .summary = "Move the log of the last metadata daemon from etcd back into its directory",
+       .values = {folder("The directory of a stopped storpool_metadata.")},
+       .details = "Remove the other daemons first. Nothing can be changed until storpool_metadata "
+                  "runs again.",
        .example = "metadata unshare /var/lib/storpool/metadata",
        .run = Unshare},
   };

@@ -110,23 +110,23 @@ absl::StatusOr<Output> Remove(Session& session, const Arguments& arguments) {
 std::vector<Command> MetadataStatusCommands() {
   return {
       {.pattern = "metadata status",
-       .summary =
-           "Show who leads, how the other metadata daemons and etcd are, and what may be lost",
+       .summary = "Show the metadata leader, the daemons ready for failover, and etcd's quorum",
        .terms = {{"behind", "Commands that a daemon has not applied yet."},
                  {"quota",
-                  "Of etcd's database: full, it takes no change. Before 3.6 etcd does not "
-                  "tell it, and 2 GiB, its default, are shown."}},
+                  "Size limit of etcd's database; a full database accepts no changes. etcd before "
+                  "3.6 does not report it, so its default of 2 GiB is shown."}},
        .run = ShowMetadata},
       {.pattern = "metadata remove DAEMON",
-       .summary = "Remove a metadata daemon for good, with its member of etcd",
+       .summary = "Permanently remove a metadata daemon and its etcd member",
        .values = {{.word = "DAEMON",
                    .value = "DAEMON",
                    .help = "Its address or its name; see metadata status."}},
        .parameters = {{.word = "force",
                        .kind = Kind::kFlag,
-                       .help = "Also one that runs: it ends."}},
-       .details = "For one that is lost, too, so that nothing waits for it. It never leads again; "
-                  "metadata add and join make a new one in an empty folder. The last one stays.",
+                       .help = "Even if it is running; the daemon then exits."}},
+       .details =
+           "Also use it for a lost daemon, so that nothing waits for it. To add the machine again, "
+           "use metadata add and join with an empty directory. The last daemon cannot be removed.",
        .example = "metadata remove 10.0.0.3:7480",
        .run = Remove},
   };

@@ -12,8 +12,7 @@ namespace {
 absl::StatusOr<Output> ListGroups(Session& session, const Arguments& arguments) {
   PlacementGroupListRequest request;
   request.set_name(arguments.Text("NAME"));
-  const absl::StatusOr<PlacementGroupListAnswer> answer =
-      session.admin.Call(request);
+  const absl::StatusOr<PlacementGroupListAnswer> answer = session.admin.Call(request);
   if (!answer.ok()) return answer.status();
   Table table({{"name"}, {"disks", Table::Align::kLeft, true}});
   for (const PlacementGroup& group : answer->groups()) {
@@ -60,16 +59,16 @@ std::vector<Command> PlacementGroupCommands() {
   const Parameter add = {.word = "addDisk",
                          .value = "ID",
                          .kind = Kind::kNumber,
-                         .help = "A disk for the group, 0 to 4095; may be said many times.",
+                         .help = "A disk to add, 0 to 4095; may be repeated.",
                          .repeated = true,
                          .max = kDiskIdMax};
   const Parameter remove = {.word = "rmDisk",
                             .value = "ID",
                             .kind = Kind::kNumber,
-                            .help = "A disk that leaves the group; may be said many times.",
+                            .help = "A disk to remove; may be repeated.",
                             .repeated = true,
                             .max = kDiskIdMax};
-  const Parameter rename = {.word = "rename", .value = "NEW", .help = "Another name for it."};
+  const Parameter rename = {.word = "rename", .value = "NEW", .help = "The new name."};
   return {
       {.pattern = "placementGroup list",
        .summary = "List the placement groups and their disks",
@@ -78,19 +77,20 @@ std::vector<Command> PlacementGroupCommands() {
        .summary = "List the disks of one placement group",
        .run = ListGroups},
       {.pattern = "placementGroup NAME create",
-       .summary = "Make a placement group: a set of disks that templates place mirrors on",
+       .summary = "Create a placement group: a set of disks that templates place mirrors on",
        .parameters = {add},
        .example = "placementGroup ssd create addDisk 101 addDisk 201 addDisk 301",
        .run = MakeGroup},
       {.pattern = "placementGroup NAME",
-       .summary = "Add disks to a placement group, remove some, rename it",
+       .summary = "Add or remove disks of a placement group, or rename it",
        .parameters = {add, remove, rename},
        .wants_parameter = true,
-       .details = "The group is made if there is none of that name, unless it is to be renamed.",
+       .details = "The group is created if it does not exist, except with rename.",
        .example = "placementGroup ssd addDisk 102 rmDisk 101",
        .run = ChangeGroup},
       {.pattern = "placementGroup NAME delete NAME",
-       .summary = "Delete a placement group that no template or volume uses; say its name twice",
+       .summary =
+           "Delete a placement group that no template or volume uses; repeat its name to confirm",
        .run = RemoveGroup},
   };
 }

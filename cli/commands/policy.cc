@@ -14,46 +14,48 @@ constexpr std::string_view kNever = "-";  // as FormatMoment writes it
 }  // namespace
 
 const PlacementHelp kOfNewTemplate = {
-    .replication = "Mirrors of each block, 1 to 3, always on different nodes.",
-    .all = "The placement group of the mirrors; else \"default\".",
-    .head = "That of the first mirror; else as placeAll.",
-    .tail = "That of the last mirror, which reads; else as placeAll."};
+    .replication = "Mirrors (replicas) of each block, 1 to 3, always on different nodes.",
+    .all = "The placement group of the mirrors; default: \"default\".",
+    .head = "The placement group of the first mirror; default: placeAll.",
+    .tail = "The placement group of the last mirror, which serves reads; default: placeAll."};
 const PlacementHelp kOfTemplate = {
-    .replication = "Mirrors of each block, 1 to 3, always on different nodes; else as it is.",
+    .replication = "Mirrors of each block, 1 to 3, always on different nodes; default: unchanged.",
     .all =
-        "The placement group of the mirrors in between; else as it is. placeHead and placeTail "
-        "do not follow it.",
-    .head = "That of the first mirror; else as it is.",
-    .tail = "That of the last mirror, which reads; else as it is."};
+        "The placement group of the middle mirrors; default: unchanged. placeHead and placeTail do "
+        "not follow it.",
+    .head = "The placement group of the first mirror; default: unchanged.",
+    .tail = "The placement group of the last mirror, which serves reads; default: unchanged."};
 const PlacementHelp kOfNewVolume = {
     .replication =
-        "Mirrors of each block, 1 to 3, always on different nodes; else as the "
-        "template, or the parent, has it.",
+        "Mirrors of each block, 1 to 3, always on different nodes; default: from the template or "
+        "parent.",
     .all =
-        "The placement group of the mirrors; else as the template, or the parent, has it; "
-        "without either \"default\".",
+        "The placement group of the mirrors; default: from the template or parent, otherwise "
+        "\"default\".",
     .head =
-        "That of the first mirror; else as the template, or the parent, has it; without "
-        "either as placeAll.",
+        "The placement group of the first mirror; default: from the template or parent, otherwise "
+        "placeAll.",
     .tail =
-        "That of the last mirror, which reads; else as the template, or the parent, has it; "
-        "without either as placeAll."};
+        "The placement group of the last mirror, which serves reads; default: from the template or "
+        "parent, otherwise placeAll."};
 const PlacementHelp kOfVolume = {
     .replication =
-        "Mirrors of each block, 1 to 3, always on different nodes; else as it is, or "
-        "as the template that is said has it.",
+        "Mirrors of each block, 1 to 3, always on different nodes; default: from the given "
+        "template, otherwise unchanged.",
     .all =
-        "The placement group of the mirrors in between; else as it is, or as the template that "
-        "is said has it. placeHead and placeTail do not follow it.",
-    .head = "That of the first mirror; else as it is, or as the template that is said has it.",
+        "The placement group of the middle mirrors; default: from the given template, otherwise "
+        "unchanged. placeHead and placeTail do not follow it.",
+    .head =
+        "The placement group of the first mirror; default: from the given template, otherwise "
+        "unchanged.",
     .tail =
-        "That of the last mirror, which reads; else as it is, or as the template that is said "
-        "has it."};
+        "The placement group of the last mirror, which serves reads; default: from the given "
+        "template, otherwise unchanged."};
 const PlacementHelp kOfEither = {
     .replication = "Mirrors of each block, 1 to 3, always on different nodes.",
     .all = "The placement group of the mirrors.",
-    .head = "That of the first mirror.",
-    .tail = "That of the last mirror, which reads."};
+    .head = "The placement group of the first mirror.",
+    .tail = "The placement group of the last mirror, which serves reads."};
 
 std::vector<Parameter> PlacementParameters(const PlacementHelp& help) {
   return {{.word = "replication",
@@ -68,29 +70,30 @@ std::vector<Parameter> PlacementParameters(const PlacementHelp& help) {
 }
 
 std::vector<Parameter> LimitParameters() {
-  return {{.word = "iops",
-           .value = "N",
-           .kind = Kind::kNumber,
-           .help = "Operations a second at most; - for no limit.",
-           .max = kIopsMax,
-           .choices = {kNoLimit}},
-          {.word = "bw",
-           .value = "MB",
-           .kind = Kind::kBandwidth,
-           .help = "MB a second at most, or with a unit: 50M, 1G; - for no limit.",
-           .choices = {kNoLimit}},
-          {.word = "limitType",
-           .value = "total|perGiB",
-           .kind = Kind::kChoice,
-           .help = "Whether the limits are for the whole, or for each GiB of its size.",
-           .choices = {"total", "perGiB"}}};
+  return {
+      {.word = "iops",
+       .value = "N",
+       .kind = Kind::kNumber,
+       .help = "QoS limit in operations per second; - for no limit.",
+       .max = kIopsMax,
+       .choices = {kNoLimit}},
+      {.word = "bw",
+       .value = "MB",
+       .kind = Kind::kBandwidth,
+       .help = "QoS throughput limit in MB per second, or with a unit: 50M, 1G; - for no limit.",
+       .choices = {kNoLimit}},
+      {.word = "limitType",
+       .value = "total|perGiB",
+       .kind = Kind::kChoice,
+       .help = "Whether the limits apply to the whole volume or to each GiB of its size.",
+       .choices = {"total", "perGiB"}}};
 }
 
 Parameter TagParameter() {
   return {.word = "tag",
           .value = "NAME=VALUE",
           .kind = Kind::kTag,
-          .help = "Something to know about it; NAME= takes the tag away.",
+          .help = "Set a tag; NAME= removes it.",
           .repeated = true};
 }
 
@@ -98,12 +101,12 @@ std::vector<Parameter> ExpiryParameters() {
   return {{.word = "deleteAfter",
            .value = "TIME",
            .kind = Kind::kDuration,
-           .help = "Deletes itself then, such as 2w, 7d, 12h, 30m; 0: never."},
+           .help = "Delete it automatically after this time, such as 2w, 7d, 12h, 30m; 0: never."},
           {.word = "targetDeleteDate",
            .value = "MOMENT",
            .kind = Kind::kMoment,
-           .help = "Deletes itself then: seconds since 1970, or 2026-12-31T18:30 (UTC); 0: "
-                   "never.",
+           .help = "Delete it automatically at this time: seconds since 1970, or 2026-12-31T18:30 "
+                   "(UTC); 0: never.",
            .choices = {kNever}}};
 }
 
@@ -156,7 +159,7 @@ std::string TagsText(const google::protobuf::RepeatedPtrField<Tag>& tags) {
 }
 
 absl::Status BothExpiriesError() {
-  return UsageError("\"deleteAfter\" and \"targetDeleteDate\" exclude each other");
+  return UsageError("\"deleteAfter\" and \"targetDeleteDate\" are mutually exclusive");
 }
 
 }  // namespace storpool::cli

@@ -13,9 +13,9 @@ namespace {
 using Align = Table::Align;
 
 constexpr std::string_view kEstimate =
-    "Bytes are an estimate: what a disk stores is taken as spread evenly over its chains.";
+    "Bytes are estimated, assuming that a disk's data is spread evenly over its chains.";
 constexpr std::string_view kEstimateOfTemplate =
-    "Chains belong to a template: those of all its volumes are shown. Bytes are an estimate, as in "
+    "Chains belong to a template, so the output covers all its volumes. Bytes are estimated, as in "
     "'relocator disks'.";
 
 // "relocator on, no volumes to relocate".
@@ -35,8 +35,7 @@ std::string Sentence(const RelocatorStatusAnswer& status) {
 }
 
 absl::StatusOr<Output> ShowRelocator(Session& session, const Arguments&) {
-  const absl::StatusOr<RelocatorStatusAnswer> answer =
-      session.admin.Call(RelocatorStatusRequest());
+  const absl::StatusOr<RelocatorStatusAnswer> answer = session.admin.Call(RelocatorStatusRequest());
   if (!answer.ok()) return answer.status();
   const bool idle = answer->volumes_to_relocate() == 0;
   const std::string sentence = Sentence(*answer);
@@ -60,8 +59,7 @@ absl::StatusOr<Output> On(Session& session, const Arguments&) { return Set(sessi
 absl::StatusOr<Output> Off(Session& session, const Arguments&) { return Set(session, false); }
 
 absl::StatusOr<Output> Disks(Session& session, const RelocatorDisksRequest& request) {
-  const absl::StatusOr<RelocatorDisksAnswer> answer =
-      session.admin.Call(request);
+  const absl::StatusOr<RelocatorDisksAnswer> answer = session.admin.Call(request);
   if (!answer.ok()) return answer.status();
   Table table({{"disk", Align::kRight},
                {"server", Align::kRight},
@@ -101,8 +99,7 @@ absl::StatusOr<Output> DisksOfSnapshot(Session& session, const Arguments& argume
 }
 
 absl::StatusOr<Output> Tasks(Session& session, const Arguments&) {
-  const absl::StatusOr<TaskListAnswer> answer =
-      session.admin.Call(TaskListRequest());
+  const absl::StatusOr<TaskListAnswer> answer = session.admin.Call(TaskListRequest());
   if (!answer.ok()) return answer.status();
   Table table({{"disk", Align::kRight},
                {"task"},
@@ -137,34 +134,34 @@ absl::StatusOr<Output> Tasks(Session& session, const Arguments&) {
 std::vector<Command> RelocatorCommands() {
   return {
       {.pattern = "relocator status",
-       .summary = "Show whether data moves to where templates and groups say",
+       .summary = "Show the progress of a rebalance or drain",
        .may_watch = true,
        .details =
-           "With --watch the exit code is 0 once nothing is to be moved and no disk in "
-           "softEject has chains, and 4 if something is but the relocator is off or blocked.",
+           "With --watch the exit code is 0 once nothing needs to move and no disk in softEject "
+           "has chains, and 4 if data needs to move but the relocator is off or blocked.",
        .run = ShowRelocator},
       {.pattern = "relocator on",
-       .summary = "Let data move to where templates and groups say",
+       .summary = "Rebalance data automatically to match templates and placement groups",
        .run = On},
       {.pattern = "relocator off",
-       .summary = "Move nothing more; moves under way end first",
+       .summary = "Stop the rebalance; moves in progress finish first",
        .run = Off},
       {.pattern = "relocator disks",
-       .summary = "Show what each disk has, and will have",
+       .summary = "Show each disk's current and planned usage",
        .details = kEstimate,
        .run = MovesOfAllDisks},
       {.pattern = "relocator volume NAME disks",
-       .summary = "Show what each disk has, and will have, of one volume",
+       .summary = "Show each disk's current and planned usage for one volume",
        .details = kEstimateOfTemplate,
        .run = DisksOfVolume},
       {.pattern = "relocator snapshot NAME disks",
-       .summary = "Show what each disk has, and will have, of one snapshot",
+       .summary = "Show each disk's current and planned usage for one snapshot",
        .details = kEstimateOfTemplate,
        .run = DisksOfSnapshot},
       {.pattern = "task list",
-       .summary = "List work in the background: recovery, relocator, delete, fill",
+       .summary = "List background tasks: recovery, relocator, delete, fill",
        .may_watch = true,
-       .details = "With --watch it ends once there is none.",
+       .details = "With --watch it exits when no task remains.",
        .run = Tasks},
   };
 }

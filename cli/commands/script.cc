@@ -29,7 +29,7 @@ absl::StatusOr<std::string> TakeArgument(std::string_view line, size_t& at) {
   }
   if (quote != 0) {
     return absl::InvalidArgumentError(
-        absl::StrCat("the quote ", std::string(1, quote), " does not end"));
+        absl::StrCat("the quote ", std::string(1, quote), " is not closed"));
   }
   return argument;
 }

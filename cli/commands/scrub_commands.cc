@@ -37,7 +37,8 @@ std::string LostBlocksOf(const DiskInfo& info) {
                     "every other mirror\n");
   }
   if (info.scrub().more_lost()) {
-    absl::StrAppend(&text, disk, " has lost more: write those anew, and scrub it again\n");
+    absl::StrAppend(&text, disk,
+                    " has lost more blocks: overwrite those listed, and scrub it again\n");
   }
   return text;
 }
@@ -125,18 +126,18 @@ std::string ResultOf(const DiskScrub& scrub) {
 std::vector<Command> ScrubCommands() {
   return {
       {.pattern = "disk list scrub",
-       .summary = "List the disks: how far their scrubs are, and what they have found",
+       .summary = "List the disks: scrub progress and results",
        .run = ListScrubs},
       {.pattern = "disk ID scrub [WHAT]",
-       .summary = "Read all that a disk holds, and heal what is damaged from other mirrors",
+       .summary = "Verify all data on a disk, and repair damage from other mirrors",
        .values = {DiskIdParameter(),
                   {.word = "WHAT",
                    .value = "WHAT",
                    .kind = Kind::kChoice,
-                   .help = "start, pause or continue; else it is shown.",
+                   .help = "start, pause or continue; omit it to show the scrub's state.",
                    .choices = {"start", "pause", "continue"}}},
-       .details = "Its node begins one every 14 days by itself (--scrub_days); pause holds that "
-                  "back, too. It goes on where it was after a restart.",
+       .details = "The node starts a scrub every 14 days (--scrub_days); pause also suspends that "
+                  "schedule. A scrub resumes after a restart.",
        .example = "disk 101 scrub start",
        .run = Scrub},
   };

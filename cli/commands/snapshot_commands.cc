@@ -25,8 +25,7 @@ absl::StatusOr<Output> ListSnapshots(Session& session, const Arguments& argument
     request.set_volume(arguments.Text("NAME"));
     request.set_snapshot(false);
   }
-  const absl::StatusOr<VolumeListAnswer> answer =
-      session.admin.Call(request);
+  const absl::StatusOr<VolumeListAnswer> answer = session.admin.Call(request);
   if (!answer.ok()) return answer.status();
   Table table({{"snapshot"},
                {"size", Align::kRight},
@@ -67,8 +66,7 @@ absl::StatusOr<Output> Take(Session& session, SnapshotCreateRequest request,
   request.set_bind(arguments.Has("bound"));
   TakeTags(arguments, *request.mutable_tags());
   if (absl::Status s = TakeExpiry(arguments, request); !s.ok()) return s;
-  const absl::StatusOr<SnapshotCreateAnswer> answer =
-      session.admin.Call(request);
+  const absl::StatusOr<SnapshotCreateAnswer> answer = session.admin.Call(request);
   if (!answer.ok()) return answer.status();
   std::string text = "OK\n";
   for (const SnapshotCreateAnswer::One& one : answer->snapshots()) {
@@ -110,7 +108,7 @@ absl::StatusOr<Output> DescribeSnapshot(Session& session, const Arguments& argum
 
 absl::StatusOr<Output> ChangeSnapshot(Session& session, const Arguments& arguments) {
   if (arguments.Has("bind") && arguments.Has("unbind")) {
-    return UsageError("\"bind\" and \"unbind\" exclude each other");
+    return UsageError("\"bind\" and \"unbind\" are mutually exclusive");
   }
   VolumeUpdateRequest request;
   request.set_name(arguments.Text("NAME"));
@@ -132,23 +130,26 @@ absl::StatusOr<Output> RemoveSnapshot(Session& session, const Arguments& argumen
 }
 
 std::vector<Parameter> TakeParameters() {
-  return Joined({{TagParameter(),
-                  {.word = "bound",
-                   .kind = Kind::kFlag,
-                   .help = "It goes by itself with the last volume or snapshot made of it."}},
-                 ExpiryParameters()});
+  return Joined(
+      {{TagParameter(),
+        {.word = "bound",
+         .kind = Kind::kFlag,
+         .help = "Delete it automatically with the last volume or snapshot derived from it."}},
+       ExpiryParameters()});
 }
 
 Command UpdateCommand(std::string_view pattern) {
   return {
       .pattern = pattern,
-      .summary = "Change a snapshot: its name, tags, template, limits, when it goes",
+      .summary = "Change a snapshot's name, tags, template, limits or expiry",
       .parameters = Joined(
-          {{{.word = "rename", .value = "NEW", .help = "Another name for it."},
-            {.word = "template", .value = "TEMPLATE", .help = "How it is kept; see template list."},
+          {{{.word = "rename", .value = "NEW", .help = "The new name."},
+            {.word = "template",
+             .value = "TEMPLATE",
+             .help = "Sets replication, placement and limits; see template list."},
             {.word = "bind",
              .kind = Kind::kFlag,
-             .help = "It goes by itself with the last volume or snapshot made of it."},
+             .help = "Delete it automatically with the last volume or snapshot derived from it."},
             {.word = "unbind", .kind = Kind::kFlag, .help = "It stays."},
             TagParameter()},
            LimitParameters(),
@@ -166,38 +167,38 @@ std::vector<Command> SnapshotCommands() {
        .summary = "Take a snapshot of a volume; it may be in use",
        .values = {{.word = "SNAPSHOT",
                    .value = "SNAPSHOT",
-                   .help = "Its name; else the volume's, @ and a number."}},
+                   .help = "Snapshot name; default: the volume's name, @ and a number."}},
        .parameters = TakeParameters(),
        .example = "volume db1 snapshot db1-monday deleteAfter 7d",
        .run = TakeOne},
       {.pattern = "volume groupSnapshot VOLUME...",
-       .summary = "Take a snapshot of each of these volumes, all of one instant",
+       .summary = "Take crash-consistent snapshots of several volumes at the same instant",
        .values = {{.word = "VOLUME",
                    .value = "VOLUME[=SNAPSHOT]",
-                   .help = "A volume, and if you like the name of its snapshot."}},
+                   .help = "A volume and, optionally, the name of its snapshot."}},
        .parameters = TakeParameters(),
-       .details = "What a machine with several disks needs: all or none is taken.",
+       .details =
+           "Use it for a machine with several disks. Either all snapshots are taken or none.",
        .example = "volume groupSnapshot db1=db1-monday log1=log1-monday tag vm=17",
        .run = TakeGroup},
       {.pattern = "volume NAME list snapshots",
-       .summary = "List the snapshots that a volume's data is in",
+       .summary = "List the snapshots that a volume depends on",
        .run = ListSnapshots},
       {.pattern = "snapshot list",
        .summary = "List the snapshots",
-       .details = "A * before the name: it is being deleted. Flags: A it was given no name, B "
-                  "bound, T transient (made by a clone, goes by itself), M migrating.",
+       .details = "A * before the name means that it is being deleted. Flags: A anonymous, B "
+                  "bound, T transient (created for a clone, deleted automatically), M migrating.",
        .run = ListSnapshots},
       {.pattern = "snapshot NAME info", .summary = "Show one snapshot", .run = ShowSnapshot},
       {.pattern = "snapshot NAME describe",
-       .summary = "Show where a snapshot lies: the disks of its chains",
+       .summary = "Show a snapshot's placement: the disks of its chains",
        .run = DescribeSnapshot},
       UpdateCommand("snapshot NAME update"),
       UpdateCommand("snapshot NAME"),
       {.pattern = "snapshot NAME delete NAME",
-       .summary = "Delete a snapshot, in the background; say its name twice",
-       .details =
-           "Volumes and snapshots made of it keep what they see of it. Follow it with volume "
-           "status --watch.",
+       .summary = "Delete a snapshot, in the background; repeat its name to confirm",
+       .details = "Volumes and snapshots derived from it keep their data. Follow progress with "
+                  "volume status --watch.",
        .example = "snapshot db1-monday delete db1-monday",
        .run = RemoveSnapshot},
   };

@@ -17,15 +17,13 @@ using Align = Table::Align;
 absl::StatusOr<VolumeListAnswer> NamedOrAll(Session& session, const std::string& name,
                                             bool snapshots) {
   if (name.empty()) {
-    return snapshots
-               ? session.admin.Call(SnapshotListRequest())
-               : session.admin.Call(VolumeListRequest());
+    return snapshots ? session.admin.Call(SnapshotListRequest())
+                     : session.admin.Call(VolumeListRequest());
   }
   VolumeInfoRequest request;
   request.set_name(name);
   request.set_snapshot(snapshots);
-  absl::StatusOr<VolumeInfoAnswer> info =
-      session.admin.Call(request);
+  absl::StatusOr<VolumeInfoAnswer> info = session.admin.Call(request);
   if (!info.ok()) return info.status();
   VolumeListAnswer one;
   *one.add_volumes() = *std::move(info);
@@ -45,8 +43,7 @@ absl::StatusOr<Output> ShowSpace(Session& session, const std::string& name, bool
   SpaceListRequest request;
   request.set_snapshots(snapshots);
   if (!name.empty()) request.add_names(name);
-  const absl::StatusOr<SpaceListAnswer> answer =
-      session.admin.Call(request);
+  const absl::StatusOr<SpaceListAnswer> answer = session.admin.Call(request);
   if (!answer.ok()) return answer.status();
   const absl::StatusOr<json::Json> data = DataOf(session, name, snapshots, *answer);
   if (!data.ok()) return data.status();
@@ -107,30 +104,31 @@ absl::StatusOr<Output> ChangedRanges(Session& session, const Arguments& argument
 std::vector<Command> SpaceCommands() {
   return {
       {.pattern = "volume usedSpace",
-       .summary = "Show what each volume stores, counted now",
-       .details = "stored: what was written to it since its last snapshot. used: with what it sees "
-                  "of its snapshots and parents. on disk: stored, with all copies.",
+       .summary = "Show the current space usage of each volume",
+       .details = "stored: data written since the last snapshot. used: including data inherited "
+                  "from snapshots and parents. on disk: stored, with all copies. Run fstrim in the "
+                  "guest to release the space of deleted files.",
        .run = Volumes},
       {.pattern = "volume NAME usedSpace",
-       .summary = "Show what one volume stores, counted now",
+       .summary = "Show the current space usage of one volume",
        .run = Volumes},
       {.pattern = "snapshot space",
        .summary = "Show what each snapshot stores, and what deleting it would free",
-       .details =
-           "stored: what was written between it and the snapshot before. used: what deleting "
-           "it alone would free.",
+       .details = "stored: data written since the previous snapshot. used: space freed by deleting "
+                  "only this snapshot.",
        .run = Snapshots},
       {.pattern = "snapshot NAME space",
        .summary = "Show what one snapshot stores, and what deleting it would free",
        .run = Snapshots},
       {.pattern = "snapshot NAME changes",
        .summary = "List where a snapshot holds data, or differs from an older one",
-       .parameters = {{.word = "since",
-                       .value = "SNAPSHOT",
-                       .help = "One that it has come from; else all that holds data is listed."}},
-       .details =
-           "Ranges of bytes, for backups: all else is as in the older one, or zeroes. What was "
-           "written with the same bytes is listed, too.",
+       .parameters =
+           {{.word = "since",
+             .value = "SNAPSHOT",
+             .help =
+                 "An ancestor to compare with; by default all ranges that hold data are listed."}},
+       .details = "Prints byte ranges for incremental backups. Everything else equals the older "
+                  "snapshot, or is zero. Ranges rewritten with identical data are listed too.",
        .example = "snapshot tuesday changes since monday",
        .run = ChangedRanges},
   };

@@ -151,7 +151,7 @@ absl::StatusOr<Output> MakeOrChangeTemplate(Session& session, const Arguments& a
   if (!arguments.Has("replication") || arguments.Has("rename")) {
     return absl::NotFoundError(
         absl::StrCat("there is no template ", name, "; template ", name,
-                     " create replication N ... makes one, template list shows all"));
+                     " create replication N ... creates one, template list shows all"));
   }
   return MakeTemplate(session, arguments);
 }
@@ -165,34 +165,35 @@ absl::StatusOr<Output> RemoveTemplate(Session& session, const Arguments& argumen
 std::vector<Parameter> TemplateParameters(const PlacementHelp& help, bool create) {
   std::vector<Parameter> placement = PlacementParameters(help);
   placement[0].required = create;
-  return Joined(
-      {placement,
-       {{.word = "minCopies",
-         .value = "N",
-         .kind = Kind::kNumber,
-         .help =
-             "Writes wait while fewer mirrors serve; else 1. It holds at once for all its volumes.",
-         .min = 1,
-         .max = kReplicationMax},
-        {.word = "size",
-         .value = "SIZE",
-         .kind = Kind::kSize,
-         .help = "Of volumes that are made without one, such as 10G; 0: none.",
-         .choices = {kNoLimit}},
-        {.word = "parent",
-         .value = "SNAPSHOT",
-         .help = create ? "New volumes are clones of it."
-                        : "New volumes are clones of it; - for none."}},
-       LimitParameters()});
+  return Joined({placement,
+                 {{.word = "minCopies",
+                   .value = "N",
+                   .kind = Kind::kNumber,
+                   .help = "Writes block while fewer mirrors are available; default: 1. Applies "
+                           "immediately to all the template's volumes.",
+                   .min = 1,
+                   .max = kReplicationMax},
+                  {.word = "size",
+                   .value = "SIZE",
+                   .kind = Kind::kSize,
+                   .help = "Default size of new volumes, such as 10G; 0: none.",
+                   .choices = {kNoLimit}},
+                  {.word = "parent",
+                   .value = "SNAPSHOT",
+                   .help = create ? "New volumes are clones of it."
+                                  : "New volumes are clones of it; - for none."}},
+                 LimitParameters()});
 }
 
 std::vector<Parameter> OnlyTemplateChange() {
-  return {{.word = "rename", .value = "NEW", .help = "Another name for it."},
-          {.word = "propagate",
-           .value = "[yes]",
-           .kind = Kind::kFlag,
-           .help = "Also for the volumes and snapshots that there are; yes: do not ask.",
-           .choices = {"yes"}}};
+  return {
+      {.word = "rename", .value = "NEW", .help = "The new name."},
+      {.word = "propagate",
+       .value = "[yes]",
+       .kind = Kind::kFlag,
+       .help =
+           "Also apply the change to existing volumes and snapshots; yes skips the confirmation.",
+       .choices = {"yes"}}};
 }
 
 }  // namespace
@@ -200,15 +201,15 @@ std::vector<Parameter> OnlyTemplateChange() {
 std::vector<Command> TemplateCommands() {
   return {
       {.pattern = "template list",
-       .summary = "List the templates: how volumes of each are kept",
+       .summary = "List the templates: replication, placement and limits",
        .run = ListTemplates},
       {.pattern = "template status",
-       .summary = "Show what each template's volumes take, and what is free",
-       .details = "avail.: how much more its volumes can store. avail. head, all, tail: what is "
-                  "free on the disks of those groups.",
+       .summary = "Show used and free space for each template",
+       .details = "avail.: how much more its volumes can store. avail. head, all, tail: free space "
+                  "on the disks of those groups.",
        .run = ShowTemplates},
       {.pattern = "template NAME create",
-       .summary = "Make a template: how many mirrors, and on which disks",
+       .summary = "Create a template: how many mirrors, and on which disks",
        .parameters = TemplateParameters(kOfNewTemplate, true),
        .example = "template hybrid create replication 3 placeAll hdd placeTail ssd",
        .run = MakeTemplate},
@@ -216,21 +217,21 @@ std::vector<Command> TemplateCommands() {
        .summary = "Change a template",
        .parameters = Joined({TemplateParameters(kOfTemplate, false), OnlyTemplateChange()}),
        .wants_parameter = true,
-       .details = "What is not said stays. The change is for volumes to come; with propagate for "
-                  "all that it has: then limits hold at once, and data moves in the background; "
-                  "follow it with relocator status --watch.",
+       .details = "Omitted parameters are unchanged. The change applies to new volumes, and with "
+                  "propagate also to existing ones: limits apply immediately and data moves in the "
+                  "background. Follow progress with relocator status --watch.",
        .example = "template hybrid update iops 1000 propagate yes",
        .run = ChangeTemplate},
       {.pattern = "template NAME",
-       .summary = "Update a template, or make it if there is none",
+       .summary = "Update a template, or create it if it does not exist",
        .parameters = Joined({TemplateParameters(kOfEither, false), OnlyTemplateChange()}),
        .wants_parameter = true,
-       .details = "As StorPool's tool does without create or update: what is not said is as these "
-                  "have it, and propagate does nothing for a new one. Better say which you mean.",
+       .details = "StorPool's short form, with the defaults of create or update; propagate has no "
+                  "effect on a new template. Prefer the explicit commands.",
        .example = "template hybrid replication 3 placeAll hdd placeTail ssd",
        .run = MakeOrChangeTemplate},
       {.pattern = "template NAME delete NAME",
-       .summary = "Delete a template; its volumes stay, without one; say its name twice",
+       .summary = "Delete a template but keep its volumes; repeat its name to confirm",
        .run = RemoveTemplate},
   };
 }

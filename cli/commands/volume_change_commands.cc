@@ -46,10 +46,9 @@ VolumeUpdateRequest VolumeChangeOf(const Arguments& arguments) {
 
 absl::StatusOr<Output> MakeVolume(Session& session, const Arguments& arguments) {
   if (arguments.Has("parent") && arguments.Has("baseOn")) {
-    return UsageError("\"parent\" and \"baseOn\" exclude each other");
+    return UsageError("\"parent\" and \"baseOn\" are mutually exclusive");
   }
-  const absl::StatusOr<VolumeCreateAnswer> answer =
-      session.admin.Call(CreateRequest(arguments));
+  const absl::StatusOr<VolumeCreateAnswer> answer = session.admin.Call(CreateRequest(arguments));
   if (!answer.ok()) return answer.status();
   return Output{.data = json::JsonOf(*answer),
                 .generation = answer->generation(),
@@ -59,7 +58,7 @@ absl::StatusOr<Output> MakeVolume(Session& session, const Arguments& arguments) 
 
 absl::StatusOr<Output> ChangeVolume(Session& session, const Arguments& arguments) {
   if (arguments.Has("size") && arguments.Has("sizeAdd")) {
-    return UsageError("\"size\" and \"sizeAdd\" exclude each other");
+    return UsageError("\"size\" and \"sizeAdd\" are mutually exclusive");
   }
   return ChangeOutput(session.admin.Call(VolumeChangeOf(arguments)));
 }
@@ -69,8 +68,7 @@ absl::StatusOr<Output> MakeOrChangeVolume(Session& session, const Arguments& arg
   VolumeInfoRequest request;
   request.set_name(arguments.Text("NAME"));
   request.set_snapshot(false);
-  const absl::StatusOr<VolumeInfoAnswer> there =
-      session.admin.Call(request);
+  const absl::StatusOr<VolumeInfoAnswer> there = session.admin.Call(request);
   const bool only_create = arguments.Has("parent") || arguments.Has("baseOn");
   const bool only_update =
       arguments.Has("rename") || arguments.Has("sizeAdd") || arguments.Has("shrinkOk");
@@ -128,35 +126,37 @@ absl::StatusOr<Output> RebaseSnapshot(Session& session, const Arguments& argumen
 Parameter ReuseServer() {
   return {.word = "reuseServer",
           .kind = Kind::kFlag,
-          .help = "StorPool's; accepted. Mirrors are on different nodes always."};
+          .help = "Accepted for StorPool compatibility; mirrors are always on different nodes."};
 }
 
 // Of create and update both, with help of their own.
 std::vector<Parameter> VolumeParameters(std::string_view size, const PlacementHelp& placement) {
-  return Joined(
-      {{{.word = "size", .value = "SIZE", .kind = Kind::kSize, .help = size},
-        {.word = "template", .value = "TEMPLATE", .help = "How it is kept; see template list."}},
-       PlacementParameters(placement),
-       LimitParameters(),
-       {TagParameter(), ReuseServer()}});
+  return Joined({{{.word = "size", .value = "SIZE", .kind = Kind::kSize, .help = size},
+                  {.word = "template",
+                   .value = "TEMPLATE",
+                   .help = "Sets replication, placement and limits; see template list."}},
+                 PlacementParameters(placement),
+                 LimitParameters(),
+                 {TagParameter(), ReuseServer()}});
 }
 
 std::vector<Parameter> OnlyCreate() {
-  return {{.word = "parent",
-           .value = "SNAPSHOT",
-           .help = "A clone of this snapshot: it holds what that holds, at once."},
-          {.word = "baseOn", .value = "VOLUME", .help = "A clone of what this volume holds now."}};
+  return {
+      {.word = "parent", .value = "SNAPSHOT", .help = "Create an instant clone of this snapshot."},
+      {.word = "baseOn",
+       .value = "VOLUME",
+       .help = "Create a clone of this volume's current contents."}};
 }
 
 std::vector<Parameter> OnlyVolumeChange() {
-  return {{.word = "rename", .value = "NEW", .help = "Another name for it."},
+  return {{.word = "rename", .value = "NEW", .help = "The new name."},
           {.word = "sizeAdd",
            .value = "SIZE",
            .kind = Kind::kSize,
-           .help = "So much larger than it is."},
+           .help = "Grow the volume by this much."},
           {.word = "shrinkOk",
            .kind = Kind::kFlag,
-           .help = "It may become smaller: what is cut off is gone for ever."}};
+           .help = "Allow shrinking; data beyond the new size is permanently lost."}};
 }
 
 Command RebaseCommand(std::string_view pattern, std::string_view what, std::string_view details,
@@ -165,8 +165,7 @@ Command RebaseCommand(std::string_view pattern, std::string_view what, std::stri
           .summary = what,
           .values = {{.word = "SNAPSHOT",
                       .value = "SNAPSHOT",
-                      .help = "base, which is also meant if nothing is said: of all its parents. "
-                              "Another ancestor is refused.",
+                      .help = "Only base (the default) is supported: independent of all parents.",
                       .choices = {kBase}}},
           .details = details,
           .run = run};
@@ -177,64 +176,63 @@ Command RebaseCommand(std::string_view pattern, std::string_view what, std::stri
 std::vector<Command> VolumeChangeCommands() {
   return {
       {.pattern = "volume NAME create",
-       .summary = "Make a volume",
+       .summary = "Create a volume",
        .parameters = Joined(
-           {VolumeParameters("A multiple of 512 bytes, such as 100G; else the parent's or the "
-                             "template's.",
-                             kOfNewVolume),
+           {VolumeParameters(
+                "A multiple of 512 bytes, such as 100G; default: the parent's or the template's.",
+                kOfNewVolume),
             OnlyCreate()}),
-       .details = "NAME has up to 199 letters, digits, and _ - . : It is refused if there is one. "
-                  "What is not said is as the template, or the parent, has it.",
+       .details = "NAME must be unused, and has up to 199 letters, digits and the characters _ - . "
+                  ": Omitted parameters come from the template or parent.",
        .example = "volume db1 create size 100G template hybrid",
        .run = MakeVolume},
       {.pattern = "volume NAME update",
-       .summary = "Change a volume; it may be in use",
-       .parameters =
-           Joined({VolumeParameters("A multiple of 512 bytes, such as 100G; else as it is. Less "
-                                    "than that only with shrinkOk.",
-                                    kOfVolume),
-                   OnlyVolumeChange()}),
+       .summary = "Resize, rename or change a volume; it may be in use",
+       .parameters = Joined({VolumeParameters("A multiple of 512 bytes, such as 100G; default: "
+                                              "unchanged. Shrinking needs shrinkOk.",
+                                              kOfVolume),
+                             OnlyVolumeChange()}),
        .wants_parameter = true,
-       .details = "What is not said stays. Limits hold at once. Another template or placement is "
-                  "for a detached volume; attach it again at once: it moves in the background, "
-                  "task list shows how far it is.",
+       .details = "Omitted parameters are unchanged. Limits apply immediately. To change the "
+                  "template or placement, detach the volume first. You can reattach it right away: "
+                  "data moves in the background, and task list shows the progress.",
        .example = "volume db1 update size 200G iops 5000",
        .run = ChangeVolume},
       {.pattern = "volume NAME",
-       .summary = "Update a volume, or make it if there is none",
+       .summary = "Update a volume, or create it if it does not exist",
        .parameters = Joined({VolumeParameters("A multiple of 512 bytes, such as 100G.", kOfEither),
                              OnlyCreate(), OnlyVolumeChange()}),
        .wants_parameter = true,
-       .details = "As StorPool's tool does without create or update: what is not said is as these "
-                  "have it. Better say which you mean.",
+       .details = "StorPool's short form, with the defaults of create or update. Prefer the "
+                  "explicit commands.",
        .example = "volume db1 rename db2",
        .run = MakeOrChangeVolume},
       {.pattern = "volume NAME delete NAME",
-       .summary = "Delete a volume and all its data; say its name twice",
-       .details = "A volume that is attached anywhere is not deleted. Its snapshots stay.",
+       .summary = "Delete a volume and all its data; repeat its name to confirm",
+       .details = "The volume must be detached. Its snapshots are kept.",
        .example = "volume db1 delete db1",
        .run = RemoveVolume},
       {.pattern = "volume NAME freeze",
-       .summary = "Make a volume a snapshot of the same name",
+       .summary = "Convert a volume into a snapshot of the same name",
        .parameters = ExpiryParameters(),
-       .details = "A volume that is attached anywhere is not frozen.",
+       .details = "The volume must be detached.",
        .run = Freeze},
       {.pattern = "volume NAME revert SNAPSHOT",
-       .summary = "Throw away what was written since a snapshot of the volume",
+       .summary = "Roll a volume back to one of its snapshots, discarding later writes",
        .parameters = {{.word = "revertSize",
                        .kind = Kind::kFlag,
-                       .help = "Also its size becomes what it was then."}},
-       .details = "A volume that is attached anywhere is not reverted.",
+                       .help = "Also restore the size that it had then."}},
+       .details = "The volume must be detached.",
        .example = "volume db1 revert db1-monday",
        .run = Revert},
-      RebaseCommand("volume NAME rebase [SNAPSHOT]", "Make a volume independent of its parents",
-                    "Copies in the background what it sees of them; follow it with volume status "
-                    "--watch. A volume with snapshots is refused: they need the parents; delete "
-                    "them first.",
-                    RebaseVolume),
+      RebaseCommand(
+          "volume NAME rebase [SNAPSHOT]", "Make a volume independent of its parents",
+          "Copies the inherited data in the background; follow progress with volume status "
+          "--watch. Delete the volume's snapshots first, because they depend on the parents.",
+          RebaseVolume),
       RebaseCommand("snapshot NAME rebase [SNAPSHOT]",
                     "Make a snapshot independent of its parents: refused if it has any",
-                    "A snapshot takes no copies. Rebase the volume that it is of.", RebaseSnapshot),
+                    "A snapshot cannot be rebased; rebase its volume instead.", RebaseSnapshot),
   };
 }
 

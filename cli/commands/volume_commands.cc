@@ -16,8 +16,7 @@ using Align = Table::Align;
 using Shown = Table::Shown;
 
 absl::StatusOr<Output> ListVolumes(Session& session, const Arguments&) {
-  const absl::StatusOr<VolumeListAnswer> answer =
-      session.admin.Call(VolumeListRequest());
+  const absl::StatusOr<VolumeListAnswer> answer = session.admin.Call(VolumeListRequest());
   if (!answer.ok()) return answer.status();
   Table table({{"volume"},
                {"size", Align::kRight},
@@ -59,11 +58,11 @@ std::vector<Command> VolumeCommands() {
   return {
       {.pattern = "volume list",
        .summary = "List the volumes",
-       .details = "The flag M: its chains are on their way to other disks.",
+       .details = "Flag M: the volume's chains are migrating to other disks.",
        .run = ListVolumes},
       {.pattern = "volume NAME info", .summary = "Show one volume", .run = ShowVolume},
       {.pattern = "volume NAME describe",
-       .summary = "Show where a volume lies: the disks of its chains",
+       .summary = "Show a volume's placement: the disks of its chains",
        .run = DescribeVolume},
   };
 }

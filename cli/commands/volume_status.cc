@@ -34,8 +34,7 @@ absl::StatusOr<Space> SpaceOf(Session& session, const VolumeStatusRequest& of) {
     SpaceListRequest request;
     request.set_snapshots(snapshots);
     if (!of.name().empty()) request.add_names(of.name());
-    const absl::StatusOr<SpaceListAnswer> answer =
-        session.admin.Call(request);
+    const absl::StatusOr<SpaceListAnswer> answer = session.admin.Call(request);
     // An older metadata daemon counts nothing.
     if (absl::IsUnimplemented(answer.status())) return space;
     if (!answer.ok()) return answer.status();
@@ -66,8 +65,8 @@ struct Summary {
   Sums volumes, snapshots;
   uint32_t chains_to_move = 0;
   std::string moves_wait_for;  // why none of them moves, or empty
-  std::string work;     // of each that has some
-  std::string reasons;  // lines
+  std::string work;            // of each that has some
+  std::string reasons;         // lines
   bool goes_on = false;
 
   int All() const { return volumes.all + snapshots.all; }
@@ -150,24 +149,23 @@ void AddTotals(const std::string& what, const Sums& sums, bool counted, Table& t
 }
 
 std::vector<Term> Terms() {
-  return {{"alloc %", "Of its size, what is stored."},
-          {"stored", "What was written to it since its last snapshot."},
+  return {{"alloc %", "Stored data as a percentage of the size."},
+          {"stored", "Data written since the last snapshot."},
           {"on disk", "Stored, with all copies."},
-          {"syncing", "What a resync still has to send: an estimate."},
-          {"missing", "Disks that are not up, and that it goes on without."},
-          {"status up", "All copies of everything are there."},
-          {"status degraded", "Of some of it there are fewer copies than there should be."},
-          {"status syncing", "A disk receives what it missed."},
+          {"syncing", "Estimated data left to resync."},
+          {"missing", "Disks that are down; I/O continues without them."},
+          {"status up", "All copies are available."},
+          {"status degraded", "Some data has fewer copies than configured."},
+          {"status syncing", "A disk is receiving the writes it missed."},
           {"status up soon", "Chains are changing members; this takes a moment."},
-          {"status down", "Requests wait for disks that are not up."},
-          {"work", "What goes on in the background, deleting or filling, and how far it is."},
+          {"status down", "I/O is blocked, waiting for disks that are down."},
+          {"work", "Background work (deleting or filling) and its progress."},
           {"flags", "S snapshot, D decreased redundancy, M migrating."},
-          {"drives down", "Disks that are not up, and that it waits for."}};
+          {"drives down", "Disks that are down and block I/O."}};
 }
 
 absl::StatusOr<Output> Status(Session& session, const VolumeStatusRequest& request, bool quick) {
-  const absl::StatusOr<VolumeStatusAnswer> answer =
-      session.admin.Call(request);
+  const absl::StatusOr<VolumeStatusAnswer> answer = session.admin.Call(request);
   if (!answer.ok()) return answer.status();
   absl::StatusOr<Space> space = Space();
   if (!quick) space = SpaceOf(session, request);
@@ -225,23 +223,23 @@ absl::StatusOr<Output> OfSnapshot(Session& session, const Arguments& arguments) 
 std::vector<Command> VolumeStatusCommands() {
   return {
       {.pattern = "volume status",
-       .summary = "Show how the volumes and snapshots are, and what they hold",
+       .summary = "Show the state and space usage of volumes and snapshots",
        .may_watch = true,
-       .details = "Below the table stands for each volume that is not up what it waits for. With "
-                  "--watch the exit code is 0 once all are up and where they should be, and 4 if "
-                  "nothing goes on any more and one is not.",
+       .details = "Notes below the table explain each volume that is not up. With --watch the exit "
+                  "code is 0 once all volumes are up and correctly placed, and 4 if background "
+                  "work ends before that.",
        .terms = Terms(),
        .run = OfAll},
       {.pattern = "volume quickStatus",
-       .summary = "Show how the volumes and snapshots are, without counting what they hold",
+       .summary = "Show the state of volumes and snapshots, without computing space usage",
        .may_watch = true,
        .run = Quick},
       {.pattern = "volume NAME status",
-       .summary = "Show how one volume is",
+       .summary = "Show the state of one volume",
        .may_watch = true,
        .run = OfVolume},
       {.pattern = "snapshot NAME status",
-       .summary = "Show how one snapshot is",
+       .summary = "Show the state of one snapshot",
        .may_watch = true,
        .run = OfSnapshot},
   };

@@ -17,31 +17,31 @@
 namespace storpool::cli {
 namespace {
 
-constexpr char kUsage[] = R"(Looks into disks whose node does not run. It never writes to them.
+constexpr char kUsage[] = R"(Inspects the disks of a stopped node. It never writes to them.
 
-  storpool_disk [-j] info DISK...         whose each is, and how full
-  storpool_disk [-j] verify DISK...       reads all; says what is damaged, and where
-  storpool_disk [-j] dump DISK [SEGMENT]  its batches and records
-  storpool_disk [-j] list DISK...         the volumes and snapshots on them
+  storpool_disk [-j] info DISK...         show identity and space usage
+  storpool_disk [-j] verify DISK...       read everything and report damage
+  storpool_disk [-j] dump DISK [SEGMENT]  print batches and records
+  storpool_disk [-j] list DISK...         list volumes and snapshots
   storpool_disk [-j] export WHAT FILE DISK...
-                                          one of those to a new raw file; WHAT is
-                                          a volume's id, or an image of the list
+                                          copy an image to a new raw file; WHAT is
+                                          a volume id, or an image from list
   storpool_disk [-j] rebuild-metadata FOLDER DISK...
-                                          metadata anew, when it and all backups
+                                          rebuild metadata if it and all backups
                                           are lost; FOLDER has the cluster file
-  storpool_disk [-j] summary FILE DISK... a small file that stands for these
-                                          disks there, on another machine
+  storpool_disk [-j] summary FILE DISK... write a small file that replaces these
+                                          disks in rebuild-metadata elsewhere
 
-NVMe drives that a node is to drive itself, as root:
-  storpool_disk [-j] bind ADDRESS         takes it from the kernel, if unused
-  storpool_disk [-j] unbind ADDRESS       gives it back
+For the user-space NVMe driver, as root:
+  storpool_disk [-j] bind ADDRESS         bind an unused drive to vfio-pci
+  storpool_disk [-j] unbind ADDRESS       return it to the kernel driver
 For udev and systemd:
-  storpool_disk identify DEVICE           STORPOOL_DISK=ID, if it is a disk
-  storpool_disk serve                     one request of a node about a drive
+  storpool_disk identify DEVICE           print STORPOOL_DISK=ID if it is a disk
+  storpool_disk serve                     serve one drive request from a node
 
 DISK is a file, a device or nvme:ADDRESS; a range of one is DISK@OFFSET+SIZE.
--j: JSON, one value a line.
-Exit code 0: all is well; 1: it failed; 2: wrong words; 3: damage, or not whole.
+-j: JSON, one value per line.
+Exit code 0: success; 1: failure; 2: usage error; 3: damaged or incomplete.
 )";
 
 DiskExit Serve(DiskSession&, const std::vector<std::string>&) {
@@ -57,9 +57,9 @@ DiskExit ChangeDriver(DiskSession& session, const std::vector<std::string>& word
   const env::nvme::Bindings bindings;
   const absl::Status status = binds ? bindings.Bind(*address) : bindings.Unbind(*address);
   if (!status.ok()) return session.Complain(status);
-  session.Print(
-      {{"address", *address}, {"bound", binds}},
-      binds ? "it is the disk nvme:" + *address + " now\n" : *address + " is the kernel's\n");
+  session.Print({{"address", *address}, {"bound", binds}},
+                binds ? "it is the disk nvme:" + *address + " now\n"
+                      : *address + " is bound to the kernel driver\n");
   return kAllWell;
 }
 
@@ -105,12 +105,12 @@ DiskExit Run(std::vector<std::string> words) {
   words.erase(words.begin());
   if (words.size() < command->words_min || words.size() > command->words_max) {
     return Misused(std::string(command->name) + (words.size() < command->words_min
-                                                     ? " needs more words"
-                                                     : " takes fewer words"));
+                                                     ? " needs more arguments"
+                                                     : " takes fewer arguments"));
   }
   DiskSession session(prints_json);
   const DiskExit code = command->run(session, words);
-  return std::cout.flush() ? code : session.Complain(absl::UnknownError("cannot write the answer"));
+  return std::cout.flush() ? code : session.Complain(absl::UnknownError("cannot write the output"));
 }
 
 }  // namespace

@@ -36,7 +36,7 @@ absl::StatusOr<bool> AddSummary(const std::string& path, metadata::DiskSummaries
   file.read(digest.data(), static_cast<std::streamsize>(digest.size()));
   const std::string bytes(std::istreambuf_iterator<char>(file), {});
   if (DigestOf(bytes) == digest && all.MergeFromString(bytes)) return true;
-  return absl::DataLossError(path + " is damaged or cut off: copy or make it again");
+  return absl::DataLossError(path + " is damaged or truncated: copy or create it again");
 }
 
 // One that is left out unnoticed could have the only newest copy of a chain.
@@ -49,8 +49,7 @@ absl::StatusOr<metadata::DiskSummaries> Summarize(DiskSession& session,
     if (*is_summary) continue;
     const std::vector<offline::OfflineDisk*> disks = session.RecoverAll({path});
     if (disks.empty())
-      return absl::UnknownError("nothing was made: stop the disk's node, or go on without naming " +
-                                path);
+      return absl::UnknownError("nothing was created: stop the disk's node, or leave out " + path);
     *all.add_disks() = offline::SummaryOf(*disks.front());
   }
   return all;
@@ -91,8 +90,8 @@ DiskExit RebuildMetadata(DiskSession& session, const std::vector<std::string>& w
                                   " snapshots, ", rebuilt->chains, " chains\n");
   if (!rebuilt->missing_disks.empty()) {
     absl::StrAppend(&text, "disks ", absl::StrJoin(rebuilt->missing_disks, ", "),
-                    " were not named: if they still exist, remove ", folder,
-                    "/store and name them, too\n");
+                    " were not given: if they still exist, remove ", folder,
+                    "/store and run again with them\n");
   }
   if (rebuilt->chains_without_disk > 0) {
     absl::StrAppend(&text, rebuilt->chains_without_disk,

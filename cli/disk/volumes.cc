@@ -26,12 +26,12 @@ struct Image {
 absl::StatusOr<offline::Catalog> CatalogOf(DiskSession& session,
                                            const std::vector<std::string>& paths) {
   const std::vector<offline::OfflineDisk*> disks = session.RecoverAll(paths);
-  if (disks.empty()) return absl::NotFoundError("none of the disks opens");
+  if (disks.empty()) return absl::NotFoundError("none of the disks can be opened");
   absl::StatusOr<offline::Catalog> catalog = offline::Catalog::Of(disks);
   if (catalog.ok() && !catalog->without_line().empty()) {
     session.Complain(absl::NotFoundError(absl::StrCat(
         "these disks have data of ", catalog->without_line().size(),
-        " more volumes, but not what is needed to read it: name those of another node, too")));
+        " more volumes, but not the metadata needed to read it: add the disks of another node")));
   }
   return catalog;
 }
@@ -92,13 +92,13 @@ absl::StatusOr<std::vector<offline::Gap>> WriteImage(DiskSession& session,
 std::pair<const char*, const char*> WordsOf(offline::Gap::Why why) {
   switch (why) {
     case offline::Gap::Why::kMissing:
-      return {"missing", "are on none of these disks: zeroes stand there"};
+      return {"missing", "are on none of these disks: filled with zeroes"};
     case offline::Gap::Why::kDamaged:
-      return {"damaged", "are damaged on all that have them: zeroes stand there"};
+      return {"damaged", "are damaged in every copy: filled with zeroes"};
     case offline::Gap::Why::kMayBeOld:
       break;
   }
-  return {"old", "may be old: none of these disks has served them to the end"};
+  return {"old", "may be stale: none of these disks was in service until the end"};
 }
 
 }  // namespace
@@ -159,8 +159,9 @@ DiskExit ExportVolume(DiskSession& session, const std::vector<std::string>& word
     absl::StrAppend(&text, FormatSize(gap.size_bytes), " at offset ", gap.offset_bytes, " ",
                     sentence, "\n");
   }
-  absl::StrAppend(&text, gaps->empty() ? path : partial, ": ", FormatSize(size_bytes),
-                  gaps->empty() ? ", whole\n" : ", not whole: name more disks, if there are any\n");
+  absl::StrAppend(
+      &text, gaps->empty() ? path : partial, ": ", FormatSize(size_bytes),
+      gaps->empty() ? ", complete\n" : ", incomplete: add more disks, if there are any\n");
   session.Print(data, text);
   return gaps->empty() ? kAllWell : kDamageFound;
 }

@@ -32,17 +32,16 @@ constexpr uint64_t kSwappedBytesMax = 256u << 20;
 void ExamineClocks(const Machine& machine, const Surroundings& around, Advices& out) {
   if (!around.clock_is_kept) {
     out.push_back({"clocks",
-                   "nothing keeps the clock of this machine: logs will not match, and certificates "
-                   "may be refused",
+                   "the clock of this machine is not synchronised: log times will not match, and "
+                   "certificates may be rejected",
                    "timedatectl set-ntp true, or install chrony"});
   }
   const std::string source =
       machine.Text("sys/devices/system/clocksource/clocksource0/current_clocksource");
   if (source == "hpet" || source == "acpi_pm" || source == "jiffies") {
-    out.push_back(
-        {"clocks",
-         "the clock source is " + source + ": each look at the clock is a call of the kernel",
-         "see in dmesg why tsc was given up; newer firmware may mend it"});
+    out.push_back({"clocks",
+                   "the clock source is " + source + ": every clock read needs a system call",
+                   "check in dmesg why tsc was disabled; newer firmware may fix it"});
   }
   for (const Surroundings::Daemon& daemon : around.daemons) {
     const int64_t ahead = daemon.clock_ahead_seconds;
@@ -60,25 +59,25 @@ void ExaminePath(const Surroundings::Daemon& daemon, const PathProbe& path, uint
   const std::string who = absl::StrCat(daemon.name, " (", daemon.address, ")");
   if (!path.error.empty()) {
     return out.push_back({"ports", absl::StrCat(who, " cannot be reached from here: ", path.error),
-                          "open that TCP port in the firewalls between, and let the daemon listen "
-                          "at an address that all machines reach"});
+                          "open that TCP port in the firewalls, and make the daemon listen on an "
+                          "address that all machines can reach"});
   }
   if (path.lost > 0) {
     out.push_back({"network",
                    absl::StrCat(path.lost, " of ", path.tries, " connections to ", who,
                                 " have lost a packet"),
-                   "look at cables and at the error counters of the switch"});
+                   "check the cables and the switch's error counters"});
   }
   if (path.mtu_there != 0) {
     out.push_back(
         {"network",
          absl::StrCat("the MTU is ", path.mtu, " here, and ", path.mtu_there, " at ", who),
-         "give all machines the same: ip link set INTERFACE mtu N"});
+         "set the same MTU on all machines: ip link set INTERFACE mtu N"});
   }
   if (path.drops_large) {
     out.push_back({"network",
                    absl::StrCat("packets of ", path.mtu, " bytes to ", who,
-                                " vanish, and small ones arrive: large writes will hang"),
+                                " are dropped while small ones arrive: large writes will hang"),
                    "raise the MTU of the switch, or lower that of all machines"});
   }
   if (!daemon.is_here && path.round_trip_us > kFarMicros &&
@@ -86,7 +85,7 @@ void ExaminePath(const Surroundings::Daemon& daemon, const PathProbe& path, uint
     out.push_back({"network",
                    absl::StrCat("a round trip to ", who, " takes ", path.round_trip_us,
                                 " us, to the nearest other ", nearest_us, " us"),
-                   "look at the speed of its link (ethtool INTERFACE), and at its route"});
+                   "check its link speed (ethtool INTERFACE) and its route"});
   }
 }
 
@@ -100,8 +99,8 @@ void ExamineNetwork(const Machine& machine, const Surroundings& around, Advices&
     if (daemon.path) ExaminePath(daemon, *daemon.path, nearest_us, out);
   }
   for (const std::string& link : around.bad_links) {
-    out.push_back({"network", link + " do not hear each other, in one direction or in both",
-                   "run this on both of them"});
+    out.push_back({"network", link + " cannot reach each other, in one or both directions",
+                   "run doctor on both machines"});
   }
   for (const std::string& interface : machine.Entries("sys/class/net", "")) {
     const auto both_ways = [&](const char* what) {
@@ -113,7 +112,7 @@ void ExamineNetwork(const Machine& machine, const Surroundings& around, Advices&
     const std::string name = std::filesystem::path(interface).filename();
     out.push_back({"network",
                    absl::StrCat(name, " has had ", errors, " errors in ", packets, " packets"),
-                   "look at its cable and transceiver: ethtool -S " + name});
+                   "check its cable and transceiver: ethtool -S " + name});
   }
 }
 
@@ -138,7 +137,7 @@ void ExamineSleep(const Machine& machine, Advices& out) {
   if (!governors.empty()) {
     out.push_back(
         {"C-states",
-         "processors slow down at rest, by the governor " + absl::StrJoin(governors, ", "),
+         "processors slow down when idle, under the governor " + absl::StrJoin(governors, ", "),
          "cpupower frequency-set -g performance"});
   }
 }
@@ -153,8 +152,8 @@ void ExamineCache(const Machine& machine, const Surroundings::Drive& drive, Advi
         {"drive caches",
          "the drive of " + disk +
              " has a volatile cache: that is safe, but each write waits for a flush",
-         "take a drive with power-loss protection; if it has that, or is a hard disk, try hdparm "
-         "-W0"});
+         "use a drive with power-loss protection; if this drive has it, or is a hard disk, try "
+         "hdparm -W0"});
   }
   for (const std::string& scsi : machine.Entries(whole + "/device/scsi_disk", "")) {
     if (believed != "write through" ||
@@ -202,17 +201,17 @@ void ExamineMemory(const Machine& machine, const Surroundings& around, Advices& 
   const uint64_t total = machine.MemoryBytes("MemTotal"),
                  available = machine.MemoryBytes("MemAvailable");
   if (total != 0 && around.memory_needed_bytes > total) {
-    out.push_back({"memory",
-                   absl::StrCat("the daemons and disks here may take ",
-                                FormatSize(around.memory_needed_bytes), ", and there are ",
-                                FormatSize(total)),
-                   "add memory, or lower --disk_memory of the node"});
+    out.push_back(
+        {"memory",
+         absl::StrCat("the daemons and disks here may use ", FormatSize(around.memory_needed_bytes),
+                      ", but the machine has ", FormatSize(total)),
+         "add memory, or lower --disk_memory of the node"});
   }
   if (available < total / kAvailableParts) {
     out.push_back(
         {"memory",
          absl::StrCat("only ", FormatSize(available), " of ", FormatSize(total), " are available"),
-         "keep guests from taking all: storpoolctl cg conf"});
+         "reserve memory for the daemons: storpoolctl cg conf"});
   }
   const uint64_t swapped = machine.MemoryBytes("SwapTotal") - machine.MemoryBytes("SwapFree");
   if (swapped > kSwappedBytesMax &&
@@ -239,8 +238,8 @@ void ExaminePorts(const Machine& machine, const Surroundings& around, Advices& o
     if (port < first || port > last || reserved.contains(port)) continue;
     out.push_back({"ports",
                    absl::StrCat("Linux may give port ", port, " of ", daemon.name,
-                                " to any connection while that is down"),
-                   absl::StrCat("take one below ", first,
+                                " to an outgoing connection while the daemon is down"),
+                   absl::StrCat("use a port below ", first,
                                 ", or add it to the sysctl net.ipv4.ip_local_reserved_ports")});
   }
 }

@@ -60,9 +60,9 @@ absl::StatusOr<MachineShare> PlanShare(const Machine& machine, const ShareWish& 
                        : wish.cores != 0  ? wish.cores
                                           : std::min(kCoresUsual, cores.size() / 2);
   if (count == 0 || (wish.is_converged && count >= cores.size())) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("this machine has ", cores.size(),
-                     " cores, and one is for everything else: name fewer, or say dedicated"));
+    return absl::InvalidArgumentError(absl::StrCat(
+        "this machine has ", cores.size(),
+        " cores, and one must remain for other processes: specify fewer, or use dedicated"));
   }
   const uint64_t total_bytes = machine.MemoryBytes("MemTotal");
   const uint64_t shared_bytes =
@@ -70,7 +70,7 @@ absl::StatusOr<MachineShare> PlanShare(const Machine& machine, const ShareWish& 
   if (wish.is_converged && wish.memory_bytes >= shared_bytes) {
     return absl::InvalidArgumentError(absl::StrCat(
         FormatSize(wish.memory_bytes), " of memory leave nothing of ", FormatSize(total_bytes),
-        " for guests and the system: name less, or say dedicated"));
+        " for guests and the system: specify less, or use dedicated"));
   }
   MachineShare share;
   // The last ones: much of the system sticks to the first.

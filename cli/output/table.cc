@@ -222,7 +222,7 @@ std::string Table::LeftOut(size_t columns, const std::vector<Slot>& slots) const
   }
   if (titles.empty()) return "";
   const std::string text =
-      absl::StrCat("left out for want of room: ", absl::StrJoin(titles, ", "), "; -c has all");
+      absl::StrCat("columns that do not fit: ", absl::StrJoin(titles, ", "), "; -c shows all");
   return absl::StrJoin(BreakLines(text, columns), "\n") + "\n";
 }
 

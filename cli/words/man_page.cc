@@ -41,44 +41,44 @@ void AddCommand(const Command& command, std::string& page) {
 
 // What stands behind the commands.
 void AddEnd(std::string& page) {
-  absl::StrAppend(
-      &page, ".SH SHELL\n",
-      Roff("Without words on a terminal it is a shell: with history, completion by the "
-           "tab key, and the words help and exit; Ctrl-C ends a command, not the shell. "
-           "Without words elsewhere it runs the "
-           "commands that it reads from standard input, one a line."),
-      "\n");
+  absl::StrAppend(&page, ".SH SHELL\n",
+                  Roff("Without a command, on a terminal, storpoolctl starts a shell with history, "
+                       "tab completion, and the commands help and exit. Ctrl-C interrupts a "
+                       "command without leaving the shell. If standard input is not a terminal, "
+                       "storpoolctl reads commands from it, one per line."),
+                  "\n");
   page += ".SH EXIT STATUS\n";
   AddTagged("0", "Done.", page);
-  AddTagged("1", "The words were not understood.", page);
+  AddTagged("1", "Usage error.", page);
   AddTagged("2",
-            "The cluster, the machine, or whoever was asked, said no; or metadata cannot be "
-            "reached; or what was to be printed cannot be written.",
+            "The request was refused or not confirmed, metadata cannot be reached, or the output "
+            "cannot be written.",
             page);
-  AddTagged("3", "The object that was named does not exist.", page);
-  AddTagged("4", "--watch: the work is over, and something is not as it should be.", page);
+  AddTagged("3", "The named object does not exist.", page);
+  AddTagged("4", "A check found a problem, or a problem remains at the end of --watch.", page);
   page += ".SH ENVIRONMENT\n";
   AddTagged("STORPOOL_METADATA", "Addresses of metadata, as for --metadata.", page);
   AddTagged("STORPOOL_CLUSTER", "The cluster file, as for --cluster.", page);
-  AddTagged("STORPOOL_TOKEN", "A token, in place of that file; it needs STORPOOL_AUTHORITY.", page);
-  AddTagged("STORPOOL_AUTHORITY", "A PEM file: who has signed metadata's certificate.", page);
+  AddTagged("STORPOOL_TOKEN",
+            "A token to use instead of the cluster file; it needs STORPOOL_AUTHORITY.", page);
+  AddTagged("STORPOOL_AUTHORITY",
+            "PEM file of the certificate authority (CA) that signed metadata's certificate.", page);
   AddTagged("SP_OURID", "The id of this machine's client: attach volume db1 here.", page);
   AddTagged("SP_CLI_PROMPT", "The prompt of the shell; may name settings as ${SP_CLUSTER_NAME}.",
             page);
   page += ".SH FILES\n";
   AddTagged("/etc/storpool.conf",
-            "What the environment may say, in lines KEY=VALUE; those below a line [HOST] count on "
-            "that host only. A # behind a blank begins a comment. The environment goes before it.",
+            "The same settings as KEY=VALUE lines; the environment overrides them. Lines below "
+            "[HOST] apply only to that host. A # after a space begins a comment.",
             page);
-  AddTagged("/etc/storpool.conf.d/*.conf", "More of that, read after it in order of their names.",
+  AddTagged("/etc/storpool.conf.d/*.conf", "Further settings, read afterwards in name order.",
             page);
-  AddTagged("~/.storpoolctl_history", "What was typed in the shell.", page);
+  AddTagged("~/.storpoolctl_history", "Shell history.", page);
   absl::StrAppend(&page, ".SH STORPOOL_CONFGET\n.B storpool_confget\n",
                   Roff("[-S] [-s HOST] [-f FILE] [KEY...]"), "\n.PP\n",
-                  Roff("Prints these settings for scripts, one KEY=VALUE a line: all, or those "
-                       "named; the exit status is 1 if one of them is not set. -S quotes the "
-                       "values for a shell, -s takes the settings of another host, -f those of "
-                       "another file."),
+                  Roff("Prints all settings, or the named ones, for scripts: one KEY=VALUE per "
+                       "line. The exit status is 1 if a named setting is not set. -S quotes the "
+                       "values for a shell, -s selects another host, -f another file."),
                   "\n");
   page +=
       ".SH SEE ALSO\n.BR storpool_metadata (8),\n.BR storpool_node (8),\n"
@@ -91,14 +91,17 @@ std::string ManPage(const std::vector<Command>& commands) {
   std::string page =
       ".\\\" Made by storpoolctl --man; change cli/*_commands.cc instead.\n"
       ".TH STORPOOLCTL 8 \"\" \"libstorpool\" \"System administration\"\n"
-      ".SH NAME\nstorpoolctl \\- administer a libstorpool cluster\n"
-      ".SH SYNOPSIS\n.B storpoolctl\n[OPTIONS] WORDS...\n"
+      ".SH NAME\n"
+      "storpoolctl \\- administer a libstorpool cluster\n"
+      ".SH SYNOPSIS\n"
+      ".B storpoolctl\n"
+      "[OPTIONS] WORDS...\n"
       ".SH DESCRIPTION\n"
-      "Words name an object and what to do with it. They may stand in one argument or in many; "
-      "parameters may stand in any order. A path may have spaces if it is an argument of its own. "
-      "Sizes take the suffixes K, M, G, T and P, all binary, as in 100G and 1.5T. What tables "
-      "show, "
-      "such as 10 GiB, may be said as it stands.\n"
+      "A command names an object and an action. Pass its words as one argument or several, with "
+      "parameters in any order. A path may contain spaces if it is a separate argument. Sizes take "
+      "the binary suffixes K, M, G, T and P, as in 100G and 1.5T; sizes copied from tables, such "
+      "as 10 GiB, are accepted too. storpoolctl help TOPIC finds commands by topic, such as drain "
+      "or quorum.\n"
       ".SH OPTIONS\n";
   for (const OptionText& option : OptionTexts()) AddTagged(option.option, option.help, page);
   page += ".SH COMMANDS\n";

@@ -16,7 +16,7 @@ absl::Status Unknown(const std::string& argument) {
     absl::StrAppend(&known, known.empty() ? "" : ", ", std::string(option.option));
   }
   return absl::InvalidArgumentError(
-      absl::StrCat("option \"", argument, "\" is not understood: there are ", known));
+      absl::StrCat("option \"", argument, "\" is not understood; valid options are ", known));
 }
 
 absl::Status TakeAddresses(const std::string& text, Options& options) {
@@ -24,7 +24,7 @@ absl::Status TakeAddresses(const std::string& text, Options& options) {
       std::exchange(options.metadata, embed::SplitAddresses(text));
   options.names_metadata |= options.metadata != before;
   if (!options.metadata.empty()) return absl::OkStatus();
-  return absl::InvalidArgumentError("--metadata wants an address: HOST:PORT[,HOST:PORT]");
+  return absl::InvalidArgumentError("--metadata needs an address: HOST:PORT[,HOST:PORT]");
 }
 
 class Reader {
@@ -109,14 +109,14 @@ class Reader {
   }
 
   absl::Status TakeCluster(const std::string& file) {
-    if (file.empty()) return absl::InvalidArgumentError("--cluster wants the cluster file");
+    if (file.empty()) return absl::InvalidArgumentError("--cluster needs the cluster file");
     options_.cluster = file;
     return absl::OkStatus();
   }
 
   absl::Status TakeFile(const std::optional<std::string>& file) {
     if (!file.has_value() || file->empty()) {
-      return absl::InvalidArgumentError("-f wants a file of commands, or - for standard input");
+      return absl::InvalidArgumentError("-f needs a file of commands, or - for standard input");
     }
     options_.file = *file;
     return absl::OkStatus();
@@ -153,30 +153,29 @@ std::vector<std::string> ArgumentsOf(const Options& options) {
 const std::vector<OptionText>& OptionTexts() {
   static const std::vector<OptionText> texts = {
       {"--metadata=HOST:PORT[,HOST:PORT]",
-       "Where metadata listens; else what STORPOOL_METADATA says in the environment or in "
-       "/etc/storpool.conf, else 127.0.0.1:7480."},
+       "Metadata addresses; default: STORPOOL_METADATA from the environment or /etc/storpool.conf, "
+       "then 127.0.0.1:7480."},
       {"--cluster=FILE",
-       "The cluster file, which is the key to a locked cluster; else STORPOOL_TOKEN, "
-       "STORPOOL_CLUSTER, or the file of this machine's daemons, if you may read it."},
+       "The cluster file, for authentication; default: STORPOOL_TOKEN, STORPOOL_CLUSTER, or the "
+       "file of this machine's daemons if it is readable."},
       {"-j",
        "JSON: {\"generation\": N, \"data\": ...}, or {\"error\": {\"name\", \"descr\", "
        "\"transient\"}}."},
-      {"-c", "CSV: a line of titles, then the rows; sizes in bytes."},
-      {"-r", "Raw: the rows, with tabs between the values; sizes in bytes."},
+      {"-c", "CSV with a header line; sizes in bytes."},
+      {"-r", "Raw: tab-separated rows; sizes in bytes."},
       {"-B",
-       "Batch: transient errors are tried again after 1, 2, 4, 8 and 16 seconds, and a file of "
-       "commands ends at its first error."},
-      {"-f FILE", "Runs the commands in FILE, one a line; - is standard input."},
+       "Batch: retries transient errors after 1, 2, 4, 8 and 16 seconds, and stops a file of "
+       "commands at its first error."},
+      {"-f FILE", "Runs the commands in FILE, one per line; - is standard input."},
       {"--file=FILE", "As -f FILE."},
       {"-M", "Multi-cluster mode: accepted; there is one cluster."},
       {"--watch",
-       "Shows status again and again until the work that it shows is over: resync, relocation, "
-       "deletion, fill."},
+       "Refreshes a status until its work is finished: resync, relocation, deletion, fill."},
       {"-h", "As --help."},
-      {"--help", "Help for the words given."},
+      {"--help", "Help for the given command or topic."},
       {"--version", "Prints the release."},
       {"--man", "Prints the man page."},
-      {"--complete WORDS...", "Prints what the last word may become, one a line: for shells."},
+      {"--complete WORDS...", "Prints shell completions for the last word, one per line."},
   };
   return texts;
 }

@@ -118,7 +118,7 @@ absl::StatusOr<Arguments::Value> ReadNumber(const Parameter& parameter,
     // As tables show it. It is for both limits, so that one of them cannot say it alone.
     if (absl::EndsWithIgnoreCase(text, "/GiB")) {
       return NotUnderstood(parameter, text,
-                           "write it without /GiB, and limitType perGiB, which is for iops and bw");
+                           "omit /GiB and add limitType perGiB, which applies to iops and bw");
     }
     number = NumberOf(parameter, text);
     if (!number.ok()) continue;
@@ -151,11 +151,10 @@ absl::StatusOr<Arguments::Value> ReadValue(const Parameter& parameter,
     return NotUnderstood(parameter, word.text, "one of " + Choices(parameter));
   }
   if (parameter.kind == Kind::kTag && word.text.find('=', 1) == std::string::npos) {
-    return NotUnderstood(parameter, word.text,
-                         "NAME=VALUE, without spaces; NAME= takes the tag away");
+    return NotUnderstood(parameter, word.text, "NAME=VALUE, without spaces; NAME= removes the tag");
   }
   if (parameter.kind == Kind::kText && word.text == "?") {
-    return NotUnderstood(parameter, word.text, "no name has a ?");
+    return NotUnderstood(parameter, word.text, "a name cannot contain ?");
   }
   if (parameter.kind != Kind::kText && parameter.kind != Kind::kTag) {
     return ReadNumber(parameter, words, at);
@@ -186,8 +185,8 @@ absl::StatusOr<uint64_t> ParseDuration(std::string_view text) {
       number > kDurationSecondsMax / unit) {
     return absl::InvalidArgumentError(
         absl::StrCat("\"", std::string(text),
-                     "\" is no time: write a number of seconds, or one with s, m, h, d or w, such "
-                     "as 7d; 100 years at most"));
+                     "\" is not a duration: write a number of seconds, or one with s, m, h, d or "
+                     "w, such as 7d; 100 years at most"));
   }
   return number * unit;
 }
@@ -208,9 +207,9 @@ absl::StatusOr<uint64_t> ParseMoment(std::string_view text) {
       return static_cast<uint64_t>(absl::ToUnixSeconds(time));
     }
   }
-  return absl::InvalidArgumentError(
-      absl::StrCat("\"", std::string(text),
-                   "\" is no moment: write seconds since 1970, or such as 2026-12-31T18:30 (UTC)"));
+  return absl::InvalidArgumentError(absl::StrCat(
+      "\"", std::string(text),
+      "\" is not a date: write seconds since 1970, or a UTC time such as 2026-12-31T18:30"));
 }
 
 std::string FormatMoment(int64_t seconds) {
@@ -227,7 +226,7 @@ absl::StatusOr<uint64_t> ParseBandwidth(std::string_view text) {
   if (bytes.ok()) return bytes;
   return absl::InvalidArgumentError(
       absl::StrCat("\"", std::string(text),
-                   "\" is no bandwidth: write a number of MB/s, or one with K, M or G, such as "
+                   "\" is not a bandwidth: write a number of MB/s, or one with K, M or G, such as "
                    "50M; - for no limit"));
 }
 
@@ -255,7 +254,8 @@ absl::StatusOr<std::vector<Arguments::Value>> ReadValues(const Parameter& parame
     }
     ++at;
   }
-  if (values.empty()) return NotUnderstood(parameter, ",", "a number, or some with commas");
+  if (values.empty())
+    return NotUnderstood(parameter, ",", "a number, or a comma-separated list of numbers");
   return values;
 }
 

@@ -109,10 +109,9 @@ absl::Status Walk::TakeValue(const std::vector<Word>& words, size_t& at) {
   }
   const Arguments::Value& value = read->front();
   if (!IsRepeated(element) && given_.Has(placeholder) && given_.Text(placeholder) != value.text) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("\"", value.text, "\" is not \"", given_.Text(placeholder),
-                     "\": ", Usage(*candidate.command),
-                     " wants the name said twice, alike, so that nothing goes by mistake"));
+    return absl::InvalidArgumentError(absl::StrCat(
+        "\"", value.text, "\" is not \"", given_.Text(placeholder),
+        "\": ", Usage(*candidate.command), " needs the same name twice, to confirm the deletion"));
   }
   given_.Add(placeholder, value);
   if (!IsRepeated(element)) KeepPattern(element);
@@ -123,7 +122,7 @@ absl::Status Walk::TakeParameter(const Parameter& parameter, const std::vector<W
                                  size_t& at) {
   const std::string& word = words[at].text;
   if (given_.Has(parameter.word) && !parameter.repeated) {
-    return absl::InvalidArgumentError(absl::StrCat("\"", word, "\" is said twice"));
+    return absl::InvalidArgumentError(absl::StrCat("\"", word, "\" is given twice"));
   }
   std::erase_if(possible_, [&](const Candidate& candidate) {
     return ParameterOf(*candidate.command, word) == nullptr;

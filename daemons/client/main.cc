@@ -11,37 +11,31 @@
 #include "lib/server/listeners/metrics_listener.h"
 #include "lib/server/process/program.h"
 
-ABSL_FLAG(std::string, id, "", "id of this client, 1..4095; one process of an id at a time");
-ABSL_FLAG(std::string, name, "", "name of this client, for people");
-ABSL_FLAG(std::string, cluster, "", "cluster file, made by 'storpoolctl metadata init'");
+ABSL_FLAG(std::string, id, "", "id of this client, 1..4095; unique among running clients");
+ABSL_FLAG(std::string, name, "", "display name of this client");
+ABSL_FLAG(std::string, cluster, "", "cluster file, created by 'storpoolctl metadata init'");
 ABSL_FLAG(std::string, metadata, std::string(storpool::embed::kMetadataAddress),
           "address of the metadata daemon, HOST:PORT[,HOST:PORT...]: tried in turn");
-ABSL_FLAG(
-    std::string, nbd, "127.0.0.1:10809",
-    "address to export volumes at, the one that others use: attach says it; whoever reaches it "
-    "may read and write what is attached here; port 0: any");
-ABSL_FLAG(
-    std::string, nbd_tls, "",
-    "secures NBD by TLS, and refuses who has none. cluster: by the cluster's authority, "
-    "'storpoolctl access certificate' makes what clients need; or a folder with server-cert.pem, "
-    "server-key.pem and, if clients need a certificate, too, ca-cert.pem; or a file of keys, "
-    "NAME:HEX a line, as psktool makes it");
-ABSL_FLAG(
-    std::string, devices, "none",
-    "auto: volumes are also block devices of this machine, /dev/storpool/NAME, if its kernel "
-    "has a driver for them and this process may use it; nbd, ublk: by that driver; none: they "
-    "are not");
+ABSL_FLAG(std::string, nbd, "127.0.0.1:10809",
+          "address of the NBD server, as attach reports it to users; without --nbd_tls, anyone who "
+          "can reach it can read and write the attached volumes; port 0: any");
+ABSL_FLAG(std::string, nbd_tls, "",
+          "require TLS for NBD. cluster: use the cluster's CA ('storpoolctl access certificate' "
+          "issues client certificates); or a directory with server-cert.pem, server-key.pem and, "
+          "to verify clients, ca-cert.pem; or a psktool key file with one NAME:HEX per line");
+ABSL_FLAG(std::string, devices, "none",
+          "expose volumes as block devices, /dev/storpool/NAME. auto: if the kernel has a driver "
+          "that this process may use; nbd, ublk: with that driver; none: disabled");
 ABSL_FLAG(std::string, iscsi, "",
-          "HOST:PORT[,HOST:PORT...], such as 10.0.0.2:3260: volumes are also iSCSI targets there, "
-          "and each address is a path to them; unless given, they are not");
+          "HOST:PORT[,HOST:PORT...], such as 10.0.0.2:3260: also export volumes as iSCSI targets, "
+          "with one path per address; default: disabled");
 ABSL_FLAG(std::string, iscsi_chap, "",
-          "file of CHAP accounts, USER SECRET [TARGET_USER TARGET_SECRET] a line; unless given, "
-          "whoever reaches --iscsi may read and write what is attached here");
+          "file of CHAP accounts, one USER SECRET [TARGET_USER TARGET_SECRET] per line; without "
+          "it, anyone who can reach --iscsi can read and write the attached volumes");
 ABSL_FLAG(
     std::string, socket, "",
-    "path of a unix socket, such as /run/storpool/client.sock, at which programs of this user "
-    "and of root ask which device a volume is, and whether it is blank: storpool_csi does; "
-    "unless given, there is none");
+    "unix socket, such as /run/storpool/client.sock, on which storpool_csi and other programs of "
+    "this user or root look up a volume's device and whether it is blank; default: disabled");
 ABSL_FLAG(std::string, encryption, "auto", storpool::embed::kEncryptionHelp);
 ABSL_FLAG(std::string, authority, "", storpool::embed::kAuthorityHelp);
 ABSL_FLAG(std::string, metrics, "", storpool::embed::kMetricsHelp);

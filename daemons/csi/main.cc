@@ -22,31 +22,28 @@
 #include "lib/rpc/socket_server.h"
 #include "lib/server/process/program.h"
 
-ABSL_FLAG(std::string, services, "", "what this process is: controller, node, or controller,node");
+ABSL_FLAG(std::string, services, "", "CSI services to run: controller, node, or controller,node");
 ABSL_FLAG(std::string, endpoint, "",
-          "the socket at which Kubernetes calls, unix:///PATH.sock; unless given, CSI_ENDPOINT");
-ABSL_FLAG(
-    std::string, metadata, std::string(storpool::embed::kMetadataAddress),
-    "of the controller: address of the metadata daemon, HOST:PORT[,HOST:PORT...]: tried in turn");
-ABSL_FLAG(
-    std::string, token_file, "",
-    "of the controller: a file with what 'storpoolctl token NAME create role operate' prints");
+          "the socket that Kubernetes connects to, unix:///PATH.sock; default: CSI_ENDPOINT");
+ABSL_FLAG(std::string, metadata, std::string(storpool::embed::kMetadataAddress),
+          "controller: address of the metadata daemon, HOST:PORT[,HOST:PORT...]: tried in turn");
+ABSL_FLAG(std::string, token_file, "",
+          "controller: file with the token from 'storpoolctl token NAME create role operate'");
 ABSL_FLAG(std::string, authority, "",
-          "of the controller: a file with what 'storpoolctl access authority' prints");
+          "controller: file with the CA certificate from 'storpoolctl access authority'");
 ABSL_FLAG(std::string, instance, "kubernetes",
-          "of the controller: its volumes and snapshots are those with the tag csi=INSTANCE; each "
-          "Kubernetes of a cluster has its own");
+          "controller: manage the volumes and snapshots tagged csi=INSTANCE; use a different value "
+          "for each Kubernetes cluster");
 ABSL_FLAG(std::string, list_unclaimed, "",
-          "of the controller: serves nothing, but lists its volumes and snapshots whose ids do not "
-          "stand in this file; - is the standard input");
+          "controller: list its volumes and snapshots whose ids are not in this file, then exit; - "
+          "is standard input");
 ABSL_FLAG(std::string, client_socket, "/run/storpool/client.sock",
-          "of the node service: the socket of this machine's storpool_client");
+          "node service: the socket of this machine's storpool_client");
 ABSL_FLAG(std::string, file_system, "ext4",
-          "of the node service: ext4 or xfs, for blank volumes whose storage class names none");
-ABSL_FLAG(
-    std::string, scratch, "/tmp",
-    "of the node service: a folder in which a new file system is made as a sparse file of the "
-    "volume's size, and copied from there");
+          "node service: ext4 or xfs, for blank volumes whose storage class names no file system");
+ABSL_FLAG(std::string, scratch, "/tmp",
+          "node service: directory in which a new file system is built, as a sparse file of the "
+          "volume's size, before it is copied to the volume");
 ABSL_FLAG(std::string, log_level, "info", "debug, info, warning or error");
 
 namespace storpool::csi {
@@ -54,7 +51,7 @@ namespace {
 
 constexpr char kProgram[] = "storpool_csi";
 constexpr char kUsage[] =
-    "Gives volumes to Kubernetes, by the Container Storage Interface.\n"
+    "Provides volumes to Kubernetes through the Container Storage Interface.\n"
     "  storpool_csi --services=controller --endpoint=unix:///PATH.sock\n"
     "    --metadata=HOST:PORT --token_file=FILE --authority=FILE\n"
     "  storpool_csi --services=node --endpoint=unix:///PATH.sock";
@@ -72,7 +69,7 @@ absl::StatusOr<std::unique_ptr<Cluster>> ClusterOfFlags() {
   rpc::Key key;
   std::ifstream(token_file) >> key.word;
   if (key.word.empty() || !std::ranges::all_of(key.word, absl::ascii_isgraph)) {
-    return absl::InvalidArgumentError(absl::StrCat("there is no token to be read in ", token_file));
+    return absl::InvalidArgumentError(absl::StrCat("cannot read a token from ", token_file));
   }
   const absl::StatusOr<std::string> authority =
       env::LoadAuthorities(absl::GetFlag(FLAGS_authority));
@@ -110,7 +107,7 @@ absl::StatusOr<int> Serve(embed::Ending& ending, env::LogSink& log) {
     return absl::InvalidArgumentError("give --services=controller, node, or controller,node");
   }
   if (!IsFileSystem(absl::GetFlag(FLAGS_file_system)))
-    return absl::InvalidArgumentError("--file_system is ext4 or xfs");
+    return absl::InvalidArgumentError("--file_system must be ext4 or xfs");
   const absl::StatusOr<std::string> socket = SocketOfFlags();
   if (!socket.ok()) return socket.status();
   const auto cluster = services == "node" ? std::unique_ptr<Cluster>() : ClusterOfFlags();

@@ -8,32 +8,30 @@
 #include "lib/env/posix/file_log.h"
 #include "lib/server/process/program.h"
 
-ABSL_FLAG(std::string, folder, "", "folder made by 'storpoolctl metadata init'");
+ABSL_FLAG(std::string, folder, "", "metadata directory, created by 'storpoolctl metadata init'");
 ABSL_FLAG(std::string, listen, std::string(storpool::embed::kMetadataAddress),
-          "address for nodes, clients and storpoolctl, the one that others use; until 'access "
-          "lock' an older cluster asks for no key there; port 0: any");
+          "address that nodes, clients and storpoolctl connect to; an older cluster requires no "
+          "authentication until 'access lock'; port 0: any");
 ABSL_FLAG(std::string, names, "",
-          "HOST[,HOST...]: by which holders of tokens call this daemon, beside the name and the "
-          "addresses of this machine; they stand in its certificate");
-ABSL_FLAG(
-    std::string, certificate, "",
-    "PEM file, read anew when it changes: a certificate of your own for --listen, in place of "
-    "one of the cluster's authority");
+          "HOST[,HOST...]: extra names for this daemon's certificate, in addition to the name and "
+          "addresses of this machine");
+ABSL_FLAG(std::string, certificate, "",
+          "PEM file, reloaded when it changes: your own certificate for --listen, instead of one "
+          "from the cluster's CA");
 ABSL_FLAG(std::string, key, "", "PEM file: the key of --certificate");
 ABSL_FLAG(std::string, http, "",
-          "address of the JSON API; port 0: any; none: no API; unless given: 127.0.0.1:81, or "
-          "127.0.0.1:7481 for a user who may not have port 81");
+          "address of the JSON API; port 0: any; none: no API; default: 127.0.0.1:81, or "
+          "127.0.0.1:7481 for a user who cannot bind port 81");
 ABSL_FLAG(std::string, http_certificate, "",
-          "PEM file: the JSON API speaks TLS; cluster: with the certificate of --listen");
+          "PEM file: TLS certificate for the JSON API; cluster: use the certificate of --listen");
 ABSL_FLAG(std::string, http_key, "", "PEM file: the key of --http_certificate");
 ABSL_FLAG(std::string, floating_address, "",
-          "ADDRESS/BITS[@INTERFACE], such as 10.0.0.9/24, the same for all daemons of metadata: "
-          "the machine of the one that leads has it besides its own address, and the JSON API "
-          "listens there, too, at the port of --http");
-ABSL_FLAG(
-    std::string, metrics, "",
-    "address of the status page and of /metrics for Prometheus, which want a token of the cluster, "
-    "HOST:PORT; https://HOST:PORT for TLS by the cluster's authority; unless given, there is none");
+          "floating address ADDRESS/BITS[@INTERFACE], such as 10.0.0.9/24, the same for all "
+          "metadata daemons: the leader adds it to its machine and serves the JSON API there, on "
+          "the port of --http");
+ABSL_FLAG(std::string, metrics, "",
+          "HOST:PORT of the dashboard and of /metrics for Prometheus (both need a token); "
+          "https://HOST:PORT uses TLS with the cluster's CA; default: disabled");
 ABSL_FLAG(std::string, log_level, "info", "debug, info, warning or error");
 
 namespace {
@@ -44,7 +42,7 @@ constexpr char kHttpAddressUnprivileged[] = "127.0.0.1:7481";
 
 constexpr char kProgram[] = "storpool_metadata";
 constexpr char kUsage[] =
-    "Decides who is in the cluster and where everything lies.\n"
+    "Manages cluster membership, volumes and data placement.\n"
     "  storpool_metadata --folder=FOLDER [--listen=HOST:PORT] [--http=HOST:PORT]";
 
 }  // namespace

@@ -12,40 +12,38 @@
 #include "lib/server/process/program.h"
 
 ABSL_FLAG(std::string, id, "", "id of this node, 0..63");
-ABSL_FLAG(std::string, name, "", "name of this node, for people");
+ABSL_FLAG(std::string, name, "", "display name of this node");
 ABSL_FLAG(std::string, fault_set, "",
-          "name of the fault set that this node is in: nodes that may fail together");
-ABSL_FLAG(std::string, cluster, "", "cluster file, made by 'storpoolctl metadata init'");
+          "this node's fault set (failure domain): a name shared by nodes that may fail together, "
+          "such as a rack");
+ABSL_FLAG(std::string, cluster, "", "cluster file, created by 'storpoolctl metadata init'");
 ABSL_FLAG(std::string, metadata, std::string(storpool::embed::kMetadataAddress),
           "address of the metadata daemon, HOST:PORT[,HOST:PORT...]: tried in turn");
-ABSL_FLAG(
-    std::string, listen, "127.0.0.1:0",
-    "address of this machine that clients and other nodes use, IPv4:PORT or [IPv6]:PORT; they "
-    "are told it, so it may not be 0.0.0.0; port 0: any");
-ABSL_FLAG(
-    std::string, disks, "",
-    "files or block devices made by 'storpoolctl disk init', PATH[,PATH...]; of a large drive "
-    "also ranges of bytes, PATH@OFFSET+SIZE. For PATH also nvme:ADDRESS, a drive that "
-    "'storpool_disk bind' has taken from the kernel, or the character device of one, /dev/ng0n1");
-ABSL_FLAG(
-    std::string, io, "auto",
-    "how files and block devices are driven: libaio, io_uring, or auto, which takes io_uring for "
-    "a solid-state drive where a short trial finds that it costs less CPU");
+ABSL_FLAG(std::string, listen, "127.0.0.1:0",
+          "address that clients and other nodes connect to, IPv4:PORT or [IPv6]:PORT; it is "
+          "advertised to them, so it cannot be 0.0.0.0; port 0: any");
+ABSL_FLAG(std::string, disks, "",
+          "files or block devices formatted by 'storpoolctl disk init', PATH[,PATH...], or byte "
+          "ranges of a large drive, PATH@OFFSET+SIZE. PATH may also be nvme:ADDRESS (after "
+          "'storpool_disk bind') or an NVMe character device such as /dev/ng0n1");
+ABSL_FLAG(std::string, io, "auto",
+          "I/O engine for files and block devices: libaio, io_uring, or auto, which uses io_uring "
+          "for an SSD if a short trial shows that it costs less CPU");
 ABSL_FLAG(std::string, disk_folder, "",
-          "a folder in which each file or block device is a disk too, from when it appears until "
-          "it goes; udev keeps /dev/storpool-disks so");
+          "directory to watch: each file or block device in it is used as a disk while it is "
+          "present; udev maintains /dev/storpool-disks for this purpose");
 ABSL_FLAG(uint16_t, health_seconds, 600,
-          "seconds between two questions to smartctl about each drive; 0: it is never asked");
+          "seconds between smartctl health checks of each drive; 0: disabled");
 ABSL_FLAG(std::string, disk_memory, "256M",
           "memory for the index of each disk, such as 512M or 2G, at least 64M; a disk takes 24 "
           "MiB more for each TiB of its size");
 ABSL_FLAG(uint16_t, scrub_days, 14,
-          "days from the begin of one scrub of a disk to that of the next; 0: only by 'storpoolctl "
-          "disk ID scrub start'");
+          "days between the starts of a disk's scrubs; 0: scrub only on 'storpoolctl disk ID scrub "
+          "start'");
 ABSL_FLAG(bool, never_paused, false,
-          "this machine is virtual, and is never paused: no live migration, no snapshot of its "
-          "memory. Small reads get faster, since the other mirrors need not confirm them; if it is "
-          "paused all the same, some may return old data for a moment");
+          "declare that this virtual machine is never paused (no live migration, no memory "
+          "snapshots). Enables read leases, which lower the latency of small reads; if the machine "
+          "is paused anyway, reads may briefly return stale data");
 ABSL_FLAG(std::string, encryption, "auto", storpool::embed::kEncryptionHelp);
 ABSL_FLAG(std::string, authority, "", storpool::embed::kAuthorityHelp);
 ABSL_FLAG(std::string, metrics, "", storpool::embed::kMetricsHelp);
@@ -56,7 +54,7 @@ namespace {
 using storpool::embed::StartFailed;
 constexpr char kProgram[] = "storpool_node";
 constexpr char kUsage[] =
-    "Gives the disks of this machine to the cluster.\n"
+    "Serves the disks of this machine to the cluster.\n"
     "  storpool_node --id=1 --cluster=FILE --metadata=HOST:PORT --listen=HOST:PORT\n"
     "    --disks=PATH[,PATH...]";
 
