@@ -80,6 +80,9 @@ class Admin final : public Commands {
   void Call(const MaintenanceListRequest& request, Done<MaintenanceListAnswer> done);
   void Call(const MaintenanceSetRequest& request, Done<ChangeAnswer> done);
   void Call(const MaintenanceCompleteRequest& request, Done<ChangeAnswer> done);
+  void Call(const RecoverStatusRequest& request, Done<RecoverAnswer> done);
+  void Call(const RecoverRequest& request, Done<RecoverAnswer> done);
+  void Call(const RecoverDiscardRequest& request, Done<ChangeAnswer> done);
 
   void Call(const DiskListRequest& request, Done<DiskListAnswer> done);
   void Call(const DiskForgetRequest& request, Done<ChangeAnswer> done);

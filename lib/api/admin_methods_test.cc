@@ -33,6 +33,8 @@ TEST(OnlyAsks, HoldsForAllButChanges) {
                                             "MetadataJoin",
                                             "MetadataRemove",
                                             "Reassign",
+                                            "Recover",
+                                            "RecoverDiscard",
                                             "PlacementGroupDelete",
                                             "PlacementGroupUpdate",
                                             "RelocatorSet",

@@ -23,7 +23,7 @@ constexpr std::string_view kToRead[] = {
     "TaskList",          "TemplateList",       "VolumeDescribe",
     "VolumeInfo",        "VolumeList",         "VolumeStatus",
     "TrafficList",       "GovernorStatus",     "SettingsList",
-    "MaintenanceStatus", "MaintenanceList"};
+    "MaintenanceStatus", "MaintenanceList",    "RecoverStatus"};
 constexpr std::string_view kToOperate[] = {
     "AlarmClear",     "Attach",       "AttachReconnect", "Detach",       "IscsiChange",
     "KeyValueChange", "Reassign",     "SnapshotCreate",  "VolumeCreate", "VolumeDelete",
@@ -34,7 +34,7 @@ constexpr std::string_view kToAdminister[] = {
     "PlacementGroupUpdate", "RelocatorSet",   "ServiceForget",  "TemplateCreate",
     "TemplateDelete",       "TemplateUpdate", "DiskScrub",      "DiskAdd",
     "DiskRemove",           "DiskLocate",     "SettingsUpdate", "MaintenanceSet",
-    "MaintenanceComplete"};
+    "MaintenanceComplete",  "Recover",        "RecoverDiscard"};
 // These want an admin's key while the cluster is not locked, too: so nobody locks himself out, and
 // no stranger makes a token for later.
 constexpr std::string_view kToKeepKeys[] = {"AccessLock", "TokenCreate", "TokenDelete",

@@ -293,6 +293,8 @@ class ChunkStore {
   virtual uint64_t AppendEndSession(ChainId chain, const Session& session) = 0;
   // All content and state of the chain goes: base nothing (5.5g), or a former member (5.7).
   virtual uint64_t AppendDiscardChain(ChainId chain) = 0;
+  // Clears ChainRecord::damaged and keeps what is left of the chain (5.5e).
+  virtual uint64_t AppendAcceptLoss(ChainId chain) = 0;
   // Forgets a lineage: all entries of all its layers are freed (volume delete, 4.8).
   virtual uint64_t AppendDropLineage(LineageId lineage) = 0;
   // Keeps a whole line, if it is newer than what is kept. What it has removed counts as handed over

@@ -63,6 +63,7 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
                         const RequestWindow& window) override;
   uint64_t AppendEndSession(ChainId chain, const Session& session) override;
   uint64_t AppendDiscardChain(ChainId chain) override;
+  uint64_t AppendAcceptLoss(ChainId chain) override;
   uint64_t AppendDropLineage(LineageId lineage) override;
   uint64_t AppendLine(const model::Line& line) override;
   KeptLine LineOf(LineageId lineage) const override { return hand_over_.LineOf(lineage); }

@@ -28,6 +28,11 @@ void ChunkStoreImpl::LoadDamage() {
   }
 }
 
+uint64_t ChunkStoreImpl::AppendAcceptLoss(ChainId chain) {
+  damaged_chains_.erase(chain);
+  return AppendDamage();
+}
+
 uint64_t ChunkStoreImpl::AppendDamage() {
   std::string note;
   for (const ChainId chain : damaged_chains_) {

@@ -28,12 +28,23 @@ struct Member {
   bool operator==(const Member&) const = default;
 };
 
+// The last recovery of a chain from a surviving mirror (design 5.5e); all zero if there was none.
+struct Recovery {
+  Epoch epoch;           // that began the new history
+  Epoch parent_epoch;    // that began the history of the surviving mirror
+  Version kept_up_to;    // the two histories are equal up to here
+  LineageId lost_below;  // in lineages with a lower id, a block without an entry is lost
+
+  bool operator==(const Recovery&) const = default;
+};
+
 struct ChainConfig {
   ChainId chain;
   Epoch epoch;
   bool opened = false;
   Version opened_at;  // T; meaningful if opened
   absl::InlinedVector<Member, 4> members;
+  Recovery recovery{};  // not sent in frames
 
   size_t serving_count() const;
   // There is always a head and a tail in a valid config; they may be the same.
@@ -48,6 +59,9 @@ struct ChainConfig {
   absl::Status Validate() const;
   bool operator==(const ChainConfig&) const = default;
 };
+
+// In a raise: every client of the volume.
+inline constexpr ClientId kAllClients{};
 
 // A raise of the minimum generation that rides on a name (design 5.9): durable at adoption.
 struct Raise {

@@ -59,6 +59,7 @@ class StoreTap : public chunkstore::ChunkStore {
     return inner_->AppendEndSession(chain, session);
   }
   uint64_t AppendDiscardChain(ChainId chain) override { return inner_->AppendDiscardChain(chain); }
+  uint64_t AppendAcceptLoss(ChainId chain) override { return inner_->AppendAcceptLoss(chain); }
   uint64_t AppendDropLineage(LineageId lineage) override {
     return inner_->AppendDropLineage(lineage);
   }

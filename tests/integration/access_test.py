@@ -22,7 +22,7 @@ ROLES = {
         KeyValueBuckets KeyValueRead MetadataStatus PlacementGroupList RelocatorDisks
         RelocatorStatus ServiceList SnapshotList SpaceList Status TaskList TemplateList
         VolumeDescribe VolumeInfo VolumeList VolumeStatus Watch TrafficList GovernorStatus
-        SettingsList MaintenanceStatus MaintenanceList SnapshotChanges""",
+        SettingsList MaintenanceStatus MaintenanceList RecoverStatus SnapshotChanges""",
     "operate": """AlarmClear Attach AttachReconnect Detach IscsiChange KeyValueChange Reassign
         SnapshotCreate VolumeCreate VolumeDelete VolumeFreeze VolumeRebase VolumeRevert
         VolumeUpdate AlarmAcknowledge""",
@@ -30,7 +30,7 @@ ROLES = {
         MetadataBackup MetadataRemove PlacementGroupDelete PlacementGroupUpdate RelocatorSet
         ServiceForget TemplateCreate TemplateDelete TemplateUpdate TokenCreate TokenDelete
         TokenList DiskScrub DiskAdd DiskRemove DiskLocate SettingsUpdate MaintenanceSet
-        MaintenanceComplete""",
+        MaintenanceComplete Recover RecoverDiscard""",
 }
 BY_TICKET = "MetadataJoin"
 CODE = grpc.StatusCode

@@ -33,6 +33,10 @@ uint32_t LevelOfKind(const Command& command) {
     case Command::kSetMaintenance:
     case Command::kCompleteMaintenance:
       return kMaintenanceLevel;
+    case Command::kRecoverChains:
+    case Command::kKeepAside:
+    case Command::kDiscardKept:
+      return model::kRecoveryLevel;
     default:  // a newer command without a line above can never be proposed
       return command.what_case() <= kLastOfLevel1 ? model::kClusterLevelMin
                                                   : model::kClusterLevelMax + 1;
@@ -66,6 +70,7 @@ uint32_t LevelOfFields(const Command& command) {
       command.update_template().update().min_copies() != 0) {
     level = std::max(level, kMaintenanceLevel);
   }
+  if (!command.change_members().fence_down_chains().empty()) level = model::kRecoveryLevel;
   const VolumeUpdateRequest& update = command.update_volume().update();
   if (!update.run_if_version_is().empty() ||
       !command.delete_volume().remove().run_if_version_is().empty()) {
