@@ -36,6 +36,7 @@ struct Services {
   Instant started;
   Graveyard& graveyard;
   Throttle throttle{reactor};
+  uint32_t cluster_level = 0;  // the feature level; 0 while it is unknown or below 4
 
   void Log(env::LogLevel level, std::string_view text) const { log.Log(level, "node", text); }
 };
