@@ -10,6 +10,7 @@
 #include "absl/strings/str_split.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/keys.h"
+#include "cli/commands/topics.h"
 #include "cli/commands/watch.h"
 #include "cli/words/help.h"
 #include "cli/words/parser.h"
@@ -58,17 +59,25 @@ int ReportFailure(const absl::Status& status, const std::vector<Word>& words, Fo
   return missing ? kDoesNotExist : kFailed;
 }
 
+// An error that names the command or topic that `words` probably mean, or else `parse_error`.
+absl::Status WithSuggestion(const absl::Status& parse_error, const std::vector<Word>& words) {
+  if (const std::string meant = Reworded(AllCommands(), words); !meant.empty()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("unknown command; did you mean \"", meant, "\"?"));
+  }
+  const std::optional<Topic> topic = FindTopic(words);
+  if (!topic) return parse_error;
+  return absl::InvalidArgumentError(
+      absl::StrCat("unknown command; see \"", std::string(topic->patterns.front()), "\" or \"help ",
+                   std::string(topic->terms.front()), "\""));
+}
+
 // Words that are no command, as `status` says: wrong ones, or StorPool's for what is not here.
 int ReportUnknown(const absl::Status& status, const std::vector<Word>& words, Form form,
                   World& world, const std::string& where) {
   const std::vector<Command> absent = AbsentCommands();
   const absl::StatusOr<Parsed> parsed = Parse(absent, words);
-  if (!parsed.ok()) {
-    const std::string meant = Reworded(AllCommands(), words);
-    const absl::Status no_command =
-        absl::InvalidArgumentError(absl::StrCat("unknown command; did you mean \"", meant, "\"?"));
-    return ReportUsage(meant.empty() ? status : no_command, words, form, world, where);
-  }
+  if (!parsed.ok()) return ReportUsage(WithSuggestion(status, words), words, form, world, where);
   const std::string why(parsed->command->summary);
   return ReportFailure(absl::UnimplementedError(why), words, form, world, where);
 }
@@ -87,10 +96,11 @@ absl::StatusOr<Output> RunWithRetries(const Parsed& parsed, Session& session) {
 int Help(const Options& options, const std::vector<Command>& commands,
          const std::vector<Word>& words, World& world, const std::string& where) {
   if (words.empty()) {
-    world.out << Overview(commands);
+    world.out << Overview(commands) << TopicIndex();
     return kOk;
   }
-  const std::string text = HelpFor(commands, words);
+  const std::optional<Topic> topic = FindTopic(words);
+  const std::string text = topic ? TopicHelp(*topic, commands) : HelpFor(commands, words);
   if (text.empty()) {
     const absl::StatusOr<Parsed> parsed = Parse(commands, words);
     return ReportUnknown(

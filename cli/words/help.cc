@@ -48,32 +48,6 @@ bool Begins(const Command& command, const std::vector<Word>& words, bool with_va
   return true;
 }
 
-std::string Indented(const std::string& text, size_t indent) {
-  std::string result;
-  for (const std::string& line : BreakLines(text, kTerminalColumns - indent)) {
-    absl::StrAppend(&result, std::string(indent, ' '), line, "\n");
-  }
-  return result;
-}
-
-std::string Lines(const std::vector<const Command*>& commands) {
-  std::string text;
-  for (const Command* command : commands) {
-    const std::string usage = Text(command->pattern);
-    constexpr size_t kUsageColumns = 34;
-    const std::vector<std::string> summary =
-        BreakLines(Text(command->summary), kTerminalColumns - kUsageColumns - 4);
-    absl::StrAppend(&text, "  ", usage,
-                    usage.size() > kUsageColumns ? "\n" + std::string(kUsageColumns + 2, ' ')
-                                                 : std::string(kUsageColumns - usage.size(), ' '));
-    for (size_t i = 0; i < summary.size(); ++i) {
-      if (i > 0) text += std::string(kUsageColumns + 2, ' ');
-      absl::StrAppend(&text, "  ", summary[i], "\n");
-    }
-  }
-  return text;
-}
-
 std::string Page(const Command& command) {
   std::string text = Indented(absl::StrCat("storpoolctl ", Usage(command)), 0);
   absl::StrAppend(&text, "\n", Indented(absl::StrCat(Text(command.summary), "."), 2));
@@ -100,6 +74,32 @@ std::string Page(const Command& command) {
 
 }  // namespace
 
+std::string Indented(const std::string& text, size_t indent) {
+  std::string result;
+  for (const std::string& line : BreakLines(text, kTerminalColumns - indent)) {
+    absl::StrAppend(&result, std::string(indent, ' '), line, "\n");
+  }
+  return result;
+}
+
+std::string SummaryLines(const std::vector<const Command*>& commands) {
+  std::string text;
+  for (const Command* command : commands) {
+    const std::string usage = Text(command->pattern);
+    constexpr size_t kUsageColumns = 34;
+    const std::vector<std::string> summary =
+        BreakLines(Text(command->summary), kTerminalColumns - kUsageColumns - 4);
+    absl::StrAppend(&text, "  ", usage,
+                    usage.size() > kUsageColumns ? "\n" + std::string(kUsageColumns + 2, ' ')
+                                                 : std::string(kUsageColumns - usage.size(), ' '));
+    for (size_t i = 0; i < summary.size(); ++i) {
+      if (i > 0) text += std::string(kUsageColumns + 2, ' ');
+      absl::StrAppend(&text, "  ", summary[i], "\n");
+    }
+  }
+  return text;
+}
+
 std::string Usage(const Command& command) {
   std::string text = Text(command.pattern);
   for (const Parameter& parameter : command.parameters) {
@@ -112,7 +112,7 @@ std::string Overview(const std::vector<Command>& commands) {
   std::vector<const Command*> all;
   for (const Command& command : commands) all.push_back(&command);
   std::string text = "storpoolctl [OPTIONS] WORDS...\n\n";
-  absl::StrAppend(&text, Lines(all), "\n  Parameters: storpoolctl help WORDS\n\n");
+  absl::StrAppend(&text, SummaryLines(all), "\n  Parameters: storpoolctl help WORDS\n\n");
   for (const OptionText& option : OptionTexts()) {
     absl::StrAppend(&text, "  ", Text(option.option), "\n", Indented(Text(option.help), 6));
   }
@@ -127,7 +127,7 @@ std::string HelpFor(const std::vector<Command>& commands, const std::vector<Word
     }
     if (!found.empty()) break;
   }
-  if (found.size() > kPagesMax) return Lines(found);
+  if (found.size() > kPagesMax) return SummaryLines(found);
   std::string text;
   for (const Command* command : found) {
     if (!text.empty()) text += "\n";

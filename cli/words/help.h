@@ -9,6 +9,11 @@
 
 namespace storpool::cli {
 
+// `text` wrapped to the width of a terminal.
+std::string Indented(const std::string& text, size_t indent);
+// The pattern and summary of each command, in two columns.
+std::string SummaryLines(const std::vector<const Command*>& commands);
+
 // "volume NAME create size SIZE template TEMPLATE": optional parts in brackets.
 std::string Usage(const Command& command);
 

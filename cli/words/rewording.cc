@@ -20,14 +20,15 @@ struct Synonym {
 };
 
 // Of objects, the plural too.
-constexpr std::array<Synonym, 21> kSynonyms = {{
-    {"show", "info"},          {"show", "list"},      {"get", "info"},
-    {"get", "list"},           {"ls", "list"},        {"remove", "delete"},
-    {"rm", "delete"},          {"del", "delete"},     {"destroy", "delete"},
-    {"add", "create"},         {"make", "create"},    {"new", "create"},
-    {"resize", "size"},        {"volumes", "volume"}, {"disks", "disk"},
-    {"snapshots", "snapshot"}, {"clients", "client"}, {"services", "service"},
-    {"server", "node"},        {"tasks", "task"},     {"templates", "template"},
+constexpr std::array<Synonym, 23> kSynonyms = {{
+    {"show", "info"},          {"show", "list"},       {"get", "info"},
+    {"get", "list"},           {"ls", "list"},         {"remove", "delete"},
+    {"rm", "delete"},          {"del", "delete"},      {"destroy", "delete"},
+    {"add", "create"},         {"make", "create"},     {"new", "create"},
+    {"resize", "size"},        {"volumes", "volume"},  {"disks", "disk"},
+    {"snapshots", "snapshot"}, {"clients", "client"},  {"services", "service"},
+    {"server", "node"},        {"tasks", "task"},      {"templates", "template"},
+    {"drain", "softEject"},    {"rollback", "revert"},
 }};
 
 // The ways to say one word.

@@ -1,0 +1,126 @@
+#include "cli/commands/topics.h"
+
+#include <algorithm>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_join.h"
+#include "cli/words/help.h"
+
+namespace storpool::cli {
+namespace {
+
+std::vector<Topic> MonitoringTopics() {
+  return {
+      {{"health", "troubleshooting"},
+       "Start with status. If the cluster is not healthy, explain gives causes and remedies.",
+       {"status", "explain", "volume status", "alarm list", "doctor"}},
+      {{"free space", "df", "du", "usage", "thin provisioning"},
+       "Volumes are thin provisioned: they use space only where they have been written.",
+       {"capacity", "template status", "disk list", "volume usedSpace", "snapshot space"}},
+      {{"fstrim", "trim", "discard"},
+       "Run fstrim in the guest to release the space of deleted files. Blocks that a snapshot "
+       "holds are freed when the snapshot is deleted.",
+       {"volume usedSpace", "snapshot space"}},
+      {{"latency", "throughput", "iostat"},
+       "Compare the disks first, then check background work and the host's settings.",
+       {"disk list performance", "governor status", "doctor"}},
+      {{"dashboard", "monitoring", "metrics", "prometheus"},
+       "storpool_metadata --metrics=HOST:PORT serves the dashboard and Prometheus metrics. Both "
+       "need a token; the role read is enough.",
+       {"token NAME create", "status monitor"}},
+  };
+}
+
+std::vector<Topic> DataTopics() {
+  return {
+      {{"drain", "decommission", "evacuate"},
+       "A soft eject drains a disk without reducing redundancy. To decommission a node, drain, "
+       "remove and forget each of its disks, then stop the node and forget it.",
+       {"disk ID softEject [WHAT]", "relocator status", "disk ID remove", "disk ID forget",
+        "service node ID forget"}},
+      {{"rebalance", "balance", "backfill"},
+       "The relocator rebalances data automatically when the disks of a placement group change.",
+       {"relocator status", "relocator disks", "relocator on", "relocator off",
+        "mgmtConfig backgroundLimit RATE"}},
+      {{"failure domain", "rack", "fault set"},
+       "Give the nodes of a rack the same fault set (failure domain) with storpool_node "
+       "--fault_set=NAME. Mirrors are placed in different fault sets.",
+       {"service list", "volume NAME describe"}},
+      {{"rollback", "roll back"},
+       "To roll a volume back, detach it and revert it to a snapshot.",
+       {"volume NAME revert SNAPSHOT", "volume NAME list snapshots", "detach"}},
+      {{"clone"},
+       "To clone, create a volume with parent SNAPSHOT or baseOn VOLUME.",
+       {"volume NAME create", "volume NAME rebase [SNAPSHOT]"}},
+      {{"qos", "throttle", "iops"},
+       "The parameters iops and bw set the QoS limits of a volume or template.",
+       {"volume NAME update", "template NAME update"}},
+      {{"ceph", "osd", "pool", "rbd"},
+       "A disk corresponds to a Ceph OSD, a template to a pool, and a volume to an RBD image. A "
+       "placement group is a set of disks; the counterpart of a Ceph PG is a chain.",
+       {"disk list", "template list", "volume list", "placementGroup list"}},
+  };
+}
+
+std::vector<Topic> ClusterTopics() {
+  return {
+      {{"high availability", "ha", "quorum", "failover"},
+       "Run metadata on three machines to survive the loss of one. Without a quorum, I/O "
+       "continues, but nothing can be changed and chains cannot fail over.",
+       {"metadata status", "metadata share FOLDER", "metadata add", "metadata join TICKET",
+        "metadata remove DAEMON"}},
+      {{"authentication", "auth", "security", "tls"},
+       "A locked cluster requires TLS and either a token or the cluster file.",
+       {"access status", "access lock", "token NAME create", "access authority"}},
+      {{"requirements", "firewall", "ports"},
+       "Run doctor on each machine to check its settings and that it can reach the nodes' ports.",
+       {"doctor", "service list"}},
+      {{"shutdown", "reboot"},
+       "Put a node into maintenance before you stop it with systemctl. To shut down the whole "
+       "cluster, follow the shutdown procedure in the manual.",
+       {"maintenance set node ID", "maintenance check node ID", "maintenance complete node ID"}},
+      {{"upgrade", "feature level"},
+       "Upgrade one machine at a time, then raise the feature level.",
+       {"metadata level", "maintenance check node ID", "metadata level raise"}},
+  };
+}
+
+}  // namespace
+
+std::vector<Topic> AllTopics() {
+  std::vector<Topic> all;
+  for (const std::vector<Topic>& some : {MonitoringTopics(), DataTopics(), ClusterTopics()}) {
+    all.insert(all.end(), some.begin(), some.end());
+  }
+  return all;
+}
+
+std::optional<Topic> FindTopic(const std::vector<Word>& words) {
+  std::string text;
+  for (const Word& word : words) text += absl::AsciiStrToLower(word.text) + " ";
+  std::ranges::replace(text, '-', ' ');
+  for (const Topic& topic : AllTopics()) {
+    for (const std::string_view term : topic.terms) {
+      if (text.starts_with(std::string(term) + " ")) return topic;
+    }
+  }
+  return std::nullopt;
+}
+
+std::string TopicHelp(const Topic& topic, const std::vector<Command>& commands) {
+  std::vector<const Command*> related;
+  for (const std::string_view pattern : topic.patterns) {
+    const auto command = std::ranges::find(commands, pattern, &Command::pattern);
+    if (command != commands.end()) related.push_back(&*command);
+  }
+  return Indented(std::string(topic.introduction), 0) + "\n" + SummaryLines(related);
+}
+
+std::string TopicIndex() {
+  std::vector<std::string> names;
+  for (const Topic& topic : AllTopics()) names.emplace_back(topic.terms.front());
+  std::ranges::sort(names);
+  return "\n  Topics: storpoolctl help TOPIC\n" + Indented(absl::StrJoin(names, ", "), 6);
+}
+
+}  // namespace storpool::cli
