@@ -28,7 +28,7 @@ for program in "$metadata" "$node" "$client"; do
   expect 0 "  --log_level=VALUE" "$program" --help
   expect 0 "${program##*/} $version" "$program" --version
   expect 1 "nonsense" "$program" --nonsense
-  expect 1 '"/dev/b" is no flag' "$program" --log_level=info, /dev/b
+  expect 1 '"/dev/b" is not a flag' "$program" --log_level=info, /dev/b
 done
 expect 0 "access lock" "$metadata" --help
 expect 1 "give --folder=FOLDER" "$metadata"
@@ -43,7 +43,7 @@ expect 1 "there is no cluster file /none" \
   env STORPOOL_CLIENT_ID=1 STORPOOL_CLIENT_CLUSTER=/none "$client"
 expect 1 "there is no cluster file /other" \
   env STORPOOL_CLIENT_ID=1 STORPOOL_CLIENT_CLUSTER=/none "$client" --cluster=/other
-expect 1 "--log_level=loud is none of" env STORPOOL_METADATA_LOG_LEVEL=loud "$metadata"
+expect 1 "--log_level=loud must be" env STORPOOL_METADATA_LOG_LEVEL=loud "$metadata"
 
 cat > "$folder/cluster" <<'END'
 cluster 01234567-89ab-cdef-0123-456789abcdef
@@ -51,7 +51,7 @@ name home.one
 secret 0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
 END
 chmod 600 "$folder/cluster"
-expect 1 '"/dev/b" is no flag' "$node" --id=1 --cluster="$folder/cluster" --disks=/dev/a, /dev/b
+expect 1 '"/dev/b" is not a flag' "$node" --id=1 --cluster="$folder/cluster" --disks=/dev/a, /dev/b
 expect 1 "must be at least 64 MiB" \
   env STORPOOL_NODE_DISK_MEMORY=32M "$node" --id=1 --cluster="$folder/cluster"
 expect 1 "disk_memory: " "$node" --id=1 --cluster="$folder/cluster" --disk_memory=much

@@ -53,7 +53,7 @@ TEST_F(AdminClientTest, AChangeWhoseAnswerIsLostIsNotSentToTheNext) {
   first_.admin.unreachable_times = 2;
   AdminClient client = ClientOf({first_.address(), second_.address()});
   const absl::Status lost = client.Call(NewVolume()).status();
-  EXPECT_NE(lost.message().find("look whether it was done"), std::string::npos) << lost;
+  EXPECT_NE(lost.message().find("check whether it took effect"), std::string::npos) << lost;
   EXPECT_FALSE(ApiErrorOf(lost).transient());
   EXPECT_TRUE(second_.admin.TakeRequests().empty());
   EXPECT_TRUE(client.Call(VolumeListRequest()).ok());  // changes nothing

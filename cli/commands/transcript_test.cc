@@ -166,7 +166,7 @@ TEST_F(Transcript, StatusSaysWhatWasAlarmingInTheLastDay) {
       << text;
   EXPECT_TRUE(
       text.ends_with("  alarm: 2026-11-18 10:06:40 node 3: disk 301 failed: attempt 12\n"
-                     "  and 2 before; status -j has all\n"))
+                     "  and 2 earlier; status -j shows all"))
       << text;
   EXPECT_EQ(std::ranges::count(text, '\n'), 12);
   ASSERT_EQ(RunArguments({"-j", "status"}), kOk);
@@ -229,7 +229,7 @@ TEST_F(Transcript, ALostAnswerIsNotAskedForAgainIfTheChangeWouldBeMadeTwice) {
     admin_.unreachable_times = 1;
     EXPECT_EQ(RunArguments({"-jB", "--metadata=a:1,b:2", words}), kFailed) << words;
     EXPECT_EQ(admin_.TakeRequests().size(), 1u) << words;
-    EXPECT_NE(err_.str().find("look whether it was done"), std::string::npos) << err_.str();
+    EXPECT_NE(err_.str().find("check whether it took effect"), std::string::npos) << err_.str();
     EXPECT_NE(out_.str().find("\"transient\":false"), std::string::npos) << out_.str();
     EXPECT_TRUE(slept_.empty()) << words;
   }
@@ -296,15 +296,17 @@ TEST_F(Transcript, AnOlderReleaseIsNamedAsSuch) {
   admin_.older_release = true;
   EXPECT_EQ(RunArguments({"volume", "db1", "freeze"}), kFailed);
   EXPECT_EQ(err_.str(),
-            "Error: notSupported: metadata at 127.0.0.1:7480 is of an older release that cannot do "
+            "Error: notSupported: metadata at 127.0.0.1:7480 runs an older release that cannot do "
             "this (VolumeFreezeRequest): update storpool_metadata\n");
 }
 
 TEST_F(Transcript, AMetadataDaemonThatIsAloneIsOneLine) {
   admin_.metadata_is_alone = true;
   EXPECT_EQ(Enact("$ storpoolctl metadata status"),
-            "$ storpoolctl metadata status\n> MetadataStatus\n10.0.0.1:7480 leads in term 9; it is "
-            "alone, and while it is away nothing can be changed\n");
+            "$ storpoolctl metadata status\n"
+            "> MetadataStatus\n"
+            "10.0.0.1:7480 leads in term 9; no high availability: while this daemon is down, "
+            "nothing can be changed\n");
 }
 
 TEST_F(Transcript, TheReleaseIsSaidWithoutACluster) {
@@ -345,7 +347,7 @@ TEST_F(Transcript, AFileOfCommandsNamesTheLineOfAnError) {
   EXPECT_EQ(RunArguments({"-f", path}), kDoesNotExist);
   EXPECT_EQ(out_.str(), "OK\n");
   EXPECT_EQ(err_.str(), path + ": line 1: Error: objectDoesNotExist: there is no missing\n" + path +
-                            ": line 3: Error: invalidParam: the quote ' does not end\n");
+                            ": line 3: Error: invalidParam: the quote ' is not closed\n");
   EXPECT_EQ(RunArguments({"-B", "-f", path}), kDoesNotExist);
   EXPECT_EQ(out_.str(), "");  // it ended at the first error
   EXPECT_EQ(RunArguments({"-f", path + ".none"}), kUsage);
@@ -374,7 +376,7 @@ TEST_F(Transcript, AFileOfCommandsIsReadHoweverItWasSaved) {
   }
   in_ = "\ufeffvolume list\rvolume 'db1\r";
   EXPECT_EQ(RunArguments({}), kUsage);
-  EXPECT_EQ(err_.str(), "line 2: Error: invalidParam: the quote ' does not end\n");
+  EXPECT_EQ(err_.str(), "line 2: Error: invalidParam: the quote ' is not closed\n");
 }
 
 TEST_F(Transcript, TheWidthOfTheTerminalIsReadEachTime) {
@@ -417,7 +419,7 @@ TEST_F(Transcript, WatchSaysByItsExitCodeThatItDidNotEndWell) {
 
 TEST_F(Transcript, WatchGoesOnWhileAnythingMoves) {
   admin_.work_times = 20;
-  admin_.blocked = "disk 301 has no room for more";
+  admin_.blocked = "disk 301 has no free space";
   EXPECT_EQ(RunArguments({"--watch", "relocator", "status"}), kOk) << out_.str();
 }
 

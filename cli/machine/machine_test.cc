@@ -68,7 +68,7 @@ TEST_F(MachineTest, NothingIsSaidOfAGoodMachineOrOfOneThatSaysNothing) {
 
 TEST_F(MachineTest, ClocksAndNetwork) {
   around.clock_is_kept = false;
-  ExpectNew("clocks", "nothing keeps");
+  ExpectNew("clocks", "is not synchronised");
   Put("sys/devices/system/clocksource/clocksource0/current_clocksource", "hpet");
   ExpectNew("clocks", "hpet");
   around.daemons[1].clock_ahead_seconds = -90;
@@ -103,7 +103,7 @@ TEST_F(MachineTest, ProcessorsDrivesAndMemory) {
   Put("proc/interrupts", "  CPU0 CPU1 CPU2\n 24: 900000 70000 0 PCI-MSI eth0");
   ExpectNew("interrupts", "92 %");
   around.memory_needed_bytes = 40 * kGib;
-  ExpectNew("memory", "may take 40 GiB");
+  ExpectNew("memory", "may use 40 GiB");
   Put("proc/meminfo", "MemTotal: 33554432 kB\nMemAvailable: 1024 kB");
   ExpectNew("memory", "only 1 MiB");
   Put("proc/meminfo", "MemTotal: 33554432 kB\nSwapTotal: 1048576 kB");

@@ -68,7 +68,7 @@ TEST(Table, HasOneLineARowWhereColumnsCanBeSpared) {
   const auto is_row = [](const std::string& line) { return line.starts_with('|'); };
   EXPECT_EQ(std::ranges::count_if(lines, is_row), 3) << text;  // with that of the titles
   EXPECT_NE(text.find("| 1.5 TiB |"), std::string::npos) << text;
-  EXPECT_NE(text.find("left out for want of room: "), std::string::npos) << text;
+  EXPECT_NE(text.find("columns that do not fit: "), std::string::npos) << text;
 }
 
 TEST(Table, BreaksTitlesBetweenWords) {

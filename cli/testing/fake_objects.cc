@@ -272,7 +272,7 @@ VolumeStatusAnswer StatusOfAll() {
   syncing.set_syncing_bytes(3 * kGiB);
   syncing.add_missing_disks(301);
   syncing.set_chains_to_move(7);
-  syncing.set_reason("disks 201 receive what they missed");
+  syncing.set_reason("disks 201 are resyncing");
   VolumeStatus& deleting = *answer.add_volumes();
   deleting = StatusOfVolume("db1-monday", true);
   deleting.set_migrating(true);
@@ -408,8 +408,9 @@ MetadataStatusAnswer StatusOfMetadata(bool is_alone) {
   MetadataStatusAnswer answer;
   answer.set_generation(kFakeGeneration);
   answer.set_term(9);
-  answer.set_outlook(is_alone ? "it is alone, and while it is away nothing can be changed"
-                              : "any one may be lost");
+  answer.set_outlook(is_alone
+                         ? "no high availability: while this daemon is down, nothing can be changed"
+                         : "any one may be lost");
   for (int i = 1; i <= (is_alone ? 1 : 3); ++i) {
     const std::string host = "10.0.0." + std::to_string(i);
     MetadataStatusAnswer::Daemon& daemon = *answer.add_daemons();
@@ -428,7 +429,7 @@ MetadataStatusAnswer StatusOfMetadata(bool is_alone) {
     member.set_database_bytes(kGiB / 64);
     member.set_quota_bytes(2 * kGiB);
   }
-  if (!is_alone) answer.add_warnings("the metadata daemon at 10.0.0.3:7480 is away: start it");
+  if (!is_alone) answer.add_warnings("the metadata daemon at 10.0.0.3:7480 is down: start it");
   return answer;
 }
 

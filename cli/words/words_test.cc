@@ -149,7 +149,7 @@ TEST(Parser, NamesTheWordAndWhatWouldBe) {
       {{"thing", "a", "tag", "x=1", "create"},
        "\"create\" is not understood; possible here: copy, add, tag, after, sure"},
       {{"thing", "a", "copy", "tag", "x"},
-       "\"x\" is not understood for tag: NAME=VALUE, without spaces; NAME= takes the tag away"},
+       "\"x\" is not understood for tag: NAME=VALUE, without spaces; NAME= removes the tag"},
       {{"thing", "a", "Create", "size", "1"},
        "\"Create\" is not understood; did you mean \"create\"? Possible here: create, copy, "
        "delete, "
@@ -160,15 +160,15 @@ TEST(Parser, NamesTheWordAndWhatWouldBe) {
       {{"thing", "a", "create"},
        "thing NAME create needs size SIZE: thing NAME create size SIZE [add ID]... [mode ro|rw] "
        "[quick]"},
-      {{"thing", "a", "create", "size", "1", "size", "2"}, "\"size\" is said twice"},
+      {{"thing", "a", "create", "size", "1", "size", "2"}, "\"size\" is given twice"},
       {{"thing", "a", "create", "size", "1", "mode", "wo"},
        "\"wo\" is not understood for mode: one of ro, rw"},
       {{"thing", "a", "add", "10"}, "\"10\" is not understood for add: a number from 0 to 9"},
       {{"thing", "a", "add", "-1"}, "\"-1\" is not understood for add: a number from 0 to 9"},
       {{"thing", "a", "delete"}, "after \"delete\" something is missing; possible here: NAME"},
       {{"thing", "a", "delete", "b"},
-       "\"b\" is not \"a\": thing NAME delete NAME wants the name said twice, alike, so that "
-       "nothing goes by mistake"},
+       "\"b\" is not \"a\": thing NAME delete NAME needs the same name twice, to confirm the "
+       "deletion"},
       {{"disk", "inti", "/a"},
        "\"inti\" is not understood for ID: a number from 0 to 9; did you mean \"init\"? Possible "
        "here: init"},

@@ -14,7 +14,7 @@ namespace {
 using metadata::ErrorName;
 
 constexpr char kIsDown[] =
-    "client 1 is down: it gives volume v back when it returns; 'detach volume v client 1 force "
+    "client 1 is down and will release volume v when it returns; 'detach volume v client 1 force "
     "yes' does not wait for it";
 
 class AttachmentsTest : public ApiTest {
@@ -83,8 +83,8 @@ TEST_F(AttachmentsTest, ConnectionsEndWhereTheVolumeIs) {
   cluster.client(1).Start();
   cluster.Run(Duration::Seconds(1));
   EXPECT_EQ(Call<ChangeAnswer>(request).status().message(),
-            "client 1 runs a release that cannot end connections: start the installed one, or let "
-            "its guests connect anew");
+            "client 1 runs a release that cannot end connections: restart it with the installed "
+            "release, or reconnect its guests");
 }
 
 TEST_F(AttachmentsTest, AClientIsUpdatingUntilItSaysWhatItHas) {
@@ -174,14 +174,15 @@ TEST_F(AttachmentsTest, AMoveThatIsLateSaysWhatIsMissing) {
   move.set_wait(true);
   move.set_timeout_seconds(1);
   EXPECT_EQ(Call<ChangeAnswer>(move).status().message(),
-            "volume v is not there yet on client 2; it will be as soon as that client runs; see "
-            "service list");
+            "volume v is not ready yet on client 2; the attach completes when that client starts; "
+            "see service list");
   AttachSilent();
   move.mutable_entries(0)->clear_rw();
   move.mutable_entries(0)->clear_detach_all();
   move.mutable_entries(0)->add_detach(1);
   EXPECT_EQ(Call<ChangeAnswer>(move).status().message(),
-            "client 1 has not given volume v back yet; it goes on; see attach list");
+            "client 1 has not released volume v yet; the detach continues in the background; see "
+            "attach list");
 }
 
 }  // namespace

@@ -57,10 +57,10 @@ TEST_F(IscsiApiTest, AWrongCommandSaysWhyAndUndoesThoseBeforeIt) {
   const std::string chap = R"(set_chap { initiator: "host" chap { username: "u" )";
   for (const auto& [command, said] : std::vector<std::pair<std::string, const char*>>{
            {R"(set_base_name: "a b")", "an iSCSI name"},
-           {R"(create_portal_group: "san")", "exists already"},
+           {R"(create_portal_group: "san")", "already exists"},
            {R"(delete_portal_group: "san")", "unexport it first"},
            {R"(add_group_network { of: "san" net: "10.0.0.9/16" })", "in that network already"},
-           {R"(add_group_network { of: "san" net: "10.0.1.0/24" })", "its whole network"},
+           {R"(add_group_network { of: "san" net: "10.0.1.0/24" })", "the whole network"},
            {R"(add_group_network { of: "san" net: "10.0.1.9" })", "with a prefix"},
            {R"(delete_group_network { of: "san" net: "10.0.0.100/24" })", "there are portals"},
            {R"(create_portal { portal_group: "san" ip: "10.0.0.100" controller: 1 })", "already"},
@@ -78,7 +78,7 @@ TEST_F(IscsiApiTest, AWrongCommandSaysWhyAndUndoesThoseBeforeIt) {
            {R"(delete_target: "v")", "is exported"},
            {R"(move_target { volume: "v" controller: 3 })", "lacks a portal"},
            {std::string("create_export ") + kExport, "is already exported"},
-           {"", "says nothing"}}) {
+           {"", "is empty"}}) {
     EXPECT_THAT(std::string(Change({R"(create_portal_group: "new")", command}).message()),
                 HasSubstr(said));
   }
@@ -131,7 +131,7 @@ TEST_F(IscsiApiTest, ATargetStaysOverANewLeaderAndLeavesWithItsLastPortal) {
   cluster.client(2).Kill(true);
   cluster.Run(Duration::Seconds(1));
   EXPECT_THAT(Call<StatusAnswer>(StatusRequest())->warnings(),
-              testing::Contains(HasSubstr("nobody serves")));
+              testing::Contains(HasSubstr("no controller serves")));
 }
 
 TEST_F(IscsiApiTest, OnlyTargetsLeaveWhoseControllerCannotListenInTheirGroup) {

@@ -57,8 +57,8 @@ class MaintenanceTest : public ApiTest {
 
 TEST_F(MaintenanceTest, WhatOlderProgramsWouldPassOverWaitsForTheLevel) {
   EXPECT_TRUE(Check(1).may_stop());
-  EXPECT_THAT(std::string(Set(1, 60).message()), HasSubstr("needs level 3"));
-  EXPECT_THAT(std::string(SetMinCopies(2).message()), HasSubstr("needs level 3"));
+  EXPECT_THAT(std::string(Set(1, 60).message()), HasSubstr("needs feature level 3"));
+  EXPECT_THAT(std::string(SetMinCopies(2).message()), HasSubstr("needs feature level 3"));
   EXPECT_FALSE(Call<ChangeAnswer>(SettingsUpdateRequest()).ok());
 }
 
@@ -109,7 +109,7 @@ TEST_F(MaintenanceTest, ItSaysWhatToWaitFor) {
   ASSERT_TRUE(SetMinCopies(2).ok());
   cluster.node(1).mute = true;
   cluster.Run(Duration::Seconds(2));
-  EXPECT_THAT(Check(2).obstacles(0), HasSubstr("node 1 has just fallen silent"));
+  EXPECT_THAT(Check(2).obstacles(0), HasSubstr("node 1 has just stopped responding"));
   cluster.node(1).Kill(true);
   cluster.Run(Duration::Seconds(5));
   EXPECT_THAT(Check(2).obstacles(0), HasSubstr("fewer than 2 copies: bring back disks 10"));

@@ -74,10 +74,10 @@ TEST_F(MetadataDaemonsTest, ARemovalIsAnsweredWithStorPoolsNames) {
   ShareLog();
   EXPECT_TRUE(Remove("there:7480").ok());
   EXPECT_EQ(group_.removed, "there:7480");
-  group_.answer = absl::FailedPreconditionError("it leads: 'force' ends it");
+  group_.answer = absl::FailedPreconditionError("it leads: 'force' stops it");
   const absl::Status refused = Remove("there:7480").status();
   EXPECT_EQ(metadata::ErrorName(refused), "busy");
-  EXPECT_EQ(refused.message(), "it leads: 'force' ends it");
+  EXPECT_EQ(refused.message(), "it leads: 'force' stops it");
   group_.answer = absl::NotFoundError("no such daemon");
   EXPECT_EQ(metadata::ErrorName(Remove("x").status()), "objectDoesNotExist");
 }

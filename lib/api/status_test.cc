@@ -45,7 +45,7 @@ TEST_F(StatusTest, TheStatusMissesOnlyWhoHasSomething) {
   cluster.Run(Duration::Seconds(5));
   const auto missed = Call<StatusAnswer>(StatusRequest());
   ASSERT_EQ(missed->reasons_size(), 1);
-  EXPECT_EQ(missed->reasons(0), "client 1 is down: start it, or look at its log");
+  EXPECT_EQ(missed->reasons(0), "client 1 is down: start it, or check its log");
 }
 
 TEST_F(StatusTest, VolumesAndSnapshotsAreCountedApart) {
@@ -93,7 +93,7 @@ TEST_F(StatusTest, ANodeThatIsStoppedIsNoAlarm) {
   cluster.node(2).Say(leaving);
   cluster.node(2).Kill(true);
   cluster.Run(Duration::Seconds(1));
-  EXPECT_TRUE(HasReason("node 2 is down: start it, or look at its log"));
+  EXPECT_TRUE(HasReason("node 2 is down: start it, or check its log"));
   EXPECT_EQ(Status()->alarms_size(), 0);
   restart();
   cluster.node(2).Kill(true);
@@ -134,7 +134,7 @@ TEST_F(StatusTest, TwoLostCopiesAreMoreThanOne) {
   EXPECT_EQ(Status()->reasons(0),
             "64 chains of template t have only one copy: they lack disks 10, 20");
   EXPECT_EQ(Call<VolumeStatusAnswer>(VolumeStatusRequest())->volumes(0).reason(),
-            "mirrors are missing: disks 10, 20; it goes on without; 64 chains have only one copy");
+            "mirrors are missing: disks 10, 20; I/O continues; 64 chains have only one copy");
   // Also while one of them returns.
   cluster.node(2).promotes = false;
   cluster.node(2).Start();
@@ -150,17 +150,18 @@ TEST_F(StatusTest, ANodeThatRunsWithoutItsDiskAnswers) {
   cluster.node(2).Start();
   cluster.Run(Duration::Seconds(1));
   EXPECT_TRUE(
-      HasReason("disk 20 is out: node 2 runs without it, and its log says why; restart node "
-                "2, which tests it; or forget it: 'disk 20 forget'"))
+      HasReason("disk 20 is out: node 2 is running without it; see the node's log; restart node 2, "
+                "which tests it; or forget it: 'disk 20 forget'"))
       << Status()->summary();
   EXPECT_EQ(Call<DiskListAnswer>(DiskListRequest())->disks(1).disk().state_reason(),
-            "node 2 runs without it, and its log says why");
+            "node 2 is running without it; see the node's log");
 }
 
 TEST_F(StatusTest, ADiskThatIsOutSaysWhoBringsItBack) {
   Eject(10, false);
-  EXPECT_TRUE(HasReason("disk 10 is out: ejected by an operator; take it back: 'disk 10 return'; "
-                        "or forget it: 'disk 10 forget'"));
+  EXPECT_TRUE(
+      HasReason("disk 10 is out: ejected by an operator; return it to service: 'disk 10 return'; "
+                "or forget it: 'disk 10 forget'"));
   Eject(10, true);
   EXPECT_TRUE(Status()->healthy()) << Status()->summary();
   ToMetadata failed;
@@ -168,8 +169,9 @@ TEST_F(StatusTest, ADiskThatIsOutSaysWhoBringsItBack) {
   failed.mutable_disk_failed()->set_reason("read error");
   cluster.node(3).Say(failed);
   cluster.Run(Duration::Seconds(2));
-  EXPECT_TRUE(HasReason("disk 30 is out: read error; restart node 3, which tests it; or forget it: "
-                        "'disk 30 forget'"));
+  EXPECT_TRUE(
+      HasReason("disk 30 is out: read error; restart node 3, which tests it; or forget it: "
+                "'disk 30 forget'"));
 }
 
 TEST_F(StatusTest, ADiskSaysSinceWhenItIsDown) {

@@ -56,11 +56,10 @@ TEST_F(WaitingTest, AForcedDetachSaysWhichChainsAreDown) {
   StopNodes();
   const absl::Status first = InTime<ChangeAnswer>(ForcedDetach()).status();
   EXPECT_EQ(ErrorName(first), "busy");
-  EXPECT_EQ(
-      first.message(),
-      "client 1 may still use volume v: 64 of 64 chains have not ended its former session; 64 "
-      "chains of template t are down: they wait for disks 10, 20, 30; the detach goes on by "
-      "itself");
+  EXPECT_EQ(first.message(),
+            "client 1 may still use volume v: 64 of 64 chains have not fenced its previous "
+            "session; 64 chains of template t are down: they wait for disks 10, 20, 30; the detach "
+            "continues in the background");
   const uint64_t fence = Fence();
   ASSERT_NE(fence, 0u);
   EXPECT_EQ(InTime<ChangeAnswer>(ForcedDetach()).status(), first);
@@ -97,8 +96,8 @@ TEST_F(WaitingTest, AForcedMoveWinsOverASnapshot) {
   EXPECT_TRUE(cluster.client(2).Find("v")->granted());
   EXPECT_EQ(ErrorName(snapshot.status()), "busy");
   EXPECT_EQ(snapshot.status().message(),
-            "the snapshot could not be made: volume v was moved by force meanwhile; the volumes go "
-            "on; try again");
+            "the snapshot could not be created: volume v was moved by force meanwhile; I/O "
+            "continues; try again");
 }
 
 TEST_F(WaitingTest, AMoveThatCannotBeDoesNotEndASnapshot) {
@@ -135,7 +134,8 @@ TEST_F(WaitingTest, ADetachSaysThatItsClientStandsStill) {
   const absl::Status status = InTime<ChangeAnswer>(detach).status();
   EXPECT_EQ(ErrorName(status), "busy");
   EXPECT_EQ(status.message(),
-            "client 1 has not given volume v back yet; it goes on; see attach list");
+            "client 1 has not released volume v yet; the detach continues in the background; see "
+            "attach list");
 }
 
 TEST_F(WaitingTest, AnAttachSaysThatItsClientIsDown) {

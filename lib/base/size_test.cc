@@ -56,8 +56,8 @@ TEST(Size, IsReadInBinaryUnits) {
     EXPECT_FALSE(ParseSize(text).ok()) << text;
   }
   EXPECT_EQ(ParseSize("2X").status().message(),
-            "\"2X\" is no size: unknown unit; write a number of bytes, or one with K, M, G, T or P "
-            "(binary units), such as 100G or 1.5T");
+            "\"2X\" is not a valid size: unknown unit; write a number of bytes, or one with K, M, "
+            "G, T or P (binary units), such as 100G or 1.5T");
 }
 
 TEST(Size, OfAPartIsRoundedUpToSectors) {

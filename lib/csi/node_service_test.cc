@@ -85,10 +85,10 @@ TEST_F(NodeServiceTest, OnlyWhatIsBlankIsWritten) {
   std::string mark_of_another = host_.first_block;
   mark_of_another.replace(mark_of_another.find("a.b.1"), 5, "a.b.2");
   const std::pair<std::function<void()>, const char*> cases[] = {
-      {[&] { host_.status.clear_devices(); }, "is no device at client 7"},
+      {[&] { host_.status.clear_devices(); }, "has no block device at client 7"},
       {[&] { host_.is_readable = false; }, "cannot read"},
-      {[&] { host_.rest = "ino"; }, "holds data but no file system"},
-      {[&] { host_.first_block = mark_of_another; }, "holds data but no file system"},
+      {[&] { host_.rest = "ino"; }, "holds data but no known file system"},
+      {[&] { host_.first_block = mark_of_another; }, "holds data but no known file system"},
       {[&] { host_.first_block = "TYPE=crypto_LUKS\n"; }, "holds crypto_LUKS"},
       {[&] { host_.status.mutable_devices(0)->set_read_only(true); }, "empty and read only"},
       {[&] { host_.first_block = "TYPE=ext4\n", host_.codes["e2fsck"] = 4; }, "by hand"}};

@@ -77,7 +77,7 @@ TEST_F(DiskInit, OneDriveIsSeveralDisksByRanges) {
   options.path = low;
   EXPECT_TRUE(Says(Init(options), "disk 7 of this cluster"));
   options.size_bytes = kSize;
-  EXPECT_TRUE(Says(Init(options), "leave \"size\" out"));
+  EXPECT_TRUE(Says(Init(options), "omit \"size\""));
 }
 
 TEST_F(DiskInit, DataOfOthersIsRefusedUnlessForced) {

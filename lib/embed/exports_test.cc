@@ -195,8 +195,8 @@ TEST_F(ExportsTest, WhoeverHasARenamedVolumeOpenKeepsIt) {
   EXPECT_EQ(Ask(*wire, RequestBytes(Command::kFlush, 2, 0, 0)), "2 done");
   Tell({{1, "db1-old", kMib, true}});
   EXPECT_EQ(LastReady(1).error(),
-            "volume db1-old is open at client 9: by test:1, the program of this client; end that, "
-            "or detach it with force");
+            "volume db1-old is open at client 9: by test:1, the program of this client; close it "
+            "there, or detach it with force");
   Tell({});
   EXPECT_TRUE(wire->closed_by_server);
 }
@@ -215,7 +215,7 @@ TEST_F(ExportsTest, ADetachNamesWhoHasTheVolumeOpenByItsGlobalId) {
   const auto wire = Open("~g1");
   Tell({{1, "db1", kMib, true}});
   EXPECT_EQ(LastReady(1).error(),
-            "volume db1 is open at client 9: by test:1; end that, or detach it with force");
+            "volume db1 is open at client 9: by test:1; close it there, or detach it with force");
   EXPECT_NE(exports_.FindDevice("db1"), nullptr);
   EXPECT_EQ(Ask(*wire, RequestBytes(Command::kFlush, 1, 0, 0)), "1 done");
 }
@@ -291,7 +291,7 @@ TEST_F(ExportsWithDevicesTest, AMountedVolumeIsDetachedByForceOnly) {
   Settle();
   EXPECT_EQ(LastReady(1).error(),
             "volume db1 is open at client 9: by a mount or a program, as /dev/storpool/db1 (it is "
-            "mounted); end that, or detach it with force");
+            "mounted); close it there, or detach it with force");
   EXPECT_NE(exports_.FindDevice("db1"), nullptr);
   Tell({});
   Settle();

@@ -126,7 +126,7 @@ TEST(NodeServer, ADriveThatHangsWhenItIsOpenedKeepsNobodyWaitingAndJoinsLater) {
     ASSERT_TRUE(node.ok()) << node.status();
     EXPECT_TRUE(Says(log, "with 1 disks")) << log.text();
     if (is_given_up) {
-      EXPECT_TRUE(Says(log, hangs + ": it does not answer when")) << log.text();
+      EXPECT_TRUE(Says(log, hangs + ": it does not answer while")) << log.text();
     }
     close(lease);
     EXPECT_TRUE(Says(log, hangs + (is_given_up ? " answers again" : " is open: it serves")))
@@ -148,7 +148,7 @@ TEST(NodeServer, ConfirmsReadsOnAVirtualMachineUnlessItIsNeverPaused) {
     options.never_paused = never_paused;
     const auto node = NodeServer::Start(options);
     ASSERT_TRUE(node.ok()) << node.status();
-    const bool confirms = log.text().find("tails confirm each read") != std::string::npos;
+    const bool confirms = log.text().find("each read is confirmed") != std::string::npos;
     EXPECT_EQ(confirms, !never_paused && env::PosixClock::MayStandStill()) << log.text();
   }
 }

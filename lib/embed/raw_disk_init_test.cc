@@ -60,7 +60,7 @@ TEST_F(RawDiskInit, AnEmptyDeviceIsTakenWhole) {
 TEST_F(RawDiskInit, ASizeMakesNoSense) {
   options_.size_bytes = kSize;
   const absl::Status status = Init();
-  EXPECT_TRUE(absl::IsInvalidArgument(status) && Says(status, "leave \"size\" out")) << status;
+  EXPECT_TRUE(absl::IsInvalidArgument(status) && Says(status, "omit \"size\"")) << status;
 }
 
 TEST_F(RawDiskInit, AFileSystemIsNamedAndKept) {

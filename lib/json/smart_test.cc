@@ -18,7 +18,7 @@ TEST(SmartTest, OfNvme) {
   EXPECT_EQ(Read(R"("nvme_smart_health_information_log":{"critical_warning":1,"available_spare":4,
       "available_spare_threshold":10,"percentage_used":104})",
                  "false"),
-            R"(is_failing: true wear_percent: 104 concerns: "only 4 % of its spare room left" )"
+            R"(is_failing: true wear_percent: 104 concerns: "only 4 % of its spare capacity left" )"
             R"(concerns: "104 % worn")");
 }
 

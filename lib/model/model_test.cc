@@ -135,7 +135,7 @@ TEST(NamesTest, SizesAreWholeSectors) {
     EXPECT_FALSE(ValidateVolumeSize(bad).ok()) << bad;
   }
   EXPECT_EQ(ValidateVolumeSize(5243657).message(),
-            "size 5243657 is not a positive multiple of 512 bytes; the next that is: 5243904");
+            "size 5243657 is not a positive multiple of 512 bytes; the next valid size is 5243904");
 }
 
 TEST(ScsiName, NeverChanges) {

@@ -79,7 +79,7 @@ TEST(BadInputTest, APeerThatSaysNothingIsClosed) {
   TestNode& node = cluster.AddNode(1);
   RawPeer peer(cluster, "n1:7001");
   EXPECT_TRUE(cluster.RunUntil(Duration::Seconds(3), [&] { return peer.closed; }));
-  EXPECT_TRUE(node.log.Has("has not been heard"));
+  EXPECT_TRUE(node.log.Has("has not responded"));
 }
 
 TEST(BadInputTest, AWrongSecretIsRefusedByBothSides) {
@@ -88,7 +88,7 @@ TEST(BadInputTest, AWrongSecretIsRefusedByBothSides) {
   TestClient client(cluster, 1, "another secret");
   client.Connect(1);
   ASSERT_EQ(client.ends.size(), 1u);
-  EXPECT_EQ(client.ends[0], "its cluster secret is not ours");
+  EXPECT_EQ(client.ends[0], "its cluster secret does not match");
   cluster.RunFor(Duration::Millis(10));
   EXPECT_TRUE(node.log.Has("refused"));
 }
@@ -101,7 +101,7 @@ TEST(BadInputTest, AClientMayNotSpeakAsAMember) {
   client.Send(1, wire::Progress{});
   cluster.RunUntil(Duration::Seconds(1), [&] { return !client.ends.empty(); });
   EXPECT_EQ(client.ends.size(), 1u);
-  EXPECT_TRUE(node.log.Has("it sent a Progress, as no client may"));
+  EXPECT_TRUE(node.log.Has("it sent a Progress, which clients may not send"));
 }
 
 TEST(BadInputTest, RequestsForWhatIsNotHereAreAnswered) {
@@ -148,7 +148,7 @@ TEST(BadInputTest, ADiskThatDoesNotOpenIsLeftOutAndTold) {
   cluster.RunFor(Duration::Seconds(1));
   size_t alarms = 0;
   for (const ToMetadata& m : cluster.received) {
-    alarms += m.alarm().text().find("node 1 is without disk disk-1: ") != std::string::npos;
+    alarms += m.alarm().text().find("node 1 is running without disk disk-1: ") != std::string::npos;
   }
   EXPECT_EQ(alarms, 1u);
   EXPECT_TRUE(node.Stop().ok());
@@ -203,7 +203,7 @@ TEST(BadInputTest, ADiskThatHasLostRecordsIsTold) {
   bool damaged = false;
   for (const ToMetadata& m : cluster.received) {
     alarms +=
-        m.alarm().text().find("has lost what was durable: 1 of its 1 chains") != std::string::npos;
+        m.alarm().text().find("has lost durable data: 1 of its 1 chains") != std::string::npos;
     for (const auto& disk : m.register_().node().disks()) damaged = damaged || disk.damaged();
   }
   EXPECT_EQ(alarms, 1u);

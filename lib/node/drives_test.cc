@@ -128,7 +128,7 @@ TEST_F(LongOpeningTest, ARestoredMetadataWaitsForItAndHearsThatItFailed) {
   GoOn(absl::DataLossError("it is damaged"));
   EXPECT_TRUE(Last(ToMetadata::kLinesHere).has_lines_here());
   EXPECT_EQ(Last(ToMetadata::kAlarm).alarm().text(),
-            "node 1 is without disk disk-1: it is damaged");
+            "node 1 is running without disk disk-1: it is damaged");
 }
 
 TEST_F(LongOpeningTest, ItsCopyDoesNotServeInItsPlace) {

@@ -221,7 +221,7 @@ TEST_F(PlanTest, WithoutRoomItStaysAndSaysSo) {
   const Plan plan = Next(Same(3, {1, 2, 4}));
   EXPECT_EQ(Moved(plan), 10u);
   EXPECT_EQ(plan.stuck, 54u);
-  EXPECT_NE(plan.missing.message().find("without room: disks 4"), absl::string_view::npos)
+  EXPECT_NE(plan.missing.message().find("out of space: disks 4"), absl::string_view::npos)
       << plan.missing;
   for (const Row& row : plan.rows) EXPECT_EQ(row.size(), 3u);
 }

@@ -227,7 +227,7 @@ TEST_F(LeaderCommandsTest, AChangeWhoseAnswerIsLostIsSentOnceAndNotKnown) {
   LeaderCommands commands(reactor_, server.address());
   const absl::Status change = Ask(commands, VolumeCreateRequest()).status();
   EXPECT_EQ(change.code(), absl::StatusCode::kUnknown) << change;
-  EXPECT_NE(change.message().find("look whether it was done"), std::string::npos) << change;
+  EXPECT_NE(change.message().find("check whether it took effect"), std::string::npos) << change;
   EXPECT_EQ(leader.asked, 1);
   EXPECT_TRUE(absl::IsUnavailable(Ask(commands, VolumeListRequest()).status()));
 }

@@ -160,7 +160,7 @@ class ControllerTest(unittest.TestCase):
                 self.assertEqual(self.blocks("GetMetadataDelta", base_snapshot_id=snapshots[base],
                                              target_snapshot_id=snapshots[target]),
                                  set().union(*changed[base + 1:target + 1]), (state, base, target))
-        with self.assertRaisesRegex(CommandFailed, "has not come from"):
+        with self.assertRaisesRegex(CommandFailed, "does not descend from"):
             self.cluster.ctl("snapshot", "step-0", "changes", "since", "step-1")
         self.cluster.nodes[3].start()
         self.cluster.wait_services()

@@ -212,7 +212,7 @@ class InGuest(GuestTest):
         worker = self.one
         self.cluster.ctl("template", "single", "create", "replication", "1")
         volume = self.controller.create("precious", parameters={"template": "single"})
-        self.is_refused(worker.request(volume, {}, "ext4"), "is no device at client 11")
+        self.is_refused(worker.request(volume, {}, "ext4"), "has no block device at client 11")
         request = self.give(worker, volume, "ext4")
         worker.use(request | {"volume_context": {"mkfsOptions": "-L unique-label-7"}})
         worker.leave(volume)
@@ -222,10 +222,10 @@ class InGuest(GuestTest):
         self.is_refused(request, "cannot read")
         worker.guest.do(f"dd if=/dev/zero of=/dev/storpool-byid/{volume} bs=4096 count=1 "
                         "oflag=direct")
-        self.is_refused(request, "holds data but no file system")
+        self.is_refused(request, "holds data but no known file system")
         clone = self.controller.create("of-precious", parameters={"template": "single"},
                                        volume_content_source={"volume": {"volume_id": volume}})
-        self.is_refused(self.give(worker, clone, "ext4"), "holds data but no file system")
+        self.is_refused(self.give(worker, clone, "ext4"), "holds data but no known file system")
         for one in (clone, volume):
             self.take_back(worker, one)
             self.controller.call("DeleteVolume", volume_id=one)

@@ -166,7 +166,7 @@ class AccessTest(unittest.TestCase):
         self.assertIn("storpoolctl", self.audit()[-1]["says"])
         restart(self.cluster, self.cluster.metadata)
         self.assertEqual(self.ctl_with(token, "access", "status"),
-                         "locked; you are let in as token short, with the role read\n")
+                         "locked; you are connected as token short, with the role read\n")
         refusal = "token short has the role read, and VolumeDelete needs operate"
         with self.assertRaisesRegex(CommandFailed, "forbidden: " + refusal):
             self.ctl_with(token, "volume", VOLUME, "delete", VOLUME)
@@ -187,7 +187,7 @@ class AccessTest(unittest.TestCase):
         elsewhere = self.cluster.cluster_file + ".elsewhere"
         os.rename(self.cluster.cluster_file, elsewhere)
         self.addCleanup(os.rename, elsewhere, self.cluster.cluster_file)
-        with self.assertRaisesRegex(CommandFailed, "unauthorized: .* is locked: .*--cluster=FILE"):
+        with self.assertRaisesRegex(CommandFailed, "unauthorized: .* is locked .*--cluster=FILE"):
             self.cluster.ctl("status")
         self.assertIn("cluster file", self.cluster.ctl(f"--cluster={elsewhere}", "access status"))
         for setting in ("STORPOOL_CLUSTER", "STORPOOL_NODE_CLUSTER"):

@@ -174,7 +174,7 @@ class BadDisks(BadInput):
             resource.setrlimit(resource.RLIMIT_FSIZE, (8 * MIB, 8 * MIB))
         self.said(self.ctl("disk", "init", self.path("big"), "id", "900", "size", "64M", "cluster",
                            self.cluster.cluster_file, preexec_fn=limited),
-                  self.path("big"), "File too large", "make room")
+                  self.path("big"), "File too large", "free some space")
         self.assertFalse(os.path.exists(self.path("big")))
 
 

@@ -20,7 +20,7 @@ from tests.integration.stubs import make_token, save_authority
 from tools.cluster import Cluster, CommandFailed
 
 DAY_S = 24 * 3600
-LEFT = "127.0.0.1 has left at the handshake.*good until"
+LEFT = "127.0.0.1 disconnected during the TLS handshake.*valid until"
 
 
 class ClusterWithClocks(Cluster):
@@ -80,14 +80,14 @@ class CertificatesTest(unittest.TestCase):
             cluster.shift(days, "guest")
             self.assertIn("healthy", self.guest_asks())
         cluster.shift(-8, "guest")
-        with self.assertRaisesRegex(CommandFailed, "good from .* here it is .*set the clocks"):
+        with self.assertRaisesRegex(CommandFailed, "valid from .* local date is .*set the clocks"):
             self.guest_asks()
         # To all nodes the certificate has ended, and they have to connect anew.
         cluster.shift(100, "node")
         cluster.shift(-1, "client")
         restart(cluster, cluster.metadata, http_certificate="cluster")
         self.load.kill_and_bring_back(2)
-        wait_for_line(cluster, cluster.nodes[1], "shows a certificate that is good from")
+        wait_for_line(cluster, cluster.nodes[1], "presents a certificate that is valid from")
         wait_for_line(cluster, cluster.client, "the clock of metadata is 24 hours ahead")
         wait_for_line(cluster, cluster.metadata, "the clock of 127.0.0.1 is 24 hours behind")
         request = urllib.request.Request(f"https://{cluster.http_address}/ctrl/1.0/VolumesList",
@@ -113,17 +113,17 @@ class CertificatesTest(unittest.TestCase):
         make_authority(own)
         restart(cluster, cluster.metadata, certificate=f"{own}/server-cert.pem",
                 key=f"{own}/server-key.pem")
-        with self.assertRaisesRegex(CommandFailed, "not of the authority.*STORPOOL_AUTHORITY"):
+        with self.assertRaisesRegex(CommandFailed, "not signed by.*CA.*STORPOOL_AUTHORITY"):
             self.guest_asks()
         wait_for_line(cluster, cluster.metadata, LEFT)
         self.authority = f"{own}/ca-cert.pem"
-        self.assertRegex(self.guest_asks(), "warning: the certificate .* ends on")
+        self.assertRegex(self.guest_asks(), "warning: the certificate .* expires on")
         cluster.shift(3, "metadata", "node", "client", "guest")
         with self.assertRaisesRegex(CommandFailed, "or renew it"):
             self.guest_asks()
         restart(cluster, cluster.nodes[1], authority=self.authority)
         wait_for_line(cluster, cluster.nodes[1], "or renew it")
-        self.assertIn("has ended on", cluster.ctl("status"))
+        self.assertIn("expired on", cluster.ctl("status"))
         cluster.shift(0, "metadata", "node", "client", "guest")
         make_authority(later)
         shutil.copy(f"{later}/server-cert.pem", own)
@@ -134,7 +134,7 @@ class CertificatesTest(unittest.TestCase):
         # A node at work that meets a foreign certificate says so, and does not end.
         cluster.metadata.stop()
         cluster.metadata.start()
-        wait_for_line(cluster, cluster.nodes[1], "not of the authority")
+        wait_for_line(cluster, cluster.nodes[1], "not signed by the trusted CA")
         wait_for_writes(cluster, self.load.writer)
         self.assertTrue(cluster.nodes[1].running())
 

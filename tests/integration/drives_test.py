@@ -123,7 +123,7 @@ class DrivesTest(unittest.TestCase):
             with open(junk, "wb") as file:
                 file.truncate(256 << 20)
             refused("'disk init' makes it one", junk)
-            refused("has it already", cluster.nodes[1].disks[0])
+            refused("already has it", cluster.nodes[1].disks[0])
             refused("in use", cluster.nodes[2].disks[0])
             refused("and so is .*disk101", new_disk(cluster, 101))
             refused("and so is one of node 2", new_disk(cluster, 201))
@@ -165,7 +165,7 @@ class DrivesTest(unittest.TestCase):
     def test_a_disk_with_less_room_than_all_its_resyncs_take_is_not_said_to_be_full(self):
         with RunningCluster(size_mib=64, disk_size="128M") as cluster:
             cluster.nodes[1].stop()
-            cluster.wait("its chains go on without it", lambda: not cluster.status()["healthy"])
+            cluster.wait("its chains continue without it", lambda: not cluster.status()["healthy"])
             pause(1)
             cluster.nodes[1].start()
             cluster.wait_services()
@@ -201,16 +201,16 @@ class DrivesTest(unittest.TestCase):
             say(True, 7)
             self.assertRegex(cluster.ctl("disk", "102", "info"), r"health +good\nwear +7 %")
             say(True, 93)
-            self.assertIn("look after the drive of disk 102: 93 % worn",
+            self.assertIn("check the drive of disk 102: 93 % worn",
                           cluster.status()["warnings"])
             self.assertTrue(cluster.status()["healthy"])
             say(False, 101)
-            self.assertIn("disk 102 says that it is failing (101 % worn)",
+            self.assertIn("disk 102 reports that it is failing (101 % worn)",
                           cluster.status()["reasons"][0])
             os.remove(os.path.join(cluster.folder, "smartctl"))
-            wait_for_line(cluster, cluster.nodes[1], "last told: smartctl is not installed")
+            wait_for_line(cluster, cluster.nodes[1], "reported value: smartctl is not installed")
             self.assertTrue(info(cluster, 102)["health"]["failing"])
-            self.refused(cluster, "no lamp at the bay of loop", "disk", "102", "locate")
+            self.refused(cluster, "no LED for the bay of loop", "disk", "102", "locate")
 
 
 if __name__ == "__main__":

@@ -106,7 +106,7 @@ class IscsiTest(unittest.TestCase):
         refused("Authentication failure", "secret is wrong", url_of(portal, target, SECRET[::-1]))
         refused("Target not found", "not exported", url_of(other_portal, target))
         cluster.ctl(f"iscsi config initiator {HOST} addNet 10.0.0.0/8")
-        refused("Authorization failure", "none of its networks", url_of(portal, target))
+        refused("Authorization failure", "outside its allowed networks", url_of(portal, target))
         cluster.ctl(f"iscsi config initiator {HOST} addNet 127.0.0.0/8")
         with Session(url_of(portal, target), reconnects=False) as session:
             session.write(0, bytes(512))

@@ -67,7 +67,7 @@ class MetadataFailoverTest(unittest.TestCase):
                 f.write(b"damaged")
         self.assertTrue(damaged)
         follower.start()
-        cluster.wait("it has the state of another one", lambda: "has the state of the daemon"
+        cluster.wait("it has the state of another one", lambda: "has the leader's state"
                      in follower.log_tail(1000))
         for one in cluster.all_metadata():
             if one is not follower:

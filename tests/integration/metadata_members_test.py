@@ -119,13 +119,13 @@ class MetadataMembersTest(unittest.TestCase):
             return self.refusal(cluster, "metadata", "join", ticket, "folder", folder, *more)
 
         here = ("address", "127.0.0.1")
-        self.assertIn("not all of it", refusal(ticket[:-1], *here))
+        self.assertIn("invalid or incomplete", refusal(ticket[:-1], *here))
         self.assertIn("STORPOOL_METADATA_LISTEN", refusal(ticket))
         self.assertIn("holds the metadata", self.refusal(
             cluster, "metadata", "join", ticket, "folder", cluster.folder_of(0), *here))
         cluster.ctl("metadata", "join", ticket, "folder", folder, *here)
         folder += "2"
-        self.assertIn("used already", refusal(ticket, *here))
+        self.assertIn("already used", refusal(ticket, *here))
 
     def refusal(self, cluster, *words):
         with self.assertRaises(CommandFailed) as refused:

@@ -37,14 +37,14 @@ class MetadataStatusTest(unittest.TestCase):
             leader = cluster.leader()
             lost = next(d for d in cluster.more_metadata if d is not leader)
             address = cluster.addresses[lost.number]
-            self.refuses(cluster, address, "'force' ends it")
-            self.refuses(cluster, cluster.addresses[leader.number], "'force' ends it")
+            self.refuses(cluster, address, "'force' stops it")
+            self.refuses(cluster, cluster.addresses[leader.number], "'force' stops it")
             self.refuses(cluster, "10.0.0.9:7480", "there is no metadata daemon")
             lost.kill()
             wait_for(lambda: statuses("daemons") == ["away", "follows", "leads"])
             line = cluster.ctl("status")
             self.assertIn(" healthy: ", line)
-            self.assertIn(f"warning: the metadata daemon at {address} is away", line)
+            self.assertIn(f"warning: the metadata daemon at {address} is down", line)
 
             cluster.ctl("metadata", "remove", address)
             wait_for(lambda: statuses("daemons") == ["follows", "leads"])

@@ -129,7 +129,7 @@ class OfflineDisksTest(unittest.TestCase):
         path = os.path.join(os.environ["TEST_TMPDIR"], "zeroes")
         with open(path, "wb") as file:
             file.truncate(MIB)
-        self.assertIn("is no disk of a cluster", storpool_disk("verify", path, code=1))
+        self.assertIn("is not a disk of any cluster", storpool_disk("verify", path, code=1))
         self.assertEqual(storpool_disk("identify", path, code=1), "")
 
 

@@ -72,8 +72,8 @@ class RebuildMetadataTest(unittest.TestCase):
         cut = summary + ".cut"
         shutil.copy(summary, cut)
         os.truncate(cut, os.path.getsize(cut) - 1)
-        self.assertIn("cut off", storpool_disk("rebuild-metadata", folder, cut, code=1))
-        self.assertIn("nothing was made",
+        self.assertIn("truncated", storpool_disk("rebuild-metadata", folder, cut, code=1))
+        self.assertIn("nothing was created",
                       storpool_disk("rebuild-metadata", folder, summary, "nowhere", code=1))
         other = os.path.join(cluster.folder, "other")
         self.assertIn("copy the cluster file",

@@ -105,7 +105,7 @@ pause node
 size() { [ "$(blockdev --getsize64 /dev/storpool/db1)" = "$1" ]; }
 storpoolctl volume db1 update size 256M || fail "no growth"
 if [ $grows = no ]; then
-  wait_for 20 grep -q 'with --devices=nbd they grow in use' /tmp/client.log ||
+  wait_for 20 grep -q 'with --devices=nbd devices grow online' /tmp/client.log ||
     fail "nobody says why the device does not grow"
 else
   wait_for 20 size 268435456 || fail "the device does not grow"

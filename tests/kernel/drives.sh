@@ -30,8 +30,8 @@ storpoolctl disk init "/dev/$(drive good)" id 101 cluster /tmp/metadata/cluster 
 storpoolctl disk init "/dev/$(drive failing)" id 102 cluster /tmp/metadata/cluster || exit 1
 until_said '^health +good' disk 101 info
 until_said '^temperature +[0-9]+ C' disk 101 info
-until_said 'disk 102 says that it is failing' status
-until_said 'no lamp' disk 101 locate
+until_said 'disk 102 reports that it is failing' status
+until_said 'no LED' disk 101 locate
 
 echo "== a drive is pulled, and plugged in again"
 echo 1 >"/sys/block/$(drive good)/device/device/remove"

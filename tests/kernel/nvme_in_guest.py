@@ -164,7 +164,7 @@ END""")
         self.start_node(*disks)
         uris = [self.make_volume(disk) for disk in range(101, 106)]
         self.refuses(SMALL, f"storpool_disk info nvme:{SMALL}", "in use by another process")
-        self.refuses(SMALL, f"storpool_disk unbind {SMALL}", "a process drives")
+        self.refuses(SMALL, f"storpool_disk unbind {SMALL}", "a process is using")
         self.killed_during_a_copy(uris[:3], disks)
         self.falls_silent(uris[4], uris[0])
         self.is_removed(uris[3], uris[1])
@@ -224,7 +224,7 @@ class WithoutIommu(OnKernel):
 
     def test_refusals(self) -> None:
         for command in (f"bind {SMALL}", f"info nvme:{SMALL}"):
-            self.refuses(SMALL, f"storpool_disk {command}", "behind no IOMMU", "intel_iommu=on")
+            self.refuses(SMALL, f"storpool_disk {command}", "not behind an IOMMU", "intel_iommu=on")
 
 
 class Linux61(WithIommu):

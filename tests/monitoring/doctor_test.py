@@ -49,7 +49,7 @@ class DoctorTest(unittest.TestCase):
                 network.ip("link set lan mtu 9000", host=hosts[name])
             lan.cut(hosts["node4"], hosts["node1"])
             said = self.said_of_nodes(cluster)
-            self.assertRegex(said, "packets of 9000 bytes to node 2 .* vanish")
+            self.assertRegex(said, "packets of 9000 bytes to node 2 .* are dropped")
             self.assertRegex(said, "the MTU is 9000 here, and 1500 at node 3")
             self.assertRegex(said, "node 4 .* cannot be reached from here")
             listed = cluster.ctl_json("cg", "print")

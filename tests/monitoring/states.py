@@ -121,21 +121,21 @@ def client_killed(scene: Scene) -> None:
     scene.cluster.kill(scene.cluster.client)
 
 
-@state("link-bad", "between them", "NeedsAttention", needs_network=True)
+@state("link-bad", "between the two", "NeedsAttention", needs_network=True)
 def node_deaf_on_one_side(scene: Scene) -> None:
     ends = scene.cluster.hosts["node1"], scene.cluster.hosts["node2"]
     scene.write_on()
     Network.cut(*ends)
-    scene.newcomer.by_hand["mend the network"] = functools.partial(Network.connect, *ends)
+    scene.newcomer.by_hand["fix the network"] = functools.partial(Network.connect, *ends)
 
 
-@state("link-bad", "between them", needs_network=True)
+@state("link-bad", "between the two", needs_network=True)
 def client_cut_from_a_node(scene: Scene) -> None:
     ends = scene.cluster.hosts["node3"], scene.cluster.hosts["client1"]
     Network.cut(*ends)
     probing = in_background(functools.partial(scene.fill, 0.01))
     scene.stack.callback(probing.result)
-    scene.newcomer.by_hand["mend the network"] = functools.partial(Network.connect, *ends)
+    scene.newcomer.by_hand["fix the network"] = functools.partial(Network.connect, *ends)
 
 
 @state("disk-ejected", "by an operator")
@@ -143,7 +143,7 @@ def disk_ejected(scene: Scene) -> None:
     scene.ctl("disk 201 eject")
 
 
-@state("disk-missing", "runs without it", disks_per_node=2)
+@state("disk-missing", "running without it", disks_per_node=2)
 def disk_gone(scene: Scene) -> None:
     node = scene.cluster.nodes[2]
     scene.kill(2)
@@ -156,7 +156,7 @@ def delay_drive(scene: Scene, *delay_ms: int) -> None:
     fault = scene.cluster.device_faults[2]
     scene.write_on()
     fault.begin(scene.cluster.nodes[2].disks[0], *delay_ms)
-    scene.newcomer.by_hand["see that the drive is there and well"] = fault.end
+    scene.newcomer.by_hand["check the drive"] = fault.end
 
 
 @state("disk-failed", "has not answered a write")
@@ -170,7 +170,7 @@ def disk_slow(scene: Scene) -> None:
     scene.await_alert("RequestsSlow")
 
 
-@state("disk-filling", "volumes and snapshots have")
+@state("disk-filling", "volumes and snapshots use")
 def disks_fill(scene: Scene) -> None:
     for percent in range(70, 90, 3):  # What is promised to chains counts, too.
         scene.fill(percent / 100, chunks=10)
@@ -179,7 +179,7 @@ def disks_fill(scene: Scene) -> None:
             break
 
 
-@state("disk-full", "volumes and snapshots have", "DataAtRisk")
+@state("disk-full", "volumes and snapshots use", "DataAtRisk")
 def disks_full(scene: Scene) -> None:
     scene.fill(1.02)
     scene.await_alert("RequestsFail")
@@ -190,7 +190,7 @@ def disk_enlarged(scene: Scene) -> None:
     os.truncate(scene.cluster.nodes[1].disks[0], 1 << 30)
 
 
-@state("blocks-lost", "no mirror")
+@state("blocks-lost", "no available mirror")
 def block_lost_on_all_mirrors(scene: Scene) -> None:
     write = functools.partial(qemu_io, scene.cluster, VOLUME, "write -P 7 0 4k")
     write()
@@ -198,7 +198,7 @@ def block_lost_on_all_mirrors(scene: Scene) -> None:
         DiskFile(node.disks[0]).payload(0)
     scene.ctl("disk 101 scrub start")
     scene.await_alert("DriveDamagesData")
-    scene.newcomer.by_hand["write them anew"] = write
+    scene.newcomer.by_hand["restore the blocks"] = write
 
 
 @state("no-place-for-mirror", "no disk can take another mirror", disks_per_node=2)
@@ -209,7 +209,7 @@ def no_disk_for_a_mirror(scene: Scene) -> None:
         scene.ctl(f"disk {disk} forget")
 
 
-@state("no-place-for-mirror", "room", disks_per_node=2)
+@state("no-place-for-mirror", "space", disks_per_node=2)
 def no_room_for_a_mirror(scene: Scene) -> None:
     scene.fill(0.56, chunks=32)
     scene.ctl("disk 301 remove")
@@ -267,7 +267,7 @@ def maintenance_overrun(scene: Scene) -> None:
     scene.cluster.ctl("maintenance set node 1 duration 1s description", "new kernel")
 
 
-@state("restoring", "more than the backup")
+@state("restoring", "newer state than the backup")
 def restored_without_a_node(scene: Scene) -> None:
     cluster = scene.cluster
     folder, backup = os.path.dirname(cluster.cluster_file), os.path.join(cluster.folder, "backup")

@@ -138,7 +138,7 @@ class MixedTest(unittest.TestCase):
                          lambda: not cluster.ctl_json("disk", "201", "scrub")["scrubbing"])
             said = cluster.ctl_json("disk", "201", "scrub")
             self.assertEqual((said["scrubFound"], said["chunksNotCompared"]), (0, 1))
-            with self.assertRaisesRegex(CommandFailed, "notSupported.*changes no drives"):
+            with self.assertRaisesRegex(CommandFailed, "notSupported.*cannot add or remove drives"):
                 cluster.ctl("disk", "101", "remove")
             self.assertTrue(cluster.status()["healthy"])
 

@@ -154,7 +154,7 @@ TEST_F(IscsiSimTest, AControllerThatOnlyMetadataDoesNotHearGivesItsPortalsUp) {
   cluster_->site().control.CutOff("client11", true);
   Pass(8);
   EXPECT_EQ(host_->controller(), "client12");
-  EXPECT_NE(Log().find("the portals are given up"), std::string::npos) << Log();
+  EXPECT_NE(Log().find("the portals are released"), std::string::npos) << Log();
   EXPECT_LE(host_->TakePause(), Duration::Seconds(2)) << Log();
   EXPECT_EQ(Verdict(), absl::OkStatus());
 }

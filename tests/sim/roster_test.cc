@@ -132,8 +132,10 @@ TEST_F(RosterTest, ASilentStoreMakesNobodyLost) {
 }
 
 TEST_F(RosterTest, ADaemonThatRunsOrLeadsStays) {
-  EXPECT_NE(Remove(leader()->name).message().find("leads: 'force' ends it"), std::string::npos);
-  EXPECT_NE(Remove(Follower().name + ":7480").message().find("runs, or did so"), std::string::npos);
+  EXPECT_NE(Remove(leader()->name).message().find("is the leader: 'force' stops it"),
+            std::string::npos);
+  EXPECT_NE(Remove(Follower().name + ":7480").message().find("is running, or was"),
+            std::string::npos);
   EXPECT_TRUE(absl::IsNotFound(Remove("m7")));
   EXPECT_EQ(leader()->log->daemons().size(), 3u);
 }

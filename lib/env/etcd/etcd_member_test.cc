@@ -23,7 +23,7 @@ TEST(EtcdMemberTest, AHangUpReadsTheSameHoweverItWasNoticed) {
   for (const char* reason :
        {"Socket closed", "Endpoint read failed", "Connection reset by peer", "Broken pipe"}) {
     EXPECT_EQ(SentenceFor(reason),
-              "etcd at 127.0.0.1:2379: it hangs up, as a member does that refuses daemon.pem");
+              "etcd at 127.0.0.1:2379: it closed the connection; it probably refuses daemon.pem");
   }
 }
 

@@ -73,12 +73,13 @@ TEST_F(EtcdTlsTest, SaysInOneSentenceWhoseCertificateIsWrong) {
   const std::string member = "etcd at " + cluster_->options().endpoints[0];
   EtcdOptions wrong = ours_;
   wrong.authority_path = others_.authority_path;
-  EXPECT_EQ(Ask(wrong), member + ": its certificate does not hold before " + wrong.authority_path);
+  EXPECT_EQ(Ask(wrong),
+            member + ": its certificate cannot be verified with " + wrong.authority_path);
   wrong = others_;
   wrong.authority_path = ours_.authority_path;
   EXPECT_EQ(Ask(wrong),
-            member + ": it hangs up, as a member does that refuses " + wrong.certificate_path);
-  EXPECT_EQ(Ask({}), member + ": it hangs up, as a member does that expects TLS");
+            member + ": it closed the connection; it probably refuses " + wrong.certificate_path);
+  EXPECT_EQ(Ask({}), member + ": it closed the connection; it probably expects TLS");
 }
 
 TEST_F(EtcdTlsTest, NamesTheFileThatCannotBeUsed) {

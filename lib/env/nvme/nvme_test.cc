@@ -130,7 +130,8 @@ TEST(NvmeProtocolTest, AddressesAndQuirks) {
   EXPECT_GT(PauseAfterReset(0x144d, 0xa821), Duration::Seconds(2));
   EXPECT_EQ(PauseAfterReset(0x1b36, 0x0010), Duration());
   PosixReactor reactor;
-  EXPECT_THAT(OpenAnyDevice(reactor, "nvme:sda").status().ToString(), HasSubstr("no PCI address"));
+  EXPECT_THAT(OpenAnyDevice(reactor, "nvme:sda").status().ToString(),
+              HasSubstr("not a PCI address"));
 }
 
 // A file that has shrunk does to its mapping what a pulled drive may.
@@ -162,7 +163,7 @@ TEST(BindingsTest, RefusesBeforeItChangesAnything) {
   EXPECT_THAT(refusal(), HasSubstr("no NVMe drive"));
   add(address, "0x010802", "nvme");
   add("0000:40:00.0", "0x060400", "pcieport");
-  EXPECT_THAT(refusal(), HasSubstr("behind no IOMMU"));
+  EXPECT_THAT(refusal(), HasSubstr("not behind an IOMMU"));
   fs::create_symlink(root / "7", all / address / "iommu_group");
   EXPECT_THAT(bindings.GroupOfBound(address).status().ToString(), HasSubstr("storpool_disk bind"));
   EXPECT_THAT(refusal(), HasSubstr("modprobe vfio-pci"));

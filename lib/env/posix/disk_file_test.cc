@@ -84,7 +84,7 @@ TEST_F(DiskFileTest, AFullFileSystemIsNamedAndNothingStays) {
   ASSERT_EQ(setrlimit(RLIMIT_FSIZE, &small), 0);
   const absl::Status status = CreateDiskFile(Path("d"), 4 << 20, false);
   ASSERT_EQ(setrlimit(RLIMIT_FSIZE, &before), 0);
-  EXPECT_TRUE(Names(status, "make room")) << status;
+  EXPECT_TRUE(Names(status, "free some space")) << status;
   EXPECT_TRUE(Names(status, Path("d"))) << status;
   EXPECT_FALSE(std::filesystem::exists(Path("d")));
 }

@@ -73,7 +73,7 @@ TEST(ListenerIdentity, IsGoodForItsHostsAndItsTimeOnly) {
   EXPECT_TRUE(absl::IsOutOfRange(CheckCertificate(shown, authority, "a", kNow + kDay + 1)));
   // Members forgive dates, so these must not hide anything worse.
   EXPECT_EQ(CheckCertificate(shown, authority, "b", 0),
-            absl::NotFoundError("shows a certificate for a, ::1, not for b"));
+            absl::NotFoundError("presents a certificate for a, ::1, not for b"));
   const std::string theirs = ListenerAuthority(SecretKey("theirs"));
   EXPECT_TRUE(absl::IsUnauthenticated(CheckCertificate(shown + authority, theirs, "a", 0)));
   EXPECT_TRUE(absl::IsUnauthenticated(CheckCertificate("", authority, "a", kNow)));

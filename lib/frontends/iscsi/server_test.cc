@@ -159,7 +159,7 @@ TEST_F(IscsiTest, DataWithAWrongDigestAreNotWritten) {
     EXPECT_EQ(OutcomeOf(other_.Take()), error == 0 ? "02062900" : "no response");
   }
   EXPECT_EQ(target_.memory.stored_bytes(), 0u);
-  EXPECT_THAT(target_.log, HasSubstr("other at host is cut off: the digest of data is wrong"));
+  EXPECT_THAT(target_.log, HasSubstr("other at host is disconnected: data digest mismatch"));
   EXPECT_FALSE(one_.is_closed);
 }
 
@@ -307,7 +307,7 @@ TEST(Chap, AccountsAreReadAsPeopleSaveThem) {
   ASSERT_TRUE(accounts.ok());
   EXPECT_EQ(accounts->at(0).secret, "0123456789ab");
   EXPECT_EQ(ParseAccounts("\na short").status().message(),
-            "line 2: a secret has at least 12 characters");
+            "line 2: a secret must have at least 12 characters");
   EXPECT_FALSE(ParseAccounts("a 0123456789ab b 0123456789ab").ok());
   EXPECT_FALSE(ParseAccounts("# nobody, which must not mean anybody").ok());
 }

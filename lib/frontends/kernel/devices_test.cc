@@ -178,9 +178,9 @@ TEST_F(DevicesTest, WhatFailsIsSaidOnceAndTriedAgain) {
   Settle();
   EXPECT_TRUE(devices_->Settled("a.b.1")) << "an attach would wait for it";
   EXPECT_GT(driver_->steps, 3);
-  EXPECT_EQ(log_.errors, (std::vector<std::string>{
-                             "volume db1 (a.b.1), /dev/storpool/db1: no device is left; it "
-                             "is tried again"}));
+  EXPECT_EQ(log_.errors,
+            (std::vector<std::string>{
+                "volume db1 (a.b.1), /dev/storpool/db1: no device is left; retrying"}));
   driver_->failure = absl::OkStatus();
   Settle();
   EXPECT_EQ(nodes_, (Nodes{{"a.b.1", NodeOf("db1", kMib)}}));

@@ -45,7 +45,7 @@ TEST(Choice, ErrorsNameTheWayOut) {
       "the kernel has no nbd driver here; load it by 'modprobe nbd', then start this client again");
   EXPECT_TRUE(CheckPrivileges(true).ok());
   EXPECT_TRUE(absl::IsPermissionDenied(CheckPrivileges(false)));
-  EXPECT_EQ(WishFor("yes").status().message(), "--devices=yes is none of auto, nbd, ublk and none");
+  EXPECT_EQ(WishFor("yes").status().message(), "--devices=yes must be auto, nbd, ublk or none");
 }
 
 TEST(ChoiceTest, UblkIsChosenWhereItDoesAllThatNbdDoes) {

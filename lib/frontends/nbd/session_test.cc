@@ -107,9 +107,9 @@ TEST_F(SessionTest, RefusesWhatIsOutsideOrUnalignedOrUnknown) {
   EXPECT_EQ(Ask(RequestBytes(Command::kTrim, 3, UINT64_MAX - 511, 1024)),
             "3 error 22 beyond the end of the export.");
   EXPECT_EQ(Ask(RequestBytes(Command::kRead, 4, 1, 512)),
-            "4 error 22 offset or size is no multiple of 512.");
-  EXPECT_EQ(Ask(WriteBytes(5, 0, "abc")), "5 error 22 offset or size is no multiple of 512.");
-  EXPECT_EQ(Ask(RequestBytes(Command::kWrite, 6, 0, 0)), "6 error 22 a request for nothing.");
+            "4 error 22 offset or size is not a multiple of 512.");
+  EXPECT_EQ(Ask(WriteBytes(5, 0, "abc")), "5 error 22 offset or size is not a multiple of 512.");
+  EXPECT_EQ(Ask(RequestBytes(Command::kWrite, 6, 0, 0)), "6 error 22 zero-length request.");
   EXPECT_EQ(Ask(RequestBytes(static_cast<Command>(99), 7, 0, 512)), "7 error 22 unknown command.");
   EXPECT_EQ(Ask(RequestBytes(Command::kRead, 8, 0, 512, kNoHole)),
             "8 error 22 unknown flag for this command.");

@@ -270,7 +270,7 @@ TEST_F(RelocationTest, WithoutRoomNothingMovesAndItIsSaidWhy) {
   ASSERT_TRUE(Group("default", {40}, {30}).ok());
   cluster.Run(Duration::Seconds(3));
   EXPECT_EQ(Serving(40), 0u);
-  EXPECT_NE(cluster.leader().live().relocation_blocked().find("without room: disks 40"),
+  EXPECT_NE(cluster.leader().live().relocation_blocked().find("out of space: disks 40"),
             std::string::npos)
       << cluster.leader().live().relocation_blocked();
   full.stored_bytes = 0;

@@ -39,10 +39,11 @@ TEST(CheckNames, NamesASettingThatIsNoFlag) {
   };
   EXPECT_EQ(checked("STORPOOL_NODE_DISKS=\nSTORPOOL_METADATA=\nSTORPOOL_CLIENT_X=\nSP_X=\n"), "");
   EXPECT_EQ(checked("SP_X=\nSTORPOOL_NODE_DISK="),
-            "/etc/f: line 2: the setting STORPOOL_NODE_DISK is no option of storpool_node; "
-            "storpool_node --help names them all");
-  EXPECT_EQ(checked("STORPOL_NODE_DISKS=/dev/sdb"),
-            "/etc/f: line 1: STORPOL_NODE_DISKS is no setting; did you mean STORPOOL_NODE_DISKS?");
+            "/etc/f: line 2: the setting STORPOOL_NODE_DISK is not an option of storpool_node; "
+            "storpool_node --help lists the options");
+  EXPECT_EQ(
+      checked("STORPOL_NODE_DISKS=/dev/sdb"),
+      "/etc/f: line 1: STORPOL_NODE_DISKS is not a setting; did you mean STORPOOL_NODE_DISKS?");
 }
 
 }  // namespace

@@ -25,10 +25,9 @@ TEST(Settings, ComeFromAFileAndItsFolderInOrder) {
   write(path + ".d/25-c.conf", "\nSTORPOOL_METDATA=a:1\n");
   FileSettings settings = LoadSettings(path, "h").value();
   DoubtNames(SharedSettings(), settings);
-  EXPECT_EQ(
-      settings.doubts,
-      (std::vector<std::string>{path + ".d/25-c.conf: line 2: STORPOOL_METDATA is no setting; "
-                                       "did you mean STORPOOL_METADATA?"}));
+  EXPECT_EQ(settings.doubts,
+            (std::vector<std::string>{path + ".d/25-c.conf: line 2: STORPOOL_METDATA is not a "
+                                             "setting; did you mean STORPOOL_METADATA?"}));
   write(path + ".d/30.conf", "nothing\n");
   EXPECT_TRUE(absl::IsInvalidArgument(LoadSettings(path, "h").status()));
 }

@@ -107,19 +107,19 @@ TEST(SettingsText, NamesWhatWasProbablyMeantOtherwise) {
     return absl::StrJoin(settings.doubts, "\n");
   };
   EXPECT_EQ(doubts("SP_OURID=1\nSP_OUR_ID=2\nSP_CLUSTER_ID=a.b\n"),
-            "file: line 2: SP_OUR_ID is no setting; did you mean SP_OURID?");
+            "file: line 2: SP_OUR_ID is not a setting; did you mean SP_OURID?");
   EXPECT_EQ(doubts("\nstorpool_metadata=a:1\n"),
-            "file: line 2: storpool_metadata is no setting; did you mean STORPOOL_METADATA?");
+            "file: line 2: storpool_metadata is not a setting; did you mean STORPOOL_METADATA?");
   EXPECT_EQ(doubts("\nset SP_X=1\n"),
-            "file: line 2: \"set SP_X\" is no name of a setting; write KEY=VALUE");
+            "file: line 2: \"set SP_X\" is not a valid setting name; write KEY=VALUE");
   EXPECT_EQ(doubts("A=\"1\n"),
-            "file: line 1: the quote of A does not end; it is taken as part of the value");
+            "file: line 1: the quote of A is not closed; it is treated as part of the value");
   EXPECT_EQ(doubts("[global]\nA=1\n"),
-            "file: line 1: [global] is for a host of that name; what is for all stands above the "
+            "file: line 1: [global] applies to a host of that name; put global settings above the "
             "first [HOST]");
   EXPECT_EQ(doubts("[host2.a.net]\nA=1\n[host2.b.net]\nA=2\n"),
-            "file: this host is host2, which may be [host2.a.net] or [host2.b.net]: none of them "
-            "counts; write [host2]");
+            "file: this host is host2, which may be [host2.a.net] or [host2.b.net]: all of them "
+            "are ignored; write [host2]");
 }
 
 }  // namespace

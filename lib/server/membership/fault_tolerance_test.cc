@@ -44,13 +44,13 @@ TEST_F(FaultToleranceTest, SaysHowManyMayBeLost) {
   EXPECT_EQ(Outlook(), "any one may be lost");
   EXPECT_EQ(status_.warnings_size(), 0);
   status_.mutable_etcd(2)->set_answers(false);
-  EXPECT_EQ(Outlook(), "if one more member of etcd is lost, nothing can be changed");
+  EXPECT_EQ(Outlook(), "if one more etcd member is lost, nothing can be changed");
   status_.mutable_daemons(1)->set_runs(false);
-  EXPECT_EQ(Outlook(), "if one more member of etcd is lost, nothing can be changed");
+  EXPECT_EQ(Outlook(), "if one more etcd member is lost, nothing can be changed");
   status_.mutable_daemons(2)->set_commands_behind(5000);
-  EXPECT_EQ(Outlook(), "if one more daemon or member of etcd is lost, nothing can be changed");
+  EXPECT_EQ(Outlook(), "if one more daemon or etcd member is lost, nothing can be changed");
   status_.mutable_etcd(2)->set_answers(true);
-  EXPECT_EQ(Outlook(), "if the daemon that leads is lost, nothing can be changed");
+  EXPECT_EQ(Outlook(), "if the leader is lost, nothing can be changed");
   EXPECT_FALSE(status_.stands_still());
 }
 
@@ -58,8 +58,7 @@ TEST_F(FaultToleranceTest, SaysWhyNothingCanBeChanged) {
   status_.mutable_etcd(0)->set_lacks_majority(true);
   status_.mutable_etcd(1)->set_answers(false);
   status_.mutable_etcd(2)->set_answers(false);
-  EXPECT_EQ(Outlook(),
-            "nothing can be changed now: etcd has no majority, as 1 of 3 members answer");
+  EXPECT_EQ(Outlook(), "nothing can be changed now: etcd has no quorum: 1 of 3 members answer");
   EXPECT_TRUE(status_.stands_still());
   for (auto& member : *status_.mutable_etcd()) {
     member.set_answers(true);
@@ -74,13 +73,13 @@ TEST_F(FaultToleranceTest, SaysWhyNothingCanBeChanged) {
 TEST_F(FaultToleranceTest, WarnsOfDaemonsWithTheWayOut) {
   status_.mutable_daemons(2)->set_runs(false);
   EXPECT_EQ(Warning(),
-            "the metadata daemon at c:7480 is away: start it; if it does not come back, 'metadata "
+            "the metadata daemon at c:7480 is down: start it; if it does not come back, 'metadata "
             "remove name-c'");
   status_.mutable_daemons(2)->set_runs(true);
   status_.mutable_daemons(2)->set_commands_behind(5000);
-  EXPECT_EQ(Warning(), "the metadata daemon at c:7480 is 5000 commands behind: look at its log");
+  EXPECT_EQ(Warning(), "the metadata daemon at c:7480 is 5000 commands behind: check its log");
   status_.mutable_daemons()->DeleteSubrange(1, 2);
-  EXPECT_TRUE(Warning().starts_with("metadata's log is not trimmed")) << Warning();
+  EXPECT_TRUE(Warning().starts_with("the metadata log is not trimmed")) << Warning();
 }
 
 TEST_F(FaultToleranceTest, WarnsOfMembersOfEtcdWithTheWayOut) {
@@ -88,10 +87,10 @@ TEST_F(FaultToleranceTest, WarnsOfMembersOfEtcdWithTheWayOut) {
   member.set_database_bytes(kGiB + kGiB / 2);
   EXPECT_EQ(Warning(),
             "etcd at b:2379 has filled 1.5 GiB of 2 GiB: 'etcdctl compact' and 'etcdctl defrag' "
-            "make room");
+            "free space");
   member.set_database_bytes(kGiB);
   member.set_answers(false);
-  EXPECT_EQ(Warning(), "etcd at b:2379 does not answer: start it, or look at its log");
+  EXPECT_EQ(Warning(), "etcd at b:2379 does not answer: start it, or check its log");
 }
 
 TEST_F(FaultToleranceTest, WarnsOfVersionsThatCanDiverge) {

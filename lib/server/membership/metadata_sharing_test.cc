@@ -222,7 +222,7 @@ TEST_F(MetadataSharingTest, OneOfAnotherClusterIsRefusedAndLeavesNoStore) {
   const auto another = InitMetadata(other, "sofia.two", entropy_);
   ASSERT_TRUE(another.ok());
   const absl::Status joined = JoinMetadata(second_, *another, BackupOf(first_), kEtcd, entropy_);
-  EXPECT_EQ(joined.message(), "what metadata knows there is of another cluster");
+  EXPECT_EQ(joined.message(), "the metadata there belongs to another cluster");
   EXPECT_FALSE(std::filesystem::exists(StorePath(second_)));
 }
 

@@ -39,7 +39,7 @@ TEST(MetadataLogFileTest, NamesTheLineThatIsNotUnderstood) {
   EXPECT_EQ(refused("etcd h:1\n"), "F/log has no line \"daemon\"");
   EXPECT_EQ(refused("daemon a\n"), "F/log has no line \"etcd\"");
   EXPECT_EQ(refused("daemon a\netcd h:1\nkey k\n"),
-            "F/log: a certificate and its key belong together");
+            "F/log: a certificate and its key must be given together");
 }
 
 TEST(MetadataLogFileTest, OneThatCannotBeReadIsNotTakenForNone) {

@@ -80,7 +80,8 @@ TEST_F(LinksTest, WhatIsNoLinkStays) {
   fs::create_directories(root_ / "dev/storpool");
   std::ofstream(root_ / "dev/storpool/db1") << "precious";
   const absl::Status status = links_.Name("nbd0", Volume("db1", "a.b.1"));
-  EXPECT_EQ(status.message(), (root_ / "dev/storpool/db1").string() + " is no link: remove it");
+  EXPECT_EQ(status.message(),
+            (root_ / "dev/storpool/db1").string() + " is not a symbolic link: remove it");
   links_.Forget("nbd0");
   EXPECT_EQ(fs::file_size(root_ / "dev/storpool/db1"), 8u);
 }
