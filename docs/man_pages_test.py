@@ -17,33 +17,33 @@ WORKSPACE = os.environ.get("BUILD_WORKSPACE_DIRECTORY")
 ABOUT = {
     "storpool_metadata": (
         "the metadata daemon of a libstorpool cluster",
-        "Keeps what the cluster knows in the folder that\n.B storpoolctl metadata init\nmade, and "
-        "decides; storpoolctl talks to it. It never touches data: attached volumes go on while it "
-        "is away, until a node or disk fails."),
+        "Manages cluster membership, volumes and data placement, and stores them in the directory "
+        "created by\n.BR \"storpoolctl metadata init\" .\nIt is not on the data path: while it is "
+        "down, I/O continues until a node or disk fails."),
     "storpool_node": (
-        "the daemon of a node of a libstorpool cluster",
-        "Keeps data on this machine's disks, which\n.B storpoolctl disk init\nmade. A disk is "
-        "known by what is on it, never by its path: disks may move between nodes."),
+        "the storage daemon of a libstorpool cluster",
+        "Stores data on disks formatted by\n.BR \"storpoolctl disk init\" .\nA disk is "
+        "identified by its contents, not its path, so disks can move between nodes."),
     "storpool_client": (
         "the client daemon of a libstorpool cluster",
-        "Has the volumes that\n.B storpoolctl attach\ngives to it, and exports each under its name "
+        "Serves the volumes attached with\n.BR \"storpoolctl attach\" .\nEach is exported by name "
         "over NBD; on Linux also as a block device,\n.IR /dev/storpool/ NAME."),
     "storpool_csi": (
         "volumes of a libstorpool cluster for Kubernetes",
-        "A driver of the Container Storage Interface. Its controller makes volumes and gives them "
-        "to machines; its node service mounts those that the client daemon of its machine has. "
+        "A Container Storage Interface (CSI) driver. The controller creates and attaches "
+        "volumes; the node service mounts them through the local client daemon. "
         "Manifests are in\n.IR /usr/share/storpool/kubernetes ."),
 }
 FILES = """.SH FILES
 .TP
 .B /etc/storpool.conf
-Each option may stand there as the setting that is named with it, KEY=VALUE, and in
-.B /etc/storpool.conf.d/*.conf
-too; below a line [HOST] only for that machine. The environment wins over the files, the command \
-line over both.
+Each option can be set as KEY=VALUE, under the setting name shown above, here or in
+.BR /etc/storpool.conf.d/*.conf .
+Lines below [HOST] apply only to that machine. The environment overrides the files; the command \
+line overrides both.
 """
 END = """.SH SIGNALS
-SIGTERM and SIGINT end it cleanly.
+SIGTERM and SIGINT stop the daemon cleanly.
 .SH EXIT STATUS
 0 after a clean stop; 1 if it could not start or had to stop, with the reason on standard error.
 .SH SEE ALSO

@@ -33,7 +33,7 @@ def parse():
                     "one client on loopback, copies a file system image into a replicated volume "
                     "while a node is killed, verifies it from every mirror, and cleans up.")
     parser.add_argument("--keep", action="store_true", help="leave the cluster running")
-    parser.add_argument("--dir", help="where to put disks and logs (default: a temporary folder)")
+    parser.add_argument("--dir", help="directory for disks and logs (default: a temporary one)")
     parser.add_argument("--programs", help=argparse.SUPPRESS)
     return parser.parse_args()
 
@@ -103,7 +103,7 @@ class Progress:
 
 def verify(cluster, image, what):
     nbd_copy.compare(cluster.nbd_uri(VOLUME), image, Progress(what))
-    say("   every byte is equal")
+    say("   every byte matches")
 
 
 def run(cluster, folder):
@@ -118,11 +118,11 @@ def run(cluster, folder):
     cluster.ctl("attach", "volume", VOLUME, "client", str(cluster.client_id))
     say(cluster.ctl("service", "list"))
 
-    step(4, f"An ext4 image of {IMAGE_MIB} MiB from files of this machine")
+    step(4, f"Build an ext4 image of {IMAGE_MIB} MiB from files of this machine")
     image = os.path.join(folder, "image.ext4")
     say(f"   {make_image(image, folder)} files, sha256 {digest_of(image)}")
 
-    step(5, "Copy it in over NBD; node 2 is killed on the way")
+    step(5, "Copy it in over NBD; kill node 2 during the copy")
     def kill():
         cluster.nodes[2].kill()
         say("   node 2 was killed with SIGKILL")
@@ -149,7 +149,7 @@ def run(cluster, folder):
         cluster.wait_services()
         cluster.wait_healthy()
 
-    step(8, "e2fsck of what comes back")
+    step(8, "Read the image back and check it with e2fsck")
     back = os.path.join(folder, "back.ext4")
     nbd_copy.read(cluster.nbd_uri(VOLUME), back, IMAGE_MIB << 20, Progress("read"))
     env = dict(os.environ, PATH=os.environ.get("PATH", "") + ":/usr/sbin:/sbin")
@@ -163,7 +163,7 @@ def run(cluster, folder):
 
 def what_next(cluster, keep):
     if not keep:
-        say("It works. With --keep the cluster stays; then try what is printed at the end.")
+        say("It works. Run again with --keep to leave the cluster running and try it yourself.")
         return
     ctl = f"{cluster.programs['storpoolctl']} --metadata={cluster.metadata_address}"
     say(f"The cluster is running; {cluster.folder}/endpoints.json describes it. Try:\n"

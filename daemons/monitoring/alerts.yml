@@ -1,6 +1,5 @@
-# Alerts for a libstorpool cluster whose daemons Prometheus reads as the job "storpool"
-# (docs/operations/monitoring.md). What metadata finds wrong is one metric, so new kinds need no new
-# rule.
+# Alerts for a libstorpool cluster whose daemons Prometheus scrapes as the job "storpool"
+# (docs/operations/monitoring.md). All findings share one metric, so a new kind needs no new rule.
 groups:
   - name: storpool
     rules:
@@ -10,21 +9,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer Prometheus"
-          description: Start the daemon, or see that Prometheus has a token that holds.
+          description: Start the daemon, or check that Prometheus has a valid token.
       - alert: StorpoolNoLeader
         expr: absent(storpool_metadata_leads == 1)
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: No daemon of metadata leads
-          description: Volumes go on, but not past the next failure. Run "storpoolctl metadata status".
+          summary: Metadata has no leader
+          description: I/O continues, but failover is not possible. Run "storpoolctl metadata status".
       - alert: StorpoolDataAtRisk
         expr: storpool_finding{level="critical"}
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.subject }}: {{ $labels.kind }}"
-          description: Something stands still or is lost, or would be with one disk more. Run "storpoolctl explain".
+          description: I/O is blocked or data is lost, or would be after one more disk failure. Run "storpoolctl explain".
       - alert: StorpoolDegraded
         expr: >-
           storpool_finding{level="degraded"}
@@ -42,13 +41,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.subject }}: {{ $labels.kind }}"
-          description: It is healthy, but not for long unless somebody does something. Run "storpoolctl explain".
+          description: The cluster is healthy but needs attention soon. Run "storpoolctl explain".
       - alert: StorpoolAlarms
         expr: storpool_alarms > 0
         labels: {severity: info}
         annotations:
           summary: "{{ $value }} alarms are not acknowledged"
-          description: Read "storpoolctl alarm list", then say "storpoolctl alarm all acknowledge".
+          description: Read "storpoolctl alarm list", then run "storpoolctl alarm all acknowledge".
       - alert: StorpoolRequestsFail
         expr: increase(storpool_volume_errors_total[5m]) > 0
         labels: {severity: critical}
@@ -61,11 +60,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "One {{ $labels.op }} in a hundred takes {{ $value | humanizeDuration }} at client {{ $labels.client }}"
-          description: Compare the disks by "storpoolctl disk list performance".
+          summary: "p99 {{ $labels.op }} latency is {{ $value | humanizeDuration }} at client {{ $labels.client }}"
+          description: Compare the disks with "storpoolctl disk list performance".
       - alert: StorpoolDriveDamagesData
         expr: increase(storpool_disk_damage_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: "A scrub has found damage on disk {{ $labels.disk }}"
-          description: If it goes on, replace the drive.
+          description: If errors recur, replace the drive.

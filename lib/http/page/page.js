@@ -97,7 +97,7 @@ function showPlot(id, title, samples, keys, format) {
     svg.append(line);
     caption.append(make("span", side, `${i ? "╌ writes" : "─ reads"} ${format(last?.[keys[i]] ?? 0)}`));
   });
-  update($(id), [caption, make("small", "", `top: ${format(top)}`), svg]);
+  update($(id), [caption, make("small", "", `peak: ${format(top)}`), svg]);
 }
 
 function showBanner(state, verdict, summary) {
@@ -110,7 +110,7 @@ function showBanner(state, verdict, summary) {
 
 function showCapacity(capacity) {
   const growth = capacity.growthPerDay > 0
-    ? `; grows by ${size(capacity.growthPerDay)} a day, full in ${duration(capacity.fullInSeconds)}` : "";
+    ? `; grows by ${size(capacity.growthPerDay)} per day, full in ${duration(capacity.fullInSeconds)}` : "";
   $("#capacity").textContent = `${size(capacity.stored)} of ${size(capacity.usable)} used${growth}`;
 }
 
@@ -121,11 +121,11 @@ function show({status, findings, capacity, governor, disks, volumes, samples}) {
   $("#alarms").hidden = !status.alarms.length;
   update($("#alarms ul"), status.alarms.slice(-10).map(
     (alarm) => make("li", "", `${moment(alarm.time)}, ${alarm.from}: ${alarm.text}`)));
-  showPlot("#requests", "Requests a second", samples, ["reads", "writes"], count);
+  showPlot("#requests", "IOPS", samples, ["reads", "writes"], count);
   showPlot("#throughput", "Throughput", samples, ["readBytes", "writtenBytes"], speed);
   showPlot("#latency", "Latency, p99", samples, ["readP99Us", "writeP99Us"], micros);
   $("#work").hidden = !governor.work.length;
-  showTable("#work", ["work", "disks", "left", "pace", "time left"], governor.work.map((work) =>
+  showTable("#work", ["work", "disks", "left", "rate", "time left"], governor.work.map((work) =>
     [work.kind, work.disks, size(work.remainingBytes), speed(work.bytesPerSecond), duration(work.remainingSeconds)]));
   showCapacity(capacity);
   const state = (word) => make("td", word.split(" ").at(-1), word);
@@ -147,7 +147,7 @@ async function poll() {
     show(await answer.json());
     document.body.className = "";
   } catch (error) {
-    showBanner("critical", "Metadata does not answer", `What stands below is old. ${error.message}`);
+    showBanner("critical", "Metadata does not answer", `The data below is stale. ${error.message}`);
     document.body.className = "stale";
   }
   setTimeout(poll, EVERY_MS);
