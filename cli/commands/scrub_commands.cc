@@ -8,6 +8,7 @@
 #include "cli/commands/commands.h"
 #include "cli/output/table.h"
 #include "cli/words/values.h"
+#include "lib/base/limits.h"
 #include "lib/json/disks.h"
 
 namespace storpool::cli {
@@ -102,6 +103,15 @@ absl::StatusOr<Output> Scrub(Session& session, const Arguments& arguments) {
   return ChangeOutput(session.admin.Call(request));
 }
 
+absl::StatusOr<Output> RepairFromMirror(Session& session, const Arguments& arguments) {
+  DiskScrubRequest request;
+  request.set_disk(arguments.Id("ID"));
+  request.set_action(SCRUB_ACTION_REPAIR);
+  request.set_source_disk(arguments.Id("from"));
+  request.set_volume(arguments.Text("volume"));
+  return ChangeOutput(session.admin.Call(request));
+}
+
 }  // namespace
 
 std::string ProgressOf(const DiskScrub& scrub) {
@@ -140,6 +150,23 @@ std::vector<Command> ScrubCommands() {
                   "schedule. A scrub resumes after a restart.",
        .example = "disk 101 scrub start",
        .run = Scrub},
+      {.pattern = "disk ID repair",
+       .summary = "Replace the blocks in which a disk differs from a mirror",
+       .values = {DiskIdParameter()},
+       .parameters = {{.word = "from",
+                       .value = "DISK",
+                       .kind = Kind::kNumber,
+                       .help = "The disk that has the right data.",
+                       .required = true,
+                       .max = kDiskIdMax},
+                      {.word = "volume",
+                       .value = "NAME",
+                       .help = "Repair only this volume and its snapshots."}},
+       .details =
+           "For differences that a scrub found and no majority could decide; disk list scrub shows "
+           "them until they are repaired. The disk saves the last 256 replaced blocks.",
+       .example = "disk 101 repair from 201",
+       .run = RepairFromMirror},
   };
 }
 

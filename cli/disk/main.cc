@@ -22,6 +22,8 @@ constexpr char kUsage[] = R"(Inspects the disks of a stopped node. It never writ
   storpool_disk [-j] info DISK...         show identity and space usage
   storpool_disk [-j] verify DISK...       read everything and report damage
   storpool_disk [-j] dump DISK [SEGMENT]  print batches and records
+  storpool_disk [-j] saved DISK [DIR]     list the blocks that were replaced since
+                                          mirrors differed; copy them to DIR
   storpool_disk [-j] list DISK...         list volumes and snapshots
   storpool_disk [-j] export WHAT FILE DISK...
                                           copy an image to a new raw file; WHAT is
@@ -68,10 +70,11 @@ struct DiskCommand {
   size_t words_min, words_max;
   DiskExit (*run)(DiskSession&, const std::vector<std::string>&);
 };
-constexpr std::array<DiskCommand, 11> kCommands = {
+constexpr std::array<DiskCommand, 12> kCommands = {
     {{"info", 1, SIZE_MAX, ShowDisks},
      {"verify", 1, SIZE_MAX, VerifyDisks},
      {"dump", 1, 2, DumpDisk},
+     {"saved", 1, 2, ShowSavedBlocks},
      {"list", 1, SIZE_MAX, ListVolumes},
      {"export", 3, SIZE_MAX, ExportVolume},
      {"summary", 2, SIZE_MAX, SummarizeDisks},

@@ -47,6 +47,7 @@ class DiskSession {
 DiskExit ShowDisks(DiskSession& session, const std::vector<std::string>& words);
 DiskExit VerifyDisks(DiskSession& session, const std::vector<std::string>& words);
 DiskExit DumpDisk(DiskSession& session, const std::vector<std::string>& words);
+DiskExit ShowSavedBlocks(DiskSession& session, const std::vector<std::string>& words);
 DiskExit ListVolumes(DiskSession& session, const std::vector<std::string>& words);
 DiskExit ExportVolume(DiskSession& session, const std::vector<std::string>& words);
 DiskExit SummarizeDisks(DiskSession& session, const std::vector<std::string>& words);

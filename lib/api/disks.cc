@@ -8,6 +8,7 @@
 #include "lib/health/disk_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::api {
 namespace {
@@ -31,6 +32,38 @@ void CountChains(const metadata::State& state, const metadata::LiveView& live,
       if (left != nullptr) info.set_syncing_bytes(info.syncing_bytes() + left->left_bytes());
     }
   }
+}
+
+// A repair covers the differences that either of the two disks reports.
+absl::StatusOr<ScrubOrder> ScrubOrderFor(const DiskScrubRequest& request,
+                                         const metadata::State& state,
+                                         const metadata::LiveView& live) {
+  ScrubOrder order;
+  order.set_action(request.action());
+  if (request.action() != SCRUB_ACTION_REPAIR) return order;
+  if (state.cluster_level() < model::kRecoveryLevel) {
+    return absl::FailedPreconditionError(absl::StrCat("a repair needs feature level ",
+                                                      model::kRecoveryLevel,
+                                                      ": run 'storpoolctl metadata level raise'"));
+  }
+  const uint32_t target = request.disk(), source = request.source_disk();
+  for (const auto& [disk, other] : {std::pair(target, source), std::pair(source, target)}) {
+    const metadata::DiskRecord* record = state.FindDisk(disk);
+    if (record == nullptr || record->disk().state() != Disk::UP || live.room(disk) == nullptr) {
+      return metadata::InvalidParam(absl::StrCat("disk ", disk, " is not up; see disk list"));
+    }
+    const DiskScrub scrub = health::WithNames(live.room(disk)->scrub(), state);
+    for (const MirrorDifference& found : scrub.differences()) {
+      if (found.other_disk() != other || !found.has_chain()) continue;
+      if (!request.volume().empty() && found.first().volume() != request.volume()) continue;
+      (*order.add_repairs() = found).set_other_disk(source);
+    }
+  }
+  if (!order.repairs().empty()) return order;
+  return metadata::InvalidParam(
+      absl::StrCat("no scrub has found a difference between disks ", target, " and ", source,
+                   request.volume().empty() ? "" : " in volume ", request.volume(),
+                   ": run 'storpoolctl disk ", target, " scrub start'"));
 }
 
 }  // namespace
@@ -113,9 +146,12 @@ void Admin::Call(const DiskScrubRequest& request, Done<ChangeAnswer> done) {
         absl::StrCat("there is no disk ", id, "; disk list shows all")));
   }
   if (request.action() == SCRUB_ACTION_UNSPECIFIED || !ScrubAction_IsValid(request.action())) {
-    return done(metadata::InvalidParam("the scrub action must be start, pause or continue"));
+    return done(
+        metadata::InvalidParam("the scrub action must be start, pause, continue or repair"));
   }
-  const absl::StatusOr<uint64_t> order = leader_.OrderScrub(disk->disk(), request.action());
+  const absl::StatusOr<ScrubOrder> wanted = ScrubOrderFor(request, state(), live());
+  if (!wanted.ok()) return done(wanted.status());
+  const absl::StatusOr<uint64_t> order = leader_.OrderScrub(disk->disk(), *wanted);
   if (!order.ok()) return done(order.status());
   metadata::Caller caller = done.caller();
   leader_.WaitUntil(

@@ -34,12 +34,16 @@ struct ChunkSummary {
     return !parts.empty() && parts.size() == other.parts.size() &&
            line_version == other.line_version;
   }
-  // The first block of the first part that differs, of two that are comparable.
+  // These two need comparable summaries.
+  bool DiffersIn(uint32_t part, const ChunkSummary& other) const {
+    const bool is_committed = std::max(parts[part].highest, other.parts[part].highest) <=
+                              std::min(committed, other.committed);
+    return is_committed && parts[part].sum != other.parts[part].sum;
+  }
+  // The first block of the first part that differs.
   std::optional<uint32_t> FirstDifference(const ChunkSummary& other) const {
     for (uint32_t i = 0; i < parts.size(); ++i) {
-      const bool is_committed = std::max(parts[i].highest, other.parts[i].highest) <=
-                                std::min(committed, other.committed);
-      if (is_committed && parts[i].sum != other.parts[i].sum) return i * kPartBlocks;
+      if (DiffersIn(i, other)) return i * kPartBlocks;
     }
     return std::nullopt;
   }

@@ -32,7 +32,8 @@ using ClientRef = uint64_t;
 
 struct AppendEntry {
   Entry entry;
-  bool heals = false;  // damaged bytes of this version: it needs no room
+  bool heals = false;        // damaged bytes of this version: it needs no room
+  bool is_original = false;  // a client's write, not a copy from another mirror's store (4.16)
 };
 // The shell encodes `config`: it comes back, decoded, when the replica is built again.
 struct AppendAdopt {

@@ -164,7 +164,7 @@ void Accept(ReplicaState& s, Entry&& entry, Effects& out) {
   }
   FeedSources(s, entry, out);
   AddPending(s, entry, s.last_record + 1);
-  Append(s, out, AppendEntry{std::move(entry)});
+  Append(s, out, AppendEntry{.entry = std::move(entry), .is_original = true});
 }
 
 void AddPending(ReplicaState& s, const Entry& entry, uint64_t record) {

@@ -174,6 +174,9 @@ class ScanOp {
   virtual ~ScanOp() = default;
   virtual void OnDone(const absl::Status& status) = 0;
 
+  // The cursor of a block of the chunk. It is the same on every mirror.
+  static uint64_t CursorAt(LayerId layer, uint32_t block);
+
   ChunkKey chunk;
   Version above;
   uint64_t cursor = 0;         // 0 begins; set to where to go on

@@ -32,6 +32,10 @@ bool Continues(const Entry& entry, LayerId layer, uint32_t block, const IndexEnt
 
 }  // namespace
 
+uint64_t ScanOp::CursorAt(LayerId layer, uint32_t block) {
+  return CursorOf({StripOf(0, block), layer.value()}, block % kStripBlocks);
+}
+
 void Scanner::Start(Task task) {
   tasks_.remove_if([](const Task& t) { return t.done(); });
   tasks_.push_back(std::move(task));

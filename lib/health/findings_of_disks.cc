@@ -118,13 +118,14 @@ void AddScrubFindings(const Disk& disk, const DiskScrub& scrub, Findings& findin
         .Add(Finding::CRITICAL, "mirrors-differ", subject,
              absl::StrCat("disks ", disk.id(), " and ", difference.other_disk(),
                           " differ in the 256 KiB at offset ", difference.first().offset_bytes(),
-                          " of volume ", difference.first().volume(),
-                          " or its snapshots: replace the disk that differs from all others, and "
-                          "scrub again"))
+                          " of volume ", difference.first().volume(), " or its snapshots"))
         .Because("a drive fault cannot cause this: suspect faulty RAM or a bug")
-        .Until("a full scrub finds no difference")
-        .Remedy("scrub the other disk too, and replace the disk that differs from all others",
-                {absl::StrCat("storpoolctl disk ", difference.other_disk(), " scrub start")});
+        .Until("two independent mirrors outvote the third, which takes seconds, or you choose one")
+        .Remedy(
+            "find out which copy is right (docs/operations/disaster-recovery.md), and repair each "
+            "other disk from it",
+            {absl::StrCat("storpoolctl disk WRONG_DISK repair from RIGHT_DISK volume ",
+                          difference.first().volume())});
   }
   AddLostBlocks(disk.id(), scrub, findings);
 }

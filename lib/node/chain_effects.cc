@@ -51,6 +51,7 @@ void ChainHost::Do(chain::Persist&& e) {
   const bool discard = std::holds_alternative<chain::AppendDiscardChain>(e.record);
   bool is_of_client = false;
   if (const auto* append = std::get_if<chain::AppendEntry>(&e.record)) {
+    TrackOrigin(*append);
     if (!append->heals) UseRoom(append->entry.payload.size());
     // A member in the middle needs no line, but whoever reads its disk without the others does.
     const LineageId lineage = append->entry.place.lineage;
@@ -62,6 +63,7 @@ void ChainHost::Do(chain::Persist&& e) {
     is_of_client = append->entry.number != 0;
     if (is_of_client) CountWrite(append->entry);
   }
+  if (discard && originals_.OnResync(Version())) SaveOriginals();
   const uint64_t position = std::visit(Appender{disk_.store(), chain_}, std::move(e.record));
   if (is_of_client) disk_.TimeWrite(position, services_.reactor.Now());
   if (!awaits_) disk_.AwaitsDurable(this);

@@ -3,10 +3,17 @@
 #include <utility>
 #include <variant>
 
+#include "absl/strings/str_cat.h"
+#include "lib/model/cluster_level.h"
 #include "lib/node/chain_table.h"
 #include "lib/node/disk_host.h"
 
 namespace storpool::node {
+namespace {
+
+std::string OriginalsNote(ChainId chain) { return absl::StrCat("originals/", chain.raw()); }
+
+}  // namespace
 
 ChainHost::ChainHost(Services& services, const ChainContext& context, DiskHost& disk,
                      const ChainRecord& record, std::optional<model::NamedConfig> config)
@@ -15,7 +22,26 @@ ChainHost::ChainHost(Services& services, const ChainContext& context, DiskHost& 
       disk_(disk),
       chain_(record.chain),
       replica_(record, std::move(config), disk.own(), services.started, context.leases,
-               services.pool) {}
+               services.pool),
+      originals_(disk.store().Note(OriginalsNote(chain_)).value_or("")) {}
+
+// Below the feature level an older release may still open the disk, and resync without a record.
+void ChainHost::TrackOrigin(const chain::AppendEntry& append) {
+  const Version version = append.entry.version;
+  if (append.heals) return OnRepair(version);
+  const bool has_changed = append.is_original ? services_.cluster_level >= model::kRecoveryLevel &&
+                                                    originals_.OnWrite(version)
+                                              : originals_.OnResync(version);
+  if (has_changed) SaveOriginals();
+}
+
+void ChainHost::OnRepair(Version version) {
+  if (originals_.OnRepair(version)) SaveOriginals();
+}
+
+void ChainHost::SaveOriginals() {
+  disk_.store().AppendNote(OriginalsNote(chain_), originals_.Encode());
+}
 
 bool ChainHost::is_head() const {
   const model::ChainConfig& named = replica_.config().named;

@@ -15,6 +15,7 @@
 #include "lib/chain/replica.h"
 #include "lib/node/chain_events.h"
 #include "lib/node/client_links.h"
+#include "lib/node/original_versions.h"
 #include "lib/node/reports.h"
 #include "lib/node/services.h"
 #include "lib/node/stopwatches.h"
@@ -82,6 +83,9 @@ class ChainHost {
   Instant deadline() const { return deadline_; }
   // The node is to learn it from metadata.
   void WantLine(LineageId lineage) { Do(chain::NeedLine{lineage, LineVersion(1)}); }
+  const OriginalVersions& originals() const { return originals_; }
+  // Before a block from another mirror is appended in place of the local one.
+  void OnRepair(Version version);
   // The deadline is over.
   void OnTimer();
   // Whether records wait to become durable; if not, it leaves its disk's list.
@@ -96,6 +100,8 @@ class ChainHost {
   bool WaitsForTrims(const chain::Reserve& ask);
   void UseRoom(uint64_t size_bytes);
   void CountWrite(const Entry& entry);
+  void TrackOrigin(const chain::AppendEntry& append);
+  void SaveOriginals();
 
   void Do(chain::Persist&& e);
   void Do(chain::SetCommitted&& e);
@@ -124,6 +130,7 @@ class ChainHost {
   DiskHost& disk_;
   const ChainId chain_;
   chain::Replica replica_;
+  OriginalVersions originals_;
   chain::Effects effects_;
   bool running_ = false;
   uint64_t room_bytes_ = 0;  // reserved in the store for this chain, not yet used

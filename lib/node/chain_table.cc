@@ -95,6 +95,15 @@ void ChainTable::Deliver(wire::Message&& message) {
   if (const auto* answer = std::get_if<wire::SummaryAnswer>(&message)) {
     return disk->scrubber().comparer().OnAnswer(*answer);
   }
+  if (const auto* notice = std::get_if<wire::VoteNotice>(&message)) {
+    return disk->scrubber().Resolve(common->chain, notice->chunk);
+  }
+  if (const auto* ask = std::get_if<wire::VoteAsk>(&message)) {
+    return disk->scrubber().voter().OnAsk(*ask);
+  }
+  if (auto* answer = std::get_if<wire::VoteAnswer>(&message)) {
+    return disk->scrubber().voter().OnAnswer(std::move(*answer));
+  }
   const auto* repair = std::get_if<wire::RepairRead>(&message);
   if (repair == nullptr) {
     host->Step([&](chain::Replica& r, Instant now, chain::Effects& out) {

@@ -30,9 +30,9 @@ void Comparer::Stop() {
   judge_.Stop();
 }
 
-std::optional<Epoch> Comparer::ServedEpoch(ChainId chain) const {
-  const ChainHost* host = disk_.Find(chain);
-  if (host == nullptr || disk_.failed()) return std::nullopt;
+std::optional<Epoch> ServedEpoch(const DiskHost& disk, ChainId chain) {
+  const ChainHost* host = disk.Find(chain);
+  if (host == nullptr || disk.failed()) return std::nullopt;
   const chain::ReplicaStatus status = host->replica().status();
   if (status.role != chain::ReplicaStatus::Role::kServing || !status.opened) return std::nullopt;
   return status.epoch;
@@ -47,7 +47,8 @@ void Comparer::Summarize(const wire::SummaryAsk& ask, absl::AnyInvocable<void(Ch
       ask.common.chain, ask.chunk,
       [this, ask, done = std::move(done)](absl::StatusOr<ChunkSummary> summary) mutable {
         if (stopped_) return;
-        const bool counts = summary.ok() && ServedEpoch(ask.common.chain) == ask.common.epoch;
+        const bool counts =
+            summary.ok() && ServedEpoch(disk_, ask.common.chain) == ask.common.epoch;
         done(counts ? *std::move(summary) : ChunkSummary());
       });
 }
@@ -60,7 +61,7 @@ void Comparer::OnAsk(const wire::SummaryAsk& ask) {
     std::swap(message.common.from, message.common.to);
     chains_.Send(ask.common.from, std::move(message));
   };
-  if (ServedEpoch(ask.common.chain) != ask.common.epoch || answering_ == kAnsweringMax) {
+  if (ServedEpoch(disk_, ask.common.chain) != ask.common.epoch || answering_ == kAnsweringMax) {
     return answer({});
   }
   ++answering_;
@@ -83,7 +84,7 @@ void Comparer::Try() {
   ++tries_;
   ++ask_.number;
   tried_at_ = reactor_.clock().Now();
-  const std::optional<Epoch> epoch = ServedEpoch(ask_.common.chain);
+  const std::optional<Epoch> epoch = ServedEpoch(disk_, ask_.common.chain);
   reaches_all_ = epoch.has_value();
   judge_.StartIn(Duration());
   if (!epoch) return;
@@ -123,16 +124,26 @@ void Comparer::Take(uint64_t number, DiskId from, const ChunkSummary& summary) {
 }
 
 void Comparer::Judge() {
-  Outcome outcome{.is_whole = reaches_all_, .differences = {}, .worked = {}};
   const ChunkSummary own = summaries_[disk_.id()].value_or(ChunkSummary());
   summaries_.erase(disk_.id());
+  Outcome outcome;
+  outcome.chain = ask_.common.chain;
+  outcome.epoch = ask_.common.epoch;
+  outcome.chunk = ask_.chunk;
+  outcome.line_version = own.line_version;
+  outcome.committed = own.committed;
+  outcome.is_whole = reaches_all_;
   bool lacks_line = false, is_silent = false;
   for (const auto& [disk, summary] : std::exchange(summaries_, {})) {
+    outcome.mirrors.push_back(disk);
     if (!summary || !own.IsComparableWith(*summary)) {
       outcome.is_whole = false;
       (summary ? lacks_line : is_silent) = true;
     } else if (const std::optional<uint32_t> block = own.FirstDifference(*summary)) {
       outcome.differences.emplace_back(disk, *block);
+      for (uint32_t part = 0; part < ChunkSummary::kParts; ++part) {
+        if (own.DiffersIn(part, *summary)) outcome.parts.set(part);
+      }
     }
   }
   if (outcome.differences.empty()) seen_different_ = 0;

@@ -6,6 +6,7 @@
 // second.
 #pragma once
 
+#include <bitset>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -21,9 +22,19 @@ namespace storpool::node {
 class ChainTable;
 class DiskHost;
 
+// None: the disk does not serve an open epoch of the chain.
+std::optional<Epoch> ServedEpoch(const DiskHost& disk, ChainId chain);
+
 class Comparer {
  public:
   struct Outcome {
+    ChainId chain;
+    Epoch epoch;
+    ChunkKey chunk;
+    LineVersion line_version;
+    Version committed;                                     // on this disk
+    std::vector<DiskId> mirrors;                           // that were asked
+    std::bitset<ChunkSummary::kParts> parts;               // that differ from any of them
     bool is_whole = true;                                  // every other mirror could be compared
     std::vector<std::pair<DiskId, uint32_t>> differences;  // with whom, from which block on
     Duration worked;                                       // without the pauses between tries
@@ -41,8 +52,6 @@ class Comparer {
   void Stop();
 
  private:
-  // None: the disk does not serve an open epoch of the chain.
-  std::optional<Epoch> ServedEpoch(ChainId chain) const;
   void Summarize(const wire::SummaryAsk& ask, absl::AnyInvocable<void(ChunkSummary)> done);
   void Try();
   void Take(uint64_t number, DiskId from, const ChunkSummary& summary);

@@ -29,6 +29,12 @@ constexpr Duration kFastStep = Duration::Millis(3);
 constexpr Duration kRestWithoutProgress = Duration::Millis(5);
 constexpr size_t kLostMax = 64;
 constexpr int kDifferencesMax = 16;
+constexpr size_t kToResolveMax = 1024;
+
+ChunkKey ChunkOfDifference(const MirrorDifference& difference) {
+  return {LineageId(difference.first().lineage()),
+          ChunkIndex(static_cast<uint32_t>(difference.first().offset_bytes() / kChunkBytes))};
+}
 
 void AddOnce(const MirrorDifference& difference,
              google::protobuf::RepeatedPtrField<MirrorDifference>& to) {
@@ -46,6 +52,7 @@ Scrubber::Scrubber(Services& services, const ChainContext& context, DiskHost& di
       disk_(disk),
       every_(every),
       comparer_(services.reactor, context.chains, disk),
+      voter_(services, context, disk),
       timer_(services.reactor, [this] { OnTime(); }) {
   Load();
   // So that the disk's chains have opened when it finds something.
@@ -91,11 +98,19 @@ void Scrubber::Stop() {
   if (!std::exchange(stopped_, true) && !disk_.failed() && kept_.scrub().began_seconds() != 0)
     Save();
   comparer_.Stop();
+  voter_.Stop();
   timer_.Stop();
 }
 
 void Scrubber::OnOrder(const ScrubOrder& order) {
   order_ = order.id();
+  if (order.action() == SCRUB_ACTION_REPAIR) {
+    for (const MirrorDifference& repair : order.repairs()) {
+      Resolve(ChainId::FromRaw(repair.chain()), ChunkOfDifference(repair),
+              DiskId(static_cast<uint16_t>(repair.other_disk())));
+    }
+    return;
+  }
   DiskScrub& scrub = *kept_.mutable_scrub();
   if (order.action() != SCRUB_ACTION_PAUSE) {
     scrub.clear_paused_seconds();
@@ -168,6 +183,7 @@ void Scrubber::End() {
 void Scrubber::OnTime() {
   if (disk_.failed()) return;
   if (job_ == Job::kAwaitHeals) return disk_.store().InspectAgain(this);
+  if (!to_resolve_.empty()) return ResolveNext();
   const Instant now = services_.reactor.Now();
   if (!lost_.empty() && now - lost_watched_at_ >= kWatchLost) {
     lost_watched_at_ = now;
@@ -207,33 +223,75 @@ void Scrubber::CompareNext() {
   }
   job_ = Job::kCompare;
   comparer_.Compare(next->second, next->first,
-                    [this, chunk = next->first](const Comparer::Outcome& outcome) {
-                      OnCompared(chunk, outcome);
+                    [this](const Comparer::Outcome& outcome) { OnCompared(outcome); });
+}
+
+void Scrubber::Resolve(ChainId chain, const ChunkKey& chunk, std::optional<DiskId> source) {
+  if (stopped_ || to_resolve_.size() == kToResolveMax) return;
+  Suspect& suspect = to_resolve_[chunk];
+  suspect.chain = chain;
+  if (source) suspect.source = source;
+  if (job_ == Job::kNone) timer_.StartIn(Duration());
+}
+
+void Scrubber::ResolveNext() {
+  const auto next = to_resolve_.extract(to_resolve_.begin());
+  job_ = Job::kCompare;
+  comparer_.Compare(next.mapped().chain, next.key(),
+                    [this, source = next.mapped().source](const Comparer::Outcome& outcome) {
+                      voter_.Repair(outcome, source, [this, outcome](uint64_t replaced) {
+                        OnResolved(outcome, replaced);
+                      });
                     });
 }
 
-void Scrubber::OnCompared(const ChunkKey& chunk, const Comparer::Outcome& outcome) {
-  DiskScrub& scrub = *kept_.mutable_scrub();
-  if (!outcome.is_whole) {
-    scrub.set_chunks_not_compared(scrub.chunks_not_compared() + 1);
-    // What an earlier scrub has found there is not disproved.
-    for (const MirrorDifference& earlier : scrub.differences()) {
-      if (earlier.first().lineage() == chunk.lineage.value() &&
-          earlier.first().offset_bytes() / kChunkBytes == chunk.chunk.value()) {
-        AddOnce(earlier, *kept_.mutable_differences());
-      }
+void Scrubber::OnResolved(const Comparer::Outcome& outcome, uint64_t replaced_blocks) {
+  job_ = Job::kNone;
+  if (disk_.failed()) return;
+  ListDifferences(outcome);
+  if (replaced_blocks > 0) {
+    // All mirrors compare again, which ends the finding.
+    voter_.NotifyMirrors(outcome);
+    Resolve(outcome.chain, outcome.chunk);
+  }
+  Save();
+  timer_.StartIn(Duration());
+}
+
+void Scrubber::ListDifferences(const Comparer::Outcome& outcome) {
+  const ChunkKey& chunk = outcome.chunk;
+  const auto is_here = [&](const MirrorDifference& d) { return ChunkOfDifference(d) == chunk; };
+  auto& reported = *kept_.mutable_scrub()->mutable_differences();
+  auto& of_this_scrub = *kept_.mutable_differences();
+  // Only a comparison with all mirrors disproves an earlier one.
+  if (outcome.is_whole) {
+    for (auto* list : {&reported, &of_this_scrub}) {
+      list->erase(std::remove_if(list->begin(), list->end(), is_here), list->end());
     }
   }
-  Count(outcome.differences.size());
+  for (const MirrorDifference& earlier : reported) {
+    if (is_here(earlier)) AddOnce(earlier, of_this_scrub);
+  }
   for (const auto& [other, block] : outcome.differences) {
     MirrorDifference difference;
     difference.set_other_disk(other.value());
+    difference.set_chain(outcome.chain.raw());
     difference.mutable_first()->set_lineage(chunk.lineage.value());
     difference.mutable_first()->set_offset_bytes(uint64_t{chunk.chunk.value()} * kChunkBytes +
                                                  uint64_t{block} * kBlockBytes);
-    AddOnce(difference, *kept_.mutable_differences());
-    AddOnce(difference, *scrub.mutable_differences());
+    AddOnce(difference, of_this_scrub);
+    AddOnce(difference, reported);
   }
+}
+
+void Scrubber::OnCompared(const Comparer::Outcome& outcome) {
+  const ChunkKey& chunk = outcome.chunk;
+  DiskScrub& scrub = *kept_.mutable_scrub();
+  if (!outcome.is_whole) scrub.set_chunks_not_compared(scrub.chunks_not_compared() + 1);
+  Count(outcome.differences.size());
+  ListDifferences(outcome);
+  if (!outcome.differences.empty()) voter_.NotifyMirrors(outcome);
+  if (outcome.differences.size() > 1) Resolve(outcome.chain, chunk);
   kept_.set_next_lineage(chunk.Next().lineage.value());
   kept_.set_next_chunk(chunk.Next().chunk.value());
   step_took_ = outcome.worked;

@@ -7,6 +7,8 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <optional>
 #include <vector>
 
 #include "lib/chunkstore/chunk_store.h"
@@ -14,6 +16,7 @@
 #include "lib/node/chain_host.h"
 #include "lib/node/comparer.h"
 #include "lib/node/services.h"
+#include "lib/node/voter.h"
 #include "storpool/v1/control.pb.h"
 
 namespace storpool::node {
@@ -27,18 +30,28 @@ class Scrubber : private chunkstore::InspectOp {
   void Report(DiskRoom& room) const;
   uint64_t found_ever() const { return kept_.scrub().found_ever(); }
   Comparer& comparer() { return comparer_; }
+  Voter& voter() { return voter_; }
+  // Compares a chunk out of turn and repairs it: from `source`, or else by majority (4.16).
+  void Resolve(ChainId chain, const ChunkKey& chunk, std::optional<DiskId> source = std::nullopt);
   // Before the store is closed.
   void Stop();
 
  private:
   enum class Job : uint8_t { kNone, kInspect, kAwaitHeals, kWatchLost, kCompare };
+  struct Suspect {
+    ChainId chain;
+    std::optional<DiskId> source;
+  };
 
   void OnTime();
   void OnDone(const absl::Status& status) override;
   void OnInspected();
   void OnHealsAwaited();
   void CompareNext();
-  void OnCompared(const ChunkKey& chunk, const Comparer::Outcome& outcome);
+  void OnCompared(const Comparer::Outcome& outcome);
+  void ResolveNext();
+  void OnResolved(const Comparer::Outcome& outcome, uint64_t replaced_blocks);
+  void ListDifferences(const Comparer::Outcome& outcome);
   void Count(uint64_t found);
   void GoOn();
   void Begin();
@@ -56,6 +69,8 @@ class Scrubber : private chunkstore::InspectOp {
   DiskHost& disk_;
   const Duration every_;
   Comparer comparer_;
+  Voter voter_;
+  std::map<ChunkKey, Suspect> to_resolve_;
   KeptScrub kept_;  // but for `lost`
   std::vector<Flaw> lost_;
   uint64_t order_ = 0;

@@ -58,6 +58,9 @@ constexpr TypeInfo kTypes[] = {
     {FrameType::kCompareRequest, "CompareRequest"},
     {FrameType::kSummaryAsk, "SummaryAsk"},
     {FrameType::kSummaryAnswer, "SummaryAnswer"},
+    {FrameType::kVoteNotice, "VoteNotice"},
+    {FrameType::kVoteAsk, "VoteAsk"},
+    {FrameType::kVoteAnswer, "VoteAnswer"},
 };
 constexpr size_t kTypeCount = std::variant_size_v<Message>;
 static_assert(std::size(kTypes) == kTypeCount);
@@ -111,7 +114,7 @@ bool PayloadMatches(const M& message) {
     return PiecesMatch(message.write);
   } else if constexpr (std::is_same_v<M, ReadAnswer>) {
     return BlocksMatch(message.payload, message.checksums);
-  } else if constexpr (std::is_same_v<M, RepairAnswer>) {
+  } else if constexpr (std::is_same_v<M, RepairAnswer> || std::is_same_v<M, VoteAnswer>) {
     for (const Entry& entry : message.entries) {
       if (!BlocksMatch(entry.payload, entry.checksums)) return false;
     }
@@ -269,6 +272,9 @@ SP_ENCODE(RepairAnswer)
 SP_ENCODE(CompareRequest)
 SP_ENCODE(SummaryAsk)
 SP_ENCODE(SummaryAnswer)
+SP_ENCODE(VoteNotice)
+SP_ENCODE(VoteAsk)
+SP_ENCODE(VoteAnswer)
 #undef SP_ENCODE
 
 }  // namespace storpool::wire

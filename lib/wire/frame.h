@@ -51,6 +51,9 @@ enum class FrameType : uint8_t {
   kCompareRequest = 35,
   kSummaryAsk = 36,
   kSummaryAnswer = 37,
+  kVoteNotice = 38,
+  kVoteAsk = 39,
+  kVoteAnswer = 40,
   kKeepAlive = 255,  // says only that the sender lives; never a Message
 };
 
@@ -60,6 +63,7 @@ constexpr uint16_t ProtocolOf(FrameType type) {
   if (type <= FrameType::kRepairAnswer || type == FrameType::kKeepAlive) return 1;
   if (type == FrameType::kCompareRequest) return 2;
   if (type <= FrameType::kSummaryAnswer) return 3;
+  if (type <= FrameType::kVoteAnswer) return 4;
   return UINT16_MAX;  // a newer type without a line above can never be sent
 }
 

@@ -13,9 +13,6 @@
 
 namespace storpool::wire {
 
-// A RepairAnswer may be incomplete: what does not fit a body is left to the next question.
-inline constexpr size_t kRepairEntriesMax = 64;
-
 // M is const when writing.
 template <class M, class T>
 concept Is = std::is_same_v<std::remove_const_t<M>, T>;
@@ -397,8 +394,8 @@ void Fields(A& a, M& m) {
   if (m.blocks.count > kRequestBlocksMax) a.Fail();
 }
 
-template <class A, Is<RepairAnswer> M>
-void Fields(A& a, M& m) {
+template <class A, class M>
+void EntryListFields(A& a, M& m) {
   CommonFields(a, m.common);
   a.Slot(a.header().number, m.number);
   uint16_t count = static_cast<uint16_t>(std::min(m.entries.size(), kRepairEntriesMax));
@@ -409,6 +406,11 @@ void Fields(A& a, M& m) {
     a(m.entries[i].version), a(m.entries[i].line_version);
     EntryFields(a, m.entries[i]);
   }
+}
+
+template <class A, Is<RepairAnswer> M>
+void Fields(A& a, M& m) {
+  EntryListFields(a, m);
 }
 
 template <class A, Is<SummaryAsk> M>
@@ -426,6 +428,27 @@ void Fields(A& a, M& m) {
   a(m.summary.committed);
   a.List(m.summary.parts, 16, false, [](A& l, auto& part) { l(part.highest), l(part.sum); });
   if (!m.summary.parts.empty() && m.summary.parts.size() != ChunkSummary::kParts) a.Fail();
+}
+
+template <class A, Is<VoteNotice> M>
+void Fields(A& a, M& m) {
+  CommonFields(a, m.common);
+  ChunkFields(a, m.chunk);
+}
+
+template <class A, Is<VoteAsk> M>
+void Fields(A& a, M& m) {
+  CommonFields(a, m.common);
+  a.Slot(a.header().number, m.number);
+  ChunkFields(a, m.chunk);
+  a(m.cursor);
+}
+
+template <class A, Is<VoteAnswer> M>
+void Fields(A& a, M& m) {
+  EntryListFields(a, m);
+  a.Slot(a.header().line_version, m.line_version);
+  a(m.end_cursor), a(m.originals);
 }
 
 }  // namespace storpool::wire

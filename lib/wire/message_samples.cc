@@ -254,6 +254,14 @@ class Sampler {
     m.summary.parts.resize(Any<bool>() ? ChunkSummary::kParts : 0);
     for (ChunkSummary::Part& part : m.summary.parts) Set(part.highest, part.sum);
   }
+  void Make(VoteNotice& m) { m = {AnyCommon(), AnyChunk()}; }
+  void Make(VoteAsk& m) { m = {AnyCommon(), Any<uint64_t>(), AnyChunk(), Any<uint64_t>()}; }
+  void Make(VoteAnswer& m) {
+    m.common = AnyCommon();
+    Set(m.number, m.line_version, m.end_cursor, m.originals);
+    m.entries.resize(random_.Below(4));
+    for (Entry& e : m.entries) e = AnyEntry();
+  }
   void Make(RepairAnswer& m) {
     m.common = AnyCommon();
     Set(m.number);

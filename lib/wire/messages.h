@@ -29,7 +29,7 @@
 namespace storpool::wire {
 
 inline constexpr uint16_t kProtocolMin = 1;
-inline constexpr uint16_t kProtocolMax = 3;
+inline constexpr uint16_t kProtocolMax = 4;
 
 // ---- Connection ----------------------------------------------------------------------------
 
@@ -362,6 +362,9 @@ struct RepairRead {
   Version version;
 };
 
+// A RepairAnswer may be incomplete: what does not fit a body is left to the next question.
+inline constexpr size_t kRepairEntriesMax = 64;
+
 struct RepairAnswer {
   Common common;
   uint64_t number = 0;
@@ -382,12 +385,37 @@ struct SummaryAnswer {
   ChunkSummary summary;
 };
 
+// ---- Mirrors that differ (4.16) --------------------------------------------------------------
+
+// The sender found or repaired a difference: the receiver compares the chunk too.
+struct VoteNotice {
+  Common common;
+  ChunkKey chunk;
+};
+
+struct VoteAsk {
+  Common common;
+  uint64_t number = 0;
+  ChunkKey chunk;
+  uint64_t cursor = 0;  // as in a scan of the store
+};
+
+// The committed, readable entries from the cursor up to `end_cursor`.
+struct VoteAnswer {
+  Common common;
+  uint64_t number = 0;
+  LineVersion line_version;
+  uint64_t end_cursor = 0;
+  uint64_t originals = 0;      // bit i: entry i came from a client, not from another mirror's store
+  std::vector<Entry> entries;  // at most kRepairEntriesMax
+};
+
 using Message =
     std::variant<Hello, WriteRequest, WriteAnswer, ReadRequest, ReadAnswer, ConfigHint, LineHint,
                  Forward, Progress, Resend, RelayAnswer, Adopted, Level, Leveled, Fetch, FetchEntry,
                  FetchEnd, PromiseRequest, PromiseAnswer, Release, Confirm, ConfirmAnswer,
                  CreditAsk, CreditGrant, SyncOpen, SyncBegin, SyncStream, SyncScan, SyncChunkEnd,
                  SyncScanEnd, SyncAck, SyncEnd, RepairRead, RepairAnswer, CompareRequest,
-                 SummaryAsk, SummaryAnswer>;
+                 SummaryAsk, SummaryAnswer, VoteNotice, VoteAsk, VoteAnswer>;
 
 }  // namespace storpool::wire

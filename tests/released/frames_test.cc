@@ -209,6 +209,23 @@ class Values {
     set_(m.number, m.summary.line_version, m.summary.committed, part.highest, part.sum);
     return m;
   }
+  Message Of(VoteNotice m) {
+    m.common = OneCommon();
+    m.chunk = OneChunk();
+    return m;
+  }
+  Message Of(VoteAsk m) {
+    m.common = OneCommon();
+    m.chunk = OneChunk();
+    set_(m.number, m.cursor);
+    return m;
+  }
+  Message Of(VoteAnswer m) {
+    m.common = OneCommon();
+    set_(m.number, m.line_version, m.end_cursor, m.originals);
+    m.entries = {OneEntry()};
+    return m;
+  }
   Message Of(RepairAnswer m) {
     m.common = OneCommon();
     set_(m.number);

@@ -167,7 +167,9 @@ bool Index::Move(Patch& moved, Hold& hold) {
   }
   for (const uint32_t block : BlocksOf(moved.mask)) {
     const IndexEntry& old = old_.entries[block];
-    if (!old_.Has(block) || old.is_hole() || old.version() != moved.entries[block].version()) {
+    // A vote between mirrors replaces a block without changing its version (4.16).
+    if (!old_.Has(block) || old.is_hole() || old.version() != moved.entries[block].version() ||
+        old.crc() != moved.entries[block].crc()) {
       moved.mask &= ~MaskOf(block);
     }
   }

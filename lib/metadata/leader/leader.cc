@@ -149,7 +149,7 @@ void Leader::SendAlive(Instant now) {
   }
 }
 
-absl::StatusOr<uint64_t> Leader::OrderScrub(const Disk& disk, ScrubAction action) {
+absl::StatusOr<uint64_t> Leader::OrderScrub(const Disk& disk, const ScrubOrder& wanted) {
   const DiskRoom* room = live_.room(disk.id());
   if (disk.state() != Disk::UP || room == nullptr ||
       peers_.Find(PeerKind::kNode, disk.node()) == nullptr) {
@@ -161,10 +161,9 @@ absl::StatusOr<uint64_t> Leader::OrderScrub(const Disk& disk, ScrubAction action
                      " runs a release that does not scrub: restart it with the installed release"));
   }
   FromMetadata message;
-  ScrubOrder& order = *message.mutable_scrub();
+  ScrubOrder& order = *message.mutable_scrub() = wanted;
   order.set_id(std::max(room->scrub_order() + 1, ++scrub_orders_));
   order.set_disk(disk.id());
-  order.set_action(action);
   peers_.Send(PeerKind::kNode, disk.node(), message);
   return scrub_orders_ = order.id();
 }

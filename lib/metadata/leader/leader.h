@@ -92,7 +92,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   absl::Status EndConnections(uint64_t volume, uint32_t client);
 
   // Passes it on to the disk's node. Returns what DiskRoom::scrub_order says once it is followed.
-  absl::StatusOr<uint64_t> OrderScrub(const Disk& disk, ScrubAction action);
+  absl::StatusOr<uint64_t> OrderScrub(const Disk& disk, const ScrubOrder& wanted);
 
   ChangedBlockQueries& changed_block_queries() { return changed_block_queries_; }
   DriveOrders& drive_orders() { return drive_orders_; }

@@ -285,6 +285,7 @@ void TestCluster::SendDisks(TestLink& link) {
   Section& section = *message.mutable_sections()->add_sections();
   section.set_name("disks");
   section.set_version(disks_version_);
+  section.mutable_disks()->set_cluster_level(cluster_level);
   for (const auto& [id, address] : addresses_) {
     storpool::Node& node = *section.mutable_disks()->add_nodes();
     node.set_id(id);

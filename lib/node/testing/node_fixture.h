@@ -190,6 +190,7 @@ class TestCluster {
   std::vector<ToMetadata> received;
   bool restoring = false;         // as metadata tells those who register
   bool answers_for_line = false;  // when a node subscribes to it
+  uint32_t cluster_level = 0;     // as nodes are told
   std::optional<storpool::Promotable> promotable;
 
  private:
