@@ -60,7 +60,7 @@ def _definitions(tree: SourceTree) -> tuple[set[str], set[Finding]]:
     pages: dict[str, str] = {}
     findings = set()
     for path, source in tree.files.items():
-        if not path.startswith((DESIGN, "docs/design")) or path.endswith(_FORMAT_PAGE):
+        if not path.startswith(DESIGN) or path.endswith(_FORMAT_PAGE):
             continue
         for number, match in source.find(_DEFINED, source.text):
             rule = match.group(1) or match.group(2)
