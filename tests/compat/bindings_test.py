@@ -9,17 +9,19 @@ from tests.integration.libiscsi import HOST, Session
 
 GIB = 1 << 30
 TABLE = "docs/reference/compatibility.md"
-ERROR = "honest error"
+ERROR = "Unsupported calls"
 
 
 def listed():
     """{name of the call in the bindings: what the page says about it}"""
-    rows = {}
+    rows, section = {}, None
     with open(TABLE, encoding="utf-8") as page:
         for line in page:
-            match = re.match(r"\| `(\w+)` \| (GET|POST) `([^`]+)` \| ([a-z ]+) \|", line)
+            if line.startswith("#"):
+                section = line.strip("# \n")
+            match = re.match(r" *- `(\w+)`: (GET|POST) `([^`]+)`", line)
             if match:
-                rows[match.group(1)] = (match.group(2), match.group(3), match.group(4))
+                rows[match.group(1)] = (match.group(2), match.group(3), section)
     return rows
 
 
@@ -43,7 +45,7 @@ class Bindings(BoundCluster):
                 self.assertEqual(error["name"], "notSupported", name)
                 self.assertFalse(error["transient"])
             else:
-                self.assertEqual(how, "works", name)
+                self.assertEqual(how, "Supported calls", name)
                 status, answer = self.running.ask(method, path, "[" if method == "POST" else None)
                 self.assertNotIn(answer.get("error", {}).get("name"),
                                  ("unknownCall", "notSupported"), f"{name}: {status}")

@@ -1,9 +1,9 @@
-"""Every command of docs/user-guide.md, in its order, against real daemons. Blocks of text are not
-run; where they are commands, the page says so.
+"""Runs every `sh` and `cron` block of the manual against real daemons, on one cluster.
 
 The blocks are run by one bash. Only what belongs to this machine is replaced: folders, ports, and
 the size of disks. A command that fails, or does not end in time, fails the test.
 """
+import glob
 import os
 import re
 import shutil
@@ -14,15 +14,21 @@ import unittest
 
 from tools.cluster import free_port
 
-GUIDE = "docs/user-guide.md"
+# In the order in which they are run.
+PAGES = ("docs/getting-started.md", "docs/operations/volumes.md", "docs/operations/shutdown.md",
+         "docs/integrations/qemu.md", "docs/operations/placement.md", "docs/operations/disks.md",
+         "docs/operations/disaster-recovery.md", "docs/operations/monitoring.md",
+         "docs/operations/security.md", "docs/operations/upgrade.md")
 PROGRAMS = ("daemons/metadata/storpool_metadata", "daemons/node/storpool_node",
             "daemons/client/storpool_client", "cli/storpoolctl", "cli/disk/storpool_disk")
 LIMIT_S = 600
 
 
-def commands(text):
+def commands(page):
     """The lines of all blocks for a shell or for cron, with the line of the page that each stands
     in. What cron would run at its time is run once."""
+    with open(page, encoding="utf-8") as f:
+        text = f.read()
     inside = ""
     for number, line in enumerate(text.splitlines(), 1):
         if line.startswith("```"):
@@ -48,7 +54,10 @@ def on_this_machine(text, folder):
 
 
 def known(line):
-    """The shell words that wait until the daemon that `line` starts is known, with its disks."""
+    """The shell words that wait until the daemon that `line` starts is known, with its disks, or
+    until the node that it stops is known to be down."""
+    if stopped := re.match(r"kill \$node(\d+);", line):
+        return [f"until_known stopped_node {stopped.group(1)}"]
     daemon = re.search(r"(storpool_\w+) .*& ?", line)
     if daemon is None:
         return []
@@ -58,13 +67,14 @@ def known(line):
     return [" ".join(["until_known", daemon.group(1), number.group(1) if number else "0", *ids])]
 
 
-def script(text):
+def script():
     """Says each command before it is run, and waits for the daemons that are started."""
     lines = ["set -eu", "trap 'kill $(jobs -p) 2>/dev/null; wait' EXIT"]
-    for number, line in commands(text):
-        quoted = line.replace("'", "'\\''")
-        lines += [f"echo '{GUIDE}:{number}: {quoted}'", line, *known(line)]
-    lines.append("until_healthy")
+    for page in PAGES:
+        for number, line in commands(page):
+            quoted = line.replace("'", "'\\''")
+            lines += [f"echo '{page}:{number}: {quoted}'", line, *known(line)]
+        lines.append("until_healthy")
     return "\n".join(lines)
 
 
@@ -76,6 +86,7 @@ is_known() {
   case $daemon in
     storpool_metadata) storpoolctl status ;;
     storpool_client) storpoolctl -r service list | grep -P "^client\\t$id\\trunning" ;;
+    stopped_node) storpoolctl -r service list | grep -P "^server\\t$id\\t(?!running)" ;;
     storpool_node)
       storpoolctl -r service list | grep -P "^server\\t$id\\trunning" || return 1
       for disk; do
@@ -93,7 +104,7 @@ until_known() {
 }
 # Chains without a chunk of any volume may be in step a little later than all volumes.
 until_healthy() {
-  for _ in $(seq 100); do
+  for _ in $(seq 600); do
     if storpoolctl status | grep '^cluster home.one healthy:'; then return; fi
     sleep 0.1
   done
@@ -104,6 +115,10 @@ until_healthy() {
 
 
 class UserGuideTest(unittest.TestCase):
+    def test_no_page_with_commands_is_left_out(self):
+        pages = glob.glob("docs/**/*.md", recursive=True)
+        self.assertCountEqual([page for page in pages if any(commands(page))], PAGES)
+
     def test_every_command_works(self):
         folder = tempfile.mkdtemp(prefix="guide-", dir=os.environ.get("TEST_TMPDIR"))
         self.addCleanup(shutil.rmtree, folder, ignore_errors=True)
@@ -112,10 +127,9 @@ class UserGuideTest(unittest.TestCase):
             os.makedirs(os.path.join(folder, name))
         for program in PROGRAMS:
             os.symlink(os.path.abspath(program), os.path.join(programs, os.path.basename(program)))
-        with open(GUIDE, encoding="utf-8") as f:
-            text = on_this_machine(f.read(), folder)
+        text = on_this_machine(script(), folder)
         path = programs + ":/usr/sbin:/usr/bin:/sbin:/bin"
-        done = subprocess.run(["bash", "-c", KNOWN + script(text)], cwd=folder, text=True,
+        done = subprocess.run(["bash", "-c", KNOWN + text], cwd=folder, text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=LIMIT_S,
                               check=False, env={"PATH": path, "HOME": folder})
         print(done.stdout)

@@ -41,7 +41,7 @@ start_client
 wait_for 60 storpoolctl placementGroup default create addDisk 101 || fail "no disk"
 storpoolctl template three create replication 1 placeAll default
 
-sh -ex /guide.sh || fail "the user guide"
+sh -ex /guide.sh || fail "the manual"
 
 storpoolctl volume db1 create size 128M template three
 storpoolctl attach volume db1 client 1 || fail "no attach"

@@ -31,10 +31,10 @@ for program in mkfs.ext4 resize2fs e2fsck mkfs.xfs xfs_repair; do
   files+=(-f "$(PATH=$PATH:/usr/sbin command -v "$program"):/sbin/$program")
 done
 
-# The blocks of the user guide, with the time between them that a reader takes.
+# The blocks of the manual, with the time between them that a reader takes.
 awk '/^## / { inside = $0 == "## Put a file system on a volume" }
   /^```/ { if (block) print "sleep 2"; block = inside && !block; next }
-  block' docs/user-guide.md >"$work/guide.sh"
+  block' docs/integrations/linux.md >"$work/guide.sh"
 grep -q resize2fs "$work/guide.sh"
 files+=(-f "$work/guide.sh:/guide.sh")
 

@@ -1,5 +1,5 @@
 """An installed Debian boots from a volume over iSCSI while a node dies. Then its open-iscsi uses a
-datastore that was set up as the user guide says, while a path, a portal's machine and a node fail.
+datastore that was set up as the manual says, while a path, a portal's machine and a node fail.
 
 Usage: bazel run //tests/kernel:open_iscsi
 
@@ -16,6 +16,7 @@ import time
 from tests.chaos import network
 from tests.chaos.hosted_cluster import HOSTS, HostedCluster, running
 from tests.chaos.network import ip
+from tests.docs import manual
 from tests.integration import iscsi
 from tests.integration.fixture import programs, wait_for_line
 from tests.kernel import debian_guest
@@ -26,10 +27,8 @@ QEMU = "iqn.2026-01.com.example:qemu"
 RUN_S = 900
 
 
-def guide(where: str) -> str:
-    with open("docs/user-guide.md", encoding="utf-8") as page:
-        return "".join(re.findall(rf"open_iscsi.py: {where} -->\n```text\n(.*?)```", page.read(),
-                                  re.DOTALL))
+def guide(heading: str) -> str:
+    return "".join(manual.blocks("docs/integrations/iscsi.md", heading))
 
 
 def prepare(root: str, kernel: str) -> None:
@@ -40,7 +39,8 @@ def prepare(root: str, kernel: str) -> None:
     shutil.copytree(f"{kernel}/lib/modules", f"{root}/usr/lib/modules", dirs_exist_ok=True)
     shutil.copy("tests/kernel/open_iscsi.sh", root)
     unit = re.sub("ExecStart=.*", "ExecStart=/bin/sh /open_iscsi.sh", debian_guest.CHECK)
-    for path, text in (("guide.sh", guide("host")), ("etc/systemd/system/check.service", unit)):
+    for path, text in (("guide.sh", guide("Connect from Linux")),
+                       ("etc/systemd/system/check.service", unit)):
         with open(os.path.join(root, path), "w", encoding="ascii") as file:
             file.write(text)
 
@@ -107,7 +107,7 @@ def try_out(folder: str, kernel: str) -> None:
             f"{folder}/cluster", programs(), net, "tests/chaos/libdevice_fault.so")) as cluster:
         nics = add_storage_networks(net)
         path = os.path.dirname(programs()["storpoolctl"]) + ":" + os.environ["PATH"]
-        run("sh", "-ec", guide("cluster"), env={
+        run("sh", "-ec", guide("Export a volume"), env={
             "PATH": path, "STORPOOL_METADATA": cluster.metadata_address,
             "STORPOOL_CLUSTER": cluster.cluster_file})
         cluster.ctl(f"volume root create size {debian_guest.SIZE_MIB}M template three")

@@ -1,5 +1,5 @@
 #!/bin/sh
-# In a Debian guest with two storage networks: logs in as the user guide says (/guide.sh), with both
+# In a Debian guest with two storage networks: logs in as the manual says (/guide.sh), with both
 # digests, and writes ext4 and xfs through multipath. Says "writing" when the host is to break
 # something.
 set -eu

@@ -1,4 +1,4 @@
-"""Installs the Debian packages on fresh machines and runs the user guide's clusters there, as they
+"""Installs the Debian packages on fresh machines and runs the manual's clusters there, as they
 stand in it: on one machine, through upgrade, power cut, removal and purge, and on three.
 
 Usage: bazel run -c opt //tests/packages:fresh_machines [-- --base=FOLDER]
@@ -17,10 +17,12 @@ import sys
 import tempfile
 import time
 
-from tests.packages import guide
+from tests.docs import manual
 from tests.packages.bare_debian import make_base
 from tests.packages.machine import Machine
 
+INSTALL = "docs/operations/install.md"
+TUTORIAL = "docs/getting-started.md"
 DISK_BYTES = 768 << 20  # sparse
 KNOWN_S = 60
 IO = ["qemu-io", "-f", "raw", "nbd://127.0.0.1:10809/db1", "-c"]
@@ -88,11 +90,11 @@ def one_machine(machine: Machine) -> None:
     machine.run("systemctl start storpool_node && exit 1; "
                 "journalctl -u storpool_node | grep 'give --id'; systemctl stop storpool_node")
 
-    step("the guide's cluster on one machine")
-    for block in guide.blocks("On one machine, for good"):
+    step("the manual's cluster on one machine")
+    for block in manual.blocks(INSTALL, "One host"):
         machine.run(block)
     until_disks_are_up(machine, 3)
-    machine.run(guide.blocks("Make a first cluster")[2])
+    machine.run(manual.blocks(TUTORIAL, "Create a volume")[0])
     machine.reach(*IO, "write -P 7 0 16M")
     owners = machine.run("stat -c %U " + " ".join(f"/proc/{pid}" for pid in processes(machine)))
     expect(set(owners.split()), {"storpool"}, "the user of the daemons")
@@ -120,7 +122,7 @@ def upgrade(machine: Machine) -> None:
 
 def program(machine: Machine) -> None:
     step("the C program of bindings/c")
-    source, = guide.blocks("libstorpool.so: volumes for any program", "bindings/c/README.md")
+    source, = manual.blocks("bindings/c/README.md", "libstorpool.so: volumes for any program")
     machine.run("apt-get -qq install --no-install-recommends -y gcc libc6-dev pkg-config "
                 "/packages/next/libstorpool*.deb", online=True)
     machine.run(f"cat > program.c <<'END'\n{source}END\n"
@@ -143,8 +145,8 @@ def removal(machine: Machine) -> None:
 
 
 def three_machines(stack: contextlib.ExitStack, lower: str, folder: str) -> None:
-    step("the guide's cluster on three machines")
-    settings, metadata, node = guide.blocks("On several machines")
+    step("the manual's cluster on three machines")
+    settings, metadata, node = manual.blocks(INSTALL, "Several hosts")
     machines = [Machine(f"host{number}", lower, folder) for number in (1, 2, 3)]
     for machine in machines:
         stack.callback(machine.scrap)
@@ -160,7 +162,7 @@ def three_machines(stack: contextlib.ExitStack, lower: str, folder: str) -> None
                     f"<<'END'\n{cluster}\nEND")
         machine.run(node.replace("id 101", f"id {number}01"))
     until_disks_are_up(first, 3)
-    first.run(guide.blocks("Make a first cluster")[2])
+    first.run(manual.blocks(TUTORIAL, "Create a volume")[0])
     first.reach(*IO, "write -P 8 0 16M")
     machines[2].stop()
     first.reach(*IO, "read -P 8 0 16M")
@@ -192,7 +194,7 @@ def main() -> None:
             part(machine)
         machine.scrap()
         three_machines(stack, lower, folder)
-    print("all is as the user guide says")
+    print("all is as the manual says")
 
 
 if __name__ == "__main__":
