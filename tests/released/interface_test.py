@@ -6,7 +6,7 @@ import subprocess
 import unittest
 
 from tests.compat.fixture import ApiCluster
-from tests.integration.fixture import VOLUME, programs
+from tests.integration.fixture import VOLUME, RunningCluster, programs
 from tests.released import interface, releases
 
 
@@ -49,7 +49,9 @@ class InterfaceTest(unittest.TestCase):
 
     def test_answers_of_storpoolctl(self):
         for release, lines in releases.lines("answers.txt").items():
-            now = interface.answers_again(programs()["storpoolctl"], self.cluster, lines)
+            with RunningCluster(size_mib=64, disk_size="256M") as cluster:
+                cluster.wait_healthy()
+                now = interface.answers_again(programs()["storpoolctl"], cluster, lines)
             # What was not supported may have been built.
             now = [then if then.startswith("2 notSupported ") and one.startswith("0 ") else one
                    for one, then in zip(now, lines, strict=True)]

@@ -88,9 +88,10 @@ class MixedTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.releases = releases.released_programs()
-        if not cls.releases:
-            print("skipped: no released programs given (RELEASED_PROGRAMS)", flush=True)
-            raise unittest.SkipTest("no released programs given")
+
+    def release_of(self, cluster):
+        return next(name for name, its_programs in self.releases.items()
+                    if its_programs == cluster.released_programs)
 
     def with_each_release(self, scenario, released, **more):
         """scenario(cluster), where the daemons named in `released` are of the release."""
@@ -143,14 +144,19 @@ class MixedTest(unittest.TestCase):
             self.assertTrue(cluster.status()["healthy"])
 
     def test_a_released_node_is_asked_nothing_new(self):
-        self.with_each_release(self.scrub_and_change_drives, {"node1"})
+        if releases.FIRST not in self.releases:
+            self.skipTest(f"needs the programs of {releases.FIRST}")
+        with MixedCluster(self.releases[releases.FIRST], {"node1"}) as cluster:
+            cluster.wait_healthy()
+            self.scrub_and_change_drives(cluster)
 
     def upgrade(self, cluster):
+        from_first = self.release_of(cluster) == releases.FIRST
         with Load(cluster, self) as load:
             for process in (*cluster.nodes.values(), cluster.metadata, cluster.client):
                 cluster.upgrade(process)
                 wait_for_writes(cluster, load.writer)
-                if process is cluster.metadata:
+                if process is cluster.metadata and from_first:
                     self.assertIn("not locked", cluster.ctl("status"))
                     with self.assertRaisesRegex(CommandFailed, "level 2"):
                         cluster.ctl("access", "lock")
@@ -158,7 +164,11 @@ class MixedTest(unittest.TestCase):
             cluster.ctl("metadata", "level", "raise")
             cluster.ctl("access", "lock")
             self.assertEqual(cluster.status()["warnings"], [])
-            self.released_programs_are_told(cluster)
+            if from_first:
+                self.released_programs_are_told(cluster)
+            else:
+                self.assertEqual(interface.answer(cluster.released_programs["storpoolctl"], cluster,
+                                                  "volume list"), "0 -")
             snapshot_and_clone(cluster)
             self.assertEqual(load.writer.reconnects, reconnects)
 
@@ -199,15 +209,16 @@ class MixedTest(unittest.TestCase):
     def answers_of_released_metadata(self, cluster):
         with_file = f"--cluster={cluster.cluster_file}"
         self.assertIn("healthy", cluster.ctl(with_file, "status"))
-        with self.assertRaisesRegex(CommandFailed, "no connection with TLS"):
-            cluster.ctl(with_file, "status", settings={"STORPOOL_ENCRYPTION": "control"})
+        if self.release_of(cluster) == releases.FIRST:
+            with self.assertRaisesRegex(CommandFailed, "no connection with TLS"):
+                cluster.ctl(with_file, "status", settings={"STORPOOL_ENCRYPTION": "control"})
         self.assert_answers(cluster, cluster.programs["storpoolctl"])
 
     def assert_answers(self, cluster, storpoolctl):
-        [release] = [name for name, its_programs in self.releases.items()
-                     if its_programs == cluster.released_programs]
+        release = self.release_of(cluster)
         lines = releases.lines("answers.txt")[release]
-        lines = [line for line in lines if not line.endswith(" maintenance list")]  # It has come.
+        if release == releases.FIRST:
+            lines.remove("2 notSupported maintenance list")  # It has come.
         self.assertEqual(interface.answers_again(storpoolctl, cluster, lines), lines,
                          f"one of storpoolctl and metadata is of {release}, and scripts for it "
                          "know another exit code, or another error (EXIT ERROR WORDS)")

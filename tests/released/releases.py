@@ -2,8 +2,10 @@
 in the folder RELEASED_PROGRAMS, if somebody has given them."""
 import glob
 import os
+import unittest
 
 FOLDER = "tests/released"
+FIRST = "87384fa"  # has no TLS, authentication, scrubbing or drive changes
 NAMES = ("storpool_metadata", "storpool_node", "storpool_client", "storpoolctl")
 
 
@@ -23,9 +25,9 @@ def programs_in(folder):
 
 
 def released_programs():
-    """{release: {"storpool_node": path, ...}}; empty if nobody has given any."""
+    """{release: {"storpool_node": path, ...}}; skips the test if there are none."""
     folder = os.environ.get("RELEASED_PROGRAMS")
     if not folder:
-        return {}
+        raise unittest.SkipTest("RELEASED_PROGRAMS is not set: see tests/released/README.md")
     return {release: programs_in(os.path.join(folder, release))
             for release in sorted(os.listdir(folder))}

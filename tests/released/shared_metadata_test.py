@@ -24,11 +24,7 @@ class ReleasedCluster(MixedCluster):
 
 class SharedMetadataTest(unittest.TestCase):
     def test_from_one_of_a_release_to_three(self):
-        given = releases.released_programs()
-        if not given:
-            print("skipped: no released programs given (RELEASED_PROGRAMS)", flush=True)
-            self.skipTest("no released programs given")
-        for release, its_programs in given.items():
+        for release, its_programs in releases.released_programs().items():
             with (self.subTest(release=release),
                   ReleasedCluster(its_programs, EVERYBODY) as cluster):
                 self.share_and_lose_the_leader(cluster)

@@ -1,13 +1,17 @@
 """Makes the stored data of a release with its own programs, on loopback: one cluster that is
-stopped in order, and one that loses a node under writes and then all of its processes at once.
+stopped in order, one that loses a node under writes and then all of its processes at once, and
+two with tokens and iSCSI settings, of which one keeps its metadata log in etcd.
 Their disks are sparse, and as small as may be."""
 import json
 import os
+import shutil
 import subprocess
 import tempfile
 
 import nbd
 
+from tests.integration import iscsi
+from tests.integration.stubs import make_token
 from tests.released.content import PLAIN_SEEDS, SECTOR, Content
 from tools.cluster import Cluster
 
@@ -16,7 +20,11 @@ DISK_SIZE = "192M"
 SECTORS_PER_MIB = MIB // SECTOR
 # What `storpoolctl -j` says about objects that are stored; the answers are kept beside the data.
 LISTS = ("volume list", "snapshot list", "template list", "placementGroup list", "attach list")
-PASSING = ("stored", "device", "ready")  # fields of the answers that are of that moment only
+SETTINGS = ("token list", "mgmtConfig list", "iscsi basename", "iscsi portalGroup list",
+            "iscsi portal list", "iscsi initiator list", "iscsi target list", "iscsi export list")
+ETCD_PORT = 9470  # stored with the metadata; free_port() never returns it
+# fields of the answers that are of that moment only
+PASSING = ("stored", "device", "ready", "currentControllerId")
 KEPT = ("metadata", "backup", "disk101", "disk201", "disk301")  # not the daemons' logs
 # RocksDB's diary names folders and machines, and nobody reads it again.
 DIARY = "metadata/store/LOG*"
@@ -36,7 +44,7 @@ class Store:
 
     def __init__(self, folder, programs):
         self.cluster = Cluster(folder, programs, disk_size=DISK_SIZE, sparse=True)
-        self.contents, self.open = {}, {}
+        self.contents, self.open, self.tokens = {}, {}, {}
 
     def start(self):
         self.cluster.create()
@@ -96,10 +104,11 @@ class Store:
         self.ctl(f"volume {name} delete {name}")
         del self.contents[name]
 
-    def lists(self):
+    def lists(self, *more):
         """What metadata says of its objects; also makes a backup of it."""
         self.cluster.ctl("metadata", "backup", os.path.join(self.cluster.folder, "backup"))
-        return {words: lasting(self.cluster.ctl_json(*words.split())) for words in LISTS}
+        return {words: lasting(self.cluster.ctl_json(*words.split()))
+                for words in (*LISTS, *more)}
 
     def volumes(self):
         return {name: {"size_bytes": content.size_bytes, "sha256": content.sha256(),
@@ -173,14 +182,58 @@ def killed_under_writes(store):
     return lists
 
 
+def locked_with_iscsi(store):
+    """A token of each role, a deleted token, cluster settings and a volume exported over iSCSI."""
+    store.create("lun", 4, "template three tag example.com/owner=vmware")
+    store.write("lun", 0, 100, 1)
+    store.snapshot("lun", "monday")
+    store.write("lun", 50, 100, 2)
+    store.detach("lun")
+    for role in ("read", "operate", "admin"):
+        store.tokens[role] = make_token(store.cluster, f"to-{role}", role)
+    store.tokens["deleted"] = make_token(store.cluster, "deleted", "admin")
+    store.ctl("token deleted delete deleted")
+    store.ctl("mgmtConfig rebuildDelay 20m")
+    store.ctl("mgmtConfig backgroundLimit 50M")
+    store.ctl("iscsi config setBaseName iqn.2026-01.com.example")
+    iscsi.make_portal_group(store.cluster, [store.cluster.client_id])
+    iscsi.export(store.cluster, "lun")
+    store.cluster.wait_healthy()
+    lists = store.lists(*SETTINGS)
+    store.cluster.stop()
+    return lists
+
+
+def metadata_in_etcd(store):
+    """The same with the log in etcd. The daemon's own store is kept as it was before the changes,
+    like that of a follower that was down, so they have to be read from etcd."""
+    cluster = store.cluster
+    folder = os.path.join(cluster.folder, "metadata")
+    current, lagging = os.path.join(folder, "store"), os.path.join(cluster.folder, "lagging")
+    cluster.metadata.stop()
+    cluster.ctl("metadata", "share", folder, "address", "127.0.0.1", "port", str(ETCD_PORT))
+    cluster.metadata.start()
+    cluster.wait_services()
+    cluster.metadata.stop()
+    shutil.copytree(current, lagging)
+    cluster.metadata.start()
+    cluster.wait_services()
+    cluster.wait_healthy()
+    lists = locked_with_iscsi(store)
+    shutil.rmtree(current)
+    os.rename(lagging, current)
+    return lists
+
+
 def made(make, folder, programs):
     store = Store(folder, programs)
     try:
         store.start()
+        level = store.cluster.ctl_json("metadata", "level")["level"]
         lists = make(store)
     finally:
         store.cluster.kill_all()
-    return {"volumes": store.volumes(), "lists": lists}
+    return {"volumes": store.volumes(), "lists": lists, "level": level, "tokens": store.tokens}
 
 
 def pack(folder, clusters, archive):
@@ -195,7 +248,8 @@ def keep(programs, target):
     """Puts stored.tar.xz, and stored.json which says what is in it, into the folder `target`."""
     with tempfile.TemporaryDirectory(prefix="stored-") as folder:
         clusters = {make.__name__: made(make, os.path.join(folder, make.__name__), programs)
-                    for make in (stopped_in_order, killed_under_writes)}
+                    for make in (stopped_in_order, killed_under_writes, locked_with_iscsi,
+                                 metadata_in_etcd)}
         pack(folder, clusters, os.path.join(os.path.abspath(target), "stored.tar"))
     with open(os.path.join(target, "stored.json"), "w", encoding="utf-8") as f:
         json.dump(clusters, f, indent=1)

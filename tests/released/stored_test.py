@@ -1,19 +1,24 @@
 """What the programs of a release have stored opens whole with those of today: the disks of a
-cluster that was stopped, of one that was killed under writes, and a backup of metadata."""
+cluster that was stopped, of one that was killed under writes, a backup of metadata, tokens, iSCSI
+settings and a log in etcd. Each is read again after the feature level is raised."""
 import contextlib
 import glob
 import json
 import os
 import shutil
-import tarfile
+import subprocess
 import tempfile
 import unittest
 
 import nbd
 
+from tests.integration import iscsi
 from tests.integration.fixture import programs
+from tests.integration.libiscsi import Session
+from tests.integration.stubs import save_authority
+from tests.released import releases
 from tests.released.content import SECTOR, Content
-from tools.cluster import Cluster
+from tools.cluster import Cluster, CommandFailed
 
 RELEASES = sorted(glob.glob("tests/released/*/stored.json"))
 NODES = 3
@@ -25,9 +30,8 @@ def running(release, name, restored=False):
     folder = tempfile.mkdtemp(prefix="stored-", dir=os.environ.get("TEST_TMPDIR"))
     cluster = Cluster(os.path.join(folder, name), programs(), nodes=NODES)
     try:
-        with tarfile.open(os.path.join(release, "stored.tar.xz")) as archive:
-            archive.extractall(folder, [member for member in archive
-                                        if member.name.startswith(f"{name}/")])
+        subprocess.run(["tar", "--extract", f"--file={release}/stored.tar.xz", "--no-same-owner",
+                        f"--directory={folder}", name], check=True)
         if restored:
             restore(cluster)
         cluster.start()
@@ -79,17 +83,60 @@ class StoredTest(unittest.TestCase):
         device.shutdown()
 
     def assert_whole(self, cluster, stored):
-        snapshots = {snapshot["name"] for snapshot in stored["lists"]["snapshot list"]}
         for words, answer in stored["lists"].items():
             self.assertEqual(missing(answer, cluster.ctl_json(*words.split())), [],
                              f"a release has stored this; '{words}' says it no more")
-        for name, volume in stored["volumes"].items():
-            self.assert_holds(cluster, name, volume, name in snapshots)
+        self.assertEqual(cluster.ctl_json("metadata", "level")["level"], stored.get("level", 1))
+        self.assert_usable(cluster, stored)
+        cluster.ctl("metadata", "level", "raise")
+        cluster.stop()
+        cluster.start()
+        cluster.wait_healthy()
+        self.assert_usable(cluster, stored)
 
-    def each_release(self, name, restored=False):
+    def assert_usable(self, cluster, stored):
+        if stored.get("tokens"):
+            self.assert_tokens(cluster, stored["tokens"])
+        targets = {target["volume"]: target["name"]
+                   for target in stored["lists"].get("iscsi target list", {}).values()}
+        snapshots = {snapshot["name"] for snapshot in stored["lists"]["snapshot list"]}
+        for name, volume in stored["volumes"].items():
+            if name in targets:
+                [group] = stored["lists"]["iscsi portalGroup list"].values()
+                self.assert_exported(cluster, group["networks"][0], targets[name], volume)
+            else:
+                self.assert_holds(cluster, name, volume, name in snapshots)
+
+    def assert_tokens(self, cluster, tokens):
+        def access(token):
+            return cluster.ctl("access", "status", settings={
+                "STORPOOL_TOKEN": token, "STORPOOL_AUTHORITY": save_authority(cluster)})
+
+        self.assertTrue(cluster.ctl_json("access", "status")["locked"])
+        for role in ("read", "operate", "admin"):
+            self.assertRegex(access(tokens[role]), f"token to-{role}.*role {role}")
+        with self.assertRaisesRegex(CommandFailed, "unauthorized"):
+            access(tokens["deleted"])
+
+    def assert_exported(self, cluster, portal, target, volume):
+        """An initiator logs in at the stored address with the stored secret, and reads."""
+        url = iscsi.url_of(f"{portal['address']}:{portal['port']}", target)
+        content = Content.from_runs(volume["size_bytes"], volume["sectors"])
+
+        def reads():
+            with contextlib.suppress(ConnectionError), Session(url) as session:
+                for first, wanted in content.pieces():
+                    self.assertEqual(session.read(first, len(wanted) // SECTOR), wanted)
+                return True
+            return False
+        cluster.wait("the target accepts a login", reads)
+
+    def each_release(self, name, restored=False, without=None):
         self.assertTrue(RELEASES, "the stored data of releases are not there")
         for manifest in RELEASES:
             release = os.path.dirname(manifest)
+            if os.path.basename(release) == without:
+                continue
             with open(manifest, encoding="utf-8") as f:
                 stored = json.load(f)[name]
             with self.subTest(release=release), running(release, name, restored) as cluster:
@@ -103,6 +150,15 @@ class StoredTest(unittest.TestCase):
 
     def test_backup_of_metadata(self):
         self.each_release("stopped_in_order", restored=True)
+
+    def test_tokens_and_iscsi_settings(self):
+        self.each_release("locked_with_iscsi", without=releases.FIRST)
+
+    def test_backup_with_tokens_and_iscsi_settings(self):
+        self.each_release("locked_with_iscsi", restored=True, without=releases.FIRST)
+
+    def test_metadata_in_etcd(self):
+        self.each_release("metadata_in_etcd", without=releases.FIRST)
 
 
 if __name__ == "__main__":
