@@ -5,7 +5,6 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import time
 import unittest
@@ -13,13 +12,13 @@ import urllib.request
 
 from tests.chaos import network
 from tests.chaos.metadata_hosts import MetadataHosts
+from tests.chaos.time_limits import report_time
 from tests.integration.fixture import end_in_order, programs
 from tests.integration.shared_metadata import stand_still
 
 HOSTS = ["metadata0", "metadata1", "metadata2", "etcd0", "etcd1", "etcd2", "client1"]
 ADDRESS = f"{network.NETWORK}99"
 LASTS_S = 10  # the address, at a host whose daemon does not run
-MOVES_S = 5
 
 
 class FloatingCluster(MetadataHosts):
@@ -110,17 +109,18 @@ class FloatingAddressTest(unittest.TestCase):
     def leads_at_the_address(self, cluster, former):
         """Soon, and this process's host notices."""
         began = time.monotonic()
-        cluster.wait("another one leads", lambda: cluster.leader() is not former, MOVES_S)
+        cluster.wait("another one leads", lambda: cluster.leader() is not former)
+        elected = time.monotonic()
+        report_time("metadata failover", elected - began)
         hardware = cluster.host(cluster.leader()).hardware_address
         cluster.wait("the API answers at its host",
-                     lambda: cluster.api_answers() and neighbour() == hardware, MOVES_S)
-        print(f"the API answered after {time.monotonic() - began:.1f} s", flush=True)
+                     lambda: cluster.api_answers() and neighbour() == hardware)
+        report_time("move of the floating address", time.monotonic() - elected)
         self.assertTrue(cluster.has_address(cluster.leader()))
 
 
 if __name__ == "__main__":
     if why_not := network.enter():
-        print(f"nothing is tested: no network namespaces can be made here ({why_not})")
-        sys.exit(0)
+        raise unittest.SkipTest(f"needs network namespaces: {why_not}")
     signal.signal(signal.SIGTERM, end_in_order)
     unittest.main()

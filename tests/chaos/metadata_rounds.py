@@ -13,6 +13,7 @@ import statistics
 import sys
 import tempfile
 import time
+import unittest
 
 from tests.chaos import network
 from tests.chaos.bucket import complaints
@@ -169,8 +170,7 @@ def main():
                         help="for how long all are away in the fifth round (default: 60)")
     options = parser.parse_args()
     if why_not := network.enter():
-        say(f"nothing is tested: no network namespaces can be made here ({why_not})")
-        return 0
+        raise unittest.SkipTest(f"needs network namespaces: {why_not}")
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, end_in_order)
     seed = random.SystemRandom().randrange(1 << 32) if options.seed is None else options.seed

@@ -5,18 +5,17 @@ import os
 import random
 import signal
 import subprocess
-import sys
 import tempfile
 import time
 import unittest
 
 from tests.chaos import network
 from tests.chaos.hosted_cluster import HOSTS, HostedCluster, running
+from tests.chaos.time_limits import report_time
 from tests.integration.fixture import end_in_order, in_background, programs, wait_for_line
 from tests.integration.iscsi import export, make_portal_group, target_info, url_of
 from tests.integration.libiscsi import SECTOR, Session
 
-KILLED_S, SILENT_S = 5, 8  # the longest pauses
 PLACES = 64
 
 
@@ -66,35 +65,34 @@ class PortalsTest(unittest.TestCase):
         return {int(one["local"].split(".")[-1])
                 for link in json.loads(said) for one in link["addr_info"]} & {100, 101, 102}
 
-    def goes_on(self, what, controller, pause_max_s):
+    def goes_on(self, what, controller):
         writer = self.writer
         self.cluster.wait("another one serves", lambda: self.controller() == controller)
         goal = writer.writes + 100
         self.cluster.wait("it writes", lambda: writer.writes > goal or not writer.work.running())
-        print(f"{what}: a pause of {writer.pause_s:.1f} s", flush=True)
-        self.assertLess(writer.pause_s, pause_max_s)
+        report_time(f"iSCSI pause {what}", writer.pause_s)
         writer.pause_s = 0
 
     def test_a_daemon_is_killed_and_the_next_one_stopped(self):
         first, second = self.cluster.clients.values()
         first.kill()
-        self.goes_on("killed", 2, KILLED_S)
+        self.goes_on("after a controller exits", 2)
         self.assertEqual(self.addresses(2), {100, 101, 102})
         self.assertIn("iSCSI controller 1 does not answer", self.cluster.ctl("status"))
         first.start()
         self.cluster.wait("it has its portal back", lambda: self.addresses(2) == {100, 102})
         self.assertEqual(second.stop(), 0)
         self.assertEqual(self.addresses(2), set())
-        self.goes_on("stopped", 1, KILLED_S)
+        self.goes_on("after a controller exits", 1)
 
     def test_a_machine_falls_silent_and_comes_back(self):
         host = self.net.hosts["client1"]
         self.net.unplug(host)
-        self.goes_on("unplugged", 2, SILENT_S)
+        self.goes_on("after a controller is unplugged", 2)
         self.net.plug_in(host)
         self.cluster.wait("each address is at one host",
                           lambda: (self.addresses(1), self.addresses(2)) == ({101}, {100, 102}))
-        self.goes_on("plugged in", 2, 1)
+        self.goes_on("without failover", 2)
 
     def test_the_address_of_another_machine_is_left_to_it(self):
         taken = self.net.hosts["node1"]
@@ -103,7 +101,7 @@ class PortalsTest(unittest.TestCase):
         said = f"another machine, {taken.hardware_address}, has {taken.address}"
         wait_for_line(self.cluster, self.cluster.client, said)
         self.assertIn(said, self.cluster.ctl("status"))
-        self.goes_on("refused", 1, 1)
+        self.goes_on("without failover", 1)
         # Of two volumes one would be sent to the second portal.
         for name in ("odd", "even"):
             self.cluster.ctl(f"volume {name} create size 16M template three")
@@ -115,7 +113,6 @@ class PortalsTest(unittest.TestCase):
 
 if __name__ == "__main__":
     if why_not := network.enter():
-        print(f"nothing is tested: no network namespaces can be made here ({why_not})")
-        sys.exit(0)
+        raise unittest.SkipTest(f"needs network namespaces: {why_not}")
     signal.signal(signal.SIGTERM, end_in_order)
     unittest.main()

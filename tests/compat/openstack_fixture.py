@@ -7,6 +7,7 @@ import stat
 import subprocess
 import sys
 import tempfile
+import unittest
 
 from tests.compat.fixture import WHEELS, ApiCluster
 
@@ -29,6 +30,8 @@ def run(*command):
 def own_etc():
     """From then on /etc is a copy that this process and its children have for themselves: os-brick
     knows the path of its configuration only as a constant."""
+    if os.geteuid() != 0:
+        raise unittest.SkipTest(f"needs root, to mount a private {CONF} and run os-brick's helper")
     libc = ctypes.CDLL(None, use_errno=True)
     if libc.unshare(CLONE_NEWNS) != 0:
         raise RuntimeError("a mount namespace is refused, so there is no place for "

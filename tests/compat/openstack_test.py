@@ -8,14 +8,12 @@ import threading
 import time
 import unittest
 
+from tests.chaos.time_limits import report_time
 from tests.compat.openstack_fixture import CONF, OTHER_CLIENT, OTHER_HOST, OpenStackCluster, run
 from tests.integration import iscsi
 from tests.integration.libiscsi import HOST, Session
 
 GIB = 1 << 30
-# Longer than os-brick's ten tries at a volume that is open, shorter than its wait for what it was
-# told is transient.
-DETACH_S = 20
 
 running = None
 
@@ -194,7 +192,7 @@ class Connector(OpenStack):
         with self.held_open():
             before = time.monotonic()
             self.connector.disconnect_volume(self.properties, device)
-            self.assertLess(time.monotonic() - before, DETACH_S)
+            report_time("forced detach by os-brick", time.monotonic() - before)
             self.assertEqual(self.attached(self.name), [])
 
     @contextlib.contextmanager

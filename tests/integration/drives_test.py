@@ -8,11 +8,19 @@ import unittest
 
 import nbd
 
-from tests.integration.fixture import RunningCluster, in_background, pause, restart, wait_for_line
+from tests.chaos.time_limits import report_time
+from tests.integration.fixture import (
+    LONG,
+    RunningCluster,
+    in_background,
+    pause,
+    restart,
+    wait_for_line,
+)
 from tests.integration.load import Load
 from tools.cluster import CommandFailed
 
-ROUNDS = int(os.environ.get("DRIVE_ROUNDS", "3"))
+ROUNDS = int(os.environ.get("DRIVE_ROUNDS", "3" if LONG else "1"))
 
 
 def new_disk(cluster, disk, path=None):
@@ -27,7 +35,7 @@ def info(cluster, disk):
 
 
 def wait_for(cluster, disk, status):
-    cluster.wait(f"disk {disk} is {status}", lambda: info(cluster, disk)["status"] == status, 20)
+    cluster.wait(f"disk {disk} is {status}", lambda: info(cluster, disk)["status"] == status)
 
 
 class Bystander:
@@ -89,7 +97,7 @@ class DrivesTest(unittest.TestCase):
             print(f"{ROUNDS} rounds: the longest of {2 * bystander.requests} requests of other "
                   f"disks took {bystander.longest_s:.3f} s; the volume on the changing ones "
                   f"paused for {load.writer.longest_gap_s:.3f} s at most")
-            self.assertLess(bystander.longest_s, 1)
+            report_time("I/O latency of other disks during drive changes", bystander.longest_s)
             self.assertEqual(cluster.status()["alarms"], [])
 
     def test_an_added_disk_stays_and_a_dead_one_is_replaced_in_its_bay(self):
@@ -179,7 +187,7 @@ class DrivesTest(unittest.TestCase):
             made = subprocess.run([losetup, "--find", "--show", backing], capture_output=True,
                                   text=True, check=False)
             if made.returncode != 0 or os.path.exists("/run/storpool-drives.sock"):
-                self.skipTest(f"no loop device, or a real helper would be asked: {made.stderr}")
+                self.skipTest(f"needs root for a loop device, and no drive helper: {made.stderr}")
             self.addCleanup(subprocess.run, [losetup, "--detach", made.stdout.strip()])
 
             def say(passed, used):
@@ -189,7 +197,7 @@ class DrivesTest(unittest.TestCase):
                               file)
                 os.rename(said + ".new", said)
                 cluster.wait("it is heard", lambda: used == info(cluster, 102).get(
-                    "health", {}).get("wearPercent"), 20)
+                    "health", {}).get("wearPercent"))
 
             with open(os.path.join(cluster.folder, "smartctl"), "w", encoding="utf-8") as file:
                 file.write(f"#!/bin/sh\nexec /bin/cat {said}\n")

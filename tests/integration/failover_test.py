@@ -3,11 +3,10 @@ import os
 import signal
 import unittest
 
+from tests.chaos.time_limits import report_time
 from tests.integration.fixture import MIB, VOLUME, RunningCluster, in_background, wait_for_writes
 from tests.integration.stamps import StampWriter
 from tools import nbd_copy
-
-LONGEST_GAP_S = 5.0
 
 
 class Killer:
@@ -32,7 +31,7 @@ class Killer:
         self.running.result()
         print(f"{self.writer.writes} writes, longest gap {self.writer.longest_gap_s:.2f} s")
         test.assertEqual(self.writer.reconnects, 0)
-        test.assertLess(self.writer.longest_gap_s, LONGEST_GAP_S)
+        report_time("I/O pause after a node is killed", self.writer.longest_gap_s)
         test.assertEqual(self.writer.verify(), [])
 
 

@@ -18,6 +18,7 @@ PROGRAMS = {
 }
 VOLUME = "test"
 MIB = 1 << 20
+LONG = bool(os.environ.get("STORPOOL_TEST_LONG"))  # ./test.sh --all: repeat more rounds
 
 
 def programs():
@@ -109,7 +110,7 @@ def pause(seconds):
 
 def wait_for_line(cluster, process, pattern):
     cluster.wait(f"{process.role} {process.number} has logged {pattern}",
-                 lambda: re.search(pattern, process.log_tail(10000)), timeout_s=20)
+                 lambda: re.search(pattern, process.log_tail(10000)))
 
 
 def restart(cluster, process, **flags):

@@ -2,7 +2,7 @@
 import threading
 import unittest
 
-from tests.integration.fixture import VOLUME, RunningCluster, in_background
+from tests.integration.fixture import LONG, VOLUME, RunningCluster, in_background
 from tests.integration.iscsi import (
     export,
     make_portal_group,
@@ -14,7 +14,7 @@ from tests.integration.iscsi import (
 from tests.integration.libiscsi import CONFLICT, GOOD, HOST, SECTOR, Session
 
 RIVAL = "iqn.2026-01.com.example:host2"
-ROUNDS = 10_000
+ROUNDS = 10_000 if LONG else 1000
 REGISTER, RESERVE, PREEMPT_AND_ABORT = 0, 1, 5
 FULL_STATUS, REGISTRANTS_ONLY, EXCLUSIVE = 3, 5, 3
 

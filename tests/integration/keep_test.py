@@ -10,6 +10,7 @@ import tempfile
 import time
 import unittest
 
+from tests.chaos.time_limits import report_time
 from tests.integration.fixture import MIB, in_background, wait_for_writes
 from tests.integration.gateway import Gateway
 from tests.integration.stamps import StampWriter
@@ -17,7 +18,6 @@ from tools.cluster import Cluster, Process
 
 SIZE_MIB = 64
 KILL_AT = 0.45
-LONGEST_GAP_S = 5.0
 
 
 class Kept(Cluster):
@@ -127,7 +127,7 @@ class KeepTest(unittest.TestCase):
                 self.assertTrue(gateway.acted(), f"only {gateway.passed_bytes} bytes have passed")
                 print(f"{client.__name__}, node {node.number} killed: longest gap "
                       f"{gateway.longest_gap_s:.2f} s", flush=True)
-                self.assertLess(gateway.longest_gap_s, LONGEST_GAP_S)
+                report_time("I/O pause after a node is killed", gateway.longest_gap_s)
             self.bring_back([node])
 
     def test_the_client_is_killed_then_everything(self):

@@ -2,6 +2,7 @@
 import time
 import unittest
 
+from tests.chaos.time_limits import report_time
 from tests.integration.fixture import VOLUME, in_background, wait_for_writes
 from tests.integration.shared_metadata import SharedMetadataCluster
 from tests.integration.stamps import StampWriter
@@ -32,7 +33,8 @@ class LostMachineTest(unittest.TestCase):
             writer.stop = True
             running.result()
             self.assertEqual(writer.reconnects, 0)
-            self.assertLess(writer.longest_gap_s, 10)
+            report_time("I/O pause after a machine with the metadata leader is lost",
+                        writer.longest_gap_s)
             self.assertEqual(writer.verify(), [])
 
 

@@ -8,12 +8,12 @@ import threading
 import time
 import unittest
 
+from tests.chaos.time_limits import report_time
 from tests.integration.fixture import MIB, VOLUME, RunningCluster
 from tests.integration.gateway import Gateway
 from tools import nbd_copy
 
 SIZE_MIB = 64
-LONGEST_GAP_S = 5.0
 KILL_AT = 0.45
 
 
@@ -59,7 +59,7 @@ class RealClients(unittest.TestCase):
                 self.assertTrue(gateway.acted(), f"{name} has moved {gateway.passed_bytes} bytes")
                 print(f"{name}, node {node.number} killed: longest gap "
                       f"{gateway.longest_gap_s:.2f} s", flush=True)
-                self.assertLess(gateway.longest_gap_s, LONGEST_GAP_S)
+                report_time("I/O pause after a node is killed", gateway.longest_gap_s)
             self.bring_back(node)
 
     def check_volume(self):
@@ -113,7 +113,7 @@ class FioAndNbdInfo(RealClients):
             self.assertEqual(job["error"], 0)
             longest = max(job[kind]["clat_ns"]["max"] for kind in ("read", "write")) / 1e9
             print(f"fio: longest latency {longest:.2f} s", flush=True)
-            self.assertLess(longest, LONGEST_GAP_S)
+            report_time("I/O pause after a node is killed", longest)
         self.kill_each_node_under("fio", client, expected_mib=io_mib)
 
     def test_nbdinfo(self):
@@ -131,7 +131,7 @@ class FioAndNbdInfo(RealClients):
                 longest_s = max(longest_s, time.monotonic() - began)
             killing.join()
             print(f"nbdinfo, node {node.number} killed: longest run {longest_s:.2f} s", flush=True)
-            self.assertLess(longest_s, LONGEST_GAP_S)
+            report_time("I/O pause after a node is killed", longest_s)
             self.bring_back(node)
 
 

@@ -2,12 +2,12 @@
 import time
 import unittest
 
+from tests.chaos.time_limits import report_time
 from tests.integration.fixture import (VOLUME, RunningCluster, in_background, pause,
                                        wait_for_writes)
 from tests.integration.stamps import StampWriter
 
 VOLUMES = 1000
-ANSWER_S = 1.0
 
 
 class Load:
@@ -92,6 +92,9 @@ class RelocationTest(unittest.TestCase):
             pause(2)  # two heartbeats: the counters are of now
             before = disks(cluster)
             load.end(self)  # reads all of it
+            cluster.wait("the reads are counted", lambda: sum(
+                disk["reads"] - before[number]["reads"]
+                for number, disk in disks(cluster).items()) >= load.writer.blocks // 2)
             pause(2)
             after = disks(cluster)
             reads = {number: after[number]["reads"] - before[number]["reads"] for number in after}
@@ -141,9 +144,7 @@ class RelocationTest(unittest.TestCase):
             began = time.monotonic()
             cluster.ctl("template", "t", "update", "replication", "3", "iops", "1000", "propagate",
                         "yes")
-            took = time.monotonic() - began
-            print(f"propagate over {VOLUMES} volumes: {took:.3f} s")
-            self.assertLess(took, ANSWER_S)
+            report_time(f"template change for {VOLUMES} volumes", time.monotonic() - began)
             wait_moved(cluster, lambda: mirrors(cluster) == 192)
 
 

@@ -66,9 +66,8 @@ class RestartTest(unittest.TestCase):
             wait_for_writes(cluster, writer)
             cluster.metadata.kill()
             for _ in range(6):  # longer than any lease or time-out of ours
-                before = writer.writes
                 pause(1)
-                self.assertGreater(writer.writes, before)
+                wait_for_writes(cluster, writer)
             cluster.metadata.start()
             cluster.wait_services()
             cluster.wait_healthy()

@@ -80,7 +80,7 @@ class MetricsTest(unittest.TestCase):
             with Load(cluster, self):
                 for query in queries:
                     cluster.wait(query, lambda query=query: any(
-                        value >= 0 for value in prometheus.values(query)), timeout_s=20)
+                        value >= 0 for value in prometheus.values(query)))
                 cluster.wait("the list has latencies", lambda: any(
                     disk["perSecond"]["writeP99Us"] > 0
                     for disk in cluster.ctl_json("disk", "list", "performance").values()))
@@ -94,7 +94,7 @@ class MetricsTest(unittest.TestCase):
 
             def all_say(status, authorization):
                 cluster.wait(f"all answer {status}", lambda: {
-                    get(url, authorization)[0] for url in urls} == {status}, timeout_s=10)
+                    get(url, authorization)[0] for url in urls} == {status})
 
             for wrong in ("", "Bearer ", f"Bearer {token}x", "Basic !", f"Basic {token}"):
                 all_say(401, wrong)

@@ -9,6 +9,7 @@ import unittest
 from selenium import webdriver
 from selenium.webdriver.chrome.service import Service
 
+from tests.chaos.time_limits import report_time
 from tests.integration.load import Load
 from tests.monitoring.monitored import MonitoredCluster
 from tests.monitoring.prometheus import make_token
@@ -56,7 +57,7 @@ class PageTest(unittest.TestCase):
             return (self.texts("#summary") == [status["summary"]]
                     and sorted(shown) == sorted(status["reasons"] + status["warnings"]))
 
-        cluster.wait("the page says what status says", is_same, timeout_s=15)
+        cluster.wait("the page says what status says", is_same)
 
     def test_the_page(self):
         with MonitoredCluster() as cluster, browser(cluster.folder) as self.driver:
@@ -93,9 +94,7 @@ class PageTest(unittest.TestCase):
         cluster.nodes[2].kill()
         cluster.wait("the page shows it", lambda: "node 2 is down" in self.texts("#findings")[0],
                      poll_s=0.02)
-        took = time.monotonic() - began
-        print(f"the page has shown the killed node after {took:.2f} s")
-        self.assertLess(took, 3)
+        report_time("dashboard update after a node is killed", time.monotonic() - began)
         self.says_what_status_says(cluster)
         self.assertEqual(self.texts("#disks td[class]"), ["up", "out", "up"])
         self.resize(360, 760)
