@@ -35,4 +35,29 @@ fi
 apt=("${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=300)
 echo "Installing ${#missing[@]} packages: ${missing[*]}"
 "${apt[@]}" -qq update
+
+# Debian starts and enables a package's service when it installs the package. Tests start their own
+# servers, so these services stay off. A package that was installed already is left alone.
+services=()
+for package in "${missing[@]}"; do
+  case $package in
+    etcd-server) services+=(etcd) ;;
+    prometheus | smartmontools | tgt) services+=("$package") ;;
+  esac
+done
+policy=/usr/sbin/policy-rc.d  # exit code 101 forbids a start: invoke-rc.d(8)
+disable_services() {
+  "${as_root[@]}" rm -f "$policy"
+  [[ ! -e $policy.saved ]] || "${as_root[@]}" mv "$policy.saved" "$policy"
+  for service in "${services[@]}"; do
+    "${as_root[@]}" /usr/sbin/update-rc.d "$service" disable ||
+      echo "install.sh: $service may start at boot; run 'systemctl disable $service'" >&2
+  done
+}
+if ((${#services[@]})); then
+  [[ ! -e $policy ]] || "${as_root[@]}" mv --no-clobber "$policy" "$policy.saved"
+  trap disable_services EXIT
+  printf '#!/bin/sh\nexit 101\n' | "${as_root[@]}" tee "$policy" >/dev/null
+  "${as_root[@]}" chmod 755 "$policy"
+fi
 "${apt[@]}" install -y --no-install-recommends "${missing[@]}"
