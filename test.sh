@@ -1,50 +1,62 @@
 #!/bin/bash
-# Runs all tests of libstorpool; ./test.sh --help says more.
+# Runs the tests of libstorpool; ./test.sh --help says more.
 set -uo pipefail
+[[ -z ${RELEASED_PROGRAMS:-} ]] || RELEASED_PROGRAMS=$(realpath -e "$RELEASED_PROGRAMS") || exit 2
 cd "$(dirname "$(realpath "$0")")" || exit 2
 
 usage() {
   cat <<'END'
-Usage: ./test.sh [--quick | --all] [--help]
+Usage: ./test.sh [--changed [BASE] | --quick | --all] [--help]
 
-Installs the Debian packages that are missing and runs all tests, in phases:
-  lint     the rules of the house over the source tree
-  gcc      all tests but those that measure time: unit, simulation
-  alone    those, one at a time: integration
-  tidy     clang-tidy, ruff and mypy over the files that are new since the first release; beside the
-           phase before, which leaves the processors much time
-  embed    a program in another Bazel workspace that uses this one
-  san      the address and undefined-behaviour sanitizers (clang) over what handles data: chains,
-           stores, clients, nodes, the wire, front ends; with --all over all of lib/ and the
-           simulator. Compiled beside the phase "alone", too
-  released if the variable RELEASED_PROGRAMS names a folder with programs of earlier releases, each
-           in a folder of its own: these beside the programs of today, in one cluster
-  tsan     --all only: the folders of lib/ that have threads, under the thread sanitizer (clang)
-  fuzz     --all only: every fuzz test for some seconds (clang, libFuzzer)
-  canary   each configuration above must find the defect planted for it
-Goes on after failures. Prints the last lines of each failed test, and at the end one line
-"N passed, N failed"; exit code 1 if anything failed or did not build.
+Installs missing Debian packages and runs the tests. Without options it runs these phases:
+  lint      the project's rules for the source tree
+  unit      unit tests and short simulations
+  cluster   each feature against real daemons, several tests at a time
+  tidy      clang-tidy, ruff and mypy on files added since the first release
+  embed     a program in another Bazel workspace that uses this one
+  san       address and undefined-behaviour sanitizers on the code that handles data
+  canary    each checker must find a defect planted for it
 
-  --quick  lint, gcc and alone only
-  --all    every configuration over all of lib/
+  --changed [BASE]  lint, and the unit and cluster tests that depend on files changed since BASE
+                    (default: main), committed or not. Tests beside the changed files run first;
+                    the run ends after the first phase of tests that fails.
+  --quick           lint, unit and cluster only
+  --all             also long simulations, more rounds, sanitizers on all of lib/, and:
+    timed   limits on elapsed time, one test at a time; needs an otherwise idle machine
+    tsan    the thread sanitizer on the code that has threads
+    fuzz    every fuzz test for a few seconds
+    apart   every source file compiled by itself
+
+Environment:
+  RELEASED_PROGRAMS   a directory with programs of earlier releases, for the mixed-cluster and
+                      upgrade tests (tests/released/README.md)
+  STORPOOL_CACHE_GIB  the size of the build cache that your clones share (default: 20; 0: none)
+
+Prints the end of each failed test's log, each skipped test with the reason, and finally
+"N passed, N failed". Exit code: 0 if all passed, 1 if anything failed or did not build, 2 if the
+tests could not be started.
 END
 }
 
-quick=
-all=
-for option in "$@"; do
-  case $option in
-    --quick) quick=1 ;;
-    --all) all=1 ;;
-    --help) usage; exit 0 ;;
-    *) usage >&2; exit 2 ;;
-  esac
-done
+tier=default
+base=main
+case $#:${1:-} in
+  0:) ;;
+  1:--quick | 1:--all | 1:--changed) tier=${1#--} ;;
+  2:--changed) tier=changed base=$2 ;;
+  *:--help | *:-h) usage; exit 0 ;;
+  *) usage >&2; exit 2 ;;
+esac
+if [[ $tier == changed ]] && ! git rev-parse --quiet --verify "$base^{commit}" >/dev/null; then
+  echo "test.sh: '$base' is not a commit or branch; name one, as in --changed HEAD" >&2
+  exit 2
+fi
 
 groups=(build volume test)
-[[ -n $quick ]] || groups+=(sanitize tidy)
+[[ $tier == quick || $tier == changed ]] || groups+=(sanitize tidy)
 tools/install.sh "${groups[@]}" || exit 2
 tools/wheels.sh || echo "test.sh: without these packages tests/compat and tidy fail" >&2
+tools/build_cache.py || exit 2
 
 scratch=$(mktemp -d)
 stop() {
@@ -93,14 +105,15 @@ phase() {
     bad=1
   fi
   add "$name" "$good" "$bad" $((SECONDS - start))
+  ((bad == 0))
 }
 
-# checks NAME COMMAND: one run of a program that prints a line "ok ..." or "FAIL ..." a check.
+# checks NAME COMMAND...: one run of a program that prints a line "ok ..." or "FAIL ..." a check.
 checks() {
   local start=$SECONDS
   echo
-  echo "=== $1: $2"
-  "$2" 2>&1 | tee "$scratch/$1"
+  echo "=== $1: ${*:2}"
+  "${@:2}" 2>&1 | tee "$scratch/$1"
   count "$1" "${PIPESTATUS[0]}" $((SECONDS - start))
 }
 
@@ -143,7 +156,7 @@ threaded_targets() {
 # Where bytes from the disk and the wire are read, and where they are kept; --all takes more.
 sanitized_always=(//lib/base/... //lib/block/... //lib/chain/... //lib/chunkstore/...
   //lib/client/... //lib/env/... //lib/frontends/... //lib/offline/... //lib/node/...
-  //lib/wire/...)
+  //lib/wire/... -//lib/env/address/... -//lib/env/etcd/... -//lib/env/rocksdb/...)
 
 # Processes that a test of this workspace has left behind; prints their ids.
 leftovers() {
@@ -173,36 +186,71 @@ for pid in $(leftovers); do
   kill -KILL "$pid" 2>/dev/null
 done
 
-phase lint //tests/lint/...
-phase gcc --test_tag_filters=-exclusive --build_tag_filters=-exclusive \
-  -- //... -//tests/lint/...
+unit=(--test_tag_filters=-cluster,-slow --build_tag_filters=-slow)
+cluster=(--config=cluster --test_env=RELEASED_PROGRAMS)
 sanitized=("${sanitized_always[@]}")
-[[ -z $all ]] || sanitized=(//lib/... //tests/sim/...)
-# One Bazel does one thing at a time, so the sanitizers have their own, which leaves .bazel/ alone.
-second_bazel=(--batch --output_base="$(bazel info output_base 2>/dev/null)/sanitized")
-san=(--config=san --symlink_prefix=/ --build_tests_only --test_tag_filters=-nosan,-fuzz
-  "${sanitized[@]}")
-# .bazel/bin has the headers that tidy needs. What does not build is said by the phase "san".
-[[ -n $quick ]] || begin tidy bash -c 'tools/tidy.py; tidy=$?; "$@" &>/dev/null; exit $tidy' - \
-  bazel "${second_bazel[@]}" build --keep_going "${san[@]}"
-phase alone --test_tag_filters=exclusive --build_tests_only -- //... -//tests/lint/...
-if [[ -n ${RELEASED_PROGRAMS:-} ]]; then
-  phase released --test_env=RELEASED_PROGRAMS //tests/released:mixed_test \
-    //tests/released:shared_metadata_test
+unsanitized=-nosan,-fuzz,-slow
+canaries=()
+if [[ $tier == all ]]; then
+  flags+=(--test_env=STORPOOL_TEST_LONG=1)
+  unit=(--test_tag_filters=-cluster)
+  cluster+=(--test_tag_filters=cluster)
+  sanitized=(//lib/... //tests/sim/...)
+  unsanitized=-nosan,-fuzz
+  canaries=(--all)
 fi
-if [[ -z $quick ]]; then
-  finish tidy  # before .bazel/bin is another compiler's
+
+run_changed() {
+  local name targets options=()
+  tools/affected_tests.py "$base" >"$scratch/affected" || exit 2
+  echo
+  echo "Tests affected by the changes since $base: $(wc -l <"$scratch/affected")"
+  for name in nearest unit cluster; do
+    mapfile -t targets < <(sed -n "s/^$name //p" "$scratch/affected")
+    [[ $name != cluster ]] || options=("${cluster[@]}")
+    ((${#targets[@]} == 0)) || phase "$name" "${options[@]}" "${targets[@]}" || return
+  done
+}
+
+run_unit() { phase unit "${unit[@]}" -- //... -//tests/lint/...; }
+run_cluster() { phase cluster "${cluster[@]}" //...; }
+
+compile_apart() {
+  bazel build "${flags[@]}" --config=apart //... && echo "ok   every file compiles by itself"
+}
+
+run_full() {
+  local second_bazel san threaded
+  run_unit
+  # A Bazel server runs one command at a time, so the sanitizers use another output base.
+  second_bazel=(--batch --output_base="$(bazel info output_base 2>/dev/null)/sanitized")
+  san=(--config=san --symlink_prefix=/ --build_tests_only --test_tag_filters="$unsanitized"
+    -- "${sanitized[@]}")
+  # tidy needs the generated headers in .bazel/bin. The phase "san" reports what fails to build.
+  begin tidy bash -c 'tools/tidy.py; tidy=$?; "$@" &>/dev/null; exit $tidy' - \
+    bazel "${second_bazel[@]}" build --keep_going "${san[@]}"
+  run_cluster
   checks embed tests/workspace/build.sh
+  finish tidy  # before .bazel/bin points to another compiler's output
   startup=("${second_bazel[@]}")
   phase san "${san[@]}"
   startup=()
-  if [[ -n $all ]]; then
+  if [[ $tier == all ]]; then
+    phase timed --config=timed //...
+    checks apart compile_apart
     mapfile -t threaded < <(threaded_targets)
     phase tsan --config=tsan --build_tests_only --test_tag_filters=-nosan "${threaded[@]}"
     phase fuzz --config=fuzz --build_tests_only --test_tag_filters=fuzz //lib/...
   fi
-  CANARY_FLAGS=$canary_flags checks canary tests/canary/run.sh
-fi
+  CANARY_FLAGS=$canary_flags checks canary tests/canary/run.sh "${canaries[@]}"
+}
+
+phase lint //tests/lint/...
+case $tier in
+  changed) run_changed ;;
+  quick) run_unit; run_cluster ;;
+  *) run_full ;;
+esac
 check_leftovers
 
 echo

@@ -13,7 +13,7 @@ def cluster_test(name, srcs, main = None, args = [], tags = [], size = "large", 
       srcs: its sources.
       main: the source to run; "<name>.py" by default.
       args: its arguments.
-      tags: "long" runs it only in ./test.sh --all; "timed" marks a user of
+      tags: "slow" runs it only in ./test.sh --all; "timed" marks a user of
           tests/chaos/time_limits.py.
       size: Bazel's, for the timeout.
       **kwargs: as for py_test. shard_count splits the cases of a unittest program.

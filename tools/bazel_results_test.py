@@ -54,6 +54,12 @@ class BazelResultsTest(unittest.TestCase):
             code = bazel_results.main(path, lines)
         return code, printed.getvalue().splitlines()
 
+    def test_a_skipped_case_is_named_with_its_reason(self):
+        self.ran("//a:t", "PASSED", '<testsuite><testcase name="One" classname="T">'
+                 '<skipped message="a.cc:1&#x0A;needs root"/></testcase></testsuite>')
+        self.assertEqual(self.finish(),
+                         (0, ["SKIPPED //a:t T.One: a.cc:1 needs root", "0 passed, 0 failed"]))
+
     def test_counts_cases_and_not_those_that_are_off(self):
         self.configured("//a:t")
         self.configured("//a:lib", "cc_library rule")
