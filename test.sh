@@ -12,7 +12,7 @@ Installs missing Debian packages and runs the tests. Without options it runs the
   lint      the project's rules for the source tree
   unit      unit tests and short simulations
   cluster   each feature against real daemons, several tests at a time
-  tidy      clang-tidy, ruff and mypy on files added since the first release
+  tidy      clang-tidy, ruff and mypy on new files and on changes since the latest release
   embed     a program in another Bazel workspace that uses this one
   san       address and undefined-behaviour sanitizers on the code that handles data
   canary    each checker must find a defect planted for it
@@ -191,6 +191,7 @@ cluster=(--config=cluster --test_env=RELEASED_PROGRAMS)
 sanitized=("${sanitized_always[@]}")
 unsanitized=-nosan,-fuzz,-slow
 canaries=()
+tidy="tools/tidy.py --unreleased"
 if [[ $tier == all ]]; then
   flags+=(--test_env=STORPOOL_TEST_LONG=1)
   unit=(--test_tag_filters=-cluster)
@@ -198,6 +199,7 @@ if [[ $tier == all ]]; then
   sanitized=(//lib/... //tests/sim/...)
   unsanitized=-nosan,-fuzz
   canaries=(--all)
+  tidy=tools/tidy.py
 fi
 
 run_changed() {
@@ -227,7 +229,7 @@ run_full() {
   san=(--config=san --symlink_prefix=/ --build_tests_only --test_tag_filters="$unsanitized"
     -- "${sanitized[@]}")
   # tidy needs the generated headers in .bazel/bin. The phase "san" reports what fails to build.
-  begin tidy bash -c 'tools/tidy.py; tidy=$?; "$@" &>/dev/null; exit $tidy' - \
+  begin tidy bash -c "$tidy"'; status=$?; "$@" &>/dev/null; exit $status' - \
     bazel "${second_bazel[@]}" build --keep_going "${san[@]}"
   run_cluster
   checks embed tests/workspace/build.sh

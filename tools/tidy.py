@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 """Runs clang-tidy, ruff and mypy over the sources that are new since the first release.
 
-Usage: tools/tidy.py [FILE...]
+Usage: tools/tidy.py [--unreleased | FILE...]
 
-Without FILE: all that tests/lint/released_files.txt does not name. Installs what is missing. Prints
-what was found, and one line "ok ..." or "FAIL ..." for each C++ source, for ruff and for mypy;
-exits 1 if any failed. C++ may include headers that a build makes of .proto files.
+Without FILE it checks all that tests/lint/released_files.txt does not name. --unreleased leaves out
+C and C++ files that are unchanged since the latest release, which passed the same checks.
+
+Installs what is missing. Prints the findings, and one line "ok ..." or "FAIL ..." for each C++
+source, for ruff and for mypy; exits 1 if any failed. C++ needs the headers that a build generates.
 """
 import concurrent.futures
 import json
@@ -24,6 +26,7 @@ from tests.lint import released  # noqa: E402  below the root
 from tests.lint.source_tree import SourceTree  # noqa: E402
 
 WHEELS = Path(os.environ.get("STORPOOL_WHEELS", "/var/tmp/storpool-wheels"))
+LATEST_RELEASE = "90b4f6d"
 PLANTED = "tests/canary/"  # Defects that tests/canary/run.sh names as FILE.
 KEPT = re.compile(r"tests/released/[0-9a-f]{7,}/")  # Programs of a release stay as they were.
 # Other people's headers lie below /usr/include, so these options are all that a source needs.
@@ -46,6 +49,15 @@ def is_test(path: str) -> bool:
     """Whether functions need no annotations there."""
     return path.endswith("_test.py") or (
         path.startswith("tests/") and not path.startswith(PLANTED))
+
+
+def unreleased(paths: list[str]) -> list[str]:
+    """Drops unchanged C and C++ files, unless the checks changed or git lacks the release."""
+    known, changed = run("git", "diff", "--name-only", LATEST_RELEASE, "--")
+    names = {*changed.split(), *run("git", "ls-files", "--others", "--exclude-standard")[1].split()}
+    if not known or ".clang-tidy" in names:
+        return paths
+    return [path for path in paths if path in names or path.endswith(".py")]
 
 
 def translation_units(tree: SourceTree, chosen: list[str]) -> list[str]:
@@ -118,8 +130,9 @@ def main() -> int:
     for script in (["tools/install.sh", "tidy"], ["tools/wheels.sh"]):
         subprocess.run(script, cwd=ROOT, check=True)
     tree = SourceTree(ROOT)
-    chosen = sys.argv[1:] or [path for path in released.new_sources(tree)
-                              if not path.startswith(PLANTED) and not KEPT.match(path)]
+    new = [path for path in released.new_sources(tree)
+           if not path.startswith(PLANTED) and not KEPT.match(path)]
+    chosen = unreleased(new) if sys.argv[1:] == ["--unreleased"] else sys.argv[1:] or new
     missing = [path for path in chosen if path not in tree.files]
     if missing:
         print(f"tidy.py: no such file below {ROOT}: {' '.join(missing)}", file=sys.stderr)
