@@ -37,9 +37,12 @@ class LiveView;
 class State;
 }  // namespace storpool::metadata
 
+namespace storpool::health {
+class Findings;
+}  // namespace storpool::health
+
 namespace storpool::api {
 
-class Findings;
 class MetadataGroup;
 struct VolumePage;
 
@@ -167,9 +170,9 @@ class Admin final : public Commands {
   const metadata::State& state() const;
   const metadata::LiveView& live() const;
   MetadataStatusAnswer StatusOfMetadata() const;
-  Findings OfIscsi() const;
+  health::Findings OfIscsi() const;
   // In the order of `status`.
-  Findings FindAll(StatusAnswer& answer) const;
+  health::Findings FindAll(StatusAnswer& answer) const;
   void AddFindings(StatusAnswer& answer);
   // What the state cannot know: who is silent just now, and where metadata runs.
   void AddLiveObstacles(const MaintenanceStatusRequest& request,
