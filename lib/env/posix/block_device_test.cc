@@ -3,10 +3,12 @@
 #include <unistd.h>
 
 #include <cstring>
+#include <fstream>
 #include <iostream>
 
 #include "gtest/gtest.h"
 #include "lib/base/buffer.h"
+#include "lib/env/posix/descriptor.h"
 #include "lib/env/posix/posix_device.h"
 #include "lib/env/posix/testing/loop_device.h"
 
@@ -81,6 +83,19 @@ TEST_F(BlockDeviceTest, ItsCacheIsAskedForNotAssumed) {
   ASSERT_TRUE(told.ok());
   EXPECT_TRUE(told->info.volatile_cache);
   close(told->fd);
+}
+
+TEST_F(BlockDeviceTest, TheFixtureRestoresTheSettingsThatItChanged) {
+  EXPECT_EQ(loop->ReadQueue("write_cache"), "write back");
+  // Keeps other tests from taking the device before it is inspected.
+  const Descriptor held(open(loop->path().c_str(), O_RDONLY | O_CLOEXEC));
+  const std::string setting = "/sys/block/" + loop->path().substr(5) + "/queue/rotational";
+  const std::string original = loop->ReadQueue("rotational");
+  ASSERT_TRUE(loop->WriteQueue("rotational", original == "0" ? "1" : "0"));
+  loop = nullptr;
+  std::string restored;
+  std::ifstream(setting) >> restored;
+  EXPECT_EQ(restored, original);
 }
 
 TEST_F(BlockDeviceTest, WhoeverHoldsItHoldsItAlone) {

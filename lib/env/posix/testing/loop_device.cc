@@ -46,7 +46,10 @@ absl::StatusOr<std::unique_ptr<LoopDevice>> LoopDevice::Make(const std::string& 
     if (ioctl(fd, LOOP_CONFIGURE, &config) == 0) {
       close(control);
       close(backing);
-      return std::unique_ptr<LoopDevice>(new LoopDevice(file, number, fd));
+      std::unique_ptr<LoopDevice> loop(new LoopDevice(file, number, fd));
+      // An earlier user may have left "write through", with which the kernel drops flushes.
+      if (!loop->WriteQueue("write_cache", "write back")) return NoneHere(loop->queue_);
+      return loop;
     }
     status = NoneHere(path);
     close(fd);
@@ -64,6 +67,7 @@ LoopDevice::LoopDevice(std::string file, int number, int fd)
       fd_(fd) {}
 
 LoopDevice::~LoopDevice() {
+  for (const auto& [name, value] : original_settings_) std::ofstream(queue_ + name) << value;
   close(fd_);  // the last one takes the loop away
   unlink(file_.c_str());
 }
@@ -75,9 +79,20 @@ std::string LoopDevice::ReadQueue(const std::string& name) const {
   return line;
 }
 
-bool LoopDevice::WriteQueue(const std::string& name, const std::string& value) const {
+bool LoopDevice::WriteQueue(const std::string& name, const std::string& value) {
+  const std::string current = ReadQueue(name);
+  if (current == value) return true;
+  original_settings_.try_emplace(name, current);
   std::ofstream out(queue_ + name);
   return static_cast<bool>(out << value << std::flush);
+}
+
+uint64_t LoopDevice::Flushes() const {
+  constexpr int kFlushesColumn = 16;
+  std::ifstream in(queue_ + "../stat");
+  uint64_t value = 0;
+  for (int i = 0; i < kFlushesColumn; ++i) in >> value;
+  return value;
 }
 
 }  // namespace storpool::env

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 
@@ -12,7 +13,7 @@ namespace storpool::env {
 
 class LoopDevice {
  public:
-  // kUnavailable: none can be had here, and why.
+  // Its cache mode is "write back". kUnavailable: none can be had here, and why.
   static absl::StatusOr<std::unique_ptr<LoopDevice>> Make(const std::string& file,
                                                           uint64_t size_bytes,
                                                           uint32_t sector_bytes);
@@ -23,7 +24,10 @@ class LoopDevice {
   const std::string& path() const { return path_; }
   // A file of /sys/block/loopN/queue.
   std::string ReadQueue(const std::string& name) const;
-  bool WriteQueue(const std::string& name, const std::string& value) const;
+  // Restored by the destructor: the kernel keeps these settings for the device's next user.
+  bool WriteQueue(const std::string& name, const std::string& value);
+  // Cache flushes that have reached the device.
+  uint64_t Flushes() const;
 
  private:
   LoopDevice(std::string file, int number, int fd);
@@ -32,6 +36,7 @@ class LoopDevice {
   const std::string path_;
   const std::string queue_;
   const int fd_;
+  std::map<std::string, std::string> original_settings_;
 };
 
 }  // namespace storpool::env
