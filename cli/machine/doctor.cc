@@ -163,8 +163,7 @@ void ExamineCache(const Machine& machine, const Surroundings::Drive& drive, Advi
                    "the drive of " + disk +
                        " has a volatile cache that Linux was told not to flush: a power cut LOSES "
                        "acknowledged writes",
-                   absl::StrCat("echo 'write back' > /", whole,
-                                "/queue/write_cache, then restart its node")});
+                   absl::StrCat("echo 'write back' > /", whole, "/queue/write_cache")});
   }
 }
 

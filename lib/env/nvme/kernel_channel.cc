@@ -123,7 +123,9 @@ absl::StatusOr<DeviceMaker> OpenByKernel(const std::string& place, const DiskOpt
                                                                identity.status().message()));
   }
   // The kernel knows the drive's quirks, and the limits of its IOMMU.
+  const bool has_cache = identity->info.volatile_cache;
   identity->info = disk->info;
+  identity->info.volatile_cache = options.volatile_cache.value_or(has_cache);
   identity->facts = FactsOfDrive(disk->fd);
   uint64_t most_kib = kSlotBytes >> 10;
   std::ifstream(absl::StrCat("/sys/block/", block_name, "/queue/max_hw_sectors_kb")) >> most_kib;

@@ -47,6 +47,7 @@ absl::StatusOr<Identity> IdentityOf(Page controller, uint32_t number, Page name_
   const uint32_t preferred_bytes = (NumberAt<uint16_t>(name_space, 64) + 1u) << shift;
   info.sector_bytes = prefers && preferred_bytes >= 4096 ? 4096 : info.logical_sector_bytes;
   info.size_bytes = (sectors << shift) / info.sector_bytes * info.sector_bytes;
+  // Whether a cache is present, enabled or not: unlike the setting, this cannot change.
   info.volatile_cache = (controller[525] & 1) != 0;
   info.can_discard = (controller[520] & 4) != 0;
   identity.facts = {"nvme", TextAt(controller, 24, 40), TextAt(controller, 4, 20)};

@@ -74,15 +74,36 @@ TEST_F(BlockDeviceTest, ItsSizeAndSectorsAreAskedFor) {
   EXPECT_EQ(Inspect().info.sector_bytes, 4096u);
 }
 
-TEST_F(BlockDeviceTest, ItsCacheIsAskedForNotAssumed) {
-  ASSERT_TRUE(loop->WriteQueue("write_cache", "write back"));
+TEST_F(BlockDeviceTest, ItsCacheCountsAsVolatileUnlessTheCallerVouchesForIt) {
   EXPECT_TRUE(Inspect().info.volatile_cache);
   ASSERT_TRUE(loop->WriteQueue("write_cache", "write through"));
-  EXPECT_FALSE(Inspect().info.volatile_cache);
-  const auto told = OpenDisk(loop->path(), {.volatile_cache = true});
+  EXPECT_TRUE(Inspect().info.volatile_cache);
+  const auto told = OpenDisk(loop->path(), {.volatile_cache = false});
   ASSERT_TRUE(told.ok());
-  EXPECT_TRUE(told->info.volatile_cache);
+  EXPECT_FALSE(told->info.volatile_cache);
   close(told->fd);
+}
+
+TEST_F(BlockDeviceTest, ACacheThatIsSwitchedOnAfterOpenIsFlushed) {
+  using enum PosixDevice::FlushBy;
+  const Buffer memory = pool.Allocate(4096);
+  std::memset(memory.data(), 7, memory.size());
+  for (const bool uses_io_uring : {false, true}) {
+    if (uses_io_uring && !IoRing::Open(1).ok()) GTEST_SKIP() << "io_uring is not available";
+    for (const PosixDevice::FlushBy flush_by : {kDsyncWrite, kFdsync}) {
+      ASSERT_TRUE(loop->WriteQueue("write_cache", "write through"));
+      const auto device =
+          PosixDevice::Open(reactor, loop->path(),
+                            {.disk = {}, .flush_by = flush_by, .uses_io_uring = uses_io_uring});
+      ASSERT_TRUE(device.ok()) << device.status();
+      const uint64_t flushes = loop->Flushes();
+      Transfer(**device, DeviceIo::Op::kWrite, 0, memory);
+      EXPECT_EQ(loop->Flushes(), flushes) << "a drive without a cache needs no flush";
+      ASSERT_TRUE(loop->WriteQueue("write_cache", "write back"));
+      for (int i = 0; i < 10; ++i) Transfer(**device, DeviceIo::Op::kWrite, 0, memory);
+      EXPECT_GE(loop->Flushes(), flushes + 10) << (*device)->way();
+    }
+  }
 }
 
 TEST_F(BlockDeviceTest, TheFixtureRestoresTheSettingsThatItChanged) {

@@ -67,7 +67,6 @@ absl::Status InspectBlockDevice(const std::string& path, const struct stat& file
   disk->info.sector_bytes = physical >= 4096 ? std::max(4096u, static_cast<uint32_t>(sector))
                                              : static_cast<uint32_t>(sector);
   disk->info.logical_sector_bytes = static_cast<uint32_t>(sector);
-  disk->info.volatile_cache = SysBlock(file.st_rdev, "write_cache") != "write through";
   disk->info.rotational = SysBlock(file.st_rdev, "rotational") == "1";
   const std::string discard = SysBlock(file.st_rdev, "discard_max_bytes");
   disk->info.can_discard = !discard.empty() && discard != "0";
@@ -169,7 +168,9 @@ absl::StatusOr<OpenedDisk> OpenDisk(const std::string& text, const DiskOptions& 
   }
   disk.info.size_bytes -= disk.info.size_bytes % disk.info.sector_bytes;
   if (place->is_range()) SP_RETURN_IF_ERROR(CutToRange(*place, text, &disk));
-  if (options.volatile_cache.has_value()) disk.info.volatile_cache = *options.volatile_cache;
+  // queue/write_cache can change while the disk is open. Asking for durability is always right:
+  // the kernel drops FUA and flushes for as long as the drive has no cache.
+  disk.info.volatile_cache = options.volatile_cache.value_or(true);
   if (!disk.is_block_device) disk.info.can_discard = options.discard_file;
   fd.Release();
   return disk;
