@@ -4,18 +4,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <memory>
 #include <optional>
-#include <string_view>
 #include <utility>
-#include <vector>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/limits.h"
 #include "lib/chunkstore/chunk_store.h"
+#include "lib/embed/drive_contents.h"
 #include "lib/env/nvme/any_disk.h"
 #include "lib/env/posix/disk_place.h"
 #include "lib/env/posix/posix_reactor.h"
@@ -24,7 +22,6 @@ namespace storpool::embed {
 namespace {
 
 constexpr Duration kPatience = Duration::Seconds(600);  // for the device to answer
-constexpr size_t kLookBytes = 1 << 20;                  // where file systems leave their marks
 
 std::string Named(const DiskInitOptions& options) { return absl::StrCat("disk ", options.path); }
 
@@ -58,59 +55,6 @@ absl::Status CheckNotOurs(env::Device& device, env::PosixReactor& reactor,
                    identity.cluster == options.cluster ? "this cluster" : "another cluster, ",
                    identity.cluster == options.cluster ? "" : FormatUuid(identity.cluster),
                    " already; with \"force yes\" all its data is lost"));
-}
-
-// What the first MiB of a device tells of its content, by the marks of others.
-const char* NameOf(const std::vector<char>& bytes) {
-  struct Mark {
-    size_t offset;
-    std::string_view bytes;
-    const char* name;
-  };
-  static constexpr Mark kMarks[] = {
-      {1080, "\x53\xef", "an ext2, ext3 or ext4 file system"},
-      {0, "XFSB", "an XFS file system"},
-      {65600, "_BHRfS_M", "a btrfs file system"},
-      {0, "LUKS\xba\xbe", "an encrypted volume (LUKS)"},
-      {512, "LABELONE", "a physical volume of LVM"},
-      {4096, "\xfc\x4e\x2b\xa9", "a member of a RAID array (md)"},
-      {4086, "SWAPSPACE2", "swap space"},
-      {512, "EFI PART", "a partition table (GPT)"},
-      {510, "\x55\xaa", "a partition table or boot sector"},
-  };
-  for (const Mark& mark : kMarks) {
-    if (mark.offset + mark.bytes.size() > bytes.size()) continue;
-    if (std::equal(mark.bytes.begin(), mark.bytes.end(), bytes.data() + mark.offset)) {
-      return mark.name;
-    }
-  }
-  return "unrecognised data";
-}
-
-// It outlives the device, which may not answer.
-struct FirstBytes final : env::DeviceIo {
-  void OnDone(const absl::Status& status) override { *done = status; }
-  Buffer bytes;
-  env::IoSlice slice;
-  std::shared_ptr<std::optional<absl::Status>> done =
-      std::make_shared<std::optional<absl::Status>>();
-};
-
-absl::Status CheckEmpty(env::Device& device, env::PosixReactor& reactor,
-                        const DiskInitOptions& options, FirstBytes& read) {
-  if (device.info().size_bytes == 0) return absl::OkStatus();
-  read.bytes = reactor.pool().Allocate(std::min<uint64_t>(kLookBytes, device.info().size_bytes));
-  read.slice = {read.bytes.data(), read.bytes.size()};
-  read.slices = {&read.slice, 1};
-  device.Queue(&read);
-  const absl::StatusOr<absl::Status> status = Await(reactor, options, read.done);
-  if (!status.ok()) return status.status();
-  if (!status->ok()) return *status;
-  const std::vector<char> bytes(read.bytes.data(), read.bytes.data() + read.bytes.size());
-  if (std::ranges::all_of(bytes, [](char c) { return c == 0; })) return absl::OkStatus();
-  return absl::AlreadyExistsError(
-      absl::StrCat(Named(options), " is not empty: it holds ", NameOf(bytes),
-                   "; specify another one, or with \"force yes\" all its data is lost"));
 }
 
 absl::Status Format(env::Device& device, env::PosixReactor& reactor, const DiskInitOptions& options,
@@ -178,13 +122,20 @@ absl::StatusOr<InitializedDisk> InitDisk(const DiskInitOptions& options, env::En
   absl::Cleanup remove_again = [&options, made = *made] {
     if (made) unlink(options.path.c_str());
   };
+  const bool checks = !*made && !options.force;
+  // Before the open, because a PCI drive cannot be open as a whole and as a range at once.
+  const absl::StatusOr<std::string> existing = checks ? FindExistingData(*place) : std::string();
   env::PosixReactor reactor;
-  FirstBytes first_bytes;
   const auto device = env::nvme::OpenAnyDevice(reactor, options.path);
   if (!device.ok()) return device.status();
-  if (!*made && !options.force) {
+  if (checks) {
     if (absl::Status s = CheckNotOurs(**device, reactor, options); !s.ok()) return s;
-    if (absl::Status s = CheckEmpty(**device, reactor, options, first_bytes); !s.ok()) return s;
+    if (!existing.ok()) return existing.status();
+    if (!existing->empty()) {
+      return absl::AlreadyExistsError(
+          absl::StrCat(Named(options), " ", *existing,
+                       "; choose another one, or add \"force yes\" to destroy that data"));
+    }
   }
   const StoreId store(entropy.Next() | 1);  // never 0: that stands for none
   if (absl::Status s = Format(**device, reactor, options, store); !s.ok()) return s;
