@@ -133,14 +133,20 @@ std::vector<Command> IscsiInitiatorCommands() {
   const std::vector<Parameter> chap = {
       {.word = "username",
        .value = "USER",
+       .kind = Kind::kPhrase,
        .help = "CHAP user; without one, the initiator's name is trusted."},
       {.word = "secret",
        .value = "SECRET",
+       .kind = Kind::kPhrase,
        .help = "CHAP secret; 12 to 16 characters suit all initiators. Use -f to keep it out of the "
                "process list."},
-      {.word = "targetUsername", .value = "USER", .help = "The target's user for mutual CHAP."},
+      {.word = "targetUsername",
+       .value = "USER",
+       .kind = Kind::kPhrase,
+       .help = "The target's user for mutual CHAP."},
       {.word = "targetSecret",
        .value = "SECRET",
+       .kind = Kind::kPhrase,
        .help = "The target's secret for mutual CHAP; must differ from every initiator's secret."}};
   return {
       {.pattern = "iscsi config initiator NAME create",

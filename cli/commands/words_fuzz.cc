@@ -25,7 +25,8 @@ void Check(bool holds) {
 
 bool KeepsSpaces(const Command& command) {
   const auto keeps_spaces = [](const Parameter& parameter) {
-    return parameter.kind == Kind::kPath || parameter.kind == Kind::kPhrase;
+    return parameter.kind == Kind::kPath || parameter.kind == Kind::kPhrase ||
+           parameter.kind == Kind::kTag;
   };
   return std::ranges::any_of(command.values, keeps_spaces) ||
          std::ranges::any_of(command.parameters, keeps_spaces);

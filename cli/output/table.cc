@@ -37,8 +37,19 @@ size_t BytesOf(const std::string& text, size_t columns) {
   return at;
 }
 
-std::string CsvField(const std::string& text) {
-  if (text.find_first_of(",\"\r\n") == std::string::npos) return text;
+// Whether a spreadsheet would evaluate it, quoted or not. "-" and negative numbers are harmless.
+bool LooksLikeFormula(const std::string& text) {
+  const size_t first = text.find_first_not_of(" \t\r\n");
+  if (first == std::string::npos) return false;
+  const char sign = text[first];
+  if (sign == '-') return text.find_first_not_of("0123456789.", first + 1) != std::string::npos;
+  return sign == '=' || sign == '+' || sign == '@';
+}
+
+// Semicolons and tabs are quoted too, since spreadsheets may start a new cell at them.
+std::string CsvField(std::string text) {
+  if (LooksLikeFormula(text)) text.insert(text.begin(), '\'');
+  if (text.find_first_of(",;\"\t\r\n") == std::string::npos) return text;
   std::string quoted = "\"";
   for (const char c : text) {
     if (c == '"') quoted += '"';

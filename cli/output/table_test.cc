@@ -106,5 +106,20 @@ TEST(Table, BreaksAtSpacesAndWordsIfItMust) {
   EXPECT_EQ(BreakLines("äöüß", 2, true), (std::vector<std::string>{"äö", "üß"}));
 }
 
+TEST(Table, CsvCellsNeverBecomeFormulas) {
+  const auto field = [](const std::string& text) {
+    Table table({{"a"}, {"b"}});
+    table.AddRow({text, ""});
+    const std::string csv = table.Csv();
+    return csv.substr(4, csv.size() - 6);
+  };
+  for (const std::string text : {"=1+1", "+A1", "-1-A1", "@SUM(A1)", " =1"}) {
+    EXPECT_EQ(field(text), "'" + text);
+  }
+  for (const std::string text : {"", "-", "-12", "-0.5", "vm=17"}) EXPECT_EQ(field(text), text);
+  EXPECT_EQ(field("\t=F(1,2)"), "\"'\t=F(1,2)\"");
+  EXPECT_EQ(field("x;=1"), "\"x;=1\"");
+}
+
 }  // namespace
 }  // namespace storpool::cli

@@ -87,7 +87,11 @@ std::string Search(const std::vector<Command>& commands, Texts& texts, size_t at
 std::string Reworded(const std::vector<Command>& commands, const std::vector<Word>& words) {
   if (words.size() < 2 || words.size() > kWordsMax) return "";
   Texts texts;
-  for (const Word& word : words) texts.push_back(word.text);
+  for (const Word& word : words) {
+    // A suggestion has no quotes: pasted, it would turn quoted text into parameters.
+    if (word.words_of_argument > 1 && !texts.empty()) return "";
+    texts.push_back(word.text);
+  }
   return Search(commands, texts, 0);
 }
 

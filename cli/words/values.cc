@@ -135,9 +135,14 @@ absl::StatusOr<Arguments::Value> ReadNumber(const Parameter& parameter,
 absl::StatusOr<Arguments::Value> ReadValue(const Parameter& parameter,
                                            const std::vector<Word>& words, size_t& at) {
   const Word& word = words[at];
-  if (parameter.kind == Kind::kPath || parameter.kind == Kind::kPhrase) {
+  if (parameter.kind == Kind::kPhrase && word.argument == "?") {
+    return NotUnderstood(parameter, word.text, "a lone ? asks for help");
+  }
+  const bool is_tag = parameter.kind == Kind::kTag && word.text.find('=', 1) != std::string::npos;
+  if (is_tag || parameter.kind == Kind::kPath || parameter.kind == Kind::kPhrase) {
     at += word.words_of_argument;
-    return Arguments::Value{word.argument};
+    const bool keeps_blanks = word.words_of_argument > 1 || parameter.kind == Kind::kPath;
+    return Arguments::Value{keeps_blanks ? word.argument : word.text};
   }
   if (parameter.kind == Kind::kRest) {
     const size_t from = std::exchange(at, words.size());
@@ -150,13 +155,13 @@ absl::StatusOr<Arguments::Value> ReadValue(const Parameter& parameter,
   if (parameter.kind == Kind::kChoice) {
     return NotUnderstood(parameter, word.text, "one of " + Choices(parameter));
   }
-  if (parameter.kind == Kind::kTag && word.text.find('=', 1) == std::string::npos) {
+  if (parameter.kind == Kind::kTag) {
     return NotUnderstood(parameter, word.text, "NAME=VALUE, without spaces; NAME= removes the tag");
   }
   if (parameter.kind == Kind::kText && word.text == "?") {
     return NotUnderstood(parameter, word.text, "a name cannot contain ?");
   }
-  if (parameter.kind != Kind::kText && parameter.kind != Kind::kTag) {
+  if (parameter.kind != Kind::kText) {
     return ReadNumber(parameter, words, at);
   }
   ++at;

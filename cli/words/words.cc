@@ -27,12 +27,10 @@ std::vector<Word> SplitWords(const std::vector<std::string>& arguments) {
   for (const std::string& argument : arguments) {
     const std::vector<std::string> pieces = PiecesOf(argument);
     for (const std::string& piece : pieces) words.push_back({piece, piece, 1});
-    const bool begins = !pieces.empty() && argument.compare(0, pieces[0].size(), pieces[0]) == 0;
-    if (begins) {
-      Word& first = words[words.size() - pieces.size()];
-      first.argument = argument;
-      first.words_of_argument = pieces.size();
-    }
+    if (pieces.empty()) continue;
+    Word& first = words[words.size() - pieces.size()];
+    first.argument = argument.substr(argument.find(pieces[0]));
+    first.words_of_argument = pieces.size();
   }
   return words;
 }

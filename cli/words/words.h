@@ -1,5 +1,6 @@
 // The words of a command line. StorPool's clients pass several words in one argument ("client 12"),
-// so all arguments are split at spaces; a path keeps its spaces if it begins its argument.
+// so all arguments are split at spaces; free text (a path, tag, description or secret) that begins
+// an argument takes all of it, so that quoted text never turns into parameters.
 #pragma once
 
 #include <cstddef>

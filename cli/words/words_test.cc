@@ -248,5 +248,16 @@ TEST(Options, UnknownOnesAreNamed) {
   EXPECT_FALSE(ParseOptions({"--metadata"}, {}).ok());
 }
 
+TEST(Parser, AnArgumentThatBeginsFreeTextIsOneValue) {
+  const std::string copy = "thing NAME copy [TO] NAME=a ";
+  EXPECT_EQ(Understood({"thing a copy tag", "k=v add 3 sure"}), copy + "tag=k=v add 3 sure");
+  EXPECT_EQ(Understood({"thing a copy tag", " k=v\nadd 3"}), copy + "tag=k=v\nadd 3");
+  EXPECT_EQ(Understood({"thing a copy tag", "j=u ", "k=v add 3"}), copy + "tag=j=u tag=k=v add 3");
+  EXPECT_EQ(Understood({"disk init", " a size 1"}), "disk init PATH PATH=a size 1");
+  // Here the keyword begins the argument.
+  EXPECT_EQ(Understood({"thing a copy", "tag k=v add 3"}), copy + "add=3/3 tag=k=v");
+  EXPECT_EQ(Reworded(Grammar(), SplitWords({"copy", "thing", "a", "tag", "k=v add 3"})), "");
+}
+
 }  // namespace
 }  // namespace storpool::cli
