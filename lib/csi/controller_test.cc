@@ -222,5 +222,36 @@ TEST(CodesTest, WhatMayHaveBeenDoneIsNeverFinal) {
   EXPECT_EQ(SizeWithin(range, 0).status().code(), Code::kOutOfRange);
 }
 
+TEST_F(ControllerTest, OneReaderOfAFileSystemMayReplayItsJournal) {
+  cluster.AddClient(8);
+  cluster.Run(Duration::Millis(300));
+  const std::string id = Create("shared");
+  const auto reading = [&id](const std::string& node) {
+    ControllerPublishVolumeRequest request = Publishing(id, node);
+    request.mutable_volume_capability()->mutable_mount();
+    request.mutable_volume_capability()->mutable_access_mode()->set_mode(
+        VolumeCapability::MULTI_NODE_READER_ONLY);
+    return request;
+  };
+  const uint64_t volume = inventory_.Find(id, Inventory::Kind::kVolume).value().id();
+  const auto rights = [&](uint32_t client) {
+    return cluster.state().attachments().at({volume, client}).attachment().rights();
+  };
+  for (int step = 1; std::exchange(was_cut_, false); ++step) {
+    SCOPED_TRACE(step);
+    for (const char* node : {"1", "8", "1", "8"}) {
+      EXPECT_TRUE(Surely(step, Publish, reading(node)).publish_context().contains(kReadOnlyKey));
+    }
+    EXPECT_EQ(rights(1), READ_WRITE);
+    EXPECT_EQ(rights(8), READ_ONLY);
+    EXPECT_EQ(Publish(inventory_, Publishing(id, "1")).status().code(), Code::kAlreadyExists);
+    for (const char* node : {"1", "8"}) Surely(step, Unpublish, Unpublishing(id, node));
+    // The former replayer is now a writer, and excludes readers.
+    Surely(step, Publish, Publishing(id, "1"));
+    EXPECT_EQ(Publish(inventory_, reading("8")).status().code(), Code::kFailedPrecondition);
+    Surely(step, Unpublish, Unpublishing(id, "1"));
+  }
+}
+
 }  // namespace
 }  // namespace storpool::csi

@@ -18,6 +18,8 @@ inline constexpr char kClaimTag[] = "csi-claim";  // NAMESPACE/NAME, for people
 inline constexpr char kFromSnapshotTag[] = "csi-from-snapshot";
 inline constexpr char kFromVolumeTag[] = "csi-from-volume";  // of a clone, and of a snapshot
 inline constexpr char kGroupTag[] = "csi-group";
+// The client whose read-write attachment serves only to replay the journal for readers.
+inline constexpr char kReplayerTag[] = "csi-replayer";
 
 // Empty if it has none of that name.
 std::string TagOf(const storpool::Volume& volume, const std::string& name);

@@ -40,6 +40,14 @@ bool AllowsOnePod(const VolumeCapability& capability) {
          mode == VolumeCapability::SINGLE_NODE_SINGLE_WRITER;
 }
 
+absl::Status MayNeedReplay(const absl::Status& mount_error) {
+  return absl::UnavailableError(
+      absl::StrCat(mount_error.message(),
+                   ". If the journal needs a replay, the node that has the volume read-write does "
+                   "that when it mounts it; if 'storpoolctl attach list' shows no such node, stop "
+                   "the claim's pods and start them again"));
+}
+
 }  // namespace
 
 // Mounts first: what is mounted and not listed afterwards has died. An empty id: of all volumes.
@@ -178,7 +186,8 @@ absl::StatusOr<Mount> NodeService::MountOnce(const NodeStageVolumeRequest& reque
     const FileSystemWish wish = {
         request.volume_id(), asked.fs_type(), file_system_,
         options_given == request.volume_context().end() ? "" : options_given->second,
-        here.device.read_only() || IsOnlyRead(request.volume_capability())};
+        here.device.read_only() || IsOnlyRead(request.volume_capability()) ||
+            request.publish_context().contains(kReadOnlyKey)};
     const absl::StatusOr<FileSystem> found = FindOrMakeFileSystem(host_, *here.held, wish);
     if (!found.ok()) return found.status();
     if (found->is_new)
@@ -189,8 +198,10 @@ absl::StatusOr<Mount> NodeService::MountOnce(const NodeStageVolumeRequest& reque
       SP_RETURN_IF_ERROR(CheckFileSystem(host_, *here.held, wish, found->type));
     std::vector<std::string> options(asked.mount_flags().begin(), asked.mount_flags().end());
     if (found->type == "xfs") options.emplace_back("nouuid");  // A clone has that of its source.
-    if (wish.read_only) options.insert(options.end(), {"ro", "norecovery"});
-    SP_RETURN_IF_ERROR(host_.MountDevice(here.held->path(), path, found->type, options));
+    // Not "norecovery", which hides synced data: the kernel replays the journal, or refuses.
+    if (wish.read_only) options.emplace_back("ro");
+    const absl::Status mounted = host_.MountDevice(here.held->path(), path, found->type, options);
+    if (!mounted.ok()) return here.device.read_only() ? MayNeedReplay(mounted) : mounted;
     grows = !found->is_new;
   }
   absl::StatusOr<Mount> mount = MountAt(path, request.volume_id());

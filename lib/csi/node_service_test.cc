@@ -113,7 +113,7 @@ TEST_F(NodeServiceTest, ACloneIsGrownAndAReaderIsNeitherCheckedNorReplayed) {
   host_.status.mutable_devices(0)->set_read_only(true);
   ASSERT_EQ(Stage(), absl::OkStatus());
   EXPECT_THAT(host_.ran, ElementsAre("blkid"));
-  EXPECT_THAT(host_.mount_options, ElementsAre("ro", "norecovery"));
+  EXPECT_THAT(host_.mount_options, ElementsAre("ro"));
 }
 
 TEST_F(NodeServiceTest, NoPodGetsADeadMountOrTheFolderBelowIt) {
@@ -192,6 +192,21 @@ TEST(MountTableTest, OursAreKnownByTheirDeviceFiles) {
   EXPECT_TRUE(mounts[1].is_raw && mounts[1].volume_id == "a.b.2");
   EXPECT_EQ(mounts[2].volume_id, "");
   EXPECT_TRUE(mounts[3].is_cover);
+}
+
+TEST_F(NodeServiceTest, NoReaderMountsBeforeTheJournalIsReplayed) {
+  host_.first_block = "TYPE=ext4\n";
+  host_.rest = "inodes";
+  host_.needs_replay = true;
+  (*stage_.mutable_publish_context())[kReadOnlyKey] = "true";
+  host_.status.mutable_devices(0)->set_read_only(true);
+  EXPECT_TRUE(absl::IsUnavailable(Stage()));
+  EXPECT_TRUE(host_.mounts.empty());
+  host_.status.mutable_devices(0)->set_read_only(false);
+  ASSERT_EQ(Stage(), absl::OkStatus());
+  EXPECT_FALSE(host_.needs_replay);
+  ASSERT_EQ(Publish("/pod"), absl::OkStatus());
+  for (const Mount& mount : host_.mounts) EXPECT_TRUE(mount.read_only) << mount.path;
 }
 
 }  // namespace

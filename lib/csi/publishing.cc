@@ -40,6 +40,49 @@ absl::Status Detach(Cluster& cluster, const std::string& volume_id, uint32_t cli
   return cluster.Call(detach).status();
 }
 
+absl::Status SetReplayer(Cluster& cluster, const storpool::Volume& volume,
+                         const std::string& client) {
+  if (TagOf(volume, kReplayerTag) == client) return absl::OkStatus();
+  VolumeUpdateRequest update;
+  update.set_name("~" + volume.global_id());
+  AddTag(*update.mutable_tags(), kReplayerTag, client);
+  return cluster.Call(update).status();
+}
+
+// A file system that was not unmounted, as in a clone of a live volume, has synced data in its
+// journal, and replaying that takes a writable device. So one reader at a time, the replayer, is
+// attached read-write; it still mounts read-only. A tag tells it from a writer, and is set first so
+// that a repeated call decides the same.
+absl::Status AllowJournalReplay(Cluster& cluster, const storpool::Volume& volume,
+                                bool reads_file_system, AttachRequest& attach) {
+  const std::string replayer = TagOf(volume, kReplayerTag), self = absl::StrCat(attach.client());
+  if (!reads_file_system && replayer.empty()) return absl::OkStatus();
+  AttachListRequest list;
+  list.set_volume(attach.volume());
+  const absl::StatusOr<AttachListAnswer> listed = cluster.Call(list);
+  if (!listed.ok()) return listed.status();
+  std::set<std::string> writers;
+  bool is_attached = false;
+  for (const Attachment& one : listed->attachments()) {
+    if (one.rights() == READ_WRITE) writers.insert(absl::StrCat(one.client()));
+    is_attached = is_attached || one.client() == attach.client();
+  }
+  if (!writers.contains(replayer)) {
+    const bool replays = reads_file_system && writers.empty() && !is_attached;
+    if (replays) attach.set_rights(READ_WRITE);
+    return SetReplayer(cluster, volume, replays ? self : "");
+  }
+  if (replayer != self) {
+    if (attach.rights() == READ_ONLY && writers.size() == 1) attach.set_exclusive(false);
+  } else if (reads_file_system) {
+    attach.set_rights(READ_WRITE);
+  } else {
+    return absl::AlreadyExistsError(absl::StrCat(
+        "volume ", volume.global_id(), " is published read-only on this node; unpublish it first"));
+  }
+  return absl::OkStatus();
+}
+
 // Of one volume, or of all. One that is being taken away is still had.
 absl::Status AddNodes(Cluster& cluster, const std::string& volume,
                       const std::map<std::string, VolumeResponse*>& by_id) {
@@ -81,7 +124,8 @@ absl::StatusOr<ControllerPublishVolumeResponse> Publish(
   const VolumeCapability& capability = request.volume_capability();
   SP_RETURN_IF_ERROR(CheckCapability(capability));
   SP_RETURN_IF_ERROR(inventory.cluster().Name().status());
-  SP_RETURN_IF_ERROR(inventory.Find(request.volume_id(), Inventory::Kind::kVolume).status());
+  const auto volume = inventory.Find(request.volume_id(), Inventory::Kind::kVolume);
+  if (!volume.ok()) return volume.status();
   const absl::StatusOr<uint32_t> client = ClientOf(request.node_id());
   if (!client.ok()) return client.status();
   const VolumeCapability::Mode mode = capability.access_mode().mode();
@@ -94,11 +138,14 @@ absl::StatusOr<ControllerPublishVolumeResponse> Publish(
                        !(mode == VolumeCapability::MULTI_NODE_SINGLE_WRITER && reads));
   // The node service waits for the device: it may have to unmount a dead one first.
   attach.set_no_wait(true);
+  const bool reads_file_system = reads && capability.has_mount();
+  SP_RETURN_IF_ERROR(AllowJournalReplay(inventory.cluster(), *volume, reads_file_system, attach));
   const absl::StatusOr<AttachAnswer> attached = inventory.cluster().Call(attach);
   if (!attached.ok()) return attached.status();
   ControllerPublishVolumeResponse response;
   (*response.mutable_publish_context())[kFirstGenerationKey] =
       absl::StrCat(attached->first_generation());
+  if (reads_file_system) (*response.mutable_publish_context())[kReadOnlyKey] = "true";
   return response;
 }
 

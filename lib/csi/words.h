@@ -17,6 +17,7 @@ inline constexpr char kTopologyKey[] = "libstorpool.csi/cluster";
 // Of a volume's context, and of what a publish tells the node.
 inline constexpr char kMkfsOptionsKey[] = "mkfsOptions";
 inline constexpr char kFirstGenerationKey[] = "firstGeneration";
+inline constexpr char kReadOnlyKey[] = "readOnly";  // Mount read-only even a writable device.
 
 using Parameters = google::protobuf::Map<std::string, std::string>;
 

@@ -115,9 +115,9 @@ class Controller(Caller):
         return str(volume.volume_id)
 
     def publish(self, volume: str, node: int, mode: str = "SINGLE_NODE_MULTI_WRITER",
-                readonly: bool = False) -> dict[str, str]:
+                readonly: bool = False, kind: str = "block") -> dict[str, str]:
         return dict(self.call("ControllerPublishVolume", volume_id=volume, node_id=str(node),
-                              volume_capability=capability(mode=mode),
+                              volume_capability=capability(kind, mode),
                               readonly=readonly).publish_context)
 
     def unpublish(self, volume: str, node: int) -> None:

@@ -76,8 +76,8 @@ class InGuest(GuestTest):
         return f"{self.one.logs()}\n----\n{self.two.logs()}"
 
     def give(self, worker: Worker, volume: str, kind: str, **more: Any) -> dict[str, Any]:
-        return worker.request(volume, self.controller.publish(volume, worker.client, **more), kind,
-                              more.get("mode", "SINGLE_NODE_MULTI_WRITER"))
+        context = self.controller.publish(volume, worker.client, kind=kind, **more)
+        return worker.request(volume, context, kind, more.get("mode", "SINGLE_NODE_MULTI_WRITER"))
 
     def take_back(self, worker: Worker, volume: str, *pods: str) -> None:
         worker.leave(volume, *pods)
@@ -256,6 +256,30 @@ class InGuest(GuestTest):
             self.assertGreater(self.size_mib(path), 900)
             for one in (volume, clone, shown):
                 self.take_back(worker, one, "pod", "reader")
+
+    def test_readers_of_a_live_snapshot_see_every_synced_file(self) -> None:
+        for kind, first, second in (("ext4", self.one, self.two), ("xfs", self.two, self.one),
+                                    ("ext4", self.two, self.one), ("xfs", self.one, self.two)):
+            name = f"live-{kind}-{first.client}"
+            volume = self.controller.create(name, 400)
+            path = first.use(self.give(first, volume, kind))
+            first.guest.do(f"for i in 1 2 3 4 5; do echo $i | dd of={path}/f$i conv=fsync; done")
+            source = {"snapshot": {"snapshot_id": self.controller.snapshot(volume, f"of-{name}")}}
+            self.take_back(first, volume)
+            # The second claim needs a replay as well: the snapshot has not changed.
+            for number in (1, 2):
+                claim = self.controller.create(f"{name}-{number}", 400,
+                                               volume_content_source=source)
+                requests = {worker: self.give(worker, claim, kind, mode="MULTI_NODE_READER_ONLY")
+                            for worker in (first, second)}
+                with self.assertRaisesRegex(grpc.RpcError, "journal needs a replay"):
+                    second.node.once("NodeStageVolume", **requests[second])
+                for worker, request in requests.items():
+                    path = worker.use(request)
+                    self.assertEqual(worker.guest.do(f"cat {path}/f?").split(), list("12345"))
+                    self.assertIn("Read-only", worker.guest.run(f"touch {path}/x")[1])
+                for worker in requests:
+                    self.take_back(worker, claim)
 
     def test_numbers_of_devices_change_between_stage_and_publish(self) -> None:
         worker = self.one

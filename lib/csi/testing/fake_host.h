@@ -64,6 +64,10 @@ class FakeHost final : public Host {
                            const std::vector<std::string>& options) override {
     SP_RETURN_IF_ERROR(Step());
     if (rest != "inodes") return absl::DataLossError("a broken file system is mounted");
+    if (needs_replay && std::ranges::count(options, "norecovery") == 0) {
+      if (status.devices(0).read_only()) return absl::InternalError("Read-only file system");
+      needs_replay = false;
+    }
     mount_options = options;
     mounts.push_back({path, 7, kId, device.size(), false, false,
                       std::ranges::count(options, "ro") > 0, file_system});
@@ -97,6 +101,7 @@ class FakeHost final : public Host {
   LocalStatusAnswer status;
   std::string first_block, rest;  // of the volume; empty: holes
   bool is_readable = true;
+  bool needs_replay = false;  // its journal
   bool is_in_use = false;
   uint32_t comes_back_when_held = 0;  // with this first generation
   std::map<std::string, int> codes;   // of programs
