@@ -79,6 +79,7 @@ void Leader::TellOf(const Events& events) {
 }
 
 void Leader::Propose(Command command, Done done) {
+  expiry_.AddLifetime(command);
   absl::StatusOr<std::string> bytes = proposals_.Prepare(command);
   if (!bytes.ok()) {
     reactor_.Post([alive = alive_, done = std::move(done), why = bytes.status()]() mutable {

@@ -379,6 +379,69 @@ TEST_F(LifetimesTest, AClockThatIsSetWhileMetadataIsDownShortensNoLife) {
   EXPECT_FALSE(Exists("s"));
 }
 
+class LoggedLifetimesTest : public LifetimesTest {
+ protected:
+  void RaiseLevel() {
+    Command command;
+    command.mutable_raise_cluster_level()->set_to(model::kRecoveryLevel);
+    ASSERT_TRUE(cluster.Do(command).ok());
+  }
+  // To a daemon that has only the log, and whose clock is ten days further on.
+  void FailOver() {
+    cluster.StopLeader();
+    cluster.own_store = env::MemoryKeyValueStore();
+    cluster.clock.wrong_by_seconds += 10 * kDay;
+    cluster.StartLeader();
+  }
+  template <class Request>
+  void Give(Request& request, const std::string& name, int64_t seconds) {
+    request.set_name(name);
+    request.set_delete_after_seconds(static_cast<uint64_t>(seconds));
+    request.set_delete_at_seconds(seconds == 0 ? 0 : cluster.clock.WallSeconds() + seconds);
+  }
+  void Update(const std::string& name, int64_t seconds) {
+    Command command;
+    command.mutable_update_volume()->mutable_update()->set_snapshot(true);
+    Give(*command.mutable_update_volume()->mutable_update(), name, seconds);
+    ASSERT_TRUE(cluster.Do(command).ok());
+  }
+};
+
+TEST_F(LoggedLifetimesTest, TheAgeOfASnapshotSurvivesFailoversWithWrongClocks) {
+  RaiseLevel();
+  RunSeconds(200);
+  for (const char* name : {"created", "updated", "kept"}) Make(name);
+  Update("updated", kLife);
+  Update("kept", 0);
+  ASSERT_TRUE(cluster.CreateVolume("frozen").ok());
+  Command freeze;
+  Give(*freeze.mutable_freeze_volume()->mutable_freeze(), "frozen", kLife);
+  ASSERT_TRUE(cluster.Do(freeze).ok());
+  FailOver();
+  RunSeconds(190);
+  FailOver();
+  RunSeconds(kLife - 200);
+  for (const char* name : {"created", "updated", "frozen"}) EXPECT_TRUE(Exists(name)) << name;
+  RunSeconds(100);
+  for (const char* name : {"created", "updated", "frozen"}) EXPECT_FALSE(Exists(name)) << name;
+  EXPECT_TRUE(Exists("kept"));
+  const uint64_t applied = cluster.state().applied();
+  RunSeconds(130);
+  EXPECT_EQ(cluster.state().applied(), applied) << "no checkpoints without lifetimes";
+}
+
+TEST_F(LoggedLifetimesTest, ALifetimeFromBeforeTheLevelWasRaisedMovesIntoTheLog) {
+  Make("s");
+  Update("s", 1400);
+  RaiseLevel();
+  RunSeconds(670);
+  FailOver();
+  RunSeconds(700);
+  EXPECT_TRUE(Exists("s"));
+  RunSeconds(160);
+  EXPECT_FALSE(Exists("s"));
+}
+
 // By hand, or by a daemon of an older release, which knows of no life.
 TEST_F(LifetimesTest, ADateThatIsGivenLaterCounts) {
   Make("s");

@@ -130,6 +130,7 @@ absl::Status Apply(Records& r, const FreezeVolume& c, Outcome& out) {
   volume.set_snapshot(true);
   volume.set_layer(NewestLayer(r, volume.lineage()));
   volume.set_delete_at_seconds(c.freeze().delete_at_seconds());
+  volume.set_lifetime_end_seconds(c.lifetime_end_seconds());
   LayerRecord layer = *r.layers.Find({volume.lineage(), volume.layer()});
   layer.set_sealed(true);
   layer.set_snapshot(volume.id());

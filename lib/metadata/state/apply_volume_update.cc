@@ -190,6 +190,7 @@ absl::Status Apply(Records& r, const UpdateVolume& c, Outcome& out) {
   MergeTags(update.tags(), volume);
   SP_RETURN_IF_ERROR(CheckTagCount(volume));
   SP_RETURN_IF_ERROR(UpdateSnapshotParts(update, volume));
+  if (update.has_delete_at_seconds()) volume.set_lifetime_end_seconds(c.lifetime_end_seconds());
   if (update.has_limits()) {
     Limits limits = volume.limits();
     Merge(update.limits(), limits);

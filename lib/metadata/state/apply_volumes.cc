@@ -97,6 +97,11 @@ absl::Status Apply(Records& r, const DeleteVolume& c, Outcome& out) {
 }
 
 absl::Status Apply(Records& r, const DeleteExpired& c, Outcome& out) {
+  if (c.lifetime_clock_seconds() > r.cluster.lifetime_clock_seconds()) {
+    ClusterRecord cluster = r.cluster;
+    cluster.set_lifetime_clock_seconds(c.lifetime_clock_seconds());
+    PutCluster(r, cluster);
+  }
   for (uint64_t id : c.snapshots()) {
     const Volume* snapshot = r.volumes.Find(id);
     if (snapshot == nullptr || !snapshot->snapshot() || snapshot->deleted()) continue;

@@ -71,6 +71,12 @@ uint32_t LevelOfFields(const Command& command) {
     level = std::max(level, kMaintenanceLevel);
   }
   if (!command.change_members().fence_down_chains().empty()) level = model::kRecoveryLevel;
+  if (command.create_snapshots().lifetime_end_seconds() != 0 ||
+      command.update_volume().lifetime_end_seconds() != 0 ||
+      command.freeze_volume().lifetime_end_seconds() != 0 ||
+      command.delete_expired().lifetime_clock_seconds() != 0) {
+    level = std::max(level, model::kRecoveryLevel);
+  }
   const VolumeUpdateRequest& update = command.update_volume().update();
   if (!update.run_if_version_is().empty() ||
       !command.delete_volume().remove().run_if_version_is().empty()) {

@@ -85,6 +85,7 @@ absl::StatusOr<OperationRecord> PlanSnapshots(const Records& r, const CreateSnap
     snapshot.set_on_volume(volume->id());
     snapshot.set_bound(create.bind());
     snapshot.set_delete_at_seconds(create.delete_at_seconds());
+    snapshot.set_lifetime_end_seconds(c.lifetime_end_seconds());
   }
   return plan;
 }
