@@ -68,6 +68,7 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
         health::OfMoves(leader_), health::OfFills(leader_)}) {
     all.Append(more);
   }
+  all.Append(health::OfDuplicates(leader_));
   if (self_.listener_warnings) all.Append(OfListeners(state(), self_.listener_warnings()));
   all.Append(health::OfRestoration(leader_));
   return all;

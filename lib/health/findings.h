@@ -57,6 +57,7 @@ std::string WhenRebuilt(const metadata::Leader& leader, uint32_t disk, Instant n
 Findings OfNodes(const metadata::Leader& leader, Instant now, StatusAnswer& answer);
 Findings OfClients(const metadata::Leader& leader, StatusAnswer& answer);
 Findings OfLinks(const metadata::Leader& leader);
+Findings OfDuplicates(const metadata::Leader& leader);
 Findings OfStarvation(const metadata::Leader& leader);
 Findings OfMaintenance(const metadata::Leader& leader, Instant now);
 Findings OfMetadata(const MetadataStatusAnswer& metadata);

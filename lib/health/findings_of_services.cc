@@ -61,6 +61,18 @@ void AddStarved(const std::string& subject, const std::string& unit, uint32_t pe
               subject);
 }
 
+void AddDuplicate(const std::string& subject, const std::string& origin, const std::string& unit,
+                  Findings& findings) {
+  findings
+      .Add(Finding::WARNING, "duplicate-id", subject,
+           absl::StrCat("a second process at ", origin, " claims to be ", subject,
+                        " and is refused"))
+      .Because("a machine was cloned, or two machines have the same configuration")
+      .Until("the second process has been stopped for a minute")
+      .Remedy("stop the second process; it needs an identity of its own before it can join",
+              {"systemctl disable --now " + unit}, origin);
+}
+
 void AddBadLink(const std::string& ends, const std::string& machine, Findings& findings) {
   findings
       .Add(Finding::WARNING, "link-bad", ends,
@@ -126,6 +138,15 @@ Findings OfLinks(const metadata::Leader& leader) {
   return findings;
 }
 
+Findings OfDuplicates(const metadata::Leader& leader) {
+  Findings findings;
+  for (const metadata::Duplicate& one : leader.id_guard().Duplicates()) {
+    AddDuplicate(one.has_node() ? Subject("node", one.node()) : Subject("client", one.client()),
+                 one.origin(), one.has_node() ? "storpool_node" : "storpool_client", findings);
+  }
+  return findings;
+}
+
 Findings OfStarvation(const metadata::Leader& leader) {
   Findings findings;
   const metadata::LiveView& live = leader.live();
@@ -180,6 +201,11 @@ Findings OfMetadata(const MetadataStatusAnswer& metadata) {
   };
   if (metadata.stands_still())
     explain(findings.Add(Finding::CRITICAL, "metadata", "metadata", metadata.outlook()));
+  for (const MetadataStatusAnswer::Daemon& daemon : metadata.daemons()) {
+    if (daemon.duplicate().empty()) continue;
+    AddDuplicate("metadata daemon " + daemon.address(), daemon.duplicate(), "storpool_metadata",
+                 findings);
+  }
   for (const std::string& warning : metadata.warnings()) {
     explain(findings.Add(Finding::WARNING, "metadata", "metadata", warning));
   }

@@ -180,9 +180,14 @@ void ControlLink::Start(Handler* handler) {
 // Signs of life wake both ends: they are asked for only where there is somebody else to go to.
 void ControlLink::Send(const ToMetadata& message) {
   if (!up_) return;
-  if (!message.has_register_() || !search_.HasOthers()) return call_->Send(message);
+  if (!message.has_register_()) return call_->Send(message);
   ToMetadata hello = message;
-  hello.mutable_register_()->set_knows_alive(true);
+  Register& who = *hello.mutable_register_();
+  if (search_.HasOthers()) who.set_knows_alive(true);
+  if (!host_slot_) {
+    host_slot_.emplace(absl::StrCat(who.cluster(), "/", who.node().id(), "/", who.client().id()));
+  }
+  who.set_host_slot(host_slot_->number());
   call_->Send(hello);
 }
 

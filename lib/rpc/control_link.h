@@ -8,12 +8,14 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "lib/control/leader_search.h"
 #include "lib/control/link.h"
 #include "lib/env/log_sink.h"
+#include "lib/env/posix/host_slot.h"
 #include "lib/env/reactor.h"
 #include "lib/rpc/channel.h"
 
@@ -48,6 +50,7 @@ class ControlLink final : public control::MetadataLink {
   control::LeaderSearch search_;
   control::LeaderSearch::Try next_;
   Handler* handler_ = nullptr;
+  std::optional<env::HostSlot> host_slot_;  // from the first Register on
   env::Timer retry_;
   env::Timer silence_;  // since the last message, once there was an Alive
   int silences_ = 0;

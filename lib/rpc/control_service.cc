@@ -47,6 +47,8 @@ class PeerStream final : public grpc::ServerBidiReactor<ToMetadata, FromMetadata
     if (outgoing_.size() == 1) StartWrite(&outgoing_.front());
   }
 
+  std::string remote_host() const override { return visitor_->from(); }
+
   void Close() override {
     closed_ = true;
     std::lock_guard lock(mutex_);

@@ -26,6 +26,7 @@ class RosterTest : public testing::Test {
  protected:
   struct Daemon {
     std::string name;
+    std::string port = ":7480";
     bool joined = false;
     SharedLog::Position position;
     absl::Status halted;
@@ -55,7 +56,7 @@ class RosterTest : public testing::Test {
     daemon.store = store_.MakeClient(*daemon.reactor, daemon.name);
     SharedLog::Options options;
     options.daemon = daemon.name;
-    options.address = daemon.name + ":7480";
+    options.address = daemon.name + daemon.port;
     options.joins = !std::exchange(daemon.joined, true);
     daemon.log = std::make_unique<SharedLog>(
         *daemon.reactor, *daemon.store, *daemon.entropy, options,
@@ -232,6 +233,38 @@ TEST_F(RosterTest, TwoOfOneNameDoNotTakeTheLeadFromEachOtherForEver) {
   world_.RunFor(kLong);
   EXPECT_EQ(copy.log->leader().term, term);
   Stop(copy);
+}
+
+TEST_F(RosterTest, ACopyAtAnotherAddressHaltsAndIsReported) {
+  Daemon& original = *leader();
+  const SharedLog::Leader before = original.log->leader();
+  Daemon copy;
+  copy.name = original.name;
+  copy.port = ":7481";
+  copy.joined = true;
+  const auto is_refused = [&] {
+    Start(copy);
+    world_.RunFor(kLong);
+    Stop(copy);
+    return absl::IsFailedPrecondition(std::exchange(copy.halted, absl::OkStatus()));
+  };
+  EXPECT_TRUE(is_refused());
+  EXPECT_EQ(original.log->leader(), before);
+  EXPECT_EQ(Seen(original).duplicate, copy.name + ":7481");
+  Stop(original);
+  EXPECT_TRUE(is_refused()) << "also while the original is down";
+  Start(original);
+  world_.RunFor(Roster::kDuplicateShownFor);
+  EXPECT_EQ(Seen(original), (Roster::Daemon{original.name, before.address, false, true, 0}));
+}
+
+TEST_F(RosterTest, ADaemonMayMoveToAnotherAddress) {
+  Daemon& moved = Follower();
+  Stop(moved);
+  moved.port = ":7481";
+  Start(moved);
+  world_.RunFor(kLong);
+  EXPECT_EQ(Seen(moved), (Roster::Daemon{moved.name, moved.name + ":7481", false, true, 0}));
 }
 
 TEST_F(RosterTest, WithoutTheStoreTheLeaderGoesOnAnswering) {

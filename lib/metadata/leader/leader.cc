@@ -129,6 +129,7 @@ void Leader::Tick() {
   const Instant now = reactor_.Now();
   tick_.StartAt(now + options_.tick);
   if (now >= alive_at_) SendAlive(now);
+  registration_.Tick(now);
   ejection_.Tick(now);
   membership_.Tick(now);
   slow_orders_.Tick(now);

@@ -106,6 +106,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   uint64_t term() const { return options_.term; }
   const State& state() const { return state_; }
   const LiveView& live() const { return live_; }
+  const IdGuard& id_guard() const { return registration_.id_guard(); }
   const LineProgress& lines() const { return line_orders_.progress(); }
   const FenceProgress& fences() const { return fences_.progress(); }
   const Controllers& controllers() const { return controllers_; }

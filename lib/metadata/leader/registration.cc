@@ -7,6 +7,7 @@
 #include "lib/base/digest.h"
 #include "lib/metadata/state/command_level.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
 namespace {
@@ -50,7 +51,9 @@ void Registration::OnRegister(const std::shared_ptr<PeerState>& peer, const Regi
   peer->hello = message;
   peer->kind = message.has_node() ? PeerKind::kNode : PeerKind::kClient;
   peer->id = message.has_node() ? message.node().id() : message.client().id();
-  if (const absl::Status alone = CheckAlone(*peer); !alone.ok()) return Refuse(*peer, alone);
+  if (const auto refused = id_guard_.Claim(*peer)) return Refuse(*peer, *refused);
+  const uint64_t host_slot =
+      state_.cluster_level() >= model::kRecoveryLevel ? message.host_slot() : 0;
   Command command;
   if (message.has_node()) {
     NodeJoined& joined = *command.mutable_node_joined();
@@ -59,13 +62,17 @@ void Registration::OnRegister(const std::shared_ptr<PeerState>& peer, const Regi
       for (DiskHere& disk : *joined.mutable_node()->mutable_disks()) disk.clear_device();
     }
     joined.set_process(message.process());
+    joined.set_host_slot(host_slot);
     joined.set_now_seconds(context_.reactor.clock().WallSeconds());
   } else {
     *command.mutable_client_joined()->mutable_client() = message.client();
     command.mutable_client_joined()->set_process(message.process());
+    command.mutable_client_joined()->set_host_slot(host_slot);
   }
   const std::weak_ptr<PeerState> weak = peer;
-  context_.propose(std::move(command), [this, weak](absl::StatusOr<CommandResult> result) {
+  const IdGuard::Claimant claim = IdGuard::ClaimantOf(*peer);
+  context_.propose(std::move(command), [this, weak, claim](absl::StatusOr<CommandResult> result) {
+    id_guard_.OnJoinEnded(claim, result.ok());
     const std::shared_ptr<PeerState> joined = weak.lock();
     if (joined == nullptr || joined->link == nullptr) return;
     if (result.ok()) {
@@ -74,22 +81,6 @@ void Registration::OnRegister(const std::shared_ptr<PeerState>& peer, const Regi
       Refuse(*joined, result.status());
     }
   });
-}
-
-// Two processes of one id would take the cluster from each other for ever. The second one has to
-// wait: until the link of the first breaks, or it has been silent for so long that it is dead.
-absl::Status Registration::CheckAlone(const PeerState& peer) const {
-  for (const auto& [arrival, other] : context_.peers.all()) {
-    if (!other->Is(peer.kind, peer.id) || other->process == peer.process) continue;
-    const bool node = peer.kind == PeerKind::kNode;
-    const PeerFacts facts = node ? context_.live.node(peer.id) : context_.live.client(peer.id);
-    if (context_.Now() - facts.last_heard >= context_.options.ejection) continue;
-    return BusyForNow(
-        absl::StrCat("another process is ", NameOf(peer), " already",
-                     facts.address.empty() ? "" : absl::StrCat(", at ", facts.address),
-                     "; stop that one, or give this one another --id"));
-  }
-  return absl::OkStatus();
 }
 
 // What is busy may become free, as when a process is replaced; not after so long, when whoever is
@@ -101,13 +92,19 @@ void Registration::Refuse(PeerState& peer, const absl::Status& why) {
     if (waiting.process != peer.process) waiting = {peer.process, context_.Now()};
     final = context_.Now() - waiting.since >= context_.options.ejection * 2;
   }
-  if (peer.kind != PeerKind::kUnknown || final) {
+  Refused refused;
+  refused.set_reason(std::string(why.message()));
+  refused.set_final(final);
+  Refuse(peer, refused);
+}
+
+void Registration::Refuse(PeerState& peer, const Refused& refused) {
+  if (peer.kind != PeerKind::kUnknown || refused.final()) {
     context_.sink.Log(env::LogLevel::kWarning, "metadata",
-                      absl::StrCat("refused ", NameOf(peer), ": ", std::string(why.message())));
+                      absl::StrCat("refused ", NameOf(peer), ": ", refused.reason()));
   }
   FromMetadata message;
-  message.mutable_refused()->set_reason(std::string(why.message()));
-  message.mutable_refused()->set_final(final);
+  *message.mutable_refused() = refused;
   peer.link->Send(message);
 }
 

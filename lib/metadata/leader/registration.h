@@ -13,6 +13,7 @@
 #include "absl/status/status.h"
 #include "lib/base/types.h"
 #include "lib/metadata/leader/context.h"
+#include "lib/metadata/leader/id_guard.h"
 #include "lib/metadata/state/state.h"
 #include "storpool/v1/control.pb.h"
 
@@ -25,16 +26,19 @@ class Registration {
       : context_(context), state_(context.state), joined_(std::move(joined)) {}
 
   void OnRegister(const std::shared_ptr<PeerState>& peer, const Register& message);
+  void Tick(Instant now) { id_guard_.Tick(now); }
+  const IdGuard& id_guard() const { return id_guard_; }
 
  private:
   absl::Status CheckRegister(const Register& message) const;
-  absl::Status CheckAlone(const PeerState& peer) const;
   void Refuse(PeerState& peer, const absl::Status& why);
+  void Refuse(PeerState& peer, const Refused& refused);
   void Welcome(PeerState& peer);
 
   const Context& context_;
   const State& state_;
   const std::function<void(const PeerState& peer)> joined_;
+  IdGuard id_guard_{context_};
   struct Waiting {
     uint64_t process = 0;
     Instant since;

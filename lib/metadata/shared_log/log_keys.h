@@ -24,6 +24,8 @@ class LogKeys {
   std::string Daemons() const { return prefix_ + "daemons/"; }
   std::string DaemonsEnd() const { return prefix_ + "daemons0"; }  // '0' follows '/'
   std::string Presence(const std::string& name) const { return Presences() + name; }
+  // The presence of a copy of that daemon, which was refused.
+  std::string Duplicate(const std::string& name) const { return Presence(name) + "/duplicate"; }
   std::string Presences() const { return prefix_ + "presence/"; }
   std::string PresencesEnd() const { return prefix_ + "presence0"; }
   // Sorted as their first commands are. `log` is the id of the log, 16 bytes: a late read never

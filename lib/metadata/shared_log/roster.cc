@@ -56,6 +56,13 @@ void Roster::OnRecords(Instant now, uint64_t last, const env::SharedStore::Resul
     one->second.quiet = Duration();
   }
   for (auto& [name, one] : seen) {
+    const auto report =
+        std::ranges::find(result.found[1], keys_.Duplicate(name), &env::SharedStore::KeyValue::key);
+    if (report != result.found[1].end() && report->value != one.duplicate_report) {
+      one.duplicate_report = report->value;
+      // A report that was there at the first read may be of any age.
+      if (seen_.contains(name)) one.duplicate_until = now + kDuplicateShownFor;
+    }
     const bool renewed = one.quiet == Duration();
     if (renewed || !Runs(name, one)) one.commands_behind = last - std::min(last, one.applied);
   }
@@ -71,6 +78,10 @@ std::vector<Roster::Daemon> Roster::daemons() const {
   for (const auto& [name, seen] : seen_) {
     const bool own = name == own_;
     result.push_back({name, seen.address, own, Runs(name, seen), own ? 0 : seen.commands_behind});
+    metadata::LogPresence report;
+    if (read_at_ < seen.duplicate_until && report.ParseFromString(seen.duplicate_report)) {
+      result.back().duplicate = report.origin();
+    }
   }
   return result;
 }
@@ -114,7 +125,8 @@ env::SharedStore::Transaction Roster::Removal(const std::string& name,
   const auto seen = seen_.find(name);
   env::SharedStore::Transaction removal{
       {{keys_.Term(), term}},
-      {Operation::Delete(keys_.Daemon(name)), Operation::Delete(keys_.Presence(name))},
+      {Operation::Delete(keys_.Daemon(name)), Operation::Delete(keys_.Presence(name)),
+       Operation::Delete(keys_.Duplicate(name))},
       {Operation::Read(keys_.Daemon(name))}};
   if (seen == seen_.end() || Runs(name, seen->second)) return removal;
   const std::string& presence = seen->second.presence;

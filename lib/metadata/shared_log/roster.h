@@ -27,11 +27,13 @@ class Roster {
     bool own = false;              // the one that asks
     bool runs = false;             // it has renewed its presence of late
     uint64_t commands_behind = 0;  // when it last did; now, if it does not run
+    std::string duplicate = {};    // the address at which a copy of it was refused recently
     bool operator==(const Daemon&) const = default;
   };
   static constexpr Duration kRenewEvery = Duration::Seconds(5);
   // Three renewals that did not come. A time in which the store is silent counts as one.
   static constexpr Duration kQuietMax = Duration::Seconds(16);
+  static constexpr Duration kDuplicateShownFor = Duration::Seconds(60);
 
   // `own`: the name of this daemon.
   Roster(const LogKeys& keys, std::string own) : keys_(keys), own_(std::move(own)) {}
@@ -62,7 +64,9 @@ class Roster {
     std::string presence;  // its record, as it is
     uint64_t applied = 0;
     uint64_t commands_behind = 0;
-    Duration quiet;  // since the record was another one
+    Duration quiet;                // since the record was another one
+    std::string duplicate_report;  // as it is
+    Instant duplicate_until;
   };
   bool Runs(const std::string& name, const Seen& seen) const;
   absl::Status CheckNotRunning(const std::string& name, const Seen& seen) const;

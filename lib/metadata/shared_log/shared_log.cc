@@ -125,7 +125,23 @@ void SharedLog::Follow(Position known, absl::AnyInvocable<void(const LogEntry&)>
   // was replaced, they have to know before it is counted on again.
   durable_ = position_;
   recorded_ = std::nullopt;
-  SendRecord();
+  owns_name_ ? SendRecord() : ClaimName();
+}
+
+void SharedLog::ClaimName() { Ask(claim_.Query(), &SharedLog::OnClaim); }
+
+void SharedLog::OnClaim(absl::StatusOr<Result> result) {
+  if (!result.ok()) return claim_again_.StartIn(options_.retry);
+  const absl::StatusOr<bool> granted = claim_.IsGranted(*result);
+  if (!granted.ok()) {
+    return store_.Commit(
+        claim_.Report(entropy_.Next()),
+        [this, alive = alive_, why = granted.status()](const absl::StatusOr<Result>&) {
+          if (*alive) Halt(why);
+        });
+  }
+  owns_name_ = *granted;
+  owns_name_ ? SendRecord() : claim_again_.StartIn(NameClaim::kAskEvery);
 }
 
 // ---- Following -----------------------------------------------------------------------------
@@ -404,7 +420,7 @@ absl::Status SharedLog::Trim(uint64_t index) {
 }
 
 void SharedLog::SendRecord() {
-  if (recording_ || durable_ == recorded_ || role_ == Role::kHalted) return;
+  if (!owns_name_ || recording_ || durable_ == recorded_ || role_ == Role::kHalted) return;
   recording_ = durable_;
   metadata::LogDaemon record;
   record.set_address(options_.address);

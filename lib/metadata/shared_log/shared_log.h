@@ -20,6 +20,7 @@
 #include "lib/env/shared_store.h"
 #include "lib/metadata/shared_log/appends.h"
 #include "lib/metadata/shared_log/log_keys.h"
+#include "lib/metadata/shared_log/name_claim.h"
 #include "lib/metadata/shared_log/patience.h"
 #include "lib/metadata/shared_log/roster.h"
 
@@ -51,8 +52,8 @@ class SharedLog final : public env::ReplicatedLog {
   struct Events {
     // Whenever it is another one than before.
     std::function<void(const Leader&)> on_leader;
-    // Once: this daemon was removed, its history is not that of the store, or what is there cannot
-    // be read. From then on it neither leads nor follows.
+    // Once: this daemon was removed or is a duplicate, its history is not that of the store, or
+    // what is there cannot be read. From then on it neither leads nor follows.
     std::function<void(const absl::Status& why)> on_halt;
   };
 
@@ -123,6 +124,8 @@ class SharedLog final : public env::ReplicatedLog {
   void OnAppended(absl::StatusOr<env::SharedStore::Result> result);
   void FinishAppend(absl::Status status);
 
+  void ClaimName();
+  void OnClaim(absl::StatusOr<env::SharedStore::Result> result);
   void SendRecord();
   void OnRecorded(absl::StatusOr<env::SharedStore::Result> result);
   void OnTrimmed(absl::StatusOr<env::SharedStore::Result>) {
@@ -146,6 +149,9 @@ class SharedLog final : public env::ReplicatedLog {
   Seen seen_;
   Patience patience_;
   Roster roster_;
+  NameClaim claim_{keys_, options_.daemon, options_.address};
+  // A daemon that joins has a new name, and a tool has no address.
+  bool owns_name_ = options_.joins || options_.address.empty();
 
   bool subscribed_ = false;
   Position position_;     // what the subscriber has
@@ -179,6 +185,7 @@ class SharedLog final : public env::ReplicatedLog {
   env::Timer append_;
   env::Timer record_;
   env::Timer presence_;
+  env::Timer claim_again_{reactor_, [this] { ClaimName(); }};
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 

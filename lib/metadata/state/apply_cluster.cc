@@ -208,6 +208,7 @@ absl::Status Apply(Records& r, const NodeJoined& c, Outcome& out) {
   node.set_fault_set(here.fault_set());
   node.set_up(true);
   node.set_process(c.process());
+  node.set_host_slot(c.host_slot());
   node.set_cluster_level_max(here.cluster_level_max());
   r.nodes.Put(node.id(), node);
   std::set<uint32_t> given;
@@ -244,6 +245,7 @@ absl::Status Apply(Records& r, const ClientJoined& c, Outcome& out) {
   record.set_id(id);
   record.set_name(c.client().name());
   record.set_process(c.process());
+  record.set_host_slot(c.host_slot());
   record.set_nbd_address(c.client().nbd_address());
   record.set_cluster_level_max(c.client().cluster_level_max());
   r.clients.Put(id, record);
@@ -266,6 +268,13 @@ absl::Status Apply(Records& r, const ClientJoined& c, Outcome& out) {
   }
   // Every start of a client process is a new session, under the fence for its former one (5.8).
   for (uint64_t volume : mine) StartFence(r, volume, id, FenceRecord::GRANT, out);
+  return absl::OkStatus();
+}
+
+absl::Status Apply(Records& r, const SetDuplicates& c, Outcome&) {
+  ClusterRecord cluster = r.cluster;
+  *cluster.mutable_duplicates() = c.duplicates();
+  PutCluster(r, cluster);
   return absl::OkStatus();
 }
 

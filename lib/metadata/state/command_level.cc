@@ -21,6 +21,8 @@ uint32_t LevelOfKind(const Command& command) {
       return model::kClusterLevelMax + 1;
     case Command::kRaiseClusterLevel:
       return command.raise_cluster_level().to();
+    case Command::kSetDuplicates:
+      return model::kRecoveryLevel;
     case Command::kLock:
     case Command::kCreateToken:
     case Command::kDeleteToken:
@@ -71,7 +73,8 @@ uint32_t LevelOfFields(const Command& command) {
     level = std::max(level, kMaintenanceLevel);
   }
   if (!command.change_members().fence_down_chains().empty()) level = model::kRecoveryLevel;
-  if (command.create_snapshots().lifetime_end_seconds() != 0 ||
+  if (command.node_joined().host_slot() != 0 || command.client_joined().host_slot() != 0 ||
+      command.create_snapshots().lifetime_end_seconds() != 0 ||
       command.update_volume().lifetime_end_seconds() != 0 ||
       command.freeze_volume().lifetime_end_seconds() != 0 ||
       command.delete_expired().lifetime_clock_seconds() != 0) {

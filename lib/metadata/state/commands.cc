@@ -88,6 +88,8 @@ absl::Status ApplyOne(Records& r, const Command& command, Outcome& out) {
       return Apply(r, command.drops_done(), out);
     case Command::kLinesFound:
       return Apply(r, command.lines_found(), out);
+    case Command::kSetDuplicates:
+      return Apply(r, command.set_duplicates(), out);
     case Command::kForgetService:
       return Apply(r, command.forget_service(), out);
     case Command::kEjectDisk:

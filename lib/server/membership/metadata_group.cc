@@ -23,6 +23,7 @@ MetadataStatusAnswer EtcdMetadataGroup::Status() const {
     one.set_leads(daemon.own && log_.leader().here);
     one.set_runs(daemon.runs);
     one.set_commands_behind(daemon.commands_behind);
+    one.set_duplicate(daemon.duplicate);
   }
   for (const env::EtcdMemberHealth& member : etcd_->members()) {
     MetadataStatusAnswer::EtcdMember& one = *answer.add_etcd();

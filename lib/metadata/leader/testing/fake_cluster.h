@@ -44,6 +44,7 @@ class FakePeer : public control::Peer {
 
   bool mute = false;  // hears, but says nothing
   bool knows_alive = false;
+  uint64_t host_slot = 0;
   int signs_of_life = 0;  // that it got
   std::string secret = "secret";
   uint32_t cluster_level_max = model::kClusterLevelMax;  // as its program says it; 0: an old one
@@ -94,8 +95,8 @@ class FakeNode : public FakePeer {
   // What layers hold: 4 KiB in the first one, 512 bytes of them for it alone.
   bool counts = true;
   std::map<std::pair<uint64_t, uint32_t>, std::map<uint64_t, uint64_t>> marks;  // lineage, layer
-  std::map<uint64_t, Line> lines;  // ordered
-  int layers_ordered = 0;          // in all orders
+  std::map<uint64_t, Line> lines;                                               // ordered
+  int layers_ordered = 0;                                                       // in all orders
   uint64_t stored_bytes = 0;       // on each of its disks
   uint32_t write_us = 0;           // that each of its disks takes
   uint64_t grown_bytes = 0;        // of each of its disks
@@ -134,15 +135,15 @@ class FakeClient : public FakePeer {
   bool takes_changes = true;  // of its attachments: only those that changed
   bool ends_connections = true;
   std::vector<uint64_t> ended;  // volumes whose connections it was to end
-  std::string holds_open;     // a detach of this volume is refused
-  bool holds = true;       // when it is told to
-  bool times_out = false;  // and goes on before the release
+  std::string holds_open;       // a detach of this volume is refused
+  bool holds = true;            // when it is told to
+  bool times_out = false;       // and goes on before the release
   bool drains = true;
   uint64_t pause_us = 1500;  // what it says of each hold
   bool fills = true;
   std::string fill_error;               // what it says of every fill instead
   std::map<uint64_t, uint32_t> layers;  // by volume: what its session writes
-  size_t attachments_told = 0;  // in all sections together
+  size_t attachments_told = 0;          // in all sections together
   std::vector<SnapshotHold> hold_orders;
   std::vector<FillOrder> fill_orders;
   std::set<uint64_t> unfinished;  // holds without SnapshotOver

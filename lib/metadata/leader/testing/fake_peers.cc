@@ -37,9 +37,10 @@ void FakePeer::Connect() {
   cluster_.leader().OnPeer(this);
   Register hello = Hello();
   hello.set_cluster(kUuid);
-  hello.set_process(process_ << 16 | id_ | 1 << 12);
+  hello.set_process(host_slot << 48 | process_ << 16 | id_ | 1 << 12);
   hello.set_nonce("nonce");
   hello.set_knows_alive(knows_alive);
+  hello.set_host_slot(host_slot);
   hello.set_proof(std::string(AsText(ProofOf(SecretKey(secret), "nonce"))));
   ToMetadata message;
   *message.mutable_register_() = hello;
