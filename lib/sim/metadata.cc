@@ -50,12 +50,19 @@ class SimMetadata::AtLeader final : public api::Commands {
 class SimMetadata::Daemon {
  public:
   Daemon(SimMetadata& metadata, std::string host) : metadata_(metadata), host_(std::move(host)) {}
+  Daemon(const Daemon& original, std::string host)
+      : metadata_(original.metadata_),
+        host_(std::move(host)),
+        name_(original.name_),
+        state_(original.state_) {}
 
   const std::string& host() const { return host_; }
   bool running() const { return life_ != nullptr; }
   bool leads() const { return running() && life_->daemon->leader() != nullptr; }
   metadata::Daemon& daemon() const { return *life_->daemon; }
   uint64_t term() const { return term_; }
+  bool is_clone() const { return name_ != host_; }
+  const absl::Status& clone_status() const { return clone_status_; }
   bool has_all() const {
     return metadata_.store_ || daemon().state().applied() >= own_log_.last_index;
   }
@@ -114,15 +121,18 @@ class SimMetadata::Daemon {
     life_->store = metadata_.store_->MakeClient(*life_->reactor, host_);
     shared_log::SharedLog::Options options;
     options.prefix = kPrefix;
-    options.daemon = options.address = host_;
-    options.joins = true;
+    options.daemon = name_;
+    options.address = host_;
+    options.joins = !is_clone();
     shared_log::SharedLog::Events events;
     events.on_leader = [this](const shared_log::SharedLog::Leader& leader) {
+      if (is_clone()) return clone_status_.Update(absl::InternalError("it follows the log"));
       leader.here ? Lead(leader.term) : life_->daemon->LeadElsewhere(leader.address);
     };
     events.on_halt = [this](const absl::Status& why) {
       metadata_.site_.log.Add(host_, why.ToString());
-      SP_CHECK(why.ok());
+      SP_CHECK(is_clone());
+      clone_status_.Update(why);
     };
     life_->log = std::make_unique<shared_log::SharedLog>(*life_->reactor, *life_->store,
                                                          *life_->entropy, options, events);
@@ -138,6 +148,8 @@ class SimMetadata::Daemon {
 
   SimMetadata& metadata_;
   const std::string host_;
+  const std::string name_ = host_;
+  absl::Status clone_status_;
   env::MemoryKeyValueStore state_;
   env::MemoryLogMedium own_log_;  // of the only one
   uint64_t term_ = 0;
@@ -157,7 +169,22 @@ SimMetadata::SimMetadata(Site& site, int daemons) : site_(site) {
   site.control.set_metadata_hosts(std::move(hosts));
 }
 
-SimMetadata::~SimMetadata() { CrashAll(false); }
+SimMetadata::~SimMetadata() {
+  StopClone();
+  CrashAll(false);
+}
+
+void SimMetadata::StartClone(size_t original) {
+  StopClone();
+  clone_ = std::make_unique<Daemon>(*daemons_.at(original), "metadata-clone");
+  clone_->Start();
+}
+
+void SimMetadata::StopClone() {
+  if (clone_ != nullptr) clone_->Crash(false);
+}
+
+absl::Status SimMetadata::clone_status() const { return clone_->clone_status(); }
 
 SimMetadata::Daemon* SimMetadata::Leading() const {
   for (const auto& daemon : daemons_) {

@@ -46,6 +46,12 @@ class SimMetadata {
   // Grows whenever another process or daemon leads.
   uint64_t life() const;
 
+  // Of several: runs a fresh copy of one daemon on another host, in place of any earlier copy.
+  void StartClone(size_t original);
+  void StopClone();
+  // OK while the copy waits, then why it was refused. kInternal: it took part in the log.
+  absl::Status clone_status() const;
+
   // Proposes a command and runs the world until it was applied.
   absl::StatusOr<metadata::CommandResult> Do(metadata::Command command);
 
@@ -58,6 +64,7 @@ class SimMetadata {
   Site& site_;
   std::optional<StoreService> store_;  // of several
   std::vector<std::unique_ptr<Daemon>> daemons_;
+  std::unique_ptr<Daemon> clone_;
 };
 
 }  // namespace storpool::sim

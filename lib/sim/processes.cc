@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/base/crc32c.h"
 #include "lib/chunkstore/chunk_store.h"
 #include "lib/frontends/iscsi/controller/controller.h"
 #include "lib/sim/wire_tap.h"
@@ -14,6 +15,8 @@ namespace storpool::sim {
 namespace {
 
 constexpr Duration kFormatTime = Duration::Seconds(20);
+constexpr char kCloneSuffix[] = "-clone";
+constexpr uint16_t kClonedDiskOffset = 2000;  // keeps the faults of the original away
 
 // The link of a process; silent once the process is dead.
 class SimLink final : public control::MetadataLink, private control::MetadataLink::Handler {
@@ -30,9 +33,12 @@ class SimLink final : public control::MetadataLink, private control::MetadataLin
       if (room.scrub().differences().empty()) continue;
       site_.ledger.Alarmed("mirrors differ: " + room.scrub().differences(0).ShortDebugString());
     }
-    if (!site_.seams.to_metadata) return inner_->Send(message);
+    if (!site_.seams.to_metadata && !message.has_register_()) return inner_->Send(message);
     ToMetadata changed = message;
-    site_.seams.to_metadata(host_, changed);
+    if (message.has_register_()) {
+      changed.mutable_register_()->set_host_slot(Crc32c(host_.data(), host_.size()));
+    }
+    if (site_.seams.to_metadata) site_.seams.to_metadata(host_, changed);
     inner_->Send(changed);
   }
 
@@ -65,6 +71,18 @@ SimNode::SimNode(Site& site, NodeId id, std::vector<DiskId> disks, const env::De
 }
 
 SimNode::~SimNode() { Crash(false); }
+
+std::unique_ptr<SimNode> SimNode::Clone(Random& random) const {
+  auto clone =
+      std::make_unique<SimNode>(site_, id_, std::vector<DiskId>(), env::DeviceInfo(), nullptr);
+  clone->host_ += kCloneSuffix;
+  clone->disks_ = disks_;
+  for (DiskHere& disk : clone->disks_) {
+    disk.id = DiskId(static_cast<uint16_t>(disk.id.value() + kClonedDiskOffset));
+    disk.disk.PowerCut(random);
+  }
+  return clone;
+}
 
 void SimNode::Format() {
   const auto reactor = site_.world.MakeReactor();
@@ -103,7 +121,9 @@ void SimNode::Start() {
     options.disks.push_back(
         {life.devices.back().get(), absl::StrCat("disk", disk.id.value()), "ssd"});
   }
-  options.open_store = OpenTapped(site_.ledger, site_.seams.wrap_store, site_.index_limits);
+  if (!host_.ends_with(kCloneSuffix)) {
+    options.open_store = OpenTapped(site_.ledger, site_.seams.wrap_store, site_.index_limits);
+  }
   options.clock_may_stand_still = site_.guests;
   options.scrub_every = site_.scrub_every;
   if (site_.seams.node_options) site_.seams.node_options(options);
@@ -239,6 +259,12 @@ SimClient::SimClient(Site& site, ClientId id, UserOf user_of)
       user_of_(std::move(user_of)) {}
 
 SimClient::~SimClient() { Crash(); }
+
+std::unique_ptr<SimClient> SimClient::Clone() const {
+  auto clone = std::make_unique<SimClient>(site_, id_, [](const std::string&) { return nullptr; });
+  clone->host_ += kCloneSuffix;
+  return clone;
+}
 
 void SimClient::Start() {
   SP_CHECK(life_ == nullptr);

@@ -27,6 +27,8 @@ class SimNode {
   SimNode(Site& site, NodeId id, std::vector<DiskId> disks, const env::DeviceInfo& disk_info,
           DiskLatency latency);
   ~SimNode();
+  // Another host with the same id and a copy of the disks. Checkers do not watch its stores.
+  std::unique_ptr<SimNode> Clone(Random& random) const;
 
   const std::string& host() const { return host_; }
   NodeId id() const { return id_; }
@@ -68,7 +70,7 @@ class SimNode {
   };
   Site& site_;
   const NodeId id_;
-  const std::string host_;
+  std::string host_;
   std::vector<DiskHere> disks_;
   absl::Status start_status_;
   std::unique_ptr<Life> life_;
@@ -93,6 +95,8 @@ class SimClient {
   // Each can be an iSCSI controller.
   SimClient(Site& site, ClientId id, UserOf user_of);
   ~SimClient();
+  // Another host with the same id. Nobody uses its volumes.
+  std::unique_ptr<SimClient> Clone() const;
 
   const std::string& host() const { return host_; }
   void Start();
@@ -105,7 +109,7 @@ class SimClient {
   struct Life;
   Site& site_;
   const ClientId id_;
-  const std::string host_;
+  std::string host_;
   const UserOf user_of_;
   std::unique_ptr<Life> life_;
 };

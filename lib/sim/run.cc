@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "lib/sim/checkers.h"
+#include "lib/sim/cloned_machine.h"
 #include "lib/sim/disk_trouble.h"
 #include "lib/sim/nemesis.h"
 
@@ -68,6 +69,7 @@ class OneRun {
         nemesis_(cluster_),
         watch_(cluster_) {
     cluster_.set_look([this] {
+      cloned_.Look();
       watch_.Look();
       LookAtWaits();
     });
@@ -85,6 +87,9 @@ class OneRun {
     for (Workload* load : cluster_.loads()) load->Run(true);
     if (SnapshotLoad* snapshots = cluster_.snapshots()) snapshots->Run(true);
     if (CloneLoad* clones = cluster_.clones()) clones->Run(true);
+    if (options_.faults && ClonesMachine(options_.seed)) {
+      SP_RETURN_IF_ERROR(cloned_.Start(options_.load_time));
+    }
     if (options_.faults) {
       if (HasTrouble(options_.seed)) trouble_.emplace(cluster_, options_.seed);
       nemesis_.RunFor(options_.load_time, trouble_ ? &*trouble_ : nullptr,
@@ -187,6 +192,7 @@ class OneRun {
 
   absl::Status Verdicts() {
     // First what is nearest to the cause.
+    SP_RETURN_IF_ERROR(cloned_.verdict());
     SP_RETURN_IF_ERROR(cluster_.site().ledger.verdict());
     SP_RETURN_IF_ERROR(watch_.verdict());
     SP_RETURN_IF_ERROR(waited_);
@@ -265,6 +271,7 @@ class OneRun {
   const RunOptions& options_;
   RunReport& report_;
   Cluster cluster_;
+  ClonedMachine cloned_{cluster_, options_.seed};
   Nemesis nemesis_;
   Watch watch_;
   std::optional<DiskTrouble> trouble_;

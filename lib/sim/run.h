@@ -69,6 +69,9 @@ inline bool MakesClones(uint64_t seed) { return TakesSnapshots(seed) && seed % 2
 // In three of seven the stores write and merge runs all the time, and keep no page of them.
 inline bool HasSmallIndexes(uint64_t seed) { return seed % 7 >= 4; }
 
+// In two of thirteen seeds a machine is cloned.
+inline bool ClonesMachine(uint64_t seed) { return seed % 13 == 0 || seed % 13 == 4; }
+
 // A fifth of all seeds have virtual machines, which are paused.
 inline bool HasGuests(uint64_t seed) { return seed % 5 == 4; }
 
