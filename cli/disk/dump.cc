@@ -20,8 +20,8 @@ constexpr std::array kKindNames = {"entry",       "adopt",          "void",     
                                    "committed",   "recovered",      "moved",          "page",
                                    "pending-at",  "segment-use",    "line",           "table",
                                    "run",         "segments",       "chunks",         "backlog",
-                                   "announced",   "handed-over",    "padding"};
-static_assert(kKindNames.size() == static_cast<size_t>(RecordKind::kPadding));
+                                   "announced",   "handed-over",    "padding",        "uncertain"};
+static_assert(kKindNames.size() == static_cast<size_t>(RecordKind::kUncertain));
 constexpr std::array kStreamNames = {"log", "survivors", "old-survivors", "index"};
 
 std::string ChainText(uint64_t raw) {
@@ -96,6 +96,12 @@ Json FieldsOf(const Record& r) {
       return {{"segments", r.announced.count}};
     case RecordKind::kHandedOver:
       return {{"lineage", r.handed_over.lineage}, {"version", r.handed_over.line_version}};
+    case RecordKind::kUncertain:
+      return {{"lineage", r.uncertain.lineage},
+              {"chunk", r.uncertain.chunk},
+              {"first", r.uncertain.first_block},
+              {"blocks", r.uncertain.block_count},
+              {"version", VersionText(r.uncertain.version)}};
     case RecordKind::kRecovered:
     case RecordKind::kSegmentUse:
     case RecordKind::kPadding:

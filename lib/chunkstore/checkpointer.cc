@@ -39,13 +39,14 @@ bool Checkpointer::IsDue() const {
   return core_.is_current() && !core_.stopping() &&
          (logged_.bytes - in_begun_.bytes >= log_bytes_ ||
           logged_.rows - in_begun_.rows >= core_.limits.replay_rows ||
-          core_.segments.WantsAnnouncement());
+          core_.segments.WantsAnnouncement() || copy_.IsDue());
 }
 
 Task Checkpointer::CatchUp() {
   const auto is_far_behind = [this] {
-    return !core_.is_current() || (logged_.bytes - in_root_.bytes) / 2 >= log_bytes_ ||
-           HoldsLog() || !core_.segments.HasAnnounced() ||
+    return !core_.is_current() || !core_.repairs.empty() || core_.repair == Repair::kSalvage ||
+           (logged_.bytes - in_root_.bytes) / 2 >= log_bytes_ || HoldsLog() ||
+           !core_.segments.HasAnnounced() ||
            core_.segments.free_count() < core_.room().cleaning_segments();
   };
   if (!is_far_behind()) co_return absl::OkStatus();
@@ -95,21 +96,25 @@ Task Checkpointer::Checkpoint() {
   SegmentTable& segments = core_.segments;
   is_writing_ = true;
   // The gate keeps the contents of the last root until this one is durable.
-  for (const uint32_t segment : std::exchange(core_.contents_segments, {})) {
-    segments.DropHeld(segments.LocationOf(segment), segments.segment_blocks());
-  }
+  core_.ReleaseContents(core_.contents_segments);
+  copy_.Begin();
   SP_RETURN_CO(co_await tables_.EmptySparseSegments());
   if (core_.index.tree().has_frozen()) SP_RETURN_CO(co_await tables_.WriteFrozen());
   // The contents know only chunks that live, and dropped ones.
   while (const uint64_t steps = core_.index.chunks().DropDoomed()) co_await core_.Pace(steps);
   CheckpointRoot root;
   SP_RETURN_CO(co_await WriteContents(&root));
+  ContentsPlace copy;
+  SP_RETURN_CO(co_await copy_.End(&copy));
   SP_RETURN_CO(co_await AwaitLog(&root));
   if (segments.contradicted()) {
     co_return core_.FailIf(IndexDamage("it has more blocks in a segment than were counted"));
   }
   core_.superblock.root = root;
-  core_.superblock.format_version = kFormatVersion;
+  core_.superblock.format_version = copy_.is_extended() ? kFormatVersionMax : kFormatVersion;
+  if (copy_.is_extended()) {
+    core_.superblock.extension = {.features = SuperblockExtension::kKnownFeatures, .copy = copy};
+  }
   SP_RETURN_CO(core_.FailIf(co_await core_.WriteSuperblocks()));
   segments.CheckpointDurable();
   in_root_ = in_begun_;
@@ -137,7 +142,7 @@ Task Checkpointer::WriteContents(CheckpointRoot* root) {
   for (int i = 0; i < kStreams; ++i) {
     root->streams[i] = core_.writer(static_cast<StreamId>(i)).position();
   }
-  Contents contents(core_, segments.BeginCheckpoint(SegmentsToAnnounce()), indexed_);
+  Contents contents(core_, copy_, segments.BeginCheckpoint(SegmentsToAnnounce()), indexed_);
   core_.index.tree().Freeze();
   if (core_.index.tree().has_frozen()) SP_RETURN_CO(co_await tables_.WriteFrozen());
   core_.Wake();  // the tree has room

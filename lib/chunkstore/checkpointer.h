@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "lib/chunkstore/checkpoint_copy.h"
 #include "lib/chunkstore/store_core.h"
 #include "lib/chunkstore/table_writer.h"
 
@@ -49,6 +50,7 @@ class Checkpointer {
   // The superblocks and core.contents_segments are those of a durable root.
   bool is_between_roots() const { return !is_writing_; }
   Task AskAndWait();
+  CheckpointCopy& copy() { return copy_; }
 
  private:
   bool IsDue() const;
@@ -61,6 +63,7 @@ class Checkpointer {
   StoreCore& core_;
   const uint64_t log_bytes_;
   TableWriter tables_;
+  CheckpointCopy copy_{core_};
   std::vector<uint32_t> indexed_;  // a checkpoint's copy
   LogAmount logged_;
   LogAmount in_begun_;  // of that, what the newest checkpoint has

@@ -99,6 +99,38 @@ struct StoreUsage {
   uint64_t trims_under_way = 0;
 };
 
+// How much an opening does about damage (design 4.17 to 4.20).
+enum class Repair : uint8_t {
+  kNone,
+  kIndex,    // verifies all tables of the index, and rebuilds lost ones from the segments
+  kSalvage,  // also does without the checkpoint, and reads past gaps in the log; for copies only
+};
+
+// Whether a store that failed with this status should be opened again with Repair::kIndex.
+bool NeedsIndexRepair(const absl::Status& failure);
+
+// Damage that an opening found and worked around.
+struct RepairReport {
+  std::vector<uint64_t> checkpoints;  // device offsets of damaged copies
+  std::vector<uint64_t> lost_pages;   // device offsets of index pages that parity could not restore
+  bool replaced_checkpoint = false;   // by an older one and the log since
+
+  bool empty() const { return checkpoints.empty() && lost_pages.empty(); }
+};
+
+// Blocks whose newest version this disk cannot prove, in any layer. They read as kDamaged, without
+// a version, until they are overwritten or their chunk is resynced (AppendChunkBase).
+struct UncertainRange {
+  ChainId chain;
+  ChunkKey chunk;
+  BlockRange blocks;
+
+  uint64_t offset_bytes() const {
+    return uint64_t{chunk.chunk.value()} * kChunkBytes + uint64_t{blocks.first} * kBlockBytes;
+  }
+  uint64_t size_bytes() const { return uint64_t{blocks.count} * kBlockBytes; }
+};
+
 class StoreEvents {
  public:
   virtual ~StoreEvents() = default;
@@ -223,6 +255,7 @@ class InspectOp {
   uint32_t mended = 0;  // superblocks and checkpoints that were damaged and are new now
   // Where on the device pages of the index were damaged: those that are new now, also if a lookup
   // has come upon them; and those that are lost, which ends it: the disk fails when it needs one.
+  // A writable disk of format 3 fails at once instead, to be repaired (NeedsIndexRepair).
   std::vector<uint64_t> mended_pages, lost_pages;
 };
 
@@ -243,6 +276,7 @@ class ChunkStore {
     std::optional<IndexLimits> limits = std::nullopt;  // none: by the budget
     // Nobody will append: it cleans only as much as it needs to open.
     bool is_only_read = false;
+    Repair repair = Repair::kNone;
   };
 
   // Reads the superblocks only: whose disk is it? kNotFound: not one of ours.
@@ -267,6 +301,11 @@ class ChunkStore {
   // What recovery found, by chain; the caller takes it once.
   virtual std::map<ChainId, ChainRecord> TakeChains() = 0;
   virtual StoreUsage usage() const = 0;
+  virtual RepairReport repairs() const { return {}; }
+  // The first ones, in key order.
+  virtual std::vector<UncertainRange> Uncertain(size_t /*count_max*/) const { return {}; }
+  // Changes the disk to format 3, beside I/O. Older programs cannot open it afterwards.
+  virtual void UpgradeFormat() {}
 
   // Room (design 4.11). Reserve promises `bytes` of payload to later AppendEntry calls, or nothing.
   virtual bool Reserve(uint64_t bytes) = 0;

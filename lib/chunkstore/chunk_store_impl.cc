@@ -125,6 +125,7 @@ uint32_t ChunkStoreImpl::SegmentsToLeave(const Batch& batch) const {
 }
 
 std::optional<uint32_t> ChunkStoreImpl::TakeSegment(const Batch& batch) {
+  if (batch.owner == &core_.copy_writer()) return checkpointer_.copy().TakeSegment();
   const StreamId stream = batch.owner->stream();
   std::optional<uint32_t> segment;
   if (core_.segments.free_count() > SegmentsToLeave(batch)) segment = core_.segments.Take(stream);
@@ -144,7 +145,8 @@ std::optional<uint32_t> ChunkStoreImpl::TakeSegment(const Batch& batch) {
     if (frees && !checkpointer_.busy()) checkpointer_.Ask();
   } else if (!reclaimer_.busy()) {
     OnDeviceFailed(absl::ResourceExhaustedError(
-        "no segment is left for its index: enlarge the device, or forget the disk"));
+        "no segment is left for its index: enlarge the device, or copy the disk to a larger one "
+        "with 'storpool_disk salvage'"));
   }
   cleaner_.Kick();
   return segment;
@@ -201,7 +203,9 @@ void ChunkStoreImpl::OnSealed(Batch& batch) {
   } else if (batch.owner->stream() != StreamId::kIndex) {
     survivors_.OnSealed(batch);
   } else if (batch.payload_blocks == 0) {
-    core_.HoldForContents(batch.owner->segment());
+    const bool is_copy = batch.owner == &core_.copy_writer();
+    core_.HoldForContents(is_copy ? core_.copy_segments : core_.contents_segments,
+                          batch.owner->segment());
   }
 }
 
@@ -269,12 +273,12 @@ void ChunkStoreImpl::OnDeviceFailed(const absl::Status& status) {
   if (!core_.ok()) return;
   core_.failure = absl::Status(status.code(), "disk " + std::to_string(identity_.disk.value()) +
                                                   " failed: " + std::string(status.message()));
-  if (absl::IsCancelled(status)) {
+  if (absl::IsCancelled(status) || NeedsIndexRepair(status)) {
     core_.failure = status;
   } else {
     core_.Log(env::LogLevel::kError, "failed: " + status.ToString());
   }
-  for (int i = 0; i < kStreams; ++i) core_.writer(static_cast<StreamId>(i)).Fail();
+  for (const auto& writer : core_.writers()) writer->Fail();
   idle_timer_.Stop();
   if (events_ != nullptr) events_->OnFailed(core_.failure);
 }
@@ -283,6 +287,13 @@ std::optional<std::string> ChunkStoreImpl::Note(const std::string& key) const {
   const auto it = core_.state.notes().find(key);
   if (it == core_.state.notes().end()) return std::nullopt;
   return it->second;
+}
+
+void ChunkStoreImpl::UpgradeFormat() {
+  if (core_.closing || std::exchange(core_.writes_extended, true)) return;
+  core_.Log(env::LogLevel::kInfo, "changing to format " + std::to_string(kFormatVersionMax));
+  checkpointer_.Ask();
+  Start(digester_.Run());
 }
 
 void ChunkStoreImpl::Close(absl::AnyInvocable<void(absl::Status)> done) {

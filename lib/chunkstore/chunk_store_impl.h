@@ -17,8 +17,10 @@
 #include "lib/chunkstore/checkpointer.h"
 #include "lib/chunkstore/chunk_store.h"
 #include "lib/chunkstore/cleaner.h"
+#include "lib/chunkstore/digester.h"
 #include "lib/chunkstore/hand_over.h"
 #include "lib/chunkstore/inspector.h"
+#include "lib/chunkstore/overwrite_watch.h"
 #include "lib/chunkstore/reader.h"
 #include "lib/chunkstore/reclaimer.h"
 #include "lib/chunkstore/scanner.h"
@@ -45,6 +47,9 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   bool damaged() const override { return damaged_ || !damaged_chains_.empty(); }
   std::map<ChainId, ChainRecord> TakeChains() override { return std::move(recovered_chains_); }
   StoreUsage usage() const override;
+  RepairReport repairs() const override { return core_.repairs; }
+  std::vector<UncertainRange> Uncertain(size_t count_max) const override;
+  void UpgradeFormat() override;
 
   bool Reserve(uint64_t bytes) override;
   void Overdraw(uint64_t bytes) override;
@@ -148,6 +153,8 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   HandOver hand_over_;
   Inspector inspector_;
   Summarizer summarizer_;
+  Digester digester_{core_, checkpointer_};
+  OverwriteWatch overwrite_watch_{core_};
   mutable Index::Hold counting_;  // pages that CountLayers waits for
 
   StoreIdentity identity_;

@@ -61,7 +61,10 @@ Task Cleaner::Rounds() {
     const uint32_t before = segments.free_count();
     const uint32_t log_segment = core_.log().segment();
     SP_RETURN_CO(co_await MakeSpace());
-    if (tried_count_ == 0 && segments.emptied_count() == 0 && !segments.SparseIndexSegment()) break;
+    if (tried_count_ == 0 && segments.emptied_count() == 0 && !segments.SparseIndexSegment() &&
+        !checkpointer_.copy().HoldsNeededSpace()) {
+      break;
+    }
     SP_RETURN_CO(co_await checkpointer_.AskAndWait());
     while (reclaimer_.busy() && NeedsSpace()) co_await core_.Progress();
     const bool log_went_on = core_.log().segment() != log_segment;

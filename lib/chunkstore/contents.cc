@@ -13,6 +13,13 @@ std::span<const uint8_t> BytesOfRows(std::span<const T> rows) {
   return {reinterpret_cast<const uint8_t*>(rows.data()), rows.size_bytes()};
 }
 
+std::vector<uint8_t> Concatenate(std::span<const ChunkRow> rows,
+                                 std::span<const ChunkDigest> digests) {
+  std::vector<uint8_t> bytes(rows.size_bytes() + digests.size_bytes());
+  std::ranges::copy(BytesOfRows(digests), std::ranges::copy(BytesOfRows(rows), bytes.begin()).out);
+  return bytes;
+}
+
 ListRecord ListOf(uint32_t argument, size_t count) {
   return {argument, static_cast<uint32_t>(count)};
 }
@@ -52,10 +59,13 @@ bool RestoreRun(StoreCore& core, const Record& record) {
 }
 
 bool RestoreChunks(ChunkTable& chunks, const Record& record) {
-  for (const ChunkRow& row : record.chunks) {
+  for (size_t i = 0; i < record.chunks.size(); ++i) {
+    const ChunkRow& row = record.chunks[i];
+    const ChunkDigest digest =
+        record.digests.empty() ? ChunkDigest{ChunkDigest::kUnknown} : record.digests[i];
     if (record.list.argument == ListRecord::kDropped) {
       chunks.dropped().push_back(row.serial);
-    } else if (!chunks.Restore(row)) {
+    } else if (!chunks.Restore(row, digest)) {
       return false;
     }
   }
@@ -95,8 +105,10 @@ bool RestoreOwn(StoreCore& core, const Record& record) {
 
 }  // namespace
 
-Contents::Contents(StoreCore& core, std::vector<uint32_t> announced, std::vector<uint32_t>& indexed)
+Contents::Contents(StoreCore& core, CheckpointCopy& copy, std::vector<uint32_t> announced,
+                   std::vector<uint32_t>& indexed)
     : core_(core),
+      copy_(copy),
       announced_(std::move(announced)),
       indexed_(indexed = core.segments.indexed()),
       next_serial_(core.index.chunks().next_serial()),
@@ -123,6 +135,7 @@ Task Contents::Append(RecordKind kind, std::span<const uint8_t> head,
     co_await core_.Progress();
     stream.PokeFull();
   }
+  SP_RETURN_CO(co_await copy_.Append(kind, head, rest));
   co_await core_.Pace(1 + bytes / 64);
   co_return core_.failure;
 }
@@ -182,15 +195,18 @@ Task Contents::WriteRuns() {
 Task Contents::WriteChunks() {
   std::vector<ChunkRow> rows;
   while (!chunks_.empty()) {
+    std::vector<ChunkDigest> digests;
     for (rows.clear(); !chunks_.empty() && rows.size() < kRowsPerRecord; chunks_.Pop()) {
       for (const Chunk& c : chunks_.front()) {
         if (!c.has_committed()) continue;
         rows.push_back({c.name.lineage.value(), c.serial, c.highest.raw(), c.name.chunk.value(),
                         c.chain.raw(), c.entries, c.data_blocks});
+        if (copy_.is_extended()) digests.push_back(c.digest);
       }
     }
-    SP_RETURN_CO(co_await Append(RecordKind::kChunks, ListOf(0, rows.size()),
-                                 std::span<const ChunkRow>(rows)));
+    const std::vector<uint8_t> body = Concatenate(rows, digests);
+    const ListRecord list = ListOf(digests.empty() ? 0 : ListRecord::kDigests, rows.size());
+    SP_RETURN_CO(co_await Append(RecordKind::kChunks, list, std::span(body)));
   }
   for (auto serial = dropped_.begin(); serial != dropped_.end();) {
     for (rows.clear(); serial != dropped_.end() && rows.size() < kRowsPerRecord; ++serial) {

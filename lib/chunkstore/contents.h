@@ -9,6 +9,7 @@
 #include <span>
 #include <vector>
 
+#include "lib/chunkstore/checkpoint_copy.h"
 #include "lib/chunkstore/state_records.h"
 #include "lib/chunkstore/store_core.h"
 
@@ -18,9 +19,10 @@ class Contents {
  public:
   // The tree is frozen in the same turn, and its runs change only by that table until Write ends.
   // `indexed`: room for the counters, which a checkpoint before has touched.
-  Contents(StoreCore& core, std::vector<uint32_t> announced, std::vector<uint32_t>& indexed);
+  Contents(StoreCore& core, CheckpointCopy& copy, std::vector<uint32_t> announced,
+           std::vector<uint32_t>& indexed);
 
-  // To the index stream; the last batch may stay unsealed.
+  // To the index stream and to the copy; the last batch may stay unsealed.
   Task Write();
 
  private:
@@ -33,6 +35,7 @@ class Contents {
   Task Append(RecordKind kind, std::span<const uint8_t> head, std::span<const uint8_t> rest);
 
   StoreCore& core_;
+  CheckpointCopy& copy_;
   const std::vector<uint32_t> announced_;
   const std::vector<uint32_t>& indexed_;
   const uint64_t next_serial_;

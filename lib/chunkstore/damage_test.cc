@@ -357,7 +357,7 @@ TEST_F(DamageTest, ADamagedIndexSaysWhatToDo) {
   life_ = std::make_unique<StoreLife>(&disk_, pool_);
   const absl::Status status = life_->Open();
   EXPECT_TRUE(absl::IsDataLoss(status)) << status;
-  EXPECT_NE(status.message().find("forget the disk"), std::string::npos) << status;
+  EXPECT_NE(status.message().find("storpool_disk salvage"), std::string::npos) << status;
 }
 
 TEST_F(DamageTest, ADamagedPageIsNotTakenForNoEntry) {
@@ -373,14 +373,14 @@ TEST_F(DamageTest, ADamagedPageIsNotTakenForNoEntry) {
   Open();
   const TestRead read(*life_, kKey, {{kLayer}}, {1, 1});
   EXPECT_TRUE(absl::IsDataLoss(read.status())) << read.status();
-  EXPECT_NE(life_->failure().message().find("forget the disk"), std::string::npos);
+  EXPECT_NE(life_->failure().message().find("storpool_disk salvage"), std::string::npos);
 }
 
 // As a crash between the two copies leaves it: going on from the older one would undo the change.
 TEST_F(DamageTest, OneSuperblockOfANewerFormatRefusesTheDisk) {
   life_ = nullptr;
   Superblock newer = Super();
-  ++newer.format_version;
+  newer.format_version = kFormatVersionMax + 1;
   std::vector<uint8_t> block(kSuperblockBytes);
   EncodeSuperblock(newer, block);
   disk_.Write(0, block);

@@ -33,7 +33,7 @@ void Work(StoreLife& life, IndexModel& model, const env::MemoryDisk& disk, uint6
 }
 
 // Returns how many segments were used again.
-uint64_t RunSeed(uint64_t seed, const Loss& loss = nullptr) {
+uint64_t RunSeed(uint64_t seed, const Loss& loss = nullptr, bool upgrades = false) {
   SCOPED_TRACE("seed " + std::to_string(seed));
   BufferPool pool;
   IndexModel model(seed);
@@ -62,6 +62,8 @@ uint64_t RunSeed(uint64_t seed, const Loss& loss = nullptr) {
       EXPECT_FALSE(life.store().damaged());
       model.Survived(life, durable);
       model.Verify(life);
+      EXPECT_TRUE(life.store().repairs().empty());
+      if (upgrades && round > 0) life.store().UpgradeFormat();
       life.device().LoseWrites(loss);
       disk.set_latency(RandomLatency(seed));
       Work(life, model, disk, 200 + random.Below(600));
@@ -93,6 +95,11 @@ TEST(IndexModelTest, HoldsWhatTheModelHolds) {
   uint64_t reused = 0;
   for (int i = 0; i < 4 && !HasFailure(); ++i) reused += RunSeed(next_seed++);
   EXPECT_GT(reused, 20u);
+}
+
+TEST(IndexModelTest, HoldsItAlsoAfterTheChangeToFormat3) {
+  static uint64_t next_seed = GTEST_FLAG_GET(random_seed);
+  for (int i = 0; i < 2 && !HasFailure(); ++i) RunSeed(next_seed++, nullptr, /*upgrades=*/true);
 }
 
 // Merges and the cleaner compete for the last free segment, while emptied ones wait.

@@ -123,6 +123,7 @@ Task Inspector::InspectTable(InspectOp* op, bool* is_done) {
   visit_->next_table = table.location + 1;
   const Buffer bytes = core_.pool.Allocate(BytesOfTable(table));
   const absl::Status read = co_await ReadTable(core_, table, bytes.data(), &op->lost_pages);
+  if (NeedsIndexRepair(read) && !core_.is_only_read) co_return read;
   co_return absl::IsDataLoss(read) ? absl::OkStatus() : read;
 }
 

@@ -92,7 +92,7 @@ Task RunOpen(const ChunkStore::Options& options, const ClusterUuid& cluster,
   if (!std::equal(cluster.begin(), cluster.end(), std::begin(s.cluster))) {
     co_return absl::FailedPreconditionError(
         "disk " + std::to_string(s.disk) +
-        " belongs to another cluster: return it there, or initialise it for this one");
+        " belongs to another cluster: return it there; it may hold the only copy of some data");
   }
   SP_RETURN_CO(CheckGeometry(s, options.device.info()));
   if (options.budget_bytes < kBudgetBytesMin) {
@@ -110,9 +110,15 @@ Detached StartOpen(ChunkStore::Options options, ClusterUuid cluster,
                    absl::AnyInvocable<void(absl::StatusOr<std::unique_ptr<ChunkStore>>)> done) {
   co_await NextTurn{options.reactor};
   std::unique_ptr<ChunkStoreImpl> store;
-  const absl::Status status = co_await RunOpen(options, cluster, &store);
+  absl::Status status = co_await RunOpen(options, cluster, &store);
   // Not from within one of the store's own calls: whoever gets it may destroy it at once.
   co_await NextTurn{options.reactor};
+  if (NeedsIndexRepair(status) && options.repair == Repair::kNone) {
+    store = nullptr;
+    options.repair = Repair::kIndex;
+    status = co_await RunOpen(options, cluster, &store);
+    co_await NextTurn{options.reactor};
+  }
   if (status.ok()) {
     done(std::unique_ptr<ChunkStore>(std::move(store)));
     co_return;

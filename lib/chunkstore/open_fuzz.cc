@@ -51,10 +51,16 @@ class Silent : public env::LogSink {
 // One life of the store.
 class Life : public StoreEvents {
  public:
-  Life(env::MemoryDisk* disk, BufferPool& pool, uint64_t checkpoint_log_bytes = 256 << 10)
+  Life(env::MemoryDisk* disk, BufferPool& pool, uint64_t checkpoint_log_bytes = 256 << 10,
+       Repair repair = Repair::kNone)
       : pool_(pool), device_(reactor_, disk) {
-    ChunkStore::Open({device_, reactor_, pool_, log_, checkpoint_log_bytes}, ClusterUuid{},
-                     [this](absl::StatusOr<std::unique_ptr<ChunkStore>> store) {
+    ChunkStore::Open({.device = device_,
+                      .reactor = reactor_,
+                      .pool = pool_,
+                      .log = log_,
+                      .checkpoint_log_bytes = checkpoint_log_bytes,
+                      .repair = repair},
+                     ClusterUuid{}, [this](absl::StatusOr<std::unique_ptr<ChunkStore>> store) {
                        if (!store.ok()) return;
                        store_ = *std::move(store);
                        store_->SetEvents(this);
@@ -151,7 +157,7 @@ struct ScanAll : ScanOp {
 // A disk with a history: incarnations, checkpoints, holes, what is pending, clean stops and deaths.
 class Image {
  public:
-  Image() : disk_(kDiskBytes) {
+  explicit Image(bool upgrades) : disk_(kDiskBytes) {
     {
       env::ManualReactor reactor;
       env::MemoryDevice device(reactor, &disk_);
@@ -161,7 +167,7 @@ class Image {
       Format(device, reactor, pool_, options, [](const absl::Status& s) { SP_CHECK(s.ok()); });
       reactor.RunUntilIdle();
     }
-    for (const bool clean_stop : {true, false, true, false}) Live(clean_stop);
+    for (const bool clean_stop : {true, false, true, false}) Live(clean_stop, upgrades);
     Find();
   }
 
@@ -178,10 +184,11 @@ class Image {
   const std::vector<Sealed>& sealed() const { return sealed_; }
 
  private:
-  void Live(bool clean_stop) {
+  void Live(bool clean_stop, bool upgrades) {
     // The last one leaves all that it has written to the log alone.
     Life life(&disk_, pool_, clean_stop ? 256 << 10 : 1 << 30);
     SP_CHECK(life.open());
+    if (upgrades) life.store().UpgradeFormat();
     for (uint32_t i = 0; i < 60; ++i) {
       const Version version(Epoch(1), ++sequence_);
       const uint32_t chunk = sequence_ % kChunks;
@@ -319,26 +326,34 @@ void Use(Life& life, BufferPool& pool) {
   life.Close();
 }
 
+void OpenEdited(Image& image, const std::vector<Edit>& edits, Repair repair) {
+  env::MemoryDisk disk = image.disk();
+  for (const Edit& edit : edits) Apply(image, edit, &disk);
+  const bool rot = edits.empty() || (edits.size() == 1 && edits[0].what == Edit::What::kRot);
+  for (int again = 0; again < 2; ++again) {
+    Life life(&disk, image.pool(), 256 << 10, again == 0 ? repair : Repair::kNone);
+    if (!life.open()) return;
+    for (uint32_t chunk = 0; chunk < kChunks; ++chunk) {
+      const ReadAll read(life, image.pool(), chunk);
+      if (rot && again == 0 && read.ok() && !life.store().damaged()) {
+        CheckNothingLost(image, read, chunk);
+      }
+    }
+    Use(life, image.pool());
+  }
+}
+
 }  // namespace
 }  // namespace storpool::chunkstore
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace storpool::chunkstore;
-  static Image* const image = new Image;  // kept: its buffers outlive every input
+  static Image* const image = new Image(false);  // kept: its buffers outlive every input
+  static Image* const format3 = new Image(true);
   const std::vector<Edit> edits = Edits({data, size});
-  storpool::env::MemoryDisk disk = image->disk();
-  for (const Edit& edit : edits) Apply(*image, edit, &disk);
-  const bool rot = edits.empty() || (edits.size() == 1 && edits[0].what == Edit::What::kRot);
-  for (int again = 0; again < 2; ++again) {
-    Life life(&disk, image->pool());
-    if (!life.open()) return 0;
-    for (uint32_t chunk = 0; chunk < kChunks; ++chunk) {
-      const ReadAll read(life, image->pool(), chunk);
-      if (rot && again == 0 && read.ok() && !life.store().damaged()) {
-        CheckNothingLost(*image, read, chunk);
-      }
-    }
-    Use(life, image->pool());
-  }
+  OpenEdited(*image, edits, Repair::kNone);
+  // Repairs read much of the disk, so only some inputs get one.
+  if (size % 32 < 2)
+    OpenEdited(*format3, edits, size % 32 == 0 ? Repair::kIndex : Repair::kSalvage);
   return 0;
 }

@@ -3,6 +3,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/chunkstore/chunk_store_impl.h"
+#include "lib/chunkstore/index_repair.h"
 #include "lib/chunkstore/recovery.h"
 
 namespace storpool::chunkstore {
@@ -21,6 +22,8 @@ Task ChunkStoreImpl::Open(uint32_t* percent) {
   SP_RETURN_CO(co_await Recover(percent));
   SP_RETURN_CO(co_await CatchUp(older_format));
   SP_RETURN_CO(co_await WriteFirstBatch());
+  if (core_.is_extended() && !core_.is_only_read) Start(digester_.Run());
+  Start(overwrite_watch_.Run());
   const uint64_t pages = core_.page_reader.pages_read() +
                          (core_.device.info().rotational ? kPagesAtOpenRotational : kPagesAtOpen);
   while (core_.ok() && settler_.busy() && core_.page_reader.pages_read() < pages &&
@@ -52,6 +55,9 @@ Task ChunkStoreImpl::Recover(uint32_t* percent) {
     SP_RETURN_CO(co_await recovery.ApplyIndex());
   }
   SP_RETURN_CO(co_await recovery.ListFreeSegments());
+  if (current && core_.repair != Repair::kNone) {
+    SP_RETURN_CO(co_await RepairIndex(core_, recovery.checkpoint_order()));
+  }
   SP_RETURN_CO(co_await recovery.ApplyLog(&checkpointer_.logged()));
   SP_RETURN_CO(co_await recovery.ListUsedSegments());
   settler_.EndReplay();
@@ -133,9 +139,7 @@ Task ChunkStoreImpl::WriteFirstBatch() {
 Task ChunkStoreImpl::Abandon(absl::Status why) {
   OnDeviceFailed(why);
   const auto is_quiet = [this] {
-    for (int i = 0; i < kStreams; ++i) {
-      if (core_.writer(static_cast<StreamId>(i)).has_device_requests()) return false;
-    }
+    if (std::ranges::any_of(core_.writers(), &StreamWriter::has_device_requests)) return false;
     return core_.page_reader.idle() && std::ranges::all_of(tasks_, &Task::done);
   };
   while (!is_quiet()) co_await core_.Progress();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "lib/chunkstore/store_core.h"
 #include "lib/chunkstore/table_reading.h"
@@ -14,13 +15,26 @@ namespace {
 constexpr uint64_t kCacheBytesMin = 8u << 20;
 // Batches, the cleaner's windows, and reads under way.
 constexpr uint64_t kBuffersBytes = 12u << 20;
+constexpr char kRepairablePayload[] = "storpool/needs-index-repair";
 
 }  // namespace
 
 absl::Status IndexDamage(absl::string_view what) {
   return absl::DataLossError(
       absl::StrCat("the index is damaged (", what,
-                   "): forget the disk and initialise it again, its chains have other mirrors"));
+                   "): keep the drive unchanged; if volumes are down without it, "
+                   "'storpool_disk salvage' makes a repaired copy"));
+}
+
+absl::Status RepairableIndexDamage(absl::string_view what) {
+  absl::Status status =
+      absl::DataLossError(absl::StrCat("a table of the index is damaged (", what, ")"));
+  status.SetPayload(kRepairablePayload, absl::Cord());
+  return status;
+}
+
+bool NeedsIndexRepair(const absl::Status& failure) {
+  return failure.GetPayload(kRepairablePayload).has_value();
 }
 
 void PageReader::Load(const TableRow& table, uint32_t page, PageCache::Frame* frame) {

@@ -21,6 +21,8 @@ class StoreCore;
 
 // What a store ends with whose index is not as it wrote it.
 absl::Status IndexDamage(absl::string_view what);
+// The same where NeedsIndexRepair holds.
+absl::Status RepairableIndexDamage(absl::string_view what);
 
 class PageReader : public PageCache::Source {
  public:

@@ -26,6 +26,7 @@ struct Plan {
   uint64_t second_cut_at = 0;  // of the recovery after it
   bool ignore_durable = false;
   uint64_t checkpoint_log_bytes = 64 << 10;
+  bool upgrades = false;  // to format 3, after some work
 
   std::optional<IndexLimits> limits() const {
     return seed % 2 == 0 ? std::optional(kTinyLimits) : std::nullopt;
@@ -57,6 +58,10 @@ Outcome RunPlan(const env::MemoryDisk& start, const Plan& plan) {
     if (plan.cut_at != 0) disk.CutPowerAt(disk.operations() + plan.cut_at);
     const uint64_t before = disk.operations();
     if (life.Open(plan.limits()).ok()) Work(life, model);
+    if (plan.upgrades && life.open() && !disk.power_lost()) {
+      life.store().UpgradeFormat();
+      Work(life, model);
+    }
     outcome.operations = disk.operations() - before;
     outcome.cut = disk.power_lost();
     reported = life.durable();
@@ -76,6 +81,7 @@ Outcome RunPlan(const env::MemoryDisk& start, const Plan& plan) {
     EXPECT_TRUE(opened.ok()) << opened << " cut at " << plan.cut_at << " seed " << plan.seed;
     if (!life.open()) break;
     EXPECT_FALSE(life.store().damaged()) << "cut at " << plan.cut_at << " seed " << plan.seed;
+    EXPECT_TRUE(life.store().repairs().empty());
     model.Adopted(life, reported);
     if (testing::Test::HasFatalFailure()) break;
     // It goes on working, and the next recovery agrees.
@@ -100,6 +106,19 @@ TEST(PowerCutTest, AtEveryOperation) {
   }
   EXPECT_GT(cuts, 200u);
   RecordProperty("cuts", static_cast<int>(cuts));
+}
+
+TEST(PowerCutTest, AtEveryOperationOfTheChangeToFormat3AndAfterIt) {
+  BufferPool pool;
+  const env::MemoryDisk disk = Formatted(pool);
+  for (uint64_t seed = 1; seed <= 2; ++seed) {
+    const uint64_t first = RunPlan(disk, {.seed = seed}).operations + 1;
+    const uint64_t last = RunPlan(disk, {.seed = seed, .upgrades = true}).operations;
+    ASSERT_GT(last, first + 20);
+    for (uint64_t at = first; at <= last && !HasFailure(); ++at) {
+      EXPECT_TRUE(RunPlan(disk, {.seed = seed, .cut_at = at, .upgrades = true}).cut);
+    }
+  }
 }
 
 // 5.3a: what a killed process had under way may reach the drive's cache and no further. Once a

@@ -23,6 +23,17 @@ void Mark(const Patch& patch, ChunkIndex chunk, const model::LineView& line,
   if (mask != 0) marking.marks[uint64_t{chunk.value()} * kStripsPerChunk + strip] |= mask;
 }
 
+// They may have changed in any layer: a backup must try to read them, and fail.
+void MarkUncertain(const UncertainRanges& uncertain, const ChunkKey& key, LayerCounter* counter) {
+  const UncertainRanges::Range* range = uncertain.Find(key);
+  if (range == nullptr || !counter->marking.has_value()) return;
+  for (uint32_t strip = range->blocks.first / kStripBlocks;
+       strip * kStripBlocks < range->blocks.end(); ++strip) {
+    counter->marking->marks[uint64_t{key.chunk.value()} * kStripsPerChunk + strip] |=
+        MaskOf(range->blocks, strip);
+  }
+}
+
 // Whole strips, from counter->next_block on. False: the chunk is not at its end.
 bool CountChunk(const Index& index, const Chunk& chunk, uint64_t until_step, Index::Hold& hold,
                 LayerCounter* counter) {
@@ -62,6 +73,7 @@ bool CountChunk(const Index& index, const Chunk& chunk, uint64_t until_step, Ind
 BlockRange ChunkStoreImpl::Extent(const ChunkKey& key, BlockRange blocks) const {
   const Chunk* chunk = core_.index.chunks().Find(key);
   if (chunk == nullptr) return {};
+  if (core_.state.uncertain().Find(key) != nullptr) return blocks;
   BlockRange extent = core_.index.Extent(*chunk, blocks);
   if (chunk->pending == 0) return extent;
   const auto chain = core_.state.chains().find(chunk->chain);
@@ -77,6 +89,15 @@ BlockRange ChunkStoreImpl::Extent(const ChunkKey& key, BlockRange blocks) const 
     extent = {first, end - first};
   }
   return extent;
+}
+
+std::vector<UncertainRange> ChunkStoreImpl::Uncertain(size_t count_max) const {
+  std::vector<UncertainRange> ranges;
+  for (const auto& [chunk, range] : core_.state.uncertain().all()) {
+    if (ranges.size() == count_max) break;
+    ranges.push_back({range.chain, chunk, range.blocks});
+  }
+  return ranges;
 }
 
 std::vector<ChunkSize> ChunkStoreImpl::ChunksAbove(ChainId chain, Version above) const {
@@ -108,9 +129,9 @@ void ChunkStoreImpl::CountLayers(LayerCounter* counter) const {
     if (counter->at_end) break;
     if (chunk->name.chunk != counter->next) counter->next_block = 0;
     counter->next = chunk->name.chunk;
-    if (std::ranges::binary_search(counter->chains, chunk->chain) &&
-        !CountChunk(index, *chunk, until_step, counting_, counter)) {
-      break;
+    if (std::ranges::binary_search(counter->chains, chunk->chain)) {
+      MarkUncertain(core_.state.uncertain(), chunk->name, counter);
+      if (!CountChunk(index, *chunk, until_step, counting_, counter)) break;
     }
     counter->at_end = counter->next.value() == UINT32_MAX;
     if (counter->at_end) break;

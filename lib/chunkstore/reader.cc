@@ -134,6 +134,7 @@ bool Reader::Try(Job* job) {
   }
   if (!located) return false;
   job->hold.Release();
+  core_.state.uncertain().FailResults(op->chunk, op->blocks, op->results);
   Piece* piece = nullptr;
   for (uint32_t i = 0; i < op->blocks.count && op->target != nullptr && core_.ok(); ++i) {
     if (op->results[i].state != BlockResult::State::kData) {

@@ -35,6 +35,7 @@ Task Recovery::LoadHeader(uint32_t segment) {
     followers_.emplace(h.before.number, segment);
   } else {
     h = HeaderOfFirstBatch(memory.span().subspan(sector));
+    if (salvages_) header.readable = false;  // a copy has zeroes where its source was unreadable
   }
   headers_[segment] = header;
   co_return absl::OkStatus();
@@ -42,7 +43,8 @@ Task Recovery::LoadHeader(uint32_t segment) {
 
 Task Recovery::WalkLog() {
   const CheckpointRoot& root = core_.superblock.root;
-  SP_RETURN_CO(co_await LoadHeader(root.streams[static_cast<int>(StreamId::kLog)].segment));
+  if (core_.repairs.replaced_checkpoint) RewindLog();
+  SP_RETURN_CO(co_await LoadHeader(log_start_.segment));
   for (const uint32_t segment : announced_) SP_RETURN_CO(co_await LoadHeader(segment));
   const auto newer = std::ranges::count_if(headers_, [&](const auto& header) {
     return header.second.stream == static_cast<uint8_t>(StreamId::kLog) &&
@@ -66,6 +68,8 @@ Task Recovery::WalkLog() {
               absl::StrCat("its log breaks off at byte ", at, ", behind batch ", end.last.number,
                            ", though more was durable"));
   }
+  if (salvages_ && damaged_) SP_RETURN_CO(co_await SalvageLog());
+  if (core_.repairs.replaced_checkpoint) SP_RETURN_CO(co_await AddSurvivors());
   co_return absl::OkStatus();
 }
 
@@ -99,7 +103,8 @@ SegmentHeader Recovery::HeaderOfFirstBatch(std::span<const uint8_t> bytes) const
 Recovery::Walk Recovery::StartOf(StreamId stream) const {
   Walk walk;
   walk.stream = stream;
-  walk.at = core_.superblock.root.streams[static_cast<int>(stream)];
+  walk.at = stream == StreamId::kLog ? log_start_
+                                     : core_.superblock.root.streams[static_cast<int>(stream)];
   if (walk.at.segment >= core_.segments.size()) {
     walk.at.segment = kNoSegment;
     return walk;
@@ -170,24 +175,6 @@ Task Recovery::Step(Walk* walk, bool* went_on) {
   co_return absl::OkStatus();
 }
 
-// Makes the descriptor of the batch at `at` available in the window. Not valid: none is there, or
-// it cannot be read, which is the same.
-Task Recovery::LoadDescriptor(uint64_t at, uint64_t limit, BatchHeader* h, bool* valid) {
-  *valid = false;
-  absl::Status read = co_await window_.Load(at, kDescriptorBytesMax, limit);
-  if (absl::IsDataLoss(read)) {  // something behind the descriptor, perhaps
-    read = co_await window_.Load(at, core_.superblock.sector_bytes, limit);
-    if (read.ok() && LooksLikeBatch(window_.At(at), h)) {
-      const uint64_t padded = RoundUp(h->descriptor_bytes, core_.superblock.sector_bytes);
-      read = co_await window_.Load(at, padded, limit);
-    }
-  }
-  if (absl::IsDataLoss(read)) co_return absl::OkStatus();
-  SP_RETURN_CO(read);
-  *valid = ParseBatchHeader(window_.At(at), h).ok();
-  co_return absl::OkStatus();
-}
-
 Task Recovery::TryBatch(Walk* walk, uint32_t segment, uint32_t offset, bool* accepted) {
   const Superblock& super = core_.superblock;
   if (offset + super.sector_bytes > super.segment_bytes) co_return absl::OkStatus();
@@ -195,7 +182,7 @@ Task Recovery::TryBatch(Walk* walk, uint32_t segment, uint32_t offset, bool* acc
   const uint64_t limit = DeviceOffset(segment, 0) + super.segment_bytes;
   BatchHeader h;
   bool valid = false;
-  SP_RETURN_CO(co_await LoadDescriptor(at, limit, &h, &valid));
+  SP_RETURN_CO(co_await LoadDescriptor(window_, super.sector_bytes, at, limit, &h, &valid));
   if (!valid) co_return absl::OkStatus();
   const SegmentHeader& home = HeaderOf(segment);
   const uint64_t bytes = BytesOf(h);
@@ -335,7 +322,7 @@ Task Recovery::ScanForMark(uint32_t segment, uint32_t from, uint64_t least, uint
       continue;
     }
     bool valid = false;
-    SP_RETURN_CO(co_await LoadDescriptor(offset, limit, &h, &valid));
+    SP_RETURN_CO(co_await LoadDescriptor(window_, super.sector_bytes, offset, limit, &h, &valid));
     if (!valid) continue;
     damaged_ = true;
     co_return absl::OkStatus();

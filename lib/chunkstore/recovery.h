@@ -15,6 +15,7 @@
 #include "absl/functional/function_ref.h"
 #include "lib/chunkstore/checkpointer.h"
 #include "lib/chunkstore/device_window.h"
+#include "lib/chunkstore/segment_scan.h"
 #include "lib/chunkstore/store_core.h"
 
 namespace storpool::chunkstore {
@@ -39,17 +40,15 @@ class Recovery {
   // After WalkLog.
   bool damaged() const { return damaged_; }
   BatchName EndOf(StreamId stream) const;
+  // The checkpoint contains nothing of batches from here on.
+  BatchOrder checkpoint_order() const { return checkpoint_order_; }
 
  private:
   // Magic 0: it is not valid, and has stream and sequence as the first batch behind it says.
   struct Header : SegmentHeader {
     bool readable = true;  // its sector
   };
-  struct Accepted {
-    BatchHeader header;
-    uint32_t segment = kNoSegment;
-    std::vector<uint64_t> descriptor;  // empty: there was no room, it must be read again
-  };
+  using Accepted = ScannedBatch;  // without a descriptor where there was no room for it
   // An end of former incarnations, named by a "recovered" record of `incarnation`.
   struct NamedEnd {
     uint64_t incarnation = 0;
@@ -66,11 +65,12 @@ class Recovery {
   void Report(uint32_t from, uint32_t to, uint64_t done, uint64_t of) const;
   const Header& HeaderOf(uint32_t segment) const;
   Task LoadHeader(uint32_t segment);
-  Task LoadIndexHeaders();
+  Task LoadAllHeaders();
+  Task WalkContents(ContentsPlace place, Walk* walk);
+  Task TryContents(ContentsPlace place, std::vector<uint32_t>* held);
   Task ReadHeader(uint32_t segment, std::span<uint8_t> to, bool* readable);
   SegmentHeader HeaderOfFirstBatch(std::span<const uint8_t> bytes) const;
   Task Step(Walk* walk, bool* went_on);
-  Task LoadDescriptor(uint64_t at, uint64_t limit, BatchHeader* h, bool* valid);
   Task TryBatch(Walk* walk, uint32_t segment, uint32_t offset, bool* accepted);
   Task VerifyTail(Walk* walk);
   Task VerifyPayload(const Accepted& batch, bool* valid);
@@ -91,9 +91,22 @@ class Recovery {
   uint64_t DeviceOffset(uint32_t segment, uint32_t offset) const {
     return core_.segments.OffsetOf(segment) + offset;
   }
+  // Repair::kSalvage (recovery_salvage.cc).
+  Task ScanStream(StreamId stream, uint64_t least_sequence, std::vector<Accepted>* batches);
+  Task FindOlderContents();
+  uint32_t NewestInCheckpoint(StreamId stream) const;
+  void RewindLog();
+  Task SalvageLog();
+  Task AddSurvivors();
+  Task ApplySurvivors(const Accepted& batch);
+  bool IsInOlderCheckpoint(const Record& record) const;
 
   StoreCore& core_;
+  // Where replay begins: as the root says, unless an older checkpoint replaces it.
+  StreamPosition log_start_ = core_.superblock.root.streams[static_cast<int>(StreamId::kLog)];
+  BatchOrder checkpoint_order_{core_.superblock.root.incarnation, core_.superblock.root.sequence};
   const bool changes_format_ = !core_.is_current();
+  const bool salvages_ = core_.repair == Repair::kSalvage && !changes_format_;
   uint32_t* const percent_;
   DeviceWindow window_;
   std::map<uint32_t, Header> headers_;  // those that were read

@@ -1,6 +1,7 @@
 // The second half of recovery: what the root names, which segments are free, and replay.
 #include <algorithm>
 
+#include "absl/strings/str_cat.h"
 #include "lib/chunkstore/contents.h"
 #include "lib/chunkstore/recovery.h"
 
@@ -11,7 +12,8 @@ absl::Status CheckpointDamage() { return IndexDamage("a batch of its checkpoint 
 
 // What only a checkpoint may say is not believed of the log.
 bool IsOfContents(RecordKind kind) {
-  return kind >= RecordKind::kRun && kind <= RecordKind::kHandedOver;
+  return (kind >= RecordKind::kRun && kind <= RecordKind::kHandedOver) ||
+         kind == RecordKind::kUncertain;
 }
 
 // A record of the log, and each row of the backlog, is looked for in tables that are too large for
@@ -23,63 +25,85 @@ uint64_t StepsToRestore(const Record& record) {
 
 }  // namespace
 
-// Format 1 says nothing of where its streams go on: all headers are read.
-Task Recovery::LoadIndexHeaders() {
-  const CheckpointRoot& root = core_.superblock.root;
-  if (!core_.is_current()) {
-    for (uint32_t i = 0; i < core_.segments.size(); ++i) {
-      SP_RETURN_CO(co_await LoadHeader(i));
-      Report(0, 35, i, core_.segments.size());
-    }
-  } else if (root.index_batches == 0) {
-    for (uint32_t i = 0; i < kAnnouncedMin; ++i) announced_.push_back(i);
-  } else {
-    for (uint32_t i = root.last_index_segment; !headers_.contains(root.index_segment);
-         i = HeaderOf(i).previous - 1) {
-      if (i >= core_.segments.size() || headers_.contains(i)) co_return CheckpointDamage();
-      SP_RETURN_CO(co_await LoadHeader(i));
-    }
+Task Recovery::LoadAllHeaders() {
+  for (uint32_t i = 0; i < core_.segments.size(); ++i) {
+    SP_RETURN_CO(co_await LoadHeader(i));
+    Report(0, 35, i, core_.segments.size());
   }
   co_return absl::OkStatus();
 }
 
+// Both copies are read, so that the loss of either is noticed.
 Task Recovery::WalkIndex() {
   const CheckpointRoot& root = core_.superblock.root;
   core_.next_sequence = root.sequence;
   core_.segments.RaiseSequence(root.segment_sequence);
-  SP_RETURN_CO(co_await LoadIndexHeaders());
-  if (root.index_batches == 0) co_return absl::OkStatus();
-  if (HeaderOf(root.index_segment).magic == 0) co_return CheckpointDamage();
-  const StreamPosition& before = root.streams[static_cast<int>(StreamId::kIndex)];
-  index_.stream = StreamId::kIndex;
-  index_.at.last = before.last;
-  uint32_t segment = root.index_segment;
-  uint32_t offset = segment == before.segment ? before.offset_bytes : core_.superblock.sector_bytes;
+  // Format 1 says nothing of where its streams go on.
+  if (changes_format_) SP_RETURN_CO(co_await LoadAllHeaders());
+  if (root.index_batches == 0) {
+    for (uint32_t i = 0; i < kAnnouncedMin && !changes_format_; ++i) announced_.push_back(i);
+    co_return absl::OkStatus();
+  }
+  SP_RETURN_CO(co_await TryContents(ContentsOf(root), &core_.contents_segments));
+  SP_RETURN_CO(co_await TryContents(core_.superblock.extension.copy, &core_.copy_segments));
+  if (!index_.batches.empty()) co_return absl::OkStatus();
+  if (!salvages_) co_return CheckpointDamage();
+  co_return co_await FindOlderContents();
+}
+
+// The first intact copy becomes `index_`.
+Task Recovery::TryContents(ContentsPlace place, std::vector<uint32_t>* held) {
+  if (place.batches == 0) co_return absl::OkStatus();
+  const uint64_t kept_before = kept_bytes_;
+  Walk walk;
+  const absl::Status walked = co_await WalkContents(place, &walk);
+  if (!walked.ok() || !index_.batches.empty()) kept_bytes_ = kept_before;
+  if (absl::IsDataLoss(walked)) {
+    const uint64_t at = DeviceOffset(place.first_segment, FirstOffsetOf(core_.superblock, place));
+    core_.repairs.checkpoints.push_back(at);
+    core_.Log(env::LogLevel::kWarning, absl::StrCat("the checkpoint at byte ", at, " is damaged"));
+    co_return absl::OkStatus();
+  }
+  SP_RETURN_CO(walked);
+  for (const Accepted& batch : walk.batches) core_.HoldForContents(*held, batch.segment);
+  if (index_.batches.empty()) index_ = std::move(walk);
+  co_return absl::OkStatus();
+}
+
+Task Recovery::WalkContents(ContentsPlace place, Walk* walk) {
+  for (uint32_t i = place.last_segment; !headers_.contains(place.first_segment);
+       i = HeaderOf(i).previous - 1) {
+    if (i >= core_.segments.size() || headers_.contains(i)) co_return CheckpointDamage();
+    SP_RETURN_CO(co_await LoadHeader(i));
+  }
+  if (HeaderOf(place.first_segment).magic == 0) co_return CheckpointDamage();
+  walk->stream = StreamId::kIndex;
+  walk->at.last = place.before.last;
+  uint32_t segment = place.first_segment;
+  uint32_t offset = FirstOffsetOf(core_.superblock, place);
   if (offset % core_.superblock.sector_bytes != 0) co_return CheckpointDamage();
-  for (uint64_t i = 0; i < root.index_batches; ++i) {
+  for (uint64_t i = 0; i < place.batches; ++i) {
     bool accepted = false;
-    SP_RETURN_CO(co_await TryBatch(&index_, segment, offset, &accepted));
-    const uint64_t by = root.incarnation;
+    SP_RETURN_CO(co_await TryBatch(walk, segment, offset, &accepted));
+    const uint64_t by = core_.superblock.root.incarnation;
     for (const uint32_t next :
-         accepted ? std::vector<uint32_t>() : Continuations(index_, by, by - 1)) {
+         accepted ? std::vector<uint32_t>() : Continuations(*walk, by, by - 1)) {
       if (accepted || HeaderOf(next).incarnation != by) continue;
-      SP_RETURN_CO(co_await TryBatch(&index_, next, core_.superblock.sector_bytes, &accepted));
+      SP_RETURN_CO(co_await TryBatch(walk, next, core_.superblock.sector_bytes, &accepted));
     }
     if (!accepted) co_return CheckpointDamage();
-    segment = index_.at.segment;
-    offset = index_.at.offset_bytes;
-    core_.HoldForContents(segment);
-    Report(core_.is_current() ? 0 : 35, core_.is_current() ? 15 : 45, i, root.index_batches);
+    segment = walk->at.segment;
+    offset = walk->at.offset_bytes;
+    Report(core_.is_current() ? 0 : 35, core_.is_current() ? 15 : 45, i, place.batches);
   }
-  co_return index_.at.last == root.index_last ? absl::OkStatus() : CheckpointDamage();
+  co_return walk->at.last == place.last ? absl::OkStatus() : CheckpointDamage();
 }
 
 Task Recovery::Visit(const Accepted& batch, RecordVisitor visit) {
   const BatchHeader& h = batch.header;
   const uint64_t at = DeviceOffset(batch.segment, h.offset_bytes);
   const uint64_t padded = RoundUp(h.descriptor_bytes, core_.superblock.sector_bytes);
-  std::span<const uint8_t> descriptor(reinterpret_cast<const uint8_t*>(batch.descriptor.data()),
-                                      batch.descriptor.size() * sizeof(uint64_t));
+  std::span<const uint8_t> descriptor = batch.bytes();
   if (descriptor.empty()) {
     SP_RETURN_CO(co_await window_.Load(at, padded, core_.segments.OffsetOf(batch.segment + 1)));
     descriptor = window_.At(at);
@@ -137,7 +161,10 @@ void Recovery::RestoreFromHeader(uint32_t segment) {
   const SegmentHeader& h = HeaderOf(segment);
   StreamId stream = h.magic == 0 ? StreamId::kLog : static_cast<StreamId>(h.stream);
   if (stream == StreamId::kIndex) stream = StreamId::kLog;  // of an older root: empty like any
-  if (std::ranges::count(core_.contents_segments, segment) > 0) stream = StreamId::kIndex;
+  if (std::ranges::count(core_.contents_segments, segment) > 0 ||
+      std::ranges::count(core_.copy_segments, segment) > 0) {
+    stream = StreamId::kIndex;
+  }
   core_.segments.Restore(segment, stream, h.magic == 0 ? 0 : h.segment_sequence);
 }
 
@@ -181,6 +208,7 @@ Task Recovery::ListSurelyFreeSegments() {
 Task Recovery::ListFreeSegments() {
   SegmentTable& segments = core_.segments;
   Pin(StartOf(StreamId::kLog).at.segment);
+  for (const uint32_t segment : core_.copy_segments) Pin(segment);
   for (const uint32_t segment : core_.contents_segments) Pin(segment);
   for (const Accepted& batch : log_.batches) Pin(batch.segment);
   const auto judge = [&](uint32_t i) {
@@ -223,11 +251,16 @@ Task Recovery::ApplyLog(LogAmount* replayed) {
   const auto apply = [&](const Record& record, uint64_t location) {
     replayed->Add(record);
     if (IsOfContents(record.kind)) return absl::DataLossError("a record of the log is misplaced");
+    if (IsInOlderCheckpoint(record)) return absl::OkStatus();
     return Restore(core_, record, location);
   };
   const size_t batches = log_.batches.size();
   for (; !log_.batches.empty(); log_.batches.pop_front()) {
     const BatchHeader& h = log_.batches.front().header;
+    if (h.stream != static_cast<uint8_t>(StreamId::kLog)) {
+      SP_RETURN_CO(co_await ApplySurvivors(log_.batches.front()));
+      continue;
+    }
     core_.next_sequence =
         std::max(core_.next_sequence, h.first_sequence + std::max<uint64_t>(h.record_count, 1));
     replayed->Add(h);

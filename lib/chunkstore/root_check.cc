@@ -49,18 +49,18 @@ Task FollowContents(StoreCore& core, uint32_t segment, uint64_t offset, const Ba
   co_return absl::OkStatus();
 }
 
-Task CheckContents(StoreCore& core, CheckpointRoot root, std::vector<uint32_t> segments,
+Task CheckContents(StoreCore& core, ContentsPlace place, std::vector<uint32_t> segments,
                    bool* is_whole) {
-  const StreamPosition before = root.streams[static_cast<int>(StreamId::kIndex)];
+  const StreamPosition before = place.before;
   BatchName last = before.last;
   for (const uint32_t segment : segments) {
     SP_RETURN_CO(co_await CheckHeader(core, segment, is_whole));
     if (!*is_whole) co_return absl::OkStatus();
     const uint64_t offset =
         segment == before.segment ? before.offset_bytes : core.superblock.sector_bytes;
-    SP_RETURN_CO(co_await FollowContents(core, segment, offset, root.index_last, &last));
+    SP_RETURN_CO(co_await FollowContents(core, segment, offset, place.last, &last));
   }
-  *is_whole = root.index_batches == 0 || last == root.index_last;
+  *is_whole = place.batches == 0 || last == place.last;
   co_return absl::OkStatus();
 }
 
@@ -70,8 +70,12 @@ Task CheckRoot(StoreCore& core, RootDamage* damage) {
   *damage = {};
   const Superblock expected = core.superblock;
   bool is_whole = true;
-  SP_RETURN_CO(co_await CheckContents(core, expected.root, core.contents_segments, &is_whole));
-  damage->contents = !is_whole;
+  SP_RETURN_CO(
+      co_await CheckContents(core, ContentsOf(expected.root), core.contents_segments, &is_whole));
+  if (!is_whole) ++damage->contents;
+  SP_RETURN_CO(
+      co_await CheckContents(core, expected.extension.copy, core.copy_segments, &is_whole));
+  if (!is_whole) ++damage->contents;
   for (int copy = 0; copy < 2; ++copy) {
     Buffer bytes;
     SP_RETURN_CO(co_await ReadOrNothing(core, SuperblockOffset(expected.size_bytes, copy),

@@ -13,10 +13,10 @@ namespace storpool::chunkstore {
 
 struct RootDamage {
   uint32_t superblocks = 0;
-  bool contents = false;
+  uint32_t contents = 0;  // copies
   bool log_header = false;
 
-  uint32_t count() const { return superblocks + (contents ? 1 : 0) + (log_header ? 1 : 0); }
+  uint32_t count() const { return superblocks + contents + (log_header ? 1 : 0); }
 };
 
 Task CheckRoot(StoreCore& core, RootDamage* damage);

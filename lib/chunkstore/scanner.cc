@@ -30,6 +30,14 @@ bool Continues(const Entry& entry, LayerId layer, uint32_t block, const IndexEnt
          (e.is_hole() || entry.place.blocks.count < kRequestBlocksMax);
 }
 
+// One block stands for the range, so that the chunk is not taken for complete. No write has
+// sequence 0, so no mirror can supply it.
+void ReportUncertain(const StoreState& state, ScanOp* op) {
+  const UncertainRanges::Range* range = state.uncertain().Find(op->chunk);
+  if (range == nullptr || range->up_to <= op->above) return;
+  op->damaged.push_back({LayerId(1), range->blocks.first, Version(range->up_to.epoch(), 0)});
+}
+
 }  // namespace
 
 uint64_t ScanOp::CursorAt(LayerId layer, uint32_t block) {
@@ -195,6 +203,7 @@ Task Scanner::RunScan(ScanOp* op) {
   const absl::Status status =
       co_await FetchPayload(&op->entries, std::move(step.fetches), &damaged);
   if (!damaged.empty()) TakeOut(op, damaged);
+  if (op->at_end) ReportUncertain(core_.state, op);
   op->OnDone(status);
   co_return status;
 }

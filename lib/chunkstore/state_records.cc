@@ -116,11 +116,21 @@ void AddLines(StateRecords& to, const StoreState& state) {
   if (state.lines().partial()) AddLine(to, *state.lines().partial(), false);
 }
 
+// After the bases of chunks, which would end them.
+void AddUncertain(StateRecords& to, const StoreState& state) {
+  for (const auto& [key, range] : state.uncertain().all()) {
+    Add(to, RecordKind::kUncertain,
+        UncertainRecord{key.lineage.value(), key.chunk.value(), range.chain.raw(),
+                        range.up_to.raw(), range.blocks.first, range.blocks.count});
+  }
+}
+
 }  // namespace
 
 StateRecords::StateRecords(const StoreState& state) {
   AddLines(*this, state);
   AddChains(*this, state);
+  AddUncertain(*this, state);
 }
 
 uint8_t* StateRecords::Add(RecordKind kind, uint32_t body_bytes) {

@@ -28,6 +28,7 @@ StoreCore::StoreCore(const ChunkStore::Options& options, const Superblock& read,
       pool(options.pool),
       budget_bytes(options.budget_bytes),
       is_only_read(options.is_only_read),
+      repair(options.repair),
       limits(LimitsOf(options, read)),
       superblock(read),
       segments(read),
@@ -39,9 +40,9 @@ StoreCore::StoreCore(const ChunkStore::Options& options, const Superblock& read,
       hook_(hook),
       log_sink_(options.log),
       next_turn_(reactor, [this] { OnNextTurn(); }) {
-  for (int i = 0; i < kStreams; ++i) {
-    writers_[i] = std::make_unique<StreamWriter>(static_cast<StreamId>(i), superblock, segments,
-                                                 device, pool, host);
+  for (int i = 0; i <= kStreams; ++i) {
+    const StreamId stream = i < kStreams ? static_cast<StreamId>(i) : StreamId::kIndex;
+    writers_[i] = std::make_unique<StreamWriter>(stream, superblock, segments, device, pool, host);
   }
 }
 
@@ -85,10 +86,17 @@ Task StoreCore::WriteSuperblocks() {
   co_return absl::OkStatus();
 }
 
-void StoreCore::HoldForContents(uint32_t segment) {
-  if (!contents_segments.empty() && contents_segments.back() == segment) return;
-  contents_segments.push_back(segment);
+void StoreCore::HoldForContents(std::vector<uint32_t>& held, uint32_t segment) {
+  if (!held.empty() && held.back() == segment) return;
+  held.push_back(segment);
   segments.AddHeld(segments.LocationOf(segment), segments.segment_blocks());
+}
+
+void StoreCore::ReleaseContents(std::vector<uint32_t>& held) {
+  for (const uint32_t segment : held) {
+    segments.DropHeld(segments.LocationOf(segment), segments.segment_blocks());
+  }
+  held.clear();
 }
 
 void StoreCore::ResumeWaiters() {

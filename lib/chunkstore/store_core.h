@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <span>
 #include <vector>
 
 #include "absl/strings/string_view.h"
@@ -38,9 +39,13 @@ class StoreCore {
 
   StreamWriter& writer(StreamId stream) const { return *writers_[static_cast<size_t>(stream)]; }
   StreamWriter& log() const { return writer(StreamId::kLog); }
+  // For the second copy of checkpoints: index batches in segments of their own.
+  StreamWriter& copy_writer() const { return *writers_[kStreams]; }
+  std::span<const std::unique_ptr<StreamWriter>> writers() const { return writers_; }
   bool ok() const { return failure.ok(); }
   // False while a disk of an older format is being opened.
-  bool is_current() const { return superblock.format_version == kFormatVersion; }
+  bool is_current() const { return superblock.format_version >= kFormatVersion; }
+  bool is_extended() const { return superblock.format_version == kFormatVersionMax; }
   void Fail(const absl::Status& status) { host_.OnDeviceFailed(status); }
   // The same, if it is an error; returns the store's status.
   absl::Status FailIf(const absl::Status& status);
@@ -53,7 +58,8 @@ class StoreCore {
   uint64_t FixedMemoryBytes() const;
   Task WriteSuperblocks();
   // A segment has contents of the newest root, or of the one being written.
-  void HoldForContents(uint32_t segment);
+  void HoldForContents(std::vector<uint32_t>& held, uint32_t segment);
+  void ReleaseContents(std::vector<uint32_t>& held);
 
   void Wake() { reactor.Schedule(env::Phase::kBatch, &hook_); }
   void ResumeWaiters();
@@ -78,6 +84,7 @@ class StoreCore {
   BufferPool& pool;
   const uint64_t budget_bytes;
   const bool is_only_read;
+  const Repair repair;
   const IndexLimits limits;
   Superblock superblock;
   SegmentTable segments;
@@ -87,6 +94,8 @@ class StoreCore {
   StoreState state;
 
   absl::Status failure;
+  RepairReport repairs;
+  bool writes_extended = is_extended();  // the next checkpoint is of format 3
   bool closing = false;
   bool log_waits = false;           // for a segment, a checkpoint or the backlog
   bool clients_write = false;       // the log has had payload a moment ago
@@ -97,6 +106,7 @@ class StoreCore {
   uint64_t state_bytes = 0;  // of chains, lines and notes, when they were last written
   uint64_t merge_bytes = 0;  // the most memory that merges have had
   std::vector<uint32_t> contents_segments;  // of the last root; held as a whole
+  std::vector<uint32_t> copy_segments;      // likewise, of its second copy
   // Tables that were read by their parity and are to be written anew: their numbers, and where on
   // the device the damaged page is. Then those places, until a scrub has told of them.
   std::map<uint64_t, uint64_t> tables_to_mend;
@@ -108,7 +118,7 @@ class StoreCore {
   StreamHost& host_;
   env::PhaseHook& hook_;
   env::LogSink& log_sink_;
-  std::unique_ptr<StreamWriter> writers_[kStreams];
+  std::unique_ptr<StreamWriter> writers_[kStreams + 1];
   std::vector<std::coroutine_handle<>> waiters_;
   size_t resting_ = 0;  // of those
   std::vector<std::coroutine_handle<>> paced_;

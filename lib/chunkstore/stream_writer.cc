@@ -138,6 +138,10 @@ bool StreamWriter::IsWorthFilling(const Batch& batch) const {
          batch.payload_blocks < (is_of_many_small ? 2 * under_way : under_way);
 }
 
+void StreamWriter::DropUnsealed() {
+  for (; has_unsealed(); queue_.pop_back()) spare_.push_back(queue_.back());
+}
+
 void StreamWriter::CloseSegment() {
   if (segment_ == kNoSegment) return;
   segments_.Close(segment_);

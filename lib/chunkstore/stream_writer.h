@@ -103,6 +103,9 @@ class StreamWriter {
   void PokeFull() { PokeBut(1); }
   // The next batch begins another segment, whatever room is left in this one.
   void LeaveSegment() { offset_ = superblock_.segment_bytes; }
+  // Lets go of the segment now. No batch may be waiting for it.
+  void CloseSegment();
+  void DropUnsealed();
   // Stops: nothing is submitted any more.
   void Fail() { failed_ = true; }
 
@@ -128,7 +131,6 @@ class StreamWriter {
   uint32_t UnderWayMaxWith(const Batch& batch) const;
   bool IsWorthFilling(const Batch& batch) const;
   Batch* NewBatch();
-  void CloseSegment();
   bool Seal(Batch& batch);
   uint32_t PaddingOf(const Batch& batch) const;
   void FillHeader(Batch& batch);

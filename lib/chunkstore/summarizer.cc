@@ -64,6 +64,7 @@ Task Summarizer::Fill(ChainId chain, ChunkKey key, ChunkSummary* summary) {
   const model::Line* line = LivingLineOf(key.lineage);
   const ChainState* state = core_.state.FindChain(chain);
   if (line == nullptr || state == nullptr) co_return absl::OkStatus();
+  if (core_.state.uncertain().Find(key) != nullptr) co_return absl::OkStatus();
   summary->line_version = line->version;
   summary->committed = state->applied;
   std::vector<ChunkSummary::Part> parts;

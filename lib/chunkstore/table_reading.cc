@@ -1,6 +1,7 @@
 #include "lib/chunkstore/table_reading.h"
 
 #include <cstring>
+#include <string>
 
 #include "absl/strings/str_cat.h"
 
@@ -78,8 +79,12 @@ Task ReadTable(StoreCore& core, TableRow table, uint8_t* bytes, std::vector<uint
   for (const uint32_t page : damaged) {
     if (lost != nullptr) lost->push_back(OffsetOfPage(table, page));
   }
-  co_return IndexDamage(
-      absl::StrCat(first.message(), ", at byte ", OffsetOfPage(table, damaged[0])));
+  const std::string what =
+      absl::StrCat(first.message(), ", at byte ", OffsetOfPage(table, damaged[0]));
+  // A repair may leave uncertain ranges, which format 2 cannot store.
+  if (core.is_extended() || (core.is_only_read && core.is_current()))
+    co_return RepairableIndexDamage(what);
+  co_return IndexDamage(what);
 }
 
 }  // namespace storpool::chunkstore

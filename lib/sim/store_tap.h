@@ -100,6 +100,11 @@ class StoreTap : public chunkstore::ChunkStore {
                     absl::AnyInvocable<void(absl::StatusOr<std::vector<Entry>>)> done) override {
     inner_->PendingAbove(chain, above, std::move(done));
   }
+  chunkstore::RepairReport repairs() const override { return inner_->repairs(); }
+  std::vector<chunkstore::UncertainRange> Uncertain(size_t count_max) const override {
+    return inner_->Uncertain(count_max);
+  }
+  void UpgradeFormat() override { inner_->UpgradeFormat(); }
   void Fail(const absl::Status& why) override { inner_->Fail(why); }
   void Close(absl::AnyInvocable<void(absl::Status)> done) override {
     inner_->Close(std::move(done));

@@ -62,7 +62,8 @@ Superblock SampleSuperblock() {
 TEST(ReleasedDiskLayout, Superblock) {
   std::vector<uint8_t> block(kSuperblockBytes);
   EncodeSuperblock(SampleSuperblock(), block);
-  const std::string_view used(reinterpret_cast<const char*>(block.data()), sizeof(Superblock));
+  const std::string_view used(reinterpret_cast<const char*>(block.data()),
+                              offsetof(Superblock, extension));
   Golden().Expect("superblock", used);
   std::string released = Golden().Bytes("superblock");
   released.resize(kSuperblockBytes);
@@ -80,7 +81,8 @@ TEST(ReleasedDiskLayout, FormatTwoDiffersInVersionAndPreviousSegment) {
   superblock.format_version = 2;
   std::vector<uint8_t> block(kSuperblockBytes);
   EncodeSuperblock(superblock, block);
-  Golden().Expect("superblock_2", {reinterpret_cast<const char*>(block.data()), sizeof superblock});
+  Golden().Expect("superblock_2",
+                  {reinterpret_cast<const char*>(block.data()), offsetof(Superblock, extension)});
   SegmentHeader header;
   header.previous = 0x01020304;
   SealSegmentHeader(&header);

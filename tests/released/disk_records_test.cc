@@ -260,6 +260,8 @@ std::optional<Sample> SampleOf(RecordKind kind) {
       return Of("handed_over", HandedOverRecord{.lineage = 0x0102030405, .line_version = 0x111213});
     case RecordKind::kPadding:
       return Of("padding");
+    case RecordKind::kUncertain:  // in no release yet
+      break;
   }
   return std::nullopt;
 }
@@ -349,6 +351,8 @@ std::string BodyOf(const Record& r) {
       return add(r.announced), list(r.announced_segments), body;
     case RecordKind::kHandedOver:
       return add(r.handed_over), body;
+    case RecordKind::kUncertain:
+      return add(r.uncertain), body;
     case RecordKind::kPadding:
       return body;
   }

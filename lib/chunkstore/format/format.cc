@@ -56,6 +56,15 @@ uint32_t DescriptorCrc(std::span<const uint8_t> descriptor) {
 
 }  // namespace
 
+// The hash is part of the disk format.
+void ChunkDigest::Count(uint32_t layer, uint32_t block, const IndexEntry& entry, int change) {
+  uint64_t x =
+      (uint64_t{layer} << 32 | block << 1 | (entry.is_hole() ? 1 : 0)) * 0x9e3779b97f4a7c15u;
+  x = (x ^ x >> 32 ^ entry.high) * 0xbf58476d1ce4e5b9u;
+  x = (x ^ x >> 32 ^ entry.low >> 40) * 0x94d049bb133111ebu;
+  bits += (static_cast<uint32_t>(x >> 32) & ~kUnknown) * static_cast<uint32_t>(change);
+}
+
 void SealSegmentHeader(SegmentHeader* header) { header->crc = HeaderCrc(*header); }
 
 bool IsValid(const SegmentHeader& header, uint64_t store) {
@@ -183,7 +192,9 @@ bool RecordReader::DecodeContents(std::span<const uint8_t> body, Record* record)
   const uint32_t count = record->list.count;
   if (record->kind == RecordKind::kSegments) return TakeSpan(&body, count, &record->segments);
   if (record->kind == RecordKind::kChunks) {
+    const bool has_digests = record->list.argument == ListRecord::kDigests;
     return TakeSpan(&body, count, &record->chunks) &&
+           TakeSpan(&body, has_digests ? count : 0, &record->digests) &&
            std::ranges::all_of(record->chunks, [](const ChunkRow& c) {
              return c.serial < kSerialMax && IsVersion(c.highest_version);
            });
@@ -245,6 +256,10 @@ bool RecordReader::Decode(std::span<const uint8_t> body, Record* record) {
              TakeSpan(&body, record->announced.count, &record->announced_segments);
     case RecordKind::kHandedOver:
       return Take(&body, &record->handed_over);
+    case RecordKind::kUncertain:
+      return Take(&body, &record->uncertain) && IsVersion(record->uncertain.version) &&
+             record->uncertain.block_count > 0 && record->uncertain.first_block < kBlocksPerChunk &&
+             record->uncertain.block_count <= kBlocksPerChunk - record->uncertain.first_block;
     case RecordKind::kPadding:
       return true;
   }

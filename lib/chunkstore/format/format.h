@@ -109,6 +109,7 @@ enum class RecordKind : uint8_t {
   kAnnounced = 25,
   kHandedOver = 26,
   kPadding = 27,
+  kUncertain = 28,  // format 3
 };
 
 struct RecordHeader {
@@ -319,7 +320,8 @@ static_assert(sizeof(RunRecord) == 16);
 
 struct ListRecord {  // kSegments, kChunks, kBacklog: then `count` rows
   static constexpr uint32_t kDropped = 1;
-  uint32_t argument = 0;  // kSegments: the first of them; kChunks: kDropped or 0
+  static constexpr uint32_t kDigests = 2;  // format 3: a ChunkDigest for each row follows the rows
+  uint32_t argument = 0;  // kSegments: the first of them; kChunks: one of the above, or 0
   uint32_t count = 0;
 };
 static_assert(sizeof(ListRecord) == 8);
@@ -345,6 +347,28 @@ struct ChunkRow {
   uint32_t data_blocks = 0;
 };
 static_assert(sizeof(ChunkRow) == 40);
+
+// The sum of a hash of each entry that the tree has of a chunk. It proves a rebuilt index right.
+// Locations do not count, since any intact copy of a block is as good as another.
+struct ChunkDigest {
+  static constexpr uint32_t kUnknown = 1;  // hashes are even
+  uint32_t bits = 0;
+
+  bool is_known() const { return (bits & kUnknown) == 0; }
+  // Adds (1) or removes (-1) an entry. `block` counts from the start of the chunk.
+  void Count(uint32_t layer, uint32_t block, const IndexEntry& entry, int change);
+};
+static_assert(sizeof(ChunkDigest) == 4);
+
+struct UncertainRecord {  // entries of these blocks, in any layer, may be missing up to `version`
+  uint64_t lineage = 0;
+  uint32_t chunk = 0;
+  uint32_t chain = 0;
+  uint64_t version = 0;
+  uint32_t first_block = 0;
+  uint32_t block_count = 0;
+};
+static_assert(sizeof(UncertainRecord) == 32);
 
 struct BacklogRow {  // one block of data, or a hole in one strip
   uint64_t strip = 0;
@@ -395,9 +419,11 @@ struct Record {
   ListRecord list;
   AnnouncedRecord announced;
   HandedOverRecord handed_over;
+  UncertainRecord uncertain;
   std::span<const TableRow> tables;
   std::span<const SegmentRow> segments;
   std::span<const ChunkRow> chunks;
+  std::span<const ChunkDigest> digests;  // one for each of `chunks`, or none
   std::span<const BacklogRow> backlog;
   std::span<const uint32_t> announced_segments;
   std::span<const uint32_t> checksums;

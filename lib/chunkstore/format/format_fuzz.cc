@@ -29,6 +29,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     for (const TableRow& t : record.tables) touched += t.pages;
     for (const SegmentRow& s : record.segments) touched += s.bits;
     for (const ChunkRow& c : record.chunks) touched += c.data_blocks;
+    for (const ChunkDigest& d : record.digests) touched += d.bits;
     for (const BacklogRow& b : record.backlog) touched += b.entry.high;
     for (const uint32_t segment : record.announced_segments) touched += segment;
     for (const char c : record.text) touched += static_cast<uint64_t>(c);

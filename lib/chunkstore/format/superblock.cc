@@ -5,6 +5,7 @@
 #include <cstring>
 #include <string>
 
+#include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/base/crc32c.h"
 
@@ -31,6 +32,11 @@ uint64_t SegmentDataFor(uint64_t size_bytes) {
 
 uint32_t SuperblockCrc(Superblock superblock) {
   superblock.crc = 0;
+  return Crc32c(&superblock, offsetof(Superblock, extension));
+}
+
+uint32_t ExtensionCrc(Superblock superblock) {
+  superblock.extension.crc = 0;
   return Crc32c(&superblock, sizeof superblock);
 }
 
@@ -45,8 +51,11 @@ uint64_t SuperblockOffset(uint64_t size_bytes, int copy) {
 void EncodeSuperblock(Superblock superblock, std::span<uint8_t> block) {
   SP_CHECK(block.size() == kSuperblockBytes);
   superblock.crc = SuperblockCrc(superblock);
+  superblock.extension.crc = ExtensionCrc(superblock);
+  const bool is_extended = superblock.format_version >= kFormatVersionMax;
   std::memset(block.data(), 0, block.size());
-  std::memcpy(block.data(), &superblock, sizeof superblock);
+  std::memcpy(block.data(), &superblock,
+              is_extended ? sizeof superblock : offsetof(Superblock, extension));
 }
 
 absl::Status DecodeSuperblock(std::span<const uint8_t> block, Superblock* superblock) {
@@ -55,16 +64,25 @@ absl::Status DecodeSuperblock(std::span<const uint8_t> block, Superblock* superb
   if (superblock->magic != Superblock::kMagic) {
     return absl::NotFoundError("it is no disk of a cluster: 'disk init' makes it one");
   }
-  if (superblock->crc != SuperblockCrc(*superblock)) {
+  const bool is_extended = superblock->format_version == kFormatVersionMax;
+  if (!is_extended) superblock->extension = {};
+  if (superblock->crc != SuperblockCrc(*superblock) ||
+      (is_extended && superblock->extension.crc != ExtensionCrc(*superblock))) {
     return absl::DataLossError(
-        "both superblocks are damaged: forget the disk, and make it anew with 'disk init'; its "
-        "chains have other mirrors");
+        "both superblocks are damaged: keep the drive unchanged until 'storpoolctl status' "
+        "shows that no volume is down without it");
   }
   if (superblock->format_version < kFormatVersionMin ||
-      superblock->format_version > kFormatVersion) {
+      superblock->format_version > kFormatVersionMax) {
     return absl::FailedPreconditionError(
         "disk format " + std::to_string(superblock->format_version) + ", this program knows " +
-        std::to_string(kFormatVersion) + ": use the version that wrote it, or a newer one");
+        std::to_string(kFormatVersionMax) + ": use the version that wrote it, or a newer one");
+  }
+  if (const uint64_t unknown =
+          superblock->extension.features & ~SuperblockExtension::kKnownFeatures) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("the disk uses features that this program does not know (flags 0x",
+                     absl::Hex(unknown), "): use the version that wrote it, or a newer one"));
   }
   return absl::OkStatus();
 }

@@ -12,7 +12,10 @@
 
 namespace storpool::chunkstore {
 
+// What Format writes: it cannot know whether the cluster's other programs read anything newer.
 inline constexpr uint32_t kFormatVersion = 2;
+// Has a SuperblockExtension. A disk changes to it by ChunkStore::UpgradeFormat.
+inline constexpr uint32_t kFormatVersionMax = 3;
 // Read, and changed to kFormatVersion when the disk is opened.
 inline constexpr uint32_t kFormatVersionMin = 1;
 inline constexpr uint32_t kSuperblockBytes = 4096;
@@ -45,11 +48,35 @@ struct CheckpointRoot {
 };
 static_assert(sizeof(CheckpointRoot) == 72 + 4 * 32);
 
+// Where one copy of a checkpoint's contents is.
+struct ContentsPlace {
+  StreamPosition before;  // its stream before the first batch
+  BatchName last;
+  uint64_t batches = 0;  // 0: there is no such copy
+  uint32_t first_segment = kNoSegment;
+  uint32_t last_segment = kNoSegment;
+};
+static_assert(sizeof(ContentsPlace) == 64);
+
+// Format 3. It has its own checksum, so that older programs still find a valid superblock and
+// refuse its version, rather than take it for damaged.
+struct SuperblockExtension {
+  static constexpr uint64_t kCheckpointCopy = 1;
+  static constexpr uint64_t kChunkDigests = 2;
+  static constexpr uint64_t kUncertainRanges = 4;
+  static constexpr uint64_t kKnownFeatures = kCheckpointCopy | kChunkDigests | kUncertainRanges;
+  uint32_t crc = 0;  // of the whole superblock, this field zero
+  uint32_t reserved = 0;
+  uint64_t features = 0;  // what the disk may contain; an unknown flag refuses it
+  ContentsPlace copy;
+};
+static_assert(sizeof(SuperblockExtension) == 80);
+
 struct Superblock {
   static constexpr uint64_t kMagic = 0x314b5349'444c5053u;  // "SPLDISK1"
   static constexpr uint16_t kDamaged = 1;
   uint64_t magic = kMagic;
-  uint32_t crc = 0;  // of the whole struct, this field zero
+  uint32_t crc = 0;  // of all before `extension`, this field zero
   uint32_t format_version = kFormatVersion;
   uint64_t generation = 0;
   uint8_t cluster[16] = {};
@@ -62,14 +89,25 @@ struct Superblock {
   uint16_t disk = 0;
   uint16_t flags = 0;
   CheckpointRoot root;
+  SuperblockExtension extension;
 };
-static_assert(sizeof(Superblock) == 80 + sizeof(CheckpointRoot));
+static_assert(offsetof(Superblock, extension) == 80 + sizeof(CheckpointRoot));
 static_assert(offsetof(Superblock, crc) == 8 && offsetof(Superblock, root) == 80);
 static_assert(sizeof(Superblock) <= 512, "one sector: a torn copy is old or new, or fails its crc");
 
 uint64_t SuperblockOffset(uint64_t size_bytes, int copy);
 inline uint64_t SegmentOffset(const Superblock& s, uint32_t segment) {
   return kAreaBytes + uint64_t{segment} * s.segment_bytes;
+}
+
+// The first copy of the root's contents; the second one is `extension.copy`.
+inline ContentsPlace ContentsOf(const CheckpointRoot& root) {
+  return {root.streams[static_cast<int>(StreamId::kIndex)], root.index_last, root.index_batches,
+          root.index_segment, root.last_index_segment};
+}
+// Of the first batch, in its segment.
+inline uint32_t FirstOffsetOf(const Superblock& s, const ContentsPlace& place) {
+  return place.first_segment == place.before.segment ? place.before.offset_bytes : s.sector_bytes;
 }
 
 // `block` is kSuperblockBytes long.

@@ -97,7 +97,7 @@ void ChunkTable::DropChain(ChainId chain) {
   for (const ChunkKey& key : Keys(Of(chain))) Drop(key);
 }
 
-bool ChunkTable::Restore(const ChunkRow& row) {
+bool ChunkTable::Restore(const ChunkRow& row, ChunkDigest digest) {
   const ChunkKey key{LineageId(row.lineage), ChunkIndex(row.chunk)};
   if (!rows_.empty() && key <= rows_.last()->name) return false;
   const ChainId chain = ChainId::FromRaw(row.chain);
@@ -106,7 +106,8 @@ bool ChunkTable::Restore(const ChunkRow& row) {
                 .highest = Version::FromRaw(row.highest_version),
                 .chain = chain,
                 .entries = row.entries,
-                .data_blocks = row.data_blocks});
+                .data_blocks = row.data_blocks,
+                .digest = digest});
   Keys& keys = of_chain_[chain];
   keys.insert(keys.end(), key);
   entries_ += row.entries;

@@ -25,7 +25,8 @@ struct Chunk {
   uint32_t entries = 0;      // in the tree: a block of a layer each, holes too
   uint32_t data_blocks = 0;  // of those
   uint32_t backlog = 0;      // rows there
-  uint32_t pending = 0;      // entries of pending sets that name it
+  uint32_t pending = 0;      // entries of pending sets that name it, and its uncertain range
+  ChunkDigest digest = {};
 
   ChunkKey key() const { return name; }
   bool has_committed() const { return entries > 0 || backlog > 0; }
@@ -33,6 +34,10 @@ struct Chunk {
 
 constexpr uint64_t StripOf(uint64_t serial, uint32_t block) {
   return serial * kStripsPerChunk + block / kStripBlocks;
+}
+// The number in its chunk of a block of the key's strip.
+constexpr uint32_t BlockOf(PatchKey key, uint32_t block) {
+  return key.strip_of_chunk() * kStripBlocks + block;
 }
 constexpr uint64_t SerialOf(uint64_t strip) { return strip / kStripsPerChunk; }
 constexpr PatchKey FirstKeyOfChunk(uint64_t serial) { return PatchKey::First(StripOf(serial, 0)); }
@@ -67,12 +72,23 @@ class ChunkTable {
   // nullptr: it has been dropped since it had that number.
   Chunk* Change(const ChunkKey& key, uint64_t serial);
   // An entry comes to the tree (1), or goes (-1). `chunk` may be nullptr.
-  void Count(Chunk* chunk, const IndexEntry& entry, int change) {
+  void Count(Chunk* chunk, PatchKey key, uint32_t block, const IndexEntry& entry, int change) {
     if (chunk == nullptr) return;
+    if (chunk->digest.is_known() || key < summed_before_) {
+      chunk->digest.Count(key.layer, BlockOf(key, block), entry, change);
+    }
     chunk->entries += static_cast<uint32_t>(change);
     entries_ += static_cast<uint64_t>(change);
     if (!entry.is_hole()) chunk->data_blocks += static_cast<uint32_t>(change);
   }
+  // Before all entries of the chunk are counted again.
+  void ClearCounts(Chunk& chunk) {
+    entries_ -= chunk.entries;
+    chunk.entries = chunk.data_blocks = 0;
+    chunk.digest = {};
+  }
+  // An unknown digest is computed in pieces, one chunk at a time. Changes behind that walk count.
+  void set_summed_before(PatchKey key) { summed_before_ = key; }
   // Forgets a chunk that has nothing, committed or pending.
   void Shrink(const ChunkKey& key);
   void DoomLineage(LineageId lineage);
@@ -81,7 +97,7 @@ class ChunkTable {
   void DropChain(ChainId chain);
 
   // From a checkpoint. False: they do not come in order.
-  [[nodiscard]] bool Restore(const ChunkRow& row);
+  [[nodiscard]] bool Restore(const ChunkRow& row, ChunkDigest digest);
   void RestoreNextSerial(uint64_t serial) { next_serial_ = serial; }
 
  private:
@@ -101,6 +117,7 @@ class ChunkTable {
   std::deque<uint64_t> dropped_;
   uint64_t next_serial_ = 0;
   uint64_t entries_ = 0;
+  PatchKey summed_before_;
 };
 
 }  // namespace storpool::chunkstore

@@ -118,10 +118,10 @@ void Index::Compare(Chunk* chunk, const Patch& old, Patch& patch, Tie tie) {
       patch.mask &= ~MaskOf(block);
       continue;
     }
-    chunks_.Count(chunk, entry, 1);
+    chunks_.Count(chunk, patch.key, block, entry, 1);
     if (!entry.is_hole()) segments_.AddIndexed(entry.location());
     if (before == nullptr) continue;
-    chunks_.Count(chunk, *before, -1);
+    chunks_.Count(chunk, patch.key, block, *before, -1);
     if (!before->is_hole()) segments_.DropIndexed(before->location());
   }
 }
@@ -176,6 +176,11 @@ bool Index::Move(Patch& moved, Hold& hold) {
   Compare(nullptr, old_, moved, Tie::kNewWins);  // the chunk has as much as before
   if (moved.mask != 0) tree_.Put(moved);
   return true;
+}
+
+void Index::Reinsert(Chunk& chunk, const Patch& old, Patch& patch) {
+  Compare(&chunk, old, patch, Tie::kNewWins);
+  if (patch.mask != 0) tree_.Put(patch);
 }
 
 bool Index::Walk(const KeyRange& range, Hold& hold, Tree::Visitor visit) const {

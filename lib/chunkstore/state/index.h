@@ -82,6 +82,9 @@ class Index {
   // From a checkpoint, after the chunks.
   void RestoreBacklog(const BacklogRow& row);
 
+  // For a repair: lays `patch` over `old`, which the tree has now, even if the tree has no room.
+  void Reinsert(Chunk& chunk, const Patch& old, Patch& patch);
+
   // As Tree::Walk, with the backlog.
   [[nodiscard]] bool Walk(const KeyRange& range, Hold& hold, Tree::Visitor visit) const;
   // From the first to the last of `blocks` that have an entry, or more.

@@ -6,6 +6,11 @@
 #include "lib/base/check.h"
 
 namespace storpool::chunkstore {
+namespace {
+
+uint32_t Distance(uint32_t a, uint32_t b) { return std::max(a, b) - std::min(a, b); }
+
+}  // namespace
 
 SegmentTable::SegmentTable(const Superblock& superblock)
     : segment_bytes_(superblock.segment_bytes), free_count_(superblock.segments) {
@@ -39,6 +44,12 @@ void SegmentTable::Restore(uint32_t segment, StreamId stream, uint64_t sequence)
 void SegmentTable::RestoreIndexed(uint32_t segment, uint32_t blocks) {
   indexed_[segment] += blocks;
   indexed_blocks_ += blocks;
+}
+
+std::vector<uint32_t> SegmentTable::ClearIndexed() {
+  SP_CHECK(!restored_);
+  indexed_blocks_ = 0;
+  return std::exchange(indexed_, std::vector<uint32_t>(size()));
 }
 
 void SegmentTable::RestoreAsFree(uint32_t segment) {
@@ -109,6 +120,32 @@ std::optional<uint32_t> SegmentTable::Take(StreamId stream) {
     if (index >= (is_log ? announced_durable_ : announced_.size())) return std::nullopt;
     segment = TakeAnnounced(index);
   }
+  return Open(segment, stream);
+}
+
+bool SegmentTable::AreFarApart(uint32_t a, uint32_t b) const {
+  return Distance(a, b) >= size() / 8;
+}
+
+// The list is searched from its end, since the other streams take from its front.
+std::optional<uint32_t> SegmentTable::TakeFarFrom(uint32_t other) {
+  uint32_t best = other;
+  const auto is_far = [&](uint32_t i) {
+    if (segments_[i].state == State::kFree && Distance(i, other) > Distance(best, other)) best = i;
+    return AreFarApart(best, other);
+  };
+  const bool found = std::any_of(unannounced_.rbegin(), unannounced_.rend(), is_far) ||
+                     std::any_of(announced_.rbegin(), announced_.rend(), is_far);
+  if (!found && best == other) return std::nullopt;
+  if (segments_[best].announced) {
+    TakeAnnounced(static_cast<size_t>(std::ranges::find(announced_, best) - announced_.begin()));
+  } else {
+    unannounced_.erase(std::find(unannounced_.rbegin(), unannounced_.rend(), best).base() - 1);
+  }
+  return Open(best, StreamId::kIndex);
+}
+
+uint32_t SegmentTable::Open(uint32_t segment, StreamId stream) {
   Segment& s = segments_[segment];
   s.state = State::kOpen;
   s.stream = stream;

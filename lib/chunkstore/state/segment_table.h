@@ -62,6 +62,8 @@ class SegmentTable {
   // Opening: what the disk says; then which segments are free; at last, that this was all.
   void Restore(uint32_t segment, StreamId stream, uint64_t sequence);
   void RestoreIndexed(uint32_t segment, uint32_t blocks);
+  // Sets all counts of indexed blocks to zero, and returns what they were.
+  std::vector<uint32_t> ClearIndexed();
   void RestoreAsFree(uint32_t segment);
   void RaiseSequence(uint64_t sequence);
   // ListIfFree follows BeginFreeList, and ListIfUsed EndRestore, for all segments in their order.
@@ -74,6 +76,9 @@ class SegmentTable {
 
   // Takes a free segment for a stream: its sequence is the highest.
   std::optional<uint32_t> Take(StreamId stream);
+  // The same for the index stream, far from `other` if any free segment is.
+  std::optional<uint32_t> TakeFarFrom(uint32_t other);
+  bool AreFarApart(uint32_t a, uint32_t b) const;
   // No more batches go to it.
   void Close(uint32_t segment);
 
@@ -116,6 +121,7 @@ class SegmentTable {
   uint64_t changes() const { return changes_; }
 
  private:
+  uint32_t Open(uint32_t segment, StreamId stream);
   void OnLess(uint32_t segment);
   size_t FindAnnounced() const;
   uint32_t TakeAnnounced(size_t index);

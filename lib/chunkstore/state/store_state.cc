@@ -97,7 +97,7 @@ void StoreState::Apply(const Record& record, uint64_t location, uint64_t memory_
       Ensure(ChainId::FromRaw(b.chain))
           .record.chunk_bases[{LineageId(b.lineage), ChunkIndex(b.chunk)}] =
           Version::FromRaw(b.version);
-      return;
+      return uncertain_.OnResynced({LineageId(b.lineage), ChunkIndex(b.chunk)}, replay);
     }
     case RecordKind::kCompleteUpTo:
       Ensure(ChainId::FromRaw(record.version.chain)).record.complete_up_to = version;
@@ -125,6 +125,8 @@ void StoreState::Apply(const Record& record, uint64_t location, uint64_t memory_
     case RecordKind::kHandedOver:
       return lines_.SetHandedOver(LineageId(record.handed_over.lineage),
                                   LineVersion(record.handed_over.line_version));
+    case RecordKind::kUncertain:
+      return uncertain_.Restore(record.uncertain);
     case RecordKind::kPage:
       return index_.PutPage(record.page, record.entries);
     default:
@@ -314,6 +316,7 @@ void StoreState::ApplyNote(const Record& record) {
 void StoreState::DiscardChain(ChainId id) {
   ChainState& chain = Ensure(id);
   DropPending(chain, Version(), Epoch(kEpochMax + 1), true);
+  uncertain_.DropChain(id);
   index_.chunks().DropChain(id);
   ChainRecord fresh;
   fresh.chain = id;
@@ -327,6 +330,7 @@ void StoreState::DiscardChain(ChainId id) {
 // Pending entries of the lineage become empty steps (4.8): so it does not matter whether the W that
 // covers them was written before the drop or after it.
 void StoreState::DropLineage(LineageId lineage) {
+  uncertain_.DropLineage(lineage);
   index_.chunks().DoomLineage(lineage);
   for (auto& [id, chain] : chains_) {
     for (PendingEntry& p : chain.pending) {
@@ -367,6 +371,10 @@ std::map<ChainId, ChainRecord> StoreState::CopyChains() const {
       Entry& entry = record.pending.emplace_back(p.entry);
       entry.checksums = Checksums();
     }
+  }
+  for (const auto& [chunk, range] : uncertain_.all()) {
+    copy[range.chain].chain = range.chain;
+    copy[range.chain].uncertain.insert(chunk);
   }
   return copy;
 }

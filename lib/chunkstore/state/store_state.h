@@ -19,6 +19,7 @@
 #include "lib/chunkstore/state/pending_set.h"
 #include "lib/chunkstore/state/segment_table.h"
 #include "lib/chunkstore/state/store_lines.h"
+#include "lib/chunkstore/state/uncertain_ranges.h"
 
 namespace storpool::chunkstore {
 
@@ -45,6 +46,8 @@ class StoreState {
   const std::map<ChainId, ChainState>& chains() const { return chains_; }
   ChainState* FindChain(ChainId chain);
   const std::map<std::string, std::string>& notes() const { return notes_; }
+  UncertainRanges& uncertain() { return uncertain_; }
+  const UncertainRanges& uncertain() const { return uncertain_; }
   StoreLines& lines() { return lines_; }
   const StoreLines& lines() const { return lines_; }
   // Whether entries of layers that the lineage's line has removed are pending.
@@ -94,6 +97,7 @@ class StoreState {
   absl::flat_hash_map<ChainId, ChainState*> by_id_;  // the same, for each write
   std::map<std::string, std::string> notes_;
   StoreLines lines_;
+  UncertainRanges uncertain_{index_.chunks()};
   std::string partial_note_;
   std::vector<ChainState*> dirty_;
   std::vector<uint32_t> seeded_;

@@ -68,7 +68,7 @@ bool Index::Retire(const Sweep& sweep, PatchKey key, const model::LineView* line
   steps_ += CountOf(retired) / 8;
   for (const uint32_t block : BlocksOf(retired)) {
     const IndexEntry& entry = put_.entries[block];
-    chunks_.Count(chunk, entry, -1);
+    chunks_.Count(chunk, key, block, entry, -1);
     if (!entry.is_hole()) segments_.DropIndexed(entry.location());
   }
   put_.Begin(key);

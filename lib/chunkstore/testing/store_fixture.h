@@ -150,8 +150,8 @@ class StoreLife : public StoreEvents {
   absl::Status Open(std::optional<IndexLimits> limits = std::nullopt,
                     const ClusterUuid& cluster = {}) {
     const ChunkStore::Options options{
-        *device_, reactor_, pool_, log_, checkpoint_log_bytes_, kBudgetBytesDefault,
-        nullptr,  limits};
+        *device_, reactor_, pool_, log_,   checkpoint_log_bytes_, kBudgetBytesDefault,
+        nullptr,  limits,   false, repair_};
     ChunkStore::Open(options, cluster, [this](absl::StatusOr<std::unique_ptr<ChunkStore>> s) {
       if (dying_) return;
       open_status_ = s.status();
@@ -162,6 +162,8 @@ class StoreLife : public StoreEvents {
     Run();
     return open_status_;
   }
+  // For Open.
+  void set_repair(Repair repair) { repair_ = repair; }
   absl::Status Close() {
     store_->Close(TakeResult());
     Run();
@@ -196,6 +198,7 @@ class StoreLife : public StoreEvents {
   BufferPool& pool_;
   uint64_t checkpoint_log_bytes_;
   NullLog log_;
+  Repair repair_ = Repair::kNone;
   env::ManualReactor reactor_;
   std::unique_ptr<CrashDevice> device_;
   std::unique_ptr<ChunkStore> store_;
