@@ -25,7 +25,8 @@ std::string LostBlocksOf(const DiskInfo& info) {
   std::string text;
   const std::string disk = absl::StrCat("disk ", info.disk().id());
   for (const LostBlock& block : info.scrub().lost()) {
-    absl::StrAppend(&text, disk, " has lost 4 KiB at offset ", block.offset_bytes(), " of ",
+    const uint64_t kib = block.uncertain_bytes() > 0 ? block.uncertain_bytes() / 1024 : 4;
+    absl::StrAppend(&text, disk, " has lost ", kib, " KiB at offset ", block.offset_bytes(), " of ",
                     block.snapshot() ? "snapshot " : "volume ", block.volume(), "\n");
   }
   for (const MirrorDifference& difference : info.scrub().differences()) {

@@ -157,6 +157,22 @@ TEST_F(StatusTest, ANodeThatRunsWithoutItsDiskAnswers) {
             "node 2 is running without it; see the node's log");
 }
 
+TEST_F(StatusTest, TheLastCopyIsToBeKeptNotForgotten) {
+  for (const uint32_t node : {1, 2}) {
+    cluster.node(node).Kill(true);
+    cluster.Run(Duration::Seconds(1));
+  }
+  ToMetadata failed;
+  failed.mutable_disk_failed()->set_disk(30);
+  failed.mutable_disk_failed()->set_reason("read error");
+  cluster.node(3).Say(failed);
+  cluster.Run(Duration::Seconds(2));
+  EXPECT_TRUE(
+      HasReason("disk 30 is out: read error; restart node 3, which tests it; keep the drive: no "
+                "other copy of 64 chains is up"))
+      << Status()->summary();
+}
+
 TEST_F(StatusTest, ADiskThatIsOutSaysWhoBringsItBack) {
   Eject(10, false);
   EXPECT_TRUE(

@@ -61,6 +61,12 @@ bool EverybodyReported(const ReplicaState& s) {
 
 }  // namespace
 
+bool StepsDownForResync(const ReplicaState& s) {
+  return !s.uncertain.empty() && std::ranges::any_of(s.named().members, [&](const Member& m) {
+    return m.disk != s.self.disk && m.role == model::Role::kServing && IsFormer(s, m);
+  });
+}
+
 void ReportAdopted(ReplicaState& s, Instant now, Effects& out) {
   s.retry_at = std::min(s.retry_at, now + Duration::Millis(kMemberRetryMs));
   const DiskId head = s.named().head().disk;
@@ -69,7 +75,7 @@ void ReportAdopted(ReplicaState& s, Instant now, Effects& out) {
   adopted.complete_up_to = s.complete_up_to;
   adopted.incarnation = s.self.incarnation;
   adopted.store = s.self.store;
-  adopted.damaged = s.damaged;
+  adopted.damaged = s.damaged || StepsDownForResync(s);
   if (head == s.self.disk) {
     OnAdopted(s, adopted, out);
   } else {

@@ -57,6 +57,7 @@ void Discard(ReplicaState& s, Effects& out) {
   s.chunk_bases.clear();
   s.has_base = true;
   s.damaged = false;
+  s.uncertain.clear();
 }
 
 // It is now what it will be when it is started again: one that never had the chain. So a config
@@ -286,6 +287,7 @@ void Open(ReplicaState& s, Version opened_at, Effects& out) {
   }
   for (const auto& [session, state] : s.sessions) Hint(s, state.client, out);
   ReportRaised(s, out);
+  if (StepsDownForResync(s)) out.Add(EpochEnds{s.epoch});
 }
 
 void OnRelease(ReplicaState& s, const wire::Release& release, Instant now, Effects& out) {

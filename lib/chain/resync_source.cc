@@ -40,6 +40,14 @@ Version LowestBaseOf(const SyncSource& source) {
   return lowest;
 }
 
+// A chunk with base nothing is an uncertain one (4.19). It gets all holes, since stores keep them.
+bool IsBelowHorizon(const ReplicaState& s, const SyncSource& source) {
+  if (source.base == Version()) return false;
+  return source.base < s.horizon || std::ranges::any_of(source.chunk_bases, [&](const auto& chunk) {
+           return chunk.second != Version() && chunk.second < s.horizon;
+         });
+}
+
 // The store reads for it: what there is to scan, or a step of it.
 bool IsReading(const ChunkWalk& walk) { return walk.list_query != 0 || walk.scan_query != 0; }
 
@@ -192,7 +200,7 @@ void OnSyncOpen(ReplicaState& s, const wire::SyncOpen& open, Instant now, Effect
   if (source->begun) return;
   source->chunk_bases.insert(open.chunk_bases.begin(), open.chunk_bases.end());
   if (open.more) return;
-  if (source->base != Version() && LowestBaseOf(*source) < s.horizon) {  // 5.5g
+  if (IsBelowHorizon(s, *source)) {  // 5.5g
     return EndSource(s, target, kBelowHorizon, out);
   }
   source->asked = true;

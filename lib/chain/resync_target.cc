@@ -55,6 +55,7 @@ void SendOpen(ReplicaState& s, Effects& out) {
   const DiskId to = Source(s);
   sync.stage = SyncTarget::Stage::kOpening;
   sync.session = {s.connected.at(to).incarnation, s.self.incarnation, ++sync.sessions_opened};
+  for (const ChunkKey& chunk : s.uncertain) s.chunk_bases[chunk] = Version();
   auto it = s.chunk_bases.begin();
   do {
     wire::SyncOpen open{s.CommonTo(to), sync.session, false, s.base, {}};
@@ -83,6 +84,7 @@ void CountChunks(ReplicaState& s, Effects& out) {
          sync.chunks.front().record <= s.durable_record) {
     const ChunkKey chunk = sync.chunks.front().end.chunk;
     sync.chunks.pop_front();
+    s.uncertain.erase(chunk);
     if (s.chunk_bases.contains(chunk) || s.base < sync.stream_base) {
       s.chunk_bases[chunk] = sync.stream_base;  // R6
       Append(s, out, AppendChunkBase{chunk, sync.stream_base});
@@ -90,6 +92,10 @@ void CountChunks(ReplicaState& s, Effects& out) {
   }
   if (!sync.scan_ended || !sync.chunks.empty() || sync.complete) return;
   sync.complete = true;
+  // The source has nothing of these. The record ends their uncertain ranges in the store.
+  for (const ChunkKey& chunk : s.uncertain)
+    Append(s, out, AppendChunkBase{chunk, sync.stream_base});
+  s.uncertain.clear();
   s.base = sync.stream_base;
   s.chunk_bases.clear();
   s.base_record = Append(s, out, AppendBase{s.base});

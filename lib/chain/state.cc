@@ -16,6 +16,7 @@ ReplicaState::ReplicaState(const ChainRecord& record, std::optional<model::Named
       pool(buffers),
       epoch(record.epoch),
       damaged(record.damaged),
+      uncertain(record.uncertain),
       committed(record.committed),
       min_generation(record.min_generation),
       knows_layers(record.epoch == Epoch()),

@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -279,6 +280,7 @@ struct ReplicaState {
   model::NamedConfig config;  // of that epoch; `named.opened` once this member knows
   Version opened_at;          // T of this epoch, once opened
   bool damaged = false;       // the store has lost what was durable: counts for nothing (4.2)
+  std::set<ChunkKey> uncertain;  // chunks that must be resynced in full (4.19)
   bool kept_aside = false;    // 5.5h: proof of lost writes; nothing is touched any more
   bool store_failed = false;
   bool released = false;  // a tail that gave its reads up for a newer epoch (R18)

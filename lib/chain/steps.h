@@ -177,6 +177,8 @@ void BeginWithNothing(ReplicaState& s, Effects& out);
 // ---- level_out.cc: T (5.5c) -----------------------------------------------------------------
 void ReportAdopted(ReplicaState& s, Instant now, Effects& out);
 void OnAdopted(ReplicaState& s, const wire::Adopted& adopted, Effects& out);
+// A member with uncertain chunks serves only while no other one can do so alone (4.19).
+bool StepsDownForResync(const ReplicaState& s);
 void DecideLevel(ReplicaState& s, Effects& out);
 void OnLevel(ReplicaState& s, Version level, Effects& out);
 // Says Leveled as soon as everything that it promises is durable.

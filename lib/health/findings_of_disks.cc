@@ -75,16 +75,19 @@ void AddNewRoom(const Disk& disk, const DiskRoom& room, Findings& findings) {
 void AddLostBlocks(uint32_t disk, const DiskScrub& scrub, Findings& findings) {
   if (scrub.lost().empty()) return;
   const LostBlock& first = scrub.lost(0);
+  const bool is_uncertain = first.uncertain_bytes() > 0;
   findings
       .Add(Finding::CRITICAL, "blocks-lost", Subject("disk", disk),
            absl::StrCat(
-               "4 KiB at offset ", first.offset_bytes(), " of ",
-               first.snapshot() ? "snapshot " : "volume ", first.volume(), " are damaged on disk ",
-               disk,
+               is_uncertain ? first.uncertain_bytes() / 1024 : 4, " KiB at offset ",
+               first.offset_bytes(), " of ", first.snapshot() ? "snapshot " : "volume ",
+               first.volume(), " are damaged on disk ", disk,
                ", and no mirror has repaired them: if no mirror is down or syncing, overwrite them",
                first.snapshot() ? " in the volume and delete the snapshot" : "",
                scrub.lost_size() > 1 ? absl::StrCat("; 'disk ", disk, " scrub' shows more") : ""))
-      .Because("a scrub found corrupt data, and no available mirror has a good copy")
+      .Because(is_uncertain ? "a table of the disk's index was lost, so the newest version of "
+                              "these blocks is unknown, also in snapshots; reads of them fail"
+                            : "a scrub found corrupt data, and no available mirror has a good copy")
       .Until("a mirror with a good copy returns, or the blocks are overwritten, trimmed or deleted")
       .Remedy("restore the blocks from a backup of the volume; this command lists them",
               {absl::StrCat("storpoolctl disk ", disk, " scrub")});
@@ -159,9 +162,14 @@ void AddDiskOut(const metadata::Leader& leader, const metadata::DiskRecord& reco
                                                   : "disk-failed";
   const std::string way = by_operator ? absl::StrCat("return it to service: '", subject, " return'")
                                       : absl::StrCat("restart ", node, ", which tests it");
-  FindingDraft draft = findings.Add(Finding::DEGRADED, kind, subject,
-                                    absl::StrCat(subject, " is out: ", reason, "; ", way,
-                                                 "; or forget it: '", subject, " forget'"));
+  const uint32_t last_copies = ChainsOnlyOn(disk.id(), leader.state());
+  const std::string otherwise =
+      last_copies == 0
+          ? absl::StrCat("; or forget it: '", subject, " forget'")
+          : absl::StrCat("; keep the drive: no other copy of ", last_copies, " chains is up");
+  FindingDraft draft =
+      findings.Add(Finding::DEGRADED, kind, subject,
+                   absl::StrCat(subject, " is out: ", reason, "; ", way, otherwise));
   draft.Because(reason)
       .Until("the disk is back, replaced or forgotten; " + WhenRebuilt(leader, disk.id(), now))
       .Since(record.down_since_seconds());
@@ -170,6 +178,11 @@ void AddDiskOut(const metadata::Leader& leader, const metadata::DiskRecord& reco
   } else {
     draft.Remedy("check the drive (cable, bay, 'dmesg'), then restart the node to test it",
                  {"systemctl restart storpool_node"}, node);
+  }
+  if (last_copies > 0) {
+    draft.Remedy("if it does not open, stop the node, make a repaired copy, and use that instead",
+                 {"storpool_disk salvage PATH NEW_PATH"}, node);
+    return;
   }
   draft.Remedy(Replacement(disk))
       .Remedy("continue without it", {absl::StrCat("storpoolctl ", subject, " forget")});

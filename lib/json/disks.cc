@@ -46,6 +46,7 @@ void AddScrubbing(const DiskScrub& scrub, Json& json) {
   for (const LostBlock& block : scrub.lost()) {
     lost.push_back({{block.snapshot() ? "snapshot" : "volume", block.volume()},
                     {"offset", block.offset_bytes()}});
+    if (block.uncertain_bytes() > 0) lost.back()["size"] = block.uncertain_bytes();
   }
   json["chunksNotCompared"] = scrub.chunks_not_compared();
   Json& differences = json["mirrorDifferences"] = Json::array();

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/limits.h"
 #include "lib/control/convert.h"
+#include "lib/model/cluster_level.h"
 #include "lib/node/chain_table.h"
 
 namespace storpool::node {
@@ -118,9 +119,14 @@ DiskHost::DiskHost(Services& services, const ChainContext& context,
   const chunkstore::StoreIdentity& identity = store_->identity();
   own_ = {identity.disk, identity.store, identity.incarnation};
   store_->SetEvents(this);
+  FollowClusterLevel();
 }
 
 DiskHost::~DiskHost() = default;
+
+void DiskHost::FollowClusterLevel() {
+  if (!failed_ && services_.cluster_level >= model::kRecoveryLevel) store_->UpgradeFormat();
+}
 
 void DiskHost::LoadChains() {
   const std::map<ChainId, ChainRecord> found = store_->TakeChains();
@@ -131,6 +137,10 @@ void DiskHost::LoadChains() {
                      " of its ", found.size(), " chains are rebuilt from their ",
                      "other mirrors; replace the drive if this recurs");
     services_.Log(env::LogLevel::kError, damage_);
+  } else if (!store_->repairs().empty()) {
+    damage_ =
+        absl::StrCat("disk ", own_.disk.value(), " (", name(),
+                     ") had damage in its index or checkpoint, and rewrote them: check the drive");
   }
   for (const auto& [chain, record] : found) {
     std::optional<model::NamedConfig> config;
@@ -263,13 +273,18 @@ void DiskHost::OnLine(LineageId lineage) { context_.events.OnLineKept(own_.disk,
 
 void DiskHost::OnFailed(const absl::Status& status) {
   if (failed_) return;
+  // A drive that is given up before its disk has failed is opened again, however slow it is.
+  const bool is_repairable = chunkstore::NeedsIndexRepair(status);
+  if (is_repairable) drive_.GiveUp(status, Duration::Seconds(60));
   failed_ = true;
   const std::string disk = absl::StrCat("disk ", own_.disk.value(), " (", name(), ")");
   if (absl::IsCancelled(status)) {
     services_.Log(env::LogLevel::kInfo, absl::StrCat(disk, " is out: ", status.message()));
   } else {
     services_.Log(env::LogLevel::kError,
-                  absl::StrCat(disk, " failed: ", status.message(), "; it is out, replace it"));
+                  absl::StrCat(disk, " failed: ", status.message(),
+                               is_repairable ? "; it is out until its index is rebuilt"
+                                             : "; it is out, see 'storpoolctl explain'"));
   }
   context_.events.OnDiskFailed(own_.disk);
   context_.reports.DiskFailed(own_.disk, status);

@@ -51,7 +51,9 @@ class DiskHost : private chunkstore::StoreEvents {
 
   // Builds the replicas of what recovery found.
   void LoadChains();
-  // Once, after that.
+  // Changes the disk's format, if the feature level allows that.
+  void FollowClusterLevel();
+  // Once, after LoadChains.
   void BeginScrubs(Duration every) {
     scrubber_ = std::make_unique<Scrubber>(services_, context_, *this, every);
   }

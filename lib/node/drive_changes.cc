@@ -98,15 +98,16 @@ void DriveChanges::OnDevice(uint64_t order, size_t place, NodeDisk disk) {
 absl::Status DriveChanges::Admit(const chunkstore::StoreIdentity& identity) {
   const uint32_t id = identity.disk.value();
   if (const std::optional<size_t> twin = drives_.PlaceOf(identity.disk)) {
-    return absl::AlreadyExistsError(
-        absl::StrCat("it is disk ", id, ", and so is ", drives_.given(*twin).name,
-                     ": initialise it with another id, or 'disk ", id, " remove' first"));
+    return absl::AlreadyExistsError(absl::StrCat(
+        "it is disk ", id, ", and so is ", drives_.given(*twin).name,
+        ": if it is a new disk, initialise it with another id; else 'disk ", id, " remove' first"));
   }
   for (const Disk& disk : known_.disks()) {
     if (disk.id() != id || disk.node() == services_.self.value()) continue;
     if (disk.state() != Disk::UP && disk.store() == identity.store.value()) continue;
-    return absl::AlreadyExistsError(absl::StrCat("it is disk ", id, ", and so is one of node ",
-                                                 disk.node(), ": initialise it with another id"));
+    return absl::AlreadyExistsError(
+        absl::StrCat("it is disk ", id, ", and so is one of node ", disk.node(),
+                     ": if it is a new disk, initialise it with another id"));
   }
   return absl::OkStatus();
 }

@@ -97,12 +97,14 @@ void Drives::OnIdentified(size_t place, const WatchedDevice* device,
     if (!admitted.ok()) return End(place, device, admitted);
     drive.id = identity->disk;
   }
-  const chunkstore::ChunkStore::Options store = {.device = *drive.device,
-                                                 .reactor = services_.reactor,
-                                                 .pool = services_.pool,
-                                                 .log = services_.log,
-                                                 .budget_bytes = options_.disk_budget_bytes,
-                                                 .opened_percent = &drive.opened_percent};
+  const chunkstore::ChunkStore::Options store = {
+      .device = *drive.device,
+      .reactor = services_.reactor,
+      .pool = services_.pool,
+      .log = services_.log,
+      .budget_bytes = options_.disk_budget_bytes,
+      .opened_percent = &drive.opened_percent,
+      .repair = std::exchange(drive.repair, chunkstore::Repair::kNone)};
   options_.open_store(store, options_.cluster,
                       [this, place, device, alive = std::weak_ptr<bool>(alive_)](Store s) {
                         if (!alive.expired()) End(place, device, std::move(s));
@@ -139,6 +141,7 @@ bool Drives::hangs(size_t place) const {
 
 void Drives::OnGivenUp(size_t place, const absl::Status& why) {
   Drive& drive = drives_[place];
+  if (chunkstore::NeedsIndexRepair(why)) drive.repair = chunkstore::Repair::kIndex;
   if (drive.opened != nullptr) {
     drive.given_up = true;
     End(place, drive.device.get(), why);

@@ -95,6 +95,7 @@ void MetadataSession::OnSections(const Sections& sections) {
     for (const std::string& text : changes->alarms) reports_.Alarm(text);
     if (section.has_disks()) {
       services_.cluster_level = section.disks().cluster_level();
+      for (DiskHost* disk : chains_.disks()) disk->FollowClusterLevel();
       peers_.OnDisks(section.disks());
       changes_.OnDisks(section.disks());
       KeepDisks(section.disks());

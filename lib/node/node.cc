@@ -290,9 +290,9 @@ void Node::Impl::OnReturned(size_t place, Drives::Store store) {
   if (!store.ok()) changes_.OnUnopened(place);
   const absl::Status status = store.ok() ? Join(place, *std::move(store)) : store.status();
   services_.Log(status.ok() ? env::LogLevel::kInfo : env::LogLevel::kError,
-                status.ok()
-                    ? name + " answers again: it returns"
-                    : absl::StrCat(Named(status, name).message(), "; it stays out, replace it"));
+                status.ok() ? name + " answers again: it returns"
+                            : absl::StrCat(Named(status, name).message(),
+                                           "; it stays out, see 'storpoolctl explain'"));
 }
 
 absl::Status Node::Impl::Join(size_t place, std::unique_ptr<chunkstore::ChunkStore> store) {

@@ -133,6 +133,15 @@ void Scrubber::Report(DiskRoom& room) const {
   if (scrub.began_seconds() != 0 && room.stored_bytes() > scrub.done_bytes()) {
     scrub.set_left_bytes(room.stored_bytes() - scrub.done_bytes());
   }
+  for (const chunkstore::UncertainRange& range : disk_.store().Uncertain(kLostMax)) {
+    const ChainHost* host = disk_.Find(range.chain);
+    // Nobody reads from a mirror that is being resynced.
+    if (host == nullptr || !host->replica().config().named.IsServing(disk_.id())) continue;
+    LostBlock& block = *scrub.add_lost();
+    block.set_lineage(range.chunk.lineage.value());
+    block.set_offset_bytes(range.offset_bytes());
+    block.set_uncertain_bytes(range.size_bytes());
+  }
   for (const Flaw& flaw : lost_) {
     LostBlock& block = *scrub.add_lost();
     block.set_lineage(flaw.chunk.lineage.value());
