@@ -28,6 +28,8 @@ constexpr char kUsage[] = R"(Inspects the disks of a stopped node. It never writ
   storpool_disk [-j] export WHAT FILE DISK...
                                           copy an image to a new raw file; WHAT is
                                           a volume id, or an image from list
+  storpool_disk [-j] salvage DISK TARGET  make a repaired copy of a damaged disk,
+                                          in a new file or on a blank device
   storpool_disk [-j] rebuild-metadata FOLDER DISK...
                                           rebuild metadata if it and all backups
                                           are lost; FOLDER has the cluster file
@@ -70,13 +72,14 @@ struct DiskCommand {
   size_t words_min, words_max;
   DiskExit (*run)(DiskSession&, const std::vector<std::string>&);
 };
-constexpr std::array<DiskCommand, 12> kCommands = {
+constexpr std::array<DiskCommand, 13> kCommands = {
     {{"info", 1, SIZE_MAX, ShowDisks},
      {"verify", 1, SIZE_MAX, VerifyDisks},
      {"dump", 1, 2, DumpDisk},
      {"saved", 1, 2, ShowSavedBlocks},
      {"list", 1, SIZE_MAX, ListVolumes},
      {"export", 3, SIZE_MAX, ExportVolume},
+     {"salvage", 2, 2, SalvageDisk},
      {"summary", 2, SIZE_MAX, SummarizeDisks},
      {"rebuild-metadata", 2, SIZE_MAX, RebuildMetadata},
      {"bind", 1, 1, ChangeDriver<true>},

@@ -19,6 +19,7 @@ class DiskSession {
  public:
   explicit DiskSession(bool prints_json);
 
+  env::PosixReactor& reactor() { return reactor_; }
   bool prints_json() const { return prints_json_; }
   const offline::Loop& loop() const { return loop_; }
   // It lives as long as the session. Errors name the path.
@@ -50,6 +51,7 @@ DiskExit DumpDisk(DiskSession& session, const std::vector<std::string>& words);
 DiskExit ShowSavedBlocks(DiskSession& session, const std::vector<std::string>& words);
 DiskExit ListVolumes(DiskSession& session, const std::vector<std::string>& words);
 DiskExit ExportVolume(DiskSession& session, const std::vector<std::string>& words);
+DiskExit SalvageDisk(DiskSession& session, const std::vector<std::string>& words);
 DiskExit SummarizeDisks(DiskSession& session, const std::vector<std::string>& words);
 DiskExit RebuildMetadata(DiskSession& session, const std::vector<std::string>& words);
 DiskExit IdentifyDisk(DiskSession& session, const std::vector<std::string>& words);

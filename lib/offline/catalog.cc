@@ -76,7 +76,7 @@ void Catalog::AddChain(ChainId chain, std::vector<OfflineDisk*> disks) {
   };
   std::ranges::stable_sort(disks, std::greater(), rank);
   const auto current = std::ranges::count_if(disks, [&](auto* d) { return std::get<0>(rank(d)); });
-  chains_[chain] = {std::move(disks), static_cast<size_t>(current)};
+  chains_[chain] = {std::move(disks), static_cast<size_t>(current), opened.recovery.lost_below};
   // No disk is told a table's size. One that is guessed too small would show by missing chains,
   // unless these disks had all of its lower half and none of the upper: placement deals them out.
   uint32_t& size = table_sizes_.try_emplace(chain.table(), kChainsPerTableFirst).first->second;

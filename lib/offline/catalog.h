@@ -20,6 +20,7 @@ class Catalog {
   struct Copies {
     std::vector<OfflineDisk*> disks;
     size_t current = 0;  // so many of them, the first ones
+    LineageId lost_below;  // as model::Recovery has it
   };
 
   // All are recovered, and outlive it. An error: they are of several clusters.

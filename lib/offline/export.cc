@@ -32,6 +32,10 @@ struct Piece {
   uint64_t OffsetOf(uint32_t i) const { return offset_bytes + uint64_t{i} * kBlockBytes; }
 };
 
+bool IsUncertain(const BlockResult& result) {
+  return result.state == State::kDamaged && result.version == Version();
+}
+
 class Exporter {
  public:
   Exporter(const Loop& loop, const Catalog& catalog, const WriteBytes& write)
@@ -80,7 +84,7 @@ bool Exporter::IsSurelyEmpty(uint64_t begin) const {
     if (begin >= source.size_bytes) return true;
     const Catalog::Copies* copies =
         source.line == nullptr ? nullptr : catalog_.CopiesOf(*source.line, chunk);
-    return copies != nullptr && copies->current > 0 &&
+    return copies != nullptr && copies->current > 0 && source.line->lineage >= copies->lost_below &&
            !copies->disks.front()->Has({source.line->lineage, chunk});
   });
 }
@@ -133,7 +137,7 @@ bool Exporter::Settle(const Source& source, Piece& piece, uint32_t i,
   return results_[i].state == State::kData;
 }
 
-// A disk whose index turns out to be damaged fails; then the next one is the best.
+// If a disk fails, or has uncertain ranges here, the next one is the best.
 std::optional<Gap::Why> Exporter::Read(const Source& source, Piece& piece) {
   const Catalog::Copies* copies =
       source.line == nullptr ? nullptr : catalog_.CopiesOf(*source.line, piece.chunk());
@@ -143,6 +147,13 @@ std::optional<Gap::Why> Exporter::Read(const Source& source, Piece& piece) {
         copies->disks[n]->ReadBlocks(*source.line, source.layer, piece.chunk(), piece.first_block(),
                                      std::span(results_).first(piece.count), bytes_.data());
     if (!read.ok()) continue;
+    const bool is_uncertain =
+        std::ranges::any_of(std::span(results_).first(piece.count), IsUncertain);
+    if (is_uncertain && n + 1 < copies->current) continue;
+    for (uint32_t i = 0; i < piece.count && source.line->lineage < copies->lost_below; ++i) {
+      if (results_[i].state != State::kAbsent || std::exchange(piece.is_settled[i], true)) continue;
+      piece.gaps[i] = Gap::Why::kMissing;
+    }
     for (uint32_t i = 0; i < piece.count && n >= copies->current; ++i) {
       if (!piece.is_settled[i]) piece.gaps[i] = Gap::Why::kMayBeOld;
     }

@@ -12,11 +12,15 @@ namespace storpool::offline {
 using chunkstore::Superblock;
 
 OfflineDisk::OfflineDisk(const Loop& loop, env::Device& device, std::string name)
-    : loop_(loop), device_(device), name_(std::move(name)), overlay_(device, loop.reactor) {}
+    : loop_(loop), device_(device), name_(std::move(name)) {}
 
-OfflineDisk::~OfflineDisk() {
-  overlay_.Stop();
-  loop_.run_until([this] { return overlay_.idle(); });
+OfflineDisk::~OfflineDisk() { DropStore(); }
+
+void OfflineDisk::DropStore() {
+  if (overlay_ == nullptr) return;
+  overlay_->Stop();
+  loop_.run_until([this] { return overlay_->idle(); });
+  store_ = nullptr;
 }
 
 absl::StatusOr<std::unique_ptr<OfflineDisk>> OfflineDisk::Identify(const Loop& loop,
@@ -65,24 +69,31 @@ absl::StatusOr<Buffer> OfflineDisk::ReadBytes(uint64_t offset_bytes, size_t size
   return bytes;
 }
 
-absl::Status OfflineDisk::Recover() {
+absl::Status OfflineDisk::Recover(chunkstore::Repair repair) {
+  auto overlay = std::make_unique<OverlayDevice>(device_, loop_.reactor);
+  std::unique_ptr<chunkstore::ChunkStore> opened;
   chunkstore::ClusterUuid cluster;
   std::ranges::copy(superblock_.cluster, cluster.begin());
   bool has_ended = false;
   absl::Status status;
-  chunkstore::ChunkStore::Open({.device = overlay_,
+  chunkstore::ChunkStore::Open({.device = *overlay,
                                 .reactor = loop_.reactor,
                                 .pool = loop_.pool,
                                 .log = *this,
                                 .budget_bytes = chunkstore::kBudgetBytesMin,
-                                .is_only_read = true},
+                                .is_only_read = true,
+                                .repair = repair},
                                cluster, [&](auto store) {
                                  has_ended = true;
                                  status = store.status();
-                                 if (store.ok()) store_ = *std::move(store);
+                                 if (store.ok()) opened = *std::move(store);
                                });
   loop_.run_until([&] { return has_ended; });
-  if (status.ok()) chains_ = store_->TakeChains();
+  SP_RETURN_IF_ERROR(status);
+  DropStore();
+  overlay_ = std::move(overlay);
+  store_ = std::move(opened);
+  chains_ = store_->TakeChains();
   return status;
 }
 
@@ -102,6 +113,11 @@ absl::Status OfflineDisk::ReadBlocks(const model::Line& line, LayerId layer, Chu
   read.include_pending = true;
   read.results = results;
   read.target = target;
+  store_->Read(&read);
+  absl::Status status = read.Wait(loop_);
+  if (!chunkstore::NeedsIndexRepair(status) || std::exchange(has_tried_repair_, true))
+    return status;
+  SP_RETURN_IF_ERROR(Recover(chunkstore::Repair::kIndex));
   store_->Read(&read);
   return read.Wait(loop_);
 }

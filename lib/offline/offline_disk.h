@@ -50,19 +50,21 @@ class OfflineDisk : private env::LogSink {
   // What is on the device; whole sectors.
   absl::StatusOr<Buffer> ReadBytes(uint64_t offset_bytes, size_t size_bytes);
 
-  // Once, before all below.
-  absl::Status Recover();
+  // Before all below. Calling it again replaces the store.
+  absl::Status Recover(chunkstore::Repair repair = chunkstore::Repair::kNone);
   chunkstore::ChunkStore& store() { return *store_; }
   const std::map<ChainId, ChainRecord>& chains() const { return chains_; }
   // What the store has logged as errors.
   const std::vector<std::string>& complaints() const { return complaints_; }
   bool Has(const ChunkKey& chunk) const;
   // As ReadOp, with what is pending: that may have been acknowledged (design 5.3d).
+  // If it needs a lost index table, the store is recovered again with the table rebuilt.
   absl::Status ReadBlocks(const model::Line& line, LayerId layer, ChunkIndex chunk,
                           uint32_t first_block, std::span<BlockResult> results, uint8_t* target);
 
  private:
   OfflineDisk(const Loop& loop, env::Device& device, std::string name);
+  void DropStore();
   SuperblockCopy ReadCopy(uint64_t offset_bytes);
   bool Enabled(env::LogLevel level) const override { return level == env::LogLevel::kError; }
   void Log(env::LogLevel level, std::string_view, std::string_view text) override {
@@ -75,7 +77,8 @@ class OfflineDisk : private env::LogSink {
   std::array<SuperblockCopy, 2> copies_;
   chunkstore::Superblock superblock_;
   std::vector<std::string> complaints_;
-  OverlayDevice overlay_;
+  bool has_tried_repair_ = false;
+  std::unique_ptr<OverlayDevice> overlay_;
   std::unique_ptr<chunkstore::ChunkStore> store_;
   std::map<ChainId, ChainRecord> chains_;
 };

@@ -26,6 +26,21 @@ void VerifySuperblocks(const OfflineDisk& disk, const Tell& tell) {
   }
 }
 
+void TellRepairs(const chunkstore::ChunkStore& store, const Tell& tell) {
+  const chunkstore::RepairReport repairs = store.repairs();
+  for (const uint64_t at : repairs.checkpoints) {
+    tell({"checkpoint", at, "it is invalid; the other copy is used"});
+  }
+  for (const uint64_t at : repairs.lost_pages) {
+    tell({"page", at, "an index page is invalid, and its table must be rebuilt"});
+  }
+  for (const chunkstore::UncertainRange& range : store.Uncertain(SIZE_MAX)) {
+    tell({"range", std::nullopt,
+          absl::StrCat(range.size_bytes() / 1024, " KiB at offset ", range.offset_bytes(),
+                       " of the images ", range.chunk.lineage.value(), "@* are uncertain")});
+  }
+}
+
 absl::Status VerifyRecovery(OfflineDisk& disk, const Tell& tell) {
   const absl::Status recovered = disk.Recover();
   const chunkstore::Superblock& super = disk.superblock();
@@ -40,6 +55,7 @@ absl::Status VerifyRecovery(OfflineDisk& disk, const Tell& tell) {
           std::string(recovered.message())});
   }
   SP_RETURN_IF_ERROR(recovered);
+  TellRepairs(disk.store(), tell);
   if (disk.store().damaged()) {
     tell({"log", std::nullopt,
           disk.complaints().empty()

@@ -119,6 +119,8 @@ class OfflineDisksTest(unittest.TestCase):
             self.assertEqual(found(second.path), [("checkpoint", at)])
             pages = third.page(0) + third.page(1)
             self.assertEqual(found(third.path), [("page", at) for at in pages])
+            self.assertEqual(self.export(cluster, volume, [third.path])["gaps"], [])
+            third.record(50 * MIB)  # Now the lost table cannot be rebuilt.
             gaps = self.export(cluster, volume, [third.path], code=3)["gaps"]
             self.assertEqual({gap["why"] for gap in gaps}, {"damaged"})
 
