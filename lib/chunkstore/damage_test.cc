@@ -91,6 +91,21 @@ TEST_F(DamageTest, RotOfAWitnessedBatchIsDamage) {
   EXPECT_TRUE(life_->store().damaged()) << "it is forgotten after one restart";
 }
 
+TEST_F(DamageTest, TornBatchesBeforeTheBreakAreDroppedButOlderRotIsNot) {
+  for (uint32_t i = 1; i <= 80; ++i) Write(i);
+  Crash();
+  for (const uint32_t torn : {2, 73, 75}) disk_.FlipBit(FindBatch(torn) + kBlockBytes + 20, 3);
+  disk_.FlipBit(FindBatch(78) + 20, 3);
+  for (int life = 0; life < 2; ++life) {
+    Open();
+    EXPECT_EQ(life_->store().damaged(), life == 0);
+    EXPECT_EQ(Pending(), 72u);
+    life_->store().AppendAcceptLoss(kChain);
+    life_->Run();
+    Crash();
+  }
+}
+
 // Of a chain, until it has been discarded: what is filled anew must not be thrown away at each
 // start (5.5g), and three mirrors that were damaged one after the other still have it.
 TEST_F(DamageTest, ADiscardedChainIsNotDamagedAnyMore) {

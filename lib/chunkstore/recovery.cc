@@ -61,6 +61,7 @@ Task Recovery::WalkLog() {
   SP_RETURN_CO(co_await VerifyTail(&log_));
   SP_RETURN_CO(co_await LookForWitness(log_));
   if (damaged_) {
+    SP_RETURN_CO(co_await DropTornBatches(&log_));
     const StreamPosition& end = log_.at;
     const uint64_t at =
         end.segment == kNoSegment ? 0 : core_.segments.OffsetOf(end.segment) + end.offset_bytes;
@@ -250,6 +251,21 @@ Task Recovery::VerifyTail(Walk* walk) {
       TruncateTo(walk, i);
       break;
     }
+  }
+  co_return absl::OkStatus();
+}
+
+// Marks prove nothing on a drive that ignores flushes: the batches just before the break may be
+// torn. The search ends at a run of intact ones, so that older rot costs only its own blocks.
+Task Recovery::DropTornBatches(Walk* walk) {
+  constexpr size_t kIntactRun = 64;
+  for (size_t i = walk->batches.size(); i-- > 0 && walk->batches.size() - i <= kIntactRun;) {
+    const BatchHeader& batch = walk->batches[i].header;
+    if (batch.number <= core_.superblock.root.log_end) break;
+    if (batch.incarnation != walk->segment_incarnation) break;
+    bool valid = false;
+    SP_RETURN_CO(co_await VerifyPayload(walk->batches[i], &valid));
+    if (!valid) TruncateTo(walk, i);
   }
   co_return absl::OkStatus();
 }

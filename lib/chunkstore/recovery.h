@@ -74,6 +74,7 @@ class Recovery {
   Task TryBatch(Walk* walk, uint32_t segment, uint32_t offset, bool* accepted);
   Task VerifyTail(Walk* walk);
   Task VerifyPayload(const Accepted& batch, bool* valid);
+  Task DropTornBatches(Walk* walk);
   Task LookForWitness(const Walk& walk);
   Task ScanForMark(uint32_t segment, uint32_t from, uint64_t least, uint64_t above);
   Task Visit(const Accepted& batch, RecordVisitor visit);
