@@ -12,6 +12,7 @@ namespace storpool::cli {
 std::vector<Command> ClusterCommands();
 std::vector<Command> HealthCommands();
 std::vector<Command> MaintenanceCommands();
+std::vector<Command> RecoverCommands();
 std::vector<Command> MachineCommands();
 std::vector<Command> AccessCommands();
 std::vector<Command> IscsiListCommands();

@@ -200,8 +200,8 @@ std::vector<Command> DiskCommands() {
        .parameters = {{.word = "force",
                        .value = "yes",
                        .kind = Kind::kChoice,
-                       .help = "Even if some chains have no other copy up: their data is lost "
-                               "unless the disk returns.",
+                       .help = "Even if some chains have no other copy up: confirms that the disk "
+                               "is dead or its node is powered off. See recover.",
                        .choices = {"yes"}}},
        .example = "disk 101 forget",
        .run = Forget},

@@ -62,6 +62,10 @@ void Fill(FakeAdmin&, const MaintenanceStatusRequest& request, MaintenanceStatus
 void Fill(FakeAdmin&, const MaintenanceListRequest&, MaintenanceListAnswer& answer) {
   answer = NodesInMaintenance();
 }
+template <class Request>
+void Fill(FakeAdmin&, const Request&, RecoverAnswer& answer) {
+  answer = PlannedRecovery();
+}
 void Fill(FakeAdmin&, const SettingsListRequest&, SettingsListAnswer& answer) {
   answer.mutable_settings()->set_rebuild_delay_seconds(600);
 }

@@ -64,4 +64,24 @@ MaintenanceListAnswer NodesInMaintenance() {
   return answer;
 }
 
+RecoverAnswer PlannedRecovery() {
+  RecoverAnswer answer;
+  answer.set_chains(64);
+  answer.add_source_disks(201);
+  answer.add_omitted_disks(301);
+  for (const auto loss : {RecoverAnswer::RANGES, RecoverAnswer::WRITES_SINCE,
+                          RecoverAnswer::LAST_WRITES, RecoverAnswer::NOTHING}) {
+    RecoverAnswer::AffectedVolume& volume = *answer.add_volumes();
+    volume.set_name("db" + std::to_string(answer.volumes_size()));
+    volume.set_loss(loss);
+    if (loss == RecoverAnswer::RANGES) {
+      volume.set_lost_bytes(64 << 20);
+    } else if (loss != RecoverAnswer::NOTHING) {
+      volume.set_at_seconds(kFakeNowSeconds - 60);
+      volume.add_clients(1);
+    }
+  }
+  return answer;
+}
+
 }  // namespace storpool::cli

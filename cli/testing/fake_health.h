@@ -13,5 +13,7 @@ GovernorStatusAnswer WorkOfGovernor();
 // Only node 1 may be stopped.
 MaintenanceStatusAnswer FaultToleranceOf(uint32_t node);
 MaintenanceListAnswer NodesInMaintenance();
+// One volume for each kind of loss.
+RecoverAnswer PlannedRecovery();
 
 }  // namespace storpool::cli

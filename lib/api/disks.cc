@@ -122,8 +122,9 @@ void Admin::Call(const DiskForgetRequest& request, Done<ChangeAnswer> done) {
   if (chains > 0 && !request.force()) {
     return done(metadata::Busy(absl::StrCat(
         "disk ", request.disk(), " has the only copy of ", chains,
-        " chains, or their other copies are down: bring back this disk or another copy; 'disk ",
-        request.disk(), " forget force yes' discards their data")));
+        " chains, or their other copies are down: bring back this disk or another copy; if it is "
+        "dead or its node is powered off for good, 'disk ",
+        request.disk(), " forget force yes' gives it up, and 'recover' shows what is left")));
   }
   metadata::Command command;
   command.mutable_forget_disk()->set_disk(request.disk());

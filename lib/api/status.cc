@@ -59,13 +59,15 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
   health::Findings causes = nodes;
   causes.Append(disks);
   causes.Append(links);
+  const health::Findings kept = health::OfKeptCopies(leader_);
+  causes.Append(kept);
   const health::ChainFindings chains = health::OfChains(leader_, causes, now, answer);
   health::Findings all = chains.dangers;
   for (const health::Findings& more :
-       {health::OfMetadata(StatusOfMetadata()), nodes, disks, chains.others,
-        health::OfClients(leader_, answer), links, OfIscsi(), health::OfStarvation(leader_),
-        health::OfCapacity(leader_, answer), health::OfMaintenance(leader_, now),
-        health::OfMoves(leader_), health::OfFills(leader_)}) {
+       {health::OfMetadata(StatusOfMetadata()), nodes, disks, kept, health::OfLostRanges(leader_),
+        chains.others, health::OfClients(leader_, answer), links, OfIscsi(),
+        health::OfStarvation(leader_), health::OfCapacity(leader_, answer),
+        health::OfMaintenance(leader_, now), health::OfMoves(leader_), health::OfFills(leader_)}) {
     all.Append(more);
   }
   all.Append(health::OfDuplicates(leader_));

@@ -21,6 +21,11 @@ std::string ReasonFor(const health::TableHealth& health) {
   const std::string last = health.last_copies == 0 ? ""
                                                    : absl::StrCat("; ", health.last_copies,
                                                                   " chains have only one copy");
+  if (health.down_by_lost_writes > 0) {
+    return absl::StrCat("all mirrors of ", health.down_by_lost_writes,
+                        " chains have lost writes: disks ", absl::StrJoin(health.lost_writes, ", "),
+                        "; see 'recover'");
+  }
   if (health.down > 0) {
     return absl::StrCat(health.down, " chains wait for a disk that has all their data: ",
                         absl::StrJoin(health.waited_for, ", "));
@@ -28,9 +33,10 @@ std::string ReasonFor(const health::TableHealth& health) {
   if (health.open < health.chains) return "chains are changing members; this takes a moment";
   if (health.syncing > 0) return absl::StrCat("disks ", disks, " are resyncing", last);
   if (health.degraded > 0) {
-    return absl::StrCat(
-        last.empty() ? "a mirror is missing: disks " : "mirrors are missing: disks ", disks,
-        "; I/O continues", last);
+    return absl::StrCat(health.missing_disks.size() == 1 || last.empty()
+                            ? "a mirror is missing: disks "
+                            : "mirrors are missing: disks ",
+                        disks, "; I/O continues", last);
   }
   return "";
 }
@@ -53,6 +59,7 @@ VolumeStatus StatusOf(const Volume& volume, const Table& table, const health::Ta
   status.set_chains_to_move(health.moving);
   // As StorPool tells them apart: without the former it is down, without the others it goes on.
   for (const uint32_t disk : health.waited_for) status.add_down_disks(disk);
+  for (const uint32_t disk : health.lost_writes) status.add_down_disks(disk);
   for (const uint32_t disk : health.absent_disks) {
     if (!health.waited_for.contains(disk)) status.add_missing_disks(disk);
   }

@@ -65,10 +65,11 @@ struct AppendEndSession {
   Session session;
 };
 struct AppendDiscardChain {};
+struct AppendAcceptLoss {};
 
 using Record = std::variant<AppendEntry, AppendAdopt, AppendVoid, AppendBase, AppendChunkBase,
                             AppendCompleteUpTo, AppendMinGeneration, AppendWindow, AppendEndSession,
-                            AppendDiscardChain>;
+                            AppendDiscardChain, AppendAcceptLoss>;
 
 // Append `record`. Replica::OnDurable(n) tells that every record up to n survives power loss.
 struct Persist {

@@ -390,6 +390,9 @@ void OnLookup(ReplicaState& s, StoreReadResult&& result, Instant now, Effects& o
   Lookup* lookup = nullptr;
   Ingress* op = FindLookup(s, result.id, &lookup);
   if (op == nullptr || !result.ok) return;  // a failed store has ended everything
+  if (HasLostBlocks(s, op->request.lineage, result.results)) {
+    return OnLookupRepaired(s, result.id, {}, /*entry=*/nullptr, now, out);
+  }
   lookup->found.assign(result.results.begin(), result.results.end());
   lookup->old = std::move(result.payload);
   if (op->request.op != WriteOp::kFill && lookup->found[0].state == BlockResult::State::kDamaged) {

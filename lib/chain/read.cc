@@ -211,6 +211,9 @@ void OnClientRead(ReplicaState& s, StoreReadResult&& result, Instant now, Effect
     out.Add(NeedLine{read->request.lineage, LineVersion(read->request.line_version.value() + 1)});
     return FinishRead(s, result.id, Result::kStaleLine, out);
   }
+  if (HasLostBlocks(s, read->request.lineage, read->results)) {
+    return FinishRead(s, result.id, Result::kMediaError, out);
+  }
   AnswerOrConfirm(s, result.id, now, out);
 }
 

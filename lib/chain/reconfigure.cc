@@ -16,13 +16,13 @@ const model::Member* Self(const ReplicaState& s, const ChainConfig& config) {
   return member != nullptr && member->store == s.self.store ? member : nullptr;
 }
 
-void KeepAside(ReplicaState& s, const model::Member& me, Effects& out) {
+void KeepAside(ReplicaState& s, Version continued_at, Effects& out) {
   EndEpoch(s, out);
   s.role = Role::kNone;
   s.kept_aside = true;
   out.Add(Alarm{"chain " + ToString(s.chain) + ": disk " + std::to_string(s.self.disk.value()) +
                 " knows " + ToString(std::max(s.committed, s.base)) + " as committed, above " +
-                ToString(me.excluded_at) +
+                ToString(continued_at) +
                 ", where the chain went on without it: acknowledged writes were lost elsewhere; "
                 "its content is kept aside until the operator chooses"});
 }
@@ -58,6 +58,7 @@ void Discard(ReplicaState& s, Effects& out) {
   s.has_base = true;
   s.damaged = false;
   s.uncertain.clear();
+  s.damaged_copy.reset();
 }
 
 // It is now what it will be when it is started again: one that never had the chain. So a config
@@ -96,6 +97,23 @@ void BecomeSyncing(ReplicaState& s, const ChainConfig& opened, Effects& out) {
   s.change.adopt_record = Append(s, out, AppendAdopt{s.epoch, s.config});
 }
 
+// From here on it refuses everything.
+void StepOut(ReplicaState& s, Effects& out) {
+  if (s.role == Role::kSyncing) BreakSync(s, out);
+  EndEpoch(s, out);
+  s.role = Role::kNone;
+}
+
+// `opened` lists this member as syncing. The config may be old and its source dead by now, so a
+// copy that cannot be resynced in place is not discarded yet.
+void JoinAsSyncing(ReplicaState& s, const ChainConfig& opened, Effects& out) {
+  const bool diverged = HasDiverged(s, opened.recovery);
+  if (s.epoch == Epoch() || (!s.damaged && !diverged)) return BecomeSyncing(s, opened, out);
+  if (!s.damaged && !s.has_base) return KeepAside(s, opened.recovery.kept_up_to, out);
+  StepOut(s, out);
+  s.refill = opened;
+}
+
 // A promoted member brings what its stream has, if it is whole and of the last opened epoch; what
 // it fetched for an epoch that did not open goes now (R7).
 void BringPromoted(ReplicaState& s, const NamedConfig& name, Effects& out) {
@@ -119,7 +137,11 @@ void BringPromoted(ReplicaState& s, const NamedConfig& name, Effects& out) {
 void Adopt(ReplicaState& s, const NamedConfig& name, Effects& out) {
   // A chain that was never opened holds nothing that this store could have lost.
   if (s.damaged && name.last_opened.epoch == Epoch()) Discard(s, out);
+  if (IsSurvivor(s, name.last_opened) && s.epoch < name.last_opened.epoch) {
+    TakeOver(s, name.last_opened.recovery, out);
+  }
   if (s.ServesIn(name.last_opened)) {
+    if (s.damaged) s.damaged_copy = CopyOf(s);
     s.has_base = false;
     s.durable = std::max(s.durable, name.last_opened.opened_at);
   } else {
@@ -157,6 +179,10 @@ void GiveUpReads(ReplicaState& s, const NamedConfig& name, Effects& out) {
 Instant BoundUntil(const ReplicaState& s, const NamedConfig& name, Instant now, Effects& out) {
   const ChainConfig& last = name.last_opened;
   if (last.epoch == Epoch() || !s.ServesIn(last)) return now;
+  if (IsSurvivor(s, last)) {  // waits out the read leases among the omitted members
+    const bool waiting = s.told && s.told->config.last_opened.epoch == last.epoch;
+    return waiting ? s.told->adopt_at : now + s.promises.LongestLease();
+  }
   const model::Member& tail = last.tail();
   if (tail.disk == s.self.disk || name.named.IsServing(tail.disk)) return now;
   // Syncing is exclusion (R3). Answers name the chain from now on (R1).
@@ -193,9 +219,11 @@ void EndEpoch(ReplicaState& s, Effects& out) {
   s.released = false;
   s.horizon = Version();  // computed for one epoch only (5.6)
   s.told.reset();
+  s.refill.reset();
 }
 
 void OnName(ReplicaState& s, const NamedConfig& name, Instant now, Effects& out) {
+  if (IsSurvivor(s, name.last_opened)) s.kept_aside = false;
   if (s.kept_aside || s.store_failed) return;
   if (name.named.chain != s.chain || !name.named.Validate().ok()) {
     out.Add(Alarm{"chain " + ToString(s.chain) + ": metadata named a config that is not valid"});
@@ -203,6 +231,7 @@ void OnName(ReplicaState& s, const NamedConfig& name, Instant now, Effects& out)
   }
   const ChainConfig& opened = name.named.opened ? name.named : name.last_opened;
   if (opened.epoch != Epoch()) LearnOpened(s, opened, out);
+  ProbeSource(s, now, out);
   if (name.named.opened || s.kept_aside) return;
   if (!s.ServesIn(name.named)) return GiveUpReads(s, name, out);  // waits until it is opened (R21)
   if (name.named.epoch == s.epoch) {
@@ -228,6 +257,7 @@ void AdoptIfDue(ReplicaState& s, Instant now, Effects& out) {
 }
 
 void LearnOpened(ReplicaState& s, const ChainConfig& opened, Effects& out) {
+  if (IsSurvivor(s, opened)) return;  // nobody adopted this epoch; the next one commits its T
   if (s.ServesIn(opened)) {
     if (opened.epoch > s.epoch) {
       // It opened because this member had adopted it, durably: the store went back in time.
@@ -247,16 +277,14 @@ void LearnOpened(ReplicaState& s, const ChainConfig& opened, Effects& out) {
     if (s.role == Role::kNone || !s.opened()) CommitUpTo(s, opened.opened_at, false, out);
     return;
   }
-  if (opened.epoch < s.epoch) return;
+  if (opened.epoch < (s.refill ? s.refill->epoch : s.epoch)) return;
   const model::Member* me = Self(s, opened);
-  if (me != nullptr && ProvesLoss(s, *me)) return KeepAside(s, *me, out);
+  if (me != nullptr && ProvesLoss(s, *me)) return KeepAside(s, me->excluded_at, out);
   if (me != nullptr && me->role == model::Role::kSyncing) {
-    if (s.role != Role::kSyncing || s.epoch != opened.epoch) BecomeSyncing(s, opened, out);
+    if (s.role != Role::kSyncing || s.epoch != opened.epoch) JoinAsSyncing(s, opened, out);
     return;
   }
-  if (s.role == Role::kSyncing) BreakSync(s, out);
-  EndEpoch(s, out);  // away, or no member any more: refuses everything
-  s.role = Role::kNone;
+  StepOut(s, out);  // away, or no member any more
 }
 
 void Open(ReplicaState& s, Version opened_at, Effects& out) {
@@ -306,7 +334,7 @@ void OnAdoptDurable(ReplicaState& s, Instant now, Effects& out) {
 
 void BeginWithNothing(ReplicaState& s, Effects& out) {
   s.damaged = true;
-  const ChainConfig opened = s.named();
+  const ChainConfig opened = s.refill.value_or(s.named());
   BecomeSyncing(s, opened, out);
 }
 

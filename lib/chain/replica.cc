@@ -47,7 +47,10 @@ struct Dispatch {
   void operator()(wire::FetchEnd& m) { OnFetchEnd(s, m, out); }
   void operator()(wire::Release& m) { OnRelease(s, m, now, out); }
   void operator()(wire::Confirm& m) { OnConfirm(s, m, out); }
-  void operator()(wire::ConfirmAnswer& m) { OnConfirmAnswer(s, m, now, out); }
+  void operator()(wire::ConfirmAnswer& m) {
+    OnConfirmAnswer(s, m, now, out);
+    OnSourceAnswer(s, m, out);
+  }
   void operator()(wire::CreditAsk& m) {
     if (m.common.from == s.named().head().disk) OnCreditAsk(s, m.want_bytes, out);
   }
@@ -118,6 +121,7 @@ void Retry(ReplicaState& s, Instant now, Effects& out) {
   s.retry_at = Instant::Max();
   RepeatChange(s, now, out);
   RepeatSync(s, now, out);
+  ProbeSource(s, now, out);
   RetryReads(s, /*ask_again=*/true, now, out);
   RetryRepairs(s, now, out);
   if (s.opened() && !s.ingress.empty()) {
@@ -341,6 +345,12 @@ ReplicaStatus Replica::status() const {
           .sync_running = s.sync_target.stage == SyncTarget::Stage::kRunning,
           .durable_base = DurableBase(s),
           .resyncs = Resyncs(s)};
+}
+
+std::optional<CopyReport> Replica::copy_report() const {
+  const ReplicaState& s = *state_;
+  if (!s.damaged && (s.opened() || s.epoch == Epoch())) return std::nullopt;
+  return CopyReport{CopyOf(s), s.epoch, s.committed, s.damaged, s.kept_aside};
 }
 
 uint64_t Replica::scan_bytes_out() const {

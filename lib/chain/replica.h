@@ -60,6 +60,22 @@ struct ReplicaStatus {
   absl::InlinedVector<ResyncStatus, 1> resyncs;  // that this member is the source of
 };
 
+// What a member holds of the chain.
+struct Copy {
+  Version complete_up_to;    // it has every committed write up to here
+  bool partial = false;      // a resync has begun: it may also have some later writes
+  model::Recovery recovery;  // the history that it belongs to
+};
+
+// What metadata needs to choose the source of a recovery (5.5e).
+struct CopyReport {
+  Copy copy;
+  Epoch epoch;
+  Version committed;
+  bool damaged = false;
+  bool kept_aside = false;
+};
+
 class Replica {
  public:
   // `config` is what the last AppendAdopt of this chain held, if there was one. `started` is when
@@ -115,6 +131,8 @@ class Replica {
   void OnTimer(Instant now, Effects& out);
 
   ReplicaStatus status() const;
+  // None if this member has nothing of the chain, or serves an open epoch.
+  std::optional<CopyReport> copy_report() const;
   // When to call OnTimer, until the next of the calls above; Instant::Max(): not at all.
   Instant next_timer() const;
   // What was scanned and sent to targets of resyncs, and is not acknowledged.

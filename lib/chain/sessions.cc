@@ -25,7 +25,8 @@ bool WaitsAlready(ReplicaState& s, const wire::WriteRequest& repeated) {
 }
 
 bool IsBelow(const Session& session, const model::Raise& raise) {
-  return session.volume == raise.volume && session.client == raise.client &&
+  return session.volume == raise.volume &&
+         (session.client == raise.client || raise.client == model::kAllClients) &&
          session.generation < raise.generation;
 }
 
@@ -39,8 +40,11 @@ uint64_t HighestNumber(const RequestWindow& window) {
 }
 
 bool IsFenced(const ReplicaState& s, const Session& session) {
-  const auto minimum = s.min_generation.find({session.volume, session.client});
-  return minimum != s.min_generation.end() && session.generation < minimum->second;
+  const auto is_below = [&](ClientId client) {
+    const auto minimum = s.min_generation.find({session.volume, client});
+    return minimum != s.min_generation.end() && session.generation < minimum->second;
+  };
+  return is_below(session.client) || is_below(model::kAllClients);
 }
 
 SessionState& FindSession(ReplicaState& s, const Session& session) {

@@ -283,8 +283,11 @@ struct ReplicaState {
   std::set<ChunkKey> uncertain;  // chunks that must be resynced in full (4.19)
   bool kept_aside = false;    // 5.5h: proof of lost writes; nothing is touched any more
   bool store_failed = false;
-  bool released = false;  // a tail that gave its reads up for a newer epoch (R18)
-  Epoch released_to_us;   // the last opened epoch whose tail has released it
+  bool released = false;             // a tail that gave its reads up for a newer epoch (R18)
+  Epoch released_to_us;              // the last opened epoch whose tail has released it
+  std::optional<Copy> damaged_copy;  // as it was before a damaged member adopted a name
+  // The opened config in which it is to be refilled from scratch, until the source has answered.
+  std::optional<model::ChainConfig> refill;
   std::optional<ToldName> told;
   Change change;
   LevelOut level_out;

@@ -174,6 +174,21 @@ void OnDiscard(ReplicaState& s, const model::ChainConfig& opened, Effects& out);
 // A syncing member discards what it has of the chain, and is resynced with base nothing (5.5g).
 void BeginWithNothing(ReplicaState& s, Effects& out);
 
+// ---- recovery.cc: continuing from a surviving mirror (5.5e) ---------------------------------
+Copy CopyOf(const ReplicaState& s);
+// Whether `opened` begins a new history from this member's copy.
+bool IsSurvivor(const ReplicaState& s, const model::ChainConfig& opened);
+void TakeOver(ReplicaState& s, const model::Recovery& recovery, Effects& out);
+// Whether this member may have entries that the recovered history lacks (R9).
+bool HasDiverged(const ReplicaState& s, const model::Recovery& recovery);
+// A copy is discarded for a refill only once its source has answered that it serves (5.5g).
+void ProbeSource(ReplicaState& s, Instant now, Effects& out);
+void OnSourceAnswer(ReplicaState& s, const wire::ConfirmAnswer& answer, Effects& out);
+inline bool MayHaveLostBlocks(const ReplicaState& s, LineageId lineage) {
+  return lineage < s.named().recovery.lost_below;
+}
+bool HasLostBlocks(const ReplicaState& s, LineageId lineage, std::span<const BlockResult> blocks);
+
 // ---- level_out.cc: T (5.5c) -----------------------------------------------------------------
 void ReportAdopted(ReplicaState& s, Instant now, Effects& out);
 void OnAdopted(ReplicaState& s, const wire::Adopted& adopted, Effects& out);

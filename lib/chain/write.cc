@@ -130,7 +130,9 @@ void OnWrite(ReplicaState& s, WriteRequest&& r, ClientRef client, const model::L
   if (result != Result::kOk) return AnswerWriteWith(s, r, client, result, out);
   const BlockRange blocks = BlocksOf(r);
   const uint64_t bytes = r.op == WriteOp::kHole ? 0 : uint64_t{blocks.count} * kBlockBytes;
-  const uint32_t foreign_blocks = ForeignBlocks(line, r.chunk);
+  // A hole has to cover lost blocks as it covers those of a parent.
+  const uint32_t foreign_blocks =
+      MayHaveLostBlocks(s, r.lineage) ? kBlocksPerChunk : ForeignBlocks(line, r.chunk);
   const bool looks = r.op == WriteOp::kFill || r.expected || LooksForEntries(r, foreign_blocks);
   if (IsAligned(r) && !looks && !OverlapsIngress(s, r, blocks) &&
       (bytes == 0 || (s.ingress.empty() && CreditAvailable(s) >= bytes))) {

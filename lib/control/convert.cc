@@ -47,6 +47,10 @@ absl::StatusOr<model::ChainConfig> ToModel(const ChainConfig& message) {
   config.epoch = Epoch(message.epoch());
   config.opened = message.opened();
   config.opened_at = Version::FromRaw(message.opened_at());
+  const ChainRecovery& recovery = message.recovery();
+  if (recovery.epoch() > message.epoch()) return Bad("epoch of the recovery", recovery.epoch());
+  config.recovery = {Epoch(recovery.epoch()), Epoch(recovery.parent_epoch()),
+                     Version::FromRaw(recovery.kept_up_to()), LineageId(recovery.lost_below())};
   if (message.members_size() > static_cast<int>(kChainMembersMax)) {
     return Bad("number of members", static_cast<uint64_t>(message.members_size()));
   }
@@ -82,6 +86,11 @@ absl::StatusOr<model::NamedConfig> ToModel(const NamedConfig& message) {
     return Bad("number of raises", static_cast<uint64_t>(message.raises_size()));
   }
   for (const Raise& r : message.raises()) {
+    if (r.client() == 0 && r.volume() != 0 && message.named().has_recovery()) {
+      result.raises.push_back(
+          {VolumeId(r.volume()), model::kAllClients, Generation(r.generation())});
+      continue;
+    }
     absl::StatusOr<model::Raise> raise = ToModel(r);
     if (!raise.ok()) return raise.status();
     result.raises.push_back(*raise);
@@ -133,12 +142,23 @@ absl::StatusOr<model::Line> ToModel(const Line& message) {
   return line;
 }
 
+ChainRecovery ToMessage(const model::Recovery& recovery) {
+  ChainRecovery message;
+  message.set_epoch(recovery.epoch.value());
+  message.set_parent_epoch(recovery.parent_epoch.value());
+  message.set_kept_up_to(recovery.kept_up_to.raw());
+  message.set_lost_below(recovery.lost_below.value());
+  return message;
+}
+
 ChainConfig ToMessage(const model::ChainConfig& config) {
   ChainConfig message;
   message.set_chain(config.chain.raw());
   message.set_epoch(config.epoch.value());
   message.set_opened(config.opened);
   message.set_opened_at(config.opened_at.raw());
+  if (config.recovery != model::Recovery())
+    *message.mutable_recovery() = ToMessage(config.recovery);
   for (const model::Member& m : config.members) {
     ChainMember* member = message.add_members();
     member->set_disk(m.disk.value());

@@ -23,6 +23,7 @@ absl::StatusOr<model::NamedConfig> ToModel(const NamedConfig& message);
 absl::StatusOr<model::Raise> ToModel(const Raise& message);
 absl::StatusOr<model::Line> ToModel(const Line& message);
 
+ChainRecovery ToMessage(const model::Recovery& recovery);
 ChainConfig ToMessage(const model::ChainConfig& config);
 NamedConfig ToMessage(const model::NamedConfig& config);
 Raise ToMessage(const model::Raise& raise);

@@ -4,7 +4,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "lib/metadata/leader/mirror_state.h"
 #include "lib/metadata/leader/relocation.h"
+#include "lib/metadata/state/recovery.h"
 
 namespace storpool::health {
 namespace {
@@ -19,15 +21,23 @@ Disk::SoftEject SoftEjectOf(uint32_t disk, const metadata::State& state) {
   return record == nullptr ? Disk::SOFT_EJECT_OFF : record->disk().soft_eject();
 }
 
-// A chain opens by itself as soon as some serving member of the last opened config is there.
-std::set<uint32_t> Openers(const metadata::ChainRecord& record) {
-  std::set<uint32_t> disks;
-  const auto& members = record.config().last_opened().members();
-  for (const ChainMember& member : members) {
-    if (member.role() == CHAIN_ROLE_SERVING) disks.insert(member.disk());
+void FindWhyDown(const metadata::ChainRecord& record, const metadata::State& state,
+                 const metadata::LiveView& live, ChainHealth& health) {
+  const auto& members = metadata::LastOpened(record).members();
+  if (members.empty()) {  // never opened: any of its disks may begin
+    const auto& desired = record.desired();
+    health.down = std::ranges::none_of(desired, [&](uint32_t id) { return DiskIsUp(id, state); });
+    if (health.down) health.waited_for.insert(desired.begin(), desired.end());
+    return;
   }
-  if (members.empty()) disks.insert(record.desired().begin(), record.desired().end());
-  return disks;
+  health.down = metadata::IsDown(state, live, record);
+  if (!health.down) return;
+  for (const ChainMember& member : members) {
+    if (member.role() != CHAIN_ROLE_SERVING) continue;
+    const bool lost =
+        metadata::StateOfMirror(state, &live, record, member) == metadata::MirrorState::kLostWrites;
+    (lost ? health.lost_writes : health.waited_for).insert(member.disk());
+  }
 }
 
 }  // namespace
@@ -82,9 +92,7 @@ ChainHealth HealthOf(uint32_t chain, const metadata::ChainRecord& record, uint32
   for (const uint32_t disk : record.desired()) {
     if (health.degraded && !served_by.contains(disk)) health.missing_disks.insert(disk);
   }
-  const std::set<uint32_t> able = health.open ? served_by : Openers(record);
-  health.down = std::ranges::none_of(able, [&](uint32_t disk) { return DiskIsUp(disk, state); });
-  if (health.down) health.waited_for = able;
+  FindWhyDown(record, state, live, health);
   return health;
 }
 
@@ -110,9 +118,13 @@ TableHealth HealthOfTable(const Table& table, const metadata::State& state,
     sum.moving += one.moving;
     sum.syncing_bytes += one.syncing_bytes;
     if (one.degraded && !one.down) {
-      ++(one.copies + 1 == table.replication() ? sum.lack_one : sum.last_copies);
+      ++(one.copies > 1 ? sum.lack_one : sum.last_copies);
     }
     sum.missing_disks.insert(one.missing_disks.begin(), one.missing_disks.end());
+    if (one.down && one.waited_for.empty()) {
+      ++sum.down_by_lost_writes;
+      sum.lost_writes.insert(one.lost_writes.begin(), one.lost_writes.end());
+    }
     sum.waited_for.insert(one.waited_for.begin(), one.waited_for.end());
     for (const uint32_t disk : state.FindChain(chain)->desired()) {
       if (!DiskIsUp(disk, state)) sum.absent_disks.insert(disk);
@@ -127,8 +139,11 @@ TableHealth HealthOfTable(const Table& table, const metadata::State& state,
 
 std::string WhatIsDown(std::string_view which, const TableHealth& health) {
   if (health.down == 0) return "";
-  return absl::StrCat(health.down, " chains ", std::string(which),
-                      " are down: they wait for disks ", absl::StrJoin(health.waited_for, ", "));
+  const bool waits = !health.waited_for.empty();
+  return absl::StrCat(waits ? health.down - health.down_by_lost_writes : health.down, " chains ",
+                      std::string(which),
+                      " are down: ", waits ? "they wait for disks " : "writes were lost on disks ",
+                      absl::StrJoin(waits ? health.waited_for : health.lost_writes, ", "));
 }
 
 }  // namespace storpool::health

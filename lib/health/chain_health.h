@@ -12,7 +12,7 @@ namespace storpool::health {
 
 struct ChainHealth {
   bool open = false;           // its newest name is opened: it serves
-  bool down = false;           // not open, and no serving member of the last opened config is there
+  bool down = false;           // no serving member of the last opened config is up and intact
   bool degraded = false;       // serves with fewer mirrors than its table asks for
   uint32_t copies = 0;         // mirrors that serve
   bool syncing = false;        // a member receives what it missed
@@ -20,6 +20,7 @@ struct ChainHealth {
   uint64_t syncing_bytes = 0;  // estimate of what is left to send
   std::set<uint32_t> missing_disks;  // whom a degraded chain lacks
   std::set<uint32_t> waited_for;     // of one that is down: it goes on as soon as any is there
+  std::set<uint32_t> lost_writes;    // of one that is down: mirrors that lost durable records
 };
 
 ChainHealth HealthOf(uint32_t chain, const metadata::ChainRecord& record, uint32_t replication,
@@ -38,7 +39,10 @@ struct TableHealth {
   std::set<uint32_t> missing_disks, waited_for;
   std::set<uint32_t> absent_disks;    // that placement wants and that are not up
   std::set<uint32_t> ejecting_disks;  // members that are to be emptied
-  // Of those that go on degraded: who lacks one mirror; and who lacks more and has only one copy.
+  // Of the chains that are down: those whose mirrors have all lost writes, and these mirrors.
+  uint32_t down_by_lost_writes = 0;
+  std::set<uint32_t> lost_writes;
+  // Of the degraded chains that serve: those with two copies, and those with only one.
   uint32_t lack_one = 0, last_copies = 0;
 
   // "down", "up soon" (changing members), "syncing", "degraded" or "up": the worst that holds.

@@ -75,6 +75,10 @@ struct ChainFindings {
 ChainFindings OfChains(const metadata::Leader& leader, const Findings& causes, Instant now,
                        StatusAnswer& answer);
 
+// findings_of_recovery.cc
+Findings OfKeptCopies(const metadata::Leader& leader);
+Findings OfLostRanges(const metadata::Leader& leader);
+
 // findings_of_work.cc
 Findings OfMoves(const metadata::Leader& leader);
 Findings OfFills(const metadata::Leader& leader);

@@ -26,7 +26,16 @@ struct TableCase {
   std::string Chains(uint32_t count) const { return absl::StrCat(count, " chains of ", subject()); }
 };
 
-// Those that keep these disks out of their chains.
+// Whether the disk that the finding is about has copies of this table that are kept aside.
+bool KeepsCopies(const TableCase& c, const Finding& finding) {
+  return std::ranges::any_of(c.leader.state().formers(), [&](const auto& entry) {
+    const metadata::FormerRecord& former = entry.second;
+    return former.kept_store() != 0 && former.chain() >> 16 == c.table.id() &&
+           Subject("disk", former.disk()) == finding.subject();
+  });
+}
+
+// The findings that explain why these disks do not serve.
 std::vector<const Finding*> CausesOf(const TableCase& c, const std::set<uint32_t>& disks) {
   std::set<std::string> subjects;
   bool some_are_up = false;
@@ -41,8 +50,10 @@ std::vector<const Finding*> CausesOf(const TableCase& c, const std::set<uint32_t
   }
   std::vector<const Finding*> found;
   for (const Finding& cause : c.causes.all()) {
-    if (subjects.contains(cause.subject()) || (some_are_up && cause.kind() == "link-bad"))
+    if (subjects.contains(cause.subject()) || (some_are_up && cause.kind() == "link-bad") ||
+        (c.health.down == 0 && cause.kind() == "copies-kept-aside" && KeepsCopies(c, cause))) {
       found.push_back(&cause);
+    }
   }
   return found;
 }
@@ -74,7 +85,8 @@ bool LacksPlace(const TableCase& c) {
          std::ranges::none_of(c.health.missing_disks, is_awaited);
 }
 
-void ExplainLack(const TableCase& c, const std::set<uint32_t>& disks, FindingDraft draft) {
+// Takes over the remedies of the causes. False if there is none.
+bool ExplainByCauses(const TableCase& c, const std::set<uint32_t>& disks, FindingDraft draft) {
   const std::vector<const Finding*> causes = CausesOf(c, disks);
   std::vector<std::string> texts;
   int64_t since = 0;
@@ -83,22 +95,20 @@ void ExplainLack(const TableCase& c, const std::set<uint32_t>& disks, FindingDra
     since = std::max(since, cause->since_seconds());
     draft.Remedy(cause->remedies(0));
   }
-  draft.Since(since);
+  draft.Since(since).Because("it follows from " + absl::StrJoin(texts, ", "));
+  return !causes.empty();
+}
+
+void ExplainLack(const TableCase& c, const std::set<uint32_t>& disks, FindingDraft draft) {
+  const bool explained = ExplainByCauses(c, disks, draft);
   if (c.health.down == 0 && LacksPlace(c)) {
     draft.Because("no disk can take another mirror: " + c.leader.live().relocation_blocked());
     const std::set<std::string> groups = {c.table.place_head(), c.table.place_all(),
                                           c.table.place_tail()};
     draft.RemedyByDisk(NodeWithLeastRoom(c), {groups.begin(), groups.end()});
-  } else if (!causes.empty()) {
-    draft.Because("it follows from " + absl::StrJoin(texts, ", "));
-  } else if (c.health.down > 0) {
-    draft.Because("the disks that have their data were forgotten")
-        .Remedy(
-            "start a node with one of those disks; without them the data is lost, and the volumes "
-            "can only be deleted");
-  } else {
+  } else if (!explained) {
     draft.Because("their new mirrors do not have all data yet")
-        .Remedy("wait; this shows how long", {"storpoolctl governor status"});
+        .Remedy("wait; this command shows the time left", {"storpoolctl governor status"});
   }
 }
 
@@ -113,16 +123,51 @@ uint32_t ChainsWithFewer(const TableCase& c, uint32_t copies) {
   return count;
 }
 
+void AddChainsDown(const TableCase& c, Findings& findings) {
+  FindingDraft draft = findings.Add(Finding::CRITICAL, "chains-down", c.subject(),
+                                    WhatIsDown("of " + c.subject(), c.health));
+  draft.Until("a disk that served them last is back, or they are recovered; their I/O waits");
+  if (!ExplainByCauses(c, c.health.waited_for, draft)) {
+    draft.Because("the disks that served them last were forgotten or replaced")
+        .Remedy("if one of those drives still works, start a node with it: nothing is lost then");
+  }
+  draft.Remedy("if the disks are dead, see what continuing from the surviving copies would lose",
+               {"storpoolctl recover"});
+}
+
+// "disk 101 (node 1, /dev/sdb, MODEL, SERIAL)"
+std::string DescribeDrive(const TableCase& c, uint32_t id) {
+  const metadata::DiskRecord& record = *c.leader.state().FindDisk(id);
+  const DiskDevice& device = record.device();
+  std::string text = absl::StrCat("disk ", id, " (node ", record.disk().node());
+  for (const std::string& part : {device.path(), device.model(), device.serial()}) {
+    if (!part.empty()) absl::StrAppend(&text, ", ", part);
+  }
+  return text + ")";
+}
+
+void AddLostWrites(const TableCase& c, Findings& findings) {
+  std::vector<std::string> drives;
+  for (const uint32_t disk : c.health.lost_writes) drives.push_back(DescribeDrive(c, disk));
+  findings
+      .Add(Finding::CRITICAL, "mirrors-lost-writes", c.subject(),
+           absl::StrCat(c.Chains(c.health.down_by_lost_writes),
+                        " are down: all their mirrors have lost flushed writes (disks ",
+                        absl::StrJoin(c.health.lost_writes, ", "),
+                        "), probably in a power cut; see 'storpoolctl recover'"))
+      .Because(absl::StrCat("records that were reported durable are missing on ",
+                            absl::StrJoin(drives, ", "),
+                            ": the drives or their controllers probably ignore flushes; bad "
+                            "sectors or a restored disk image have the same effect"))
+      .Until("an operator accepts the loss; their I/O waits")
+      .Remedy("see which volumes are affected, then continue from the most advanced mirrors",
+              {"storpoolctl recover", "storpoolctl recover force yes"});
+}
+
 void AddDangers(const TableCase& c, uint32_t min_copies, Findings& findings) {
   const TableHealth& health = c.health;
-  if (health.down > 0) {
-    ExplainLack(c, health.waited_for,
-                findings
-                    .Add(Finding::CRITICAL, "chains-down", c.subject(),
-                         WhatIsDown("of " + c.subject(), health))
-                    .Until("a disk that served each of them last is back; so long their reads and "
-                           "writes wait"));
-  }
+  if (health.down_by_lost_writes > 0) AddLostWrites(c, findings);
+  if (health.down > health.down_by_lost_writes) AddChainsDown(c, findings);
   if (const uint32_t count = health.degraded == 0 ? 0 : ChainsWithFewer(c, min_copies); count > 0) {
     FindingDraft draft =
         findings.Add(Finding::CRITICAL, "writes-wait", c.subject(),
@@ -130,7 +175,7 @@ void AddDangers(const TableCase& c, uint32_t min_copies, Findings& findings) {
                                   min_copies, " copies"));
     ExplainLack(c, health.missing_disks,
                 draft.Until("enough mirrors serve, or the template asks for fewer"));
-    draft.Remedy("let writes go on with fewer copies",
+    draft.Remedy("allow writes with fewer copies",
                  {"storpoolctl template NAME update minCopies 1"});
   }
   if (health.last_copies > 0) {
@@ -147,14 +192,15 @@ void AddDangers(const TableCase& c, uint32_t min_copies, Findings& findings) {
 void AddSyncing(const TableCase& c, Findings& findings) {
   FindingDraft draft = findings.Add(Finding::DEGRADED, "chains-syncing", c.subject(),
                                     c.Chains(c.health.syncing) + " are syncing");
-  draft.Because("a mirror is back, and gets what was written without it")
-      .Until(absl::StrCat("it has got that, some ", FormatSize(c.health.syncing_bytes)));
+  draft.Because("a mirror has returned and is receiving the writes that it missed")
+      .Until(absl::StrCat("the resync completes; about ", FormatSize(c.health.syncing_bytes),
+                          " are left"));
   const uint64_t limit = c.leader.state().cluster().settings().background_limit_bytes_per_second();
   if (limit != 0) {
-    draft.Remedy(absl::StrCat("lift the limit of ", FormatSize(limit), " a second"),
+    draft.Remedy(absl::StrCat("lift the limit of ", FormatSize(limit), " per second"),
                  {"storpoolctl mgmtConfig backgroundLimit -"});
   }
-  draft.Remedy("wait; this shows how long", {"storpoolctl governor status"});
+  draft.Remedy("wait; this command shows the time left", {"storpoolctl governor status"});
 }
 
 void AddOthers(const TableCase& c, Findings& findings) {
@@ -163,20 +209,23 @@ void AddOthers(const TableCase& c, Findings& findings) {
     findings
         .Add(Finding::DEGRADED, "chains-changing", c.subject(),
              c.Chains(health.chains - health.open - health.down) + " are changing members")
-        .Because("a mirror has come or gone, and the others agree on what they have")
-        .Until("they have, within seconds; so long their reads and writes wait")
-        .Remedy("wait; if it lasts, alarms say which disk cannot", {"storpoolctl alarm list"});
+        .Because("a mirror has joined or left, and the mirrors are reconciling their last writes")
+        .Until("the chains reopen, normally within seconds; their I/O waits")
+        .Remedy("wait; if it persists, the alarms name the disk that is holding it up",
+                {"storpoolctl alarm list"});
   }
   if (health.syncing > 0) return AddSyncing(c, findings);
-  if (health.lack_one == 0) return;
+  // With two copies by design, alerts that match these kinds apply beside last-copy.
+  const uint32_t count = c.table.replication() == 2 ? health.last_copies : health.lack_one;
+  if (count == 0) return;
   const std::string disks = absl::StrJoin(health.missing_disks, ", ");
   ExplainLack(c, health.missing_disks,
               findings
                   .Add(Finding::DEGRADED, LacksPlace(c) ? "no-place-for-mirror" : "chains-degraded",
                        c.subject(),
-                       absl::StrCat(c.Chains(health.lack_one), " lack a mirror",
+                       absl::StrCat(c.Chains(count), " lack a mirror",
                                     disks.empty() ? "" : ": disks " + disks))
-                  .Until("the mirror is back, or another disk has got its data"));
+                  .Until("the mirror is back, or has been rebuilt on another disk"));
 }
 
 }  // namespace

@@ -43,6 +43,7 @@ struct Appender {
     return store.AppendEndSession(chain, r.session);
   }
   uint64_t operator()(chain::AppendDiscardChain&&) const { return store.AppendDiscardChain(chain); }
+  uint64_t operator()(chain::AppendAcceptLoss&&) const { return store.AppendAcceptLoss(chain); }
 };
 
 }  // namespace
@@ -190,7 +191,7 @@ void ChainHost::Do(chain::LevelFailed&& e) {
   failed.set_epoch(e.epoch.value());
   failed.add_without_disks(e.disk.value());
   failed.set_reason(e.reason);
-  services_.Log(env::LogLevel::kWarning,
+  services_.Log(env::LogLevel::kDebug,
                 absl::StrCat("chain ", ToString(chain_), " epoch ", e.epoch.value(),
                              " cannot open with disk ", e.disk.value(), ": ", e.reason));
   context_.reports.Send(message);

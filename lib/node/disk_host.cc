@@ -132,10 +132,10 @@ void DiskHost::LoadChains() {
   const std::map<ChainId, ChainRecord> found = store_->TakeChains();
   const auto damaged = std::ranges::count_if(found, [](const auto& c) { return c.second.damaged; });
   if (damaged > 0) {
-    damage_ =
-        absl::StrCat("disk ", own_.disk.value(), " (", name(), ") has lost durable data: ", damaged,
-                     " of its ", found.size(), " chains are rebuilt from their ",
-                     "other mirrors; replace the drive if this recurs");
+    damage_ = absl::StrCat(
+        "disk ", own_.disk.value(), " (", name(), ") has lost durable data: ", damaged, " of its ",
+        found.size(), " chains are rebuilt from their ",
+        "other mirrors where an intact one exists, and are down otherwise; see 'explain'");
     services_.Log(env::LogLevel::kError, damage_);
   } else if (!store_->repairs().empty()) {
     damage_ =

@@ -40,6 +40,23 @@ DiskDevice DeviceOf(const NodeDisk& disk) {
   return device;
 }
 
+void ReportCopies(const DiskHost& disk, DiskRoom& room) {
+  room.set_incarnation(disk.own().incarnation.value());
+  for (const auto& [chain, host] : disk.chains()) {
+    const std::optional<chain::CopyReport> report = host->replica().copy_report();
+    if (!report) continue;
+    ChainCopy& copy = *room.add_copies();
+    copy.set_chain(chain.raw());
+    copy.set_epoch(report->epoch.value());
+    copy.set_complete_up_to(report->copy.complete_up_to.raw());
+    copy.set_committed(report->committed.raw());
+    copy.set_partial(report->copy.partial);
+    copy.set_damaged(report->damaged);
+    copy.set_proves_loss(report->kept_aside);
+    *copy.mutable_recovery() = control::ToMessage(report->copy.recovery);
+  }
+}
+
 }  // namespace
 
 MetadataSession::MetadataSession(Services& services, NodeIdentity identity, env::Entropy& entropy,
@@ -259,6 +276,7 @@ void MetadataSession::Beat() {
     const uint64_t grown_bytes = disk->given().grown_bytes();
     if (grown_bytes >= kSegmentBytes) room.set_grown_bytes(grown_bytes);
     disk->scrubber().Report(room);
+    ReportCopies(*disk, room);
     if (const auto health = disk->given().health()) *room.mutable_health() = *health;
   }
   changes_.Report(beat);

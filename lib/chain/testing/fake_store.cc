@@ -102,6 +102,7 @@ void StoreContent::Apply(const Record& r) {
                  },
                  [&](const AppendWindow& x) { record.windows[x.session] = x.window; },
                  [&](const AppendEndSession& x) { record.windows.erase(x.session); },
+                 [&](const AppendAcceptLoss&) { record.damaged = false; },
                  [&](const AppendDiscardChain&) {
                    const ChainRecord old = std::move(record);
                    std::shared_ptr<const model::LineView> kept = std::move(line);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/base/limits.h"
+#include "lib/metadata/leader/mirror_state.h"
 
 namespace storpool::metadata {
 
@@ -31,15 +32,11 @@ bool ChainView::Usable(const ChainMember& m) const {
 
 bool ChainView::SameLife(uint32_t disk) const {
   const DiskRecord* d = state.FindDisk(disk);
-  for (const MemberLife& life : record.lives()) {
-    if (life.disk() == disk) return d != nullptr && life.incarnation() == d->disk().incarnation();
-  }
-  return false;
+  return d != nullptr && IsSameLife(record, d->disk());
 }
 
 bool ChainView::MayServe(const ChainMember& m) const {
-  if (!Usable(m)) return false;
-  return SameLife(m.disk()) || !state.FindDisk(m.disk())->damaged();
+  return Usable(m) && StateOfMirror(state, live.reports, record, m) == MirrorState::kIntact;
 }
 
 bool ChainView::Desired(uint32_t disk) const {

@@ -7,6 +7,7 @@
 
 #include "lib/base/types.h"
 #include "lib/metadata/leader/chain_company.h"
+#include "lib/metadata/leader/live_view.h"
 #include "lib/metadata/state/state.h"
 #include "storpool/v1/control.pb.h"
 
@@ -15,10 +16,11 @@ namespace storpool::metadata {
 // The facts of this moment.
 struct LiveMembers {
   Instant now;
-  std::set<uint32_t> present;  // disks whose node is connected and was heard just now
-  std::set<uint32_t> lost;     // disks that go out with the same command
-  std::set<uint32_t> turns;    // chains that may begin or end a move (relocation.h)
-  ChainCompany company;        // who can serve together
+  std::set<uint32_t> present;         // disks whose node is connected and was heard just now
+  std::set<uint32_t> lost;            // disks that go out with the same command
+  std::set<uint32_t> turns;           // chains that may begin or end a move (relocation.h)
+  ChainCompany company;               // who can serve together
+  const LiveView* reports = nullptr;  // what disks have said about their copies
 };
 
 bool HasMember(const std::vector<ChainMember>& members, uint32_t disk);

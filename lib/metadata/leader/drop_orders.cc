@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "lib/metadata/state/recovery.h"
+
 namespace storpool::metadata {
 namespace {
 
@@ -13,6 +15,18 @@ constexpr int kDropsPerMessage = 4096;  // far below a message's limit
 bool HasDisk(const ChainConfig& config, uint32_t disk) {
   return std::any_of(config.members().begin(), config.members().end(),
                      [&](const ChainMember& m) { return m.disk() == disk; });
+}
+
+// A node drops a chain on all its disks that are not members, so one copy that is kept aside holds
+// back the order for the whole node.
+std::set<std::pair<uint32_t, uint32_t>> KeptByNode(const State& state) {
+  std::set<std::pair<uint32_t, uint32_t>> kept;  // node, chain
+  for (const auto& [key, former] : state.formers()) {
+    if (former.kept_store() == 0 || !IsKeptAside(state, former.disk(), former.chain())) continue;
+    const DiskRecord* disk = state.FindDisk(former.disk());
+    if (disk != nullptr) kept.emplace(disk->disk().node(), former.chain());
+  }
+  return kept;
 }
 
 }  // namespace
@@ -28,6 +42,7 @@ void SendDrops(const Context& context, const std::set<uint32_t>& disks) {
     if (pages.empty() || is_full(pages.back())) pages.emplace_back();
     return pages.back();
   };
+  const auto kept = KeptByNode(context.state);
   for (uint32_t id : disks) {
     const DiskRecord* disk = context.state.FindDisk(id);
     if (disk == nullptr) continue;
@@ -36,7 +51,7 @@ void SendDrops(const Context& context, const std::set<uint32_t>& disks) {
       page_for(disk->disk().node()).add_lineages(lineage);
     }
     for (const auto& [key, former] : context.state.formers()) {
-      if (former.disk() != id) continue;
+      if (former.disk() != id || kept.contains({disk->disk().node(), former.chain()})) continue;
       const ChainRecord* chain = context.state.FindChain(former.chain());
       if (chain == nullptr) {
         page_for(disk->disk().node()).add_gone_chains(former.chain());

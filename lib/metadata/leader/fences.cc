@@ -3,7 +3,9 @@
 #include <utility>
 #include <vector>
 
+#include "lib/metadata/leader/mirror_state.h"
 #include "lib/metadata/leader/naming.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
 
@@ -55,8 +57,14 @@ void Fences::Decide(const LiveMembers& live, ChangeMembers& change) {
     }
     for (uint32_t raw : waiting) {
       // A large table would not fit one command; the others are named when it is late again.
-      if (change.names_size() >= context_.options.chains_per_command) break;
-      NameAgain(state_, raw, live, change);
+      const int count = change.names_size() + change.fence_down_chains_size();
+      if (count >= context_.options.chains_per_command) break;
+      if (state_.cluster_level() >= model::kRecoveryLevel &&
+          IsDown(state_, context_.live, *state_.FindChain(raw))) {
+        change.add_fence_down_chains(raw);  // whoever reopens it adopts the raise first (S2)
+      } else {
+        NameAgain(state_, raw, live, change);
+      }
     }
   }
 }

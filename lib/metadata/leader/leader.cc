@@ -132,6 +132,7 @@ void Leader::Tick() {
   registration_.Tick(now);
   ejection_.Tick(now);
   membership_.Tick(now);
+  automatic_recovery_.Tick(now);
   slow_orders_.Tick(now);
   restoration_.Tick(now);
   expiry_.Tick(now);

@@ -22,6 +22,7 @@
 #include "lib/env/reactor.h"
 #include "lib/env/replicated_log.h"
 #include "lib/env/starvation.h"
+#include "lib/metadata/leader/automatic_recovery.h"
 #include "lib/metadata/leader/caller.h"
 #include "lib/metadata/leader/changed_block_queries.h"
 #include "lib/metadata/leader/context.h"
@@ -158,6 +159,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   Fences fences_{context_};
   Membership membership_{context_, {ejection_, disk_losses_, relocator_, fences_}};
   Openings openings_{context_};
+  AutomaticRecovery automatic_recovery_{context_, disk_losses_};
   HorizonOrders horizon_orders_{context_};
   PaceOrders pace_orders_{context_};
   MetadataCopySender metadata_copy_sender_{context_};

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/metadata/leader/mirror_state.h"
 
 namespace storpool::metadata {
 
@@ -24,6 +25,8 @@ void Membership::OnLevelFailed(const PeerState& peer, const LevelFailed& message
   }
   naming_.OnLevelFailed(message);
   watch_.OnReport(message.chain());
+  // Its members repeat this until it is recovered, and a finding says it better.
+  if (IsDown(state_, context_.live, *chain)) return;
   context_.AddAlarm(
       NameOf(peer),
       absl::StrCat("chain ", ToString(ChainId::FromRaw(message.chain())), " could not open epoch ",
@@ -47,6 +50,7 @@ void Membership::Tick(Instant now) {
 LiveMembers Membership::MembersNow(const ChangeMembers& change) const {
   LiveMembers live;
   live.now = context_.Now();
+  live.reports = &context_.live;
   const std::set<uint32_t> nodes_down(change.nodes_down().begin(), change.nodes_down().end());
   for (const auto& [id, record] : state_.disks()) {
     const uint32_t node = record.disk().node();
@@ -88,7 +92,7 @@ void Membership::Decide() {
   }
   if (!state_.cluster().restoring()) AddNames(change);
   if (change.nodes_down().empty() && change.disks_out().empty() && change.desired().empty() &&
-      change.names().empty()) {
+      change.names().empty() && change.fence_down_chains().empty()) {
     return;
   }
   change.set_now_seconds(context_.reactor.clock().WallSeconds());

@@ -2,6 +2,10 @@
 
 #include <algorithm>
 
+#include "lib/metadata/leader/mirror_state.h"
+#include "lib/metadata/state/recovery.h"
+#include "lib/model/cluster_level.h"
+
 namespace storpool::metadata {
 namespace {
 
@@ -14,6 +18,21 @@ ChainMember Made(uint32_t disk, ChainRole role) {
   member.set_disk(disk);
   member.set_role(role);
   return member;
+}
+
+// A mirror that takes no part in the level-out may know that a restarted one has lost writes
+// (5.5k). The reports that show it follow each registration at once.
+bool AwaitsReports(const ChainView& view) {
+  if (view.live.reports == nullptr || view.state.cluster_level() < model::kRecoveryLevel)
+    return false;
+  bool left_out = !view.record.without().empty(), unreported = false;
+  for (const ChainMember& m : LastOpened(view.record).members()) {
+    if (m.role() != CHAIN_ROLE_SERVING || !view.Present(m.disk())) continue;
+    const DiskRecord& disk = *view.Up(m.disk());
+    left_out = left_out || disk.damaged();
+    unreported = unreported || !HasReportedCopies(*view.live.reports, disk.disk());
+  }
+  return left_out && unreported;
 }
 
 }  // namespace
@@ -296,6 +315,7 @@ std::vector<NameChain> NamingMemory::Plan(const State& state, const LiveMembers&
       chain.unopened_names = 1;
     }
     const ChainView view{state, live, record};
+    if (AwaitsReports(view)) continue;
     std::optional<NameChain> name;
     if (config.named().opened()) {
       name = PlanOpened(view, chain);

@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "lib/metadata/leader/chain_orders.h"
+#include "lib/metadata/leader/mirror_state.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
 
@@ -14,6 +16,12 @@ void Openings::OnReady(const PeerState& peer, const OpenReady& message) {
   if (named.epoch() != message.epoch() || !OwnsDisk(state_, peer, named.members(0).disk())) return;
   if (named.opened()) {
     SendOpened(context_, {message.chain()});  // it has missed it
+    return;
+  }
+  // It was named before a restart, in which it may have lost writes that those left out still have.
+  // Naming looks at that, and names the chain again.
+  if (state_.cluster_level() >= model::kRecoveryLevel &&
+      !IsSameLife(*chain, state_.FindDisk(named.members(0).disk())->disk())) {
     return;
   }
   OpenChains::One& one = ready_[message.chain()];

@@ -118,6 +118,7 @@ void Leader::OnHeartbeat(const PeerState& peer, const Heartbeat& message) {
     const DiskRoom* before = live_.room(room.disk());
     if (before != nullptr && before->scrub_order() != room.scrub_order()) Changed();
     live_.SetRoom(room);
+    automatic_recovery_.OnReport(room);
     slow_orders_.Heard(peer.id, room);
   }
   pace_orders_.OnHeartbeat(peer, message);

@@ -10,10 +10,13 @@
 #include "lib/base/limits.h"
 #include "lib/metadata/state/chain_names.h"
 #include "lib/metadata/state/chains.h"
+#include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/disks.h"
 #include "lib/metadata/state/line_changes.h"
+#include "lib/metadata/state/recovery.h"
 #include "lib/metadata/state/versions.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
 namespace {
@@ -78,7 +81,8 @@ void TellFormers(const Records& r, uint32_t chain, Outcome& out) {
   }
 }
 
-void Open(Records& r, const OpenChains::One& c, Outcome& out) {
+void Open(Records& r, const OpenChains::One& c, const std::set<uint32_t>& written_tables,
+          Outcome& out) {
   const ChainRecord* known = r.chains.Find(c.chain());
   // Only if nothing newer was named (5.5d). A fence that began meanwhile has named it again, so no
   // epoch opens whose name lacks a raise bound before (S2).
@@ -109,6 +113,9 @@ void Open(Records& r, const OpenChains::One& c, Outcome& out) {
   *record.mutable_config()->mutable_last_opened() = named;
   record.mutable_config()->clear_raises();
   record.clear_without();
+  if (ClusterLevel(r) >= model::kRecoveryLevel) {
+    NoteOpening(r, written_tables.contains(c.chain() >> 16), record);
+  }
   record.set_changed(VersionNow(r));
   r.chains.Put(c.chain(), std::move(record));
   TouchTable(r, c.chain() >> 16, out);
@@ -161,14 +168,20 @@ absl::Status Apply(Records& r, const ChangeMembers& c, Outcome& out) {
     without.insert(name.without().begin(), name.without().end());
     record.clear_without();
     for (uint32_t disk : without) record.add_without(disk);
+    if (ClusterLevel(r) >= model::kRecoveryLevel) NoteDepartures(name, c.now_seconds(), record);
     NameMembers(r, std::move(record), {name.members().begin(), name.members().end()}, out);
     out.result.set_changed(true);
+  }
+  for (const uint32_t chain : c.fence_down_chains()) {
+    const ChainRecord* known = r.chains.Find(chain);
+    if (known != nullptr && known->config().named().opened()) NameAgain(r, *known, out);
   }
   return absl::OkStatus();
 }
 
 absl::Status Apply(Records& r, const OpenChains& c, Outcome& out) {
-  for (const OpenChains::One& one : c.chains()) Open(r, one, out);
+  const std::set<uint32_t> written_tables = TablesWithWriters(r);
+  for (const OpenChains::One& one : c.chains()) Open(r, one, written_tables, out);
   return absl::OkStatus();
 }
 
@@ -186,7 +199,9 @@ absl::Status Apply(Records& r, const DropsDone& c, Outcome& out) {
     r.drops.Erase(lineage);
     EraseLine(r, lineage, out);
   }
-  for (uint32_t chain : c.former_chains()) r.formers.Erase({c.disk(), chain});
+  for (uint32_t chain : c.former_chains()) {
+    if (!IsKeptAside(r, c.disk(), chain)) r.formers.Erase({c.disk(), chain});
+  }
   out.events.chains.insert(c.former_chains().begin(), c.former_chains().end());
   out.result.set_changed(true);
   return absl::OkStatus();

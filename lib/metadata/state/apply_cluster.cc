@@ -92,6 +92,10 @@ void TakeDisk(Records& r, const NodeJoined& c, const DiskHere& here, Outcome& ou
       record.ejected_by_operator() || (same_life && record.disk().state() == Disk::EJECTED);
   // How the disk that was in its place has failed says nothing of this one.
   if (record.disk().store() != here.store()) record.clear_failed_incarnation();
+  if (here.damaged() && !record.damaged() && ClusterLevel(r) >= model::kRecoveryLevel) {
+    const int64_t down_since = record.down_since_seconds();
+    record.set_damaged_seconds(down_since != 0 ? down_since : c.now_seconds());
+  }
   Disk* disk = record.mutable_disk();
   disk->set_id(here.id());
   disk->set_node(c.node().id());

@@ -70,6 +70,12 @@ absl::Status ApplyOne(Records& r, const Command& command, Outcome& out) {
       return Apply(r, command.change_members(), out);
     case Command::kOpenChains:
       return Apply(r, command.open_chains(), out);
+    case Command::kRecoverChains:
+      return Apply(r, command.recover_chains(), out);
+    case Command::kKeepAside:
+      return Apply(r, command.keep_aside(), out);
+    case Command::kDiscardKept:
+      return Apply(r, command.discard_kept(), out);
     case Command::kForgetDisk:
       return Apply(r, command.forget_disk(), out);
     case Command::kUpdateGroup:

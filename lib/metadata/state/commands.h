@@ -48,6 +48,11 @@ absl::Status Apply(Records& r, const ClusterSettings& c, Outcome& out);
 absl::Status Apply(Records& r, const SetMaintenance& c, Outcome& out);
 absl::Status Apply(Records& r, const MaintenanceCompleteRequest& c, Outcome& out);
 
+// apply_recovery.cc
+absl::Status Apply(Records& r, const RecoverChains& c, Outcome& out);
+absl::Status Apply(Records& r, const KeepAside& c, Outcome& out);
+absl::Status Apply(Records& r, const RecoverDiscardRequest& c, Outcome& out);
+
 // apply_groups.cc
 absl::Status Apply(Records& r, const UpdateGroup& c, Outcome& out);
 absl::Status Apply(Records& r, const DeleteGroup& c, Outcome& out);

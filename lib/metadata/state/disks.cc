@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "lib/metadata/state/recovery.h"
 #include "lib/metadata/state/versions.h"
 
 namespace storpool::metadata {
@@ -23,6 +24,7 @@ void DiskBecomes(Records& r, uint32_t disk, Disk::State state, const std::string
 }
 
 void PutFormer(Records& r, uint32_t disk, uint32_t chain) {
+  if (IsKeptAside(r, disk, chain)) return;
   FormerRecord former;
   former.set_disk(disk);
   former.set_chain(chain);

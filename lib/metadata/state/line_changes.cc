@@ -11,6 +11,7 @@
 #include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/lines.h"
+#include "lib/metadata/state/recovery.h"
 #include "lib/metadata/state/volume_parts.h"
 #include "lib/model/cluster_level.h"
 
@@ -76,6 +77,7 @@ absl::Status SetParent(const Records& r, Line& line, const Volume& parent) {
 // From the foreign parent of its line, which is there.
 void StartFill(Records& r, const Volume& volume) {
   const Line& line = *r.lines.Find(volume.lineage());
+  NoteWriter(r, volume);
   FillRecord fill;
   fill.set_volume(volume.id());
   fill.set_lineage(line.lineage());

@@ -9,6 +9,7 @@
 #include "lib/metadata/state/collecting.h"
 #include "lib/metadata/state/fences.h"
 #include "lib/metadata/state/lines.h"
+#include "lib/metadata/state/recovery.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/model/cluster_level.h"
 
@@ -42,6 +43,7 @@ void RemoveAttachment(Records& r, uint64_t volume, uint32_t client, Outcome& out
 
 void AddAttachment(Records& r, Volume volume, uint32_t client, Rights rights, bool waits,
                    Outcome& out) {
+  if (rights == READ_WRITE) NoteWriter(r, volume);
   std::set<uint32_t> used;
   auto mine = r.attachments_by_client.lower_bound({client, 0});
   for (; mine != r.attachments_by_client.end() && mine->first == client; ++mine) {

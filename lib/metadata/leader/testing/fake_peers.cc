@@ -129,6 +129,7 @@ void FakeNode::FillBeat(storpool::Heartbeat& beat) {
   for (const DiskHere& disk : disks) {
     DiskRoom& room = *beat.add_disks();
     room.set_disk(disk.id());
+    room.set_incarnation(disk.incarnation());
     room.set_usable_bytes(disk.size_bytes());
     room.set_stored_bytes(stored_bytes);
     room.set_free_bytes(disk.size_bytes() - stored_bytes);

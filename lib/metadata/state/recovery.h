@@ -1,0 +1,39 @@
+// What metadata records so that a chain can continue from a surviving mirror (design 5.5e).
+//
+// Invariant: while IsUnwritten holds for a chain, no session that may write has existed on its
+// table since the chain last opened. Every acknowledged write is then at or below that opening's T.
+#pragma once
+
+#include <cstdint>
+#include <set>
+#include <vector>
+
+#include "lib/metadata/state/records.h"
+
+namespace storpool::metadata {
+
+// Epoch 0 without members if the chain was never opened.
+const ChainConfig& LastOpened(const ChainRecord& record);
+
+bool IsUnwritten(const Records& r, const ChainRecord& record);
+std::set<uint32_t> TablesWithWriters(const Records& r);
+// Called before any session may write the volume.
+void NoteWriter(Records& r, const Volume& volume);
+// Called before `name` replaces the record's config.
+void NoteDepartures(const NameChain& name, int64_t now_seconds, ChainRecord& record);
+// Called when the record's newest config has opened.
+void NoteOpening(const Records& r, bool has_writers, ChainRecord& record);
+
+// Whether the disk's copy of the chain must not be dropped (5.5h).
+bool IsKeptAside(const Records& r, uint32_t disk, uint32_t chain);
+
+// The part of a volume or snapshot that is read from one chain.
+struct ChainShare {
+  uint32_t chain = 0;
+  uint64_t lineage = 0;  // its own, or that of a foreign parent
+  uint64_t size_bytes = 0;
+};
+std::vector<ChainShare> SharesOn(const Records& r, const Volume& volume,
+                                 const std::set<uint32_t>& chains);
+
+}  // namespace storpool::metadata
