@@ -55,6 +55,16 @@ bool Ledger::IsDurableElsewhere(DiskId disk, ChainId chain, Version version) con
   });
 }
 
+bool Ledger::NeverServesAlone(DiskId disk) const {
+  for (const auto& [id, chain] : chains_) {
+    const Epoch opened = chain.openings.empty() ? Epoch() : chain.openings.rbegin()->first;
+    for (auto it = chain.names.lower_bound(opened); it != chain.names.end(); ++it) {
+      if (it->second.serving == std::vector{disk}) return false;
+    }
+  }
+  return true;
+}
+
 bool Ledger::IsDurable(DiskId disk, const Held& held) const {
   if (held.position == 0) return true;
   const auto it = durable_.find(disk);

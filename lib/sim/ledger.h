@@ -52,6 +52,8 @@ class Ledger {
   void LookDone();
 
   bool IsDurableElsewhere(DiskId disk, ChainId chain, Version version) const;
+  // In the last opened config of any chain, or in one that may still open.
+  bool NeverServesAlone(DiskId disk) const;
   const absl::Status& verdict() const { return verdict_; }
   uint64_t voided() const { return voided_; }
 

@@ -84,18 +84,21 @@ std::unique_ptr<SimNode> SimNode::Clone(Random& random) const {
   return clone;
 }
 
+void FormatDisk(Site& site, env::Reactor& reactor, SimNode::DiskHere& disk, StoreId store) {
+  BufferPool pool;
+  env::MemoryDevice device(reactor, &disk.disk);
+  std::optional<absl::Status> status;
+  chunkstore::Format(device, reactor, pool,
+                     {.cluster = site.cluster, .disk = disk.id, .store = store},
+                     [&status](absl::Status s) { status = s; });
+  site.world.RunUntil(site.world.now() + kFormatTime, [&status] { return status.has_value(); });
+  SP_CHECK(status.has_value() && status->ok());
+}
+
 void SimNode::Format() {
   const auto reactor = site_.world.MakeReactor();
-  BufferPool pool;
   for (DiskHere& disk : disks_) {
-    env::MemoryDevice device(*reactor, &disk.disk);
-    std::optional<absl::Status> status;
-    chunkstore::Format(
-        device, *reactor, pool,
-        {.cluster = site_.cluster, .disk = disk.id, .store = StoreId(site_.world.random().Next())},
-        [&status](absl::Status s) { status = s; });
-    site_.world.RunUntil(site_.world.now() + kFormatTime, [&status] { return status.has_value(); });
-    SP_CHECK(status.has_value() && status->ok());
+    FormatDisk(site_, *reactor, disk, StoreId(site_.world.random().Next()));
   }
 }
 

@@ -76,6 +76,9 @@ class SimNode {
   std::unique_ptr<Life> life_;
 };
 
+// Makes an empty store. Lets virtual time pass.
+void FormatDisk(Site& site, env::Reactor& reactor, SimNode::DiskHere& disk, StoreId store);
+
 // What uses one volume of a client at a time; outlives it.
 class ClientUser {
  public:

@@ -6,8 +6,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "lib/model/cluster_level.h"
 #include "lib/sim/checkers.h"
 #include "lib/sim/cloned_machine.h"
+#include "lib/sim/disk_death.h"
 #include "lib/sim/disk_trouble.h"
 #include "lib/sim/nemesis.h"
 
@@ -71,6 +73,7 @@ class OneRun {
     cluster_.set_look([this] {
       cloned_.Look();
       watch_.Look();
+      if (disk_death_) disk_death_->Look();
       LookAtWaits();
     });
   }
@@ -92,9 +95,12 @@ class OneRun {
     }
     if (options_.faults) {
       if (HasTrouble(options_.seed)) trouble_.emplace(cluster_, options_.seed);
+      if (LosesDisk(options_.seed)) SP_RETURN_IF_ERROR(PlanDiskDeath());
       nemesis_.RunFor(options_.load_time, trouble_ ? &*trouble_ : nullptr,
                       [this] { cluster_.Look(); });
       nemesis_.End();
+      report_.counts.dead_disks = disk_death_ && disk_death_->happened();
+      disk_death_.reset();
       if (trouble_) trouble_->End();
       cluster_.Heal();
     } else {
@@ -111,6 +117,13 @@ class OneRun {
              (!options_.faults || cluster_.load().counts().ended >= kOperationsMin);
     });
     return AtRest();
+  }
+
+  absl::Status PlanDiskDeath() {
+    disk_death_.emplace(cluster_, watch_, options_.seed);
+    metadata::Command raise;
+    raise.mutable_raise_cluster_level()->set_to(model::kRecoveryLevel);
+    return cluster_.metadata().Do(raise).status();
   }
 
   void LookAtWaits() {
@@ -275,6 +288,7 @@ class OneRun {
   Nemesis nemesis_;
   Watch watch_;
   std::optional<DiskTrouble> trouble_;
+  std::optional<DiskDeath> disk_death_;
   std::optional<Instant> healthy_since_;  // after the last fault
   Instant news_until_;
   absl::Status waited_;
@@ -319,6 +333,7 @@ std::string ToString(const RunCounts& r) {
              r.metadata_lives, r.partitions, r.drops, r.slow_links, r.pauses, r.failed_disks,
              r.slow_disks, r.silent_disks, r.rotten_blocks, r.repairs, r.stops, r.detaches,
              r.longest_request.millis(), r.virtual_time.millis() / 1000, r.trace_hash) +
+         (r.dead_disks == 0 ? "" : ", a disk died") +
          (r.snapshots.asked == 0 ? "" : ToString(r.snapshots)) +
          (r.clones.made == 0 ? "" : ToString(r.clones));
 }

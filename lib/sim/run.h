@@ -37,6 +37,7 @@ struct RunCounts {
   uint64_t drops = 0;
   uint64_t slow_links = 0;
   uint64_t pauses = 0;  // only in runs of virtual machines
+  uint64_t dead_disks = 0;
   // Only in runs with such trouble (lib/sim/disk_trouble.h).
   uint64_t failed_disks = 0;
   uint64_t slow_disks = 0;
@@ -59,6 +60,9 @@ struct RunReport {
 
 // A third of all seeds have bad disks, two disks a node or fewer copies than nodes.
 inline bool HasTrouble(uint64_t seed) { return seed % 3 == 1; }
+
+// In a fifth of all seeds a disk may die while its node restarts; never beside a disk that rots.
+inline bool LosesDisk(uint64_t seed) { return seed % 13 >= 9 && !HasTrouble(seed); }
 
 // A third of all seeds take snapshots, with bad disks and without.
 inline bool TakesSnapshots(uint64_t seed) { return seed / 4 % 3 == 2; }

@@ -113,6 +113,13 @@ TEST_P(SeedsTest, NothingIsLostAndEverythingIsExercised) {
   }
 }
 
+TEST(DiskDeathTest, HappensInSomeSeeds) {
+  for (uint64_t seed = 1; seed <= 2 * kSeedsPerGroup; ++seed) {
+    if (LosesDisk(seed) && RunSeed(seed).dead_disks > 0) return;
+  }
+  FAIL() << "no disk has died";
+}
+
 INSTANTIATE_TEST_SUITE_P(Groups, SeedsTest, testing::Range<uint64_t>(0, kGroups));
 
 }  // namespace
