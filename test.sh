@@ -186,6 +186,7 @@ for pid in $(leftovers); do
   kill -KILL "$pid" 2>/dev/null
 done
 
+gcc=(--config=fast)
 unit=(--test_tag_filters=-cluster,-slow --build_tag_filters=-slow)
 cluster=(--config=cluster --test_env=RELEASED_PROGRAMS)
 sanitized=("${sanitized_always[@]}")
@@ -194,6 +195,7 @@ canaries=()
 tidy="tools/tidy.py --unreleased"
 if [[ $tier == all ]]; then
   flags+=(--test_env=STORPOOL_TEST_LONG=1)
+  gcc=()
   unit=(--test_tag_filters=-cluster)
   cluster+=(--test_tag_filters=cluster)
   sanitized=(//lib/... //tests/sim/...)
@@ -210,12 +212,12 @@ run_changed() {
   for name in nearest unit cluster; do
     mapfile -t targets < <(sed -n "s/^$name //p" "$scratch/affected")
     [[ $name != cluster ]] || options=("${cluster[@]}")
-    ((${#targets[@]} == 0)) || phase "$name" "${options[@]}" "${targets[@]}" || return
+    ((${#targets[@]} == 0)) || phase "$name" "${gcc[@]}" "${options[@]}" "${targets[@]}" || return
   done
 }
 
-run_unit() { phase unit "${unit[@]}" -- //... -//tests/lint/...; }
-run_cluster() { phase cluster "${cluster[@]}" //...; }
+run_unit() { phase unit "${gcc[@]}" "${unit[@]}" -- //... -//tests/lint/...; }
+run_cluster() { phase cluster "${gcc[@]}" "${cluster[@]}" //...; }
 
 compile_apart() {
   bazel build "${flags[@]}" --config=apart //... && echo "ok   every file compiles by itself"
@@ -247,7 +249,7 @@ run_full() {
   CANARY_FLAGS=$canary_flags checks canary tests/canary/run.sh "${canaries[@]}"
 }
 
-phase lint //tests/lint/...
+phase lint "${gcc[@]}" //tests/lint/...
 case $tier in
   changed) run_changed ;;
   quick) run_unit; run_cluster ;;
