@@ -40,11 +40,16 @@ def write_report(outcomes):
     """Writes JUnit XML for (case, outcome, message); outcome is None, "failure" or "skipped"."""
     suite = ET.Element("testsuite")
     for name, outcome, message in outcomes:
-        case = ET.SubElement(suite, "testcase", name=name.replace("__main__.", ""))
+        case = ET.SubElement(suite, "testcase", name=name)
         if outcome:
             ET.SubElement(case, outcome, message=message)
     if path := os.environ.get("XML_OUTPUT_FILE"):
         ET.ElementTree(suite).write(path)
+
+
+def name_of(case):
+    # Through the class, because a test may have an attribute named id.
+    return type(case).id(case).replace("__main__.", "")
 
 
 def cases_of(suite):
@@ -67,12 +72,13 @@ class Runner(unittest.TextTestRunner):
         wanted = os.environ.get("TESTBRIDGE_TEST_ONLY", "")
         shard = int(os.environ.get("TEST_SHARD_INDEX", "0"))
         shards = int(os.environ.get("TEST_TOTAL_SHARDS", "1"))
-        cases = [case for case in cases_of(test) if wanted in case.id()]
+        cases = [case for case in cases_of(test) if wanted in name_of(case)]
         self.verbosity = 2
         result = super().run(unittest.TestSuite(cases[shard::shards]))
-        write_report([(case.id(), None, "") for case in result.passed] +
-                     [(case.id(), "failure", "") for case, _ in result.failures + result.errors] +
-                     [(case.id(), "skipped", reason) for case, reason in result.skipped])
+        failed = result.failures + result.errors
+        write_report([(name_of(case), None, "") for case in result.passed] +
+                     [(name_of(case), "failure", "") for case, _ in failed] +
+                     [(name_of(case), "skipped", reason) for case, reason in result.skipped])
         return result
 
 

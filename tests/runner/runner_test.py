@@ -10,7 +10,7 @@ from pathlib import Path
 
 CASES = """
 class T(unittest.TestCase):
-    def test_a(self): pass
+    def test_a(self): self.id = 7
     def test_b(self):
         with self.subTest(n=1): self.fail()
     def test_c(self): self.skipTest("needs root")
