@@ -156,7 +156,7 @@ threaded_targets() {
 # Where bytes from the disk and the wire are read, and where they are kept; --all takes more.
 sanitized_always=(//lib/base/... //lib/block/... //lib/chain/... //lib/chunkstore/...
   //lib/client/... //lib/env/... //lib/frontends/... //lib/offline/... //lib/node/...
-  //lib/wire/... -//lib/env/address/... -//lib/env/etcd/... -//lib/env/rocksdb/...)
+  //lib/wire/... -//lib/env/address/... -//lib/env/etcd/...)
 
 # Processes that a test of this workspace has left behind; prints their ids.
 leftovers() {
