@@ -22,6 +22,7 @@ std::vector<Command> IscsiTargetCommands();
 std::vector<Command> MetadataCommands();
 std::vector<Command> MetadataSharingCommands();
 std::vector<Command> MetadataStatusCommands();
+std::vector<Command> RollbackCommands();
 std::vector<Command> DiskCommands();
 std::vector<Command> DiskListCommands();
 std::vector<Command> DriveCommands();

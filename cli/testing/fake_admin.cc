@@ -66,6 +66,13 @@ template <class Request>
 void Fill(FakeAdmin&, const Request&, RecoverAnswer& answer) {
   answer = PlannedRecovery();
 }
+void Fill(FakeAdmin&, const ForgottenListRequest&, ForgottenListAnswer& answer) {
+  Volume& volume = *answer.add_volumes()->mutable_volume();
+  volume.set_id(9);
+  volume.set_name("db");
+  volume.set_global_id("sofia.one.9");
+  volume.set_size_bytes(uint64_t{1} << 30);
+}
 void Fill(FakeAdmin&, const SettingsListRequest&, SettingsListAnswer& answer) {
   answer.mutable_settings()->set_rebuild_delay_seconds(600);
 }

@@ -155,6 +155,10 @@ class Admin final : public Commands {
   void Call(const ClusterLevelRaiseRequest& request, Done<ChangeAnswer> done);
 
   void Call(const MetadataStatusRequest& request, Done<MetadataStatusAnswer> done);
+  void Call(const ForgottenListRequest& request, Done<ForgottenListAnswer> done);
+  void Call(const ForgottenAdoptRequest& request, Done<ChangeAnswer> done);
+  void Call(const RollbackConfirmRequest& request, Done<ChangeAnswer> done);
+  void Call(const MetadataRescanRequest& request, Done<ChangeAnswer> done);
   void Call(const MetadataRemoveRequest& request, Done<ChangeAnswer> done);
   void Call(const MetadataAddRequest& request, Done<MetadataAddAnswer> done);
   void Call(const MetadataJoinRequest& request, Done<MetadataJoinAnswer> done);

@@ -23,18 +23,38 @@ constexpr std::string_view kToRead[] = {
     "TaskList",          "TemplateList",       "VolumeDescribe",
     "VolumeInfo",        "VolumeList",         "VolumeStatus",
     "TrafficList",       "GovernorStatus",     "SettingsList",
-    "MaintenanceStatus", "MaintenanceList",    "RecoverStatus"};
+    "MaintenanceStatus", "MaintenanceList",    "ForgottenList",
+    "RecoverStatus"};
 constexpr std::string_view kToOperate[] = {
     "AlarmClear",     "Attach",       "AttachReconnect", "Detach",       "IscsiChange",
     "KeyValueChange", "Reassign",     "SnapshotCreate",  "VolumeCreate", "VolumeDelete",
     "VolumeFreeze",   "VolumeRebase", "VolumeRevert",    "VolumeUpdate", "AlarmAcknowledge"};
-constexpr std::string_view kToAdminister[] = {
-    "ClusterLevelRaise",    "DiskEject",      "DiskForget",     "DiskUpdate",
-    "MetadataAdd",          "MetadataBackup", "MetadataRemove", "PlacementGroupDelete",
-    "PlacementGroupUpdate", "RelocatorSet",   "ServiceForget",  "TemplateCreate",
-    "TemplateDelete",       "TemplateUpdate", "DiskScrub",      "DiskAdd",
-    "DiskRemove",           "DiskLocate",     "SettingsUpdate", "MaintenanceSet",
-    "MaintenanceComplete",  "Recover",        "RecoverDiscard"};
+constexpr std::string_view kToAdminister[] = {"ClusterLevelRaise",
+                                              "DiskAdd",
+                                              "DiskEject",
+                                              "DiskForget",
+                                              "DiskLocate",
+                                              "DiskRemove",
+                                              "DiskScrub",
+                                              "DiskUpdate",
+                                              "ForgottenAdopt",
+                                              "MaintenanceComplete",
+                                              "MaintenanceSet",
+                                              "MetadataAdd",
+                                              "MetadataBackup",
+                                              "MetadataRemove",
+                                              "MetadataRescan",
+                                              "PlacementGroupDelete",
+                                              "PlacementGroupUpdate",
+                                              "Recover",
+                                              "RecoverDiscard",
+                                              "RelocatorSet",
+                                              "RollbackConfirm",
+                                              "ServiceForget",
+                                              "SettingsUpdate",
+                                              "TemplateCreate",
+                                              "TemplateDelete",
+                                              "TemplateUpdate"};
 // These want an admin's key while the cluster is not locked, too: so nobody locks himself out, and
 // no stranger makes a token for later.
 constexpr std::string_view kToKeepKeys[] = {"AccessLock", "TokenCreate", "TokenDelete",

@@ -62,7 +62,8 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
   const health::Findings kept = health::OfKeptCopies(leader_);
   causes.Append(kept);
   const health::ChainFindings chains = health::OfChains(leader_, causes, now, answer);
-  health::Findings all = chains.dangers;
+  health::Findings all = health::OfRollback(leader_);  // It explains the others.
+  all.Append(chains.dangers);
   for (const health::Findings& more :
        {health::OfMetadata(StatusOfMetadata()), nodes, disks, kept, health::OfLostRanges(leader_),
         chains.others, health::OfClients(leader_, answer), links, OfIscsi(),

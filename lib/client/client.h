@@ -248,6 +248,7 @@ class Client final : private control::MetadataLink::Handler,
   bool link_up_ = false;
   bool registered_ = false;
   uint64_t term_ = 0;  // the highest seen
+  uint64_t seen_version_ = 0;  // of metadata's state, the last seen
   uint64_t heartbeat_number_ = 0;
   Duration heartbeat_every_;
   std::string cluster_name_;

@@ -48,6 +48,8 @@ void Client::Register() {
   hello.set_proof(proof.data(), proof.size());
   hello.set_process(local_.self.process.value());
   hello.set_version(options_.version);
+  hello.set_seen_term(term_);
+  hello.set_seen_version(seen_version_);
   ClientHere& here = *hello.mutable_client();
   here.set_id(options_.id.value());
   here.set_name(options_.name);
@@ -131,6 +133,7 @@ bool Client::Send(const FromController& message) {
 
 // All that comes at once is taken at once: each volume looks at the map once, not for each section.
 void Client::OnSections(const Sections& sections) {
+  seen_version_ = sections.version();
   directory::Changes all;
   for (const Section& section : sections.sections()) {
     const absl::StatusOr<directory::Changes> changes = directory_.Apply(section);

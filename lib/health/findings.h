@@ -63,6 +63,9 @@ Findings OfMaintenance(const metadata::Leader& leader, Instant now);
 Findings OfMetadata(const MetadataStatusAnswer& metadata);
 Findings OfRestoration(const metadata::Leader& leader);
 
+// findings_of_rollback.cc
+Findings OfRollback(const metadata::Leader& leader);
+
 // findings_of_disks.cc
 Findings OfDisks(const metadata::Leader& leader, Instant now, StatusAnswer& answer);
 Findings OfCapacity(const metadata::Leader& leader, StatusAnswer& answer);

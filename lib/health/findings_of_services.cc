@@ -221,7 +221,8 @@ Findings OfRestoration(const metadata::Leader& leader) {
       std::ranges::find_if(nodes, [&](uint32_t node) { return !leader.live().node(node).up; });
   FindingDraft draft = findings.Add(
       Finding::CRITICAL, "restoring", "metadata",
-      absl::StrCat("restored from a backup: waits for node ", absl::StrJoin(nodes, ", "),
+      absl::StrCat(cluster.restored_version() == 0 ? "restored from a backup" : "in restore mode",
+                   ": waits for node ", absl::StrJoin(nodes, ", "),
                    " to register; use 'service node ID forget' if a node is permanently lost"));
   draft
       .Because(

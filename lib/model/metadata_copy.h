@@ -1,5 +1,5 @@
 // The metadata copy: names, sizes and other records that the data does not imply, stored as notes
-// on the data disks so that metadata can be rebuilt (design 6.13). Nodes treat it as opaque bytes.
+// on the data disks so that metadata can be rebuilt (design 6.13). Nodes read only its version.
 #pragma once
 
 #include <cstddef>

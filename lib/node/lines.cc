@@ -159,6 +159,15 @@ void Lines::SayHere() {
   reports_.Send(message);
 }
 
+std::set<TableId> Lines::TablesInUse() const {
+  std::set<TableId> tables;
+  for (LineageId lineage : wanted_) {
+    const model::Line* line = Find(lineage);
+    if (line != nullptr && !line->dropped) tables.insert(line->table);
+  }
+  return tables;
+}
+
 void Lines::ReportProgress() {
   for (LineageId lineage : ordered_) {
     for (DiskHost* disk : chains_.disks()) {

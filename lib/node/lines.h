@@ -61,6 +61,8 @@ class Lines {
 
   // What metadata is asked for after each registration: all that are known and not dropped.
   const std::set<LineageId>& wanted() const { return wanted_; }
+  // Those with a line that is not known to be deleted.
+  std::set<TableId> TablesInUse() const;
   uint64_t highest_lineage() const { return highest_lineage_; }
   uint64_t highest_volume() const { return highest_volume_; }
 

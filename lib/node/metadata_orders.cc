@@ -85,6 +85,7 @@ void MetadataSession::OnSlowDisk(const SlowDisk& order) {
 }
 
 void MetadataSession::OnSections(const Sections& sections) {
+  seen_version_ = sections.version();
   for (const Section& section : sections.sections()) {
     const absl::StatusOr<directory::Changes> changes = directory_.Apply(section);
     if (!changes.ok()) {
@@ -102,6 +103,7 @@ void MetadataSession::OnSections(const Sections& sections) {
     }
     lines_.OnChanged(*changes);
   }
+  if (!gone_chains_.empty()) DropChains(DropOrder());
 }
 
 void MetadataSession::KeepDisks(const DisksSection& disks) {
@@ -171,8 +173,16 @@ void MetadataSession::DropChains(const DropOrder& order) {
     const absl::StatusOr<model::ChainConfig> config = control::ToModel(message);
     if (config.ok()) drop(*config);
   }
-  for (uint32_t raw : order.gone_chains()) {  // as an epoch without any member
-    model::ChainConfig nobody;
+  // Metadata deletes a table when it knows no volume there, but it may have forgotten some.
+  gone_chains_.insert(order.gone_chains().begin(), order.gone_chains().end());
+  const std::set<TableId> in_use =
+      gone_chains_.empty() ? std::set<TableId>() : lines_.TablesInUse();
+  for (uint32_t raw : std::exchange(gone_chains_, {})) {
+    if (in_use.contains(ChainId::FromRaw(raw).table())) {
+      gone_chains_.insert(raw);
+      continue;
+    }
+    model::ChainConfig nobody;  // an epoch without any member
     nobody.chain = ChainId::FromRaw(raw);
     nobody.epoch = Epoch(kEpochMax);
     nobody.opened = true;

@@ -14,6 +14,7 @@
 #include "lib/node/drives.h"
 #include "lib/node/lines.h"
 #include "lib/node/peers.h"
+#include "lib/node/restore_report.h"
 #include "lib/node/space.h"
 
 namespace storpool::node {
@@ -107,6 +108,8 @@ void MetadataSession::Register() {
   r.set_process(identity_.process.value());
   r.set_version(identity_.version);
   r.set_takes_drive_orders(true);
+  r.set_seen_term(term_);
+  r.set_seen_version(std::max(seen_version_, StoredMetadataVersion(chains_)));
   NodeHere& node = *r.mutable_node();
   node.set_id(services_.self.value());
   node.set_name(identity_.name);
@@ -217,7 +220,8 @@ void MetadataSession::OnRegistered(const Registered& registered) {
   if (registered.heartbeat_ms() > 0) {
     beat_every_ = Duration::Millis(std::max(registered.heartbeat_ms(), kHeartbeatMsMin));
   }
-  owes_lines_ = registered.restoring();
+  gone_chains_.clear();  // Ordered again, if they are still gone.
+  registered_ = registered;
   SayLinesIfDue();
   ToMetadata message;
   Subscribe& subscribe = *message.mutable_subscribe();
@@ -237,7 +241,13 @@ void MetadataSession::OnRegistered(const Registered& registered) {
 
 // With that metadata takes this node for heard (R22): a disk that is not open yet may know more.
 void MetadataSession::SayLinesIfDue() {
-  if (!drives_.opening() && std::exchange(owes_lines_, false)) lines_.SayHere();
+  if (drives_.opening() || !registered_.restoring()) return;
+  registered_.clear_restoring();
+  if (registered_.has_copy_above_version()) {
+    ReportChainConfigs(chains_, reports_);
+    ReportMetadataCopy(chains_, registered_.copy_above_version(), reports_);
+  }
+  lines_.SayHere();
 }
 
 NodeFigures MetadataSession::Figures() {

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -109,7 +110,9 @@ class MetadataSession : private control::MetadataLink::Handler {
   uint64_t term_ = 0;
   uint64_t beats_ = 0;
   bool stopped_ = false;
-  bool owes_lines_ = false;  // to a metadata that was restored
+  Registered registered_;           // the last; `restoring` is cleared when the lines were reported
+  uint64_t seen_version_ = 0;       // of metadata's state, the last seen
+  std::set<uint32_t> gone_chains_;  // to be dropped once all lines on their table are deleted
   Duration beat_every_;
   env::Timer beat_;
   env::Timer register_again_;

@@ -336,6 +336,10 @@ TEST_F(ThreeNodes, AChainOfATableThatIsNoMoreIsDropped) {
   order.mutable_drop()->add_gone_chains(cluster.chain().raw());
   cluster.Broadcast(order);
   cluster.RunFor(Duration::Millis(100));
+  ASSERT_EQ(client->Write(1, 1, Bytes(2)), wire::Result::kOk) << "its volume is not deleted";
+  *order.mutable_sections()->add_sections()->mutable_line() = cluster.DeletedLine();
+  cluster.Broadcast(order);
+  cluster.RunFor(Duration::Millis(100));
   for (uint16_t id : {1, 2, 3}) {
     EXPECT_EQ(CountRole(cluster, id, chain::ReplicaStatus::Role::kNone), 1u);
   }

@@ -22,7 +22,8 @@ ROLES = {
         KeyValueBuckets KeyValueRead MetadataStatus PlacementGroupList RelocatorDisks
         RelocatorStatus ServiceList SnapshotList SpaceList Status TaskList TemplateList
         VolumeDescribe VolumeInfo VolumeList VolumeStatus Watch TrafficList GovernorStatus
-        SettingsList MaintenanceStatus MaintenanceList RecoverStatus SnapshotChanges""",
+        SettingsList MaintenanceStatus MaintenanceList RecoverStatus SnapshotChanges
+        ForgottenList""",
     "operate": """AlarmClear Attach AttachReconnect Detach IscsiChange KeyValueChange Reassign
         SnapshotCreate VolumeCreate VolumeDelete VolumeFreeze VolumeRebase VolumeRevert
         VolumeUpdate AlarmAcknowledge""",
@@ -30,7 +31,7 @@ ROLES = {
         MetadataBackup MetadataRemove PlacementGroupDelete PlacementGroupUpdate RelocatorSet
         ServiceForget TemplateCreate TemplateDelete TemplateUpdate TokenCreate TokenDelete
         TokenList DiskScrub DiskAdd DiskRemove DiskLocate SettingsUpdate MaintenanceSet
-        MaintenanceComplete Recover RecoverDiscard""",
+        MaintenanceComplete ForgottenAdopt RollbackConfirm MetadataRescan Recover RecoverDiscard""",
 }
 BY_TICKET = "MetadataJoin"
 CODE = grpc.StatusCode

@@ -13,6 +13,7 @@ constexpr int kRaisesPerMessage = 1 << 16;
 }  // namespace
 
 void SendNames(const Context& context, const std::set<uint32_t>& chains) {
+  if (context.state.cluster().restoring()) return;  // Members may know a later opened config.
   std::map<uint32_t, FromMetadata> by_node;
   std::map<uint32_t, int> raises_in;  // what is collected for a node
   const auto send = [&](uint32_t node, FromMetadata& message) {
@@ -41,6 +42,7 @@ void SendNames(const Context& context, const std::set<uint32_t>& chains) {
 }
 
 void SendOpened(const Context& context, const std::set<uint32_t>& chains) {
+  if (context.state.cluster().restoring()) return;
   std::map<uint32_t, Opened> opened;
   for (uint32_t raw : chains) {
     const ChainRecord* chain = context.state.FindChain(raw);

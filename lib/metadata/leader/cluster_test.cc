@@ -166,10 +166,15 @@ TEST_F(ClusterTest, SignsOfLifeComeToThoseWhoKnowThem) {
 
 TEST_F(ClusterTest, ALineThatIsGoneIsSaidToBe) {
   cluster.Standard();
-  const auto sections = SectionsAbove(cluster.state(), "line/77", 0);
+  ASSERT_TRUE(cluster.CreateVolume("v").ok());
+  Command remove;
+  remove.mutable_delete_volume()->mutable_remove()->set_name("v");
+  ASSERT_TRUE(Do(remove).ok());
+  cluster.Run(Duration::Seconds(1));
+  const auto sections = SectionsAbove(cluster.state(), "line/1", 0);
   ASSERT_EQ(sections.size(), 1u);
   EXPECT_TRUE(sections[0].line().dropped());
-  EXPECT_TRUE(SectionsAbove(cluster.state(), "line/77", UINT32_MAX).empty());
+  EXPECT_TRUE(SectionsAbove(cluster.state(), "line/1", UINT32_MAX).empty());
 }
 
 TEST_F(ClusterTest, ARestartLoadsWhatWasThere) {
@@ -244,7 +249,8 @@ TEST_F(ClusterTest, ABackupComesBackAboveEverythingSeen) {
   cluster.client(1).Start();
   cluster.Run(Duration::Seconds(2));
   EXPECT_TRUE(cluster.state().cluster().restoring());  // node 3 has not said what it knows
-  EXPECT_FALSE(cluster.client(1).Find("v")->granted());
+  EXPECT_FALSE(cluster.state().attachments().begin()->second.attachment().granted());
+  EXPECT_TRUE(SectionsAbove(cluster.state(), "attachments/1", 0).empty());
   cluster.node(3).Start();
   cluster.Run(Duration::Seconds(3));
   EXPECT_FALSE(cluster.state().cluster().restoring());
@@ -265,7 +271,8 @@ TEST_F(ClusterTest, ABackupComesBackAboveEverythingSeen) {
   subscribe.mutable_subscribe()->add_sections()->set_section(LineSectionName(lost));
   cluster.node(1).Say(subscribe);
   cluster.Run(Duration::Millis(50));
-  EXPECT_NE(cluster.leader().live().alarms().back().text().find("has 1 lines"), std::string::npos);
+  EXPECT_NE(cluster.leader().live().alarms().back().text().find("has 1 volumes"),
+            std::string::npos);
 }
 
 TEST_F(ClusterTest, ALineThatIsGoneIsToldOnceAndFollowedNoMore) {

@@ -32,6 +32,7 @@ std::set<std::pair<uint32_t, uint32_t>> KeptByNode(const State& state) {
 }  // namespace
 
 void SendDrops(const Context& context, const std::set<uint32_t>& disks) {
+  if (context.state.cluster().restoring()) return;    // A former member may have joined again.
   std::map<uint32_t, std::vector<DropOrder>> orders;  // by node
   const auto page_for = [&](uint32_t node) -> DropOrder& {
     std::vector<DropOrder>& pages = orders[node];

@@ -148,7 +148,8 @@ void Expiry::Tick(Instant now) {
   ticked_at_ = now;
   Checkpoint(now);
   if (expiring_ || now < expire_from_ || !state_.initialized()) return;
-  if (state_.cluster().restoring()) return;
+  // After a rollback a snapshot may lack the extension that it was given.
+  if (state_.cluster().restoring() || state_.cluster().has_rollback()) return;
   DateByLife(now, wall);
   Command command;
   DeleteExpired& expired = *command.mutable_delete_expired();

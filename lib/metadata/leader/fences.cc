@@ -70,6 +70,7 @@ void Fences::Decide(const LiveMembers& live, ChangeMembers& change) {
 }
 
 void Fences::SendRaise(const FenceRecord& fence) const {
+  if (state_.cluster().restoring()) return;  // Sessions work on until new ones can be granted.
   FromMetadata message;
   RaiseOrder& order = *message.mutable_raise();
   order.set_fence(fence.id());

@@ -30,7 +30,8 @@ Leader::Leader(env::Reactor& reactor, Replica& replica, env::ReplicatedLog& log,
                },
                [this] { Changed(); }},
       proposals_(context_, log),
-      registration_(context_, [this](const PeerState& peer) { OnJoined(peer); }),
+      rollback_guard_(context_, log.last_index()),
+      registration_(context_, rollback_guard_, [this](const PeerState& peer) { OnJoined(peer); }),
       tick_(reactor, [this] { Tick(); }) {}
 
 Leader::~Leader() {
@@ -58,6 +59,8 @@ void Leader::OnApplied(const Command& command, const Outcome& outcome, uint64_t 
   if (outcome.status.ok()) controllers_.OnApplied(command);
   if (outcome.status.ok()) disk_losses_.NoteMaintenance(command);
   if (outcome.status.ok()) SendReadersIfChanged(context_, command);
+  rollback_guard_.OnApplied(command, outcome);
+  if (command.has_begin_restore()) restoration_.Start(reactor_.Now());
   metadata_copy_sender_.OnApplied();
   proposals_.OnApplied(command, outcome);
   relocator_.OnApplied(command, generation_before);
@@ -79,8 +82,12 @@ void Leader::TellOf(const Events& events) {
 }
 
 void Leader::Propose(Command command, Done done) {
+  if (rollback_guard_.MustDefer(command)) {
+    return rollback_guard_.Defer(std::move(command), std::move(done));
+  }
   expiry_.AddLifetime(command);
-  absl::StatusOr<std::string> bytes = proposals_.Prepare(command);
+  const absl::Status allowed = rollback_guard_.Check(command);
+  absl::StatusOr<std::string> bytes = allowed.ok() ? proposals_.Prepare(command) : allowed;
   if (!bytes.ok()) {
     reactor_.Post([alive = alive_, done = std::move(done), why = bytes.status()]() mutable {
       if (*alive) done(why);
@@ -100,10 +107,8 @@ void Leader::Changed() {
 
 void Leader::Settle() {
   settle_posted_ = false;
-  if (restoration_.TakeEnd()) {
-    line_orders_.LookAtAll();
-    map_news_.AskAgain();
-  }
+  if (rollback_guard_.TakeDisconnect()) DisconnectPeers();
+  if (restoration_.TakeEnd()) SendWithheld();
   map_news_.Push();
   if (!state_.cluster().restoring()) line_orders_.Send();  // else what nodes have may be newer
   Decide();
@@ -115,8 +120,8 @@ void Leader::Settle() {
 }
 
 void Leader::Decide() {
-  if (!state_.initialized()) return;
-  openings_.Decide();
+  if (!state_.initialized() || rollback_guard_.halted_by() != nullptr) return;
+  if (!state_.cluster().restoring()) openings_.Decide();
   membership_.Decide();
   if (state_.cluster().restoring()) return;
   snapshots_.Decide();
@@ -130,7 +135,8 @@ void Leader::Tick() {
   tick_.StartAt(now + options_.tick);
   if (now >= alive_at_) SendAlive(now);
   registration_.Tick(now);
-  ejection_.Tick(now);
+  rollback_guard_.Tick(now);
+  if (rollback_guard_.halted_by() == nullptr) ejection_.Tick(now);
   membership_.Tick(now);
   automatic_recovery_.Tick(now);
   slow_orders_.Tick(now);
@@ -146,8 +152,8 @@ void Leader::Tick() {
 void Leader::SendAlive(Instant now) {
   alive_at_ = now + options_.alive;
   FromMetadata message;
-  message.mutable_alive()->set_term(options_.term);
   for (const auto& [arrival, peer] : peers_.all()) {
+    message.mutable_alive()->set_term(peer->term);
     if (peer->registered && peer->hello.knows_alive()) peer->link->Send(message);
   }
 }

@@ -47,6 +47,7 @@
 #include "lib/metadata/leader/registration.h"
 #include "lib/metadata/leader/relocator.h"
 #include "lib/metadata/leader/restoration.h"
+#include "lib/metadata/leader/rollback_guard.h"
 #include "lib/metadata/leader/session_moves.h"
 #include "lib/metadata/leader/slow_orders.h"
 #include "lib/metadata/leader/snapshots.h"
@@ -112,6 +113,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   const FenceProgress& fences() const { return fences_.progress(); }
   const Controllers& controllers() const { return controllers_; }
   const DiskLosses& disk_losses() const { return disk_losses_; }
+  const RollbackGuard& rollback_guard() const { return rollback_guard_; }
   const Fills& fills() const { return fills_; }
   const env::Starvation& starvation() const { return starvation_; }
 
@@ -134,6 +136,8 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   void OnClientMessage(const PeerState& peer, const ToMetadata& message);
   void OnHeartbeat(const PeerState& peer, const Heartbeat& message);
   void OnJoined(const PeerState& peer);
+  void DisconnectPeers();
+  void SendWithheld();
   void WelcomeNode(const PeerState& peer);
   void WelcomeClient(const PeerState& peer);
 
@@ -147,6 +151,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
 
   Proposals proposals_;
   Waits waits_{context_};
+  RollbackGuard rollback_guard_;
   Registration registration_;
   Restoration restoration_{context_};
   MapNews map_news_{context_};

@@ -25,13 +25,16 @@ void MapNews::AskAgain() {
 
 void MapNews::OnSubscribe(PeerState& peer, const Subscribe& message) {
   const auto lost = std::ranges::count_if(message.sections(), [&](const SectionVersion& s) {
-    return IsOfLostLine(state_, s.section());
+    const uint64_t lineage = LineageOfSection(s.section());
+    return state_.IsLost(lineage) && state_.FindLine(lineage) == nullptr &&
+           state_.FindLostLine(lineage) == nullptr;
   });
-  if (lost > 0) {
-    context_.AddAlarm(NameOf(peer),
-                      absl::StrCat("has ", lost,
-                                   " lines of layers that were made after the backup which was "
-                                   "restored; they stay on its disks, and nobody can use them"));
+  if (lost > 0 && peer.kind == PeerKind::kNode && !state_.cluster().restoring()) {
+    context_.AddAlarm(
+        NameOf(peer),
+        absl::StrCat("has ", lost,
+                     " volumes that the last restore of metadata did not "
+                     "find; they stay on its disks, and 'metadata rescan' finds them"));
   }
   const size_t max = peer.kind == PeerKind::kNode ? kNodeSubscriptionsMax : kSubscriptionsMax;
   std::vector<std::string> unknown, surplus;
@@ -98,6 +101,7 @@ void MapNews::Send(PeerState& peer, std::vector<Section> sections) {
       bytes = 0;
     }
     bytes += more;
+    message.mutable_sections()->set_version(state_.version());
     *message.mutable_sections()->add_sections() = std::move(section);
   }
   if (bytes > 0) peer.link->Send(message);

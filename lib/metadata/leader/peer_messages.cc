@@ -46,6 +46,7 @@ void Leader::OnPeerMessage(control::Peer* peer, const ToMetadata& message) {
     case ToMetadata::kHeartbeat:
       return OnHeartbeat(*state, message.heartbeat());
     case ToMetadata::kSubscribe:
+      rollback_guard_.OnSubscribe(*state, message.subscribe());
       return map_news_.OnSubscribe(*state, message.subscribe());
     case ToMetadata::kAlarm:
       return context_.AddAlarm(NameOf(*state), message.alarm().text());
@@ -136,6 +137,25 @@ void Leader::OnJoined(const PeerState& peer) {
     WelcomeClient(peer);
   }
   Changed();
+}
+
+void Leader::DisconnectPeers() {
+  while (!peers_.all().empty()) {
+    control::Peer* link = peers_.all().begin()->second->link;
+    OnPeerGone(link, /*refused=*/false);
+    link->Close();
+  }
+}
+
+// At the end of restore mode.
+void Leader::SendWithheld() {
+  std::set<uint32_t> disks;
+  for (const auto& [id, record] : state_.disks()) disks.insert(record.disk().id());
+  SendChainsOf(context_, disks);
+  SendDrops(context_, disks);
+  fences_.OnNodeHere();
+  line_orders_.LookAtAll();
+  map_news_.AskAgain();
 }
 
 // Everything that it may have missed: all of it is safe to repeat.

@@ -27,6 +27,7 @@ struct PeerState {
   uint64_t process = 0;
   bool registered = false;  // Registered was sent
   Register hello;           // until then: what it is being taken in with
+  uint64_t term = 0;        // that it was told
   Subscriptions sections;
   Instant attachments_from;  // it is not told of its attachments again before
 

@@ -1,5 +1,6 @@
 #include "lib/metadata/leader/registration.h"
 
+#include <algorithm>
 #include <span>
 #include <string>
 
@@ -7,6 +8,7 @@
 #include "lib/base/digest.h"
 #include "lib/metadata/state/command_level.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/restoring.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
@@ -51,6 +53,7 @@ void Registration::OnRegister(const std::shared_ptr<PeerState>& peer, const Regi
   peer->hello = message;
   peer->kind = message.has_node() ? PeerKind::kNode : PeerKind::kClient;
   peer->id = message.has_node() ? message.node().id() : message.client().id();
+  if (!rollback_guard_.Admit(*peer)) return;
   if (const auto refused = id_guard_.Claim(*peer)) return Refuse(*peer, *refused);
   const uint64_t host_slot =
       state_.cluster_level() >= model::kRecoveryLevel ? message.host_slot() : 0;
@@ -127,12 +130,18 @@ void Registration::Welcome(PeerState& peer) {
                                                : peer.hello.client().nbd_address();
   for (const DiskHere& disk : peer.hello.node().disks()) context_.live.SetHere(disk);
   FromMetadata message;
-  message.mutable_registered()->set_term(context_.options.term);
+  // The log has just accepted a command, so this leader is current. A higher term is from before a
+  // rollback, and the peer would follow no lower one.
+  peer.term = std::max(context_.options.term, peer.hello.seen_term());
+  message.mutable_registered()->set_term(peer.term);
   message.mutable_registered()->set_heartbeat_ms(
       static_cast<uint32_t>(context_.options.heartbeat.millis()));
   message.mutable_registered()->set_cluster_name(state_.cluster().name());
   message.mutable_registered()->set_restoring(peer.kind == PeerKind::kNode &&
                                               state_.cluster().restoring());
+  if (message.registered().restoring() && state_.cluster_level() >= model::kRecoveryLevel) {
+    message.mutable_registered()->set_copy_above_version(RestoredVersion(state_));
+  }
   peer.link->Send(message);
   joined_(peer);
 }

@@ -14,6 +14,7 @@
 #include "lib/base/types.h"
 #include "lib/metadata/leader/context.h"
 #include "lib/metadata/leader/id_guard.h"
+#include "lib/metadata/leader/rollback_guard.h"
 #include "lib/metadata/state/state.h"
 #include "storpool/v1/control.pb.h"
 
@@ -22,8 +23,12 @@ namespace storpool::metadata {
 class Registration {
  public:
   // `joined` is called with every peer that has been told that it is registered.
-  Registration(const Context& context, std::function<void(const PeerState& peer)> joined)
-      : context_(context), state_(context.state), joined_(std::move(joined)) {}
+  Registration(const Context& context, RollbackGuard& rollback_guard,
+               std::function<void(const PeerState& peer)> joined)
+      : context_(context),
+        state_(context.state),
+        rollback_guard_(rollback_guard),
+        joined_(std::move(joined)) {}
 
   void OnRegister(const std::shared_ptr<PeerState>& peer, const Register& message);
   void Tick(Instant now) { id_guard_.Tick(now); }
@@ -37,6 +42,7 @@ class Registration {
 
   const Context& context_;
   const State& state_;
+  RollbackGuard& rollback_guard_;
   const std::function<void(const PeerState& peer)> joined_;
   IdGuard id_guard_{context_};
   struct Waiting {

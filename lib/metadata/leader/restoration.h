@@ -5,7 +5,9 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <set>
+#include <string>
 
 #include "lib/base/types.h"
 #include "lib/metadata/leader/context.h"
@@ -18,18 +20,34 @@ class Restoration {
  public:
   explicit Restoration(const Context& context) : context_(context), state_(context.state) {}
 
-  void Start(Instant now) { hear_clients_until_ = now + context_.options.hear_clients; }
+  // When the leader starts, and whenever restore mode begins.
+  void Start(Instant now);
   void OnLinesHere(const PeerState& peer, const LinesHere& message);
   void Tick(Instant now);
   // Whether it has ended since this was asked last.
   bool TakeEnd();
 
  private:
+  struct CopyNotes {
+    std::string base, changes;
+  };
+
+  void OnCopyPiece(uint32_t node, const ArkPiece& piece);
+  void TakeCopy(const PeerState& peer);
+  void AddLine(const PeerState& peer, const Line& line);
+  // Reports are batched into commands that either kind of log accepts.
+  void Add(const Command& part);
+  void Flush();
+
   const Context& context_;
   const State& state_;
   bool restoring_ = false;          // when TakeEnd was asked last
   std::set<uint32_t> have_spoken_;  // nodes whose lines are all known
   Instant hear_clients_until_;
+  std::map<uint32_t, CopyNotes> copies_;  // by node, while they arrive
+  uint64_t copy_version_ = 0;             // of the newest that was taken
+  Command batch_;
+  size_t batch_bytes_ = 0;
 };
 
 }  // namespace storpool::metadata

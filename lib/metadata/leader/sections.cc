@@ -60,20 +60,7 @@ std::vector<Section> TablePages(const State& state, const std::string& name, uin
   return pages;
 }
 
-Section OneLine(const State& state, uint64_t lineage, uint64_t known) {
-  Section section;
-  if (state.FindLine(lineage) != nullptr) {
-    *section.mutable_line() = LineFor(state, lineage, static_cast<uint32_t>(known));
-  } else {  // it was dropped everywhere, or never was
-    section.mutable_line()->set_lineage(lineage);
-    section.mutable_line()->set_dropped(true);
-    section.mutable_line()->set_version(UINT32_MAX);
-  }
-  section.set_version(section.line().version());
-  return section;
-}
-
-Section LostLine(const Line& line) {
+Section LineSection(const Line& line) {
   Section section;
   *section.mutable_line() = line;
   section.set_version(line.version());
@@ -115,7 +102,6 @@ Section Attachments(const State& state, uint32_t client, const std::set<uint64_t
     volume = state.Shown(*state.FindVolume(id));
     volume.clear_next_generation();  // other clients' sessions count it on
     *volume.mutable_limits() = InForce(volume.limits(), volume.size_bytes());
-    if (state.cluster().restoring()) continue;  // nodes may know newer ones
     lines.insert(volume.lineage());
     for (uint64_t ancestor : state.Ancestors(volume.lineage())) lines.insert(ancestor);
   }
@@ -159,9 +145,9 @@ bool IsSection(const std::string& name) {
          Parse(name, kAttachments, id);
 }
 
-bool IsOfLostLine(const State& state, const std::string& section) {
+uint64_t LineageOfSection(const std::string& section) {
   uint64_t id = 0;
-  return Parse(section, kLine, id) && state.FindLine(id) == nullptr && state.IsLost(id);
+  return Parse(section, kLine, id) ? id : 0;
 }
 
 std::vector<Section> SectionsAbove(const State& state, const std::string& name, uint64_t known,
@@ -169,16 +155,16 @@ std::vector<Section> SectionsAbove(const State& state, const std::string& name, 
   uint64_t id = 0;
   std::vector<Section> result;
   const uint64_t version = state.SectionVersion(name);
+  // Peers may know newer ones, and work on with those.
+  if (state.cluster().restoring() && name != "disks") return result;
   if (Parse(name, kLine, id)) {
-    // "Gone" would destroy what disks have; a line of the backup would hide what is newer.
-    if (state.cluster().restoring()) return result;
-    const Line* line = state.FindLine(id);
-    if (IsOfLostLine(state, name)) {
-      const Line* lost = state.FindLostLine(id);
-      if (lost != nullptr && lost->version() > known) result.push_back(LostLine(*lost));
-    } else if (line == nullptr ? known < UINT32_MAX : line->version() > known) {
-      // A lineage that metadata never had is "gone" too.
-      result.push_back(OneLine(state, id, known));
+    if (const Line* line = state.FindLine(id)) {
+      if (line->version() <= known) return result;
+      result.push_back(LineSection(LineFor(state, id, static_cast<uint32_t>(known))));
+    } else if (const Line* lost = state.FindLostLine(id)) {
+      if (lost->version() > known) result.push_back(LineSection(*lost));
+    } else if (IsDeleted(state, id) && known < UINT32_MAX) {  // Disks erase the data on this.
+      result.push_back(LineSection(DeletedLine(id)));
     }
   } else if (version <= known) {
     return result;

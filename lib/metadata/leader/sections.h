@@ -2,9 +2,9 @@
 //
 //   "disks"            nodes and disks
 //   "table/ID"         the newest named config of each chain; pages of at most kConfigsPerPage
-//   "line/LINEAGE"     a line; of one that is gone: dropped, with the highest version. The
-//   section's
-//                      version is the line's, so a reader of a long line gets what changed since
+//   "line/LINEAGE"     a line; of a deleted one: dropped, with the highest version; of an unknown
+//                      one: nothing. The section's version is the line's, so a reader of a long
+//                      line gets what changed since
 //   "attachments/ID"   of that client, with lines and volumes; or those that changed
 //
 // A page that is not the last one carries the version that its reader had before, so that a reader
@@ -29,8 +29,8 @@ inline constexpr size_t kNodeSubscriptionsMax = 1 << 24;  // a node follows ever
 std::string TableSectionName(uint32_t table);
 std::string LineSectionName(uint64_t lineage);
 bool IsSection(const std::string& name);
-// Whether it is the section of a line that was lost by a restore (State::IsLost).
-bool IsOfLostLine(const State& state, const std::string& section);
+// 0 unless it is the section of a line.
+uint64_t LineageOfSection(const std::string& section);
 std::string AttachmentsSectionName(uint32_t client);
 
 // A line for a reader that has version `known` of it (0: nothing): only what changed, if that is

@@ -1,15 +1,16 @@
 // After a restore from a backup (R22): what nodes know better is taken over, before anything is
-// decided or told.
-#include <map>
-#include <vector>
-
+// decided or told. Below level 4 each reported line is merged at once, by the functions here. From
+// level 4 on reports are collected, and taken over together (found_lines.h, found_chains.h).
+#include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/collecting.h"
 #include "lib/metadata/state/commands.h"
-#include "lib/metadata/state/fences.h"
+#include "lib/metadata/state/found_chains.h"
+#include "lib/metadata/state/found_lines.h"
 #include "lib/metadata/state/jumps.h"
 #include "lib/metadata/state/lines.h"
 #include "lib/metadata/state/restoring.h"
-#include "lib/metadata/state/sessions.h"
+#include "lib/metadata/state/versions.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
 namespace {
@@ -17,22 +18,7 @@ namespace {
 // It was deleted after the backup: it is in deletion, nobody has it attached, no template begins
 // with it.
 void ForgetSnapshot(Records& r, uint64_t id, Outcome& out) {
-  std::vector<uint32_t> clients;
-  auto it = r.attachments.all().lower_bound({id, 0});
-  for (; it != r.attachments.all().end() && it->first.first == id; ++it) {
-    clients.push_back(static_cast<uint32_t>(it->first.second));
-  }
-  for (uint32_t client : clients) {
-    DropFencesOf(r, id, client);
-    RemoveAttachment(r, id, client, out);
-  }
-  const std::map<uint64_t, Template> templates = r.templates.all();
-  for (const auto& [key, t] : templates) {
-    if (t.parent() != id) continue;
-    Template changed = t;
-    changed.clear_parent();
-    r.templates.Put(key, changed);
-  }
+  ReleaseDeleted(r, id, out);
   Volume snapshot = *r.volumes.Find(id);
   snapshot.set_deleted(true);
   r.volumes.Put(snapshot.id(), snapshot);
@@ -108,12 +94,52 @@ void TakeFound(Records& r, const Line& found, Outcome& out) {
   r.volumes.Put(volume.id(), volume);
 }
 
+// It joined after the restored state, and may have the only copy of something.
+void AwaitFoundNode(Records& r, Node node) {
+  if (r.nodes.contains(node.id())) return;
+  node.set_up(false);
+  r.nodes.Put(node.id(), node);
+  ClusterRecord cluster = r.cluster;
+  cluster.add_restore_waits_for(node.id());
+  PutCluster(r, cluster);
+}
+
+// Without a record it would count as a new disk when it returns, and lose its content (5.5g).
+void TakeFoundDisk(Records& r, const Disk& disk, Outcome& out) {
+  if (r.disks.contains(disk.id()) || !r.nodes.contains(disk.node())) return;
+  DiskRecord record;
+  *record.mutable_disk() = disk;
+  record.mutable_disk()->set_state(Disk::DOWN);
+  record.mutable_disk()->set_state_reason("it has not registered since metadata was restored");
+  r.disks.Put(disk.id(), record);
+  Touch(r, "disks", out);
+}
+
 }  // namespace
 
 absl::Status Apply(Records& r, const LinesFound& c, Outcome& out) {
   if (!r.cluster.restoring()) return absl::OkStatus();
-  for (const Line& line : c.lines()) TakeFound(r, line, out);
+  for (const Line& line : c.lines()) {
+    if (ClusterLevel(r) < model::kRecoveryLevel) {
+      TakeFound(r, line, out);
+    } else if (IsNewerLine(r, line)) {
+      r.lost_lines.Put(line.lineage(), line);
+    }
+  }
   if (!c.more()) NoLongerAwait(r, c.node(), out);
+  out.result.set_changed(true);
+  return absl::OkStatus();
+}
+
+absl::Status Apply(Records& r, const RecordsFound& c, Outcome& out) {
+  if (!r.cluster.restoring()) return absl::OkStatus();
+  for (const Node& node : c.nodes()) AwaitFoundNode(r, node);
+  for (const Disk& disk : c.disks()) TakeFoundDisk(r, disk, out);
+  for (const Table& table : c.tables()) r.found_tables.Put(table.id(), table);
+  for (const NamedConfig& config : c.configs()) TakeFoundConfig(r, config, out);
+  for (const ForgottenRecord& found : c.volumes()) {
+    r.forgotten.Put({found.volume().lineage(), found.volume().layer()}, found);
+  }
   out.result.set_changed(true);
   return absl::OkStatus();
 }

@@ -52,11 +52,11 @@ class Reader {
 };
 
 // A record read, changed and put back; false if it cannot be read.
-template <class Record, class Change>
-bool Jump(std::string& value, Change change) {
+template <class Record>
+bool JumpAs(std::string& value) {
   Record record;
   if (!record.ParseFromString(value)) return false;
-  change(record);
+  Jump(record);
   value = record.SerializeAsString();
   return true;
 }
@@ -66,39 +66,12 @@ bool HasPrefix(std::string_view key, std::string_view prefix) {
 }
 
 bool JumpRecord(std::string_view key, std::string& value) {
-  if (HasPrefix(key, "chain/")) {
-    return Jump<ChainRecord>(value, [](ChainRecord& chain) {
-      const uint32_t now = std::max(chain.epoch_floor(), chain.config().named().epoch());
-      chain.set_epoch_floor(std::min(now + kEpochJump, kEpochMax - 1));
-      chain.clear_lives();  // so that it is named again, above what its members have adopted
-    });
-  }
-  if (HasPrefix(key, "volume/")) {
-    return Jump<Volume>(value, [](Volume& volume) {
-      volume.set_next_generation(volume.next_generation() + kGenerationJump);
-    });
-  }
-  if (HasPrefix(key, "line/")) {
-    return Jump<Line>(value, [](Line& line) {
-      line.set_version(line.version() + kLineVersionJump);
-      line.set_since(line.version());  // what was given out since the backup is not in our history
-    });
-  }
-  if (HasPrefix(key, "fill/")) {  // a revert since may have freed what it had copied
-    return Jump<FillRecord>(value, [](FillRecord& fill) {
-      fill.set_client(0);
-      fill.set_next(0);
-      fill.set_done(false);
-      fill.set_layer(0);
-    });
-  }
-  if (HasPrefix(key, "client/")) {  // every session after a restore is a new one, under its fence
-    return Jump<ClientRecord>(value, [](ClientRecord& client) { client.set_process(0); });
-  }
-  if (HasPrefix(key, "attachment/")) {
-    return Jump<AttachmentRecord>(
-        value, [](AttachmentRecord& a) { a.mutable_attachment()->set_granted(false); });
-  }
+  if (HasPrefix(key, "chain/")) return JumpAs<ChainRecord>(value);
+  if (HasPrefix(key, "volume/")) return JumpAs<Volume>(value);
+  if (HasPrefix(key, "line/")) return JumpAs<Line>(value);
+  if (HasPrefix(key, "fill/")) return JumpAs<FillRecord>(value);
+  if (HasPrefix(key, "client/")) return JumpAs<ClientRecord>(value);
+  if (HasPrefix(key, "attachment/")) return JumpAs<AttachmentRecord>(value);
   return true;
 }
 
@@ -143,17 +116,8 @@ absl::Status Parse(std::string_view body, env::KeyValueBatch& batch, ClusterReco
   };
   SP_RETURN_IF_ERROR(ForEach(body, take));
   if (found.uuid().size() != kUuidBytes) return CutOff();
-  LineageRange& lost = *found.add_lost_lineages();
-  lost.set_first(found.next_lineage());
-  lost.set_end(found.next_lineage() + kIdJump);
-  found.set_layers_above(found.layers_above() + kLayerJump);
-  found.set_next_volume(found.next_volume() + kIdJump);
-  found.set_next_lineage(found.next_lineage() + kIdJump);
-  found.set_next_fence(found.next_fence() + kIdJump);
-  found.set_last_operation(found.last_operation() + kIdJump);
-  found.set_next_table(found.next_table() + kTableJump);
-  found.set_next_template(found.next_template() + kTableJump);
-  found.set_version_base(found.version_base() + applied + kIdJump);
+  Jump(found);
+  found.set_version_base(found.version_base() + applied);
   found.set_restoring(!nodes.empty());
   found.clear_restore_waits_for();
   for (uint32_t id : nodes) found.add_restore_waits_for(id);

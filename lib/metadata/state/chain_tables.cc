@@ -10,10 +10,12 @@
 #include "lib/base/limits.h"
 #include "lib/metadata/state/chain_names.h"
 #include "lib/metadata/state/chains.h"
+#include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/disks.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/placing.h"
 #include "lib/metadata/state/versions.h"
+#include "lib/model/cluster_level.h"
 #include "lib/placement/even.h"
 #include "lib/placement/fill.h"
 
@@ -96,6 +98,11 @@ void EraseTableIfUnused(Records& r, uint32_t table, Outcome& out) {
   const auto names_it = [&](const auto& entry) { return entry.second.table() == table; };
   if (std::ranges::any_of(r.templates.all(), names_it)) return;
   if (r.lines_on.contains(table)) return;
+  const auto& found = r.lost_lines.all();
+  if (ClusterLevel(r) >= model::kRecoveryLevel &&
+      (r.cluster.restoring() || std::ranges::any_of(found, names_it))) {
+    return;
+  }
   // Its members are to drop what they have: without that each would run the chain for ever.
   for (uint32_t disk : DisksOfTable(r, table)) out.events.disks_with_drops.insert(disk);
   for (uint32_t raw : ChainsOfTable(r, table)) {
@@ -108,7 +115,7 @@ void EraseTableIfUnused(Records& r, uint32_t table, Outcome& out) {
     r.chains.Erase(raw);
     out.events.chains.insert(raw);
   }
-  std::vector<uint64_t> lost;  // and with the chains what nobody can use
+  std::vector<uint64_t> lost;  // below level 4; nodes keep the chains that hold these
   for (const auto& [lineage, line] : r.lost_lines.all()) {
     if (line.table() == table) lost.push_back(lineage);
   }

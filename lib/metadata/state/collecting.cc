@@ -15,6 +15,8 @@ bool Needs(const Records& r, uint64_t lineage, uint32_t layer) {
   const LayerRecord& record = *r.layers.Find({lineage, layer});
   if (record.snapshot() != 0 && !r.volumes.Find(record.snapshot())->deleted()) return true;
   if (Clones(r, lineage, layer) != 0) return true;
+  if (r.forgotten.contains({lineage, layer})) return true;
+  if (r.forgotten.contains({lineage, 0}) && layer == NewestLayer(r, lineage)) return true;
   if (const auto it = r.operations_of.find(lineage); it != r.operations_of.end()) {
     for (const auto& one : r.operations.Find(it->second)->snapshots()) {
       if (one.snapshot().lineage() == lineage && one.snapshot().layer() == layer) return true;
@@ -43,6 +45,8 @@ bool GoesByItself(const Records& r, const Volume& snapshot, Why why) {
   const bool newer = NextNewer(r, snapshot.lineage(), snapshot.layer()) != 0;
   return Clones(r, snapshot.lineage(), snapshot.layer()) == 0 && (snapshot.transient() || !newer);
 }
+
+}  // namespace
 
 // Nothing of it is needed any more: every disk is to drop what it has, also one that is away now.
 void DropLine(Records& r, uint64_t lineage, Why why, Outcome& out) {
@@ -86,8 +90,6 @@ void DropLine(Records& r, uint64_t lineage, Why why, Outcome& out) {
   if (!before.has_foreign_parent()) return;
   Collect(r, before.parent_lineage(), before.parent_layer(), why, out);
 }
-
-}  // namespace
 
 // Removes the layer if nobody needs it any more, then those that only it needed.
 void Collect(Records& r, uint64_t lineage, uint32_t layer, Why why, Outcome& out) {

@@ -17,6 +17,7 @@ enum class Why { kChildDeleted, kOther };
 void Collect(Records& r, uint64_t lineage, uint32_t layer, Why why, Outcome& out);
 // `into`: the layer that gets its entries; 0: they are freed.
 void RemoveLayer(Records& r, uint64_t lineage, uint32_t layer, uint32_t into, Outcome& out);
+void DropLine(Records& r, uint64_t lineage, Why why, Outcome& out);
 void CutParent(Records& r, uint64_t lineage, Outcome& out);
 void ForgetParent(Records& r, uint64_t lineage, Outcome& out);
 

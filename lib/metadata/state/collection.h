@@ -48,6 +48,12 @@ class Collection {
     batch_.Delete(prefix_ + EncodeKey(key));
     if (on_change_) on_change_(key, &erased.mapped(), nullptr);
   }
+  // Erases all records, and returns them.
+  std::map<Key, Record> TakeAll() {
+    std::map<Key, Record> taken = records_;
+    for (const auto& [key, record] : taken) Erase(key);
+    return taken;
+  }
 
   // Once, before anything is put.
   absl::Status Load(const env::KeyValueStore& store) {

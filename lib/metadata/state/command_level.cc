@@ -22,6 +22,10 @@ uint32_t LevelOfKind(const Command& command) {
     case Command::kRaiseClusterLevel:
       return command.raise_cluster_level().to();
     case Command::kSetDuplicates:
+    case Command::kBeginRestore:
+    case Command::kRecordsFound:
+    case Command::kAdoptForgotten:
+    case Command::kConfirmRollback:
       return model::kRecoveryLevel;
     case Command::kLock:
     case Command::kCreateToken:

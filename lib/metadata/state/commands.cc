@@ -51,6 +51,10 @@ absl::Status ApplyToVolumes(Records& r, const Command& command, Outcome& out) {
       return Apply(r, command.move_addresses(), out);
     case Command::kKeepReservations:
       return Apply(r, command.keep_reservations(), out);
+    case Command::kRecordsFound:
+      return Apply(r, command.records_found(), out);
+    case Command::kAdoptForgotten:
+      return Apply(r, command.adopt_forgotten(), out);
     case Command::kKeyValue:
       return Apply(r, command.key_value(), out);
     default:
@@ -96,6 +100,10 @@ absl::Status ApplyOne(Records& r, const Command& command, Outcome& out) {
       return Apply(r, command.lines_found(), out);
     case Command::kSetDuplicates:
       return Apply(r, command.set_duplicates(), out);
+    case Command::kBeginRestore:
+      return Apply(r, command.begin_restore(), out);
+    case Command::kConfirmRollback:
+      return Apply(r, command.confirm_rollback(), out);
     case Command::kForgetService:
       return Apply(r, command.forget_service(), out);
     case Command::kEjectDisk:

@@ -102,5 +102,11 @@ absl::Status Apply(Records& r, const KeepReservations& c, Outcome& out);
 // apply_buckets.cc, apply_restored.cc
 absl::Status Apply(Records& r, const KeyValueChangeRequest& c, Outcome& out);
 absl::Status Apply(Records& r, const LinesFound& c, Outcome& out);
+absl::Status Apply(Records& r, const RecordsFound& c, Outcome& out);
+
+// apply_rollback.cc, forgotten.cc
+absl::Status Apply(Records& r, const BeginRestore& c, Outcome& out);
+absl::Status Apply(Records& r, const RollbackConfirmRequest& c, Outcome& out);
+absl::Status Apply(Records& r, const ForgottenAdoptRequest& c, Outcome& out);
 
 }  // namespace storpool::metadata

@@ -9,6 +9,8 @@
 //   volume/ID            Volume              line/LINEAGE         Line, without layers
 //   layer/LIN-LAYER      LayerRecord         removed/LIN-LAYER    RemovedRecord
 //   lost/LINEAGE         Line, whole, of a volume that a restore has forgotten
+//   forgotten/LIN-LAYER  ForgottenRecord
+//   found_table/ID       Table               found_chain/RAW      ChainRecord; in restore mode
 //   operation/ID         OperationRecord     fill/LINEAGE         FillRecord
 //   bucket/ID            BucketRecord
 //   attachment/VOL-CLI   AttachmentRecord    fence/ID             FenceRecord

@@ -58,6 +58,8 @@ void BeginLine(Records& r, Line line, Volume& volume, Outcome& out) {
 void EraseLine(Records& r, uint64_t lineage, Outcome& out) {
   const uint32_t table = r.lines.Find(lineage)->table();
   r.lines.Erase(lineage);
+  // In a lost range an absent line is unknown, not deleted, so the deletion needs a record.
+  if (IsLost(r, lineage)) r.lost_lines.Put(lineage, DeletedLine(lineage));
   out.events.sections.insert(SectionOf(lineage));
   EraseTableIfUnused(r, table, out);
 }

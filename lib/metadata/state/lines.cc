@@ -48,6 +48,20 @@ bool IsLost(const Records& r, uint64_t lineage) {
   });
 }
 
+bool IsDeleted(const Records& r, uint64_t lineage) {
+  const Line* line = r.lines.contains(lineage) ? r.lines.Find(lineage) : r.lost_lines.Find(lineage);
+  if (line != nullptr) return line->dropped();
+  return lineage < r.cluster.next_lineage() && !IsLost(r, lineage);
+}
+
+Line DeletedLine(uint64_t lineage) {
+  Line line;
+  line.set_lineage(lineage);
+  line.set_dropped(true);
+  line.set_version(UINT32_MAX);
+  return line;
+}
+
 uint32_t NewestLayer(const Records& r, uint64_t lineage) {
   auto it = r.layers.all().lower_bound({lineage + 1, 0});
   if (it == r.layers.all().begin()) return 0;

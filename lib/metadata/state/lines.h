@@ -20,6 +20,10 @@ uint32_t NextOlder(const Records& r, uint64_t lineage, uint32_t layer);
 bool HasWork(const Records& r, uint64_t lineage);
 // It was made after a backup that was restored since: no word of metadata about it counts.
 bool IsLost(const Records& r, uint64_t lineage);
+// Whether these records prove its deletion: they have allocated the id, and erase a line only then.
+bool IsDeleted(const Records& r, uint64_t lineage);
+// What is left of a line after every disk has dropped it.
+Line DeletedLine(uint64_t lineage);
 
 // Lineages whose parent this layer is.
 uint32_t Clones(const Records& r, uint64_t lineage, uint32_t layer);

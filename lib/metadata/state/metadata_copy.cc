@@ -17,20 +17,15 @@ namespace {
 // Not among them: chains, which disks know themselves; the settings of iSCSI, which have secrets;
 // buckets, which may be large; what is of one log only.
 constexpr std::string_view kMetadataCopyPrefixes[] = {
-    kClusterKey,   kSectionPrefix, "node/", "disk/",   "client/",  "group/", "template/",
-    "table/",      "volume/",      "line/", "layer/",  "removed/", "lost/",  "fill/",
-    "attachment/", "fence/",       "drop/", "former/", "token/"};
+    kClusterKey,   kSectionPrefix, "node/", "disk/",   "client/",  "group/",    "template/",
+    "table/",      "volume/",      "line/", "layer/",  "removed/", "lost/",     "fill/",
+    "attachment/", "fence/",       "drop/", "former/", "token/",   "forgotten/"};
 
-// The newest that a disk has whole: its changes count only if they are of its base.
 std::optional<Ark> NewestMetadataCopy(const DiskSummaries& disks) {
   std::optional<Ark> newest;
   for (const DiskSummaries::One& disk : disks.disks()) {
-    Ark ark, changes;
-    if (disk.ark_base().empty() || !ark.ParseFromString(disk.ark_base())) continue;
-    if (changes.ParseFromString(disk.ark_changes()) && changes.base_version() == ark.version()) {
-      ark.MergeFrom(changes);
-    }
-    if (!newest || newest->version() < ark.version()) newest = std::move(ark);
+    std::optional<Ark> copy = ParseMetadataCopy(disk.ark_base(), disk.ark_changes());
+    if (copy && (!newest || newest->version() < copy->version())) newest = std::move(copy);
   }
   return newest;
 }
@@ -118,6 +113,17 @@ void EraseIscsiAttachments(Records& r) {
   for (const uint64_t id : fences) r.fences.Erase(id);
 }
 
+}  // namespace
+
+std::optional<Ark> ParseMetadataCopy(const std::string& base, const std::string& changes) {
+  Ark copy, later;
+  if (base.empty() || !copy.ParseFromString(base)) return std::nullopt;
+  if (later.ParseFromString(changes) && later.base_version() == copy.version()) {
+    copy.MergeFrom(later);
+  }
+  return copy;
+}
+
 absl::Status LoadMetadataCopy(const Ark& ark, env::KeyValueStore& store, Records& r) {
   env::KeyValueBatch batch;
   for (const Ark::Record& record : ark.records()) {
@@ -134,8 +140,6 @@ absl::Status LoadMetadataCopy(const Ark& ark, env::KeyValueStore& store, Records
   }
   return absl::OkStatus();
 }
-
-}  // namespace
 
 bool IsInMetadataCopy(std::string_view key) {
   return std::ranges::any_of(kMetadataCopyPrefixes,

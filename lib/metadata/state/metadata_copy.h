@@ -12,6 +12,7 @@
 
 #include "absl/status/statusor.h"
 #include "lib/env/key_value.h"
+#include "lib/metadata/state/records.h"
 #include "storpool/v1/metadata.pb.h"
 
 namespace storpool::metadata {
@@ -19,6 +20,11 @@ namespace storpool::metadata {
 // Adds a record of the store, if the metadata copy has such. None: it was erased.
 void AddToMetadataCopy(std::string_view key, std::optional<std::string_view> value, Ark& ark);
 bool IsInMetadataCopy(std::string_view key);
+
+// From the two notes of a disk. The changes count only if they belong to this base.
+std::optional<Ark> ParseMetadataCopy(const std::string& base, const std::string& changes);
+// Into `store` and `r`, which are empty.
+absl::Status LoadMetadataCopy(const Ark& ark, env::KeyValueStore& store, Records& r);
 
 struct Rebuilt {
   size_t volumes = 0;

@@ -148,6 +148,9 @@ Records::Records()
       layers("layer/", batch, std::bind_front(IndexLayer, std::ref(*this))),
       removed("removed/", batch),
       lost_lines("lost/", batch),
+      forgotten("forgotten/", batch),
+      found_tables("found_table/", batch),
+      found_chains("found_chain/", batch),
       operations("operation/", batch, std::bind_front(IndexOperation, std::ref(*this))),
       fills("fill/", batch),
       buckets("bucket/", batch),
@@ -173,6 +176,9 @@ absl::Status Records::Load(const env::KeyValueStore& store) {
   SP_RETURN_IF_ERROR(layers.Load(store));
   SP_RETURN_IF_ERROR(removed.Load(store));
   SP_RETURN_IF_ERROR(lost_lines.Load(store));
+  SP_RETURN_IF_ERROR(forgotten.Load(store));
+  SP_RETURN_IF_ERROR(found_tables.Load(store));
+  SP_RETURN_IF_ERROR(found_chains.Load(store));
   SP_RETURN_IF_ERROR(operations.Load(store));
   SP_RETURN_IF_ERROR(fills.Load(store));
   SP_RETURN_IF_ERROR(buckets.Load(store));

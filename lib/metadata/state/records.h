@@ -49,7 +49,12 @@ struct Records {
   Collection<uint64_t, Line> lines;          // by lineage, without layers
   Collection<Pair, LayerRecord> layers;      // by lineage, layer
   Collection<Pair, RemovedRecord> removed;   // layers that are gone, by lineage, layer
-  Collection<uint64_t, Line> lost_lines;     // of volumes that a restore has forgotten, whole
+  // Whole lines that nodes have reported and that are not among `lines`; `dropped` records a
+  // deletion. In restore mode from level 4 on, also newer versions of known lines.
+  Collection<uint64_t, Line> lost_lines;
+  Collection<Pair, ForgottenRecord> forgotten;     // by lineage, layer (0 for a volume)
+  Collection<uint64_t, Table> found_tables;        // in restore mode: unknown tables,
+  Collection<uint64_t, ChainRecord> found_chains;  // and their chains
   Collection<uint64_t, OperationRecord> operations;
   Collection<uint64_t, FillRecord> fills;  // by lineage
   Collection<uint64_t, BucketRecord> buckets;

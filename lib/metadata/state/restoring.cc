@@ -1,43 +1,27 @@
 #include "lib/metadata/state/restoring.h"
 
 #include <algorithm>
+#include <map>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "lib/metadata/state/chain_tables.h"
+#include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/collecting.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/fences.h"
+#include "lib/metadata/state/forgotten.h"
+#include "lib/metadata/state/found_lines.h"
+#include "lib/metadata/state/jumps.h"
 #include "lib/metadata/state/line_changes.h"
 #include "lib/metadata/state/lines.h"
 #include "lib/metadata/state/sessions.h"
 #include "lib/metadata/state/versions.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
 namespace {
-
-// Whether it changes what lines, or volumes and snapshots on them, are.
-bool ChangesLines(Command::WhatCase what) {
-  switch (what) {
-    case Command::kCreateVolume:
-    case Command::kUpdateVolume:
-    case Command::kDeleteVolume:
-    case Command::kCreateSnapshots:
-    case Command::kSealSnapshots:
-    case Command::kAbortSnapshots:
-    case Command::kSessionMoved:
-    case Command::kRenewSession:
-    case Command::kFreezeVolume:
-    case Command::kDeleteExpired:
-    case Command::kRevertVolume:
-    case Command::kRebaseVolume:
-    case Command::kFillChanged:
-    case Command::kRetireLayers:
-    case Command::kUpdateTemplate:  // its volumes with it
-      return true;
-    default:
-      return false;
-  }
-}
 
 // A volume that was frozen or moved after the backup is a volume again, with a layer to write. No
 // session writes a layer that nodes know as sealed, or do not have any more.
@@ -68,13 +52,71 @@ void OpenSealed(Records& r, Outcome& out) {
   for (const AttachmentRecord& record : moved) PutAttachment(r, record);
 }
 
+// Volumes may lie on other tables by now, and old fences are below the sessions that followed them.
+void RestartSessions(Records& r, Outcome& out) {
+  const std::map<uint64_t, FenceRecord> fences = r.fences.all();
+  for (const auto& [id, fence] : fences) {
+    StartFence(r, fence.raise().volume(), fence.raise().client(), fence.purpose(), out);
+  }
+  for (const auto& [key, known] : r.attachments.all()) {
+    AttachmentRecord record = known;
+    Attachment& a = *record.mutable_attachment();
+    Volume volume = *r.volumes.Find(a.volume());
+    if (record.waits()) {
+      a.set_generation(volume.next_generation());
+      volume.set_next_generation(a.generation() + 1);
+      r.volumes.Put(volume.id(), volume);
+    }
+    PutAttachment(r, record);  // Also updates `behind`.
+  }
+}
+
+void EraseUnusedTables(Records& r, Outcome& out) {
+  const std::map<uint64_t, Table> tables = r.tables.all();
+  for (const auto& [id, table] : tables) EraseTableIfUnused(r, table.id(), out);
+}
+
 }  // namespace
+
+bool ChangesLines(Command::WhatCase what) {
+  switch (what) {
+    case Command::kCreateVolume:
+    case Command::kUpdateVolume:
+    case Command::kDeleteVolume:
+    case Command::kCreateSnapshots:
+    case Command::kSealSnapshots:
+    case Command::kAbortSnapshots:
+    case Command::kSessionMoved:
+    case Command::kRenewSession:
+    case Command::kFreezeVolume:
+    case Command::kDeleteExpired:
+    case Command::kRevertVolume:
+    case Command::kRebaseVolume:
+    case Command::kFillChanged:
+    case Command::kRetireLayers:
+    case Command::kAdoptForgotten:
+    case Command::kUpdateTemplate:  // its volumes with it
+      return true;
+    default:
+      return false;
+  }
+}
+
+uint64_t RestoredVersion(const Records& r) {
+  const uint64_t recorded = r.cluster.restored_version();
+  return recorded != 0 ? recorded : r.cluster.version_base() - kIdJump;
+}
 
 // A line that has changed here could hide what a node knows of it, and what was written there.
 absl::Status CheckRestored(const Records& r, const Command& command) {
-  if (!r.cluster.restoring() || !ChangesLines(command.what_case())) return absl::OkStatus();
+  const bool waits = ChangesLines(command.what_case()) || command.has_confirm_rollback();
+  return waits ? CheckNotRestoring(r) : absl::OkStatus();
+}
+
+absl::Status CheckNotRestoring(const Records& r) {
+  if (!r.cluster.restoring()) return absl::OkStatus();
   return BusyForNow(
-      absl::StrCat("metadata was restored from a backup and waits for node ",
+      absl::StrCat("metadata is in restore mode and waits for node ",
                    absl::StrJoin(r.cluster.restore_waits_for(), ", "),
                    " to register; use 'service node ID forget' if a node is permanently lost"));
 }
@@ -85,9 +127,20 @@ void NoLongerAwait(Records& r, uint32_t node, Outcome& out) {
   ClusterRecord cluster = r.cluster;
   auto& waits = *cluster.mutable_restore_waits_for();
   waits.erase(std::remove(waits.begin(), waits.end(), node), waits.end());
-  cluster.set_restoring(!waits.empty());
   PutCluster(r, cluster);
-  if (cluster.restoring()) return;
+  if (!waits.empty()) return;
+  const bool takes_found = ClusterLevel(r) >= model::kRecoveryLevel;
+  if (takes_found) {  // Still in restore mode, so that nothing is collected meanwhile.
+    TakeFoundLines(r, out);
+    RecordForgotten(r, out);
+    RestartSessions(r, out);
+    BumpGeneration(r, out);
+  }
+  cluster = r.cluster;
+  cluster.clear_restoring();
+  cluster.clear_restored_version();
+  PutCluster(r, cluster);
+  if (takes_found) EraseUnusedTables(r, out);
   OpenSealed(r, out);
   for (const auto& [id, client] : r.clients.all()) TouchAttachments(r, id, out);
   std::vector<Records::Pair> layers;  // nothing was collected so far

@@ -303,6 +303,14 @@ void TestCluster::SendDisks(TestLink& link) {
   link.Deliver(message);
 }
 
+Line TestCluster::DeletedLine() const {
+  Line line;
+  line.set_lineage(line_.lineage.value());
+  line.set_version(UINT32_MAX);
+  line.set_dropped(true);
+  return line;
+}
+
 void TestCluster::Broadcast(const FromMetadata& message) {
   for (const auto& [link, id] : links_) link->Deliver(message);
 }

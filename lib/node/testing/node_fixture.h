@@ -184,6 +184,7 @@ class TestCluster {
 
   const model::ChainConfig& opened() const { return opened_; }
   model::Line line() const { return line_; }
+  Line DeletedLine() const;  // as metadata sends it after the volume was deleted
   ChainId chain() const { return chain_; }
   env::VirtualClock clock;
   env::MemoryNetwork network;

@@ -52,8 +52,10 @@ void FakeCluster::StopLeader() {
 
 absl::StatusOr<CommandResult> FakeCluster::Do(Command command) {
   std::optional<absl::StatusOr<CommandResult>> result;
+  const bool waits_for_a_node = leader_->rollback_guard().MustDefer(command);
   leader_->Propose(std::move(command), [&](auto r) { result = std::move(r); });
   reactor.RunUntilIdle();
+  while (waits_for_a_node && !result) Run(kStep);
   if (!result) return absl::InternalError("no answer");
   return *result;
 }

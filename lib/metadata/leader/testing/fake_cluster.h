@@ -51,6 +51,8 @@ class FakePeer : public control::Peer {
   std::string refusal;                                   // the last one
   bool refused_for_good = false;
   bool registered = false;
+  uint64_t term = 0;                        // as it was told last
+  uint64_t seen_version = 0;                // as it registers
   std::map<std::string, Section> sections;  // newest of each
   std::vector<SectionVersion> follows;
 
@@ -122,6 +124,7 @@ class FakeNode : public FakePeer {
  private:
   void TryOpen();
   void TakeOpened(const ChainConfig& config);
+  void ReportChainsAndCopy();
   void AnswerRaises();
   void AnswerMarks(const MarksOrder& order);
   std::map<uint32_t, NamedConfig> coordinating_;

@@ -41,6 +41,8 @@ void FakePeer::Connect() {
   hello.set_nonce("nonce");
   hello.set_knows_alive(knows_alive);
   hello.set_host_slot(host_slot);
+  hello.set_seen_term(term);
+  hello.set_seen_version(seen_version);
   hello.set_proof(std::string(AsText(ProofOf(SecretKey(secret), "nonce"))));
   ToMetadata message;
   *message.mutable_register_() = hello;
@@ -116,6 +118,7 @@ void FakePeer::Pump() {
     if (message.has_refused()) refused_for_good = message.refused().final();
     if (message.has_registered()) {
       registered = true;
+      term = message.registered().term();
       ToMetadata subscribe;
       for (const SectionVersion& s : follows) *subscribe.mutable_subscribe()->add_sections() = s;
       Say(subscribe);
@@ -176,6 +179,7 @@ void FakeNode::Take(const FromMetadata& message) {
     note = note.substr(0, message.ark().offset_bytes()) + message.ark().data();
   }
   if (message.has_scrub() && follows_scrub_orders) scrub_order = message.scrub();
+  if (message.registered().has_copy_above_version()) ReportChainsAndCopy();
   if (message.registered().restoring()) {
     ToMetadata here;
     for (const auto& [lineage, line] : lines) *here.mutable_lines_here()->add_lines() = line;
@@ -236,6 +240,21 @@ void FakeNode::Take(const FromMetadata& message) {
     }
     dropped_lineages.insert(message.drop().lineages().begin(), message.drop().lineages().end());
   }
+}
+
+void FakeNode::ReportChainsAndCopy() {
+  ToMetadata message;
+  LinesHere& here = *message.mutable_lines_here();
+  here.set_more(true);
+  here.mutable_copy()->set_data(ark_base);
+  Say(message);
+  here.mutable_copy()->set_of_changes(true);
+  here.mutable_copy()->set_data(ark_changes);
+  for (const auto& [raw, held] : chains) {
+    NamedConfig& config = *here.add_configs();
+    *config.mutable_last_opened() = *config.mutable_named() = held.opened;
+  }
+  Say(message);
 }
 
 void FakeNode::SayLines() {

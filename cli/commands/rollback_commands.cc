@@ -1,0 +1,98 @@
+// metadata forgotten, adopt, confirmRollback, rescan: after a rollback or restore of metadata.
+#include "absl/strings/str_cat.h"
+#include "cli/commands/commands.h"
+#include "cli/words/values.h"
+
+namespace storpool::cli {
+namespace {
+
+absl::StatusOr<Output> ListForgotten(Session& session, const Arguments&) {
+  const absl::StatusOr<ForgottenListAnswer> answer = session.admin.Call(ForgottenListRequest());
+  if (!answer.ok()) return answer.status();
+  Table table({{"name"},
+               {"kind"},
+               {"size", Table::Align::kRight},
+               {"globalId"},
+               {"onVolumeId", Table::Align::kRight},
+               {"obstacle", Table::Align::kLeft, true}});
+  json::Json data = json::Json::array();
+  for (const ForgottenListAnswer::One& one : answer->volumes()) {
+    const Volume& volume = one.volume();
+    table.AddRow({volume.name(), volume.snapshot() ? "snapshot" : "volume",
+                  SizeCell(volume.size_bytes()), volume.global_id(),
+                  volume.on_volume() == 0 ? "-" : absl::StrCat(volume.on_volume()),
+                  one.obstacle()});
+    data.push_back({{"name", volume.name()},
+                    {"id", volume.id()},
+                    {"globalId", volume.global_id()},
+                    {"snapshot", volume.snapshot()},
+                    {"size", volume.size_bytes()},
+                    {"onVolumeId", volume.on_volume()},
+                    {"obstacle", one.obstacle()}});
+  }
+  return Output{.data = data, .generation = answer->generation(), .table = table};
+}
+
+absl::StatusOr<Output> AdoptForgotten(Session& session, const Arguments& arguments) {
+  ForgottenAdoptRequest request;
+  request.set_all(!arguments.Has("NAME"));
+  request.set_name(arguments.Text("NAME"));
+  request.set_rename(arguments.Text("rename"));
+  return ChangeOutput(session.admin.Call(request));
+}
+
+absl::StatusOr<Output> ConfirmRollback(Session& session, const Arguments&) {
+  return ChangeOutput(session.admin.Call(RollbackConfirmRequest()));
+}
+
+absl::StatusOr<Output> RescanDisks(Session& session, const Arguments&) {
+  return ChangeOutput(session.admin.Call(MetadataRescanRequest()));
+}
+
+}  // namespace
+
+std::vector<Command> RollbackCommands() {
+  return {
+      {.pattern = "metadata forgotten",
+       .summary = "List volumes and snapshots that only the disks know",
+       .details =
+           "They were created after the state to which metadata was restored or rolled back. "
+           "Their data is kept until you adopt and delete them.",
+       .terms = {{"onVolumeId", "The id of the volume that this data belonged to."},
+                 {"obstacle", "Why it cannot be adopted as it is."}},
+       .run = ListForgotten},
+      {.pattern = "metadata adopt NAME",
+       .summary = "Make a forgotten volume or snapshot usable again",
+       .values = {{.word = "NAME",
+                   .value = "NAME",
+                   .help = "Or ~globalId; see metadata forgotten."}},
+       .parameters = {{.word = "rename", .value = "NEW", .help = "Adopt it under this name."}},
+       .details = "It is attached again where it was attached. A snapshot loses its expiry date.",
+       .example = "metadata adopt db rename db-recovered",
+       .run = AdoptForgotten},
+      {.pattern = "metadata adoptAll",
+       .summary = "Adopt all forgotten volumes and snapshots",
+       .details = "If a name is in use, nothing is adopted: adopt that one with rename first.",
+       .run = AdoptForgotten},
+      {.pattern = "metadata confirmRollback",
+       .summary = "Resume snapshot expiry after a rollback of metadata",
+       .details =
+           "Check snapshot list first: expiry dates that were extended after the older state "
+           "have their old values again, and overdue snapshots are deleted.",
+       .run = ConfirmRollback},
+      {.pattern = "metadata rescan",
+       .summary = "Search the disks for volumes that a restore did not find",
+       .parameters = {{.word = "force",
+                       .value = "yes",
+                       .kind = Kind::kChoice,
+                       .help = "Accept that all sessions restart: requests in flight fail.",
+                       .required = true,
+                       .choices = {"yes"}}},
+       .details = "Enters restore mode until every node has reported. Needed only if disks were "
+                  "missing during a restore, or if it ran below feature level 4.",
+       .example = "metadata rescan force yes",
+       .run = RescanDisks},
+  };
+}
+
+}  // namespace storpool::cli

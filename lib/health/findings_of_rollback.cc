@@ -1,0 +1,95 @@
+// Metadata was rolled back, or has forgotten volumes.
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "lib/health/findings.h"
+#include "lib/metadata/state/forgotten.h"
+#include "lib/metadata/state/volume_parts.h"
+#include "lib/model/cluster_level.h"
+
+namespace storpool::health {
+namespace {
+
+void AddHalted(const metadata::Rollback& rollback, Findings& findings) {
+  findings
+      .Add(Finding::CRITICAL, "metadata-rolled-back", "metadata",
+           "metadata was rolled back to an older state and has halted: attached volumes keep "
+           "working, but nodes and clients show as down, and there is no failover")
+      .Because(rollback.evidence())
+      .Since(rollback.detected_seconds())
+      .Until("metadata is current again, or enters restore mode, which needs feature level 4")
+      .Remedy("raise the feature level", {"storpoolctl metadata level raise"})
+      .Remedy("start metadata on its newest directory, if that still exists")
+      .Remedy("stop metadata and all nodes, and rebuild metadata from the disks",
+              {"storpool_disk rebuild-metadata FOLDER DISKS"});
+}
+
+void AddUnconfirmed(const metadata::Rollback& rollback, Findings& findings) {
+  findings
+      .Add(Finding::CRITICAL, "metadata-rolled-back", "metadata",
+           "metadata was rolled back to an older state: later configuration changes are lost, and "
+           "snapshot expiry is paused")
+      .Because(rollback.evidence())
+      .Since(rollback.detected_seconds())
+      .Until("you confirm the rollback")
+      .Remedy("review forgotten volumes, expiry dates, attachments and tokens, then confirm",
+              {"storpoolctl metadata forgotten", "storpoolctl snapshot list",
+               "storpoolctl attach list", "storpoolctl metadata confirmRollback"});
+}
+
+void RemedyByRescan(const metadata::State& state, FindingDraft& draft) {
+  std::vector<std::string> commands = {"storpoolctl metadata rescan force yes"};
+  if (state.cluster_level() < model::kRecoveryLevel) {
+    commands.insert(commands.begin(), "storpoolctl metadata level raise");
+  }
+  draft.Remedy("with all nodes up, rescan the disks, which restarts all sessions; then adopt",
+               commands);
+}
+
+// Below level 4 a volume cannot follow its data to another table.
+void AddLeftBehind(const metadata::State& state, Findings& findings) {
+  for (const auto& [lineage, line] : state.records().lost_lines.all()) {
+    const Volume* volume = state.FindVolume(line.volume());
+    if (volume == nullptr || volume->lineage() > lineage || line.has_foreign_parent()) continue;
+    if (state.FindLine(volume->lineage())->table() == line.table()) continue;
+    const std::string subject = metadata::Called(*volume);
+    FindingDraft draft =
+        findings.Add(Finding::CRITICAL, "volume-left-behind", subject,
+                     absl::StrCat(subject, " does not have its data: do not use it"));
+    draft.Because("it was moved after the restored backup; its data is intact in the new place")
+        .Until("a rescan has found the data, which is then adopted as a new volume");
+    RemedyByRescan(state, draft);
+  }
+}
+
+void AddForgotten(const metadata::State& state, Findings& findings) {
+  const size_t count = metadata::ListForgotten(state).size();
+  if (count == 0) return;
+  FindingDraft draft = findings.Add(
+      Finding::WARNING, "forgotten-volumes", "metadata",
+      absl::StrCat("volumes and snapshots on the disks that metadata has forgotten: ", count,
+                   "; see 'metadata forgotten'"));
+  draft.Because("they were created after the state that metadata returned to; they still use space")
+      .Until("all are adopted");
+  if (state.records().forgotten.all().empty()) return RemedyByRescan(state, draft);
+  draft.Remedy("adopt them, then delete those that you do not need",
+               {"storpoolctl metadata adoptAll"});
+}
+
+}  // namespace
+
+Findings OfRollback(const metadata::Leader& leader) {
+  Findings findings;
+  const metadata::State& state = leader.state();
+  if (const metadata::Rollback* halted = leader.rollback_guard().halted_by()) {
+    AddHalted(*halted, findings);
+  } else if (state.cluster().has_rollback()) {
+    AddUnconfirmed(state.cluster().rollback(), findings);
+  }
+  if (state.cluster().restoring()) return findings;
+  AddLeftBehind(state, findings);
+  AddForgotten(state, findings);
+  return findings;
+}
+
+}  // namespace storpool::health
