@@ -34,7 +34,7 @@ void Watch::LookAt(const SimNode& node, const node::ChainHere& here) {
   auto& [epoch, life, committed] = seen_[here.disk][here.chain];
   if (status.epoch < epoch)
     fail(absl::StrCat("5.5b: epoch fell from ", epoch.value(), " to ", status.epoch.value()));
-  if (adopted) epoch = std::max(epoch, status.epoch);
+  if (adopted && !s.damaged) epoch = std::max(epoch, status.epoch);  // Else it is not stored.
   if (life != s.self.incarnation) committed = Version();
   life = s.self.incarnation;
   if (status.role == Role::kServing && status.committed < committed && !s.has_base) {

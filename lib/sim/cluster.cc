@@ -124,6 +124,9 @@ absl::Status Cluster::SetUp() {
   init.mutable_init()->set_name("sim.a");
   init.mutable_init()->set_secret(std::string(AsText(SecretKey(site_.secret))));
   SP_RETURN_IF_ERROR(metadata_.Do(init).status());
+  metadata::Command raise;
+  raise.mutable_raise_cluster_level()->set_to(options_.level);
+  if (options_.level != 0) SP_RETURN_IF_ERROR(metadata_.Do(raise).status());
   for (auto& node : nodes_) node->Start();
   client_.Start();
   if (reader_) reader_->Start();
@@ -279,8 +282,8 @@ bool Cluster::Await(Duration limit, const std::function<bool()>& done) {
 }
 
 void Cluster::Look() {
-  if (snapshots_) snapshots_->Act();
-  if (clones_) clones_->Act();
+  if (snapshots_ && !commands_paused_) snapshots_->Act();
+  if (clones_ && !commands_paused_) clones_->Act();
   if (look_) look_();
 }
 

@@ -38,6 +38,7 @@ struct ClusterOptions {
   bool apart = false;
   // Clones are made of snapshots, and changed in every way.
   bool clones = false;
+  uint32_t level = 0;  // to which it is raised before anything is created; 0: it is not
   int metadata_daemons = 1;
   // Clients 11, 12 ... besides, to which nothing is attached: who uses what a test gives each.
   std::vector<SimClient::UserOf> more_clients = {};
@@ -93,6 +94,8 @@ class Cluster {
   absl::Status AwaitHealthy(Duration limit);
   // Called every few milliseconds by whatever lets time pass.
   void Look();
+  // The loads of snapshots and clones give no commands meanwhile; reads and writes go on.
+  void PauseCommands(bool paused) { commands_paused_ = paused; }
   void set_look(std::function<void()> look) { look_ = std::move(look); }
   // Runs until `done`, asked every few milliseconds; false if the limit came first.
   bool Await(Duration limit, const std::function<bool()>& done);
@@ -121,6 +124,7 @@ class Cluster {
   std::optional<SimClient> reader_;
   std::deque<SimClient> more_clients_;
   std::function<void()> look_;
+  bool commands_paused_ = false;
 };
 
 }  // namespace storpool::sim

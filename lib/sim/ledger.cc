@@ -74,6 +74,10 @@ bool Ledger::IsDurable(DiskId disk, const Held& held) const {
 // ---- A store ------------------------------------------------------------------------------------
 
 void Ledger::Recovered(DiskId disk, bool damaged, const std::map<ChainId, ChainRecord>& chains) {
+  for (const auto& [chain, record] : chains) {
+    if (!rolled_back_.contains(disk) || members_.contains({disk, chain})) continue;
+    MemberOf(disk, chain).store_committed = record.committed;  // told before the image was taken
+  }
   for (auto& [key, member] : members_) {
     if (key.first != disk) continue;
     const std::string name = Name(disk, key.second);
@@ -213,7 +217,12 @@ void Ledger::Answered(const wire::WriteAnswer& answer) {
   to_check_[answer.chain].push_back(request->second);
 }
 
-void Ledger::Alarmed(const std::string& text) { Violated(absl::StrCat("alarm: ", text)); }
+void Ledger::Alarmed(const std::string& text) {
+  for (const DiskId disk : rolled_back_) {
+    if (text.find(absl::StrCat("disk ", disk.value(), " has ")) != std::string::npos) return;
+  }
+  Violated(absl::StrCat("alarm: ", text));
+}
 
 // ---- Between turns ------------------------------------------------------------------------------
 

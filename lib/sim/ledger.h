@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -40,6 +41,19 @@ class Ledger {
   void Durable(DiskId disk, uint64_t position);
   // Somebody has put another disk in its place, or an older copy of it.
   void Replaced(DiskId disk);
+
+  // A store was told to give up a layer, or a whole lineage (no layer). For erasure_checker.h.
+  struct Erasure {
+    DiskId disk;
+    LineageId lineage;
+    LayerId layer = {};
+    bool is_merged = false;  // into the next newer layer
+    auto operator<=>(const Erasure&) const = default;
+  };
+  void Erased(const Erasure& erasure) { erasures_.insert(erasure); }
+  std::set<Erasure> TakeErasures() { return std::exchange(erasures_, {}); }
+  // Alarms that this disk has lost something are expected from now on.
+  void RolledBack(DiskId disk) { rolled_back_.insert(disk); }
 
   // The wire: what a client asks, what it is answered.
   void Asked(const wire::WriteRequest& request);
@@ -106,6 +120,8 @@ class Ledger {
   std::map<ChainId, std::vector<Version>> to_check_;  // acknowledged since the last look
   std::map<DiskId, uint64_t> durable_;  // positions, of the life that runs or ran last
   std::map<std::tuple<ChainId, Session, uint64_t>, uint64_t> asked_;  // what a number stands for
+  std::set<Erasure> erasures_;
+  std::set<DiskId> rolled_back_;
   uint64_t voided_ = 0;
   absl::Status verdict_;
 };

@@ -1,6 +1,7 @@
 #include "lib/sim/metadata.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -98,6 +99,14 @@ class SimMetadata::Daemon {
     if (power_lost) state_.PowerCut(metadata_.site_.world.random());
   }
 
+  void TakeImage() { image_ = {state_, own_log_, term_}; }
+
+  void RollBack() {
+    Crash(/*power_lost=*/false);
+    std::tie(state_, own_log_, term_) = image_;
+    state_.PowerCut(metadata_.site_.world.random());
+  }
+
   void StandStill(bool still) {
     if (running()) metadata_.site_.PauseMachine(host_, *life_->reactor, still);
   }
@@ -153,6 +162,7 @@ class SimMetadata::Daemon {
   env::MemoryKeyValueStore state_;
   env::MemoryLogMedium own_log_;  // of the only one
   uint64_t term_ = 0;
+  std::tuple<env::MemoryKeyValueStore, env::MemoryLogMedium, uint64_t> image_;
   std::unique_ptr<Life> life_;
 };
 
@@ -228,6 +238,19 @@ void SimMetadata::CutOff(bool cut) {
   }
 }
 
+void SimMetadata::TakeImage() {
+  for (const auto& daemon : daemons_) daemon->TakeImage();
+  if (store_) store_image_ = store_->content();
+}
+
+void SimMetadata::RollBackAll() {
+  lost_lives_ = life();
+  for (const auto& daemon : daemons_) daemon->RollBack();
+  if (store_) store_->Restore(store_image_);
+}
+
+void SimMetadata::RollBackOne() { Choose().RollBack(); }
+
 bool SimMetadata::running() const { return Leading() != nullptr; }
 
 bool SimMetadata::ready() const {
@@ -241,7 +264,7 @@ api::Admin& SimMetadata::admin() { return *Leading()->daemon().admin(); }
 
 uint64_t SimMetadata::life() const {
   const Daemon* leading = Leading();
-  return leading == nullptr ? 0 : leading->term();
+  return leading == nullptr ? 0 : lost_lives_ + leading->term();
 }
 
 absl::StatusOr<metadata::CommandResult> SimMetadata::Do(metadata::Command command) {

@@ -35,6 +35,12 @@ class SimMetadata {
   // clients; or none is.
   void CutOff(bool cut);
 
+  // A snapshot of the disks of all daemons, and of the store that they share.
+  void TakeImage();
+  // These stop daemons, and put the image back: of all, or of one among several.
+  void RollBackAll();
+  void RollBackOne();
+
   // A daemon leads. Only then may the others below be asked.
   bool running() const;
   // It leads, and has applied all of its log: what its state says is so.
@@ -63,6 +69,8 @@ class SimMetadata {
 
   Site& site_;
   std::optional<StoreService> store_;  // of several
+  StoreService::Content store_image_;
+  uint64_t lost_lives_ = 0;  // terms repeat after a rollback
   std::vector<std::unique_ptr<Daemon>> daemons_;
   std::unique_ptr<Daemon> clone_;
 };

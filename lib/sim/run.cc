@@ -57,6 +57,7 @@ ClusterOptions OptionsOf(const RunOptions& options) {
   cluster.small_indexes = HasSmallIndexes(options.seed);
   cluster.metadata_daemons =
       options.metadata_daemons != 0 ? options.metadata_daemons : MetadataDaemons(options.seed);
+  if (HasRollbacks(options.seed)) cluster.level = model::kRecoveryLevel;
   cluster.verbose = options.verbose;
   cluster.seams = options.seams;
   return cluster;
@@ -74,6 +75,8 @@ class OneRun {
       cloned_.Look();
       watch_.Look();
       if (disk_death_) disk_death_->Look();
+      erasures_.Look();
+      rollbacks_.Look();
       LookAtWaits();
     });
   }
@@ -96,13 +99,9 @@ class OneRun {
     if (options_.faults) {
       if (HasTrouble(options_.seed)) trouble_.emplace(cluster_, options_.seed);
       if (LosesDisk(options_.seed)) SP_RETURN_IF_ERROR(PlanDiskDeath());
-      nemesis_.RunFor(options_.load_time, trouble_ ? &*trouble_ : nullptr,
-                      [this] { cluster_.Look(); });
-      nemesis_.End();
-      report_.counts.dead_disks = disk_death_ && disk_death_->happened();
-      disk_death_.reset();
-      if (trouble_) trouble_->End();
-      cluster_.Heal();
+      const absl::Status ended = RunFaults();
+      SP_RETURN_IF_ERROR(Verdicts());
+      SP_RETURN_IF_ERROR(ended);
     } else {
       cluster_.Await(options_.load_time, [] { return false; });
     }
@@ -124,6 +123,23 @@ class OneRun {
     metadata::Command raise;
     raise.mutable_raise_cluster_level()->set_to(model::kRecoveryLevel);
     return cluster_.metadata().Do(raise).status();
+  }
+
+  absl::Status RunFaults() {
+    const auto run_for = [this](Duration time) {
+      nemesis_.RunFor(time, trouble_ ? &*trouble_ : nullptr, [this] { cluster_.Look(); });
+    };
+    const auto heal = [this] {
+      nemesis_.End();
+      report_.counts.dead_disks = disk_death_ && disk_death_->happened();
+      disk_death_.reset();
+      if (trouble_) trouble_->End();
+      cluster_.Heal();
+    };
+    if (HasRollbacks(options_.seed)) return rollbacks_.RunFor(options_.load_time, {run_for, heal});
+    run_for(options_.load_time);
+    heal();
+    return absl::OkStatus();
   }
 
   void LookAtWaits() {
@@ -207,6 +223,7 @@ class OneRun {
     // First what is nearest to the cause.
     SP_RETURN_IF_ERROR(cloned_.verdict());
     SP_RETURN_IF_ERROR(cluster_.site().ledger.verdict());
+    SP_RETURN_IF_ERROR(erasures_.verdict());
     SP_RETURN_IF_ERROR(watch_.verdict());
     SP_RETURN_IF_ERROR(waited_);
     for (Workload* load : cluster_.loads()) SP_RETURN_IF_ERROR(load->verdict());
@@ -244,6 +261,7 @@ class OneRun {
     counts.drops = faults.drops;
     counts.slow_links = faults.slow_links;
     counts.pauses = faults.pauses;
+    counts.rollbacks = rollbacks_.counts();
     if (trouble_) {
       const TroubleCounts& trouble = trouble_->counts();
       counts.failed_disks = trouble.failed_disks;
@@ -287,6 +305,8 @@ class OneRun {
   ClonedMachine cloned_{cluster_, options_.seed};
   Nemesis nemesis_;
   Watch watch_;
+  ErasureChecker erasures_{cluster_};
+  Rollbacks rollbacks_{cluster_, watch_, erasures_, options_.seed};
   std::optional<DiskTrouble> trouble_;
   std::optional<DiskDeath> disk_death_;
   std::optional<Instant> healthy_since_;  // after the last fault
@@ -334,6 +354,8 @@ std::string ToString(const RunCounts& r) {
              r.slow_disks, r.silent_disks, r.rotten_blocks, r.repairs, r.stops, r.detaches,
              r.longest_request.millis(), r.virtual_time.millis() / 1000, r.trace_hash) +
          (r.dead_disks == 0 ? "" : ", a disk died") +
+         absl::StrFormat(", rollbacks: metadata %d, nodes %d, clients %d", r.rollbacks.metadata,
+                         r.rollbacks.nodes, r.rollbacks.clients) +
          (r.snapshots.asked == 0 ? "" : ToString(r.snapshots)) +
          (r.clones.made == 0 ? "" : ToString(r.clones));
 }

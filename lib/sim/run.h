@@ -7,6 +7,7 @@
 
 #include "absl/status/status.h"
 #include "lib/sim/cluster.h"
+#include "lib/sim/rollbacks.h"
 
 namespace storpool::sim {
 
@@ -48,6 +49,7 @@ struct RunCounts {
   uint64_t detaches = 0;
   SnapshotCounts snapshots;  // only in runs that take some
   CloneCounts clones;        // only in runs that make some
+  RollbackCounts rollbacks;
   Duration longest_request;
   Duration virtual_time;
 };
@@ -81,6 +83,11 @@ inline bool HasGuests(uint64_t seed) { return seed % 5 == 4; }
 
 // Two of eleven seeds have disks that are scrubbed all the time.
 inline bool HasScrubs(uint64_t seed) { return seed % 11 >= 9; }
+
+// In a fifth of all seeds machines are rolled back; never beside a clone or a disk that dies.
+inline bool HasRollbacks(uint64_t seed) {
+  return seed / 10 % 3 == 2 && !ClonesMachine(seed) && !LosesDisk(seed);
+}
 
 // A seventh of all seeds have several metadata daemons, which share a log.
 inline int MetadataDaemons(uint64_t seed) { return seed % 7 == 6 ? 3 : 1; }

@@ -39,9 +39,10 @@ void SnapshotReader::Begin(std::string name, std::vector<Workload::Range> places
 void SnapshotReader::OnVolume(client::Volume& volume, env::Reactor&) {
   volume_ = &volume;
   detaching_ = false;
+  if (done_) return;
   next_ = 0;
   picture_.clear();
-  if (!done_) Next();
+  Next();
 }
 
 void SnapshotReader::OnVolumeGone() {

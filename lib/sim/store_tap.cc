@@ -50,6 +50,19 @@ uint64_t LedgerStore::AppendDiscardChain(ChainId chain) {
   return StoreTap::AppendDiscardChain(chain);
 }
 
+uint64_t LedgerStore::AppendDropLineage(LineageId lineage) {
+  ledger_.Erased({disk_, lineage});
+  return StoreTap::AppendDropLineage(lineage);
+}
+
+uint64_t LedgerStore::AppendLine(const model::Line& line) {
+  if (line.dropped) ledger_.Erased({disk_, line.lineage});
+  for (const model::RemovedLayer& removed : line.removed) {
+    ledger_.Erased({disk_, line.lineage, removed.layer, removed.into != LayerId()});
+  }
+  return StoreTap::AppendLine(line);
+}
+
 void LedgerStore::SetCommitted(ChainId chain, Version committed) {
   ledger_.Committed(disk_, chain, committed);
   StoreTap::SetCommitted(chain, committed);

@@ -130,6 +130,8 @@ class LedgerStore final : public StoreTap, private chunkstore::StoreEvents {
   uint64_t AppendAdopt(ChainId chain, Epoch epoch, std::string config) override;
   uint64_t AppendVoid(ChainId chain, Version above, Epoch below) override;
   uint64_t AppendDiscardChain(ChainId chain) override;
+  uint64_t AppendDropLineage(LineageId lineage) override;
+  uint64_t AppendLine(const model::Line& line) override;
   void SetCommitted(ChainId chain, Version committed) override;
 
  private:

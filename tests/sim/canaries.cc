@@ -118,6 +118,19 @@ Seams RepeatsGoAstray() {
   return seams;
 }
 
+// 6.15: a layer that metadata has forgotten is taken for one that nobody needs.
+Seams ForgottenSnapshotsAreMerged() {
+  Seams seams;
+  seams.to_metadata = [](const std::string&, ToMetadata& message) {
+    if (!message.has_lines_here()) return;
+    message.mutable_lines_here()->clear_copy();
+    for (Line& line : *message.mutable_lines_here()->mutable_lines()) {
+      for (Layer& layer : *line.mutable_layers()) layer.clear_sealed();
+    }
+  };
+  return seams;
+}
+
 template <class Store>
 Seams WithStore() {
   Seams seams;
@@ -175,6 +188,7 @@ std::vector<Canary> Canaries() {
       {"ReadsTheNextLayer", "9.3", ReadsTheNextLayer()},
       {"FillsOverWrites", "I4|5.8", FillsOverWrites()},
       {"ReadsThroughHoles", "I4", ReadsThroughHoles()},
+      {"ForgottenSnapshotsAreMerged", "6.15", ForgottenSnapshotsAreMerged()},
       {"RepeatsGoAstray", "I8", RepeatsGoAstray()},
       {"WritesTheSealedLayer", "9.3|I9|I4", WithStore<WritesTheSealedLayer>()},
   };

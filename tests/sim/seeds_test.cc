@@ -61,6 +61,8 @@ RunCounts RunSeed(uint64_t seed) {
   EXPECT_TRUE(report.ok) << report.details << report.error
                          << "\nreplay it with: " << ReplayCommand(options);
   EXPECT_GE(report.counts.operations, 2000u) << "seed " << seed;
+  const RollbackCounts& rollbacks = report.counts.rollbacks;
+  EXPECT_EQ(rollbacks.metadata + rollbacks.nodes + rollbacks.clients > 0, HasRollbacks(seed));
   return report.counts;
 }
 

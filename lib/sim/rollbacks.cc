@@ -1,0 +1,136 @@
+#include "lib/sim/rollbacks.h"
+
+#include "lib/base/check.h"
+
+namespace storpool::sim {
+namespace {
+
+constexpr int kRollbacksPerRun = 2;
+constexpr Duration kRollbackPatience = Duration::Seconds(150);
+// Metadata has noticed every fault by then, and its copy has reached the disks.
+constexpr Duration kWitnessTime = Duration::Seconds(7);
+
+}  // namespace
+
+Rollbacks::Rollbacks(Cluster& cluster, Watch& watch, ErasureChecker& erasures, uint64_t seed)
+    : cluster_(cluster),
+      watch_(watch),
+      erasures_(erasures),
+      random_(seed ^ 0x726f6c6c),
+      node_(*cluster.nodes()[random_.Below(cluster.nodes().size())]) {}
+
+absl::Status Rollbacks::RunFor(Duration time, const OtherFaults& faults) {
+  const Duration part = time / (kRollbacksPerRun + 1);
+  for (int round = 0; round < kRollbacksPerRun; ++round) {
+    const Duration before_image = part * static_cast<int>(random_.Below(100)) / 100;
+    faults.run_for(before_image);
+    // Else the same image is used twice.
+    if (round == 0 || (!operator_ && random_.OneIn(1, 2))) TakeImages();
+    faults.run_for(part - before_image);
+    faults.heal();
+    SP_RETURN_IF_ERROR(AwaitOperator());
+    SP_RETURN_IF_ERROR(Strike());
+  }
+  faults.run_for(part);
+  faults.heal();
+  return AwaitOperator();
+}
+
+void Rollbacks::Look() {
+  if (!operator_) return;
+  const bool is_done = operator_->Act();
+  if (operator_->has_all()) erasures_.TrustMetadata();
+  if (!is_done) return;
+  operator_.reset();
+  cluster_.PauseCommands(false);
+}
+
+void Rollbacks::TakeImages() {
+  cluster_.site().log.Add("rollbacks", "takes images");
+  cluster_.metadata().TakeImage();
+  node_image_ = node_.disks();
+}
+
+absl::Status Rollbacks::Strike() {
+  const uint64_t dice = random_.Below(10);
+  // With bit rot the node may have the only good copy of a block.
+  if (dice < 4 && !cluster_.site().rot) return RollBackNode();
+  if (dice != 4) return RollBackMetadata();
+  RollBackClient();
+  return absl::OkStatus();
+}
+
+absl::Status Rollbacks::RollBackMetadata() {
+  SimMetadata& metadata = cluster_.metadata();
+  ++counts_.metadata;
+  if (cluster_.options().metadata_daemons > 1 && random_.OneIn(1, 2)) {
+    cluster_.site().log.Add("rollbacks", "rolls one metadata daemon back");
+    metadata.RollBackOne();
+    metadata.Start();
+    return absl::OkStatus();
+  }
+  cluster_.PauseCommands(true);
+  metadata::Command change;  // So that the image is older even if nothing else has happened.
+  change.mutable_update_group()->set_name("after-image-" + std::to_string(counts_.metadata));
+  cluster_.Await(kRollbackPatience, [&] { return metadata.Do(change).ok(); });
+  SP_RETURN_IF_ERROR(AwaitWitnesses());
+  erasures_.RememberVolumes();
+  operator_.emplace(metadata);
+  cluster_.site().log.Add("rollbacks", "rolls metadata back");
+  metadata.RollBackAll();
+  // Half of the time only the disks remember.
+  const bool all_restart = random_.OneIn(1, 2);
+  if (all_restart) cluster_.client().Crash();
+  for (const auto& node : cluster_.nodes()) {
+    if (all_restart) node->Crash(/*power_lost=*/true);
+  }
+  cluster_.Heal();
+  const auto is_detected = [&metadata] {
+    return metadata.ready() && metadata.leader().state().cluster().has_rollback();
+  };
+  if (cluster_.Await(kRollbackPatience, is_detected)) return absl::OkStatus();
+  return absl::DataLossError("6.15: the rollback of metadata was not detected");
+}
+
+absl::Status Rollbacks::RollBackNode() {
+  SP_RETURN_IF_ERROR(AwaitWitnesses());
+  ++counts_.nodes;
+  cluster_.site().log.Add("rollbacks", "rolls " + node_.host() + " back");
+  cluster_.Silence(node_.host(), true);
+  node_.Crash(/*power_lost=*/true);
+  cluster_.Await(Duration::Millis(static_cast<int64_t>(10 + random_.Below(5000))),
+                 [] { return false; });
+  for (size_t i = 0; i < node_image_.size(); ++i) {
+    SimNode::DiskHere& disk = node_.disks()[i] = node_image_[i];
+    disk.disk.PowerCut(random_);
+    watch_.Replaced(disk.id);
+    cluster_.site().ledger.RolledBack(disk.id);
+  }
+  cluster_.Heal();
+  return AwaitWitnesses();
+}
+
+// A client stores nothing: it vanishes without closing a connection, and boots again.
+void Rollbacks::RollBackClient() {
+  ++counts_.clients;
+  cluster_.site().log.Add("rollbacks", "rolls the client back");
+  cluster_.Silence(cluster_.client().host(), true);
+  cluster_.client().Crash();
+  cluster_.Heal();
+}
+
+absl::Status Rollbacks::AwaitOperator() {
+  cluster_.Await(kRollbackPatience, [this] { return !operator_ || !erasures_.verdict().ok(); });
+  SP_RETURN_IF_ERROR(erasures_.verdict());
+  if (!operator_) return absl::OkStatus();
+  return absl::DeadlineExceededError("6.17: the operator waits for " + operator_->waits_for());
+}
+
+absl::Status Rollbacks::AwaitWitnesses() {
+  cluster_.Await(kWitnessTime, [] { return false; });
+  const absl::Status healthy = cluster_.AwaitHealthy(kRollbackPatience);
+  if (healthy.ok()) return healthy;
+  return absl::UnavailableError("I8, healing: " + std::string(healthy.message()));
+}
+
+}  // namespace storpool::sim

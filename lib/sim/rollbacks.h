@@ -1,0 +1,61 @@
+// The fault "one machine is reverted to an earlier image of its disks": metadata, a node or a
+// client. It has its own random stream.
+//
+// Invariant: images are taken amid all other faults, and the recovery runs amid them. Only from the
+// rollback until its detection is everything reachable, because a rollback that no witness survives
+// cannot be detected. A node goes back only while other serving mirrors have all its data.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "lib/sim/checkers.h"
+#include "lib/sim/erasure_checker.h"
+#include "lib/sim/rollback_operator.h"
+
+namespace storpool::sim {
+
+struct RollbackCounts {
+  uint64_t metadata = 0;
+  uint64_t nodes = 0;
+  uint64_t clients = 0;
+};
+
+class Rollbacks {
+ public:
+  struct OtherFaults {
+    std::function<void(Duration)> run_for;
+    std::function<void()> heal;
+  };
+
+  Rollbacks(Cluster& cluster, Watch& watch, ErasureChecker& erasures, uint64_t seed);
+
+  // Lets the other faults run for `time` in all, with rollbacks in between. Ends healed.
+  absl::Status RunFor(Duration time, const OtherFaults& faults);
+  // Between turns.
+  void Look();
+  const RollbackCounts& counts() const { return counts_; }
+
+ private:
+  void TakeImages();
+  absl::Status Strike();
+  absl::Status RollBackMetadata();
+  absl::Status RollBackNode();
+  void RollBackClient();
+  absl::Status AwaitOperator();
+  absl::Status AwaitWitnesses();
+
+  Cluster& cluster_;
+  Watch& watch_;
+  ErasureChecker& erasures_;
+  Random random_;
+  SimNode& node_;
+  std::vector<SimNode::DiskHere> node_image_;
+  std::optional<RollbackOperator> operator_;
+  RollbackCounts counts_;
+};
+
+}  // namespace storpool::sim
