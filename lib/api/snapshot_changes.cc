@@ -11,6 +11,7 @@
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/recovery.h"
 #include "lib/metadata/state/volume_parts.h"
 #include "lib/model/cluster_level.h"
 
@@ -109,6 +110,12 @@ void Admin::Call(const SnapshotChangesRequest& request, Done<SnapshotChangesAnsw
   }
   const absl::StatusOr<Between> between = WhatIsBetween(state(), request);
   if (!between.ok()) return done(between.status());
+  if (metadata::HasLostRanges(state(), *state().FindVolume(request.snapshot(), /*snapshot=*/true),
+                              metadata::ChainsWithLostRanges(state()))) {
+    return done(metadata::Busy(
+        absl::StrCat("snapshot ", request.snapshot(),
+                     " has lost ranges, which would be missing from the list; see 'explain'")));
+  }
   if (request.offset_bytes() > between->size_bytes) {
     return done(metadata::InvalidParam(
         absl::StrCat("snapshot ", request.snapshot(), " ends at ", between->size_bytes, " bytes")));

@@ -61,7 +61,7 @@ Task Recovery::WalkLog() {
   SP_RETURN_CO(co_await VerifyTail(&log_));
   SP_RETURN_CO(co_await LookForWitness(log_));
   if (damaged_) {
-    SP_RETURN_CO(co_await DropTornBatches(&log_));
+    if (!salvages_) SP_RETURN_CO(co_await DropTornBatches(&log_));
     const StreamPosition& end = log_.at;
     const uint64_t at =
         end.segment == kNoSegment ? 0 : core_.segments.OffsetOf(end.segment) + end.offset_bytes;

@@ -1,6 +1,5 @@
 // Findings about what a recovery leaves behind: copies that are kept aside, and lost ranges.
 
-#include <algorithm>
 #include <map>
 #include <set>
 #include <string>
@@ -38,20 +37,12 @@ Findings OfKeptCopies(const metadata::Leader& leader) {
 Findings OfLostRanges(const metadata::Leader& leader) {
   constexpr size_t kVolumesNamed = 5;
   const metadata::State& state = leader.state();
-  std::set<uint32_t> chains;
-  for (const auto& [chain, record] : state.chains()) {
-    const ChainConfig& config = record.config().named();
-    if (config.recovery().lost_below() != 0) chains.insert(config.chain());
-  }
+  const std::set<uint32_t> chains = metadata::ChainsWithLostRanges(state);
   if (chains.empty()) return {};
-  const auto is_lost = [&](const metadata::ChainShare& share) {
-    return share.lineage < state.FindChain(share.chain)->config().named().recovery().lost_below();
-  };
   std::vector<std::string> names;
   size_t count = 0;
   for (const auto& [id, volume] : state.volumes()) {
-    if (volume.deleted()) continue;
-    if (std::ranges::none_of(metadata::SharesOn(state, volume, chains), is_lost)) continue;
+    if (volume.deleted() || !metadata::HasLostRanges(state, volume, chains)) continue;
     if (++count <= kVolumesNamed) names.push_back(metadata::Called(volume));
   }
   if (count == 0) return {};

@@ -23,7 +23,7 @@ void AutomaticRecovery::Tick(Instant now) {
   const State& state = context_.state;
   Command command;
   for (const auto& [chain, record] : state.chains()) {
-    if (!IsUnwritten(state, record) || !IsDown(state, context_.live, record)) continue;
+    if (!IsUnwritten(record) || !IsDown(state, context_.live, record)) continue;
     if (AwaitsMirror(record, now)) continue;
     RecoveryPlan plan = PlanRecovery(state, context_.live, record);
     if (!plan.command.lossless() || !plan.obstacles.empty()) continue;

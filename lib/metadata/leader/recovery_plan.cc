@@ -50,7 +50,7 @@ class RecoveryPlanner {
   }
 
   bool IsLossless(const ChainCopy& copy) const {
-    return IsUnwritten(state_, record_) && !copy.damaged() && !copy.proves_loss() &&
+    return IsUnwritten(record_) && !copy.damaged() && !copy.proves_loss() &&
            copy.complete_up_to() >= opened_.opened_at();
   }
 

@@ -32,7 +32,7 @@ bool StillApplies(const Records& r, const RecoverChains::One& c) {
          source->disk().state() == Disk::UP &&
          source->disk().incarnation() == c.source().incarnation() &&
          !r.formers.contains({c.source().disk(), c.chain()}) &&
-         (!c.lossless() || IsUnwritten(r, *record));
+         (!c.lossless() || IsUnwritten(*record));
 }
 
 // With `kept_store` 0 the disk is to drop its copy.
@@ -128,11 +128,12 @@ void RestartFill(Records& r, uint64_t lineage, Outcome& out) {
 absl::Status Apply(Records& r, const RecoverChains& c, Outcome& out) {
   std::set<uint32_t> chains, lossy;
   for (const RecoverChains::One& one : c.chains()) {
-    if (!StillApplies(r, one)) continue;
+    if (!StillApplies(r, one)) {
+      return Busy("a chain has changed since the recovery was planned; run 'recover' again");
+    }
     chains.insert(one.chain());
     if (!one.lossless()) lossy.insert(one.chain());
   }
-  if (chains.empty()) return BusyForNow("the chains changed during the recovery; try again");
   // The surviving mirror may have missed fences, so all earlier sessions of all clients end.
   std::map<uint32_t, std::vector<Raise>> raises;  // by chain
   std::map<uint64_t, bool> rolled_back;           // by volume
@@ -147,9 +148,7 @@ absl::Status Apply(Records& r, const RecoverChains& c, Outcome& out) {
       raise.set_generation(volume.next_generation());
     }
   }
-  for (const RecoverChains::One& one : c.chains()) {
-    if (chains.contains(one.chain())) RecoverChain(r, one, raises[one.chain()], out);
-  }
+  for (const RecoverChains::One& one : c.chains()) RecoverChain(r, one, raises[one.chain()], out);
   for (const auto& [id, is_rolled_back] : rolled_back) {
     RestartSessions(r, id, is_rolled_back, out);
     RestartFill(r, r.volumes.Find(id)->lineage(), out);

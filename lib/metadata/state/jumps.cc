@@ -24,7 +24,8 @@ void Jump(ClusterRecord& cluster) {
 void Jump(ChainRecord& chain) {
   const uint32_t now = std::max(chain.epoch_floor(), chain.config().named().epoch());
   chain.set_epoch_floor(std::min(now + kEpochJump, kEpochMax - 1));
-  chain.clear_lives();  // so that it is named again, above what its members have adopted
+  chain.clear_unwritten_since();  // later sessions are unknown
+  chain.clear_lives();            // so that it is named again, above what its members have adopted
 }
 
 void Jump(Volume& volume) {

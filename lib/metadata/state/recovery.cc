@@ -16,11 +16,6 @@ const ChainConfig& LastOpened(const ChainRecord& record) {
   return config.named().opened() ? config.named() : config.last_opened();
 }
 
-// A restore raises the version base: a backup does not know the sessions that came after it.
-bool IsUnwritten(const Records& r, const ChainRecord& record) {
-  return record.unwritten_since() > r.cluster.version_base();
-}
-
 // An attachment stays on record until its fence is durable, or is part of every unopened name.
 std::set<uint32_t> TablesWithWriters(const Records& r) {
   std::set<uint32_t> tables;
@@ -34,7 +29,7 @@ std::set<uint32_t> TablesWithWriters(const Records& r) {
 
 void NoteWriter(Records& r, const Volume& volume) {
   for (const uint32_t chain : ChainsOfTable(r, r.lines.Find(volume.lineage())->table())) {
-    if (r.chains.Find(chain)->unwritten_since() == 0) continue;
+    if (!IsUnwritten(*r.chains.Find(chain))) continue;
     ChainRecord record = *r.chains.Find(chain);
     record.clear_unwritten_since();
     r.chains.Put(chain, std::move(record));
@@ -95,6 +90,21 @@ std::vector<ChainShare> SharesOn(const Records& r, const Volume& volume,
     }
   }
   return shares;
+}
+
+std::set<uint32_t> ChainsWithLostRanges(const Records& r) {
+  std::set<uint32_t> chains;
+  for (const auto& [chain, record] : r.chains.all()) {
+    const ChainConfig& config = record.config().named();
+    if (config.recovery().lost_below() != 0) chains.insert(config.chain());
+  }
+  return chains;
+}
+
+bool HasLostRanges(const Records& r, const Volume& volume, const std::set<uint32_t>& chains) {
+  return std::ranges::any_of(SharesOn(r, volume, chains), [&](const ChainShare& share) {
+    return share.lineage < r.chains.Find(share.chain)->config().named().recovery().lost_below();
+  });
 }
 
 }  // namespace storpool::metadata

@@ -15,7 +15,7 @@ namespace storpool::metadata {
 // Epoch 0 without members if the chain was never opened.
 const ChainConfig& LastOpened(const ChainRecord& record);
 
-bool IsUnwritten(const Records& r, const ChainRecord& record);
+inline bool IsUnwritten(const ChainRecord& record) { return record.unwritten_since() != 0; }
 std::set<uint32_t> TablesWithWriters(const Records& r);
 // Called before any session may write the volume.
 void NoteWriter(Records& r, const Volume& volume);
@@ -35,5 +35,9 @@ struct ChainShare {
 };
 std::vector<ChainShare> SharesOn(const Records& r, const Volume& volume,
                                  const std::set<uint32_t>& chains);
+
+// Chains that were restarted without a complete copy (5.5n), and whether the volume had data there.
+std::set<uint32_t> ChainsWithLostRanges(const Records& r);
+bool HasLostRanges(const Records& r, const Volume& volume, const std::set<uint32_t>& chains);
 
 }  // namespace storpool::metadata
