@@ -4,7 +4,10 @@
 
 #include <gtest/gtest.h>
 
+#include <functional>
+#include <map>
 #include <memory>
+#include <set>
 
 #include "absl/strings/str_join.h"
 #include "lib/model/cluster_level.h"
@@ -18,13 +21,26 @@ struct Observed {
   size_t uncertain_chunks = 0;
   int discarded_chains = 0;
   bool reports_ranges = false;
+  std::function<void(DiskId, ChainRecord&)> on_load;  // may change what the member is told
+  std::set<std::pair<ChainId, ChunkKey>> to_resync;
 };
 
 class ObservedStore final : public StoreTap {
  public:
   ObservedStore(std::unique_ptr<chunkstore::ChunkStore> inner, Observed& observed)
-      : StoreTap(std::move(inner)), observed_(observed) {
-    observed_.uncertain_chunks += Uncertain(SIZE_MAX).size();
+      : StoreTap(std::move(inner)), observed_(observed) {}
+  std::map<ChainId, ChainRecord> TakeChains() override {
+    std::map<ChainId, ChainRecord> chains = StoreTap::TakeChains();
+    for (auto& [chain, record] : chains) {
+      if (observed_.on_load) observed_.on_load(identity().disk, record);
+      for (const ChunkKey& chunk : record.uncertain) observed_.to_resync.emplace(chain, chunk);
+      observed_.uncertain_chunks += record.uncertain.size();
+    }
+    return chains;
+  }
+  uint64_t AppendChunkBase(ChainId chain, ChunkKey chunk, Version base) override {
+    observed_.to_resync.erase({chain, chunk});
+    return StoreTap::AppendChunkBase(chain, chunk, base);
   }
   uint64_t AppendDiscardChain(ChainId chain) override {
     ++observed_.discarded_chains;
@@ -88,6 +104,10 @@ class IndexDamageTest : public testing::Test {
     ASSERT_GT(Damager(i).EraseTrims(), 0);
     node(i).Start();
   }
+  void RestartAll() {
+    for (auto& one : cluster_->nodes()) one->Crash(false);
+    for (auto& one : cluster_->nodes()) one->Start();
+  }
   bool ReadsEverything() {
     cluster_->load().ReadEverything();
     AwaitIdle();
@@ -99,6 +119,7 @@ class IndexDamageTest : public testing::Test {
     EXPECT_TRUE(cluster_->AwaitHealthy(Duration::Seconds(60)).ok()) << Log();
     EXPECT_TRUE(ReadsEverything());
     EXPECT_GT(observed_.uncertain_chunks, 0u);
+    EXPECT_TRUE(observed_.to_resync.empty());
     EXPECT_EQ(observed_.discarded_chains, 0);
     EXPECT_TRUE(cluster_->site().ledger.verdict().ok()) << cluster_->site().ledger.verdict();
     cluster_->client().Crash();
@@ -131,6 +152,27 @@ TEST_F(IndexDamageTest, TheLastCopyFailsReadsUntilAMirrorReturns) {
   EXPECT_TRUE(observed_.reports_ranges);
   node(1).Start();
   ExpectHealed();
+}
+
+TEST_F(IndexDamageTest, MirrorsWithDifferentUncertainChunksResyncEachOther) {
+  ASSERT_NO_FATAL_FAILURE(Begin(3, /*may_lose_reads=*/false));
+  observed_.on_load = [](DiskId disk, ChainRecord& record) {
+    record.uncertain.insert({LineageId(1), ChunkIndex(disk.value())});
+  };
+  RestartAll();
+  ExpectHealed();
+}
+
+TEST_F(IndexDamageTest, AMirrorThatSteppedDownServesIfTheOtherTurnsOutDamaged) {
+  ASSERT_NO_FATAL_FAILURE(Begin(2, /*may_lose_reads=*/false));
+  observed_.on_load = [this](DiskId disk, ChainRecord& record) {
+    record.damaged = disk == node(1).disks()[0].id;
+    if (!record.damaged) record.uncertain.insert({LineageId(1), ChunkIndex(100)});
+  };
+  RestartAll();
+  Pass(Duration::Seconds(10));
+  EXPECT_TRUE(cluster_->AwaitHealthy(Duration::Seconds(60)).ok()) << Log();
+  EXPECT_TRUE(ReadsEverything());
 }
 
 }  // namespace
