@@ -123,7 +123,8 @@ std::vector<Command> MetadataStatusCommands() {
                    .help = "Its address or its name; see metadata status."}},
        .parameters = {{.word = "force",
                        .kind = Kind::kFlag,
-                       .help = "Even if it is running; the daemon then exits."}},
+                       .help = "Even if it is running; the daemon then exits.",
+                       .choices = {"yes"}}},
        .details =
            "Also use it for a lost daemon, so that nothing waits for it. To add the machine again, "
            "use metadata add and join with an empty directory. The last daemon cannot be removed.",

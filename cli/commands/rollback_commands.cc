@@ -84,7 +84,7 @@ std::vector<Command> RollbackCommands() {
        .summary = "Search the disks for volumes that a restore did not find",
        .parameters = {{.word = "force",
                        .value = "yes",
-                       .kind = Kind::kChoice,
+                       .kind = Kind::kFlag,
                        .help = "Accept that all sessions restart: requests in flight fail.",
                        .required = true,
                        .choices = {"yes"}}},
