@@ -17,7 +17,7 @@ std::vector<Topic> MonitoringTopics() {
       {{"free space", "df", "du", "usage", "thin provisioning"},
        "Volumes are thin provisioned: they use space only where they have been written.",
        {"capacity", "template status", "disk list", "volume usedSpace", "snapshot space"}},
-      {{"fstrim", "trim", "discard"},
+      {{"fstrim", "trim"},
        "Run fstrim in the guest to release the space of deleted files. Blocks that a snapshot "
        "holds are freed when the snapshot is deleted.",
        {"volume usedSpace", "snapshot space"}},
@@ -47,8 +47,9 @@ std::vector<Topic> DataTopics() {
        "--fault_set=NAME. Mirrors are placed in different fault sets.",
        {"service list", "volume NAME describe"}},
       {{"rollback", "roll back"},
-       "To roll a volume back, detach it and revert it to a snapshot.",
-       {"volume NAME revert SNAPSHOT", "volume NAME list snapshots", "detach"}},
+       "To roll a volume back, detach it and revert it to a snapshot. If metadata itself went back "
+       "to an older state, run explain.",
+       {"volume NAME revert SNAPSHOT", "volume NAME list snapshots", "detach", "explain"}},
       {{"clone"},
        "To clone, create a volume with parent SNAPSHOT or baseOn VOLUME.",
        {"volume NAME create", "volume NAME rebase [SNAPSHOT]"}},
@@ -69,6 +70,10 @@ std::vector<Topic> ClusterTopics() {
        "continues, but nothing can be changed and chains cannot fail over.",
        {"metadata status", "metadata share FOLDER", "metadata add", "metadata join TICKET",
         "metadata remove DAEMON"}},
+      {{"disaster recovery", "recovery"},
+       "Run explain first: it names the recovery command that applies. The procedures are in "
+       "docs/operations/disaster-recovery.md.",
+       {"explain", "recover", "metadata restore FILE FOLDER", "metadata adoptAll"}},
       {{"authentication", "auth", "security", "tls"},
        "A locked cluster requires TLS and either a token or the cluster file.",
        {"access status", "access lock", "token NAME create", "access authority"}},
@@ -77,7 +82,7 @@ std::vector<Topic> ClusterTopics() {
        {"doctor", "service list"}},
       {{"shutdown", "reboot"},
        "Put a node into maintenance before you stop it with systemctl. To shut down the whole "
-       "cluster, follow the shutdown procedure in the manual.",
+       "cluster, see docs/operations/shutdown.md.",
        {"maintenance set node ID", "maintenance check node ID", "maintenance complete node ID"}},
       {{"upgrade", "feature level"},
        "Upgrade one machine at a time, then raise the feature level.",
