@@ -31,7 +31,7 @@ std::string AlarmLines(const StatusAnswer& answer, int64_t now_seconds) {
                     recent[i]->from(), ": ", recent[i]->text(), "\n");
   }
   if (left_out > 0) {
-    absl::StrAppend(&text, "  and ", left_out, " earlier; status -j shows all");
+    absl::StrAppend(&text, "  and ", left_out, " earlier; status -j shows all\n");
   }
   return text;
 }

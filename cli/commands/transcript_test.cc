@@ -166,7 +166,7 @@ TEST_F(Transcript, StatusSaysWhatWasAlarmingInTheLastDay) {
       << text;
   EXPECT_TRUE(
       text.ends_with("  alarm: 2026-11-18 10:06:40 node 3: disk 301 failed: attempt 12\n"
-                     "  and 2 earlier; status -j shows all"))
+                     "  and 2 earlier; status -j shows all\n"))
       << text;
   EXPECT_EQ(std::ranges::count(text, '\n'), 12);
   ASSERT_EQ(RunArguments({"-j", "status"}), kOk);

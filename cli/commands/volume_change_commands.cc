@@ -182,8 +182,9 @@ std::vector<Command> VolumeChangeCommands() {
                 "A multiple of 512 bytes, such as 100G; default: the parent's or the template's.",
                 kOfNewVolume),
             OnlyCreate()}),
-       .details = "NAME must be unused, and has up to 199 letters, digits and the characters _ - . "
-                  ": Omitted parameters come from the template or parent.",
+       .details = "Omitted parameters come from the template or parent. NAME must be unused, and "
+                  "has up to 199 letters, digits and the characters _ - . "
+                  ":",
        .example = "volume db1 create size 100G template hybrid",
        .run = MakeVolume},
       {.pattern = "volume NAME update",
