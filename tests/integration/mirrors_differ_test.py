@@ -50,7 +50,7 @@ def restart_node(cluster, number, while_stopped):
     cluster.nodes[number].start()
     cluster.wait_services()
     cluster.wait("the volume has all its copies", lambda: all(
-        volume["status"] == "up" for volume in cluster.ctl_json("volume", "status").values()))
+        volume["status"] == "up" for volume in cluster.ctl_json("volume", "status")))
 
 
 def run_step(cluster, step, disk=101):
