@@ -149,6 +149,8 @@ uint64_t ChunkStoreImpl::AppendEndSession(ChainId chain, const Session& session)
 uint64_t ChunkStoreImpl::AppendDiscardChain(ChainId chain) {
   core_.state.ForgetCommitted(chain);
   const uint64_t position = AppendFixed(RecordKind::kDiscardChain, IdRecord{chain.raw()});
+  discarding_.insert(chain);
+  discarded_at_ = position;
   return damaged_chains_.erase(chain) > 0 ? AppendDamage() : position;
 }
 
@@ -161,7 +163,11 @@ uint64_t ChunkStoreImpl::AppendLine(const model::Line& line) {
   const model::Line* known = core_.state.lines().Find(line.lineage);
   const LineVersion have = known == nullptr ? LineVersion() : known->version;
   if (line.version <= std::max(have, hand_over_.Appended(line.lineage))) return position_;
-  for (const std::string& body : LinePieces({line.Since(have), {}}, true)) {
+  const bool is_comparable =
+      core_.writes_extended && known != nullptr && hand_over_.Appended(line.lineage) <= have;
+  const LineAndForgotten news =
+      is_comparable ? CatchUpWith(line, *known) : LineAndForgotten{line.Since(have), {}};
+  for (const std::string& body : LinePieces(news, true)) {
     Batch& batch = OpenLog(static_cast<uint32_t>(body.size()), 0);
     uint8_t* at = batch.writer.Add(RecordKind::kLine, static_cast<uint32_t>(body.size()));
     std::memcpy(at, body.data(), body.size());

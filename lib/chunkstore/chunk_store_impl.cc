@@ -238,6 +238,7 @@ void ChunkStoreImpl::OnBatchDurable(Batch& batch) {
   if (batch.last_position == 0) return;
   if (events_ != nullptr) events_->OnDurable(batch.last_position);
   hand_over_.OnDurable(batch.last_position);
+  FailIfRolledBack(batch.last_position);
 }
 
 // The log has fallen idle: the newest data gets its witness (S4), and W its record.
@@ -273,7 +274,7 @@ void ChunkStoreImpl::OnDeviceFailed(const absl::Status& status) {
   if (!core_.ok()) return;
   core_.failure = absl::Status(status.code(), "disk " + std::to_string(identity_.disk.value()) +
                                                   " failed: " + std::string(status.message()));
-  if (absl::IsCancelled(status) || NeedsIndexRepair(status)) {
+  if (absl::IsCancelled(status) || absl::IsAborted(status) || NeedsIndexRepair(status)) {
     core_.failure = status;
   } else {
     core_.Log(env::LogLevel::kError, "failed: " + status.ToString());
@@ -292,6 +293,7 @@ std::optional<std::string> ChunkStoreImpl::Note(const std::string& key) const {
 void ChunkStoreImpl::UpgradeFormat() {
   if (core_.closing || std::exchange(core_.writes_extended, true)) return;
   core_.Log(env::LogLevel::kInfo, "changing to format " + std::to_string(kFormatVersionMax));
+  NoteOlderLines();
   checkpointer_.Ask();
   Start(digester_.Run());
 }

@@ -124,6 +124,11 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   // Chains that lost records (damage.cc).
   void LoadDamage();
   uint64_t AppendDamage();
+  // A disk that was rolled back (missed_removals.cc).
+  void NoteOlderLines();
+  LineAndForgotten CatchUpWith(const model::Line& line, const model::Line& stored);  // what to log
+  void MarkRolledBack(LineageId lineage);
+  void FailIfRolledBack(uint64_t durable);
   // The log (append.cc).
   Batch& OpenLog(uint32_t body_bytes, uint32_t blocks);
   uint64_t AddEntry(ChainId chain, Entry&& entry);
@@ -161,6 +166,9 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   StoreEvents* events_ = nullptr;
   bool damaged_ = false;  // a durable batch was found lost when this life began
   std::set<ChainId> damaged_chains_;
+  std::set<ChainId> discarding_;  // until position `discarded_at_` is durable
+  uint64_t discarded_at_ = 0;
+  uint64_t reopen_at_ = 0;  // once this position is durable; 0: never
   std::map<ChainId, ChainRecord> recovered_chains_;
   env::Timer idle_timer_;
   env::Timer rest_timer_;

@@ -117,6 +117,24 @@ TEST_F(HandOverTest, TheHigherVersionStaysAndTheDataIsNotMoved) {
 }
 
 // So many that their places in the index move when others go.
+TEST_F(HandOverTest, AMissedRemovalDamagesTheChainUnlessTheLineIsFromAnOlderFormat) {
+  for (const bool is_older : {true, false}) {
+    Begin();
+    disk_ = env::MemoryDisk(kDiskBytes);
+    ASSERT_TRUE(life_->Format({.disk = DiskId(1), .store = StoreId(7)}).ok() && life_->Open().ok());
+    if (is_older) Keep(kBoth);
+    store().UpgradeFormat();
+    store().AppendAdopt(kChain, Epoch(1), "");
+    Keep(kBoth);
+    const uint32_t written = Append(1, {0, 1});
+    Keep(kForgotten);
+    Restart(/*cleanly=*/false);
+    EXPECT_EQ(store().TakeChains().at(kChain).damaged, !is_older);
+    EXPECT_EQ(store().lines().at(kKey.lineage), kForgotten);
+    EXPECT_EQ(Got(2, 0), written);
+  }
+}
+
 TEST_F(HandOverTest, ChunksOfWhichNothingIsLeftGoWithTheirLayer) {
   constexpr uint32_t kChunks = 200;
   const uint64_t size = kChunks * kChunkBytes;

@@ -275,7 +275,8 @@ void DiskHost::OnFailed(const absl::Status& status) {
   if (failed_) return;
   // A drive that is given up before its disk has failed is opened again, however slow it is.
   const bool is_repairable = chunkstore::NeedsIndexRepair(status);
-  if (is_repairable) drive_.GiveUp(status, Duration::Seconds(60));
+  const bool was_rolled_back = absl::IsAborted(status);
+  if (is_repairable || was_rolled_back) drive_.GiveUp(status, Duration::Seconds(60));
   failed_ = true;
   const std::string disk = absl::StrCat("disk ", own_.disk.value(), " (", name(), ")");
   if (absl::IsCancelled(status)) {
