@@ -111,6 +111,11 @@ void DecideLevel(ReplicaState& s, Effects& out) {
     if (m.role != model::Role::kServing) continue;
     const wire::Adopted& reported = s.level_out.members[m.disk].adopted;
     if (reported.store != m.store) return Fail(s, m.disk, "has another store than named", out);
+    // A damaged member reports no D. Metadata recognizes these words (leader/naming.cc).
+    if (reported.damaged && reported.common.durable != Version() &&
+        reported.common.durable >= committed) {
+      return Fail(s, m.disk, "steps down for a resync", out);
+    }
     if (reported.damaged) return Fail(s, m.disk, "has lost records that were durable", out);
     if (!IsFormer(s, m)) continue;
     const Version durable = reported.common.durable;

@@ -200,6 +200,7 @@ bool IndexRepair::Count(Patch& patch) {
   };
   if (std::ranges::any_of(lost_, covers)) patch.mask = LiveOf(chunk, patch);
   for (const uint32_t i : BlocksOf(patch.mask)) {
+    if (chunk != nullptr) NoteCommitted(chunk->chain, patch.entries[i].version());
     chunks_.Count(chunk, patch.key, i, patch.entries[i], 1);
     if (!patch.entries[i].is_hole()) core_.segments.AddIndexed(patch.entries[i].location());
   }

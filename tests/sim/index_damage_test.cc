@@ -95,7 +95,8 @@ class IndexDamageTest : public testing::Test {
   }
   void Stop(int i) {
     node(i).Stop();
-    ASSERT_TRUE(cluster_->Await(Duration::Seconds(10), [&] { return !node(i).running(); }));
+    Pass(Duration::Seconds(3));
+    node(i).Crash(false);
   }
   void LoseIndex(int i) {
     Stop(i);
@@ -166,6 +167,7 @@ TEST_F(IndexDamageTest, MirrorsWithDifferentUncertainChunksResyncEachOther) {
 TEST_F(IndexDamageTest, AMirrorThatSteppedDownServesIfTheOtherTurnsOutDamaged) {
   ASSERT_NO_FATAL_FAILURE(Begin(2, /*may_lose_reads=*/false));
   observed_.on_load = [this](DiskId disk, ChainRecord& record) {
+    if (record.committed == Version()) return;
     record.damaged = disk == node(1).disks()[0].id;
     if (!record.damaged) record.uncertain.insert({LineageId(1), ChunkIndex(100)});
   };

@@ -35,6 +35,11 @@ bool AwaitsReports(const ChainView& view) {
   return left_out && unreported;
 }
 
+// A member with uncertain chunks fails a level-out only in favour of a better one (4.19). It is
+// listed in Chain::failed a second time, with this bit.
+constexpr char kStepsDownReason[] = "steps down for a resync";
+constexpr uint32_t kSteppedDown = 1u << 31;
+
 }  // namespace
 
 void NamingMemory::OnNamed(uint32_t chain, Instant now) {
@@ -60,6 +65,8 @@ void NamingMemory::OnLevelFailed(const LevelFailed& message) {
   if (c.failed_epoch != message.epoch()) c.failed.clear();
   c.failed_epoch = message.epoch();
   c.failed.insert(message.without_disks().begin(), message.without_disks().end());
+  if (!message.reason().ends_with(kStepsDownReason)) return;
+  for (const uint32_t disk : message.without_disks()) c.failed.insert(disk | kSteppedDown);
 }
 
 void NamingMemory::OnDiskLost(uint32_t disk, Instant now) {
@@ -224,6 +231,9 @@ std::optional<NameChain> NamingMemory::PlanUnopened(const ChainView& view, Chain
   };
   std::vector<ChainMember> serving = formers(false);
   if (serving.empty()) serving = formers(true);  // nobody else is left
+  for (const ChainMember& m : ServingMembers(view.last_opened())) {
+    if (serving.empty() && failed(m.disk() | kSteppedDown) && view.MayServe(m)) serving = {m};
+  }
   if (serving.empty()) return std::nullopt;      // down, until one returns (5.5e)
   const std::set<uint32_t> leaving = view.Leaving(serving);
   std::erase_if(serving, [&](const ChainMember& m) { return leaving.contains(m.disk()); });
