@@ -64,14 +64,17 @@ void ReadAtaAttribute(const Json& attribute, DriveHealth& health) {
                                [&](const char* n) { return MemberAt(attribute, {"name"}) == n; });
   };
   const Json& raw = MemberAt(attribute, {"raw", "value"});
-  if (raw.is_number_unsigned() && is_one_of({"Reallocated_Sector_Ct", "Reallocate_NAND_Blk_Cnt",
-                                             "Reported_Uncorrect", "Current_Pending_Sector"})) {
+  if (raw.is_number_unsigned() &&
+      is_one_of({"Reallocated_Sector_Ct", "Reallocate_NAND_Blk_Cnt", "Reported_Uncorrect",
+                 "Current_Pending_Sector", "Pending_Sector_Count", "Uncorrectable_Error_Cnt",
+                 "Retired_Block_Count"})) {
     AddMediaErrors(raw.get<uint64_t>() & 0xffff, health);
   }
   const auto left = CountAt(attribute, {"value"});
-  if (left && *left <= 100 &&
+  // Attribute 230 of WD drives has one of these names, but may count up.
+  if (left && *left <= 100 && CountAt(attribute, {"id"}) != 230u &&
       is_one_of({"Wear_Leveling_Count", "SSD_Life_Left", "Media_Wearout_Indicator",
-                 "Percent_Lifetime_Remain"})) {
+                 "Percent_Lifetime_Remain", "Percent_Life_Remaining"})) {
     health.set_wear_percent(std::max(health.wear_percent(), 100 - *left));
   }
 }

@@ -45,6 +45,21 @@ TEST(SmartTest, OfAta) {
             "wear_percent: 12");
 }
 
+TEST(SmartTest, OfCommonSataSsds) {
+  const auto attribute = [](int id, const std::string& name) {
+    return Read(R"("ata_smart_attributes":{"table":[{"value":2,"raw":{"value":500},"id":)" +
+                std::to_string(id) + R"(,"name":")" + name + "\"}]}");
+  };
+  const std::string errors = R"(media_errors: 500 concerns: "500 media errors")";
+  EXPECT_EQ(attribute(5, "Retired_Block_Count"), errors);
+  EXPECT_EQ(attribute(187, "Uncorrectable_Error_Cnt"), errors);
+  EXPECT_EQ(attribute(197, "Pending_Sector_Count"), errors);
+  const std::string worn = R"(wear_percent: 98 concerns: "98 % worn")";
+  EXPECT_EQ(attribute(245, "Percent_Life_Remaining"), worn);
+  EXPECT_EQ(attribute(233, "Media_Wearout_Indicator"), worn);
+  EXPECT_EQ(attribute(230, "Media_Wearout_Indicator"), "");
+}
+
 TEST(SmartTest, OfScsi) {
   EXPECT_EQ(
       Read(R"("temperature":{"current":62,"drive_trip":85},"rotation_rate":7200,
