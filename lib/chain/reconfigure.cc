@@ -130,7 +130,10 @@ void BringPromoted(ReplicaState& s, const NamedConfig& name, Effects& out) {
   }
   ClearSync(s, out);
   // In the first epoch of all nobody has missed a write (I9).
-  if (name.last_opened.epoch != Epoch()) s.knows_layers = false;
+  if (name.last_opened.epoch != Epoch()) {
+    s.knows_layers = false;
+    s.newest_layer.clear();
+  }
   s.durable = s.complete_up_to;
 }
 

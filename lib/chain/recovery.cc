@@ -32,6 +32,7 @@ void TakeOver(ReplicaState& s, const model::Recovery& recovery, Effects& out) {
   s.damaged = false;
   s.damaged_copy.reset();
   s.knows_layers = false;
+  s.newest_layer.clear();
 }
 
 bool HasDiverged(const ReplicaState& s, const model::Recovery& recovery) {

@@ -315,8 +315,8 @@ struct ReplicaState {
     uint64_t record = 0;
   };
   std::vector<RaiseOrder> raise_orders;
-  // The newest layer of each lineage in which a write was seen; complete only if this life has
-  // seen every write of the chain, or else an older layer takes none (I9).
+  // The newest layer of each lineage in which a write was seen since this member last missed any.
+  // Unless it has seen all, a lineage that is not listed takes no write in an older layer (I9).
   absl::btree_map<LineageId, LayerId> newest_layer;
   bool knows_layers = false;
 

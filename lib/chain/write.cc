@@ -49,7 +49,9 @@ Result CheckLayer(const ReplicaState& s, const WriteRequest& r, const model::Lin
   if (layer == nullptr) return Result::kGone;
   if (layer->sealed) return Result::kStaleLine;
   if (r.layer != line.newest().id) {
-    if (layer + 1 != &line.newest() || !s.knows_layers) return Result::kStaleLine;
+    // By I9, one write of the lineage proves that none before it was in a newer layer.
+    const bool knows_layers = s.knows_layers || s.newest_layer.contains(r.lineage);
+    if (layer + 1 != &line.newest() || !knows_layers) return Result::kStaleLine;
     if (HasNewerLayer(s, r)) return Result::kStaleLine;
   }
   const uint64_t end =
