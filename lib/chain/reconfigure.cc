@@ -271,6 +271,8 @@ void LearnOpened(ReplicaState& s, const ChainConfig& opened, Effects& out) {
                       ": it was rolled back, or told to discard the chain"});
       }
       s.damaged = true;
+      // Its incarnation went back too, so metadata may not see that it has restarted.
+      out.Add(EpochEnds{opened.epoch});
     }
     if (s.damaged) return;
     if (opened.epoch == s.epoch && s.role == Role::kServing && !s.opened()) {
