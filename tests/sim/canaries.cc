@@ -160,6 +160,15 @@ class WritesTheSealedLayer final : public StoreTap {
   }
 };
 
+// 6.18: the host slot is copied with the machine, so a clone passes for a restart.
+Seams ClonedHostSlot() {
+  Seams seams;
+  seams.to_metadata = [](const std::string&, ToMetadata& message) {
+    if (message.has_register_()) message.mutable_register_()->set_host_slot(1);
+  };
+  return seams;
+}
+
 // 5.3d: W is written as soon as there is an entry.
 class CommitsAhead final : public StoreTap {
  public:
@@ -189,6 +198,7 @@ std::vector<Canary> Canaries() {
       {"FillsOverWrites", "I4|5.8", FillsOverWrites()},
       {"ReadsThroughHoles", "I4", ReadsThroughHoles()},
       {"ForgottenSnapshotsAreMerged", "6.15", ForgottenSnapshotsAreMerged()},
+      {"ClonedHostSlot", "6.18", ClonedHostSlot()},
       {"RepeatsGoAstray", "I8", RepeatsGoAstray()},
       {"WritesTheSealedLayer", "9.3|I9|I4", WithStore<WritesTheSealedLayer>()},
   };
