@@ -142,7 +142,7 @@ class BadDisks(BadInput):
         areas = [0, self.last_superblock(path, size)]
         for offset in areas:
             flip(offset + 100)
-        self.said(ended(node.command), path, "damaged", "disk init")
+        self.said(ended(node.command), path, "damaged", "keep the drive unchanged")
         for offset in areas:
             flip(offset + 100)  # as it was: everything is there
         node.start()
