@@ -120,7 +120,7 @@ class OfflineDisksTest(unittest.TestCase):
             pages = third.page(0) + third.page(1)
             self.assertEqual(found(third.path), [("page", at) for at in pages])
             self.assertEqual(self.export(cluster, volume, [third.path])["gaps"], [])
-            third.record(45 * MIB)  # Now the lost table cannot be rebuilt.
+            third.record(2 * MIB)  # Now the lost table cannot be rebuilt.
             gaps = self.export(cluster, volume, [third.path], code=3)["gaps"]
             self.assertEqual({gap["why"] for gap in gaps}, {"damaged"})
 
