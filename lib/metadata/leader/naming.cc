@@ -35,10 +35,8 @@ bool AwaitsReports(const ChainView& view) {
   return left_out && unreported;
 }
 
-// A member with uncertain chunks fails a level-out only in favour of a better one (4.19). It is
-// listed in Chain::failed a second time, with this bit.
+// A member with uncertain chunks fails a level-out only in favour of a better one (4.19).
 constexpr char kStepsDownReason[] = "steps down for a resync";
-constexpr uint32_t kSteppedDown = 1u << 31;
 
 }  // namespace
 
@@ -62,11 +60,14 @@ void NamingMemory::OnPromotable(const Promotable& message) {
 
 void NamingMemory::OnLevelFailed(const LevelFailed& message) {
   Chain& c = chains_[message.chain()];
-  if (c.failed_epoch != message.epoch()) c.failed.clear();
+  if (c.failed_epoch != message.epoch()) {
+    c.failed.clear();
+    c.stepped_down.clear();
+  }
   c.failed_epoch = message.epoch();
   c.failed.insert(message.without_disks().begin(), message.without_disks().end());
   if (!message.reason().ends_with(kStepsDownReason)) return;
-  for (const uint32_t disk : message.without_disks()) c.failed.insert(disk | kSteppedDown);
+  c.stepped_down.insert(message.without_disks().begin(), message.without_disks().end());
 }
 
 void NamingMemory::OnDiskLost(uint32_t disk, Instant now) {
@@ -232,9 +233,10 @@ std::optional<NameChain> NamingMemory::PlanUnopened(const ChainView& view, Chain
   std::vector<ChainMember> serving = formers(false);
   if (serving.empty()) serving = formers(true);  // nobody else is left
   for (const ChainMember& m : ServingMembers(view.last_opened())) {
-    if (serving.empty() && failed(m.disk() | kSteppedDown) && view.MayServe(m)) serving = {m};
+    const bool stepped_down = failed(m.disk()) && chain.stepped_down.contains(m.disk());
+    if (serving.empty() && stepped_down && view.MayServe(m)) serving = {m};
   }
-  if (serving.empty()) return std::nullopt;      // down, until one returns (5.5e)
+  if (serving.empty()) return std::nullopt;  // down, until one returns (5.5e)
   const std::set<uint32_t> leaving = view.Leaving(serving);
   std::erase_if(serving, [&](const ChainMember& m) { return leaving.contains(m.disk()); });
   bool all_restarted = true;

@@ -52,6 +52,7 @@ class NamingMemory {
     std::map<uint32_t, Promotable> promotable;
     uint32_t failed_epoch = 0;
     std::set<uint32_t> failed;
+    std::set<uint32_t> stepped_down;  // of those: they may serve if no other member can
   };
   struct Flaps {
     uint32_t score = 0;
