@@ -1,4 +1,5 @@
 """Chains move under load: more copies, other groups, other disks to read; nothing differs then."""
+import os
 import time
 import unittest
 
@@ -139,8 +140,11 @@ class RelocationTest(unittest.TestCase):
 
     def test_a_thousand_volumes_are_changed_at_once(self):
         with RunningCluster(size_mib=64, replication=2) as cluster:
-            for number in range(VOLUMES):
-                cluster.ctl("volume", f"v{number}", "create", "size", "1G", "template", "t")
+            commands = os.path.join(cluster.folder, "commands")
+            with open(commands, "w", encoding="ascii") as file:
+                file.writelines(f"volume v{number} create size 1G template t\n"
+                                for number in range(VOLUMES))
+            cluster.ctl("-f", commands, timeout_s=600)
             began = time.monotonic()
             cluster.ctl("template", "t", "update", "replication", "3", "iops", "1000", "propagate",
                         "yes")
