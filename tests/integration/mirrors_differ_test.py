@@ -56,7 +56,8 @@ def restart_node(cluster, number, while_stopped):
 def run_step(cluster, step, disk=101):
     block = manual.blocks("docs/operations/disaster-recovery.md", "Mirrors that differ")[step]
     volume_id = cluster.ctl_json("volume", "list")[0]["id"]
-    for line in block.splitlines():
+    for documented in block.splitlines():
+        line = documented
         for placeholder, value in (("/srv", cluster.folder), ("disk101", f"disk{disk}"),
                                    ("VOLUME_ID", str(volume_id)), ("db1", VOLUME)):
             line = line.replace(placeholder, value)
