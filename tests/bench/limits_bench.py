@@ -2,7 +2,7 @@
 
     bazel run -c opt //tests/bench:limits_bench -- [--seconds=10] [--json]
 
-Goals (issue 7): within 5 % over 10 s where the limit is at most half of what the volume could do;
+Expected: within 5 % over 10 s where the limit is at most half of what the volume could do;
 no added latency below the limit; fair between the volumes of one client.
 """
 import argparse

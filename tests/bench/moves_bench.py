@@ -3,7 +3,7 @@
     bazel run -c opt //tests/bench:moves_bench -- [--volume-mib=512] [--volumes=1000] [--json]
 
 One volume is full, the others are empty. First its two copies become three (needed: one more copy),
-then all three go to disks of other nodes (needed: three). Goal (issue 7): at most 1.1 x; propagate
+then all three go to disks of other nodes (needed: three). Expected: at most 1.1 x; propagate
 answers within a second. Nothing else runs: what the sockets of the nodes have received is the move.
 """
 import argparse

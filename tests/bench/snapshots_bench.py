@@ -2,7 +2,7 @@
 
     bazel run -c opt //tests/bench:snapshots_bench -- [--snapshots=10000] [--blocks=64] [--json]
 
-One volume; after each snapshot some random blocks are written. The goals (issue 7): create, list
+One volume; after each snapshot some random blocks are written. Expected: create, list
 and read (warm) within 2 x of the first; a clone of 500 GB within 50 ms.
 """
 import argparse
