@@ -343,6 +343,8 @@ void Ledger::CheckOpenings(ChainId id, const Chain& chain) {
 void Ledger::CheckAcknowledged(ChainId id, Chain& chain, Version version) {
   const Epoch opened = chain.openings.rbegin()->first;
   for (const DiskId disk : chain.names[opened].serving) {
+    // Its last reports were still in flight when the disk was rolled back.
+    if (rolled_back_.contains(disk) && !members_.contains({disk, id})) continue;
     const Member& member = MemberOf(disk, id);
     // What a promoted member got by the scan is compared at rest.
     if (!ServedSince(chain, disk, member.compared_in, opened)) continue;

@@ -13,6 +13,18 @@ constexpr size_t kSectionBytesPerMessage = 1 << 20;  // far below gRPC's limit o
 constexpr int kFewAttachments = 64;
 constexpr Duration kTimePerAttachment = Duration::Micros(50);
 
+// Until a disk has registered, the state may have been rolled back unnoticed (6.15). A client would
+// then reuse a session, and chains would take its new writes for repeats of old ones.
+bool AwaitsFirstDisk(const Context& context, const PeerState& peer) {
+  if (peer.kind != PeerKind::kClient) return false;
+  const auto& attached = context.state.records().attachments_by_client;
+  const auto first = attached.lower_bound({peer.id, 0});
+  if (first == attached.end() || first->first != peer.id) return false;
+  return std::ranges::none_of(context.state.disks(), [&](const auto& disk) {
+    return context.live.device(disk.second.disk().id()) != nullptr;
+  });
+}
+
 }  // namespace
 
 void MapNews::OnApplied(const Events& events) {
@@ -75,6 +87,10 @@ void MapNews::Push() {
   const Instant now = context_.Now();
   for (const auto& [arrival, peer] : context_.peers.all()) {
     if (!peer->registered) continue;
+    if (AwaitsFirstDisk(context_, *peer)) {
+      news_.insert(news.begin(), news.end());
+      continue;
+    }
     if (peer->kind == PeerKind::kClient && now < peer->attachments_from) {
       const auto own = news.extract(AttachmentsSectionName(peer->id));
       if (!own.empty()) {

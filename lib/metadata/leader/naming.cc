@@ -35,6 +35,30 @@ bool AwaitsReports(const ChainView& view) {
   return left_out && unreported;
 }
 
+// Of the `former` mirrors, `preferred` continue as far as their links allow. But a mirror that
+// restarted may have been rolled back, so none of those displaces one that kept running (5.5a).
+std::vector<ChainMember> WhoContinues(const ChainView& view, std::vector<ChainMember> preferred,
+                                      std::vector<ChainMember> former) {
+  const auto without_bad_links = [&](std::vector<ChainMember> members) {
+    const std::set<uint32_t> leaving = view.Leaving(members);
+    std::erase_if(members, [&](const ChainMember& m) { return leaving.contains(m.disk()); });
+    return members;
+  };
+  preferred = without_bad_links(std::move(preferred));
+  const LiveView* reports = view.live.reports;
+  if (reports == nullptr || view.state.cluster_level() < model::kRecoveryLevel) return preferred;
+  const auto kept_running = [&](const ChainMember& m) {
+    const Disk& disk = view.Up(m.disk())->disk();
+    return view.SameLife(m.disk()) ||
+           (HasReportedCopies(*reports, disk) &&
+            ReportedCopy(*reports, disk, view.named().chain()) == nullptr);
+  };
+  if (std::ranges::any_of(preferred, kept_running)) return preferred;
+  std::erase_if(former,
+                [&](const ChainMember& m) { return !view.Present(m.disk()) || !kept_running(m); });
+  return former.empty() ? preferred : without_bad_links(std::move(former));
+}
+
 // A member with uncertain chunks fails a level-out only in favour of a better one (4.19).
 constexpr char kStepsDownReason[] = "steps down for a resync";
 
@@ -151,8 +175,7 @@ bool NamingMemory::LetGo(const ChainView& view, bool change, std::vector<ChainMe
 std::optional<NameChain> NamingMemory::PlanOpened(const ChainView& view, Chain& chain) {
   std::vector<ChainMember> serving, others, staying = ServingMembers(view.named());
   std::erase_if(staying, [&](const ChainMember& m) { return !view.MayServe(m); });
-  const std::set<uint32_t> leaving = view.Leaving(staying);
-  std::erase_if(staying, [&](const ChainMember& m) { return leaving.contains(m.disk()); });
+  staying = WhoContinues(view, staying, staying);
   bool change = false, lost = false, unheard = false, someone_stays = false;
   for (const ChainMember& m : view.named().members()) {
     const bool known = view.Known(m.disk());
@@ -237,8 +260,7 @@ std::optional<NameChain> NamingMemory::PlanUnopened(const ChainView& view, Chain
     if (serving.empty() && stepped_down && view.MayServe(m)) serving = {m};
   }
   if (serving.empty()) return std::nullopt;  // down, until one returns (5.5e)
-  const std::set<uint32_t> leaving = view.Leaving(serving);
-  std::erase_if(serving, [&](const ChainMember& m) { return leaving.contains(m.disk()); });
+  serving = WhoContinues(view, serving, formers(true));
   bool all_restarted = true;
   for (const ChainMember& m : serving) {
     if (!view.Present(m.disk())) return std::nullopt;  // R21: wait until it answers or is ejected

@@ -235,6 +235,18 @@ TEST_F(RollbackTest, NoIdIsGivenOutBeforeANodeHasRegistered) {
   EXPECT_THAT(Forgotten(), ElementsAre("late"));
 }
 
+TEST_F(RollbackTest, NoSessionBeginsBeforeANodeHasRegistered) {
+  Create("idle");
+  for (uint32_t id : {1, 2, 3}) cluster.node(id).Kill(false);
+  cluster.RestartLeader();
+  Pass();
+  Must("attach { volume: 'idle' client: 1 }");
+  EXPECT_EQ(cluster.client(1).Find("idle"), nullptr);
+  for (uint32_t id : {1, 2, 3}) cluster.node(id).Start();
+  Pass();
+  EXPECT_NE(cluster.client(1).Find("idle"), nullptr);
+}
+
 TEST_F(RollbackTest, TheSameImageTwiceReusesNoId) {
   Create("first");
   RollBack();
