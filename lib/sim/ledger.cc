@@ -76,7 +76,9 @@ bool Ledger::IsDurable(DiskId disk, const Held& held) const {
 void Ledger::Recovered(DiskId disk, bool damaged, const std::map<ChainId, ChainRecord>& chains) {
   for (const auto& [chain, record] : chains) {
     if (!rolled_back_.contains(disk) || members_.contains({disk, chain})) continue;
-    MemberOf(disk, chain).store_committed = record.committed;  // told before the image was taken
+    // Checked before the image was taken. If the chain has been idle since, the copy is current.
+    Member& member = MemberOf(disk, chain);
+    member.store_committed = member.compared = record.committed;
   }
   for (auto& [key, member] : members_) {
     if (key.first != disk) continue;
