@@ -28,7 +28,8 @@ class SegmentTableTest : public testing::Test {
     return taken;
   }
 
-  SegmentTable table_{Superblock{.segment_bytes = 4 << 20, .segments = 6, .root = {}}};
+  SegmentTable table_{
+      Superblock{.segment_bytes = 4 << 20, .segments = 6, .root = {}, .extension = {}}};
 };
 
 TEST_F(SegmentTableTest, WhatIsAnnouncedNoMoreIsFreeForAllButTheLog) {
