@@ -42,7 +42,7 @@ printf "SP_D=it's\n" > "$folder/d"
 "$confget" -S -f "$folder/d" SP_D > "$folder/c.d/y.conf"
 expect 0 "SP_D=it's" -s none SP_D
 printf 'STORPOOL_METDATA=a:1\n' > "$folder/c.d/y.conf"
-expect 0 "storpool_confget: $folder/c.d/y.conf: line 1: STORPOOL_METDATA is no setting; did you \
+expect 0 "storpool_confget: $folder/c.d/y.conf: line 1: STORPOOL_METDATA is not a setting; did you \
 mean STORPOOL_METADATA?
 SP_A=2" -s none SP_A
 

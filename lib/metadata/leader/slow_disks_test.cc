@@ -52,7 +52,7 @@ TEST_F(SlowDisksTest, OneThatIsSlowForTenSecondsLeaves) {
   EXPECT_EQ(last_.node, 2u);
   EXPECT_EQ(last_.enough_us, 8000u) << "ten times what the others take";
   EXPECT_TRUE(SlowDisks::IsReason("disk 20 failed: " + last_.why));
-  EXPECT_TRUE(absl::StrContains(last_.why, "a write takes 100.0 ms, with others of its kind 0.8"))
+  EXPECT_TRUE(absl::StrContains(last_.why, "a write takes 100.0 ms, against 0.8 ms on similar"))
       << last_.why;
 }
 
