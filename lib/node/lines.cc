@@ -67,6 +67,7 @@ void Lines::Await(ChainHost& host, LineageId lineage, LineVersion version) {
     });
     return;
   }
+  if (line != nullptr) return Refresh({lineage});  // one that came by an order has no subscription
   Want(lineage);  // every replica hears of every line that comes
 }
 

@@ -150,6 +150,10 @@ void MetadataSession::OnDrop(const DropOrder& order) {
     });
   }
   DropChains(order);
+  if (!order.gone_chains().empty() && !gone_chains_.empty()) {
+    // The lines that hold them back may have been deleted without this node being told.
+    lines_.Refresh({lines_.wanted().begin(), lines_.wanted().end()});
+  }
   if (!order.lineages().empty()) DropLineages(order);
 }
 
