@@ -187,7 +187,7 @@ for pid in $(leftovers); do
 done
 
 gcc=(--config=fast)
-unit=(--test_tag_filters=-cluster,-slow --build_tag_filters=-slow)
+unit=(--test_tag_filters=-cluster,-slow --build_tag_filters=-cluster,-slow)
 cluster=(--config=cluster --test_env=RELEASED_PROGRAMS)
 sanitized=("${sanitized_always[@]}")
 unsanitized=-nosan,-fuzz,-slow
@@ -196,7 +196,7 @@ tidy="tools/tidy.py --unreleased"
 if [[ $tier == all ]]; then
   flags+=(--test_env=STORPOOL_TEST_LONG=1)
   gcc=()
-  unit=(--test_tag_filters=-cluster)
+  unit=(--test_tag_filters=-cluster --build_tag_filters=-cluster)
   cluster+=(--test_tag_filters=cluster)
   sanitized=(//lib/... //tests/sim/...)
   unsanitized=-nosan,-fuzz
