@@ -73,7 +73,9 @@ class PageTest(unittest.TestCase):
             loaded = self.driver.execute_script(
                 "return performance.getEntriesByType('resource').map(e => new URL(e.name).host)")
             self.assertEqual(set(loaded), {address})
-            self.assertEqual(self.driver.get_log("browser"), [])
+            # Chromium's own start page logs that there is no network.
+            self.assertEqual([entry for entry in self.driver.get_log("browser")
+                              if not entry["message"].startswith("chrome://")], [])
             cluster.metadata.kill()
             cluster.wait("the page says that it is old",
                          lambda: self.texts(".stale #verdict") == ["Metadata does not answer"])
