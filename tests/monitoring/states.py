@@ -216,7 +216,7 @@ def no_room_for_a_mirror(scene: Scene) -> None:
     scene.ctl("disk 301 forget")
 
 
-@state("chains-syncing", "a mirror is back")
+@state("chains-syncing", "a mirror has returned")
 def resync_held_back(scene: Scene) -> None:
     scene.ctl("mgmtConfig backgroundLimit 1M")
     scene.kill(2)
