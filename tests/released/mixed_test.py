@@ -198,7 +198,7 @@ class MixedTest(unittest.TestCase):
                                    f"--metadata={cluster.metadata_address}"], text=True,
                                   capture_output=True, timeout=30, check=False)
             self.assertNotEqual(done.returncode, 0)
-            self.assertRegex(done.stderr, "is locked.*upgrade")
+            self.assertRegex(done.stderr, "is locked.*(upgrade programs|install the release)")
 
     def test_upgrade_and_lock_under_writes(self):
         self.with_each_release(self.upgrade, {"node1", "node2", "node3", "metadata", "client1"})
