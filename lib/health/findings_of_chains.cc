@@ -148,6 +148,7 @@ std::string DescribeDrive(const TableCase& c, uint32_t id) {
 
 void AddLostWrites(const TableCase& c, Findings& findings) {
   std::vector<std::string> drives;
+  drives.reserve(c.health.lost_writes.size());
   for (const uint32_t disk : c.health.lost_writes) drives.push_back(DescribeDrive(c, disk));
   findings
       .Add(Finding::CRITICAL, "mirrors-lost-writes", c.subject(),
