@@ -50,8 +50,8 @@ class RecoveryScene {
   absl::StatusOr<api::AnswerOf<Request>> Call(const Request& request) {
     const auto answer = std::make_shared<std::optional<absl::StatusOr<api::AnswerOf<Request>>>>();
     cluster_.metadata().admin().Call(request, [answer](auto result) { *answer = result; });
-    if (!Await([&] { return answer->has_value(); })) return absl::DeadlineExceededError("silent");
-    return **answer;
+    Await([&] { return answer->has_value(); });
+    return answer->value_or(absl::DeadlineExceededError("no answer"));
   }
   void Create(const std::string& volume);
   void Attach(const std::string& volume);

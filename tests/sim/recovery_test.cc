@@ -295,7 +295,8 @@ TEST(RecoveryTest, OnlyRangesWithoutACopyFailAndNewVolumesWork) {
   scene.Attach("b");
   scene.WriteRound(2, "b");
   EXPECT_TRUE(scene.Holds({2}, "b"));
-  EXPECT_THAT(scene.FindingOf("ranges-lost").value().text(), testing::EndsWith("volume a"));
+  EXPECT_THAT(scene.FindingOf("ranges-lost").value_or(Finding()).text(),
+              testing::EndsWith("volume a"));
   TakeSnapshot(scene, "s");
   SnapshotChangesRequest changes;
   changes.set_snapshot("s");
@@ -324,7 +325,7 @@ TEST(RecoveryTest, AClusterAtLevelThreeWithADeadNodeIsToldHowToProceed) {
 TEST(RecoveryTest, OneCopyOfTwoIsCritical) {
   RecoveryScene scene({.nodes = 2, .copies = 2});
   scene.Stop({2});
-  EXPECT_EQ(scene.FindingOf("last-copy").value().severity(), Finding::CRITICAL);
+  EXPECT_EQ(scene.FindingOf("last-copy").value_or(Finding()).severity(), Finding::CRITICAL);
 }
 
 // Rounds 1 and 2 are flushed. Then all drives ignore flushes during rounds 3 to 5, and lose power.
@@ -353,7 +354,8 @@ TEST_P(LostFlushesTest, MirrorsAreEqualAndHoldWhatWasFlushed) {
   scene.Run(40);
   EXPECT_EQ(scene.Preview().chains(), kAllChains) << "a rollback is never automatic";
   EXPECT_EQ(scene.Preview("a").loss(), RecoverAnswer::LAST_WRITES);
-  EXPECT_THAT(scene.FindingOf("mirrors-lost-writes").value().cause(), HasSubstr("ignore flushes"));
+  EXPECT_THAT(scene.FindingOf("mirrors-lost-writes").value_or(Finding()).cause(),
+              HasSubstr("ignore flushes"));
   if (seed % 3 == 0) {  // names the chains again, with their damaged members
     scene.Detach("a");
     scene.Attach("a");
