@@ -1,16 +1,15 @@
 /*
  * storpool.h - volumes of a storpool cluster for any program (libstorpool.so)
  *
- *     sp_cluster *cluster = sp_cluster_new();
- *     sp_cluster_set(cluster, "metadata", "10.1.1.1:7480");
- *     sp_cluster_set(cluster, "cluster", "/etc/storpool/cluster");
- *     sp_cluster_set(cluster, "client", "17");
- *     if (sp_cluster_connect(cluster, 10000) != SP_OK) ... sp_cluster_message() says why ...
+ *     sp_cluster *cluster;
+ *     if (sp_connect(NULL, 10000, &cluster) != SP_OK) puts(sp_last_message());
  *     sp_volume *volume;
  *     sp_volume_open(cluster, "data", SP_READ_WRITE, 10000, &volume);
  *     sp_write(volume, buffer, 4096, 0);
  *     sp_volume_close(volume);
  *     sp_cluster_free(cluster);
+ *
+ * storpool_admin.h creates and manages volumes. storpool_appliance.h runs a cluster in the process.
  *
  * WHAT IS PROMISED
  *     A write, trim or write of zeroes that has completed without an error is durable on every
@@ -34,15 +33,16 @@
  *     that are made while it is busy wake it once. What is written is copied there once; what is
  *     read goes to the caller's memory directly.
  *     A handle may be freed or closed once, when no other thread is in a call with it.
- *     After fork() the child must not use handles of the parent. If the parent has ever connected,
- *     the child cannot connect either: gRPC does not work there. sp_cluster_connect() says so at
- *     once: SP_EUNAVAILABLE. Connect after the fork only, or let the child exec a program. The
- *     library blocks all signals on its thread, installs no handler, and raises no SIGPIPE.
+ *     The library blocks all signals on its threads, installs no handler, and raises no SIGPIPE.
+ *
+ * FORK
+ *     A child of fork() can connect if the parent had freed all its connected clusters before the
+ *     fork. Otherwise connecting, and every call on an inherited handle, returns SP_EUNAVAILABLE.
  *
  * ERRORS
  *     Functions return SP_OK (0), or one of the negative numbers of enum sp_error: sp_strerror()
  *     has a text for each. The number decides what to do; what exactly happened, to which named
- *     thing, and the way out, is said for people: by sp_cluster_message() after a call that failed,
+ *     thing, and the way out, is said for people: by sp_last_message() after a call that failed,
  *     and by the message that a completion brings.
  *
  * STABILITY
@@ -53,13 +53,14 @@
 
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/uio.h>
 
 #ifdef __cplusplus
 extern "C" {
 #endif
 
 /* The version of this header: major << 16 | minor. */
-#define SP_VERSION 0x00000001u
+#define SP_VERSION 0x00000002u
 /* That of the library in use. Less than SP_VERSION: functions of this header may be missing. */
 uint32_t sp_version(void);
 
@@ -68,16 +69,18 @@ uint32_t sp_version(void);
 enum sp_error {
   SP_OK = 0,
   SP_EINVAL = -1,    /* an argument is wrong: no multiple of 512, beyond the end, an unknown key */
-  SP_ENOENT = -2,    /* no such volume */
+  SP_ENOENT = -2,    /* no such volume, snapshot, template or placement group */
   SP_EACCES = -3,    /* metadata refuses the client, or the volume was opened read-only */
-  SP_EBUSY = -4,     /* attached in another mode, or being detached */
+  SP_EBUSY = -4,     /* in use: locked, attached in another mode, or being detached */
   SP_ENOSPC = -5,    /* the cluster has no room: nothing of the request was done */
   SP_EIO = -6,       /* all copies of the data are damaged or lost */
   SP_EFENCED = -7,   /* the session ended: detached by force, or taken over. Open again if right */
-  SP_ETIMEDOUT = -8, /* sp_cluster_connect, sp_volume_open, _close: not within the time given */
+  SP_ETIMEDOUT = -8, /* no answer from metadata in time; I/O requests never time out */
   SP_EUNAVAILABLE = -9, /* not connected; or the volume is being closed; or after a fork */
   SP_EDEADLOCK = -10,   /* a call that waits, from within a callback */
-  SP_EINTERNAL = -11    /* a bug of the library: the message says more */
+  SP_EINTERNAL = -11,   /* a bug of the library: the message says more */
+  SP_EEXIST = -12,      /* the name is taken */
+  SP_ENOTSUP = -13      /* the cluster or this release lacks the feature */
 };
 
 /*
@@ -86,9 +89,38 @@ enum sp_error {
  */
 const char* sp_strerror(int error);
 
+/* The closest errno value (positive) to a result; 0 for SP_OK. */
+int sp_errno(int error);
+
+/*
+ * Why the calling thread's last failed call failed: the object, the cause and the remedy. Never
+ * NULL. Valid until this thread next calls the library.
+ */
+const char* sp_last_message(void);
+
+/* ------------------------------------------------------------------------------------ logging */
+
+enum sp_log_level { SP_LOG_DEBUG = 0, SP_LOG_INFO = 1, SP_LOG_WARNING = 2, SP_LOG_ERROR = 3 };
+
+/* Runs on any thread, one call at a time. Must not block or call the library. */
+typedef void (*sp_logger)(void* context, int level, const char* component, const char* text);
+
+/*
+ * Sends the library's log lines of `level` and above to `logger`, for the whole process. This
+ * includes the lines of gRPC (component "grpc"), which otherwise go to standard error. NULL removes
+ * the logger. The previous logger is not called after this function returns.
+ */
+void sp_set_logger(int level, sp_logger logger, void* context);
+
 /* ------------------------------------------------------------------------------------ cluster */
 
 typedef struct sp_cluster sp_cluster;
+
+/*
+ * Connects with this machine's settings and a leased client id: sp_cluster_new(),
+ * sp_cluster_configure() and sp_cluster_connect() in one call. On failure *cluster is NULL.
+ */
+int sp_connect(const char* config_file, int64_t timeout_ms, sp_cluster** cluster);
 
 /*
  * A cluster that is not connected yet. NULL if there is no memory. To be freed by
@@ -101,7 +133,9 @@ sp_cluster* sp_cluster_new(void);
  *
  *     metadata   addresses of the metadata daemons, "host:port", separated by commas. Required.
  *     client     the number of this client, 1..4095: one process at a time has it. A second one
- *                is refused, and the first goes on. Required.
+ *                is refused, and the first goes on. Or "auto": metadata leases an id to this
+ *                connection (feature level 4), and detaches its volumes if the process dies.
+ *                Required.
  *     cluster    the cluster file, which says which cluster it is and holds its secret: made by
  *                `storpoolctl metadata init`. Required.
  *     encryption "auto", the default: the talk with metadata is encrypted, unless that is of a
@@ -109,10 +143,19 @@ sp_cluster* sp_cluster_new(void);
  *     authority  a PEM file: who has signed metadata's certificate, if not the cluster itself.
  *     log        "error", "warning", "info" or "debug": how much is said on standard error;
  *                "none", the default: nothing.
+ *     timeout    milliseconds that a call of storpool_admin.h may take; negative: no limit.
+ *                Default 60000.
  *
  * SP_EINVAL: unknown key, malformed value, or connected already.
  */
 int sp_cluster_set(sp_cluster* cluster, const char* key, const char* value);
+
+/*
+ * Fills in the keys that are not set yet from `config_file` or, if that is NULL, from where
+ * storpoolctl finds its settings. "client" becomes "auto": the configured id belongs to the
+ * machine's storpool_client. SP_EINVAL: the file is unreadable or malformed.
+ */
+int sp_cluster_configure(sp_cluster* cluster, const char* config_file);
 
 /*
  * Connects and waits until metadata has accepted this client, at most `timeout_ms` milliseconds
@@ -123,10 +166,13 @@ int sp_cluster_set(sp_cluster* cluster, const char* key, const char* value);
  * SP_EINVAL: a required key is missing, the cluster file cannot be read, or connected already.
  * SP_EACCES: another cluster, a wrong secret, or another process has had this client's number for
  * some seconds; within these it is SP_ETIMEDOUT, as when nobody answered. The message says which,
- * and names the addresses. SP_EUNAVAILABLE: after a fork, see THREADS. After an error it may be
+ * and names the addresses. SP_EUNAVAILABLE: after a fork, see FORK. After an error it may be
  * called again.
  */
 int sp_cluster_connect(sp_cluster* cluster, int64_t timeout_ms);
+
+/* The client id of this connection, configured or leased; 0 if it has none. */
+uint32_t sp_cluster_client(const sp_cluster* cluster);
 
 /*
  * What the last call for this cluster or its volumes that failed on this handle had to say: a full
@@ -149,7 +195,12 @@ enum sp_open_mode {
   SP_READ_ONLY = 0,
   /* Other clients may have the volume attached at the same time, also to write: whoever shares it
    * brings a cluster file system, or some other order of his own. */
-  SP_READ_WRITE = 1
+  SP_READ_WRITE = 1,
+  /* Flag for SP_READ_WRITE: takes the volume's write lock (feature level 4). SP_EBUSY if there is
+   * another writer; later writers get SP_EBUSY until this handle is closed or fenced. */
+  SP_EXCLUSIVE = 0x100,
+  /* Flag: callbacks of this handle run in sp_volume_poll(), not on the library's thread. */
+  SP_POLLED = 0x200
 };
 
 /*
@@ -214,6 +265,23 @@ int sp_write_zeroes(sp_volume* volume, uint64_t size, uint64_t offset);
  */
 int sp_flush(sp_volume* volume);
 
+/* Vectored I/O. Buffers may have any sizes whose sum is a multiple of 512. */
+int sp_readv(sp_volume* volume, const struct iovec* buffers, int count, uint64_t offset);
+int sp_writev(sp_volume* volume, const struct iovec* buffers, int count, uint64_t offset);
+
+/*
+ * Visitors run on the calling thread before the call returns, and may call the library. They return
+ * 0 to continue; any other value ends the call, which returns that value.
+ */
+typedef int (*sp_extent_visitor)(void* context, uint64_t offset, uint64_t size);
+
+/*
+ * Visits the allocated extents within a range, in ascending order, adjacent ones merged. The rest
+ * reads as zeroes. For changed extents see sp_snapshot_changes().
+ */
+int sp_extents(sp_volume* volume, uint64_t size, uint64_t offset, sp_extent_visitor visit,
+               void* context);
+
 /* ------------------------------------------------------------------- requests that call back */
 
 /*
@@ -237,6 +305,27 @@ int sp_aio_trim(sp_volume* volume, uint64_t size, uint64_t offset, sp_done done,
 int sp_aio_write_zeroes(sp_volume* volume, uint64_t size, uint64_t offset, sp_done done,
                         void* context);
 int sp_aio_flush(sp_volume* volume, sp_done done, void* context);
+/* The array `buffers` is copied; the memory that it points to must stay valid. */
+int sp_aio_readv(sp_volume* volume, const struct iovec* buffers, int count, uint64_t offset,
+                 sp_done done, void* context);
+int sp_aio_writev(sp_volume* volume, const struct iovec* buffers, int count, uint64_t offset,
+                  sp_done done, void* context);
+
+/* -------------------------------------------------------------------------------- event loops */
+
+/*
+ * A descriptor that is readable while completions wait for sp_volume_poll(). It belongs to the
+ * handle: do not read or close it. SP_EINVAL unless the volume was opened with SP_POLLED.
+ */
+int sp_volume_fd(const sp_volume* volume);
+
+/*
+ * Runs the callbacks of completed requests on the calling thread and returns their number, or an
+ * error. If there are none, first waits up to `timeout_ms` (0: not at all; negative: no limit).
+ * These callbacks may make blocking calls, except closing their own volume (SP_EDEADLOCK).
+ * sp_volume_close() runs the callbacks that are still outstanding.
+ */
+int sp_volume_poll(sp_volume* volume, int64_t timeout_ms);
 
 #ifdef __cplusplus
 }

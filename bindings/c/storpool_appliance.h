@@ -1,0 +1,73 @@
+/*
+ * storpool_appliance.h - a whole cluster inside the process (libstorpool_appliance.so)
+ *
+ * An appliance runs metadata, one storage node for each disk, and clients on its own threads.
+ * libstorpool_appliance.so also contains all of libstorpool.so: link it instead of that library.
+ * The conventions of storpool.h apply.
+ */
+#pragma once
+
+#include "storpool.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+typedef struct sp_appliance sp_appliance;
+
+/* An appliance that is not running yet. NULL if there is no memory. */
+sp_appliance* sp_appliance_new(void);
+
+/*
+ * Before sp_appliance_open(). Copies `value`. Keys:
+ *
+ *     nbd         "host:port" at which exported volumes are served over NBD. Port 0: any free one.
+ *     nbd_tls     a directory of certificates or a file of keys; NBD then requires TLS.
+ *     iscsi       "host:port" at which exported volumes are iSCSI targets.
+ *     iscsi_chap  a file of accounts; initiators must then authenticate.
+ */
+int sp_appliance_set(sp_appliance* appliance, const char* key, const char* value);
+
+/*
+ * Before sp_appliance_open(): names a block device or file, in any order. If a new disk's `path`
+ * does not exist and `create_size` is not 0, a file of that many bytes is created.
+ */
+int sp_appliance_add_disk(sp_appliance* appliance, const char* path, uint64_t create_size);
+
+/*
+ * Creates the cluster in `directory`, or restarts the one that is there. Blank disks are formatted
+ * and join the placement group "default". If a known disk is missing or has failed, the appliance
+ * logs that and starts without it.
+ *
+ * Refused, with nothing changed: a disk that holds anything else, a directory with other contents
+ * or of a newer release, and a directory, disk or address in use.
+ */
+int sp_appliance_open(sp_appliance* appliance, const char* directory);
+
+/* The connected cluster, or NULL if the appliance is not open. Do not free it. */
+sp_cluster* sp_appliance_cluster(sp_appliance* appliance);
+
+/* The NBD address, with the port that was bound, or "". Valid while the appliance lives. */
+const char* sp_appliance_nbd_address(const sp_appliance* appliance);
+
+/*
+ * Serves a volume (or a snapshot, read-only) over NBD and iSCSI under its name, also after a
+ * restart. SP_EINVAL: neither "nbd" nor "iscsi" is set.
+ */
+int sp_appliance_export(sp_appliance* appliance, const char* name);
+
+/* Stops serving it. SP_EBUSY: a host is connected to it. */
+int sp_appliance_unexport(sp_appliance* appliance, const char* name);
+
+/*
+ * Waits up to `timeout_ms` (negative: no limit) for a failure that only a restart repairs, such as
+ * a directory that can no longer be written. Returns that error, or SP_OK if there was none.
+ */
+int sp_appliance_wait(sp_appliance* appliance, int64_t timeout_ms);
+
+/* Shuts down cleanly and frees. All volumes must be closed. NULL is allowed. */
+void sp_appliance_free(sp_appliance* appliance);
+
+#ifdef __cplusplus
+}
+#endif
