@@ -62,6 +62,8 @@ struct ChainConfig {
 
 // In a raise: every client of the volume.
 inline constexpr ClientId kAllClients{};
+// In a raise or an ended session: every volume of the client.
+inline constexpr VolumeId kAllVolumes{};
 
 // A raise of the minimum generation that rides on a name (design 5.9): durable at adoption.
 struct Raise {
