@@ -101,6 +101,12 @@ struct StoreExtent {
   ChunkKey chunk;
   BlockRange blocks;
 };
+// -> OnStoreLastLayer: the newest layer of the lineage with a committed entry of this chain, or a
+// newer one if the store cannot tell.
+struct StoreLastLayer {
+  uint64_t id = 0;
+  LineageId lineage;
+};
 // -> OnStoreScan: committed entries of one chunk above a version, a step at a time (5.6).
 struct StoreScan {
   uint64_t id = 0;
@@ -215,10 +221,10 @@ struct Alarm {
   std::string text;
 };
 
-using Effect = std::variant<Persist, SetCommitted, StoreRead, StoreExtent, StoreScan,
-                            StoreListChunks, StorePendingAbove, Reserve, ReturnRoom, Send,
-                            AnswerWrite, AnswerRead, HintConfig, NameAgainst, NeedLine, OpenReady,
-                            LevelFailed, EpochEnds, Promotable, Raised, Alarm>;
+using Effect = std::variant<Persist, SetCommitted, StoreRead, StoreExtent, StoreLastLayer,
+                            StoreScan, StoreListChunks, StorePendingAbove, Reserve, ReturnRoom,
+                            Send, AnswerWrite, AnswerRead, HintConfig, NameAgainst, NeedLine,
+                            OpenReady, LevelFailed, EpochEnds, Promotable, Raised, Alarm>;
 
 // A list that keeps its memory. While executing it the shell may call replicas with the same list:
 // what they add stands behind and is executed in its turn.

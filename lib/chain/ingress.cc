@@ -315,7 +315,7 @@ void OrderWaiting(ReplicaState& s, Effects& out) {
   for (size_t i = 0; i < s.ingress.size();) {
     Ingress& op = s.ingress[i];
     if (op.stage == Ingress::Stage::kWaiting && !MustWait(s, i)) Start(s, op, out);
-    if (op.stage != Ingress::Stage::kReady) {
+    if (op.stage != Ingress::Stage::kReady || op.layer_query != 0) {
       ++i;
       continue;
     }
@@ -400,6 +400,15 @@ void OnLookup(ReplicaState& s, StoreReadResult&& result, Instant now, Effects& o
                        lookup->blocks.first, lookup->found[0], now, out);
   }
   FinishLookup(s, *op, *lookup, now, out);
+}
+
+void OnLastLayer(ReplicaState& s, uint64_t query, LayerId layer, Instant now, Effects& out) {
+  const auto op = std::ranges::find(s.ingress, query, &Ingress::layer_query);
+  if (op == s.ingress.end()) return;
+  op->layer_query = 0;
+  LayerId& newest = s.newest_layer[op->request.lineage];
+  newest = std::max(newest, std::min(layer, op->newest_layer));
+  PumpIngress(s, now, out);
 }
 
 void OnExtent(ReplicaState& s, uint64_t query, BlockRange extent, Instant now, Effects& out) {

@@ -72,7 +72,6 @@ void ForgetMembership(ReplicaState& s) {
   s.opened_at = Version();
   s.change = Change();
   s.level_out = LevelOut();
-  s.knows_layers = true;
 }
 
 // 5.5f: on this evidence, and only on it, the pending entries go, and the base is what W was.
@@ -92,7 +91,6 @@ void BecomeSyncing(ReplicaState& s, const ChainConfig& opened, Effects& out) {
   s.opened_at = opened.opened_at;
   s.config = NamedConfig{opened, opened, {}};
   s.role = Role::kSyncing;
-  s.knows_layers = false;
   s.change = Change();
   s.change.adopt_record = Append(s, out, AppendAdopt{s.epoch, s.config});
 }
@@ -129,11 +127,7 @@ void BringPromoted(ReplicaState& s, const NamedConfig& name, Effects& out) {
     Append(s, out, AppendVoid{s.committed, name.named.epoch});
   }
   ClearSync(s, out);
-  // In the first epoch of all nobody has missed a write (I9).
-  if (name.last_opened.epoch != Epoch()) {
-    s.knows_layers = false;
-    s.newest_layer.clear();
-  }
+  s.newest_layer.clear();  // it has missed writes
   s.durable = s.complete_up_to;
 }
 

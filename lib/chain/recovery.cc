@@ -31,7 +31,6 @@ void TakeOver(ReplicaState& s, const model::Recovery& recovery, Effects& out) {
   if (s.damaged) Append(s, out, AppendAcceptLoss{});
   s.damaged = false;
   s.damaged_copy.reset();
-  s.knows_layers = false;
   s.newest_layer.clear();
 }
 

@@ -260,6 +260,10 @@ void Replica::OnDurable(uint64_t record_number, Instant now, Effects& out) {
   ReportRaised(s, out);
 }
 
+void Replica::OnStoreLastLayer(uint64_t id, LayerId layer, Instant now, Effects& out) {
+  OnLastLayer(*state_, id, layer, now, out);
+}
+
 void Replica::OnStoreExtent(uint64_t id, BlockRange extent, Instant now, Effects& out) {
   OnExtent(*state_, id, extent, now, out);
 }

@@ -117,6 +117,7 @@ class Replica {
   // ---- From the store and the node.
   void OnDurable(uint64_t record_number, Instant now, Effects& out);
   void OnStoreRead(StoreReadResult&& result, Instant now, Effects& out);
+  void OnStoreLastLayer(uint64_t id, LayerId layer, Instant now, Effects& out);
   void OnStoreExtent(uint64_t id, BlockRange extent, Instant now, Effects& out);
   void OnStoreScan(StoreScanResult&& result, Instant now, Effects& out);
   void OnStoreChunks(uint64_t id, std::vector<ChunkSize> chunks, Instant now, Effects& out);

@@ -19,7 +19,6 @@ ReplicaState::ReplicaState(const ChainRecord& record, std::optional<model::Named
       uncertain(record.uncertain),
       committed(record.committed),
       min_generation(record.min_generation),
-      knows_layers(record.epoch == Epoch()),
       base(record.base),
       chunk_bases(record.chunk_bases) {
   if (adopted) config = *std::move(adopted);

@@ -79,6 +79,8 @@ struct Ingress {
   std::shared_ptr<const model::LineView> line;
   uint32_t foreign_blocks = 0;  // blocks of the chunk that a foreign parent may have (9.4)
   BlockRange blocks;            // all that the request touches
+  LayerId newest_layer;         // of the line
+  uint64_t layer_query = 0;     // asks whether that layer has been written (I9); 0: none is out
   std::vector<Lookup> lookups;  // at most two
   std::vector<Entry> whole;     // what is to be ordered, made once however long it waits for room
   BlockRange hole;              // of a trim: the whole blocks that have something to hide
@@ -316,9 +318,8 @@ struct ReplicaState {
   };
   std::vector<RaiseOrder> raise_orders;
   // The newest layer of each lineage in which a write was seen since this member last missed any.
-  // Unless it has seen all, a lineage that is not listed takes no write in an older layer (I9).
+  // A cache: by I9 no earlier write was in a newer layer. For other lineages the store is asked.
   absl::btree_map<LineageId, LayerId> newest_layer;
-  bool knows_layers = false;
 
   // ---- Head
   std::vector<Ingress> ingress;  // in order of arrival

@@ -48,11 +48,8 @@ Result CheckLayer(const ReplicaState& s, const WriteRequest& r, const model::Lin
   const model::Layer* layer = line.Find(r.layer);
   if (layer == nullptr) return Result::kGone;
   if (layer->sealed) return Result::kStaleLine;
-  if (r.layer != line.newest().id) {
-    // By I9, one write of the lineage proves that none before it was in a newer layer.
-    const bool knows_layers = s.knows_layers || s.newest_layer.contains(r.lineage);
-    if (layer + 1 != &line.newest() || !knows_layers) return Result::kStaleLine;
-    if (HasNewerLayer(s, r)) return Result::kStaleLine;
+  if (r.layer != line.newest().id && (layer + 1 != &line.newest() || HasNewerLayer(s, r))) {
+    return Result::kStaleLine;
   }
   const uint64_t end =
       uint64_t{r.chunk.value()} * kChunkBytes + uint64_t{r.first_sector + r.sectors} * kSectorBytes;
@@ -136,7 +133,8 @@ void OnWrite(ReplicaState& s, WriteRequest&& r, ClientRef client, const model::L
   const uint32_t foreign_blocks =
       MayHaveLostBlocks(s, r.lineage) ? kBlocksPerChunk : ForeignBlocks(line, r.chunk);
   const bool looks = r.op == WriteOp::kFill || r.expected || LooksForEntries(r, foreign_blocks);
-  if (IsAligned(r) && !looks && !OverlapsIngress(s, r, blocks) &&
+  const bool asks_layer = r.layer != line.newest().id && !s.newest_layer.contains(r.lineage);
+  if (IsAligned(r) && !looks && !asks_layer && !OverlapsIngress(s, r, blocks) &&
       (bytes == 0 || (s.ingress.empty() && CreditAvailable(s) >= bytes))) {
     Order(s, EntryOf(std::move(r)), out);
     return AskCredits(s, out);
@@ -145,6 +143,11 @@ void OnWrite(ReplicaState& s, WriteRequest&& r, ClientRef client, const model::L
   op.line = line.view;
   op.foreign_blocks = foreign_blocks;
   op.blocks = blocks;
+  op.newest_layer = line.newest().id;
+  if (asks_layer) {
+    op.layer_query = ++s.last_query;
+    out.Add(StoreLastLayer{op.layer_query, r.lineage});
+  }
   op.request = std::move(r);
   PumpIngress(s, now, out);
 }

@@ -370,6 +370,13 @@ class ChunkStore {
   // From the index alone. Never from within the call.
   virtual void Summarize(ChainId chain, const ChunkKey& chunk,
                          absl::AnyInvocable<void(absl::StatusOr<ChunkSummary>)> done) = 0;
+  // The next two look at committed entries. They call back in a later turn, or never if the store
+  // fails or closes. The newest layer of the lineage in which the chain has an entry: 0 if there is
+  // none, the highest id if that part of the index was lost.
+  virtual void FindLastLayer(ChainId chain, LineageId lineage,
+                             absl::AnyInvocable<void(LayerId)> done) = 0;
+  // How many of these blocks have no data in this layer, so that writing them needs new space.
+  virtual void CountNewBlocks(const Place& place, absl::AnyInvocable<void(uint32_t)> done) = 0;
   // Counts on, a piece that takes no longer than a few reads.
   virtual void CountLayers(LayerCounter* counter) const = 0;
   // The entries above `above` that are pending now, with payload, in version order (resync stream,

@@ -307,7 +307,7 @@ void ChunkStoreImpl::Close(absl::AnyInvocable<void(absl::Status)> done) {
 
 bool ChunkStoreImpl::PartsAreBusy() {
   return cleaner_.busy() || checkpointer_.busy() || reclaimer_.busy() || settler_.busy() ||
-         hand_over_.busy() || inspector_.busy() || summarizer_.busy();
+         hand_over_.busy() || inspector_.busy() || summarizer_.busy() || lookups_.busy();
 }
 
 Task ChunkStoreImpl::RunClose(absl::AnyInvocable<void(absl::Status)> done) {

@@ -19,6 +19,7 @@
 #include "lib/chunkstore/cleaner.h"
 #include "lib/chunkstore/digester.h"
 #include "lib/chunkstore/hand_over.h"
+#include "lib/chunkstore/index_lookups.h"
 #include "lib/chunkstore/inspector.h"
 #include "lib/chunkstore/overwrite_watch.h"
 #include "lib/chunkstore/reader.h"
@@ -91,6 +92,13 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
                  absl::AnyInvocable<void(absl::StatusOr<ChunkSummary>)> done) override {
     summarizer_.Summarize(chain, chunk, std::move(done));
   }
+  void FindLastLayer(ChainId chain, LineageId lineage,
+                     absl::AnyInvocable<void(LayerId)> done) override {
+    lookups_.FindLastLayer(chain, lineage, std::move(done));
+  }
+  void CountNewBlocks(const Place& place, absl::AnyInvocable<void(uint32_t)> done) override {
+    lookups_.CountNewBlocks(place, std::move(done));
+  }
   void CountLayers(LayerCounter* counter) const override;
   void PendingAbove(ChainId chain, Version above,
                     absl::AnyInvocable<void(absl::StatusOr<std::vector<Entry>>)> done) override {
@@ -158,6 +166,7 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   HandOver hand_over_;
   Inspector inspector_;
   Summarizer summarizer_;
+  IndexLookups lookups_{core_};
   Digester digester_{core_, checkpointer_};
   OverwriteWatch overwrite_watch_{core_};
   mutable Index::Hold counting_;  // pages that CountLayers waits for

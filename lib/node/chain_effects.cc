@@ -97,6 +97,14 @@ void ChainHost::Do(chain::StoreExtent&& e) {
   });
 }
 
+void ChainHost::Do(chain::StoreLastLayer&& e) {
+  disk_.store().FindLastLayer(chain_, e.lineage, [this, id = e.id](LayerId layer) {
+    Step([&](chain::Replica& r, Instant now, chain::Effects& out) {
+      r.OnStoreLastLayer(id, layer, now, out);
+    });
+  });
+}
+
 void ChainHost::Do(chain::StoreListChunks&& e) {
   std::vector<ChunkSize> chunks = disk_.store().ChunksAbove(chain_, e.above);
   Step([&](chain::Replica& r, Instant now, chain::Effects& out) {

@@ -118,7 +118,8 @@ void Ledger::Recovered(DiskId disk, bool damaged, const std::map<ChainId, ChainR
                               " again, which was voided or gone when it last recovered"));
       }
       // What recovery hands out has no checksums: whoever appended it knows what it is.
-      member.held.try_emplace(version, Held{0, 0, entry->place.lineage, entry->place.layer});
+      member.held.try_emplace(version,
+                              Held{0, 0, entry->place.lineage, entry->place.layer, entry->kind});
       member.gone.erase(version);
     }
     for (auto& [version, position] : member.gone) {
@@ -134,8 +135,8 @@ void Ledger::Recovered(DiskId disk, bool damaged, const std::map<ChainId, ChainR
 void Ledger::Appended(DiskId disk, ChainId chain, const Entry& entry, uint64_t position) {
   if (entry.arrival != Arrival::kPending) return;
   Member& member = MemberOf(disk, chain);
-  member.held[entry.version] = {IdentityOf(entry), position, entry.place.lineage,
-                                entry.place.layer};
+  member.held[entry.version] = {IdentityOf(entry), position, entry.place.lineage, entry.place.layer,
+                                entry.kind};
   member.gone.erase(entry.version);
   if (entry.number != 0) {
     Version& version = chains_[chain].requests[{entry.session, entry.number}];
@@ -280,7 +281,7 @@ void Ledger::Extend(Chain& chain, ChainId id, const Member& member, Version up_t
                             " was ordered in layer ", it->second.layer.value(), " after layer ",
                             newest.value()));
     }
-    newest = std::max(newest, it->second.layer);
+    if (it->second.kind != EntryKind::kEmpty) newest = std::max(newest, it->second.layer);
   }
   chain.committed_up_to = std::max(chain.committed_up_to, up_to);
 }

@@ -77,6 +77,7 @@ class Ledger {
     uint64_t position = 0;  // 0: durable since before this life
     LineageId lineage;
     LayerId layer;
+    EntryKind kind = EntryKind::kData;
   };
   // One chain on one disk.
   struct Member {

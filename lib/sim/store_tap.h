@@ -75,6 +75,13 @@ class StoreTap : public chunkstore::ChunkStore {
                  absl::AnyInvocable<void(absl::StatusOr<ChunkSummary>)> done) override {
     inner_->Summarize(chain, chunk, std::move(done));
   }
+  void FindLastLayer(ChainId chain, LineageId lineage,
+                     absl::AnyInvocable<void(LayerId)> done) override {
+    inner_->FindLastLayer(chain, lineage, std::move(done));
+  }
+  void CountNewBlocks(const Place& place, absl::AnyInvocable<void(uint32_t)> done) override {
+    inner_->CountNewBlocks(place, std::move(done));
+  }
   void CountLayers(chunkstore::LayerCounter* counter) const override {
     inner_->CountLayers(counter);
   }

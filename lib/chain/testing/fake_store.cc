@@ -196,6 +196,14 @@ BlockRange FakeStore::Extent(const ChunkKey& chunk, BlockRange blocks) const {
   return {*found.begin(), *found.rbegin() - *found.begin() + 1};
 }
 
+LayerId FakeStore::LastLayer(LineageId lineage) const {
+  LayerId last;
+  for (const auto& [key, block] : content_.index) {
+    if (std::get<LineageId>(key) == lineage) last = std::max(last, std::get<LayerId>(key));
+  }
+  return last;
+}
+
 StoreReadResult FakeStore::Read(const StoreRead& read, std::vector<BlockResult>& results) const {
   StoreContent seen = content_;
   if (read.include_pending) seen.Commit(Version::FromRaw(UINT64_MAX));

@@ -64,6 +64,7 @@ class FakeStore {
   void HandOver(const std::shared_ptr<const model::LineView>& by);
 
   BlockRange Extent(const ChunkKey& chunk, BlockRange blocks) const;
+  LayerId LastLayer(LineageId lineage) const;
   StoreReadResult Read(const StoreRead& read, std::vector<BlockResult>& results) const;
   StoreScanResult Scan(const StoreScan& scan) const;
   std::vector<ChunkSize> ChunksAbove(Version above) const;

@@ -78,7 +78,7 @@ void Invariants::OnOrdered(const Entry& entry) {
                      std::any_of(ordered_.begin(), ordered_.end(), [&](const auto& other) {
                        return other.second.place.lineage == entry.place.lineage &&
                               other.second.place.layer > entry.place.layer &&
-                              !IsVoided(other.first);
+                              other.second.kind != EntryKind::kEmpty && !IsVoided(other.first);
                      });
   if (older) Violated("I9: " + ToString(entry.version) + " is ordered in an older layer");
   newest = std::max(newest, entry.place.layer);

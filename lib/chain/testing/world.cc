@@ -345,6 +345,9 @@ void World::ExecuteOne(DiskId disk, Effect& effect) {
   } else if (auto* ask = std::get_if<StoreExtent>(&effect)) {
     later([r, id = ask->id, extent = node.store.Extent(ask->chunk, ask->blocks)](
               Instant now, Effects& out) { r->OnStoreExtent(id, extent, now, out); });
+  } else if (auto* last = std::get_if<StoreLastLayer>(&effect)) {
+    later([r, id = last->id, layer = node.store.LastLayer(last->lineage)](
+              Instant now, Effects& out) { r->OnStoreLastLayer(id, layer, now, out); });
   } else if (auto* scan = std::get_if<StoreScan>(&effect)) {
     auto result = std::make_shared<StoreScanResult>(node.store.Scan(*scan));
     later([r, result](Instant now, Effects& out) { r->OnStoreScan(std::move(*result), now, out); });
