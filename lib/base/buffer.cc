@@ -40,10 +40,14 @@ BufferPool::BufferPool() = default;
 
 BufferPool::~BufferPool() {
   SP_CHECK(blocks_in_use_ == 0);
-  for (Buffer::Block*& list : free_) {
-    while (list != nullptr) {
-      Buffer::Block* block = list;
-      list = block->next_free;
+  FreeIdleBlocks(0);
+}
+
+void BufferPool::FreeIdleBlocks(uint64_t keep_bytes) {
+  for (int c = kClasses - 1; c >= 0; --c) {
+    while (free_[c] != nullptr && bytes_idle_ > keep_bytes) {
+      Buffer::Block* block = std::exchange(free_[c], free_[c]->next_free);
+      bytes_idle_ -= block->capacity;
       std::free(block->memory);
       delete block;
     }
@@ -65,8 +69,11 @@ Buffer BufferPool::Allocate(size_t size_bytes) {
     free_[c] = block->next_free;
     block->references = 1;
     bytes_in_use_ += block->capacity;
+    bytes_idle_ -= block->capacity;
     return Buffer(block, block->memory, size_bytes);
   }
+  // Otherwise each size class would keep its own peak for ever.
+  FreeIdleBlocks(kIdleBytesMax);
   ++blocks_allocated_;
   const size_t rounded = (size_bytes + kBlockBytes - 1) / kBlockBytes * kBlockBytes;
   const size_t capacity = c >= 0 ? size_t{kBlockBytes} << c : rounded;
@@ -96,6 +103,7 @@ void BufferPool::Return(Buffer::Block* block) {
     delete block;
     return;
   }
+  bytes_idle_ += block->capacity;
   block->next_free = free_[block->size_class];
   free_[block->size_class] = block;
 }

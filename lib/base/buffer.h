@@ -75,17 +75,22 @@ class BufferPool {
   // Blocks that some Buffer refers to now, and their memory.
   uint64_t blocks_in_use() const { return blocks_in_use_; }
   uint64_t bytes_in_use() const { return bytes_in_use_; }
+  // Kept for reuse. The pool grows only while this is at most kIdleBytesMax.
+  uint64_t bytes_idle() const { return bytes_idle_; }
+  static constexpr uint64_t kIdleBytesMax = uint64_t{128} << 20;
 
  private:
   friend class Buffer;
   static constexpr int kClasses = 10;  // 4 KiB << 0 .. 4 KiB << 9 = 2 MiB
   static int ClassOf(size_t size_bytes);
   void Return(Buffer::Block* block);
+  void FreeIdleBlocks(uint64_t keep_bytes);
 
   Buffer::Block* free_[kClasses] = {};
   uint64_t blocks_allocated_ = 0;
   uint64_t blocks_in_use_ = 0;
   uint64_t bytes_in_use_ = 0;
+  uint64_t bytes_idle_ = 0;
 };
 
 }  // namespace storpool

@@ -82,5 +82,15 @@ TEST(BufferDeathTest, APoolOutlivesItsBuffers) {
       "check failed");
 }
 
+TEST(BufferPool, FreesIdleBlocksOfOtherSizesBeforeItGrows) {
+  BufferPool pool;
+  std::vector<Buffer> burst(200);
+  for (Buffer& buffer : burst) buffer = pool.Allocate(1 << 20);
+  burst.clear();
+  EXPECT_EQ(pool.bytes_idle(), 200u << 20);
+  const Buffer small = pool.Allocate(4096);
+  EXPECT_EQ(pool.bytes_idle(), BufferPool::kIdleBytesMax);
+}
+
 }  // namespace
 }  // namespace storpool

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "absl/strings/str_format.h"
+#include "lib/block/memory_budget.h"
 #include "lib/frontends/iscsi/testing/iscsi_fixture.h"
 
 namespace storpool::iscsi {
@@ -178,6 +179,31 @@ TEST_F(SharedDiskTest, TheTwoKindsOfReservationsExcludeEachOther) {
   EXPECT_EQ(Do(one_, "17"), "00");
   Ask(other_, kRegister, 0, 2);
   EXPECT_EQ(Do(one_, "16"), "18") << "also while that is being kept";
+}
+
+TEST_F(IscsiTest, ADeepQueueIsRefusedFirstWhenMemoryIsShort) {
+  other_.LogIn("other");
+  WriteIntoAStandstill();
+  const Buffer others =
+      target_.memory.pool().Allocate(block::kMemoryBudgetBytes - block::kMemoryReserveBytes);
+  one_.Send(Sectors(2, kFinal | kWrites, 1), sector_);
+  EXPECT_EQ(OutcomeOf(one_.Take()), "28");
+  other_.Send(Sectors(1, kFinal | kWrites, 1), sector_);
+  target_.delay.Release();
+  EXPECT_EQ(OutcomeOf(one_.Take()), "00");
+  EXPECT_EQ(OutcomeOf(other_.Take()), "00");
+}
+
+TEST_F(IscsiTest, AWriteRefusedForMemoryIsAnsweredAfterItsUnsolicitedData) {
+  one_.LogIn("one", "InitialR2T=No");
+  Buffer others = target_.memory.pool().Allocate(block::kMemoryBudgetBytes);
+  for (const char* outcome : {"08", "00"}) {
+    one_.Send(Sectors(1, kWrites, 2), sector_);
+    EXPECT_EQ(OutcomeOf(one_.Take()), "no response");
+    one_.Send(DataOut(1, kNoTag, 512), sector_);
+    EXPECT_EQ(OutcomeOf(one_.Take()), outcome);
+    others = {};
+  }
 }
 
 }  // namespace

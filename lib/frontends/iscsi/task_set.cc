@@ -5,6 +5,8 @@
 
 #include "absl/strings/str_format.h"
 #include "lib/base/check.h"
+#include "lib/base/limits.h"
+#include "lib/block/memory_budget.h"
 
 namespace storpool::iscsi {
 namespace {
@@ -58,7 +60,20 @@ absl::StatusOr<Buffer> TaskSet::PlaceFor(const Sender& sender, const Header& hea
   if (transfer == nullptr) return pool.Allocate(header.data_bytes());
   if (!transfer->CameBy(sender))
     return absl::InvalidArgumentError("data arrived on a different connection than its command");
-  return transfer->PlaceFor(header);
+  absl::StatusOr<Buffer> place = transfer->PlaceFor(header);
+  if (place.ok() && place->empty()) return pool.Allocate(header.data_bytes());  // It was refused.
+  return place;
+}
+
+// Pausing the connection instead would also hold up pings and the data of admitted writes.
+scsi::Result TaskSet::CheckMemory(const Header& command) const {
+  const uint64_t cost_bytes =
+      std::clamp(command.Get(Word::kExpectedBytes), kBlockBytes, scsi::kTransferBytesMax);
+  // The other commands of a session are taken to be of the same size.
+  if (block::FitsMemoryBudget(unit_->device().pool(), live_.size() * cost_bytes, cost_bytes)) {
+    return scsi::kGood;
+  }
+  return live_.empty() ? scsi::kBusy : scsi::kTaskSetFull;
 }
 
 absl::Status TaskSet::OnCommand(Sender& sender, const Header& command, Buffer place) {
@@ -74,13 +89,14 @@ absl::Status TaskSet::OnCommand(Sender& sender, const Header& command, Buffer pl
   if (spare_.empty()) {
     spare_.push_back(std::make_unique<Transfer>(*unit_, static_cast<Owner&>(*this)));
   }
+  const scsi::Result refusal = CheckMemory(command);
   busy_polling_.OnCommand();
   auto behind = live_.end();
   while (behind != live_.begin() && !behind[-1]->Precedes(command.Get(Word::kCmdSn))) --behind;
   Transfer& transfer = **live_.insert(behind, std::move(spare_.back()));
   spare_.pop_back();
   window_->set_held(live_.size());
-  transfer.Begin(sender, command, *std::move(room), commands_++ % kNoTag);
+  transfer.Begin(sender, command, *std::move(room), commands_++ % kNoTag, refusal);
   keeps_order_ |= transfer.is_ordered() || IsEarly(transfer);
   StartIfReady(transfer);
   return absl::OkStatus();

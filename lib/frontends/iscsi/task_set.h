@@ -61,6 +61,7 @@ class TaskSet final : private Transfer::Owner {
   void OnTransferOver(Transfer& transfer) override;
   void AfterTransfer() override;
 
+  scsi::Result CheckMemory(const Header& command) const;
   Transfer* Find(uint32_t task_tag) const;
   void StartIfReady(Transfer& transfer);
   bool IsEarly(const Transfer& transfer) const { return !transfer.Precedes(window_->expected()); }

@@ -25,7 +25,8 @@ absl::StatusOr<Buffer> Transfer::RoomFor(const Header& command, const Terms& ter
   return offered == 0 ? Buffer() : pool.Allocate(std::min(offered, scsi::kTransferBytesMax));
 }
 
-void Transfer::Begin(Sender& sender, const Header& command, Buffer room, uint32_t transfer_tag) {
+void Transfer::Begin(Sender& sender, const Header& command, Buffer room, uint32_t transfer_tag,
+                     const scsi::Result& refusal) {
   sender_ = &sender;
   command_ = command;
   room_ = std::move(room);
@@ -36,6 +37,11 @@ void Transfer::Begin(Sender& sender, const Header& command, Buffer room, uint32_
   scsi::Cdb cdb;
   std::copy_n(&command.bytes[32], cdb.size(), cdb.begin());
   needed_bytes_ = Prepare(cdb, command.lun() == 0, OfferedBy(command));
+  if (!refusal.good()) {
+    Refuse(refusal);
+    needed_bytes_ = 0;
+    room_ = {};
+  }
   received_bytes_ = command.data_bytes();
   burst_end_bytes_ = std::min(OfferedBy(command), sender_->terms().first_burst_bytes);
   // What he sends unasked is waited for, also if the command is refused: it is on its way.
@@ -67,7 +73,7 @@ absl::StatusOr<Buffer> Transfer::PlaceFor(const Header& data_out) const {
       data_out.data_bytes() > burst_end_bytes_ - received_bytes_) {
     return absl::InvalidArgumentError("data arrived out of order or unsolicited");
   }
-  return room_.Slice(received_bytes_, data_out.data_bytes());
+  return room_.empty() ? Buffer() : room_.Slice(received_bytes_, data_out.data_bytes());
 }
 
 absl::Status Transfer::OnDataOut(const Header& data_out) {

@@ -33,8 +33,10 @@ class Transfer final : private scsi::Task {
   static absl::StatusOr<Buffer> RoomFor(const Header& command, const Terms& terms,
                                         BufferPool& pool);
   // `room` has those that came with it. `transfer_tag` is that of no other one. `sender` is that of
-  // its connection, and is not used after Cancel.
-  void Begin(Sender& sender, const Header& command, Buffer room, uint32_t transfer_tag);
+  // its connection, and is not used after Cancel. With a `refusal` other than GOOD it keeps no
+  // data.
+  void Begin(Sender& sender, const Header& command, Buffer room, uint32_t transfer_tag,
+             const scsi::Result& refusal);
   absl::StatusOr<Buffer> PlaceFor(const Header& data_out) const;
   absl::Status OnDataOut(const Header& data_out);
   // When it is ready.

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "lib/base/limits.h"
+#include "lib/block/memory_budget.h"
 #include "lib/frontends/nbd/testing/test_server.h"
 
 namespace storpool::nbd {
@@ -199,6 +200,40 @@ TEST(Flow, NonsenseEndsItsOwnConnectionOnly) {
             std::string::npos);
   EXPECT_EQ(test.Ask(*good, RequestBytes(Command::kFlush, 1, 0, 0)), "1 done");
   EXPECT_EQ(test.server.counters().connections_open, 1u);
+}
+
+TEST(Flow, StalledConnectionsShareOneBudgetAndLeaveMemoryForANewOne) {
+  TestServer test;
+  test.delay.Hold();
+  // As much as other connections could hold; its pages are never touched.
+  const Buffer others = test.memory.pool().Allocate(block::kMemoryBudgetBytes -
+                                                    block::kMemoryReserveBytes - 8 * kLarge);
+  std::vector<decltype(test.Open(true))> wires;
+  for (int i = 0; i < 6; ++i) {
+    wires.push_back(test.Open(true));
+    const uint64_t before = test.server.counters().requests;
+    wires.back()->Deliver(Reads(10, kLarge));
+    EXPECT_EQ(test.server.counters().requests - before, std::max(1u, 4u >> i)) << i;
+  }
+  test.delay.Release();
+  test.reactor.RunUntilIdle();
+  for (const auto& wire : wires) EXPECT_EQ(CountAnswers(&wire->sent), 10);
+}
+
+TEST(Flow, ARequestWaitsUntilAnotherConnectionFreesMemory) {
+  TestServer test;
+  const auto wire = test.Open(true);
+  Buffer others = test.memory.pool().Allocate(block::kMemoryBudgetBytes - kLarge);
+  wire->Deliver(Reads(1, 4096));
+  test.reactor.RunUntilIdle();
+  wire->Deliver(Reads(1, kLarge));
+  test.reactor.AdvanceBy(Duration::Seconds(6));
+  EXPECT_EQ(CountAnswers(&wire->sent), 1);
+  EXPECT_NE(test.log.lines.find("is waiting for memory"), std::string::npos);
+  others = {};
+  test.reactor.AdvanceBy(Duration::Millis(10));
+  EXPECT_EQ(CountAnswers(&wire->sent), 1);
+  EXPECT_FALSE(wire->paused);
 }
 
 }  // namespace

@@ -5,12 +5,15 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
+#include "lib/block/memory_budget.h"
 #include "lib/frontends/nbd/operation.h"
 
 namespace storpool::nbd {
 namespace {
 
 constexpr std::string_view kComponent = "nbd";
+constexpr Duration kMemoryRetry = Duration::Millis(5);
+constexpr int kMemoryRetriesBeforeWarning = 1000;
 
 std::span<const uint8_t> Bytes(const std::string& text) {
   return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
@@ -156,7 +159,7 @@ void Session::OnFilled(size_t size_bytes) {
 
 void Session::OnRequest() {
   const Request& request = parser_.request();
-  if (!Admissible(request)) {
+  if (!Admit(request)) {
     Stall();
     return;
   }
@@ -183,11 +186,29 @@ void Session::OnRequest() {
   }
 }
 
-// One request is let in however large it is, or it would wait for ever.
-bool Session::Admissible(const Request& request) const {
+bool Session::Admit(const Request& request) {
   if (operations_.size() - idle_.size() >= kNbdRequestsPerConnectionMax) return false;
-  const uint64_t busy_bytes = bytes_under_way_ + stream_->unsent_bytes();
-  return busy_bytes == 0 || busy_bytes + Operation::CostBytes(request) <= kNbdConnectionBytesMax;
+  const uint64_t held_bytes = bytes_under_way_ + stream_->unsent_bytes();
+  uint64_t cost_bytes = Operation::CostBytes(request);
+  if (cost_bytes > kNbdRequestBytesMax) cost_bytes = 0;  // It will be refused.
+  if (held_bytes + cost_bytes > kNbdConnectionBytesMax) return false;
+  if (block::FitsMemoryBudget(negotiation_.agreement().device->pool(), held_bytes, cost_bytes)) {
+    memory_retries_ = 0;
+    return true;
+  }
+  // A connection that holds memory is resumed by its own completions.
+  if (held_bytes == 0) memory_retry_.StartIn(kMemoryRetry);
+  return false;
+}
+
+void Session::OnMemoryRetry() {
+  if (++memory_retries_ == kMemoryRetriesBeforeWarning) {
+    host_.log().Log(env::LogLevel::kWarning, kComponent,
+                    absl::StrCat("a request from ", peer_,
+                                 " is waiting for memory: other connections do not read their "
+                                 "replies, or use a volume that is down; close them"));
+  }
+  Unstall();
 }
 
 void Session::Stall() {
@@ -196,7 +217,7 @@ void Session::Stall() {
 }
 
 void Session::Unstall() {
-  if (!stalled_ || !reading() || !Admissible(parser_.request())) return;
+  if (!stalled_ || !reading() || !Admit(parser_.request())) return;
   stalled_ = false;
   OnRequest();
   if (!reading()) return;  // it was the last one: what came after it was dropped

@@ -2,9 +2,9 @@
 //
 // Invariants: every request is answered once, when the device has answered it, never earlier and
 // never by a time-out (it might land later, over newer data); what the device was given is finished
-// also when the client is gone; what is under way and unsent stays within kNbdConnectionBytesMax,
-// and then the client is not read from. In steady state a request allocates nothing. Reactor thread
-// only.
+// also when the client is gone; what is under way and unsent stays within kNbdConnectionBytesMax
+// and the shared memory budget, and then the client is not read from. In steady state a request
+// allocates nothing. Reactor thread only.
 #pragma once
 
 #include <memory>
@@ -94,7 +94,8 @@ class Session final : public env::StreamHandler {
   void AfterNegotiation(Negotiation::Next next, const std::string& answer);
   void StartTls(const std::string& answer);
   void OnRequest();
-  bool Admissible(const Request& request) const;
+  bool Admit(const Request& request);
+  void OnMemoryRetry();
   void Stall();
   void Unstall();
   void Refuse(const Request& request, const Refusal& refusal);
@@ -124,6 +125,9 @@ class Session final : public env::StreamHandler {
   bool stalled_ = false;
   std::vector<uint8_t> backlog_;
   size_t backlog_at_ = 0;
+  // Memory that other connections free raises no event here.
+  env::Timer memory_retry_{host_.reactor(), [this] { OnMemoryRetry(); }};
+  int memory_retries_ = 0;
 
   Operation* receiving_ = nullptr;  // a write whose payload is coming in
   Refusal refusal_;                 // of a write whose payload is being dropped

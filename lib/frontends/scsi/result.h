@@ -25,6 +25,7 @@ inline constexpr uint8_t kCheckCondition = 2;
 inline constexpr Result kGood;
 inline constexpr Result kBusy{0x08};
 inline constexpr Result kReservationConflict{0x18};
+inline constexpr Result kTaskSetFull{0x28};
 inline constexpr Result kUnreadable{kCheckCondition, 0x03, 0x1100};
 inline constexpr Result kInternalFailure{kCheckCondition, 0x04, 0x4400};
 inline constexpr Result kPartOfASector{kCheckCondition, 0x05, 0x0e03};
