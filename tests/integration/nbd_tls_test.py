@@ -57,6 +57,11 @@ class NbdTlsTest(unittest.TestCase):
         client.pwrite(b"c" * 512, 0)
         self.assertEqual(client.pread(512, 0), b"c" * 512)
         client.shutdown()
+        self.read_with_qemu(folder)
+        # Only the newest versions of QEMU accept this key usage if it is marked critical.
+        usage = subprocess.check_output(["openssl", "x509", "-in", f"{folder}/client-cert.pem",
+                                         "-noout", "-ext", "keyUsage"], text=True)
+        self.assertRegex(usage, r"Key Usage:\s+Digital Signature")
         for name in ("client-cert.pem", "client-key.pem"):
             shutil.copy(os.path.join(self.others, name), folder)
         with self.assertRaises(nbd.Error):
@@ -76,11 +81,13 @@ class NbdTlsTest(unittest.TestCase):
         client.pwrite(small, 512)
         self.assertEqual(client.pread(1536, 0), block[:512] + small + block[1024:1536])
         client.shutdown()
-        # QEMU, with what it calls credentials.
+        self.read_with_qemu(self.ours)
+
+    def read_with_qemu(self, certificates):
         host, port = self.cluster.nbd_address.split(":")
         found = subprocess.run(
             ["qemu-img", "compare", "--object",
-             f"tls-creds-x509,id=t,dir={self.ours},endpoint=client", "--image-opts",
+             f"tls-creds-x509,id=t,dir={certificates},endpoint=client", "--image-opts",
              f"driver=nbd,host={host},port={port},export={VOLUME},tls-creds=t",
              f"driver=nbd,host={host},port={port},export={VOLUME},tls-creds=t"],
             capture_output=True, text=True, check=False)

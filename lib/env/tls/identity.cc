@@ -167,7 +167,9 @@ absl::StatusOr<Identity> Sign(const Signer& signer, const ListenerSubject& subje
                            now_seconds + subject.lifetime_seconds) != nullptr);
   }
   SetExtension(*certificate, authority, NID_basic_constraints, "critical,CA:FALSE");
-  SetExtension(*certificate, authority, NID_key_usage, "critical,digitalSignature");
+  // Not critical: most versions of QEMU would then demand keyEncipherment, which RFC 8813 forbids
+  // for elliptic-curve keys.
+  SetExtension(*certificate, authority, NID_key_usage, "digitalSignature");
   SetExtension(*certificate, authority, NID_ext_key_usage, usage);
   SetExtension(*certificate, authority, NID_authority_key_identifier, "keyid");
   if (!names->empty()) SetExtension(*certificate, authority, NID_subject_alt_name, *names);
