@@ -239,8 +239,11 @@ grpc::Status FakeAdmin::Asked(const char* method, const google::protobuf::Messag
 
 template <class Request, class Answer>
 void FakeAdmin::Serve(const char* method, rpc::UnaryCall& call) {
-  const auto& request = call.request<Request>();
-  const grpc::Status status = Asked(method, request, NameIn(request));
+  Request request;
+  grpc::ByteBuffer bytes = call.request();
+  grpc::Status status =
+      grpc::SerializationTraits<google::protobuf::Message>::Deserialize(&bytes, &request);
+  if (status.ok()) status = Asked(method, request, NameIn(request));
   if (!status.ok()) return call.Finish(status);
   Answer answer;
   Fill(*this, request, answer);
@@ -248,8 +251,8 @@ void FakeAdmin::Serve(const char* method, rpc::UnaryCall& call) {
 }
 
 FakeAdmin::FakeAdmin() {
-#define SP_ADMIN_METHOD(name, Request, Answer)                    \
-  AddUnary("/storpool.Admin/" #name, Request::default_instance(), \
+#define SP_ADMIN_METHOD(name, Request, Answer) \
+  AddUnary("/storpool.Admin/" #name,           \
            [this](rpc::UnaryCall& call) { Serve<Request, Answer>(#name, call); });
 #include "storpool/v1/admin_methods.inc"
 #undef SP_ADMIN_METHOD

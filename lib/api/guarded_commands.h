@@ -27,6 +27,12 @@ class GuardedCommands final : public Commands {
         audit_(std::move(audit)),
         refusals_(refusals) {}
 
+  // Refuses a caller who may send no request of this type, so that it need not be parsed.
+  absl::Status Screen(const google::protobuf::Message& empty_request,
+                      const metadata::Caller& caller) {
+    return Enter(empty_request, caller, /*is_audited=*/false).status();
+  }
+
   void Run(const google::protobuf::Message& request,
            std::shared_ptr<google::protobuf::Message> answer, metadata::Caller caller,
            Ended ended) override;

@@ -10,6 +10,8 @@ inline constexpr size_t kJsonDepthMax = 32;   // of arrays and objects in a requ
 inline constexpr size_t kJsonKeysMax = 4096;  // of one object in a request; it is searched linearly
 inline constexpr uint32_t kHttpHeaderBytesMax = 16u << 10;
 inline constexpr uint64_t kHttpBodyBytesMax = 1u << 20;
+// The bodies of all open requests. Beyond it, those larger than a header get 503.
+inline constexpr uint64_t kHttpBodyBudgetBytes = 16u << 20;
 // Served at a time, one request each; more get 503. So many are told so at a time, and yet more
 // wait in the backlog.
 inline constexpr uint32_t kHttpConnectionsMax = 1024;

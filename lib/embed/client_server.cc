@@ -79,7 +79,7 @@ class ClientServer::Impl {
     const auto key = MemberKey(options_.cluster, *encryption, options_.authority);
     if (!key.ok()) return key.status();
     env::PosixReactor& reactor = thread_.reactor();
-    network_ = std::make_unique<env::PosixNetwork>(reactor);
+    network_ = std::make_unique<env::PosixNetwork>(reactor, options_.log);
     data_network_ = DataNetwork(*network_, options_.cluster, *encryption);
     const absl::StatusOr<kernel::Wish> devices = kernel::WishFor(options_.devices);
     if (!devices.ok()) return devices.status();

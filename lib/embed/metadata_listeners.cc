@@ -1,5 +1,6 @@
 #include "lib/embed/metadata_listeners.h"
 
+#include <functional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -34,7 +35,8 @@ MetadataListeners::MetadataListeners(const MetadataServerOptions& options, Clust
       control_(
           thread.reactor(), daemon.peer_router(),
           {authenticator_, [&daemon] { return daemon.state().cluster().locked(); }, refusals_}),
-      admin_(thread.reactor(), guarded_, authenticator_) {}
+      admin_(thread.reactor(), guarded_, authenticator_,
+             std::bind_front(&api::GuardedCommands::Screen, &guarded_)) {}
 
 absl::Status MetadataListeners::MakeCertificate(
     const std::optional<env::InterfaceAddress>& floating) {

@@ -110,7 +110,7 @@ class NodeServer::Impl {
     drives_ = std::make_unique<NodeDrives>(reactor, options_, *io);
     options.disks = drives_->OpenFirst();
     options.bay = drives_.get();
-    network_ = std::make_unique<env::PosixNetwork>(reactor);
+    network_ = std::make_unique<env::PosixNetwork>(reactor, options_.log);
     data_network_ = DataNetwork(*network_, options_.cluster, *encryption);
     metadata_ = std::make_unique<rpc::ControlLink>(reactor, *options_.log, options_.metadata, *key);
     node_ = std::make_unique<node::Node>(std::move(options), reactor, *data_network_, entropy_,

@@ -63,7 +63,10 @@ class StreamConnection final : public Connection,
     parser_.header_limit(kHttpHeaderBytesMax);
     parser_.body_limit(kHttpBodyBytesMax);
   }
-  ~StreamConnection() override { plan_.on_end(this); }
+  ~StreamConnection() override {
+    *plan_.body_bytes -= body_bytes_;
+    plan_.on_end(this);
+  }
 
   void Start() override {
     Error gone;
@@ -144,6 +147,12 @@ class StreamConnection final : public Connection,
 
   void ReadBody() {
     parser_.eager(true);
+    const uint64_t received = parser_.get().body().size();
+    *plan_.body_bytes += received - std::exchange(body_bytes_, received);
+    if (received > kHttpHeaderBytesMax && *plan_.body_bytes > kHttpBodyBudgetBytes) {
+      return Send(ErrorResponse(503, "insufficientResources",
+                                "too many large requests at once; try again", true));
+    }
     if (parser_.is_done()) return BodyRead();
     beast::http::async_read_some(stream_, buffer_, parser_, Then(&Self::ReadBody, &Self::Fail));
   }
@@ -235,6 +244,7 @@ class StreamConnection final : public Connection,
   beast::http::response<beast::http::string_body> answer_;
   beast::http::response_serializer<beast::http::string_body> serializer_{answer_};
   std::array<char, 1024> dropped_;
+  uint64_t body_bytes_ = 0;
   bool watching_ = false;
   bool sending_ = false;
   bool sent_ = false;

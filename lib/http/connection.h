@@ -25,6 +25,7 @@ struct ConnectionPlan {
   std::weak_ptr<boost::asio::io_context> context;
   boost::asio::ssl::context* tls = nullptr;  // not null: the connection is encrypted
   bool refused = false;                      // there are too many: answered so at once
+  uint64_t* body_bytes = nullptr;            // received by all open connections
   std::function<void(Connection*)> on_end;   // called by the destructor
 };
 

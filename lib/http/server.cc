@@ -18,6 +18,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/api_limits.h"
+#include "lib/env/posix/descriptor_budget.h"
 #include "lib/env/posix/socket_address.h"
 #include "lib/http/connection.h"
 
@@ -177,10 +178,17 @@ class Server::Core {
   }
 
   void Serve(tcp::socket socket) {
+    if (env::IsReservedDescriptor(socket.native_handle())) {
+      if (options_.log == nullptr) return;
+      return options_.log->Log(
+          env::LogLevel::kWarning, kComponent,
+          absl::StrCat("refusing connections at ", address_, ": ", env::kOutOfDescriptors));
+    }
     KeepAlive(socket);
     ConnectionPlan plan;
     plan.options = &options_;
     plan.context = context_;
+    plan.body_bytes = &body_bytes_;
     plan.tls = tls_.has_value() ? &*tls_ : nullptr;
     plan.refused = connections_.size() - refused_ >= connections_max_;
     plan.on_end = [this, refused = plan.refused](Connection* ended) { Ended(ended, refused); };
@@ -212,6 +220,7 @@ class Server::Core {
   uint32_t refused_ = 0;  // of them
   bool waiting_ = false;  // not accepting until one that was refused has ended
   bool stopping_ = false;
+  uint64_t body_bytes_ = 0;
   std::thread thread_;
 };
 

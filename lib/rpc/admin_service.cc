@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "lib/api/unanswered.h"
+#include "lib/base/check.h"
 #include "lib/rpc/command_error.h"
 #include "lib/rpc/forwarding.h"
 #include "lib/rpc/watch_stream.h"
@@ -45,26 +46,29 @@ class BackupStream final : public grpc::ServerWriteReactor<MetadataBackupPiece> 
 };
 
 // A method that answers with a stream; `open` makes it, and it deletes itself.
-template <class Request, class Piece>
+template <class Piece>
 std::unique_ptr<grpc::internal::RpcServiceMethod> StreamMethod(
     const char* path,
     std::function<grpc::ServerWriteReactor<Piece>*(grpc::CallbackServerContext* context,
-                                                   const Request* request)>
+                                                   const grpc::ByteBuffer* request)>
         open) {
   using grpc::internal::RpcServiceMethod;
   auto method = std::make_unique<RpcServiceMethod>(
       path, grpc::internal::RpcMethod::SERVER_STREAMING, nullptr);
   method->SetServerApiType(RpcServiceMethod::ApiType::CALL_BACK);
   method->SetHandler(
-      new grpc::internal::CallbackServerStreamingHandler<Request, Piece>(std::move(open)));
+      new grpc::internal::CallbackServerStreamingHandler<grpc::ByteBuffer, Piece>(std::move(open)));
   return method;
 }
 
 }  // namespace
 
 AdminService::AdminService(env::Reactor& reactor, api::Commands& commands,
-                           const Authenticator& authenticator)
-    : reactor_(reactor), commands_(commands), authenticator_(authenticator) {
+                           const Authenticator& authenticator, Screen screen)
+    : reactor_(reactor),
+      commands_(commands),
+      authenticator_(authenticator),
+      screen_(std::move(screen)) {
   struct Method {
     const char* path;
     const Message& request;
@@ -77,30 +81,43 @@ AdminService::AdminService(env::Reactor& reactor, api::Commands& commands,
 #undef SP_ADMIN_METHOD
   };
   for (const Method& method : methods) {
-    AddUnary(method.path, method.request, [this, &kind = method.answer](UnaryCall& call) {
-      reactor_.Post([this, &kind, &call] { Run(call, std::shared_ptr<Message>(kind.New())); });
+    AddUnary(method.path, [this, method](UnaryCall& call) {
+      reactor_.Post([this, method, &call] {
+        const std::unique_ptr<Message> request(method.request.New());
+        Run(call, *request, std::shared_ptr<Message>(method.answer.New()));
+      });
     });
   }
   AddBackup();
   AddWatch();
 }
 
-void AdminService::Run(UnaryCall& call, const std::shared_ptr<Message>& answer) {
+absl::StatusOr<CallBudget::Charge> AdminService::Parse(const grpc::ByteBuffer& bytes,
+                                                       const metadata::Caller& caller,
+                                                       Message& request) {
+  if (screen_) SP_RETURN_IF_ERROR(screen_(request, caller));
+  return budget_.Parse(bytes, request);
+}
+
+void AdminService::Run(UnaryCall& call, Message& request, const std::shared_ptr<Message>& answer) {
   const bool passed = IsForwarded(call.context());
   if (passed && !commands_.runs_here()) return call.Finish(ToGrpc(api::NoLeader()));
-  commands_.Run(call.request<Message>(), answer,
-                metadata::Caller(call.present()).As(authenticator_.Identify(call.context())),
-                [this, &call, answer, passed](const absl::Status& status) {
-                  if (passed && !absl::IsUnauthenticated(status)) {
-                    SetGeneration(call.context(), commands_.generation());
-                  }
-                  authenticator_.ShowWay(status, call.context());
-                  status.ok() ? call.Answer(*answer) : call.Finish(ToGrpc(status));
-                });
+  const metadata::Caller caller =
+      metadata::Caller(call.present()).As(authenticator_.Identify(call.context()));
+  absl::StatusOr<CallBudget::Charge> charge = Parse(call.request(), caller, request);
+  auto ended = [this, &call, answer, passed, charge](const absl::Status& status) {
+    if (passed && !absl::IsUnauthenticated(status)) {
+      SetGeneration(call.context(), commands_.generation());
+    }
+    authenticator_.ShowWay(status, call.context());
+    if (!status.ok()) return call.Finish(ToGrpc(status));
+    call.Answer(*answer, budget_.Add(answer->ByteSizeLong()));
+  };
+  charge.ok() ? commands_.Run(request, answer, caller, std::move(ended)) : ended(charge.status());
 }
 
 void AdminService::AddBackup() {
-  auto open = [this](grpc::CallbackServerContext* context, const MetadataBackupRequest*) {
+  auto open = [this](grpc::CallbackServerContext* context, const grpc::ByteBuffer*) {
     auto* stream = new BackupStream;
     reactor_.Post([this, stream, context, passed = IsForwarded(*context)] {
       if (passed && !commands_.runs_here()) return stream->Start(api::NoLeader());
@@ -112,17 +129,16 @@ void AdminService::AddBackup() {
     });
     return stream;
   };
-  AddMethod(StreamMethod<MetadataBackupRequest, MetadataBackupPiece>(
-                "/storpool.Admin/MetadataBackup", std::move(open))
+  AddMethod(StreamMethod<MetadataBackupPiece>("/storpool.Admin/MetadataBackup", std::move(open))
                 .release());
 }
 
 void AdminService::AddWatch() {
-  auto open = [this](grpc::CallbackServerContext* context, const ChangesRequest* request) {
-    return new WatchStream(reactor_, commands_, *request, authenticator_.Identify(*context));
+  auto open = [this](grpc::CallbackServerContext* context, const grpc::ByteBuffer* bytes) {
+    return new WatchStream(reactor_, commands_, std::bind_front(&AdminService::Parse, this, *bytes),
+                           authenticator_.Identify(*context));
   };
-  AddMethod(StreamMethod<ChangesRequest, ChangesAnswer>("/storpool.Admin/Watch", std::move(open))
-                .release());
+  AddMethod(StreamMethod<ChangesAnswer>("/storpool.Admin/Watch", std::move(open)).release());
 }
 
 }  // namespace storpool::rpc

@@ -2,11 +2,13 @@
 // A call whose caller goes, or whose server stops, waits for nothing any more.
 #pragma once
 
+#include <functional>
 #include <memory>
 
 #include "lib/api/commands.h"
 #include "lib/env/reactor.h"
 #include "lib/rpc/authenticator.h"
+#include "lib/rpc/call_budget.h"
 #include "lib/rpc/unary_service.h"
 
 namespace storpool::rpc {
@@ -15,18 +17,29 @@ namespace storpool::rpc {
 // are answered here or refused, never passed on: so none goes in a circle.
 class AdminService final : public UnaryService {
  public:
+  // Decides, on the reactor, whether a request of this type from this caller is parsed at all.
+  using Screen = std::function<absl::Status(const google::protobuf::Message& empty_request,
+                                            const metadata::Caller& caller)>;
+
   // All outlive the gRPC server that this service is registered with.
-  AdminService(env::Reactor& reactor, api::Commands& commands, const Authenticator& authenticator);
+  AdminService(env::Reactor& reactor, api::Commands& commands, const Authenticator& authenticator,
+               Screen screen = nullptr);
 
  private:
-  // On the reactor. `answer` is an empty one.
-  void Run(UnaryCall& call, const std::shared_ptr<google::protobuf::Message>& answer);
+  // On the reactor. `request` and `answer` are empty ones.
+  absl::StatusOr<CallBudget::Charge> Parse(const grpc::ByteBuffer& bytes,
+                                           const metadata::Caller& caller,
+                                           google::protobuf::Message& request);
+  void Run(UnaryCall& call, google::protobuf::Message& request,
+           const std::shared_ptr<google::protobuf::Message>& answer);
   void AddBackup();
   void AddWatch();
 
   env::Reactor& reactor_;
   api::Commands& commands_;
   const Authenticator& authenticator_;
+  const Screen screen_;
+  CallBudget budget_;
 };
 
 }  // namespace storpool::rpc

@@ -294,5 +294,21 @@ TEST_F(AdminServiceTest, AStopEndsWhatIsWaitedFor) {
   EXPECT_FALSE(status.ok());
 }
 
+TEST(CallBudget, RefusesLargeCallsFirstAndOnlyWhileOthersAreOpen) {
+  CallBudget budget;
+  const auto parse = [&](size_t name_bytes) {
+    VolumeInfoRequest request;
+    request.set_name(std::string(name_bytes, 'x'));
+    const grpc::Slice slice(request.SerializeAsString());
+    return budget.Parse(grpc::ByteBuffer(&slice, 1), request).status().code();
+  };
+  EXPECT_EQ(parse(CallBudget::kRequestBytesMax), absl::StatusCode::kResourceExhausted);
+  CallBudget::Charge others = budget.Add(CallBudget::kBytes - (1 << 20));
+  EXPECT_EQ(parse(1 << 20), absl::StatusCode::kUnavailable);
+  EXPECT_EQ(parse(100), absl::StatusCode::kOk);
+  others.reset();
+  EXPECT_EQ(parse(1 << 20), absl::StatusCode::kOk);
+}
+
 }  // namespace
 }  // namespace storpool::rpc

@@ -5,10 +5,10 @@
 #include <grpcpp/impl/rpc_service_method.h>
 #include <grpcpp/support/server_callback.h>
 
-#include <atomic>
 #include <deque>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -20,7 +20,7 @@ namespace storpool::rpc {
 namespace {
 
 // One stream. gRPC owns its life until OnDone, the reactor from then on.
-class PeerStream final : public grpc::ServerBidiReactor<ToMetadata, FromMetadata>,
+class PeerStream final : public grpc::ServerBidiReactor<grpc::ByteBuffer, FromMetadata>,
                          public control::Peer {
  public:
   PeerStream(env::Reactor& reactor, control::PeerHandler& handler,
@@ -61,16 +61,14 @@ class PeerStream final : public grpc::ServerBidiReactor<ToMetadata, FromMetadata
       std::lock_guard lock(mutex_);
       return FinishAfterWrites();
     }
-    if (incoming_.has_register_() && incoming_.register_().has_node()) {
-      node_address_ = incoming_.register_().node().address();
+    if (is_member()) {
+      reactor_.Post([this, message = Parse(incoming_)] { Deliver(message); });
+    } else {  // Only the reactor knows whether its messages may be parsed.
+      reactor_.Post([this, bytes = incoming_] {
+        if (!closed_) access_.is_locked() ? TurnAway() : Deliver(Parse(bytes));
+      });
     }
-    reactor_.Post([this, message = std::move(incoming_)] {
-      if (closed_) return;
-      if (!is_member() && access_.is_locked()) return TurnAway();
-      was_heard_ = true;
-      handler_.OnPeerMessage(this, message);
-    });
-    incoming_ = ToMetadata();
+    incoming_.Clear();
     StartRead(&incoming_);
   }
 
@@ -89,7 +87,10 @@ class PeerStream final : public grpc::ServerBidiReactor<ToMetadata, FromMetadata
   }
 
   void OnDone() override {
-    const bool refused = was_heard_ && !node_address_.empty() && ConnectionIsRefused(node_address_);
+    std::unique_lock lock(mutex_);
+    const std::string address = node_address_;
+    lock.unlock();
+    const bool refused = !address.empty() && ConnectionIsRefused(address);
     // Deleted with the posted function, also if the reactor stops before it runs.
     reactor_.Post([self = std::unique_ptr<PeerStream>(this), refused] {
       if (!self->closed_) self->handler_.OnPeerGone(self.get(), refused);
@@ -98,6 +99,24 @@ class PeerStream final : public grpc::ServerBidiReactor<ToMetadata, FromMetadata
 
  private:
   bool is_member() const { return visitor_->key() == metadata::Visitor::SECRET; }
+
+  std::optional<ToMetadata> Parse(grpc::ByteBuffer bytes) {
+    ToMetadata message;
+    if (!grpc::SerializationTraits<ToMetadata>::Deserialize(&bytes, &message).ok()) return {};
+    if (message.register_().has_node()) {
+      std::lock_guard lock(mutex_);
+      node_address_ = message.register_().node().address();
+    }
+    return message;
+  }
+
+  // On the reactor.
+  void Deliver(const std::optional<ToMetadata>& message) {
+    if (closed_) return;
+    if (message.has_value()) return handler_.OnPeerMessage(this, *message);
+    handler_.OnPeerGone(this, /*refused=*/false);
+    Close();
+  }
 
   // On the reactor. One that knows TLS came in the clear by chance, while this daemon took the
   // place of an older one: it only has to come again.
@@ -131,11 +150,10 @@ class PeerStream final : public grpc::ServerBidiReactor<ToMetadata, FromMetadata
   const ControlService::Access& access_;
   const std::shared_ptr<const metadata::Visitor> visitor_;
   const bool knows_tls_;
-  std::atomic<bool> was_heard_ = false;  // No address that a stranger names is probed.
   bool closed_ = false;                  // reactor only
-  ToMetadata incoming_;                  // gRPC's reading thread only
-  std::string node_address_;             // likewise, read after the last message
+  grpc::ByteBuffer incoming_;            // gRPC's reading thread only
   std::mutex mutex_;                     // guards what follows
+  std::string node_address_;             // from an admitted peer only, because it is probed
   std::deque<FromMetadata> outgoing_;    // the first one is being written
   bool closing_ = false;
   bool finished_ = false;
@@ -150,7 +168,7 @@ ControlService::ControlService(env::Reactor& reactor, control::PeerHandler& hand
   auto method = std::make_unique<RpcServiceMethod>(
       "/storpool.Control/Connect", grpc::internal::RpcMethod::BIDI_STREAMING, nullptr);
   method->SetServerApiType(RpcServiceMethod::ApiType::CALL_BACK);
-  method->SetHandler(new grpc::internal::CallbackBidiHandler<ToMetadata, FromMetadata>(
+  method->SetHandler(new grpc::internal::CallbackBidiHandler<grpc::ByteBuffer, FromMetadata>(
       [this, &reactor, &handler](grpc::CallbackServerContext* context) {
         return new PeerStream(reactor, handler, access_, *context);
       }));

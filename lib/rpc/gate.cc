@@ -1,11 +1,13 @@
 #include "lib/rpc/gate.h"
 
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <array>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/env/posix/descriptor_budget.h"
 #include "lib/env/posix/host.h"
 #include "lib/env/tls/tls_stream.h"
 
@@ -71,8 +73,13 @@ class Gate::Passage {
   bool LetIn() {
     if (gate_.listeners_.empty()) return false;
     std::array<int, 2> ends;
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends.data()) != 0) {
-      Complain("cannot be served: raise the limit of open files (LimitNOFILE, ulimit -n)");
+    const bool paired =
+        socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends.data()) == 0;
+    if (!paired || env::IsReservedDescriptor(ends[1])) {
+      if (paired) {
+        for (const int end : ends) close(end);
+      }
+      Complain(absl::StrCat("cannot be served: ", env::kOutOfDescriptors));
       return false;
     }
     env::Network::Acceptor take = [this](std::unique_ptr<env::Stream> stream) {
@@ -121,7 +128,7 @@ class Gate::Passage {
 Gate::Gate(env::PosixReactor& reactor, std::shared_ptr<env::ServerCertificate> certificate,
            env::LogSink& refusals, Serve serve)
     : reactor_(reactor),
-      network_(reactor),
+      network_(reactor, &refusals),
       certificate_(std::move(certificate)),
       credentials_(env::TlsCredentials::Showing(certificate_, "")),
       refusals_(refusals),

@@ -54,11 +54,9 @@ class Server {
 class BadLeader final : public UnaryService {
  public:
   BadLeader() {
-    AddUnary("/storpool.Admin/VolumeCreate", VolumeCreateRequest::default_instance(),
-             [this](UnaryCall& call) { Lose(call); });
-    AddUnary("/storpool.Admin/VolumeList", VolumeListRequest::default_instance(),
-             [this](UnaryCall& call) { Lose(call); });
-    AddUnary("/storpool.Admin/Detach", DetachRequest::default_instance(), [this](UnaryCall& call) {
+    AddUnary("/storpool.Admin/VolumeCreate", [this](UnaryCall& call) { Lose(call); });
+    AddUnary("/storpool.Admin/VolumeList", [this](UnaryCall& call) { Lose(call); });
+    AddUnary("/storpool.Admin/Detach", [this](UnaryCall& call) {
       waits_for = call.present();
       ++asked;
       waiting = &call;

@@ -10,33 +10,22 @@ namespace storpool::rpc {
 
 using google::protobuf::MessageLite;
 
-UnaryCall::UnaryCall(grpc::CallbackServerContext& context,
-                     std::unique_ptr<const MessageLite> request, grpc::ByteBuffer& answer)
-    : context_(context), request_(std::move(request)), answer_(answer) {}
-
-UnaryCall::~UnaryCall() = default;
-
-void UnaryCall::Answer(const MessageLite& answer) {
+void UnaryCall::Answer(const MessageLite& answer, std::shared_ptr<const void> charge) {
+  charge_ = std::move(charge);
   bool owned = false;
   Finish(grpc::GenericSerialize<grpc::ProtoBufferWriter, MessageLite>(answer, &answer_, &owned));
 }
 
-void UnaryService::AddUnary(const char* path, const MessageLite& request,
-                            std::function<void(UnaryCall& call)> serve) {
+void UnaryService::AddUnary(const char* path, std::function<void(UnaryCall& call)> serve) {
   using grpc::internal::RpcServiceMethod;
   auto method =
       std::make_unique<RpcServiceMethod>(path, grpc::internal::RpcMethod::NORMAL_RPC, nullptr);
   method->SetServerApiType(RpcServiceMethod::ApiType::RAW_CALL_BACK);
   method->SetHandler(new grpc::internal::CallbackUnaryHandler<grpc::ByteBuffer, grpc::ByteBuffer>(
-      [&request, serve = std::move(serve)](grpc::CallbackServerContext* context,
-                                           const grpc::ByteBuffer* bytes,
-                                           grpc::ByteBuffer* answer) {
-        std::unique_ptr<MessageLite> asked(request.New());
-        grpc::ByteBuffer shared = *bytes;
-        const grpc::Status status =
-            grpc::GenericDeserialize<grpc::ProtoBufferReader, MessageLite>(&shared, asked.get());
-        auto* call = new UnaryCall(*context, std::move(asked), *answer);
-        status.ok() ? serve(*call) : call->Finish(status);
+      [serve = std::move(serve)](grpc::CallbackServerContext* context,
+                                 const grpc::ByteBuffer* bytes, grpc::ByteBuffer* answer) {
+        auto* call = new UnaryCall(*context, *bytes, *answer);
+        serve(*call);
         return call;
       }));
   AddMethod(method.release());

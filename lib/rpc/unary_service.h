@@ -19,39 +19,37 @@ namespace storpool::rpc {
 // One call. Deletes itself when gRPC is done with it, which is after its end.
 class UnaryCall final : public grpc::ServerUnaryReactor {
  public:
-  // gRPC keeps `context` and the room for `answer` until the end.
-  UnaryCall(grpc::CallbackServerContext& context,
-            std::unique_ptr<const google::protobuf::MessageLite> request, grpc::ByteBuffer& answer);
-  ~UnaryCall() override;
+  // gRPC keeps all three until the end.
+  UnaryCall(grpc::CallbackServerContext& context, const grpc::ByteBuffer& request,
+            grpc::ByteBuffer& answer)
+      : context_(context), request_(request), answer_(answer) {}
 
-  // Until the end.
-  template <class Request>
-  const Request& request() const {
-    return static_cast<const Request&>(*request_);
-  }
+  // Not parsed, because the caller has yet to be authenticated.
+  const grpc::ByteBuffer& request() const { return request_; }
   grpc::CallbackServerContext& context() const { return context_; }
   // Somebody owns what it points to until the caller goes or the server stops.
   std::weak_ptr<const void> present() const { return present_; }
 
-  // Ends the call, as does Finish, which takes an error. Any thread.
-  void Answer(const google::protobuf::MessageLite& answer);
+  // Ends the call, as does Finish, which takes an error. Any thread. `charge` is held until
+  // the answer has been sent.
+  void Answer(const google::protobuf::MessageLite& answer, std::shared_ptr<const void> charge = {});
 
   void OnCancel() override { present_.reset(); }
   void OnDone() override { delete this; }
 
  private:
   grpc::CallbackServerContext& context_;
-  const std::unique_ptr<const google::protobuf::MessageLite> request_;
+  const grpc::ByteBuffer& request_;
   grpc::ByteBuffer& answer_;
+  std::shared_ptr<const void> charge_;
   std::shared_ptr<const bool> present_ = std::make_shared<const bool>(true);
 };
 
 class UnaryService : public grpc::Service {
  protected:
-  // `path` is "/PACKAGE.SERVICE/METHOD"; it and `request`, an example of what is asked, live as
-  // long as the service. `serve` runs on gRPC's threads and sees to it that the call ends.
-  void AddUnary(const char* path, const google::protobuf::MessageLite& request,
-                std::function<void(UnaryCall& call)> serve);
+  // `path` is "/PACKAGE.SERVICE/METHOD", and lives as long as the service. `serve` runs on gRPC's
+  // threads and sees to it that the call ends.
+  void AddUnary(const char* path, std::function<void(UnaryCall& call)> serve);
 };
 
 }  // namespace storpool::rpc

@@ -13,17 +13,18 @@ constexpr Duration kAskAgain = Duration::Millis(200);
 
 }  // namespace
 
-WatchStream::WatchStream(env::Reactor& reactor, api::Commands& commands,
-                         const ChangesRequest& request,
+WatchStream::WatchStream(env::Reactor& reactor, api::Commands& commands, Parse parse,
                          std::shared_ptr<const metadata::Visitor> visitor)
     : reactor_(reactor),
       commands_(commands),
-      wait_seconds_(request.wait_seconds() == 0 ? kWaitSeconds : request.wait_seconds()),
-      request_(request),
       caller_(metadata::Caller(present_).As(std::move(visitor))) {
-  // Whoever begins "now" is told where that is, before anything can go wrong.
-  request_.set_wait_seconds(0);
-  reactor_.Post([this] {
+  reactor_.Post([this, parse = std::move(parse)] {
+    const absl::StatusOr<CallBudget::Charge> charge = parse(caller_, request_);
+    if (!charge.ok()) return End(charge.status());
+    charge_ = *charge;
+    wait_seconds_ = request_.wait_seconds() == 0 ? kWaitSeconds : request_.wait_seconds();
+    // Whoever begins "now" is told where that is, before anything can go wrong.
+    request_.set_wait_seconds(0);
     again_ = std::make_unique<env::Timer>(reactor_, [this] { Ask(); });
     Ask();
   });

@@ -7,6 +7,7 @@
 
 #include <grpcpp/support/server_callback.h>
 
+#include <functional>
 #include <memory>
 
 #include "absl/status/status.h"
@@ -14,13 +15,18 @@
 #include "lib/api/commands.h"
 #include "lib/env/reactor.h"
 #include "lib/metadata/leader/caller.h"
+#include "lib/rpc/call_budget.h"
 
 namespace storpool::rpc {
 
 class WatchStream final : public grpc::ServerWriteReactor<ChangesAnswer> {
  public:
+  // Fills the request, on the reactor.
+  using Parse = std::function<absl::StatusOr<CallBudget::Charge>(const metadata::Caller& caller,
+                                                                 ChangesRequest& request)>;
+
   // On a thread of gRPC. Both outlive the server.
-  WatchStream(env::Reactor& reactor, api::Commands& commands, const ChangesRequest& request,
+  WatchStream(env::Reactor& reactor, api::Commands& commands, Parse parse,
               std::shared_ptr<const metadata::Visitor> visitor);
 
   void OnWriteDone(bool ok) override;
@@ -35,7 +41,8 @@ class WatchStream final : public grpc::ServerWriteReactor<ChangesAnswer> {
 
   env::Reactor& reactor_;
   api::Commands& commands_;
-  const uint32_t wait_seconds_;
+  CallBudget::Charge charge_;
+  uint32_t wait_seconds_ = 0;
   ChangesRequest request_;  // what is asked next
   ChangesAnswer answer_;    // being sent
   std::shared_ptr<const bool> present_ = std::make_shared<const bool>(true);

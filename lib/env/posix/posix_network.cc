@@ -5,12 +5,15 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/env/posix/descriptor_budget.h"
 #include "lib/env/posix/posix_stream.h"
 #include "lib/env/posix/socket_address.h"
+#include "lib/env/posix/sparing_log.h"
 
 namespace storpool::env {
 namespace {
@@ -34,13 +37,14 @@ void HandOver(PosixReactor& reactor, int fd, std::string peer, Network::Acceptor
 
 class PosixListener : public Listener, private FdHandler {
  public:
-  PosixListener(PosixReactor& reactor, int fd, Network::Acceptor acceptor)
+  PosixListener(PosixReactor& reactor, int fd, Network::Acceptor acceptor, LogSink* log)
       : reactor_(reactor),
         fd_(fd),
         acceptor_(std::move(acceptor)),
         local_(SocketAddress::Local(fd)),
         address_(local_.ToString()),
         retry_(reactor, [this] { reactor_.Watch(fd_, EPOLLIN, this); }) {
+    if (log != nullptr) log_.emplace(*log, reactor.clock());
     reactor_.Watch(fd_, EPOLLIN, this);
   }
 
@@ -68,12 +72,24 @@ class PosixListener : public Listener, private FdHandler {
       if (errno == ECONNABORTED || errno == EINTR) return true;
       if (errno == EAGAIN) return false;
       // Out of descriptors or memory: the connection stays in the backlog, try again soon.
+      if (errno == EMFILE || errno == ENFILE) WarnOfDescriptors();
       reactor_.Unwatch(fd_, this);
       retry_.StartIn(kOutOfDescriptorsPause);
       return false;
     }
+    if (IsReservedDescriptor(fd)) {
+      close(fd);
+      WarnOfDescriptors();
+      return true;
+    }
     HandOver(reactor_, fd, local_.is_unix() ? address_ : peer.ToString(), acceptor_);
     return true;
+  }
+
+  void WarnOfDescriptors() {
+    if (!log_.has_value()) return;
+    log_->Log(LogLevel::kWarning, "network",
+              absl::StrCat("refusing connections at ", address_, ": ", kOutOfDescriptors));
   }
 
   PosixReactor& reactor_;
@@ -82,6 +98,7 @@ class PosixListener : public Listener, private FdHandler {
   const SocketAddress local_;
   const std::string address_;
   Timer retry_;
+  std::optional<SparingLog> log_;
   LifeWatch* watch_ = nullptr;
 };
 
@@ -124,7 +141,7 @@ absl::StatusOr<std::unique_ptr<Listener>> PosixNetwork::Listen(std::string_view 
     close(fd);
     return ListenError(name, error);
   }
-  return std::make_unique<PosixListener>(reactor_, fd, std::move(acceptor));
+  return std::make_unique<PosixListener>(reactor_, fd, std::move(acceptor), log_);
 }
 
 void PosixNetwork::Adopt(int fd, std::string peer, Acceptor& acceptor) {

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "lib/env/log_sink.h"
 #include "lib/env/posix/posix_reactor.h"
 #include "lib/env/stream.h"
 
@@ -14,8 +15,10 @@ namespace storpool::env {
 
 class PosixNetwork : public Network {
  public:
-  // The reactor outlives the network and all of its streams.
-  explicit PosixNetwork(PosixReactor& reactor) : reactor_(reactor) {}
+  // The reactor outlives the network and all of its streams. So does `log`, which is told of
+  // connections that are refused for lack of descriptors (descriptor_budget.h).
+  explicit PosixNetwork(PosixReactor& reactor, LogSink* log = nullptr)
+      : reactor_(reactor), log_(log) {}
 
   // A unix socket that nobody listens on any more is replaced.
   absl::StatusOr<std::unique_ptr<Listener>> Listen(std::string_view address,
@@ -28,6 +31,7 @@ class PosixNetwork : public Network {
 
  private:
   PosixReactor& reactor_;
+  LogSink* const log_;
 };
 
 }  // namespace storpool::env

@@ -21,6 +21,8 @@ constexpr auto kGrace = std::chrono::milliseconds(200);
 
 // Sections of the cluster map are paged well below this (design 6.6).
 constexpr int kMessageBytesMax = 64 << 20;
+// Received bytes of all connections. Near it gRPC shrinks its windows, then cancels calls.
+constexpr size_t kReceiveBudgetBytes = size_t{192} << 20;
 
 void EnablePlugins() {
   static std::once_flag once;
@@ -71,6 +73,7 @@ std::unique_ptr<grpc::Server> Build(const GrpcServer::Options& options) {
   // The streams here carry small messages; probing their bandwidth would double the packets.
   builder.AddChannelArgument(GRPC_ARG_HTTP2_BDP_PROBE, 0);
   builder.SetMaxReceiveMessageSize(kMessageBytesMax);
+  builder.SetResourceQuota(grpc::ResourceQuota().Resize(kReceiveBudgetBytes));
   std::vector<std::unique_ptr<hooks::ServerInterceptorFactoryInterface>> guards;
   guards.push_back(std::make_unique<ReflectionGuard>(options));
   builder.experimental().SetInterceptorCreators(std::move(guards));

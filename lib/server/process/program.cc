@@ -17,6 +17,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/synchronization/mutex.h"
 #include "lib/base/saved_text.h"
+#include "lib/env/posix/descriptor_budget.h"
 #include "lib/server/config/flag_settings.h"
 
 namespace storpool::embed {
@@ -143,6 +144,7 @@ void ParseFlags(std::string_view program, std::string_view usage, int argc, char
   // Debian builds Abseil with its aids for debugging: each lock that gRPC takes would go into a
   // graph of all locks first.
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
+  env::RaiseDescriptorLimit();
   absl::SetProgramUsageMessage(std::string(usage));
   if (const absl::Status set = SetFlags(program); !set.ok()) std::exit(StartFailed(program, set));
   const std::vector<char*> left = absl::ParseCommandLine(argc, argv);
