@@ -8,6 +8,7 @@
 
 #include "absl/strings/escaping.h"
 #include "gtest/gtest.h"
+#include "lib/base/hex.h"
 
 namespace storpool::released {
 
@@ -20,7 +21,7 @@ class GoldenFile {
 
   std::string Bytes(const std::string& name) const {
     const auto line = lines_.find(name);
-    return line == lines_.end() ? "" : absl::HexStringToBytes(line->second);
+    return line == lines_.end() ? "" : ParseHex(line->second).value_or("");
   }
 
   void Expect(const std::string& name, std::string_view bytes) const {

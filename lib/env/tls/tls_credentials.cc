@@ -9,9 +9,9 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/base/hex.h"
 #include "lib/env/tls/openssl_objects.h"
 
 namespace storpool::env {
@@ -131,14 +131,12 @@ absl::Status TlsCredentials::LoadKeys(const std::string& path) {
     if (text.empty() || text[0] == '#') continue;
     const size_t colon = text.rfind(':');
     const absl::string_view hex = colon == absl::string_view::npos ? "" : text.substr(colon + 1);
-    const bool good =
-        colon != 0 && !hex.empty() && hex.size() % 2 == 0 && hex.size() <= 2 * PSK_MAX_PSK_LEN &&
-        std::ranges::all_of(hex, [](unsigned char c) { return absl::ascii_isxdigit(c); });
-    if (!good) {
+    const std::string key = ParseHex({hex.data(), hex.size()}).value_or("");
+    if (colon == 0 || key.empty() || key.size() > PSK_MAX_PSK_LEN) {
       return absl::InvalidArgumentError(absl::StrCat("TLS: ", path, ", line ", number,
                                                      ": a key is NAME:HEX, as psktool writes it"));
     }
-    keys_[std::string(text.substr(0, colon))] = absl::HexStringToBytes(hex);
+    keys_[std::string(text.substr(0, colon))] = key;
   }
   if (keys_.empty()) {
     return absl::InvalidArgumentError(absl::StrCat("TLS: ", path, " has no keys"));

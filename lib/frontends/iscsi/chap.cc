@@ -5,12 +5,12 @@
 
 #include <algorithm>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "lib/base/check.h"
+#include "lib/base/hex.h"
 #include "lib/base/saved_text.h"
 
 namespace storpool::iscsi {
@@ -29,7 +29,7 @@ std::string ParseBinary(const std::string& value) {
   }
   if (!absl::StartsWithIgnoreCase(value, "0x")) return "";
   const std::string digits = std::string(value.size() % 2, '0') + value.substr(2);
-  return std::ranges::all_of(digits, absl::ascii_isxdigit) ? absl::HexStringToBytes(digits) : "";
+  return ParseHex(digits).value_or("");
 }
 
 std::vector<std::string> WordsOfLine(std::string_view line) {

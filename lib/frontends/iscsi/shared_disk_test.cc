@@ -5,6 +5,7 @@
 #include <string>
 
 #include "absl/strings/str_format.h"
+#include "lib/base/hex.h"
 #include "lib/block/memory_budget.h"
 #include "lib/frontends/iscsi/testing/iscsi_fixture.h"
 
@@ -40,7 +41,7 @@ class SharedDiskTest : public IscsiTest {
   // Metadata does not answer yet.
   static std::string Ask(TestInitiator& by, Change change, int key, int other_key) {
     return Do(by, absl::StrFormat("5f%02x%02x000000000018", change, kExclusive),
-              absl::HexStringToBytes(absl::StrFormat("%016x%016x%016x", key, other_key, 0)));
+              ParseHex(absl::StrFormat("%016x%016x%016x", key, other_key, 0)).value_or(""));
   }
   std::string Keep(TestInitiator& by, bool is_kept = true) {
     target_.unit->OnKept(is_kept);
@@ -57,13 +58,14 @@ class SharedDiskTest : public IscsiTest {
   }
   // Disks are named by the byte of which their names consist.
   std::string Copy(char from, uint32_t from_sector, char to, uint32_t to_sector, int sectors) {
-    std::string list = absl::HexStringToBytes("00000040000000000000001c00000000");
+    std::string list = ParseHex("00000040000000000000001c00000000").value_or("");
     for (const char name : {from, to}) {
-      list += absl::HexStringToBytes("e400000001030010") + std::string(16, name) +
-              absl::HexStringToBytes("0000000000000200");
+      list += ParseHex("e400000001030010").value_or("") + std::string(16, name) +
+              ParseHex("0000000000000200").value_or("");
     }
-    list += absl::HexStringToBytes(
-        absl::StrFormat("02000018000000010000%04x%016x%016x", sectors, from_sector, to_sector));
+    list += ParseHex(absl::StrFormat("02000018000000010000%04x%016x%016x", sectors, from_sector,
+                                     to_sector))
+                .value_or("");
     return Do(one_, absl::StrFormat("83%018x%08x", 0, list.size()), list);
   }
 };

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "absl/strings/escaping.h"
 #include "lib/base/big_endian.h"
+#include "lib/base/hex.h"
 #include "lib/base/limits.h"
 #include "lib/frontends/scsi/copy_list.h"
 #include "lib/frontends/scsi/inquiry.h"
@@ -70,7 +70,7 @@ Result PortGroups(const Cdb& cdb, const View& view, Page& answer) {
 }
 
 Page UsageOf(const Operation& operation) {
-  return Page().Bytes({operation.code}).Text(absl::HexStringToBytes(std::string(operation.usage)));
+  return Page().Bytes({operation.code}).Text(ParseHex(operation.usage).value_or(""));
 }
 
 Result ReportOperations(const Cdb& cdb, const View& view, Page& answer) {

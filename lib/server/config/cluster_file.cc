@@ -10,10 +10,10 @@
 #include <vector>
 
 #include "absl/cleanup/cleanup.h"
-#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "lib/base/hex.h"
 #include "lib/model/names.h"
 #include "lib/server/config/private_file.h"
 
@@ -26,12 +26,8 @@ constexpr size_t kFileBytesMax = 4096;
 constexpr uint8_t kUuidRandom = 0x40, kUuidOfLocked = 0x80;
 
 bool FromHex(std::string hex, size_t bytes, std::string& out) {
-  if (hex.size() != 2 * bytes) return false;
-  for (const char c : hex) {
-    if (!absl::ascii_isxdigit(static_cast<unsigned char>(c))) return false;
-  }
-  out = absl::HexStringToBytes(hex);
-  return true;
+  out = ParseHex(hex).value_or("");
+  return out.size() == bytes;
 }
 
 absl::Status Failed(const std::string& path, const char* what, int error) {

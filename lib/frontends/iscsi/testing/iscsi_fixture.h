@@ -7,6 +7,7 @@
 #include <string>
 
 #include "absl/strings/escaping.h"
+#include "lib/base/hex.h"
 #include "lib/frontends/iscsi/testing/test_target.h"
 
 namespace storpool::iscsi {
@@ -14,7 +15,7 @@ namespace storpool::iscsi {
 // `cdb` is in hexadecimal.
 inline Header CommandOf(uint32_t tag, uint8_t flags, uint32_t bytes, const std::string& cdb) {
   Header header = Header::Of(Opcode::kCommand, flags, tag).Set(Word::kExpectedBytes, bytes);
-  std::ranges::copy(absl::HexStringToBytes(cdb), &header.bytes[32]);
+  std::ranges::copy(ParseHex(cdb).value_or(""), &header.bytes[32]);
   return header;
 }
 
