@@ -11,6 +11,7 @@ esac
 
 echo "== 1. Packages"
 tools/install.sh build volume
+tools/build_cache.py
 
 echo "== 2. Build (the first one takes some minutes on a small machine)"
 flags=()

@@ -31,6 +31,7 @@ Environment:
   RELEASED_PROGRAMS   a directory with programs of earlier releases, for the mixed-cluster and
                       upgrade tests (tests/released/README.md)
   STORPOOL_CACHE_GIB  the size of the build cache that your clones share (default: 20; 0: none)
+  STORPOOL_SKIP_INSTALL=1  install no packages, on systems other than Debian 12 and 13
 
 Prints the end of each failed test's log, each skipped test with the reason, and finally
 "N passed, N failed". Exit code: 0 if all passed, 1 if anything failed or did not build, 2 if the
@@ -57,6 +58,9 @@ groups=(build volume test)
 tools/install.sh "${groups[@]}" || exit 2
 tools/wheels.sh || echo "test.sh: without these packages tests/compat and tidy fail" >&2
 tools/build_cache.py || exit 2
+if clang=$(command -v clang-16 || command -v clang-19 || command -v clang); then
+  mkdir -p .cache && echo "build:llvm --repo_env=CC=$clang" >.cache/clang.bazelrc
+fi
 
 scratch=$(mktemp -d)
 stop() {
@@ -195,7 +199,7 @@ canaries=()
 tidy="tools/tidy.py --unreleased"
 if [[ $tier == all ]]; then
   flags+=(--test_env=STORPOOL_TEST_LONG=1)
-  gcc=()
+  gcc=(--config=strict)
   unit=(--test_tag_filters=-cluster --build_tag_filters=-cluster)
   cluster+=(--test_tag_filters=cluster)
   sanitized=(//lib/... //tests/sim/...)
@@ -220,7 +224,8 @@ run_unit() { phase unit "${gcc[@]}" "${unit[@]}" -- //... -//tests/lint/...; }
 run_cluster() { phase cluster "${gcc[@]}" "${cluster[@]}" //...; }
 
 compile_apart() {
-  bazel build "${flags[@]}" --config=apart //... && echo "ok   every file compiles by itself"
+  bazel build "${flags[@]}" "${gcc[@]}" --config=apart //... &&
+    echo "ok   every file compiles by itself"
 }
 
 run_full() {
@@ -240,7 +245,7 @@ run_full() {
   phase san "${san[@]}"
   startup=()
   if [[ $tier == all ]]; then
-    phase timed --config=timed //...
+    phase timed "${gcc[@]}" --config=timed //...
     checks apart compile_apart
     mapfile -t threaded < <(threaded_targets)
     phase tsan --config=tsan --build_tests_only --test_tag_filters=-nosan "${threaded[@]}"

@@ -1,5 +1,7 @@
 """What a workspace needs that uses this one: docs/library.md has the lines."""
 
+load(":system_libraries.bzl", "system_libraries")
+
 # Bazel 4's built-in WORKSPACE suffix wants to download these; ours are enough for C++ and offline.
 _STAND_INS = [
     "remote_coverage_tools",
@@ -17,7 +19,8 @@ def _stand_in(context):
 _stand_in_repository = repository_rule(implementation = _stand_in, local = True)
 
 def storpool_workspace():
-    """Repositories that Debian's Bazel would fetch, unless the workspace has its own."""
+    """Declares the system's libraries, and stand-ins for what Debian's Bazel would download."""
+    system_libraries()
     for name in _STAND_INS:
         if not native.existing_rule(name):
             _stand_in_repository(name = name)

@@ -2,21 +2,22 @@
 """Points this clone at the Bazel disk cache that a user's clones share, and trims that cache.
 
 The cache is libstorpool/bazel in $XDG_CACHE_HOME (default: ~/.cache). STORPOOL_CACHE_GIB sets its
-size (default: 20); with 0 this clone uses no cache. ./test.sh runs this program.
+size (default: 20); with 0 this clone uses no cache. ./quickstart.sh and ./test.sh run this.
 
 Bazel's cache keys omit the system's compilers, headers and libraries, so the cache is emptied when
-one of those packages changes its version.
+one of those packages changes its version. Systems without dpkg get no cache.
 """
 import argparse
 import contextlib
 import os
 import shlex
+import shutil
 import subprocess
 import sys
 from pathlib import Path
 
 BAZELRC = Path(__file__).resolve().parent.parent / ".cache/bazelrc"
-TOOLCHAIN = ("g++*", "gcc*", "clang-16", "binutils", "protobuf-compiler*", "*-dev")
+TOOLCHAIN = ("g++*", "gcc*", "clang-[0-9]*", "binutils", "protobuf-compiler*", "*-dev")
 
 
 def installed_versions() -> dict[str, str]:
@@ -64,7 +65,7 @@ def main() -> None:
     size = os.environ.get("STORPOOL_CACHE_GIB", "20")
     if not size.isdecimal():
         sys.exit(f"STORPOOL_CACHE_GIB must be a whole number of GiB, not '{size}'")
-    if int(size) == 0:
+    if int(size) == 0 or not shutil.which("dpkg-query"):
         BAZELRC.unlink(missing_ok=True)
         return
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "libstorpool/bazel")

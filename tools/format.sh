@@ -11,4 +11,4 @@ fi
 files=("$@")
 ((${#files[@]})) || mapfile -t files < <(git ls-files '*.h' '*.cc' '*.c')
 ((${#files[@]})) || { echo "format.sh: no files" >&2; exit 1; }
-exec clang-format-16 "${mode[@]}" "${files[@]}"
+exec "$(command -v clang-format-16 || echo clang-format-19)" "${mode[@]}" "${files[@]}"

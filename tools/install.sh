@@ -1,20 +1,25 @@
 #!/bin/bash
 # Installs the Debian packages of the named groups of tools/packages.txt that are missing.
 # Usage: tools/install.sh GROUP...      Does nothing, within milliseconds, if nothing is missing.
+# With STORPOOL_SKIP_INSTALL=1 it does nothing at all, for systems whose packages it does not know.
 set -euo pipefail
+[[ ${STORPOOL_SKIP_INSTALL:-} != 1 ]] || exit 0
 here=$(dirname "$(realpath "$0")")
+
+ID='' VERSION_ID='' PRETTY_NAME="this system"
+[[ ! -r /etc/os-release ]] || . /etc/os-release
+case $ID-$VERSION_ID in
+  debian-12 | debian-13) release=$VERSION_ID ;;
+  *) release= ;;
+esac
 
 wanted=()
 for group in "$@"; do
-  packages=$(sed -n "s/^$group: //p" "$here/packages.txt")
+  packages=$(sed -nE "s/^$group(@${release:-13})?: //p" "$here/packages.txt")
   [[ -n $packages ]] || { echo "install.sh: no group '$group' in tools/packages.txt" >&2; exit 2; }
   read -ra packages <<<"${packages//$'\n'/ }"
   wanted+=("${packages[@]}")
 done
-if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
-  echo "install.sh: this needs Debian 12 (apt-get, dpkg-query)" >&2
-  exit 2
-fi
 
 installed=$(dpkg-query -W -f '${db:Status-Status} ${Package}\n' "${wanted[@]}" 2>/dev/null || true)
 missing=()
@@ -22,6 +27,20 @@ for package in "${wanted[@]}"; do
   grep -qx "installed $package" <<<"$installed" || missing+=("$package")
 done
 ((${#missing[@]})) || exit 0
+
+if [[ -z $release ]]; then
+  cat >&2 <<END
+Dependencies are installed automatically only on Debian 12 and 13, not on $PRETTY_NAME.
+These Debian packages are needed and were not found under their names:
+
+$(fold -sw 96 <<<"${missing[*]}" | sed 's/^/  /')
+
+Install their equivalents and run the same command with STORPOOL_SKIP_INSTALL=1. Or build the
+packages on Debian 12, for example in a container: they need only glibc 2.34 or later and OpenSSL 3.
+See docs/operations/systems.md.
+END
+  exit 2
+fi
 
 as_root=()
 if ((EUID != 0)); then
