@@ -54,6 +54,12 @@ groups:
         annotations:
           summary: "Requests to volume {{ $labels.volume }} fail at client {{ $labels.client }}"
           description: A disk is full, or blocks are lost. Run "storpoolctl explain".
+      - alert: StorpoolRequestsStalled
+        expr: storpool_client_oldest_request_seconds >= 10
+        labels: {severity: critical}
+        annotations:
+          summary: "A request has waited for {{ $value | humanizeDuration }} at client {{ $labels.client }}"
+          description: Run "storpoolctl explain" to see what it waits for.
       - alert: StorpoolRequestsSlow
         expr: >-
           histogram_quantile(0.99, sum by (client, op, le) (rate(storpool_client_request_seconds_bucket[5m]))) > 0.1

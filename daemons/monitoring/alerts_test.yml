@@ -77,6 +77,14 @@ tests:
       - {eval_time: 1m, expr: 'count(ALERTS{alertname="StorpoolRequestsFail", alertstate="firing"})', exp_samples: []}
       - {eval_time: 3m, expr: 'count(ALERTS{alertname="StorpoolRequestsFail", alertstate="firing"})', exp_samples: [{value: 1}]}
       - {eval_time: 9m, expr: 'count(ALERTS{alertname="StorpoolRequestsFail", alertstate="firing"})', exp_samples: []}
+  - name: a request outlasts a failover
+    interval: 1m
+    input_series:
+      - {series: 'storpool_client_oldest_request_seconds', values: 0 8 68 0}
+    promql_expr_test:
+      - {eval_time: 1m, expr: 'count(ALERTS{alertname="StorpoolRequestsStalled", alertstate="firing"})', exp_samples: []}
+      - {eval_time: 2m, expr: 'count(ALERTS{alertname="StorpoolRequestsStalled", alertstate="firing"})', exp_samples: [{value: 1}]}
+      - {eval_time: 3m, expr: 'count(ALERTS{alertname="StorpoolRequestsStalled", alertstate="firing"})', exp_samples: []}
   - name: one write in ten is slow
     interval: 1m
     input_series:

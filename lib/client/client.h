@@ -197,6 +197,7 @@ class Client final : private control::MetadataLink::Handler,
   void Subscribe(const std::set<std::string>& sections);
   void SendHeartbeat();
   void AddActivity(Heartbeat& heartbeat);  // client_figures.cc
+  std::optional<OpenRequest> OldestOpenRequest() const;
   void SendReady(const Attached& attached, bool is_attached, const absl::Status& error);
   void SayDetached(const Attachment& attachment);
 

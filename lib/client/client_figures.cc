@@ -1,9 +1,44 @@
 // What the volumes of a client have done: for metadata, and for metrics.
 
 #include "lib/client/client.h"
+#include "lib/client/volume/oldest_request.h"
 #include "lib/control/figures.h"
 
 namespace storpool::client {
+namespace {
+
+OpenRequest::Wait ToMessage(Wait::Cause cause) {
+  switch (cause) {
+    case Wait::kResponse:
+      return OpenRequest::RESPONSE;
+    case Wait::kConnection:
+      return OpenRequest::CONNECTION;
+    case Wait::kFailover:
+      return OpenRequest::FAILOVER;
+    case Wait::kCopies:
+      return OpenRequest::COPIES;
+    case Wait::kMap:
+      return OpenRequest::MAP;
+    case Wait::kSnapshot:
+      return OpenRequest::SNAPSHOT;
+  }
+  return OpenRequest::WAIT_UNSPECIFIED;
+}
+
+}  // namespace
+
+std::optional<OpenRequest> Client::OldestOpenRequest() const {
+  const std::optional<OldestRequest> oldest = FindOldestRequest(requests_);
+  if (!oldest) return std::nullopt;
+  OpenRequest message;
+  message.set_volume(oldest->volume.value());
+  message.set_write(oldest->is_write);
+  message.set_age_ms(static_cast<uint64_t>((reactor_.Now() - oldest->began).millis()));
+  message.set_waits_for(ToMessage(oldest->wait.cause));
+  message.set_chain(oldest->chain.raw());
+  message.set_disk(oldest->wait.disk.value());
+  return message;
+}
 
 ClientFigures Client::Figures() const {
   ClientFigures figures;
@@ -18,6 +53,7 @@ ClientFigures Client::Figures() const {
     all += attached.volume->traffic();
   }
   *figures.mutable_traffic() = control::ToMessage(all);
+  if (const auto oldest = OldestOpenRequest()) *figures.mutable_oldest_request() = *oldest;
   return figures;
 }
 

@@ -54,6 +54,7 @@ void Client::Register() {
   here.set_id(options_.id.value());
   here.set_name(options_.name);
   here.set_nbd_address(options_.nbd_address);
+  if (const auto oldest = OldestOpenRequest()) *here.mutable_oldest_request() = *oldest;
   here.set_cluster_level_max(model::kClusterLevelMax);
   here.set_takes_attachment_changes(true);
   here.set_ends_connections(true);
@@ -220,6 +221,7 @@ void Client::SendHeartbeat() {
     section.set_version(known->second);
   }
   AddActivity(heartbeat);
+  if (const auto oldest = OldestOpenRequest()) *heartbeat.mutable_oldest_request() = *oldest;
   metadata_.Send(message);
   RepeatSnapshots();
 }

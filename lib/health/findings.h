@@ -78,6 +78,12 @@ struct ChainFindings {
 ChainFindings OfChains(const metadata::Leader& leader, const Findings& causes, Instant now,
                        StatusAnswer& answer);
 
+// findings_of_requests.cc. `causes`: as for OfChains.
+Findings OfRequests(const metadata::Leader& leader, const Findings& causes, Instant now);
+
+// findings_of_fault_sets.cc
+Findings OfFaultSets(const metadata::Leader& leader);
+
 // findings_of_recovery.cc
 Findings OfKeptCopies(const metadata::Leader& leader);
 Findings OfLostRanges(const metadata::Leader& leader);

@@ -84,6 +84,9 @@ std::string TextOf(const ClientFigures& client) {
              labels, client.traffic(), out);
   out.Counter({"client_errors_total", "Failed requests over all volumes of the client."}, labels,
               client.traffic().errors());
+  out.Measure({"client_oldest_request_seconds",
+               "Age of the client's oldest open request, excluding QoS throttling; 0 if idle."},
+              labels, static_cast<double>(client.oldest_request().age_ms()) / 1000);
   for (const ClientFigures::OfVolume& volume : client.volumes()) {
     const Labels of_volume = With(labels, {{"volume", volume.name()}});
     AddTraffic(

@@ -220,6 +220,18 @@ void Lane::OnTick() {
   Pump();
 }
 
+Wait Lane::WaitsFor() const {
+  const model::ChainConfig* config = Config();
+  if (config == nullptr) return {Wait::kMap, {}};
+  const size_t serving = config->serving_count();
+  if (side_ == Side::kHead && serving < owner_.min_copies()) return {Wait::kCopies, {}};
+  const DiskId disk = config->members[side_ == Side::kHead ? 0 : serving - 1].disk;
+  if (!directory_.NewestNamed(chain_)->opened) return {Wait::kFailover, disk};
+  const std::string_view address = directory_.AddressOf(disk);
+  if (address.empty()) return {Wait::kMap, {}};
+  return {connections_.At(address).ready() ? Wait::kResponse : Wait::kConnection, disk};
+}
+
 Request* Lane::Find(uint64_t order) const {
   for (Request* r = sent_.front(); r != nullptr; r = List<Request>::After(r)) {
     if (r->order == order) return r;

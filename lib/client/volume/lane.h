@@ -29,6 +29,13 @@ class LaneOwner {
   virtual uint32_t min_copies() const = 0;
 };
 
+// What a request waits for; see OpenRequest in figures.proto.
+struct Wait {
+  enum Cause { kResponse, kConnection, kFailover, kCopies, kMap, kSnapshot };
+  Cause cause = kResponse;
+  DiskId disk;
+};
+
 class Lane {
  public:
   enum class Side { kHead, kTail };
@@ -56,6 +63,8 @@ class Lane {
   void OnConnectionLost(const NodeConnection& connection, bool was_ready);
   void OnTick();
 
+  // Refers to the head or tail, even while another member is being probed.
+  Wait WaitsFor() const;
   // The request with this order, if it is here.
   Request* Find(uint64_t order) const;
   const List<Request>& sent() const { return sent_; }

@@ -131,6 +131,8 @@ class Pool {
     free_.PushBack(object);
   }
   size_t objects() const { return storage_.size(); }
+  // Includes the free objects, which are reset.
+  const std::deque<T>& all() const { return storage_; }
 
  private:
   std::deque<T> storage_;

@@ -27,6 +27,7 @@ struct PeerFacts {
   bool up = false;       // registered, and its link stands
   bool stopped = false;  // of a node: it has said that it is being stopped
   Instant last_heard;
+  Instant registered_at;
   Instant down_since;            // of a client that was up and is not any more
   int64_t up_since_seconds = 0;  // since 1970
   std::string version;
@@ -36,6 +37,12 @@ struct PeerFacts {
   uint64_t map_version = 0;
   uint64_t generation = 0;
   uint64_t change = 0;  // the number of its last coming or going
+};
+
+// From a client's registration or last heartbeat.
+struct RequestReport {
+  OpenRequest oldest;  // empty if no request was open
+  Instant at;
 };
 
 inline bool IsScrubbing(const DiskScrub& scrub) {
@@ -50,6 +57,7 @@ class LiveView {
   // Facts of one that was never seen are all zero.
   PeerFacts node(uint32_t id) const { return Get(nodes_, id); }
   PeerFacts client(uint32_t id) const { return Get(clients_, id); }
+  RequestReport requests(uint32_t client) const { return Get(requests_, client); }
   // nullptr if none was reported since this leader began.
   const DiskRoom* room(uint32_t disk) const { return Find(rooms_, disk); }
   // As its node registered it; nullptr if that was before this leader began.
@@ -93,6 +101,7 @@ class LiveView {
   }
   PeerFacts& FactsOfNode(uint32_t id) { return nodes_[id]; }
   PeerFacts& FactsOfClient(uint32_t id) { return clients_[id]; }
+  void SetRequests(uint32_t client, RequestReport report) { requests_[client] = std::move(report); }
   void SetRoom(const DiskRoom& room) { rooms_[room.disk()] = room; }
   void SetHere(const DiskHere& disk) { devices_[disk.id()] = disk.device(); }
   // What the heartbeat does not name is not being opened there.
@@ -131,6 +140,7 @@ class LiveView {
 
   std::map<uint32_t, PeerFacts> nodes_;
   std::map<uint32_t, PeerFacts> clients_;
+  std::map<uint32_t, RequestReport> requests_;  // by client
   std::map<uint32_t, DiskRoom> rooms_;
   std::map<uint32_t, DiskDevice> devices_;
   std::map<std::pair<uint32_t, uint32_t>, uint32_t> opened_percents_;   // node, disk

@@ -125,7 +125,10 @@ void Leader::OnHeartbeat(const PeerState& peer, const Heartbeat& message) {
   pace_orders_.OnHeartbeat(peer, message);
   if (peer.kind == PeerKind::kNode) live_.SetOpening(peer.id, message);
   if (peer.kind == PeerKind::kNode) drive_orders_.OnHeartbeat(peer.id, message);
-  if (peer.kind == PeerKind::kClient) map_news_.OnHeartbeat(peer.id, message);
+  if (peer.kind == PeerKind::kClient) {
+    live_.SetRequests(peer.id, {message.oldest_request(), reactor_.Now()});
+    map_news_.OnHeartbeat(peer.id, message);
+  }
 }
 
 void Leader::OnJoined(const PeerState& peer) {
@@ -178,6 +181,7 @@ void Leader::WelcomeNode(const PeerState& peer) {
 
 // Holds and fills go on where they were (9.3); a new process has new sessions, and no fill.
 void Leader::WelcomeClient(const PeerState& peer) {
+  live_.SetRequests(peer.id, {peer.hello.client().oldest_request(), reactor_.Now()});
   snapshots_.OnClientHere(peer.id);
   session_moves_.OnClientHere(peer.id);
   fills_.OnClientHere(peer.id);

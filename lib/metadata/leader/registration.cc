@@ -123,7 +123,7 @@ void Registration::Welcome(PeerState& peer) {
                                                   : context_.live.FactsOfClient(peer.id);
   context_.live.SetUp(facts, true);
   facts.stopped = false;
-  facts.last_heard = context_.Now();
+  facts.registered_at = facts.last_heard = context_.Now();
   facts.up_since_seconds = context_.reactor.clock().WallSeconds();
   facts.version = peer.hello.version();
   facts.address = peer.kind == PeerKind::kNode ? peer.hello.node().address()

@@ -1,0 +1,90 @@
+// Findings about mirrors that would fail together. Placement never chooses such mirrors, but fault
+// sets can be named later, and drives can be moved between nodes.
+
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/health/findings.h"
+#include "lib/metadata/leader/relocation.h"
+#include "lib/metadata/state/placing.h"
+
+namespace storpool::health {
+namespace {
+
+// The chains of a table that have all their mirrors, but in too few fault sets.
+struct Crowding {
+  uint32_t chains = 0;
+  bool is_moving = false;
+  std::set<std::string> fault_sets;  // with several mirrors of a chain
+};
+
+std::string FaultSetOfDisk(const metadata::State& state, uint32_t disk) {
+  const metadata::DiskRecord* record = state.FindDisk(disk);
+  const Node* node = record == nullptr ? nullptr : state.FindNode(record->disk().node());
+  if (node == nullptr) return Subject("disk", disk);
+  return node->fault_set().empty() ? Subject("node", node->id()) : "fault set " + node->fault_set();
+}
+
+Crowding CrowdingOf(const metadata::State& state, const Table& table) {
+  Crowding crowding;
+  for (const uint32_t chain : state.ChainsOfTable(table.id())) {
+    const metadata::ChainRecord& record = *state.FindChain(chain);
+    const std::vector<ChainMember> mirrors = metadata::ServingMembers(record.config().named());
+    std::set<std::string> used, shared;
+    for (const ChainMember& mirror : mirrors) {
+      const auto [fault_set, is_first] = used.insert(FaultSetOfDisk(state, mirror.disk()));
+      if (!is_first) shared.insert(*fault_set);
+    }
+    if (mirrors.size() < table.replication() || used.size() >= table.replication()) continue;
+    ++crowding.chains;
+    crowding.is_moving = crowding.is_moving || metadata::IsMoving(record);
+    crowding.fault_sets.merge(shared);
+  }
+  return crowding;
+}
+
+void RemedyByFaultSet(const Table& table, FindingDraft& draft) {
+  std::vector<std::string> commands;
+  for (const std::string& group :
+       std::set{table.place_head(), table.place_all(), table.place_tail()}) {
+    commands.push_back(absl::StrCat("storpoolctl placementGroup ", group, " addDisk DISK_ID"));
+  }
+  draft
+      .Remedy(absl::StrCat("add a disk of another fault set: ", table.replication(),
+                           " fault sets with free space are needed"),
+              commands)
+      .Remedy(
+          "if a node's fault set is wrong, correct STORPOOL_NODE_FAULT_SET and restart the node",
+          {"storpoolctl service list"});
+}
+
+}  // namespace
+
+Findings OfFaultSets(const metadata::Leader& leader) {
+  const metadata::State& state = leader.state();
+  Findings findings;
+  for (const auto& [id, table] : state.tables()) {
+    const Crowding crowding = CrowdingOf(state, table);
+    if (crowding.chains == 0) continue;
+    const std::string subject = metadata::NameOfTable(state, table);
+    FindingDraft draft = findings.Add(
+        Finding::DEGRADED, "mirrors-share-fault-set", subject,
+        absl::StrCat(crowding.chains, " chains of ", subject, " have several mirrors in ",
+                     absl::StrJoin(crowding.fault_sets, ", ")));
+    draft.Because("a fault set was changed, or a drive was moved, after the data was placed")
+        .Until("the mirrors of each chain are in different fault sets");
+    if (state.cluster().relocator_off()) {
+      draft.Remedy("let the relocator move them", {"storpoolctl relocator on"});
+    } else if (crowding.is_moving || leader.live().relocation_blocked().empty()) {
+      draft.Remedy("wait; this command shows the time left", {"storpoolctl governor status"});
+    } else {
+      RemedyByFaultSet(table, draft);
+    }
+  }
+  return findings;
+}
+
+}  // namespace storpool::health

@@ -1,0 +1,127 @@
+// Findings from a symptom: requests that do not complete, whatever the cause.
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/base/size.h"
+#include "lib/health/findings.h"
+#include "lib/metadata/state/volume_parts.h"
+#include "lib/model/client_ids.h"
+
+namespace storpool::health {
+namespace {
+
+// Longer than any failover takes.
+constexpr uint64_t kRequestStalledMs = 10'000;
+
+// "disk 101 on node 1"
+std::string DiskAndNode(const metadata::State& state, uint32_t disk) {
+  const metadata::DiskRecord* record = state.FindDisk(disk);
+  return Subject("disk", disk) +
+         (record == nullptr ? "" : " on " + Subject("node", record->disk().node()));
+}
+
+std::vector<ChainMember> MirrorsOf(const metadata::State& state, const OpenRequest& request) {
+  const metadata::ChainRecord* chain = state.FindChain(request.chain());
+  if (chain == nullptr) return {};
+  return metadata::ServingMembers(chain->config().named());
+}
+
+std::string DescribeWait(const metadata::State& state, const OpenRequest& request) {
+  const auto describe = [&](std::string* out, const ChainMember& mirror) {
+    out->append(DiskAndNode(state, mirror.disk()));
+  };
+  std::string chain = absl::StrCat("chain ", ToString(ChainId::FromRaw(request.chain())), " (",
+                                   absl::StrJoin(MirrorsOf(state, request), ", ", describe), ")");
+  switch (request.waits_for()) {
+    case OpenRequest::RESPONSE:
+      return "a response from " + (request.write() ? chain : DiskAndNode(state, request.disk()));
+    case OpenRequest::CONNECTION:
+      return "a connection to " + DiskAndNode(state, request.disk());
+    case OpenRequest::FAILOVER:
+      return chain + " to reopen with new members";
+    case OpenRequest::COPIES:
+      return chain + " to have minCopies mirrors";
+    case OpenRequest::MAP:
+      return "metadata to send the location of its data";
+    case OpenRequest::SNAPSHOT:
+      return "a snapshot to complete";
+    default:
+      return chain;
+  }
+}
+
+// Whether a finding is about the network, or about a failed member of the request's chain.
+bool MayExplain(const Finding& cause, const metadata::State& state, const OpenRequest& request) {
+  if (cause.kind() == "link-bad") return true;
+  const metadata::ChainRecord* chain = state.FindChain(request.chain());
+  if (chain == nullptr || cause.severity() < Finding::DEGRADED) return false;
+  return std::ranges::any_of(chain->config().named().members(), [&](const ChainMember& member) {
+    const metadata::DiskRecord* disk = state.FindDisk(member.disk());
+    return disk != nullptr && (cause.subject() == Subject("disk", member.disk()) ||
+                               cause.subject() == Subject("node", disk->disk().node()));
+  });
+}
+
+void AddStalledRequest(const metadata::State& state, const std::string& client,
+                       const OpenRequest& request, uint64_t age_ms, const Findings& causes,
+                       Findings& findings) {
+  const Volume* volume = state.FindVolume(request.volume());
+  FindingDraft draft = findings.Add(
+      Finding::CRITICAL, "requests-stalled", client,
+      absl::StrCat("I/O is stalled at ", client, request.write() ? ": a write to " : ": a read of ",
+                   volume == nullptr ? "a deleted volume" : metadata::Called(*volume),
+                   " has waited for ", FormatSeconds(age_ms / 1000)));
+  draft.Because("it waits for " + DescribeWait(state, request))
+      .Until("the client has no request older than " + FormatSeconds(kRequestStalledMs / 1000));
+  for (const Finding& cause : causes.all()) {
+    if (MayExplain(cause, state, request)) draft.Remedy(cause.remedies(0));
+  }
+  draft.Remedy(
+      "look for an overloaded disk, a recent failure or a network fault",
+      {"storpoolctl disk list performance", "storpoolctl alarm list", "storpoolctl doctor"},
+      client);
+}
+
+void AddSilentClient(const std::string& client, uint64_t silent_ms, Findings& findings) {
+  findings
+      .Add(Finding::DEGRADED, "client-silent", client,
+           absl::StrCat(client, " has sent no heartbeat for ", FormatSeconds(silent_ms / 1000),
+                        ": its I/O may be stalled"))
+      .Because("the process hangs, or its host is off or unreachable")
+      .Until("it sends heartbeats again, or has no volumes attached")
+      .Remedy("check its host and network; if the process hangs, restart it",
+              {"systemctl restart storpool_client"}, client);
+}
+
+bool HasAttachments(const metadata::State& state, uint32_t client) {
+  const auto first = state.attachments_by_client().lower_bound({client, 0});
+  return first != state.attachments_by_client().end() && first->first == client;
+}
+
+}  // namespace
+
+// A request counts as open until its client reports otherwise, so the finding is never late.
+Findings OfRequests(const metadata::Leader& leader, const Findings& causes, Instant now) {
+  Findings findings;
+  for (const auto& [id, client] : leader.state().clients()) {
+    if (!leader.live().client(client.id()).up || !HasAttachments(leader.state(), client.id()))
+      continue;
+    const metadata::RequestReport report = leader.live().requests(client.id());
+    const auto silent_ms = static_cast<uint64_t>((now - report.at).millis());
+    const uint64_t age_ms = report.oldest.age_ms() + silent_ms;
+    if (silent_ms >= kRequestStalledMs) {
+      if (model::IsLeasedClientId(id)) continue;  // Its lease ends without an operator.
+      AddSilentClient(Subject("client", id), silent_ms, findings);
+    } else if (age_ms >= kRequestStalledMs) {
+      AddStalledRequest(leader.state(), Subject("client", id), report.oldest, age_ms, causes,
+                        findings);
+    }
+  }
+  return findings;
+}
+
+}  // namespace storpool::health
