@@ -57,6 +57,8 @@ class Admin final : public Commands {
     env::Entropy* entropy = nullptr;  // for tokens; outlives the Admin
     // What its operator should know of the certificate of its doors, if it has any.
     std::function<std::vector<std::string>()> listener_warnings = nullptr;
+    // Fills in the size and free space of the file system that holds its directory.
+    std::function<void(MetadataStatusAnswer::Daemon&)> measure_space = nullptr;
   };
 
   // `leader` and `clock` outlive the Admin.
@@ -66,6 +68,7 @@ class Admin final : public Commands {
 
   // Now and then, so that findings are known from their begin, not from when somebody asks.
   void NoteOnsets();
+  MetadataStatusAnswer StatusOfMetadata() const;
 
   void Call(const StatusRequest& request, Done<StatusAnswer> done);
   void Call(const AlarmClearRequest& request, Done<ChangeAnswer> done);
@@ -173,7 +176,6 @@ class Admin final : public Commands {
  private:
   const metadata::State& state() const;
   const metadata::LiveView& live() const;
-  MetadataStatusAnswer StatusOfMetadata() const;
   health::Findings OfIscsi() const;
   // In the order of `status`.
   health::Findings FindAll(StatusAnswer& answer) const;

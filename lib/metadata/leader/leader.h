@@ -114,6 +114,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   const Controllers& controllers() const { return controllers_; }
   const DiskLosses& disk_losses() const { return disk_losses_; }
   const RollbackGuard& rollback_guard() const { return rollback_guard_; }
+  const Proposals& proposals() const { return proposals_; }
   const Fills& fills() const { return fills_; }
   const env::Starvation& starvation() const { return starvation_; }
 

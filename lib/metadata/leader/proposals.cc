@@ -50,7 +50,7 @@ absl::Status Proposals::PrepareLevel(const Command& command) {
 }
 
 void Proposals::Append(uint64_t number, std::string bytes, ProposalDone done) {
-  mine_.insert(number);
+  mine_.emplace(number, context_.Now());
   std::vector<std::string> commands;
   commands.push_back(std::move(bytes));
   log_.Append(std::move(commands),
@@ -66,6 +66,10 @@ void Proposals::OnApplied(const Command& command, const Outcome& outcome) {
   } else {
     results_.insert_or_assign(command.proposal(), outcome.status);
   }
+}
+
+Duration Proposals::UncommittedFor() const {
+  return mine_.empty() ? Duration() : context_.Now() - mine_.begin()->second;
 }
 
 void Proposals::OnAppended(uint64_t number, const absl::Status& status, ProposalDone done) {

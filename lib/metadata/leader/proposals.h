@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <set>
 #include <string>
 
 #include "absl/status/status.h"
@@ -33,6 +32,8 @@ class Proposals {
   // `number` is that of the command with these bytes.
   void Append(uint64_t number, std::string bytes, ProposalDone done);
   void OnApplied(const Command& command, const Outcome& outcome);
+  // The age of the oldest command that is not in the log yet; zero if there is none.
+  Duration UncommittedFor() const;
 
  private:
   absl::Status PrepareLevel(const Command& command);
@@ -41,7 +42,7 @@ class Proposals {
   const Context& context_;
   env::ReplicatedLog& log_;
   std::map<uint64_t, absl::StatusOr<CommandResult>> results_;  // by number, until Append's done
-  std::set<uint64_t> mine_;                                    // without a result
+  std::map<uint64_t, Instant> mine_;                           // without a result, and since when
   uint64_t next_;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  // for callbacks of the log
 };

@@ -7,7 +7,9 @@
 namespace storpool::metadata {
 namespace {
 
-constexpr uint64_t kTrimEvery = 1024;  // log entries between two durable states
+// The log between two durable states is limited both in entries and in bytes.
+constexpr uint64_t kTrimEvery = 1024;
+constexpr uint64_t kTrimEveryBytes = 4 << 20;
 
 }  // namespace
 
@@ -36,7 +38,10 @@ void Replica::OnEntry(const env::ReplicatedLog::LogEntry& entry) {
   const uint64_t generation = state_.cluster().generation();
   const Outcome outcome = state_.ApplyInMemory(entry.index, command, entry.digest);
   listener_ == nullptr ? WriteApplied() : listener_->OnApplied(command, outcome, generation);
-  if (entry.index % kTrimEvery != 0 || !state_.Sync().ok()) return;
+  bytes_since_trim_ += entry.command.size();
+  const bool is_due = entry.index % kTrimEvery == 0 || bytes_since_trim_ >= kTrimEveryBytes;
+  if (!is_due || !state_.Sync().ok()) return;
+  bytes_since_trim_ = 0;
   if (const absl::Status trimmed = log_.Trim(entry.index); !trimmed.ok()) {
     sink_.Log(env::LogLevel::kWarning, "metadata", trimmed.ToString());
   }

@@ -51,6 +51,7 @@ class Replica {
   env::LogSink& sink_;
   State state_;
   Listener* listener_ = nullptr;
+  uint64_t bytes_since_trim_ = 0;
   std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
