@@ -12,17 +12,9 @@
 namespace storpool::api {
 namespace {
 
-// Between the session that this attachment had and whatever comes next; nullptr if there is none.
-const metadata::FenceRecord* FenceOf(const Attachment& a, const metadata::State& state) {
-  for (const auto& [id, fence] : state.fences()) {
-    if (fence.raise().volume() == a.volume() && fence.raise().client() == a.client()) return &fence;
-  }
-  return nullptr;
-}
-
 // Which chains do not refuse its former session yet; empty if none is asked to.
 std::string WhyFenced(const Attachment& a, const metadata::Leader& leader) {
-  const metadata::FenceRecord* fence = FenceOf(a, leader.state());
+  const metadata::FenceRecord* fence = metadata::FenceOf(leader.state(), a);
   if (fence == nullptr) return "";
   const Table& table = *leader.state().FindTable(fence->table());
   const std::string down =
@@ -46,7 +38,7 @@ bool IsVain(const metadata::AttachmentRecord& record, const metadata::State& sta
 
 bool IsUnderWay(const metadata::AttachmentRecord& record, bool force, Rights next,
                 const metadata::State& state) {
-  const metadata::FenceRecord* fence = FenceOf(record.attachment(), state);
+  const metadata::FenceRecord* fence = metadata::FenceOf(state, record.attachment());
   if (fence == nullptr || record.next_rights() != next) return false;
   return fence->purpose() == metadata::FenceRecord::FORCE_DETACH ||
          (fence->purpose() == metadata::FenceRecord::DETACH && !force);

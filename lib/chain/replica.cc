@@ -159,6 +159,15 @@ void Replica::OnHorizon(Epoch epoch, Version horizon, Instant, Effects&) {
   if (epoch == state_->epoch) state_->horizon = std::max(state_->horizon, horizon);
 }
 
+Generation Replica::HighestClientFence() const {
+  Generation highest;
+  for (const auto& [key, generation] : state_->min_generation) {
+    if (key.first != model::kAllVolumes) break;  // they sort first
+    highest = std::max(highest, generation);
+  }
+  return highest;
+}
+
 void Replica::OnRaise(uint64_t id, const std::vector<model::Raise>& raises, Instant now,
                       Effects& out) {
   chain::OnRaise(*state_, id, raises, now, out);

@@ -92,6 +92,8 @@ class Replica {
   void OnHorizon(Epoch epoch, Version horizon, Instant now, Effects& out);
   // -> Raised{id}, perhaps never: a chain that does not open is named again with the raise (5.9).
   void OnRaise(uint64_t id, const std::vector<model::Raise>& raises, Instant now, Effects& out);
+  // The highest minimum generation that applies to all volumes of some client.
+  Generation HighestClientFence() const;
   void OnEndSession(const Session& session, Instant now, Effects& out);
   // A former member deletes its data: `opened` names an opened epoch without this disk (5.7).
   void OnDiscard(const model::ChainConfig& opened, Instant now, Effects& out);

@@ -25,7 +25,7 @@ bool WaitsAlready(ReplicaState& s, const wire::WriteRequest& repeated) {
 }
 
 bool IsBelow(const Session& session, const model::Raise& raise) {
-  return session.volume == raise.volume &&
+  return (session.volume == raise.volume || raise.volume == model::kAllVolumes) &&
          (session.client == raise.client || raise.client == model::kAllClients) &&
          session.generation < raise.generation;
 }
@@ -40,11 +40,12 @@ uint64_t HighestNumber(const RequestWindow& window) {
 }
 
 bool IsFenced(const ReplicaState& s, const Session& session) {
-  const auto is_below = [&](ClientId client) {
-    const auto minimum = s.min_generation.find({session.volume, client});
+  const auto is_below = [&](VolumeId volume, ClientId client) {
+    const auto minimum = s.min_generation.find({volume, client});
     return minimum != s.min_generation.end() && session.generation < minimum->second;
   };
-  return is_below(session.client) || is_below(model::kAllClients);
+  return is_below(session.volume, session.client) || is_below(session.volume, model::kAllClients) ||
+         is_below(model::kAllVolumes, session.client);
 }
 
 SessionState& FindSession(ReplicaState& s, const Session& session) {
@@ -126,7 +127,11 @@ void ReportRaised(ReplicaState& s, Effects& out) {
 void OnEndSession(ReplicaState& s, const Session& last, Effects& out) {
   if (s.store_failed) return;
   auto it = s.sessions.lower_bound({last.volume, last.client, Generation()});
-  while (it != s.sessions.end() && it->first <= last) {
+  while (it != s.sessions.end() && (last.volume == model::kAllVolumes || it->first <= last)) {
+    if (it->first.client != last.client || it->first.generation > last.generation) {
+      ++it;
+      continue;
+    }
     Append(s, out, AppendEndSession{it->first});
     it = s.sessions.erase(it);
   }

@@ -240,8 +240,12 @@ void Client::Open(const Attachment& attachment, const storpool::Volume& descript
   identity.position = attachment.pos();
   identity.first_generation = attachment.first_generation();
   identity.read_only = attachment.rights() == READ_ONLY || attachment.snapshot();
-  for (const Attachment::ChainFloor& floor : attachment.floors()) {
-    identity.floors[ChainId::FromRaw(floor.chain())] = Epoch(floor.epoch());
+  for (const auto* floors :
+       {&attachment.floors(), &directory_.AttachmentsOf(options_.id)->floors()}) {
+    for (const Attachment::ChainFloor& floor : *floors) {
+      Epoch& epoch = identity.floors[ChainId::FromRaw(floor.chain())];
+      epoch = std::max(epoch, Epoch(floor.epoch()));
+    }
   }
   Attached& attached = volumes_[identity.session.volume];
   attached.volume =

@@ -37,6 +37,7 @@ void Remove(uint64_t volume, google::protobuf::RepeatedPtrField<T>& all) {
 }  // namespace
 
 void TakeOver(const AttachmentsSection& news, AttachmentsSection& known) {
+  *known.mutable_floors() = news.floors();
   if (news.since() == 0) {
     *known.mutable_attachments() = news.attachments();
     *known.mutable_volumes() = news.volumes();

@@ -102,7 +102,6 @@ absl::StatusOr<model::Raise> ToModel(const Raise& message) {
   if (message.client() == 0 || message.client() > kClientIdMax) {
     return Bad("client", message.client());
   }
-  if (message.volume() == 0) return Bad("volume", message.volume());
   return model::Raise{VolumeId(message.volume()), ClientId(static_cast<uint16_t>(message.client())),
                       Generation(message.generation())};
 }

@@ -145,9 +145,14 @@ void MetadataSession::OnDrop(const DropOrder& order) {
     const Session session = {VolumeId(ended.volume()),
                              ClientId(static_cast<uint16_t>(ended.client())),
                              Generation(ended.generation())};
-    chains_.StepAll([&](chain::Replica& r, Instant now, chain::Effects& out) {
-      r.OnEndSession(session, now, out);
-    });
+    for (ChainHost* host : chains_.all()) {
+      // On other tables the client's fence may still be in progress.
+      if (session.volume == model::kAllVolumes && host->chain().table().value() != ended.table())
+        continue;
+      host->Step([&](chain::Replica& r, Instant now, chain::Effects& out) {
+        r.OnEndSession(session, now, out);
+      });
+    }
   }
   DropChains(order);
   if (!order.gone_chains().empty() && !gone_chains_.empty()) {

@@ -139,6 +139,8 @@ void MetadataSession::FillDisk(DiskHost& disk, storpool::DiskHere& message) cons
     here.set_epoch(status.epoch.value());
     here.set_committed(status.committed.raw());
     here.set_durable(status.durable.raw());
+    message.set_highest_client_fence(
+        std::max(message.highest_client_fence(), host->replica().HighestClientFence().value()));
   }
 }
 

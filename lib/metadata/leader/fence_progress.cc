@@ -1,5 +1,6 @@
 #include "lib/metadata/leader/fence_progress.h"
 
+#include <bit>
 #include <set>
 
 namespace storpool::metadata {
@@ -26,13 +27,15 @@ bool FenceProgress::TakeNews(uint64_t fence) {
   return it == fences_.end() || std::exchange(it->second.news, false);
 }
 
-void FenceProgress::OnRaised(const Raised& message) {
+void FenceProgress::OnRaised(const Raised& message, Instant now) {
   const auto it = fences_.find(message.fence());
   if (it == fences_.end()) return;
-  it->second.news = true;
   for (const ChainEpoch& c : message.chains()) {
     uint32_t& epoch = it->second.raised[{c.chain(), message.disk()}];
-    if (epoch < c.epoch()) epoch = c.epoch();
+    if (epoch >= c.epoch()) continue;
+    epoch = c.epoch();
+    it->second.news = true;
+    it->second.answered = now;
   }
 }
 
@@ -70,9 +73,17 @@ Instant FenceProgress::since(uint64_t fence) const {
   return it == fences_.end() ? Instant() : it->second.since;
 }
 
-void FenceProgress::Restart(uint64_t fence, Instant now) {
+Instant FenceProgress::answered(uint64_t fence) const {
   const auto it = fences_.find(fence);
-  if (it != fences_.end()) it->second.since = now;
+  return it == fences_.end() ? Instant() : it->second.answered;
+}
+
+bool FenceProgress::OnLate(uint64_t fence, Instant now) {
+  constexpr uint32_t kRepeatEveryMax = 16;
+  Fence& progress = fences_[fence];
+  progress.since = now;
+  ++progress.times_late;
+  return std::has_single_bit(progress.times_late) || progress.times_late % kRepeatEveryMax == 0;
 }
 
 }  // namespace storpool::metadata

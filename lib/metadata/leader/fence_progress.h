@@ -16,7 +16,7 @@ namespace storpool::metadata {
 class FenceProgress {
  public:
   void OnStarted(uint64_t fence, Instant now);
-  void OnRaised(const Raised& message);
+  void OnRaised(const Raised& message, Instant now);
   // After every command: chains may have other epochs.
   void OnApplied(const State& state, const Events& events);
   // Those that are not among these any more: done, or superseded.
@@ -28,13 +28,18 @@ class FenceProgress {
   std::vector<uint32_t> Waiting(const State& state, const FenceRecord& fence) const;
   // Whether anything has come since this was asked last: else it waits as before.
   bool TakeNews(uint64_t fence);
-  // Since when it waits; the epoch of time if it is unknown.
+  // When it began or was last found late; the epoch of time if unknown.
   Instant since(uint64_t fence) const;
-  void Restart(uint64_t fence, Instant now);
+  // When it last got a new answer.
+  Instant answered(uint64_t fence) const;
+  // Notes that it is late. Returns whether to repeat its order, which happens ever more rarely.
+  bool OnLate(uint64_t fence, Instant now);
 
  private:
   struct Fence {
     Instant since;
+    Instant answered;
+    uint32_t times_late = 0;
     bool news = true;
     std::map<std::pair<uint32_t, uint32_t>, uint32_t> raised;  // chain, disk -> epoch
   };

@@ -156,7 +156,7 @@ void Leader::SendWithheld() {
   for (const auto& [id, record] : state_.disks()) disks.insert(record.disk().id());
   SendChainsOf(context_, disks);
   SendDrops(context_, disks);
-  fences_.OnNodeHere();
+  fences_.SendAll();
   line_orders_.LookAtAll();
   map_news_.AskAgain();
 }
@@ -172,7 +172,7 @@ void Leader::WelcomeNode(const PeerState& peer) {
   line_orders_.OnNodeHere(peer.id, disks);
   SendChainsOf(context_, disks);
   SendDrops(context_, disks);
-  fences_.OnNodeHere();
+  fences_.OnNodeHere(peer.id);
   horizon_orders_.OnNodeHere(peer, disks);
   drive_orders_.OnNodeHere(peer, disks);
   pace_orders_.OnNodeHere(peer.id);

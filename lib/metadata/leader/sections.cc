@@ -90,6 +90,7 @@ Attachment ForItsClient(const State& state, const AttachmentRecord& record) {
 Section Attachments(const State& state, uint32_t client, const std::set<uint64_t>& volumes) {
   Section section;
   AttachmentsSection& content = *section.mutable_attachments();
+  if (const ClientRecord* own = state.FindClient(client)) *content.mutable_floors() = own->floors();
   std::set<uint64_t> lines;
   for (uint64_t id : volumes) {
     const auto attached = state.attachments().find({id, client});

@@ -86,7 +86,7 @@ void BeginDetach(Records& r, Attachment a, bool force, Rights next, Outcome& out
     RemoveAttachment(r, a.volume(), a.client(), out);
     if (next == RIGHTS_UNSPECIFIED) return;
     const bool waits = next == READ_WRITE && IsBeingDetached(r, a.volume());
-    return AddAttachment(r, *r.volumes.Find(a.volume()), a.client(), next, waits, out);
+    return AddAttachment(r, a.volume(), a.client(), next, waits, out);
   }
   record.clear_detach_error();  // of an earlier try
   record.set_next_rights(next);
@@ -101,7 +101,7 @@ void BeginDetach(Records& r, Attachment a, bool force, Rights next, Outcome& out
 void AttachNext(Records& r, uint64_t volume, uint32_t client, Rights next, Outcome& out) {
   if (next == RIGHTS_UNSPECIFIED) return;
   const bool waits = next == READ_WRITE && IsBeingDetached(r, volume);
-  AddAttachment(r, *r.volumes.Find(volume), client, next, waits, out);
+  AddAttachment(r, volume, client, next, waits, out);
   if (!waits) return;
   AttachmentRecord record = *r.attachments.Find({volume, client});
   record.set_former_rights(READ_ONLY);
@@ -191,7 +191,7 @@ void ForgetWaiting(Records& r, uint64_t volume, Outcome& out) {
     }
     RemoveAttachment(r, volume, a.client(), out);
     if (record.former_rights() == RIGHTS_UNSPECIFIED) continue;  // it had nothing
-    AddAttachment(r, *r.volumes.Find(volume), a.client(), record.former_rights(), false, out);
+    AddAttachment(r, volume, a.client(), record.former_rights(), false, out);
   }
 }
 
@@ -208,6 +208,22 @@ void GrantWaiting(Records& r, uint64_t volume, Outcome& out) {
   }
 }
 
+void FinishFence(Records& r, const FenceRecord& fence, uint64_t volume, Outcome& out) {
+  const uint32_t client = fence.raise().client();
+  AttachmentRecord record = *r.attachments.Find({volume, client});
+  if (IsDetach(fence)) {
+    RemoveAttachment(r, volume, client, out);
+    AttachNext(r, volume, client, record.next_rights(), out);
+    return GrantWaiting(r, volume, out);
+  }
+  const uint32_t before = record.attachment().layer();
+  GrantOrHoldBack(r, record);
+  if (!IsClientFence(fence)) *record.mutable_attachment()->mutable_floors() = fence.floors();
+  PutAttachment(r, record);
+  TouchAttachment(r, volume, client, out);
+  if (before != 0) Collect(r, r.volumes.Find(volume)->lineage(), before, Why::kOther, out);
+}
+
 }  // namespace
 
 absl::Status Apply(Records& r, const Attach& c, Outcome& out) {
@@ -218,7 +234,7 @@ absl::Status Apply(Records& r, const Attach& c, Outcome& out) {
   SP_RETURN_IF_ERROR(CheckAttach(r, *found, c.client(), *rights));
   if (c.exclusive()) SP_RETURN_IF_ERROR(CheckNoOtherWriter(r, *found, c.client()));
   if (r.attachments.contains({found->id(), c.client()})) return absl::OkStatus();
-  AddAttachment(r, *found, c.client(), *rights, false, out);
+  AddAttachment(r, found->id(), c.client(), *rights, false, out);
   BumpGeneration(r, out);
   return absl::OkStatus();
 }
@@ -277,7 +293,7 @@ absl::Status Apply(Records& r, const Reassign& c, Outcome& out) {
     }
     const bool waits = IsBeingDetached(r, move.volume);
     for (const auto& [client, rights] : move.attach) {
-      AddAttachment(r, *r.volumes.Find(move.volume), client, rights, waits, out);
+      AddAttachment(r, move.volume, client, rights, waits, out);
       if (c.for_iscsi()) MarkForIscsi(r, move.volume, client);
     }
     changed = changed || !move.detach.empty() || !move.attach.empty() || !move.change.empty();
@@ -331,23 +347,13 @@ absl::Status Apply(Records& r, const FenceDone& c, Outcome& out) {
   const FenceRecord fence = *known;
   r.fences.Erase(fence.id());
   out.events.fences_done.push_back(fence);
-  const uint64_t volume = fence.raise().volume();
-  const uint32_t client = fence.raise().client();
+  const std::vector<uint64_t> volumes = FencedVolumes(r, fence);
+  for (uint64_t volume : volumes) FinishFence(r, fence, volume, out);
   if (IsDetach(fence)) {
-    const Rights next = r.attachments.Find({volume, client})->next_rights();
-    RemoveAttachment(r, volume, client, out);
-    AttachNext(r, volume, client, next, out);
-    GrantWaiting(r, volume, out);
     BumpGeneration(r, out);
-    return absl::OkStatus();
+  } else if (IsClientFence(fence) && !volumes.empty()) {
+    KeepClientFloors(r, fence);
   }
-  AttachmentRecord record = *r.attachments.Find({volume, client});
-  const uint32_t before = record.attachment().layer();
-  GrantOrHoldBack(r, record);
-  *record.mutable_attachment()->mutable_floors() = fence.floors();
-  PutAttachment(r, record);
-  TouchAttachment(r, volume, client, out);
-  if (before != 0) Collect(r, r.volumes.Find(volume)->lineage(), before, Why::kOther, out);
   return absl::OkStatus();
 }
 

@@ -11,6 +11,7 @@
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/line_changes.h"
 #include "lib/metadata/state/lines.h"
+#include "lib/metadata/state/sessions.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volume_parts.h"
 #include "lib/metadata/state/volumes.h"
@@ -93,11 +94,8 @@ absl::Status Apply(Records& r, const FillChanged& c, Outcome& out) {
     fill.set_client(0);
   } else if (c.generation() == 0) {
     if (!r.clients.contains(c.client())) return absl::OkStatus();
-    Volume changed = *volume;
     fill.set_client(c.client());
-    fill.set_generation(changed.next_generation());
-    changed.set_next_generation(changed.next_generation() + 1);
-    r.volumes.Put(changed.id(), changed);
+    fill.set_generation(TakeGeneration(r, c.volume()));
   } else {
     if (c.client() != fill.client() || c.generation() != fill.generation()) return absl::OkStatus();
     fill.set_next(std::max(fill.next(), std::min(c.next(), fill.end())));

@@ -120,6 +120,10 @@ void TakeHighest(Records& r, const NodeJoined& c) {
   for (const DiskHere& disk : c.node().disks()) {
     cluster.set_next_lineage(std::max(cluster.next_lineage(), disk.highest_lineage() + 1));
     cluster.set_next_volume(std::max(cluster.next_volume(), disk.highest_volume() + 1));
+    if (disk.highest_client_fence() != 0) {  // A backup may predate feature level 4.
+      cluster.set_min_generation(
+          std::max(cluster.min_generation(), disk.highest_client_fence() + 1));
+    }
     for (const ChainHere& here : disk.chains()) {
       cluster.set_next_table(std::max(cluster.next_table(), (here.chain() >> 16) + 1));
       const ChainRecord* chain = r.chains.Find(here.chain());
@@ -252,15 +256,11 @@ absl::Status Apply(Records& r, const ClientJoined& c, Outcome& out) {
   record.set_host_slot(c.host_slot());
   record.set_nbd_address(c.client().nbd_address());
   record.set_cluster_level_max(c.client().cluster_level_max());
+  if (!new_life) *record.mutable_floors() = known->floors();
   r.clients.Put(id, record);
   TouchAttachments(r, id, out);
   out.result.set_changed(new_life);
   if (!new_life) return absl::OkStatus();
-  std::vector<uint64_t> mine;
-  auto it = r.attachments_by_client.lower_bound({id, 0});
-  for (; it != r.attachments_by_client.end() && it->first == id; ++it) {
-    if (!r.attachments.Find({it->second, id})->waits()) mine.push_back(it->second);
-  }
   std::vector<uint64_t> fills;
   for (const auto& [lineage, fill] : r.fills.all()) {
     if (fill.client() == id) fills.push_back(lineage);
@@ -271,7 +271,7 @@ absl::Status Apply(Records& r, const ClientJoined& c, Outcome& out) {
     r.fills.Put(lineage, fill);
   }
   // Every start of a client process is a new session, under the fence for its former one (5.8).
-  for (uint64_t volume : mine) StartFence(r, volume, id, FenceRecord::GRANT, out);
+  FenceClient(r, id, out);
   return absl::OkStatus();
 }
 

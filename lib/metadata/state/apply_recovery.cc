@@ -99,13 +99,8 @@ void RestartSessions(Records& r, uint64_t id, bool rolled_back, Outcome& out) {
   }
   for (AttachmentRecord& record : records) {
     Attachment& a = *record.mutable_attachment();
-    Volume volume = *r.volumes.Find(id);
-    if (rolled_back) a.set_first_generation(volume.next_generation());
-    if (record.waits()) {  // it has a generation, but no session to fence
-      a.set_generation(volume.next_generation());
-      volume.set_next_generation(a.generation() + 1);
-      r.volumes.Put(id, volume);
-    }
+    if (rolled_back) a.set_first_generation(NextGeneration(r, id));
+    if (record.waits()) a.set_generation(TakeGeneration(r, id));  // it has no session to fence
     PutAttachment(r, record);
     if (!record.waits()) StartFence(r, id, a.client(), FenceRecord::GRANT, out);
   }

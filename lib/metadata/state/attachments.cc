@@ -15,6 +15,15 @@ bool IsWriter(const AttachmentRecord& record) {
 
 }  // namespace
 
+std::vector<uint64_t> AttachedVolumes(const Records& r, uint32_t client) {
+  std::vector<uint64_t> volumes;
+  auto it = r.attachments_by_client.lower_bound({client, 0});
+  for (; it != r.attachments_by_client.end() && it->first == client; ++it) {
+    volumes.push_back(it->second);
+  }
+  return volumes;
+}
+
 std::vector<const AttachmentRecord*> WritersBelow(const Records& r, uint64_t volume,
                                                   uint32_t layer) {
   std::vector<const AttachmentRecord*> writers;

@@ -9,6 +9,7 @@
 
 namespace storpool::metadata {
 
+std::vector<uint64_t> AttachedVolumes(const Records& r, uint32_t client);
 // The read-write sessions of the volume that may write a layer older than `layer`.
 std::vector<const AttachmentRecord*> WritersBelow(const Records& r, uint64_t volume,
                                                   uint32_t layer);

@@ -32,20 +32,6 @@ std::vector<Raise> RaisesFor(const ChainRecord& chain,
   return result;
 }
 
-void SetFloor(FenceRecord& fence, uint32_t chain, uint32_t epoch) {
-  for (auto& floor : *fence.mutable_floors()) {
-    if (floor.chain() == chain) {
-      floor.set_epoch(epoch);
-      return;
-    }
-  }
-  auto* floor = fence.add_floors();
-  floor->set_chain(chain);
-  floor->set_epoch(epoch);
-  std::sort(fence.mutable_floors()->begin(), fence.mutable_floors()->end(),
-            [](const auto& a, const auto& b) { return a.chain() < b.chain(); });
-}
-
 }  // namespace
 
 void NameMembers(Records& r, ChainRecord record, std::vector<ChainMember> members, Outcome& out) {
@@ -87,12 +73,6 @@ void NameMembers(Records& r, ChainRecord record, std::vector<ChainMember> member
   r.chains.Put(chain, std::move(record));
   TouchTable(r, chain >> 16, out);
   out.events.named.insert(chain);
-  for (const auto& [id, fence] : r.fences.all()) {
-    if (fence.table() != chain >> 16) continue;
-    FenceRecord bound = fence;
-    SetFloor(bound, chain, epoch);
-    r.fences.Put(id, std::move(bound));
-  }
   if (joined.empty()) return;
   for (const auto& [lineage, drop] : r.drops.all()) {  // it may get what others have yet to drop
     if (drop.table() != chain >> 16) continue;

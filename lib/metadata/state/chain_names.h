@@ -8,7 +8,7 @@
 
 namespace storpool::metadata {
 
-// Writes the next name of the chain: the epoch, the stores, the raises, the floors of fences.
+// Writes the next name of the chain: the epoch, the stores, the raises.
 void NameMembers(Records& r, ChainRecord record, std::vector<ChainMember> members, Outcome& out);
 // The same members again.
 void NameAgain(Records& r, ChainRecord record, Outcome& out);

@@ -120,6 +120,11 @@ void EraseTableIfUnused(Records& r, uint32_t table, Outcome& out) {
     if (line.table() == table) lost.push_back(lineage);
   }
   for (uint64_t lineage : lost) r.lost_lines.Erase(lineage);
+  std::vector<uint64_t> fences;  // client fences that have outlived their attachments
+  for (const auto& [id, fence] : r.fences.all()) {
+    if (fence.table() == table) fences.push_back(id);
+  }
+  for (uint64_t id : fences) r.fences.Erase(id);
   r.tables.Erase(table);
   TouchTable(r, table, out);
 }

@@ -1,60 +1,178 @@
 #include "lib/metadata/state/fences.h"
 
 #include <algorithm>
+#include <map>
+#include <set>
+#include <utility>
 #include <vector>
 
+#include "lib/metadata/state/attachments.h"
 #include "lib/metadata/state/chain_names.h"
 #include "lib/metadata/state/chains.h"
+#include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/sessions.h"
 #include "lib/metadata/state/versions.h"
+#include "lib/model/chain_config.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
+namespace {
+
+uint32_t TableOfVolume(const Records& r, uint64_t volume) {
+  return r.lines.Find(r.volumes.Find(volume)->lineage())->table();
+}
+
+bool Covers(const Records& r, const FenceRecord& fence, const Attachment& a) {
+  if (fence.raise().client() != a.client()) return false;
+  if (!IsClientFence(fence)) return fence.raise().volume() == a.volume();
+  return fence.raise().generation() == a.generation() &&
+         fence.table() == TableOfVolume(r, a.volume());
+}
+
+// The attachment has no session until its fence is done.
+void Revoke(Records& r, AttachmentRecord record, const FenceRecord& fence, Outcome& out) {
+  Attachment& a = *record.mutable_attachment();
+  DropFencesOf(r, a.volume(), a.client());
+  a.set_generation(fence.raise().generation());
+  a.set_granted(false);
+  record.clear_held_back();
+  a.clear_floors();
+  a.clear_device();
+  if (IsDetach(fence)) a.set_detaching(true);
+  PutAttachment(r, record);
+  TouchAttachment(r, a.volume(), a.client(), out);
+}
+
+void AddFence(Records& r, FenceRecord fence, uint32_t table, Outcome& out) {
+  ClusterRecord cluster = r.cluster;
+  fence.set_id(cluster.next_fence());
+  fence.set_table(table);
+  cluster.set_next_fence(cluster.next_fence() + 1);
+  PutCluster(r, cluster);
+  r.fences.Put(fence.id(), fence);
+  out.events.fences.push_back(fence.id());
+  out.fenced_tables.insert(table);
+}
+
+// One generation for all these volumes, above that of any session they have had.
+uint32_t TakeCommonGeneration(Records& r, const std::vector<uint64_t>& volumes) {
+  uint32_t generation = 0;
+  for (uint64_t id : volumes) generation = std::max(generation, NextGeneration(r, id));
+  for (uint64_t id : volumes) {
+    Volume volume = *r.volumes.Find(id);
+    volume.set_next_generation(generation + 1);
+    r.volumes.Put(id, std::move(volume));
+  }
+  ClusterRecord cluster = r.cluster;
+  cluster.set_min_generation(generation + 1);
+  PutCluster(r, cluster);
+  return generation;
+}
+
+// These chains were named with the raises of all fences. Each fence is rewritten once, however many
+// chains there are.
+void BindFloors(Records& r, const std::set<uint32_t>& named) {
+  for (const auto& [id, fence] : r.fences.all()) {
+    std::map<uint32_t, uint32_t> epochs;  // by chain
+    auto chain = named.lower_bound(fence.table() << 16);
+    for (; chain != named.end() && *chain >> 16 == fence.table(); ++chain) {
+      epochs[*chain] = r.chains.Find(*chain)->config().named().epoch();
+    }
+    if (epochs.empty()) continue;
+    for (const auto& floor : fence.floors()) epochs.try_emplace(floor.chain(), floor.epoch());
+    FenceRecord bound = fence;
+    bound.clear_floors();
+    for (const auto& [raw, epoch] : epochs) {
+      Attachment::ChainFloor& floor = *bound.add_floors();
+      floor.set_chain(raw);
+      floor.set_epoch(epoch);
+    }
+    r.fences.Put(id, std::move(bound));
+  }
+}
+
+}  // namespace
 
 bool IsDetach(const FenceRecord& fence) {
   return fence.purpose() == FenceRecord::DETACH || fence.purpose() == FenceRecord::FORCE_DETACH;
 }
 
-bool IsDetachFenced(const Records& r, uint64_t volume, uint32_t client) {
+const FenceRecord* FenceOf(const Records& r, const Attachment& a) {
   for (const auto& [id, fence] : r.fences.all()) {
-    const bool same = fence.raise().volume() == volume && fence.raise().client() == client;
-    if (same && IsDetach(fence)) return true;
+    if (Covers(r, fence, a)) return &fence;
   }
-  return false;
+  return nullptr;
+}
+
+std::vector<uint64_t> FencedVolumes(const Records& r, const FenceRecord& fence) {
+  if (!IsClientFence(fence)) return {fence.raise().volume()};
+  const uint32_t client = fence.raise().client();
+  std::vector<uint64_t> volumes = AttachedVolumes(r, client);
+  std::erase_if(volumes, [&](uint64_t volume) {
+    return !Covers(r, fence, r.attachments.Find({volume, client})->attachment());
+  });
+  return volumes;
+}
+
+bool IsDetachFenced(const Records& r, uint64_t volume, uint32_t client) {
+  const AttachmentRecord* record = r.attachments.Find({volume, client});
+  if (record == nullptr || !record->attachment().detaching()) return false;
+  const FenceRecord* fence = FenceOf(r, record->attachment());
+  return fence != nullptr && IsDetach(*fence);
 }
 
 void StartFence(Records& r, uint64_t volume_id, uint32_t client, FenceRecord::Purpose purpose,
                 Outcome& out) {
-  AttachmentRecord record = *r.attachments.Find({volume_id, client});
-  Volume volume = *r.volumes.Find(volume_id);
-  Attachment& a = *record.mutable_attachment();
-  // A forced detach stays one, also if its client starts again meanwhile.
-  const bool grant = purpose == FenceRecord::GRANT || purpose == FenceRecord::RENEW;
-  if (grant && IsDetachFenced(r, volume_id, client)) return;
-  DropFencesOf(r, volume_id, client);
-  a.set_generation(volume.next_generation());
-  a.set_granted(false);
-  record.clear_held_back();
-  a.clear_floors();
-  a.clear_device();
-  if (!grant) a.set_detaching(true);
-  volume.set_next_generation(volume.next_generation() + 1);
   FenceRecord fence;
-  ClusterRecord cluster = r.cluster;
-  fence.set_id(cluster.next_fence());
-  cluster.set_next_fence(cluster.next_fence() + 1);
-  PutCluster(r, cluster);
-  fence.mutable_raise()->set_volume(volume.id());
-  fence.mutable_raise()->set_client(client);
-  fence.mutable_raise()->set_generation(a.generation());
-  fence.set_lineage(volume.lineage());
-  fence.set_table(r.lines.Find(volume.lineage())->table());
   fence.set_purpose(purpose);
-  r.volumes.Put(volume.id(), volume);
-  PutAttachment(r, record);
-  r.fences.Put(fence.id(), fence);
-  out.events.fences.push_back(fence.id());
-  TouchAttachment(r, volume.id(), client, out);
-  out.fenced_tables.insert(fence.table());
+  // A forced detach stays one, also if its client starts again meanwhile.
+  if (!IsDetach(fence) && IsDetachFenced(r, volume_id, client)) return;
+  fence.mutable_raise()->set_volume(volume_id);
+  fence.mutable_raise()->set_client(client);
+  fence.mutable_raise()->set_generation(TakeGeneration(r, volume_id));
+  fence.set_lineage(r.volumes.Find(volume_id)->lineage());
+  Revoke(r, *r.attachments.Find({volume_id, client}), fence, out);
+  AddFence(r, fence, TableOfVolume(r, volume_id), out);
+}
+
+void FenceClient(Records& r, uint32_t client, Outcome& out) {
+  const std::vector<uint64_t> volumes = AttachedVolumes(r, client);
+  if (volumes.empty()) return;
+  if (ClusterLevel(r) < model::kRecoveryLevel) {
+    for (uint64_t volume : volumes) {
+      if (r.attachments.Find({volume, client})->waits()) continue;
+      StartFence(r, volume, client, FenceRecord::GRANT, out);
+    }
+    return;
+  }
+  const bool detaches = r.clients.Find(client)->lease_ended();
+  DropFencesOf(r, model::kAllVolumes.value(), client);
+  FenceRecord fence;
+  fence.set_purpose(detaches ? FenceRecord::FORCE_DETACH : FenceRecord::GRANT);
+  fence.mutable_raise()->set_client(client);
+  fence.mutable_raise()->set_generation(TakeCommonGeneration(r, volumes));
+  std::set<uint32_t> tables;
+  for (uint64_t volume : volumes) {
+    AttachmentRecord record = *r.attachments.Find({volume, client});
+    if (record.waits()) {  // It has no session yet, but its generation is now too low.
+      record.mutable_attachment()->set_generation(TakeGeneration(r, volume));
+      PutAttachment(r, record);
+    } else if (detaches || !IsDetachFenced(r, volume, client)) {
+      if (detaches) record.clear_next_rights();
+      Revoke(r, std::move(record), fence, out);
+      tables.insert(TableOfVolume(r, volume));
+    }
+  }
+  for (uint32_t table : tables) AddFence(r, fence, table, out);
+}
+
+// A chain that has opened needs no floor: its earlier epochs serve nothing.
+void KeepClientFloors(Records& r, const FenceRecord& fence) {
+  ClientRecord client = *r.clients.Find(fence.raise().client());
+  for (const Attachment::ChainFloor& floor : fence.floors()) {
+    if (!r.chains.Find(floor.chain())->config().named().opened()) *client.add_floors() = floor;
+  }
+  r.clients.Put(client.id(), client);
 }
 
 // Chains that are not open are named again at once, with the raises of all fences that the command
@@ -66,18 +184,19 @@ void NameFenced(Records& r, Outcome& out) {
       if (!chain->config().named().opened()) NameAgain(r, *chain, out);
     }
   }
+  if (!out.events.named.empty()) BindFloors(r, out.events.named);
 }
 
 // A chain whose raise for an earlier session of the volume rests on its name alone may still be
 // used in a lower epoch by members that have not heard that name: the new session does not (S2).
 void SetFloors(const Records& r, Attachment& a) {
   a.clear_floors();
-  const Volume& volume = *r.volumes.Find(a.volume());
-  for (uint32_t raw : ChainsOfTable(r, r.lines.Find(volume.lineage())->table())) {
+  for (uint32_t raw : ChainsOfTable(r, TableOfVolume(r, a.volume()))) {
     const NamedConfig& config = r.chains.Find(raw)->config();
     if (config.named().opened()) continue;
-    const bool raised = std::ranges::any_of(
-        config.raises(), [&](const Raise& raise) { return raise.volume() == a.volume(); });
+    const bool raised = std::ranges::any_of(config.raises(), [&](const Raise& raise) {
+      return raise.volume() == a.volume() || raise.volume() == model::kAllVolumes.value();
+    });
     if (!raised) continue;
     Attachment::ChainFloor& floor = *a.add_floors();
     floor.set_chain(raw);

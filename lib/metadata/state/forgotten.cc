@@ -37,7 +37,7 @@ void Reattach(Records& r, const ForgottenRecord& record, Outcome& out) {
       DropFencesOf(r, id, a.client());
       RemoveAttachment(r, id, a.client(), out);
     }
-    AddAttachment(r, *r.volumes.Find(id), a.client(), a.rights(), /*waits=*/false, out);
+    AddAttachment(r, id, a.client(), a.rights(), /*waits=*/false, out);
     StartFence(r, id, a.client(), FenceRecord::GRANT, out);
   }
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -55,18 +56,18 @@ void OpenSealed(Records& r, Outcome& out) {
 // Volumes may lie on other tables by now, and old fences are below the sessions that followed them.
 void RestartSessions(Records& r, Outcome& out) {
   const std::map<uint64_t, FenceRecord> fences = r.fences.all();
+  std::set<uint32_t> clients;
   for (const auto& [id, fence] : fences) {
-    StartFence(r, fence.raise().volume(), fence.raise().client(), fence.purpose(), out);
+    if (IsClientFence(fence)) {
+      clients.insert(fence.raise().client());
+    } else {
+      StartFence(r, fence.raise().volume(), fence.raise().client(), fence.purpose(), out);
+    }
   }
+  for (uint32_t client : clients) FenceClient(r, client, out);
   for (const auto& [key, known] : r.attachments.all()) {
     AttachmentRecord record = known;
-    Attachment& a = *record.mutable_attachment();
-    Volume volume = *r.volumes.Find(a.volume());
-    if (record.waits()) {
-      a.set_generation(volume.next_generation());
-      volume.set_next_generation(a.generation() + 1);
-      r.volumes.Put(volume.id(), volume);
-    }
+    if (record.waits()) record.mutable_attachment()->set_generation(TakeGeneration(r, key.first));
     PutAttachment(r, record);  // Also updates `behind`.
   }
 }

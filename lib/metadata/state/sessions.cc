@@ -2,12 +2,14 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "lib/metadata/state/attachments.h"
 #include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/collecting.h"
 #include "lib/metadata/state/fences.h"
+#include "lib/metadata/state/jumps.h"
 #include "lib/metadata/state/lines.h"
 #include "lib/metadata/state/recovery.h"
 #include "lib/metadata/state/versions.h"
@@ -29,6 +31,23 @@ bool HasOtherWriter(const Records& r, const Attachment& a) {
 
 }  // namespace
 
+// Client fences carry generations from one volume to others. So that a restore still jumps over all
+// of them, even a new volume starts above the jumps of earlier restores.
+uint32_t NextGeneration(const Records& r, uint64_t volume) {
+  const uint32_t next =
+      std::max(r.volumes.Find(volume)->next_generation(), r.cluster.min_generation());
+  if (ClusterLevel(r) < model::kRecoveryLevel) return next;
+  return std::max(next, static_cast<uint32_t>(JumpsBefore(VersionNow(r))) * kGenerationJump + 1);
+}
+
+uint32_t TakeGeneration(Records& r, uint64_t volume) {
+  const uint32_t generation = NextGeneration(r, volume);
+  Volume changed = *r.volumes.Find(volume);
+  changed.set_next_generation(generation + 1);
+  r.volumes.Put(volume, std::move(changed));
+  return generation;
+}
+
 void PutAttachment(Records& r, const AttachmentRecord& record) {
   const Attachment& a = record.attachment();
   r.attachments.Put({a.volume(), a.client()}, record);
@@ -41,9 +60,9 @@ void RemoveAttachment(Records& r, uint64_t volume, uint32_t client, Outcome& out
   if (layer != 0) Collect(r, r.volumes.Find(volume)->lineage(), layer, Why::kOther, out);
 }
 
-void AddAttachment(Records& r, Volume volume, uint32_t client, Rights rights, bool waits,
+void AddAttachment(Records& r, uint64_t volume, uint32_t client, Rights rights, bool waits,
                    Outcome& out) {
-  if (rights == READ_WRITE) NoteWriter(r, volume);
+  if (rights == READ_WRITE) NoteWriter(r, *r.volumes.Find(volume));
   std::set<uint32_t> used;
   auto mine = r.attachments_by_client.lower_bound({client, 0});
   for (; mine != r.attachments_by_client.end() && mine->first == client; ++mine) {
@@ -53,21 +72,19 @@ void AddAttachment(Records& r, Volume volume, uint32_t client, Rights rights, bo
   while (used.contains(pos)) ++pos;
   AttachmentRecord record;
   Attachment& a = *record.mutable_attachment();
-  a.set_volume(volume.id());
+  a.set_volume(volume);
   a.set_client(client);
   a.set_rights(rights);
   a.set_pos(pos);
-  a.set_generation(volume.next_generation());
+  a.set_generation(TakeGeneration(r, volume));
   if (ClusterLevel(r) >= model::kContainersLevel) a.set_first_generation(a.generation());
   record.set_waits(waits);
-  volume.set_next_generation(volume.next_generation() + 1);
-  r.volumes.Put(volume.id(), volume);
   if (waits) {
     PutAttachment(r, record);
   } else {
     BeginSession(r, record, out);
   }
-  TouchAttachment(r, volume.id(), client, out);
+  TouchAttachment(r, volume, client, out);
 }
 
 // No session of this client on this volume is left: the last detach has fenced it. After a restore

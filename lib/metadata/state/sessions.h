@@ -12,10 +12,14 @@
 
 namespace storpool::metadata {
 
+// The generation of the volume's next session. TakeGeneration uses it up.
+uint32_t NextGeneration(const Records& r, uint64_t volume);
+uint32_t TakeGeneration(Records& r, uint64_t volume);
+
 void PutAttachment(Records& r, const AttachmentRecord& record);
 void RemoveAttachment(Records& r, uint64_t volume, uint32_t client, Outcome& out);
 // `waits`: its session begins when others have let go of the volume.
-void AddAttachment(Records& r, Volume volume, uint32_t client, Rights rights, bool waits,
+void AddAttachment(Records& r, uint64_t volume, uint32_t client, Rights rights, bool waits,
                    Outcome& out);
 void BeginSession(Records& r, AttachmentRecord record, Outcome& out);
 void GrantOrHoldBack(const Records& r, AttachmentRecord& record);
