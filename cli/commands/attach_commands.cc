@@ -7,6 +7,8 @@
 #include "lib/base/limits.h"
 #include "lib/json/attachments.h"
 #include "lib/json/changes.h"
+#include "lib/model/client_ids.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::cli {
 namespace {
@@ -68,10 +70,17 @@ absl::StatusOr<Output> AttachOne(Session& session, const Arguments& arguments, c
   request.set_no_wait(arguments.Has("noWait"));
   request.set_timeout_seconds(arguments.Id("timeout"));
   request.set_exclusive(arguments.Has("exclusive"));
-  if (request.exclusive()) {
+  request.set_write_lock(arguments.Has("lock"));
+  if (request.exclusive() || request.write_lock()) {
     // Metadata that does not know this question would pass over the word, and attach.
     const auto level = session.admin.Call(ClusterLevelRequest());
     if (!level.ok()) return level.status();
+    if (request.write_lock() && level->level() < model::kRecoveryLevel) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("a write lock needs feature level ", model::kRecoveryLevel,
+                       " of the cluster, which is at level ", level->level(),
+                       "; 'metadata level' shows how to raise it"));
+    }
   }
   const absl::StatusOr<AttachAnswer> answer = session.admin.Call(request, Timeout(arguments));
   if (!answer.ok()) return answer.status();
@@ -103,8 +112,11 @@ absl::StatusOr<Output> Attach(Session& session, const Arguments& arguments) {
   if (arguments.Has("force") && !arguments.Has("detach")) {
     return UsageError("\"force yes\" requires \"detach all\"");
   }
-  if (arguments.Has("exclusive") && (clients->size() > 1 || arguments.Has("detach"))) {
-    return UsageError("\"exclusive\" takes one client and cannot be combined with \"detach all\"");
+  for (const char* word : {"exclusive", "lock"}) {
+    if (arguments.Has(word) && (clients->size() > 1 || arguments.Has("detach"))) {
+      return UsageError(absl::StrCat(
+          "\"", word, "\" takes one client and cannot be combined with \"detach all\""));
+    }
   }
   const bool read_only = what->snapshot || arguments.Text("mode") == "ro";
   if (clients->size() == 1 && !arguments.Has("detach")) {
@@ -188,7 +200,10 @@ absl::StatusOr<Output> ListAttachments(Session& session, const Arguments&) {
     data.push_back(json::JsonOf(attachment));
     const bool ready = attachment.granted() && !attachment.device().empty();
     table.AddRow({absl::StrCat(attachment.client()), attachment.volume_name(),
-                  attachment.global_id(), attachment.rights() == READ_ONLY ? "RO" : "RW",
+                  attachment.global_id(),
+                  attachment.rights() == READ_ONLY ? "RO"
+                  : attachment.write_lock()        ? "RW,lock"
+                                                   : "RW",
                   attachment.detaching() ? "detaching"
                   : ready                ? "attached"
                                          : "attaching",
@@ -243,6 +258,9 @@ std::vector<Parameter> AttachParameters() {
         {.word = "exclusive",
          .kind = Kind::kFlag,
          .help = "Fail if another client has it attached read-write."},
+        {.word = "lock",
+         .kind = Kind::kFlag,
+         .help = "Like exclusive, and refuse other writers until it is detached from this client."},
         {.word = "detach",
          .value = "all",
          .kind = Kind::kChoice,
@@ -262,10 +280,10 @@ std::vector<Parameter> DetachParameters() {
        {{.word = "client",
          .value = "ID|all",
          .kind = Kind::kNumber,
-         .help = "1 to 4095, or all. May be repeated.",
+         .help = "As in attach list, or all. May be repeated.",
          .repeated = true,
          .min = 1,
-         .max = kClientIdMax,
+         .max = model::kLeasedClientIdMax,
          .choices = {"all"}},
         HereParameter(),
         {.word = "all", .kind = Kind::kFlag, .help = "From every client."},
@@ -301,7 +319,7 @@ std::vector<Command> AttachCommands() {
               .help = "Only on this client; default: all that have it attached. May be repeated.",
               .repeated = true,
               .min = 1,
-              .max = kClientIdMax},
+              .max = model::kLeasedClientIdMax},
              HereParameter()}}),
        .details = "Requests in flight complete first. Use it only for guests that reconnect "
                   "automatically, such as QEMU with reconnect-delay; others get I/O errors.",

@@ -53,6 +53,8 @@ void Admin::Call(const AttachRequest& asked, Done<AttachAnswer> done) {
   attach.set_rights(request.rights());
   attach.set_snapshot(request.snapshot());
   attach.set_exclusive(request.exclusive());
+  attach.set_write_lock(request.write_lock());
+  attach.set_lease(request.lease());
   const Key key(volume->id(), request.client());
   auto wait = [this, key, request,
                done = std::move(done)](absl::StatusOr<metadata::CommandResult> r) mutable {
@@ -99,6 +101,7 @@ void Admin::Call(const DetachRequest& asked, Done<ChangeAnswer> done) {
   detach.set_client(request.client());
   detach.set_all(request.all());
   detach.set_force(request.force());
+  detach.set_lease(request.lease());
   detach.set_snapshot(request.snapshot());
   auto wait = [this, id = volume->id(), request,
                done = std::move(done)](absl::StatusOr<metadata::CommandResult> r) mutable {

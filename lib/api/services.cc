@@ -51,7 +51,7 @@ absl::StatusOr<uint32_t> Admin::FindClient(const std::string& name, uint32_t id)
   }
   uint32_t found = 0;
   for (const auto& [number, client] : state().clients()) {
-    if (client.name() != name) continue;
+    if (client.name() != name || client.lease() != 0) continue;  // a program, not a machine
     if (found != 0) {
       return metadata::InvalidParam(absl::StrCat("clients ", found, " and ", client.id(),
                                                  " are both named ", name,

@@ -58,7 +58,7 @@ Client::Client(ClientOptions options, env::Reactor& reactor, env::Network& netwo
 Client::~Client() = default;
 
 void Client::Start() {
-  followed_ = {"disks", absl::StrCat("attachments/", options_.id.value())};
+  followed_ = {"disks"};
   tick_.StartIn(kTick);
   reported_at_ = reactor_.Now();
   metadata_.Start(this);
@@ -141,7 +141,7 @@ void Client::TakeChanges(const directory::Changes& changes) {
 
 void Client::Reconcile() {
   const AttachmentsSection* section = directory_.AttachmentsOf(options_.id);
-  if (section == nullptr) return;
+  if (section == nullptr || lease_over_) return;
   CloseEndedSessions(*section);
   TakeNames(*section);
   std::map<uint64_t, const storpool::Volume*> descriptions;
@@ -152,6 +152,7 @@ void Client::Reconcile() {
     if (it != volumes_.end()) {
       if (attachment.compares()) it->second.volume->set_compares();
       it->second.volume->SetMinCopies(attachment.min_copies());
+      it->second.write_lock = attachment.write_lock();
       if (attachment.detaching()) TakeDetach(it->second);
       continue;
     }
@@ -258,6 +259,7 @@ void Client::Open(const Attachment& attachment, const storpool::Volume& descript
   HoldOpened(*attached.volume);
   if (attachment.compares()) attached.volume->set_compares();
   attached.volume->SetMinCopies(attachment.min_copies());
+  attached.write_lock = attachment.write_lock();
   attached.for_iscsi = attachment.for_iscsi() && controller_ != nullptr;
   if (controller_ != nullptr) controller_->OnAttached(attachment, *attached.limits);
   if (!attached.for_iscsi) events_.OnAttached(*attached.volume, *attached.limits);

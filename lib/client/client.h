@@ -41,6 +41,7 @@ struct ClientOptions {
   std::string secret;       // of the cluster
   std::string nbd_address;  // where volumes are exported, for people and tools; may be empty
   std::string version;      // of the software
+  bool leased = false;      // metadata assigns `id`
 };
 
 // What the owner of a client hears. Called on the reactor; may call the client and its volumes.
@@ -49,6 +50,8 @@ class ClientEvents {
   virtual ~ClientEvents() = default;
   // Metadata has taken this client in: once for each time that the link came up.
   virtual void OnRegistered() {}
+  // Before the first OnRegistered of a client with a leased id.
+  virtual void OnLeased(ClientId id) { static_cast<void>(id); }
   // The volume can be used: through `device`, which holds it to its limits (9.1) and may be used
   // as long as it.
   virtual void OnAttached(Volume& volume, block::BlockDevice& device) = 0;
@@ -107,11 +110,17 @@ class Client final : private control::MetadataLink::Handler,
   // Ends all sessions here: what is under way fails with `reason`, which is not OK. For an end that
   // cannot wait for nodes; metadata gives no session of this life again.
   void EndAll(const absl::Status& reason);
+  // Gives a leased id back. A final OnRefused follows once metadata has detached everything.
+  void ReturnLease();
 
   // nullptr unless a volume of this name is attached here and can be used. Valid until OnGone.
   Volume* FindVolume(std::string_view name);
   std::vector<Volume*> Volumes();
 
+  // A leased id is known from the first OnRegistered on, and never changes.
+  ClientId id() const { return options_.id; }
+  // Identifies this holder of a leased id; 0 with a configured id.
+  uint64_t lease() const { return options_.leased ? local_.self.process.value() : 0; }
   bool registered() const { return registered_; }
   // "location.cluster", once registered.
   const std::string& cluster_name() const { return cluster_name_; }
@@ -126,6 +135,7 @@ class Client final : private control::MetadataLink::Handler,
     std::string place;          // empty: the owner does not know it yet
     std::string block_device;   // of this machine; empty: there is none
     bool for_iscsi = false;     // only the controller knows of it
+    bool write_lock = false;
     bool detach_asked = false;  // the owner does not know yet whether it may go
     bool detaching = false;     // the owner agreed; waits for requests to end
     bool detached = false;      // and metadata was told
@@ -161,6 +171,7 @@ class Client final : private control::MetadataLink::Handler,
 
   void Register();
   void OnRegistered(const Registered& message);
+  void OnRefused(const Refused& message);
   void OnSections(const Sections& sections);
   void OnOpened(const Opened& opened);
   void TakeChanges(const directory::Changes& changes);
@@ -213,7 +224,7 @@ class Client final : private control::MetadataLink::Handler,
   void Close(std::map<VolumeId, Attached>::iterator it, const absl::Status& reason);
   void Tick();
 
-  const ClientOptions options_;
+  ClientOptions options_;
   env::Reactor& reactor_;
   env::Entropy& entropy_;
   env::LogSink& log_;
@@ -247,6 +258,7 @@ class Client final : private control::MetadataLink::Handler,
 
   std::set<std::string> followed_;  // names of sections
   bool link_up_ = false;
+  bool lease_over_ = false;
   bool registered_ = false;
   uint64_t term_ = 0;  // the highest seen
   uint64_t seen_version_ = 0;  // of metadata's state, the last seen

@@ -37,6 +37,7 @@ void Client::OnLinkUp() {
 }
 
 void Client::Register() {
+  if (lease_over_) return;
   registered_ = false;
   ToMetadata message;
   storpool::Register& hello = *message.mutable_register_();
@@ -58,6 +59,7 @@ void Client::Register() {
   here.set_cluster_level_max(model::kClusterLevelMax);
   here.set_takes_attachment_changes(true);
   here.set_ends_connections(true);
+  here.set_leased(options_.leased);
   metadata_.Send(message);
 }
 
@@ -77,10 +79,7 @@ void Client::OnLinkMessage(const FromMetadata& message) {
     case FromMetadata::kRegistered:
       return OnRegistered(message.registered());
     case FromMetadata::kRefused:
-      registered_ = false;
-      heartbeat_.Stop();
-      if (!message.refused().final()) register_again_.StartIn(kRegisterAgain);
-      return events_.OnRefused(message.refused().reason(), message.refused().final());
+      return OnRefused(message.refused());
     default:
       break;
   }
@@ -103,12 +102,44 @@ void Client::OnLinkMessage(const FromMetadata& message) {
   }
 }
 
+void Client::OnRefused(const Refused& message) {
+  registered_ = false;
+  heartbeat_.Stop();
+  std::string reason = message.reason();
+  if (!message.final()) {
+    register_again_.StartIn(kRegisterAgain);
+  } else if (options_.leased) {
+    if (reason.starts_with("client id 0 ")) {  // as metadata without leases puts it
+      reason =
+          "leased client ids need feature level 4; upgrade the cluster, or configure a client id";
+    }
+    lease_over_ = true;  // The id may have another holder: nothing more is sent under it.
+    EndAll(absl::AbortedError(reason));
+    for (auto& [id, fill] : fills_in_order_) {
+      EndFill(fill, absl::AbortedError(reason));
+      fill.over = true;
+    }
+  }
+  events_.OnRefused(reason, message.final());
+}
+
+void Client::ReturnLease() {
+  ToMetadata message;
+  message.mutable_leaving();
+  metadata_.Send(message);
+}
+
 void Client::OnRegistered(const Registered& message) {
   if (message.term() < term_) {
     log_.Log(env::LogLevel::kWarning, "client", "a former metadata leader answered; retrying");
     return register_again_.StartIn(kRegisterAgain);
   }
   term_ = message.term();
+  if (options_.leased && options_.id == ClientId()) {
+    options_.id = local_.self.client = ClientId(static_cast<uint16_t>(message.leased_id()));
+    events_.OnLeased(options_.id);
+  }
+  followed_.insert(absl::StrCat("attachments/", options_.id.value()));
   cluster_name_ = message.cluster_name();
   registered_ = true;
   if (message.heartbeat_ms() > 0) heartbeat_every_ = Duration::Millis(message.heartbeat_ms());
@@ -235,6 +266,7 @@ void Client::SendReady(const Attached& attached, bool is_attached, const absl::S
   ready.set_generation(session.generation.value());
   ready.set_attached(is_attached);
   ready.set_for_iscsi(attached.for_iscsi);
+  ready.set_write_lock(attached.write_lock);
   if (is_attached) {
     ready.set_device(attached.place);
     ready.set_block_device(attached.block_device);

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/model/client_ids.h"
 
 namespace storpool::control {
 namespace {
@@ -99,7 +100,7 @@ absl::StatusOr<model::NamedConfig> ToModel(const NamedConfig& message) {
 }
 
 absl::StatusOr<model::Raise> ToModel(const Raise& message) {
-  if (message.client() == 0 || message.client() > kClientIdMax) {
+  if (!model::IsClientId(message.client())) {
     return Bad("client", message.client());
   }
   return model::Raise{VolumeId(message.volume()), ClientId(static_cast<uint16_t>(message.client())),

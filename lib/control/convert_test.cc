@@ -3,6 +3,8 @@
 #include <google/protobuf/util/message_differencer.h>
 #include <gtest/gtest.h>
 
+#include "lib/model/client_ids.h"
+
 namespace storpool::control {
 namespace {
 
@@ -87,7 +89,7 @@ TEST(ConvertTest, RaisesAreBounded) {
   raise.set_client(1);
   raise.set_generation(2);
   EXPECT_TRUE(ToModel(raise).ok());
-  raise.set_client(4096);
+  raise.set_client(model::kLeasedClientIdMax + 1);
   EXPECT_FALSE(ToModel(raise).ok());
   raise.set_client(65537);  // would be client 1
   EXPECT_FALSE(ToModel(raise).ok());

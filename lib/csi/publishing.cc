@@ -7,6 +7,7 @@
 #include "lib/base/check.h"
 #include "lib/csi/volumes.h"
 #include "lib/csi/words.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::csi {
 namespace {
@@ -140,6 +141,12 @@ absl::StatusOr<ControllerPublishVolumeResponse> Publish(
   attach.set_no_wait(true);
   const bool reads_file_system = reads && capability.has_mount();
   SP_RETURN_IF_ERROR(AllowJournalReplay(inventory.cluster(), *volume, reads_file_system, attach));
+  if (attach.exclusive() && !reads) {
+    const absl::StatusOr<ClusterLevelAnswer> level =
+        inventory.cluster().Call(ClusterLevelRequest());
+    if (!level.ok()) return level.status();
+    attach.set_write_lock(level->level() >= model::kRecoveryLevel);
+  }
   const absl::StatusOr<AttachAnswer> attached = inventory.cluster().Call(attach);
   if (!attached.ok()) return attached.status();
   ControllerPublishVolumeResponse response;

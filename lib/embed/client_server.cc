@@ -31,6 +31,8 @@ class ClientServer::Impl {
         [this](absl::AnyInvocable<void(absl::Status)> done) { done(StartOnReactor()); });
   }
   const std::string& nbd_address() const { return nbd_address_; }
+  ClientId id() const { return exports_->id(); }
+  uint64_t lease() const { return client_->lease(); }
 
   // Returns a copy of what `ask` says on the reactor.
   template <class Value, class Ask>
@@ -43,7 +45,7 @@ class ClientServer::Impl {
   // On the reactor.
   LocalStatusAnswer LocalStatus() const {
     LocalStatusAnswer answer;
-    answer.set_client(options_.id.value());
+    answer.set_client(id().value());
     answer.set_cluster_name(client_->cluster_name());
     answer.set_hears_metadata(client_->registered());
     const std::optional<kernel::Devices>& devices = exports_->devices();
@@ -100,12 +102,12 @@ class ClientServer::Impl {
     metadata_ = std::make_unique<rpc::ControlLink>(reactor, *options_.log, options_.metadata, *key);
     const client::ClientOptions options{
         .id = options_.id,
-        .name =
-            options_.name.empty() ? absl::StrCat("client ", options_.id.value()) : options_.name,
+        .name = options_.name.empty() ? exports_->Who() : options_.name,
         .cluster = options_.cluster.uuid,
         .secret = options_.cluster.secret,
         .nbd_address = nbd_address_,
         .version = std::string(kVersion),
+        .leased = options_.leased,
     };
     client_ =
         std::make_unique<client::Client>(options, reactor, *data_network_, entropy_, *options_.log,
@@ -161,6 +163,11 @@ class ClientServer::Impl {
         });
       });
     }
+    if (options_.leased && client_ != nullptr) {
+      AwaitExports([this](Exports& exports, Waiters::Done done) {
+        exports.ReturnLease(*client_, std::move(done));
+      }).IgnoreError();  // Otherwise it expires.
+    }
     thread_.Run([this] {
       client_.reset();
       metadata_.reset();
@@ -191,6 +198,12 @@ ClientServer::~ClientServer() = default;
 
 absl::StatusOr<std::unique_ptr<ClientServer>> ClientServer::Start(
     const ClientServerOptions& options) {
+  if (options.leased &&
+      (options.id != ClientId() || options.devices != "none" || !options.iscsi.empty())) {
+    return absl::InvalidArgumentError(
+        "a leased client id cannot be combined with a configured id, kernel block devices or "
+        "iSCSI");
+  }
   auto impl = std::make_unique<Impl>(options);
   SP_RETURN_IF_ERROR(impl->Start());
   return std::unique_ptr<ClientServer>(new ClientServer(std::move(impl)));
@@ -209,6 +222,10 @@ LocalStatusAnswer ClientServer::LocalStatus() const {
   impl_->Run([&] { answer = impl_->LocalStatus(); });
   return answer;
 }
+
+ClientId ClientServer::id() const { return impl_->id(); }
+
+uint64_t ClientServer::lease() const { return impl_->lease(); }
 
 const std::string& ClientServer::nbd_address() const { return impl_->nbd_address(); }
 

@@ -53,6 +53,10 @@ struct ClientServerOptions {
   std::vector<std::string> iscsi = {};
   // A file of accounts, one of which initiators need. Empty: whoever comes is let in.
   std::string iscsi_chap = "";
+  // Metadata assigns the id, and detaches everything when this client ends or its process dies.
+  // Needs feature level 4, no `id`, and neither `devices` nor `iscsi`. If the lease expires, all
+  // devices fail and `on_refused` is called.
+  bool leased = false;
 };
 
 class ClientServer {
@@ -63,6 +67,11 @@ class ClientServer {
   ClientServer& operator=(const ClientServer&) = delete;
   // Finishes what is under way, for some seconds at most.
   ~ClientServer();
+
+  // A leased id is known once AwaitRegistered has succeeded. Any thread.
+  ClientId id() const;
+  // For AttachRequest.lease and DetachRequest.lease; 0 with a configured id. Any thread.
+  uint64_t lease() const;
 
   // With the port that was taken.
   const std::string& nbd_address() const;

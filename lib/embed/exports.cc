@@ -14,6 +14,8 @@
 namespace storpool::embed {
 namespace {
 
+constexpr Duration kReturnLeaseTime = Duration::Seconds(2);
+
 // A name as it stands in a URI, where a # would end it.
 std::string UriText(std::string_view name) {
   constexpr std::string_view kAsTheyAre = "-._~:@*";
@@ -57,9 +59,24 @@ void Exports::Stop(client::Client* client, absl::AnyInvocable<void()> done) {
   server_.Stop(one_ended);
 }
 
+void Exports::ReturnLease(client::Client& client, Waiters::Done done) {
+  client.ReturnLease();
+  auto look = [&client]() -> std::optional<absl::Status> {
+    if (client.registered()) return std::nullopt;
+    return absl::OkStatus();
+  };
+  auto late = [] { return std::string("metadata has not ended the lease yet"); };
+  waiters_.Add(kReturnLeaseTime, look, late, std::move(done));
+}
+
+std::string Exports::Who() const {
+  return options_.leased && id() == ClientId() ? "a leased client"
+                                               : absl::StrCat("client ", id().value());
+}
+
 void Exports::EndVolumes() {
   if (ending_ == nullptr) return;
-  ending_->EndAll(absl::CancelledError(absl::StrCat("client ", options_.id.value(), " ends")));
+  ending_->EndAll(absl::CancelledError(absl::StrCat("client ", id().value(), " ends")));
 }
 
 VolumeId Exports::FindVolume(std::string_view name) const {
@@ -93,10 +110,9 @@ void Exports::AwaitRegistered(Duration timeout, Waiters::Done done) {
     return std::nullopt;
   };
   auto late = [this] {
-    return absl::StrCat(
-        "metadata at ", absl::StrJoin(options_.metadata, ", "),
-        refusal_.empty() ? " has not answered client " : " has not yet accepted client ",
-        options_.id.value(), refusal_.empty() ? "" : ": ", refusal_);
+    return absl::StrCat("metadata at ", absl::StrJoin(options_.metadata, ", "),
+                        refusal_.empty() ? " has not answered " : " has not yet accepted ", Who(),
+                        refusal_.empty() ? "" : ": ", refusal_);
   };
   waiters_.Add(timeout, std::move(look), std::move(late), std::move(done));
 }
@@ -104,10 +120,11 @@ void Exports::AwaitRegistered(Duration timeout, Waiters::Done done) {
 void Exports::AwaitDevice(const std::string& name, Duration timeout, Waiters::Done done) {
   auto look = [this, name]() -> std::optional<absl::Status> {
     if (FindDevice(name) != nullptr) return absl::OkStatus();
+    if (options_.leased && refused_finally_) return absl::PermissionDeniedError(refusal_);
     return std::nullopt;
   };
   auto late = [this, name] {
-    return absl::StrCat("volume ", name, " is not ready yet on client ", options_.id.value(),
+    return absl::StrCat("volume ", name, " is not ready yet on client ", id().value(),
                         "; see volume status");
   };
   waiters_.Add(timeout, std::move(look), std::move(late), std::move(done));
@@ -119,8 +136,8 @@ absl::StatusOr<block::BlockDevice*> Exports::Find(std::string_view name) {
 }
 
 absl::Status Exports::NotAttached(std::string_view name) const {
-  return absl::NotFoundError(absl::StrCat("volume ", std::string(name),
-                                          " is not attached to client ", options_.id.value()));
+  return absl::NotFoundError(
+      absl::StrCat("volume ", std::string(name), " is not attached to client ", id().value()));
 }
 
 std::vector<std::string> Exports::List() {
@@ -156,7 +173,7 @@ void Exports::OnRenamed(client::Volume& volume) {
 
 std::string Exports::PlaceOf(const client::Volume& volume) {
   if (devices_.has_value() && !devices_->Settled(volume.global_id())) return "";
-  if (server_.address().empty()) return absl::StrCat("client ", options_.id.value());
+  if (server_.address().empty()) return absl::StrCat("client ", id().value());
   const char* scheme = options_.nbd_tls.empty() ? "nbd://" : "nbds://";
   return absl::StrCat(scheme, server_.address(), "/", UriText(volume.name()));
 }
@@ -196,7 +213,7 @@ std::optional<absl::Status> Exports::OnDetach(client::Volume& volume) {
                                    ")"));
   }
   return absl::FailedPreconditionError(
-      absl::StrCat("volume ", volume.name(), " is open at client ", options_.id.value(), ": by ",
+      absl::StrCat("volume ", volume.name(), " is open at client ", id().value(), ": by ",
                    absl::StrJoin(holders, ", "), "; close it there, or detach it with force"));
 }
 
@@ -214,15 +231,17 @@ void Exports::OnGone(client::Volume& volume, const absl::Status& reason) {
 }
 
 void Exports::OnRefused(std::string_view reason, bool final) {
-  if (refusal_ != reason) {
+  if (final && options_.leased) registered_ = false;
+  const bool is_expected = options_.leased && ending_ != nullptr;  // it has returned its lease
+  if (refusal_ != reason && !is_expected) {
     options_.log->Log(env::LogLevel::kError, "client",
-                      absl::StrCat("metadata refuses client ", options_.id.value(), ": ",
-                                   std::string(reason), final ? "" : "; retrying"));
+                      absl::StrCat("metadata refuses ", Who(), ": ", std::string(reason),
+                                   final ? "" : "; retrying"));
   }
   refusal_ = reason;
   refused_finally_ = final;
   waiters_.Check();
-  if (final && options_.on_refused) options_.on_refused(reason);
+  if (final && !is_expected && options_.on_refused) options_.on_refused(reason);
 }
 
 }  // namespace storpool::embed

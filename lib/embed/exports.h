@@ -4,6 +4,7 @@
 // Invariant: a device belongs to one volume, whatever that is called meanwhile; names only find it.
 #pragma once
 
+#include <atomic>
 #include <map>
 #include <memory>
 #include <optional>
@@ -28,10 +29,14 @@ class Exports final : public client::ClientEvents, public nbd::ExportDirectory {
           kernel::Driver* driver = nullptr);
 
   nbd::Server& server() { return server_; }
+  ClientId id() const { return id_; }  // Any thread.
+  std::string Who() const;             // "client 3"
   // Ends all connections of NBD and of the kernel, then the sessions of `client`, the one whose
   // volumes these are (nullptr: there was none yet). What no chain answers within kClientEndMs
   // fails.
   void Stop(client::Client* client, absl::AnyInvocable<void()> done);
+  // After Stop: gives a leased id back, and waits briefly until its attachments are gone.
+  void ReturnLease(client::Client& client, Waiters::Done done);
   // By name, or "~" and the global id. nullptr: there is none.
   ClientServer::Device FindDevice(std::string_view name);
   ClientServer::Device FindDevice(VolumeId id);
@@ -52,6 +57,7 @@ class Exports final : public client::ClientEvents, public nbd::ExportDirectory {
 
   // client::ClientEvents
   void OnRegistered() override;
+  void OnLeased(ClientId id) override { id_ = id; }
   void OnAttached(client::Volume& volume, block::BlockDevice& limited) override;
   void OnRenamed(client::Volume& volume) override;
   std::string PlaceOf(const client::Volume& volume) override;
@@ -73,6 +79,7 @@ class Exports final : public client::ClientEvents, public nbd::ExportDirectory {
   void EndVolumes();
 
   const ClientServerOptions& options_;
+  std::atomic<ClientId> id_{options_.id};
   env::Reactor& reactor_;
   BufferPool& pool_;
   nbd::Server server_;

@@ -107,7 +107,7 @@ Findings OfClients(const metadata::Leader& leader, StatusAnswer& answer) {
   Findings findings;
   for (const auto& [id, client] : leader.state().clients()) {
     const bool up = leader.live().client(client.id()).up;
-    if (!up && !used.contains(id)) continue;
+    if (!up && (!used.contains(id) || client.lease() != 0)) continue;  // A lease ends by itself.
     answer.set_clients(answer.clients() + 1);
     answer.set_clients_up(answer.clients_up() + up);
     if (up) continue;

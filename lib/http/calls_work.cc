@@ -6,6 +6,7 @@
 #include "lib/json/health.h"
 #include "lib/json/placement.h"
 #include "lib/json/work.h"
+#include "lib/model/client_ids.h"
 
 namespace storpool::http {
 namespace {
@@ -66,7 +67,8 @@ absl::StatusOr<Run> EndMaintenance(const Input& input) {
 absl::StatusOr<Run> AllClients(const Input&) { return Clients(ClientStatusRequest()); }
 
 absl::StatusOr<Run> AwaitClient(const Input& input) {
-  const absl::StatusOr<uint32_t> client = IdOf(input.arguments[0], "client", kClientIdMax);
+  const absl::StatusOr<uint32_t> client =
+      IdOf(input.arguments[0], "client", model::kLeasedClientIdMax);
   if (!client.ok()) return client.status();
   if (*client == 0) return absl::InvalidArgumentError("client ids begin at 1");
   ClientStatusRequest request;

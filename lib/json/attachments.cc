@@ -19,6 +19,7 @@ Json JsonOf(const Attachment& attachment, const std::string& cluster) {
                {"device", attachment.device()},
                {"ready", attachment.granted() && !attachment.device().empty()},
                {"detaching", attachment.detaching()}};
+  if (attachment.write_lock()) json["writeLock"] = true;
   if (!attachment.block_device().empty()) json["blockDevice"] = attachment.block_device();
   if (!cluster.empty()) {
     json["cluster"] = cluster;

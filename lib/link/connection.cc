@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/model/client_ids.h"
 
 namespace storpool::link {
 namespace {
@@ -105,9 +106,8 @@ absl::Status Connection::CheckPeer(const wire::Hello& hello) const {
         "it speaks protocols ", hello.protocol_min, " to ", hello.protocol_max, ", we speak ",
         local_.self.protocol_min, " to ", local_.self.protocol_max, ": upgrade the older one"));
   }
-  const bool known = hello.is_client
-                         ? hello.client.value() >= 1 && hello.client.value() <= kClientIdMax
-                         : hello.node.value() <= kNodeIdMax;
+  const bool known =
+      hello.is_client ? model::IsClientId(hello.client.value()) : hello.node.value() <= kNodeIdMax;
   return known ? absl::OkStatus() : absl::DataLossError("its id is out of range");
 }
 

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/limits.h"
 #include "lib/control/convert.h"
+#include "lib/model/client_ids.h"
 #include "lib/node/chain_table.h"
 #include "lib/node/disk_host.h"
 #include "lib/node/drive_changes.h"
@@ -141,7 +142,7 @@ void MetadataSession::OnRaise(const RaiseOrder& order) {
 
 void MetadataSession::OnDrop(const DropOrder& order) {
   for (const EndedSession& ended : order.ended_sessions()) {
-    if (ended.client() > kClientIdMax) continue;
+    if (!model::IsClientId(ended.client())) continue;
     const Session session = {VolumeId(ended.volume()),
                              ClientId(static_cast<uint16_t>(ended.client())),
                              Generation(ended.generation())};

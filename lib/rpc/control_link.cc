@@ -184,6 +184,7 @@ void ControlLink::Send(const ToMetadata& message) {
   ToMetadata hello = message;
   Register& who = *hello.mutable_register_();
   if (search_.HasOthers()) who.set_knows_alive(true);
+  if (who.client().leased()) return call_->Send(hello);  // It has no id to keep over a restart.
   if (!host_slot_) {
     host_slot_.emplace(absl::StrCat(who.cluster(), "/", who.node().id(), "/", who.client().id()));
   }

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/state/state.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
 namespace {
@@ -20,6 +21,10 @@ void AttachAgain(const Context& context, uint32_t client, const AttachmentReady&
   attach.set_snapshot(volume->snapshot());
   attach.set_client(client);
   attach.set_rights(ready.rights());
+  if (context.state.cluster_level() >= model::kRecoveryLevel) {
+    attach.set_reported(true);
+    attach.set_write_lock(ready.write_lock());
+  }
   const std::string name = volume->name();
   context.propose(
       std::move(command), [&context, client, name](const absl::StatusOr<CommandResult>& result) {

@@ -32,6 +32,7 @@ ForgottenRecord WithAttachments(const Records& copy, const Volume& volume) {
     Attachment& kept = *record.add_attachments();
     kept.set_client(a.client());
     kept.set_rights(a.rights());
+    kept.set_write_lock(a.write_lock());
   }
   return record;
 }

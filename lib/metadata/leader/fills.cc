@@ -16,11 +16,13 @@ constexpr Duration kFillRest = Duration::Seconds(5);
 
 }  // namespace
 
-// The connected client with the fewest fills; 0 if there is none.
+// The connected client with the fewest fills; 0 if there is none. Programs with leased ids come and
+// go, so they copy only if no other client is up.
 uint32_t Fills::LeastBusyClient() const {
   std::map<uint32_t, uint32_t> fills;
   for (const auto& [id, client] : state_.clients()) {
-    if (context_.live.client(client.id()).up) fills[client.id()] = 0;
+    if (client.lease() != 0 && !fills.empty()) break;
+    if (context_.live.client(client.id()).up && !client.lease_ended()) fills[client.id()] = 0;
   }
   for (const auto& [lineage, fill] : state_.fills()) {
     if (const auto it = fills.find(fill.client()); it != fills.end()) ++it->second;

@@ -64,6 +64,7 @@ void Leader::OnApplied(const Command& command, const Outcome& outcome, uint64_t 
   metadata_copy_sender_.OnApplied();
   proposals_.OnApplied(command, outcome);
   relocator_.OnApplied(command, generation_before);
+  client_leases_.OnApplied(command, outcome.events);
   TellOf(outcome.events);
   Changed();
 }
@@ -135,6 +136,7 @@ void Leader::Tick() {
   tick_.StartAt(now + options_.tick);
   if (now >= alive_at_) SendAlive(now);
   registration_.Tick(now);
+  client_leases_.Tick(now);
   rollback_guard_.Tick(now);
   if (rollback_guard_.halted_by() == nullptr) ejection_.Tick(now);
   membership_.Tick(now);

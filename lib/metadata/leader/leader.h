@@ -25,6 +25,7 @@
 #include "lib/metadata/leader/automatic_recovery.h"
 #include "lib/metadata/leader/caller.h"
 #include "lib/metadata/leader/changed_block_queries.h"
+#include "lib/metadata/leader/client_leases.h"
 #include "lib/metadata/leader/context.h"
 #include "lib/metadata/leader/controllers.h"
 #include "lib/metadata/leader/disk_losses.h"
@@ -154,6 +155,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   Waits waits_{context_};
   RollbackGuard rollback_guard_;
   Registration registration_;
+  ClientLeases client_leases_{context_};
   Restoration restoration_{context_};
   MapNews map_news_{context_};
   // Chains.

@@ -104,6 +104,8 @@ void Leader::OnClientMessage(const PeerState& peer, const ToMetadata& message) {
       if (SessionMoves::IsMove(released.id())) return session_moves_.OnReleased(peer.id, released);
       return snapshots_.OnReleased(peer.id, released);
     }
+    case ToMetadata::kLeaving:
+      return client_leases_.OnLeaving(peer);
     case ToMetadata::kController:
       return controllers_.OnMessage(peer, message.controller());
     case ToMetadata::kFill:

@@ -40,6 +40,12 @@ absl::Status Registration::CheckRegister(const Register& message) const {
   if (message.process() == 0 || message.who_case() == Register::WHO_NOT_SET) {
     return absl::InvalidArgumentError("an incomplete Register");
   }
+  if (message.client().leased() && state_.cluster_level() < model::kRecoveryLevel) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("leased client ids need feature level ", model::kRecoveryLevel,
+                     ", and the cluster is at level ", state_.cluster_level(),
+                     "; run 'storpoolctl metadata level raise', or configure a client id"));
+  }
   return absl::OkStatus();
 }
 
@@ -54,6 +60,7 @@ void Registration::OnRegister(const std::shared_ptr<PeerState>& peer, const Regi
   peer->kind = message.has_node() ? PeerKind::kNode : PeerKind::kClient;
   peer->id = message.has_node() ? message.node().id() : message.client().id();
   if (!rollback_guard_.Admit(*peer)) return;
+  if (message.client().leased()) return JoinWithLease(peer);
   if (const auto refused = id_guard_.Claim(*peer)) return Refuse(*peer, *refused);
   const uint64_t host_slot =
       state_.cluster_level() >= model::kRecoveryLevel ? message.host_slot() : 0;
@@ -86,10 +93,27 @@ void Registration::OnRegister(const std::shared_ptr<PeerState>& peer, const Regi
   });
 }
 
+// The log decides who holds a leased id, so the id guard has no part in it.
+void Registration::JoinWithLease(const std::shared_ptr<PeerState>& peer) {
+  Command command;
+  *command.mutable_client_joined()->mutable_client() = peer->hello.client();
+  command.mutable_client_joined()->set_process(peer->process);
+  const std::weak_ptr<PeerState> weak = peer;
+  context_.propose(std::move(command), [this, weak](const absl::StatusOr<CommandResult>& result) {
+    const std::shared_ptr<PeerState> joined = weak.lock();
+    if (joined == nullptr || joined->link == nullptr) return;
+    if (!result.ok()) return Refuse(*joined, result.status());
+    joined->id = static_cast<uint32_t>(result->id());
+    const absl::Status held = CheckLease(state_, joined->id, joined->process);
+    if (!held.ok()) return Refuse(*joined, held);          // by a later command of the same batch
+    if (rollback_guard_.Admit(*joined)) Welcome(*joined);  // The guard must know the new id.
+  });
+}
+
 // What is busy may become free, as when a process is replaced; not after so long, when whoever is
 // in the way has been heard of again and again. A cluster may yet be made. All else stays as it is.
 void Registration::Refuse(PeerState& peer, const absl::Status& why) {
-  bool final = !absl::IsFailedPrecondition(why);
+  bool final = !absl::IsFailedPrecondition(why) || ErrorReason(why) == kLeaseEnded;
   if (absl::IsUnavailable(why)) {
     Waiting& waiting = refused_[{peer.kind, peer.id}];
     if (waiting.process != peer.process) waiting = {peer.process, context_.Now()};
@@ -136,6 +160,7 @@ void Registration::Welcome(PeerState& peer) {
   message.mutable_registered()->set_term(peer.term);
   message.mutable_registered()->set_heartbeat_ms(
       static_cast<uint32_t>(context_.options.heartbeat.millis()));
+  if (peer.hello.client().leased()) message.mutable_registered()->set_leased_id(peer.id);
   message.mutable_registered()->set_cluster_name(state_.cluster().name());
   message.mutable_registered()->set_restoring(peer.kind == PeerKind::kNode &&
                                               state_.cluster().restoring());

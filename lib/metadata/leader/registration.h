@@ -38,6 +38,7 @@ class Registration {
   absl::Status CheckRegister(const Register& message) const;
   void Refuse(PeerState& peer, const absl::Status& why);
   void Refuse(PeerState& peer, const Refused& refused);
+  void JoinWithLease(const std::shared_ptr<PeerState>& peer);
   void Welcome(PeerState& peer);
 
   const Context& context_;

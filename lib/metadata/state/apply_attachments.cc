@@ -50,6 +50,7 @@ absl::Status CheckAttach(const Records& r, const Volume& volume, uint32_t client
   if (!r.clients.contains(client)) {
     return Because("noSuchClient", InvalidParam("No such client registered"));
   }
+  SP_RETURN_IF_ERROR(CheckLease(r, client, 0));
   SP_RETURN_IF_ERROR(CheckNotServed(r, volume, client));
   if (const AttachmentRecord* known = r.attachments.Find({volume.id(), client})) {
     if (known->attachment().detaching()) {
@@ -76,6 +77,18 @@ absl::Status CheckNoOtherWriter(const Records& r, const Volume& volume, uint32_t
   return Because("writtenElsewhere",
                  Busy(absl::StrCat(Called(volume), " is attached read-write to client ",
                                    absl::StrJoin(others, ", "), "; detach it there first")));
+}
+
+absl::Status CheckLocks(const Records& r, const Volume& volume, const Attach& c, Rights rights) {
+  if (c.write_lock() && rights != READ_WRITE) {
+    return InvalidParam(absl::StrCat("attach ", Called(volume), ": a write lock needs mode rw"));
+  }
+  if (c.reported() && r.cluster.restoring()) return absl::OkStatus();
+  if (c.exclusive()) SP_RETURN_IF_ERROR(CheckNoOtherWriter(r, volume, c.client()));
+  if (rights == READ_WRITE) SP_RETURN_IF_ERROR(CheckUnlocked(r, volume, {c.client()}));
+  if (!c.write_lock()) return absl::OkStatus();
+  SP_RETURN_IF_ERROR(CheckNoTarget(r, volume));  // its controller must be able to attach it
+  return CheckNoOtherWriter(r, volume, c.client());
 }
 
 // With `next` it is attached again afterwards, with these rights. By value: what it is of changes
@@ -160,6 +173,17 @@ absl::StatusOr<Move> PlanMove(const Records& r, const ReassignRequest::One& entr
   return move;
 }
 
+// A move may take a volume from the holder of its lock: the new writer waits for that fence.
+absl::Status CheckLocks(const Records& r, const Move& move) {
+  const auto writes = [](const auto& wanted) { return wanted.second == READ_WRITE; };
+  if (std::ranges::none_of(move.attach, writes) && std::ranges::none_of(move.change, writes)) {
+    return absl::OkStatus();
+  }
+  std::vector<uint32_t> leaving = move.detach;
+  for (const auto& [client, rights] : move.change) leaving.push_back(client);
+  return CheckUnlocked(r, *r.volumes.Find(move.volume), leaving);
+}
+
 absl::Status CheckSparesTargets(const Records& r, const Move& move) {
   const uint32_t controller = ControllerOf(r, move.volume);
   if (std::ranges::count(move.detach, controller) == 0 && !move.change.contains(controller)) {
@@ -227,19 +251,26 @@ void FinishFence(Records& r, const FenceRecord& fence, uint64_t volume, Outcome&
 }  // namespace
 
 absl::Status Apply(Records& r, const Attach& c, Outcome& out) {
+  SP_RETURN_IF_ERROR(CheckLease(r, c.client(), c.lease()));
   const absl::StatusOr<Volume> found = FindAttachable(r, c.volume(), c.snapshot());
   if (!found.ok()) return found.status();
   const absl::StatusOr<Rights> rights = RightsFor(*found, c.rights());
   if (!rights.ok()) return rights.status();
   SP_RETURN_IF_ERROR(CheckAttach(r, *found, c.client(), *rights));
-  if (c.exclusive()) SP_RETURN_IF_ERROR(CheckNoOtherWriter(r, *found, c.client()));
-  if (r.attachments.contains({found->id(), c.client()})) return absl::OkStatus();
-  AddAttachment(r, found->id(), c.client(), *rights, false, out);
+  SP_RETURN_IF_ERROR(CheckLocks(r, *found, c, *rights));
+  const AttachmentRecord* known = r.attachments.Find({found->id(), c.client()});
+  if (known == nullptr) {
+    AddAttachment(r, found->id(), c.client(), *rights, false, out);
+  } else if (!c.write_lock() || known->attachment().write_lock()) {
+    return absl::OkStatus();
+  }
+  if (c.write_lock()) SetWriteLock(r, found->id(), c.client(), out);
   BumpGeneration(r, out);
   return absl::OkStatus();
 }
 
 absl::Status Apply(Records& r, const Detach& c, Outcome& out) {
+  if (c.lease() != 0) SP_RETURN_IF_ERROR(CheckLease(r, c.client(), c.lease()));
   const absl::StatusOr<Volume> volume = FindAttachable(r, c.volume(), c.snapshot());
   if (!volume.ok()) return volume.status();
   std::vector<Attachment> chosen;
@@ -265,6 +296,7 @@ absl::Status Apply(Records& r, const Reassign& c, Outcome& out) {
     absl::StatusOr<Move> move = PlanMove(r, entry);
     if (!move.ok()) return move.status();
     if (!c.for_iscsi()) SP_RETURN_IF_ERROR(CheckSparesTargets(r, *move));
+    SP_RETURN_IF_ERROR(CheckLocks(r, *move));
     for (const Move& other : moves) {
       if (other.volume == move->volume) {
         return InvalidParam(absl::StrCat(entry.volume(), " has two entries; put them in one"));

@@ -12,7 +12,6 @@
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/disks.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/fences.h"
 #include "lib/metadata/state/records.h"
 #include "lib/metadata/state/restoring.h"
 #include "lib/metadata/state/versions.h"
@@ -238,40 +237,6 @@ absl::Status Apply(Records& r, const NodeJoined& c, Outcome& out) {
   TakeHighest(r, c);
   Touch(r, "disks", out);
   out.result.set_changed(true);
-  return absl::OkStatus();
-}
-
-absl::Status Apply(Records& r, const ClientJoined& c, Outcome& out) {
-  const uint32_t id = c.client().id();
-  if (id == 0 || id > kClientIdMax) {
-    return InvalidParam(absl::StrCat("client id ", id, " is not within 1 and ", kClientIdMax));
-  }
-  SP_RETURN_IF_ERROR(CheckKnowsLevel(r, c.client().cluster_level_max()));
-  const ClientRecord* known = r.clients.Find(id);
-  const bool new_life = known == nullptr || known->process() != c.process();
-  ClientRecord record;
-  record.set_id(id);
-  record.set_name(c.client().name());
-  record.set_process(c.process());
-  record.set_host_slot(c.host_slot());
-  record.set_nbd_address(c.client().nbd_address());
-  record.set_cluster_level_max(c.client().cluster_level_max());
-  if (!new_life) *record.mutable_floors() = known->floors();
-  r.clients.Put(id, record);
-  TouchAttachments(r, id, out);
-  out.result.set_changed(new_life);
-  if (!new_life) return absl::OkStatus();
-  std::vector<uint64_t> fills;
-  for (const auto& [lineage, fill] : r.fills.all()) {
-    if (fill.client() == id) fills.push_back(lineage);
-  }
-  for (uint64_t lineage : fills) {
-    FillRecord fill = *r.fills.Find(lineage);
-    fill.set_client(0);
-    r.fills.Put(lineage, fill);
-  }
-  // Every start of a client process is a new session, under the fence for its former one (5.8).
-  FenceClient(r, id, out);
   return absl::OkStatus();
 }
 

@@ -1,5 +1,7 @@
 #include "lib/metadata/state/attachments.h"
 
+#include <algorithm>
+
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/metadata/state/errors.h"
@@ -68,6 +70,31 @@ bool IsBeingDetached(const Records& r, uint64_t volume) {
     if (it->second.attachment().detaching()) return true;
   }
   return false;
+}
+
+absl::Status CheckUnlocked(const Records& r, const Volume& volume,
+                           const std::vector<uint32_t>& except) {
+  auto it = r.attachments.all().lower_bound({volume.id(), 0});
+  for (; it != r.attachments.all().end() && it->first.first == volume.id(); ++it) {
+    const Attachment& a = it->second.attachment();
+    if (!a.write_lock() || std::ranges::count(except, a.client()) > 0) continue;
+    return Because(
+        "writeLocked",
+        Busy(absl::StrCat(Called(volume), " is attached read-write to client ", a.client(),
+                          " with a write lock; close it there, or run 'detach ", Called(volume),
+                          " client ", a.client(), " force yes'")));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CheckLease(const Records& r, uint32_t client, uint64_t lease) {
+  const ClientRecord* known = r.clients.Find(client);
+  const ClientRecord& holder = known != nullptr ? *known : ClientRecord::default_instance();
+  if (!holder.lease_ended() && (lease == 0 || lease == holder.lease())) return absl::OkStatus();
+  return Because(
+      kLeaseEnded,
+      Busy(absl::StrCat("the lease of client id ", client,
+                        " has ended, which detaches its volumes; the program must connect again")));
 }
 
 }  // namespace storpool::metadata

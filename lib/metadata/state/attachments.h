@@ -19,5 +19,11 @@ absl::Status CheckOneWriter(const Records& r, const Volume& volume);
 absl::Status CheckDetached(const Records& r, const Volume& volume);
 // From some client.
 bool IsBeingDetached(const Records& r, uint64_t volume);
+// Fails if a client that is not among `except` holds the volume's write lock.
+absl::Status CheckUnlocked(const Records& r, const Volume& volume,
+                           const std::vector<uint32_t>& except);
+// Fails if the client's lease has ended, or if `lease` is neither 0 nor its current one.
+absl::Status CheckLease(const Records& r, uint32_t client, uint64_t lease);
+inline constexpr char kLeaseEnded[] = "leaseEnded";  // the reason of that error
 
 }  // namespace storpool::metadata

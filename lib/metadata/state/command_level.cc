@@ -22,6 +22,7 @@ uint32_t LevelOfKind(const Command& command) {
     case Command::kRaiseClusterLevel:
       return command.raise_cluster_level().to();
     case Command::kSetDuplicates:
+    case Command::kEndLease:
     case Command::kBeginRestore:
     case Command::kRecordsFound:
     case Command::kAdoptForgotten:
@@ -82,6 +83,11 @@ uint32_t LevelOfFields(const Command& command) {
       command.update_volume().lifetime_end_seconds() != 0 ||
       command.freeze_volume().lifetime_end_seconds() != 0 ||
       command.delete_expired().lifetime_clock_seconds() != 0) {
+    level = std::max(level, model::kRecoveryLevel);
+  }
+  if (command.client_joined().client().leased() || command.attach().write_lock() ||
+      command.attach().reported() || command.attach().lease() != 0 ||
+      command.detach().lease() != 0) {
     level = std::max(level, model::kRecoveryLevel);
   }
   const VolumeUpdateRequest& update = command.update_volume().update();

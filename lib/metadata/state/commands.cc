@@ -19,6 +19,8 @@ absl::Status ApplyToVolumes(Records& r, const Command& command, Outcome& out) {
       return Apply(r, command.attach(), out);
     case Command::kDetach:
       return Apply(r, command.detach(), out);
+    case Command::kEndLease:
+      return Apply(r, command.end_lease(), out);
     case Command::kAttachmentChanged:
       return Apply(r, command.attachment_changed(), out);
     case Command::kReassign:

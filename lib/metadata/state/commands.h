@@ -28,6 +28,7 @@ std::optional<Table> PlaceOf(const Records& r, const SealSnapshots& c);
 absl::Status Apply(Records& r, const InitCluster& c, Outcome& out);
 absl::Status Apply(Records& r, const NodeJoined& c, Outcome& out);
 absl::Status Apply(Records& r, const ClientJoined& c, Outcome& out);
+absl::Status Apply(Records& r, const EndLease& c, Outcome& out);
 absl::Status Apply(Records& r, const SetDuplicates& c, Outcome& out);
 absl::Status Apply(Records& r, const ForgetService& c, Outcome& out);
 absl::Status Apply(Records& r, const RaiseClusterLevel& c, Outcome& out);

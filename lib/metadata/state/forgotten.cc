@@ -33,12 +33,17 @@ void Reattach(Records& r, const ForgottenRecord& record, Outcome& out) {
     if (!r.clients.contains(a.client())) continue;
     if (const AttachmentRecord* known = r.attachments.Find({id, a.client()})) {
       const Attachment& older = known->attachment();
-      if (older.for_iscsi() || (!older.detaching() && older.rights() == a.rights())) continue;
+      const bool same = older.rights() == a.rights() && (older.write_lock() || !a.write_lock());
+      if (older.for_iscsi() || (!older.detaching() && same)) continue;
       DropFencesOf(r, id, a.client());
       RemoveAttachment(r, id, a.client(), out);
     }
     AddAttachment(r, id, a.client(), a.rights(), /*waits=*/false, out);
-    StartFence(r, id, a.client(), FenceRecord::GRANT, out);
+    if (a.write_lock()) SetWriteLock(r, id, a.client(), out);
+    // After restore mode, a leased id may have another holder.
+    const ClientRecord& client = *r.clients.Find(a.client());
+    const bool is_gone = client.lease_ended() || (client.lease() != 0 && !r.cluster.restoring());
+    StartFence(r, id, a.client(), is_gone ? FenceRecord::FORCE_DETACH : FenceRecord::GRANT, out);
   }
 }
 

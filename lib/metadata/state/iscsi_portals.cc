@@ -5,6 +5,7 @@
 #include "lib/base/check.h"
 #include "lib/metadata/state/iscsi.h"
 #include "lib/metadata/state/iscsi_draft.h"
+#include "lib/model/client_ids.h"
 #include "lib/model/ipv4.h"
 
 namespace storpool::metadata {
@@ -122,6 +123,9 @@ absl::Status IscsiDraft::CreatePortal(const IscsiCommand::Portal& portal) {
     return ObjectDoesNotExist(
         absl::StrCat("there is no client ", portal.controller(),
                      " to be a controller; start storpool_client with that id"));
+  }
+  if (model::IsLeasedClientId(portal.controller())) {
+    return InvalidParam("a controller needs a configured client id, not a leased one");
   }
   if (portal.port() > UINT16_MAX) return InvalidParam("the port must be 1 to 65535");
   SP_RETURN_IF_ERROR(CheckNewAddress(portal.ip()));

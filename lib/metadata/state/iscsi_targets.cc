@@ -3,6 +3,7 @@
 
 #include "absl/strings/ascii.h"
 #include "lib/base/check.h"
+#include "lib/metadata/state/attachments.h"
 #include "lib/metadata/state/find_by_name.h"
 #include "lib/metadata/state/iscsi.h"
 #include "lib/metadata/state/iscsi_draft.h"
@@ -37,6 +38,7 @@ absl::Status IscsiDraft::CreateTarget(const std::string& volume) {
   if (!found.ok()) return found.status();
   if (Target(volume).ok())
     return ObjectExists(absl::StrCat("volume ", volume, " is a target already"));
+  SP_RETURN_IF_ERROR(CheckUnlocked(records_, *found, {}));
   if (settings_.targets_size() >= kTargetsMax) {
     return InsufficientResources(
         absl::StrCat("there are ", kTargetsMax, " targets: delete one first"));

@@ -53,6 +53,13 @@ void PutAttachment(Records& r, const AttachmentRecord& record) {
   r.attachments.Put({a.volume(), a.client()}, record);
 }
 
+void SetWriteLock(Records& r, uint64_t volume, uint32_t client, Outcome& out) {
+  AttachmentRecord record = *r.attachments.Find({volume, client});
+  record.mutable_attachment()->set_write_lock(true);
+  PutAttachment(r, record);
+  TouchAttachment(r, volume, client, out);
+}
+
 void RemoveAttachment(Records& r, uint64_t volume, uint32_t client, Outcome& out) {
   const uint32_t layer = r.attachments.Find({volume, client})->attachment().layer();
   r.attachments.Erase({volume, client});

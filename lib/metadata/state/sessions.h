@@ -17,6 +17,8 @@ uint32_t NextGeneration(const Records& r, uint64_t volume);
 uint32_t TakeGeneration(Records& r, uint64_t volume);
 
 void PutAttachment(Records& r, const AttachmentRecord& record);
+// Nothing clears the lock: it goes with the attachment, after the fence of its detach.
+void SetWriteLock(Records& r, uint64_t volume, uint32_t client, Outcome& out);
 void RemoveAttachment(Records& r, uint64_t volume, uint32_t client, Outcome& out);
 // `waits`: its session begins when others have let go of the volume.
 void AddAttachment(Records& r, uint64_t volume, uint32_t client, Rights rights, bool waits,
