@@ -19,9 +19,23 @@ constexpr size_t kOthersMin = 2;
 constexpr Duration kLeaves = Duration::Seconds(5);
 
 constexpr char kReason[] = "it is slow: ";
+constexpr char kNodeReason[] = "its node is slow: ";
+
+// A few time slices of other processes.
+constexpr uint32_t kHealthyLagUs = 8'000;
 
 // A healthy drive may take so long: arms move, and caches are flushed.
 uint32_t HealthyUs(const std::string& kind) { return kind == "hdd" ? 30'000 : 5'000; }
+
+std::string DescribeSlowness(SlowDisk::Measure measure, uint32_t us, uint32_t others_us) {
+  if (measure == SlowDisk::NODE_LAG) {
+    return absl::StrFormat("%sit reacts after %.1f ms, against %.1f ms on other nodes", kNodeReason,
+                           us / 1000.0, others_us / 1000.0);
+  }
+  return absl::StrFormat("%sa %s takes %.1f ms, against %.1f ms on similar disks", kReason,
+                         measure == SlowDisk::READS ? "read" : "write", us / 1000.0,
+                         others_us / 1000.0);
+}
 
 }  // namespace
 
@@ -43,8 +57,9 @@ void SlowDisks::Heard(uint32_t node, const std::string& kind, const DiskRoom& ro
   Facts& disk = disks_[room.disk()];
   disk.node = node;
   disk.kind = kind;
-  disk.speeds[kReads].Add(room.read_us(), now);
-  disk.speeds[kWrites].Add(room.write_us(), now);
+  disk.speeds[SlowDisk::READS].Add(room.read_us(), now);
+  disk.speeds[SlowDisk::WRITES].Add(room.write_us(), now);
+  disk.speeds[SlowDisk::NODE_LAG].Add(room.lag_us(), now);
 }
 
 // Their median, the slower one of two.
@@ -63,7 +78,7 @@ std::optional<uint32_t> SlowDisks::OthersUs(const Facts& disk, Side side, Instan
 
 SlowDisks::Slow SlowDisks::Judge(uint32_t id, Facts& disk, Side side, Instant now) const {
   Speed& speed = disk.speeds[side];
-  const uint32_t healthy_us = HealthyUs(disk.kind);
+  const uint32_t healthy_us = side == SlowDisk::NODE_LAG ? kHealthyLagUs : HealthyUs(disk.kind);
   std::optional<uint32_t> others_us;
   if (speed.known(now) && speed.us() > healthy_us) others_us = OthersUs(disk, side, now);
   const uint64_t enough_us =
@@ -74,14 +89,11 @@ SlowDisks::Slow SlowDisks::Judge(uint32_t id, Facts& disk, Side side, Instant no
   }
   speed.slow_since = std::min(speed.slow_since, now);
   if (now - speed.slow_since < kPatience) return {};
-  return Slow{
-      .disk = id,
-      .node = disk.node,
-      .why = absl::StrFormat(
-          "%sa %s takes %.1f ms, against %.1f ms on similar disks; it returns automatically when "
-          "its latency recovers: check the drive and its cable",
-          kReason, side == kReads ? "read" : "write", speed.us() / 1000.0, *others_us / 1000.0),
-      .enough_us = static_cast<uint32_t>(enough_us)};
+  return Slow{.disk = id,
+              .node = disk.node,
+              .why = DescribeSlowness(side, speed.us(), *others_us),
+              .enough_us = static_cast<uint32_t>(enough_us),
+              .measure = side};
 }
 
 bool SlowDisks::OtherIsOut(uint32_t node, const std::set<uint32_t>& out_on, Instant now) const {
@@ -91,21 +103,34 @@ bool SlowDisks::OtherIsOut(uint32_t node, const std::set<uint32_t>& out_on, Inst
 
 SlowDisks::Slow SlowDisks::Tick(const std::set<uint32_t>& out_on,
                                 const std::function<bool(uint32_t disk)>& can_spare, Instant now) {
+  kept_.clear();
   for (auto& [id, disk] : disks_) {
-    const Slow by_writes = Judge(id, disk, kWrites, now);
-    const Slow by_reads = Judge(id, disk, kReads, now);
-    if (by_writes.why.empty() && by_reads.why.empty()) continue;
-    if (OtherIsOut(disk.node, out_on, now) || !can_spare(id)) continue;
+    Slow slow;
+    // The last one wins: a slow node makes its drives look slow, too.
+    for (const Side side : {SlowDisk::READS, SlowDisk::WRITES, SlowDisk::NODE_LAG}) {
+      if (const Slow verdict = Judge(id, disk, side, now); !verdict.why.empty()) slow = verdict;
+    }
+    if (slow.why.empty()) continue;
+    if (OtherIsOut(disk.node, out_on, now) || !can_spare(id)) {
+      kept_.push_back(slow);
+      continue;
+    }
     told_node_ = disk.node;
     told_until_ = now + kLeaves;
     disks_.erase(uint32_t{id});  // what is said of it from now on begins anew
-    return by_writes.why.empty() ? by_reads : by_writes;
+    slow.why += "; it returns automatically when its latency recovers";
+    if (slow.measure != SlowDisk::NODE_LAG) slow.why += ": check the drive and its cable";
+    return slow;
   }
   return {};
 }
 
 bool SlowDisks::IsReason(const std::string& state_reason) {
-  return absl::StrContains(state_reason, kReason);
+  return absl::StrContains(state_reason, kReason) || IsNodeReason(state_reason);
+}
+
+bool SlowDisks::IsNodeReason(const std::string& state_reason) {
+  return absl::StrContains(state_reason, kNodeReason);
 }
 
 }  // namespace storpool::metadata

@@ -5,7 +5,7 @@
 // its kind on other nodes, and longer than a healthy one does. It leaves when that has lasted ten
 // seconds, if each of its chains has all mirrors; never while a disk of another node is out for the
 // same. Half of the others must be as fast as it should be: where most are slow the machine is
-// busy, and nobody leaves.
+// busy, and nobody leaves. The lag of a disk's node is judged by the same rules.
 #pragma once
 
 #include <array>
@@ -15,6 +15,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "lib/base/types.h"
 #include "storpool/v1/control.pb.h"
@@ -26,8 +27,9 @@ class SlowDisks {
   struct Slow {
     uint32_t disk = 0;
     uint32_t node = 0;
-    std::string why;         // for people, with the remedy; empty: there is none
+    std::string why;         // for people; empty: there is none
     uint32_t enough_us = 0;  // it is no longer slow when it takes no more than this
+    SlowDisk::Measure measure = SlowDisk::READS;
   };
 
   // What `node` says of its disk; those of one `kind` should be as fast as each other.
@@ -38,11 +40,15 @@ class SlowDisks {
   Slow Tick(const std::set<uint32_t>& out_on, const std::function<bool(uint32_t disk)>& can_spare,
             Instant now);
 
-  // Whether this is why a disk is out.
+  // Disks that were slow at the last Tick, but had to stay in service.
+  const std::vector<Slow>& kept() const { return kept_; }
+
+  // Whether a disk is out for slowness: its own or its node's; or only the latter.
   static bool IsReason(const std::string& state_reason);
+  static bool IsNodeReason(const std::string& state_reason);
 
  private:
-  enum Side : uint8_t { kReads, kWrites };
+  using Side = SlowDisk::Measure;
   // Of one side. The best of the last answers counts, so that a stall now and then is no
   // slowness.
   struct Speed {
@@ -58,7 +64,7 @@ class SlowDisks {
   struct Facts {
     uint32_t node = 0;
     std::string kind;
-    std::array<Speed, 2> speeds;  // by side
+    std::array<Speed, SlowDisk::Measure_ARRAYSIZE> speeds;  // by side
   };
   std::optional<uint32_t> OthersUs(const Facts& disk, Side side, Instant now) const;
   // Whether a disk of another node is out, or has just been told to leave.
@@ -66,6 +72,7 @@ class SlowDisks {
   Slow Judge(uint32_t id, Facts& disk, Side side, Instant now) const;
 
   std::map<uint32_t, Facts> disks_;
+  std::vector<Slow> kept_;
   // The last that was told to leave: until its node has said that it has.
   uint32_t told_node_ = 0;
   Instant told_until_;

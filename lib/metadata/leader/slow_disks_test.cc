@@ -24,6 +24,7 @@ class SlowDisksTest : public testing::Test {
         room.set_disk(disk);
         room.set_write_us(us);
         room.set_read_us(read_us_[disk]);
+        room.set_lag_us(lag_us_[disk / 10]);
         slow_.Heard(disk / 10, kind_, room, now_);
       }
       const auto slow = slow_.Tick(
@@ -39,6 +40,7 @@ class SlowDisksTest : public testing::Test {
   std::string kind_ = "ssd";
   std::map<uint32_t, uint32_t> write_us_ = {{10, 700}, {11, 800}, {20, 900}, {30, 900}};
   std::map<uint32_t, uint32_t> read_us_;
+  std::map<uint32_t, uint32_t> lag_us_;  // by node
   std::set<uint32_t> out_on_, only_copies_;
   SlowDisks slow_;
   SlowDisks::Slow last_;
@@ -50,6 +52,7 @@ TEST_F(SlowDisksTest, OneThatIsSlowForTenSecondsLeaves) {
   EXPECT_TRUE(Pass(Duration::Seconds(9)).empty());
   EXPECT_EQ(Pass(Duration::Seconds(6)), (std::set<uint32_t>{20}));
   EXPECT_EQ(last_.node, 2u);
+  EXPECT_EQ(last_.measure, SlowDisk::WRITES);
   EXPECT_EQ(last_.enough_us, 8000u) << "ten times what the others take";
   EXPECT_TRUE(SlowDisks::IsReason("disk 20 failed: " + last_.why));
   EXPECT_TRUE(absl::StrContains(last_.why, "a write takes 100.0 ms, against 0.8 ms on similar"))
@@ -59,6 +62,16 @@ TEST_F(SlowDisksTest, OneThatIsSlowForTenSecondsLeaves) {
 TEST_F(SlowDisksTest, ReadsAreLookedAtApart) {
   read_us_ = {{10, 200}, {20, 200}, {30, 80'000}};
   EXPECT_EQ(Pass(Duration::Seconds(15)), (std::set<uint32_t>{30}));
+}
+
+TEST_F(SlowDisksTest, ASlowNodeIsBlamedInsteadOfItsDrives) {
+  lag_us_ = {{1, 16'000}, {2, 9'000}, {3, 9'000}};
+  EXPECT_TRUE(Pass(Duration::Seconds(60)).empty()) << "all nodes are busy";
+  lag_us_[2] = lag_us_[3] = 100;
+  write_us_[11] = 20'000;
+  EXPECT_EQ(Pass(Duration::Seconds(15)), (std::set<uint32_t>{10, 11}));
+  EXPECT_EQ(last_.measure, SlowDisk::NODE_LAG);
+  EXPECT_TRUE(SlowDisks::IsNodeReason(last_.why)) << last_.why;
 }
 
 TEST_F(SlowDisksTest, StallsAreNoSlowness) {
@@ -101,6 +114,8 @@ TEST_F(SlowDisksTest, AnOnlyCopyStays) {
   write_us_[20] = 100'000;
   only_copies_ = {20};
   EXPECT_TRUE(Pass(Duration::Seconds(60)).empty());
+  ASSERT_EQ(slow_.kept().size(), 1u);
+  EXPECT_EQ(slow_.kept()[0].disk, 20u);
   only_copies_.clear();
   EXPECT_EQ(Pass(Duration::Seconds(1)), (std::set<uint32_t>{20}));
 }

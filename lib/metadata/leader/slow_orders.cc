@@ -50,6 +50,7 @@ void SlowOrders::Tick(Instant now) {
   order.set_incarnation(record->disk().incarnation());
   order.set_reason(slow.why);
   order.set_enough_us(slow.enough_us);
+  order.set_measure(slow.measure);
   context_.peers.Send(PeerKind::kNode, slow.node, message);
 }
 

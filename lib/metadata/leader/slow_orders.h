@@ -21,6 +21,7 @@ class SlowOrders {
   // What a node says of a disk that it has.
   void Heard(uint32_t node, const DiskRoom& room);
   void Tick(Instant now);
+  const SlowDisks& slow_disks() const { return slow_disks_; }
 
  private:
   const Context& context_;
