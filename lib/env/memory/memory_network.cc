@@ -32,7 +32,11 @@ class MemoryHost : public Network {
     const bool found = listener != hub_.listeners_.end();
     const std::string peer = found ? listener->second->host() : name.substr(0, name.rfind(':'));
     auto stream = std::make_unique<MemoryStream>(hub_, reactor_, host_, peer, name, handler);
-    if (!found || hub_.IsBroken(host_, peer)) {
+    const LinkFault fault = hub_.FaultOf(host_, peer);
+    if (fault == LinkFault::kRefused || fault == LinkFault::kNoRoute) {
+      stream->Reset(absl::StrCat("cannot connect to ", name,
+                                 fault == LinkFault::kRefused ? ": refused" : ": no route"));
+    } else if (!found || hub_.IsBroken(host_, peer)) {
       stream->DeliverClosed(absl::UnavailableError(absl::StrCat(
           "cannot connect to ", name, found ? ": no route" : ": nobody listens there")));
     } else {
@@ -58,6 +62,24 @@ Duration MemoryNetwork::DelayOf(const std::string& from, const std::string& to,
 
 bool MemoryNetwork::IsBroken(const std::string& a, const std::string& b) const {
   return broken_.contains({a, b});
+}
+
+LinkFault MemoryNetwork::FaultOf(const std::string& from, const std::string& to) const {
+  if (faults_.empty()) return LinkFault::kNone;
+  const auto fault = faults_.find({from, to});
+  return fault == faults_.end() ? LinkFault::kNone : fault->second;
+}
+
+void MemoryNetwork::SetFault(const std::string& from, const std::string& to, LinkFault fault) {
+  faults_[{from, to}] = fault;
+  for (const auto& [id, stream] : streams_) {
+    if (stream->Between(from, to)) stream->Arm();
+  }
+}
+
+void MemoryNetwork::ClearFaults() {
+  for (const auto& [link, fault] : faults_) SetFault(link.first, link.second, LinkFault::kNone);
+  faults_.clear();
 }
 
 void MemoryNetwork::Stall(const std::string& from, const std::string& to, bool stalled) {

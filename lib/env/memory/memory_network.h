@@ -21,6 +21,15 @@ namespace storpool::env {
 class MemoryListener;
 class MemoryStream;
 
+// How the path from one host to another fails.
+enum class LinkFault {
+  kNone,
+  kRefused,           // a firewall rejects new connections; established ones keep working
+  kNoRoute,           // new connections fail at once; what is sent on established ones stalls
+  kReset,             // a connection is reset once it has carried 10 KiB, so handshakes succeed
+  kSmallPacketsOnly,  // a stream stalls at its first send of more than 1460 bytes
+};
+
 class MemoryNetwork {
  public:
   // How long `size_bytes` take from one host to the other; none: they arrive in the next turn.
@@ -46,6 +55,9 @@ class MemoryNetwork {
   void Break(const std::string& a, const std::string& b, bool broken);
   // Resets the connections between two hosts; new ones work.
   void DropConnections(const std::string& a, const std::string& b);
+  // One way; replaces the previous fault. Stalled bytes go on when the fault ends.
+  void SetFault(const std::string& from, const std::string& to, LinkFault fault);
+  void ClearFaults();
 
   size_t open_streams() const { return streams_.size(); }
 
@@ -57,11 +69,13 @@ class MemoryNetwork {
 
   Duration DelayOf(const std::string& from, const std::string& to, size_t size_bytes) const;
   bool IsBroken(const std::string& a, const std::string& b) const;
+  LinkFault FaultOf(const std::string& from, const std::string& to) const;
 
   Delay delay_;
   Piece piece_;
   std::set<Link> stalled_;  // from, to
   std::set<Link> broken_;   // both orders
+  std::map<Link, LinkFault> faults_;  // from, to
   std::map<std::string, MemoryListener*> listeners_;
   std::map<uint64_t, MemoryStream*> streams_;  // by age
   uint64_t next_stream_ = 1;

@@ -8,6 +8,12 @@
 #include "lib/base/check.h"
 
 namespace storpool::env {
+namespace {
+
+constexpr size_t kSmallPacketBytesMax = 1460;
+constexpr uint64_t kBytesBeforeReset = 10u << 10;
+
+}  // namespace
 
 MemoryStream::MemoryStream(MemoryNetwork& hub, Reactor& reactor, std::string host,
                            std::string peer_host, std::string peer_address, StreamHandler* handler)
@@ -37,7 +43,12 @@ bool MemoryStream::Between(const std::string& a, const std::string& b) const {
   return (host_ == a && peer_host_ == b) || (host_ == b && peer_host_ == a);
 }
 
-bool MemoryStream::Stalled() const { return hub_.stalled_.contains({peer_host_, host_}); }
+// Whether the next delivery is held up.
+bool MemoryStream::Stalled() const {
+  const LinkFault fault = hub_.FaultOf(peer_host_, host_);
+  return hub_.stalled_.contains({peer_host_, host_}) || fault == LinkFault::kNoRoute ||
+         (fault == LinkFault::kSmallPacketsOnly && in_.front().bytes.size() > kSmallPacketBytesMax);
+}
 
 void MemoryStream::Send(std::span<const uint8_t> bytes) {
   if (closed_) return;
@@ -56,6 +67,11 @@ void MemoryStream::ResumeReading() {
 void MemoryStream::OnPhase(Phase) {
   if (out_.empty() || !connected_ || peer_ == nullptr) return;
   const size_t size = out_.size();
+  sent_bytes_ += size;
+  if (sent_bytes_ > kBytesBeforeReset && hub_.FaultOf(host_, peer_host_) == LinkFault::kReset) {
+    peer_->Reset();
+    return Reset();
+  }
   peer_->Deliver({Delivery::Kind::kBytes, {}, std::exchange(out_, {}), {}}, size);
   handler_->OnDrained();
 }
@@ -76,17 +92,14 @@ void MemoryStream::DeliverClosed(absl::Status reason) {
   Deliver({Delivery::Kind::kClosed, {}, {}, std::move(reason)}, 0);
 }
 
-void MemoryStream::Reset() {
+void MemoryStream::Reset(const std::string& error) {
   if (reset_) return;
   reset_ = true;
   if (peer_ != nullptr) std::exchange(peer_, nullptr)->peer_ = nullptr;
   if (listener_ != nullptr) std::exchange(listener_, nullptr)->Forget(this);
   in_.clear();
   in_.push_back(
-      {Delivery::Kind::kClosed,
-       reactor_.clock().Now(),
-       {},
-       absl::UnavailableError(absl::StrCat("connection with ", peer_address_, " was reset"))});
+      {Delivery::Kind::kClosed, reactor_.clock().Now(), {}, absl::UnavailableError(error)});
   timer_.StartAt(in_.front().at);
 }
 

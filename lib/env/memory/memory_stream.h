@@ -33,7 +33,8 @@ class MemoryStream : public Stream, private PhaseHook {
   // Behind everything that is still on its way.
   void DeliverClosed(absl::Status reason);
   // The connection breaks: what is still on its way is lost, stalled and paused or not.
-  void Reset();
+  void Reset() { Reset("connection with " + peer_address_ + " was reset"); }
+  void Reset(const std::string& error);
   void Arm();
   bool Between(const std::string& a, const std::string& b) const;
   const std::string& host() const { return host_; }
@@ -67,6 +68,7 @@ class MemoryStream : public Stream, private PhaseHook {
   bool closed_ = false;
   bool paused_ = false;
   bool reset_ = false;
+  uint64_t sent_bytes_ = 0;
   std::vector<uint8_t> out_;
   std::deque<Delivery> in_;
   Instant last_at_;
