@@ -91,9 +91,10 @@ void Client::OnConnectionReady(NodeConnection& connection) {
 
 void Client::OnConnectionLost(NodeConnection& connection, bool was_ready,
                               const absl::Status& reason) {
-  log_.Log(was_ready ? env::LogLevel::kWarning : env::LogLevel::kDebug, "client",
+  const bool is_news = connection.is_bad() ? connection.has_just_gone_bad() : was_ready;
+  log_.Log(is_news ? env::LogLevel::kWarning : env::LogLevel::kDebug, "client",
            absl::StrCat("node ", connection.address(), ": ", reason.message()));
-  if (absl::IsDeadlineExceeded(reason)) SaySilent(connection.address());
+  if (connection.is_bad()) ReportBadLink(connection.address(), reason);
   EachVolume([&](Volume& volume) { volume.OnConnectionLost(connection, was_ready); });
 }
 
@@ -343,11 +344,12 @@ void Client::Tick() {
 }
 
 // Metadata may know better ways to the chains of that node.
-void Client::SaySilent(const std::string& address) {
+void Client::ReportBadLink(const std::string& address, const absl::Status& reason) {
   if (!registered_) return;
   ToMetadata message;
   message.mutable_suspect()->set_address(address);
-  message.mutable_suspect()->set_silent(true);
+  message.mutable_suspect()->set_silent(absl::IsDeadlineExceeded(reason));
+  message.mutable_suspect()->set_error(std::string(reason.message()));
   metadata_.Send(message);
 }
 

@@ -177,7 +177,7 @@ class Client final : private control::MetadataLink::Handler,
   void TakeChanges(const directory::Changes& changes);
   void AskForWhole(const std::string& section);
   void Alarm(const std::string& text);
-  void SaySilent(const std::string& address);
+  void ReportBadLink(const std::string& address, const absl::Status& reason);
 
   // Snapshots (client_snapshots.cc).
   void OnSnapshotHold(const SnapshotHold& hold);

@@ -255,6 +255,7 @@ void Client::SendHeartbeat() {
   if (const auto oldest = OldestOpenRequest()) *heartbeat.mutable_oldest_request() = *oldest;
   metadata_.Send(message);
   RepeatSnapshots();
+  if (!volumes_.empty()) connections_.ProbeBadLinks(directory_);
 }
 
 void Client::SendReady(const Attached& attached, bool is_attached, const absl::Status& error) {

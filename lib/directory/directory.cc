@@ -241,6 +241,11 @@ std::string_view Directory::AddressOf(DiskId disk) const {
   return it == addresses_.end() ? std::string_view() : std::string_view(it->second);
 }
 
+bool Directory::HasDiskAt(std::string_view address) const {
+  return std::any_of(addresses_.begin(), addresses_.end(),
+                     [&](const auto& disk) { return disk.second == address; });
+}
+
 uint32_t Directory::ChainsOf(TableId table) const {
   const auto it = tables_.find(table);
   return it == tables_.end() ? 0 : it->second;

@@ -60,6 +60,7 @@ class Directory {
 
   // The address of the reactor that owns the disk; empty if unknown. Valid until the next Apply.
   std::string_view AddressOf(DiskId disk) const;
+  bool HasDiskAt(std::string_view address) const;
   // How many chains the table has; 0 if the table is not known. Configs of its
   // chains may still be on their way.
   uint32_t ChainsOf(TableId table) const;

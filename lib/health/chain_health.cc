@@ -16,6 +16,18 @@ bool DiskIsUp(uint32_t disk, const metadata::State& state) {
   return record != nullptr && record->disk().state() == Disk::UP;
 }
 
+// A member cannot finish a resync across a bad link.
+bool CanSync(uint32_t disk, const ChainConfig& config, const metadata::State& state,
+             const metadata::LiveView& live) {
+  if (!DiskIsUp(disk, state)) return false;
+  const uint32_t node = state.FindDisk(disk)->disk().node();
+  return std::ranges::none_of(config.members(), [&](const ChainMember& member) {
+    const metadata::DiskRecord* mirror = state.FindDisk(member.disk());
+    return member.role() == CHAIN_ROLE_SERVING && mirror != nullptr &&
+           live.bad_links().AreApart(node, mirror->disk().node());
+  });
+}
+
 Disk::SoftEject SoftEjectOf(uint32_t disk, const metadata::State& state) {
   const metadata::DiskRecord* record = state.FindDisk(disk);
   return record == nullptr ? Disk::SOFT_EJECT_OFF : record->disk().soft_eject();
@@ -76,7 +88,7 @@ ChainHealth HealthOf(uint32_t chain, const metadata::ChainRecord& record, uint32
     if (member.role() == CHAIN_ROLE_SERVING) {
       ++serving;
       served_by.insert(member.disk());
-    } else if (member.role() == CHAIN_ROLE_SYNCING && DiskIsUp(member.disk(), state)) {
+    } else if (member.role() == CHAIN_ROLE_SYNCING && CanSync(member.disk(), named, state, live)) {
       // One that comes new to a chain that lacks nobody is no matter of health.
       const auto& arriving = record.arriving();
       if (std::find(arriving.begin(), arriving.end(), member.disk()) == arriving.end()) {

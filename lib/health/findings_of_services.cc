@@ -73,12 +73,12 @@ void AddDuplicate(const std::string& subject, const std::string& origin, const s
               {"systemctl disable --now " + unit}, origin);
 }
 
-void AddBadLink(const std::string& ends, const std::string& machine, Findings& findings) {
+void AddBadLink(const std::string& ends, const std::string& complaint, const std::string& machine,
+                Findings& findings) {
   findings
       .Add(Finding::WARNING, "link-bad", ends,
            ends + " cannot reach each other: check the network between them")
-      .Because(
-          "both can reach metadata, so packets are lost between the two, in one or both directions")
+      .Because("both can reach metadata, but connections between the two fail; " + complaint)
       .Until("no failure has been reported for 6 s (up to a minute if the link is flapping)")
       .Remedy("fix the network between them (firewall, routes, MTU, cables); this command tests it",
               {"storpoolctl doctor"}, machine);
@@ -129,11 +129,12 @@ Findings OfLinks(const metadata::Leader& leader) {
   Findings findings;
   const metadata::BadLinks& links = leader.live().bad_links();
   for (const auto& [one, other] : links.nodes()) {
-    AddBadLink(absl::StrCat("nodes ", one, " and ", other), Subject("node", one), findings);
+    AddBadLink(absl::StrCat("nodes ", one, " and ", other), links.ComplaintOf({one, other}),
+               Subject("node", one), findings);
   }
   for (const auto& [client, nodes] : links.clients()) {
     AddBadLink(absl::StrCat("client ", client, " and node ", absl::StrJoin(nodes, ", ")),
-               Subject("client", client), findings);
+               links.ComplaintOf(client, *nodes.begin()), Subject("client", client), findings);
   }
   return findings;
 }

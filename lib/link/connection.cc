@@ -19,6 +19,12 @@ constexpr Duration kTick = Duration::Millis(kTickMs);
 constexpr int kSilentTicksMax = 3;
 static_assert(kTickMs * kSilentTicksMax < kEjectionMs, "a dead link is seen before a name");
 
+// A path with an MTU mismatch passes only small packets. A probe fills a jumbo frame, so on such a
+// path the connection goes silent, and no new one becomes ready. Only nodes repeat it between
+// themselves: they are few, and their verdict removes a node that metadata cannot reach either.
+constexpr size_t kProbeBytes = 9216;
+constexpr uint32_t kTicksPerProbe = 3;
+
 // A hello lists the sender's disks and nothing longer.
 constexpr uint32_t kHelloPayloadBytesMax = 4 + (kDiskIdMax + 1) * 18;
 
@@ -67,6 +73,7 @@ void Connection::Fail(const absl::Status& reason) {
 
 void Connection::OnConnected() {
   state_ = State::kAwaitHello;
+  SendKeepAlives(kProbeBytes);
   SendHello(false);
 }
 
@@ -116,6 +123,7 @@ absl::Status Connection::OnHello(const wire::Hello& hello) {
   SP_RETURN_IF_ERROR(CheckPeer(hello));
   if (accepted_ && state_ == State::kAwaitHello) {
     peer_ = hello;
+    SendKeepAlives(kProbeBytes);
     SendHello(true);
     state_ = State::kAwaitProof;
     return absl::OkStatus();
@@ -165,6 +173,13 @@ void Connection::SendHello(bool with_proof) {
   Queue({head, head_bytes}, payload);
 }
 
+// Keep-alive frames are padding that every release ignores.
+void Connection::SendKeepAlives(size_t size_bytes) {
+  uint8_t frame[kFrameHeaderBytes];
+  const size_t frame_bytes = wire::EncodeKeepAlive(frame);
+  for (size_t sent = 0; sent < size_bytes; sent += frame_bytes) Queue({frame, frame_bytes}, {});
+}
+
 void Connection::Queue(std::span<const uint8_t> head, const wire::Payload& payload) {
   SP_CHECK(Takes(static_cast<wire::FrameType>(head[offsetof(wire::FrameHeader, type)])));
   sent_ = true;
@@ -182,9 +197,10 @@ void Connection::OnTick() {
             : absl::StrCat("has not responded for ", kSilentTicksMax * kTickMs, " ms");
     return Fail(absl::DeadlineExceededError(what));
   }
-  if (state_ == State::kReady && !sent_) {
-    uint8_t head[kFrameHeaderBytes];
-    Queue({head, wire::EncodeKeepAlive(head)}, {});
+  if (state_ == State::kReady) {
+    const bool between_nodes = !local_.self.is_client && !peer_.is_client;
+    if (between_nodes && ++ticks_ % kTicksPerProbe == 0) SendKeepAlives(kProbeBytes);
+    if (!sent_) SendKeepAlives(kFrameHeaderBytes);
   }
   sent_ = false;
   tick_.StartIn(kTick);

@@ -100,6 +100,7 @@ class Connection : private env::StreamHandler, private wire::FrameReader::Sink {
 
   void Queue(std::span<const uint8_t> head, const wire::Payload& payload);
   void SendHello(bool with_proof);
+  void SendKeepAlives(size_t size_bytes);
   absl::Status OnHello(const wire::Hello& hello);
   absl::Status CheckPeer(const wire::Hello& hello) const;
   Digest ProofOf(const wire::Hello& who, bool by_acceptor) const;
@@ -120,6 +121,7 @@ class Connection : private env::StreamHandler, private wire::FrameReader::Sink {
   bool heard_ = true;  // since the last tick
   bool sent_ = true;   // since the last tick
   int silent_ticks_ = 0;
+  uint32_t ticks_ = 0;
   std::unique_ptr<env::Stream> stream_;
 };
 

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/limits.h"
+#include "lib/link/failure_streak.h"
 #include "lib/node/chain_table.h"
 #include "lib/node/leases.h"
 #include "lib/node/peer_links.h"
@@ -15,8 +16,6 @@ namespace {
 
 constexpr Duration kRetryFirst = Duration::Millis(10);
 constexpr Duration kRetryMax = Duration::Millis(1000);
-// A neighbour that was there and cannot be reached for this long is suspected (design 6.7).
-constexpr Duration kSuspectAfter = Duration::Millis(1000);
 
 bool Names(const wire::Hello& hello, DiskId disk) {
   return std::ranges::any_of(hello.disks, [&](const auto& here) { return here.disk == disk; });
@@ -52,6 +51,16 @@ class Peers::Peer : public link::Connection::Handler {
     Release(reason);
     Retry();
   }
+  // As Drop, but counts against the link.
+  void Fail(const absl::Status& reason) {
+    Drop(reason);
+    if (failures_.OnFailure(reason, peers_.services_.reactor.Now())) {
+      peers_.services_.Log(
+          env::LogLevel::kWarning,
+          absl::StrCat("cannot reach node ", node_.value(), ": ", reason.message()));
+    }
+    if (failures_.is_bad()) peers_.reports_.Suspect(node_, reason);
+  }
   void Stop() {
     timer_.Stop();
     if (connection_ != nullptr) connection_->Close();
@@ -84,11 +93,11 @@ class Peers::Peer : public link::Connection::Handler {
   void OnReady(link::Connection& connection) override {
     const wire::Hello& hello = connection.peer();
     if (hello.is_client || hello.node != node_) {
-      return Drop(absl::FailedPreconditionError(
+      return Fail(absl::FailedPreconditionError(
           absl::StrCat("at ", address_, " there is ", connection.peer_name())));
     }
     retry_ = kRetryFirst;
-    lost_since_.reset();
+    failures_.OnReady(peers_.services_.reactor.Now());
     peers_.services_.Log(env::LogLevel::kInfo,
                          absl::StrCat("connected with ", connection.peer_name()));
     peers_.links_.Add(node_, connection);
@@ -100,13 +109,7 @@ class Peers::Peer : public link::Connection::Handler {
     peers_.OnMessage(*this, connection, std::move(message));
   }
 
-  void OnClosed(link::Connection&, const absl::Status& reason) override {
-    Release(reason);
-    // Then it has been silent for seconds already.
-    const bool silent = absl::IsDeadlineExceeded(reason);
-    if (silent) peers_.reports_.Suspect(node_, silent);
-    Retry();
-  }
+  void OnClosed(link::Connection&, const absl::Status& reason) override { Fail(reason); }
 
   void Release(const absl::Status& reason) {
     if (connection_ == nullptr) return;
@@ -117,7 +120,6 @@ class Peers::Peer : public link::Connection::Handler {
     s.Log(news ? env::LogLevel::kWarning : env::LogLevel::kDebug,
           absl::StrCat("connection with node ", node_.value(),
                        " ended: ", std::string(reason.message())));
-    if (!lost_since_) lost_since_ = s.reactor.Now();
     const link::Connection& former = *connection_;
     connection_->Close();
     s.graveyard.Bury(std::move(connection_));
@@ -134,11 +136,7 @@ class Peers::Peer : public link::Connection::Handler {
   }
 
   void Retry() {
-    Services& s = peers_.services_;
     if (peers_.stopped_) return;
-    if (lost_since_ && s.reactor.Now() - *lost_since_ >= kSuspectAfter) {
-      peers_.reports_.Suspect(node_, false);
-    }
     timer_.StartIn(retry_);
     retry_ = std::min(retry_ * 2, kRetryMax);
   }
@@ -149,7 +147,7 @@ class Peers::Peer : public link::Connection::Handler {
   std::unique_ptr<link::Connection> connection_;  // connecting or ready
   std::vector<DiskId> disks_;                     // that are connected through it
   Duration retry_ = kRetryFirst;
-  std::optional<Instant> lost_since_;
+  link::FailureStreak failures_;
   env::Timer timer_;
 };
 
@@ -215,7 +213,7 @@ void Peers::OnMessage(Peer& peer, link::Connection& connection, wire::Message&& 
     if (links_.Find(common->from) == &connection) {
       chains_.Deliver(std::move(message));
     } else if (!Names(connection.peer(), common->from)) {
-      peer.Drop(absl::DataLossError(absl::StrCat("it sent a message for disk ",
+      peer.Fail(absl::DataLossError(absl::StrCat("it sent a message for disk ",
                                                  common->from.value(), ", which is not its own")));
     }
   } else if (const auto* request = std::get_if<wire::PromiseRequest>(&message)) {
@@ -223,7 +221,7 @@ void Peers::OnMessage(Peer& peer, link::Connection& connection, wire::Message&& 
   } else if (const auto* answer = std::get_if<wire::PromiseAnswer>(&message)) {
     leases_.OnAnswer(peer.node(), *answer);
   } else {
-    peer.Drop(absl::DataLossError(absl::StrCat("it sent a ", wire::TypeName(wire::TypeOf(message)),
+    peer.Fail(absl::DataLossError(absl::StrCat("it sent a ", wire::TypeName(wire::TypeOf(message)),
                                                ", which only clients may send")));
   }
 }

@@ -31,10 +31,11 @@ void Reports::Alarm(const std::string& text) {
   Send(message);
 }
 
-void Reports::Suspect(NodeId node, bool silent) {
+void Reports::Suspect(NodeId node, const absl::Status& why) {
   ToMetadata message;
   message.mutable_suspect()->set_node(node.value());
-  message.mutable_suspect()->set_silent(silent);
+  message.mutable_suspect()->set_silent(absl::IsDeadlineExceeded(why));
+  message.mutable_suspect()->set_error(Legible(std::string(why.message())));
   Send(message);
 }
 

@@ -31,7 +31,7 @@ class Reports {
   void Send(const ToMetadata& message);
   void Alarm(const std::string& text);
   // `silent`: it does not even refuse.
-  void Suspect(NodeId node, bool silent);
+  void Suspect(NodeId node, const absl::Status& why);
   // kCancelled: it was removed on purpose.
   void DiskFailed(DiskId disk, const absl::Status& why);
   // It begins another life: how the last one ended is not repeated.

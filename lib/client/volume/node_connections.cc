@@ -54,6 +54,7 @@ void NodeConnection::OnReady(link::Connection&) {
   was_ready_ = true;
   timer_.Stop();
   last_message_ = local_.reactor.Now();
+  failures_.OnReady(last_message_);
   events_.OnConnectionReady(*this);
 }
 
@@ -76,6 +77,7 @@ void NodeConnection::Lost(const absl::Status& reason) {
   // Never opened again in this turn: the old link may be what is calling.
   not_before_ = local_.reactor.Now() + delay_;
   delay_ = std::min(delay_ * 2, kReconnectMax);
+  has_just_gone_bad_ = failures_.OnFailure(reason, local_.reactor.Now());
   events_.OnConnectionLost(*this, was_ready, reason);
 }
 
@@ -101,6 +103,13 @@ NodeConnection& NodeConnections::At(std::string_view address) {
              .first;
   }
   return *it->second;
+}
+
+void NodeConnections::ProbeBadLinks(const directory::Directory& directory) {
+  for (const auto& [address, connection] : connections_) {
+    if (connection->is_bad() && !connection->ready() && directory.HasDiskAt(address))
+      connection->Want();
+  }
 }
 
 }  // namespace storpool::client

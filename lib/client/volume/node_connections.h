@@ -12,9 +12,11 @@
 #include <string_view>
 
 #include "lib/client/volume/times.h"
+#include "lib/directory/directory.h"
 #include "lib/env/reactor.h"
 #include "lib/env/stream.h"
 #include "lib/link/connection.h"
+#include "lib/link/failure_streak.h"
 
 namespace storpool::client {
 
@@ -37,6 +39,9 @@ class NodeConnection final : public link::Connection::Handler {
 
   const std::string& address() const { return address_; }
   bool ready() const { return state_ == State::kReady; }
+  // As of the last failure.
+  bool is_bad() const { return failures_.is_bad(); }
+  bool has_just_gone_bad() const { return has_just_gone_bad_; }
   // Connects, now or, after failures, a little later.
   void Want();
   // Only when ready(). Payloads go by reference; all of a turn leaves with one system call.
@@ -71,6 +76,8 @@ class NodeConnection final : public link::Connection::Handler {
   Instant not_before_;
   Instant last_message_;
   bool was_ready_ = false;
+  link::FailureStreak failures_;
+  bool has_just_gone_bad_ = false;
   Duration delay_ = kReconnectFirst;
   absl::Status drop_reason_;
   env::Timer timer_;  // kWaiting: until the next try; kOpening: until it is given up
@@ -83,6 +90,9 @@ class NodeConnections {
       : local_(local), network_(network), events_(events) {}
 
   NodeConnection& At(std::string_view address);
+  // Tries bad links to the nodes of `directory` again. Requests avoid them, so nothing else would
+  // tell whether they are still bad.
+  void ProbeBadLinks(const directory::Directory& directory);
 
  private:
   const link::Local& local_;

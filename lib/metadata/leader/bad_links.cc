@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "absl/strings/str_cat.h"
+
 namespace storpool::metadata {
 namespace {
 
@@ -9,6 +11,12 @@ namespace {
 constexpr Duration kLastsFirst = Duration::Seconds(6);
 constexpr Duration kLastsMax = Duration::Seconds(60);
 constexpr Duration kForgotten = Duration::Seconds(600);
+
+std::string Complaint(const char* kind, uint32_t id, uint32_t about, const std::string& error) {
+  constexpr size_t kErrorBytesMax = 512;
+  const bool shows_error = !error.empty() && error.size() <= kErrorBytesMax;
+  return absl::StrCat(kind, " ", id, " cannot reach node ", about, shows_error ? ": " + error : "");
+}
 
 template <class Links>
 void Forget(Links& links, Instant now) {
@@ -20,27 +28,34 @@ void Forget(Links& links, Instant now) {
 
 }  // namespace
 
-bool BadLinks::Complain(Link& link, Instant now) {
+bool BadLinks::Complain(Link& link, std::string complaint, Instant now) {
   const bool was_good = !link.bad;
   if (was_good) {
     link.lasts = link.lasts == Duration() ? kLastsFirst : std::min(link.lasts * 2, kLastsMax);
   }
   link.bad = true;
+  link.complaint = std::move(complaint);
   link.last_complaint = now;
   return was_good;
 }
 
-bool BadLinks::NodeComplains(uint32_t node, uint32_t about, Instant now) {
-  return Complain(nodes_[std::minmax(node, about)], now);
+bool BadLinks::NodeComplains(uint32_t node, uint32_t about, Instant now, const std::string& error) {
+  return Complain(nodes_[std::minmax(node, about)], Complaint("node", node, about, error), now);
 }
 
-bool BadLinks::ClientComplains(uint32_t client, uint32_t about, Instant now) {
-  return Complain(clients_[{client, about}], now);
+bool BadLinks::ClientComplains(uint32_t client, uint32_t about, Instant now,
+                               const std::string& error) {
+  return Complain(clients_[{client, about}], Complaint("client", client, about, error), now);
 }
 
 void BadLinks::ForgetOld(Instant now) {
   Forget(nodes_, now);
   Forget(clients_, now);
+}
+
+bool BadLinks::AreApart(uint32_t node, uint32_t other) const {
+  const auto link = nodes_.find(std::minmax(node, other));
+  return link != nodes_.end() && link->second.bad;
 }
 
 std::set<NodePair> BadLinks::nodes() const {

@@ -22,8 +22,8 @@ namespace storpool::metadata {
 class BadLinks {
  public:
   // True if this is news.
-  bool NodeComplains(uint32_t node, uint32_t about, Instant now);
-  bool ClientComplains(uint32_t client, uint32_t about, Instant now);
+  bool NodeComplains(uint32_t node, uint32_t about, Instant now, const std::string& error = "");
+  bool ClientComplains(uint32_t client, uint32_t about, Instant now, const std::string& error = "");
   // Called every tick.
   void ForgetOld(Instant now);
 
@@ -31,15 +31,22 @@ class BadLinks {
   std::set<NodePair> nodes() const;
   // By client: nodes that it does not hear.
   std::map<uint32_t, std::set<uint32_t>> clients() const;
+  bool AreApart(uint32_t node, uint32_t other) const;
+  // The last complaint about a bad link: "node 1 cannot reach node 2: ERROR".
+  const std::string& ComplaintOf(const NodePair& nodes) const { return nodes_.at(nodes).complaint; }
+  const std::string& ComplaintOf(uint32_t client, uint32_t node) const {
+    return clients_.at({client, node}).complaint;
+  }
 
  private:
   struct Link {
     Instant last_complaint;
     Duration lasts;  // without another complaint
     bool bad = false;
+    std::string complaint;
   };
   // Returns whether it was good before.
-  static bool Complain(Link& link, Instant now);
+  static bool Complain(Link& link, std::string complaint, Instant now);
 
   std::map<NodePair, Link> nodes_;
   std::map<std::pair<uint32_t, uint32_t>, Link> clients_;  // client, node

@@ -6,6 +6,20 @@
 #include "lib/metadata/state/maintenance.h"
 
 namespace storpool::metadata {
+namespace {
+
+// A node refuses connections until shortly before it registers, and drops them when it registers
+// with another disk. Reports of that are still arriving afterwards.
+constexpr Duration kGraceAfterRegistration = Duration::Seconds(2);
+
+// Otherwise the node itself is down, starting or stopping.
+bool BlamesLink(const Suspect& message, const PeerFacts& node, Duration heartbeat, Instant now) {
+  if (!node.up || node.stopped || now - node.last_heard >= heartbeat * 2) return false;
+  if (message.error().empty()) return message.silent();  // from an older release
+  return now - node.registered_at >= kGraceAfterRegistration;
+}
+
+}  // namespace
 
 void Ejection::OnNodeHere(uint32_t node) {
   detection_.Heard(node, context_.Now());
@@ -27,11 +41,10 @@ void Ejection::OnSuspect(const PeerState& peer, const Suspect& message) {
   const uint32_t node = about->second.id();
   if (is_node && node == peer.id) return;
   if (is_node) detection_.Suspected(node, now);
-  const PeerFacts facts = context_.live.node(node);
-  const bool heard = facts.up && now - facts.last_heard < context_.options.heartbeat * 2;
-  if (!message.silent() || !heard) return;
-  const bool news = is_node ? context_.live.bad_links().NodeComplains(peer.id, node, now)
-                            : context_.live.bad_links().ClientComplains(peer.id, node, now);
+  if (!BlamesLink(message, context_.live.node(node), context_.options.heartbeat, now)) return;
+  BadLinks& links = context_.live.bad_links();
+  const bool news = is_node ? links.NodeComplains(peer.id, node, now, message.error())
+                            : links.ClientComplains(peer.id, node, now, message.error());
   if (!news) return;
   context_.AddAlarm(NameOf(peer),
                     absl::StrCat("cannot reach node ", node, ", although both reach metadata: ",

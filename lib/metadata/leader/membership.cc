@@ -72,7 +72,10 @@ ChainCompany Membership::CompanyNow() const {
     for (auto it = all.lower_bound({client, 0}); it != all.end() && it->first == client; ++it) {
       const Volume* volume = state_.FindVolume(it->second);
       const Line* line = volume == nullptr ? nullptr : state_.FindLine(volume->lineage());
-      if (line != nullptr) unheard[line->table()].insert(nodes.begin(), nodes.end());
+      while (line != nullptr) {  // A clone reads from the tables of its parents, too.
+        unheard[line->table()].insert(nodes.begin(), nodes.end());
+        line = line->has_foreign_parent() ? state_.FindLine(line->parent_lineage()) : nullptr;
+      }
     }
   }
   return {context_.live.bad_links().nodes(), std::move(unheard)};
