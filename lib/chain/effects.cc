@@ -21,6 +21,7 @@ template void Effects::Add(SetCommitted effect);
 template void Effects::Add(StoreRead effect);
 template void Effects::Add(StoreExtent effect);
 template void Effects::Add(StoreLastLayer effect);
+template void Effects::Add(StoreNewBlocks effect);
 template void Effects::Add(StoreScan effect);
 template void Effects::Add(StoreListChunks effect);
 template void Effects::Add(StorePendingAbove effect);

@@ -107,6 +107,11 @@ struct StoreLastLayer {
   uint64_t id = 0;
   LineageId lineage;
 };
+// -> OnStoreNewBlocks: how many of these blocks have no committed data in this layer.
+struct StoreNewBlocks {
+  uint64_t id = 0;
+  Place place;
+};
 // -> OnStoreScan: committed entries of one chunk above a version, a step at a time (5.6).
 struct StoreScan {
   uint64_t id = 0;
@@ -129,7 +134,11 @@ struct StorePendingAbove {
 
 // ---- Room (4.11) ----------------------------------------------------------------------------
 
-enum class RoomFor : uint8_t { kCredit, kSync };
+enum class RoomFor : uint8_t {
+  kCredit,
+  kSync,       // in advance, for whatever a resync may bring
+  kSyncEntry,  // for the new blocks of an entry that a resync has brought
+};
 
 // -> OnRoom
 struct Reserve {
@@ -222,9 +231,9 @@ struct Alarm {
 };
 
 using Effect = std::variant<Persist, SetCommitted, StoreRead, StoreExtent, StoreLastLayer,
-                            StoreScan, StoreListChunks, StorePendingAbove, Reserve, ReturnRoom,
-                            Send, AnswerWrite, AnswerRead, HintConfig, NameAgainst, NeedLine,
-                            OpenReady, LevelFailed, EpochEnds, Promotable, Raised, Alarm>;
+                            StoreNewBlocks, StoreScan, StoreListChunks, StorePendingAbove, Reserve,
+                            ReturnRoom, Send, AnswerWrite, AnswerRead, HintConfig, NameAgainst,
+                            NeedLine, OpenReady, LevelFailed, EpochEnds, Promotable, Raised, Alarm>;
 
 // A list that keeps its memory. While executing it the shell may call replicas with the same list:
 // what they add stands behind and is executed in its turn.

@@ -24,6 +24,7 @@ void TakeCommon(ReplicaState& s, const wire::Common& common, Instant now, Effect
   LearnCommitted(s, common.committed, out);
   if (s.role == Role::kSyncing && common.from == s.named().tail().disk) {
     OnSourceCommitted(s, common.committed, out);
+    PumpIntake(s, now, out);
   }
 }
 
@@ -59,10 +60,10 @@ struct Dispatch {
   }
   void operator()(wire::SyncOpen& m) { OnSyncOpen(s, m, now, out); }
   void operator()(wire::SyncBegin& m) { OnSyncBegin(s, m, out); }
-  void operator()(wire::SyncStream& m) { OnSyncStream(s, std::move(m), now, out); }
-  void operator()(wire::SyncScan& m) { OnSyncScanned(s, std::move(m), now, out); }
-  void operator()(wire::SyncChunkEnd& m) { OnSyncChunkEnd(s, m, out); }
-  void operator()(wire::SyncScanEnd& m) { OnSyncScanEnd(s, m, out); }
+  void operator()(wire::SyncStream& m) { OnSyncData(s, std::move(m), now, out); }
+  void operator()(wire::SyncScan& m) { OnSyncData(s, std::move(m), now, out); }
+  void operator()(wire::SyncChunkEnd& m) { OnSyncData(s, m, now, out); }
+  void operator()(wire::SyncScanEnd& m) { OnSyncData(s, m, now, out); }
   void operator()(wire::SyncAck& m) { OnSyncAck(s, m, now, out); }
   void operator()(wire::SyncEnd& m) {
     OnSyncEndAtSource(s, m);
@@ -265,12 +266,17 @@ void Replica::OnDurable(uint64_t record_number, Instant now, Effects& out) {
   }
   AdvanceDurable(s, now, out);
   AdvanceSync(s, out);
+  PumpIntake(s, now, out);
   LeveledIfDurable(s, out);
   ReportRaised(s, out);
 }
 
 void Replica::OnStoreLastLayer(uint64_t id, LayerId layer, Instant now, Effects& out) {
   OnLastLayer(*state_, id, layer, now, out);
+}
+
+void Replica::OnStoreNewBlocks(uint64_t id, uint32_t blocks, Instant now, Effects& out) {
+  OnNewBlocks(*state_, id, blocks, now, out);
 }
 
 void Replica::OnStoreExtent(uint64_t id, BlockRange extent, Instant now, Effects& out) {
@@ -314,7 +320,7 @@ void Replica::OnStorePending(StorePendingResult&& result, Instant, Effects& out)
 }
 
 void Replica::OnRoom(const RoomAnswer& answer, Instant now, Effects& out) {
-  if (answer.asked.purpose == RoomFor::kSync) {
+  if (answer.asked.purpose != RoomFor::kCredit) {
     OnSyncRoom(*state_, answer, now, out);
   } else {
     OnCreditRoom(*state_, answer, now, out);
@@ -375,6 +381,8 @@ uint64_t Replica::scan_bytes_out() const {
 }
 
 uint64_t Replica::sync_room_bytes() const { return state_->sync_target.room_bytes; }
+
+uint64_t Replica::sync_borrowed_bytes() const { return state_->sync_target.borrowed_bytes; }
 
 const model::NamedConfig& Replica::config() const { return state_->config; }
 

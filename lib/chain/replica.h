@@ -120,6 +120,7 @@ class Replica {
   void OnDurable(uint64_t record_number, Instant now, Effects& out);
   void OnStoreRead(StoreReadResult&& result, Instant now, Effects& out);
   void OnStoreLastLayer(uint64_t id, LayerId layer, Instant now, Effects& out);
+  void OnStoreNewBlocks(uint64_t id, uint32_t blocks, Instant now, Effects& out);
   void OnStoreExtent(uint64_t id, BlockRange extent, Instant now, Effects& out);
   void OnStoreScan(StoreScanResult&& result, Instant now, Effects& out);
   void OnStoreChunks(uint64_t id, std::vector<ChunkSize> chunks, Instant now, Effects& out);
@@ -142,6 +143,8 @@ class Replica {
   uint64_t scan_bytes_out() const;
   // What it has reserved as the target of a resync, and has not used.
   uint64_t sync_room_bytes() const;
+  // What it has stored on loan as the target of a resync, and has not yet freed elsewhere (4.11).
+  uint64_t sync_borrowed_bytes() const;
   // The config that this member has adopted; epoch 0 if none.
   const model::NamedConfig& config() const;
   // For invariant checkers and tests; never for logic.

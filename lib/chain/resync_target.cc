@@ -8,63 +8,12 @@
 namespace storpool::chain {
 namespace {
 
-// Between two sessions of a target that is full: each sends again what stands of a chunk already.
-constexpr Duration kFullRetry = Duration::Seconds(2);
-
 DiskId Source(const ReplicaState& s) { return s.named().tail().disk; }
 
 bool IsOurs(const ReplicaState& s, const wire::SyncSession& session) {
   return s.role == Role::kSyncing && session == s.sync_target.session &&
          (s.sync_target.stage == SyncTarget::Stage::kOpening ||
           s.sync_target.stage == SyncTarget::Stage::kRunning);
-}
-
-void EndSession(ReplicaState& s, std::string reason, Instant now, Effects& out) {
-  const DiskId to = Source(s);
-  out.Add(Send{to, wire::SyncEnd{s.CommonTo(to), s.sync_target.session, std::move(reason)}});
-  BreakSync(s, out);
-  s.retry_at = std::min(s.retry_at, now + Duration::Millis(kMemberRetryMs));
-}
-
-void AskRoom(ReplicaState& s, Effects& out) {
-  if (s.sync_target.room_asked) return;
-  s.sync_target.room_asked = true;
-  out.Add(Reserve{RoomFor::kSync, kCreditPieceBytesMax});
-}
-
-// Takes room for `entry`. False: the disk is full, and the session ends rather than that it delays
-// commits, or takes what others were promised (4.11).
-bool TakeRoom(ReplicaState& s, const Entry& entry, Instant now, Effects& out) {
-  SyncTarget& sync = s.sync_target;
-  if (entry.payload.size() > sync.room_bytes) {
-    if (!sync.room_held_by_others) {
-      out.Add(Alarm{"chain " + ToString(s.chain) + ": disk " + std::to_string(s.self.disk.value()) +
-                    " is too full to be resynced"});
-    }
-    s.sync_from = now + kFullRetry;
-    EndSession(s, "the target is full", now, out);
-    return false;
-  }
-  sync.room_bytes -= entry.payload.size();
-  if (sync.room_bytes < kCreditLowBytes) AskRoom(s, out);
-  return true;
-}
-
-void SendOpen(ReplicaState& s, Effects& out) {
-  SyncTarget& sync = s.sync_target;
-  const DiskId to = Source(s);
-  sync.stage = SyncTarget::Stage::kOpening;
-  sync.session = {s.connected.at(to).incarnation, s.self.incarnation, ++sync.sessions_opened};
-  for (const ChunkKey& chunk : s.uncertain) s.chunk_bases[chunk] = Version();
-  auto it = s.chunk_bases.begin();
-  do {
-    wire::SyncOpen open{s.CommonTo(to), sync.session, false, s.base, {}};
-    while (it != s.chunk_bases.end() && open.chunk_bases.size() < kChunkBasesPerFrame) {
-      open.chunk_bases.push_back(*it++);
-    }
-    open.more = it != s.chunk_bases.end();
-    out.Add(Send{to, std::move(open)});
-  } while (it != s.chunk_bases.end());
 }
 
 Version NextInStream(const ReplicaState& s) {
@@ -120,6 +69,38 @@ void Acknowledge(ReplicaState& s, Effects& out) {
   out.Add(Promotable{s.self.disk, s.complete_up_to, sync.session});
 }
 
+void Apply(ReplicaState& s, wire::SyncStream& stream, Instant now, Effects& out) {
+  SyncTarget& sync = s.sync_target;
+  Entry& entry = stream.entry;
+  if (entry.version <= sync.stream_received) return;
+  if (entry.version != NextInStream(s)) return EndSync(s, "the stream has a hole", now, out);
+  sync.stream_received = entry.version;
+  entry.arrival = Arrival::kPending;
+  AddPending(s, entry, s.last_record + 1);
+  Append(s, out, AppendEntry{std::move(entry)});
+}
+
+void Apply(ReplicaState& s, wire::SyncScan& scan, Instant, Effects& out) {
+  SyncTarget& sync = s.sync_target;
+  sync.scan_bytes_received += ScanBytes(scan.entry);
+  scan.entry.arrival = Arrival::kCommitted;
+  scan.entry.number = 0;
+  const uint64_t record = Append(s, out, AppendEntry{std::move(scan.entry)});
+  sync.unscanned.push_back({record, sync.scan_bytes_received});
+}
+
+void Apply(ReplicaState& s, const wire::SyncChunkEnd& end, Instant, Effects& out) {
+  s.sync_target.chunks.push_back({end, s.last_record});
+  // Once a line: of a volume that was trimmed very many chunks may be on their way.
+  if (KnowsLine(s.sync_target, end)) return AdvanceSync(s, out);
+  out.Add(NeedLine{end.chunk.lineage, end.line_version});
+}
+
+void Apply(ReplicaState& s, const wire::SyncScanEnd&, Instant, Effects& out) {
+  s.sync_target.scan_ended = true;
+  AdvanceSync(s, out);
+}
+
 }  // namespace
 
 Version LowestBase(const ReplicaState& s) {
@@ -142,27 +123,29 @@ void StartSync(ReplicaState& s, Instant now, Effects& out) {
   if (!s.connected.contains(Source(s)) || now < s.sync_from) return;
   if (s.durable_record < s.last_record) return;  // what a former session brought: the disk may hang
   s.sync_target.stage = SyncTarget::Stage::kRoom;
-  AskRoom(s, out);
+  AskSyncRoom(s, out);
 }
 
-void OnSyncRoom(ReplicaState& s, const RoomAnswer& answer, Instant now, Effects& out) {
+void OpenSync(ReplicaState& s, Effects& out) {
   SyncTarget& sync = s.sync_target;
-  const uint64_t bytes = answer.asked.bytes;
-  const bool granted = answer.granted;
-  if (!sync.room_asked) {  // of a session that is over
-    if (granted) out.Add(ReturnRoom{bytes});
-    return;
-  }
-  sync.room_asked = false;
-  sync.room_held_by_others = answer.held_by_resyncs;
-  if (granted) sync.room_bytes += bytes;
-  if (sync.stage != SyncTarget::Stage::kRoom) return;
-  if (granted && s.connected.contains(Source(s))) return SendOpen(s, out);
-  if (!granted && !sync.room_held_by_others) {
-    out.Add(Alarm{"chain " + ToString(s.chain) + ": no space on disk " +
-                  std::to_string(s.self.disk.value()) + " to be resynced"});
-    s.sync_from = now + kFullRetry;
-  }
+  const DiskId to = Source(s);
+  sync.stage = SyncTarget::Stage::kOpening;
+  sync.session = {s.connected.at(to).incarnation, s.self.incarnation, ++sync.sessions_opened};
+  for (const ChunkKey& chunk : s.uncertain) s.chunk_bases[chunk] = Version();
+  auto it = s.chunk_bases.begin();
+  do {
+    wire::SyncOpen open{s.CommonTo(to), sync.session, false, s.base, {}};
+    while (it != s.chunk_bases.end() && open.chunk_bases.size() < kChunkBasesPerFrame) {
+      open.chunk_bases.push_back(*it++);
+    }
+    open.more = it != s.chunk_bases.end();
+    out.Add(Send{to, std::move(open)});
+  } while (it != s.chunk_bases.end());
+}
+
+void EndSync(ReplicaState& s, std::string reason, Instant now, Effects& out) {
+  const DiskId to = Source(s);
+  out.Add(Send{to, wire::SyncEnd{s.CommonTo(to), s.sync_target.session, std::move(reason)}});
   BreakSync(s, out);
   s.retry_at = std::min(s.retry_at, now + Duration::Millis(kMemberRetryMs));
 }
@@ -178,48 +161,14 @@ void OnSyncBegin(ReplicaState& s, const wire::SyncBegin& begin, Effects& out) {
   CommitUpTo(s, begin.stream_base, false, out);
 }
 
-void OnSyncStream(ReplicaState& s, wire::SyncStream&& stream, Instant now, Effects& out) {
-  SyncTarget& sync = s.sync_target;
-  if (!IsOurs(s, stream.session) || sync.stage != SyncTarget::Stage::kRunning) return;
-  Entry& entry = stream.entry;
-  if (entry.version <= sync.stream_received) return;
-  if (entry.version != NextInStream(s)) return EndSession(s, "the stream has a hole", now, out);
-  if (!TakeRoom(s, entry, now, out)) return;
-  sync.stream_received = entry.version;
-  entry.arrival = Arrival::kPending;
-  AddPending(s, entry, s.last_record + 1);
-  Append(s, out, AppendEntry{std::move(entry)});
-}
-
-void OnSyncScanned(ReplicaState& s, wire::SyncScan&& scan, Instant now, Effects& out) {
-  SyncTarget& sync = s.sync_target;
-  if (!IsOurs(s, scan.session) || sync.stage != SyncTarget::Stage::kRunning) return;
-  if (!TakeRoom(s, scan.entry, now, out)) return;
-  sync.scan_bytes_received += ScanBytes(scan.entry);
-  scan.entry.arrival = Arrival::kCommitted;
-  scan.entry.number = 0;
-  const uint64_t record = Append(s, out, AppendEntry{std::move(scan.entry)});
-  sync.unscanned.push_back({record, sync.scan_bytes_received});
-}
-
-void OnSyncChunkEnd(ReplicaState& s, const wire::SyncChunkEnd& end, Effects& out) {
-  if (!IsOurs(s, end.session) || s.sync_target.stage != SyncTarget::Stage::kRunning) return;
-  s.sync_target.chunks.push_back({end, s.last_record});
-  // Once a line: of a volume that was trimmed very many chunks may be on their way.
-  if (KnowsLine(s.sync_target, end)) return AdvanceSync(s, out);
-  out.Add(NeedLine{end.chunk.lineage, end.line_version});
+void ApplySyncData(ReplicaState& s, SyncData&& data, Instant now, Effects& out) {
+  std::visit([&](auto& message) { Apply(s, message, now, out); }, data);
 }
 
 void OnLineKnown(ReplicaState& s, const model::Line& line, Effects& out) {
   if (s.role != Role::kSyncing || s.sync_target.stage != SyncTarget::Stage::kRunning) return;
   LineVersion& newest = s.sync_target.lines[line.lineage];
   newest = std::max(newest, line.version);
-  AdvanceSync(s, out);
-}
-
-void OnSyncScanEnd(ReplicaState& s, const wire::SyncScanEnd& end, Effects& out) {
-  if (!IsOurs(s, end.session) || s.sync_target.stage != SyncTarget::Stage::kRunning) return;
-  s.sync_target.scan_ended = true;
   AdvanceSync(s, out);
 }
 

@@ -10,6 +10,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "absl/container/btree_map.h"
@@ -231,7 +232,11 @@ struct SyncSource {
   Instant announce_at = Instant::Max();
 };
 
-// resync_target.cc (5.6)
+// What a source sends in a running session. The target applies it in order.
+using SyncData =
+    std::variant<wire::SyncScanEnd, wire::SyncChunkEnd, wire::SyncScan, wire::SyncStream>;
+
+// resync_target.cc, resync_intake.cc (5.6)
 struct SyncTarget {
   enum class Stage : uint8_t { kIdle, kRoom, kOpening, kRunning };
   struct ScannedChunk {
@@ -241,6 +246,17 @@ struct SyncTarget {
   struct ScannedBytes {
     uint64_t record = 0;
     uint64_t total = 0;
+  };
+  struct Received {
+    SyncData data;
+    uint64_t query = 0;                                // for new_bytes; 0: not asked
+    std::optional<uint64_t> new_bytes = std::nullopt;  // of its payload, what replaces no data
+  };
+  // Repaid when the entry is durable and committed: the data that it replaces is then free.
+  struct Loan {
+    uint64_t record = 0;
+    Version pending;  // nothing: it was committed on arrival
+    uint64_t size_bytes = 0;
   };
   Stage stage = Stage::kIdle;
   wire::SyncSession session;
@@ -253,7 +269,10 @@ struct SyncTarget {
   Ring<ScannedChunk> chunks;     // ended, not yet counted
   uint64_t room_bytes = 0;       // reserved and not yet used
   bool room_asked = false;
-  bool room_held_by_others = false;  // why the last question was denied: the disk is not full
+  Ring<Received> intake;  // waits for space; bounded by the source's windows
+  Ring<Loan> loans;
+  uint64_t borrowed_bytes = 0;  // their sum
+  uint64_t loan_bytes_max = 0;
   bool scan_ended = false;
   bool complete = false;         // every chunk is scanned and durable
   uint64_t complete_record = 0;  // that says so (R16)
@@ -356,6 +375,7 @@ struct ReplicaState {
   std::vector<SyncSource> sync_sources;
   SyncTarget sync_target;
   Instant sync_from;  // the next one: this disk was full
+  Instant borrow_from;  // until then none begins without reserved space
   std::vector<FetchServe> fetch_serves;
 
   uint64_t last_query = 0;

@@ -242,12 +242,13 @@ bool OnSyncPending(ReplicaState& s, StorePendingResult& result, Effects& out);
 
 // ---- resync_target.cc (5.6) -----------------------------------------------------------------
 void StartSync(ReplicaState& s, Instant now, Effects& out);
-void OnSyncRoom(ReplicaState& s, const RoomAnswer& answer, Instant now, Effects& out);
+// Asks the source for a session.
+void OpenSync(ReplicaState& s, Effects& out);
 void OnSyncBegin(ReplicaState& s, const wire::SyncBegin& begin, Effects& out);
-void OnSyncStream(ReplicaState& s, wire::SyncStream&& stream, Instant now, Effects& out);
-void OnSyncScanned(ReplicaState& s, wire::SyncScan&& scan, Instant now, Effects& out);
-void OnSyncChunkEnd(ReplicaState& s, const wire::SyncChunkEnd& end, Effects& out);
-void OnSyncScanEnd(ReplicaState& s, const wire::SyncScanEnd& end, Effects& out);
+// The intake has found space for it.
+void ApplySyncData(ReplicaState& s, SyncData&& data, Instant now, Effects& out);
+// Breaks the session, tells the source, and tries again later.
+void EndSync(ReplicaState& s, std::string reason, Instant now, Effects& out);
 // W of the source, from any frame of it.
 void OnSourceCommitted(ReplicaState& s, Version committed, Effects& out);
 void OnSyncEndAtTarget(ReplicaState& s, const wire::SyncEnd& end, Instant now, Effects& out);
@@ -263,5 +264,13 @@ void RepeatSync(ReplicaState& s, Instant now, Effects& out);
 // F of this member as far as bases prove it.
 Version LowestBase(const ReplicaState& s);
 std::optional<Version> DurableBase(const ReplicaState& s);
+
+// ---- resync_intake.cc (4.11) ----------------------------------------------------------------
+void AskSyncRoom(ReplicaState& s, Effects& out);
+void OnSyncRoom(ReplicaState& s, const RoomAnswer& answer, Instant now, Effects& out);
+void OnSyncData(ReplicaState& s, SyncData&& data, Instant now, Effects& out);
+void OnNewBlocks(ReplicaState& s, uint64_t query, uint32_t blocks, Instant now, Effects& out);
+// Applies what has been received, as far as there is space.
+void PumpIntake(ReplicaState& s, Instant now, Effects& out);
 
 }  // namespace storpool::chain

@@ -210,7 +210,7 @@ class TargetTest : public StepsTest {
     end.session = state_.sync_target.session;
     end.chunk = {kLineage, ChunkIndex(chunk)};
     end.line_version = LineVersion(line_version);
-    OnSyncChunkEnd(state_, end, effects_);
+    OnSyncData(state_, end, Instant(), effects_);
   }
   void Learn(uint32_t line_version) {
     model::Line line;

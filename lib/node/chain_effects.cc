@@ -105,6 +105,14 @@ void ChainHost::Do(chain::StoreLastLayer&& e) {
   });
 }
 
+void ChainHost::Do(chain::StoreNewBlocks&& e) {
+  disk_.store().CountNewBlocks(e.place, [this, id = e.id](uint32_t blocks) {
+    Step([&](chain::Replica& r, Instant now, chain::Effects& out) {
+      r.OnStoreNewBlocks(id, blocks, now, out);
+    });
+  });
+}
+
 void ChainHost::Do(chain::StoreListChunks&& e) {
   std::vector<ChunkSize> chunks = disk_.store().ChunksAbove(chain_, e.above);
   Step([&](chain::Replica& r, Instant now, chain::Effects& out) {
@@ -123,15 +131,15 @@ bool ChainHost::WaitsForTrims(const chain::Reserve& ask) {
 }
 
 void ChainHost::Do(chain::Reserve&& e) {
-  const bool granted = disk_.store().Reserve(e.bytes);
+  const bool is_for_entry = e.purpose == chain::RoomFor::kSyncEntry;
+  const bool granted = disk_.store().Reserve(e.bytes) || (is_for_entry && disk_.Overbook(e.bytes));
   if (!granted && WaitsForTrims(e)) return;
   chain::RoomAnswer answer{e, granted};
   if (granted) {
     room_bytes_ += e.bytes;
   } else {
     answer.loan_bytes = disk_.LoanBytes();
-    answer.held_by_resyncs =
-        e.purpose == chain::RoomFor::kSync && e.bytes <= disk_.FreeBytesAfterResyncs(*this);
+    answer.held_by_resyncs = is_for_entry && e.bytes <= disk_.FreeBytesAfterResyncs(*this);
   }
   Step([&](chain::Replica& r, Instant now, chain::Effects& out) { r.OnRoom(answer, now, out); });
 }

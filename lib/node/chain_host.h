@@ -109,6 +109,7 @@ class ChainHost {
   void Do(chain::StoreScan&& e);
   void Do(chain::StoreExtent&& e);
   void Do(chain::StoreLastLayer&& e);
+  void Do(chain::StoreNewBlocks&& e);
   void Do(chain::StoreListChunks&& e);
   void Do(chain::StorePendingAbove&& e);
   void Do(chain::Reserve&& e);

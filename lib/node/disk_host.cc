@@ -230,13 +230,29 @@ uint64_t DiskHost::LoanBytes() const {
   const chunkstore::StoreUsage usage = store_->usage();
   // Then somebody took new room with it: heads of older releases know of no loans.
   const uint64_t taken = usage.stored_bytes + usage.reserved_bytes;
-  if (taken > usage.usable_bytes + 2 * usage.loan_bytes) return 0;
+  const uint64_t limit = usage.usable_bytes + 2 * usage.loan_bytes;
+  if (taken > limit && taken > limit + BorrowedByResyncs()) return 0;
   const uint64_t share = usage.loan_bytes / chains_.size() / kBlockBytes * kBlockBytes;
   return std::min<uint64_t>(share, kRequestBytesMax);
 }
 
+uint64_t DiskHost::BorrowedByResyncs() const {
+  uint64_t bytes = 0;
+  for (const auto& [chain, host] : chains_) bytes += host->replica().sync_borrowed_bytes();
+  return bytes;
+}
+
+bool DiskHost::Overbook(uint64_t size_bytes) {
+  const chunkstore::StoreUsage usage = store_->usage();
+  const uint64_t overbooked = std::min(usage.reserved_bytes, usage.loan_bytes / 2);
+  const uint64_t limit = usage.usable_bytes + overbooked;
+  if (usage.stored_bytes + usage.reserved_bytes + size_bytes > limit) return false;
+  store_->Overdraw(size_bytes);
+  return true;
+}
+
 uint64_t DiskHost::FreeBytesAfterResyncs(const ChainHost& asker) const {
-  uint64_t bytes = store_->usage().free_bytes;
+  uint64_t bytes = store_->usage().free_bytes + BorrowedByResyncs();
   for (const auto& [chain, host] : chains_) {
     if (host.get() != &asker) bytes += host->replica().sync_room_bytes();
   }

@@ -90,7 +90,10 @@ class DiskHost : private chunkstore::StoreEvents {
   TrimWait& trim_wait() { return trim_wait_; }
   // What each chain may have on loan when the disk is full (4.11).
   uint64_t LoanBytes() const;
-  // What is free, and what its chains other than `asker` hold for their resyncs and have not used.
+  // Reserves space that is promised but unused, up to half of the loan. Otherwise the idle credits
+  // of chains that were resynced first could keep the others out for good (4.11).
+  bool Overbook(uint64_t size_bytes);
+  // What is free, what resyncs have borrowed, and what those of other chains hold unused.
   uint64_t FreeBytesAfterResyncs(const ChainHost& asker) const;
 
   // Calls `done` when the store's records up to `position` are durable; never if it fails.
@@ -101,6 +104,7 @@ class DiskHost : private chunkstore::StoreEvents {
   class ScanRun;
 
   ChainHost& Make(const ChainRecord& record, std::optional<model::NamedConfig> config);
+  uint64_t BorrowedByResyncs() const;
   void StartScan(ChainHost& host, const chain::StoreScan& scan);
   void OnDurable(uint64_t position) override;
   void OnFailed(const absl::Status& status) override;

@@ -149,5 +149,21 @@ TEST_F(FullDisksTest, TheFirstWriteAfterASnapshotNeedsRoom) {
   EXPECT_EQ(Write(0, 1), wire::Result::kNoSpace);
 }
 
+TEST_F(FullDisksTest, AResyncReplacesBlocksWithoutFreeSpace) {
+  cluster_.node(2).Crash();
+  ASSERT_TRUE(cluster_.NameAndOpen({1}));
+  for (uint32_t i = 0; i < 16; ++i) ASSERT_EQ(Write(i * 256, 256), wire::Result::kOk) << i;
+  ASSERT_EQ(cluster_.node(2).Start(), absl::OkStatus());
+  cluster_.RunFor(Duration::Seconds(1));
+  ASSERT_TRUE(cluster_.NameAndOpen({1}, {2}));
+  ASSERT_TRUE(
+      cluster_.RunUntil(Duration::Seconds(5), [&] { return cluster_.promotable.has_value(); }));
+  ASSERT_TRUE(cluster_.NameAndOpen({1, 2}));
+  client_->Connect(2);
+  EXPECT_TRUE(Holds(15 * 256, 256));
+  EXPECT_EQ(Write(0, 256), wire::Result::kOk);
+  EXPECT_EQ(Write(filled_, 256), wire::Result::kNoSpace);
+}
+
 }  // namespace
 }  // namespace storpool::node

@@ -204,6 +204,15 @@ LayerId FakeStore::LastLayer(LineageId lineage) const {
   return last;
 }
 
+uint32_t FakeStore::NewBlocks(const Place& place) const {
+  uint32_t count = 0;
+  for (uint32_t block = place.blocks.first; block < place.blocks.end(); ++block) {
+    const auto found = content_.index.find({place.lineage, place.chunk, place.layer, block});
+    count += found == content_.index.end() || found->second.kind != EntryKind::kData;
+  }
+  return count;
+}
+
 StoreReadResult FakeStore::Read(const StoreRead& read, std::vector<BlockResult>& results) const {
   StoreContent seen = content_;
   if (read.include_pending) seen.Commit(Version::FromRaw(UINT64_MAX));

@@ -65,6 +65,7 @@ class FakeStore {
 
   BlockRange Extent(const ChunkKey& chunk, BlockRange blocks) const;
   LayerId LastLayer(LineageId lineage) const;
+  uint32_t NewBlocks(const Place& place) const;
   StoreReadResult Read(const StoreRead& read, std::vector<BlockResult>& results) const;
   StoreScanResult Scan(const StoreScan& scan) const;
   std::vector<ChunkSize> ChunksAbove(Version above) const;

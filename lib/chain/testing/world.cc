@@ -348,6 +348,9 @@ void World::ExecuteOne(DiskId disk, Effect& effect) {
   } else if (auto* last = std::get_if<StoreLastLayer>(&effect)) {
     later([r, id = last->id, layer = node.store.LastLayer(last->lineage)](
               Instant now, Effects& out) { r->OnStoreLastLayer(id, layer, now, out); });
+  } else if (auto* count = std::get_if<StoreNewBlocks>(&effect)) {
+    later([r, id = count->id, blocks = node.store.NewBlocks(count->place)](
+              Instant now, Effects& out) { r->OnStoreNewBlocks(id, blocks, now, out); });
   } else if (auto* scan = std::get_if<StoreScan>(&effect)) {
     auto result = std::make_shared<StoreScanResult>(node.store.Scan(*scan));
     later([r, result](Instant now, Effects& out) { r->OnStoreScan(std::move(*result), now, out); });
