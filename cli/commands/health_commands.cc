@@ -154,6 +154,19 @@ std::string PaceSentence(const GovernorStatusAnswer& governor) {
   return text;
 }
 
+std::string DeadlineLine(const GovernorStatusAnswer& governor) {
+  if (!governor.has_rebuild_deadline()) return "";
+  const GovernorStatusAnswer::Deadline& deadline = governor.rebuild_deadline();
+  const bool is_unpaced = deadline.light_load() && governor.beside_clients();
+  return absl::StrCat(
+      deadline.left_seconds() == 0
+          ? "the rebuild deadline has passed"
+          : absl::StrCat("the rebuild deadline is in ", FormatSeconds(deadline.left_seconds()),
+                         " and needs ", FormatSize(deadline.min_bytes_per_second()),
+                         " per second from each source disk"),
+      is_unpaced ? "; client load is light, so resyncs and rebuilds are not paced\n" : "\n");
+}
+
 absl::StatusOr<Output> ShowGovernor(Session& session, const Arguments&) {
   const absl::StatusOr<GovernorStatusAnswer> answer = session.admin.Call(GovernorStatusRequest());
   if (!answer.ok()) return answer.status();
@@ -175,7 +188,7 @@ absl::StatusOr<Output> ShowGovernor(Session& session, const Arguments&) {
   return Output{.data = json::JsonOf(*answer),
                 .generation = answer->generation(),
                 .table = table,
-                .text = PaceSentence(*answer) + "\n",
+                .text = PaceSentence(*answer) + "\n" + DeadlineLine(*answer),
                 .work_goes_on = !answer->work().empty(),
                 .progress = progress};
 }

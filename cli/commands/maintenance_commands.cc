@@ -80,17 +80,35 @@ absl::StatusOr<Output> ListSettings(Session& session, const Arguments&) {
   if (!answer.ok()) return answer.status();
   const uint64_t delay = answer->settings().rebuild_delay_seconds();
   const uint64_t limit = answer->settings().background_limit_bytes_per_second();
+  const uint64_t deadline = answer->settings().rebuild_deadline_seconds();
   return Output{
       .data = {{"rebuildDelay", delay},
-               {"backgroundLimit", limit == 0 ? json::Json(nullptr) : json::Json(limit)}},
+               {"backgroundLimit", limit == 0 ? json::Json(nullptr) : json::Json(limit)},
+               {"rebuildDeadline", deadline}},
       .generation = answer->generation(),
-      .table = Table::Properties({{"rebuildDelay", {FormatSeconds(delay), absl::StrCat(delay)}},
-                                  {"backgroundLimit", limit == 0 ? Cell("-") : SizeCell(limit)}})};
+      .table = Table::Properties(
+          {{"rebuildDelay", {FormatSeconds(delay), absl::StrCat(delay)}},
+           {"backgroundLimit", limit == 0 ? Cell("-") : SizeCell(limit)},
+           {"rebuildDeadline",
+            {deadline == 0 ? "none" : FormatSeconds(deadline), absl::StrCat(deadline)}}})};
 }
 
 absl::StatusOr<Output> SetRebuildDelay(Session& session, const Arguments& arguments) {
   SettingsUpdateRequest request;
   request.mutable_settings()->set_rebuild_delay_seconds(arguments.Number("TIME"));
+  return ChangeOutput(session.admin.Call(request));
+}
+
+absl::StatusOr<Output> SetRebuildDeadline(Session& session, const Arguments& arguments) {
+  // An older metadata daemon would ignore the setting and answer OK.
+  const absl::StatusOr<SettingsListAnswer> known = session.admin.Call(SettingsListRequest());
+  if (!known.ok()) return known.status();
+  if (!known->settings().has_rebuild_deadline_seconds()) {
+    return absl::UnimplementedError(
+        "the metadata daemon is too old for rebuildDeadline; upgrade it");
+  }
+  SettingsUpdateRequest request;
+  request.mutable_settings()->set_rebuild_deadline_seconds(arguments.Number("TIME"));
   return ChangeOutput(session.admin.Call(request));
 }
 
@@ -131,6 +149,18 @@ std::vector<Command> SettingsCommands() {
            "Also applies to disks that are already out; disk list and explain show the time left.",
        .example = "mgmtConfig rebuildDelay 30m",
        .run = SetRebuildDelay},
+      {.pattern = "mgmtConfig rebuildDeadline TIME",
+       .summary = "Set the time within which resyncs and rebuilds should complete",
+       .values = {{.word = "TIME",
+                   .value = "TIME",
+                   .kind = Kind::kDuration,
+                   .help =
+                       "Such as 8h; initially 24h. With 0, client latency always comes first."}},
+       .details =
+           "They get the rate that meets the deadline, up to half of the drives' speed, even "
+           "if client latency rises. backgroundLimit still applies. Needs feature level 4.",
+       .example = "mgmtConfig rebuildDeadline 8h",
+       .run = SetRebuildDeadline},
       {.pattern = "mgmtConfig backgroundLimit RATE",
        .summary = "Cap what each disk reads for resyncs, rebuilds, moves and scrubs",
        .values = {{.word = "RATE",

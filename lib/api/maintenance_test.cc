@@ -215,5 +215,24 @@ TEST_F(MaintenanceTest, NodesLearnTheLimitAlsoWhenTheyComeLater) {
     EXPECT_EQ(cluster.node(node).pace.limit_bytes_per_second(), 5u << 20);
 }
 
+TEST_F(MaintenanceTest, TheRebuildDeadlineIsADayUntilItIsSet) {
+  const auto listed = [&] {
+    return Call<SettingsListAnswer>(SettingsListRequest())->settings().rebuild_deadline_seconds();
+  };
+  const auto set = [&](uint64_t seconds) {
+    SettingsUpdateRequest request;
+    request.mutable_settings()->set_rebuild_deadline_seconds(seconds);
+    return Call<ChangeAnswer>(request).status();
+  };
+  EXPECT_NE(set(60).message().find("level 4"), std::string::npos);
+  RaiseLevel();
+  EXPECT_TRUE(absl::IsInvalidArgument(set(UINT64_MAX)));
+  EXPECT_EQ(listed(), 86400u);
+  for (const uint64_t seconds : {60, 0}) {
+    EXPECT_EQ(set(seconds), absl::OkStatus());
+    EXPECT_EQ(listed(), seconds);
+  }
+}
+
 }  // namespace
 }  // namespace storpool::api

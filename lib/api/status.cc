@@ -64,6 +64,7 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
   const health::ChainFindings chains = health::OfChains(leader_, causes, now, answer);
   health::Findings all = health::OfRollback(leader_);  // It explains the others.
   all.Append(chains.dangers);
+  all.Append(health::OfStalledResyncs(leader_, now));
   for (const health::Findings& more :
        {health::OfMetadata(StatusOfMetadata()), nodes, disks, kept, health::OfLostRanges(leader_),
         chains.others, health::OfClients(leader_, answer), links, OfIscsi(),

@@ -10,7 +10,7 @@
 #include "lib/api/admin.h"
 #include "lib/health/chain_health.h"
 #include "lib/metadata/leader/leader.h"
-#include "lib/metadata/leader/relocation.h"
+#include "lib/metadata/leader/transfers.h"
 #include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::api {
@@ -49,22 +49,11 @@ struct WorkSum {
 // In the order in which they are served.
 std::array<WorkSum, 3> CopiesOf(const metadata::State& state, const metadata::LiveView& live) {
   std::array<WorkSum, 3> kinds = {{{"resync"}, {"rebuild"}, {"relocation"}}};
-  const metadata::ChainSizes sizes(state, live);
-  for (const auto& [raw, record] : state.chains()) {
-    std::set<uint32_t> targets(record.arriving().begin(), record.arriving().end());
-    for (const ChainMember& member : record.config().named().members()) {
-      if (member.role() == CHAIN_ROLE_SYNCING) targets.insert(member.disk());
-    }
-    for (const uint32_t disk : targets) {
-      const metadata::DiskRecord* target = state.FindDisk(disk);
-      if (target == nullptr || target->disk().state() != Disk::UP) continue;
-      const bool arrives = std::ranges::count(record.arriving(), disk) > 0;
-      WorkSum& sum = kinds[!arrives ? 0 : record.urgent() ? 1 : 2];
-      const ResyncLeft* left = live.resync(static_cast<uint32_t>(raw), disk);
-      sum.disks.insert(disk);
-      sum.done_bytes += left != nullptr ? left->done_bytes() : 0;
-      sum.left_bytes += left != nullptr ? left->left_bytes() : arrives ? sizes.Of(record) : 0;
-    }
+  for (const metadata::Transfer& transfer : metadata::TransfersOf(state, live)) {
+    WorkSum& sum = kinds[transfer.kind];
+    sum.disks.insert(transfer.target);
+    sum.done_bytes += transfer.done_bytes;
+    sum.left_bytes += transfer.left_bytes;
   }
   const uint64_t rate = live.activities().copied_bytes_per_second();
   uint64_t before_bytes = 0;
@@ -100,6 +89,14 @@ void Admin::Call(const GovernorStatusRequest&, Done<GovernorStatusAnswer> done) 
   }
   scrubs.AddTo(answer);
   cleaning.AddTo(answer);
+  const Duration deadline = metadata::RebuildDeadlineOf(state());
+  const auto schedule = live().transfers().ScheduleFor(deadline, clock_.Now());
+  if (schedule && deadline != Duration()) {
+    GovernorStatusAnswer::Deadline& shown = *answer.mutable_rebuild_deadline();
+    shown.set_left_seconds(static_cast<uint64_t>(schedule->time_left.millis() + 999) / 1000);
+    shown.set_min_bytes_per_second(schedule->pace.bytes_per_second());
+    shown.set_light_load(live().is_load_light());
+  }
   const metadata::Governor& governor = live().governor();
   answer.set_beside_clients(governor.clients_are_active(clock_.Now()));
   answer.set_pace_bytes_per_second(governor.pace());

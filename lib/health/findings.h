@@ -88,6 +88,9 @@ Findings OfFaultSets(const metadata::Leader& leader);
 Findings OfKeptCopies(const metadata::Leader& leader);
 Findings OfLostRanges(const metadata::Leader& leader);
 
+// findings_of_resyncs.cc
+Findings OfStalledResyncs(const metadata::Leader& leader, Instant now);
+
 // findings_of_work.cc
 Findings OfMoves(const metadata::Leader& leader);
 Findings OfFills(const metadata::Leader& leader);

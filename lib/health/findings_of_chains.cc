@@ -190,12 +190,22 @@ void AddDangers(const TableCase& c, uint32_t min_copies, Findings& findings) {
   }
 }
 
+// Of all resyncs and rebuilds together, since they share the disks. Empty if it is not known.
+std::string TimeToRedundancy(const TableCase& c) {
+  const metadata::LiveView& live = c.leader.live();
+  const auto schedule = live.transfers().ScheduleFor(Duration(), c.now);
+  const uint64_t rate = live.activities().copied_bytes_per_second();
+  if (!schedule || rate == 0 || !live.transfers().Stalled(c.now).empty()) return "";
+  return absl::StrCat("; at the current rate, all resyncs and rebuilds end in ",
+                      FormatSeconds(schedule->left_bytes / rate + 1));
+}
+
 void AddSyncing(const TableCase& c, Findings& findings) {
   FindingDraft draft = findings.Add(Finding::DEGRADED, "chains-syncing", c.subject(),
                                     c.Chains(c.health.syncing) + " are syncing");
   draft.Because("a mirror has returned and is receiving the writes that it missed")
       .Until(absl::StrCat("the resync completes; about ", FormatSize(c.health.syncing_bytes),
-                          " are left"));
+                          " are left", TimeToRedundancy(c)));
   const uint64_t limit = c.leader.state().cluster().settings().background_limit_bytes_per_second();
   if (limit != 0) {
     draft.Remedy(absl::StrCat("lift the limit of ", FormatSize(limit), " per second"),

@@ -101,13 +101,20 @@ Json JsonOf(const GovernorStatusAnswer& governor) {
          {"bytesPerSecond", work.bytes_per_second()},
          {"remainingSeconds", NumberOrNull(work.has_left_seconds(), work.left_seconds())}});
   }
-  return {{"work", std::move(all)},
-          {"besideClients", governor.beside_clients()},
-          {"pace", governor.pace_bytes_per_second()},
-          {"limit",
-           NumberOrNull(governor.limit_bytes_per_second() != 0, governor.limit_bytes_per_second())},
-          {"latencyPercent",
-           NumberOrNull(governor.latency_percent() != 0, governor.latency_percent())}};
+  Json json = {{"work", std::move(all)},
+               {"besideClients", governor.beside_clients()},
+               {"pace", governor.pace_bytes_per_second()},
+               {"limit", NumberOrNull(governor.limit_bytes_per_second() != 0,
+                                      governor.limit_bytes_per_second())},
+               {"latencyPercent",
+                NumberOrNull(governor.latency_percent() != 0, governor.latency_percent())}};
+  if (governor.has_rebuild_deadline()) {
+    const GovernorStatusAnswer::Deadline& deadline = governor.rebuild_deadline();
+    json["rebuildDeadline"] = {{"remainingSeconds", deadline.left_seconds()},
+                               {"minBytesPerSecond", deadline.min_bytes_per_second()},
+                               {"lightLoad", deadline.light_load()}};
+  }
+  return json;
 }
 
 Json JsonOf(const MaintenanceStatusAnswer& outlook) {

@@ -93,8 +93,9 @@ class DiskHost::ScanRun : public chunkstore::ScanOp {
     uint64_t size_bytes = 0;
     for (const Entry& entry : entries) size_bytes += entry.payload.size();
     disk_.counters_.copied_bytes += size_bytes;
-    disk_.services_.throttle.Charge(disk_.id(), {began_, size_bytes, host_->copies() == 1,
-                                                 disk_.store().usage().cleaned_bytes});
+    disk_.services_.throttle.Charge(
+        disk_.id(), {began_, size_bytes, host_->copies() == 1, disk_.store().usage().cleaned_bytes,
+                     /*is_copy=*/true});
   }
 
   DiskHost& disk_;

@@ -1,6 +1,7 @@
 #include "lib/node/throttle.h"
 
 #include <algorithm>
+#include <limits>
 #include <utility>
 
 #include "lib/base/limits.h"
@@ -38,6 +39,18 @@ Duration Throttle::WaitOf(DiskId disk) const {
   return std::clamp(account->second.next_step - reactor_.Now(), Duration(), kWaitMax);
 }
 
+double Throttle::ChargeMax(DiskId disk, const Step& step, double size_bytes) const {
+  const RebuildPace& rebuild = order_.rebuild();
+  const uint64_t limit = order_.limit_bytes_per_second();
+  const uint64_t rate = std::min(rebuild.bytes_per_second(), limit == 0 ? UINT64_MAX : limit);
+  if (!step.is_copy || rate == 0 || rebuild.busy_percent_max() == 0 || !is_ordered() ||
+      std::ranges::count(rebuild.source_disks(), disk.value()) == 0) {
+    return std::numeric_limits<double>::infinity();
+  }
+  const double took = static_cast<double>((reactor_.Now() - step.began).nanos()) / 1e9;
+  return std::max(size_bytes / static_cast<double>(rate), took * 100 / rebuild.busy_percent_max());
+}
+
 // Cleaning never waits, since writes would. It takes up to half of what the others may do.
 void Throttle::Charge(DiskId disk, const Step& step) {
   Account& account = accounts_[disk];
@@ -47,7 +60,8 @@ void Throttle::Charge(DiskId disk, const Step& step) {
   if (rate == 0) return;
   const uint64_t own = std::max<uint64_t>(step.size_bytes, kBlockBytes);
   const double seconds =
-      static_cast<double>(own + std::min(own, cleaned)) / static_cast<double>(rate);
+      std::min(static_cast<double>(own + std::min(own, cleaned)) / static_cast<double>(rate),
+               ChargeMax(disk, step, static_cast<double>(own)));
   account.next_step = std::max(account.next_step, step.began - kSlack) +
                       Duration::Nanos(static_cast<int64_t>(seconds * 1e9));
 }

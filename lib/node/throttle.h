@@ -2,7 +2,7 @@
 // in the background.
 //
 // Always holds: what a disk reads for such work stays below the operator's limit, and beside
-// clients below the pace; a hold ends by itself.
+// clients below the pace or, for a rebuild, its minimum rate; a hold ends by itself.
 #pragma once
 
 #include <cstdint>
@@ -38,6 +38,7 @@ class Throttle {
     uint64_t size_bytes = 0;
     bool is_last_copy = false;
     uint64_t cleaned_bytes = 0;  // by the disk, ever
+    bool is_copy = false;        // not a scrub
   };
   // It has ended.
   void Charge(DiskId disk, const Step& step);
@@ -51,6 +52,8 @@ class Throttle {
   bool is_ordered() const { return reactor_.Now() < order_until_; }
   // Bytes a second; 0: any.
   uint64_t RateFor(bool is_last_copy) const;
+  // The most seconds that a step may be charged, given the minimum rate of rebuilds.
+  double ChargeMax(DiskId disk, const Step& step, double size_bytes) const;
 
   env::Reactor& reactor_;
   PaceOrder order_;

@@ -87,5 +87,33 @@ TEST_F(ThrottleTest, TheChainWithTheFewestCopiesGoesFirst) {
   EXPECT_FALSE(queue.IsBusy(kDisk));
 }
 
+TEST_F(ThrottleTest, ARebuildGetsItsMinimumWithinItsShareAndTheLimit) {
+  // A drive that reads 100 MiB/s.
+  const auto mib_per_second = [&](DiskId disk, bool is_copy) {
+    throttle.OnOrder(order);
+    int steps = 0;
+    for (const Instant end = reactor.Now() + Duration::Seconds(2); reactor.Now() < end; ++steps) {
+      const Instant began = reactor.Now();
+      reactor.AdvanceBy(Duration::Millis(10));
+      throttle.Charge(disk, {.began = began, .size_bytes = kMib, .is_copy = is_copy});
+      while (throttle.WaitOf(disk) > Duration()) reactor.AdvanceBy(throttle.WaitOf(disk));
+    }
+    return steps / 2;
+  };
+  order.set_clients_are_active(true);
+  order.set_bytes_per_second(2 * kMib);
+  RebuildPace& rebuild = *order.mutable_rebuild();
+  rebuild.add_source_disks(kDisk.value());
+  rebuild.set_bytes_per_second(20 * kMib);
+  rebuild.set_busy_percent_max(50);
+  EXPECT_EQ(mib_per_second(kDisk, /*is_copy=*/true), 20);
+  EXPECT_EQ(mib_per_second(kDisk, /*is_copy=*/false), 2);
+  EXPECT_EQ(mib_per_second(DiskId(2), /*is_copy=*/true), 2);
+  rebuild.set_bytes_per_second(90 * kMib);
+  EXPECT_EQ(mib_per_second(kDisk, /*is_copy=*/true), 50);
+  order.set_limit_bytes_per_second(10 * kMib);
+  EXPECT_EQ(mib_per_second(kDisk, /*is_copy=*/true), 10);
+}
+
 }  // namespace
 }  // namespace storpool::node

@@ -19,6 +19,9 @@ constexpr Duration kListenEvery = Duration::Seconds(60);
 constexpr int kCutsMax = 8;
 constexpr uint32_t kHurtsPercent = 150;
 constexpr uint32_t kUnfeltPercent = 125;
+// Requests in flight, on average, below which load is light: per disk, and in a small cluster.
+constexpr double kLightLoadPerDisk = 0.1;
+constexpr double kLightLoadMin = 0.5;
 
 std::array<const Latencies*, 2> SidesOf(const Traffic& traffic) {
   return {&traffic.reads, &traffic.writes};
@@ -47,8 +50,8 @@ void Governor::Tick(bool is_busy, uint64_t fastest, Instant now) {
   const bool has_enough =
       window_.count() >= kWindowRequests || phase_ == Phase::kSettling || !clients_are_active(now);
   if (now - window_began_ < (has_enough ? kWindow : kWindowMax)) return;
-  window_began_ = now;
   const Traffic heard = std::exchange(window_, {});
+  MeasureLoad(heard, now - std::exchange(window_began_, now));
   switch (phase_) {
     case Phase::kIdle:
       return LearnQuiet(heard);
@@ -65,6 +68,28 @@ void Governor::Tick(bool is_busy, uint64_t fastest, Instant now) {
       listen_at_ = now + kListenEvery;
       return;
   }
+}
+
+bool Governor::IsLoadLight(size_t disks) const {
+  return load_ < std::max(kLightLoadMin, kLightLoadPerDisk * static_cast<double>(disks));
+}
+
+// Little's law, with medians so that the stall of a failover does not count. Background work slows
+// clients down, which must not make their load look lighter than it was.
+void Governor::MeasureLoad(const Traffic& heard, Duration span) {
+  const bool is_quiet = phase_ == Phase::kIdle || phase_ == Phase::kListening;
+  double load = 0;
+  for (size_t side = 0; side < quiet_median_.size(); ++side) {
+    const Latencies& latencies = *SidesOf(heard)[side];
+    if (latencies.count() == 0) continue;
+    Duration& quiet = quiet_median_[side];
+    const Duration median = latencies.Percentile(50);
+    if (is_quiet || quiet == Duration() || median < quiet) quiet = median;
+    load += static_cast<double>(latencies.count()) * static_cast<double>(quiet.nanos()) /
+            static_cast<double>(span.nanos());
+  }
+  if (is_quiet) quiet_load_ = phase_ == Phase::kListening ? load : (3 * quiet_load_ + load) / 4;
+  load_ = std::max(load, quiet_load_);
 }
 
 // One stall must not pass for what is usual; a figure that is measured on purpose counts in full.
@@ -99,6 +124,7 @@ void Governor::Judge(const Traffic& heard, uint64_t fastest, Instant now) {
     // Only one that is used: else it would take long to bite again.
     pace_ += pace_ / (has_hurt_ ? 8 : 2);
   }
+  if (rebuild_rate_ > pace_) cuts_ = 0;  // these cuts cannot help, so they prove nothing
   if (is_unknown || cuts_ >= kCutsMax || (percent != 0 && now >= listen_at_))
     phase_ = Phase::kSettling;
 }

@@ -25,7 +25,11 @@ class Governor {
   void Heard(const Traffic& traffic, Instant now);
   // `fastest`: what the busiest disk does in the background, in bytes a second.
   void Tick(bool is_busy, uint64_t fastest, Instant now);
+  // The rate that rebuilds get regardless of the pace; 0: none.
+  void set_rebuild_rate(uint64_t bytes_per_second) { rebuild_rate_ = bytes_per_second; }
 
+  // Whether clients would leave the disks that they use mostly idle, without background work.
+  bool IsLoadLight(size_t disks) const;
   bool clients_are_active(Instant now) const { return now < clients_until_; }
   bool has_work() const { return phase_ != Phase::kIdle; }
   uint64_t pace() const { return pace_; }
@@ -37,6 +41,7 @@ class Governor {
   // Settling: what is heard may still be of before the hold.
   enum class Phase : uint8_t { kIdle, kWorking, kSettling, kListening };
 
+  void MeasureLoad(const Traffic& heard, Duration span);
   void LearnQuiet(const Traffic& heard);
   void Judge(const Traffic& heard, uint64_t fastest, Instant now);
 
@@ -46,6 +51,11 @@ class Governor {
   Instant window_began_;
   Instant clients_until_;
   std::array<Duration, 2> quiet_p99_;  // of reads, of writes; zero: it is not known
+  std::array<Duration, 2> quiet_median_;  // likewise
+  // Requests in flight without background work: as last measured, and as estimated for now.
+  double quiet_load_ = 0;
+  double load_ = 0;
+  uint64_t rebuild_rate_ = 0;
   Instant work_until_;
   Instant listen_at_;
   bool has_hurt_ = false;  // this work

@@ -109,5 +109,29 @@ TEST_F(GovernorTest, APaceThatIsNotUsedDoesNotRise) {
   EXPECT_LE(governor.pace(), 60 * kMib);
 }
 
+TEST_F(GovernorTest, LoadIsJudgedByLatencyWithoutWork) {
+  const auto run = [&](int seconds, bool has_work, int requests, int64_t latency_ms) {
+    for (int second = 0; second < seconds; ++second) {
+      now = now + Duration::Seconds(1);
+      Traffic traffic;
+      for (int i = 0; i < requests; ++i) traffic.Add(true, 4096, Duration::Millis(latency_ms));
+      governor.Heard(traffic, now);
+      governor.Tick(has_work, 0, now);
+      holds += governor.holds();
+    }
+  };
+  governor.set_rebuild_rate(UINT64_MAX);
+  run(10, false, 200, 1);
+  run(20, true, 200, 4);
+  EXPECT_TRUE(governor.IsLoadLight(4));
+  run(1, true, 1000, 4);
+  EXPECT_FALSE(governor.IsLoadLight(4));
+  run(20, false, 1000, 1);
+  run(20, true, 200, 5);  // a client at queue depth 1 that the work slows down
+  EXPECT_FALSE(governor.IsLoadLight(4));
+  EXPECT_TRUE(governor.IsLoadLight(24));
+  EXPECT_EQ(holds, 0);
+}
+
 }  // namespace
 }  // namespace storpool::metadata

@@ -18,6 +18,7 @@
 #include "lib/metadata/leader/bad_links.h"
 #include "lib/metadata/leader/governor.h"
 #include "lib/metadata/leader/growth.h"
+#include "lib/metadata/leader/transfers.h"
 #include "storpool/v1/admin.pb.h"
 #include "storpool/v1/control.pb.h"
 
@@ -88,7 +89,9 @@ class LiveView {
   const BadLinks& bad_links() const { return bad_links_; }
   const Activities& activities() const { return activities_; }
   const Governor& governor() const { return governor_; }
+  const TransferWatch& transfers() const { return transfers_; }
   const Growth& growth() const { return growth_; }
+  bool is_load_light() const { return governor_.IsLoadLight(activities_.disks().size()); }
   bool has_resyncs() const { return !resyncs_.empty(); }
   size_t rooms() const { return rooms_.size(); }
   int64_t started_seconds() const { return started_seconds_; }
@@ -124,6 +127,7 @@ class LiveView {
   BadLinks& bad_links() { return bad_links_; }
   Activities& activities() { return activities_; }
   Governor& governor() { return governor_; }
+  TransferWatch& transfers() { return transfers_; }
   Growth& growth() { return growth_; }
 
  private:
@@ -156,6 +160,7 @@ class LiveView {
   BadLinks bad_links_;
   Activities activities_;
   Governor governor_;
+  TransferWatch transfers_;
   Growth growth_;
   int64_t started_seconds_ = 0;
 };

@@ -27,6 +27,7 @@ FromMetadata PaceOrders::Order() const {
   order.set_bytes_per_second(governor.pace());
   order.set_clients_are_active(governor.clients_are_active(context_.Now()));
   order.set_hold(governor.holds());
+  if (rebuild_) *order.mutable_rebuild() = *rebuild_;
   return message;
 }
 
@@ -36,6 +37,8 @@ void PaceOrders::Tick(Instant now) {
   LiveView& live = context_.live;
   live.activities().Sample(now, context_.reactor.clock().WallSeconds());
   SampleGrowth(now);
+  WatchTransfers(now);
+  live.governor().set_rebuild_rate(rebuild_ ? rebuild_->bytes_per_second() : 0);
   bool is_busy = live.has_resyncs();
   uint64_t fastest = 0;
   for (const auto& [id, disk] : live.activities().disks()) {
@@ -48,7 +51,8 @@ void PaceOrders::Tick(Instant now) {
     is_busy = true;
     fastest = std::max(fastest, room->scrub().bytes_per_second());
   }
-  live.governor().Tick(is_busy, fastest, now);
+  // Small chains are copied between two reports.
+  live.governor().Tick(is_busy || (rebuild_ && fastest > 0), fastest, now);
   const bool has_work = live.governor().has_work();
   if (!has_work) live.activities().ForgetCopies();
   const FromMetadata order = Order();
@@ -56,6 +60,21 @@ void PaceOrders::Tick(Instant now) {
   const bool is_news = std::exchange(told_limit_, limit) != limit;
   if (std::exchange(had_work_, has_work) || has_work || is_news)
     context_.peers.SendToAllNodes(order);
+}
+
+void PaceOrders::WatchTransfers(Instant now) {
+  LiveView& live = context_.live;
+  const uint64_t version = context_.state.version();
+  if (std::exchange(watched_version_, version) == version && live.transfers().empty()) return;
+  live.transfers().Update(TransfersOf(context_.state, live), now);
+  rebuild_.reset();
+  const Duration deadline = RebuildDeadlineOf(context_.state);
+  const auto schedule = live.transfers().ScheduleFor(deadline, now);
+  if (!schedule || deadline == Duration()) return;
+  rebuild_ = schedule->pace;
+  if (!live.is_load_light()) return;
+  rebuild_->set_bytes_per_second(UINT64_MAX);
+  rebuild_->set_busy_percent_max(100);
 }
 
 // Only of all disks: one that is away would look like data that has gone.

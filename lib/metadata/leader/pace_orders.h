@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "lib/metadata/leader/context.h"
 
@@ -21,10 +22,13 @@ class PaceOrders {
 
  private:
   FromMetadata Order() const;
+  void WatchTransfers(Instant now);
   void SampleGrowth(Instant now);
 
   const Context& context_;
   Instant sample_at_;
+  uint64_t watched_version_ = 0;  // of the state
+  std::optional<RebuildPace> rebuild_;
   bool had_work_ = false;
   uint64_t told_limit_ = 0;
 };

@@ -79,6 +79,7 @@ uint32_t LevelOfFields(const Command& command) {
   }
   if (!command.change_members().fence_down_chains().empty()) level = model::kRecoveryLevel;
   if (command.node_joined().host_slot() != 0 || command.client_joined().host_slot() != 0 ||
+      command.update_settings().has_rebuild_deadline_seconds() ||
       command.create_snapshots().lifetime_end_seconds() != 0 ||
       command.update_volume().lifetime_end_seconds() != 0 ||
       command.freeze_volume().lifetime_end_seconds() != 0 ||

@@ -1,0 +1,81 @@
+// The finding for resyncs, rebuilds and moves that make no progress. It follows from the symptom; a
+// cause is named where one is known.
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/base/limits.h"
+#include "lib/base/size.h"
+#include "lib/health/disk_health.h"
+#include "lib/health/findings.h"
+
+namespace storpool::health {
+namespace {
+
+// The newest alarm about one of these transfers, or nullptr.
+const RaisedAlarm* AlarmAbout(const std::vector<metadata::Transfer>& transfers,
+                              const metadata::LiveView& live) {
+  for (auto alarm = live.alarms().rbegin(); alarm != live.alarms().rend(); ++alarm) {
+    for (const metadata::Transfer& transfer : transfers) {
+      const std::string about = absl::StrCat("chain ", ToString(ChainId::FromRaw(transfer.chain)),
+                                             ": disk ", transfer.target, " ");
+      if (absl::StrContains(alarm->text(), about)) return &*alarm;
+    }
+  }
+  return nullptr;
+}
+
+void ExplainStall(const metadata::Leader& leader, const Disk& target,
+                  const std::vector<metadata::Transfer>& transfers, FindingDraft draft) {
+  const DiskRoom* room = leader.live().room(target.id());
+  if (room != nullptr && room->usable_bytes() > 0 && room->free_bytes() < kCreditPieceBytesMax) {
+    draft.Because("the disk has no free space for the new blocks that it must receive")
+        .RemedyByDisk(target.node(), GroupsOf(target.id(), leader.state()))
+        .Remedy("delete unneeded volumes or snapshots; these commands show what uses the space",
+                {"storpoolctl volume usedSpace", "storpoolctl snapshot space"});
+    return;
+  }
+  std::set<uint32_t> sources;
+  for (const metadata::Transfer& transfer : transfers) sources.insert(transfer.source);
+  std::string cause =
+      absl::StrCat("the copy from disks ", absl::StrJoin(sources, ", "),
+                   " is stuck or keeps restarting, because of a drive, a link or a damaged block");
+  if (const RaisedAlarm* alarm = AlarmAbout(transfers, leader.live())) {
+    absl::StrAppend(&cause, "; the last alarm about it: ", alarm->text());
+  }
+  draft.Because(cause)
+      .Remedy("fix what the alarms and other findings report about these disks and their nodes",
+              {"storpoolctl alarm list"})
+      .Remedy("restart the disk's node once that is safe, which restarts its resyncs",
+              {absl::StrCat("storpoolctl --watch maintenance check node ", target.node()),
+               "systemctl restart storpool_node"},
+              Subject("node", target.node()));
+}
+
+}  // namespace
+
+Findings OfStalledResyncs(const metadata::Leader& leader, Instant now) {
+  std::map<uint32_t, std::vector<metadata::Transfer>> by_target;
+  for (const metadata::Transfer& transfer : leader.live().transfers().Stalled(now)) {
+    by_target[transfer.target].push_back(transfer);
+  }
+  Findings findings;
+  for (const auto& [id, transfers] : by_target) {
+    const metadata::DiskRecord* target = leader.state().FindDisk(id);
+    if (target == nullptr) continue;
+    FindingDraft draft = findings.Add(
+        Finding::DEGRADED, "resync-stalled", Subject("disk", id),
+        absl::StrCat("the resync of ", transfers.size(), " chains to disk ", id,
+                     " has made no progress for at least ",
+                     FormatSeconds(metadata::TransferWatch::kStalledAfter.millis() / 1000)));
+    ExplainStall(leader, target->disk(), transfers, draft.Until("the resync continues"));
+  }
+  return findings;
+}
+
+}  // namespace storpool::health
