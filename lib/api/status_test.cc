@@ -48,6 +48,35 @@ TEST_F(StatusTest, TheStatusMissesOnlyWhoHasSomething) {
   EXPECT_EQ(missed->reasons(0), "client 1 is down: start it, or check its log");
 }
 
+TEST_F(StatusTest, ASilentClientIsUnhealthyOnlyIfItHasVolumes) {
+  Attach(1);
+  cluster.client(1).mute = cluster.client(2).mute = true;
+  cluster.Run(Duration::Seconds(8));
+  EXPECT_TRUE(Status()->healthy());
+  cluster.Run(Duration::Seconds(2));
+  ASSERT_EQ(Status()->reasons_size(), 1);
+  EXPECT_EQ(Status()->findings(0).kind(), "client-silent");
+  cluster.client(1).mute = false;
+  cluster.Run(Duration::Seconds(1));
+  EXPECT_TRUE(Status()->healthy());
+}
+
+TEST_F(StatusTest, MirrorsInOneFaultSetAreUnhealthy) {
+  const auto move_to = [this](uint32_t node, const std::string& fault_set) {
+    cluster.node(node).Kill(true);
+    cluster.node(node).fault_set = fault_set;
+    cluster.node(node).Start();
+    cluster.Run(Duration::Seconds(5));
+  };
+  move_to(1, "a");
+  EXPECT_TRUE(Status()->healthy());
+  move_to(2, "a");
+  EXPECT_TRUE(HasReason("64 chains of template t have several mirrors in fault set a"))
+      << Status()->summary();
+  move_to(2, "b");
+  EXPECT_TRUE(Status()->healthy());
+}
+
 TEST_F(StatusTest, VolumesAndSnapshotsAreCountedApart) {
   ASSERT_TRUE(Call<SnapshotCreateAnswer>(SnapshotOf("v", "s")).ok());
   EXPECT_EQ(Status()->volumes(), 1u);

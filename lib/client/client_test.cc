@@ -215,6 +215,24 @@ TEST_F(ClientTest, ADetachWaitsForWhatWaitsForALimit) {
   EXPECT_EQ(LastReady().volume(), 5u);
 }
 
+TEST_F(ClientTest, TheAgeOfARequestExcludesThrottling) {
+  Attach();
+  Limits limits;
+  limits.set_iops(1);
+  SendAttachment(2, 3, true, false, limits);
+  std::vector<block::TestIo> ios(21);  // All but the last are invalid, and need no chain.
+  for (block::TestIo& io : ios) {
+    last_device->Start(block::Prepare(&io, block::BlockOp::kRead, 0, &io == &ios.back() ? 512 : 7));
+  }
+  reactor.AdvanceBy(Duration::Seconds(15));
+  EXPECT_FALSE(client.Figures().has_oldest_request());
+  reactor.AdvanceBy(Duration::Seconds(8));
+  const OpenRequest oldest = link.sent.back().heartbeat().oldest_request();
+  EXPECT_EQ(oldest.volume(), 5u);
+  EXPECT_EQ(oldest.waits_for(), OpenRequest::MAP);
+  EXPECT_NEAR(static_cast<double>(oldest.age_ms()), 3000, 1000);
+}
+
 TEST_F(ClientTest, ARefusalReachesTheOwner) {
   FromMetadata message;
   message.mutable_refused()->set_reason("wrong cluster secret: copy it from the first node");

@@ -8,6 +8,7 @@
 #include "lib/base/random.h"
 #include "lib/env/memory/manual_reactor.h"
 #include "lib/env/memory/memory_network.h"
+#include "lib/link/failure_streak.h"
 
 namespace storpool::link {
 namespace {
@@ -63,6 +64,8 @@ class ConnectionTest : public testing::Test {
 
  protected:
   void Settle() { reactor_.RunUntilIdle(); }
+  void Pass(Duration time) { reactor_.AdvanceBy(time); }
+  void DropLargePackets() { hub_.SetFault("n2", "n2", env::LinkFault::kSmallPacketsOnly); }
   Events events1, events2;
   std::unique_ptr<Connection> one, two;
 };
@@ -98,6 +101,45 @@ TEST_F(ConnectionTest, AFrameThatThePeerDoesNotKnowStopsTheProcessInsteadOfTheCo
   ASSERT_TRUE(one->ready() && two->ready());
   EXPECT_FALSE(one->Takes(wire::FrameType::kRelease));
   EXPECT_DEATH(one->Send(wire::Release()), "Takes");
+}
+
+TEST_F(ConnectionTest, NoHandshakeCompletesWithAnMtuMismatch) {
+  DropLargePackets();
+  Connect({1, 1}, {1, 1});
+  EXPECT_FALSE(one->ready() || two->ready());
+}
+
+TEST_F(ConnectionTest, IdleNodesDetectAnMtuMismatch) {
+  Connect({1, 1}, {1, 1});
+  Pass(Duration::Seconds(10));
+  ASSERT_TRUE(one->ready());
+  DropLargePackets();
+  Pass(Duration::Seconds(5));
+  EXPECT_TRUE(absl::IsDeadlineExceeded(events1.reason)) << events1.reason;
+}
+
+Instant AtMs(int64_t ms) { return Instant() + Duration::Millis(ms); }
+
+TEST(FailureStreak, ErrorsCountOnceTheyPersistEvenWithShortConnectionsBetween) {
+  const absl::Status error = absl::UnavailableError("reset");
+  FailureStreak streak;
+  EXPECT_FALSE(streak.OnFailure(error, AtMs(0)));
+  streak.OnReady(AtMs(1000));
+  EXPECT_FALSE(streak.OnFailure(error, AtMs(1499)));
+  EXPECT_TRUE(streak.OnFailure(error, AtMs(1500)));
+  EXPECT_FALSE(streak.OnFailure(error, AtMs(2000)));
+  EXPECT_TRUE(streak.is_bad());
+}
+
+TEST(FailureStreak, EndsWithAStableConnectionOrAPause) {
+  const absl::Status error = absl::UnavailableError("refused");
+  FailureStreak streak;
+  EXPECT_TRUE(streak.OnFailure(absl::DeadlineExceededError("silent"), AtMs(0)));
+  streak.OnReady(AtMs(1000));
+  streak.OnFailure(error, AtMs(2000));
+  EXPECT_FALSE(streak.is_bad());
+  streak.OnFailure(error, AtMs(60'000));
+  EXPECT_FALSE(streak.is_bad());
 }
 
 }  // namespace

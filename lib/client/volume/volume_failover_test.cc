@@ -1,4 +1,5 @@
 // What a volume does when chains change, nodes fail and answers are lost or wrong.
+#include "lib/client/volume/oldest_request.h"
 #include "lib/client/volume/testing/volume_fixture.h"
 
 namespace storpool::client {
@@ -349,6 +350,36 @@ TEST_F(VolumeFailoverTest, WritesWaitForEnoughCopiesAndReadsDoNot) {
   volume->SetMinCopies(1);
   Run();
   EXPECT_EQ(nodes.Take<wire::WriteRequest>("n3").epoch, Epoch(5));
+}
+
+TEST_F(VolumeFailoverTest, TheOldestRequestKeepsItsAgeAndSaysWhatItWaitsFor) {
+  const auto oldest = [&] { return FindOldestRequest(requests).value_or(OldestRequest()); };
+  Pass(100);
+  const Instant began = reactor.Now();
+  volume->Hold(1, LayerId(2), Duration::Seconds(2));
+  Write(0, 4096);
+  EXPECT_EQ(oldest().wait.cause, Wait::kSnapshot);
+  nodes.At("n1").reachable = false;
+  volume->Release(1);
+  Pass(100);
+  Read(0, 4096);
+  EXPECT_EQ(oldest().wait.cause, Wait::kConnection);
+  EXPECT_EQ(oldest().wait.disk, DiskId(1));
+  Learn(Config(IndexOf(0), 3, {2, 3}, false));
+  EXPECT_EQ(oldest().wait.cause, Wait::kFailover);
+  volume->SetMinCopies(3);
+  LearnOpened(3, {2, 3});
+  EXPECT_EQ(oldest().wait.cause, Wait::kCopies);
+  volume->SetMinCopies(1);
+  Run();
+  EXPECT_EQ(oldest().wait.cause, Wait::kResponse);
+  EXPECT_EQ(oldest().began, began);
+  Answer("n2", nodes.Take<wire::WriteRequest>("n2"));
+  Run();
+  EXPECT_FALSE(oldest().is_write);
+  EXPECT_EQ(oldest().wait.disk, DiskId(3));
+  volume->End(absl::AbortedError("detached"));
+  EXPECT_FALSE(FindOldestRequest(requests));
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 // A volume with foreign parents (design 9.4): reads go on in them, small writes are filled first.
 #include "lib/client/volume/fill_session.h"
+#include "lib/client/volume/oldest_request.h"
 #include "lib/client/volume/testing/store_fixture.h"
 
 namespace storpool::client {
@@ -397,6 +398,18 @@ TEST_F(FillSessionTest, WhatFailsIsSaidAndTriedAgain) {
   EXPECT_TRUE(session->done());
   EXPECT_EQ(session->error(), "");
   filling = nullptr;
+}
+
+TEST_F(VolumeParentsTest, ASmallWriteWaitsForWhatTheReadOfItsBaseWaitsFor) {
+  MakeClone();
+  nodes.Silence("n3", true);
+  Write(512, 512);
+  Run();
+  const OldestRequest oldest = FindOldestRequest(requests).value_or(OldestRequest());
+  EXPECT_TRUE(oldest.is_write);
+  EXPECT_EQ(oldest.wait.cause, Wait::kConnection);
+  EXPECT_EQ(oldest.wait.disk, DiskId(3));
+  volume->End(absl::AbortedError("detached"));
 }
 
 }  // namespace

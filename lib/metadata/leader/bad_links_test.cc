@@ -129,6 +129,22 @@ TEST_F(PartedTest, ANodeThatIsStartingOrSilentIsNotOneWithABadLink) {
   EXPECT_EQ(cluster.FullyServing(3), 64u);
 }
 
+TEST_F(PartedTest, ErrorsCountUnlessTheNodeHasJustRestarted) {
+  cluster.Standard();
+  cluster.node(2).Kill(/*refused=*/true);
+  cluster.node(2).Start();
+  cluster.Run(Duration::Seconds(1));
+  ToMetadata message;
+  message.mutable_suspect()->set_node(2);
+  message.mutable_suspect()->set_error("refused");
+  cluster.node(1).Say(message);
+  cluster.Run(Duration::Seconds(2));
+  EXPECT_EQ(cluster.FullyServing(3), 64u);
+  cluster.node(1).Say(message);
+  cluster.Run(Duration::Millis(500));
+  EXPECT_EQ(Serves(20), std::pair(0, 0));
+}
+
 TEST_F(PartedTest, WhomAClientDoesNotHearServesInTheMiddle) {
   cluster.Standard();
   ASSERT_TRUE(cluster.CreateVolume("v").ok());
