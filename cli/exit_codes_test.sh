@@ -49,6 +49,7 @@ expect 0 "is disk 101 of sofia.one" \
   disk init "$folder/a disk" id 101 cluster "$cluster" size 256M sparse
 expect 2 "is disk 101 of this cluster" disk init "$folder/a disk" id 102 cluster "$cluster"
 expect 0 "is disk 102 of sofia.one" disk init "$folder/a disk" id 102 cluster "$cluster" force yes
+expect 0 "is disk 104 of sofia.one" --cluster="$cluster" disk init "$folder/a disk" id 104 force yes
 echo "not ours" > "$folder/text"
 truncate -s 256M "$folder/text"
 expect 2 "not empty" disk init "$folder/text" id 103 cluster "$cluster"

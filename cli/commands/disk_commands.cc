@@ -11,6 +11,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "cli/commands/commands.h"
+#include "cli/commands/keys.h"
 #include "cli/output/table.h"
 #include "lib/base/limits.h"
 #include "lib/base/size.h"
@@ -86,7 +87,8 @@ std::function<void(uint64_t)> ProgressTo(World& world, const std::string& path, 
 
 absl::StatusOr<Output> MakeDisk(Session& session, const Arguments& arguments) {
   const absl::StatusOr<embed::ClusterFile> cluster =
-      embed::LoadClusterFile(arguments.Text("cluster"));
+      arguments.Has("cluster") ? embed::LoadClusterFile(arguments.Text("cluster"))
+                               : ClusterFileOf(session.options, session.world);
   if (!cluster.ok()) return cluster.status();
   const embed::DiskInitOptions options = {
       .path = arguments.Text("PATH"),
@@ -120,8 +122,7 @@ std::vector<Parameter> InitParameters() {
       {.word = "cluster",
        .value = "FILE",
        .kind = Kind::kPath,
-       .help = "The cluster file, created by metadata init.",
-       .required = true},
+       .help = "The cluster file; default: the one configured on this host."},
       {.word = "size",
        .value = "SIZE",
        .kind = Kind::kSize,
@@ -151,7 +152,7 @@ std::vector<Command> DiskCommands() {
        .parameters = InitParameters(),
        .details = "Works offline, and refuses a device that holds data. Give the disk to its node "
                   "with --disks or disk add.",
-       .example = "disk init /dev/nvme0n1 id 101 cluster /etc/storpool/cluster",
+       .example = "disk init /dev/nvme0n1 id 101",
        .run = MakeDisk},
       {.pattern = "disk ID softEject [WHAT]",
        .summary = "Drain a disk: move its data to other disks so that it can be removed",
