@@ -46,17 +46,19 @@ class RunningCluster:
         try:
             self.cluster.create()
             self.cluster.start()
-            disks = [str(d) for n in self.cluster.nodes for _, d in self.cluster.disks_of(n)]
-            self.cluster.ctl("placementGroup", "default", "create",
-                             *(w for d in disks for w in ("addDisk", d)))
-            self.cluster.ctl("template", "t", "create", "replication", str(self.replication))
-            self.cluster.ctl("volume", VOLUME, "create", "size", f"{self.size_mib}M", "template",
-                             "t")
-            self.cluster.ctl("attach", "volume", VOLUME, "client", str(self.cluster.client_id))
+            self.prepare()
         except BaseException:
             self.__exit__(*sys.exc_info())
             raise
         return self.cluster
+
+    def prepare(self):
+        disks = [str(d) for n in self.cluster.nodes for _, d in self.cluster.disks_of(n)]
+        self.cluster.ctl("placementGroup", "default", "create",
+                         *(w for d in disks for w in ("addDisk", d)))
+        self.cluster.ctl("template", "t", "create", "replication", str(self.replication))
+        self.cluster.ctl("volume", VOLUME, "create", "size", f"{self.size_mib}M", "template", "t")
+        self.cluster.ctl("attach", "volume", VOLUME, "client", str(self.cluster.client_id))
 
     def new_cluster(self):
         return Cluster(self.folder, programs(), nodes=self.nodes,
