@@ -78,12 +78,26 @@ uint64_t Watch::epochs_opened() const {
 
 // ---- At rest ------------------------------------------------------------------------------------
 
+namespace {
+
+// A disk that has left a chain may still have an empty replica of it.
+bool IsDroppedMember(Cluster& cluster, const node::ChainHere& here) {
+  if (here.status.epoch != Epoch() || !cluster.metadata().ready()) return false;
+  const metadata::ChainRecord* record =
+      cluster.metadata().leader().state().FindChain(here.chain.raw());
+  return record != nullptr &&
+         std::ranges::count(record->desired(), uint32_t{here.disk.value()}) == 0;
+}
+
+}  // namespace
+
 absl::Status CheckSettled(Cluster& cluster) {
   std::map<ChainId, Version> committed;
   for (const auto& node : cluster.nodes()) {
     if (node->node() == nullptr) return absl::UnavailableError("a node is down");
     for (const node::ChainHere& here : node->node()->chains()) {
       const chain::ReplicaStatus& s = here.status;
+      if (IsDroppedMember(cluster, here)) continue;
       const std::string who = absl::StrCat(node->host(), " chain ", ToString(here.chain));
       if (s.role != Role::kServing || !s.opened) {
         return absl::UnavailableError(absl::StrCat("I8: ", who, " does not serve"));

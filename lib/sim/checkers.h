@@ -21,6 +21,8 @@ class Watch {
   void Look();
   // Somebody has put another disk in its place, or an older copy of it.
   void Replaced(DiskId disk);
+  // Members may be dropped on purpose: one that joins again starts from nothing.
+  void ForgetMembers() { seen_.clear(); }
   const absl::Status& verdict() const { return verdict_; }
   // Changes of members that waited for promises to run out (5.4).
   uint64_t lease_waits() const { return waits_.size(); }

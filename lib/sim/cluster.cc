@@ -1,6 +1,7 @@
 #include "lib/sim/cluster.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -21,6 +22,12 @@ Duration MicrosBetween(Random& random, int64_t low_us, int64_t high_us) {
 }
 
 }  // namespace
+
+env::LinkFault RandomLinkFault(Random& random) {
+  using enum env::LinkFault;
+  constexpr std::array kFaults = {kRefused, kNoRoute, kReset, kSmallPacketsOnly};
+  return kFaults[random.Below(kFaults.size())];
+}
 
 Cluster::Cluster(ClusterOptions options)
     : options_(std::move(options)),
@@ -45,6 +52,7 @@ Cluster::Cluster(ClusterOptions options)
       client_(site_, ClientId(1), [this](const std::string& volume) -> ClientUser* {
         if (volume == "v") return &load_;
         if (volume == "w") return &*other_load_;
+        if (added_loads_.contains(volume)) return &added_loads_.at(volume);
         return clones_ ? clones_->UserOf(volume) : nullptr;
       }) {
   if (options_.scrubs) site_.scrub_every = Duration::Seconds(10);
@@ -191,6 +199,10 @@ std::vector<Workload*> Cluster::loads() {
   return loads;
 }
 
+Workload& Cluster::AddLoad(const std::string& volume) {
+  return added_loads_.try_emplace(volume, world_, options_.load, events_).first->second;
+}
+
 std::vector<std::string> Cluster::hosts() const {
   std::vector<std::string> hosts;
   for (const auto& node : nodes_) hosts.push_back(node->host());
@@ -209,6 +221,13 @@ void Cluster::Silence(const std::string& host, bool silent) {
   }
 }
 
+void Cluster::FailLink(const std::string& a, const std::string& b, env::LinkFault fault) {
+  log_.Add("network", absl::StrCat("link fault ", static_cast<int>(fault), " of ", a, " and ", b));
+  network_.SetFault(a, b, fault);
+  network_.SetFault(b, a, fault);
+  if (fault == env::LinkFault::kRefused) network_.DropConnections(a, b);
+}
+
 void Cluster::SetSlowness(const std::string& a, const std::string& b, int factor) {
   slowness_[{a, b}] = factor;
   slowness_[{b, a}] = factor;
@@ -216,6 +235,7 @@ void Cluster::SetSlowness(const std::string& a, const std::string& b, int factor
 
 void Cluster::Heal() {
   slowness_.clear();
+  network_.ClearFaults();
   metadata_.StandStill(false);
   for (auto& node : nodes_) node->StandStill(false);
   client_.StandStill(false);
@@ -224,6 +244,7 @@ void Cluster::Heal() {
     for (const std::string& b : hosts()) network_.Break(a, b, false);
   }
   metadata_.CutOff(false);
+  metadata_.SetStoreLatency(Duration());
   metadata_.Start();
   for (auto& node : nodes_) {
     if (node->running() && (node->has_failed_disk() || !node->started())) node->Crash(false);
@@ -237,7 +258,7 @@ void Cluster::Heal() {
   }
 }
 
-absl::Status Cluster::CheckHealthy() {
+absl::Status Cluster::CheckServing(uint32_t copies) {
   if (!metadata_.running()) return absl::UnavailableError("metadata is down");
   const metadata::State& state = metadata_.leader().state();
   if (state.chains().empty()) return absl::UnavailableError("there are no chains yet");
@@ -250,7 +271,7 @@ absl::Status Cluster::CheckHealthy() {
       serving +=
           m.role() == CHAIN_ROLE_SERVING && disk != nullptr && disk->disk().state() == Disk::UP;
     }
-    if (named.opened() && serving == options_.replication) continue;
+    if (named.opened() && serving == copies) continue;
     std::string text =
         absl::StrCat("chain ", ToString(ChainId::FromRaw(raw)), ": epoch ", named.epoch(),
                      named.opened() ? " is open" : " is not open", " with ", serving, " serving");

@@ -7,9 +7,11 @@
 
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -52,6 +54,9 @@ struct ClusterOptions {
   Seams seams;
 };
 
+// Any but kNone.
+env::LinkFault RandomLinkFault(Random& random);
+
 class Cluster {
  public:
   explicit Cluster(ClusterOptions options);
@@ -69,8 +74,11 @@ class Cluster {
   SimClient& client() { return client_; }
   std::deque<SimClient>& more_clients() { return more_clients_; }
   Workload& load() { return load_; }
-  // Of all volumes.
+  // Of "v" and "w".
   std::vector<Workload*> loads();
+  // For another volume, once that is attached to client 1.
+  Workload& AddLoad(const std::string& volume);
+  EventOrder& events() { return events_; }
   // nullptr: none are taken.
   SnapshotLoad* snapshots() { return snapshots_ ? &*snapshots_ : nullptr; }
   CloneLoad* clones() { return clones_ ? &*clones_ : nullptr; }
@@ -83,26 +91,32 @@ class Cluster {
   std::vector<std::string> hosts() const;
   // The host has no power: it says nothing any more, not even that its connections are gone.
   void Silence(const std::string& host, bool silent);
+  // Both directions of a data link fail in this way, until it is kNone.
+  void FailLink(const std::string& a, const std::string& b, env::LinkFault fault);
   // Data between two hosts takes so many times as long, until it is 1 again.
   void SetSlowness(const std::string& a, const std::string& b, int factor);
+  Duration DiskLatency(DiskId disk, const env::DeviceIo& io);
 
   // Everything that is down starts, every link is good.
   void Heal();
   // Each chain is open with every member serving. Otherwise says which is not, and why.
-  absl::Status CheckHealthy();
+  absl::Status CheckHealthy() { return CheckServing(options_.replication); }
+  absl::Status CheckServing(uint32_t copies);
   // Runs until healthy, at most so long.
   absl::Status AwaitHealthy(Duration limit);
   // Called every few milliseconds by whatever lets time pass.
   void Look();
   // The loads of snapshots and clones give no commands meanwhile; reads and writes go on.
   void PauseCommands(bool paused) { commands_paused_ = paused; }
-  void set_look(std::function<void()> look) { look_ = std::move(look); }
+  // Returns the previous one.
+  std::function<void()> set_look(std::function<void()> look) {
+    return std::exchange(look_, std::move(look));
+  }
   // Runs until `done`, asked every few milliseconds; false if the limit came first.
   bool Await(Duration limit, const std::function<bool()>& done);
 
  private:
   Duration LinkDelay(const std::string& from, const std::string& to, size_t size_bytes);
-  Duration DiskLatency(DiskId disk, const env::DeviceIo& io);
   absl::Status Configure();
 
   const ClusterOptions options_;
@@ -116,6 +130,7 @@ class Cluster {
   EventOrder events_ = 0;
   Workload load_;
   std::optional<Workload> other_load_;
+  std::map<std::string, Workload> added_loads_;
   SimMetadata metadata_;
   std::vector<std::unique_ptr<SimNode>> nodes_;
   SimClient client_;

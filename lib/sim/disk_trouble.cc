@@ -24,7 +24,8 @@ bool IsWitnessed(const std::deque<BatchWritten>& written, const BatchWritten& ba
 
 }  // namespace
 
-DiskTrouble::DiskTrouble(Cluster& cluster, uint64_t seed) : cluster_(cluster), random_(seed) {
+DiskTrouble::DiskTrouble(Cluster& cluster, uint64_t seed, bool bad_sectors)
+    : cluster_(cluster), random_(seed), bad_sectors_(bad_sectors) {
   strike_ = cluster.world().now() + Span();
   SimNode& node = *cluster.nodes()[random_.Below(cluster.nodes().size())];
   rotten_disk_ = &node.disks()[random_.Below(node.disks().size())];
@@ -144,6 +145,9 @@ void DiskTrouble::Rot() {
                           absl::StrCat("disk ", rotten_disk_->id.value(), " rots at ", at));
   rotten_disk_->disk.FlipBit(at, bit);
   flips_.push_back({at, bit, Around(at)});
+  if (bad_sectors_ && random_.OneIn(1, 2)) {
+    cluster_.site().disks[rotten_disk_->id].bad_sectors.insert(at);
+  }
 }
 
 DiskTrouble::Sector DiskTrouble::Around(uint64_t offset_bytes) const {
@@ -186,6 +190,7 @@ void DiskTrouble::End() {
     state.slowness = 1;
     state.silent = false;
     state.fail_next = 0;
+    state.bad_sectors.clear();
   }
 }
 

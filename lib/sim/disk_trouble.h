@@ -30,7 +30,8 @@ struct TroubleCounts {
 
 class DiskTrouble {
  public:
-  DiskTrouble(Cluster& cluster, uint64_t seed);
+  // `bad_sectors`: some of the sectors that rot become unreadable.
+  DiskTrouble(Cluster& cluster, uint64_t seed, bool bad_sectors = false);
 
   // When there is something to do, and doing it.
   Instant next() const;
@@ -64,6 +65,7 @@ class DiskTrouble {
   Sector Around(uint64_t offset_bytes) const;  // on the rotten disk
   Cluster& cluster_;
   Random random_;
+  const bool bad_sectors_;
   Instant strike_;
   std::multimap<Instant, std::function<void()>> plans_;
   SimNode::DiskHere* rotten_disk_ = nullptr;

@@ -108,8 +108,11 @@ class SimMetadata::Daemon {
   }
 
   void StandStill(bool still) {
-    if (running()) metadata_.site_.PauseMachine(host_, *life_->reactor, still);
+    if (!running()) return;
+    metadata_.site_.PauseMachine(host_, *life_->reactor, still);
+    life_->paused = still;
   }
+  bool paused() const { return life_->paused; }
 
  private:
   struct Life {
@@ -121,6 +124,7 @@ class SimMetadata::Daemon {
     std::unique_ptr<env::SharedStore> store;  // of several
     std::unique_ptr<env::ReplicatedLog> log;
     std::unique_ptr<metadata::Daemon> daemon;
+    bool paused = false;
   };
 
   void ShareLog() {
@@ -238,6 +242,10 @@ void SimMetadata::CutOff(bool cut) {
   }
 }
 
+void SimMetadata::SetStoreLatency(Duration latency) {
+  if (store_) store_->set_latency(latency);
+}
+
 void SimMetadata::TakeImage() {
   for (const auto& daemon : daemons_) daemon->TakeImage();
   if (store_) store_image_ = store_->content();
@@ -256,6 +264,11 @@ bool SimMetadata::running() const { return Leading() != nullptr; }
 bool SimMetadata::ready() const {
   const Daemon* leading = Leading();
   return leading != nullptr && leading->has_all();
+}
+
+bool SimMetadata::paused() const {
+  const Daemon* leading = Leading();
+  return leading != nullptr && leading->paused();
 }
 
 metadata::Leader& SimMetadata::leader() { return *Leading()->daemon().leader(); }

@@ -34,6 +34,8 @@ class SimMetadata {
   // Of several: one is cut off from all others, from the store that they share, and from nodes and
   // clients; or none is.
   void CutOff(bool cut);
+  // Of several: the store that they share takes so much longer.
+  void SetStoreLatency(Duration latency);
 
   // A snapshot of the disks of all daemons, and of the store that they share.
   void TakeImage();
@@ -45,6 +47,8 @@ class SimMetadata {
   bool running() const;
   // It leads, and has applied all of its log: what its state says is so.
   bool ready() const;
+  // The leader's machine is paused.
+  bool paused() const;
   metadata::Leader& leader();
   // The commands of people and tools, as the daemon gives them; what was asked of a life that has
   // ended is not answered.

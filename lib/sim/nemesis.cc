@@ -12,8 +12,9 @@ constexpr Duration kLookAtFaults = Duration::Millis(10);
 
 }  // namespace
 
-Nemesis::Nemesis(Cluster& cluster)
+Nemesis::Nemesis(Cluster& cluster, bool more_kinds)
     : cluster_(cluster),
+      more_kinds_(more_kinds),
       random_(cluster.world().random().Fork()),
       calm_ms_(static_cast<int>(500 + random_.Below(3000))) {}
 
@@ -63,6 +64,8 @@ void Nemesis::RunFor(Duration time, DiskTrouble* trouble, const std::function<vo
 }
 
 void Nemesis::Strike() {
+  if (more_kinds_ && random_.OneIn(1, 10)) return FailLinksOfHost();
+  if (more_kinds_ && cluster_.options().metadata_daemons > 1 && random_.OneIn(1, 6)) SlowStore();
   if (cluster_.options().guests && random_.OneIn(1, 4)) return PauseMachine();
   if (!cluster_.more_clients().empty() && random_.OneIn(1, 3)) return TroubleMoreClients();
   if (cluster_.options().metadata_daemons > 1 && random_.OneIn(1, 5)) return TroubleDaemon();
@@ -209,6 +212,27 @@ void Nemesis::Drop() {
   const auto [a, b] = Pair();
   cluster_.site().log.Add("nemesis", absl::StrCat("drops connections of ", a, " and ", b));
   cluster_.site().network.DropConnections(a, b);
+}
+
+void Nemesis::SlowStore() {
+  const Duration latency = Between(100, 1000);
+  cluster_.site().log.Add("nemesis", absl::StrCat("slows etcd by ", latency.millis(), " ms"));
+  cluster_.metadata().SetStoreLatency(latency);
+  Later(Span() * 2, [this] { cluster_.metadata().SetStoreLatency(Duration()); });
+}
+
+// One link of a host, or all of them.
+void Nemesis::FailLinksOfHost() {
+  ++counts_.partitions;
+  const auto set = [this, pair = Pair(), all = random_.OneIn(1, 3)](env::LinkFault fault) {
+    for (const std::string& other : cluster_.hosts()) {
+      if (all ? other != pair.first : other == pair.second) {
+        cluster_.FailLink(pair.first, other, fault);
+      }
+    }
+  };
+  set(RandomLinkFault(random_));
+  Later(Span(), [set] { set(env::LinkFault::kNone); });
 }
 
 void Nemesis::SlowLink() {

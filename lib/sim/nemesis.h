@@ -28,7 +28,8 @@ struct FaultCounts {
 
 class Nemesis {
  public:
-  explicit Nemesis(Cluster& cluster);
+  // `more_kinds`: also a slow etcd, and the faults of env::LinkFault.
+  explicit Nemesis(Cluster& cluster, bool more_kinds = false);
 
   // Runs the world for so long, with faults; `look` is called every few milliseconds.
   // `trouble`, if any, strikes meanwhile.
@@ -49,6 +50,8 @@ class Nemesis {
   void TroubleMoreClients();
   void Drop();
   void SlowLink();
+  void SlowStore();
+  void FailLinksOfHost();
   void PauseMachine();
 
   void NodeDown(size_t n, bool power, Duration downtime);
@@ -60,6 +63,7 @@ class Nemesis {
   std::pair<std::string, std::string> Pair();
 
   Cluster& cluster_;
+  const bool more_kinds_;
   Random random_;
   int calm_ms_;  // between two faults, on average
   std::multimap<Instant, std::function<void()>> plans_;

@@ -7,10 +7,13 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "lib/model/cluster_level.h"
+#include "lib/sim/admin_commands.h"
+#include "lib/sim/aging.h"
 #include "lib/sim/checkers.h"
 #include "lib/sim/cloned_machine.h"
 #include "lib/sim/disk_death.h"
 #include "lib/sim/disk_trouble.h"
+#include "lib/sim/incident.h"
 #include "lib/sim/nemesis.h"
 
 namespace storpool::sim {
@@ -58,6 +61,7 @@ ClusterOptions OptionsOf(const RunOptions& options) {
   cluster.metadata_daemons =
       options.metadata_daemons != 0 ? options.metadata_daemons : MetadataDaemons(options.seed);
   if (HasRollbacks(options.seed)) cluster.level = model::kRecoveryLevel;
+  if (!options.fresh && HasNewestLevel(options.seed)) cluster.level = model::kClusterLevelMax;
   cluster.verbose = options.verbose;
   cluster.seams = options.seams;
   return cluster;
@@ -69,7 +73,7 @@ class OneRun {
       : options_(options),
         report_(report),
         cluster_(OptionsOf(options)),
-        nemesis_(cluster_),
+        nemesis_(cluster_, /*more_kinds=*/!options.fresh),
         watch_(cluster_) {
     cluster_.set_look([this] {
       cloned_.Look();
@@ -77,6 +81,7 @@ class OneRun {
       if (disk_death_) disk_death_->Look();
       erasures_.Look();
       rollbacks_.Look();
+      health_.Look();
       LookAtWaits();
     });
   }
@@ -89,15 +94,24 @@ class OneRun {
 
  private:
   absl::Status Steps() {
-    SP_RETURN_IF_ERROR(Named("set up", cluster_.SetUp()));
+    SP_RETURN_IF_ERROR(Named("set up", options_.fresh ? cluster_.SetUp() : SetUpAged(cluster_)));
+    cluster_.site().traffic = {};  // The counts are of the faults that follow.
     for (Workload* load : cluster_.loads()) load->Run(true);
     if (SnapshotLoad* snapshots = cluster_.snapshots()) snapshots->Run(true);
     if (CloneLoad* clones = cluster_.clones()) clones->Run(true);
+    if (options_.faults && !options_.fresh && HasIncident(options_.seed)) {
+      const uint64_t kind =
+          cluster_.world().random().Below(static_cast<uint64_t>(Incident::kCount));
+      SP_RETURN_IF_ERROR(Named("incident", RunIncident(cluster_, static_cast<Incident>(kind))));
+      SP_RETURN_IF_ERROR(Named("after the incident", AwaitHealthyStatus(cluster_)));
+    }
     if (options_.faults && ClonesMachine(options_.seed)) {
       SP_RETURN_IF_ERROR(cloned_.Start(options_.load_time));
     }
     if (options_.faults) {
-      if (HasTrouble(options_.seed)) trouble_.emplace(cluster_, options_.seed);
+      if (HasTrouble(options_.seed)) {
+        trouble_.emplace(cluster_, options_.seed, /*bad_sectors=*/!options_.fresh);
+      }
       if (LosesDisk(options_.seed)) SP_RETURN_IF_ERROR(PlanDiskDeath());
       const absl::Status ended = RunFaults();
       SP_RETURN_IF_ERROR(Verdicts());
@@ -192,6 +206,10 @@ class OneRun {
   absl::Status AtRest() {
     SP_RETURN_IF_ERROR(ReadClone());
     SP_RETURN_IF_ERROR(ReadSnapshots());
+    if (!options_.fresh) {
+      SP_RETURN_IF_ERROR(Verdicts());
+      SP_RETURN_IF_ERROR(Named("I8, admin commands", CheckAdminCommands(cluster_)));
+    }
     for (Workload* load : cluster_.loads()) load->Run(false);
     const auto drained = [this] {
       return std::ranges::all_of(cluster_.loads(),
@@ -232,7 +250,7 @@ class OneRun {
     for (auto& node : cluster_.nodes()) {
       SP_RETURN_IF_ERROR(Named(node->host(), node->start_status()));
     }
-    return absl::OkStatus();
+    return health_.verdict();
   }
 
   static absl::Status Named(const std::string& step, const absl::Status& status) {
@@ -262,12 +280,14 @@ class OneRun {
     counts.slow_links = faults.slow_links;
     counts.pauses = faults.pauses;
     counts.rollbacks = rollbacks_.counts();
+    counts.health = health_.counts();
     if (trouble_) {
       const TroubleCounts& trouble = trouble_->counts();
       counts.failed_disks = trouble.failed_disks;
       counts.slow_disks = trouble.slow_disks;
       counts.silent_disks = trouble.silent_disks;
       counts.rotten_blocks = trouble.rotten_blocks;
+      counts.media_errors = cluster_.site().traffic.media_errors;
       counts.repairs = cluster_.site().traffic.repairs;
       counts.stops = trouble.stops;
       counts.detaches = trouble.detaches;
@@ -305,6 +325,7 @@ class OneRun {
   ClonedMachine cloned_{cluster_, options_.seed};
   Nemesis nemesis_;
   Watch watch_;
+  HealthChecker health_{cluster_};
   ErasureChecker erasures_{cluster_};
   Rollbacks rollbacks_{cluster_, watch_, erasures_, options_.seed};
   std::optional<DiskTrouble> trouble_;
@@ -353,6 +374,11 @@ std::string ToString(const RunCounts& r) {
              r.metadata_lives, r.partitions, r.drops, r.slow_links, r.pauses, r.failed_disks,
              r.slow_disks, r.silent_disks, r.rotten_blocks, r.repairs, r.stops, r.detaches,
              r.longest_request.millis(), r.virtual_time.millis() / 1000, r.trace_hash) +
+         absl::StrFormat(
+             ", media errors %d, health checks: old requests %d, missing copies %d, stalled "
+             "resyncs %d",
+             r.media_errors, r.health.old_requests, r.health.missing_copies,
+             r.health.stalled_resyncs) +
          (r.dead_disks == 0 ? "" : ", a disk died") +
          absl::StrFormat(", rollbacks: metadata %d, nodes %d, clients %d", r.rollbacks.metadata,
                          r.rollbacks.nodes, r.rollbacks.clients) +

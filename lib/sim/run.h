@@ -7,6 +7,7 @@
 
 #include "absl/status/status.h"
 #include "lib/sim/cluster.h"
+#include "lib/sim/health_checker.h"
 #include "lib/sim/rollbacks.h"
 
 namespace storpool::sim {
@@ -17,6 +18,9 @@ struct RunOptions {
   Duration load_time = Duration::Seconds(40);
   bool verbose = false;
   int metadata_daemons = 0;  // 0: as the seed says
+  // The cluster is not aged, and there are no incidents, bad sectors, slow etcd or final admin
+  // commands. Seeds that were pinned without these need it to draw the same faults.
+  bool fresh = false;
   Seams seams;
 };
 
@@ -44,12 +48,14 @@ struct RunCounts {
   uint64_t slow_disks = 0;
   uint64_t silent_disks = 0;
   uint64_t rotten_blocks = 0;
+  uint64_t media_errors = 0;
   uint64_t repairs = 0;
   uint64_t stops = 0;
   uint64_t detaches = 0;
   SnapshotCounts snapshots;  // only in runs that take some
   CloneCounts clones;        // only in runs that make some
   RollbackCounts rollbacks;
+  HealthCounts health;
   Duration longest_request;
   Duration virtual_time;
 };
@@ -91,6 +97,12 @@ inline bool HasRollbacks(uint64_t seed) {
 
 // A seventh of all seeds have several metadata daemons, which share a log.
 inline int MetadataDaemons(uint64_t seed) { return seed % 7 == 6 ? 3 : 1; }
+
+// In four of seventeen seeds an incident (incident.h) comes before the other faults.
+inline bool HasIncident(uint64_t seed) { return seed % 17 % 4 == 3; }
+
+// Three quarters of the aged clusters have the highest feature level from the start.
+inline bool HasNewestLevel(uint64_t seed) { return seed % 19 % 4 != 0; }
 
 RunReport Run(const RunOptions& options);
 

@@ -10,6 +10,7 @@ namespace {
 
 constexpr size_t kBatchesKept = 64;
 constexpr Duration kLookAtDevice = Duration::Millis(10);
+constexpr Duration kMediaErrorTime = Duration::Seconds(7);
 
 std::vector<std::pair<ChainId, Version>> PendingIn(std::span<const uint8_t> descriptor,
                                                    const chunkstore::BatchHeader& header) {
@@ -41,7 +42,8 @@ SimDevice::SimDevice(Site& site, env::Reactor& reactor, env::MemoryDisk* disk, D
       disk_(disk),
       id_(id),
       inner_(std::make_unique<env::MemoryDevice>(reactor, disk)),
-      go_on_(reactor, [this] { GoOn(); }) {}
+      go_on_(reactor, [this] { GoOn(); }),
+      fail_(reactor, [this] { FailDueReads(); }) {}
 
 SimDevice::~SimDevice() = default;
 
@@ -78,6 +80,12 @@ void SimDevice::Queue(env::DeviceIo* io) {
   if (site_.seams.on_device && site_.seams.on_device(id_, *raw)) {
     return reactor_.Post([raw] { raw->OnDone(absl::OkStatus()); });
   }
+  if (MeetsBadSector(*io)) {
+    ++site_.traffic.media_errors;
+    failing_.emplace_back(reactor_.Now() + kMediaErrorTime, raw);
+    if (!fail_.active()) fail_.StartIn(kLookAtDevice);
+    return;
+  }
   if (!state.silent) return inner_->Queue(raw);
   held_.push_back(raw);
   if (!go_on_.active()) go_on_.StartIn(kLookAtDevice);
@@ -86,6 +94,31 @@ void SimDevice::Queue(env::DeviceIo* io) {
 void SimDevice::GoOn() {
   if (site_.disks[id_].silent) return go_on_.StartIn(kLookAtDevice);
   for (Wrapped* held : std::exchange(held_, {})) inner_->Queue(held);
+}
+
+bool SimDevice::MeetsBadSector(const env::DeviceIo& io) {
+  std::set<uint64_t>& bad = site_.disks[id_].bad_sectors;
+  const bool is_read = io.op == env::DeviceIo::Op::kRead;
+  if (bad.empty() || (!is_read && io.op != env::DeviceIo::Op::kWrite)) return false;
+  uint64_t end = io.offset_bytes;
+  for (const env::IoSlice& slice : io.slices) end += slice.size_bytes;
+  if (is_read) return bad.lower_bound(io.offset_bytes) != bad.lower_bound(end);
+  bad.erase(bad.lower_bound(io.offset_bytes), bad.lower_bound(end));
+  return false;
+}
+
+void SimDevice::FailDueReads() {
+  while (!failing_.empty()) {
+    const auto [due, read] = failing_.front();
+    const bool is_bad = MeetsBadSector(*read);
+    if (is_bad && reactor_.Now() < due) return fail_.StartIn(kLookAtDevice);
+    failing_.pop_front();
+    if (is_bad) {
+      read->OnDone(absl::DataLossError("unrecovered read error"));
+    } else {
+      inner_->Queue(read);
+    }
+  }
 }
 
 // Remembers where the payload of a batch of the log lies.
@@ -118,6 +151,8 @@ void SimDevice::Die() {
   inner_.reset();
   held_.clear();
   go_on_.Stop();
+  failing_.clear();
+  fail_.Stop();
   while (!open_.empty()) {
     const std::unique_ptr<Wrapped> wrapped = std::move(open_.back());
     open_.pop_back();

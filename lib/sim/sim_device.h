@@ -2,7 +2,9 @@
 // trace, a seam may spoil requests, and the death of the process ends what is under way.
 #pragma once
 
+#include <deque>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "lib/env/memory/memory_device.h"
@@ -28,6 +30,9 @@ class SimDevice final : public env::Device {
   void Note(const env::DeviceIo& io);
   void Done(Wrapped* wrapped, const absl::Status& status);
   void GoOn();
+  // Whether it is a read that will fail. A write repairs the sectors that it covers.
+  bool MeetsBadSector(const env::DeviceIo& io);
+  void FailDueReads();
 
   Site& site_;
   env::Reactor& reactor_;
@@ -38,6 +43,8 @@ class SimDevice final : public env::Device {
   std::unique_ptr<env::MemoryDevice> inner_;
   std::vector<Wrapped*> held_;  // while the disk is silent
   env::Timer go_on_;
+  std::deque<std::pair<Instant, Wrapped*>> failing_;  // reads of bad sectors, and when they end
+  env::Timer fail_;
 };
 
 }  // namespace storpool::sim

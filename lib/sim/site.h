@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -24,6 +25,9 @@
 #include "lib/sim/world.h"
 #include "lib/wire/messages.h"
 
+namespace storpool {
+class StatusAnswer;
+}
 namespace storpool::node {
 struct NodeOptions;
 }
@@ -73,6 +77,8 @@ struct Seams {
   std::function<void(node::NodeOptions& options)> node_options;
   // A node is about to start, and this is what one of its disks holds.
   std::function<void(DiskId disk, env::MemoryDisk& medium)> before_start;
+  // May change what `status` says.
+  std::function<void(StatusAnswer& status)> on_status = nullptr;
 };
 
 // What passed, by what was seen of it from outside.
@@ -85,6 +91,7 @@ struct Traffic {
   uint64_t resync_bytes = 0;
   uint64_t confirmations = 0;  // reads that a lease did not cover
   uint64_t repairs = 0;        // damaged blocks that another mirror has brought
+  uint64_t media_errors = 0;   // reads that met a bad sector
 };
 
 // A batch of a store's log, as it was written.
@@ -101,6 +108,8 @@ struct DiskState {
   int slowness = 1;                  // requests take so many times as long
   bool silent = false;               // requests are taken, and answered when this is over
   std::deque<BatchWritten> written;  // of this life, the newest last
+  // Offsets in bytes. A read that covers one fails after seconds of retries; a write repairs it.
+  std::set<uint64_t> bad_sectors;
 };
 
 struct Site {

@@ -62,7 +62,7 @@ class StoreService::Client final : public env::SharedStore {
   void Commit(const Transaction& transaction, Done done) override {
     const uint64_t question = next_question_++;
     questions_.emplace(question, std::move(done));
-    service_.After(kTimeout, [service = &service_, id = id_, question] {
+    service_.After(kTimeout + service_.latency_ * 2, [service = &service_, id = id_, question] {
       const auto it = service->clients_.find(id);
       if (it != service->clients_.end()) {
         it->second->Answer(question, absl::DeadlineExceededError("the store does not answer"));
@@ -75,7 +75,7 @@ class StoreService::Client final : public env::SharedStore {
     const bool answered = !late && !service_.Chance(service_.trouble_.unanswered);
     const Duration delay =
         late ? Duration::Millis(static_cast<int64_t>(service_.world_.random().Below(20000)))
-             : service_.Delay();
+             : service_.Delay() + service_.latency_;
     service_.After(delay, [service = &service_, id = id_, sent = std::move(sent), question,
                            answered] { service->Arrive(sent, id, question, answered); });
   }

@@ -43,6 +43,8 @@ class StoreService {
   std::unique_ptr<env::SharedStore> MakeClient(env::Reactor& reactor, std::string host);
 
   void set_trouble(const Trouble& trouble) { trouble_ = trouble; }
+  // Each transaction takes so much longer. Timeouts grow with it, as those of the etcd client do.
+  void set_latency(Duration latency) { latency_ = latency; }
   // Spoils a transaction before it is sent: planted bugs.
   void set_spoil(std::function<void(Transaction&)> spoil) { spoil_ = std::move(spoil); }
   // Nothing passes between it and the store.
@@ -76,6 +78,7 @@ class StoreService {
   std::map<Event, absl::AnyInvocable<void()>> events_;
   uint64_t next_event_ = 1;
   Trouble trouble_;
+  Duration latency_;
   std::function<void(Transaction&)> spoil_;
   std::set<std::string> cut_;
   bool stands_still_ = false;

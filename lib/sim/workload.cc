@@ -41,6 +41,7 @@ struct Workload::Op final : block::BlockIo {
   SectorHistory::OpId id = 0;
   WriteLog::WriteId write = 0;
   Instant began;
+  Instant began_at_client;
   std::vector<uint8_t> memory;
 };
 
@@ -92,6 +93,7 @@ void Workload::ReadEverything() {
 void Workload::Use(block::BlockDevice& volume, env::Reactor& reactor) {
   SP_CHECK(volume_ == nullptr);
   volume_ = &volume;
+  reactor_ = &reactor;
   ++counts_.sessions;
   // The grant came under the fence of the former session (5.9).
   history_.SessionEnded();
@@ -159,6 +161,7 @@ void Workload::Begin(std::unique_ptr<Op> op) {
   Op& o = *op;
   o.number = ++counts_.begun;
   o.began = world_.now();
+  o.began_at_client = reactor_->Now();
   switch (o.op) {
     case block::BlockOp::kRead:
       ++counts_.reads;
@@ -242,6 +245,10 @@ void Workload::Fail(const absl::Status& status) {
 Duration Workload::Waits(Instant since) const {
   if (ops_.empty()) return Duration();
   return world_.now() - std::max(since, ops_.begin()->second->began);
+}
+
+Duration Workload::OldestRequestAge() const {
+  return ops_.empty() ? Duration() : reactor_->Now() - ops_.begin()->second->began_at_client;
 }
 
 std::string Workload::Describe() const {

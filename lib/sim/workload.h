@@ -68,6 +68,8 @@ class Workload final : public ClientUser {
   const absl::Status& verdict() const { return verdict_; }
   // How long a request has been under way since `since`; the longest of all.
   Duration Waits(Instant since) const;
+  // By the client's clock, which stops while its machine is paused.
+  Duration OldestRequestAge() const;
   // Requests under way, for people.
   std::string Describe() const;
 
@@ -101,6 +103,7 @@ class Workload final : public ClientUser {
   bool running_ = false;
   bool detaching_ = false;
   block::BlockDevice* volume_ = nullptr;
+  env::Reactor* reactor_ = nullptr;              // while there is a volume
   std::vector<std::unique_ptr<Lane>> lanes_;     // while there is a volume
   std::map<uint64_t, std::unique_ptr<Op>> ops_;  // by number
   std::vector<Range> areas_;

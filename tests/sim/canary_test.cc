@@ -1,4 +1,5 @@
-// Each planted bug is found within the 200 seeds.
+// Each planted bug is found within the 200 seeds. The clusters are fresh, because aging would trip
+// over most of the bugs before the checker that is under test had its turn.
 #include <gtest/gtest.h>
 
 #include <regex>
@@ -15,7 +16,7 @@ class CanaryTest : public testing::TestWithParam<Canary> {};
 
 TEST_P(CanaryTest, IsFound) {
   for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
-    const ChildReport report = RunInChild({.seed = seed, .seams = GetParam().seams});
+    const ChildReport report = RunInChild({.seed = seed, .fresh = true, .seams = GetParam().seams});
     // A scrub may come upon it first, but the checkers have to find it without one.
     if (report.ok || report.error.find("mirrors differ") != std::string::npos) continue;
     // Without flushes a disk may just not open any more: that is not yet the loss that must be

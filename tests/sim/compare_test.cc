@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/big_endian.h"
+#include "lib/sim/aging.h"
 #include "lib/sim/nemesis.h"
 
 namespace storpool::sim {
@@ -95,7 +96,8 @@ std::vector<std::string> Play(uint64_t seed, const Seams& seams) {
     options.more_clients.emplace_back([player](const std::string&) { return player; });
   }
   Cluster cluster(options);
-  EXPECT_EQ(cluster.SetUp(), absl::OkStatus());
+  // The checks of aging would find a planted bug before the referee does.
+  EXPECT_EQ(seams.wrap_store ? cluster.SetUp() : SetUpAged(cluster), absl::OkStatus());
   metadata::Command raise, attach = cluster.AttachCommand();
   raise.mutable_raise_cluster_level()->set_to(3);
   EXPECT_TRUE(cluster.metadata().Do(raise).ok());

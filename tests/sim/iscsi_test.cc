@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "lib/sim/aging.h"
 #include "lib/sim/nemesis.h"
 #include "tests/sim/iscsi_host.h"
 
@@ -50,7 +51,7 @@ class IscsiSimTest : public testing::Test {
     options.metadata_daemons = seed % 4 == 3 ? 3 : 1;
     options.guests = true;
     cluster_ = std::make_unique<Cluster>(options);
-    ASSERT_TRUE(cluster_->SetUp().ok());
+    ASSERT_EQ(SetUpAged(*cluster_), absl::OkStatus()) << Log();
     metadata::Command raise, volume, change;
     raise.mutable_raise_cluster_level()->set_to(3);
     VolumeCreateRequest& create = *volume.mutable_create_volume()->mutable_create();

@@ -17,15 +17,18 @@ struct Arguments {
   uint64_t first = 1, last = 1;
   bool verbose = false;
   bool faults = true;
+  bool fresh = false;
   int64_t seconds = 40;
   int metadata_daemons = 0;
 };
 
 [[noreturn]] void Usage() {
-  std::fprintf(stderr,
-               "Usage: sim [--seed=N | --seeds=A..B] [--verbose] [--no-faults] [--seconds=S] "
-               "[--metadata=DAEMONS]\n"
-               "Runs a cluster in virtual time from each seed, with faults, and checks it.\n");
+  std::fprintf(
+      stderr,
+      "Usage: sim [--seed=N | --seeds=A..B] [--verbose] [--no-faults] [--seconds=S] "
+      "[--metadata=DAEMONS] [--fresh]\n"
+      "Runs a cluster in virtual time from each seed, with faults, and checks it.\n"
+      "--fresh: without aging and the faults of aged runs, as most of regressions.txt needs.\n");
   std::exit(2);
 }
 
@@ -46,6 +49,8 @@ Arguments Parse(int argc, char** argv) {
                a.metadata_daemons > 0) {
     } else if (arg == "--verbose") {
       a.verbose = true;
+    } else if (arg == "--fresh") {
+      a.fresh = true;
     } else if (arg == "--no-faults") {
       a.faults = false;
     } else {
@@ -62,6 +67,7 @@ bool RunOne(uint64_t seed, const Arguments& a) {
                            .load_time = storpool::Duration::Seconds(a.seconds),
                            .verbose = a.verbose,
                            .metadata_daemons = a.metadata_daemons,
+                           .fresh = a.fresh,
                            .seams = {}};
   const ChildReport report = storpool::sim::RunInChild(options);
   const double took =

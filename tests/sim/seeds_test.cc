@@ -30,6 +30,7 @@ const Thing kThings[] = {
     {"crashes of the client", [](const RunCounts& c) { return c.client_crashes > 0; }},
     {"crashes of metadata", [](const RunCounts& c) { return c.metadata_crashes > 0; }},
     {"partitions", [](const RunCounts& c) { return c.partitions > 0; }},
+    {"health checked", [](const RunCounts& c) { return c.health.missing_copies > 0; }},
 };
 
 // Of each group a sixth of those that take snapshots at least.

@@ -12,6 +12,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "lib/sim/aging.h"
 #include "lib/sim/checkers.h"
 #include "lib/sim/cluster.h"
 
@@ -33,7 +34,7 @@ class Story {
   }
 
   absl::Status Run() {
-    SP_RETURN_IF_ERROR(cluster_.SetUp());
+    SP_RETURN_IF_ERROR(SetUpAged(cluster_));
     for (Workload* load : cluster_.loads()) load->Run(true);
     cluster_.Await(Duration::Millis(300), [] { return false; });
     snapshots().Ask();  // it stays, and is read again after everything

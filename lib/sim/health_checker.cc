@@ -1,0 +1,102 @@
+#include "lib/sim/health_checker.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "lib/chain/state.h"
+#include "lib/sim/admin_commands.h"
+
+namespace storpool::sim {
+namespace {
+
+constexpr Duration kHealthInterval = Duration::Millis(200);
+constexpr Duration kOldRequestAge = Duration::Seconds(10);
+constexpr Duration kStalledResyncAge = Duration::Seconds(30);
+// The daemon that would report a symptom may fall silent just before its next heartbeat.
+constexpr Duration kNoticeTime = Duration::Millis(kEjectionMs + 2 * kHeartbeatMs);
+
+}  // namespace
+
+void HealthChecker::Look() {
+  const Instant now = cluster_.world().now();
+  if (cluster_.metadata().paused()) paused_at_ = now;
+  if (now < next_look_ || !verdict_.ok()) return;
+  next_look_ = now + kHealthInterval;
+  const Chains chains = ReadChains();
+  const std::string request = OldRequest();
+  const std::string copy = MissingCopy(chains);
+  const std::string resync = StalledResync(chains);
+  const std::string symptoms = absl::StrCat(request, copy, resync);
+  if (symptoms.empty() || !cluster_.metadata().ready() || now - paused_at_ < kNoticeTime) return;
+  counts_.old_requests += !request.empty();
+  counts_.missing_copies += !copy.empty();
+  counts_.stalled_resyncs += !resync.empty();
+  if (!StatusOf(cluster_).healthy()) return;
+  verdict_ = absl::InternalError(
+      absl::StrCat("health: status says healthy at ", (now - Instant()).millis(), " ms", symptoms));
+}
+
+HealthChecker::Chains HealthChecker::ReadChains() const {
+  using ReplicaRole = chain::ReplicaStatus::Role;
+  Chains chains;
+  // Only metadata knows which chains should exist.
+  if (cluster_.metadata().ready()) {
+    for (const auto& [raw, record] : cluster_.metadata().leader().state().chains()) {
+      chains.try_emplace(ChainId::FromRaw(raw));
+    }
+  } else {
+    for (const auto& [key, since] : degraded_since_) chains.try_emplace(key.first);
+  }
+  for (const auto& node : cluster_.nodes()) {
+    if (node->node() == nullptr) continue;
+    for (const node::ChainHere& here : node->node()->chains()) {
+      const auto found = chains.find(here.chain);
+      if (found == chains.end() || here.replica->state().store_failed) continue;
+      Mirrors& mirrors = found->second;
+      if (here.status.epoch < mirrors.epoch) continue;
+      if (here.status.epoch > mirrors.epoch) mirrors = {.epoch = here.status.epoch};
+      mirrors.serving += here.status.role == ReplicaRole::kServing;
+      mirrors.syncing += here.status.role == ReplicaRole::kSyncing;
+    }
+  }
+  return chains;
+}
+
+std::string HealthChecker::OldRequest() {
+  for (const Workload* load : cluster_.loads()) {
+    const Duration age = load->OldestRequestAge();
+    if (age <= kOldRequestAge + kNoticeTime) continue;
+    return absl::StrCat("; a request is ", age.millis(), " ms old");
+  }
+  return "";
+}
+
+std::string HealthChecker::MissingCopy(const Chains& chains) {
+  const Instant now = cluster_.world().now();
+  const uint32_t wanted = cluster_.options().replication;
+  auto before = std::exchange(degraded_since_, {});
+  std::string text;
+  for (const auto& [chain, mirrors] : chains) {
+    if (mirrors.serving >= wanted) continue;
+    const std::pair key(chain, mirrors.epoch);
+    const Instant since = degraded_since_[key] = before.try_emplace(key, now).first->second;
+    if (now - since <= kNoticeTime || !text.empty()) continue;
+    text = absl::StrCat("; chain ", ToString(chain), " has ", mirrors.serving, " of ", wanted,
+                        " copies for ", (now - since).millis(), " ms");
+  }
+  return text;
+}
+
+std::string HealthChecker::StalledResync(const Chains& chains) {
+  const Instant now = cluster_.world().now();
+  uint64_t syncing = 0;
+  for (const auto& [chain, mirrors] : chains) syncing += mirrors.syncing;
+  const uint64_t entries = cluster_.site().traffic.resync_entries;
+  if (syncing == 0 || syncing != syncing_ || entries != resync_entries_) progress_at_ = now;
+  syncing_ = syncing;
+  resync_entries_ = entries;
+  if (now - progress_at_ <= kStalledResyncAge + kNoticeTime) return "";
+  return absl::StrCat("; ", syncing, " resyncs make no progress");
+}
+
+}  // namespace storpool::sim
