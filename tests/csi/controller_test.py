@@ -14,7 +14,7 @@ import grpc
 import nbd
 
 from tests.csi.calls import Controller, capability
-from tests.integration.fixture import RunningCluster
+from tests.integration.aging import AgedCluster
 from tools.cluster import Cluster, CommandFailed, Process
 
 ROUNDS = int(os.environ.get("CSI_ROUNDS", "30"))
@@ -30,7 +30,7 @@ class ControllerTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        cls.cluster = cls.enterClassContext(RunningCluster(size_mib=32))
+        cls.cluster = cls.enterClassContext(AgedCluster(size_mib=32))
         cls.second_client = Process("client", 2, cls.cluster.client.command,
                                     f"{cls.cluster.folder}/client2.log")
         cls.second_client.set_flags(id=2, nbd="127.0.0.1:0",

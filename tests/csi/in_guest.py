@@ -18,7 +18,7 @@ import nbd
 
 from tests.csi.calls import Controller
 from tests.csi.worker import KUBELET, MIGRATION_PORT, Worker
-from tests.integration.fixture import RunningCluster
+from tests.integration.aging import AgedCluster
 from tests.kernel.small_guest import GuestTest, wait_for, why_no_guest
 from tools.cluster import Cluster, free_port
 
@@ -61,7 +61,7 @@ class InGuest(GuestTest):
     def setUpClass(cls) -> None:
         if why := why_no_guest():
             raise unittest.SkipTest(why)
-        cls.cluster = cls.enterClassContext(RunningCluster(size_mib=32, disk_size="4G"))
+        cls.cluster = cls.enterClassContext(AgedCluster(size_mib=32, disk_size="4G"))
         cls.controller = Controller(cls.cluster)
         cls.addClassCleanup(cls.controller.close)
         judge = f"{build_judge(cls.cluster.folder)}:/bin/csi-sanity"

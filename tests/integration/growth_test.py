@@ -2,7 +2,8 @@
 import subprocess
 import unittest
 
-from tests.integration.fixture import MIB, VOLUME, RunningCluster
+from tests.integration.aging import AgedCluster
+from tests.integration.fixture import MIB, VOLUME
 
 
 class QemuIo:
@@ -35,7 +36,7 @@ class QemuIo:
 
 class GrowthTest(unittest.TestCase):
     def test_a_guest_that_connects_anew_takes_the_new_size(self):
-        with RunningCluster(size_mib=64) as cluster:
+        with AgedCluster(size_mib=64) as cluster:
             guest = QemuIo(cluster.nbd_address, VOLUME)
             guest.say("write -P 7 0 1M")
             guest.hear("1 MiB")

@@ -2,7 +2,8 @@
 import threading
 import unittest
 
-from tests.integration.fixture import LONG, VOLUME, RunningCluster, in_background
+from tests.integration.aging import AgedCluster
+from tests.integration.fixture import LONG, VOLUME, in_background
 from tests.integration.iscsi import (
     export,
     make_portal_group,
@@ -26,7 +27,7 @@ def sector_of(number, winner):
 class IscsiSharingTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cluster = cls.cluster = cls.enterClassContext(RunningCluster())
+        cluster = cls.cluster = cls.enterClassContext(AgedCluster())
         cls.portals = [serve_iscsi(cluster)[0], f"127.0.0.1:{cluster._port()}"]
         cls.second = cluster._new_client(2, f"127.0.0.1:{cluster._port()}")
         cls.second.set_flags(iscsi=cls.portals[1], iscsi_chap=f"{cluster.folder}/chap")

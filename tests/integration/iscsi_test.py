@@ -3,7 +3,8 @@ import re
 import subprocess
 import unittest
 
-from tests.integration.fixture import MIB, VOLUME, RunningCluster, in_background, wait_for_line
+from tests.integration.aging import AgedCluster
+from tests.integration.fixture import MIB, VOLUME, in_background, wait_for_line
 from tests.integration.iscsi import (
     SECRET,
     TARGET_SECRET,
@@ -60,7 +61,7 @@ class IscsiTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(RunningCluster(size_mib=512, disk_size="2G"))
+        cls.cluster = cls.enterClassContext(AgedCluster(size_mib=512, disk_size="2G"))
         cls.portals = serve_iscsi(cls.cluster)
         cls.target = target_of(cls.cluster)
         cls.urls = [url_of(portal, cls.target) for portal in cls.portals]
