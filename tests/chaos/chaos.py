@@ -1,7 +1,8 @@
 """Real daemons under faults, drawn from a seed: nothing may be lost or wrong, no request may wait
 for long while a good copy can be reached, and after each fault all must become well without help.
+Snapshots are taken and verified throughout, and "healthy" must be true whenever status says it.
 
-Each seed makes a cluster and plays every kind of fault on it once, in an order of its own; then the
+Each seed ages a cluster and plays every kind of fault on it once, in an order of its own; then the
 next seed has its turn. Ends at the first promise that is broken: says which, and keeps the logs.
 """
 import argparse
@@ -16,13 +17,18 @@ import sys
 import tempfile
 import time
 
-from tests.chaos import network
-from tests.chaos.faults import ANSWER_S, KINDS, NEED_NETWORK, Scene, Wrong
+from tests.chaos import faults, lasting_faults, network
+from tests.chaos.faults import ANSWER_S, Scene, Wrong
+from tests.chaos.health import HealthWatch
 from tests.chaos.hosted_cluster import HOSTS, HostedCluster, loads, running
 from tests.chaos.load import Load
+from tests.chaos.snapshots import Snapshots
+from tests.integration.aging import age
 from tests.integration.fixture import end_in_order, programs
 from tools.cluster import CommandFailed
 
+KINDS = faults.KINDS | lasting_faults.KINDS
+NEED_NETWORK = faults.NEED_NETWORK | lasting_faults.NEED_NETWORK
 DEVICE_FAULT = "tests/chaos/libdevice_fault.so"
 HEALTH_S = 75  # a disk that was lost several times is taken back after a minute (design 5.5a)
 SETTLED_S = 2
@@ -120,20 +126,24 @@ def play(cluster, net, seed, kinds, end, make_load):
     """One fault of each kind, until the time is over."""
     dice = random.Random(seed)
     hits = collections.Counter()
-    with loads(cluster, dice, make_load) as works:
+    with loads(cluster, dice, make_load) as works, HealthWatch(cluster, works) as health:
+        snapshots = Snapshots(cluster, works, random.Random(f"{seed} snapshots"))
         cluster.wait("the volumes are in use", lambda: all(load.answered > 50 for load in works))
         for kind in dice.sample(kinds, len(kinds)):
-            scene = Scene(cluster, works, net, random.Random(f"{seed} {kind}"), hits)
+            scene = Scene(cluster, works, net, random.Random(f"{seed} {kind}"), hits, health)
             answered = sum(load.answered for load in works)
             for load in works:
                 load.longest_wait_s = 0.0
             wrong = []
             try:
-                KINDS[kind](scene)
+                with snapshots.taken_meanwhile():
+                    KINDS[kind](scene)
                 healthy_s = check(cluster, works)
+                wrong += snapshots.check()
             except (Wrong, CommandFailed, RuntimeError, TimeoutError,
                     subprocess.TimeoutExpired) as failed:
                 wrong.append(str(failed))
+            wrong += health.complaints()
             wrong += [text for load in works for text in load.complaints()]
             story = f"{kind}: {'; '.join(scene.story)}"
             if wrong:
@@ -143,7 +153,9 @@ def play(cluster, net, seed, kinds, end, make_load):
                 f"{sum(load.answered for load in works) - answered} requests, the longest waited "
                 f"{max(load.longest_wait_s for load in works):.1f} s")
             if time.monotonic() > end:
-                return
+                break
+        checks = ", ".join(f"{kind} {count}" for kind, count in sorted(health.checks.items()))
+        say(f"snapshots verified: {snapshots.verified}; health checks: {checks or 'none'}")
 
 
 def keep_logs(folder, seed):
@@ -154,13 +166,15 @@ def keep_logs(folder, seed):
     return kept
 
 
-def run(seed, kinds, net, end, make_load=Load):
+def run(seed, kinds, net, end, make_load=Load, aged=True):
     """Returns whether all held."""
     say(f"seed {seed}")
     with tempfile.TemporaryDirectory(prefix="chaos-", dir=os.environ.get("TEST_TMPDIR")) as folder:
         cluster = HostedCluster(folder, programs(), net, DEVICE_FAULT)
         try:
             with running(cluster):
+                if aged:
+                    age(cluster, "three")
                 play(cluster, net, seed, kinds, end, make_load)
         except Wrong as wrong:
             say(f"FAILED with seed {seed}: {wrong}\n"

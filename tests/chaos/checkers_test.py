@@ -8,10 +8,10 @@ import unittest
 import unittest.mock
 
 from tests.chaos import chaos
-from tests.chaos.faults import KINDS, stopped
+from tests.chaos.faults import stopped
+from tests.chaos.health import HealthWatch
 from tests.chaos.ledger import ZEROES, Ledger, content
-from tests.chaos.load import PATIENCE_S, Load, longest_stretch_s
-from tests.integration.fixture import pause
+from tests.chaos.load import Load, longest_stretch_s
 
 
 class LedgerTest(unittest.TestCase):
@@ -60,6 +60,14 @@ class LedgerTest(unittest.TestCase):
             self.assertEqual(self.ledger.end_read(view, content(3, number)), [])
         self.assertFalse(self.may_be(content(3, first + 1)))
 
+    def test_a_snapshot_has_no_write_that_is_too_old_or_too_new(self):
+        too_old, before = self.write(), self.write()
+        view, meanwhile, too_new = self.ledger.begin_read(3, 1), self.write(), self.write()
+        accepted = [number for number in (too_old, before, meanwhile, too_new)
+                    if not self.ledger.check_snapshot(view, too_new, content(3, number))]
+        self.assertEqual(accepted, [before, meanwhile])
+        self.assertTrue(self.ledger.check_snapshot(view, too_new, ZEROES))
+
     def test_zeroes(self):
         self.assertTrue(self.may_be(ZEROES))
         data, zeroes = self.write(), self.write(acknowledged=False, zeroes=True)
@@ -96,9 +104,10 @@ class Forgetful(Load):
 
 
 def stand_still_without_excuse(scene):
-    scene.say("client 1 stands still")
-    with stopped(scene.cluster.client):
-        pause(PATIENCE_S + 2)
+    scene.say("client 1 and a node stand still")
+    node = scene.node()
+    with stopped(scene.cluster.client), stopped(node), scene.copy_missing(node):
+        scene.cluster.wait("status was checked", lambda: scene.health.checks["stalled request"])
 
 
 class PlantedTest(unittest.TestCase):
@@ -106,7 +115,7 @@ class PlantedTest(unittest.TestCase):
         """Returns what is printed about a fault of this kind."""
         printed = io.StringIO()
         with contextlib.redirect_stdout(printed):
-            held = chaos.run(7, [kind], None, time.monotonic() + 60, make_load)
+            held = chaos.run(7, [kind], None, time.monotonic() + 60, make_load, aged=False)
         print(printed.getvalue())
         self.assertFalse(held)
         self.assertRegex(printed.getvalue(), f"FAILED with seed 7: {kind}: ")
@@ -120,10 +129,13 @@ class PlantedTest(unittest.TestCase):
         self.assertRegex(self.play("kill-metadata", Forgetful),
                          r"volume \w+: read of .*: sector \d+ has .*; it may have write \d+")
 
-    def test_a_long_wait_is_found(self):
-        with unittest.mock.patch.dict(KINDS, {"planted": stand_still_without_excuse}):
-            self.assertRegex(self.play("planted", Load),
-                             r"volume three: (read|write) of .* waited \d+\.\d s")
+    @unittest.mock.patch.object(HealthWatch, "says_healthy", lambda _: True)
+    def test_a_long_wait_and_an_untrue_healthy_are_found(self):
+        with unittest.mock.patch.dict(chaos.KINDS, {"planted": stand_still_without_excuse}):
+            printed = self.play("planted", Load)
+        self.assertRegex(printed, r"volume three: (read|write) of .* waited \d+\.\d s")
+        self.assertIn("status said healthy despite a stalled request: volume three", printed)
+        self.assertIn("status said healthy despite a missing copy: node", printed)
 
 
 if __name__ == "__main__":

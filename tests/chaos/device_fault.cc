@@ -1,6 +1,7 @@
 // Loaded before all other libraries into a node (LD_PRELOAD), it makes one disk of it slow or
 // silent: requests are taken from the node at once, and given to the kernel when their time has
 // come, or when the fault is over. The node sees what it would see of a drive that does this.
+// The disk can also hang with a full queue, or be slow to report one bad sector.
 //
 // The file that DEVICE_FAULT names is mapped here and by the test: which disk, and how slow.
 #include <dlfcn.h>
@@ -8,6 +9,7 @@
 #include <libaio.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -26,25 +28,44 @@ namespace {
 using Clock = std::chrono::steady_clock;
 constexpr std::chrono::milliseconds kLook(2);  // how exactly delays are kept
 
+enum class Kind : uint64_t { kSlow, kFullQueue, kBadSector };
+
 struct Fault {
   std::atomic<uint64_t> inode;  // of the disk's file; 0: no fault
   std::atomic<uint64_t> delay_ms;
+  std::atomic<Kind> kind;
+  std::atomic<uint64_t> bad_offset;  // set here, by the first read; 0: not yet
 };
-static_assert(sizeof(Fault) == 16);
+static_assert(sizeof(Fault) == 32);
 
-const Fault* Open() {
+Fault* Open() {
   const char* path = std::getenv("DEVICE_FAULT");
-  const int fd = path == nullptr ? -1 : open(path, O_RDONLY | O_CLOEXEC);
-  void* memory = mmap(nullptr, sizeof(Fault), PROT_READ, MAP_SHARED, fd, 0);
+  const int fd = path == nullptr ? -1 : open(path, O_RDWR | O_CLOEXEC);
+  void* memory = mmap(nullptr, sizeof(Fault), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
   if (memory == MAP_FAILED) std::abort();
   close(fd);
-  return static_cast<const Fault*>(memory);
+  return static_cast<Fault*>(memory);
 }
 
 // The function that would have been called without us.
 template <class Function>
 Function Next(const char* name) {
   return reinterpret_cast<Function>(dlsym(RTLD_NEXT, name));
+}
+
+bool IsRead(const iocb& control) {
+  return control.aio_lio_opcode == IO_CMD_PREAD || control.aio_lio_opcode == IO_CMD_PREADV;
+}
+
+bool Covers(const iocb& read, uint64_t offset) {
+  uint64_t bytes = read.u.c.nbytes;
+  if (read.aio_lio_opcode == IO_CMD_PREADV) {
+    const auto* vectors = static_cast<const iovec*>(read.u.c.buf);
+    bytes = 0;
+    for (uint64_t i = 0; i < read.u.c.nbytes; ++i) bytes += vectors[i].iov_len;
+  }
+  const auto first = static_cast<uint64_t>(read.u.c.offset);
+  return first <= offset && offset < first + bytes;
 }
 
 class Line {
@@ -57,10 +78,25 @@ class Line {
     return inode != 0 && fstat(control->aio_fildes, &status) == 0 && status.st_ino == inode;
   }
 
-  void Hold(io_context_t context, long count, iocb** controls) {
+  // Whether the request is to be held. A full queue puts the caller to sleep, as the kernel does.
+  bool Strikes(iocb* control) {
+    while (fault_->kind == Kind::kFullQueue && Takes(control)) std::this_thread::sleep_for(kLook);
+    if (fault_->kind != Kind::kBadSector) return true;
+    if (!IsRead(*control)) return false;
+    if (fault_->bad_offset == 0) fault_->bad_offset = static_cast<uint64_t>(control->u.c.offset);
+    if (!Covers(*control, fault_->bad_offset)) return false;
+    control->aio_fildes = empty_file_;  // The read will return no data.
+    return true;
+  }
+
+  bool WouldRefuse(const iocb* control) const {
+    return fault_->kind == Kind::kFullQueue && (control->aio_rw_flags & RWF_NOWAIT) != 0;
+  }
+
+  void Hold(io_context_t context, iocb* control) {
     const auto due = Clock::now() + std::chrono::milliseconds(fault_->delay_ms);
     const std::lock_guard lock(mutex_);
-    for (long i = 0; i < count; ++i) held_.push_back({context, controls[i], due});
+    held_.push_back({context, control, due});
     changed_.notify_all();
   }
 
@@ -102,7 +138,8 @@ class Line {
     }
   }
 
-  const Fault* const fault_ = Open();
+  Fault* const fault_ = Open();
+  const int empty_file_ = open("/dev/null", O_RDONLY | O_CLOEXEC);
   std::mutex mutex_;
   std::condition_variable changed_;
   std::deque<Held> held_;
@@ -122,7 +159,14 @@ extern "C" {
 int io_submit(io_context_t context, long count, iocb* controls[]) {
   static const auto next = Next<decltype(&io_submit)>("io_submit");
   if (count == 0 || !TheLine().Takes(controls[0])) return next(context, count, controls);
-  TheLine().Hold(context, count, controls);
+  for (int i = 0; i < count; ++i) {
+    if (TheLine().WouldRefuse(controls[i])) return i == 0 ? -EAGAIN : i;
+    if (TheLine().Strikes(controls[i])) {
+      TheLine().Hold(context, controls[i]);
+    } else if (const int taken = next(context, 1, &controls[i]); taken != 1) {
+      return i == 0 ? taken : i;
+    }
+  }
   return static_cast<int>(count);
 }
 

@@ -9,6 +9,7 @@ import subprocess
 import time
 
 from tests.chaos.hosted_cluster import VOLUMES
+from tests.chaos.load import PATIENCE_S
 from tests.integration.fixture import pause
 from tools.cluster import CommandFailed
 
@@ -22,9 +23,10 @@ class Wrong(Exception):
 class Scene:
     """The cluster, what works on it, and the dice of this round."""
 
-    def __init__(self, cluster, loads, network, dice, hits):
+    def __init__(self, cluster, loads, network, dice, hits, health):
         self.cluster, self.loads, self.network, self.dice = cluster, loads, network, dice
         self.hits = hits  # how often each node was hit: who fails often is taken back late
+        self.health = health
         self.story = []
 
     def say(self, text):
@@ -54,6 +56,10 @@ class Scene:
 
     def host(self, process):
         return self.network.hosts[f"{process.role}{process.number or ''}"]
+
+    def copy_missing(self, node, after_s=0):
+        """with ...: some copies on the node cannot be kept current."""
+        return self.health.symptom("missing copy", f"node {node.number}", after_s)
 
     @contextlib.contextmanager
     def cut(self, *links):
@@ -95,14 +101,15 @@ def kill_node(scene):
     node, length_s = scene.node(), scene.length_s(0, 8)
     scene.say(f"node {node.number} is killed and started {length_s} s later")
     node.kill()
-    pause(length_s)
+    with scene.copy_missing(node):
+        pause(length_s)
     node.start()
 
 
 def pause_node(scene):
     node, length_s = scene.node(), scene.length_s(0.5, 12)
     scene.say(f"node {node.number} stands still for {length_s} s")
-    with stopped(node):
+    with stopped(node), scene.copy_missing(node):
         pause(length_s)
 
 
@@ -121,7 +128,8 @@ def kill_two_nodes(scene):
     with excused([load for load in scene.loads if VOLUMES[load.volume] == 2]):
         one.kill()
         other.kill()
-        pause(length_s)
+        with scene.copy_missing(one):
+            pause(length_s)
         one.start()
         other.start()
 
@@ -187,21 +195,23 @@ def isolate_node(scene):
     scene.say(f"node {node.number} and all others do not hear each other for {length_s} s")
     host = scene.host(node)
     others = [other for other in scene.network.hosts.values() if other is not host]
-    with scene.cut(*(link for other in others for link in both_ways(host, other))):
+    links = [link for other in others for link in both_ways(host, other)]
+    with scene.cut(*links), scene.copy_missing(node):
         pause(length_s)
 
 
 def part_nodes(scene):
     (one, other), length_s = scene.nodes(2), scene.length_s(9, 15)
     scene.say(f"nodes {one.number} and {other.number} do not hear each other for {length_s} s")
-    with scene.cut(*both_ways(scene.host(one), scene.host(other))):
+    links = both_ways(scene.host(one), scene.host(other))
+    with scene.cut(*links), scene.copy_missing(one, PATIENCE_S):
         pause(length_s)
 
 
 def part_one_way(scene):
     (one, other), length_s = scene.nodes(2), scene.length_s(9, 15)
     scene.say(f"node {other.number} does not hear node {one.number} for {length_s} s")
-    with scene.cut((scene.host(one), scene.host(other))):
+    with scene.cut((scene.host(one), scene.host(other))), scene.copy_missing(one, PATIENCE_S):
         pause(length_s)
 
 
@@ -286,7 +296,8 @@ def silent_device(scene):
               f"{length_s} s")
     fault = scene.cluster.device_faults[node.number]
     fault.begin(path)
-    pause(length_s)
+    with scene.copy_missing(node, PATIENCE_S):
+        pause(length_s)
     fault.end()
 
 

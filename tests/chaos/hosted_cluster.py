@@ -19,15 +19,20 @@ FOREVER_MS = 1 << 40
 class DeviceFault:
     """What device_fault.cc does in a node."""
 
+    SLOW, FULL_QUEUE, BAD_SECTOR = range(3)
+
     def __init__(self, path):
         self.path = path
         with open(path, "w+b") as f:
-            f.truncate(16)
-            self.page = mmap.mmap(f.fileno(), 16)
+            f.truncate(32)
+            self.page = mmap.mmap(f.fileno(), 32)
 
-    def begin(self, disk_path, delay_ms=FOREVER_MS):
-        struct.pack_into("=Q", self.page, 8, delay_ms)
+    def begin(self, disk_path, delay_ms=FOREVER_MS, kind=SLOW):
+        struct.pack_into("=3Q", self.page, 8, delay_ms, kind, 0)
         struct.pack_into("=Q", self.page, 0, os.stat(disk_path).st_ino)
+
+    def has_bad_sector(self):
+        return struct.unpack_from("=Q", self.page, 24) != (0,)
 
     def end(self):
         struct.pack_into("=Q", self.page, 0, 0)

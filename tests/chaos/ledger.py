@@ -76,6 +76,17 @@ class Ledger:
                 del self.open[sector]
         return wrong
 
+    def check_snapshot(self, view, next_number, data):
+        """As end_read(), for a snapshot that was answered before write `next_number` was sent."""
+        wrong = []
+        for sector, place in enumerate(range(0, len(data), SECTOR_BYTES), view.first):
+            held = data[place:place + SECTOR_BYTES]
+            found = self._find(view, sector, held)
+            if found is None or (held != ZEROES and found >= next_number):
+                wrong.append(f"sector {sector} has {describe(held)}; "
+                             f"it may have {self._names(view.allowed(sector))}")
+        return wrong
+
     def _is_there(self, sector, number):
         if number < self.known[sector]:
             return  # a read that began before a later write was acknowledged

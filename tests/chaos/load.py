@@ -1,6 +1,7 @@
 """Reads and writes of one volume over NBD, as a guest sends them: each is timed, and what it is
 answered is held against the ledger."""
 import collections
+import concurrent.futures
 import contextlib
 import errno
 import random
@@ -59,6 +60,7 @@ class Load:
         self.excuses = []  # [begin, end]: nobody could have answered then
         self.under_way = set()
         self.to_read = collections.deque()  # spots
+        self.views_wanted = collections.deque()  # futures
         self.sending, self.ending, self.client_dies = True, False, False
         self.handle = None
         self.due = self.looked_at = time.monotonic()
@@ -98,6 +100,16 @@ class Load:
     def go_on(self):
         self.sending = True
 
+    def oldest_request_s(self):
+        now = time.monotonic()
+        return max((now - one.began for one in self.under_way.copy() if one.count), default=0)
+
+    def view_of_all(self):
+        """What the volume may hold now. Only the load's own thread can tell."""
+        view = concurrent.futures.Future()
+        self.views_wanted.append(view)
+        return view.result(PATIENCE_S)
+
     def complaints(self):
         """What was wrong since the last call."""
         wrong, late, self.wrong, self.late = self.wrong, self.late, [], []
@@ -117,7 +129,7 @@ class Load:
                 while not self.ending and self.uri == connected_to:
                     self._send_due()
                     self.handle.poll(10)
-                    self._look_at_the_time()
+                    self._between_polls()
             except nbd.Error as error:
                 if not self.client_dies:
                     self.wrong.append(f"its connection broke, and no client was killed: {error}")
@@ -135,15 +147,20 @@ class Load:
                 self.handle.aio_connect_uri(self.uri)
                 while not self.handle.aio_is_ready() and not self.ending:
                     self.handle.poll(10)
-                    self._look_at_the_time()
+                    self._between_polls()
             except nbd.Error:
-                self._look_at_the_time()
+                self._between_polls()
                 time.sleep(0.05)
                 continue
             self._end(request)
             self.client_dies = False
             return not self.ending
         return False
+
+    def _between_polls(self):
+        while self.views_wanted:
+            self.views_wanted.popleft().set_result(self.ledger.begin_read(0, SPOTS * SPOT_SECTORS))
+        self._look_at_the_time()
 
     def _look_at_the_time(self):
         now = time.monotonic()

@@ -1,5 +1,6 @@
 """Hosts for daemons: network namespaces on one bridge, with private addresses and no way out. What
 one host sends to another can be lost on the way, without a word, in one direction or in both."""
+import contextlib
 import itertools
 import os
 import subprocess
@@ -87,6 +88,28 @@ class Network:
     def connect(sender, receiver):
         ip(f"neighbour replace {receiver.address} lladdr {receiver.hardware_address} nud permanent "
            "dev lan", host=sender)
+
+    @staticmethod
+    @contextlib.contextmanager
+    def no_route(sender, receiver):
+        """Meanwhile the sender's connection attempts fail at once, with an error."""
+        ip(f"route add unreachable {receiver.address}", host=sender)
+        try:
+            yield
+        finally:
+            ip(f"route delete unreachable {receiver.address}", host=sender)
+
+    @staticmethod
+    @contextlib.contextmanager
+    def small_mtu(host):
+        """Meanwhile its switch port silently drops full-sized packets."""
+        ip(f"link set port{host.number} mtu 1000", "link set lan mtu 1500")
+        ip("link set lan gso_max_segs 1", host=host)  # Offloaded segments would bypass the MTU.
+        try:
+            yield
+        finally:
+            ip(f"link set port{host.number} mtu 1500")
+            ip("link set lan gso_max_segs 65535", host=host)
 
     @staticmethod
     def unplug(host):
