@@ -17,9 +17,11 @@ namespace storpool::cli {
 namespace {
 
 constexpr char kPayload[] = "storpool.ApiError";
-// A machine that is gone costs little where there is another one to ask.
-constexpr Duration kConnectLimit = Duration::Millis(300);
-constexpr Duration kConnectLimitOfTheLast = Duration::Seconds(20);
+// For each round over the addresses that have timed out so far: a host that is gone costs little
+// while there is another one to ask, and a slow one is still reached.
+constexpr Duration kConnectLimits[] = {Duration::Millis(300), Duration::Seconds(2),
+                                       Duration::Seconds(12)};
+constexpr Duration kConnectLimitOfTheOnly = Duration::Seconds(20);
 
 absl::Status FromApiError(const ApiError& error, grpc::StatusCode code) {
   absl::Status status(static_cast<absl::StatusCode>(code), error.descr());
@@ -116,44 +118,60 @@ absl::Status AdminClient::Try(const Sending& sending, const Send& send) {
 
 absl::Status AdminClient::TryWith(const rpc::Key& key, const Sending& sending, const Send& send,
                                   Lock& lock) {
-  grpc::Status status;
-  std::string asked;
-  for (const std::string& address : addresses_) {
-    const bool last = &address == &addresses_.back();
-    const Duration limit = last ? kConnectLimitOfTheLast : kConnectLimit;
-    const auto channel = connect_(address, limit, key);
-    if (absl::IsUnauthenticated(channel.status())) return channel.status();
-    // gRPC itself says best why nobody can be asked; but not whether something was sent.
-    const bool sent =
-        channel.ok() && ((last && !sending.only_once) || rpc::IsConnected(**channel, limit));
-    grpc::ClientContext context;
-    SetTimeout(sending.timeout_seconds, context);
-    status = sent ? send(**channel, context)
-                  : grpc::Status(
-                        grpc::StatusCode::UNAVAILABLE,
-                        channel.ok() ? "no connection" : std::string(channel.status().message()));
-    if (status.ok()) return absl::OkStatus();
-    asked = address;
-    if (status.error_code() == grpc::StatusCode::UNAUTHENTICATED) {
-      const rpc::Headers& told = context.GetServerTrailingMetadata();
-      lock = {rpc::HeaderOf(told, rpc::kClusterHeader),
-              rpc::HeaderOf(told, rpc::kClusterFileHeader)};
+  absl::Status failure, no_leader;
+  std::vector<std::string> left = addresses_;
+  for (const Duration limit : kConnectLimits) {
+    for (const std::string& address : std::exchange(left, {})) {
+      const bool is_only = addresses_.size() == 1;
+      Attempt attempt =
+          TryAt(address, is_only ? kConnectLimitOfTheOnly : limit, key, sending, send, lock);
+      if (is_only || attempt.result == Attempt::Result::kFinal) return attempt.status;
+      if (attempt.result == Attempt::Result::kTimedOut) left.push_back(address);
+      (attempt.result == Attempt::Result::kNoLeader ? no_leader : failure) =
+          std::move(attempt.status);
     }
-    if (status.error_code() != grpc::StatusCode::UNAVAILABLE) break;
-    const bool from_metadata = !status.error_details().empty();
-    if (from_metadata) {
-      if (rpc::ErrorOf(status).unanswered()) continue;  // it knows no leader; another one may
-      break;
-    }
-    if (sending.only_once && sent) return MayBeDone(status, sending.request, address);
-    asked = absl::StrJoin(addresses_, ", ");
+    // That daemon says more than the silent ones will, so the longest round is skipped.
+    if (!no_leader.ok() && limit > kConnectLimits[0]) return no_leader;
   }
+  return failure;
+}
+
+AdminClient::Attempt AdminClient::TryAt(const std::string& address, Duration limit,
+                                        const rpc::Key& key, const Sending& sending,
+                                        const Send& send, Lock& lock) {
+  using enum Attempt::Result;
+  const auto began = std::chrono::steady_clock::now();
+  const auto channel = connect_(address, limit, key);
+  if (absl::IsUnauthenticated(channel.status())) return {kFinal, channel.status()};
+  const bool connected = channel.ok() && rpc::IsConnected(**channel, limit);
+  const bool timed_out = !connected && std::chrono::steady_clock::now() - began >
+                                           std::chrono::nanoseconds(limit.nanos() / 2);
+  // gRPC itself says best why nobody can be asked; but not whether something was sent.
+  const bool sent = connected || (channel.ok() && !timed_out && !sending.only_once);
+  grpc::ClientContext context;
+  SetTimeout(sending.timeout_seconds, context);
+  const grpc::Status status =
+      sent ? send(**channel, context)
+           : grpc::Status(grpc::StatusCode::UNAVAILABLE,
+                          channel.ok() ? "no connection" : std::string(channel.status().message()));
+  if (status.ok()) return {kFinal, absl::OkStatus()};
+  const grpc::StatusCode code = status.error_code();
+  if (code == grpc::StatusCode::UNAUTHENTICATED) {
+    const rpc::Headers& told = context.GetServerTrailingMetadata();
+    lock = {rpc::HeaderOf(told, rpc::kClusterHeader), rpc::HeaderOf(told, rpc::kClusterFileHeader)};
+  }
+  const bool unavailable = code == grpc::StatusCode::UNAVAILABLE;
   ApiError error = rpc::ErrorOf(status);
-  if (status.error_details().empty()) {
-    error.set_name(NameOf(static_cast<absl::StatusCode>(status.error_code())));
-    error.set_descr(Explain(status, sending.request, asked, sending.timeout_seconds));
+  if (const bool from_metadata = !status.error_details().empty(); from_metadata) {
+    return {unavailable && error.unanswered() ? kNoLeader : kFinal, FromApiError(error, code)};
   }
-  return FromApiError(error, status.error_code());
+  if (unavailable && sending.only_once && sent)
+    return {kFinal, MayBeDone(status, sending.request, address)};
+  error.set_name(NameOf(static_cast<absl::StatusCode>(code)));
+  error.set_descr(Explain(status, sending.request,
+                          unavailable ? absl::StrJoin(addresses_, ", ") : address,
+                          sending.timeout_seconds));
+  return {timed_out ? kTimedOut : unavailable ? kUnreachable : kFinal, FromApiError(error, code)};
 }
 
 absl::Status AdminClient::Backup(

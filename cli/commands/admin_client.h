@@ -86,12 +86,19 @@ class AdminClient {
     int64_t timeout_seconds;
     bool only_once = false;
   };
+  struct Attempt {
+    enum class Result { kFinal, kNoLeader, kUnreachable, kTimedOut };
+    Result result;
+    absl::Status status;
+  };
   using Send = std::function<grpc::Status(grpc::Channel&, grpc::ClientContext&)>;
 
   absl::Status Ask(const google::protobuf::Message& request, bool only_once,
                    int64_t timeout_seconds, google::protobuf::Message& answer);
   absl::Status Try(const Sending& sending, const Send& send);
   absl::Status TryWith(const rpc::Key& key, const Sending& sending, const Send& send, Lock& lock);
+  Attempt TryAt(const std::string& address, Duration limit, const rpc::Key& key,
+                const Sending& sending, const Send& send, Lock& lock);
 
   const std::vector<std::string> addresses_;
   const Connect connect_;

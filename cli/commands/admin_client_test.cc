@@ -22,6 +22,8 @@ AdminClient ClientOf(std::vector<std::string> addresses) {
   return {std::move(addresses), rpc::Dial};
 }
 
+std::string AddressOfEndedDaemon() { return FakeDaemon().address(); }
+
 VolumeCreateRequest NewVolume() {
   VolumeCreateRequest request;
   request.set_name("v");
@@ -69,6 +71,24 @@ TEST_F(AdminClientTest, ADaemonWithoutALeaderSendsToTheNext) {
       ClientOf({first_.address(), second_.address()}).Call(NewVolume()).status();
   EXPECT_EQ(status.message(), "metadata has no leader now");
   EXPECT_TRUE(ApiErrorOf(status).transient());
+}
+
+TEST_F(AdminClientTest, ASlowDaemonIsReachedWhenTheOthersAreDown) {
+  const rpc::SilentListener silent(rpc::SilentListener::Kind::kStopped);
+  const auto connect = [&](const std::string& address, Duration limit, const rpc::Key& key) {
+    const bool too_short = address == first_.address() && limit < Duration::Seconds(1);
+    return rpc::Dial(too_short ? silent.address() : address, limit, key);
+  };
+  EXPECT_TRUE(
+      AdminClient({first_.address(), AddressOfEndedDaemon()}, connect).Call(NewVolume()).ok());
+  EXPECT_EQ(first_.admin.TakeRequests().size(), 1u);
+}
+
+TEST_F(AdminClientTest, TheAnswerOfADaemonOutranksThoseThatAreDown) {
+  first_.admin.leaderless = true;
+  EXPECT_EQ(
+      ClientOf({first_.address(), AddressOfEndedDaemon()}).Call(NewVolume()).status().message(),
+      "metadata has no leader now");
 }
 
 }  // namespace

@@ -74,6 +74,25 @@ std::shared_ptr<grpc::ChannelCredentials> CredentialsOf(const std::string& addre
                                            grpc::AccessTokenCredentials(key.word));
 }
 
+grpc::ChannelArguments ArgumentsOf(Duration connect_limit, Duration retry, const Key& key) {
+  const int retry_ms = static_cast<int>(retry.millis());
+  grpc::ChannelArguments arguments;
+  // Nothing is remembered of earlier channels: gRPC's back-off would outlast a restart of metadata.
+  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
+  // The time for a connection is the longer one of these two.
+  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, static_cast<int>(connect_limit.millis()));
+  arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, retry_ms);
+  arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, retry_ms);
+  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);  // metadata is near; a proxy is for elsewhere
+  arguments.SetInt(GRPC_ARG_HTTP2_BDP_PROBE, 0);    // small messages; see GrpcServer
+  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 10000);
+  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 3000);
+  arguments.SetMaxReceiveMessageSize(-1);
+  if (!key.says.empty()) arguments.SetString(GRPC_ARG_SECONDARY_USER_AGENT_STRING, key.says);
+  if (!key.host.empty()) arguments.SetSslTargetNameOverride(key.host);
+  return arguments;
+}
+
 }  // namespace
 
 void Verdict::Set(Found found) {
@@ -88,23 +107,16 @@ Verdict::Found Verdict::Get() const {
 
 std::shared_ptr<grpc::Channel> MakeChannel(const std::string& address, Duration connect_limit,
                                            const Key& key, std::shared_ptr<Verdict> verdict) {
-  const int limit_ms = static_cast<int>(connect_limit.millis());
-  grpc::ChannelArguments arguments;
-  // Nothing is remembered of earlier channels: gRPC's back-off would outlast a restart of metadata.
-  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
-  // The time for a connection is the longer one of these two.
-  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, limit_ms);
-  arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, limit_ms);
-  arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, limit_ms);
-  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);  // metadata is near; a proxy is for elsewhere
-  arguments.SetInt(GRPC_ARG_HTTP2_BDP_PROBE, 0);    // small messages; see GrpcServer
-  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 10000);
-  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 3000);
-  arguments.SetMaxReceiveMessageSize(-1);
-  if (!key.says.empty()) arguments.SetString(GRPC_ARG_SECONDARY_USER_AGENT_STRING, key.says);
-  if (!key.host.empty()) arguments.SetSslTargetNameOverride(key.host);
   return grpc::CreateCustomChannel(address, CredentialsOf(address, key, std::move(verdict)),
-                                   arguments);
+                                   ArgumentsOf(connect_limit, connect_limit, key));
+}
+
+std::shared_ptr<grpc::Channel> MakeLastingChannel(const std::string& address, Duration retry,
+                                                  const Key& key,
+                                                  std::shared_ptr<Verdict> verdict) {
+  constexpr Duration kConnectLimit = Duration::Seconds(10);
+  return grpc::CreateCustomChannel(address, CredentialsOf(address, key, std::move(verdict)),
+                                   ArgumentsOf(kConnectLimit, retry, key));
 }
 
 absl::StatusOr<std::shared_ptr<grpc::Channel>> Dial(const std::string& address,

@@ -39,8 +39,15 @@ std::shared_ptr<grpc::Channel> MakeChannel(
     const std::string& address, Duration connect_limit, const Key& key = {},
     std::shared_ptr<Verdict> verdict = std::make_shared<Verdict>());
 
-// The same for who can wait: with a key, until it is known whether the other side takes TLS.
-// kUnauthenticated says what is wrong with its certificate; kUnavailable: there is no connection.
+// For a channel that is kept: it reconnects every `retry`, and gives each attempt several seconds.
+// A connection that comes too late for one call thus serves the next.
+std::shared_ptr<grpc::Channel> MakeLastingChannel(
+    const std::string& address, Duration retry, const Key& key,
+    std::shared_ptr<Verdict> verdict = std::make_shared<Verdict>());
+
+// MakeChannel for callers that can wait: with a key, until it is known whether the other side takes
+// TLS. kUnauthenticated says what is wrong with its certificate; kUnavailable: there is no
+// connection.
 absl::StatusOr<std::shared_ptr<grpc::Channel>> Dial(const std::string& address,
                                                     Duration connect_limit, const Key& key);
 

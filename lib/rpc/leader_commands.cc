@@ -32,7 +32,7 @@ using grpc::internal::RpcMethod;
 
 namespace {
 
-constexpr Duration kConnectLimit = Duration::Millis(500);
+constexpr Duration kReconnectEvery = Duration::Millis(500);
 constexpr std::chrono::seconds kGreetingLimit(1);
 constexpr Duration kLookEvery = Duration::Millis(100);
 
@@ -107,7 +107,7 @@ class LeaderCommands::BackupReader final : public grpc::ClientReadReactor<Metada
 
 LeaderCommands::LeaderCommands(env::Reactor& reactor, const std::string& address, const Key& key)
     : reactor_(reactor),
-      channel_(address.empty() ? nullptr : MakeChannel(address, kConnectLimit, key)),
+      channel_(address.empty() ? nullptr : MakeLastingChannel(address, kReconnectEvery, key)),
       look_(reactor, [this] { EndForGone(); }),
       under_way_(std::make_shared<UnderWay>()),
       self_(std::make_shared<LeaderCommands*>(this)) {}

@@ -24,7 +24,7 @@ class RemoteCluster final : public Cluster {
     for (const std::string& address : addresses) {
       const auto verdict = std::make_shared<rpc::Verdict>();
       daemons_.push_back(
-          {address, verdict, rpc::MakeChannel(address, kConnectLimit, key, verdict)});
+          {address, verdict, rpc::MakeLastingChannel(address, kConnectLimit, key, verdict)});
     }
   }
 
