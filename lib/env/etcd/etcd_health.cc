@@ -12,6 +12,8 @@ namespace storpool::env {
 namespace {
 
 constexpr Duration kAskEvery = Duration::Seconds(5);
+constexpr Duration kAskSoon = Duration::Seconds(1);  // in a state that usually passes quickly
+constexpr Duration kStatusTimeout = Duration::Seconds(3);
 constexpr uint64_t kDefaultQuotaBytes = uint64_t{2} << 30;  // members before 3.6 do not tell theirs
 
 // One that refuses the question is there.
@@ -19,6 +21,8 @@ bool IsAway(const grpc::Status& status) {
   return status.error_code() == grpc::StatusCode::UNAVAILABLE ||
          status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED;
 }
+
+}  // namespace
 
 // Among the errors of a member stand all alarms: "memberID:7 alarm:NOSPACE ".
 std::vector<std::string> AlarmsIn(const etcd::StatusResponse& answer) {
@@ -34,8 +38,6 @@ std::vector<std::string> AlarmsIn(const etcd::StatusResponse& answer) {
   return alarms;
 }
 
-}  // namespace
-
 absl::StatusOr<std::unique_ptr<EtcdHealth>> EtcdHealth::Make(Reactor& reactor,
                                                              const EtcdOptions& options) {
   auto members = MembersOf(options);
@@ -46,7 +48,7 @@ absl::StatusOr<std::unique_ptr<EtcdHealth>> EtcdHealth::Make(Reactor& reactor,
 EtcdHealth::EtcdHealth(Reactor& reactor, std::vector<EtcdMember> members)
     : members_(std::move(members)),
       known_(members_.size()),
-      questions_(reactor),
+      questions_(reactor, kStatusTimeout),
       ask_(reactor, [this] { AskAll(); }) {
   for (size_t i = 0; i < members_.size(); ++i) known_[i].health.address = members_[i].address;
   AskAll();
@@ -61,14 +63,12 @@ void EtcdHealth::AskAll() {
         [this, i](const grpc::Status& status, const etcd::StatusResponse& answer) {
           OnStatus(known_[i], status, answer);
         });
+    questions_.Ask<etcd::MemberListResponse>(
+        members_[i], "Cluster/MemberList", etcd::MemberListRequest(),
+        [this](const grpc::Status& status, const etcd::MemberListResponse& answer) {
+          if (status.ok()) OnMemberList(answer);
+        });
   }
-  // Any of them knows the names of all.
-  questions_.Ask<etcd::MemberListResponse>(
-      members_[next_for_names_++ % members_.size()], "Cluster/MemberList",
-      etcd::MemberListRequest(),
-      [this](const grpc::Status& status, const etcd::MemberListResponse& answer) {
-        if (status.ok()) OnMemberList(answer);
-      });
   ask_.StartIn(kAskEvery);
 }
 
@@ -82,6 +82,9 @@ void EtcdHealth::OnStatus(Known& member, const grpc::Status& status,
   health.alarms = AlarmsIn(answer);
   if (!status.ok()) return;
   member.id = answer.header().member_id();
+  health.learner = answer.islearner();
+  if (health.learner || health.lacks_leader || !health.alarms.empty()) ask_.StartIn(kAskSoon);
+  health.used_bytes = static_cast<uint64_t>(answer.dbsizeinuse());
   health.version = answer.version();
   health.database_bytes = static_cast<uint64_t>(answer.dbsize());
   health.quota_bytes =
@@ -96,6 +99,7 @@ void EtcdHealth::OnMemberList(const etcd::MemberListResponse& answer) {
       };
       if (known.id == member.id() || std::ranges::any_of(member.clienturls(), is_there)) {
         known.health.name = member.name();
+        if (!known.health.answers) known.health.learner = member.islearner();
       }
     }
   }

@@ -32,11 +32,16 @@ struct EtcdMemberHealth {
   bool answers = false;
   bool leads = false;
   bool lacks_leader = false;  // it answers, and has no majority with it
+  bool learner = false;
   std::string version;
   uint64_t database_bytes = 0;
+  uint64_t used_bytes = 0;  // without free pages
   uint64_t quota_bytes = 0;
   std::vector<std::string> alarms;  // of all members, as this one knows them: "NOSPACE"
 };
+
+// "NOSPACE", "CORRUPT": the alarms of all members, as the one that answered knows them.
+std::vector<std::string> AlarmsIn(const etcd::StatusResponse& answer);
 
 class EtcdHealth {
  public:
@@ -63,7 +68,6 @@ class EtcdHealth {
 
   const std::vector<EtcdMember> members_;
   std::vector<Known> known_;  // one for each member
-  size_t next_for_names_ = 0;
   EtcdQuestions questions_;
   Timer ask_;
 };

@@ -22,7 +22,7 @@ grpc::ChannelArguments Arguments() {
   arguments.SetInt(GRPC_ARG_HTTP2_BDP_PROBE, 0);    // small messages: it would double the packets
   // A member that comes back is used within a second, not within two minutes.
   arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100);
-  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, 1000);
+  arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, 3000);  // gRPC's connect timeout
   arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1000);
   // Finds out about a watched member that is gone. Below 5 s etcd would hang up.
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 10000);

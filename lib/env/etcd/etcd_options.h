@@ -14,7 +14,7 @@ struct EtcdOptions {
   std::string authority_path;  // has signed the members' certificates
   std::string certificate_path;
   std::string key_path;
-  // For one transaction at one member, connecting included.
+  // For one transaction at one member, connecting included. It grows while etcd is slow.
   Duration request_timeout = Duration::Millis(300);
 };
 

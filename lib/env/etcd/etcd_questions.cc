@@ -13,11 +13,6 @@
 #include "lib/env/etcd/etcd_member.h"
 
 namespace storpool::env {
-namespace {
-
-constexpr std::chrono::seconds kAnswerTime(1);
-
-}  // namespace
 
 class EtcdQuestions::Question final : public grpc::ClientUnaryReactor {
  public:
@@ -31,7 +26,8 @@ class EtcdQuestions::Question final : public grpc::ClientUnaryReactor {
         take_(std::move(take)) {}
 
   void Begin(grpc::Channel& channel) {
-    context_.set_deadline(std::chrono::system_clock::now() + kAnswerTime);
+    context_.set_deadline(std::chrono::system_clock::now() +
+                          std::chrono::nanoseconds(questions_.timeout_.nanos()));
     const grpc::internal::RpcMethod method(path_.c_str(), grpc::internal::RpcMethod::NORMAL_RPC);
     grpc::internal::ClientCallbackUnaryFactory::Create<Message, Message>(
         &channel, method, &context_, request_.get(), answer_.get(), this);
@@ -58,7 +54,8 @@ class EtcdQuestions::Question final : public grpc::ClientUnaryReactor {
   grpc::ClientContext context_;
 };
 
-EtcdQuestions::EtcdQuestions(Reactor& reactor) : gate_(std::make_shared<CallbackGate>(reactor)) {}
+EtcdQuestions::EtcdQuestions(Reactor& reactor, Duration timeout)
+    : timeout_(timeout), gate_(std::make_shared<CallbackGate>(reactor)) {}
 
 EtcdQuestions::~EtcdQuestions() {
   for (const auto& [key, question] : questions_) question->Cancel();

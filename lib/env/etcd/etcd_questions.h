@@ -1,6 +1,6 @@
 // Short questions to single members of etcd: how one is, who they are. Always holds: each is
-// answered once, on the reactor, within a second or with an error; not at all after the destructor,
-// which waits for gRPC's threads to be done with it. Reactor thread only.
+// answered once, on the reactor, within the timeout or with an error; not at all after the
+// destructor, which waits for gRPC's threads to be done with it. Reactor thread only.
 #pragma once
 
 #include <google/protobuf/message_lite.h>
@@ -23,7 +23,7 @@ struct EtcdMember;
 
 class EtcdQuestions {
  public:
-  explicit EtcdQuestions(Reactor& reactor);
+  EtcdQuestions(Reactor& reactor, Duration timeout);
   ~EtcdQuestions();
 
   // `method` as in "Cluster/MemberList".
@@ -43,6 +43,7 @@ class EtcdQuestions {
   void Send(const EtcdMember& member, const char* method, std::unique_ptr<Message> request,
             std::unique_ptr<Message> answer, Take take);
 
+  const Duration timeout_;
   const std::shared_ptr<CallbackGate> gate_;
   std::map<const Question*, std::unique_ptr<Question>> questions_;
 };

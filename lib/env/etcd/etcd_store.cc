@@ -5,6 +5,7 @@
 #include <grpcpp/impl/rpc_method.h>
 #include <grpcpp/support/client_callback.h>
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -14,6 +15,12 @@
 #include "lib/env/etcd/messages.h"
 
 namespace storpool::env {
+namespace {
+
+// Calls to one member that stay open past their timeout, to find out how long it needs.
+constexpr int kLateCallsMax = 2;
+
+}  // namespace
 
 // One transaction at one member.
 class EtcdStore::Call final : public grpc::ClientUnaryReactor {
@@ -24,11 +31,15 @@ class EtcdStore::Call final : public grpc::ClientUnaryReactor {
         place_(store.member_),
         member_(store.members_[store.member_]),
         request_(ToRequest(transaction)),
-        done_(std::move(done)) {}
+        done_(std::move(done)),
+        began_(store.reactor_.clock().Now()),
+        allowed_(store.timeout_.value()),
+        timer_(store.reactor_, [this] { OnTimer(); }) {}
 
   void Begin() {
     context_.set_deadline(std::chrono::system_clock::now() +
-                          std::chrono::nanoseconds(store_.options_.request_timeout.nanos()));
+                          std::chrono::nanoseconds(RequestTimeout::kMax.nanos()));
+    timer_.StartAt(began_ + allowed_);
     const grpc::internal::RpcMethod method("/etcdserverpb.KV/Txn",
                                            grpc::internal::RpcMethod::NORMAL_RPC);
     grpc::internal::ClientCallbackUnaryFactory::Create(member_.channel.get(), method, &context_,
@@ -46,7 +57,10 @@ class EtcdStore::Call final : public grpc::ClientUnaryReactor {
   }
 
   size_t place() const { return place_; }
-  Done TakeDone() { return std::move(done_); }
+  const EtcdMember& member() const { return member_; }
+  bool is_late() const { return done_ == nullptr; }
+  void ReportLatency() { store_.timeout_.OnAnswer(allowed_, store_.reactor_.Now() - began_); }
+  Done TakeDone() { return std::exchange(done_, nullptr); }
   absl::StatusOr<Result> TakeResult() {
     if (!status_.ok()) return member_.Error(status_);
     absl::StatusOr<Result> result = ToResult(request_, answer_);
@@ -55,12 +69,23 @@ class EtcdStore::Call final : public grpc::ClientUnaryReactor {
   }
 
  private:
+  // Posted, so that an answer that arrived while the reactor was busy comes first.
+  void OnTimer() {
+    gate_->Post([this, alive = std::weak_ptr(alive_)] {
+      if (!alive.expired()) store_.OnTimeout(*this);
+    });
+  }
+
   EtcdStore& store_;
   const std::shared_ptr<CallbackGate> gate_;
   const size_t place_;  // of the member in the store's list, as it was then
   const EtcdMember member_;
   const etcd::TxnRequest request_;
   Done done_;
+  const Instant began_;
+  const Duration allowed_;
+  Timer timer_;
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>();
   grpc::ClientContext context_;
   etcd::TxnResponse answer_;
   grpc::Status status_;
@@ -103,12 +128,25 @@ void EtcdStore::Commit(const Transaction& transaction, Done done) {
 void EtcdStore::OnAnswer(const Call* key) {
   const std::unique_ptr<Call> call = std::move(calls_.extract(key).mapped());
   absl::StatusOr<Result> result = call->TakeResult();
-  if (!result.ok() && member_ == call->place()) {
+  if (result.ok()) call->ReportLatency();
+  if (!call->is_late()) Finish(*call, std::move(result));
+}
+
+void EtcdStore::OnTimeout(Call& call) {
+  const auto late = std::ranges::count_if(calls_, [&call](const auto& other) {
+    return other.second->is_late() && other.second->place() == call.place();
+  });
+  if (late >= kLateCallsMax) call.Cancel();
+  Finish(call, call.member().Error({grpc::StatusCode::DEADLINE_EXCEEDED, ""}));
+}
+
+void EtcdStore::Finish(Call& call, absl::StatusOr<Result> result) {
+  if (!result.ok() && member_ == call.place()) {
     member_ = (member_ + 1) % members_.size();
-  } else if (result.ok() && call->place() < members_.size()) {
-    member_ = call->place();
+  } else if (result.ok() && call.place() < members_.size()) {
+    member_ = call.place();
   }
-  call->TakeDone()(std::move(result));  // may delete the store
+  call.TakeDone()(std::move(result));  // may delete the store
 }
 
 void EtcdStore::Watch(const std::string& prefix, absl::AnyInvocable<void()> on_ring) {

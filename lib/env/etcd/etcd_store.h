@@ -15,6 +15,7 @@
 
 #include "absl/status/statusor.h"
 #include "lib/env/etcd/etcd_options.h"
+#include "lib/env/etcd/request_timeout.h"
 #include "lib/env/reactor.h"
 #include "lib/env/shared_store.h"
 
@@ -45,9 +46,12 @@ class EtcdStore final : public SharedStore {
   class Call;
   EtcdStore(Reactor& reactor, EtcdOptions options, std::vector<EtcdMember> members);
   void OnAnswer(const Call* call);
+  void OnTimeout(Call& call);
+  void Finish(Call& call, absl::StatusOr<Result> result);
 
   Reactor& reactor_;
   EtcdOptions options_;
+  RequestTimeout timeout_{options_.request_timeout};
   std::vector<EtcdMember> members_;
   size_t member_ = 0;  // the one that answered last, or the next after an error
   const std::shared_ptr<CallbackGate> gate_;

@@ -229,5 +229,32 @@ TEST_F(EtcdStoreTest, NoCallbackComesAfterTheEndOfTheStore) {
   EXPECT_EQ(rings_, rings);
 }
 
+TEST_F(EtcdStoreTest, AMemberThatAlwaysAnswersLateIsGivenMoreTime) {
+  ASSERT_NO_FATAL_FAILURE(Start(1));
+  CommitUntilAnswered(Do({Read("a")}));
+  Timer resume(reactor_, [this] { cluster_->Continue(0); });
+  bool answered = false;
+  for (int attempt = 0; attempt < 8 && !answered; ++attempt) {
+    cluster_->Stop(0);
+    Pause(Duration::Millis(100));
+    resume.StartIn(cluster_->options().request_timeout * 2);
+    answered = Commit(Do({Put("a", "1")})).ok();
+    ASSERT_TRUE(reactor_.RunUntil([&] { return !resume.active(); }, kLong));
+    Pause(Duration::Millis(200));
+  }
+  EXPECT_TRUE(answered);
+}
+
+TEST(RequestTimeoutTest, FollowsASlowEtcdButNotOneStall) {
+  constexpr Duration kLeast = Duration::Millis(300);
+  RequestTimeout timeout(kLeast);
+  timeout.OnAnswer(timeout.value(), Duration::Seconds(10));
+  EXPECT_EQ(timeout.value(), kLeast * 4);
+  for (int i = 0; i < 3; ++i) timeout.OnAnswer(timeout.value(), Duration::Seconds(10));
+  EXPECT_EQ(timeout.value(), RequestTimeout::kMax);
+  for (int i = 0; i < 100; ++i) timeout.OnAnswer(timeout.value(), Duration::Millis(1));
+  EXPECT_EQ(timeout.value(), kLeast);
+}
+
 }  // namespace
 }  // namespace storpool::env

@@ -1,11 +1,15 @@
 #include "lib/env/etcd/etcd_supervisor.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/env/etcd/etcd_member.h"
+#include "lib/env/etcd/etcd_upkeep.h"
+#include "lib/env/etcd/host_checks.h"
+#include "lib/env/etcd/request_timeout.h"
 #include "lib/env/posix/host.h"
 #include "third_party/etcd/storpool/etcd.pb.h"
 
@@ -15,6 +19,11 @@ namespace {
 constexpr Duration kLookEvery = Duration::Seconds(1);
 constexpr Duration kLookSoon = Duration::Millis(300);  // while it is coming in
 constexpr Duration kStartAgain = Duration::Seconds(1);
+constexpr Duration kListTimeout = Duration::Seconds(2);
+constexpr Duration kStableAfter = Duration::Seconds(30);
+// Doubles with each rejoin that did not help.
+constexpr int kFailuresBeforeRejoin = 3;
+constexpr int kDoublingsMax = 6;
 
 // "https://10.0.0.1:7488" without what etcd writes before it.
 std::string AddressOf(const std::string& url) {
@@ -68,15 +77,19 @@ absl::StatusOr<std::unique_ptr<EtcdSupervisor>> EtcdSupervisor::Start(Reactor& r
   std::unique_ptr<EtcdSupervisor> supervisor(
       new EtcdSupervisor(reactor, std::move(options), std::move(events), *std::move(program)));
   SP_RETURN_IF_ERROR(supervisor->AskAt(std::move(addresses)));
+  supervisor->upkeep_ =
+      std::make_unique<EtcdUpkeep>(reactor, supervisor->asked_.front(), *supervisor->options_.log);
   return supervisor;
 }
 
 EtcdSupervisor::EtcdSupervisor(Reactor& reactor, Options options, Events events,
                                std::string program)
-    : options_(std::move(options)),
+    : reactor_(reactor),
+      options_(std::move(options)),
       events_(std::move(events)),
       program_(std::move(program)),
-      questions_(reactor),
+      questions_(reactor, kListTimeout),
+      changes_(reactor, RequestTimeout::kMax),
       look_(reactor, [this] { Look(); }) {
   view_.enters = options_.enters;
   view_.founds = options_.enters && options_.others.empty();
@@ -101,19 +114,42 @@ const EtcdMember& EtcdSupervisor::NextAsked() { return asked_[next_asked_++ % as
 
 void EtcdSupervisor::Look() {
   const bool ran = std::exchange(view_.runs, child_ != nullptr && child_->Running());
-  if (ran && !view_.runs) {
-    Say(absl::StrCat("its etcd member exited and is restarting: ", child_->how_it_ended()));
-    return look_.StartIn(kStartAgain);
+  if (ran && !view_.runs) return OnExit();
+  if (view_.runs && reactor_.Now() - started_at_ > kStableAfter) {
+    failures_ = rejoins_ = 0;
+    error_.clear();
   }
+  std::error_code unreadable;
+  view_.has_data = std::filesystem::exists(options_.kept.folder, unreadable);
   const EtcdMember member = NextAsked();
   questions_.Ask<etcd::MemberListResponse>(
       member, "Cluster/MemberList", etcd::MemberListRequest(),
       [this, member](const grpc::Status& status, const etcd::MemberListResponse& answer) {
         if (status.ok()) OnMemberList(answer);
+        // If the member answers while it does not run here, this machine is a clone.
+        if (status.ok() && member.address == options_.kept.client_address) view_.is_broken = false;
         const EtcdStep step = NextStep(options_.kept, view_);
-        look_.StartIn(view_.enters || step == EtcdStep::kPromote ? kLookSoon : kLookEvery);
-        Take(step, member);
+        if (status.ok() || step == EtcdStep::kRun) return Take(step, member);
+        // If no member answers, the others may be waiting for this one: it must keep trying.
+        if (next_asked_ % asked_.size() == 0) view_.is_broken = false;
+        look_.StartIn(step == EtcdStep::kNone && !view_.enters ? kLookEvery : kLookSoon);
       });
+}
+
+void EtcdSupervisor::OnExit() {
+  look_.StartIn(kStartAgain);
+  if (const absl::Status host = CheckHost(); !host.ok())
+    return SetError(std::string(host.message()));
+  SetError(absl::StrCat("its etcd member exited and is restarting: ", child_->how_it_ended()));
+  if (child_->was_killed()) return;
+  view_.is_broken = ++failures_ >= kFailuresBeforeRejoin << std::min(rejoins_, kDoublingsMax);
+  if (view_.is_broken) next_asked_ = 0;
+}
+
+absl::Status EtcdSupervisor::CheckHost() const {
+  SP_RETURN_IF_ERROR(CheckCanListen(options_.kept.client_address));
+  SP_RETURN_IF_ERROR(CheckCanListen(options_.kept.peer_address));
+  return CheckSpaceForEtcd(options_.kept.folder);
 }
 
 void EtcdSupervisor::OnMemberList(const etcd::MemberListResponse& answer) {
@@ -121,63 +157,102 @@ void EtcdSupervisor::OnMemberList(const etcd::MemberListResponse& answer) {
   const EtcdPeer* const kept = FindKept(options_.kept, *view_.members);
   if (kept != nullptr) listed_id_ = kept->id;
   if (kept == nullptr || kept->name != options_.kept.name) return;
-  if (view_.runs && std::exchange(view_.enters, false)) {
+  // After failures, a removal that was asked for may still take effect.
+  if (view_.runs && failures_ == 0 && std::exchange(view_.enters, false)) {
     view_.founds = false;
     events_.on_entered();
   }
   std::vector<std::string> addresses = Addresses(options_.kept, *view_.members);
   if (addresses == told_) return;
   told_ = std::move(addresses);
-  if (const absl::Status asked = AskAt(told_); !asked.ok()) Say(std::string(asked.message()));
+  if (const absl::Status asked = AskAt(told_); !asked.ok()) SetError(std::string(asked.message()));
   events_.on_members(told_);
 }
 
 void EtcdSupervisor::Take(EtcdStep step, const EtcdMember& answered) {
-  const auto report = [this](const grpc::Status& status) {
-    if (!status.ok())
-      Say(absl::StrCat("etcd does not accept this member: ", status.error_message()));
-  };
   switch (step) {
     case EtcdStep::kNone:
-      return;
-    case EtcdStep::kReplace: {
-      etcd::MemberRemoveRequest request;
-      request.set_id(listed_id_);
-      return questions_.Ask<etcd::MemberRemoveResponse>(
-          answered, "Cluster/MemberRemove", std::move(request),
-          [report](const grpc::Status& status, const etcd::MemberRemoveResponse&) {
-            report(status);
-          });
-    }
-    case EtcdStep::kAdd: {
-      etcd::MemberAddRequest request;
-      request.add_peerurls("https://" + options_.kept.peer_address);
-      request.set_islearner(true);
-      return questions_.Ask<etcd::MemberAddResponse>(
-          answered, "Cluster/MemberAdd", std::move(request),
-          [report](const grpc::Status& status, const etcd::MemberAddResponse&) { report(status); });
-    }
+      break;
+    case EtcdStep::kReplace:
+      return Replace(answered);
+    case EtcdStep::kAdd:
+      return Add(answered);
     case EtcdStep::kRun:
-      return Run();
+      Run();
+      break;
     case EtcdStep::kPromote: {
       etcd::MemberPromoteRequest request;
       request.set_id(listed_id_);
-      return questions_.Ask<etcd::MemberPromoteResponse>(
+      return changes_.Ask<etcd::MemberPromoteResponse>(
           answered, "Cluster/MemberPromote", std::move(request),
           // Refused until it has all that the others have.
-          [](const grpc::Status&, const etcd::MemberPromoteResponse&) {});
+          [this](const grpc::Status&, const etcd::MemberPromoteResponse&) {
+            look_.StartIn(kLookSoon);
+          });
     }
     case EtcdStep::kRemoved:
-      return Say("its etcd member was removed and has stopped");
+      SetError("its etcd member was removed and has stopped");
+      break;
+  }
+  look_.StartIn(view_.enters ? kLookSoon : kLookEvery);
+}
+
+void EtcdSupervisor::Replace(const EtcdMember& answered) {
+  if (std::exchange(view_.is_broken, false)) {
+    const absl::Status noted = events_.on_rejoin();
+    SetError(noted.ok() ? "its etcd member keeps exiting: rejoining with the data of the others"
+                        : std::string(noted.message()));
+    if (!noted.ok()) return look_.StartIn(kLookEvery);
+    view_.enters = true;
+  }
+  etcd::MemberRemoveRequest request;
+  request.set_id(listed_id_);
+  changes_.Ask<etcd::MemberRemoveResponse>(
+      answered, "Cluster/MemberRemove", std::move(request),
+      [this](const grpc::Status& status, const etcd::MemberRemoveResponse&) { OnChanged(status); });
+}
+
+void EtcdSupervisor::Add(const EtcdMember& answered) {
+  // etcd allows one learner, so one that cannot start would keep all others out.
+  if (const absl::Status host = CheckHost(); !host.ok()) {
+    SetError(std::string(host.message()));
+    return look_.StartIn(kLookEvery);
+  }
+  etcd::MemberAddRequest request;
+  request.add_peerurls("https://" + options_.kept.peer_address);
+  request.set_islearner(true);
+  changes_.Ask<etcd::MemberAddResponse>(
+      answered, "Cluster/MemberAdd", std::move(request),
+      [this](const grpc::Status& status, const etcd::MemberAddResponse&) {
+        OnChanged(status);
+        if (!status.ok()) return;
+        if (std::exchange(failures_, 0) > 0) ++rejoins_;
+        view_.is_broken = false;
+        error_.clear();
+        std::error_code error;
+        std::filesystem::remove_all(options_.kept.folder, error);
+        if (error)
+          SetError(absl::StrCat("cannot delete ", options_.kept.folder, ": ", error.message()));
+      });
+}
+
+void EtcdSupervisor::OnChanged(const grpc::Status& status) {
+  look_.StartIn(kLookSoon);
+  if (status.ok()) {
+    --next_asked_;  // Only the member that answered is sure to list the change already.
+  } else {
+    SetError(absl::StrCat("etcd does not accept this member: ", status.error_message()));
   }
 }
 
 void EtcdSupervisor::Run() {
   absl::StatusOr<std::unique_ptr<ChildProcess>> child =
       ChildProcess::Start(CommandOf(program_, options_.kept, view_));
-  if (!child.ok()) return Say(std::string(child.status().message()));
+  if (!child.ok()) return SetError(std::string(child.status().message()));
   child_ = *std::move(child);
   view_.runs = true;
+  view_.is_broken = false;
+  started_at_ = reactor_.Now();
 }
 
 void EtcdSupervisor::Remove(const std::string& name, const std::string& host,
@@ -196,7 +271,7 @@ void EtcdSupervisor::Remove(const std::string& name, const std::string& host,
         if (found == members.end()) return done(absl::OkStatus());
         etcd::MemberRemoveRequest request;
         request.set_id(found->id);
-        questions_.Ask<etcd::MemberRemoveResponse>(
+        changes_.Ask<etcd::MemberRemoveResponse>(
             member, "Cluster/MemberRemove", std::move(request),
             [member, done = std::move(done)](const grpc::Status& removed,
                                              const etcd::MemberRemoveResponse&) mutable {
@@ -205,8 +280,8 @@ void EtcdSupervisor::Remove(const std::string& name, const std::string& host,
       });
 }
 
-void EtcdSupervisor::Say(const std::string& text) {
-  if (std::exchange(said_, text) != text) {
+void EtcdSupervisor::SetError(const std::string& text) {
+  if (std::exchange(error_, text) != text) {
     options_.log->Log(LogLevel::kWarning, "metadata", text);
   }
 }

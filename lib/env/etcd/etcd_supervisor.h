@@ -1,7 +1,9 @@
 // Runs an etcd member as a child process and adds it to the etcd cluster.
 //
-// Invariant: the process is restarted whenever it exits, as long as the supervisor exists and the
-// cluster lists the member. Callbacks run on the reactor, never from within a call.
+// Invariants: the process is restarted whenever it exits, as long as the supervisor exists and the
+// cluster lists the member. A member that keeps exiting rejoins; its data are deleted only after a
+// quorum of the others has accepted its successor. Callbacks run on the reactor, never from within
+// a call.
 #pragma once
 
 #include <cstdint>
@@ -24,6 +26,7 @@ class MemberListResponse;
 
 namespace storpool::env {
 
+class EtcdUpkeep;
 struct EtcdMember;
 
 // The program. kNotFound, with the way out, if this machine has none.
@@ -38,10 +41,13 @@ class EtcdSupervisor {
     LogSink* log = nullptr;           // outlives the supervisor
   };
   struct Events {
-    // Once: it has run, and is in the cluster. From then on `enters` is over.
+    // It has run, and is in the cluster. From then on `enters` is over.
     std::function<void()> on_entered;
     // Where clients find the members, this one first: now, and whenever that is not as before.
     std::function<void(const std::vector<std::string>&)> on_members;
+    // It is about to be removed in order to rejoin. Sets `enters` again, durably; an error
+    // postpones the removal.
+    std::function<absl::Status()> on_rejoin = [] { return absl::OkStatus(); };
   };
 
   // kNotFound: there is no etcd to run. `reactor` outlives the supervisor.
@@ -56,17 +62,26 @@ class EtcdSupervisor {
   void Remove(const std::string& name, const std::string& host,
               absl::AnyInvocable<void(absl::Status)> done);
 
+  // Why the member does not run or cannot join; empty if nothing is known to be wrong.
+  const std::string& error() const { return error_; }
+
  private:
   EtcdSupervisor(Reactor& reactor, Options options, Events events, std::string program);
   absl::Status AskAt(std::vector<std::string> addresses);
   void Look();
   void OnMemberList(const etcd::MemberListResponse& answer);
-  // `answered` has told who is there.
+  void OnExit();
+  absl::Status CheckHost() const;
+  // Each of these schedules the next look. `answered` has listed the members.
   void Take(EtcdStep step, const EtcdMember& answered);
+  void Replace(const EtcdMember& answered);
+  void Add(const EtcdMember& answered);
+  void OnChanged(const grpc::Status& status);
   void Run();
-  void Say(const std::string& text);
+  void SetError(const std::string& text);
   const EtcdMember& NextAsked();
 
+  Reactor& reactor_;
   const Options options_;
   const Events events_;
   const std::string program_;
@@ -76,8 +91,13 @@ class EtcdSupervisor {
   uint64_t listed_id_ = 0;  // of the member at its address
   std::unique_ptr<ChildProcess> child_;
   std::vector<std::string> told_;  // to on_members
-  std::string said_;               // last: nothing is said twice
-  EtcdQuestions questions_;
+  Instant started_at_;
+  int failures_ = 0;  // exits since it was added or last ran for a while
+  int rejoins_ = 0;   // since it last ran for a while
+  std::string error_;
+  std::unique_ptr<EtcdUpkeep> upkeep_;
+  EtcdQuestions questions_;  // that a member answers by itself
+  EtcdQuestions changes_;    // that need a quorum
   Timer look_;
 };
 

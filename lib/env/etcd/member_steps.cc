@@ -8,10 +8,9 @@
 namespace storpool::env {
 namespace {
 
-// etcd listens at addresses only: for a name, at all that the machine has.
-std::string ListenUrl(const std::string& address) {
-  const std::string port = address.substr(address.rfind(':'));
-  return absl::StrCat("https://", IsIpAddress(HostOf(address)) ? address : "0.0.0.0" + port);
+// A single other voter has no quorum without this member, and could not agree to its removal.
+bool CanBeRemoved(const EtcdPeer& member, const std::vector<EtcdPeer>& members) {
+  return member.learns || std::ranges::count(members, false, &EtcdPeer::learns) >= 3;
 }
 
 // "a=https://10.0.0.1:7489,b=https://10.0.0.2:7489".
@@ -37,14 +36,23 @@ EtcdStep NextStep(const EtcdMemberConfig& kept, const EtcdView& view) {
   const bool is_other = listed != nullptr && !listed->name.empty() && listed->name != kept.name;
   if (view.runs) return listed != nullptr && listed->learns ? EtcdStep::kPromote : EtcdStep::kNone;
   if (view.founds) return EtcdStep::kRun;
+  if (view.is_broken && view.members && listed != nullptr && !is_other &&
+      CanBeRemoved(*listed, *view.members)) {
+    return EtcdStep::kReplace;
+  }
   if (!view.enters) {
     // Another one may have come to its address since.
     return view.members && (listed == nullptr || is_other) ? EtcdStep::kRemoved : EtcdStep::kRun;
   }
-  if (!view.members) return EtcdStep::kNone;
+  // The others may be waiting for its vote.
+  if (!view.members) return view.has_data ? EtcdStep::kRun : EtcdStep::kNone;
   // With empty hands in its place this one would vote for what the former has promised otherwise.
   if (is_other) return EtcdStep::kReplace;
   return listed == nullptr ? EtcdStep::kAdd : EtcdStep::kRun;
+}
+
+std::string ListenAddressOf(const std::string& address) {
+  return IsIpAddress(HostOf(address)) ? address : "0.0.0.0" + address.substr(address.rfind(':'));
 }
 
 std::vector<std::string> CommandOf(const std::string& program, const EtcdMemberConfig& kept,
@@ -53,9 +61,9 @@ std::vector<std::string> CommandOf(const std::string& program, const EtcdMemberC
       program,
       "--name=" + kept.name,
       "--data-dir=" + kept.folder,
-      "--listen-client-urls=" + ListenUrl(kept.client_address),
+      "--listen-client-urls=https://" + ListenAddressOf(kept.client_address),
       "--advertise-client-urls=https://" + kept.client_address,
-      "--listen-peer-urls=" + ListenUrl(kept.peer_address),
+      "--listen-peer-urls=https://" + ListenAddressOf(kept.peer_address),
       "--initial-advertise-peer-urls=https://" + kept.peer_address,
       // What follows counts at its first start only. "existing" keeps one whose data are lost from
       // beginning a second cluster.
@@ -72,6 +80,8 @@ std::vector<std::string> CommandOf(const std::string& program, const EtcdMemberC
       // Whoever takes over does so within two seconds.
       "--heartbeat-interval=50",
       "--election-timeout=500",
+      // A member that was cut off forces no election when it returns. The default from etcd 3.5 on.
+      "--pre-vote",
       // A member that starts goes through all changes since its last snapshot. Of etcd's own
       // 100,000 a fifth takes seconds, in which nothing can be changed if all members start.
       "--snapshot-count=2000",

@@ -32,14 +32,16 @@ struct EtcdPeer {  // a member, as another one tells
 
 struct EtcdView {
   bool runs = false;
-  bool enters = false;                                // it has never run
+  bool enters = false;                                // it has never run, or is rejoining
   bool founds = false;                                // and there is no other one
   std::optional<std::vector<EtcdPeer>> members = {};  // none: nobody has told them yet
+  bool has_data = false;
+  bool is_broken = false;  // it keeps exiting, and the host is not the cause
 };
 
 enum class EtcdStep {
   kNone,
-  kReplace,  // take out the one that had its address, and whose data are lost
+  kReplace,  // remove the member at its address, whose data are lost or unusable
   kAdd,      // have the others count it in
   kRun,      // start the program
   kPromote,  // give it its vote, if it has all that the others have
@@ -50,6 +52,9 @@ EtcdStep NextStep(const EtcdMemberConfig& kept, const EtcdView& view);
 
 // nullptr: it is not among them.
 const EtcdPeer* FindKept(const EtcdMemberConfig& kept, const std::vector<EtcdPeer>& members);
+
+// etcd listens at IP addresses only: for a name, at all that the machine has.
+std::string ListenAddressOf(const std::string& address);
 
 // The command line that runs it; `program` is the path of etcd.
 std::vector<std::string> CommandOf(const std::string& program, const EtcdMemberConfig& kept,

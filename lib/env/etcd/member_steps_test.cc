@@ -86,5 +86,29 @@ TEST(MemberStepsTest, ListensWhereItCan) {
   EXPECT_TRUE(Has(command, "--listen-peer-urls=https://[fe80::1]:7489"));
 }
 
+TEST(MemberStepsTest, ABrokenMemberRejoinsOnlyIfTheOthersAreAQuorum) {
+  EtcdView view{.has_data = true, .is_broken = true};
+  EXPECT_EQ(NextStep(kKept, view), EtcdStep::kRun);
+  view.members = {kA, Own("c", false)};
+  EXPECT_EQ(NextStep(kKept, view), EtcdStep::kRun);
+  view.members = {kA, kB};
+  EXPECT_EQ(NextStep(kKept, view), EtcdStep::kRemoved);
+  view.members = {kA, kB, Own("c", false)};
+  EXPECT_EQ(NextStep(kKept, view), EtcdStep::kReplace);
+}
+
+TEST(MemberStepsTest, ARejoinThatWasInterruptedKeepsItsVoteOrContinues) {
+  EtcdView view{.enters = true, .has_data = true};
+  EXPECT_EQ(NextStep(kKept, view), EtcdStep::kRun);
+  view.members = {kA, kB, Own("c", false)};
+  EXPECT_EQ(NextStep(kKept, view), EtcdStep::kRun);
+  view.members = {kA, kB};
+  EXPECT_EQ(NextStep(kKept, view), EtcdStep::kAdd);
+}
+
+TEST(MemberStepsTest, AReturningMemberForcesNoElection) {
+  EXPECT_TRUE(Has(CommandOf("etcd", kKept, {}), "--pre-vote"));
+}
+
 }  // namespace
 }  // namespace storpool::env

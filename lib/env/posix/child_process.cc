@@ -22,6 +22,8 @@ constexpr int kCannotRun = 127;
 
 // In the child, between fork and exec: only what is safe there in a process that has threads.
 [[noreturn]] void Become(char* const* words, pid_t parent) {
+  // An exec that gains capabilities, as root's does after dropping some, clears the death signal.
+  prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (getppid() != parent) _exit(kCannotRun);  // it ended meanwhile
   // Daemons wait for these, and so have them blocked.
@@ -87,6 +89,7 @@ bool ChildProcess::Running() {
   const pid_t ended = waitpid(pid_, &status, WNOHANG);
   if (ended == 0) return true;
   pid_ = 0;
+  was_killed_ = WIFSIGNALED(status) && (WTERMSIG(status) == SIGKILL || WTERMSIG(status) == SIGTERM);
   how_it_ended_ = ended < 0 ? "its exit status is unknown" : Describe(status);
   return false;
 }

@@ -33,11 +33,14 @@ class ChildProcess {
   bool Running();
   // In words, once it does not run.
   const std::string& how_it_ended() const { return how_it_ended_; }
+  // Whether SIGKILL or SIGTERM ended it, rather than a failure of its own.
+  bool was_killed() const { return was_killed_; }
 
  private:
   explicit ChildProcess(pid_t pid) : pid_(pid) {}
   pid_t pid_;  // 0: it has ended
   std::string how_it_ended_;
+  bool was_killed_ = false;
 };
 
 }  // namespace storpool::env
