@@ -57,6 +57,7 @@ class RosterTest : public testing::Test {
     SharedLog::Options options;
     options.daemon = daemon.name;
     options.address = daemon.name + daemon.port;
+    options.bytes_kept = 10'000;
     options.joins = !std::exchange(daemon.joined, true);
     daemon.log = std::make_unique<SharedLog>(
         *daemon.reactor, *daemon.store, *daemon.entropy, options,
@@ -286,6 +287,46 @@ TEST_F(RosterTest, TheLastDaemonStays) {
     world_.RunFor(Duration::Seconds(1));
   }
   EXPECT_NE(Remove(leader()->name).message().find("is the last one"), std::string::npos);
+}
+
+TEST_F(RosterTest, TheLogIsBoundedInBytesWithThreeDaemonsAndWithOne) {
+  const auto bytes_after_large_commands = [this] {
+    for (int i = 0; i < 200; ++i)
+      leader()->log->Append({std::string(1000, 'x')}, [](const absl::Status&) {});
+    world_.RunFor(Duration::Seconds(2));
+    for (Daemon& daemon : daemons_) {
+      if (daemon.log == nullptr) continue;
+      EXPECT_TRUE(daemon.log->Trim(daemon.position.index).ok());
+    }
+    world_.RunFor(Duration::Seconds(2));
+    size_t bytes = 0;
+    for (const auto& [key, value] : store_.content()) bytes += value.size();
+    EXPECT_GT(bytes, 10'000u);
+    return bytes;
+  };
+  EXPECT_LT(bytes_after_large_commands(), 30'000u);
+  for (int i = 0; i < 2; ++i) Stop(Follower());
+  world_.RunFor(kLong);
+  EXPECT_GT(bytes_after_large_commands(), 200'000u) << "only one of three holds these";
+  for (const Daemon& daemon : daemons_) {
+    if (daemon.log != nullptr) continue;
+    ASSERT_TRUE(Remove(daemon.name).ok());
+  }
+  EXPECT_LT(bytes_after_large_commands(), 30'000u);
+}
+
+TEST_F(RosterTest, EveryDaemonKnowsHowLongTheStoreHasCommittedNothing) {
+  store_.StandStill(true);
+  world_.RunFor(kLong);
+  for (const Daemon& daemon : daemons_) {
+    EXPECT_GT(daemon.log->progress().FailingFor(daemon.reactor->Now()), Duration::Seconds(28));
+    EXPECT_EQ(daemon.log->progress().error(), "the store does not answer");
+  }
+  store_.StandStill(false);
+  world_.RunFor(kLong);
+  for (const Daemon& daemon : daemons_) {
+    EXPECT_EQ(daemon.log->progress().FailingFor(daemon.reactor->Now()), Duration());
+  }
 }
 
 }  // namespace

@@ -18,6 +18,10 @@
 
 namespace storpool::shared_log {
 
+inline absl::Status NotLeading() {
+  return absl::FailedPreconditionError("another metadata daemon leads");
+}
+
 class Appends {
  public:
   using Done = absl::AnyInvocable<void(absl::Status)>;

@@ -5,6 +5,11 @@
 
 namespace storpool::shared_log {
 
+absl::StatusOr<std::string> SharedLog::Removable(const std::string& daemon, bool force) const {
+  if (role_ != Role::kLeads) return NotLeading();
+  return roster_.Removable(daemon, force);
+}
+
 void SharedLog::Remove(const std::string& name, absl::AnyInvocable<void(absl::Status)> done) {
   TakeAway(roster_.Removal(name, lead_.term), std::move(done));
 }

@@ -12,10 +12,13 @@ namespace storpool::shared_log {
 
 using Operation = env::SharedStore::Operation;
 
-env::SharedStore::Transaction Roster::Renewal(uint64_t applied) {
+env::SharedStore::Transaction Roster::Renewal(uint64_t applied, const Condition& condition) {
   metadata::LogPresence presence;
   presence.set_applied(applied);
   presence.set_renewals(++renewals_);
+  presence.set_member_error(condition.member_error);
+  presence.set_file_system_bytes(condition.file_system_bytes);
+  presence.set_free_bytes(condition.free_bytes);
   env::SharedStore::Transaction renewal{
       {env::SharedStore::Comparison::There(keys_.Daemon(own_))},
       {Operation::Put(keys_.Presence(own_), presence.SerializeAsString())},
@@ -53,6 +56,8 @@ void Roster::OnRecords(Instant now, uint64_t last, const env::SharedStore::Resul
     }
     one->second.presence = value;
     one->second.applied = presence.applied();
+    one->second.condition = {presence.member_error(), presence.file_system_bytes(),
+                             presence.free_bytes()};
     one->second.quiet = Duration();
   }
   for (auto& [name, one] : seen) {
@@ -78,6 +83,7 @@ std::vector<Roster::Daemon> Roster::daemons() const {
   for (const auto& [name, seen] : seen_) {
     const bool own = name == own_;
     result.push_back({name, seen.address, own, Runs(name, seen), own ? 0 : seen.commands_behind});
+    result.back().condition = seen.condition;
     metadata::LogPresence report;
     if (read_at_ < seen.duplicate_until && report.ParseFromString(seen.duplicate_report)) {
       result.back().duplicate = report.origin();

@@ -21,6 +21,13 @@ namespace storpool::shared_log {
 
 class Roster {
  public:
+  // What a daemon reports about its host; see MetadataStatusAnswer.Daemon.
+  struct Condition {
+    std::string member_error;
+    uint64_t file_system_bytes = 0;
+    uint64_t free_bytes = 0;
+    bool operator==(const Condition&) const = default;
+  };
   struct Daemon {
     std::string name;
     std::string address;
@@ -28,6 +35,7 @@ class Roster {
     bool runs = false;             // it has renewed its presence of late
     uint64_t commands_behind = 0;  // when it last did; now, if it does not run
     std::string duplicate = {};    // the address at which a copy of it was refused recently
+    Condition condition = {};
     bool operator==(const Daemon&) const = default;
   };
   static constexpr Duration kRenewEvery = Duration::Seconds(5);
@@ -40,7 +48,7 @@ class Roster {
 
   // Renews the presence of this daemon, which has applied the log up to `applied`, and reads as
   // AddReads does. Does not hold if it was removed, and then reads the tail of the log.
-  env::SharedStore::Transaction Renewal(uint64_t applied);
+  env::SharedStore::Transaction Renewal(uint64_t applied, const Condition& condition);
   // Reads, if `transaction` holds, what OnRecords takes.
   void AddReads(env::SharedStore::Transaction& transaction) const;
   // `last`: the index up to which the log is known now.
@@ -67,6 +75,7 @@ class Roster {
     Duration quiet;                // since the record was another one
     std::string duplicate_report;  // as it is
     Instant duplicate_until;
+    Condition condition;
   };
   bool Runs(const std::string& name, const Seen& seen) const;
   absl::Status CheckNotRunning(const std::string& name, const Seen& seen) const;

@@ -8,7 +8,6 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/metadata/shared_log/pieces.h"
-#include "lib/metadata/shared_log/trimming.h"
 #include "storpool/v1/metadata_log.pb.h"
 
 namespace storpool::shared_log {
@@ -34,8 +33,6 @@ std::string ValueOf(const std::vector<env::SharedStore::KeyValue>& found) {
 env::SharedStore::Comparison Same(const std::string& key, const std::string& value) {
   return {key, value.empty() ? std::nullopt : std::optional<std::string>(value)};
 }
-
-absl::Status NotLeading() { return absl::FailedPreconditionError("another metadata daemon leads"); }
 
 // Why this daemon has no record in the store; `tail` is what was found of the log's.
 absl::Status WhyUnknown(const std::vector<env::SharedStore::KeyValue>& tail) {
@@ -103,8 +100,12 @@ void SharedLog::Begin(env::SharedStore& store, const std::string& prefix, env::E
 
 void SharedLog::Ask(const env::SharedStore::Transaction& transaction,
                     void (SharedLog::*take)(absl::StatusOr<Result>)) {
-  store_.Commit(transaction, [this, alive = alive_, take](absl::StatusOr<Result> result) {
-    if (*alive && role_ != Role::kHalted) (this->*take)(std::move(result));
+  const bool puts =
+      std::ranges::count(transaction.then, Operation::Kind::kPut, &Operation::kind) > 0;
+  store_.Commit(transaction, [this, alive = alive_, take, puts](absl::StatusOr<Result> result) {
+    if (!*alive || role_ == Role::kHalted) return;
+    progress_.OnAnswer(reactor_.Now(), puts, result.status());
+    (this->*take)(std::move(result));
   });
 }
 
@@ -241,6 +242,7 @@ bool SharedLog::IsNobodys(const std::string& term_record) const {
 
 void SharedLog::Give(const LogEntry& entry) {
   position_ = {entry.index, entry.digest};
+  retention_.OnCommand(entry.command.size());
   on_entry_(entry);
 }
 
@@ -325,7 +327,8 @@ void SharedLog::OnBeaten(absl::StatusOr<Result> result) {
   roster_.OnRecords(reactor_.Now(), position_.index, *result);
   beaten_at_ = beat_sent_at_;
   RunCurrent(beaten_at_);
-  if (!current_.empty()) Beat();
+  // A slow store always has a beat in flight, which fails the takeover of an impatient follower.
+  if (!current_.empty() || reactor_.Now() - beat_sent_at_ > options_.beat) Beat();
 }
 
 void SharedLog::WhenCurrent(absl::AnyInvocable<void()> then) {
@@ -445,14 +448,13 @@ void SharedLog::OnRecorded(absl::StatusOr<Result> result) {
   SendRecord();
   metadata::LogTail tail;
   if (seen_.tail.empty() || !tail.ParseFromString(seen_.tail)) return;
-  if (const auto trim =
-          TrimBehind(result->found.at(0), keys_, tail.log(), options_.commands_kept)) {
+  if (const auto trim = TrimBehind(result->found.at(0), keys_, tail.log(), retention_.commands())) {
     Ask(*trim, &SharedLog::OnTrimmed);
   }
 }
 
 void SharedLog::RenewPresence() {
-  Ask(roster_.Renewal(position_.index), &SharedLog::OnPresenceRenewed);
+  Ask(roster_.Renewal(position_.index, events_.condition()), &SharedLog::OnPresenceRenewed);
   presence_.StartIn(Roster::kRenewEvery);
 }
 
@@ -460,11 +462,6 @@ void SharedLog::OnPresenceRenewed(absl::StatusOr<Result> result) {
   if (!result.ok()) return;  // it is quiet until the next time
   if (!result->held) return Halt(WhyUnknown(result->found.at(0)));
   roster_.OnRecords(reactor_.Now(), position_.index, *result);
-}
-
-absl::StatusOr<std::string> SharedLog::Removable(const std::string& daemon, bool force) const {
-  if (role_ != Role::kLeads) return NotLeading();
-  return roster_.Removable(daemon, force);
 }
 
 void SharedLog::Announce(const std::string& term_record, bool here) {

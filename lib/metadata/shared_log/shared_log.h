@@ -23,6 +23,8 @@
 #include "lib/metadata/shared_log/name_claim.h"
 #include "lib/metadata/shared_log/patience.h"
 #include "lib/metadata/shared_log/roster.h"
+#include "lib/metadata/shared_log/store_progress.h"
+#include "lib/metadata/shared_log/trimming.h"
 
 namespace storpool::shared_log {
 
@@ -48,6 +50,7 @@ class SharedLog final : public env::ReplicatedLog {
     Duration retry = Duration::Millis(20);      // after an error
     // For a daemon that comes back late: one that is further behind takes another one's state.
     uint64_t commands_kept = 10'000;
+    uint64_t bytes_kept = 8 << 20;
   };
   struct Events {
     // Whenever it is another one than before.
@@ -55,6 +58,8 @@ class SharedLog final : public env::ReplicatedLog {
     // Once: this daemon was removed or is a duplicate, its history is not that of the store, or
     // what is there cannot be read. From then on it neither leads nor follows.
     std::function<void(const absl::Status& why)> on_halt;
+    // Asked now and then, for the other daemons to know.
+    std::function<Roster::Condition()> condition = [] { return Roster::Condition(); };
   };
 
   // All outlive the log. Nobody leads here before somebody has subscribed.
@@ -83,6 +88,7 @@ class SharedLog final : public env::ReplicatedLog {
   uint64_t last_index() const override { return position_.index; }
 
   const Leader& leader() const { return leader_; }
+  const StoreProgress& progress() const { return progress_; }
   // As the one that leads sees them.
   std::vector<Roster::Daemon> daemons() const { return roster_.daemons(); }
   // One that is lost for good is no longer counted on, and can never lead; `name` as Removable
@@ -149,6 +155,8 @@ class SharedLog final : public env::ReplicatedLog {
   Seen seen_;
   Patience patience_;
   Roster roster_;
+  StoreProgress progress_;
+  Retention retention_{options_.commands_kept, options_.bytes_kept};
   NameClaim claim_{keys_, options_.daemon, options_.address};
   // A daemon that joins has a new name, and a tool has no address.
   bool owns_name_ = options_.joins || options_.address.empty();

@@ -9,6 +9,16 @@
 
 namespace storpool::shared_log {
 
+void Retention::OnCommand(uint64_t size_bytes) {
+  sizes_.push_back(size_bytes);
+  bytes_ += size_bytes;
+  while (sizes_.size() > commands_max_ || bytes_ > bytes_max_) {
+    bytes_ -= sizes_.front();
+    sizes_.pop_front();
+    is_at_limit_ = true;
+  }
+}
+
 std::optional<env::SharedStore::Transaction> TrimBehind(
     const std::vector<env::SharedStore::KeyValue>& daemons, const LogKeys& keys,
     const std::string& log, uint64_t commands_kept) {
@@ -17,14 +27,17 @@ std::optional<env::SharedStore::Transaction> TrimBehind(
     metadata::LogDaemon daemon;
     if (daemon.ParseFromString(record.value)) durable.emplace_back(daemon.index(), &record);
   }
-  if (durable.size() < 2) return std::nullopt;
-  std::partial_sort(durable.begin(), durable.begin() + 2, durable.end(), std::greater<>());
-  const uint64_t both = durable[1].first;
-  if (both < commands_kept + kPieceCommandsMax) return std::nullopt;
-  // Pieces that begin before this one end at `both` less what is kept, or before.
-  const uint64_t first_kept = FirstPieceFor(both - commands_kept);
+  // The log begins behind a state, so it could not replace the directory of an only daemon.
+  const size_t holders = daemons.size() == 1 ? 1 : 2;
+  if (durable.size() < holders) return std::nullopt;
+  std::sort(durable.begin(), durable.end(), std::greater<>());
+  durable.resize(holders);
+  const uint64_t held = durable.back().first;
+  if (held < commands_kept + kPieceCommandsMax) return std::nullopt;
+  // Pieces that begin before this one end at `held` less what is kept, or before.
+  const uint64_t first_kept = FirstPieceFor(held - commands_kept);
   env::SharedStore::Transaction trim;
-  for (int i : {0, 1}) trim.compare.push_back({durable[i].second->key, durable[i].second->value});
+  for (const auto& [index, record] : durable) trim.compare.push_back({record->key, record->value});
   trim.then = {
       env::SharedStore::Operation::DeleteRange(keys.Piece(log, 0), keys.Piece(log, first_kept))};
   return trim;
