@@ -7,6 +7,7 @@
 #include "lib/base/check.h"
 #include "lib/embed/metadata_folder.h"
 #include "lib/env/etcd/etcd_supervisor.h"
+#include "lib/env/etcd/host_checks.h"
 #include "lib/env/posix/file_log.h"
 #include "lib/server/config/private_file.h"
 #include "lib/server/config/token_file.h"
@@ -34,6 +35,14 @@ absl::StatusOr<embed::EtcdPlace> OwnEtcd(Session& session, const Arguments& argu
       embed::OwnMemberAt(host, arguments.Has("port") ? static_cast<int>(arguments.Number("port"))
                                                      : embed::kOwnMemberPort);
   if (!own.ok()) return own.status();
+  for (const std::string& address : {own->client_address, own->peer_address}) {
+    const absl::Status listens = env::CheckCanListen(address);
+    if (listens.ok()) continue;
+    return absl::InvalidArgumentError(absl::StrCat(
+        listens.message(), absl::IsNotFound(listens)
+                               ? "; correct STORPOOL_METADATA_LISTEN, or add 'address HOST'"
+                               : "; stop what uses it, or add 'port PORT'"));
+  }
   embed::EtcdPlace place;
   place.own = *std::move(own);
   return place;
@@ -83,7 +92,8 @@ absl::StatusOr<Output> Add(Session& session, const Arguments&) {
   if (!answer.ok()) return answer.status();
   return LocalOutput(
       {{"ok", true}, {"ticket", answer->ticket()}},
-      absl::StrCat("On the new machine, within an hour:\n  storpoolctl metadata join ",
+      absl::StrCat("On the new machine, within an hour:\n  runuser -u storpool -- storpoolctl "
+                   "metadata join ",
                    answer->ticket(),
                    "\n"
                    "Anyone who has this ticket can join the cluster. It can be used once.\n"));
@@ -127,6 +137,7 @@ absl::StatusOr<Output> Join(Session& session, const Arguments& arguments) {
   absl::StatusOr<embed::EtcdPlace> place = embed::EtcdPlace();
   if (ticket->etcd_is_own()) place = OwnEtcd(session, arguments);
   if (!place.ok()) return place.status();
+  if (ticket->etcd_is_own()) SP_RETURN_IF_ERROR(env::CheckEtcdCanJoin(ticket->etcd_version()));
   const std::vector<std::string> addresses(ticket->addresses().begin(), ticket->addresses().end());
   AdminClient there(addresses, session.world.connect);
   const absl::StatusOr<metadata::MetadataWelcome> welcome = Enter(there, *ticket);

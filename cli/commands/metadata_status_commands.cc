@@ -7,6 +7,7 @@
 #include "absl/strings/str_join.h"
 #include "cli/commands/commands.h"
 #include "cli/output/table.h"
+#include "lib/server/membership/fault_tolerance.h"
 
 namespace storpool::cli {
 namespace {
@@ -20,6 +21,7 @@ const char* StatusOf(const Daemon& daemon) {
 
 const char* StatusOf(const EtcdMember& member) {
   if (!member.answers()) return "away";
+  if (member.learner()) return "learner";
   return member.lacks_majority() ? "no majority" : member.leads() ? "leads" : "follows";
 }
 
@@ -84,6 +86,9 @@ std::string TextOf(const MetadataStatusAnswer& answer) {
   absl::StrAppend(&text, answer.outlook(), "\n");
   for (const std::string& warning : answer.warnings()) {
     absl::StrAppend(&text, "  warning: ", warning, "\n");
+  }
+  if (const std::string note = embed::EtcdUpgradeNote(answer); !note.empty()) {
+    absl::StrAppend(&text, "  note: ", note, "\n");
   }
   return text;
 }

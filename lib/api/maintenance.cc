@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/api/admin.h"
+#include "lib/health/metadata_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
 
@@ -37,15 +38,24 @@ void Admin::AddLiveObstacles(const MaintenanceStatusRequest& request,
   const int64_t elsewhere = std::ranges::count_if(daemons.daemons(), [&](const auto& daemon) {
     return daemon.runs() && MachineOf(daemon.address()) != machine;
   });
-  const int64_t spare = elsewhere - (daemons.daemons_size() / 2 + 1);
+  const int64_t votes = std::ranges::count_if(daemons.etcd(), [&](const auto& member) {
+    return health::Votes(member) && MachineOf(member.address()) != machine;
+  });
+  const int64_t spare_daemons = elsewhere - (daemons.daemons_size() / 2 + 1);
+  const int64_t spare = daemons.etcd().empty()
+                            ? spare_daemons
+                            : std::min(spare_daemons, votes - health::QuorumOf(daemons));
   const MaintenanceMargins& margins = request.margins();
   if (daemons.stands_still()) {
     answer.add_obstacles("no chain could fail over from the node: " + daemons.outlook());
     answer.set_passes_by_itself(false);
   } else if (margins.has_metadata_spare_min() && spare < int64_t{margins.metadata_spare_min()}) {
     answer.add_obstacles(
-        absl::StrCat("only ", elsewhere, " of ", daemons.daemons_size(),
-                     " metadata daemons run on other machines: see 'metadata status'"));
+        spare < spare_daemons
+            ? absl::StrCat("only ", votes, " etcd members vote on other machines, and a quorum is ",
+                           health::QuorumOf(daemons), ": see 'metadata status'")
+            : absl::StrCat("only ", elsewhere, " of ", daemons.daemons_size(),
+                           " metadata daemons run on other machines: see 'metadata status'"));
     answer.set_passes_by_itself(false);
   } else if (spare < 0) {
     answer.add_notes(

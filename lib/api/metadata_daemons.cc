@@ -1,23 +1,37 @@
 // Commands about metadata's own daemons: metadata status, add, join, remove.
+#include <algorithm>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/admin.h"
 #include "lib/api/metadata_group.h"
+#include "lib/health/metadata_health.h"
 #include "lib/metadata/leader/leader.h"
 
 namespace storpool::api {
+namespace {
 
-MetadataStatusAnswer Admin::StatusOfMetadata() const {
-  if (self_.group != nullptr) return self_.group->Status();
+MetadataStatusAnswer StatusOfOnlyDaemon(const Admin::Self& self, uint64_t term) {
   MetadataStatusAnswer answer;
-  answer.set_term(leader_.term());
+  answer.set_term(term);
   MetadataStatusAnswer::Daemon& daemon = *answer.add_daemons();
-  daemon.set_address(self_.address);
+  daemon.set_address(self.address);
   daemon.set_leads(true);
   daemon.set_runs(true);
+  if (self.measure_space) self.measure_space(daemon);
   answer.set_outlook("no high availability: while this daemon is down, nothing can be changed");
+  return answer;
+}
+
+}  // namespace
+
+MetadataStatusAnswer Admin::StatusOfMetadata() const {
+  MetadataStatusAnswer answer =
+      self_.group != nullptr ? self_.group->Status() : StatusOfOnlyDaemon(self_, leader_.term());
+  const auto oldest_ms = static_cast<uint64_t>(leader_.proposals().UncommittedFor().millis());
+  answer.set_uncommitted_ms(std::max(answer.uncommitted_ms(), oldest_ms));
+  health::NoteStall(answer);
   return answer;
 }
 

@@ -40,6 +40,25 @@ class MetadataDaemonsTest : public ApiTest {
     request.set_daemon(daemon);
     return Call<ChangeAnswer>(request);
   }
+  // Three daemons on other machines than the nodes, each with a voting member.
+  void ShareLogAmongThree() {
+    ShareLog();
+    group_.status.set_etcd_is_own(true);
+    for (const std::string name : {"a", "b", "c"}) {
+      MetadataStatusAnswer::Daemon& daemon = *group_.status.add_daemons();
+      daemon.set_name(name);
+      daemon.set_address(name + ":7480");
+      daemon.set_runs(true);
+      MetadataStatusAnswer::EtcdMember& member = *group_.status.add_etcd();
+      member.set_name(name);
+      member.set_address(name + ":7488");
+      member.set_answers(true);
+    }
+  }
+  Finding WorstFinding() {
+    const auto status = Call<StatusAnswer>(StatusRequest());
+    return status->findings().empty() ? Finding() : status->findings(0);
+  }
   FakeGroup group_;
 };
 
@@ -94,6 +113,40 @@ TEST_F(MetadataDaemonsTest, ATicketIsForThoseThatShareTheirLog) {
   EXPECT_EQ(Call<MetadataJoinAnswer>(join)->sealed(), "sealed");
   join.set_ticket_id("other");
   EXPECT_EQ(metadata::ErrorName(Call<MetadataJoinAnswer>(join).status()), "objectDoesNotExist");
+}
+
+TEST_F(MetadataDaemonsTest, ADaemonWithoutAVoteIsAFindingAndBlocksMaintenance) {
+  ShareLogAmongThree();
+  MaintenanceStatusRequest stop;
+  stop.set_node(1);
+  stop.mutable_margins()->set_metadata_spare_min(1);
+  EXPECT_EQ(WorstFinding().kind(), "");
+  EXPECT_TRUE(Call<MaintenanceStatusAnswer>(stop)->may_stop());
+  group_.status.mutable_etcd()->RemoveLast();
+  group_.status.mutable_daemons(2)->set_member_error("its port is in use");
+  EXPECT_EQ(WorstFinding().severity(), Finding::DEGRADED);
+  EXPECT_EQ(WorstFinding().cause(),
+            "the metadata daemon at c:7480 has no vote in etcd: its port is in use");
+  EXPECT_FALSE(Call<MaintenanceStatusAnswer>(stop)->may_stop());
+}
+
+TEST_F(MetadataDaemonsTest, AnOldUncommittedWriteIsCriticalThoughAllMembersLookWell) {
+  ShareLogAmongThree();
+  group_.status.set_uncommitted_ms(9'000);
+  EXPECT_EQ(WorstFinding().kind(), "");
+  group_.status.set_uncommitted_ms(11'000);
+  EXPECT_EQ(WorstFinding().severity(), Finding::CRITICAL);
+}
+
+TEST_F(MetadataDaemonsTest, SpaceOfFollowersAndOfEtcdIsReported) {
+  ShareLogAmongThree();
+  group_.status.mutable_daemons(1)->set_file_system_bytes(uint64_t{100} << 30);
+  group_.status.mutable_daemons(1)->set_free_bytes(900 << 20);
+  EXPECT_EQ(WorstFinding().subject(), "metadata daemon b:7480");
+  EXPECT_EQ(WorstFinding().severity(), Finding::WARNING);
+  group_.status.mutable_etcd(0)->set_quota_bytes(100 << 20);
+  group_.status.mutable_etcd(0)->set_used_bytes(80 << 20);
+  EXPECT_EQ(WorstFinding().text(), "etcd is nearly full: 80 MiB of 100 MiB used");
 }
 
 }  // namespace

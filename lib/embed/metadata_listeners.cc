@@ -64,7 +64,6 @@ bool MetadataListeners::IsLetIn(const metadata::Visitor& visitor) {
 }
 
 absl::Status MetadataListeners::Open(const std::optional<env::InterfaceAddress>& floating) {
-  SP_RETURN_IF_ERROR(MakeCertificate(floating));
   auto server = GrpcServer::Start(
       {.address = options_.listen,
        .services = {&control_, &admin_},

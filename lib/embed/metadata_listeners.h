@@ -31,6 +31,8 @@ class MetadataListeners {
   // On the daemon's `thread`. The daemon ends after Shut, and before this; the others outlive it.
   MetadataListeners(const MetadataServerOptions& options, Cluster cluster, ReactorThread& thread,
                     metadata::Daemon& daemon);
+  // In the same turn of that thread, before anything else is called.
+  absl::Status MakeCertificate(const std::optional<env::InterfaceAddress>& floating);
 
   // Both on another thread. Errors name the address or file and the way out.
   absl::Status Open(const std::optional<env::InterfaceAddress>& floating);
@@ -39,11 +41,10 @@ class MetadataListeners {
 
   const std::string& address() const { return grpc_->address(); }
   std::string http_address() const { return http_ == nullptr ? "" : http_->address(); }
-  // For `status`; on the daemon's thread, for a command that came after Open.
+  // For `status`; on the daemon's thread.
   std::vector<std::string> Warnings() const;
 
  private:
-  absl::Status MakeCertificate(const std::optional<env::InterfaceAddress>& floating);
   absl::Status OpenHttp(const std::optional<env::InterfaceAddress>& floating);
   absl::Status OpenMetrics();
   metadata::Visitor VisitorWith(const std::string& token) const;

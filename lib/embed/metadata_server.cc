@@ -25,12 +25,7 @@ class MetadataServer::Impl {
 
   ~Impl() {
     if (listeners_ != nullptr) listeners_->Shut();  // their last posts run before what follows
-    thread_.Run([this] {
-      floating_.reset();
-      daemon_.reset();
-      log_.reset();
-      store_.reset();
-    });
+    thread_.Run([this] { DestroyParts(); });
   }
 
   absl::Status Start() {
@@ -39,9 +34,14 @@ class MetadataServer::Impl {
       if (!address.ok()) return address.status();
       floating_address_ = *std::move(address);
     }
-    const absl::Status opened = thread_.Await<absl::Status>(
-        [this](absl::AnyInvocable<void(absl::Status)> done) { done(StartDaemon()); });
-    SP_RETURN_IF_ERROR(opened);
+    // All parts are made in one turn of the reactor, so no timer or callback meets a missing one.
+    absl::Status made;
+    thread_.Run([&] {
+      made = MakeParts();
+      if (!made.ok()) DestroyParts();
+    });
+    SP_RETURN_IF_ERROR(made);
+    thread_.Run([this] { log_->Start(); });
     return listeners_->Open(floating_address_);
   }
   const std::string& address() const { return listeners_->address(); }
@@ -100,6 +100,11 @@ class MetadataServer::Impl {
     settings.self.group = log_->group();
     settings.self.entropy = &entropy_;
     settings.self.listener_warnings = [this] { return listeners_->Warnings(); };
+    settings.self.measure_space = [this](MetadataStatusAnswer::Daemon& daemon) {
+      const FolderSpace space = SpaceOf(options_.folder);
+      daemon.set_file_system_bytes(space.file_system_bytes);
+      daemon.set_free_bytes(space.free_bytes);
+    };
     rpc::Key key;
     if (log_->group() != nullptr) {
       const absl::StatusOr<ClusterFile> file = LoadClusterFile(ClusterFilePath(options_.folder));
@@ -118,10 +123,10 @@ class MetadataServer::Impl {
     if (!cluster.ok()) return cluster.status();
     listeners_ =
         std::make_unique<MetadataListeners>(options_, *std::move(cluster), thread_, *daemon_);
-    return absl::OkStatus();
+    return listeners_->MakeCertificate(floating_address_);
   }
 
-  absl::Status StartDaemon() {
+  absl::Status MakeParts() {
     env::PosixReactor& reactor = thread_.reactor();
     const auto on_failure = [this](const absl::Status& why) { OnFailure(why); };
     auto store = OpenMetadataStore(options_.folder, reactor, on_failure);
@@ -153,8 +158,14 @@ class MetadataServer::Impl {
       floating_ =
           MakeLeaderAddress(*floating_address_, reactor, log_->log(), *daemon_, *options_.log);
     }
-    log_->Start();
     return absl::OkStatus();
+  }
+
+  void DestroyParts() {
+    floating_.reset();
+    daemon_.reset();
+    log_.reset();
+    store_.reset();
   }
 
   const MetadataServerOptions options_;

@@ -63,6 +63,9 @@ Findings OfMaintenance(const metadata::Leader& leader, Instant now);
 Findings OfMetadata(const MetadataStatusAnswer& metadata);
 Findings OfRestoration(const metadata::Leader& leader);
 
+// findings_of_metadata.cc; part of OfMetadata
+Findings OfMetadataLog(const MetadataStatusAnswer& status);
+
 // findings_of_rollback.cc
 Findings OfRollback(const metadata::Leader& leader);
 

@@ -191,7 +191,7 @@ Findings OfMaintenance(const metadata::Leader& leader, Instant now) {
 
 // Without some of its own daemons metadata goes on, and so does the cluster.
 Findings OfMetadata(const MetadataStatusAnswer& metadata) {
-  Findings findings;
+  Findings findings = OfMetadataLog(metadata);
   const auto explain = [](FindingDraft draft) {
     draft.Because("a metadata daemon or an etcd member is down or unhealthy")
         .Until("all daemons and members in 'metadata status' are up")
@@ -200,8 +200,6 @@ Findings OfMetadata(const MetadataStatusAnswer& metadata) {
             "lost",
             {"storpoolctl metadata status"});
   };
-  if (metadata.stands_still())
-    explain(findings.Add(Finding::CRITICAL, "metadata", "metadata", metadata.outlook()));
   for (const MetadataStatusAnswer::Daemon& daemon : metadata.daemons()) {
     if (daemon.duplicate().empty()) continue;
     AddDuplicate("metadata daemon " + daemon.address(), daemon.duplicate(), "storpool_metadata",

@@ -2,26 +2,13 @@
 and a volume is in use throughout."""
 import os
 import shutil
-import socket
 import time
 import unittest
 
 from tests.integration.fixture import VOLUME, in_background, wait_for_writes
-from tests.integration.shared_metadata import SharedMetadataCluster
+from tests.integration.shared_metadata import SharedMetadataCluster, port_pair
 from tests.integration.stamps import StampWriter
-from tools.cluster import CommandFailed, free_port
-
-
-def port_pair():
-    """The first of two neighbouring ports of loopback that are free."""
-    while True:
-        port = free_port()
-        with socket.socket() as s:
-            try:
-                s.bind(("127.0.0.1", port + 1))
-                return port
-            except OSError:
-                continue
+from tools.cluster import CommandFailed
 
 
 class MetadataMembersTest(unittest.TestCase):

@@ -7,7 +7,7 @@ import time
 import urllib.request
 
 from tests.integration.fixture import RunningCluster, programs
-from tools.cluster import Cluster, CommandFailed, Process
+from tools.cluster import Cluster, CommandFailed, Process, free_port
 
 ETCD = "/usr/bin/etcd"
 
@@ -118,6 +118,18 @@ class SharedMetadata(Cluster):
         terms = {daemon: int(led(daemon)[-1].rsplit(" ", 1)[1])
                  for daemon in self.all_metadata() if led(daemon)}
         return max(terms, key=terms.get)
+
+
+def port_pair():
+    """The first of two neighbouring ports of loopback that are free."""
+    while True:
+        port = free_port()
+        with socket.socket() as s:
+            try:
+                s.bind(("127.0.0.1", port + 1))
+                return port
+            except OSError:
+                continue
 
 
 def listens(address):

@@ -3,15 +3,15 @@
 #include <algorithm>
 #include <string>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/string_view.h"
-#include "absl/strings/strip.h"
 #include "lib/base/size.h"
+#include "lib/env/etcd/host_checks.h"
+#include "lib/health/metadata_health.h"
 
 namespace storpool::embed {
 namespace {
 
+using health::Votes;
 using Daemon = MetadataStatusAnswer::Daemon;
 using Member = MetadataStatusAnswer::EtcdMember;
 
@@ -20,8 +20,6 @@ constexpr uint64_t kFarBehindCommands = 1000;
 bool CanTakeOver(const Daemon& daemon) {
   return daemon.runs() && daemon.commands_behind() < kFarBehindCommands;
 }
-
-bool Votes(const Member& member) { return member.answers() && !member.lacks_majority(); }
 
 bool HasAlarm(const MetadataStatusAnswer& answer, const std::string& alarm) {
   return std::ranges::any_of(answer.etcd(), [&alarm](const Member& member) {
@@ -56,25 +54,43 @@ void AddDaemonWarnings(MetadataStatusAnswer& answer) {
     if (!daemon.runs()) {
       answer.add_warnings(absl::StrCat(which, " is down: start it; if it does not come back, ",
                                        "'metadata remove ", daemon.name(), "'"));
+    } else if (const std::string why = health::WhyNoVote(answer, daemon); !why.empty()) {
+      answer.add_warnings(why);
     } else if (!CanTakeOver(daemon)) {
       answer.add_warnings(
           absl::StrCat(which, " is ", daemon.commands_behind(), " commands behind: check its log"));
     }
   }
-  if (std::ranges::count_if(answer.daemons(), &Daemon::runs) < 2) {
+  if (answer.daemons_size() == 1) {
+    answer.add_warnings(
+        "metadata has only one daemon: add two for high availability ('metadata add')");
+  } else if (std::ranges::count_if(answer.daemons(), &Daemon::runs) == 1) {
     answer.add_warnings(
         "the metadata log is not trimmed and fills etcd while fewer than two daemons run: start "
         "another daemon, or add one ('metadata add')");
   }
 }
 
-// Members of 3.5.0 to 3.5.5 can differ after a crash, and nobody notices.
-bool CanDiverge(const std::string& version) {
-  absl::string_view patch = version;
-  int number = 0;
-  return absl::ConsumePrefix(&patch, "3.5.") &&
-         absl::SimpleAtoi(patch.substr(0, patch.find_first_not_of("0123456789")), &number) &&
-         number <= 5;
+bool IsEtcd35Before(const Member& member, int patch) {
+  const env::EtcdVersion version = env::ParseEtcdVersion(member.version());
+  return version >= env::EtcdVersion{3, 5, 0} && version < env::EtcdVersion{3, 5, patch};
+}
+
+void AddSpaceWarnings(MetadataStatusAnswer& answer) {
+  // The daemons compact and defragment their own members, so there only the log itself counts.
+  const bool own = answer.etcd_is_own();
+  for (const Member& member : answer.etcd()) {
+    const uint64_t bytes = own ? member.used_bytes() : member.database_bytes();
+    if (bytes <= member.quota_bytes() / 2) continue;
+    answer.add_warnings(absl::StrCat("etcd at ", member.address(), " has filled ",
+                                     FormatSize(bytes), " of ", FormatSize(member.quota_bytes()),
+                                     own ? ": start or remove the metadata daemons that are down"
+                                         : ": 'etcdctl compact' and 'etcdctl defrag' free space"));
+  }
+  if (own || !HasAlarm(answer, "NOSPACE")) return;
+  answer.add_warnings(
+      "etcd has the alarm NOSPACE: 'etcdctl compact', then 'etcdctl defrag' for each member, then "
+      "'etcdctl alarm disarm'");
 }
 
 void AddEtcdWarnings(MetadataStatusAnswer& answer) {
@@ -83,22 +99,11 @@ void AddEtcdWarnings(MetadataStatusAnswer& answer) {
     if (!member.answers()) {
       answer.add_warnings(absl::StrCat(which, " does not answer: start it, or check its log"));
     }
-    if (CanDiverge(member.version())) {
+    if (IsEtcd35Before(member, 6)) {
       answer.add_warnings(
           absl::StrCat(which, " is ", member.version(),
                        ", whose members can diverge after a crash: update it to 3.5.6 or later"));
     }
-    if (member.database_bytes() > member.quota_bytes() / 2) {
-      answer.add_warnings(absl::StrCat(which, " has filled ", FormatSize(member.database_bytes()),
-                                       " of ", FormatSize(member.quota_bytes()),
-                                       ": 'etcdctl compact' and 'etcdctl defrag' free space"));
-    }
-  }
-  if (HasAlarm(answer, "NOSPACE")) {
-    answer.add_warnings(
-        "etcd has the alarm NOSPACE: 'etcdctl compact', then 'etcdctl defrag' for each member, "
-        "then "
-        "'etcdctl alarm disarm'");
   }
   if (HasAlarm(answer, "CORRUPT")) {
     answer.add_warnings(
@@ -112,13 +117,27 @@ void AddEtcdWarnings(MetadataStatusAnswer& answer) {
 void AddFaultTolerance(MetadataStatusAnswer& answer) {
   const std::string why = WhyNothingChanges(answer);
   answer.set_stands_still(!why.empty());
-  const int64_t majority = answer.etcd_size() / 2 + 1;
+  const int64_t majority = health::QuorumOf(answer);
   answer.set_outlook(why.empty()
                          ? WhatMayBeLost(std::ranges::count_if(answer.daemons(), CanTakeOver) - 1,
                                          std::ranges::count_if(answer.etcd(), Votes) - majority)
                          : "nothing can be changed now: " + why);
   AddDaemonWarnings(answer);
   AddEtcdWarnings(answer);
+  AddSpaceWarnings(answer);
+}
+
+// These versions do not store all changes of membership where 3.6 reads them, and our members all
+// join as learners and are promoted.
+std::string EtcdUpgradeNote(const MetadataStatusAnswer& answer) {
+  if (!answer.etcd_is_own()) return "";
+  for (const Member& member : answer.etcd()) {
+    if (!IsEtcd35Before(member, 26)) continue;
+    return absl::StrCat(
+        "etcd ", member.version(),
+        " cannot be upgraded directly to 3.6: update all members to 3.5.26 or a later 3.5 first");
+  }
+  return "";
 }
 
 }  // namespace storpool::embed

@@ -78,8 +78,12 @@ TEST_F(FaultToleranceTest, WarnsOfDaemonsWithTheWayOut) {
   status_.mutable_daemons(2)->set_runs(true);
   status_.mutable_daemons(2)->set_commands_behind(5000);
   EXPECT_EQ(Warning(), "the metadata daemon at c:7480 is 5000 commands behind: check its log");
+  for (const int i : {1, 2}) status_.mutable_daemons(i)->set_runs(false);
+  Outlook();
+  ASSERT_EQ(status_.warnings_size(), 3);
+  EXPECT_TRUE(status_.warnings(2).starts_with("the metadata log is not trimmed"));
   status_.mutable_daemons()->DeleteSubrange(1, 2);
-  EXPECT_TRUE(Warning().starts_with("the metadata log is not trimmed")) << Warning();
+  EXPECT_TRUE(Warning().starts_with("metadata has only one daemon")) << Warning();
 }
 
 TEST_F(FaultToleranceTest, WarnsOfMembersOfEtcdWithTheWayOut) {
@@ -103,6 +107,21 @@ TEST_F(FaultToleranceTest, WarnsOfVersionsThatCanDiverge) {
     Outlook();
     EXPECT_EQ(status_.warnings_size(), 0) << version;
   }
+}
+
+TEST_F(FaultToleranceTest, ALearnerHasNoVote) {
+  status_.mutable_etcd(2)->set_learner(true);
+  EXPECT_EQ(Outlook(), "if one more etcd member is lost, nothing can be changed");
+}
+
+TEST_F(FaultToleranceTest, AVersionThatCannotBeUpgradedIsANoteAndNoWarning) {
+  status_.set_etcd_is_own(true);
+  for (auto& member : *status_.mutable_etcd()) member.set_version("3.5.16");
+  EXPECT_TRUE(EtcdUpgradeNote(status_).starts_with("etcd 3.5.16 cannot be upgraded directly"));
+  Outlook();
+  EXPECT_EQ(status_.warnings_size(), 0);
+  for (auto& member : *status_.mutable_etcd()) member.set_version("3.5.26");
+  EXPECT_EQ(EtcdUpgradeNote(status_), "");
 }
 
 }  // namespace

@@ -2,8 +2,10 @@
 
 #include <utility>
 
+#include "lib/env/etcd/host_checks.h"
 #include "lib/env/posix/host.h"
 #include "lib/server/membership/fault_tolerance.h"
+#include "lib/server/metadata_store/metadata_folder.h"
 
 namespace storpool::embed {
 namespace {
@@ -13,9 +15,23 @@ constexpr Duration kTryFor = Duration::Seconds(8);
 
 }  // namespace
 
+shared_log::Roster::Condition EtcdMetadataGroup::OwnCondition() const {
+  const FolderSpace space = SpaceOf(folder_);
+  return {supervisor_ == nullptr ? "" : supervisor_->error(), space.file_system_bytes,
+          space.free_bytes};
+}
+
 MetadataStatusAnswer EtcdMetadataGroup::Status() const {
   MetadataStatusAnswer answer;
   answer.set_term(log_.leader().term);
+  answer.set_folder(folder_);
+  answer.set_etcd_is_own(supervisor_ != nullptr);
+  answer.set_uncommitted_ms(
+      static_cast<uint64_t>(log_.progress().FailingFor(reactor_.Now()).millis()));
+  const shared_log::Roster::Condition own = OwnCondition();
+  if (const std::string& error = log_.progress().error(); !error.empty()) {
+    answer.set_log_error(own.member_error.empty() ? error : error + "; " + own.member_error);
+  }
   for (const shared_log::Roster::Daemon& daemon : log_.daemons()) {
     MetadataStatusAnswer::Daemon& one = *answer.add_daemons();
     one.set_name(daemon.name);
@@ -24,6 +40,10 @@ MetadataStatusAnswer EtcdMetadataGroup::Status() const {
     one.set_runs(daemon.runs);
     one.set_commands_behind(daemon.commands_behind);
     one.set_duplicate(daemon.duplicate);
+    const shared_log::Roster::Condition& condition = daemon.own ? own : daemon.condition;
+    one.set_member_error(condition.member_error);
+    one.set_file_system_bytes(condition.file_system_bytes);
+    one.set_free_bytes(condition.free_bytes);
   }
   for (const env::EtcdMemberHealth& member : etcd_->members()) {
     MetadataStatusAnswer::EtcdMember& one = *answer.add_etcd();
@@ -32,6 +52,8 @@ MetadataStatusAnswer EtcdMetadataGroup::Status() const {
     one.set_answers(member.answers);
     one.set_leads(member.leads);
     one.set_lacks_majority(member.lacks_leader);
+    one.set_learner(member.learner);
+    one.set_used_bytes(member.used_bytes);
     one.set_version(member.version);
     one.set_database_bytes(member.database_bytes);
     one.set_quota_bytes(member.quota_bytes);
@@ -78,6 +100,12 @@ absl::StatusOr<std::string> EtcdMetadataGroup::MakeTicket() {
   }
   if (ticket.addresses().empty()) {
     return absl::UnavailableError("this daemon has only just become the leader: try again");
+  }
+  for (const env::EtcdMemberHealth& member : etcd_->members()) {
+    const bool is_older =
+        env::ParseEtcdVersion(member.version) < env::ParseEtcdVersion(ticket.etcd_version());
+    if (member.answers && (is_older || ticket.etcd_version().empty()))
+      ticket.set_etcd_version(member.version);
   }
   return tickets_.Make(reactor_.Now(), std::move(ticket), entropy_);
 }

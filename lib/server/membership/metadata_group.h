@@ -23,10 +23,11 @@ class EtcdMetadataGroup final : public api::MetadataGroup {
 
   // All outlive it.
   EtcdMetadataGroup(env::Reactor& reactor, env::Entropy& entropy, shared_log::SharedLog& log,
-                    Welcome welcome)
+                    std::string folder, Welcome welcome)
       : reactor_(reactor),
         entropy_(entropy),
         log_(log),
+        folder_(std::move(folder)),
         welcome_(std::move(welcome)),
         again_(reactor, [this] { Continue(); }) {}
 
@@ -34,6 +35,8 @@ class EtcdMetadataGroup final : public api::MetadataGroup {
   // The daemons run the members of etcd themselves: who is removed takes his along. `supervisor`
   // outlives the group.
   void set_supervisor(env::EtcdSupervisor* supervisor) { supervisor_ = supervisor; }
+
+  shared_log::Roster::Condition OwnCondition() const;
 
   MetadataStatusAnswer Status() const override;
   void Remove(const MetadataRemoveRequest& request,
@@ -56,6 +59,7 @@ class EtcdMetadataGroup final : public api::MetadataGroup {
   env::Reactor& reactor_;
   env::Entropy& entropy_;
   shared_log::SharedLog& log_;
+  const std::string folder_;
   const Welcome welcome_;
   std::unique_ptr<env::EtcdHealth> etcd_;
   env::EtcdSupervisor* supervisor_ = nullptr;

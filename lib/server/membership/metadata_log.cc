@@ -6,8 +6,11 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "lib/base/check.h"
+#include "lib/env/etcd/host_checks.h"
 #include "lib/env/posix/posix_entropy.h"
+#include "lib/health/metadata_health.h"
 #include "lib/metadata/shared_log/shared_log.h"
 #include "lib/metadata/state/keys.h"
 #include "lib/metadata/state/state.h"
@@ -42,6 +45,26 @@ absl::Status CheckReachable(const std::string& address, const EtcdPlace& etcd) {
       absl::StrCat("other daemons cannot reach this daemon at ", address,
                    ": for high availability it must listen on an address that they can reach "
                    "(--listen=HOST:PORT, or STORPOOL_METADATA_LISTEN)"));
+}
+
+// The other members know this one by its address. A copy of the directory on another machine looks
+// the same as a move, so the operator decides.
+absl::Status CheckNotMoved(const std::string& folder, const MetadataLogFile& file,
+                           const OwnMember& own) {
+  const absl::Status listens = env::CheckCanListen(own.peer_address);
+  if (!absl::IsNotFound(listens)) return absl::OkStatus();
+  const bool others_have_quorum = file.etcd.members.size() >= (file.enters ? 1u : 3u);
+  const std::string path = health::ShellWord(folder);
+  const std::vector<std::string> rejoin = {
+      absl::StrCat("storpoolctl metadata remove ", file.daemon, " force"),
+      "storpoolctl metadata add", absl::StrCat("mv -T ", path, " ", path, ".old"),
+      absl::StrCat("storpoolctl metadata join TICKET folder ", path),
+      absl::StrCat("chown -R --reference=", path, ".old ", path)};
+  return absl::FailedPreconditionError(absl::StrCat(
+      listens.message(), ". If the address has changed permanently, ",
+      others_have_quorum ? "join again"
+                         : "stop all metadata daemons and continue from this one alone",
+      ": ", absl::StrJoin(others_have_quorum ? rejoin : health::RestoreCommands(folder), "; ")));
 }
 
 // The log of a cluster is found by its uuid.
@@ -94,7 +117,8 @@ class SharedMetadataLog final : public MetadataLog {
         events_(std::move(events)),
         log_(reactor, *shared_, entropy_, SharedLogOptions(place_.cluster, file_, place_.address),
              LogEvents()),
-        group_(reactor, entropy_, log_, [this] { return Welcome(); }),
+        group_(reactor, entropy_, log_, AbsoluteFolder(place_.folder),
+               [this] { return Welcome(); }),
         begin_(reactor, [this] { Begin(); }) {}
 
   absl::Status FollowHealth() {
@@ -114,7 +138,11 @@ class SharedMetadataLog final : public MetadataLog {
            file_.enters = false;
            SaveFile();
          },
-         [this](const std::vector<std::string>& members) { UseMembers(members); }});
+         [this](const std::vector<std::string>& members) { UseMembers(members); },
+         [this] {
+           file_.enters = true;
+           return SaveMetadataLogFile(place_.folder, file_);
+         }});
     if (!supervisor.ok()) return supervisor.status();
     supervisor_ = *std::move(supervisor);
     group_.set_supervisor(supervisor_.get());
@@ -133,7 +161,7 @@ class SharedMetadataLog final : public MetadataLog {
               if (std::exchange(file_.joins, false)) SaveFile();
               leader.here ? events_.lead_here(leader.term) : events_.lead_elsewhere(leader.address);
             },
-            events_.on_halt};
+            events_.on_halt, [this] { return group_.OwnCondition(); }};
   }
 
   // This daemon brings the log along. Until the store has it nobody leads.
@@ -211,6 +239,7 @@ absl::StatusOr<std::unique_ptr<MetadataLog>> MetadataLog::Open(const std::string
   EtcdPlace etcd = (*file)->etcd;
   env::EtcdMemberConfig kept;
   if (etcd.own) {
+    SP_RETURN_IF_ERROR(CheckNotMoved(AbsoluteFolder(folder), **file, *etcd.own));
     const absl::StatusOr<env::EtcdMemberConfig> prepared =
         PrepareOwnMember(folder, **file, *cluster);
     if (!prepared.ok()) return prepared.status();

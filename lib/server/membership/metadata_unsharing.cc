@@ -44,7 +44,7 @@ class LastDaemon {
     // An earlier attempt has ended it, when all of it was here.
     if (halted && file_.ends && absl::IsDataLoss(*halted)) return absl::OkStatus();
     if (halted) return *halted;
-    if (!leads()) return WhyNotLeading(log.leader());
+    if (!leads()) return WhyNotLeading(log);
     if (log.daemons().size() > 1) {
       return absl::FailedPreconditionError(
           absl::StrCat(log.daemons().size() - 1,
@@ -67,8 +67,10 @@ class LastDaemon {
       const absl::StatusOr<env::EtcdMemberConfig> kept = PrepareOwnMember(folder_, file_, cluster);
       if (!kept.ok()) return kept.status();
       place = PlaceWithOwnMember(*kept, place.members);
-      auto supervisor = env::EtcdSupervisor::Start(reactor_, {*kept, {}, file_.enters, &sink_},
-                                                   {[] {}, [](const std::vector<std::string>&) {}});
+      auto supervisor = env::EtcdSupervisor::Start(
+          reactor_, {*kept, {}, false, &sink_},
+          {[] {}, [](const std::vector<std::string>&) {},
+           [] { return absl::AbortedError("its etcd member keeps exiting"); }});
       if (!supervisor.ok()) return supervisor.status();
       supervisor_ = *std::move(supervisor);
     }
@@ -78,10 +80,13 @@ class LastDaemon {
     return absl::OkStatus();
   }
 
-  static absl::Status WhyNotLeading(const shared_log::SharedLog::Leader& leader) {
+  absl::Status WhyNotLeading(const shared_log::SharedLog& log) const {
+    const shared_log::SharedLog::Leader& leader = log.leader();
     if (leader.address.empty()) {
-      return absl::UnavailableError(
-          "etcd does not answer, or has no quorum: start it, or remove its lost members");
+      return absl::UnavailableError(absl::StrCat(
+          "etcd commits nothing (", log.progress().error(),
+          "): start its members; if most are permanently lost, run 'storpoolctl metadata restore ",
+          folder_, " NEWFOLDER'"));
     }
     return absl::FailedPreconditionError(
         absl::StrCat("the metadata daemon at ", leader.address,

@@ -3,7 +3,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/api/metadata_group.h"
 #include "lib/base/check.h"
+#include "lib/health/metadata_health.h"
 #include "lib/metadata/state/backup.h"
 
 namespace storpool::metadata {
@@ -13,6 +15,7 @@ constexpr char kComponent[] = "metadata";
 constexpr Duration kAskAgain = Duration::Seconds(1);
 
 constexpr Duration kNoteOnsets = Duration::Seconds(10);
+constexpr Duration kLogStallEvery = Duration::Seconds(15);
 
 Options WithTerm(Options options, uint64_t term) {
   options.term = term;
@@ -43,7 +46,9 @@ Daemon::Daemon(env::Reactor& reactor, env::KeyValueStore& state, env::Replicated
       self_(settings_.self),
       elsewhere_(settings_.elsewhere("")),
       commands_(*elsewhere_),
-      ask_(reactor, [this] { AskForState(); }) {}
+      guard_(reactor, commands_, self_.address, [this] { return Status(); }),
+      ask_(reactor, [this] { AskForState(); }),
+      log_stall_(reactor, [this] { LogStall(); }) {}
 
 // Whoever answers commands ends before what he answers to.
 Daemon::~Daemon() {
@@ -52,8 +57,24 @@ Daemon::~Daemon() {
 }
 
 absl::Status Daemon::Start() {
+  if (self_.group != nullptr) log_stall_.StartIn(kLogStallEvery);
   replica_ = std::make_unique<Replica>(store_, log_, sink_);
   return replica_->Start([this] { OnGap(); });
+}
+
+MetadataStatusAnswer Daemon::Status() const {
+  if (led_ != nullptr) return led_->admin.StatusOfMetadata();
+  return self_.group == nullptr ? MetadataStatusAnswer() : self_.group->Status();
+}
+
+void Daemon::LogStall() {
+  log_stall_.StartIn(kLogStallEvery);
+  MetadataStatusAnswer status = Status();
+  if (!health::IsStalled(status)) return;
+  health::NoteStall(status);
+  sink_.Log(
+      env::LogLevel::kError, kComponent,
+      absl::StrCat(status.outlook(), " (", status.log_error(), "); see 'storpoolctl explain'"));
 }
 
 // Nobody leads here: a leader has applied all of the log.

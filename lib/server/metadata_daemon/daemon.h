@@ -22,6 +22,7 @@
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/replica.h"
 #include "lib/server/metadata_daemon/current_commands.h"
+#include "lib/server/metadata_daemon/log_guard.h"
 
 namespace storpool::metadata {
 
@@ -54,7 +55,7 @@ class Daemon {
   void set_address(const std::string& address);
 
   control::PeerHandler& peer_router() { return router_; }
-  api::Commands& commands() { return commands_; }
+  api::Commands& commands() { return guard_; }
   const State& state() const { return replica_->state(); }
   // While it leads, else nullptr.
   Leader* leader() { return led_ == nullptr ? nullptr : &led_->leader; }
@@ -70,6 +71,8 @@ class Daemon {
   };
   using BackupPieces = api::Commands::BackupPieces;
 
+  MetadataStatusAnswer Status() const;
+  void LogStall();
   void OnGap();
   void AskForState();
   absl::Status TakeState(const BackupPieces& pieces);
@@ -85,7 +88,9 @@ class Daemon {
   std::unique_ptr<Led> led_;
   std::unique_ptr<api::Commands> elsewhere_;
   api::SwitchedCommands commands_;
+  LogGuard guard_;
   env::Timer ask_;  // for the state of the one that leads
+  env::Timer log_stall_;
 };
 
 }  // namespace storpool::metadata

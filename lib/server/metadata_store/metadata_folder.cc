@@ -39,6 +39,18 @@ std::string UnfinishedPath(const std::string& folder) { return folder + "/store.
 std::string ClusterFilePath(const std::string& folder) { return folder + "/cluster"; }
 std::string StorePath(const std::string& folder) { return folder + "/store"; }
 
+std::string AbsoluteFolder(const std::string& folder) {
+  std::error_code error;
+  const std::filesystem::path path = std::filesystem::canonical(folder, error);
+  return error ? folder : path.string();
+}
+
+FolderSpace SpaceOf(const std::string& folder) {
+  std::error_code error;
+  const std::filesystem::space_info space = std::filesystem::space(folder, error);
+  return error ? FolderSpace() : FolderSpace{space.capacity, space.available};
+}
+
 // Ours alone if it is made here. One that is there stays as it is: it may be /srv; what is secret
 // in it (the cluster file, the token, the store) has a mode of its own. But who may write in it
 // could put something else in their place.

@@ -4,6 +4,7 @@
 // Invariant: a store is there whole and durable, or not at all. Errors name the folder.
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include "absl/status/status.h"
@@ -13,6 +14,15 @@ namespace storpool::embed {
 
 std::string ClusterFilePath(const std::string& folder);
 std::string StorePath(const std::string& folder);
+
+// For commands that are printed: without symbolic links or a trailing slash.
+std::string AbsoluteFolder(const std::string& folder);
+
+struct FolderSpace {  // zeros if unknown
+  uint64_t file_system_bytes = 0;
+  uint64_t free_bytes = 0;
+};
+FolderSpace SpaceOf(const std::string& folder);
 
 // Makes it, durably, unless it is there. kPermissionDenied if others may write in it.
 absl::Status MakeFolder(const std::string& folder);

@@ -1,6 +1,9 @@
 #include "lib/server/metadata_store/metadata_store.h"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
@@ -23,6 +26,8 @@
 #include "lib/metadata/state/keys.h"
 #include "lib/metadata/state/metadata_copy.h"
 #include "lib/model/cluster_level.h"
+#include "lib/server/config/private_file.h"
+#include "lib/server/config/token_file.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 #include "lib/server/metadata_store/metadata_log_file.h"
 
@@ -151,6 +156,12 @@ absl::StatusOr<std::string> ReadBackup(const std::string& path) {
   return std::string{std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
 }
 
+absl::Status CopyIfMissing(const std::string& from, const std::string& to) {
+  std::ifstream file(from, std::ios::binary);
+  if (!file || std::ifstream(to).good()) return absl::OkStatus();
+  return WritePrivateFile(to, std::string(std::istreambuf_iterator<char>(file), {}));
+}
+
 // The database, if all of the state can be read.
 absl::StatusOr<std::unique_ptr<env::RocksDatabase>> ReadWhole(
     std::unique_ptr<env::RocksDatabase> database) {
@@ -196,7 +207,15 @@ absl::Status MetadataStore::RequireLevel(uint32_t level) { return database_->Req
 absl::StatusOr<std::unique_ptr<MetadataStore>> OpenMetadataStore(
     const std::string& folder, env::Reactor& reactor,
     absl::AnyInvocable<void(const absl::Status&)> on_failure) {
-  if (!std::filesystem::exists(StorePath(folder))) {
+  if (access(StorePath(folder).c_str(), R_OK | W_OK | X_OK) != 0) {
+    const int error = errno;
+    if (error == EACCES) {
+      return absl::PermissionDeniedError(absl::StrCat(
+          "this user may not use ", folder,
+          ": give it to the user that runs storpool_metadata (chown -R storpool: ", folder, ")"));
+    }
+    if (error != ENOENT && error != ENOTDIR)
+      return absl::ErrnoToStatus(error, "cannot use " + folder);
     return absl::NotFoundError(absl::StrCat("there is no metadata in ", folder,
                                             "; create it: storpoolctl metadata init ", folder));
   }
@@ -285,7 +304,11 @@ static absl::Status RestoreFrom(const std::string& content, const std::string& b
 absl::Status RestoreMetadata(const std::string& backup, const std::string& folder) {
   SP_RETURN_IF_ERROR(CheckNoStore(folder));
   const absl::StatusOr<std::string> content = ReadBackup(backup);
-  return content.ok() ? RestoreFrom(*content, backup, folder) : content.status();
+  if (!content.ok()) return content.status();
+  SP_RETURN_IF_ERROR(RestoreFrom(*content, backup, folder));
+  // A directory also has the secrets that a backup file lacks.
+  SP_RETURN_IF_ERROR(CopyIfMissing(ClusterFilePath(backup), ClusterFilePath(folder)));
+  return CopyIfMissing(TokenFilePath(backup), TokenFilePath(folder));
 }
 
 absl::StatusOr<metadata::Rebuilt> RebuildMetadata(const metadata::DiskSummaries& disks,

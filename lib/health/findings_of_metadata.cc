@@ -1,0 +1,88 @@
+// Findings about the metadata log: stalls, missing votes, and space.
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/health/findings.h"
+#include "lib/health/metadata_health.h"
+
+namespace storpool::health {
+namespace {
+
+void AddLogStall(const MetadataStatusAnswer& status, Findings& findings) {
+  FindingDraft draft = findings.Add(Finding::CRITICAL, "metadata", "metadata", status.outlook());
+  draft
+      .Because(status.log_error().empty() ? "the metadata log does not commit writes"
+                                          : status.log_error())
+      .Until("the log commits again; until then no chain can fail over");
+  const auto leader = std::ranges::find_if(status.daemons(), &MetadataStatusAnswer::Daemon::leads);
+  for (Finding::Remedy& remedy : RemediesForStall(status)) {
+    if (leader != status.daemons().end() && !remedy.commands().empty())
+      remedy.set_machine("metadata daemon " + leader->address());
+    draft.Remedy(remedy);
+  }
+}
+
+void AddMissingVotes(const MetadataStatusAnswer& status, Findings& findings) {
+  const int64_t votes = std::ranges::count_if(status.etcd(), Votes);
+  const int configured =
+      std::max(status.etcd_size(), status.etcd_is_own() ? status.daemons_size() : 0);
+  if (status.etcd().empty() || votes >= configured) return;
+  FindingDraft draft = findings.Add(
+      Finding::DEGRADED, "metadata-votes", "metadata",
+      absl::StrCat("only ", votes, " of ", configured, " etcd members vote: ", status.outlook()));
+  draft.Until("every member votes, or is removed");
+  std::vector<std::string> causes;
+  for (const MetadataStatusAnswer::Daemon& daemon : status.daemons()) {
+    std::string why = WhyNoVote(status, daemon);
+    if (why.empty()) continue;
+    causes.push_back(std::move(why));
+    draft
+        .Remedy("fix the cause and restart the daemon; see 'journalctl -u storpool_metadata'",
+                {"systemctl restart storpool_metadata"}, "metadata daemon " + daemon.address())
+        .Remedy("if its host is permanently lost, remove the daemon",
+                {absl::StrCat("storpoolctl metadata remove ", daemon.name(), " force")});
+  }
+  if (causes.empty()) {
+    causes.emplace_back("an etcd member is down, cut off, or catching up");
+    draft.Remedy("find the member and start it", {"storpoolctl metadata status"});
+  }
+  draft.Because(absl::StrJoin(causes, "; "));
+}
+
+void AddLogSpace(const MetadataStatusAnswer& status, Findings& findings) {
+  bool is_leader_full = false;
+  for (const MetadataStatusAnswer::Daemon& daemon : status.daemons()) {
+    const SpaceLevel level = SpaceLevelOf(daemon);
+    if (level == SpaceLevel::kEnough) continue;
+    const bool is_full = level == SpaceLevel::kFull;
+    is_leader_full = is_leader_full || (is_full && daemon.leads());
+    const std::string subject = "metadata daemon " + daemon.address();
+    findings
+        .Add(is_full ? Finding::DEGRADED : Finding::WARNING, "metadata-space", subject,
+             DescribeSpace(daemon))
+        .Because("other files fill the file system of its directory, or it is too small")
+        .Until("there is free space; a full leader refuses to create or update anything")
+        .Remedy("delete other files there, or enlarge the file system; no restart is needed", {},
+                subject);
+  }
+  const std::string reserved = WhySpaceIsReserved(status);
+  if (is_leader_full || reserved.empty()) return;
+  findings.Add(Finding::DEGRADED, "metadata-space", "etcd", reserved)
+      .Because("the log is trimmed only as far as two daemons have stored it")
+      .Until("the log is trimmed; until then nothing can be created or updated")
+      .Remedy("start or remove the daemons that are down or behind",
+              {"storpoolctl metadata status"});
+}
+
+}  // namespace
+
+Findings OfMetadataLog(const MetadataStatusAnswer& status) {
+  Findings findings;
+  status.stands_still() ? AddLogStall(status, findings) : AddMissingVotes(status, findings);
+  AddLogSpace(status, findings);
+  return findings;
+}
+
+}  // namespace storpool::health

@@ -1,0 +1,139 @@
+#include "lib/health/metadata_health.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "lib/base/size.h"
+
+namespace storpool::health {
+namespace {
+
+using Daemon = MetadataStatusAnswer::Daemon;
+using Member = MetadataStatusAnswer::EtcdMember;
+
+constexpr uint64_t kStalledAfterMs = 10'000;
+constexpr uint64_t kLowSpaceBytes = 1 << 30;
+constexpr uint64_t kReservedSpaceBytes = 256 << 20;  // a new log file each for RocksDB and etcd
+
+}  // namespace
+
+bool Votes(const Member& member) {
+  return member.answers() && !member.lacks_majority() && !member.learner();
+}
+
+int64_t QuorumOf(const MetadataStatusAnswer& status) {
+  return std::ranges::count(status.etcd(), false, &Member::learner) / 2 + 1;
+}
+
+std::string WhyNoVote(const MetadataStatusAnswer& status, const Daemon& daemon) {
+  const auto& members = status.etcd();
+  const bool are_known = !members.empty() && std::ranges::count(members, "", &Member::name) == 0;
+  if (!status.etcd_is_own() || !are_known) return "";
+  const auto member = std::ranges::find(members, daemon.name(), &Member::name);
+  if (member != members.end() && Votes(*member)) return "";
+  const auto because = [&daemon](const std::string& why) {
+    return absl::StrCat("the metadata daemon at ", daemon.address(), " has no vote in etcd: ", why);
+  };
+  if (!daemon.runs()) return because("it is down");
+  if (!daemon.member_error().empty()) return because(daemon.member_error());
+  if (member == members.end()) return because("its member has not joined");
+  if (!member->answers()) return because("its member does not answer");
+  return because(member->learner() ? "its member is catching up" : "its member reaches no quorum");
+}
+
+bool IsStalled(const MetadataStatusAnswer& status) {
+  return status.uncommitted_ms() > kStalledAfterMs;
+}
+
+void NoteStall(MetadataStatusAnswer& status) {
+  if (!IsStalled(status) || status.stands_still()) return;
+  status.set_stands_still(true);
+  status.set_outlook(
+      absl::StrCat("nothing can be changed now: a write to the metadata log has waited for ",
+                   FormatSeconds(status.uncommitted_ms() / 1000)));
+}
+
+std::vector<Finding::Remedy> RemediesForStall(const MetadataStatusAnswer& status) {
+  std::vector<Finding::Remedy> remedies(1);
+  if (!std::ranges::all_of(status.etcd(), &Member::answers)) {
+    std::string text = status.etcd_is_own() ? "start storpool_metadata, or fix the network, for"
+                                            : "start etcd, or fix the network, for";
+    for (const Member& member : status.etcd()) {
+      if (!member.answers()) absl::StrAppend(&text, " ", member.address());
+    }
+    remedies[0].set_text(text);
+  } else {
+    remedies[0].set_text(
+        "check the logs, disk latency, free space and network of the metadata hosts");
+  }
+  if (status.folder().empty()) return remedies;
+  Finding::Remedy& restore = remedies.emplace_back();
+  restore.set_text(
+      "only if etcd cannot be brought back: make sure that all other metadata daemons stay off, "
+      "and continue from this one alone");
+  restore.add_commands("systemctl stop storpool_metadata");
+  for (std::string& command : RestoreCommands(status.folder()))
+    restore.add_commands(std::move(command));
+  restore.add_commands("systemctl start storpool_metadata");
+  return remedies;
+}
+
+std::string ExplainStall(MetadataStatusAnswer status) {
+  NoteStall(status);
+  std::string text = status.outlook();
+  if (!status.log_error().empty()) absl::StrAppend(&text, " (", status.log_error(), ")");
+  for (const Finding::Remedy& remedy : RemediesForStall(status)) {
+    absl::StrAppend(&text, "\n  - ", remedy.text());
+    for (const std::string& command : remedy.commands())
+      absl::StrAppend(&text, "\n      ", command);
+  }
+  return text;
+}
+
+// The shares keep a small file system from counting as full while it is mostly empty.
+SpaceLevel SpaceLevelOf(const Daemon& daemon) {
+  const uint64_t size = daemon.file_system_bytes(), free = daemon.free_bytes();
+  if (free < std::min(kReservedSpaceBytes, size / 20)) return SpaceLevel::kFull;
+  return free < std::min(kLowSpaceBytes, size / 5) ? SpaceLevel::kLow : SpaceLevel::kEnough;
+}
+
+std::string DescribeSpace(const Daemon& daemon) {
+  return absl::StrCat(
+      "the file system of the metadata daemon at ", daemon.address(),
+      SpaceLevelOf(daemon) == SpaceLevel::kFull ? " is full: " : " is nearly full: ",
+      FormatSize(daemon.free_bytes()), " of ", FormatSize(daemon.file_system_bytes()), " free");
+}
+
+std::string WhySpaceIsReserved(const MetadataStatusAnswer& status) {
+  for (const Daemon& daemon : status.daemons()) {
+    if (daemon.leads() && SpaceLevelOf(daemon) == SpaceLevel::kFull) return DescribeSpace(daemon);
+  }
+  // The quota of an external etcd may be larger than the default that is assumed.
+  if (!status.etcd_is_own()) return "";
+  for (const Member& member : status.etcd()) {
+    if (!Votes(member) || member.used_bytes() <= member.quota_bytes() / 4 * 3) continue;
+    return absl::StrCat("etcd is nearly full: ", FormatSize(member.used_bytes()), " of ",
+                        FormatSize(member.quota_bytes()), " used");
+  }
+  return "";
+}
+
+std::vector<std::string> RestoreCommands(const std::string& folder) {
+  const std::string path = ShellWord(folder), old = path + ".old";
+  return {absl::StrCat("mv -T ", path, " ", old),
+          absl::StrCat("storpoolctl metadata restore ", old, " ", path),
+          absl::StrCat("chown -R --reference=", old, " ", path)};
+}
+
+std::string ShellWord(const std::string& text) {
+  const bool is_plain = std::ranges::all_of(text, [](char c) {
+    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || absl::StrContains("/._-", c);
+  });
+  return is_plain ? text : absl::StrCat("'", absl::StrReplaceAll(text, {{"'", R"('\'')"}}), "'");
+}
+
+}  // namespace storpool::health

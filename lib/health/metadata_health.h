@@ -1,0 +1,40 @@
+// What the status of the metadata daemons means: votes, stalls, free space, and the way back from a
+// lost quorum. Pure, and independent of the leader, so that a daemon without one can explain why.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "storpool/v1/admin.pb.h"
+
+namespace storpool::health {
+
+bool Votes(const MetadataStatusAnswer::EtcdMember& member);
+// The number of votes that etcd needs.
+int64_t QuorumOf(const MetadataStatusAnswer& status);
+// A sentence if this daemon should contribute a vote and does not; else empty.
+std::string WhyNoVote(const MetadataStatusAnswer& status,
+                      const MetadataStatusAnswer::Daemon& daemon);
+
+// Whether a write to the log has been waiting for over 10 s. If so, NoteStall sets `stands_still`
+// and the `outlook`.
+bool IsStalled(const MetadataStatusAnswer& status);
+void NoteStall(MetadataStatusAnswer& status);
+// The least drastic one first. Their commands run on the host of the daemon that gave `status`.
+std::vector<Finding::Remedy> RemediesForStall(const MetadataStatusAnswer& status);
+// The cause and the remedies, for an error message.
+std::string ExplainStall(MetadataStatusAnswer status);
+
+enum class SpaceLevel { kEnough, kLow, kFull };
+SpaceLevel SpaceLevelOf(const MetadataStatusAnswer::Daemon& daemon);
+std::string DescribeSpace(const MetadataStatusAnswer::Daemon& daemon);
+// A sentence if the space left for the log must be kept for failovers; else empty.
+std::string WhySpaceIsReserved(const MetadataStatusAnswer& status);
+
+// Shell commands that turn the stopped daemon of `folder` into the only one.
+std::vector<std::string> RestoreCommands(const std::string& folder);
+// Quotes `text` if a shell would not take it as one literal word.
+std::string ShellWord(const std::string& text);
+
+}  // namespace storpool::health

@@ -1,0 +1,87 @@
+#include "lib/server/metadata_daemon/log_guard.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "lib/api/unanswered.h"
+#include "lib/health/metadata_health.h"
+#include "lib/metadata/state/errors.h"
+
+namespace storpool::metadata {
+namespace {
+
+constexpr Duration kCheckEvery = Duration::Seconds(1);
+
+// Removing a daemon works even in a full etcd, and alarms are not in the log.
+bool NeedsLog(const google::protobuf::Message& request) {
+  const auto* const type = request.GetDescriptor();
+  return !api::OnlyAsks(request) && type != MetadataRemoveRequest::descriptor() &&
+         !type->name().starts_with("Alarm");
+}
+
+// Attaching, deleting and repairing stay possible: guests and operators need them in an incident.
+bool CanWaitForSpace(const std::string& request) {
+  return request.ends_with("CreateRequest") || request.ends_with("UpdateRequest") ||
+         request.ends_with("ChangeRequest");
+}
+
+}  // namespace
+
+LogGuard::LogGuard(env::Reactor& reactor, api::Commands& commands, const std::string& address,
+                   std::function<MetadataStatusAnswer()> status)
+    : commands_(commands),
+      address_(address),
+      status_(std::move(status)),
+      check_(reactor, [this] { EndStalledChanges(); }) {}
+
+void LogGuard::Run(const google::protobuf::Message& request,
+                   std::shared_ptr<google::protobuf::Message> answer, Caller caller, Ended ended) {
+  if (!runs_here()) {
+    ended = [this, tell = std::move(ended)](const absl::Status& outcome) mutable {
+      tell(WithCause(outcome));
+    };
+  } else if (NeedsLog(request)) {
+    if (absl::Status s = Admit(request.GetDescriptor()->name()); !s.ok()) return ended(s);
+    changes_.emplace(next_, std::move(ended));
+    ended = [this, number = next_++](absl::Status outcome) {
+      if (auto change = changes_.extract(number)) change.mapped()(std::move(outcome));
+    };
+    if (!check_.active()) check_.StartIn(kCheckEvery);
+  }
+  commands_.Run(request, std::move(answer), std::move(caller), std::move(ended));
+}
+
+void LogGuard::Backup(api::Done<BackupPieces> done) { commands_.Backup(std::move(done)); }
+
+absl::Status LogGuard::Admit(const std::string& request) const {
+  const MetadataStatusAnswer status = status_();
+  // Marked so that the caller tries other daemons: this one may be the only one that is cut off.
+  if (health::IsStalled(status)) return api::MarkUnanswered(BusyForNow(Explain(status)));
+  const std::string why = CanWaitForSpace(request) ? health::WhySpaceIsReserved(status) : "";
+  if (why.empty()) return absl::OkStatus();
+  return InsufficientResources(
+      why + "; the rest is reserved for failovers, and 'explain' shows how to free space");
+}
+
+absl::Status LogGuard::WithCause(const absl::Status& outcome) const {
+  if (!api::IsUnanswered(outcome) || outcome.message() != api::NoLeader().message()) return outcome;
+  const MetadataStatusAnswer status = status_();
+  if (!health::IsStalled(status)) return outcome;
+  return api::MarkUnanswered(BusyForNow("metadata has no leader; " + Explain(status)));
+}
+
+std::string LogGuard::Explain(const MetadataStatusAnswer& status) const {
+  return absl::StrCat("the daemon at ", address_, " reports that ", health::ExplainStall(status));
+}
+
+void LogGuard::EndStalledChanges() {
+  if (changes_.empty()) return;
+  const MetadataStatusAnswer status = status_();
+  if (!health::IsStalled(status)) return check_.StartIn(kCheckEvery);
+  const absl::Status unknown = api::MarkUnanswered(absl::UnknownError(
+      "the change may still be committed: check whether it took effect before you retry; " +
+      Explain(status)));
+  for (auto& [number, ended] : std::exchange(changes_, {})) ended(unknown);
+}
+
+}  // namespace storpool::metadata
