@@ -414,5 +414,35 @@ TEST_F(ChunkStoreTest, ADeviceErrorFailsTheDisk) {
   EXPECT_FALSE(store().Reserve(kBlockBytes));
 }
 
+TEST_F(ChunkStoreTest, TheLastLayerAndNewBlocksAreFoundAfterARestart) {
+  const auto append = [&](EntryKind kind, uint32_t chunk, uint32_t layer, BlockRange blocks,
+                          uint32_t sequence) {
+    store().AppendEntry(kChain, MakeEntry(pool_, kind, {kKey.lineage, ChunkIndex(chunk)},
+                                          LayerId(layer), blocks, V(1, sequence)));
+  };
+  append(EntryKind::kData, 0, 1, {60, 10}, 1);
+  append(EntryKind::kHole, 0, 1, {63, 2}, 2);
+  append(EntryKind::kData, 2, 1, {0, 1}, 3);
+  append(EntryKind::kHole, 1, 2, {kBlocksPerChunk - 1, 1}, 4);
+  append(EntryKind::kData, 2, 3, {0, 1}, 5);  // stays pending
+  life_->Run();
+  store().SetCommitted(kChain, V(1, 4));
+  ASSERT_EQ(life_->Close(), absl::OkStatus());
+  Restart();
+  std::vector<uint32_t> answers;
+  for (const LineageId lineage : {kKey.lineage, LineageId(999)}) {
+    store().FindLastLayer(kChain, lineage, [&](LayerId last) { answers.push_back(last.value()); });
+    life_->Idle();
+  }
+  for (const uint32_t layer : {1, 2}) {
+    store().CountNewBlocks({kKey.lineage, ChunkIndex(0), LayerId(layer), {59, 12}},
+                           [&](uint32_t blocks) { answers.push_back(blocks); });
+    life_->Idle();
+  }
+  EXPECT_EQ(answers, (std::vector<uint32_t>{2, 0, 4, 12}));
+  store().FindLastLayer(kChain, kKey.lineage, [](LayerId) { ADD_FAILURE(); });
+  EXPECT_EQ(life_->Close(), absl::OkStatus());
+}
+
 }  // namespace
 }  // namespace storpool::chunkstore

@@ -23,6 +23,7 @@ ClusterOptions RecoveryScene::ClusterOptionsOf(const Options& options) {
   ClusterOptions cluster{.seed = options.seed,
                          .nodes = options.nodes,
                          .replication = options.copies,
+                         .disk_bytes = options.disk_bytes,
                          .seams = options.seams};
   cluster.more_clients.emplace_back([this](const std::string& name) { return &guests_[name]; });
   return cluster;

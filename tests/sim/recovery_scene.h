@@ -29,6 +29,7 @@ class RecoveryScene {
     uint32_t copies = 3;
     uint32_t level = model::kRecoveryLevel;
     Seams seams = {};
+    uint64_t disk_bytes = uint64_t{1} << 30;
   };
   // With the volume "a" attached to kClient, and round 1 written.
   explicit RecoveryScene(const Options& options);
