@@ -20,8 +20,11 @@ void AddHalted(const metadata::Rollback& rollback, Findings& findings) {
       .Until("metadata is current again, or enters restore mode, which needs feature level 4")
       .Remedy("raise the feature level", {"storpoolctl metadata level raise"})
       .Remedy("start metadata on its newest directory, if that still exists")
-      .Remedy("stop metadata and all nodes, and rebuild metadata from the disks",
-              {"storpool_disk rebuild-metadata FOLDER DISKS"});
+      .Remedy(
+          "stop metadata and all nodes, rebuild metadata from the disks, and start it on the new "
+          "directory",
+          {"install -D -m 600 CLUSTER_FILE NEW_FOLDER/cluster",
+           "storpool_disk rebuild-metadata NEW_FOLDER DISKS"});
 }
 
 void AddUnconfirmed(const metadata::Rollback& rollback, Findings& findings) {

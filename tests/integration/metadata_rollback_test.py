@@ -11,6 +11,7 @@ from tests.docs import manual
 from tests.integration.fixture import VOLUME, RunningCluster, programs
 from tests.integration.offline import qemu_io
 from tests.integration.shared_metadata import SharedMetadataCluster
+from tests.monitoring.newcomer import Newcomer
 from tools.cluster import Cluster
 
 
@@ -82,7 +83,7 @@ def restore(cluster, backup):
 
 
 class MetadataRollbackTest(unittest.TestCase):
-    def roll_back_and_recover(self, cluster, halts=False):
+    def roll_back(self, cluster, halts=False):
         each_chunk(cluster, "write", VOLUME, 1)
         with metadata_stopped(cluster) as directories:
             for directory in directories:
@@ -98,9 +99,12 @@ class MetadataRollbackTest(unittest.TestCase):
             for directory in directories:
                 shutil.rmtree(directory)
                 os.rename(directory + ".image", directory)
+
+    def roll_back_and_recover(self, cluster, halts=False):
+        self.roll_back(cluster, halts)
         if halts:
             qemu_io(cluster, "db", "read -P 3 0 64k", "write -P 3 1M 4k")
-            run(cluster, "metadata level raise")
+            Newcomer(cluster).apply("metadata-rolled-back", "raise the feature level")
 
         cluster.wait("restore mode is over", lambda: "forgotten-volumes" in findings(cluster))
         self.assertEqual(findings(cluster)["metadata-rolled-back"], "critical")
@@ -129,6 +133,28 @@ class MetadataRollbackTest(unittest.TestCase):
         with OldLevelCluster() as cluster:
             self.roll_back_and_recover(cluster, halts=True)
 
+    def test_the_remedies_of_the_findings(self):
+        with RunningCluster() as cluster:
+            self.roll_back(cluster)
+            Newcomer(cluster).apply("forgotten-volumes", "adopt them")
+            Newcomer(cluster).apply("metadata-rolled-back", "then confirm")
+            cluster.wait_healthy()
+            each_chunk(cluster, "read", "db", 3)
+
+    def test_the_remedy_of_rebuilding_halted_metadata(self):
+        with OldLevelCluster() as cluster:
+            self.roll_back(cluster, halts=True)
+            daemons, newcomer = [cluster.metadata, *cluster.nodes.values()], Newcomer(cluster)
+            newcomer.by_hand["stop metadata and all nodes"] = lambda: [p.stop() for p in daemons]
+            rebuilt = os.path.join(cluster.folder, "rebuilt")
+            newcomer.apply("metadata-rolled-back", "rebuild", CLUSTER_FILE=cluster.cluster_file,
+                           NEW_FOLDER=rebuilt, DISKS=os.path.join(cluster.folder, "disk?01"))
+            cluster.metadata.set_flags(folder=rebuilt)
+            for process in daemons:
+                process.start()
+            cluster.wait_healthy()
+            each_chunk(cluster, "read", "db", 3)
+
     def test_a_volume_that_a_restore_below_level_4_left_behind(self):
         with OldLevelCluster() as cluster:
             each_chunk(cluster, "write", VOLUME, 1)
@@ -137,7 +163,7 @@ class MetadataRollbackTest(unittest.TestCase):
                 "volume test update replication 2", "task list --watch")
             restore(cluster, backup)
             cluster.wait("it is reported", lambda: "volume-left-behind" in findings(cluster))
-            run(cluster, "metadata level raise", "metadata rescan force yes")
+            Newcomer(cluster).apply("volume-left-behind", "rescan")
             cluster.wait_healthy()
             [found] = cluster.ctl_json("metadata", "forgotten")
             run(cluster, "volume test delete test", f"metadata adopt {found['name']} rename test")

@@ -9,6 +9,7 @@ import unittest
 from tests.docs import manual
 from tests.integration.fixture import VOLUME, RunningCluster
 from tests.integration.offline import BLOCK, PAGE, DiskFile, qemu_io, storpool_disk
+from tests.monitoring.newcomer import Newcomer
 
 RIGHT = bytes([7]) * BLOCK
 WRONG = bytes([6]) + RIGHT[1:]
@@ -99,6 +100,12 @@ class MirrorsDifferTest(unittest.TestCase):
             self.assertEqual(first_block(cluster, "disk101.raw"), WRONG)
             self.assertEqual(first_block(cluster, "disk201.raw"), RIGHT)
             run_step(cluster, 1)
+            self.assert_repaired(cluster, "disk 101 was repaired")
+
+    def test_the_remedy_of_the_finding(self):
+        with RunningCluster(size_mib=8, disk_size="256M", replication=2, nodes=2) as cluster:
+            corrupt_disk_101(cluster)
+            Newcomer(cluster).apply("mirrors-differ", "repair", WRONG_DISK="101", RIGHT_DISK="201")
             self.assert_repaired(cluster, "disk 101 was repaired")
 
 

@@ -7,6 +7,7 @@ import unittest
 from tests.docs import manual
 from tests.integration.fixture import MIB, VOLUME, RunningCluster
 from tests.integration.offline import DiskFile, qemu_io
+from tests.monitoring.newcomer import Newcomer
 
 PAGE = "docs/operations/disaster-recovery.md"
 
@@ -87,7 +88,8 @@ class RecoverTest(unittest.TestCase):
                 await_finding(cluster, "mirrors-lost-writes")
                 self.assertEqual(cluster.ctl_json("volume", "status")[0]["status"], "down")
                 [block] = manual.blocks(PAGE, "All mirrors lost their last writes")
-                output = follow(cluster, block)
+                output = (follow(cluster, block) if copies == 1
+                          else Newcomer(cluster).apply("mirrors-lost-writes", "continue"))
                 self.assertIn("the last writes before", output)
                 self.assertIn("file systems need a check", output)
                 cluster.wait_healthy()

@@ -1,4 +1,5 @@
-"""Somebody who knows nothing of the cluster, and does what `explain` says first."""
+"""An operator who knows only what `explain` prints. Its commands run in a shell, with their
+placeholders filled in and nothing added. Only systemctl is emulated."""
 
 import contextlib
 import os
@@ -14,6 +15,10 @@ from tools.cluster import Cluster, Process
 Finding = dict[str, Any]
 ROUNDS_MAX = 20
 NEW_DRIVE_BYTES = 1 << 30
+PLACEHOLDER = re.compile(r"\b[A-Z][A-Z_]+\b")
+# Keeps a command from changing the units of the machine that runs the tests.
+PRIVATE_SYSTEMD_FILES = ["unshare", "--user", "--map-root-user", "--mount", "sh", "-c",
+                         'mount -t tmpfs units /etc/systemd && exec "$@"', "sh"]
 
 
 def findings_of(cluster: Cluster) -> list[Finding]:
@@ -26,6 +31,7 @@ class Newcomer:
         self.cluster = cluster
         # What only hands can do, by the words that ask for it.
         self.by_hand: dict[str, Callable[[], None]] = {}
+        self.known: dict[str, str] = {}  # values of placeholders
         self.patience_s = 30.0  # with one remedy, before the next is tried
         self.drives = 0
 
@@ -41,7 +47,7 @@ class Newcomer:
                 if key not in tried:
                     tried.add(key)
                     print(f"  {finding['kind']}: {remedy['text']} {remedy['commands']}", flush=True)
-                    self._follow(remedy)
+                    self.follow(remedy)
                     break
             self._await_change(finding)
         raise AssertionError(f"explain does not lead to health:\n{self.cluster.ctl('explain')}")
@@ -54,40 +60,63 @@ class Newcomer:
             self.cluster.wait("it has changed", timeout_s=self.patience_s, condition=lambda: (
                 essence(finding) not in map(essence, findings_of(self.cluster))))
 
-    def _follow(self, remedy: Finding) -> None:
+    def remedy_of(self, kind: str, text: str) -> Finding:
+        """Waits for a finding and a remedy that match these patterns."""
+        found: list[Finding] = []
+
+        def is_offered() -> bool:
+            found.extend(remedy for finding in findings_of(self.cluster)
+                         if re.fullmatch(kind, finding["kind"])
+                         for remedy in finding["remedies"] if re.search(text, remedy["text"]))
+            return bool(found)
+
+        self.cluster.wait(f"{kind} has the remedy '{text}'", is_offered)
+        return found[0]
+
+    def apply(self, kind: str, text: str, **known: str) -> str:
+        return self.follow(self.remedy_of(kind, text), **known)
+
+    def follow(self, remedy: Finding, **known: str) -> str:
+        """Returns what the commands print."""
         for words, deed in self.by_hand.items():
             if re.search(words, remedy["text"]):
                 deed()
-        path = ""
-        if any("PATH" in command for command in remedy["commands"]):
-            self.drives += 1
-            path = os.path.join(self.cluster.folder, f"drive{self.drives}")
-        known = {"PATH": path, "NEW_ID": str(900 + self.drives)}
-        for command in remedy["commands"]:
-            words = [known.get(word, word) for word in command.split()]
-            if words[0] == "storpoolctl":
-                self._storpoolctl(words[1:])
-            elif words != ["systemctl", "daemon-reload"]:
-                role, _, _ = remedy["machine"].partition(" ")
-                assert words == ["systemctl", "restart", f"storpool_{role}"], remedy
-                self._restart(next(process for process in self.cluster.processes()
-                                   if name_of(process) == remedy["machine"].replace(" ", "")))
+        known = {**self.known, **known}
+        if any("NEW_ID" in command for command in remedy["commands"]):
+            known = {**self._plug_in_drive(), **known}
+        return "".join(self._run(PLACEHOLDER.sub(lambda word: known[word[0]], command),
+                                 remedy["machine"]) for command in remedy["commands"])
 
-    def _storpoolctl(self, words: list[str]) -> None:
-        """On a machine that has a file for a drive, and an /etc of the test's."""
-        if words[:2] == ["disk", "init"]:
-            words += ["size", str(NEW_DRIVE_BYTES), "sparse", "cluster", self.cluster.cluster_file]
-        if words[0] == "cg":
-            root = os.path.join(self.cluster.folder, "machine")
-            os.makedirs(root)
-            for name in ("proc", "sys"):
-                os.symlink(f"/{name}", os.path.join(root, name))
-            words += ["root", root]
-        done = subprocess.run(
-            [self.cluster.programs["storpoolctl"], f"--metadata={self.cluster.metadata_address}",
-             *words], capture_output=True, text=True, timeout=120, check=False,
-            env={**os.environ, "STORPOOL_CLUSTER": self.cluster.cluster_file})
-        assert done.returncode == 0 or (words, done.returncode) == (["doctor"], 4), done
+    def _plug_in_drive(self) -> dict[str, str]:
+        self.drives += 1
+        path = os.path.join(self.cluster.folder, f"drive{self.drives}")
+        with open(path, "xb") as drive:
+            drive.truncate(NEW_DRIVE_BYTES)
+        return {"PATH": path, "NEW_ID": str(900 + self.drives)}
+
+    def _run(self, command: str, machine: str) -> str:
+        if command.startswith("systemctl "):
+            self._systemctl(command, machine)
+            return ""
+        programs = [self.cluster.programs["storpoolctl"], "cli/disk/storpool_disk"]
+        path = [os.path.dirname(os.path.abspath(program)) for program in programs]
+        # The settings that /etc/storpool.conf has on an installed host.
+        environment = {**os.environ, "PATH": os.pathsep.join([*path, os.environ["PATH"]]),
+                       "STORPOOL_METADATA": self.cluster.metadata_address,
+                       "STORPOOL_NODE_CLUSTER": self.cluster.cluster_file}
+        sandbox = PRIVATE_SYSTEMD_FILES if command.startswith("storpoolctl cg ") else []
+        done = subprocess.run([*sandbox, "sh", "-c", command], env=environment, text=True,
+                              stdin=subprocess.DEVNULL, capture_output=True, timeout=120,
+                              check=False)
+        assert done.returncode == 0 or (command, done.returncode) == ("storpoolctl doctor", 4), done
+        return done.stdout
+
+    def _systemctl(self, command: str, machine: str) -> None:
+        if command == "systemctl daemon-reload":
+            return
+        assert command == f"systemctl restart storpool_{machine.split()[0]}", (command, machine)
+        self._restart(next(process for process in self.cluster.processes()
+                           if name_of(process) == machine.replace(" ", "")))
 
     @staticmethod
     def _restart(process: Process) -> None:

@@ -13,7 +13,7 @@ from typing import Any
 
 import nbd
 
-from tests.chaos.network import Network, dies_with_us
+from tests.chaos.network import Network, dies_with_us, ip
 from tests.integration.fixture import MIB, VOLUME, in_background
 from tests.integration.offline import DiskFile, qemu_io
 from tests.integration.stamps import StampWriter
@@ -136,6 +136,22 @@ def client_cut_from_a_node(scene: Scene) -> None:
     probing = in_background(functools.partial(scene.fill, 0.01))
     scene.stack.callback(probing.result)
     scene.newcomer.by_hand["fix the network"] = functools.partial(Network.connect, *ends)
+
+
+@state("requests-stalled", "a connection to disk", "RequestsStalled DataAtRisk", needs_network=True)
+def client_without_routes(scene: Scene) -> None:
+    cluster = scene.cluster
+
+    def routes(verb: str) -> None:
+        ip(*(f"route {verb} unreachable {cluster.hosts[f'node{node}'].address}"
+             for node in cluster.nodes), host=cluster.hosts["client1"])
+
+    scene.write_on()
+    routes("add")
+    scene.newcomer.apply("requests-stalled", "look for")
+    assert not cluster.status()["healthy"]
+    assert "No route to host" in cluster.ctl("explain")
+    scene.newcomer.by_hand["fix the network"] = functools.cache(lambda: routes("delete"))
 
 
 @state("disk-ejected", "by an operator")
@@ -287,7 +303,7 @@ def unlocked(scene: Scene) -> None:
     scene.ctl("access unlock")
 
 
-@state("starved", "other programs")
+@state("starved", "other programs", needs_network=True)  # Its remedy needs namespaces, too.
 def node_starved(scene: Scene) -> None:
     pid, cpu = scene.cluster.nodes[2].pid, {max(os.sched_getaffinity(0))}
     hog = subprocess.Popen(dies_with_us(["sh", "-c", "while :; do :; done"]))
