@@ -60,6 +60,27 @@ TEST(SmartTest, OfCommonSataSsds) {
   EXPECT_EQ(attribute(230, "Media_Wearout_Indicator"), "");
 }
 
+TEST(SmartTest, AFewRemappedSectorsAreNoConcernButOneUnreadableSectorIs) {
+  const auto count = [](const std::string& name, int sectors) {
+    return Read(R"("ata_smart_attributes":{"table":[{"name":")" + name + R"(","raw":{"value":)" +
+                std::to_string(sectors) + "}}]}");
+  };
+  EXPECT_EQ(count("Reallocated_Sector_Ct", 9), "media_errors: 9");
+  EXPECT_EQ(count("Reallocated_Sector_Ct", 10), R"(media_errors: 10 concerns: "10 media errors")");
+  EXPECT_EQ(count("Current_Pending_Sector", 1), R"(media_errors: 1 concerns: "1 media errors")");
+  EXPECT_EQ(Read(R"("scsi_grown_defect_list":1)"), "media_errors: 1");
+}
+
+TEST(SmartTest, ACriticalWarningIsNamed) {
+  EXPECT_EQ(Read(R"("nvme_smart_health_information_log":{"critical_warning":16})", "false"),
+            R"(is_failing: true concerns: "failed power-loss protection")");
+}
+
+TEST(SmartTest, ReadsTheEnduranceThatSmartctlDerives) {
+  EXPECT_EQ(Read(R"("endurance_used":{"current_percent":93})"),
+            R"(wear_percent: 93 concerns: "93 % worn")");
+}
+
 TEST(SmartTest, OfScsi) {
   EXPECT_EQ(
       Read(R"("temperature":{"current":62,"drive_trip":85},"rotation_rate":7200,
