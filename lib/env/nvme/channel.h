@@ -22,6 +22,7 @@ class Channel {
   struct Answer {
     uint32_t slot = 0;  // as the drive says it
     absl::Status status;
+    bool is_transient = false;
   };
 
   virtual ~Channel() = default;

@@ -7,7 +7,6 @@
 #include <array>
 #include <chrono>
 #include <cstdlib>
-#include <cstring>
 #include <map>
 #include <thread>
 #include <vector>
@@ -20,14 +19,15 @@ namespace storpool::env::nvme {
 namespace {
 
 // Registers, and their bits.
-constexpr size_t kCapabilities = 0, kConfiguration = 0x14, kState = 0x1c, kAdminSizes = 0x24,
-                 kAdminCommands = 0x28, kAdminCompletions = 0x30, kBells = 0x1000;
+constexpr size_t kCapabilities = 0, kSpecVersion = 8, kConfiguration = 0x14, kState = 0x1c,
+                 kAdminSizes = 0x24, kAdminCommands = 0x28, kAdminCompletions = 0x30,
+                 kBells = 0x1000;
 constexpr uint32_t kEnable = 1, kShutDown = 1 << 14, kEntriesOf16And64Bytes = 4 << 20 | 6 << 16;
 constexpr uint32_t kReady = 1, kFatal = 2, kShutDownState = 3 << 2, kIsShutDown = 2 << 2;
 
 constexpr uint32_t kSeatsMax = 16;
 constexpr Duration kAdminPatience = Duration::Seconds(60);  // as Linux has
-constexpr int kShutDownMsMax = 5000;                        // likewise
+constexpr uint32_t kVersionWithNamespaceList = 0x10100;
 
 int NewEvent() {
   const int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -192,21 +192,21 @@ absl::StatusOr<uint32_t> Controller::Ask(const Command& command, uint32_t size_b
 absl::Status Controller::Identify() {
   const Page page(admin_->DataOf(0), kPageBytes);
   SP_RETURN_IF_ERROR(
-      Ask({.opcode = Opcode::kIdentify, .dw10 = kActiveNamespaces}, kPageBytes).status());
-  std::array<uint32_t, 2> active;
-  std::memcpy(active.data(), page.data(), sizeof active);
-  if (active[0] == 0 || active[1] != 0) {
-    return absl::FailedPreconditionError(
-        "it must have exactly one namespace: otherwise use their devices in /dev");
-  }
-  SP_RETURN_IF_ERROR(
       Ask({.opcode = Opcode::kIdentify, .dw10 = kTheController}, kPageBytes).status());
   std::array<uint8_t, kPageBytes> controller;
   std::ranges::copy(page, controller.begin());
+  std::optional<Page> active;
+  if (registers_->Register(kSpecVersion) >= kVersionWithNamespaceList) {
+    SP_RETURN_IF_ERROR(
+        Ask({.opcode = Opcode::kIdentify, .dw10 = kActiveNamespaces}, kPageBytes).status());
+    active = page;
+  }
+  const absl::StatusOr<uint32_t> number = OnlyNamespace(controller, active);
+  if (!number.ok()) return number.status();
   SP_RETURN_IF_ERROR(
-      Ask({.opcode = Opcode::kIdentify, .name_space = active[0], .dw10 = kTheNamespace}, kPageBytes)
+      Ask({.opcode = Opcode::kIdentify, .name_space = *number, .dw10 = kTheNamespace}, kPageBytes)
           .status());
-  const absl::StatusOr<Identity> identity = IdentityOf(controller, active[0], page);
+  const absl::StatusOr<Identity> identity = IdentityOf(controller, *number, page);
   if (identity.ok()) identity_ = *identity;
   return identity.status();
 }
@@ -329,7 +329,8 @@ void Controller::LetGo() {
   const Mapping& r = *registers_;
   if (absl::IsCancelled(ended()) && (r.Register(kState) & (kReady | kFatal)) == kReady) {
     r.Register(kConfiguration) = r.Register(kConfiguration) | kShutDown;
-    for (int ms = 0; ms < kShutDownMsMax && (r.Register(kState) & kShutDownState) != kIsShutDown;
+    for (int ms = 0; ms < identity_.shutdown_limit.millis() &&
+                     (r.Register(kState) & kShutDownState) != kIsShutDown;
          ++ms) {
       std::this_thread::sleep_for(std::chrono::milliseconds(1));
     }

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <cerrno>
 #include <filesystem>
 #include <fstream>
 #include <memory>
@@ -63,11 +64,13 @@ class KernelChannel final : public Channel {
     IoRing::Answer answer;
     if (!ring_->Take(answer)) return std::nullopt;
     --under_way_;
-    return Answer{
-        static_cast<uint32_t>(answer.tag),
-        answer.result < 0
-            ? absl::UnavailableError(absl::ErrnoToStatus(-answer.result, "the kernel").message())
-            : StatusOf(answer.result)};
+    const auto slot = static_cast<uint32_t>(answer.tag);
+    if (answer.result >= 0)
+      return Answer{slot, StatusOf(answer.result), IsTransient(answer.result)};
+    // EINTR: cancelled by a reset of the controller. The kernel retries no passthrough command.
+    const int error = -answer.result;
+    return Answer{slot, absl::UnavailableError(absl::ErrnoToStatus(error, "the kernel").message()),
+                  error == EINTR || error == EAGAIN};
   }
   int event_fd() const override { return ring_->event_fd(); }
   absl::Status ended() const override { return ended_; }

@@ -1,6 +1,7 @@
 #include "lib/env/nvme/mapping.h"
 
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -43,6 +44,9 @@ bool Exchange(Mapping* old, Mapping* other) {
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Mapping>> Mapping::OfMemory(size_t size_bytes) {
+  // The IOMMU maps whole pages of the kernel, which have up to 64 KiB on arm64.
+  const auto page_bytes = static_cast<size_t>(sysconf(_SC_PAGESIZE));
+  size_bytes = (size_bytes + page_bytes - 1) / page_bytes * page_bytes;
   void* data =
       mmap(nullptr, size_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (data == MAP_FAILED) return absl::ErrnoToStatus(errno, "memory for its commands");

@@ -14,6 +14,9 @@ namespace {
 
 // Looks are counted, not time: a process that stood still blames no drive for that.
 constexpr int kLooksPerDeadline = 30;
+// Doubles with each retry: five seconds in all, enough for a reset of the controller.
+constexpr Duration kFirstRetryDelay = Duration::Millis(10);
+constexpr int kRetriesMax = 9;
 constexpr uint64_t kDiscardPieceBytes = uint64_t{1} << 30;
 
 // In DeviceIo::scratch, from Queue to Finish.
@@ -55,7 +58,8 @@ NvmeDevice::NvmeDevice(PosixReactor& reactor, Options options, std::unique_ptr<C
       channel_(std::move(channel)),
       piece_bytes_(static_cast<uint32_t>(
           std::min<uint64_t>(kSlotBytes, options_.identity.transfer_bytes_max))),
-      look_(reactor, [this] { Look(); }) {
+      look_(reactor, [this] { Look(); }),
+      retry_(reactor, [this] { Retry(); }) {
   for (uint32_t slot = 0; slot < kSlots; ++slot) free_.push_back(slot);
   reactor_.Watch(channel_->event_fd(), EPOLLIN | EPOLLET, this);
 }
@@ -156,7 +160,11 @@ void NvmeDevice::Issue(DeviceIo* io, uint32_t slot) {
     command.dw12 =
         (sectors - 1) | (write && io->durable && info().volatile_cache ? kForceUnitAccess : 0);
   }
-  slots_[slot] = {io, from, size};
+  slots_[slot] = {.io = io,
+                  .from_bytes = from,
+                  .size_bytes = size,
+                  .command = command,
+                  .data_bytes = data_bytes};
   progress.issued_bytes += size;
   ++progress.under_way;
   channel_->Push(slot, command, data_bytes);
@@ -164,12 +172,20 @@ void NvmeDevice::Issue(DeviceIo* io, uint32_t slot) {
 
 void NvmeDevice::Reap() {
   while (const std::optional<Channel::Answer> answer = channel_->Take()) {
-    if (answer->slot >= kSlots || slots_[answer->slot].io == nullptr) {
+    if (answer->slot >= kSlots || slots_[answer->slot].io == nullptr ||
+        slots_[answer->slot].awaits_retry) {
       channel_->GiveUp(
           absl::UnavailableError("the drive has answered a command that it was not given"));
       break;
     }
-    Ended(answer->slot, answer->status);
+    Slot& slot = slots_[answer->slot];
+    if (answer->is_transient && slot.retries < kRetriesMax) {
+      slot.awaits_retry = true;
+      const Instant due = reactor_.Now() + kFirstRetryDelay * (1 << slot.retries++);
+      if (!retry_.active() || retry_.at() < due) retry_.StartAt(due);
+    } else {
+      Ended(answer->slot, answer->status);
+    }
   }
   const absl::Status ended = channel_->ended();
   for (uint32_t slot = 0; slot < kSlots && !ended.ok(); ++slot) {
@@ -204,6 +220,16 @@ void NvmeDevice::Finish(DeviceIo* io, const absl::Status& status) {
   }
   progress.~Progress();
   io->OnDone(named);
+}
+
+void NvmeDevice::Retry() {
+  for (uint32_t i = 0; i < kSlots && channel_->ended().ok(); ++i) {
+    Slot& slot = slots_[i];
+    if (!std::exchange(slot.awaits_retry, false)) continue;
+    slot.looks = 0;
+    channel_->Push(i, slot.command, slot.data_bytes);
+  }
+  reactor_.Schedule(Phase::kSubmit, this);
 }
 
 // Also finds answers whose interrupt was lost.

@@ -44,6 +44,10 @@ class NvmeDevice final : public RealDevice, private FdHandler, private PhaseHook
     uint64_t from_bytes = 0;  // of the request
     uint32_t size_bytes = 0;  // that were copied, or are to be
     int looks = 0;            // that it was under way at
+    Command command = {};
+    uint32_t data_bytes = 0;
+    int retries = 0;
+    bool awaits_retry = false;
   };
 
   void OnEvents(uint32_t epoll_events) override;
@@ -54,6 +58,7 @@ class NvmeDevice final : public RealDevice, private FdHandler, private PhaseHook
   void Reap();
   void Ended(uint32_t slot, const absl::Status& status);
   void Finish(DeviceIo* io, const absl::Status& status);
+  void Retry();
   void Look();
 
   PosixReactor& reactor_;
@@ -65,7 +70,7 @@ class NvmeDevice final : public RealDevice, private FdHandler, private PhaseHook
   std::vector<uint32_t> free_;
   DeviceIo* first_ = nullptr;  // of those that are not all issued
   DeviceIo* last_ = nullptr;
-  Timer look_;
+  Timer look_, retry_;
 };
 
 }  // namespace storpool::env::nvme

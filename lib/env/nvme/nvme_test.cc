@@ -69,6 +69,17 @@ TEST_F(NvmeDeviceTest, ABadSectorEndsOneRead) {
   EXPECT_EQ(Run({Op::kRead, 0, 300 * 512}), absl::OkStatus());
 }
 
+TEST_F(NvmeDeviceTest, ACommandIsRetriedUnlessTheDriveForbidsIt) {
+  constexpr uint32_t kNotReady = 0x82, kAbortedByHost = 0x371, kDoNotRetry = 0x4000;
+  drive_.failures = {kNotReady, kAbortedByHost};
+  EXPECT_EQ(Run({Op::kWrite, 0, 512, 7}), absl::OkStatus());
+  EXPECT_EQ(drive_.bytes[kMib + 511], 7);
+  EXPECT_EQ(drive_.commands.size(), 3u);
+  drive_.failures = {kNotReady | kDoNotRetry};
+  EXPECT_TRUE(absl::IsUnavailable(Run({Op::kWrite, 0, 512})));
+  EXPECT_EQ(drive_.commands.size(), 4u);
+}
+
 TEST_F(NvmeDeviceTest, ASilentDriveIsGivenUpAtItsDeadlineWithAllThatWaits) {
   drive_.is_silent = true;
   std::vector<std::unique_ptr<OneIo>> ios;
@@ -121,6 +132,31 @@ TEST(NvmeProtocolTest, TakesWhatADriveSaysAndRefusesOtherFormats) {
               HasSubstr("8 of metadata"));
   name_space[26] = 0x6f;
   EXPECT_FALSE(IdentityOf(controller, 1, name_space).ok());
+}
+
+TEST(NvmeProtocolTest, FindsTheNamespaceWithAndWithoutAList) {
+  std::array<uint8_t, kPageBytes> controller = {}, active = {3};
+  controller[516] = 1;
+  EXPECT_EQ(OnlyNamespace(controller, std::nullopt).value_or(0), 1u);
+  controller[516] = 32;
+  EXPECT_FALSE(OnlyNamespace(controller, std::nullopt).ok());
+  EXPECT_EQ(OnlyNamespace(controller, Page(active)).value_or(0), 3u);
+  active[4] = 4;
+  EXPECT_FALSE(OnlyNamespace(controller, Page(active)).ok());
+}
+
+TEST(NvmeProtocolTest, ShutdownGetsTheTimeThatTheDriveAsksFor) {
+  std::array<uint8_t, kPageBytes> controller = {}, name_space = {100};
+  name_space[128 + 2] = 9;
+  EXPECT_EQ(IdentityOf(controller, 1, name_space)->shutdown_limit, Duration::Seconds(5));
+  controller[91] = 1;
+  EXPECT_EQ(IdentityOf(controller, 1, name_space)->shutdown_limit, Duration::Micros(1 << 24));
+  controller[91] = 255;
+  EXPECT_EQ(IdentityOf(controller, 1, name_space)->shutdown_limit, Duration::Seconds(60));
+}
+
+TEST(MappingTest, MemoryComesInWholePagesOfTheKernel) {
+  EXPECT_EQ(Mapping::OfMemory(1).value()->size_bytes(), static_cast<size_t>(sysconf(_SC_PAGESIZE)));
 }
 
 TEST(NvmeProtocolTest, AddressesAndQuirks) {

@@ -9,6 +9,8 @@
 namespace storpool::env::nvme {
 namespace {
 
+constexpr uint32_t kTypeAndCode = 0x7ff, kOfTheMedium = 2, kDoNotRetry = 0x4000;
+
 template <class Number>
 Number NumberAt(Page page, size_t offset) {
   Number number;
@@ -25,6 +27,15 @@ std::string TextAt(Page page, size_t offset, size_t size) {
 }
 
 }  // namespace
+
+absl::StatusOr<uint32_t> OnlyNamespace(Page controller, std::optional<Page> active) {
+  if (!active && NumberAt<uint32_t>(controller, 516) == 1) return 1;
+  if (active && NumberAt<uint32_t>(*active, 0) != 0 && NumberAt<uint32_t>(*active, 4) == 0) {
+    return NumberAt<uint32_t>(*active, 0);
+  }
+  return absl::FailedPreconditionError(
+      "it must have exactly one namespace: otherwise use their devices in /dev");
+}
 
 absl::StatusOr<Identity> IdentityOf(Page controller, uint32_t number, Page name_space) {
   // The number of the format in use is in two pieces.
@@ -54,16 +65,23 @@ absl::StatusOr<Identity> IdentityOf(Page controller, uint32_t number, Page name_
   identity.name_space = number;
   const int pages_shift = controller[77] == 0 ? 20 : std::min<int>(controller[77], 20);
   identity.transfer_bytes_max = uint64_t{kPageBytes} << pages_shift;
+  // RTD3E, within the bounds that Linux applies.
+  identity.shutdown_limit = std::clamp(Duration::Micros(NumberAt<uint32_t>(controller, 88)),
+                                       identity.shutdown_limit, Duration::Seconds(60));
   return identity;
 }
 
 absl::Status StatusOf(uint32_t status) {
-  constexpr uint32_t kTypeAndCode = 0x7ff, kOfTheMedium = 2;
   status &= kTypeAndCode;
   if (status == 0) return absl::OkStatus();
   const std::string text = absl::StrCat("NVMe status 0x", absl::Hex(status));
   return status >> 8 == kOfTheMedium ? absl::DataLossError(text + ", of the medium")
                                      : absl::UnavailableError(text);
+}
+
+bool IsTransient(uint32_t status) {
+  const uint32_t code = status & kTypeAndCode;
+  return code != 0 && code >> 8 != kOfTheMedium && (status & kDoNotRetry) == 0;
 }
 
 // Those that Linux waits for. Drives that are slow where a command crosses 128 KiB need no line:

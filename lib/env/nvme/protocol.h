@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 
@@ -14,6 +15,7 @@
 
 namespace storpool::env::nvme {
 
+// The controller's page, whatever the kernel's is.
 inline constexpr uint32_t kPageBytes = 4096;
 using Page = std::span<const uint8_t, kPageBytes>;
 
@@ -56,7 +58,11 @@ struct Identity {
   DriveFacts facts;
   uint32_t name_space = 0;
   uint64_t transfer_bytes_max = 0;
+  Duration shutdown_limit = Duration::Seconds(5);
 };
+
+// The number of the drive's only namespace. NVMe 1.0 has no list of `active` ones.
+absl::StatusOr<uint32_t> OnlyNamespace(Page controller, std::optional<Page> active);
 
 // Of the answers to kIdentify.
 absl::StatusOr<Identity> IdentityOf(Page controller, uint32_t number, Page name_space);
@@ -64,6 +70,8 @@ absl::StatusOr<Identity> IdentityOf(Page controller, uint32_t number, Page name_
 // kDataLoss: the medium has failed; kUnavailable: anything else. `status` is without the flipping
 // bit.
 absl::Status StatusOf(uint32_t status);
+// Whether the same command may succeed later. Not after a media error: the drive has retried that.
+bool IsTransient(uint32_t status);
 
 // How long a controller must be left alone after it was switched off, by its PCI ids.
 Duration PauseAfterReset(uint16_t vendor, uint16_t device);

@@ -12,6 +12,18 @@ constexpr size_t kListsAt = size_t{2} * kPageBytes;
 constexpr size_t kDataAt = kListsAt + QueuePair::kEntries * kPagesPerSlot * sizeof(uint64_t);
 static_assert(QueuePair::kEntries * sizeof(Command) <= kPageBytes && kDataAt % kPageBytes == 0);
 
+// Orders memory accesses as the drive sees them. On arm64 the fences of C++ cover only the inner
+// shareable domain, that of the processors. x86 keeps loads in order, and stores behind all else.
+void DeviceBarrier() {
+#if defined(__aarch64__)
+  asm volatile("dmb osh" ::: "memory");
+#elif defined(__x86_64__)
+  std::atomic_signal_fence(std::memory_order_seq_cst);
+#else
+  std::atomic_thread_fence(std::memory_order_seq_cst);
+#endif
+}
+
 }  // namespace
 
 size_t QueuePair::BytesFor(uint32_t slots) { return kDataAt + size_t{slots} * kSlotBytes; }
@@ -55,16 +67,20 @@ void QueuePair::Push(uint32_t slot, Command command, uint32_t size_bytes) {
 
 void QueuePair::Ring() {
   if (std::exchange(rung_tail_, tail_) == tail_) return;
-  std::atomic_thread_fence(std::memory_order_seq_cst);  // The commands come before the bell.
+  DeviceBarrier();  // The commands come before the bell.
   *command_bell_ = tail_;
 }
 
 std::optional<Completion> QueuePair::Take() {
   Completion& next = reinterpret_cast<Completion*>(memory_->data() + kPageBytes)[head_];
   if ((std::atomic_ref(next.status).load(std::memory_order_acquire) & 1) != round_) {
-    if (std::exchange(rung_head_, head_) != head_) *completion_bell_ = head_;
+    if (std::exchange(rung_head_, head_) != head_) {
+      DeviceBarrier();  // Entries are read before the drive may reuse them.
+      *completion_bell_ = head_;
+    }
     return std::nullopt;
   }
+  DeviceBarrier();  // The phase bit is read before the entry and its data.
   head_ = (head_ + 1) % kEntries;
   if (head_ == 0) round_ ^= 1;
   --under_way_;

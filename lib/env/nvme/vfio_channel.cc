@@ -24,7 +24,7 @@ class VfioChannel final : public Channel {
   std::optional<Answer> Take() override {
     const std::optional<Completion> next = queues_.Take();
     if (!next.has_value()) return std::nullopt;
-    return Answer{next->id, StatusOf(next->status >> 1)};
+    return Answer{next->id, StatusOf(next->status >> 1), IsTransient(next->status >> 1)};
   }
   int event_fd() const override { return seat_.event.fd(); }
   absl::Status ended() const override { return controller_->ended(); }

@@ -23,6 +23,7 @@ struct FakeDrive {
   bool is_gone = false;
   std::optional<uint32_t> wrong_slot = std::nullopt;  // what it says instead of the right one
   absl::Status given_up = {};
+  std::vector<uint32_t> failures = {};  // statuses of the next commands, from the back
 };
 
 class FakeChannel final : public Channel {
@@ -37,7 +38,8 @@ class FakeChannel final : public Channel {
   void Exchange() override {
     if (drive_.is_silent || drive_.is_gone) return;
     for (const auto& [slot, command] : std::exchange(sent_, {})) {
-      answers_.push_back({drive_.wrong_slot.value_or(slot), StatusOf(Do(command, DataOf(slot)))});
+      const uint32_t status = Do(command, DataOf(slot));
+      answers_.push_back({drive_.wrong_slot.value_or(slot), StatusOf(status), IsTransient(status)});
     }
     sent_ = std::exchange(pushed_, {});
     if (!sent_.empty()) eventfd_write(event_.fd(), 1);
@@ -57,7 +59,12 @@ class FakeChannel final : public Channel {
 
  private:
   uint32_t Do(const Command& command, uint8_t* data) {
-    constexpr uint32_t kUnrecoveredRead = 0x281, kOutOfRange = 0x80;
+    constexpr uint32_t kUnrecoveredRead = 0x281, kOutOfRange = 0x4080;
+    if (!drive_.failures.empty()) {
+      const uint32_t status = drive_.failures.back();
+      drive_.failures.pop_back();
+      return status;
+    }
     if (command.opcode == Opcode::kFlush) return 0;
     uint64_t first = uint64_t{command.dw11} << 32 | command.dw10;
     uint32_t sectors = (command.dw12 & 0xffff) + 1;
