@@ -1,7 +1,9 @@
 // Findings about disks, their drives, and their room.
 
 #include <algorithm>
+#include <set>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/base/limits.h"
@@ -9,6 +11,7 @@
 #include "lib/health/disk_health.h"
 #include "lib/health/findings.h"
 #include "lib/metadata/leader/slow_disks.h"
+#include "lib/model/backing_space.h"
 
 namespace storpool::health {
 namespace {
@@ -149,6 +152,84 @@ void AddSignsOfAge(const Disk& disk, const DriveHealth& health, Findings& findin
       .Remedy(Replacement(disk));
 }
 
+void AddSpaceRemedy(const metadata::DiskRecord& record, FindingDraft draft) {
+  draft.Remedy(
+      absl::StrCat("free space in the file system or pool that holds ", record.device().path(),
+                   ", or enlarge it; deleting volumes does not shrink a disk's file"),
+      {}, Subject("node", record.disk().node()));
+}
+
+void AddBackingFilling(const metadata::DiskRecord& record, const BackingSpace& space,
+                       Findings& findings) {
+  const uint64_t low_bytes = space.size_bytes() / 100 * (100 - kFullPercent);
+  if (space.free_bytes() >= std::min(low_bytes, space.unallocated_bytes())) return;
+  const std::string subject = Subject("disk", record.disk().id());
+  AddSpaceRemedy(
+      record,
+      findings
+          .Add(Finding::WARNING, "backing-filling", subject,
+               absl::StrCat("the file system under ", subject, " has only ",
+                            FormatSize(space.free_bytes()), " left: free space on node ",
+                            record.disk().node()))
+          .Because(absl::StrCat(
+              "the disk is a sparse file that can grow by another ",
+              FormatSize(space.unallocated_bytes()),
+              ", also through overwrites; it goes out of service when a write finds no space"))
+          .Until(absl::StrCat("the file system is less than ", kFullPercent,
+                              " % full, or has space for the whole file")));
+}
+
+void AddSlowNodeRemedy(uint32_t node, FindingDraft draft) {
+  draft.Remedy("find what stalls the node: swapping, a CPU quota, or an overloaded hypervisor", {},
+               Subject("node", node));
+}
+
+void AddSlowButKept(const metadata::Leader& leader, Findings& findings) {
+  std::set<std::string> subjects;
+  for (const metadata::SlowDisks::Slow& slow : leader.slow_disks().kept()) {
+    const metadata::DiskRecord* record = leader.state().FindDisk(slow.disk);
+    if (record == nullptr || record->disk().state() != Disk::UP) continue;
+    const bool of_node = slow.measure == SlowDisk::NODE_LAG;
+    const std::string subject = of_node ? Subject("node", slow.node) : Subject("disk", slow.disk);
+    if (!subjects.insert(subject).second) continue;
+    FindingDraft draft =
+        findings.Add(Finding::WARNING, of_node ? "node-slow" : "disk-slow", subject,
+                     absl::StrCat("disk ", slow.disk, " of node ", slow.node,
+                                  " stays in service although ", slow.why));
+    draft.Because(slow.why).Until("its latency recovers, or its chains can do without it");
+    if (of_node) {
+      AddSlowNodeRemedy(slow.node, draft);
+    } else {
+      draft.Remedy(Replacement(record->disk()));
+    }
+  }
+}
+
+// For a disk that is out although nothing is wrong with its drive. False: it is not such a disk.
+bool AddIntactDiskOut(const metadata::Leader& leader, const metadata::DiskRecord& record,
+                      Instant now, Findings& findings) {
+  const Disk& disk = record.disk();
+  if (record.ejected_by_operator() || disk.state() == Disk::DOWN) return false;
+  const std::string subject = Subject("disk", disk.id());
+  const auto add = [&](const char* kind, const std::string& until) {
+    return findings
+        .Add(Finding::DEGRADED, kind, subject,
+             absl::StrCat(subject, " is out: ", disk.state_reason()))
+        .Because(disk.state_reason())
+        .Until(absl::StrCat(until, ", when the disk returns automatically; ",
+                            WhenRebuilt(leader, disk.id(), now)))
+        .Since(record.down_since_seconds());
+  };
+  if (absl::StrContains(disk.state_reason(), model::kBackingFullReason)) {
+    AddSpaceRemedy(record,
+                   add("backing-full", FormatSize(model::kBackingFreeBytesMin) + " are free"));
+    return true;
+  }
+  if (!metadata::SlowDisks::IsNodeReason(disk.state_reason())) return false;
+  AddSlowNodeRemedy(disk.node(), add("node-slow", "the node reacts promptly again"));
+  return true;
+}
+
 void AddDiskOut(const metadata::Leader& leader, const metadata::DiskRecord& record, Instant now,
                 Findings& findings) {
   const Disk& disk = record.disk();
@@ -203,6 +284,7 @@ Findings OfDisks(const metadata::Leader& leader, Instant now, StatusAnswer& answ
       if (room == nullptr) continue;
       AddFullness(state, disk, *room, findings);
       AddNewRoom(disk, *room, findings);
+      AddBackingFilling(record, room->backing(), findings);
       AddScrubFindings(disk, WithNames(room->scrub(), state), findings);
       AddSignsOfAge(disk, room->health(), findings);
     } else if (live.opened_percent(disk) && !record.ejected_by_operator()) {
@@ -213,9 +295,11 @@ Findings OfDisks(const metadata::Leader& leader, Instant now, StatusAnswer& answ
           .Until("it is open")
           .Remedy("wait");
     } else if (const Node* node = state.FindNode(disk.node()); node == nullptr || node->up()) {
-      AddDiskOut(leader, record, now, findings);
+      if (!AddIntactDiskOut(leader, record, now, findings))
+        AddDiskOut(leader, record, now, findings);
     }
   }
+  AddSlowButKept(leader, findings);
   return findings;
 }
 

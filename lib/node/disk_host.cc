@@ -120,6 +120,7 @@ DiskHost::DiskHost(Services& services, const ChainContext& context,
   const chunkstore::StoreIdentity& identity = store_->identity();
   own_ = {identity.disk, identity.store, identity.incarnation};
   store_->SetEvents(this);
+  drive_.set_last_copies([this] { return CountLastCopies(); });
   FollowClusterLevel();
 }
 
@@ -196,6 +197,17 @@ void DiskHost::Read(ChainHost& host, chain::StoreRead&& read) {
 void DiskHost::Scan(ChainHost& host, const chain::StoreScan& scan) {
   if (!scan.of_resync) return StartScan(host, scan);
   scan_queue_.Add(own_.disk, host.copies(), [this, &host, scan] { StartScan(host, scan); });
+}
+
+WatchedDevice::LastCopies DiskHost::CountLastCopies() const {
+  using enum WatchedDevice::LastCopies;
+  bool alone = false, mirrored = false;
+  for (const auto& [chain, host] : chains_) {
+    if (!host->replica().config().named.IsServing(own_.disk)) continue;
+    (host->copies() == 1 ? alone : mirrored) = true;
+  }
+  if (!alone) return kNone;
+  return mirrored ? kSome : kAll;
 }
 
 bool DiskHost::is_copying() const { return scan_queue_.IsBusy(own_.disk); }

@@ -105,6 +105,7 @@ class DiskHost : private chunkstore::StoreEvents {
 
   ChainHost& Make(const ChainRecord& record, std::optional<model::NamedConfig> config);
   uint64_t BorrowedByResyncs() const;
+  WatchedDevice::LastCopies CountLastCopies() const;
   void StartScan(ChainHost& host, const chain::StoreScan& scan);
   void OnDurable(uint64_t position) override;
   void OnFailed(const absl::Status& status) override;

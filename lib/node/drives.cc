@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "lib/model/backing_space.h"
+
 namespace storpool::node {
 namespace {
 
@@ -16,6 +18,13 @@ std::optional<size_t> IndexOf(const Range& range, Test test) {
   const auto it = std::ranges::find_if(range, test);
   if (it == range.end()) return std::nullopt;
   return static_cast<size_t>(it - range.begin());
+}
+
+// Where it cannot be measured, as in a thin pool, reopening the disk is the test.
+bool HasBackingSpace(const NodeDisk& disk) {
+  const std::optional<BackingSpace> space = disk.backing_space();
+  if (!space || space->free_bytes() >= model::kBackingFreeBytesMin) return true;
+  return space->unallocated_bytes() > 0 && space->free_bytes() >= space->unallocated_bytes();
 }
 
 }  // namespace
@@ -55,6 +64,7 @@ env::Device& Drives::Vacate(size_t place) {
   Drive& drive = drives_[place];
   drive.device = nullptr;
   drive.id.reset();
+  drive.bad_ranges = {};
   drive.calm_for = kCalmFirst;
   env::Device& device = *drive.given.device;
   drive.given = {.name = drive.given.name,
@@ -71,7 +81,7 @@ void Drives::Open(size_t place, absl::AnyInvocable<void(Store)> done, Admit admi
   drive.given_up = false;
   drive.opened_percent = 0;
   drive.device = std::make_unique<WatchedDevice>(
-      *disk.device, services_.reactor,
+      *disk.device, services_.reactor, drive.bad_ranges,
       [this, place](const absl::Status& why) { OnGivenUp(place, why); });
   // First who it is: metadata is told how far a disk is, and knows it by its id.
   chunkstore::ChunkStore::Identify(
@@ -158,7 +168,8 @@ void Drives::Look() {
   for (size_t place = 0; place < drives_.size(); ++place) {
     Drive& drive = drives_[place];
     if (!drive.given_up) continue;
-    if (drive.device->hangs() || !drive.device->passes()) drive.calm_since = now;
+    const bool lacks_space = drive.device->lacked_space() && !HasBackingSpace(drive.given);
+    if (lacks_space || drive.device->hangs() || !drive.device->passes()) drive.calm_since = now;
     if (now - drive.calm_since < drive.calm_for) {
       drive.device->Test();
       waits = true;

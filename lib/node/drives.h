@@ -78,12 +78,13 @@ class Drives {
   struct Drive {
     NodeDisk given;
     Admit admit;
+    BadRanges bad_ranges;                    // kept from one opening to the next
     std::unique_ptr<WatchedDevice> device;   // of its last opening
     absl::AnyInvocable<void(Store)> opened;  // while it is opened
     std::optional<DiskId> id;                // as its superblock says, if it is of this cluster
     chunkstore::Repair repair = chunkstore::Repair::kNone;  // of its next opening
     uint32_t opened_percent = 0;
-    bool given_up = false;                   // and may return
+    bool given_up = false;  // and may return
     Instant calm_since;
     Duration calm_for;  // before it returns
   };

@@ -189,5 +189,31 @@ TEST(DrivesTest, TheStoreGetsItsBudgetAndMetadataHearsOfTheDevice) {
   EXPECT_EQ(device.path() + device.model() + device.serial(), "/no/utf8\\xffMS");
 }
 
+TEST(DrivesTest, ADiskOnAFullFileSystemReturnsWhenThereIsSpace) {
+  TestCluster cluster;
+  TestNode& node = cluster.AddNode(1);
+  ASSERT_TRUE(node.Stop().ok());
+  BackingSpace space;
+  space.set_unallocated_bytes(500 << 20);
+  node.change_options = [&](NodeOptions& options) {
+    options.disks[0].backing_space = [&] { return space; };
+  };
+  ASSERT_TRUE(node.Start().ok());
+  cluster.RunFor(Duration::Seconds(1));
+  ASSERT_TRUE(cluster.NameAndOpen({1}));
+  TestClient client(cluster, 1);
+  client.Connect(1);
+  ASSERT_EQ(client.Write(1, 0, Bytes(1)), wire::Result::kOk);
+  node.disk.FailOperations(node.disk.operations() + 1, 1, absl::ResourceExhaustedError("ENOSPC"));
+  client.StartWrite(1, 1, Bytes(2));
+  cluster.RunFor(Duration::Seconds(60));
+  EXPECT_TRUE(node.log.Has("under it is full"));
+  EXPECT_FALSE(node.log.Has("it returns"));
+  space.set_free_bytes(100 << 20);
+  cluster.RunFor(Duration::Seconds(7));
+  ASSERT_TRUE(cluster.NameAndOpen({1}));
+  EXPECT_EQ(client.Write(1, 2, Bytes(3)), wire::Result::kOk);
+}
+
 }  // namespace
 }  // namespace storpool::node

@@ -80,8 +80,12 @@ void MetadataSession::OnSlowDisk(const SlowDisk& order) {
     const bool meant = disk->id().value() == order.disk() &&
                        disk->own().incarnation.value() == order.incarnation();
     if (!meant || disk->failed()) continue;
+    using enum DriveProbe::Test;
+    const DriveProbe::Test test = order.measure() == SlowDisk::WRITES     ? kWrites
+                                  : order.measure() == SlowDisk::NODE_LAG ? kNodeLag
+                                                                          : kReads;
     return disk->drive().GiveUp(absl::UnavailableError(order.reason()),
-                                Duration::Micros(order.enough_us()));
+                                Duration::Micros(order.enough_us()), test);
   }
 }
 

@@ -290,6 +290,7 @@ void MetadataSession::Beat() {
     disk->scrubber().Report(room);
     ReportCopies(*disk, room);
     if (const auto health = disk->given().health()) *room.mutable_health() = *health;
+    if (const auto space = disk->given().backing_space()) *room.mutable_backing() = *space;
   }
   changes_.Report(beat);
   meter_.AddActivity(beat);

@@ -26,6 +26,15 @@ void Meter::AddActivity(Heartbeat& beat) {
   for (DiskHost* disk : chains_.disks()) {
     if (!disk->failed()) AddDisk(*disk, span, activity);
   }
+  AddLag(beat);
+}
+
+// An idle node is left to sleep. A starved one has its own finding: it lags only under load, so its
+// disks would leave and return in turn.
+void Meter::AddLag(Heartbeat& beat) {
+  if (beat.activity().disks_size() > 0 && starvation_.percent() == 0) lag_.Sample();
+  const auto lag_us = static_cast<uint32_t>((lag_.Take().nanos() + 999) / 1000);
+  for (DiskRoom& room : *beat.mutable_disks()) room.set_lag_us(lag_us);
 }
 
 void Meter::AddDisk(DiskHost& disk, Duration span, Activity& activity) {

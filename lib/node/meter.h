@@ -8,6 +8,7 @@
 
 #include "lib/base/latencies.h"
 #include "lib/env/starvation.h"
+#include "lib/node/lag_meter.h"
 #include "lib/node/services.h"
 #include "storpool/v1/control.pb.h"
 
@@ -31,10 +32,12 @@ class Meter {
     uint64_t cleaned_bytes = 0;
   };
   void AddDisk(DiskHost& disk, Duration span, Activity& activity);
+  void AddLag(Heartbeat& beat);
 
   Services& services_;
   const ChainTable& chains_;
   env::Starvation starvation_;
+  LagMeter lag_{services_.reactor};
   std::map<DiskId, Counts> reported_;
   Instant reported_at_;
 };

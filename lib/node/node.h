@@ -45,6 +45,8 @@ struct NodeDisk {
   std::function<uint64_t()> grown_bytes = [] { return uint64_t{0}; };
   std::function<std::optional<DriveHealth>()> health = [] { return std::nullopt; };  // likewise
   bool is_added = false;  // by an order of metadata, which is to remember its path
+  // Of a file; asked with each heartbeat, and while the disk is out for lack of space.
+  std::function<std::optional<BackingSpace>()> backing_space = [] { return std::nullopt; };
 };
 
 // Gives a running node further devices, and takes them back. Nobody is called from within a call.

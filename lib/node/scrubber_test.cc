@@ -31,6 +31,21 @@ class ScrubberTest : public testing::Test {
       cluster.node(disk).disk.FlipBit(static_cast<uint64_t>(found.begin() - bytes.begin()) + at, 0);
     }
   }
+  // The drive takes `delay` to report that it cannot read `data`.
+  void MakeUnreadable(uint16_t id, Duration delay) {
+    env::MemoryDisk& disk = cluster.node(id).disk;
+    std::vector<uint8_t> bytes(kSearchedBytes);
+    disk.Read(0, bytes);
+    const auto at = static_cast<uint64_t>(std::ranges::search(bytes, data).begin() - bytes.begin());
+    disk.set_latency([&disk, at, delay](const env::DeviceIo& io) {
+      if (io.op != env::DeviceIo::Op::kRead || at < io.offset_bytes ||
+          at >= io.offset_bytes + io.slices[0].size_bytes) {
+        return Duration();
+      }
+      disk.FailOperations(disk.operations(), 1, absl::DataLossError("bad sector"));
+      return delay;
+    });
+  }
   void Order(uint16_t disk, ScrubAction action) {
     FromMetadata message;
     message.mutable_scrub()->set_disk(disk);
@@ -85,6 +100,32 @@ TEST_F(ScrubberTest, HealsFromTheOnlyCopyThatIsWhole) {
     EXPECT_EQ(Said(disk).found_ever(), 1u);
   }
   EXPECT_EQ(Scrub(2).found(), 0u);
+}
+
+TEST_F(ScrubberTest, HealsASectorWhoseErrorComesAfterTheDiskWasGivenUp) {
+  Restart(2);
+  cluster.answers_for_line = true;
+  MakeUnreadable(2, Duration::Seconds(7));
+  Order(2, SCRUB_ACTION_START);
+  ASSERT_TRUE(cluster.RunUntil(Duration::Seconds(30),
+                               [&] { return cluster.node(2).log.Has("it returns"); }));
+  cluster.node(2).log.lines.clear();
+  cluster.RunFor(Duration::Millis(100));
+  ASSERT_TRUE(cluster.NameAndOpen({1, 2, 3}));
+  cluster.RunFor(Duration::Seconds(30));
+  EXPECT_EQ(Said(2).healed(), 1u);
+  EXPECT_FALSE(cluster.node(2).log.Has("has not answered"));
+}
+
+TEST_F(ScrubberTest, ALastCopyStaysInWhileItsDriveRetriesASector) {
+  ASSERT_TRUE(cluster.NameAndOpen({1}));
+  cluster.answers_for_line = true;
+  MakeUnreadable(1, Duration::Seconds(30));
+  Order(1, SCRUB_ACTION_START);
+  EXPECT_TRUE(cluster.RunUntil(Duration::Seconds(300), [&] { return Said(1).lost_size() == 1; }))
+      << Said(1).ShortDebugString();
+  EXPECT_FALSE(cluster.node(1).log.Has("has not answered"));
+  EXPECT_EQ(client->Write(1, 11, data), wire::Result::kOk);
 }
 
 TEST_F(ScrubberTest, WhatAllHaveLostIsToldUntilItIsWrittenOver) {

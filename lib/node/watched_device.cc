@@ -1,10 +1,9 @@
 #include "lib/node/watched_device.h"
 
-#include <array>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "lib/base/limits.h"
+#include "lib/model/backing_space.h"
 
 namespace storpool::node {
 namespace {
@@ -12,14 +11,23 @@ namespace {
 // Looks are counted, not time: if this process stood still itself, the drive is not to blame.
 constexpr Duration kLookAtRequests = Duration::Millis(500);
 constexpr int kLooksMax = 10;
+// While a last copy retries a read. Server drives report a bad sector after 7 s, which chains that
+// have other mirrors can just afford; desktop drives take up to two minutes.
+constexpr int kLooksWithSomeLastCopies = 16;
+constexpr int kLooksWithOnlyLastCopies = 240;
 
-// From one read of a test to the next, in blocks: far, so that no cache knows them.
-constexpr uint64_t kTestStride = 999'983;
+// When a bad range is tried again: soon, if there is no other copy to repair it from.
+constexpr Duration kRetryBadRange = Duration::Seconds(3600);
+constexpr Duration kRetryBadRangeOfLastCopy = Duration::Seconds(60);
 
 uint64_t SizeOf(const env::DeviceIo& io) {
   uint64_t size_bytes = 0;
   for (const env::IoSlice& slice : io.slices) size_bytes += slice.size_bytes;
   return size_bytes;
+}
+
+BadRanges::Range RangeOf(const env::DeviceIo& io) {
+  return {io.offset_bytes, io.offset_bytes + SizeOf(io)};
 }
 
 }  // namespace
@@ -35,27 +43,27 @@ struct WatchedDevice::Request final : env::DeviceIo {
   Instant began;
 };
 
-struct WatchedDevice::TestRead final : env::DeviceIo {
-  explicit TestRead(WatchedDevice& w) : watch(w) { slices = {&slice, 1}; }
-  void OnDone(const absl::Status& status) override { watch.OnTested(status); }
-
-  WatchedDevice& watch;
-  uint64_t block = 0;
-  alignas(kBlockBytes) std::array<uint8_t, kBlockBytes> memory = {};
-  env::IoSlice slice{memory.data(), memory.size()};
-};
-
-WatchedDevice::WatchedDevice(env::Device& device, env::Reactor& reactor, OnGivenUp on_given_up)
+WatchedDevice::WatchedDevice(env::Device& device, env::Reactor& reactor, BadRanges& bad,
+                             OnGivenUp on_given_up)
     : device_(device),
       reactor_(reactor),
+      bad_(bad),
       on_given_up_(std::move(on_given_up)),
       look_(reactor, [this] { Look(); }),
       refuse_(reactor, [this] { Refuse(); }) {}
 
 WatchedDevice::~WatchedDevice() = default;
 
+bool WatchedDevice::IsKnownBad(const env::DeviceIo& io) const {
+  if (bad_.empty() || io.op != env::DeviceIo::Op::kRead) return false;
+  const Instant now = reactor_.Now();
+  return bad_.FailedWithin(RangeOf(io), kRetryBadRange, now) &&
+         (last_copies_() == LastCopies::kNone ||
+          bad_.FailedWithin(RangeOf(io), kRetryBadRangeOfLastCopy, now));
+}
+
 void WatchedDevice::Queue(env::DeviceIo* io) {
-  if (!given_up_.ok()) {
+  if (!given_up_.ok() || IsKnownBad(*io)) {
     refused_.push_back(io);
     return refuse_.StartIn(Duration());
   }
@@ -90,16 +98,45 @@ void WatchedDevice::Done(Request* request, const absl::Status& status) {
   request->side->pace.End(request->size_bytes, now);
   if (!status.ok()) {
     ++traffic_.errors;
+    OnError(*request, status);
   } else if (request->side != &discards_) {
     traffic_.Add(request->side == &reads_, request->size_bytes, now - request->began);
+    if (request->op == env::DeviceIo::Op::kWrite) bad_.OnWritten(RangeOf(*request));
   }
   env::DeviceIo* outer = request->outer;
   spare_.push_back(request);
   outer->OnDone(status);
 }
 
+void WatchedDevice::OnError(const Request& request, const absl::Status& status) {
+  if (request.side == &writes_ && absl::IsResourceExhausted(status)) {
+    return GiveUp(absl::ResourceExhaustedError(
+                      absl::StrCat(model::kBackingFullReason, " (", status.message(), ")")),
+                  Duration(), DriveProbe::Test::kNone);
+  }
+  const Instant now = reactor_.Now();
+  if (request.side != &reads_ || !BadRanges::IsSlowError(status, now - request.began)) return;
+  if (given_up_.ok()) {
+    bad_.Add(RangeOf(request), now);
+    writes_.looks = 0;  // they have waited behind this read
+  } else {
+    probe_->Suspect(RangeOf(request));
+  }
+}
+
 void WatchedDevice::Refuse() {
-  for (env::DeviceIo* io : std::exchange(refused_, {})) io->OnDone(given_up_);
+  for (env::DeviceIo* io : std::exchange(refused_, {})) {
+    io->OnDone(given_up_.ok() ? absl::DataLossError(absl::StrCat("the read at ", io->offset_bytes,
+                                                                 " contains a known bad sector"))
+                              : given_up_);
+  }
+}
+
+int WatchedDevice::LooksAllowed() const {
+  if (reads_.under_way == 0) return kLooksMax;
+  const LastCopies last = last_copies_();
+  if (last == LastCopies::kNone) return kLooksMax;
+  return last == LastCopies::kSome ? kLooksWithSomeLastCopies : kLooksWithOnlyLastCopies;
 }
 
 void WatchedDevice::Look() {
@@ -107,11 +144,12 @@ void WatchedDevice::Look() {
   look_.StartIn(kLookAtRequests);
   for (Side* side : {&reads_, &writes_}) {
     if (side->under_way == 0 || ++side->looks < kLooksMax) continue;
-    look_.Stop();
-    given_up_ = absl::UnavailableError(absl::StrCat(
-        "it has not answered a ", side == &reads_ ? "read" : "write", " for ",
-        (kLookAtRequests * kLooksMax).millis() / 1000, " s: check the drive and its cable"));
-    return on_given_up_(given_up_);
+    if (side->looks < LooksAllowed()) continue;
+    return GiveUp(
+        absl::UnavailableError(absl::StrCat(
+            "it has not answered a ", side == &reads_ ? "read" : "write", " for ",
+            (kLookAtRequests * side->looks).millis() / 1000, " s: check the drive and its cable")),
+        Duration(), DriveProbe::Test::kNone);
   }
 }
 
@@ -120,27 +158,12 @@ WatchedDevice::Paces WatchedDevice::TakePaces() {
   return {reads_.pace.Take(now), writes_.pace.Take(now)};
 }
 
-void WatchedDevice::GiveUp(const absl::Status& why, Duration enough) {
+void WatchedDevice::GiveUp(const absl::Status& why, Duration enough, DriveProbe::Test test) {
   if (!given_up_.ok()) return;
   look_.Stop();
-  test_ = std::make_unique<TestRead>(*this);
-  enough_ = enough;
+  probe_ = std::make_unique<DriveProbe>(device_, reactor_, bad_, test, enough);
   given_up_ = why;
   on_given_up_(given_up_);
-}
-
-void WatchedDevice::Test() {
-  if (test_ == nullptr || testing_) return;
-  test_->block = (test_->block + kTestStride) % (device_.info().size_bytes / kBlockBytes);
-  test_->offset_bytes = test_->block * kBlockBytes;
-  tested_at_ = reactor_.Now();
-  testing_ = true;
-  device_.Queue(test_.get());
-}
-
-void WatchedDevice::OnTested(const absl::Status& status) {
-  testing_ = false;
-  passed_ = status.ok() && reactor_.Now() - tested_at_ <= enough_;
 }
 
 }  // namespace storpool::node

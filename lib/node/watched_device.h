@@ -6,17 +6,20 @@
 // Reads and writes are looked at apart: a frozen file system still answers reads. Nothing is
 // allocated in steady state.
 //
-// One that was given up for being slow is tested with small reads before it returns.
+// It is also given up when a write finds no space. It is probed before it returns (drive_probe.h).
 #pragma once
 
 #include <functional>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "lib/base/latencies.h"
 #include "lib/env/device.h"
 #include "lib/env/reactor.h"
+#include "lib/node/bad_ranges.h"
+#include "lib/node/drive_probe.h"
 #include "lib/node/pace.h"
 
 namespace storpool::node {
@@ -25,17 +28,23 @@ class WatchedDevice final : public env::Device {
  public:
   using OnGivenUp = std::function<void(const absl::Status& why)>;
 
-  // `device` outlives it.
-  WatchedDevice(env::Device& device, env::Reactor& reactor, OnGivenUp on_given_up);
+  // Of how many of its chains the disk holds the only serving copy.
+  enum class LastCopies : uint8_t { kNone, kSome, kAll };
+
+  // `device` and `bad` outlive it.
+  WatchedDevice(env::Device& device, env::Reactor& reactor, BadRanges& bad, OnGivenUp on_given_up);
   ~WatchedDevice() override;
 
   const env::DeviceInfo& info() const override { return device_.info(); }
   env::Device::Counters counters() const override { return device_.counters(); }
   void Queue(env::DeviceIo* io) override;
+  // Not called after the device was given up.
+  void set_last_copies(std::function<LastCopies()> ask) { last_copies_ = std::move(ask); }
 
   // It was given up, and has not answered everything since.
   bool hangs() const {
-    return !given_up_.ok() && (requests_.size() > spare_.size() || !refused_.empty() || testing_);
+    return !given_up_.ok() &&
+           (requests_.size() > spare_.size() || !refused_.empty() || probe_->busy());
   }
 
   // What one of its requests took since this was asked last; zero: it is not known.
@@ -46,17 +55,18 @@ class WatchedDevice final : public env::Device {
   // Flushes count as writes.
   const Traffic& traffic() const { return traffic_; }
 
-  // It is slow: gives it up, though it answers. Its test is passed by reads that take no longer
-  // than `enough`.
-  void GiveUp(const absl::Status& why, Duration enough);
-  // Begins the next read of the test, unless one is under way. One that was silent has no test.
-  void Test();
-  // How the last one went.
-  bool passes() const { return test_ == nullptr || passed_; }
+  // Gives it up, though it answers, until `test` takes no longer than `enough`.
+  void GiveUp(const absl::Status& why, Duration enough,
+              DriveProbe::Test test = DriveProbe::Test::kReads);
+  // Continues the probe of a device that was given up.
+  void Test() {
+    if (probe_ != nullptr) probe_->Run();
+  }
+  bool passes() const { return probe_ == nullptr || probe_->passes(); }
+  bool lacked_space() const { return absl::IsResourceExhausted(given_up_); }
 
  private:
   struct Request;
-  struct TestRead;
   // Requests of one kind.
   struct Side {
     size_t under_way = 0;
@@ -64,25 +74,25 @@ class WatchedDevice final : public env::Device {
     Pace pace;
   };
   void Done(Request* request, const absl::Status& status);
+  void OnError(const Request& request, const absl::Status& status);
   void Look();
   void Refuse();
-  void OnTested(const absl::Status& status);
+  bool IsKnownBad(const env::DeviceIo& io) const;
+  int LooksAllowed() const;
 
   env::Device& device_;
   env::Reactor& reactor_;
+  BadRanges& bad_;
   const OnGivenUp on_given_up_;
+  std::function<LastCopies()> last_copies_ = [] { return LastCopies::kNone; };
   absl::Status given_up_;
   Traffic traffic_;
   Side reads_, writes_, discards_;  // writes_: flushes too; discards may take long
   std::vector<std::unique_ptr<Request>> requests_;
   std::vector<Request*> spare_;
-  std::vector<env::DeviceIo*> refused_;  // that came after given_up_
+  std::vector<env::DeviceIo*> refused_;  // that came after given_up_, or are known to fail
   env::Timer look_, refuse_;
-  std::unique_ptr<TestRead> test_;
-  Duration enough_;
-  Instant tested_at_;
-  bool testing_ = false;
-  bool passed_ = false;
+  std::unique_ptr<DriveProbe> probe_;  // once it is given up
 };
 
 }  // namespace storpool::node

@@ -21,12 +21,12 @@ class HeldDevice final : public env::Device {
   const env::DeviceInfo& info() const override { return info_; }
   Counters counters() const override { return {}; }
   void Queue(env::DeviceIo* io) override { held.push_back(io); }
-  void Answer(Op op) {
+  void Answer(Op op, const absl::Status& status = absl::OkStatus()) {
     const auto io = std::ranges::find(held, op, &env::DeviceIo::op);
     ASSERT_NE(io, held.end());
     env::DeviceIo* found = *io;
     held.erase(io);
-    found->OnDone(absl::OkStatus());
+    found->OnDone(status);
   }
   std::vector<env::DeviceIo*> held;
 
@@ -63,7 +63,8 @@ class WatchedDeviceTest : public testing::Test {
   env::ManualReactor reactor_{&clock_};
   HeldDevice device_;
   std::vector<absl::Status> silent_;
-  WatchedDevice watched_{device_, reactor_,
+  BadRanges bad_;
+  WatchedDevice watched_{device_, reactor_, bad_,
                          [this](const absl::Status& why) { silent_.push_back(why); }};
 };
 
@@ -164,6 +165,76 @@ TEST_F(WatchedDeviceTest, OneThatIsSlowIsTestedWithReads) {
   EXPECT_FALSE(test(150));
   EXPECT_TRUE(test(100));
   EXPECT_FALSE(test(150));
+}
+
+TEST_F(WatchedDeviceTest, SlowWritesAreTestedWithWritesOutsideTheStore) {
+  watched_.GiveUp(absl::UnavailableError("slow"), Duration::Millis(100), DriveProbe::Test::kWrites);
+  for (const int64_t ms : {150, 50}) {
+    watched_.Test();
+    ASSERT_EQ(device_.held.size(), 1u);
+    EXPECT_TRUE(device_.held[0]->durable);
+    EXPECT_EQ(device_.held[0]->offset_bytes, 60u << 10);
+    Pass(ms);
+    device_.Answer(Op::kWrite);
+    EXPECT_EQ(watched_.passes(), ms < 100);
+  }
+}
+
+TEST_F(WatchedDeviceTest, ASlowNodeIsTestedByItsTimers) {
+  watched_.GiveUp(absl::UnavailableError("slow"), Duration::Millis(8), DriveProbe::Test::kNodeLag);
+  watched_.Test();
+  for (const int64_t stall_ms : {100, 1}) {
+    for (int64_t ms = 0; ms < 500; ms += stall_ms) {
+      clock_.AdvanceTo(clock_.Now() + Duration::Millis(stall_ms));
+      reactor_.RunUntilIdle();
+    }
+    watched_.Test();
+    EXPECT_EQ(watched_.passes(), stall_ms == 1);
+  }
+}
+
+TEST_F(WatchedDeviceTest, ALateMediaErrorIsNarrowedDownToItsSector) {
+  Io read(Op::kRead);
+  std::vector<uint8_t> memory(1536);
+  read.slice = {memory.data(), memory.size()};
+  watched_.Queue(&read);
+  Pass(7000);
+  ASSERT_EQ(silent_.size(), 1u);
+  device_.Answer(Op::kRead, absl::DataLossError("bad"));
+  EXPECT_FALSE(watched_.passes());
+  watched_.Test();
+  device_.Answer(Op::kRead);
+  Pass(7000);
+  device_.Answer(Op::kRead, absl::DataLossError("bad"));
+  device_.Answer(Op::kRead);
+  EXPECT_TRUE(watched_.passes() && !watched_.hangs());
+  for (const uint64_t at : {0, 512, 1024}) {
+    EXPECT_EQ(bad_.FailedWithin({at, at + 512}, Duration::Seconds(1), clock_.Now()), at == 512);
+  }
+}
+
+TEST_F(WatchedDeviceTest, ASlowBadSectorIsNotReadAgainUntilItIsWrittenOrTimeHasPassed) {
+  watched_.set_last_copies([] { return WatchedDevice::LastCopies::kSome; });
+  const auto reaches_drive = [this](int64_t ms) {
+    Io read(Op::kRead);
+    watched_.Queue(&read);
+    Pass(ms);
+    const bool reached = !device_.held.empty();
+    if (reached) device_.Answer(Op::kRead, absl::DataLossError("bad"));
+    EXPECT_TRUE(absl::IsDataLoss(read.status));
+    return reached;
+  };
+  EXPECT_TRUE(reaches_drive(50));
+  EXPECT_TRUE(reaches_drive(7000)) << "a fast error is not remembered";
+  EXPECT_FALSE(reaches_drive(60'000));
+  EXPECT_TRUE(reaches_drive(7000));
+  Io write(Op::kWrite);
+  watched_.Queue(&write);
+  device_.Answer(Op::kWrite);
+  EXPECT_TRUE(reaches_drive(50));
+  EXPECT_TRUE(silent_.empty());
+  EXPECT_TRUE(reaches_drive(8000));
+  EXPECT_EQ(silent_.size(), 1u) << "chains with other mirrors wait no longer";
 }
 
 TEST_F(WatchedDeviceTest, ADiscardMayTakeLong) {
