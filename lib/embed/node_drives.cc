@@ -4,8 +4,10 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <cstdlib>
 #include <filesystem>
+#include <thread>
 
 #include "absl/strings/str_cat.h"
 #include "lib/env/nvme/any_disk.h"
@@ -19,6 +21,11 @@ namespace {
 // in turn so that of two names of one disk it is always the second that is in use.
 constexpr Duration kOpenInTurn = Duration::Millis(200);
 constexpr Duration kOpenPatience = Duration::Seconds(5);
+// The kernel releases the disks of a killed process only when it has torn down its io_uring.
+constexpr Duration kBusyPatience = Duration::Seconds(3);
+constexpr int64_t kBusyRetryMs = 50;
+constexpr Duration kMeasureSparseFile = Duration::Seconds(1);
+constexpr Duration kMeasureOtherFile = Duration::Seconds(20);
 constexpr Duration kLookWhileAsking = Duration::Millis(20);
 constexpr Duration kLookAtFolder = Duration::Seconds(1);
 
@@ -46,16 +53,23 @@ NodeDrives::NodeDrives(env::PosixReactor& reactor, const NodeServerOptions& opti
 
 std::vector<node::NodeDisk> NodeDrives::OpenFirst() {
   std::vector<node::NodeDisk> disks;
+  const Instant busy_until = reactor_.clock().Now() + kBusyPatience;
   const auto begin = [&](const std::string& path) {
-    env::DiskOpening opening = Begin(path);
-    if (opening.HasEnded(kOpenInTurn)) return disks.push_back(Take(path, opening));
+    const auto was_busy = std::make_shared<std::atomic<bool>>(false);
+    DiskOpening opening = Begin(path, busy_until - reactor_.clock().Now(), was_busy);
+    // A second instance of a running node must fail before it listens and registers.
+    if (opening.HasEnded(kOpenInTurn) || (*was_busy && opening.HasEnded(kOpenPatience))) {
+      return disks.push_back(Take(path, opening));
+    }
     const size_t place = disks.size();
     const auto provide = [this, place](node::NodeDisk d) { node_->Provide(place, std::move(d)); };
     openings_.push_back({path, std::move(opening), provide, place});
     disks.push_back(Missing(path, absl::OkStatus()));
   };
   for (const std::string& path : options_.disks) begin(path);
-  if (!options_.disk_folder.empty()) entries_ = ReadFolder().value_or(Entries());
+  if (!options_.disk_folder.empty()) {
+    entries_ = EntriesOf(ListFolder(options_.disk_folder, {}, std::nullopt));
+  }
   for (const auto& [path, identity] : entries_) {
     if (!IsHeld(path)) begin(path);
   }
@@ -84,11 +98,21 @@ bool NodeDrives::End() {
   return are_calm;
 }
 
-env::DiskOpening NodeDrives::Begin(const std::string& path) const {
-  return env::DiskOpening([path, io = io_] { return env::nvme::OpenAnyDisk(path, {}, io); });
+NodeDrives::DiskOpening NodeDrives::Begin(
+    const std::string& path, Duration busy_patience,
+    const std::shared_ptr<std::atomic<bool>>& was_busy) const {
+  return DiskOpening([path, io = io_, busy_patience, was_busy] {
+    const env::PosixClock clock;
+    for (const Instant deadline = clock.Now() + busy_patience;;) {
+      absl::StatusOr<env::DeviceMaker> disk = env::nvme::OpenAnyDisk(path, {}, io);
+      if (!env::IsInUse(disk.status()) || clock.Now() >= deadline) return disk;
+      if (was_busy != nullptr) *was_busy = true;
+      std::this_thread::sleep_for(std::chrono::milliseconds(kBusyRetryMs));
+    }
+  });
 }
 
-node::NodeDisk NodeDrives::Take(const std::string& path, env::DiskOpening& opening) {
+node::NodeDisk NodeDrives::Take(const std::string& path, DiskOpening& opening) {
   absl::StatusOr<env::DeviceMaker> make = opening.Take();
   if (!make.ok()) return Missing(path, make.status());
   auto made = (*make)(reactor_);
@@ -100,13 +124,34 @@ node::NodeDisk NodeDrives::Take(const std::string& path, env::DiskOpening& openi
   drive.path = path;
   drive.kernel_name = facts.kernel_name;
   drive.device = *std::move(made);
+  if (facts.device_class != "file") drive.measure_at = Instant::Max();
   return {.device = drive.device.get(),
           .name = path,
           .device_class = facts.device_class,
           .model = facts.model,
           .serial = facts.serial,
           .grown_bytes = [&drive] { return drive.device->GrownBytes(); },
-          .health = [&drive] { return drive.health; }};
+          .health = [&drive] { return drive.health; },
+          .backing_space = [this, &drive] { return SpaceOf(drive); }};
+}
+
+std::optional<BackingSpace> NodeDrives::SpaceOf(Drive& drive) {
+  if (drive.measuring && drive.measuring->HasEnded()) {
+    drive.space.reset();
+    if (const std::optional<env::FileSpace> file = drive.measuring->Take()) {
+      BackingSpace& space = drive.space.emplace();
+      space.set_size_bytes(file->size_bytes);
+      space.set_free_bytes(file->free_bytes);
+      space.set_unallocated_bytes(file->unallocated_bytes);
+    }
+    drive.measuring.reset();
+  }
+  if (!drive.measuring && reactor_.Now() >= drive.measure_at) {
+    const bool is_allocated = drive.space && drive.space->unallocated_bytes() == 0;
+    drive.measure_at = reactor_.Now() + (is_allocated ? kMeasureOtherFile : kMeasureSparseFile);
+    drive.measuring.emplace([path = drive.path] { return env::SpaceOfFile(path); });
+  }
+  return drive.space;
 }
 
 void NodeDrives::Open(const std::string& path, absl::AnyInvocable<void(node::NodeDisk)> done) {
@@ -114,7 +159,7 @@ void NodeDrives::Open(const std::string& path, absl::AnyInvocable<void(node::Nod
     refusals_.emplace_back(
         [path, done = std::move(done)]() mutable { done(Missing(path, Silent())); });
   } else {
-    openings_.push_back({path, Begin(path), std::move(done)});
+    openings_.push_back({path, Begin(path, kBusyPatience), std::move(done)});
   }
   look_.StartIn(kLookWhileAsking);
 }
@@ -179,26 +224,32 @@ void NodeDrives::LookAtOpenings() {
   }
 }
 
-std::optional<NodeDrives::Entries> NodeDrives::ReadFolder() {
+NodeDrives::Listing NodeDrives::ListFolder(const std::string& folder, const Entries& known,
+                                           std::optional<int64_t> now_seconds) {
   Entries entries;
   std::error_code error;
-  for (std::filesystem::directory_iterator it(options_.disk_folder, error), end;
-       !error && it != end; it.increment(error)) {
+  for (std::filesystem::directory_iterator it(folder, error), end; !error && it != end;
+       it.increment(error)) {
     struct stat file;
     const bool is_hidden = it->path().filename().string().starts_with('.');
     if (is_hidden) continue;
     if (stat(it->path().c_str(), &file) != 0) {
-      const auto known = entries_.find(it->path());
-      if (errno != ENOENT && known != entries_.end()) entries.insert(*known);
+      const auto entry = known.find(it->path());
+      if (errno != ENOENT && entry != known.end()) entries.insert(*entry);
       continue;
     }
     // A new file that was written a moment ago is still being initialised.
-    const bool is_in_the_making = node_ != nullptr && !entries_.contains(it->path()) &&
-                                  std::abs(reactor_.clock().WallSeconds() - file.st_mtime) < 2;
+    const bool is_in_the_making =
+        now_seconds && !known.contains(it->path()) && std::abs(*now_seconds - file.st_mtime) < 2;
     if (S_ISBLK(file.st_mode) || (S_ISREG(file.st_mode) && !is_in_the_making)) {
       entries[it->path()] = {file.st_dev, file.st_ino};
     }
   }
+  return {entries, error};
+}
+
+NodeDrives::Entries NodeDrives::EntriesOf(const Listing& listing) {
+  const std::error_code error = listing.error;
   // udev makes the folder with its first link, and takes it away with its last.
   const bool is_absent = error == std::errc::no_such_file_or_directory;
   if (std::exchange(folder_error_, error) != error && error) {
@@ -208,8 +259,7 @@ std::optional<NodeDrives::Entries> NodeDrives::ReadFolder() {
                                              : " cannot be read, so its disks stay as they are: " +
                                                    error.message()));
   }
-  if (error && !is_absent) return std::nullopt;
-  return entries;
+  return error && !is_absent ? entries_ : listing.entries;
 }
 
 bool NodeDrives::IsHeld(const std::string& path) const {
@@ -221,8 +271,16 @@ bool NodeDrives::IsHeld(const std::string& path) const {
 
 // What is gone is let go first: a new drive may have its name, or its disk's id.
 void NodeDrives::LookAtFolder() {
-  folder_at_ = reactor_.Now() + kLookAtFolder;
-  const Entries now = ReadFolder().value_or(entries_);
+  if (!listing_) {
+    listing_.emplace(
+        [folder = options_.disk_folder, known = entries_,
+         seconds = reactor_.clock().WallSeconds()] { return ListFolder(folder, known, seconds); });
+  }
+  const bool is_listed = listing_->HasEnded();
+  folder_at_ = reactor_.Now() + (is_listed ? kLookAtFolder : kLookWhileAsking);
+  if (!is_listed) return;
+  const Entries now = EntriesOf(listing_->Take());
+  listing_.reset();
   const size_t gone = std::erase_if(entries_, [&](const auto& entry) {
     const auto found = now.find(entry.first);
     if (found != now.end() && found->second == entry.second) return false;

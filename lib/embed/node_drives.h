@@ -6,6 +6,7 @@
 // Reactor thread only.
 #pragma once
 
+#include <atomic>
 #include <list>
 #include <map>
 #include <memory>
@@ -16,7 +17,7 @@
 #include <vector>
 
 #include "lib/embed/node_server.h"
-#include "lib/env/posix/disk_opening.h"
+#include "lib/env/posix/background_call.h"
 #include "lib/env/posix/drive_requests.h"
 #include "lib/env/posix/io_choice.h"
 #include "lib/node/node.h"
@@ -40,6 +41,7 @@ class NodeDrives : public node::DriveBay {
   void Locate(env::Device& device, bool on, absl::AnyInvocable<void(absl::Status)> done) override;
 
  private:
+  using DiskOpening = env::BackgroundCall<absl::StatusOr<env::DeviceMaker>>;
   struct Drive {
     std::string path;
     std::string kernel_name;  // empty: it is a file, or the kernel does not drive it
@@ -48,21 +50,35 @@ class NodeDrives : public node::DriveBay {
     std::optional<env::DriveRequest> asked;  // for its health
     Instant ask_at;
     std::string why_unknown;  // as the log has said last
+    std::optional<BackingSpace> space;
+    std::optional<env::BackgroundCall<std::optional<env::FileSpace>>> measuring;
+    Instant measure_at;
   };
   struct Opening {
     std::string path;
-    env::DiskOpening disk;
+    DiskOpening disk;
     absl::AnyInvocable<void(node::NodeDisk)> done;
     std::optional<size_t> first_place = std::nullopt;  // until it is said to be missing
   };
   // What the entries of the folder are, by path: another drive may get the name of one that is
   // gone.
   using Entries = std::map<std::string, std::pair<uint64_t, uint64_t>>;
+  struct Listing {
+    Entries entries;
+    std::error_code error;
+  };
 
-  env::DiskOpening Begin(const std::string& path) const;
-  node::NodeDisk Take(const std::string& path, env::DiskOpening& opening);
-  // None: it cannot be told now, which is no reason to let go of anything.
-  std::optional<Entries> ReadFolder();
+  // If the disk is in use, sets `was_busy` and tries again for `busy_patience`.
+  DiskOpening Begin(const std::string& path, Duration busy_patience,
+                    const std::shared_ptr<std::atomic<bool>>& was_busy = nullptr) const;
+  node::NodeDisk Take(const std::string& path, DiskOpening& opening);
+  // Blocks. Skips new files that were modified at about `now_seconds`.
+  static Listing ListFolder(const std::string& folder, const Entries& known,
+                            std::optional<int64_t> now_seconds);
+  // An unreadable folder is no reason to let go of anything: then these are the known entries.
+  Entries EntriesOf(const Listing& listing);
+  // Returns the last measurement, and starts the next one.
+  std::optional<BackingSpace> SpaceOf(Drive& drive);
   bool IsHeld(const std::string& path) const;
   void Look();
   void LookAtOpenings();
@@ -78,6 +94,7 @@ class NodeDrives : public node::DriveBay {
   std::list<std::pair<env::DriveRequest, absl::AnyInvocable<void(absl::Status)>>> lamps_;
   std::list<absl::AnyInvocable<void()>> refusals_;
   Entries entries_;
+  std::optional<env::BackgroundCall<Listing>> listing_;
   std::error_code folder_error_;  // of the last look
   Instant missing_at_, folder_at_;
   env::Timer look_;

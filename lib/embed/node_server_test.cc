@@ -8,9 +8,11 @@
 #include <csignal>
 #include <cstring>
 #include <mutex>
+#include <thread>
 
 #include "lib/chunkstore/chunk_store.h"
 #include "lib/embed/disk_init.h"
+#include "lib/env/posix/disk_file.h"
 #include "lib/env/posix/posix_clock.h"
 #include "lib/env/posix/posix_entropy.h"
 
@@ -75,6 +77,22 @@ void MakeDisk(const std::string& path, DiskId disk = DiskId(7)) {
                               .sparse = true},
                              entropy);
   ASSERT_TRUE(made.ok()) << made.status();
+}
+
+TEST(NodeServer, WaitsForADiskThatIsBusyForAMoment) {
+  const std::string path = testing::TempDir() + "/busy";
+  ASSERT_NO_FATAL_FAILURE(MakeDisk(path));
+  KeptLog log;
+  NodeServerOptions options;
+  options.cluster.uuid = {1};
+  options.metadata = {"unix:" + testing::TempDir() + "/nobody"};
+  options.log = &log;
+  options.disks = {path};
+  const std::jthread holder([fd = env::OpenDisk(path, {}).value().fd] {
+    usleep(500'000);
+    close(fd);
+  });
+  EXPECT_EQ(NodeServer::Start(options).status(), absl::OkStatus());
 }
 
 TEST(NodeServer, StartsWithoutADriveThatIsGone) {

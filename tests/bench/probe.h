@@ -1,8 +1,8 @@
 // What the reactors of a process ask for, counted by a library that is loaded before all others
 // (LD_PRELOAD) into daemons as they are: nothing in the product knows of it.
 //
-// Counted are threads that run a reactor, from their first sleep on. The counts lie in a file that
-// both sides map, one for each process.
+// Counted are threads that run a reactor, from their first sleep on, and those that submit to its
+// disks. The counts lie in a file that both sides map, one for each process.
 #pragma once
 
 #include <sys/types.h>

@@ -119,6 +119,7 @@ ssize_t write(int fd, const void* from, size_t size) {
 
 int io_submit(io_context_t context, long count, iocb* controls[]) {
   static const auto next = Next<decltype(&io_submit)>("io_submit");
+  is_reactor = true;  // or the thread that submits for it
   Count(&ProbePage::submits);
   Count(&ProbePage::device_requests, static_cast<uint64_t>(count));
   for (long i = 0; i < count; ++i) {

@@ -1,10 +1,18 @@
 // Raw block devices, on loop devices: what is asked of the system at open, exclusive use, discard.
 #include <fcntl.h>
+#include <linux/fs.h>
+#include <sched.h>
+#include <sys/ioctl.h>
+#include <sys/mount.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <cstdlib>
 #include <cstring>
 #include <fstream>
+#include <future>
 #include <iostream>
+#include <vector>
 
 #include "gtest/gtest.h"
 #include "lib/base/buffer.h"
@@ -70,6 +78,7 @@ TEST_F(BlockDeviceTest, ItsSizeAndSectorsAreAskedFor) {
   EXPECT_EQ(Inspect().info.size_bytes, kSize);
   EXPECT_EQ(Inspect().info.sector_bytes, 512u);
   EXPECT_TRUE(Inspect().is_block_device);
+  EXPECT_FALSE(Inspect().is_stacked);
   Make(4096);
   EXPECT_EQ(Inspect().info.sector_bytes, 4096u);
 }
@@ -124,6 +133,7 @@ TEST_F(BlockDeviceTest, WhoeverHoldsItHoldsItAlone) {
   ASSERT_TRUE(first.ok()) << first.status();
   const absl::Status second = OpenDisk(loop->path(), {}).status();
   EXPECT_EQ(second.code(), absl::StatusCode::kFailedPrecondition);
+  EXPECT_TRUE(IsInUse(second));
   EXPECT_NE(second.message().find(loop->path()), absl::string_view::npos) << second;
   EXPECT_NE(second.message().find("in use (mounted"), absl::string_view::npos) << second;
 }
@@ -175,6 +185,76 @@ TEST_F(BlockDeviceTest, WritesAndDiscards) {
     ASSERT_EQ(back.data()[i], inside ? 0 : 7) << i;
   }
   EXPECT_EQ(device.counters().discards, 1u);
+}
+
+// Drives hang because they are on a file system that is frozen.
+class HungDriveTest : public BlockDeviceTest {
+ protected:
+  void SetUp() override {
+    Make(512);
+    if (IsSkipped()) return;
+    ASSERT_NE(mkdtemp(directory.data()), nullptr);
+    below = LoopDevice::Make(directory + ".fs", 4 * kSize, 512).value();
+    // NOLINTNEXTLINE(cert-env33-c): a fixed command
+    if (std::system(("/sbin/mkfs.ext4 -q " + below->path()).c_str()) != 0 ||
+        unshare(CLONE_NEWNS) != 0 ||
+        mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) != 0 ||
+        mount(below->path().c_str(), directory.c_str(), "ext4", 0, nullptr) != 0) {
+      GTEST_SKIP() << "cannot mount an ext4 file system";
+    }
+    ASSERT_TRUE(loop->WriteQueue("max_sectors_kb", "128"));  // larger writes may block
+  }
+  void TearDown() override {
+    umount2(directory.c_str(), MNT_DETACH);
+    rmdir(directory.c_str());
+  }
+
+  void ExpectAnotherDriveToServe(const std::string& hung_path, bool uses_io_uring) {
+    const PosixDevice::Options options = {.disk = {}, .uses_io_uring = uses_io_uring};
+    const Buffer memory = pool.AllocateZeroed(512 << 10);
+    const IoSlice slice{memory.data(), 4096};
+    std::vector<Io> writes(PosixDevice::kUnderWayMax + 10);
+    const auto hung = PosixDevice::Open(reactor, hung_path, options).value();
+    const auto healthy = PosixDevice::Open(reactor, loop->path(), options).value();
+    const Descriptor root(open(directory.c_str(), O_RDONLY | O_CLOEXEC));
+    ASSERT_EQ(ioctl(root.fd(), FIFREEZE, 0), 0);
+    std::promise<void> served;
+    // It also thaws if the reactor is stuck.
+    auto thawed = std::async(std::launch::async, [&root, done = served.get_future()] {
+      const std::future_status status = done.wait_for(std::chrono::seconds(20));
+      ioctl(root.fd(), FITHAW, 0);
+      return status;
+    });
+    for (size_t i = 0; i < writes.size(); ++i) {
+      writes[i].op = DeviceIo::Op::kWrite;
+      writes[i].offset_bytes = i * 8192;
+      writes[i].slices = {&slice, 1};
+      hung->Queue(&writes[i]);
+    }
+    for (int i = 0; i < 3; ++i) Transfer(*healthy, DeviceIo::Op::kWrite, 0, memory);
+    EXPECT_TRUE(std::ranges::none_of(writes, &Io::done));
+    served.set_value();
+    EXPECT_EQ(thawed.get(), std::future_status::ready) << hung->way();
+    ASSERT_TRUE(reactor.RunUntil([&] { return std::ranges::all_of(writes, &Io::done); },
+                                 Duration::Seconds(30)));
+    for (const Io& write : writes) ASSERT_EQ(write.status, absl::OkStatus());
+  }
+
+  std::string directory = testing::TempDir() + "/hung.XXXXXX";
+  std::unique_ptr<LoopDevice> below;
+};
+
+TEST_F(HungDriveTest, ABlockDeviceWithAFullQueueBlocksNoOtherDrive) {
+  const auto drive = LoopDevice::Make(directory + "/drive", kSize, 512).value();
+  ASSERT_TRUE(drive->WriteQueue("nr_requests", "16"));
+  ExpectAnotherDriveToServe(drive->path(), false);
+  if (IoRing::Open(1).ok()) ExpectAnotherDriveToServe(drive->path(), true);
+}
+
+TEST_F(HungDriveTest, AFileBlocksNoOtherDrive) {
+  ASSERT_TRUE(CreateDiskFile(directory + "/file", kSize, true).ok());
+  ExpectAnotherDriveToServe(directory + "/file", false);
+  if (IoRing::Open(1).ok()) ExpectAnotherDriveToServe(directory + "/file", true);
 }
 
 }  // namespace

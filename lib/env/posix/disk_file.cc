@@ -13,11 +13,13 @@
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <memory>
 #include <string_view>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
@@ -70,6 +72,12 @@ absl::Status InspectBlockDevice(const std::string& path, const struct stat& file
   disk->info.rotational = SysBlock(file.st_rdev, "rotational") == "1";
   const std::string discard = SysBlock(file.st_rdev, "discard_max_bytes");
   disk->info.can_discard = !discard.empty() && discard != "0";
+  const std::string sysfs =
+      absl::StrCat("/sys/dev/block/", major(file.st_rdev), ":", minor(file.st_rdev));
+  std::error_code error;
+  const bool is_partition = std::filesystem::exists(sysfs + "/partition", error);
+  disk->is_stacked =
+      !std::filesystem::is_empty(sysfs + (is_partition ? "/../slaves" : "/slaves"), error);
   return absl::OkStatus();
 }
 
@@ -174,6 +182,25 @@ absl::StatusOr<OpenedDisk> OpenDisk(const std::string& text, const DiskOptions& 
   if (!disk.is_block_device) disk.info.can_discard = options.discard_file;
   fd.Release();
   return disk;
+}
+
+bool IsInUse(const absl::Status& status) {
+  return absl::IsFailedPrecondition(status) && absl::StrContains(status.message(), " is in use");
+}
+
+std::optional<FileSpace> SpaceOfFile(const std::string& place) {
+  const absl::StatusOr<DiskPlace> parsed = ParseDiskPlace(place);
+  struct stat file;
+  struct statfs system;
+  if (!parsed.ok() || stat(parsed->path.c_str(), &file) != 0 || !S_ISREG(file.st_mode) ||
+      statfs(parsed->path.c_str(), &system) != 0 || system.f_blocks == 0) {
+    return std::nullopt;
+  }
+  const auto unit_bytes = static_cast<uint64_t>(system.f_frsize);
+  const int64_t hole_bytes = file.st_size - file.st_blocks * S_BLKSIZE;
+  return FileSpace{.size_bytes = (system.f_blocks - system.f_bfree + system.f_bavail) * unit_bytes,
+                   .free_bytes = system.f_bavail * unit_bytes,
+                   .unallocated_bytes = static_cast<uint64_t>(std::max<int64_t>(hole_bytes, 0))};
 }
 
 uint64_t GrownBytesOf(const OpenedDisk& disk) {

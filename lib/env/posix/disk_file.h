@@ -31,7 +31,8 @@ struct OpenedDisk {
   DeviceInfo info;
   bool is_block_device = false;
   bool is_range = false;
-  bool is_memory = false;  // tmpfs: every request is done when it has been submitted
+  bool is_memory = false;   // tmpfs: every request is done when it has been submitted
+  bool is_stacked = false;  // a block device on top of others: device mapper, MD
 };
 
 // Opens what `place` names (disk_place.h) with O_DIRECT and takes the exclusive right of use: a
@@ -39,6 +40,17 @@ struct OpenedDisk {
 // others, but nothing keeps them from it later. Errors name the place and the way out: no such
 // file, in use, no O_DIRECT, beyond the end.
 absl::StatusOr<OpenedDisk> OpenDisk(const std::string& place, const DiskOptions& options);
+
+// Whether opening failed because something else holds the disk.
+bool IsInUse(const absl::Status& status);
+
+struct FileSpace {
+  uint64_t size_bytes = 0;  // of the file system, without what is reserved for root
+  uint64_t free_bytes = 0;
+  uint64_t unallocated_bytes = 0;  // of the file
+};
+// None: it is not a file, or its file system reports no size.
+std::optional<FileSpace> SpaceOfFile(const std::string& place);
 
 // By how much its file or device is larger now than when it was opened; 0 of a range, and if that
 // cannot be learnt. It asks the kernel only, so it does not wait for a drive that hangs.

@@ -114,6 +114,7 @@ TEST_F(DiskFileTest, ADiskIsHeldByOneOnly) {
   const auto second = OpenDisk(Path("d"), {});
   EXPECT_EQ(second.status().code(), absl::StatusCode::kFailedPrecondition);
   EXPECT_TRUE(Names(second.status(), "in use")) << second.status();
+  EXPECT_TRUE(IsInUse(second.status()));
   EXPECT_TRUE(Names(second.status(), Path("d"))) << second.status();
   close(first->fd);
   const auto third = OpenDisk(Path("d"), {.volatile_cache = false, .discard_file = true});
@@ -295,6 +296,11 @@ TEST_F(PosixDeviceTest, WhatTheSystemDoesNotTakeAtOnceRunsLater) {
     ios[i].slices = {&slice, 1};
     ios[i].offset_bytes = i % 256 * 4096;
     device->Queue(&ios[i]);
+  }
+  // Completions that nobody reaps fill the kernel's ring.
+  for (int turn = 0; turn < 4 && device->counters().short_submits == 0; ++turn) {
+    reactor.Turn(Duration());
+    for (int i = 0; i < 2000 && device->counters().short_submits == 0; ++i) usleep(1000);
   }
   const auto all = [&] {
     return std::all_of(ios.begin(), ios.end(), [](const Io& io) { return io.done; });

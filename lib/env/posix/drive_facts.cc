@@ -1,7 +1,7 @@
 #include "lib/env/posix/drive_facts.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -31,10 +31,13 @@ std::string FactIn(const std::filesystem::path& file, size_t skipped_bytes = 0) 
 }  // namespace
 
 DriveFacts FactsOfDrive(int fd) {
-  struct stat file;
-  if (fstat(fd, &file) != 0 || !S_ISBLK(file.st_mode)) return {"file", "", ""};
+  struct statx file;  // from the kernel's cache: the file system may hang
+  if (statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE, &file) != 0 ||
+      !S_ISBLK(file.stx_mode)) {
+    return {"file", "", ""};
+  }
   return FactsInSysfs(
-      absl::StrCat("/sys/dev/block/", major(file.st_rdev), ":", minor(file.st_rdev)));
+      absl::StrCat("/sys/dev/block/", file.stx_rdev_major, ":", file.stx_rdev_minor));
 }
 
 DriveFacts FactsInSysfs(const std::string& folder) {

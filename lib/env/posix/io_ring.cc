@@ -4,6 +4,7 @@
 #include <sys/mman.h>
 #include <sys/syscall.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 
@@ -16,13 +17,28 @@ std::atomic<uint32_t>* Word(void* rings, uint32_t offset) {
   return reinterpret_cast<std::atomic<uint32_t>*>(static_cast<uint8_t*>(rings) + offset);
 }
 
+// Returns the number of requests that the kernel has taken.
+uint32_t EnterRing(int ring, size_t requests, uint32_t answers) {
+  const long taken =
+      syscall(__NR_io_uring_enter, ring, requests, answers, IORING_ENTER_GETEVENTS, nullptr, 0);
+  SP_CHECK(taken >= 0 || errno == EINTR || errno == EAGAIN || errno == EBUSY || errno == ENOMEM);
+  return static_cast<uint32_t>(std::max(taken, 0L));
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<IoRing>> IoRing::Open(uint32_t entries, bool long_answers) {
+  return SetUp(entries, IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN |
+                            IORING_SETUP_TASKRUN_FLAG | (long_answers ? IORING_SETUP_CQE32 : 0));
+}
+
+absl::StatusOr<std::unique_ptr<IoRing>> IoRing::OpenShared(uint32_t entries) {
+  return SetUp(entries, 0);
+}
+
+absl::StatusOr<std::unique_ptr<IoRing>> IoRing::SetUp(uint32_t entries, uint32_t flags) {
   io_uring_params params = {};
-  params.flags = IORING_SETUP_SQE128 | IORING_SETUP_SINGLE_ISSUER | IORING_SETUP_DEFER_TASKRUN |
-                 IORING_SETUP_TASKRUN_FLAG;
-  if (long_answers) params.flags |= IORING_SETUP_CQE32;
+  params.flags = IORING_SETUP_SQE128 | flags;
   const long ring = syscall(__NR_io_uring_setup, entries, &params);
   if (ring < 0) {
     return absl::ErrnoToStatus(errno,
@@ -51,7 +67,8 @@ absl::Status IoRing::Map(const io_uring_params& params) {
   // Both rings are in one mapping, since Linux 5.4.
   answer_stride_ = (params.flags & IORING_SETUP_CQE32) != 0 ? 2 : 1;
   const size_t rings_bytes =
-      params.cq_off.cqes + params.cq_entries * answer_stride_ * sizeof(io_uring_cqe);
+      std::max(params.cq_off.cqes + params.cq_entries * answer_stride_ * sizeof(io_uring_cqe),
+               params.sq_off.array + params.sq_entries * sizeof(uint32_t));
   if (!map(rings_, rings_bytes, IORING_OFF_SQ_RING) ||
       !map(entries_, params.sq_entries * kEntryBytes, IORING_OFF_SQES)) {
     return absl::ErrnoToStatus(errno, "the memory of an io_uring");
@@ -104,15 +121,14 @@ void IoRing::Silence() { answers_flags_->fetch_or(IORING_CQ_EVENTFD_DISABLED); }
 // there, so it is believed only as often as there can be requests.
 void IoRing::Enter(uint32_t answers) {
   for (uint32_t calls = 0; calls <= queue_mask_; ++calls) {
-    const long taken = syscall(__NR_io_uring_enter, ring_.fd(), queued_, answers,
-                               IORING_ENTER_GETEVENTS, nullptr, 0);
-    SP_CHECK(taken >= 0 || errno == EINTR || errno == EAGAIN || errno == EBUSY || errno == ENOMEM);
-    if (taken > 0) queued_ -= static_cast<uint32_t>(taken);
+    queued_ -= EnterRing(ring_.fd(), queued_, answers);
     if ((queue_flags_->load(std::memory_order_acquire) & IORING_SQ_TASKRUN) == 0) break;
   }
   // The kernel stops at a request that it refuses, and when it lacks memory.
   if (queued_ > 0) eventfd_write(event_.fd(), 1);
 }
+
+size_t IoRing::Submit(size_t count) const { return EnterRing(ring_.fd(), count, 0); }
 
 bool IoRing::Take(Answer& answer) {
   const uint32_t head = answers_head_->load(std::memory_order_relaxed);

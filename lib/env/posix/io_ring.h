@@ -2,7 +2,7 @@
 // of them. By system calls; liburing of Debian 12 has no commands for drivers.
 //
 // Invariant: kernel work for this ring runs only within Enter, never as a signal that interrupts
-// the thread's other calls.
+// the thread's other calls. The exception is a ring from OpenShared.
 #pragma once
 
 #include <linux/io_uring.h>
@@ -27,6 +27,9 @@ class IoRing {
   // For at most `entries` requests at once, all of them from the thread that calls this. The driver
   // of NVMe wants `long_answers`.
   static absl::StatusOr<std::unique_ptr<IoRing>> Open(uint32_t entries, bool long_answers = false);
+  // One thread calls Queue, HandOver and Take; another one calls Submit. Kernel work for the ring
+  // runs on the second thread and on its workers, which no other thread shares.
+  static absl::StatusOr<std::unique_ptr<IoRing>> OpenShared(uint32_t entries);
   IoRing(const IoRing&) = delete;
   IoRing& operator=(const IoRing&) = delete;
   ~IoRing();
@@ -47,6 +50,9 @@ class IoRing {
   // Submits what was queued, and waits until so many answers are there, or a signal comes. What the
   // kernel has not taken stays queued, and makes the event readable.
   void Enter(uint32_t answers);
+  // What is queued is left to Submit, which returns how many of `count` the kernel has taken.
+  void HandOver() { queued_ = 0; }
+  size_t Submit(size_t count) const;
   // False: there is none.
   bool Take(Answer& answer);
   // Nothing is queued that was not submitted.
@@ -62,6 +68,7 @@ class IoRing {
   };
 
   IoRing(int ring, int event) : ring_(ring), event_(event) {}
+  static absl::StatusOr<std::unique_ptr<IoRing>> SetUp(uint32_t entries, uint32_t flags);
   absl::Status Map(const io_uring_params& params);
   void Queue(int file, uint32_t operation, const void* body, size_t size_bytes, uint64_t tag);
 

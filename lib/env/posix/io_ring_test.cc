@@ -26,6 +26,17 @@ TEST(IoRingTest, OneEnterBringsAllThatHasEnded) {
   EXPECT_EQ(answers, kRequests);
 }
 
+TEST(IoRingTest, ALargeRingIsMappedWhole) {
+  constexpr uint32_t kEntries = 2048;
+  const auto ring = IoRing::Open(kEntries);
+  if (!ring.ok()) GTEST_SKIP() << ring.status();
+  for (uint32_t i = 0; i < kEntries; ++i) (*ring)->Queue().user_data = i;
+  (*ring)->Enter(kEntries);
+  uint32_t answers = 0;
+  for (IoRing::Answer answer; (*ring)->Take(answer);) ASSERT_EQ(answer.tag, answers++);
+  EXPECT_EQ(answers, kEntries);
+}
+
 TEST(IoRingTest, WhatStandsBehindARefusedRequestAsksForAnotherEnter) {
   const auto ring = IoRing::Open(4);
   if (!ring.ok()) GTEST_SKIP() << ring.status();

@@ -42,6 +42,9 @@ struct Ring {
 static_assert(sizeof(Ring) == 32);
 constexpr uint32_t kRingMagic = 0xa10a10a1;
 
+constexpr Duration kRetryDelay = Duration::Millis(5);
+constexpr int kAttemptsMax = 1000;
+
 iocb* Control(DeviceIo* io) { return reinterpret_cast<iocb*>(io->scratch); }
 
 uint64_t SizeOf(const DeviceIo& io) {
@@ -51,6 +54,29 @@ uint64_t SizeOf(const DeviceIo& io) {
 }
 
 bool IsFlush(const iocb* control) { return control->aio_lio_opcode == IO_CMD_FDSYNC; }
+
+void SetTransfer(iocb* control, bool write, std::span<const IoSlice> slices) {
+  if (slices.size() == 1) {
+    control->aio_lio_opcode = write ? IO_CMD_PWRITE : IO_CMD_PREAD;
+    control->u.c.buf = slices[0].data;
+    control->u.c.nbytes = slices[0].size_bytes;
+  } else {
+    control->aio_lio_opcode = write ? IO_CMD_PWRITEV : IO_CMD_PREADV;
+    control->u.c.buf = const_cast<IoSlice*>(slices.data());
+    control->u.c.nbytes = slices.size();
+  }
+}
+
+std::vector<IoSlice> SlicesAfter(std::span<const IoSlice> slices, uint64_t skip_bytes) {
+  std::vector<IoSlice> rest;
+  for (const IoSlice& slice : slices) {
+    const size_t skipped = std::min<uint64_t>(skip_bytes, slice.size_bytes);
+    skip_bytes -= skipped;
+    if (skipped < slice.size_bytes)
+      rest.push_back({slice.data + skipped, slice.size_bytes - skipped});
+  }
+  return rest;
+}
 
 // The same request for io_uring.
 void Translate(const iocb& control, io_uring_sqe& entry) {
@@ -96,7 +122,10 @@ PosixDevice::PosixDevice(PosixReactor& reactor, std::string path, const OpenedDi
       disk_(disk),
       options_(options),
       event_fd_(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
-      next_turn_(reactor, [this] { reactor_.Schedule(Phase::kSubmit, this); }) {
+      next_turn_(reactor, [this] { reactor_.Schedule(Phase::kSubmit, this); }),
+      retry_timer_(reactor, [this] {
+        for (DeviceIo* io : std::exchange(delayed_, {})) Enqueue(io);
+      }) {
   SP_CHECK(event_fd_ >= 0);
   queued_.reserve(kUnderWayMax);
   // Edge-triggered: nobody has to read it.
@@ -104,6 +133,10 @@ PosixDevice::PosixDevice(PosixReactor& reactor, std::string path, const OpenedDi
 }
 
 absl::Status PosixDevice::Start() {
+  if (!disk_.is_memory) {
+    thread_ = std::make_unique<SubmitThread>(
+        kUnderWayMax, [this](std::span<iocb*> requests) { return SubmitOnThread(requests); });
+  }
   if (options_.uses_io_uring) return StartRing();
   const int result = io_setup(options_.kernel_events, &context_);
   if (result == 0) return absl::OkStatus();
@@ -119,7 +152,13 @@ absl::Status PosixDevice::StartRing() {
   if (!ring.ok()) return ring.status();
   ring_ = *std::move(ring);
   reactor_.Watch(ring_->event_fd(), EPOLLIN | EPOLLET, this);
-  if (!disk_.is_memory) return absl::OkStatus();
+  if (!disk_.is_memory) {
+    auto shared = IoRing::OpenShared(kUnderWayMax);
+    if (!shared.ok()) return shared.status();
+    thread_ring_ = *std::move(shared);
+    reactor_.Watch(thread_ring_->event_fd(), EPOLLIN | EPOLLET, this);
+    return absl::OkStatus();
+  }
   ring_->Silence();
   if (fcntl(disk_.fd, F_SETFL, O_DIRECT | O_NONBLOCK) == 0) return absl::OkStatus();
   return absl::ErrnoToStatus(errno, path_);
@@ -129,16 +168,24 @@ PosixDevice::~PosixDevice() {
   blocking_.reset();
   reactor_.Unschedule(this);
   reactor_.Unwatch(event_fd_, this);
-  if (context_ != nullptr) io_destroy(context_);  // waits for what is under way
-  if (ring_ != nullptr) {
-    reactor_.Unwatch(ring_->event_fd(), this);
-    while (under_way_ > 0) {
-      ring_->Enter(1);
-      for (IoRing::Answer answer; ring_->Take(answer);) --under_way_;
-    }
+  if (ring_ != nullptr) reactor_.Unwatch(ring_->event_fd(), this);
+  if (thread_ring_ != nullptr) reactor_.Unwatch(thread_ring_->event_fd(), this);
+  // Before the thread ends: the requests of its ring complete on it.
+  while (ring_ != nullptr && under_way_ > 0) {
+    ring_->Enter(0);
+    for (IoRing::Answer answer; TakeAnswer(answer);) --under_way_;
+    if (under_way_ > 0) usleep(1000);
   }
+  thread_.reset();
+  if (context_ != nullptr) io_destroy(context_);  // waits for what is under way
   close(event_fd_);
   close(disk_.fd);
+}
+
+Device::Counters PosixDevice::counters() const {
+  Counters all = counters_;
+  if (thread_ != nullptr) all.short_submits += thread_->short_submits();
+  return all;
 }
 
 void PosixDevice::Queue(DeviceIo* io) {
@@ -148,6 +195,10 @@ void PosixDevice::Queue(DeviceIo* io) {
   } else {
     Prepare(io);
   }
+  Enqueue(io);
+}
+
+void PosixDevice::Enqueue(DeviceIo* io) {
   queued_.push_back(Control(io));
   SubmitSoon();
 }
@@ -169,18 +220,11 @@ void PosixDevice::Prepare(DeviceIo* io) {
   control->data = io;
   control->aio_fildes = disk_.fd;
   control->u.c.offset = static_cast<long long>(disk_.offset_bytes + io->offset_bytes);
-  if (io->slices.size() == 1) {
-    control->aio_lio_opcode = write ? IO_CMD_PWRITE : IO_CMD_PREAD;
-    control->u.c.buf = io->slices[0].data;
-    control->u.c.nbytes = io->slices[0].size_bytes;
-  } else {
-    control->aio_lio_opcode = write ? IO_CMD_PWRITEV : IO_CMD_PREADV;
-    control->u.c.buf = const_cast<IoSlice*>(io->slices.data());
-    control->u.c.nbytes = io->slices.size();
-  }
+  SetTransfer(control, write, io->slices);
+  if (uses_nowait_) control->aio_rw_flags = RWF_NOWAIT;
   const bool flushed = write && io->durable && disk_.info.volatile_cache;
   if (flushed && options_.flush_by == FlushBy::kDsyncWrite) {
-    control->aio_rw_flags = RWF_DSYNC;
+    control->aio_rw_flags |= RWF_DSYNC;
     ++counters_.flushes;
   }
   if (!disk_.is_memory) io_set_eventfd(control, event_fd_);
@@ -214,50 +258,82 @@ void PosixDevice::OnEvents(uint32_t) {
 
 void PosixDevice::OnPhase(Phase) {
   in_phase_ = true;
+  const size_t count = HandToThread(std::min<size_t>(queued_.size(), kUnderWayMax - under_way_));
   if (ring_ == nullptr) {
-    Submit();
+    SubmitToContext(count);
     Reap();
   } else {
-    SubmitToRing();
-    ReapRing();
-  }
-  if (first_queued_ < queued_.size() && under_way_ == 0) {
-    SubmitSoon();  // nothing of ours will wake us
+    SubmitToRing(count);
+    ReapRings();
   }
   in_phase_ = false;
 }
 
-void PosixDevice::Submit() {
-  while (first_queued_ < queued_.size() && under_way_ < kUnderWayMax) {
-    const auto left = static_cast<long>(queued_.size() - first_queued_);
-    const long count = std::min<long>(left, kUnderWayMax - under_way_);
-    iocb** first = queued_.data() + first_queued_;
-    const int taken = io_submit(context_, count, first);
+// Takes what may sleep out of the first `count` queued requests; returns how many of them remain.
+// While the thread waits for the drive's queue it gets everything, so that it is not overtaken.
+size_t PosixDevice::HandToThread(size_t count) {
+  if (thread_ == nullptr) return count;
+  const bool is_congested = !thread_->idle();
+  size_t kept = 0;
+  for (iocb* control : std::span(queued_).first(count)) {
+    if (!is_congested && (control->aio_rw_flags & RWF_NOWAIT) != 0) {
+      queued_[kept++] = control;
+      continue;
+    }
+    control->aio_rw_flags &= ~RWF_NOWAIT;
+    if (thread_ring_ != nullptr) Translate(*control, thread_ring_->Queue());
+    thread_->Push(control);
+    ++under_way_;
+  }
+  if (kept == count) return kept;
+  queued_.erase(queued_.begin() + static_cast<ptrdiff_t>(kept),
+                queued_.begin() + static_cast<ptrdiff_t>(count));
+  if (thread_ring_ != nullptr) thread_ring_->HandOver();
+  thread_->Wake();
+  ++counters_.submits;
+  ++reactor_.counters().io_submits;
+  return kept;
+}
+
+size_t PosixDevice::SubmitOnThread(std::span<iocb*> requests) {
+  if (thread_ring_ != nullptr) return thread_ring_->Submit(requests.size());
+  const int taken = io_submit(context_, std::ssize(requests), requests.data());
+  if (taken >= 0) return static_cast<size_t>(taken);
+  if (taken == -EAGAIN || taken == -EINTR) return 0;
+  reactor_.Post([this, alive = std::weak_ptr(alive_), refused = requests.front(), taken] {
+    if (alive.expired()) return;
+    --under_way_;
+    SubmitSoon();
+    Ended(static_cast<DeviceIo*>(refused->data), taken);
+  });
+  return 1;
+}
+
+void PosixDevice::SubmitToContext(size_t count) {
+  for (auto left = static_cast<int>(count); left > 0;) {
+    const int taken = io_submit(context_, left, queued_.data());
     ++counters_.submits;
     ++reactor_.counters().io_submits;
-    if (taken < count) ++counters_.short_submits;
-    // The rest stays for a later turn: the next end of a request, or the next turn if there is
-    // none.
-    if (taken == -EAGAIN || taken == -EINTR) break;
+    if (taken < left) ++counters_.short_submits;
+    if (taken == -EAGAIN || taken == -EINTR) return;  // Reap asks for another attempt
     if (taken < 0) {
-      Refused(-taken);
+      auto* refused = static_cast<DeviceIo*>(queued_.front()->data);
+      queued_.erase(queued_.begin());
+      --left;
+      Ended(refused, taken);
       continue;
     }
     for (int i = 0; i < taken; ++i) {
-      if ((first[i]->u.c.flags & 1) == 0) ++silent_under_way_;
+      if ((queued_[i]->u.c.flags & 1) == 0) ++silent_under_way_;
     }
+    queued_.erase(queued_.begin(), queued_.begin() + taken);
     under_way_ += taken;
-    first_queued_ += static_cast<size_t>(taken);
-  }
-  if (first_queued_ == queued_.size() || first_queued_ >= kUnderWayMax) {
-    queued_.erase(queued_.begin(), queued_.begin() + static_cast<ptrdiff_t>(first_queued_));
-    first_queued_ = 0;
+    left -= taken;
   }
 }
 
 // One call submits, and lets the kernel say what has ended.
-void PosixDevice::SubmitToRing() {
-  const size_t count = std::min<size_t>(queued_.size(), kUnderWayMax - under_way_);
+void PosixDevice::SubmitToRing(size_t count) {
   for (const iocb* control : std::span(queued_).first(count)) Translate(*control, ring_->Queue());
   queued_.erase(queued_.begin(), queued_.begin() + static_cast<ptrdiff_t>(count));
   under_way_ += static_cast<int>(count);
@@ -269,8 +345,12 @@ void PosixDevice::SubmitToRing() {
   if (!ring_->idle()) ++counters_.short_submits;
 }
 
-void PosixDevice::ReapRing() {
-  for (IoRing::Answer answer; ring_->Take(answer);) {
+bool PosixDevice::TakeAnswer(IoRing::Answer& answer) {
+  return ring_->Take(answer) || (thread_ring_ != nullptr && thread_ring_->Take(answer));
+}
+
+void PosixDevice::ReapRings() {
+  for (IoRing::Answer answer; TakeAnswer(answer);) {
     --under_way_;
     ++reactor_.counters().io_done;
     Ended(std::bit_cast<DeviceIo*>(answer.tag), answer.result);
@@ -279,12 +359,6 @@ void PosixDevice::ReapRing() {
   if ((!queued_.empty() && under_way_ < kUnderWayMax) || (disk_.is_memory && under_way_ > 0)) {
     SubmitSoon();
   }
-}
-
-// The kernel did not even begin the first of the queued requests.
-void PosixDevice::Refused(int error) {
-  auto* io = static_cast<DeviceIo*>(queued_[first_queued_++]->data);
-  Ended(io, -error);
 }
 
 void PosixDevice::Reap() {
@@ -306,30 +380,64 @@ void PosixDevice::Reap() {
     Ended(static_cast<DeviceIo*>(event.data), static_cast<int64_t>(event.res));
   }
   // More room in the queue, or a request that should have ended and signals nothing.
-  if (first_queued_ < queued_.size() || silent_under_way_ > 0) {
+  if (!queued_.empty() || silent_under_way_ > 0) {
     if (under_way_ < kUnderWayMax) SubmitSoon();
   }
 }
 
 void PosixDevice::Ended(DeviceIo* io, int64_t result) {
   const bool flush = IsFlush(Control(io));
-  if (io->op == DeviceIo::Op::kRead) --reads_unanswered_;
-  if (result < 0) {
-    return io->OnDone(Failure(*io, static_cast<int>(-result)));
-  }
-  if (!flush && static_cast<uint64_t>(result) != SizeOf(*io)) {
-    return io->OnDone(Failure(*io, absl::StrCat("only ", result, " bytes were done"),
-                              absl::StatusCode::kDataLoss));
-  }
+  if (result < 0) return OnError(io, static_cast<int>(-result));
+  const auto retry = retries_.find(io);
+  const uint64_t done_bytes =
+      static_cast<uint64_t>(result) + (retry == retries_.end() ? 0 : retry->second.done_bytes);
+  if (!flush && done_bytes != SizeOf(*io)) return OnShortTransfer(io, done_bytes);
   const bool flush_it = !flush && io->op == DeviceIo::Op::kWrite && io->durable &&
                         disk_.info.volatile_cache && options_.flush_by == FlushBy::kFdsync;
-  if (!flush_it) return io->OnDone(absl::OkStatus());
+  if (!flush_it) return Finish(io, absl::OkStatus());
   PrepareFlush(io);
-  queued_.push_back(Control(io));
-  SubmitSoon();
+  Enqueue(io);
+}
+
+void PosixDevice::OnError(DeviceIo* io, int error) {
+  iocb* control = Control(io);
+  if ((control->aio_rw_flags & RWF_NOWAIT) != 0 && (error == EAGAIN || error == EOPNOTSUPP)) {
+    if (error == EOPNOTSUPP) uses_nowait_ = false;
+    control->aio_rw_flags &= ~RWF_NOWAIT;
+    return Enqueue(io);
+  }
+  const bool is_transient = error == EAGAIN || error == EINTR;
+  if (!is_transient || ++retries_[io].attempts == kAttemptsMax)
+    return Finish(io, Failure(*io, error));
+  delayed_.push_back(io);
+  if (!retry_timer_.active()) retry_timer_.StartIn(kRetryDelay);
+}
+
+// The rest either succeeds or fails with the real cause, such as a full file system.
+void PosixDevice::OnShortTransfer(DeviceIo* io, uint64_t done_bytes) {
+  Retry& retry = retries_[io];
+  const uint64_t aligned_bytes = done_bytes - done_bytes % disk_.info.logical_sector_bytes;
+  if (aligned_bytes == retry.done_bytes) {
+    return Finish(io, Failure(*io, absl::StrCat("only ", done_bytes, " bytes were done"),
+                              absl::StatusCode::kDataLoss));
+  }
+  Control(io)->u.c.offset += static_cast<long long>(aligned_bytes - retry.done_bytes);
+  retry.done_bytes = aligned_bytes;
+  retry.rest = SlicesAfter(io->slices, aligned_bytes);
+  SetTransfer(Control(io), io->op == DeviceIo::Op::kWrite, retry.rest);
+  Enqueue(io);
+}
+
+void PosixDevice::Finish(DeviceIo* io, const absl::Status& status) {
+  if (!retries_.empty()) retries_.erase(io);
+  if (io->op == DeviceIo::Op::kRead) --reads_unanswered_;
+  io->OnDone(status);
 }
 
 absl::Status PosixDevice::Failure(const DeviceIo& io, int error) const {
+  if (error == ENOSPC || error == EDQUOT) {
+    return Failure(io, std::strerror(error), absl::StatusCode::kResourceExhausted);
+  }
   // A sector that cannot be read, as against a disk that is gone.
   const bool medium = error == EIO || error == ENODATA || error == EILSEQ;
   const bool read = io.op == DeviceIo::Op::kRead;
