@@ -8,6 +8,8 @@
 #include <chrono>
 #include <functional>
 #include <future>
+#include <memory>
+#include <system_error>
 #include <thread>
 #include <utility>
 
@@ -20,9 +22,13 @@ class BackgroundCall {
  public:
   // `call` must own everything that it uses.
   explicit BackgroundCall(std::function<Result()> call) {
-    std::packaged_task<Result()> task(std::move(call));
-    result_ = task.get_future();
-    std::thread(std::move(task)).detach();
+    const auto task = std::make_shared<std::packaged_task<Result()>>(std::move(call));
+    result_ = task->get_future();
+    try {
+      std::thread([task] { (*task)(); }).detach();
+    } catch (const std::system_error&) {
+      (*task)();  // the process is out of threads: blocking is better than aborting
+    }
   }
 
   bool HasEnded(Duration patience = {}) const {

@@ -157,7 +157,13 @@ DriveRequest::DriveRequest(const std::string& request, const std::string& socket
   std::packaged_task<absl::StatusOr<std::string>()> ask(
       [request, socket] { return AskHelper(request, socket); });
   answer_ = ask.get_future();
-  std::thread(std::move(ask)).detach();
+  try {
+    std::thread(std::move(ask)).detach();
+  } catch (const std::system_error& error) {
+    std::promise<absl::StatusOr<std::string>> failed;
+    failed.set_value(absl::ErrnoToStatus(error.code().value(), "cannot start a thread"));
+    answer_ = failed.get_future();
+  }
 }
 
 bool DriveRequest::HasEnded() const {

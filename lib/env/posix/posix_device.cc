@@ -111,7 +111,11 @@ absl::StatusOr<std::unique_ptr<PosixDevice>> PosixDevice::Over(
     const Options& options) {
   if (!disk.ok()) return disk.status();
   std::unique_ptr<PosixDevice> device(new PosixDevice(reactor, place, *disk, options));
-  SP_RETURN_IF_ERROR(device->Start());
+  try {
+    SP_RETURN_IF_ERROR(device->Start());
+  } catch (const std::system_error& error) {
+    return absl::ErrnoToStatus(error.code().value(), place + ": cannot start a thread");
+  }
   return device;
 }
 
@@ -126,13 +130,13 @@ PosixDevice::PosixDevice(PosixReactor& reactor, std::string path, const OpenedDi
       retry_timer_(reactor, [this] {
         for (DeviceIo* io : std::exchange(delayed_, {})) Enqueue(io);
       }) {
-  SP_CHECK(event_fd_ >= 0);
   queued_.reserve(kUnderWayMax);
-  // Edge-triggered: nobody has to read it.
-  reactor_.Watch(event_fd_, EPOLLIN | EPOLLET, this);
 }
 
 absl::Status PosixDevice::Start() {
+  if (event_fd_ < 0) return absl::ErrnoToStatus(EMFILE, path_);
+  // Edge-triggered: nobody has to read it.
+  reactor_.Watch(event_fd_, EPOLLIN | EPOLLET, this);
   if (!disk_.is_memory) {
     thread_ = std::make_unique<SubmitThread>(
         kUnderWayMax, [this](std::span<iocb*> requests) { return SubmitOnThread(requests); });
@@ -167,7 +171,7 @@ absl::Status PosixDevice::StartRing() {
 PosixDevice::~PosixDevice() {
   blocking_.reset();
   reactor_.Unschedule(this);
-  reactor_.Unwatch(event_fd_, this);
+  if (event_fd_ >= 0) reactor_.Unwatch(event_fd_, this);
   if (ring_ != nullptr) reactor_.Unwatch(ring_->event_fd(), this);
   if (thread_ring_ != nullptr) reactor_.Unwatch(thread_ring_->event_fd(), this);
   // Before the thread ends: the requests of its ring complete on it.

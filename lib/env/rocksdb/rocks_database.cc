@@ -68,7 +68,8 @@ class OrderOfNewerRelease : public rocksdb::Comparator {
 };
 
 rocksdb::ColumnFamilyOptions OptionsOf(const std::string& family) {
-  static const OrderOfNewerRelease order;
+  // Never destroyed: the host of an embedded server may exit while the database is open.
+  static const auto& order = *new OrderOfNewerRelease;
   rocksdb::ColumnFamilyOptions options;
   if (LevelOfFamily(family) > 0) options.comparator = &order;
   return options;

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <fstream>
-#include <iterator>
 #include <memory>
 
 #include "lib/env/posix/host.h"
@@ -38,7 +37,9 @@ absl::StatusOr<FileSettings> LoadSettings(const std::string& path, std::string_v
   for (const std::string& one : paths) {
     std::ifstream file(one, std::ios::binary);
     if (!file) continue;
-    const std::string text{std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
+    std::string text;
+    for (char c = 0; file.get(c);) text += c;  // an iterator would throw on a read error
+    if (file.bad()) return absl::InvalidArgumentError("cannot read the settings file " + one);
     if (absl::Status s = AddSettings(text, one, host, settings); !s.ok()) return s;
   }
   return settings;
