@@ -15,6 +15,7 @@
 #include "lib/frontends/kernel/linux/open_driver.h"
 #include "lib/rpc/control_link.h"
 #include "lib/server/listeners/encryption.h"
+#include "lib/server/process/headroom.h"
 #include "lib/server/process/program.h"
 #include "lib/server/process/reactor_thread.h"
 #include "storpool/v1/local.pb.h"
@@ -204,6 +205,7 @@ absl::StatusOr<std::unique_ptr<ClientServer>> ClientServer::Start(
         "a leased client id cannot be combined with a configured id, kernel block devices or "
         "iSCSI");
   }
+  SP_RETURN_IF_ERROR(CheckHeadroom(1));
   auto impl = std::make_unique<Impl>(options);
   SP_RETURN_IF_ERROR(impl->Start());
   return std::unique_ptr<ClientServer>(new ClientServer(std::move(impl)));

@@ -14,6 +14,7 @@
 #include "lib/server/listeners/leader_address.h"
 #include "lib/server/membership/metadata_log.h"
 #include "lib/server/metadata_daemon/daemon.h"
+#include "lib/server/process/headroom.h"
 #include "lib/server/process/program.h"
 #include "lib/server/process/reactor_thread.h"
 
@@ -185,6 +186,7 @@ MetadataServer::~MetadataServer() = default;
 
 absl::StatusOr<std::unique_ptr<MetadataServer>> MetadataServer::Start(
     const MetadataServerOptions& options) {
+  SP_RETURN_IF_ERROR(CheckHeadroom(1));
   auto impl = std::make_unique<Impl>(options);
   SP_RETURN_IF_ERROR(impl->Start());
   return std::unique_ptr<MetadataServer>(new MetadataServer(std::move(impl)));

@@ -17,6 +17,7 @@
 #include "lib/node/node.h"
 #include "lib/rpc/control_link.h"
 #include "lib/server/listeners/encryption.h"
+#include "lib/server/process/headroom.h"
 #include "lib/server/process/program.h"
 #include "lib/server/process/reactor_thread.h"
 
@@ -164,6 +165,7 @@ absl::StatusOr<std::unique_ptr<NodeServer>> NodeServer::Start(const NodeServerOp
   SP_RETURN_IF_ERROR(CheckListen(options.listen));
   SP_RETURN_IF_ERROR(CheckEachIsNamedOnce(options.disks));
   SP_RETURN_IF_ERROR(CheckDiskMemory(options.disk_memory_bytes));
+  SP_RETURN_IF_ERROR(CheckHeadroom(1));
   auto impl = std::make_unique<Impl>(options);
   SP_RETURN_IF_ERROR(impl->Start());
   return std::unique_ptr<NodeServer>(new NodeServer(std::move(impl)));
