@@ -2,46 +2,36 @@
 // `storpoolctl attach` and `detach` send. Any thread; blocks.
 #pragma once
 
-#include <chrono>
+#include <cstdint>
 #include <string>
-#include <vector>
 
 #include "absl/status/status.h"
+#include "bindings/c/admin_client.h"
 #include "lib/base/types.h"
-#include "lib/rpc/key.h"
 
 namespace storpool::capi {
 
-// Steady, so that a change of the wall clock ends no wait.
-using Deadline = std::chrono::steady_clock::time_point;
-
-// `timeout_ms` from now; negative: never.
-Deadline DeadlineIn(int64_t timeout_ms);
-// What is left until then, for calls that take a time: negative for never, else 0 or more.
-Duration LeftUntil(Deadline deadline);
+enum class Access { kReadOnly, kReadWrite, kExclusive };
 
 class Attachments {
  public:
-  // `metadata`: "host:port" of each daemon, at least one.
-  Attachments(std::vector<std::string> metadata, ClientId client, rpc::Key key = {})
-      : metadata_(std::move(metadata)), client_(client), key_(std::move(key)) {}
+  // `lease`: 0 for a configured client id.
+  Attachments(AdminClient& admin, ClientId client, uint64_t lease = 0)
+      : admin_(admin), client_(client), lease_(lease) {}
+
+  ClientId client() const { return client_; }
 
   // Metadata has taken note; the client hears of it by itself. It may be attached in this way
   // already. kNotFound, kFailedPrecondition (attached in another way, being detached),
   // kDeadlineExceeded (it may still happen); all name the volume.
-  absl::Status Attach(const std::string& volume, bool read_only, Deadline deadline) const;
+  absl::Status Attach(const std::string& volume, Access access, Deadline deadline) const;
   // Waits until its session is fenced. kNotFound: it is not attached.
   absl::Status Detach(const std::string& volume, Deadline deadline) const;
 
  private:
-  // Sends `request` to the addresses in turn, round after round, until one of them has answered: an
-  // attachment that is there by then, or gone, is what was asked for.
-  template <class Request>
-  absl::Status Ask(const std::string& what, Deadline deadline, const Request& request) const;
-
-  const std::vector<std::string> metadata_;
+  AdminClient& admin_;
   const ClientId client_;
-  const rpc::Key key_;
+  const uint64_t lease_;
 };
 
 }  // namespace storpool::capi

@@ -20,8 +20,8 @@ constexpr int64_t kTimeoutMs = 20000;
 class AttachmentsTest : public testing::Test {
  protected:
   absl::Status Attach(std::vector<std::string> addresses, int64_t timeout_ms = kTimeoutMs) {
-    return Attachments(std::move(addresses), ClientId(1))
-        .Attach("v", false, DeadlineIn(timeout_ms));
+    AdminClient admin(std::move(addresses));
+    return Attachments(admin, ClientId(1)).Attach("v", Access::kReadWrite, DeadlineIn(timeout_ms));
   }
 
   cli::FakeDaemon first_, second_;
@@ -43,8 +43,9 @@ TEST_F(AttachmentsTest, WhoKnowsNoLeaderHasNotAnswered) {
 }
 
 TEST_F(AttachmentsTest, WhatMetadataSaysEndsIt) {
-  const absl::Status status = Attachments({first_.address(), second_.address()}, ClientId(1))
-                                  .Detach("missing", DeadlineIn(kTimeoutMs));
+  AdminClient admin({first_.address(), second_.address()});
+  const absl::Status status =
+      Attachments(admin, ClientId(1)).Detach("missing", DeadlineIn(kTimeoutMs));
   EXPECT_TRUE(absl::IsNotFound(status)) << status;
   EXPECT_TRUE(second_.admin.TakeRequests().empty());
 }
@@ -56,6 +57,17 @@ TEST_F(AttachmentsTest, ALostAnswerIsAskedForAgain) {
   const std::vector<std::string> requests = first_.admin.TakeRequests();
   ASSERT_EQ(requests.size(), 2u);
   EXPECT_EQ(requests[0], requests[1]);
+}
+
+TEST_F(AttachmentsTest, AChangeWithoutARequestIdIsResentOnlyIfItWasNotExecuted) {
+  VolumeRevertRequest request;
+  request.set_name("v");
+  ChangeAnswer answer;
+  first_.admin.leaderless = true;
+  second_.admin.unreachable_times = 1;
+  AdminClient admin({first_.address(), second_.address()});
+  EXPECT_TRUE(absl::IsDeadlineExceeded(admin.Call(request, answer, DeadlineIn(kTimeoutMs))));
+  EXPECT_EQ(second_.admin.TakeRequests().size(), 1u);
 }
 
 }  // namespace

@@ -1,6 +1,9 @@
 #include "bindings/c/cluster.h"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <cstring>
 #include <new>
 #include <utility>
@@ -8,46 +11,20 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "bindings/c/errors.h"
+#include "bindings/c/machine_settings.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/embed/cluster_file.h"
 #include "lib/env/posix/file_log.h"
+#include "lib/server/config/settings.h"
 #include "lib/server/listeners/encryption.h"
+#include "lib/server/process/headroom.h"
 #include "lib/server/process/program.h"
-
-namespace storpool::capi {
-namespace {
-
-class SilentLog final : public env::LogSink {
- public:
-  bool Enabled(env::LogLevel) const override { return false; }
-  void Log(env::LogLevel, std::string_view, std::string_view) override {}
-};
-
-std::atomic<bool> is_forked = false;
-
-// Before gRPC is used for the first time.
-void WatchForks() {
-  static const int result = pthread_atfork(nullptr, nullptr, [] { is_forked = true; });
-  SP_CHECK(result == 0);
-}
-
-}  // namespace
-
-bool IsForked() { return is_forked; }
-
-SignalsBlocked::SignalsBlocked() {
-  sigset_t all;
-  sigfillset(&all);
-  SP_CHECK(pthread_sigmask(SIG_SETMASK, &all, &before_) == 0);
-}
-
-SignalsBlocked::~SignalsBlocked() { pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
-
-}  // namespace storpool::capi
 
 namespace embed = storpool::embed;
 using storpool::ClientId;
+using storpool::capi::Missing;
+using storpool::capi::Report;
 using storpool::capi::SignalsBlocked;
 
 sp_cluster::~sp_cluster() {
@@ -57,10 +34,12 @@ sp_cluster::~sp_cluster() {
 }
 
 void sp_cluster::Disconnect() {
+  const SignalsBlocked blocked;
   client_.reset();  // its thread ends: nothing is called any more
   requests_.reset();
   attachments_.reset();
-  log_.reset();
+  admin_.reset();
+  grpc_.reset();
   thread_ = {};
 }
 
@@ -71,9 +50,10 @@ absl::Status sp_cluster::Set(std::string_view key, const std::string& value) {
     if (metadata_.empty()) return absl::InvalidArgumentError("metadata: no address in the value");
   } else if (key == "client") {
     int id = 0;
-    if (!absl::SimpleAtoi(value, &id) || id < 1 || id > storpool::kClientIdMax) {
+    if (value != "auto" &&
+        (!absl::SimpleAtoi(value, &id) || id < 1 || id > storpool::kClientIdMax)) {
       return absl::InvalidArgumentError(
-          absl::StrCat("client: ", value, " is not in 1..", storpool::kClientIdMax));
+          absl::StrCat("client: ", value, " is not in 1..", storpool::kClientIdMax, " or auto"));
     }
     id_ = ClientId(static_cast<uint16_t>(id));
   } else if (key == "cluster") {
@@ -84,14 +64,30 @@ absl::Status sp_cluster::Set(std::string_view key, const std::string& value) {
   } else if (key == "authority") {
     authority_ = value;
   } else if (key == "log") {
-    if (value == "none") return log_.reset(), absl::OkStatus();
+    if (value == "none") return log_.set_second(nullptr), absl::OkStatus();
     const auto level = embed::ParseLogLevel(value);
     if (!level.ok()) return level.status();
-    log_ = storpool::env::FileLog::ToStderr(*level);
+    log_.set_second(storpool::env::FileLog::ToStderr(*level));
+  } else if (key == "timeout") {
+    int64_t timeout_ms = 0;
+    if (!absl::SimpleAtoi(value, &timeout_ms)) {
+      return absl::InvalidArgumentError("timeout: " + value + " is not a number of milliseconds");
+    }
+    admin_timeout_ms_ = timeout_ms;
   } else {
     return absl::InvalidArgumentError(absl::StrCat(
         "no such setting: ", std::string(key),
-        "; valid settings are metadata, client, cluster, encryption, authority and log"));
+        "; valid settings are metadata, client, cluster, encryption, authority, log and timeout"));
+  }
+  keys_set_.emplace(key);
+  return absl::OkStatus();
+}
+
+absl::Status sp_cluster::Configure(const std::string& config_file) {
+  const auto settings = storpool::capi::MachineSettings(config_file);
+  if (!settings.ok()) return settings.status();
+  for (const auto& [key, value] : *settings) {
+    if (!keys_set_.contains(key)) SP_RETURN_IF_ERROR(Set(key, value));
   }
   return absl::OkStatus();
 }
@@ -99,50 +95,73 @@ absl::Status sp_cluster::Set(std::string_view key, const std::string& value) {
 absl::Status sp_cluster::Connect(int64_t timeout_ms) {
   if (client_ != nullptr) return absl::InvalidArgumentError("connected already");
   if (metadata_.empty()) return absl::InvalidArgumentError("the setting metadata is missing");
-  if (id_ == ClientId()) return absl::InvalidArgumentError("the setting client is missing");
-  if (cluster_file_.empty()) return absl::InvalidArgumentError("the setting cluster is missing");
+  if (!keys_set_.contains("client")) {
+    return absl::InvalidArgumentError("the setting client is missing; set it to an id or auto");
+  }
+  if (cluster_file_.empty()) {
+    return absl::InvalidArgumentError(
+        "the setting cluster is missing; set it, or STORPOOL_CLUSTER in the machine's settings, to "
+        "the path of the cluster file");
+  }
   const absl::Status status = Start(timeout_ms);
   if (!status.ok()) Disconnect();
   return status;
 }
 
 absl::Status sp_cluster::Start(int64_t timeout_ms) {
-  if (storpool::capi::IsForked()) {
-    return absl::UnavailableError(
-        "gRPC does not work in a process that was forked after connecting to a cluster: connect "
-        "only after the fork, or exec a program in the child");
-  }
-  storpool::capi::WatchForks();
+  if (storpool::capi::IsForked()) return storpool::capi::ForkedError();
+  const SignalsBlocked blocked;
+  SP_RETURN_IF_ERROR(embed::CheckHeadroom(0));  // for gRPC
+  grpc_.emplace();
   const auto file = embed::LoadClusterFile(cluster_file_);
   if (!file.ok()) {
     return absl::InvalidArgumentError(std::string(file.status().message()));
   }
   auto key = embed::MemberKey(*file, embed::ParseEncryption(encryption_).value(), authority_);
   if (!key.ok()) return key.status();
-  key->says = absl::StrCat("libstorpool client ", id_.value());
-  if (log_ == nullptr) log_ = std::make_unique<storpool::capi::SilentLog>();
-  const SignalsBlocked blocked;
   embed::ClientServerOptions options;
   options.id = id_;
+  options.leased = id_ == ClientId();
+  if (options.leased) {
+    options.name =
+        absl::StrCat(embed::HostName(), ":", program_invocation_short_name, "[", getpid(), "]");
+  }
   options.cluster = *file;
   options.metadata = metadata_;
   options.nbd = "";
   options.encryption = encryption_;
   options.authority = authority_;
-  options.log = log_.get();
+  options.log = &log_;
   auto client = embed::ClientServer::Start(options);
   if (!client.ok()) return client.status();
   client_ = *std::move(client);
   requests_ = std::make_unique<storpool::capi::Requests>(*client_);
-  attachments_ = std::make_unique<storpool::capi::Attachments>(metadata_, id_, *key);
   client_->Post([this] { thread_ = std::this_thread::get_id(); });
-  return client_->AwaitRegistered(
-      storpool::capi::LeftUntil(storpool::capi::DeadlineIn(timeout_ms)));
+  SP_RETURN_IF_ERROR(
+      client_->AwaitRegistered(storpool::capi::LeftUntil(storpool::capi::DeadlineIn(timeout_ms))));
+  key->says = absl::StrCat("libstorpool client ", client_->id().value());
+  admin_ = std::make_unique<storpool::capi::AdminClient>(metadata_, *key);
+  attachments_ =
+      std::make_unique<storpool::capi::Attachments>(*admin_, client_->id(), client_->lease());
+  return absl::OkStatus();
+}
+
+int sp_cluster::Call(google::protobuf::Message& request, google::protobuf::Message& answer) {
+  if (const int why = WhyNotWait(); why != SP_OK) return why;
+  if (admin_ == nullptr) {
+    return Failed(SP_EUNAVAILABLE, "not connected: call sp_cluster_connect first");
+  }
+  const SignalsBlocked blocked;
+  const absl::Status status =
+      admin_->Call(request, answer, storpool::capi::DeadlineIn(admin_timeout_ms_));
+  return status.ok() ? SP_OK : Failed(status);
 }
 
 int sp_cluster::WhyNotWait() const {
-  if (client_ != nullptr && storpool::capi::IsForked()) return SP_EUNAVAILABLE;
-  return OnOwnThread() ? SP_EDEADLOCK : SP_OK;
+  if (client_ != nullptr && storpool::capi::IsForked()) {
+    return Report(storpool::capi::ForkedError());
+  }
+  return OnOwnThread() ? Report(SP_EDEADLOCK, sp_strerror(SP_EDEADLOCK)) : SP_OK;
 }
 
 int sp_cluster::Failed(const absl::Status& status) {
@@ -152,7 +171,7 @@ int sp_cluster::Failed(const absl::Status& status) {
 int sp_cluster::Failed(int error, std::string_view text) {
   const std::lock_guard lock(mutex_);
   message_ = text;
-  return error;
+  return Report(error, text);
 }
 
 std::string sp_cluster::message() const {
@@ -167,18 +186,38 @@ uint32_t sp_version(void) { return SP_VERSION; }
 sp_cluster* sp_cluster_new(void) { return new (std::nothrow) sp_cluster; }
 
 int sp_cluster_set(sp_cluster* cluster, const char* key, const char* value) {
-  if (cluster == nullptr) return SP_EINVAL;
+  if (cluster == nullptr) return Missing("cluster");
   if (key == nullptr || value == nullptr) return cluster->Failed(SP_EINVAL, "no key or no value");
-  if (cluster->OnOwnThread()) return SP_EDEADLOCK;
+  if (cluster->OnOwnThread()) return cluster->WhyNotWait();
   const absl::Status status = cluster->Set(key, value);
   return status.ok() ? SP_OK : cluster->Failed(status);
 }
 
 int sp_cluster_connect(sp_cluster* cluster, int64_t timeout_ms) {
-  if (cluster == nullptr) return SP_EINVAL;
-  if (cluster->OnOwnThread()) return SP_EDEADLOCK;
+  if (cluster == nullptr) return Missing("cluster");
+  if (cluster->OnOwnThread()) return cluster->WhyNotWait();
   const absl::Status status = cluster->Connect(timeout_ms);
   return status.ok() ? SP_OK : cluster->Failed(status);
+}
+
+int sp_cluster_configure(sp_cluster* cluster, const char* config_file) {
+  if (cluster == nullptr) return Missing("cluster");
+  const absl::Status status = cluster->Configure(config_file == nullptr ? "" : config_file);
+  return status.ok() ? SP_OK : cluster->Failed(status);
+}
+
+int sp_connect(const char* config_file, int64_t timeout_ms, sp_cluster** cluster) {
+  if (cluster == nullptr) return Missing("cluster");
+  *cluster = nullptr;
+  auto made = std::make_unique<sp_cluster>();
+  if (const int error = sp_cluster_configure(made.get(), config_file)) return error;
+  if (const int error = sp_cluster_connect(made.get(), timeout_ms)) return error;
+  *cluster = made.release();
+  return SP_OK;
+}
+
+uint32_t sp_cluster_client(const sp_cluster* cluster) {
+  return cluster == nullptr ? 0 : cluster->client_id();
 }
 
 size_t sp_cluster_message(const sp_cluster* cluster, char* text, size_t size) {

@@ -1,11 +1,11 @@
 // A cluster as a C program holds it: its settings, and once connected, a client with its thread.
 #pragma once
 
-#include <signal.h>
-
 #include <atomic>
 #include <memory>
 #include <mutex>
+#include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -13,6 +13,7 @@
 
 #include "absl/status/status.h"
 #include "bindings/c/attachments.h"
+#include "bindings/c/host.h"
 #include "bindings/c/requests.h"
 #include "bindings/c/storpool.h"
 #include "bindings/c/uses.h"
@@ -27,9 +28,13 @@ struct sp_cluster {
   ~sp_cluster();
 
   absl::Status Set(std::string_view key, const std::string& value);
+  // Sets the keys that are not set yet (machine_settings.h).
+  absl::Status Configure(const std::string& config_file);
   absl::Status Connect(int64_t timeout_ms);
+  // Runs an admin command for a C caller.
+  int Call(google::protobuf::Message& request, google::protobuf::Message& answer);
 
-  // The number of `status`, whose text is kept for sp_cluster_message.
+  // The number of `status`, whose text is kept for sp_cluster_message and sp_last_message.
   int Failed(const absl::Status& status);
   int Failed(int error, std::string_view text);
   std::string message() const;
@@ -38,6 +43,7 @@ struct sp_cluster {
   storpool::embed::ClientServer* client() { return client_.get(); }
   storpool::capi::Requests& requests() { return *requests_; }
   const storpool::capi::Attachments& attachments() const { return *attachments_; }
+  uint32_t client_id() const { return attachments_ ? attachments_->client().value() : 0; }
   storpool::capi::Uses& uses() { return uses_; }
   // Whether the caller is a callback.
   bool OnOwnThread() const { return std::this_thread::get_id() == thread_; }
@@ -54,8 +60,12 @@ struct sp_cluster {
   std::vector<std::string> metadata_;
   std::string cluster_file_;
   std::string encryption_, authority_;
-  storpool::ClientId id_;  // 0: not set
-  std::unique_ptr<storpool::env::LogSink> log_;
+  storpool::ClientId id_;  // 0: leased
+  int64_t admin_timeout_ms_ = 60'000;
+  std::set<std::string> keys_set_;
+  storpool::capi::HostLog log_;
+  std::optional<storpool::capi::GrpcUse> grpc_;
+  std::unique_ptr<storpool::capi::AdminClient> admin_;
   std::unique_ptr<storpool::embed::ClientServer> client_;
   std::unique_ptr<storpool::capi::Requests> requests_;
   std::unique_ptr<storpool::capi::Attachments> attachments_;
@@ -65,24 +75,3 @@ struct sp_cluster {
   mutable std::mutex mutex_;  // guards what follows
   std::string message_;
 };
-
-namespace storpool::capi {
-
-// Whether a process that had connected has forked this one. Of gRPC and of our threads only the
-// memory is here, with locks that nobody will open.
-bool IsForked();
-
-// While it lives, threads that are started inherit that all signals are blocked: they are the
-// program's own affair.
-class SignalsBlocked {
- public:
-  SignalsBlocked();
-  SignalsBlocked(const SignalsBlocked&) = delete;
-  SignalsBlocked& operator=(const SignalsBlocked&) = delete;
-  ~SignalsBlocked();
-
- private:
-  sigset_t before_;
-};
-
-}  // namespace storpool::capi

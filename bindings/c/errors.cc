@@ -1,8 +1,46 @@
 #include "bindings/c/errors.h"
 
+#include <cerrno>
+#include <string>
+
 #include "bindings/c/storpool.h"
 
 namespace storpool::capi {
+namespace {
+
+// Has no destructor, because the host's own destructors may still call the library.
+thread_local char last_message[2048];
+
+struct Meaning {
+  int error;
+  int errno_value;
+  const char* text;
+};
+
+Meaning MeaningOf(int error) {
+  static constexpr Meaning kMeanings[] = {
+      {SP_OK, 0, "done"},
+      {SP_EINVAL, EINVAL, "invalid argument"},
+      {SP_ENOENT, ENOENT, "no such volume"},
+      {SP_EACCES, EACCES, "not allowed"},
+      {SP_EBUSY, EBUSY, "the volume is in use"},
+      {SP_ENOSPC, ENOSPC, "the cluster is out of space"},
+      {SP_EIO, EIO, "all copies of the data are damaged or lost"},
+      {SP_EFENCED, ESHUTDOWN, "the session of the volume has ended"},
+      {SP_ETIMEDOUT, ETIMEDOUT, "timed out"},
+      {SP_EUNAVAILABLE, ENOTCONN, "not connected, or being closed"},
+      {SP_EDEADLOCK, EDEADLK, "a blocking call is not allowed in a callback"},
+      {SP_EINTERNAL, EIO, "internal error in the library"},
+      {SP_EEXIST, EEXIST, "already exists"},
+      {SP_ENOTSUP, ENOTSUP, "not supported"},
+  };
+  for (const Meaning& meaning : kMeanings) {
+    if (meaning.error == error) return meaning;
+  }
+  return {error, EIO, "unknown error"};
+}
+
+}  // namespace
 
 int ErrorOf(const absl::Status& status) {
   switch (status.code()) {
@@ -17,6 +55,9 @@ int ErrorOf(const absl::Status& status) {
     case absl::StatusCode::kUnauthenticated:
       return SP_EACCES;
     case absl::StatusCode::kAlreadyExists:
+      return SP_EEXIST;
+    case absl::StatusCode::kUnimplemented:
+      return SP_ENOTSUP;
     case absl::StatusCode::kFailedPrecondition:
       return SP_EBUSY;
     case absl::StatusCode::kResourceExhausted:
@@ -35,35 +76,23 @@ int ErrorOf(const absl::Status& status) {
   }
 }
 
+int Report(int error, std::string_view text) {
+  last_message[text.copy(last_message, sizeof(last_message) - 1)] = '\0';
+  return error;
+}
+
+int Report(const absl::Status& status) {
+  return status.ok() ? SP_OK : Report(ErrorOf(status), std::string(status.message()));
+}
+
+int Missing(std::string_view argument) {
+  return Report(SP_EINVAL, "the argument " + std::string(argument) + " is null or empty");
+}
+
 }  // namespace storpool::capi
 
-const char* sp_strerror(int error) {
-  switch (error) {
-    case SP_OK:
-      return "done";
-    case SP_EINVAL:
-      return "invalid argument";
-    case SP_ENOENT:
-      return "no such volume";
-    case SP_EACCES:
-      return "not allowed";
-    case SP_EBUSY:
-      return "the volume is in use";
-    case SP_ENOSPC:
-      return "the cluster is out of space";
-    case SP_EIO:
-      return "all copies of the data are damaged or lost";
-    case SP_EFENCED:
-      return "the session of the volume has ended";
-    case SP_ETIMEDOUT:
-      return "timed out";
-    case SP_EUNAVAILABLE:
-      return "not connected, or being closed";
-    case SP_EDEADLOCK:
-      return "a blocking call is not allowed in a callback";
-    case SP_EINTERNAL:
-      return "internal error in the library";
-    default:
-      return "unknown error";
-  }
-}
+const char* sp_strerror(int error) { return storpool::capi::MeaningOf(error).text; }
+
+int sp_errno(int error) { return storpool::capi::MeaningOf(error).errno_value; }
+
+const char* sp_last_message(void) { return storpool::capi::last_message; }

@@ -1,11 +1,19 @@
 // Errors of the library as the numbers of storpool.h.
 #pragma once
 
+#include <string_view>
+
 #include "absl/status/status.h"
 
 namespace storpool::capi {
 
 // The number that says what to do about `status`, of this library or of a metadata daemon.
 int ErrorOf(const absl::Status& status);
+
+// Return the result for a C caller. The text of an error becomes the thread's sp_last_message().
+int Report(int error, std::string_view text);
+int Report(const absl::Status& status);
+// SP_EINVAL, for a required argument that is null or empty.
+int Missing(std::string_view argument);
 
 }  // namespace storpool::capi

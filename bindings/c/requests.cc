@@ -1,6 +1,9 @@
 #include "bindings/c/requests.h"
 
+#include <sys/eventfd.h>
+
 #include <algorithm>
+#include <cstring>
 #include <string>
 #include <utility>
 
@@ -30,42 +33,83 @@ class Requests::Request final : public block::BlockIo {
     offset_bytes = wanted.offset_bytes;
     size_bytes = wanted.size_bytes;
     target = {};
-    if (op == block::BlockOp::kRead) target = {wanted.memory, wanted.size_bytes};
+    extents = wanted.extents.data();
+    extents_max = static_cast<uint32_t>(wanted.extents.size());
+    extents_count = 0;
+    buffers_.assign(wanted.buffers.begin(), wanted.buffers.end());
+    next_buffer_ = 0;
+    if (op == block::BlockOp::kRead && !IsCopied()) target = {wanted.memory, wanted.size_bytes};
   }
 
   void Start() {
-    if (op != block::BlockOp::kWrite) return about_->device->Start(this);
+    if (!IsCopied()) return about_->device->Start(this);
     // The whole of it, before the first piece is written.
     const uint64_t end = about_->device->info().size_bytes;
     if (offset_bytes > end || size_bytes > end - offset_bytes) {
       return OnDone(absl::OutOfRangeError(
-          absl::StrCat("a write goes beyond the end of the volume, which has ", end, " bytes")));
+          absl::StrCat(op == block::BlockOp::kWrite ? "a write" : "a read",
+                       " goes beyond the end of the volume, which has ", end, " bytes")));
     }
     StartPiece(0);
   }
 
   void OnDone(const absl::Status& status) override {
+    if (op == block::BlockOp::kRead && IsCopied() && status.ok()) Transfer(target);
     payload = Buffer();
     const uint64_t next = offset_bytes + size_bytes - wanted_.offset_bytes;
-    if (op == block::BlockOp::kWrite && status.ok() && next < wanted_.size_bytes) {
-      return StartPiece(next);
-    }
-    const std::string message = status.ok() ? "" : std::string(status.message());
-    wanted_.done(wanted_.context, ErrorOf(status), message.c_str());
+    if (IsCopied() && status.ok() && next < wanted_.size_bytes) return StartPiece(next);
+    status_ = status;
+    if (wanted_.polled) return owner_.QueueForPoll(this);
+    CallBack();
+  }
+
+  void CallBack() {
+    const std::string message = status_.ok() ? "" : std::string(status_.message());
+    wanted_.done(wanted_.context, ErrorOf(status_), message.c_str());
     owner_.Return(this);
   }
 
  private:
+  // A vectored read is copied too, so that its many small buffers are one request to the cluster.
+  bool IsCopied() const { return op == block::BlockOp::kWrite || !buffers_.empty(); }
+
+  // Gathers `piece` from the caller's next buffers, or scatters it to them.
+  void Transfer(std::span<uint8_t> piece) {
+    while (!piece.empty()) {
+      while (buffers_[next_buffer_].iov_len == 0) ++next_buffer_;
+      iovec& buffer = buffers_[next_buffer_];
+      const size_t size = std::min(buffer.iov_len, piece.size());
+      if (op == block::BlockOp::kWrite) {
+        std::memcpy(piece.data(), buffer.iov_base, size);
+      } else {
+        std::memcpy(buffer.iov_base, piece.data(), size);
+      }
+      buffer = {static_cast<uint8_t*>(buffer.iov_base) + size, buffer.iov_len - size};
+      piece = piece.subspan(size);
+    }
+  }
+
   void StartPiece(uint64_t at) {
     offset_bytes = wanted_.offset_bytes + at;
     size_bytes = std::min(kCopyBytesMax - offset_bytes % kCopyBytesMax, wanted_.size_bytes - at);
-    payload = about_->device->pool().Copy({wanted_.memory + at, size_bytes});
+    BufferPool& pool = about_->device->pool();
+    if (buffers_.empty()) {
+      payload = pool.Copy({wanted_.memory + at, size_bytes});
+    } else {
+      payload = pool.Allocate(size_bytes);
+      const std::span<uint8_t> piece(payload.data(), size_bytes);
+      if (op == block::BlockOp::kWrite) Transfer(piece);
+      if (op == block::BlockOp::kRead) target = piece;
+    }
     about_->device->Start(this);
   }
 
   Requests& owner_;
   Target* about_ = nullptr;
   Wanted wanted_;
+  std::vector<iovec> buffers_;  // the parts that are not transferred yet
+  size_t next_buffer_ = 0;
+  absl::Status status_;
 };
 
 Requests::Requests(embed::ClientServer& client) : client_(client) {}
@@ -111,10 +155,41 @@ void Requests::Return(Request* request) {
   if (--target.under_way == 0 && target.closing) idle_.notify_all();
 }
 
-void Requests::Close(Target& target) {
+void Requests::QueueForPoll(Request* request) {
+  const std::lock_guard lock(mutex_);
+  Target& target = request->about();
+  if (target.completed.empty()) eventfd_write(target.ready.fd(), 1);
+  target.completed.Push(request);
+  if (target.closing) idle_.notify_all();
+}
+
+int Requests::Poll(Target& target) {
   std::unique_lock lock(mutex_);
+  if (target.completed.empty()) return 0;
+  block::IoQueue completed;
+  completed.Swap(target.completed);
+  eventfd_t ignored = 0;
+  eventfd_read(target.ready.fd(), &ignored);
+  ++target.polling;
+  lock.unlock();
+  int count = 0;
+  for (; !completed.empty(); ++count) static_cast<Request*>(completed.Pop())->CallBack();
+  lock.lock();
+  --target.polling;
+  return count;
+}
+
+bool Requests::Close(Target& target) {
+  std::unique_lock lock(mutex_);
+  if (target.polling > 0) return false;
   target.closing = true;
-  idle_.wait(lock, [&target] { return target.under_way == 0; });
+  while (target.under_way > 0) {
+    idle_.wait(lock, [&target] { return target.under_way == 0 || !target.completed.empty(); });
+    lock.unlock();
+    Poll(target);
+    lock.lock();
+  }
+  return true;
 }
 
 }  // namespace storpool::capi

@@ -1,29 +1,35 @@
 // Carries requests of any thread to the reactor of a client, and their ends back.
 //
-// Invariants: a request that was accepted calls back exactly once, on the reactor, never from
-// within Submit. A volume and its device live while requests of it are under way. In steady state a
-// request allocates nothing: it takes one lock when it is submitted, and one when it has ended;
-// requests that are submitted while the reactor is busy share one wake-up.
+// Invariants: a request that was accepted calls back exactly once, on the reactor or in Poll,
+// never from within Submit. A volume and its device live while requests of it are under way. In
+// steady state a request allocates nothing: it takes one lock when it is submitted, and one when it
+// has ended; requests that are submitted while the reactor is busy share one wake-up.
 #pragma once
 
 #include <condition_variable>
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <span>
 #include <vector>
 
 #include "bindings/c/storpool.h"
 #include "lib/block/block_device.h"
 #include "lib/block/io_queue.h"
 #include "lib/embed/client_server.h"
+#include "lib/env/posix/descriptor.h"
 
 namespace storpool::capi {
 
 // What requests need to know about a volume.
 struct Target {
-  embed::ClientServer::Device device;  // reactor only
-  uint64_t under_way = 0;              // of Requests, like the next
+  // An eventfd that is readable while `completed` is not empty. None: the volume is not polled.
+  const env::Descriptor ready;
+  embed::ClientServer::Device device = nullptr;  // reactor only
+  uint64_t under_way = 0;                        // of Requests, like what follows
   bool closing = false;
+  block::IoQueue completed = {};
+  int polling = 0;  // calls of Poll that are running callbacks
 };
 
 // One request, as its caller has said it.
@@ -34,6 +40,9 @@ struct Wanted {
   uint64_t offset_bytes = 0;
   sp_done done = nullptr;
   void* context = nullptr;
+  bool polled = false;                    // `done` is called by Poll
+  std::span<const iovec> buffers = {};    // instead of `memory`; Submit copies the list
+  std::span<block::Extent> extents = {};  // kBlockStatus: filled from the front
 };
 
 class Requests {
@@ -47,12 +56,15 @@ class Requests {
   // Any thread. False if the target is closing: nothing will be called.
   bool Submit(Target& target, const Wanted& wanted);
   // Waits until nothing of the target is under way; refuses what is submitted from now on. Not on
-  // the reactor.
-  void Close(Target& target);
+  // the reactor. False, with nothing changed, if the caller is a callback in the target's Poll.
+  bool Close(Target& target);
+  // Runs the callbacks of the target's completed polled requests, and returns their number.
+  int Poll(Target& target);
 
  private:
   class Request;
   void StartSubmitted();
+  void QueueForPoll(Request* request);
   void Return(Request* request);
 
   embed::ClientServer& client_;

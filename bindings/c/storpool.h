@@ -33,7 +33,7 @@
  *     that are made while it is busy wake it once. What is written is copied there once; what is
  *     read goes to the caller's memory directly.
  *     A handle may be freed or closed once, when no other thread is in a call with it.
- *     The library blocks all signals on its threads, installs no handler, and raises no SIGPIPE.
+ *     The library's threads take none of the program's signals. It raises no SIGPIPE.
  *
  * FORK
  *     A child of fork() can connect if the parent had freed all its connected clusters before the
@@ -322,8 +322,8 @@ int sp_volume_fd(const sp_volume* volume);
 /*
  * Runs the callbacks of completed requests on the calling thread and returns their number, or an
  * error. If there are none, first waits up to `timeout_ms` (0: not at all; negative: no limit).
- * These callbacks may make blocking calls, except closing their own volume (SP_EDEADLOCK).
- * sp_volume_close() runs the callbacks that are still outstanding.
+ * A signal ends the wait. These callbacks may make blocking calls, except closing their own volume
+ * (SP_EDEADLOCK). sp_volume_close() runs the callbacks that are still outstanding.
  */
 int sp_volume_poll(sp_volume* volume, int64_t timeout_ms);
 

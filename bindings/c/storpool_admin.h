@@ -82,7 +82,7 @@ typedef struct sp_disk {
   uint32_t id;
   uint32_t node;
   const char* fault_set; /* the node's failure domain; "": the node alone */
-  uint64_t size;         /* bytes of the device */
+  uint64_t capacity;     /* bytes available for volume data */
 } sp_disk;
 
 /* A placement group: a named set of disks. */
@@ -135,6 +135,9 @@ int sp_volume_chains(sp_cluster* cluster, const char* name, sp_chain_visitor vis
 
 /* ------------------------------------------------------------------ planning without a cluster */
 
+/* The capacity that a device of this size has as a disk; 0 if it is too small. */
+uint64_t sp_disk_capacity(uint64_t device_size);
+
 typedef struct sp_plan_input {
   const sp_disk* disks;
   size_t disk_count;
@@ -149,7 +152,7 @@ typedef struct sp_plan_result {
   /* With lost nodes, `serving` has the surviving copies and `disks` the chain after the rebuild. */
   const sp_chain* chains;
   size_t chain_count;
-  uint64_t capacity;    /* bytes of volume data that fit, after the rebuild */
+  uint64_t capacity;    /* bytes of volume data until the first disk is full, after the rebuild */
   const char* obstacle; /* why some chains cannot get all their copies back, or "" */
 } sp_plan_result;
 

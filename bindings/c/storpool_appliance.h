@@ -21,6 +21,8 @@ sp_appliance* sp_appliance_new(void);
 /*
  * Before sp_appliance_open(). Copies `value`. Keys:
  *
+ *     admin       "host:port" for storpoolctl and gRPC. Default: a free port of 127.0.0.1. Callers
+ *                 authenticate with the cluster file, DIRECTORY/appliance/cluster.
  *     nbd         "host:port" at which exported volumes are served over NBD. Port 0: any free one.
  *     nbd_tls     a directory of certificates or a file of keys; NBD then requires TLS.
  *     iscsi       "host:port" at which exported volumes are iSCSI targets.
@@ -29,29 +31,30 @@ sp_appliance* sp_appliance_new(void);
 int sp_appliance_set(sp_appliance* appliance, const char* key, const char* value);
 
 /*
- * Before sp_appliance_open(): names a block device or file, in any order. If a new disk's `path`
+ * Before sp_appliance_open(): names a block device or file, in any order. If `path`
  * does not exist and `create_size` is not 0, a file of that many bytes is created.
  */
 int sp_appliance_add_disk(sp_appliance* appliance, const char* path, uint64_t create_size);
 
 /*
- * Creates the cluster in `directory`, or restarts the one that is there. Blank disks are formatted
- * and join the placement group "default". If a known disk is missing or has failed, the appliance
- * logs that and starts without it.
+ * Creates the cluster in `directory`, or restarts the one that is there. Blank disks are formatted.
+ * Disks that are in no placement group join the group "default". If a known disk is missing or has
+ * failed, the appliance logs that and starts without it.
  *
- * Refused, with nothing changed: a disk that holds anything else, a directory with other contents
- * or of a newer release, and a directory, disk or address in use.
+ * Refused, with nothing changed: a disk that holds anything else (SP_EEXIST), a directory of a
+ * newer release, and a directory, disk or address in use.
  */
 int sp_appliance_open(sp_appliance* appliance, const char* directory);
 
 /* The connected cluster, or NULL if the appliance is not open. Do not free it. */
 sp_cluster* sp_appliance_cluster(sp_appliance* appliance);
 
-/* The NBD address, with the port that was bound, or "". Valid while the appliance lives. */
+/* The addresses with the ports that were bound, or "". Valid while the appliance lives. */
+const char* sp_appliance_admin_address(const sp_appliance* appliance);
 const char* sp_appliance_nbd_address(const sp_appliance* appliance);
 
 /*
- * Serves a volume (or a snapshot, read-only) over NBD and iSCSI under its name, also after a
+ * Serves a volume (or a snapshot, read-only) over NBD, under its name, and iSCSI, also after a
  * restart. SP_EINVAL: neither "nbd" nor "iscsi" is set.
  */
 int sp_appliance_export(sp_appliance* appliance, const char* name);

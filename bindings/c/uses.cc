@@ -8,7 +8,8 @@ namespace storpool::capi {
 // A volume may have been renamed while it is open, and another one may have its name by now. Of one
 // that is being opened only that name is known.
 bool Uses::AreOfOne(const Use& a, const Use& b) {
-  if (!a.identity.empty() && !b.identity.empty()) return a.identity == b.identity;
+  if (!a.identity.empty() && !b.identity.empty())
+    return a.identity == b.identity && a.session == b.session;
   return a.name == b.name || a.name == b.identity || a.identity == b.name;
 }
 
@@ -24,9 +25,20 @@ std::optional<Uses::Ref> Uses::Begin(const std::string& name, Deadline deadline)
   return uses_.insert(uses_.end(), use);
 }
 
-void Uses::Opened(Ref use, std::string identity) {
+bool Uses::Opened(Ref use, std::string identity, const void* session, bool exclusive) {
   const std::lock_guard lock(mutex_);
+  const bool conflicts = std::ranges::any_of(uses_, [&](const Use& other) {
+    return other.session == session && (exclusive || other.exclusive);
+  });
   use->identity = std::move(identity);
+  use->session = session;
+  use->exclusive = exclusive && !conflicts;
+  return !conflicts;
+}
+
+bool Uses::IsOpen(const void* session) {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::find(uses_, session, &Use::session) != uses_.end();
 }
 
 absl::Status Uses::End(Ref use, absl::FunctionRef<absl::Status()> detach) {

@@ -16,8 +16,10 @@ namespace storpool::capi {
 
 class Uses {
   struct Use {
-    std::string name;      // by which it is opened
-    std::string identity;  // "~" and its global id; empty until it is open
+    std::string name;               // by which it is opened
+    std::string identity;           // "~" and its global id; empty until it is open
+    const void* session = nullptr;  // its device, once it is open
+    bool exclusive = false;
   };
 
  public:
@@ -25,7 +27,10 @@ class Uses {
 
   // None: the volume was still being detached at the deadline.
   std::optional<Ref> Begin(const std::string& name, Deadline deadline);
-  void Opened(Ref use, std::string identity);
+  // Metadata's write lock belongs to the whole client, so its handles exclude each other here.
+  // False if another handle has the session and either is exclusive; the caller then ends the use.
+  bool Opened(Ref use, std::string identity, const void* session, bool exclusive);
+  bool IsOpen(const void* session);
   // Calls `detach` if nobody else here uses the volume, and returns what it does.
   absl::Status End(Ref use, absl::FunctionRef<absl::Status()> detach);
 

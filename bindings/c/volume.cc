@@ -1,4 +1,10 @@
 // Volumes and their requests, as storpool.h describes them.
+#include <poll.h>
+#include <sys/eventfd.h>
+
+#include <algorithm>
+#include <array>
+#include <climits>
 #include <condition_variable>
 #include <memory>
 #include <mutex>
@@ -7,14 +13,19 @@
 
 #include "absl/strings/str_cat.h"
 #include "bindings/c/cluster.h"
+#include "bindings/c/errors.h"
+#include "bindings/c/extent_merger.h"
 #include "bindings/c/requests.h"
 #include "bindings/c/storpool.h"
 #include "lib/base/limits.h"
 
 using storpool::block::BlockOp;
+using storpool::capi::Access;
 using storpool::capi::Deadline;
 using storpool::capi::DeadlineIn;
 using storpool::capi::LeftUntil;
+using storpool::capi::Missing;
+using storpool::capi::Report;
 using storpool::capi::SignalsBlocked;
 using storpool::capi::Wanted;
 using Device = storpool::embed::ClientServer::Device;
@@ -22,9 +33,9 @@ using Device = storpool::embed::ClientServer::Device;
 struct sp_volume {
   sp_cluster& cluster;
   const std::string name;  // when it was opened
-  const bool read_only;
+  const Access access;
+  storpool::capi::Target target;
   std::string identity = {};  // "~" and its global id: another volume may have its name by now
-  storpool::capi::Target target = {};
   storpool::capi::Uses::Ref use = {};
 };
 
@@ -34,37 +45,6 @@ namespace {
 // an open that was too late cleans up.
 constexpr int64_t kDetachMs = 9'000;
 constexpr int64_t kTakeBackMs = 1000;
-
-absl::Status Open(sp_volume& volume, Deadline deadline) {
-  sp_cluster& cluster = volume.cluster;
-  const auto use = cluster.uses().Begin(volume.name, deadline);
-  if (!use.has_value()) {
-    return absl::DeadlineExceededError(
-        absl::StrCat("volume ", volume.name, " is still being closed by another thread"));
-  }
-  volume.use = *use;
-  const absl::Status attached =
-      cluster.attachments().Attach(volume.name, volume.read_only, deadline);
-  const absl::Status here =
-      !attached.ok() ? attached
-                     : cluster.client()->AwaitDevice(
-                           volume.name, LeftUntil(deadline),
-                           [&volume](Device device) { volume.target.device = std::move(device); });
-  if (here.ok()) {
-    volume.identity = "~" + cluster.client()->GlobalIdOf(volume.name);
-    cluster.uses().Opened(volume.use, volume.identity);
-    return here;
-  }
-  const bool may_come = attached.ok() || absl::IsDeadlineExceeded(attached);
-  cluster.uses()
-      .End(volume.use,
-           [&] {
-             return may_come ? cluster.attachments().Detach(volume.name, DeadlineIn(kTakeBackMs))
-                             : absl::OkStatus();
-           })
-      .IgnoreError();
-  return here;
-}
 
 // Lets go of the device. What is returned lives as long as the volume's session.
 std::weak_ptr<storpool::block::BlockDevice> Release(sp_volume& volume) {
@@ -78,7 +58,6 @@ std::weak_ptr<storpool::block::BlockDevice> Release(sp_volume& volume) {
 
 absl::Status Close(sp_volume& volume) {
   sp_cluster& cluster = volume.cluster;
-  cluster.requests().Close(volume.target);
   const std::weak_ptr<storpool::block::BlockDevice> device = Release(volume);
   return cluster.uses().End(volume.use, [&] {
     if (device.expired()) return absl::OkStatus();
@@ -88,24 +67,78 @@ absl::Status Close(sp_volume& volume) {
   });
 }
 
+absl::Status ConflictsWithLock(const sp_volume& volume) {
+  return absl::FailedPreconditionError(
+      absl::StrCat("volume ", volume.name,
+                   " is already open on this connection, and an exclusive handle must be the only "
+                   "one; close the other handle first"));
+}
+
+bool HasOtherHandle(const sp_volume& volume) {
+  bool is_open = false;
+  const auto look = [&](const Device& device) {
+    is_open = volume.cluster.uses().IsOpen(device.get());
+  };
+  return volume.cluster.client()->AwaitDevice(volume.name, {}, look).ok() && is_open;
+}
+
+absl::Status Open(sp_volume& volume, Deadline deadline) {
+  sp_cluster& cluster = volume.cluster;
+  const bool exclusive = volume.access == Access::kExclusive;
+  // Before the attach, which would lock the other handle's attachment.
+  if (exclusive && HasOtherHandle(volume)) return ConflictsWithLock(volume);
+  const auto use = cluster.uses().Begin(volume.name, deadline);
+  if (!use.has_value()) {
+    return absl::DeadlineExceededError(
+        absl::StrCat("volume ", volume.name, " is still being closed by another thread"));
+  }
+  volume.use = *use;
+  const absl::Status attached = cluster.attachments().Attach(volume.name, volume.access, deadline);
+  const absl::Status here =
+      !attached.ok() ? attached
+                     : cluster.client()->AwaitDevice(
+                           volume.name, LeftUntil(deadline),
+                           [&volume](Device device) { volume.target.device = std::move(device); });
+  if (here.ok()) {
+    volume.identity = "~" + cluster.client()->GlobalIdOf(volume.name);
+    if (cluster.uses().Opened(volume.use, volume.identity, volume.target.device.get(), exclusive)) {
+      return here;
+    }
+    Close(volume).IgnoreError();
+    return ConflictsWithLock(volume);
+  }
+  const bool may_come = attached.ok() || absl::IsDeadlineExceeded(attached);
+  cluster.uses()
+      .End(volume.use,
+           [&] {
+             return may_come ? cluster.attachments().Detach(volume.name, DeadlineIn(kTakeBackMs))
+                             : absl::OkStatus();
+           })
+      .IgnoreError();
+  return here;
+}
+
 // Any thread. SP_OK: done will be called.
 int Submit(sp_volume* volume, const Wanted& wanted) {
-  if (volume == nullptr) return SP_EINVAL;
-  if (storpool::capi::IsForked()) return SP_EUNAVAILABLE;
+  if (volume == nullptr) return Missing("volume");
+  if (storpool::capi::IsForked()) return Report(storpool::capi::ForkedError());
   sp_cluster& cluster = volume->cluster;
   const auto invalid = [&](const char* what) {
     return cluster.Failed(SP_EINVAL, absl::StrCat("volume ", volume->name, ": ", what));
   };
   const bool copies = wanted.op == BlockOp::kRead || wanted.op == BlockOp::kWrite;
   if (wanted.done == nullptr) return invalid("the request has no callback");
-  if (copies && wanted.memory == nullptr) return invalid("the request has no buffer");
+  if (copies && wanted.memory == nullptr && wanted.buffers.empty()) {
+    return invalid("the request has no buffer");
+  }
   if (wanted.op != BlockOp::kFlush &&
       (wanted.size_bytes == 0 || wanted.size_bytes % storpool::kSectorBytes != 0 ||
        wanted.offset_bytes % storpool::kSectorBytes != 0)) {
     return invalid("offset and size must be multiples of 512, and size must not be 0");
   }
-  const bool changes = wanted.op != BlockOp::kRead && wanted.op != BlockOp::kFlush;
-  if (changes && volume->read_only) {
+  const bool changes = wanted.op != BlockOp::kRead && wanted.op != BlockOp::kFlush &&
+                       wanted.op != BlockOp::kBlockStatus;
+  if (changes && volume->access == Access::kReadOnly) {
     return cluster.Failed(SP_EACCES,
                           absl::StrCat("volume ", volume->name, " was opened for reading only"));
   }
@@ -136,7 +169,7 @@ void EndWaiting(void* context, int error, const char* message) {
 }
 
 int SubmitAndWait(sp_volume* volume, Wanted wanted) {
-  if (volume == nullptr) return SP_EINVAL;
+  if (volume == nullptr) return Missing("volume");
   if (const int why = volume->cluster.WhyNotWait(); why != SP_OK) return why;
   Waiting waiting;
   wanted.done = EndWaiting;
@@ -160,10 +193,42 @@ Wanted Writes(const void* buffer, size_t size, uint64_t offset) {
 
 Wanted Clears(BlockOp op, uint64_t size, uint64_t offset) { return {op, nullptr, size, offset}; }
 
-Wanted CallingBack(Wanted wanted, sp_done done, void* context) {
+// An invalid list gives a request without a buffer, which Submit refuses.
+Wanted Vectored(BlockOp op, const iovec* buffers, int count, uint64_t offset) {
+  Wanted wanted = {op, nullptr, 0, offset};
+  if (buffers == nullptr || count <= 0) return wanted;
+  const std::span<const iovec> list(buffers, count);
+  for (const iovec& buffer : list) {
+    if (buffer.iov_base == nullptr && buffer.iov_len > 0) return wanted;
+    if (__builtin_add_overflow(wanted.size_bytes, buffer.iov_len, &wanted.size_bytes))
+      return wanted;
+  }
+  if (count == 1) {
+    wanted.memory = static_cast<uint8_t*>(buffers->iov_base);
+  } else {
+    wanted.buffers = list;
+  }
+  return wanted;
+}
+
+int SubmitAsync(sp_volume* volume, Wanted wanted, sp_done done, void* context) {
   wanted.done = done;
   wanted.context = context;
-  return wanted;
+  wanted.polled = volume != nullptr && volume->target.ready.fd() >= 0;
+  return Submit(volume, wanted);
+}
+
+std::optional<Access> AccessOf(int mode) {
+  switch (mode & ~SP_POLLED) {
+    case SP_READ_ONLY:
+      return Access::kReadOnly;
+    case SP_READ_WRITE:
+      return Access::kReadWrite;
+    case SP_READ_WRITE | SP_EXCLUSIVE:
+      return Access::kExclusive;
+    default:
+      return std::nullopt;
+  }
 }
 
 }  // namespace
@@ -173,9 +238,10 @@ Wanted CallingBack(Wanted wanted, sp_done done, void* context) {
 int sp_volume_open(sp_cluster* cluster, const char* name, int mode, int64_t timeout_ms,
                    sp_volume** volume) {
   if (volume != nullptr) *volume = nullptr;
-  if (cluster == nullptr) return SP_EINVAL;
+  if (cluster == nullptr) return Missing("cluster");
   if (const int why = cluster->WhyNotWait(); why != SP_OK) return why;
-  if (name == nullptr || volume == nullptr || (mode != SP_READ_ONLY && mode != SP_READ_WRITE)) {
+  const std::optional<Access> access = AccessOf(mode);
+  if (name == nullptr || volume == nullptr || !access.has_value()) {
     return cluster->Failed(SP_EINVAL,
                            "the name or the output pointer is null, or the mode is unknown");
   }
@@ -183,7 +249,13 @@ int sp_volume_open(sp_cluster* cluster, const char* name, int mode, int64_t time
     return cluster->Failed(SP_EUNAVAILABLE, "not connected: call sp_cluster_connect first");
   }
   const SignalsBlocked blocked;
-  auto opened = std::unique_ptr<sp_volume>(new sp_volume{*cluster, name, mode == SP_READ_ONLY});
+  const bool polled = (mode & SP_POLLED) != 0;
+  const int ready = polled ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK) : -1;
+  if (polled && ready < 0) {
+    return cluster->Failed(SP_EUNAVAILABLE, "the process has no free file descriptor to poll");
+  }
+  auto opened = std::unique_ptr<sp_volume>(
+      new sp_volume{*cluster, name, *access, {storpool::env::Descriptor(ready)}});
   const absl::Status status = Open(*opened, DeadlineIn(timeout_ms));
   if (!status.ok()) return cluster->Failed(status);
   cluster->open_volumes.fetch_add(1);
@@ -204,6 +276,9 @@ int sp_volume_close(sp_volume* volume) {
   if (volume == nullptr) return SP_OK;
   sp_cluster& cluster = volume->cluster;
   if (const int why = cluster.WhyNotWait(); why != SP_OK) return why;
+  if (!cluster.requests().Close(volume->target)) {
+    return cluster.Failed(SP_EDEADLOCK, "a callback cannot close its own volume");
+  }
   const SignalsBlocked blocked;
   const absl::Status status = Close(*volume);
   delete volume;
@@ -231,23 +306,79 @@ int sp_flush(sp_volume* volume) { return SubmitAndWait(volume, Clears(BlockOp::k
 
 int sp_aio_read(sp_volume* volume, void* buffer, size_t size, uint64_t offset, sp_done done,
                 void* context) {
-  return Submit(volume, CallingBack(Reads(buffer, size, offset), done, context));
+  return SubmitAsync(volume, Reads(buffer, size, offset), done, context);
 }
 
 int sp_aio_write(sp_volume* volume, const void* buffer, size_t size, uint64_t offset, sp_done done,
                  void* context) {
-  return Submit(volume, CallingBack(Writes(buffer, size, offset), done, context));
+  return SubmitAsync(volume, Writes(buffer, size, offset), done, context);
 }
 
 int sp_aio_trim(sp_volume* volume, uint64_t size, uint64_t offset, sp_done done, void* context) {
-  return Submit(volume, CallingBack(Clears(BlockOp::kTrim, size, offset), done, context));
+  return SubmitAsync(volume, Clears(BlockOp::kTrim, size, offset), done, context);
 }
 
 int sp_aio_write_zeroes(sp_volume* volume, uint64_t size, uint64_t offset, sp_done done,
                         void* context) {
-  return Submit(volume, CallingBack(Clears(BlockOp::kWriteZeroes, size, offset), done, context));
+  return SubmitAsync(volume, Clears(BlockOp::kWriteZeroes, size, offset), done, context);
 }
 
 int sp_aio_flush(sp_volume* volume, sp_done done, void* context) {
-  return Submit(volume, CallingBack(Clears(BlockOp::kFlush, 0, 0), done, context));
+  return SubmitAsync(volume, Clears(BlockOp::kFlush, 0, 0), done, context);
+}
+
+int sp_readv(sp_volume* volume, const iovec* buffers, int count, uint64_t offset) {
+  return SubmitAndWait(volume, Vectored(BlockOp::kRead, buffers, count, offset));
+}
+
+int sp_aio_readv(sp_volume* volume, const iovec* buffers, int count, uint64_t offset, sp_done done,
+                 void* context) {
+  return SubmitAsync(volume, Vectored(BlockOp::kRead, buffers, count, offset), done, context);
+}
+
+int sp_writev(sp_volume* volume, const iovec* buffers, int count, uint64_t offset) {
+  return SubmitAndWait(volume, Vectored(BlockOp::kWrite, buffers, count, offset));
+}
+
+int sp_aio_writev(sp_volume* volume, const iovec* buffers, int count, uint64_t offset, sp_done done,
+                  void* context) {
+  return SubmitAsync(volume, Vectored(BlockOp::kWrite, buffers, count, offset), done, context);
+}
+
+int sp_extents(sp_volume* volume, uint64_t size, uint64_t offset, sp_extent_visitor visit,
+               void* context) {
+  if (visit == nullptr) return Missing("visit");
+  storpool::capi::ExtentMerger merger(visit, context);
+  do {
+    std::array<storpool::block::Extent, 512> extents;
+    Wanted wanted = {BlockOp::kBlockStatus, nullptr, size, offset};
+    wanted.extents = extents;
+    if (const int error = SubmitAndWait(volume, wanted)) return error;
+    for (const auto& [length, is_hole] : extents) {
+      if (length == 0) break;
+      if (const int stop = is_hole ? merger.Flush() : merger.Add(offset, length)) return stop;
+      offset += length;
+      size -= length;
+    }
+  } while (size > 0);
+  return merger.Flush();
+}
+
+int sp_volume_fd(const sp_volume* volume) {
+  if (volume == nullptr) return Missing("volume");
+  if (storpool::capi::IsForked()) return Report(storpool::capi::ForkedError());
+  if (volume->target.ready.fd() >= 0) return volume->target.ready.fd();
+  return volume->cluster.Failed(SP_EINVAL,
+                                "volume " + volume->name + " was not opened for polling");
+}
+
+int sp_volume_poll(sp_volume* volume, int64_t timeout_ms) {
+  const int fd = sp_volume_fd(volume);
+  if (fd < 0) return fd;
+  if (const int why = volume->cluster.WhyNotWait(); why != SP_OK) return why;
+  const int count = volume->cluster.requests().Poll(volume->target);
+  if (count > 0 || timeout_ms == 0) return count;
+  pollfd ready = {fd, POLLIN, 0};
+  poll(&ready, 1, static_cast<int>(std::clamp<int64_t>(timeout_ms, -1, INT_MAX)));
+  return volume->cluster.requests().Poll(volume->target);
 }

@@ -1,0 +1,141 @@
+#include "bindings/c/host.h"
+
+#include <grpc/grpc.h>
+#include <grpc/support/log.h>
+#include <openssl/crypto.h>
+#include <pthread.h>
+
+#include <atomic>
+#include <chrono>
+#include <climits>
+#include <mutex>
+#include <string>
+#include <thread>
+
+#include "bindings/c/storpool.h"
+
+namespace storpool::capi {
+namespace {
+
+static_assert(static_cast<int>(env::LogLevel::kDebug) == SP_LOG_DEBUG &&
+              static_cast<int>(env::LogLevel::kError) == SP_LOG_ERROR);
+
+struct Logger {
+  std::atomic<int> level = INT_MAX;
+  std::mutex mutex;  // guards what follows, and is held during a call
+  sp_logger function = nullptr;
+  void* context = nullptr;
+} host_logger;
+
+void LogToHost(int level, std::string_view component, std::string_view text) {
+  if (level < host_logger.level) return;
+  const std::lock_guard lock(host_logger.mutex);
+  if (host_logger.function == nullptr) return;
+  host_logger.function(host_logger.context, level, std::string(component).c_str(),
+                       std::string(text).c_str());
+}
+
+void LogFromGrpc(gpr_log_func_args* line) {
+  int level = SP_LOG_ERROR;
+  if (line->severity == GPR_LOG_SEVERITY_INFO) level = SP_LOG_INFO;
+  if (line->severity == GPR_LOG_SEVERITY_DEBUG) level = SP_LOG_DEBUG;
+  LogToHost(level, "grpc", line->message);
+}
+
+constexpr std::chrono::seconds kGrpcShutdownLimit{5};
+
+struct GrpcState {
+  std::atomic<bool> is_inherited = false;
+  std::mutex mutex;  // guards what follows, and is held across fork()
+  int users = 0;
+  bool is_running = false;
+  std::chrono::steady_clock::time_point released;
+} grpc_state;
+
+// gRPC shuts down on a thread of its own, shortly after its last user has gone.
+void BeforeFork() {
+  grpc_state.mutex.lock();
+  if (grpc_state.users > 0 || grpc_state.is_inherited) return;
+  while (true) {
+    grpc_state.is_running = grpc_is_initialized() != 0;
+    if (!grpc_state.is_running) return;
+    if (std::chrono::steady_clock::now() > grpc_state.released + kGrpcShutdownLimit) return;
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  }
+}
+
+void AfterForkInParent() { grpc_state.mutex.unlock(); }
+
+void AfterForkInChild() {
+  grpc_state.is_inherited = grpc_state.is_running;
+  grpc_state.mutex.unlock();
+}
+
+}  // namespace
+
+SignalsBlocked::SignalsBlocked() {
+  sigset_t all;
+  sigfillset(&all);
+  sigdelset(&all, SIGBUS);  // the NVMe driver handles it when a drive is pulled; blocked, it kills
+  pthread_sigmask(SIG_BLOCK, &all, &before_);
+}
+
+SignalsBlocked::~SignalsBlocked() {
+  sigset_t ours;
+  sigemptyset(&ours);
+  for (const int signal : {SIGPIPE, SIGXFSZ}) {
+    if (sigismember(&before_, signal) == 0) sigaddset(&ours, signal);
+  }
+  const timespec no_wait = {};
+  while (sigtimedwait(&ours, nullptr, &no_wait) > 0) continue;
+  pthread_sigmask(SIG_SETMASK, &before_, nullptr);
+}
+
+GrpcUse::GrpcUse() {
+  // Our threads, and handles in the host's static variables, use TLS until the process is gone.
+  OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
+  // Fork handlers run in reverse order of registration, and ours must run before those that gRPC
+  // registers when it first starts.
+  grpc_init();
+  static std::once_flag once;
+  std::call_once(once, pthread_atfork, BeforeFork, AfterForkInParent, AfterForkInChild);
+  const std::lock_guard lock(grpc_state.mutex);
+  ++grpc_state.users;
+  grpc_state.is_running = true;
+}
+
+GrpcUse::~GrpcUse() {
+  grpc_shutdown();
+  const std::lock_guard lock(grpc_state.mutex);
+  --grpc_state.users;
+  grpc_state.released = std::chrono::steady_clock::now();
+}
+
+bool IsForked() { return grpc_state.is_inherited; }
+
+absl::Status ForkedError() {
+  return absl::UnavailableError(
+      "this process was forked while its parent was connected to a cluster: free all handles "
+      "before the fork, or exec a program in the child");
+}
+
+bool HostLog::Enabled(env::LogLevel level) const {
+  return static_cast<int>(level) >= host_logger.level ||
+         (second_ != nullptr && second_->Enabled(level));
+}
+
+void HostLog::Log(env::LogLevel level, std::string_view component, std::string_view text) {
+  if (second_ != nullptr) second_->Log(level, component, text);
+  LogToHost(static_cast<int>(level), component, text);
+}
+
+extern "C" void sp_set_logger(int level, sp_logger logger, void* context) {
+  if (IsForked()) return;  // nothing logs here, and a thread of the parent may hold the mutex
+  const std::lock_guard lock(host_logger.mutex);
+  host_logger.level = logger == nullptr ? INT_MAX : level;
+  host_logger.function = logger;
+  host_logger.context = context;
+  gpr_set_log_function(logger == nullptr ? nullptr : LogFromGrpc);
+}
+
+}  // namespace storpool::capi
