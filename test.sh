@@ -239,7 +239,11 @@ run_full() {
   begin tidy bash -c "$tidy"'; status=$?; "$@" &>/dev/null; exit $status' - \
     bazel "${second_bazel[@]}" build --keep_going "${san[@]}"
   run_cluster
-  checks embed tests/workspace/build.sh
+  if [[ $tier == all ]]; then
+    checks embed tests/workspace/build.sh --whole
+  else
+    checks embed tests/workspace/build.sh
+  fi
   finish tidy  # before .bazel/bin points to another compiler's output
   startup=("${second_bazel[@]}")
   phase san "${san[@]}"

@@ -1,8 +1,8 @@
 #!/bin/bash
-# Builds another workspace that uses this one, and runs its program. Usage: build.sh [--whole]
-# Without --whole that program has messages only, and the rest is analyzed.
+# Builds another workspace that fetches this tree from a git URL. Usage: build.sh [--whole]
+# --whole starts the example appliance twice; without it, only a program of messages is compiled.
 set -euo pipefail
-cd "$(dirname "$(realpath "$0")")"
+root=$(realpath "$(dirname "$(realpath "$0")")/../..")
 
 case ${1:-} in
   --whole) whole=1 ;;
@@ -14,13 +14,30 @@ case ${1:-} in
 esac
 
 # A server of its own, which ends with the script.
-base=$(mktemp -d)
-trap 'bazel --output_base="$base" shutdown; chmod -R u+w "$base"; rm -rf "$base"' EXIT
+scratch=$(mktemp -d)
+base=$scratch/output
+cp -r "$root/tests/workspace" "$scratch/workspace"
+cd "$scratch/workspace"
+trap 'bazel --output_base="$base" shutdown; chmod -R u+w "$scratch"; rm -rf "$scratch"' EXIT
 run() { bazel --output_base="$base" "$@" --curses=no --color=no --show_progress_rate_limit=60; }
+
+# The tree as it is now, with uncommitted changes, becomes the only commit of a repository.
+origin() {
+  GIT_CONFIG_GLOBAL=/dev/null git -C "$root" --git-dir="$scratch/origin.git" --work-tree="$root" \
+    -c user.name=test -c user.email=test@example.com "$@"
+}
+git init --quiet --bare "$scratch/origin.git"
+origin add --all
+origin commit --quiet --message="The tree under test"
+sed -i "s|\"COMMIT\"|\"$(origin rev-parse HEAD)\"|; s|\"URL\"|\"file://$scratch/origin.git\"|" \
+  WORKSPACE
+# Files have other paths here than in the tree's own build, so the cache helps from the second run.
+echo "try-import $root/.cache/bazelrc" >>.bazelrc
 
 build() {
   if [[ -n $whole ]]; then
-    run run //:appliance
+    run build //:appliance &&
+      TEST_TMPDIR=$scratch "$root/docs/examples/appliance_test.sh" bazel-bin/appliance
   else
     run build --nobuild //... && run run //:messages
   fi

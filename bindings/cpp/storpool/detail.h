@@ -1,0 +1,62 @@
+// Adapters between the C API and C++. Not part of the API.
+#pragma once
+
+#include <storpool.h>
+#include <storpool/result.h>
+
+#include <memory>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+namespace storpool::inline v1::detail {
+
+using Connection = std::shared_ptr<sp_cluster>;
+
+inline Error LastError(int code) { return {static_cast<ErrorCode>(code), sp_last_message()}; }
+
+inline Result<> Check(int code) { return code == SP_OK ? Result<>() : LastError(code); }
+
+// Calls list(arguments..., visitor, context), and converts each item that it visits to a T.
+template <class T, class Convert, class List, class... Arguments>
+Result<std::vector<T>> Collect(Convert convert, List list, Arguments... arguments) {
+  std::vector<T> items;
+  auto add = [&](auto... item) { items.push_back(convert(item...)); };
+  using Add = decltype(add);
+  const auto visit = [](void* context, auto... item) -> int {
+    (*static_cast<Add*>(context))(item...);
+    return 0;
+  };
+  if (const int code = list(arguments..., visit, &add)) return LastError(code);
+  return items;
+}
+
+template <class T>
+Result<T> Single(Result<std::vector<T>> items) {
+  if (!items) return items.error();
+  return std::move(items->front());
+}
+
+template <class Done, bool kOwned>
+void Complete(void* context, int code, const char* message) noexcept {
+  Done* const done = static_cast<Done*>(context);
+  const std::unique_ptr<Done> owner(kOwned ? done : nullptr);
+  (*done)(code == SP_OK ? Result<>() : Error(static_cast<ErrorCode>(code), message));
+}
+
+// Calls submit(arguments..., callback, context) for a callable or a pointer to one.
+template <class Done, class Function, class... Arguments>
+Result<> Submit(Done done, Function submit, Arguments... arguments) {
+  using Pointee = std::remove_pointer_t<Done>;
+  if constexpr (std::is_pointer_v<Done> && std::is_object_v<Pointee>) {
+    return Check(submit(arguments..., Complete<Pointee, false>,
+                        const_cast<std::remove_cv_t<Pointee>*>(done)));
+  } else {
+    auto* const owned = new Done(std::move(done));
+    Result<> result = Check(submit(arguments..., Complete<Done, true>, owned));
+    if (!result) delete owned;
+    return result;
+  }
+}
+
+}  // namespace storpool::inline v1::detail
