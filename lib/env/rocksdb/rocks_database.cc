@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <rocksdb/comparator.h>
 #include <rocksdb/db.h>
+#include <rocksdb/table.h>
 #include <rocksdb/utilities/checkpoint.h>
 #include <unistd.h>
 
@@ -72,6 +73,11 @@ rocksdb::ColumnFamilyOptions OptionsOf(const std::string& family) {
   static const auto& order = *new OrderOfNewerRelease;
   rocksdb::ColumnFamilyOptions options;
   if (LevelOfFamily(family) > 0) options.comparator = &order;
+  // RocksDB 9 defaults to a format that 7.8 cannot read. Stores and backups must move between
+  // programs built with either.
+  rocksdb::BlockBasedTableOptions table;
+  table.format_version = 5;
+  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
   return options;
 }
 
