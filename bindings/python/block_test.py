@@ -1,0 +1,175 @@
+"""storpool.block, installed from a wheel beside StorPool's own package, against real daemons."""
+import asyncio
+import errno
+import importlib
+import io
+import os
+import random
+import subprocess
+import sys
+import tarfile
+import tempfile
+import unittest
+
+from tests.docs import manual
+from tests.integration.fixture import MIB, RunningCluster
+
+WHEELS = os.environ.get("STORPOOL_WHEELS", "/var/tmp/storpool-wheels")
+
+
+def install(directory):
+    wheel = subprocess.check_output(
+        ["bindings/python/wheel.sh", directory, "1", f"linux_{os.uname().machine}",
+         "bindings/c/libstorpool.so.0"], text=True).strip()
+    subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--no-index", "--no-compile",
+                    f"--find-links={WHEELS}", f"--target={directory}", wheel, "storpool"],
+                   check=True)
+    # The sources are beside this file, and must not be found instead.
+    sys.path = [directory, *(path for path in sys.path if not path.endswith("bindings/python"))]
+    return importlib.import_module("storpool.block")
+
+
+class BlockTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.site = cls.enterClassContext(tempfile.TemporaryDirectory())
+        cls.block = install(cls.site)
+        cls.daemons = cls.enterClassContext(RunningCluster(size_mib=32))
+        cls.cluster = cls.enterClassContext(cls.connect())
+
+    @classmethod
+    def connect(cls):
+        return cls.block.connect(metadata=cls.daemons.metadata_address,
+                                 cluster=cls.daemons.cluster_file)
+
+    def setUp(self):
+        self.name = self.id().rsplit(".", 1)[1]
+        self.volume = self.cluster.volumes.create(self.name, "64M", template="t")
+
+    def python(self, program):
+        return subprocess.check_output([sys.executable, "-c", program], text=True, timeout=120,
+                                       stderr=subprocess.STDOUT, cwd=self.site, env={
+            "STORPOOL_METADATA": self.daemons.metadata_address,
+            "STORPOOL_CLUSTER": self.daemons.cluster_file})
+
+    def test_readme_example_beside_storpools_package(self):
+        self.daemons.ctl("template", "three", "create", "replication", "3")
+        example, = manual.blocks("bindings/python/README.md", "Example")
+        self.assertEqual(self.python("import storpool.spapi\n" + example), "hello world\n")
+
+    def test_unaligned_io_matches_a_memory_file(self):
+        chance, model = random.Random(1), io.BytesIO(bytes(16384))
+        with self.volume.open("r+b") as disk:
+            for _ in range(200):
+                offset, size = (chance.randrange(1, 8) * 512 + chance.choice((-512, -1, 0, 1, 77))
+                                for _ in range(2))
+                self.assertEqual(disk.seek(offset), model.seek(offset))
+                if chance.random() < 0.5:
+                    data = bytearray(chance.randbytes(size))
+                    self.assertEqual(disk.write(data), model.write(data))
+                else:
+                    self.assertEqual(disk.read(size), model.read(size))
+                self.assertEqual(disk.tell(), model.tell())
+
+    def test_end_of_the_volume(self):
+        with self.volume.open("r+b") as disk:
+            disk.seek(-3, os.SEEK_END)
+            self.assertRaises(self.block.NoSpaceError, disk.write, b"four")
+            self.assertEqual(disk.read(), bytes(3))
+            self.assertEqual(disk.read(1), b"")
+            self.volume.resize("96 MiB")
+            self.daemons.wait("the file has grown", lambda: disk.size == 96 * MIB)
+            self.assertEqual(disk.write(b"four"), 4)
+
+    def test_standard_library_accepts_the_file(self):
+        with self.volume.open("r+b") as disk, tarfile.open(fileobj=disk, mode="w") as archive:
+            archive.addfile(tarfile.TarInfo("member"))
+        with io.BufferedReader(self.volume.open()) as disk, tarfile.open(fileobj=disk) as archive:
+            self.assertEqual(archive.getnames(), ["member"])
+
+    def test_snapshots_clones_and_extents(self):
+        with self.volume.open("r+b") as disk:
+            disk.write(b"a" * MIB)
+            first = self.volume.snapshot("first")
+            disk.seek(40 * MIB)
+            disk.write(b"b" * MIB)
+            second = self.volume.snapshot("second")
+            self.assertEqual(disk.extents(), [(0, MIB), (40 * MIB, MIB)])
+            disk.trim(0, 4096)
+            disk.seek(4095)
+            self.assertEqual(disk.read(2), b"\0a")
+        self.assertEqual(second.changes(since=first), [(40 * MIB, MIB)])
+        clone = first.clone("clone")
+        with clone.open() as disk:
+            self.assertEqual(disk.read(2), b"aa")
+        info = clone.info()
+        self.assertEqual((info.parent, info.size, info.replication), ("first", 64 * MIB, 3))
+        self.assertIn(clone, list(self.cluster.volumes))
+        self.assertIn(second, list(self.cluster.snapshots))
+        self.assertNotIn("first", self.cluster.volumes)
+        clone.delete()
+        second.delete()
+        self.assertNotIn("clone", self.cluster.volumes)
+        self.assertNotIn(second, list(self.cluster.snapshots))
+
+    def test_ensure_and_generic_call(self):
+        self.assertEqual(self.cluster.volumes.ensure(self.name, "64M", template="t"), self.volume)
+        with self.assertRaises(self.block.AlreadyExistsError):
+            self.cluster.volumes.ensure(self.name, "1G", template="t")
+        answer = self.cluster.call("VolumeList", filter={"name_prefix": self.name})
+        self.assertEqual([one["volume"]["name"] for one in answer["volumes"]], [self.name])
+
+    def test_errors(self):
+        with self.assertRaisesRegex(self.block.NotFoundError, "absent") as caught:
+            self.cluster.volumes["absent"]
+        self.assertEqual(caught.exception.errno, errno.ENOENT)
+        create = self.cluster.volumes.create
+        self.assertRaises(FileExistsError, create, self.name, "1G", template="t")
+        for name, size in (("a\0b", MIB), ("a", -MIB), ("a", (1 << 64) + MIB), ("a", "1 ton")):
+            self.assertRaises(ValueError, create, name, size, template="t")
+        self.assertRaises(ValueError, self.volume.open, "w")
+        self.assertRaisesRegex(ValueError, "colour", self.block.connect, colour="red")
+        with self.volume.open() as disk:
+            self.assertRaises(io.UnsupportedOperation, disk.write, b"a")
+        self.assertRaisesRegex(ValueError, "closed", disk.read, 1)
+
+    def test_write_lock_ends_by_a_forced_detach(self):
+        with self.connect() as other:
+            holder = other.volumes[self.name].open("r+b", exclusive=True)
+            self.assertRaises(self.block.BusyError, self.volume.open, "r+b")
+            self.volume.detach(force=True)
+            self.assertRaises(self.block.FencedError, holder.write, bytes(512))
+        self.assertTrue(holder.closed)
+
+    def test_exit_closes_what_is_open(self):
+        self.assertEqual(self.python(
+            "from storpool import block\n"
+            f"disk = block.connect().volumes['{self.name}'].open('r+b', exclusive=True)\n"
+            "disk.write(b'kept')"), "")
+        with self.volume.open("r+b", exclusive=True) as disk:
+            self.assertEqual(disk.read(4), b"kept")
+
+    def test_asyncio(self):
+        blocks = {i * 4096: bytes([i]) * 4096 for i in range(1, 65)}
+
+        async def use():
+            async with self.volume.open_async("r+b") as device:
+                await asyncio.gather(*(device.write(*item) for item in blocks.items()))
+                self.assertEqual(await asyncio.gather(*(device.read(at, 4096) for at in blocks)),
+                                 list(blocks.values()))
+                await device.trim(4096, 512)
+                self.assertEqual(await device.read(4096, 512), bytes(512))
+                for offset in (1, device.size):
+                    with self.assertRaises(self.block.InvalidArgumentError):
+                        await device.read(offset, 512)
+                cancelled = asyncio.create_task(device.read(0, 8 * MIB))
+                unfinished = asyncio.create_task(device.read(8192, 4096))
+                await asyncio.sleep(0)
+                cancelled.cancel()
+            self.assertEqual(await unfinished, blocks[8192])
+
+        asyncio.run(use())
+
+
+if __name__ == "__main__":
+    unittest.main()
