@@ -1,17 +1,17 @@
 #!/bin/bash
 # Puts programs, units, manual pages, completion and the library where a system looks for them.
-# tools/debian/packages.sh makes packages of what this installs: here is the one list of files.
+# tools/package/packages.sh makes packages of what this installs: here is the one list of files.
 set -euo pipefail
 
 usage() {
   cat <<'END'
-Usage: bazel run -c opt //:install -- [--prefix=/usr/local] [--destdir=FOLDER] [--remove]
+Usage: bazel run //:install -- [--prefix=/usr/local] [--destdir=FOLDER] [--remove]
 
 Installs storpoolctl (also as storpool), storpool_confget, storpool_disk, the daemons
 storpool_metadata, storpool_node, storpool_client and storpool_csi, their manual pages, completion
 for bash and zsh, units for systemd, manifests for Kubernetes, and share/storpool/storpool.conf, to
-be copied to /etc; of the library libstorpool.so, storpool.h, libstorpool.pc for pkg-config, and the
-.proto files of the API.
+be copied to /etc; libstorpool.so and libstorpool_appliance.so with their C and C++ headers and
+files for CMake and pkg-config; and the .proto files of the API.
 
   --prefix=FOLDER   below which bin/, lib/, include/ and share/ lie
   --destdir=FOLDER  goes before all of that, for those who make packages
@@ -96,9 +96,17 @@ file 644 cli/completion/storpoolctl.bash "$completions/storpoolctl"
 also "$completions/storpoolctl" storpool
 file 644 cli/completion/_storpoolctl share/zsh/site-functions/_storpoolctl
 
-file 644 bindings/c/libstorpool.so.0 lib/libstorpool.so.0
-also lib/libstorpool.so.0 libstorpool.so
-file 644 bindings/c/storpool.h include/storpool.h
+for library in libstorpool libstorpool_appliance; do
+  file 644 "bindings/c/$library.so.0" "lib/$library.so.0"
+  also "lib/$library.so.0" "$library.so"
+done
+for header in bindings/c/storpool*.h bindings/cpp/storpool/*.h; do
+  file 644 "$header" "include/${header#bindings/*/}"
+done
+for script in storpool-config{,-version}.cmake; do
+  file 644 "tools/package/$script" "lib/cmake/storpool/$script"
+done
+naming_prefix tools/package/libstorpool_appliance.pc lib/pkgconfig/libstorpool_appliance.pc
 naming_prefix bindings/c/libstorpool.pc lib/pkgconfig/libstorpool.pc
 for proto in proto/storpool/v1/*.proto; do
   file 644 "$proto" "include/${proto#proto/}"

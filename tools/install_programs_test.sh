@@ -47,6 +47,12 @@ if gcc "$folder/x.c" "${flags[@]}" -o "$folder/x"; then
 else
   fail "nothing compiles against the library"
 fi
+cmake -S tests/packages/cmake -B "$folder/cmake" -DCMAKE_PREFIX_PATH="$folder/here" \
+  -DSOURCE="$PWD/docs/examples/appliance.cc" && cmake --build "$folder/cmake" ||
+  fail "CMake cannot build the example appliance"
+for start in first second; do
+  "$folder/cmake/appliance" "$folder/box" || fail "the appliance's $start start ends with $?"
+done
 protoc -I"$folder/here/include" --descriptor_set_out="$folder/x" storpool/v1/service.proto ||
   fail "the .proto files do not find each other"
 SYSTEMD_UNIT_PATH=$folder/here/lib/systemd/system: systemd-analyze verify --man=no \

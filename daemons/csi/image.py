@@ -112,8 +112,8 @@ def main() -> None:
         with tempfile.TemporaryDirectory() as folder:
             said_by("dpkg-deb", "--extract", options.package, folder)
             files = files_for(folder + PROGRAM)
-            notice = "/usr/share/doc/storpool/copyright"
-            layer = layer_of(files | {notice: folder + notice})
+            notices = glob.glob(f"{folder}/usr/share/doc/storpool/*")
+            layer = layer_of(files | {path.removeprefix(folder): path for path in notices})
         version = said_by("dpkg-deb", "--field", options.package, "Version")
         with open(options.out, "wb") as out:
             out.write(image_of(layer, version))

@@ -24,7 +24,7 @@ holds() {
 
 make=$1 version=$2
 for out in a b; do
-  "$make" --out="$folder/$out" >/dev/null || fail "it ends with $?"
+  "$make" --system-libraries --out="$folder/$out" >/dev/null || fail "it ends with $?"
 done
 diff -r "$folder/a" "$folder/b" || fail "the same sources make other packages"
 
@@ -33,8 +33,9 @@ holds storpool etc/storpool.conf usr/bin/storpool{,ctl,_confget,_disk,_metadata,
   $units/storpool_{metadata,node,node@,client}.service usr/share/man/man8/storpool.8.gz \
   usr/share/man/man8/storpool_node.8.gz usr/share/bash-completion/completions/storpool \
   usr/lib/{sysusers,tmpfiles}.d/storpool.conf usr/lib/udev/rules.d/61-storpool.rules
-holds libstorpool0 usr/lib/libstorpool.so.0
+holds libstorpool0 usr/lib/libstorpool{,_appliance}.so.0
 holds libstorpool-dev usr/lib/libstorpool.so usr/lib/pkgconfig/libstorpool.pc \
+  usr/lib/cmake/storpool/storpool-config.cmake usr/include/storpool/appliance.h \
   usr/include/storpool.h usr/include/storpool/v1/admin.proto
 
 for package in storpool libstorpool0 libstorpool-dev; do
