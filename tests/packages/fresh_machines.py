@@ -1,7 +1,7 @@
 """Installs the Debian packages on fresh machines and runs the manual's clusters there, as they
 stand in it: on one machine, through upgrade, power cut, removal and purge, and on three.
 
-Usage: bazel run -c opt //tests/packages:fresh_machines [-- --base=FOLDER]
+Usage: bazel run //tests/packages:fresh_machines [-- --base=FOLDER]
 
 Wants root, some minutes, 2 GB in the folder for temporary files, and Debian's mirror, the one that
 apt is set to here. --base keeps the bare Debian there and takes it from there the next time.
