@@ -37,7 +37,8 @@ _BUILD = """cc_library(name = "%s", linkopts = %r, visibility = ["//visibility:p
 def _system_library(context):
     if not context.which("pkg-config"):
         fail("pkg-config is missing. Install it (Debian: apt-get install pkg-config).")
-    result = context.execute(["pkg-config", "--libs-only-L", "--libs-only-l"] + context.attr.modules)
+    command = ["pkg-config", "--libs-only-L", "--libs-only-l"]
+    result = context.execute(command + context.attr.modules)
     if result.return_code != 0:
         fail("%sInstall the library's development files (Debian: apt-get install %s)." %
              (result.stderr, context.attr.package))

@@ -28,6 +28,10 @@ grep -q '^complete .* storpool$' "$at/share/bash-completion/completions/storpool
   fail "no completion for bash"
 grep -q '^#compdef storpoolctl storpool$' "$at/share/zsh/site-functions/_storpoolctl" ||
   fail "no completion for zsh"
+for library in "$at"/lib/libstorpool{,_appliance}.so; do
+  ! nm --dynamic --defined-only "$library" 2>&1 | grep -Ev ' (sp_\w+@@)?STORPOOL_0$' ||
+    fail "$library exports more than the C API"
+done
 export PKG_CONFIG_PATH=$at/lib/pkgconfig
 [[ $(pkg-config --modversion libstorpool) == "$2" ]] || fail "libstorpool.pc is not release $2"
 [[ $(pkg-config --variable=prefix libstorpool) == /opt/sp ]] || fail "libstorpool.pc: no prefix"

@@ -75,7 +75,7 @@ library prometheus-cpp-dev with_cmake core "-O2 -DNDEBUG" "${unity[@]}" \
   -DENABLE_{PULL,PUSH,COMPRESSION,TESTING}=OFF -DUSE_THIRDPARTY_LIBRARIES=OFF
 library libisal-dev make -f Makefile.unx lib units=crc lib_name=bin/libisal.a DEBUG= \
   CC="gcc $flags"
-# RocksDB holds only the metadata log, whose speed is that of the disk: -O1 compiles in half the time.
+# RocksDB holds only the metadata log, whose speed is that of the disk: -O1 compiles much sooner.
 library librocksdb-dev with_cmake rocksdb "-O1 -DNDEBUG" "${unity[@]}" -DPORTABLE=ON -DUSE_RTTI=ON \
   -DWITH_SNAPPY=ON -DROCKSDB_BUILD_SHARED=OFF -DFAIL_ON_WARNINGS=OFF \
   -DWITH_{GFLAGS,LIBURING,TESTS,TOOLS,CORE_TOOLS,BENCHMARK_TOOLS,TRACE_TOOLS}=OFF
