@@ -76,7 +76,7 @@ absl::StatusOr<Output> AttachOne(Session& session, const Arguments& arguments, c
     const auto level = session.admin.Call(ClusterLevelRequest());
     if (!level.ok()) return level.status();
     if (request.write_lock() && level->level() < model::kRecoveryLevel) {
-      return absl::FailedPreconditionError(
+      return absl::UnimplementedError(
           absl::StrCat("a write lock needs feature level ", model::kRecoveryLevel,
                        " of the cluster, which is at level ", level->level(),
                        "; 'metadata level' shows how to raise it"));

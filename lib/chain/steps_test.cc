@@ -186,6 +186,20 @@ TEST_F(ReadsTest, NothingIsReadAgainForASessionThatWasFencedMeanwhile) {
   EXPECT_EQ(answers[1].answer.result, wire::Result::kFenced);
 }
 
+TEST_F(ReadsTest, OneRecordFencesAllOlderSessionsOfAClient) {
+  const Session older{VolumeId(8), kSession.client, Generation(4)};
+  const Session newer{VolumeId(8), kSession.client, Generation(5)};
+  const Session foreign{VolumeId(2), ClientId(2), Generation(1)};
+  for (const Session& session : {older, newer, foreign}) FindSession(state_, session);
+  RaiseMinimum(state_, {model::kAllVolumes, kSession.client, Generation(5)}, effects_);
+  EXPECT_EQ(effects_.size(), 1u);
+  EXPECT_TRUE(FindSession(state_, older).fenced);
+  OnEndSession(state_, {model::kAllVolumes, kSession.client, Generation(4)}, effects_);
+  EXPECT_EQ(state_.sessions.size(), 2u);
+  for (const Session& session : {newer, foreign}) EXPECT_FALSE(state_.sessions.at(session).fenced);
+  for (const Session& session : {older, kSession}) EXPECT_TRUE(FindSession(state_, session).fenced);
+}
+
 TEST_F(ReadsTest, TheEndOfTheEpochRefusesAll) {
   for (const StoreRead& read : Ask(2)) Answer(read);
   effects_.Clear();

@@ -37,6 +37,41 @@ TEST_F(ClientTest, AVolumeIsThereOnceGrantedAndItsMapIsKnown) {
   EXPECT_EQ(client.FindVolume("other"), nullptr);
 }
 
+TEST_F(ClientTest, NothingIsSentBelowTheFloorsOfItsClientFence) {
+  for (uint16_t index = 0; index < 4; ++index) {
+    Attachment::ChainFloor& floor = *floors.Add();
+    floor.set_chain(ChainId(TableId(1), index).raw());
+    floor.set_epoch(3);
+  }
+  Attach();
+  Section* section = nullptr;
+  FromMetadata disks = NewSection("disks", 1, &section);
+  section->mutable_disks()->add_disks()->set_address("n1");
+  link.handler->OnLinkMessage(disks);
+  std::vector<uint8_t> bytes(4096);
+  block::TestIo read;
+  read.op = block::BlockOp::kRead;
+  read.size_bytes = bytes.size();
+  read.target = bytes;
+  last_device->Start(&read);
+  for (uint32_t epoch : {2, 3}) {
+    FromMetadata message;
+    for (const Attachment::ChainFloor& floor : floors) {
+      ChainConfig& config = *message.mutable_opened()->add_configs();
+      config.set_chain(floor.chain());
+      config.set_epoch(epoch);
+      config.set_opened(true);
+      config.add_members()->set_role(CHAIN_ROLE_SERVING);
+      config.mutable_members(0)->set_store(1);
+    }
+    link.handler->OnLinkMessage(message);
+    reactor.AdvanceBy(Duration::Millis(100));
+    EXPECT_EQ(nodes.At("n1").opened, epoch == 3 ? 1 : 0);
+  }
+  client.EndAll(absl::CancelledError("the test ends"));
+  reactor.RunUntilIdle();
+}
+
 TEST_F(ClientTest, AfterABrokenLinkItSaysAgainWhatItHas) {
   Attach();
   link.handler->OnLinkDown(absl::UnavailableError("gone"));

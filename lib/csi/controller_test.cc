@@ -133,6 +133,22 @@ TEST_F(ControllerTest, EachCallThatIsCutOffAtAnyStepAndRepeatedDoesItsWorkOnce) 
   EXPECT_GT(step, 10);
 }
 
+class Level3Test : public ControllerTest {
+ protected:
+  void SetUp() override {
+    ApiTest::SetUp();  // NOLINT(bugprone-parent-virtual-call): the parent raises to the maximum.
+    metadata::Command raise;
+    raise.mutable_raise_cluster_level()->set_to(3);
+    ASSERT_TRUE(cluster.Do(raise).ok());
+  }
+};
+
+TEST_F(Level3Test, ASingleWriterIsExclusiveWithoutALock) {
+  const std::string id = Create("one");
+  ASSERT_TRUE(Publish(inventory_, Publishing(id, "1")).ok());
+  EXPECT_EQ(Publish(inventory_, Publishing(id, "2")).status().code(), Code::kFailedPrecondition);
+}
+
 TEST_F(ControllerTest, OnlyRawBlockGoesToTwoWriters) {
   const std::string id = Create("one");
   ASSERT_TRUE(Publish(inventory_, Publishing(id, "1")).ok());
@@ -142,7 +158,12 @@ TEST_F(ControllerTest, OnlyRawBlockGoesToTwoWriters) {
   EXPECT_EQ(DeleteVolume(inventory_, About(id)).status().code(), Code::kFailedPrecondition);
   second.mutable_volume_capability()->mutable_access_mode()->set_mode(
       VolumeCapability::MULTI_NODE_MULTI_WRITER);
-  EXPECT_TRUE(Publish(inventory_, second).ok());
+  EXPECT_THAT(Publish(inventory_, second).status().ToString(), HasSubstr("write lock"));
+  ASSERT_TRUE(Unpublish(inventory_, Unpublishing(id, "1")).ok());
+  for (const char* node : {"1", "2"}) {
+    second.set_node_id(node);
+    EXPECT_TRUE(Publish(inventory_, second).ok());
+  }
   EXPECT_THAT(ListVolumes(inventory_, {}).value().entries(0).status().published_node_ids(),
               testing::ElementsAre("1", "2"));
   second.mutable_volume_capability()->mutable_mount();

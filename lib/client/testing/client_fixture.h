@@ -78,6 +78,7 @@ class ClientTest : public testing::Test, public ClientEvents {
     Section* section = nullptr;
     FromMetadata message = NewSection("attachments/9", version, &section);
     AttachmentsSection& content = *section->mutable_attachments();
+    *content.mutable_floors() = floors;
     Attachment& a = *content.add_attachments();
     a.set_volume(5);
     a.set_volume_name("disk1");
@@ -137,6 +138,7 @@ class ClientTest : public testing::Test, public ClientEvents {
   bool left = false;  // by a former life of this client
   std::optional<absl::Status> detach_answer = absl::OkStatus();
   std::set<std::string> known;
+  google::protobuf::RepeatedPtrField<Attachment::ChainFloor> floors;  // of SendAttachment
   block::BlockDevice* last_device = nullptr;
   std::string refused;
   Client client{{.id = ClientId(9),

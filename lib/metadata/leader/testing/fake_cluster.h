@@ -113,6 +113,7 @@ class FakeNode : public FakePeer {
   std::set<uint32_t> former_chains;
   std::map<uint32_t, Horizon> horizons;
   std::vector<RaiseOrder> raise_orders;
+  size_t raises_told = 0;  // in all orders and names
   void SayLines();
 
  protected:
@@ -137,6 +138,7 @@ class FakeClient : public FakePeer {
   const Attachment* Find(const std::string& volume) const;
   bool takes_changes = true;  // of its attachments: only those that changed
   bool ends_connections = true;
+  uint32_t leased_id = 0;       // A client whose id is in that range asks for a lease.
   std::vector<uint64_t> ended;  // volumes whose connections it was to end
   std::string holds_open;       // a detach of this volume is refused
   bool holds = true;            // when it is told to

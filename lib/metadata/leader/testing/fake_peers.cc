@@ -173,6 +173,8 @@ void FakeNode::NewLife() {
 }
 
 void FakeNode::Take(const FromMetadata& message) {
+  raises_told += message.raise().raises_size();
+  for (const NamedConfig& config : message.names().configs()) raises_told += config.raises_size();
   if (message.has_pace()) pace = message.pace();
   if (message.has_ark()) {
     std::string& note = message.ark().of_changes() ? ark_changes : ark_base;
@@ -373,7 +375,8 @@ void FakeNode::Pump() {
 
 Register FakeClient::Hello() {
   Register hello;
-  hello.mutable_client()->set_id(id_);
+  hello.mutable_client()->set_leased(id_ > kClientIdMax);
+  hello.mutable_client()->set_id(id_ > kClientIdMax ? leased_id : id_);
   hello.mutable_client()->set_name(absl::StrCat("host", id_));
   hello.mutable_client()->set_cluster_level_max(cluster_level_max);
   hello.mutable_client()->set_takes_attachment_changes(takes_changes);
@@ -393,6 +396,7 @@ const Attachment* FakeClient::Find(const std::string& volume) const {
 }
 
 void FakeClient::Take(const FromMetadata& message) {
+  if (message.has_registered()) leased_id = message.registered().leased_id();
   for (const Section& section : message.sections().sections()) {
     attachments_told += static_cast<size_t>(section.attachments().attachments_size());
     for (const Attachment& a : section.attachments().attachments()) {
@@ -461,6 +465,7 @@ void FakeClient::Pump() {
 }
 
 void FakeClient::NewLife() {
+  leased_id = 0;
   layers.clear();
   ended_.clear();
 }
