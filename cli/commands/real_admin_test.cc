@@ -113,6 +113,24 @@ TEST_F(RealAdmin, WhatIsNotThereIsCalledWhatWasAskedFor) {
   }
 }
 
+TEST_F(RealAdmin, AWriteLockIsShownAndItsErrorSaysHowToEndIt) {
+  cluster_.AddClient(1);
+  cluster_.AddClient(2);
+  metadata::Command raise;
+  raise.mutable_raise_cluster_level()->set_to(model::kRecoveryLevel);
+  ASSERT_TRUE(cluster_.Do(raise).ok());
+  ASSERT_TRUE(cluster_.CreateVolume("db1").ok());
+  ASSERT_EQ(Run("attach volume db1 client 1 lock"), kOk) << err_.str();
+  ASSERT_EQ(Run("attach list"), kOk);
+  EXPECT_NE(out_.str().find("RW,lock"), std::string::npos) << out_.str();
+  ASSERT_EQ(Run("-j attach list"), kOk);
+  EXPECT_NE(out_.str().find(R"("writeLock":true)"), std::string::npos) << out_.str();
+  ASSERT_NE(Run("attach volume db1 client 2"), kOk);
+  const std::vector<std::string> quoted = absl::StrSplit(err_.str(), '\'');
+  ASSERT_EQ(Run(quoted.at(1)), kOk) << err_.str();
+  EXPECT_EQ(Run("attach volume db1 client 2"), kOk) << err_.str();
+}
+
 TEST_F(RealAdmin, WhatIsOfTheOtherKindIsCalledWhatItIs) {
   ASSERT_TRUE(cluster_.CreateVolume("db1").ok());
   ASSERT_EQ(Run("volume db1 snapshot monday"), kOk) << err_.str();

@@ -6,7 +6,6 @@
 #include "lib/json/health.h"
 #include "lib/json/placement.h"
 #include "lib/json/work.h"
-#include "lib/model/client_ids.h"
 
 namespace storpool::http {
 namespace {
@@ -45,7 +44,9 @@ absl::StatusOr<Run> RelocatorDisksOfSnapshot(const Input& input) {
 Run Clients(const ClientStatusRequest& request) {
   return Ask<ClientStatusAnswer>(request, [](const ClientStatusAnswer& answer) {
     Json clients = Json::array();
-    for (const auto& one : answer.clients()) clients.push_back(json::JsonOf(one));
+    for (const auto& one : answer.clients()) {
+      if (one.id() <= kClientIdMax) clients.push_back(json::JsonOf(one));  // not leased ids
+    }
     return clients;
   });
 }
@@ -67,8 +68,7 @@ absl::StatusOr<Run> EndMaintenance(const Input& input) {
 absl::StatusOr<Run> AllClients(const Input&) { return Clients(ClientStatusRequest()); }
 
 absl::StatusOr<Run> AwaitClient(const Input& input) {
-  const absl::StatusOr<uint32_t> client =
-      IdOf(input.arguments[0], "client", model::kLeasedClientIdMax);
+  const absl::StatusOr<uint32_t> client = IdOf(input.arguments[0], "client", kClientIdMax);
   if (!client.ok()) return client.status();
   if (*client == 0) return absl::InvalidArgumentError("client ids begin at 1");
   ClientStatusRequest request;

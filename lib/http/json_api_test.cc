@@ -187,6 +187,22 @@ TEST_F(JsonApiTest, ACallThatReadsNoFieldsKnowsNone) {
   EXPECT_EQ(Get("VolumeTemplatesList").size(), 1u);
 }
 
+TEST_F(JsonApiTest, ListsOmitLeasedIdsWhichStorPoolsClientsReject) {
+  metadata::Command command;
+  command.mutable_raise_cluster_level()->set_to(model::kRecoveryLevel);
+  ASSERT_TRUE(cluster_.Do(command).ok());
+  cluster_.AddClient(4096);
+  ASSERT_TRUE(cluster_.CreateVolume("v").ok());
+  command.mutable_attach()->set_volume("v");
+  command.mutable_attach()->set_client(4096);
+  ASSERT_TRUE(cluster_.Do(command).ok());
+  EXPECT_EQ(Get("AttachmentsList").size(), 0u);
+  EXPECT_EQ(Get("ClientsConfigDump").size(), 1u);
+  EXPECT_EQ(Get("ServicesList").at("clients").size(), 1u);
+  Post("VolumesReassignWait", R"([{"volume":"v","detach":"all"}])");
+  EXPECT_TRUE(cluster_.state().attachments().empty());
+}
+
 TEST_F(JsonApiTest, DeletingDetachesOnlyWhatIsThenDeleted) {
   Post("VolumeCreate", R"({"name":"v","size":1073741824,"template":"t"})");
   Post("VolumeSnapshot/v", R"({"name":"s"})");

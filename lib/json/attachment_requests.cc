@@ -5,7 +5,6 @@
 
 #include "lib/base/limits.h"
 #include "lib/json/fields.h"
-#include "lib/model/client_ids.h"
 
 namespace storpool::json {
 namespace {
@@ -24,7 +23,7 @@ void ReadEntry(const Json& element, Fields& all, ReassignRequest& request) {
   if (const Json* detach = fields.Raw("detach"); detach != nullptr && *detach == "all") {
     one.set_detach_all(true);
   } else {
-    for (const uint32_t id : fields.Ids("detach", 1, model::kLeasedClientIdMax)) one.add_detach(id);
+    for (const uint32_t id : fields.Ids("detach", 1, kClientIdMax)) one.add_detach(id);
   }
   for (const uint32_t id : fields.Ids("rw", 1, kClientIdMax)) one.add_rw(id);
   for (const uint32_t id : fields.Ids("ro", 1, kClientIdMax)) one.add_ro(id);

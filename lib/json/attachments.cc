@@ -3,6 +3,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/limits.h"
 
 namespace storpool::json {
 
@@ -30,7 +31,10 @@ Json JsonOf(const Attachment& attachment, const std::string& cluster) {
 
 Json JsonOf(const AttachListAnswer& answer, const std::string& cluster) {
   Json json = Json::array();
-  for (const Attachment& one : answer.attachments()) json.push_back(JsonOf(one, cluster));
+  for (const Attachment& one : answer.attachments()) {
+    // StorPool's clients reject a whole answer that has a leased id.
+    if (one.client() <= kClientIdMax) json.push_back(JsonOf(one, cluster));
+  }
   return json;
 }
 

@@ -5,6 +5,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "lib/base/limits.h"
 
 namespace storpool::json {
 namespace {
@@ -97,7 +98,7 @@ Json ClusterStatus(const ServiceListAnswer& services, bool with_clients) {
       one["missingDisks"] = Json::array();
       one["pendingDisks"] = Json::array();
       servers[id] = std::move(one);
-    } else if (service.kind() == kClient && with_clients) {
+    } else if (service.kind() == kClient && with_clients && service.id() <= kClientIdMax) {
       clients[id] = ServiceFields(service, service.id());
       if (service.iscsi_controller()) controllers[id] = clients[id];
     }

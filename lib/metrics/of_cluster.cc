@@ -5,6 +5,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "lib/base/limits.h"
 #include "lib/metrics/exposition.h"
 #include "lib/metrics/metrics.h"
 
@@ -52,7 +53,7 @@ void AddMembers(const ServiceListAnswer& services, const DiskListAnswer& disks,
     if (service.kind() == "server")
       out.Gauge({"node_up", "1 while the node is connected to metadata."}, {{"node", id}},
                 service.up());
-    if (service.kind() == "client")
+    if (service.kind() == "client" && service.id() <= kClientIdMax)  // leased ids come and go
       out.Gauge({"client_up", "1 while the client is connected to metadata."}, {{"client", id}},
                 service.up());
   }
