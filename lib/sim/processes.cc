@@ -207,12 +207,14 @@ struct SimClient::Life final : client::ClientEvents {
              .log = log,
              .refusals = log,
              .send = [this](const FromController& message) { return client.Send(message); }}),
-        client({.id = id,
+        // An id above the configured ones only names the host: metadata leases the real one.
+        client({.id = id.value() > kClientIdMax ? ClientId() : id,
                 .name = host,
                 .cluster = site.cluster,
                 .secret = site.secret,
                 .nbd_address = "",
-                .version = ""},
+                .version = "",
+                .leased = id.value() > kClientIdMax},
                *reactor, *network, entropy, log, pool, metadata, *this) {
     client.set_controller(&controller);
   }
