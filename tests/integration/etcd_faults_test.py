@@ -6,10 +6,12 @@ import re
 import shutil
 import socket
 import subprocess
+import sys
 import unittest
 import urllib.request
 from unittest import mock
 
+from tests.chaos.network import enter, ip
 from tests.integration.fixture import MIB, VOLUME
 from tests.integration.shared_metadata import ETCD, SharedMetadataCluster, listens, port_pair
 from tools.cluster import CommandFailed
@@ -64,11 +66,11 @@ class EtcdFaultsTest(unittest.TestCase):
         self.cluster.wait(f"{words} says {text}", appears, poll_s=0.5)
         return seen[-1]
 
-    def shell(self, command):
+    def shell(self, command, **settings):
         programs = os.path.dirname(self.cluster.programs["storpoolctl"])
         return subprocess.check_output(command, shell=True, text=True, timeout=120, env={
             "PATH": f"{programs}:{os.environ['PATH']}",
-            "STORPOOL_METADATA": self.cluster.metadata_address})
+            "STORPOOL_METADATA": self.cluster.metadata_address, **settings})
 
     def run_remedy(self, text, daemon):
         commands = re.findall(r"^ {6}(\S.*)$", text, re.MULTILINE)
@@ -142,8 +144,29 @@ class EtcdFaultsTest(unittest.TestCase):
         self.shell(re.search("storpoolctl metadata remove .*", advice)[0])
         self.cluster.wait_healthy()
 
+    def test_a_daemon_with_a_new_address_says_how_to_join_again(self):
+        self.share(2)
+        ip("address add 10.0.0.3/32 dev lo")
+        self.cluster.addresses[2] = "10.0.0.3:7480"
+        daemon = self.cluster.join(2, "address", "10.0.0.3")
+        self.wait_for_votes(3)
+        daemon.stop()
+        ip("address delete 10.0.0.3/32 dev lo", "address add 10.0.0.4/32 dev lo")
+        daemon.set_flags(listen="10.0.0.4:7480")
+        daemon.start()
+        self.assertEqual(daemon.popen.wait(60), 1)
+        ticket = ""
+        for command in daemon.log_tail(1).split("join again: ")[1].split("; "):
+            printed = self.shell(command.replace("TICKET", ticket),
+                                 STORPOOL_METADATA_LISTEN="10.0.0.4:7480")
+            ticket += "".join(re.findall(r"join (storpool-\S+)", printed))
+        daemon.start()
+        self.wait_for_votes(3)
+
     def test_join_refuses_a_host_whose_member_could_not_start(self):
         self.share(1)
+        with self.assertRaisesRegex(CommandFailed, "does not have the address 10.0.0.9"):
+            self.cluster.join(1, "address", "10.0.0.9")
         with self.assertRaisesRegex(CommandFailed, "the port is in use"):
             self.cluster.join(1, *self.place(0))
         with self.etcd_is("echo etcd Version: 3.3.25"), \
@@ -160,12 +183,16 @@ class EtcdFaultsTest(unittest.TestCase):
         self.io("write 0 4k")
 
     def test_a_full_etcd_recovers_by_itself(self):
-        """Heartbeats alone fill this one, long before its history is due for compaction."""
-        with self.etcd_is(f'exec {ETCD} --quota-backend-bytes=40000 "$@"'):
-            self.share(1)
-        self.cluster.wait("etcd was full", timeout_s=240, poll_s=1,
-                          condition=lambda: "etcd is full" in self.cluster.metadata.log_tail(1000))
+        with self.etcd_is(f'exec {ETCD} --quota-backend-bytes={4 * MIB} "$@"'):
+            self.share(3)
+        files = f"{self.cluster.folder_of(0)}/etcd"
+        put = ["etcdctl", f"--endpoints=https://127.0.0.1:{self.ports[0]}",
+               f"--cacert={files}/authority.pem", f"--cert={files}/certificate.pem",
+               f"--key={files}/key.pem", "put", "filler"]
+        self.cluster.wait("old revisions fill etcd", lambda: b"space exceeded" in subprocess.run(
+            put, input=b"x" * 500000, capture_output=True, check=False).stderr)
         self.cluster.change("after")
+        self.cluster.wait_healthy()
 
     def post(self, call, body):
         request = urllib.request.Request(
@@ -175,4 +202,7 @@ class EtcdFaultsTest(unittest.TestCase):
 
 
 if __name__ == "__main__":
+    if why_not := enter():
+        sys.exit(why_not)
+    ip("link set lo up")
     unittest.main()
