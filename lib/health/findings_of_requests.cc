@@ -78,7 +78,8 @@ void AddStalledRequest(const metadata::State& state, const std::string& client,
   draft.Because("it waits for " + DescribeWait(state, request))
       .Until("the client has no request older than " + FormatSeconds(kRequestStalledMs / 1000));
   for (const Finding& cause : causes.all()) {
-    if (MayExplain(cause, state, request)) draft.Remedy(cause.remedies(0));
+    if (!cause.remedies().empty() && MayExplain(cause, state, request))
+      draft.Remedy(cause.remedies(0));
   }
   draft.Remedy(
       "look for an overloaded disk, a recent failure or a network fault",

@@ -199,7 +199,9 @@ void Connection::OnTick() {
   }
   if (state_ == State::kReady) {
     const bool between_nodes = !local_.self.is_client && !peer_.is_client;
-    if (between_nodes && ++ticks_ % kTicksPerProbe == 0) SendKeepAlives(kProbeBytes);
+    // The first probe exposes a path that breaks only after the handshake, even while it is unused.
+    if (ticks_ == 0 || (between_nodes && ticks_ % kTicksPerProbe == 0)) SendKeepAlives(kProbeBytes);
+    ++ticks_;
     if (!sent_) SendKeepAlives(kFrameHeaderBytes);
   }
   sent_ = false;

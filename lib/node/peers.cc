@@ -53,12 +53,14 @@ class Peers::Peer : public link::Connection::Handler {
   }
   // As Drop, but counts against the link.
   void Fail(const absl::Status& reason) {
-    Drop(reason);
     if (failures_.OnFailure(reason, peers_.services_.reactor.Now())) {
       peers_.services_.Log(
           env::LogLevel::kWarning,
           absl::StrCat("cannot reach node ", node_.value(), ": ", reason.message()));
+    } else if (failures_.is_bad()) {
+      retry_ = std::max(retry_, kRetryMax / 2);  // even if handshakes succeed
     }
+    Drop(reason);
     if (failures_.is_bad()) peers_.reports_.Suspect(node_, reason);
   }
   void Stop() {

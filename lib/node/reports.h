@@ -30,7 +30,7 @@ class Reports {
 
   void Send(const ToMetadata& message);
   void Alarm(const std::string& text);
-  // `silent`: it does not even refuse.
+  // The link to `node` is bad; `why` is its last failure.
   void Suspect(NodeId node, const absl::Status& why);
   // kCancelled: it was removed on purpose.
   void DiskFailed(DiskId disk, const absl::Status& why);
