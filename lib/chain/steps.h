@@ -43,9 +43,9 @@ void RefuseWrites(ReplicaState& s, const model::Line& line, Instant now, Effects
 bool OverlapsIngress(const ReplicaState& s, const wire::WriteRequest& request,
                      const BlockRange& blocks);
 void OnLookup(ReplicaState& s, StoreReadResult&& result, Instant now, Effects& out);
-// Finishes a lookup whose damaged block was brought from a mirror (nullptr: nobody has it).
 void OnLastLayer(ReplicaState& s, uint64_t query, LayerId layer, Instant now, Effects& out);
 void OnExtent(ReplicaState& s, uint64_t query, BlockRange extent, Instant now, Effects& out);
+// Finishes a lookup whose damaged block was brought from a mirror (nullptr: nobody has it).
 void OnLookupRepaired(ReplicaState& s, uint64_t read, const BlockResult& damaged,
                       const Entry* entry, Instant now, Effects& out);
 

@@ -47,7 +47,7 @@ TEST(ResyncTest, ASnapshotSucceedsDuringTheFirstWriteAfterARestartOrResync) {
   }
 }
 
-TEST(ResyncTest, FullDisksKeepAllCopiesAcrossRestarts) {
+TEST(ResyncTest, FullDisksKeepAllCopiesAcrossRestartsAndPowerCuts) {
   RecoveryScene scene({.disk_bytes = 128 * kMib});
   const auto write = [&](uint64_t piece, uint64_t size_bytes, int fill) {
     return scene.Do(BlockOp::kWrite, piece % 6 * kChunkBytes + piece / 6 * kMib, size_bytes, fill);
@@ -59,6 +59,14 @@ TEST(ResyncTest, FullDisksKeepAllCopiesAcrossRestarts) {
   for (const int id : {1, 2, 3}) {
     scene.Stop({id});
     for (uint64_t i = 0; i < pieces; ++i) ASSERT_EQ(write(i, kMib / 4, id), absl::OkStatus());
+    for (int cut = 0; cut < 2; ++cut) {  // while entries are stored on loan
+      const uint64_t& sent_bytes = scene.cluster().site().traffic.resync_bytes;
+      const uint64_t before = sent_bytes;
+      scene.node(id).Start();
+      ASSERT_TRUE(scene.Await([&] { return sent_bytes > before + kMib; }));
+      ASSERT_FALSE(scene.cluster().CheckHealthy().ok());
+      scene.Stop({id});
+    }
     scene.node(id).Start();
     for (uint64_t i = 0; !scene.cluster().CheckHealthy().ok(); ++i) {
       ASSERT_LT(i, 2000u) << scene.cluster().CheckHealthy();

@@ -4,6 +4,7 @@
 #include <cmath>
 #include <set>
 
+#include "lib/base/limits.h"
 #include "lib/metadata/leader/live_view.h"
 #include "lib/metadata/leader/relocation.h"
 #include "lib/metadata/state/state.h"
@@ -79,7 +80,9 @@ Duration RebuildDeadlineOf(const State& state) {
 // Sessions that fail and start over send data, too. So progress means that less is left than ever
 // before or, since the chain may have grown, than ever in a stable session.
 bool TransferWatch::Watched::Advance(const Transfer& transfer, Instant now) {
-  if (!transfer.is_reported || transfer.done_bytes < last.done_bytes) {
+  // Within a session the bytes left rise only by the headers of entries in flight.
+  if (transfer.done_bytes == 0 || transfer.done_bytes < last.done_bytes ||
+      transfer.left_bytes > last.left_bytes + kSyncScanBytesInFlight) {
     session_since = now;
     session_least_left_bytes = UINT64_MAX;
   }
