@@ -7,6 +7,7 @@ import os
 import shutil
 import signal
 import subprocess
+import threading
 import time
 from collections.abc import Callable
 from typing import Any
@@ -184,6 +185,54 @@ def disk_silent(scene: Scene) -> None:
 def disk_slow(scene: Scene) -> None:
     delay_drive(scene, 300)
     scene.await_alert("RequestsSlow")
+
+
+@state("node-slow", "it reacts after")
+def node_stutters(scene: Scene) -> None:
+    pid, over = scene.cluster.nodes[2].pid, threading.Event()
+
+    def stutter() -> None:
+        while not over.wait(0.02):
+            os.kill(pid, signal.SIGSTOP)
+            time.sleep(0.2)
+            os.kill(pid, signal.SIGCONT)
+
+    scene.write_on()
+    scene.stack.callback(in_background(stutter).result)
+    scene.stack.callback(over.set)
+    scene.newcomer.by_hand["find what stalls the node"] = over.set
+
+
+def crowd_file_system(scene: Scene, free_bytes: int) -> None:
+    """Moves a disk to a file system that is nearly full. Mounts in the network's namespaces."""
+    node = scene.cluster.nodes[2]
+    disk, mount = node.disks[0], os.path.join(scene.cluster.folder, "small")
+
+    def set_size(options: str) -> None:
+        subprocess.run(["mount", "-t", "tmpfs", "-o", options, "none", mount], check=True)
+
+    os.mkdir(mount)
+    set_size("size=64M")
+    scene.stack.callback(subprocess.run, ["umount", "-l", mount], check=True)
+    node.stop()
+    subprocess.run(["mv", disk, f"{mount}/disk"], check=True)
+    os.symlink(f"{mount}/disk", disk)
+    node.start()
+    scene.cluster.wait_healthy()
+    with open(f"{mount}/other", "wb") as other:
+        os.posix_fallocate(other.fileno(), 0, shutil.disk_usage(mount).free - free_bytes)
+    scene.newcomer.by_hand["or enlarge it"] = lambda: set_size("remount,size=1G")
+
+
+@state("backing-filling", "sparse file", needs_network=True)
+def file_system_fills(scene: Scene) -> None:
+    crowd_file_system(scene, 5 * MIB)
+
+
+@state("backing-full", "No space left", needs_network=True)
+def file_system_full(scene: Scene) -> None:
+    crowd_file_system(scene, MIB)
+    scene.write_on()
 
 
 @state("disk-filling", "volumes and snapshots use")
