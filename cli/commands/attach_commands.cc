@@ -319,7 +319,7 @@ std::vector<Command> AttachCommands() {
               .help = "Only on this client; default: all that have it attached. May be repeated.",
               .repeated = true,
               .min = 1,
-              .max = model::kLeasedClientIdMax},
+              .max = kClientIdMax},
              HereParameter()}}),
        .details = "Requests in flight complete first. Use it only for guests that reconnect "
                   "automatically, such as QEMU with reconnect-delay; others get I/O errors.",

@@ -23,7 +23,7 @@ Suggestions Both(Suggestions words, const Suggestions& more) {
 }
 
 // A list that people read to its end.
-constexpr size_t kListedMax = 11;
+constexpr size_t kListedMax = 12;
 
 // What may follow: the rest of an error's text.
 std::string Possible(const std::string& word, const Suggestions& near, const Suggestions& words) {
