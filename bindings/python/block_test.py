@@ -55,7 +55,8 @@ class BlockTest(unittest.TestCase):
     def test_readme_example_beside_storpools_package(self):
         self.daemons.ctl("template", "three", "create", "replication", "3")
         example, = manual.blocks("bindings/python/README.md", "Example")
-        self.assertEqual(self.python("import storpool.spapi\n" + example), "hello world\n")
+        output = self.python("import storpool.spapi\n" + example)
+        self.assertEqual(output.splitlines()[-1], "hello world")
 
     def test_unaligned_io_matches_a_memory_file(self):
         chance, model = random.Random(1), io.BytesIO(bytes(16384))

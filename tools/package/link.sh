@@ -12,22 +12,30 @@ directories=$(tools/package/static_libraries.sh)
 # Every Debian package whose code ends up in a binary: as an archive, or through its headers.
 contained=(libabsl-dev libboost1.74-dev libbsd-dev libc-ares-dev libedit-dev libgrpc-dev
   libisal-dev libmd-dev libncurses-dev libprotobuf-dev libre2-dev librocksdb-dev libsnappy-dev
-  libssl-dev libstdc++-12-dev nlohmann-json3-dev prometheus-cpp-dev)
+  libssl-dev libstdc++-12-dev nlohmann-json3-dev prometheus-cpp-dev libbz2-dev liblz4-dev
+  libzstd-dev)
 archives=(-l:lib{grpc++_reflection,grpc++,grpc,gpr,upb,address_sorting,cares,edit,tinfo,bsd,md}.a)
+# Programs can link Debian's own builds of protobuf and RocksDB, which are better optimized.
+for_programs=(-pie -l:lib{protobuf,rocksdb,bz2,lz4,zstd}.a)
+for_libraries=(-shared "-Wl,-Bsymbolic,-z,defs,-z,nodelete"
+  "-Wl,--version-script=bindings/c/libstorpool.map")
 while read -r directory; do
-  archives+=("$directory"/*.a)
+  case ${directory##*/} in
+    protobuf-* | rocksdb-*) for_libraries+=("$directory"/*.a) ;;
+    *) archives+=("$directory"/*.a) ;;
+  esac
 done <<<"$directories"
 
 # link OUTPUT LIBRARY...: bfd, because gold exports weak symbols in spite of a version script.
 link() {
-  local name=${1##*/} options=(-pie)
+  local name=${1##*/} options=("${for_programs[@]}")
   echo "Linking $name" >&2
-  [[ $name != *.so.* ]] || options=(-shared "-Wl,-soname,$name,-Bsymbolic,-z,defs,-z,nodelete"
-    "-Wl,--version-script=bindings/c/libstorpool.map")
-  g++ -o "$1" "${options[@]}" -s -fuse-ld=bfd -static-libstdc++ \
+  [[ $name != *.so.* ]] || options=("${for_libraries[@]}" "-Wl,-soname,$name")
+  g++ -o "$1" -s -fuse-ld=bfd -static-libstdc++ \
     -Wl,--gc-sections,--exclude-libs,ALL,--as-needed,-z,relro,-z,now,-z,noexecstack \
     -O2 -fPIC -fvisibility=hidden -xc tools/package/system_calls.c -xnone \
-    -Wl,--start-group "@tools/link_inputs/$name" "${archives[@]}" "${@:2}" -Wl,--end-group -lz
+    -Wl,--start-group "@tools/link_inputs/$name" "${archives[@]}" "${options[@]}" "${@:2}" \
+    -Wl,--end-group -lz
   [[ $name != *.so.* ]] || chmod 644 "$1"
   tools/package/check_binary.sh "$1"
 }

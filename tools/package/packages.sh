@@ -9,7 +9,7 @@ Usage: bazel run //:packages -- [--out=DIRECTORY] [--system-libraries]
 
 Makes a tarball, .deb and .rpm packages of the same programs and libraries, the Python wheel and the
 Go module. They run on any Linux with glibc 2.34 or later and OpenSSL 3. The first run downloads and
-compiles some of Debian's source packages, which takes about ten minutes of CPU.
+compiles some of Debian's source packages, which takes about 15 minutes of CPU.
 
   --out=DIRECTORY     where to put them (default: packages/ in the current directory)
   --system-libraries  make only .deb packages and a wheel that use this Debian release's shared

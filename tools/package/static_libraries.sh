@@ -68,15 +68,15 @@ library() {
 
 unity=(-DCMAKE_UNITY_BUILD=ON -DCMAKE_UNITY_BUILD_BATCH_SIZE=90)
 library libabsl-dev with_cmake all "-O2 -DNDEBUG"
-# Without NDEBUG, like the code that includes its headers: it decides which functions are inline.
-library libprotobuf-dev with_cmake libprotobuf -O2 "${unity[@]}" -Dprotobuf_BUILD_TESTS=OFF
+library libsnappy-dev with_cmake snappy "-O2 -DNDEBUG" -DSNAPPY_BUILD_{TESTS,BENCHMARKS}=OFF
 library libre2-dev with_cmake re2 "-O2 -DNDEBUG" -DRE2_BUILD_TESTING=OFF
 library prometheus-cpp-dev with_cmake core "-O2 -DNDEBUG" "${unity[@]}" \
   -DENABLE_{PULL,PUSH,COMPRESSION,TESTING}=OFF -DUSE_THIRDPARTY_LIBRARIES=OFF
 library libisal-dev make -f Makefile.unx lib units=crc lib_name=bin/libisal.a DEBUG= \
   CC="gcc $flags"
-# RocksDB holds only the metadata log, whose speed is that of the disk: -O1 compiles much sooner.
+# -O1 compiles much sooner. These two are off the data path, and only the libraries use them.
 library librocksdb-dev with_cmake rocksdb "-O1 -DNDEBUG" "${unity[@]}" -DPORTABLE=ON -DUSE_RTTI=ON \
   -DWITH_SNAPPY=ON -DROCKSDB_BUILD_SHARED=OFF -DFAIL_ON_WARNINGS=OFF \
   -DWITH_{GFLAGS,LIBURING,TESTS,TOOLS,CORE_TOOLS,BENCHMARK_TOOLS,TRACE_TOOLS}=OFF
-library libsnappy-dev with_cmake snappy "-O2 -DNDEBUG" -DSNAPPY_BUILD_{TESTS,BENCHMARKS}=OFF
+# Without NDEBUG, like the code that includes its headers: it decides which functions are inline.
+library libprotobuf-dev with_cmake libprotobuf -O1 -Dprotobuf_BUILD_TESTS=OFF
