@@ -14,7 +14,8 @@ contained=(libabsl-dev libboost1.74-dev libbsd-dev libc-ares-dev libedit-dev lib
   libisal-dev libmd-dev libncurses-dev libprotobuf-dev libre2-dev librocksdb-dev libsnappy-dev
   libssl-dev libstdc++-12-dev nlohmann-json3-dev prometheus-cpp-dev libbz2-dev liblz4-dev
   libzstd-dev)
-archives=(-l:lib{grpc++_reflection,grpc++,grpc,gpr,upb,address_sorting,cares,edit,tinfo,bsd,md}.a)
+archives=(-l:lib{grpc++_reflection,grpc++,grpc,gpr,upb,address_sorting,cares}.a
+  -l:lib{snappy,edit,tinfo,bsd,md}.a)
 # Programs can link Debian's own builds of protobuf and RocksDB, which are better optimized.
 for_programs=(-pie -l:lib{protobuf,rocksdb,bz2,lz4,zstd}.a)
 for_libraries=(-shared "-Wl,-Bsymbolic,-z,defs,-z,nodelete"

@@ -68,8 +68,7 @@ library() {
 
 unity=(-DCMAKE_UNITY_BUILD=ON -DCMAKE_UNITY_BUILD_BATCH_SIZE=90)
 library libabsl-dev with_cmake all "-O2 -DNDEBUG"
-library libsnappy-dev with_cmake snappy "-O2 -DNDEBUG" -DSNAPPY_BUILD_{TESTS,BENCHMARKS}=OFF
-library libre2-dev with_cmake re2 "-O2 -DNDEBUG" -DRE2_BUILD_TESTING=OFF
+library libre2-dev make obj/libre2.a CXXFLAGS="$flags -O2 -DNDEBUG"
 library prometheus-cpp-dev with_cmake core "-O2 -DNDEBUG" "${unity[@]}" \
   -DENABLE_{PULL,PUSH,COMPRESSION,TESTING}=OFF -DUSE_THIRDPARTY_LIBRARIES=OFF
 library libisal-dev make -f Makefile.unx lib units=crc lib_name=bin/libisal.a DEBUG= \

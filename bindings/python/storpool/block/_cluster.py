@@ -55,9 +55,10 @@ def connect(config_file: str | os.PathLike[str] | None = None, *, timeout: float
     Reads and writes never time out.
     """
     timeout_ms = -1 if timeout is None else max(0, round(timeout * 1000))
+    settings["timeout"] = timeout_ms
     handle = Handle(_native.call("sp_cluster_new"))
     try:
-        for key, value in {"timeout": timeout_ms, **settings}.items():
+        for key, value in settings.items():
             handle.call("sp_cluster_set", key,
                         str(value) if isinstance(value, int) else os.fspath(value))
         handle.call("sp_cluster_configure", config_file and os.fspath(config_file))
