@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/client/volume/times.h"
+#include "lib/control/attachments.h"
 
 namespace storpool::client {
 namespace {
@@ -140,14 +141,23 @@ void Client::TakeChanges(const directory::Changes& changes) {
   }
 }
 
+void Client::MarkUnsettled(const AttachmentsSection& news) {
+  for (const Attachment& attachment : news.attachments()) unsettled_.insert(attachment.volume());
+  unsettled_.insert(news.gone().begin(), news.gone().end());
+  if (news.since() != 0) return;
+  for (const auto& [volume, global_id] : global_id_of_) unsettled_.insert(volume);
+}
+
 void Client::Reconcile() {
-  const AttachmentsSection* section = directory_.AttachmentsOf(options_.id);
-  if (section == nullptr || lease_over_) return;
-  CloseEndedSessions(*section);
-  TakeNames(*section);
+  const AttachmentsSection* all = directory_.AttachmentsOf(options_.id);
+  if (all == nullptr || lease_over_) return;
+  const AttachmentsSection section = control::Select(*all, std::exchange(unsettled_, {}));
+  CloseEndedSessions(section);
+  TakeNames(section);
   std::map<uint64_t, const storpool::Volume*> descriptions;
-  for (const storpool::Volume& volume : section->volumes()) descriptions[volume.id()] = &volume;
-  for (const Attachment& attachment : section->attachments()) {
+  for (const storpool::Volume& volume : section.volumes()) descriptions[volume.id()] = &volume;
+  for (const Attachment& attachment : section.attachments()) {
+    if (attachment.detaching()) unsettled_.insert(attachment.volume());
     if (!attachment.granted()) continue;
     const auto it = volumes_.find(VolumeId(attachment.volume()));
     if (it != volumes_.end()) {
@@ -166,14 +176,22 @@ void Client::Reconcile() {
     if (over != over_.end() && over->second >= Generation(attachment.generation())) continue;
     const auto description = descriptions.find(attachment.volume());
     if (description != descriptions.end()) Open(attachment, *description->second);
+    if (!volumes_.contains(VolumeId(attachment.volume()))) unsettled_.insert(attachment.volume());
   }
-  TakeLimits(*section);
-  std::set<std::string> global_ids;
-  for (const Attachment& attachment : section->attachments()) {
-    if (!attachment.for_iscsi()) global_ids.insert(attachment.global_id());
+  TakeLimits(section);
+  TakeGlobalIds(section);
+}
+
+void Client::TakeGlobalIds(const AttachmentsSection& section) {
+  for (uint64_t volume : section.gone()) {
+    if (const auto gone = global_id_of_.extract(volume)) global_ids_.erase(gone.mapped());
   }
-  events_.OnAttachments(global_ids);
-  if (controller_ != nullptr) controller_->OnAttachments(global_ids);
+  for (const Attachment& attachment : section.attachments()) {
+    global_ids_.erase(std::exchange(global_id_of_[attachment.volume()], attachment.global_id()));
+    if (!attachment.for_iscsi()) global_ids_.insert(attachment.global_id());
+  }
+  events_.OnAttachments(global_ids_);
+  if (controller_ != nullptr) controller_->OnAttachments(global_ids_);
 }
 
 // Before the owner hears of any, and before others are opened: no name stands for two volumes.
@@ -209,19 +227,15 @@ void Client::TakeLimits(const AttachmentsSection& section) {
 }
 
 void Client::CloseEndedSessions(const AttachmentsSection& section) {
-  std::map<uint64_t, uint32_t> granted;  // generations, by volume
+  const auto close_unless = [this](uint64_t volume, Generation granted) {
+    const auto it = volumes_.find(VolumeId(volume));
+    if (it == volumes_.end() || it->second.volume->session().generation == granted) return;
+    Close(it, absl::AbortedError(absl::StrCat("volume ", it->second.volume->name(),
+                                              " was detached from this client")));
+  };
+  for (uint64_t volume : section.gone()) close_unless(volume, Generation());
   for (const Attachment& a : section.attachments()) {
-    if (a.granted()) granted[a.volume()] = a.generation();
-  }
-  for (auto it = volumes_.begin(); it != volumes_.end();) {
-    const auto next = std::next(it);
-    const Session& session = it->second.volume->session();
-    const auto session_now = granted.find(session.volume.value());
-    if (session_now == granted.end() || session_now->second != session.generation.value()) {
-      Close(it, absl::AbortedError(absl::StrCat("volume ", it->second.volume->name(),
-                                                " was detached from this client")));
-    }
-    it = next;
+    close_unless(a.volume(), Generation(a.granted() ? a.generation() : 0));
   }
 }
 

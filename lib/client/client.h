@@ -212,11 +212,13 @@ class Client final : private control::MetadataLink::Handler,
   void SendReady(const Attached& attached, bool is_attached, const absl::Status& error);
   void SayDetached(const Attachment& attachment);
 
-  // Brings the volumes to what the attachments say.
+  void MarkUnsettled(const AttachmentsSection& news);
+  // Brings the unsettled volumes to what their attachments say.
   void Reconcile();
   void CloseEndedSessions(const AttachmentsSection& section);
   void Open(const Attachment& attachment, const storpool::Volume& description);
   void TakeNames(const AttachmentsSection& section);
+  void TakeGlobalIds(const AttachmentsSection& section);
   void TakeLimits(const AttachmentsSection& section);
   void TakePlace(Attached& attached);
   std::optional<absl::Status> AskToDetach(Volume& volume);
@@ -247,6 +249,11 @@ class Client final : private control::MetadataLink::Handler,
   std::map<LineageId, Instant> lines_asked_;  // again, when that was last
   std::map<VolumeId, Generation> over_;       // the newest session of each that has ended here
   std::vector<Attached> ended_;               // to be deleted in a turn of their own
+
+  // Volumes whose attachment has changed, waits for the map, or is being detached.
+  std::set<uint64_t> unsettled_;
+  std::map<uint64_t, std::string> global_id_of_;  // of all attachments, by volume
+  std::set<std::string> global_ids_;              // the same, without those for iSCSI
 
   std::map<SessionKey, EarlyHold> early_holds_;
   // Groups of this client only: all are released as soon as all are held, in a turn of its own.

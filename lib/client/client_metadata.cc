@@ -171,6 +171,7 @@ void Client::OnSections(const Sections& sections) {
     const absl::StatusOr<directory::Changes> changes = directory_.Apply(section);
     if (changes.ok()) {
       Add(*changes, all);
+      if (!changes->attachments.empty()) MarkUnsettled(section.attachments());
     } else {
       Alarm(std::string(changes.status().message().data(), changes.status().message().size()));
     }

@@ -34,6 +34,12 @@ void Remove(uint64_t volume, google::protobuf::RepeatedPtrField<T>& all) {
   if (place < all.size() && VolumeOf(all[place]) == volume) all.DeleteSubrange(place, 1);
 }
 
+template <class T>
+const T* Find(const google::protobuf::RepeatedPtrField<T>& all, uint64_t volume) {
+  const int place = PlaceOf(all, volume);
+  return place < all.size() && VolumeOf(all[place]) == volume ? &all[place] : nullptr;
+}
+
 }  // namespace
 
 void TakeOver(const AttachmentsSection& news, AttachmentsSection& known) {
@@ -51,6 +57,19 @@ void TakeOver(const AttachmentsSection& news, AttachmentsSection& known) {
     Remove(volume, *known.mutable_attachments());
     Remove(volume, *known.mutable_volumes());
   }
+}
+
+AttachmentsSection Select(const AttachmentsSection& known, const std::set<uint64_t>& volumes) {
+  AttachmentsSection some;
+  for (uint64_t id : volumes) {
+    if (const Attachment* attachment = Find(known.attachments(), id)) {
+      *some.add_attachments() = *attachment;
+    } else {
+      some.add_gone(id);
+    }
+    if (const Volume* volume = Find(known.volumes(), id)) *some.add_volumes() = *volume;
+  }
+  return some;
 }
 
 }  // namespace storpool::control

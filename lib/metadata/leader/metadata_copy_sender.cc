@@ -1,6 +1,7 @@
 #include "lib/metadata/leader/metadata_copy_sender.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "lib/metadata/state/keys.h"
@@ -23,12 +24,23 @@ bool StoresMetadataCopy(const PeerState& peer) {
          peer.hello.node().cluster_level_max() >= kMetadataCopyLevel;
 }
 
+// The batch also has the earlier commands of this turn. Each ends by putting its index.
+std::span<const env::KeyValueBatch::Change> ChangesOfLastCommand(const env::KeyValueBatch& batch) {
+  const std::span all(batch.changes());
+  size_t first = all.size();
+  for (int ends = 0; first > 0; --first) {
+    if (all[first - 1].key == kAppliedKey && ++ends == 2) break;
+  }
+  return all.subspan(first);
+}
+
 }  // namespace
 
 // A section's version alone is no news: each name of a chain changes one.
 void MetadataCopySender::OnApplied() {
   if (base_.empty()) return;
-  for (const env::KeyValueBatch::Change& change : context_.state.records().batch.changes()) {
+  for (const env::KeyValueBatch::Change& change :
+       ChangesOfLastCommand(context_.state.records().batch)) {
     if (!IsInMetadataCopy(change.key)) continue;
     changes_[change.key] = change.value;
     has_news_ = has_news_ || !change.key.starts_with(kSectionPrefix);

@@ -173,8 +173,6 @@ void FakeNode::NewLife() {
 }
 
 void FakeNode::Take(const FromMetadata& message) {
-  raises_told += message.raise().raises_size();
-  for (const NamedConfig& config : message.names().configs()) raises_told += config.raises_size();
   if (message.has_pace()) pace = message.pace();
   if (message.has_ark()) {
     std::string& note = message.ark().of_changes() ? ark_changes : ark_base;
@@ -366,6 +364,10 @@ void FakeNode::AnswerRaises() {
 }
 
 void FakeNode::Pump() {
+  for (const FromMetadata& message : inbox_) {
+    raises_told += message.raise().raises_size();
+    for (const NamedConfig& config : message.names().configs()) raises_told += config.raises_size();
+  }
   FakePeer::Pump();
   if (!up_ || !registered) return;
   TryOpen();
