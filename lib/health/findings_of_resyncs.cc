@@ -1,6 +1,7 @@
 // The finding for resyncs, rebuilds and moves that make no progress. It follows from the symptom; a
 // cause is named where one is known.
 
+#include <algorithm>
 #include <map>
 #include <set>
 #include <string>
@@ -42,6 +43,15 @@ void ExplainStall(const metadata::Leader& leader, const Disk& target,
   }
   std::set<uint32_t> sources;
   for (const metadata::Transfer& transfer : transfers) sources.insert(transfer.source);
+  const metadata::BadLinks& links = leader.live().bad_links();
+  for (const uint32_t id : sources) {
+    const metadata::DiskRecord* source = leader.state().FindDisk(id);
+    if (source == nullptr || !links.AreApart(source->disk().node(), target.node())) continue;
+    draft.Because(links.ComplaintOf(std::minmax({source->disk().node(), target.node()})))
+        .Remedy("fix the network between them; this command tests it", {"storpoolctl doctor"},
+                Subject("node", source->disk().node()));
+    return;
+  }
   std::string cause =
       absl::StrCat("the copy from disks ", absl::StrJoin(sources, ", "),
                    " is stuck or keeps restarting, because of a drive, a link or a damaged block");

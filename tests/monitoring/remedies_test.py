@@ -4,6 +4,7 @@ as printed, and ends its finding."""
 import os
 import shutil
 import signal
+import subprocess
 import unittest
 
 from tests.integration.fixture import VOLUME, RunningCluster
@@ -61,8 +62,8 @@ class RemediesTest(unittest.TestCase):
     def test_a_disk_fills(self):
         cluster = self.start(nodes=1, replication=1)
         cluster.ctl(f"volume {VOLUME} update size 1G")
-        for mib in range(0, cluster.ctl_json("capacity")["usable"] * 86 // 100 >> 20, 2):
-            qemu_io(cluster, VOLUME, f"write {mib}M 2M")
+        with self.assertRaises(subprocess.CalledProcessError):
+            qemu_io(cluster, VOLUME, *(f"write {mib}M 2M" for mib in range(0, 384, 2)))
         self.assertIn(VOLUME, self.newcomer.apply("disk-(filling|full)", "what uses the space"))
 
     def test_a_restore_without_a_lost_node(self):

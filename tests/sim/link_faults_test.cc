@@ -116,6 +116,16 @@ TEST(LinkFaults, ARestartIsNoBadLink) {
   }
 }
 
+TEST(LinkFaults, AStalledResyncNamesItsLink) {
+  LinkScene scene(3);
+  scene.cluster.nodes()[2]->Crash(false);
+  for (const size_t id : {1, 2}) scene.Fail(scene.node(id), scene.node(3), LinkFault::kRefused);
+  scene.Pass(2);
+  scene.cluster.nodes()[2]->Start();
+  scene.Pass(45);
+  EXPECT_PRED2(absl::EndsWith, scene.Find("resync-stalled").cause(), "refused");
+}
+
 TEST(LinkFaults, StalledRequestsAreUnhealthyEvenAcrossARestartOfMetadata) {
   LinkScene scene(3);
   Cluster& cluster = scene.cluster;

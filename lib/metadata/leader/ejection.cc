@@ -41,8 +41,11 @@ void Ejection::OnSuspect(const PeerState& peer, const Suspect& message) {
   const uint32_t node = about->second.id();
   if (is_node && node == peer.id) return;
   if (is_node) detection_.Suspected(node, now);
-  if (!BlamesLink(message, context_.live.node(node), context_.options.heartbeat, now)) return;
   BadLinks& links = context_.live.bad_links();
+  // Nodes complain seconds apart, so ignoring one complaint would make a bad link look repaired.
+  const bool is_known = is_node && about->second.up() && links.AreApart(peer.id, node);
+  if (!is_known && !BlamesLink(message, context_.live.node(node), context_.options.heartbeat, now))
+    return;
   const bool news = is_node ? links.NodeComplains(peer.id, node, now, message.error())
                             : links.ClientComplains(peer.id, node, now, message.error());
   if (!news) return;
