@@ -16,6 +16,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/env/rocksdb/rocks_env.h"
 #include "lib/env/rocksdb/rocks_log.h"
 #include "lib/env/rocksdb/rocks_store.h"
 #include "lib/env/rocksdb/rocks_writer.h"
@@ -121,13 +122,15 @@ absl::StatusOr<std::unique_ptr<RocksDatabase>> RocksDatabase::OpenRemains(const 
 }
 
 RocksDatabase::RocksDatabase(std::string path, std::shared_ptr<RocksWriter> writer)
-    : path_(std::move(path)), writer_(std::move(writer)) {}
+    : path_(std::move(path)), writer_(std::move(writer)), env_(NewRocksEnv()) {}
 
 absl::Status RocksDatabase::OpenFamilies(uint32_t level_max, bool read_only) {
   rocksdb::DBOptions options;
+  options.env = env_.get();
   options.create_if_missing = !read_only;
   options.info_log_level = rocksdb::WARN_LEVEL;
   options.keep_log_file_num = 4;
+  options.max_file_opening_threads = 1;
   options.max_open_files = 256;
   options.listeners = {writer_};
   options.max_bgerror_resume_count = 0;  // after a failure the database is opened anew

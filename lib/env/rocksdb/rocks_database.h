@@ -22,6 +22,7 @@
 namespace rocksdb {
 class ColumnFamilyHandle;
 class DB;
+class Env;
 }  // namespace rocksdb
 
 namespace storpool::env {
@@ -71,6 +72,7 @@ class RocksDatabase {
 
   const std::string path_;
   const std::shared_ptr<RocksWriter> writer_;  // RocksDB holds it too
+  const std::unique_ptr<rocksdb::Env> env_;
   std::unique_ptr<rocksdb::DB> db_;
   std::vector<rocksdb::ColumnFamilyHandle*> families_;
 };
