@@ -25,6 +25,8 @@ constexpr int64_t kRestOfFastDrive = 47;
 // A step that took less has waited for no seek: then a MiB would hold a request up many times as
 // long as that takes.
 constexpr Duration kFastStep = Duration::Millis(3);
+// A longer step has met a bad sector, whose repair must not wait for minutes.
+constexpr Duration kStepCountedMax = Duration::Seconds(1);
 // A step that has verified nothing may be waiting for the store.
 constexpr Duration kRestWithoutProgress = Duration::Millis(5);
 constexpr size_t kLostMax = 64;
@@ -402,9 +404,9 @@ Duration Scrubber::Rest() {
   }
   const bool beside_clients = std::exchange(client_requests_, requests) != requests;
   is_short = beside_clients && step_took_ < kFastStep;
-  return std::max(step_took_ * (is_short         ? kRestOfFastDrive
-                                : beside_clients ? kRestBesideClients
-                                                 : 1),
+  return std::max(std::min(step_took_, kStepCountedMax) * (is_short         ? kRestOfFastDrive
+                                                           : beside_clients ? kRestBesideClients
+                                                                            : 1),
                   live_bytes == 0 ? kRestWithoutProgress : Duration());
 }
 
