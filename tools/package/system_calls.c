@@ -1,7 +1,6 @@
 // Replaces, in the portable binaries, the functions that not every supported system has: those
 // added after glibc 2.34, and libaio's, whose soname differs between distributions.
-// NOLINTBEGIN(readability-identifier-naming): the names are those of glibc and libaio.
-#define _DEFAULT_SOURCE  // NOLINT: for syscall()
+#define _DEFAULT_SOURCE  // for syscall()
 #include <errno.h>
 #include <signal.h>
 #include <stdint.h>
@@ -47,4 +46,3 @@ int io_destroy(void* context) { return AioResult(syscall(SYS_io_destroy, context
 int io_submit(void* context, long count, void* requests) {
   return AioResult(syscall(SYS_io_submit, context, count, requests));
 }
-// NOLINTEND(readability-identifier-naming)
