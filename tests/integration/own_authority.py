@@ -20,6 +20,7 @@ def sign(folder, name, authority, extensions):
 def make_authority(folder):
     os.mkdir(folder)
     subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2",
+                    "-addext", "keyUsage=critical,keyCertSign,cRLSign",
                     "-subj", "/CN=authority", "-keyout", f"{folder}/ca-key.pem",
                     "-out", f"{folder}/ca-cert.pem"], check=True, capture_output=True)
     sign(folder, "server", folder, "subjectAltName=DNS:localhost,IP:127.0.0.1\n"
