@@ -68,7 +68,7 @@ library() {
 
 unity=(-DCMAKE_UNITY_BUILD=ON -DCMAKE_UNITY_BUILD_BATCH_SIZE=90)
 library libabsl-dev with_cmake all "-O2 -DNDEBUG"
-library libre2-dev make obj/libre2.a CXXFLAGS="$flags -O2 -DNDEBUG"
+library libre2-dev make obj/libre2.a REBUILD_TABLES=1 CXXFLAGS="$flags -O1"
 library prometheus-cpp-dev with_cmake core "-O2 -DNDEBUG" "${unity[@]}" \
   -DENABLE_{PULL,PUSH,COMPRESSION,TESTING}=OFF -DUSE_THIRDPARTY_LIBRARIES=OFF
 library libisal-dev make -f Makefile.unx lib units=crc lib_name=bin/libisal.a DEBUG= \
