@@ -77,6 +77,8 @@ def _check_include(layers, source, number, quoted):
     if quoted.startswith("<"):
         return [], None
     name = quoted.strip('"')
+    if name == "storpool.h" and source.path.startswith("bindings/c/storpool_"):
+        return [], None  # These headers are installed side by side.
     if "/" not in name or name.startswith(".") or "/../" in name:
         return finding("include-path", f"include {quoted} by its full path, from the root"), None
     top = name.split("/")[0]
