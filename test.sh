@@ -58,9 +58,14 @@ groups=(build volume test)
 tools/install.sh "${groups[@]}" || exit 2
 tools/wheels.sh || echo "test.sh: without these packages tests/compat and tidy fail" >&2
 tools/build_cache.py || exit 2
-if clang=$(command -v clang-16 || command -v clang-19 || command -v clang); then
-  mkdir -p .cache && echo "build:llvm --repo_env=CC=$clang" >.cache/clang.bazelrc
-fi
+# Warnings are errors only with the compilers of Debian 12, which CI uses.
+mkdir -p .cache
+{
+  clang=$(command -v clang-16 || command -v clang-19 || command -v clang) &&
+    echo "build:llvm --repo_env=CC=$clang"
+  [[ $(gcc -dumpversion) == 12 ]] ||
+    echo "build:strict --per_file_copt=.*,-tests/canary@-Wno-error"
+} >.cache/compilers.bazelrc
 
 scratch=$(mktemp -d)
 stop() {

@@ -39,6 +39,7 @@ if [[ -n $portable ]] && ! grep -qsx VERSION_CODENAME=bookworm /etc/os-release; 
   portable=
 fi
 if ! hash dpkg-shlibdeps ${portable:+cmake ninja make nasm rpmbuild protoc-gen-go-grpc} ||
+  [[ -n $portable && ! -e /usr/share/unicode/Scripts.txt ]] ||
   ! /usr/bin/python3 -m wheel version >/dev/null; then
   echo "packages: tools are missing; run tools/install.sh package" >&2
   exit 2
