@@ -66,6 +66,38 @@ class RemediesTest(unittest.TestCase):
             qemu_io(cluster, VOLUME, *(f"write {mib}M 2M" for mib in range(0, 384, 2)))
         self.assertIn(VOLUME, self.newcomer.apply("disk-(filling|full)", "what uses the space"))
 
+    def await_stall(self, cause):
+        self.cluster.wait("the resync stalls", timeout_s=120, condition=lambda: any(
+            finding["kind"] == "resync-stalled" and cause in finding["cause"]
+            for finding in findings_of(self.cluster)))
+
+    def test_a_resync_stalls_on_a_full_disk(self):
+        cluster = self.start(nodes=2, replication=2)
+        cluster.ctl("placementGroup single create addDisk 201")
+        cluster.ctl("template single create replication 1 placeAll single")
+        cluster.ctl("volume other create size 1G template single")
+        cluster.ctl("attach volume other client 1")
+        qemu_io(cluster, "other", "write 0 170M")
+        cluster.kill(cluster.nodes[2])
+        qemu_io(cluster, VOLUME, "write 1M 180M")
+        cluster.nodes[2].start()
+        self.await_stall("no free space")
+        self.assertIn("other", self.newcomer.apply("resync-stalled", "what uses the space"))
+        self.cure("resync-stalled", "add a disk")
+        self.await_end("last-copy")
+
+    def test_a_resync_stalls_on_a_damaged_block(self):
+        cluster = self.start(nodes=2, replication=2)
+        cluster.kill(cluster.nodes[2])
+        qemu_io(cluster, VOLUME, "write -P 2 0 4k")
+        DiskFile(cluster.nodes[1].disks[0]).payload(0)
+        cluster.nodes[2].start()
+        self.await_stall("overwrite it")
+        self.assertIn("overwrite it", self.newcomer.apply("resync-stalled", "the alarms"))
+        self.newcomer.apply("resync-stalled", "restart the disk's node")
+        qemu_io(cluster, VOLUME, "write -P 1 0 4k")
+        self.assert_whole()
+
     def test_a_restore_without_a_lost_node(self):
         cluster = self.start(nodes=4)
         folder, backup = os.path.dirname(cluster.cluster_file), f"{cluster.folder}/backup"
