@@ -16,6 +16,7 @@ namespace {
 // session sends an unfinished chunk again.
 constexpr Duration kFullRetry = Duration::Seconds(2);
 constexpr Duration kBorrowRetry = Duration::Seconds(10);
+constexpr Duration kBorrowRetryWhenFull = Duration::Seconds(60);
 // Entries that are looked up at a time, so that a full target keeps up with the stream.
 constexpr size_t kLookupsMax = 32;
 
@@ -95,7 +96,7 @@ void EndForSpace(ReplicaState& s, bool held_by_resyncs, Instant now, Effects& ou
                   " is too full to be resynced"});
     s.sync_from = now + kFullRetry;
   }
-  s.borrow_from = now + kBorrowRetry;
+  s.borrow_from = now + (held_by_resyncs ? kBorrowRetry : kBorrowRetryWhenFull);
   EndSync(s, "the target is full", now, out);
 }
 

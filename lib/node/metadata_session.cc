@@ -330,13 +330,19 @@ void MetadataSession::SendResyncs() {
   ToMetadata message;
   for (const ChainHost* host : chains_.all()) {
     const chain::ReplicaStatus status = host->replica().status();
-    for (const chain::ResyncStatus& resync : status.resyncs) {
+    if (!status.opened || !host->is_tail()) continue;
+    for (const model::Member& member : host->replica().config().named.members) {
+      if (member.role != model::Role::kSyncing) continue;
       ResyncLeft& left = *message.mutable_member_bases()->add_resyncs();
       left.set_chain(host->chain().raw());
       left.set_epoch(status.epoch.value());
-      left.set_disk(resync.target.value());
-      left.set_done_bytes(resync.done_bytes);
-      left.set_left_bytes(resync.left_bytes);
+      left.set_disk(member.disk.value());
+      // Zeros tell metadata that there is no session, so it does not keep the last one's figures.
+      const auto resync =
+          std::ranges::find(status.resyncs, member.disk, &chain::ResyncStatus::target);
+      if (resync == status.resyncs.end()) continue;
+      left.set_done_bytes(resync->done_bytes);
+      left.set_left_bytes(resync->left_bytes);
     }
   }
   if (message.has_member_bases()) reports_.Send(message);

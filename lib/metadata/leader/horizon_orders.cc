@@ -8,6 +8,9 @@ namespace {
 
 constexpr int kBasesPerMessageMax = 65536;
 
+// A source reports this for a target that has no session.
+bool IsIdle(const ResyncLeft& left) { return left.done_bytes() == 0 && left.left_bytes() == 0; }
+
 }  // namespace
 
 void HorizonOrders::OnApplied(const Events& events) {
@@ -40,9 +43,16 @@ void HorizonOrders::OnBases(const PeerState& peer, const MemberBases& message) {
     changed_.insert(base.chain());
   }
   for (const ResyncLeft& left : message.resyncs()) {
+    // Drops all reports of the chain; this message repeats those that still hold.
+    const ResyncLeft* last = context_.live.resync(left.chain(), left.disk());
+    if (IsIdle(left) && last != nullptr && last->epoch() == left.epoch()) {
+      ForgetBasesOfOthers(left.chain());
+    }
+  }
+  for (const ResyncLeft& left : message.resyncs()) {
     const ChainRecord* chain = state_.FindChain(left.chain());
     if (chain == nullptr || chain->config().named().epoch() != left.epoch()) continue;
-    context_.live.SetResync(left);
+    if (!IsIdle(left)) context_.live.SetResync(left);
   }
   if (!changed_.empty()) context_.changed();
 }

@@ -77,22 +77,25 @@ Duration RebuildDeadlineOf(const State& state) {
   return Duration::Seconds(static_cast<int64_t>(settings.rebuild_deadline_seconds()));
 }
 
-// Sessions that fail and start over send data, too. So progress means that less is left than ever
-// before or, since the chain may have grown, than ever in a stable session.
+// Sessions that fail and start over send data too, but only whole chunks outlast them. So progress
+// is a new low of the bytes left within a stable session, or else a new low by a whole chunk.
 bool TransferWatch::Watched::Advance(const Transfer& transfer, Instant now) {
   // Within a session the bytes left rise only by the headers of entries in flight.
-  if (transfer.done_bytes == 0 || transfer.done_bytes < last.done_bytes ||
+  if (!transfer.is_reported || transfer.done_bytes < last.done_bytes ||
       transfer.left_bytes > last.left_bytes + kSyncScanBytesInFlight) {
     session_since = now;
     session_least_left_bytes = UINT64_MAX;
   }
   last = transfer;
   if (!transfer.is_reported) return false;
-  const bool is_stable = now - session_since >= kStableSession;
-  const uint64_t to_beat = is_stable ? session_least_left_bytes : least_left_bytes;
-  least_left_bytes = std::min(least_left_bytes, transfer.left_bytes);
-  session_least_left_bytes = std::min(session_least_left_bytes, transfer.left_bytes);
-  return transfer.done_bytes > 0 && transfer.left_bytes < to_beat;
+  const uint64_t left_bytes = transfer.left_bytes;
+  if (least_left_bytes == UINT64_MAX) least_left_bytes = left_bytes;
+  const bool advances = now - session_since >= kStableSession
+                            ? left_bytes < session_least_left_bytes
+                            : left_bytes + kChunkBytes <= least_left_bytes;
+  if (advances) least_left_bytes = left_bytes;
+  session_least_left_bytes = std::min(session_least_left_bytes, left_bytes);
+  return advances;
 }
 
 // Transfers queue for their source node's memory and their target's space, so the progress of one

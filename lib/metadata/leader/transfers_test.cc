@@ -86,9 +86,23 @@ TEST_F(TransfersTest, OneThatNeverBeginsOrIsNeverPromotedIsStalled) {
 
 TEST_F(TransfersTest, StartingOverIsNoProgress) {
   Add(1, 2, 1000);
-  Run(41, [&](int second) { Report(second % 10, 1000); });
+  // Short sessions, each of which happens to be seen at a later point than the one before.
+  Run(42, [&](int second) {
+    transfers[0].is_reported = second % 10 == 0;
+    Report(second, 1000);
+  });
+  transfers[0].is_reported = true;
   EXPECT_EQ(stalled(), 1u);
   Run(20, [&](int second) { Report(second, 5000); });  // the chain has grown, and a session lasts
+  EXPECT_EQ(stalled(), 0u);
+}
+
+TEST_F(TransfersTest, ShortSessionsThatCompleteChunksAreProgress) {
+  Add(1, 2, kTerabyte);
+  Run(100, [&](int second) {
+    transfers[0].is_reported = second % 10 == 0;
+    Report(static_cast<uint64_t>(second) << 22, kTerabyte);
+  });
   EXPECT_EQ(stalled(), 0u);
 }
 
