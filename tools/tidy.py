@@ -32,7 +32,7 @@ KEPT = re.compile(r"tests/released/[0-9a-f]{7,}/")  # Programs of a release stay
 # Other people's headers lie below /usr/include, so these options are all that a source needs.
 # <storpool.h> is where programs in C find it once it is installed.
 INCLUDES = ["-iquote", ".", "-iquote", ".bazel/bin", "-isystem", ".bazel/bin/proto",
-            "-isystem", "bindings/c"]
+            "-isystem", "bindings/c", "-I", "bindings/cpp"]
 # The analyzer takes as long as all other checks together; the sanitizers look for the same defects.
 FAST = "--checks=-clang-analyzer-*"
 PROGRAM = re.compile(r"\bint (main|LLVMFuzzerTestOneInput)\(")
@@ -60,9 +60,15 @@ def unreleased(paths: list[str]) -> list[str]:
     return [path for path in paths if path in names or path.endswith(".py")]
 
 
+def included_path(name: str) -> str:
+    """The file of an include. Public C++ headers are included by their installed names."""
+    return f"bindings/cpp/{name[1:-1]}" if name.startswith("<storpool/") else name.strip('"')
+
+
 def translation_units(tree: SourceTree, chosen: list[str]) -> list[str]:
     """The chosen sources; and for each chosen header that none of them reaches, one that does."""
-    includes = {file.path: {name.strip('"') for _, name in file.includes()} for file in tree.cpp()}
+    includes = {file.path: {included_path(name) for _, name in file.includes()}
+                for file in tree.cpp()}
 
     def reached(path: str) -> set[str]:
         found, ahead = {path}, [path]
