@@ -30,10 +30,20 @@ bool IsFull(const DiskRoom& room) {
 
 Finding::Remedy Replacement(const Disk& disk) {
   Finding::Remedy remedy;
-  remedy.set_text("replace the drive");
   remedy.add_commands("storpoolctl disk init PATH id NEW_ID");
   remedy.add_commands(absl::StrCat("storpoolctl disk ", disk.id(), " replace PATH"));
   remedy.set_machine(Subject("node", disk.node()));
+  if (disk.state() != Disk::UP) {
+    // A node cannot release a drive that has outstanding requests.
+    remedy.set_text("replace the drive; if it hangs, pull it first");
+    return remedy;
+  }
+  // A disk that is up is only drained by 'replace', and keeps its findings until it is removed.
+  remedy.set_text(
+      "replace the drive; once the old disk is empty, remove it, also from STORPOOL_NODE_DISKS");
+  remedy.add_commands("storpoolctl relocator status --watch");
+  remedy.add_commands(absl::StrCat("storpoolctl disk ", disk.id(), " remove"));
+  remedy.add_commands(absl::StrCat("storpoolctl disk ", disk.id(), " forget"));
   return remedy;
 }
 
