@@ -72,6 +72,18 @@ class RunningCluster:
         shutil.rmtree(self.folder, ignore_errors=True)
 
 
+class Unlocked(Cluster):
+    """Begins at feature level 1."""
+
+    def ctl(self, *words, **more):
+        return super().ctl(*words, *["unlocked"] * (words[:2] == ("metadata", "init")), **more)
+
+
+class OldLevelCluster(RunningCluster):
+    def new_cluster(self):
+        return Unlocked(self.folder, programs(), disk_size=self.disk_size, sparse=True)
+
+
 def in_background(function):
     """Runs function() on a thread; .result() waits and gives its value or raises its error."""
     class Background:

@@ -8,23 +8,10 @@ import shutil
 import unittest
 
 from tests.docs import manual
-from tests.integration.fixture import VOLUME, RunningCluster, programs
+from tests.integration.fixture import VOLUME, OldLevelCluster, RunningCluster
 from tests.integration.offline import qemu_io
 from tests.integration.shared_metadata import SharedMetadataCluster
 from tests.monitoring.newcomer import Newcomer
-from tools.cluster import Cluster
-
-
-class Unlocked(Cluster):
-    """Begins at feature level 1."""
-
-    def ctl(self, *words, **more):
-        return super().ctl(*words, *["unlocked"] * (words[:2] == ("metadata", "init")), **more)
-
-
-class OldLevelCluster(RunningCluster):
-    def new_cluster(self):
-        return Unlocked(self.folder, programs(), disk_size=self.disk_size, sparse=True)
 
 
 def run(cluster, *commands):

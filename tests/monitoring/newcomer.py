@@ -32,6 +32,7 @@ class Newcomer:
         # What only hands can do, by the words that ask for it.
         self.by_hand: dict[str, Callable[[], None]] = {}
         self.known: dict[str, str] = {}  # values of placeholders
+        self.daemons: dict[str, Process] = {}  # on machines that remedies name by address
         self.patience_s = 30.0  # with one remedy, before the next is tried
         self.drives = 0
 
@@ -114,9 +115,13 @@ class Newcomer:
     def _systemctl(self, command: str, machine: str) -> None:
         if command == "systemctl daemon-reload":
             return
-        assert command == f"systemctl restart storpool_{machine.split()[0]}", (command, machine)
-        self._restart(next(process for process in self.cluster.processes()
-                           if name_of(process) == machine.replace(" ", "")))
+        process = self.daemons.get(machine) or next(
+            one for one in self.cluster.processes() if name_of(one) == machine.replace(" ", ""))
+        if command == f"systemctl disable --now storpool_{process.role}":
+            process.stop()
+            return
+        assert command == f"systemctl restart storpool_{process.role}", (command, machine)
+        self._restart(process)
 
     @staticmethod
     def _restart(process: Process) -> None:
