@@ -39,7 +39,11 @@ while read -r version; do
 done < <(awk '/^Version References/ { found = 1 } found && NF == 4 { print $4 }' <<<"$headers")
 
 if [[ $headers == *SONAME* ]]; then
-  only '(sp_[a-z0-9_]+@@)?STORPOOL_[0-9]+' exports \
-    < <(nm --dynamic --defined-only --format=just-symbols "$file")
+  exported=$(nm --dynamic --defined-only --format=just-symbols "$file")
+  only '(sp_[a-z0-9_]+@@)?STORPOOL_[0-9]+' exports <<<"$exported"
+  if [[ $exported != *sp_* ]]; then
+    echo "$file does not export the C API" >&2
+    status=1
+  fi
 fi
 exit $status

@@ -18,6 +18,7 @@ expect() {
 
 expect "" "getpid()" $map
 expect "exports other" "getpid()"
+expect "does not export the C API" "getpid()" $map -fvisibility=hidden
 expect "needs the library libaio.so.1" "io_destroy(0)" $map -laio
 expect "needs GLIBC_2.36, newer than GLIBC_2.34, for: arc4random" "arc4random()" $map
 expect "" "arc4random() + io_destroy(0)" $map tools/package/system_calls.c

@@ -33,7 +33,7 @@ link() {
   echo "Linking $name" >&2
   [[ $name != *.so.* ]] || options=("${for_libraries[@]}" "-Wl,-soname,$name")
   g++ -o "$1" -s -fuse-ld=bfd -static-libstdc++ \
-    -Wl,--gc-sections,--exclude-libs,ALL,--as-needed,-z,relro,-z,now,-z,noexecstack \
+    -Wl,--gc-sections,--as-needed,-z,relro,-z,now,-z,noexecstack \
     -O2 -fPIC -fvisibility=hidden -xc tools/package/system_calls.c -xnone \
     -Wl,--start-group "@tools/link_inputs/$name" "${archives[@]}" "${options[@]}" "${@:2}" \
     -Wl,--end-group -lz
