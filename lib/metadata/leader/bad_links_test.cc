@@ -119,6 +119,16 @@ TEST_F(PartedTest, OfTwoNodesThatDoNotHearEachOtherOneLeaves) {
   EXPECT_EQ(cluster.FullyServing(3), 64u);
 }
 
+TEST_F(PartedTest, TheFirstComplaintLeavesNoChainToTheFaultyNodeAlone) {
+  cluster.Standard(/*nodes=*/3, /*replication=*/2);
+  Complain(cluster.node(2), 1);
+  cluster.Run(Duration::Millis(700));
+  Complain(cluster.node(3), 1);
+  cluster.Run(Duration::Millis(1500));
+  EXPECT_EQ(Serves(10), std::pair(0, 0));
+  EXPECT_EQ(cluster.Open(), 64u);
+}
+
 TEST_F(PartedTest, ANodeThatIsStartingOrSilentIsNotOneWithABadLink) {
   cluster.Standard();
   Complain(cluster.node(1), 2, /*silent=*/false);

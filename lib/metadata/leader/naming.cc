@@ -12,6 +12,8 @@ namespace {
 constexpr uint32_t kFlapsFree = 2;  // a restart or two are nothing special
 constexpr Duration kFlapForgotten = Duration::Seconds(600);
 constexpr Duration kReadmissionMax = Duration::Seconds(60);
+// The complaints that one fault causes arrive within this time of each other.
+constexpr Duration kComplaintSpread = Duration::Seconds(1);
 
 ChainMember Made(uint32_t disk, ChainRole role) {
   ChainMember member;
@@ -57,6 +59,18 @@ std::vector<ChainMember> WhoContinues(const ChainView& view, std::vector<ChainMe
   std::erase_if(former,
                 [&](const ChainMember& m) { return !view.Present(m.disk()) || !kept_running(m); });
   return former.empty() ? preferred : without_bad_links(std::move(former));
+}
+
+// The first complaint about a link does not tell which end is at fault. Those of other nodes may,
+// and a chain that is left to the faulty node alone cannot be taken back from it (6.7).
+bool NeedsMoreComplaints(const ChainView& view, const std::vector<ChainMember>& staying) {
+  if (staying.size() != 1 || view.state.nodes().size() <= 2 || view.live.reports == nullptr)
+    return false;
+  const uint32_t node = view.Up(staying[0].disk())->disk().node();
+  return std::ranges::any_of(ServingMembers(view.named()), [&](const ChainMember& m) {
+    return view.Present(m.disk()) &&
+           view.live.reports->bad_links().AreApart(node, view.Up(m.disk())->disk().node());
+  });
 }
 
 // A member with uncertain chunks fails a level-out only in favour of a better one (4.19).
@@ -225,6 +239,10 @@ std::optional<NameChain> NamingMemory::PlanOpened(const ChainView& view, Chain& 
   if (!change || !a_former || unheard) {
     if (!change) chain.waiting_since.reset();
     return std::nullopt;
+  }
+  if (NeedsMoreComplaints(view, staying)) {
+    if (!chain.waiting_since) chain.waiting_since = view.live.now;
+    if (view.live.now - *chain.waiting_since < kComplaintSpread) return std::nullopt;
   }
   // All of them restarted, and some are not back: level to what most of them have.
   if (!someone_stays && lost && !Waited(chain, view.live.now)) return std::nullopt;
