@@ -48,6 +48,21 @@ void AddNodeDown(const metadata::Leader& leader, uint32_t node, const std::vecto
       .Remedy("if it is permanently lost, forget it", forget);
 }
 
+// Metadata is slow to declare a node down after its own start, without a witness, or when many
+// nodes are silent at once. It cannot vouch for the node's copies meanwhile.
+void AddNodeSilent(const metadata::PeerFacts& facts, uint32_t node, Instant now,
+                   Findings& findings) {
+  if (facts.up && now - facts.last_heard < Duration::Millis(kEjectionMs)) return;
+  const std::string subject = Subject("node", node);
+  findings
+      .Add(Finding::DEGRADED, "node-silent", subject,
+           subject + " is silent: the state of its copies is unknown")
+      .Because(facts.up ? "its heartbeats have stopped"
+                        : "it is not connected to the metadata leader")
+      .Until("it answers or is declared down, within seconds")
+      .Remedy("wait");
+}
+
 void AddStarved(const std::string& subject, const std::string& unit, uint32_t percent,
                 Findings& findings) {
   if (percent == 0) return;
@@ -97,6 +112,8 @@ Findings OfNodes(const metadata::Leader& leader, Instant now, StatusAnswer& answ
     answer.set_nodes(answer.nodes() + 1);
     answer.set_nodes_up(answer.nodes_up() + node.up());
     if (!node.up()) AddNodeDown(leader, node.id(), disks[node.id()], now, findings);
+    if (node.up() && disks.contains(node.id()))
+      AddNodeSilent(leader.live().node(node.id()), node.id(), now, findings);
   }
   return findings;
 }

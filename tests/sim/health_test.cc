@@ -61,9 +61,21 @@ TEST_F(HealthTest, AnOldRequest) {
 TEST_F(HealthTest, AMissingCopy) {
   cluster_.Silence("node2", true);
   cluster_.nodes()[1]->Crash(/*power_lost=*/true);
-  Pass(6);
+  Pass(10);
   EXPECT_GT(checker_.counts().missing_copies, 0u);
   ExpectOnlyALieIsCaught("has 1 of 2 copies");
+}
+
+TEST_F(HealthTest, AllNodesLosePowerAtOnce) {
+  for (const auto& node : cluster_.nodes()) {
+    cluster_.Silence(node->host(), true);
+    node->Crash(/*power_lost=*/true);
+  }
+  Pass(6);
+  cluster_.metadata().Crash(/*power_lost=*/false);
+  cluster_.metadata().Start();
+  Pass(2);
+  ExpectOnlyALieIsCaught("has 0 of 2 copies");
 }
 
 // Every chain has all its copies during a drain, so the stall is the only symptom.
