@@ -88,6 +88,9 @@ ChainHealth HealthOf(uint32_t chain, const metadata::ChainRecord& record, uint32
     if (member.role() == CHAIN_ROLE_SERVING) {
       ++serving;
       served_by.insert(member.disk());
+      // A mirror that has restarted serves again only under the next name.
+      const metadata::DiskRecord* disk = state.FindDisk(member.disk());
+      if (disk != nullptr && !metadata::IsSameLife(record, disk->disk())) health.open = false;
     } else if (member.role() == CHAIN_ROLE_SYNCING && CanSync(member.disk(), named, state, live)) {
       // One that comes new to a chain that lacks nobody is no matter of health.
       const auto& arriving = record.arriving();
