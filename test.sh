@@ -103,6 +103,7 @@ phase() {
   echo "=== $name: bazel test $*"
   bazel "${startup[@]}" test "${flags[@]}" --build_event_json_file="$events" "$@"
   status=$?
+  ((status != 8)) || exit 130  # interrupted
   result=$(tools/bazel_results.py "$events" 60)
   echo "$result"
   local good=0 bad=1
