@@ -28,7 +28,10 @@ class InterfaceTest(unittest.TestCase):
         self.assert_kept("flags.txt", interface.flags(programs()) + interface.options(programs()))
 
     def test_commands_and_their_parameters(self):
-        now = dict(map(interface.parameters, interface.commands(programs())))
+        commands = interface.commands(programs())
+        # A parameter that was required may have become optional.
+        as_required = [re.sub(r"\[([^][]*)\]", r"\1", command, count=1) for command in commands]
+        now = dict(map(interface.parameters, as_required + commands))
         for release, lines in releases.lines("commands.txt").items():
             for name, parameters in map(interface.parameters, lines):
                 with self.subTest(command=name):
