@@ -137,6 +137,8 @@ absl::Status PosixDevice::Start() {
   if (event_fd_ < 0) return absl::ErrnoToStatus(EMFILE, path_);
   // Edge-triggered: nobody has to read it.
   reactor_.Watch(event_fd_, EPOLLIN | EPOLLET, this);
+  // Not at the first discard, when a process at its thread limit could only abort.
+  blocking_ = std::make_unique<BlockingThread>(reactor_);
   if (!disk_.is_memory) {
     thread_ = std::make_unique<SubmitThread>(
         kUnderWayMax, [this](std::span<iocb*> requests) { return SubmitOnThread(requests); });
@@ -459,7 +461,6 @@ absl::Status PosixDevice::Failure(const DeviceIo& io, const std::string& why,
 
 void PosixDevice::Discard(DeviceIo* io) {
   ++counters_.discards;
-  if (blocking_ == nullptr) blocking_ = std::make_unique<BlockingThread>(reactor_);
   auto error = std::make_shared<int>(0);
   auto work = [fd = disk_.fd, block = disk_.is_block_device, error,
                offset = disk_.offset_bytes + io->offset_bytes, size = io->discard_bytes] {
