@@ -61,11 +61,10 @@ std::vector<ChainMember> WhoContinues(const ChainView& view, std::vector<ChainMe
   return former.empty() ? preferred : without_bad_links(std::move(former));
 }
 
-// The first complaint about a link does not tell which end is at fault. Those of other nodes may,
+// The first complaint about a link does not tell which end is at fault. Those of other peers may,
 // and a chain that is left to the faulty node alone cannot be taken back from it (6.7).
 bool NeedsMoreComplaints(const ChainView& view, const std::vector<ChainMember>& staying) {
-  if (staying.size() != 1 || view.state.nodes().size() <= 2 || view.live.reports == nullptr)
-    return false;
+  if (staying.size() != 1 || view.live.reports == nullptr) return false;
   const uint32_t node = view.Up(staying[0].disk())->disk().node();
   return std::ranges::any_of(ServingMembers(view.named()), [&](const ChainMember& m) {
     return view.Present(m.disk()) &&
