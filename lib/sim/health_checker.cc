@@ -1,5 +1,6 @@
 #include "lib/sim/health_checker.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -42,10 +43,10 @@ HealthChecker::Chains HealthChecker::ReadChains() const {
   // Only metadata knows which chains should exist.
   if (cluster_.metadata().ready()) {
     for (const auto& [raw, record] : cluster_.metadata().leader().state().chains()) {
-      chains.try_emplace(ChainId::FromRaw(raw));
+      chains[ChainId::FromRaw(raw)].opened = Epoch(record.config().last_opened().epoch());
     }
   } else {
-    for (const auto& [key, since] : degraded_since_) chains.try_emplace(key.first);
+    for (const auto& [key, since] : degraded_since_) chains[key.first].opened = key.second;
   }
   for (const auto& node : cluster_.nodes()) {
     if (node->node() == nullptr) continue;
@@ -54,7 +55,7 @@ HealthChecker::Chains HealthChecker::ReadChains() const {
       if (found == chains.end() || here.replica->state().store_failed) continue;
       Mirrors& mirrors = found->second;
       if (here.status.epoch < mirrors.epoch) continue;
-      if (here.status.epoch > mirrors.epoch) mirrors = {.epoch = here.status.epoch};
+      if (here.status.epoch > mirrors.epoch) mirrors = {mirrors.opened, here.status.epoch};
       mirrors.serving += here.status.role == ReplicaRole::kServing;
       mirrors.syncing += here.status.role == ReplicaRole::kSyncing;
     }
@@ -78,7 +79,7 @@ std::string HealthChecker::MissingCopy(const Chains& chains) {
   std::string text;
   for (const auto& [chain, mirrors] : chains) {
     if (mirrors.serving >= wanted) continue;
-    const std::pair key(chain, mirrors.epoch);
+    const std::pair key(chain, std::max(mirrors.opened, mirrors.epoch));
     const Instant since = degraded_since_[key] = before.try_emplace(key, now).first->second;
     if (now - since <= kNoticeTime || !text.empty()) continue;
     text = absl::StrCat("; chain ", ToString(chain), " has ", mirrors.serving, " of ", wanted,

@@ -36,6 +36,7 @@ class HealthChecker {
  private:
   // A chain, according to its running members of the highest epoch.
   struct Mirrors {
+    Epoch opened;  // as metadata knows it; its mirrors may all be down
     Epoch epoch;
     uint32_t serving = 0;
     uint32_t syncing = 0;
