@@ -40,6 +40,9 @@ def fresh_debian_13(root):
     (root / "etc/hosts").write_text(f"127.0.0.1 localhost {os.uname().nodename}\n")
     (root / "etc/apt/apt.conf.d/acquire").write_text(run("apt-config", "dump", "--no-empty",
                                                          "Acquire") + "\n")
+    # A mirror of Python or Go packages may need this machine's settings and CAs.
+    for path in filter(os.path.exists, ("/etc/pip.conf", "/usr/local/share/ca-certificates")):
+        run("cp", "-rL", "--parents", path, root)
 
 
 def inside(root, script):
