@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "lib/base/hex.h"
+#include "lib/base/saved_text.h"
 #include "lib/model/names.h"
 #include "lib/server/config/private_file.h"
 
@@ -65,10 +66,10 @@ absl::StatusOr<ClusterFile> ParseClusterFile(std::string_view text, const std::s
   ClusterFile file;
   bool has_uuid = false;
   int number = 0;
-  const std::vector<std::string> lines =
-      absl::StrSplit(absl::string_view(text.data(), text.size()), '\n');
-  for (const std::string& line : lines) {
+  const std::vector<std::string> lines = absl::StrSplit(PlainText(text), '\n');
+  for (const std::string& padded : lines) {
     ++number;
+    const std::string line(StripBlanks(padded));
     if (line.empty()) continue;
     const std::pair<std::string, std::string> pair = absl::StrSplit(line, absl::MaxSplits(' ', 1));
     const auto& [key, value] = pair;

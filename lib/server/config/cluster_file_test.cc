@@ -33,6 +33,17 @@ TEST(ClusterFile, IsReadBackAsItWasMade) {
   EXPECT_EQ(stat.st_mode & 0777, 0600u);
 }
 
+TEST(ClusterFile, IsReadAsEditorsSaveIt) {
+  const std::string text = FormatClusterFile({.name = "sofia.one", .secret = std::string(32, 's')});
+  for (const std::string end : {"\r\n", " \t\n", "\n \n  "}) {
+    std::string saved = "\xef\xbb\xbf";
+    for (const char c : text) saved += c == '\n' ? end : std::string(1, c);
+    const absl::StatusOr<ClusterFile> read = ParseClusterFile(saved, "pasted");
+    ASSERT_TRUE(read.ok()) << read.status();
+    EXPECT_EQ(FormatClusterFile(*read), text);
+  }
+}
+
 TEST(ClusterFile, IsNeverOverwritten) {
   env::PosixEntropy entropy;
   const std::string path = PathOf("twice");
