@@ -8,6 +8,7 @@
 #include "absl/strings/str_join.h"
 #include "lib/base/size.h"
 #include "lib/health/findings.h"
+#include "lib/metadata/leader/relocation.h"
 #include "lib/metadata/state/maintenance.h"
 #include "lib/metadata/state/placing.h"
 
@@ -81,7 +82,11 @@ bool LacksPlace(const TableCase& c) {
   const auto is_awaited = [&](uint32_t disk) {
     return c.leader.disk_losses().RebuildIn(disk, c.now).value_or(Duration()) > Duration();
   };
+  const auto is_moving = [&](uint32_t chain) {
+    return metadata::IsMoving(*c.leader.state().FindChain(chain));
+  };
   return !c.leader.live().relocation_blocked().empty() &&
+         std::ranges::none_of(c.leader.state().ChainsOfTable(c.table.id()), is_moving) &&
          std::ranges::none_of(c.health.missing_disks, is_awaited);
 }
 

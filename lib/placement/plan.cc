@@ -8,6 +8,7 @@
 
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
+#include "lib/placement/few_fault_sets.h"
 #include "lib/placement/spread.h"
 
 namespace storpool::placement {
@@ -73,6 +74,7 @@ class Planner {
   const Policy& policy_;
   const std::vector<Chain>& chains_;
   Spread spread_;
+  const bool has_few_fault_sets_ = HasTooFewFaultSets(spread_, policy_.replication);
   Plan plan_;
 };
 
@@ -208,8 +210,12 @@ void Planner::Decide(size_t i) {
   std::optional<Row> best = Best(chain, false);
   if (!best) {
     if (plan_.stuck++ == 0) plan_.missing = spread_.Missing();
-    best = Best(chain, true);
-    if (best && Right(chain.wanted) >= Right(*best)) best.reset();
+    if (has_few_fault_sets_ && chain.wanted.size() == policy_.replication) {
+      best = BestWithFewFaultSets(spread_, chain);
+    } else {
+      best = Best(chain, true);
+      if (best && Right(chain.wanted) >= Right(*best)) best.reset();
+    }
   }
   if (best) plan_.rows[i] = *best;
   spread_.Add(plan_.rows[i]);

@@ -5,7 +5,7 @@
 // disk that may stay stays; a move that has begun goes on while it leads to a row that keeps the
 // rules; disks that became empty or came new are filled up to about what their capacity asks for;
 // order in a row changes alone only to spread tails, which costs no bytes. The plan of a plan is
-// itself.
+// itself. Where fault sets are too few for these rules, few_fault_sets.h applies.
 #pragma once
 
 #include <map>

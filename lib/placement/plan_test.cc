@@ -240,6 +240,44 @@ TEST_F(PlanTest, WithoutEnoughNodesWhatCanBeReplacedIs) {
   EXPECT_EQ(Next(policy).rows[0], table[0].wanted);
 }
 
+TEST_F(PlanTest, WithTwoRacksEveryChainUsesBothAndIsStillRebuilt) {
+  Nodes(6);
+  const Policy policy = Same(3, {1, 2, 3, 4, 5, 6});
+  Settle(policy);
+  for (int id = 1; id <= 6; ++id) Of(id).fault_set = id <= 4 ? "a" : "b";
+  const auto in_one_rack = [&](const Chain& chain) {
+    return std::ranges::all_of(chain.wanted, [](DiskId d) { return d.value() <= 4; });
+  };
+  const auto carry_out = [&](size_t copies) {
+    ASSERT_GT(copies, 0u);
+    const Plan plan = Next(policy);
+    EXPECT_FALSE(plan.missing.ok());
+    EXPECT_EQ(Moved(plan), copies);
+    for (size_t i = 0; i < table.size(); ++i) table[i].wanted = plan.rows[i];
+    EXPECT_EQ(Next(policy).rows, plan.rows);
+    for (Chain& chain : table) {
+      chain.serving = chain.wanted;
+      EXPECT_FALSE(in_one_rack(chain));
+      EXPECT_EQ(std::set(chain.wanted.begin(), chain.wanted.end()).size(), 3u);
+    }
+    EXPECT_EQ(Next(policy).rows, plan.rows);
+  };
+  carry_out(std::ranges::count_if(table, in_one_rack));
+  const int lost = Chains(Next(policy))[6];
+  Of(6).stays = Of(6).takes = false;
+  carry_out(lost);
+  EXPECT_EQ(Chains(Next(policy))[6], 0);
+}
+
+TEST_F(PlanTest, TheOutageOfOneOfThreeRacksMovesNothing) {
+  Nodes(6);
+  for (int id = 1; id <= 6; ++id) Of(id).fault_set = std::to_string(id % 3);
+  const Policy policy = Same(3, {1, 2, 3, 4, 5, 6});
+  Settle(policy);
+  for (const int id : {3, 6}) Of(id).stays = Of(id).takes = false;
+  EXPECT_EQ(Moved(Next(policy)), 0u);
+}
+
 TEST_F(PlanTest, ADiskThatHasNotDroppedTheChainIsNotAskedAgain) {
   Nodes(5);
   Settle(Same(3, {1, 2, 3}));
