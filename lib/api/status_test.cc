@@ -304,6 +304,38 @@ TEST_F(StatusTest, GrowthWarnsOnceItHasLastedADay) {
   EXPECT_EQ(Status()->findings(0).kind(), "cluster-filling");
 }
 
+TEST_F(StatusTest, TheFirstDiskToFillDecides) {
+  cluster.Run(Duration::Seconds(2));
+  const uint64_t size = cluster.node(1).disks[0].size_bytes();
+  cluster.clock.AdvanceTo(cluster.clock.Now() + Duration::Seconds(86400));
+  cluster.node(1).stored_bytes = size / 4;
+  cluster.Run(Duration::Seconds(5));
+  EXPECT_NEAR(Status()->capacity().full_in_seconds(), 3 * 86400, 3600);
+  EXPECT_EQ(Call<TemplateListAnswer>(TemplateListRequest())->templates(0).free_bytes(),
+            size / 4 * 3);
+}
+
+TEST_F(StatusTest, TooLittleSpaceToRebuildANodeIsAWarning) {
+  cluster.AddNode(4);
+  cluster.Run(Duration::Seconds(2));
+  ASSERT_EQ(Status()->findings_size(), 1);
+  EXPECT_EQ(Status()->findings(0).kind(), "disk-unused");
+  PlacementGroupUpdateRequest add;
+  add.set_name("default");
+  add.add_add_disks(40);
+  ASSERT_TRUE(Call<ChangeAnswer>(add).ok());
+  const auto warnings_at = [this](uint64_t percent) {
+    cluster.Run(Duration::Seconds(60));
+    for (uint32_t id = 1; id <= 4; ++id)
+      cluster.node(id).stored_bytes = cluster.node(id).disks[0].size_bytes() / 100 * percent;
+    cluster.Run(Duration::Seconds(2));
+    return Status()->warnings_size();
+  };
+  EXPECT_EQ(warnings_at(70), 0);
+  ASSERT_EQ(warnings_at(73), 1);
+  EXPECT_EQ(Status()->findings(0).kind(), "rebuild-space");
+}
+
 TEST_F(StatusTest, AlarmsAreAcknowledgedOneByOneOrAll) {
   cluster.leader().AddAlarm("node 1", "one");
   cluster.leader().AddAlarm("node 1", "two");

@@ -1,10 +1,9 @@
 // Commands about templates.
-#include <algorithm>
-#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/admin.h"
+#include "lib/health/capacity.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/relocation.h"
 #include "lib/metadata/state/errors.h"
@@ -13,13 +12,12 @@
 namespace storpool::api {
 namespace {
 
-// Room for client data on the disks of one group, copies not taken off; its disks are added.
+// Room for client data on the disks of one group, copies not taken off.
 GroupRoom RoomOf(const metadata::State& state, const metadata::LiveView& live,
-                 const std::string& name, std::set<uint32_t>& disks) {
+                 const std::string& name) {
   GroupRoom sum;
   const PlacementGroup* group = state.FindGroup(name);
   if (group == nullptr) return sum;
-  disks.insert(group->disks().begin(), group->disks().end());
   for (const uint32_t disk : group->disks()) {
     const DiskRoom* room = live.room(disk);
     if (room == nullptr) continue;
@@ -31,20 +29,12 @@ GroupRoom RoomOf(const metadata::State& state, const metadata::LiveView& live,
 
 void AddRoom(const metadata::State& state, const metadata::LiveView& live, TemplateInfo& info) {
   const Template& t = info.template_();
-  std::set<uint32_t> disks;
-  *info.mutable_place_head() = RoomOf(state, live, t.place_head(), disks);
-  *info.mutable_place_all() = RoomOf(state, live, t.place_all(), disks);
-  *info.mutable_place_tail() = RoomOf(state, live, t.place_tail(), disks);
-  uint64_t usable = 0, free = 0;
-  for (const uint32_t disk : disks) {
-    const DiskRoom* room = live.room(disk);
-    if (room == nullptr) continue;
-    usable += room->usable_bytes();
-    free += room->free_bytes();
-  }
-  const uint32_t replication = std::max(1u, t.replication());
-  info.set_capacity_bytes(usable / replication);
-  info.set_free_bytes(free / replication);
+  *info.mutable_place_head() = RoomOf(state, live, t.place_head());
+  *info.mutable_place_all() = RoomOf(state, live, t.place_all());
+  *info.mutable_place_tail() = RoomOf(state, live, t.place_tail());
+  const health::TableCapacity capacity = health::CapacityOfTable(t.table(), state, live);
+  info.set_capacity_bytes(capacity.capacity_bytes);
+  info.set_free_bytes(capacity.available_bytes);
 }
 
 // What lies on the template's tables, as far as disks have said.

@@ -66,6 +66,14 @@ std::vector<std::string> GroupsOf(uint32_t disk, const metadata::State& state) {
   return names;
 }
 
+std::string FaultSetOfDisk(uint32_t disk, const metadata::State& state) {
+  const metadata::DiskRecord* record = state.FindDisk(disk);
+  const Node* node = record == nullptr ? nullptr : state.FindNode(record->disk().node());
+  if (node == nullptr) return absl::StrCat("disk ", disk);
+  return node->fault_set().empty() ? absl::StrCat("node ", node->id())
+                                   : "fault set " + node->fault_set();
+}
+
 uint32_t ChainsOnlyOn(uint32_t disk, const metadata::State& state) {
   const auto is_up = [&](uint32_t id) {
     const metadata::DiskRecord* record = state.FindDisk(id);

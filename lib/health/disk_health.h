@@ -24,6 +24,9 @@ DiskScrub WithNames(const DiskScrub& scrub, const metadata::State& state);
 // The names of the placement groups that it is in.
 std::vector<std::string> GroupsOf(uint32_t disk, const metadata::State& state);
 
+// "fault set NAME", or "node ID" for a node that is in none.
+std::string FaultSetOfDisk(uint32_t disk, const metadata::State& state);
+
 // Chains that no disk but this serves and is up: without it nobody has what they hold.
 uint32_t ChainsOnlyOn(uint32_t disk, const metadata::State& state);
 

@@ -71,6 +71,8 @@ Findings OfRollback(const metadata::Leader& leader);
 
 // findings_of_disks.cc
 Findings OfDisks(const metadata::Leader& leader, Instant now, StatusAnswer& answer);
+
+// findings_of_capacity.cc
 Findings OfCapacity(const metadata::Leader& leader, StatusAnswer& answer);
 
 // findings_of_chains.cc. `causes`: those of nodes, disks and links, whose remedies are theirs, too.

@@ -6,8 +6,8 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "lib/base/limits.h"
 #include "lib/base/size.h"
+#include "lib/health/capacity.h"
 #include "lib/health/disk_health.h"
 #include "lib/health/findings.h"
 #include "lib/metadata/leader/slow_disks.h"
@@ -19,14 +19,6 @@ namespace {
 // How full a disk may be before somebody should do something, and when it is late for that.
 constexpr uint32_t kWarningPercent = 85;
 constexpr uint32_t kFullPercent = 90;
-// Time to buy disks. Growth over less than a day may be one night's copy.
-constexpr uint64_t kDaySeconds = 86400;
-constexpr uint64_t kFullSoonSeconds = 14 * kDaySeconds;
-
-// A head asks for room in pieces of this size at most: with less, some writes are refused (4.11).
-bool IsFull(const DiskRoom& room) {
-  return room.usable_bytes() > 0 && room.free_bytes() < kCreditPieceBytesMax;
-}
 
 Finding::Remedy Replacement(const Disk& disk) {
   Finding::Remedy remedy;
@@ -310,47 +302,6 @@ Findings OfDisks(const metadata::Leader& leader, Instant now, StatusAnswer& answ
     }
   }
   AddSlowButKept(leader, findings);
-  return findings;
-}
-
-Findings OfCapacity(const metadata::Leader& leader, StatusAnswer& answer) {
-  const metadata::State& state = leader.state();
-  Capacity& capacity = *answer.mutable_capacity();
-  for (const auto& [id, record] : state.disks()) {
-    const DiskRoom* room = leader.live().room(record.disk().id());
-    if (room == nullptr || record.disk().state() != Disk::UP) continue;
-    capacity.set_usable_bytes(capacity.usable_bytes() + room->usable_bytes());
-    capacity.set_stored_bytes(capacity.stored_bytes() + room->stored_bytes());
-    capacity.set_free_bytes(capacity.free_bytes() + room->free_bytes());
-  }
-  for (const auto& [id, volume] : state.volumes()) {
-    if (volume.snapshot() || volume.deleted()) continue;
-    const uint64_t bytes =
-        volume.size_bytes() *
-        state.FindTable(state.FindLine(volume.lineage())->table())->replication();
-    capacity.set_provisioned_bytes(std::min(capacity.provisioned_bytes(), UINT64_MAX - bytes) +
-                                   bytes);
-  }
-  const metadata::Growth& growth = leader.live().growth();
-  capacity.set_growth_bytes_per_day(growth.bytes_per_day());
-  capacity.set_growth_over_seconds(static_cast<uint64_t>(growth.span().millis() / 1000));
-  Findings findings;
-  if (growth.bytes_per_day() <= 0) return findings;
-  const double days =
-      static_cast<double>(capacity.free_bytes()) / static_cast<double>(growth.bytes_per_day());
-  capacity.set_full_in_seconds(static_cast<uint64_t>(std::min(days, 1e6) * kDaySeconds));
-  if (capacity.growth_over_seconds() < kDaySeconds ||
-      capacity.full_in_seconds() >= kFullSoonSeconds)
-    return findings;
-  findings
-      .Add(Finding::WARNING, "cluster-filling", "cluster",
-           absl::StrCat("at the current growth rate the cluster will be full in ",
-                        FormatSeconds(capacity.full_in_seconds()), ": add disks"))
-      .Because(absl::StrCat("stored data grows by ",
-                            FormatSize(static_cast<uint64_t>(growth.bytes_per_day())), " per day"))
-      .Until("there is enough free space for two weeks")
-      .Remedy("add disks, or delete unneeded data; these commands show what uses the space",
-              {"storpoolctl volume usedSpace", "storpoolctl snapshot space"});
   return findings;
 }
 

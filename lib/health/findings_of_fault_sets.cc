@@ -1,5 +1,5 @@
-// Findings about mirrors that would fail together. Placement never chooses such mirrors, but fault
-// sets can be named later, and drives can be moved between nodes.
+// Findings about mirrors that would fail together. New tables have no such mirrors, but fault sets
+// can be named later, and drives can be moved between nodes.
 
 #include <set>
 #include <string>
@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "lib/health/disk_health.h"
 #include "lib/health/findings.h"
 #include "lib/metadata/leader/relocation.h"
 #include "lib/metadata/state/placing.h"
@@ -21,13 +22,6 @@ struct Crowding {
   std::set<std::string> fault_sets;  // with several mirrors of a chain
 };
 
-std::string FaultSetOfDisk(const metadata::State& state, uint32_t disk) {
-  const metadata::DiskRecord* record = state.FindDisk(disk);
-  const Node* node = record == nullptr ? nullptr : state.FindNode(record->disk().node());
-  if (node == nullptr) return Subject("disk", disk);
-  return node->fault_set().empty() ? Subject("node", node->id()) : "fault set " + node->fault_set();
-}
-
 Crowding CrowdingOf(const metadata::State& state, const Table& table) {
   Crowding crowding;
   for (const uint32_t chain : state.ChainsOfTable(table.id())) {
@@ -35,7 +29,7 @@ Crowding CrowdingOf(const metadata::State& state, const Table& table) {
     const std::vector<ChainMember> mirrors = metadata::ServingMembers(record.config().named());
     std::set<std::string> used, shared;
     for (const ChainMember& mirror : mirrors) {
-      const auto [fault_set, is_first] = used.insert(FaultSetOfDisk(state, mirror.disk()));
+      const auto [fault_set, is_first] = used.insert(FaultSetOfDisk(mirror.disk(), state));
       if (!is_first) shared.insert(*fault_set);
     }
     if (mirrors.size() < table.replication() || used.size() >= table.replication()) continue;

@@ -33,12 +33,6 @@ std::vector<uint32_t> ServingOf(const ChainConfig& config) {
 
 DiskId Id(uint32_t disk) { return DiskId(static_cast<uint16_t>(disk)); }
 
-// Free for what is moved there.
-uint64_t RoomOf(const DiskRoom& room) {
-  const uint64_t reserve = room.usable_bytes() / kRelocationReserveParts;
-  return room.free_bytes() > reserve ? room.free_bytes() - reserve : 0;
-}
-
 uint64_t LargestOf(const State& state, const ChainSizes& sizes, uint32_t table) {
   uint64_t most = 0;
   for (uint32_t raw : state.ChainsOfTable(table)) {
@@ -67,7 +61,7 @@ std::vector<placement::Disk> DisksFor(const State& state, const LiveView& live,
     d.takes = soft_eject == Disk::SOFT_EJECT_OFF && present.contains(disk) && room != nullptr;
     if (room != nullptr && chain_bytes > 0) {
       d.room_chains =
-          static_cast<uint32_t>(std::min<uint64_t>(RoomOf(*room) / chain_bytes, UINT32_MAX));
+          static_cast<uint32_t>(std::min<uint64_t>(SpaceForMoves(*room) / chain_bytes, UINT32_MAX));
     }
   }
   return disks;
@@ -117,6 +111,11 @@ void PlanOne(const State& state, const Table& table, const std::vector<placement
 }
 
 }  // namespace
+
+uint64_t SpaceForMoves(const DiskRoom& room) {
+  const uint64_t reserve = room.usable_bytes() / kRelocationReserveParts;
+  return room.free_bytes() > reserve ? room.free_bytes() - reserve : 0;
+}
 
 ChainSizes::ChainSizes(const State& state, const LiveView& live) {
   std::map<uint32_t, uint64_t> chains;
@@ -222,7 +221,7 @@ RelocationTurn TakeTurns(const State& state, const LiveView& live,
     for (uint32_t disk : DisksOf(move)) may = may && moving[disk] < kChainMovesPerDisk;
     for (uint32_t disk : move.targets) {
       const DiskRoom* room = live.room(disk);
-      const bool fits = room != nullptr && RoomOf(*room) >= bytes;
+      const bool fits = room != nullptr && SpaceForMoves(*room) >= bytes;
       if (!present.contains(disk)) {
         turn.blocked = absl::StrCat("disk ", disk, " should receive chains but is not up");
       } else if (!fits) {

@@ -44,6 +44,9 @@ bool IsToMove(const ChainRecord& record);
 // A new member of it is being filled.
 bool IsMoving(const ChainRecord& record);
 
+// The part of a disk's free space that moves and rebuilds may use.
+uint64_t SpaceForMoves(const DiskRoom& room);
+
 // What chains hold, as far as disks have said: an estimate.
 class ChainSizes {
  public:

@@ -1,0 +1,30 @@
+// How much volume data a chain table can hold. Pure.
+//
+// Chunks are spread evenly over a table's chains, so the disk with the least space per chain is
+// full first and sets the limit. Tables that share disks share this space.
+#pragma once
+
+#include <cstdint>
+
+#include "lib/metadata/leader/live_view.h"
+#include "lib/metadata/state/state.h"
+
+namespace storpool::health {
+
+struct TableCapacity {
+  uint64_t capacity_bytes = 0;   // if its disks were empty
+  uint64_t available_bytes = 0;  // until the first disk is full
+};
+
+// While chains move, both their old and their new disks count. Disks that are out do not.
+TableCapacity CapacityOfTable(uint32_t table, const metadata::State& state,
+                              const metadata::LiveView& live);
+
+// It refuses some writes for lack of space.
+bool IsFull(const DiskRoom& room);
+
+// nullptr if the disk is not up or has not reported yet.
+const DiskRoom* SpaceOfDisk(uint32_t disk, const metadata::State& state,
+                            const metadata::LiveView& live);
+
+}  // namespace storpool::health

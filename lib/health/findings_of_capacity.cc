@@ -1,0 +1,163 @@
+// Findings about the space of the cluster as a whole: growth, unused disks, space for a rebuild.
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "lib/base/size.h"
+#include "lib/health/capacity.h"
+#include "lib/health/disk_health.h"
+#include "lib/health/findings.h"
+#include "lib/metadata/leader/relocation.h"
+
+namespace storpool::health {
+namespace {
+
+// Time to buy disks. Growth over less than a day may be one night's copy.
+constexpr uint64_t kDaySeconds = 86400;
+constexpr uint64_t kFullSoonSeconds = 14 * kDaySeconds;
+
+void RemedyBySpace(FindingDraft draft) {
+  draft.Remedy("add disks, or delete unneeded data; these commands show what uses the space",
+               {"storpoolctl volume usedSpace", "storpoolctl snapshot space"});
+}
+
+void SumCapacity(const metadata::Leader& leader, Capacity& capacity) {
+  const metadata::State& state = leader.state();
+  for (const auto& [id, record] : state.disks()) {
+    const DiskRoom* space = SpaceOfDisk(record.disk().id(), state, leader.live());
+    if (space == nullptr) continue;
+    capacity.set_usable_bytes(capacity.usable_bytes() + space->usable_bytes());
+    capacity.set_stored_bytes(capacity.stored_bytes() + space->stored_bytes());
+    capacity.set_free_bytes(capacity.free_bytes() + space->free_bytes());
+  }
+  for (const auto& [id, volume] : state.volumes()) {
+    if (volume.snapshot() || volume.deleted()) continue;
+    const uint64_t bytes =
+        volume.size_bytes() *
+        state.FindTable(state.FindLine(volume.lineage())->table())->replication();
+    capacity.set_provisioned_bytes(std::min(capacity.provisioned_bytes(), UINT64_MAX - bytes) +
+                                   bytes);
+  }
+}
+
+// Raw bytes until the first disk is full, if new data is spread like the stored data.
+double GrowthUntilFull(const metadata::Leader& leader, const Capacity& capacity) {
+  auto least = static_cast<double>(capacity.free_bytes());
+  for (const auto& [id, record] : leader.state().disks()) {
+    const DiskRoom* space = SpaceOfDisk(record.disk().id(), leader.state(), leader.live());
+    if (space == nullptr || space->stored_bytes() == 0) continue;
+    const double share =
+        static_cast<double>(space->stored_bytes()) / static_cast<double>(capacity.stored_bytes());
+    least = std::min(least, static_cast<double>(space->free_bytes()) / share);
+  }
+  return least;
+}
+
+void AddGrowth(const metadata::Leader& leader, Capacity& capacity, Findings& findings) {
+  const metadata::Growth& growth = leader.live().growth();
+  capacity.set_growth_bytes_per_day(growth.bytes_per_day());
+  capacity.set_growth_over_seconds(static_cast<uint64_t>(growth.span().millis() / 1000));
+  if (growth.bytes_per_day() <= 0) return;
+  const double days =
+      GrowthUntilFull(leader, capacity) / static_cast<double>(growth.bytes_per_day());
+  capacity.set_full_in_seconds(static_cast<uint64_t>(std::min(days, 1e6) * kDaySeconds));
+  if (capacity.growth_over_seconds() < kDaySeconds ||
+      capacity.full_in_seconds() >= kFullSoonSeconds)
+    return;
+  RemedyBySpace(findings
+                    .Add(Finding::WARNING, "cluster-filling", "cluster",
+                         absl::StrCat("at the current growth rate the first disk will be full in ",
+                                      FormatSeconds(capacity.full_in_seconds()), ": add disks"))
+                    .Because(absl::StrCat("stored data grows by ",
+                                          FormatSize(static_cast<uint64_t>(growth.bytes_per_day())),
+                                          " per day"))
+                    .Until("there is enough free space for two weeks"));
+}
+
+void AddUnusedDisks(const metadata::State& state, Findings& findings) {
+  for (const auto& [id, record] : state.disks()) {
+    const Disk& disk = record.disk();
+    if (disk.state() != Disk::UP || disk.soft_eject() != Disk::SOFT_EJECT_OFF) continue;
+    if (!GroupsOf(disk.id(), state).empty()) continue;
+    const std::string subject = Subject("disk", id);
+    findings.Add(Finding::NOTE, "disk-unused", subject, subject + " is in no placement group")
+        .Because("only the disks of placement groups receive data, also in a rebuild")
+        .Until("it is added to a group, or removed")
+        .Remedy("add it to a placement group",
+                {absl::StrCat("storpoolctl placementGroup GROUP addDisk ", id)});
+  }
+}
+
+// Of the tables with redundancy: the most copies of a chain that each group has to hold.
+std::map<std::string, uint32_t> CopiesByGroup(const metadata::State& state) {
+  std::map<std::string, uint32_t> most;
+  for (const auto& [id, table] : state.tables()) {
+    if (table.replication() < 2) continue;
+    std::map<std::string, uint32_t> copies = {{table.place_head(), 1}};
+    ++copies[table.place_tail()];
+    if (table.replication() > 2) copies[table.place_all()] += table.replication() - 2;
+    for (const auto& [group, count] : copies) most[group] = std::max(most[group], count);
+  }
+  return most;
+}
+
+struct SpaceSum {
+  uint32_t disks = 0;
+  uint64_t stored_bytes = 0;
+  uint64_t spare_bytes = 0;  // that a rebuild may use
+};
+
+// A node that no other could replace is no matter of space: its chains wait for its return.
+void AddRebuildSpace(const metadata::Leader& leader, const PlacementGroup& group, uint32_t copies,
+                     Findings& findings) {
+  const metadata::State& state = leader.state();
+  SpaceSum all;
+  std::map<std::string, SpaceSum> fault_sets;
+  std::map<std::pair<uint32_t, std::string>, SpaceSum> nodes;  // with their fault sets
+  for (const uint32_t disk : group.disks()) {
+    const DiskRoom* space = SpaceOfDisk(disk, state, leader.live());
+    if (space == nullptr) continue;
+    const std::pair node(state.FindDisk(disk)->disk().node(), FaultSetOfDisk(disk, state));
+    for (SpaceSum* sum : {&all, &fault_sets[node.second], &nodes[node]}) {
+      ++sum->disks;
+      sum->stored_bytes += space->stored_bytes();
+      sum->spare_bytes += metadata::SpaceForMoves(*space);
+    }
+  }
+  if (nodes.size() <= copies) return;
+  for (const auto& [node, own] : nodes) {
+    // If every fault set has a copy already, the new one must stay in the node's fault set.
+    const SpaceSum& pool = fault_sets.size() == copies ? fault_sets[node.second] : all;
+    const uint64_t spare_bytes = pool.spare_bytes - own.spare_bytes;
+    if (pool.disks == own.disks || own.stored_bytes <= spare_bytes) continue;
+    const std::string subject = "placement group " + group.name();
+    return RemedyBySpace(
+        findings
+            .Add(Finding::WARNING, "rebuild-space", subject,
+                 absl::StrCat(subject, " has too little free space to rebuild node ", node.first,
+                              " if it is lost"))
+            .Because(absl::StrCat("the node stores ", FormatSize(own.stored_bytes),
+                                  ", and the disks that could take over have ",
+                                  FormatSize(spare_bytes), " to spare"))
+            .Until("the data of any one node fits on the others"));
+  }
+}
+
+}  // namespace
+
+Findings OfCapacity(const metadata::Leader& leader, StatusAnswer& answer) {
+  Findings findings;
+  SumCapacity(leader, *answer.mutable_capacity());
+  AddGrowth(leader, *answer.mutable_capacity(), findings);
+  for (const auto& [name, copies] : CopiesByGroup(leader.state())) {
+    if (const PlacementGroup* group = leader.state().FindGroup(name))
+      AddRebuildSpace(leader, *group, copies, findings);
+  }
+  AddUnusedDisks(leader.state(), findings);
+  return findings;
+}
+
+}  // namespace storpool::health
