@@ -11,6 +11,7 @@ namespace storpool::cli {
 
 std::vector<Command> ClusterCommands();
 std::vector<Command> HealthCommands();
+std::vector<Command> TopCommands();
 std::vector<Command> MaintenanceCommands();
 std::vector<Command> RecoverCommands();
 std::vector<Command> MachineCommands();

@@ -228,7 +228,8 @@ std::vector<Command> HealthCommands() {
        .run = AcknowledgeAlarm},
       {.pattern = "capacity",
        .summary = "Show the cluster's used and free space, and its growth rate",
-       .details = "Covers the disks that are up, mirrors included. Growth is available ten minutes "
+       .details = "Covers the raw space of the disks that are up, mirrors included; template "
+                  "status shows what volumes can use. Growth is available ten minutes "
                   "after a metadata leader takes over, and is averaged over at most a week.",
        .terms = {{"provisioned",
                   "Space that all volumes would use if fully written. With thin provisioning it "

@@ -205,7 +205,8 @@ std::vector<Command> TemplateCommands() {
        .run = ListTemplates},
       {.pattern = "template status",
        .summary = "Show used and free space for each template",
-       .details = "avail.: how much more its volumes can store. avail. head, all, tail: free space "
+       .details = "avail.: how much more its volumes can store until the first disk is full; "
+                  "templates that share disks share this space. avail. head, all, tail: free space "
                   "on the disks of those groups.",
        .run = ShowTemplates},
       {.pattern = "template NAME create",

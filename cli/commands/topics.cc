@@ -23,11 +23,11 @@ std::vector<Topic> MonitoringTopics() {
        {"volume usedSpace", "snapshot space"}},
       {{"latency", "throughput", "iostat"},
        "Compare the disks first, then check background work and the host's settings.",
-       {"disk list performance", "governor status", "doctor"}},
-      {{"dashboard", "monitoring", "metrics", "prometheus"},
+       {"disk list performance", "top", "governor status", "doctor"}},
+      {{"monitoring", "metrics", "prometheus"},
        "storpool_metadata --metrics=HOST:PORT serves the dashboard and Prometheus metrics. Both "
        "need a token; the role read is enough.",
-       {"token NAME create", "status monitor"}},
+       {"dashboard", "token NAME create", "status monitor"}},
   };
 }
 

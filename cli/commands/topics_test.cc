@@ -28,7 +28,7 @@ TEST(Topics, CommonTermsLeadToTheirCommand) {
                                                        {"throughput", "disk list performance"},
                                                        {"rollback", "volume NAME revert"},
                                                        {"QoS", "volume NAME update"},
-                                                       {"dashboard", "token NAME create"},
+                                                       {"monitoring", "dashboard"},
                                                        {"authentication", "access status"},
                                                        {"firewall", "doctor"},
                                                        {"requirements", "doctor"},
