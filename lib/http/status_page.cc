@@ -9,9 +9,7 @@
 
 #include "lib/http/call.h"
 #include "lib/http/monitoring.h"
-#include "lib/json/disks.h"
-#include "lib/json/health.h"
-#include "lib/json/services.h"
+#include "lib/json/dashboard.h"
 #include "lib/metrics/metrics.h"
 
 namespace storpool::http {
@@ -41,48 +39,34 @@ constexpr std::array<PageFile, 3> kPageFiles = {{
     },
 }};
 
-Json StateOfPage(const StatusAnswer& status, const DiskListAnswer& disks,
-                 const GovernorStatusAnswer& governor, const TrafficListAnswer& traffic) {
-  Json state = json::JsonOf(traffic);
-  state["status"] = json::JsonOf(status);
-  state["capacity"] = json::JsonOf(status.capacity());
-  state["governor"] = json::JsonOf(governor);
-  state["findings"] = Json::array();
-  for (const Finding& finding : status.findings())
-    state["findings"].push_back(json::JsonOf(finding));
-  state["disks"] = Json::array();
-  for (const DiskInfo& info : disks.disks()) {
-    const Disk& disk = info.disk();
-    state["disks"].push_back({{"id", disk.id()},
-                              {"node", disk.node()},
-                              {"class", disk.device_class()},
-                              {"status", disk.state() != Disk::UP    ? "out"
-                                         : info.chains_syncing() > 0 ? "syncing"
-                                                                     : "up"},
-                              {"usable", info.usable_bytes()},
-                              {"stored", info.stored_bytes()},
-                              {"perSecond", json::JsonOf(info.rates())}});
-  }
-  return state;
-}
-
-Run AskForState() {
-  return AskAll<StatusAnswer, DiskListAnswer, GovernorStatusAnswer, TrafficListAnswer>(
-      std::tuple(StatusRequest(), DiskListRequest(), GovernorStatusRequest(), TrafficListRequest()),
-      StateOfPage);
-}
-
 // The text travels as a string of JSON.
 Run AskForMetrics() {
   return [](api::Commands& commands, Finish finish) {
     if (!commands.runs_here())
       return finish(Render([] { return Json(metrics::TextOfFollower()); }));
     AskAll<StatusAnswer, ServiceListAnswer, DiskListAnswer, GovernorStatusAnswer,
-           MaintenanceListAnswer>(
+           MaintenanceListAnswer, TemplateListAnswer>(
         std::tuple(StatusRequest(), ServiceListRequest(), DiskListRequest(),
-                   GovernorStatusRequest(), MaintenanceListRequest()),
+                   GovernorStatusRequest(), MaintenanceListRequest(), TemplateListRequest()),
         metrics::TextOfLeader)(commands, std::move(finish));
   };
+}
+
+// nullptr: the path needs nothing from metadata.
+Run AskFor(std::string_view path) {
+  if (path == "/metrics") return AskForMetrics();
+  if (path == "/space") return Ask<SpaceListAnswer>(SpaceListRequest(), json::DashboardSpace);
+  if (path == "/volumes") {
+    return AskAll<VolumeListAnswer, VolumeStatusAnswer, AttachListAnswer>(
+        std::tuple(VolumeListRequest(), VolumeStatusRequest(), AttachListRequest()),
+        json::DashboardVolumes);
+  }
+  if (path != "/state") return nullptr;
+  return AskAll<StatusAnswer, DiskListAnswer, GovernorStatusAnswer, TrafficListAnswer,
+                ServiceListAnswer, TemplateListAnswer, MetadataStatusAnswer>(
+      std::tuple(StatusRequest(), DiskListRequest(), GovernorStatusRequest(), TrafficListRequest(),
+                 ServiceListRequest(), TemplateListRequest(), MetadataStatusRequest()),
+      json::DashboardState);
 }
 
 Response ResponseOf(absl::StatusOr<Render> render) {
@@ -107,13 +91,14 @@ Response ResponseOf(std::string_view path) {
 void ServeStatusPage(const Head& head, metadata::Caller caller, env::Reactor& reactor,
                      api::Commands& commands, Reply reply) {
   const std::string_view path = PathOf(head);
-  if (path != "/state" && path != "/metrics") {
+  Run run = AskFor(path);
+  if (run == nullptr) {
     return reply([response = ResponseOf(path)] { return response; });
   }
   auto answer = [reply = std::move(reply)](absl::StatusOr<Render> render) mutable {
     reply([render = std::move(render)]() mutable { return ResponseOf(std::move(render)); });
   };
-  reactor.Post([&commands, run = path == "/state" ? AskForState() : AskForMetrics(),
+  reactor.Post([&commands, run = std::move(run),
                 finish = Finish(std::move(answer), std::move(caller))]() mutable {
     run(commands, std::move(finish));
   });

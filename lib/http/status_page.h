@@ -1,4 +1,4 @@
-// What metadata serves for monitoring: the page at /, what that shows at /state, and /metrics.
+// What metadata serves for monitoring: the dashboard at /, its data, and /metrics.
 //
 // Always holds: it asks, and changes nothing; the page loads nothing from elsewhere.
 #pragma once

@@ -16,7 +16,8 @@ std::string TextOf(const ClientFigures& client);
 // Of the daemon of metadata that leads. Those that follow say only that, so nothing is there twice.
 std::string TextOfLeader(const StatusAnswer& status, const ServiceListAnswer& services,
                          const DiskListAnswer& disks, const GovernorStatusAnswer& governor,
-                         const MaintenanceListAnswer& maintenance);
+                         const MaintenanceListAnswer& maintenance,
+                         const TemplateListAnswer& templates);
 std::string TextOfFollower();
 
 }  // namespace storpool::metrics

@@ -73,6 +73,16 @@ void AddMembers(const ServiceListAnswer& services, const DiskListAnswer& disks,
   }
 }
 
+void AddTemplates(const TemplateListAnswer& templates, Exposition& out) {
+  for (const TemplateInfo& info : templates.templates()) {
+    const Exposition::Labels labels = {{"template", info.template_().name()}};
+    out.Gauge({"template_capacity_bytes", "Volume data that fits on the template's empty disks."},
+              labels, info.capacity_bytes());
+    out.Gauge({"template_available_bytes", "Volume data that fits until the first disk is full."},
+              labels, info.free_bytes());
+  }
+}
+
 void AddWork(const GovernorStatusAnswer& governor, Exposition& out) {
   out.Gauge(
       {"governor_pace_bytes",
@@ -94,11 +104,13 @@ void AddWork(const GovernorStatusAnswer& governor, Exposition& out) {
 
 std::string TextOfLeader(const StatusAnswer& status, const ServiceListAnswer& services,
                          const DiskListAnswer& disks, const GovernorStatusAnswer& governor,
-                         const MaintenanceListAnswer& maintenance) {
+                         const MaintenanceListAnswer& maintenance,
+                         const TemplateListAnswer& templates) {
   Exposition out;
   out.Gauge(kLeads, {}, 1);
   AddHealth(status, out);
   AddMembers(services, disks, maintenance, out);
+  AddTemplates(templates, out);
   AddWork(governor, out);
   return out.Text();
 }

@@ -1,16 +1,21 @@
 """The status page in headless Chromium. `bazel run` of it draws the pictures of the guide anew."""
 
 import contextlib
+import http.client
+import json
 import os
 import shutil
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from selenium import webdriver
 from selenium.webdriver.chrome.service import Service
 
 from tests.chaos.time_limits import report_time
+from tests.integration.fixture import VOLUME, restart
 from tests.integration.load import Load
+from tests.integration.offline import qemu_io
 from tests.monitoring.monitored import MonitoredCluster
 from tests.monitoring.prometheus import make_token
 
@@ -37,6 +42,15 @@ def browser(folder):
         driver.quit()
 
 
+def create_volume(cluster, name, size):
+    with contextlib.closing(http.client.HTTPConnection(cluster.http_address)) as api:
+        api.request("POST", "/ctrl/1.0/VolumeCreate",
+                    json.dumps({"name": name, "size": size, "template": "t"}),
+                    {"Authorization": f"Storpool v1:{cluster.token()}"})
+        answer = api.getresponse()
+        assert answer.status == 200, answer.read()
+
+
 class PageTest(unittest.TestCase):
     def texts(self, selector):
         return self.driver.execute_script(
@@ -50,6 +64,15 @@ class PageTest(unittest.TestCase):
         if WORKSPACE:
             self.driver.save_screenshot(os.path.join(WORKSPACE, "docs", "pictures", name))
 
+    def click(self, text):
+        self.driver.find_element("xpath", f"//button[.='{text}']").click()
+
+    def log_in(self, cluster):
+        said = cluster.ctl("dashboard",
+                           settings={"STORPOOL_METADATA_METRICS": cluster.metrics["metadata"]})
+        url = said.split()[1]
+        self.driver.get(url.replace("//", f"//anybody:{make_token(cluster)}@"))
+
     def says_what_status_says(self, cluster):
         def is_same():
             status = cluster.status()
@@ -61,13 +84,14 @@ class PageTest(unittest.TestCase):
 
     def test_the_page(self):
         with MonitoredCluster() as cluster, browser(cluster.folder) as self.driver:
-            self.resize(1100, 760)
+            self.resize(1200, 1120)
             address = cluster.metrics["metadata"]
-            self.driver.get(f"http://anybody:{make_token(cluster)}@{address}/")
+            self.log_in(cluster)
             cluster.wait_healthy()
             self.says_what_status_says(cluster)
             with Load(cluster, self):
                 self.plots_move(cluster)
+                self.top_shows_the_load(cluster)
                 self.a_killed_node_shows(cluster)
             self.users_text_stays_text(cluster)
             loaded = self.driver.execute_script(
@@ -80,15 +104,60 @@ class PageTest(unittest.TestCase):
             cluster.wait("the page says that it is old",
                          lambda: self.texts(".stale #verdict") == ["Metadata does not answer"])
 
+    def test_ten_thousand_volumes(self):
+        with MonitoredCluster() as cluster, browser(cluster.folder) as self.driver:
+            with ThreadPoolExecutor(8) as pool:
+                list(pool.map(lambda n: create_volume(cluster, f"vm{n}", n << 20), range(1, 10000)))
+            cluster.ctl("volume vm77 update tag owner=sales")
+            cluster.ctl("volume vm500 snapshot")
+            qemu_io(cluster, VOLUME, "write 0 3M")
+            cluster.nodes[3].set_flags(name=MARKUP, fault_set="rack2")
+            restart(cluster, cluster.nodes[3])
+            cluster.wait_healthy()
+            self.resize(1200, 900)
+            self.log_in(cluster)
+            cluster.wait("all are listed", lambda: self.texts("#range")[0].endswith("25 of 10000"))
+            cluster.wait("space is measured", lambda: "measured at" in self.texts("#measured")[0])
+            self.assertEqual(self.texts("#disks h3, h3 + article strong"),
+                             ["Fault set rack2", f"{MARKUP} (node 3)"])
+            for button, first in (("size", "vm9999"), ("Next", "vm9974"), ("size", "vm1"),
+                                  ("snapshots", "vm500"), ("used", VOLUME)):
+                self.click(button)
+                self.assertEqual(self.texts("#volumes td")[0], first, button)
+            self.assertEqual(self.texts("#volumes td")[3], "3 MiB")
+            self.driver.find_element("id", "search").send_keys("VM Sales")
+            self.assertEqual(self.texts("#volumes td:first-child"), ["vm77"])
+            cluster.ctl("volume vm77 delete vm77")
+            cluster.wait("the list follows", lambda: self.texts("#range") == ["No volumes"])
+
+    def top_shows_the_load(self, cluster):
+        cluster.ctl("volume idle create size 1G template t")
+        cluster.ctl("attach volume idle client 1")
+        expected = [(VOLUME, True), ("idle", False)]
+        for order in ("iops", "throughput", "latency"):
+            cluster.wait(f"top by {order} shows it", lambda order=order: expected == [
+                (one["name"], one["perSecond"]["writes"] > 0)
+                for one in cluster.ctl_json("top", "by", order)])
+        rates = [disk["perSecond"] for disk in cluster.ctl_json("top disks by latency count 2")]
+        first, second = (max(one["readP99Us"], one["writeP99Us"]) for one in rates)
+        self.assertGreaterEqual(first, second)
+
     def plots_move(self, cluster):
         for figure in ("#requests", "#throughput", "#latency"):
             cluster.wait(f"{figure} shows writes", lambda figure=figure: any(
                 digit in self.texts(f"{figure} span.write")[0] for digit in "123456789"))
             points = self.driver.execute_script(
                 f"return document.querySelector('{figure} polyline.write').getAttribute('points')")
-            self.assertIn(0, [float(point.split(",")[1]) for point in points.split()])
+            peak = 100 - min(float(point.split(",")[1]) for point in points.split())
+            self.assertTrue(38 <= peak <= 100, peak)  # The axis ends at the next round number.
+            self.assertEqual(len(set(self.texts(f"{figure} .y-axis small"))), 3)
         self.assertEqual(self.texts("#volumes td")[:3], ["test", "up", "256 MiB"])
+        self.assertEqual(self.texts("#metadata td")[1:3], ["up", "leader"])
+        capacity = cluster.ctl_json("template", "status")[0]["stored"]["capacity"]
+        self.assertEqual(self.texts("#templates td")[3], f"{capacity / 2**20:.0f} MiB")
         time.sleep(120 if WORKSPACE else 0)
+        self.click("Measure again")
+        cluster.wait("used space shows", lambda: self.texts("#volumes td")[3] not in ("-", "0 B"))
         self.draw("page.png")
 
     def a_killed_node_shows(self, cluster):

@@ -1,53 +1,7 @@
-// Asks metadata for its state once a second, and shows it. Names and descriptions are users' text:
-// they get into the page as text nodes only.
-"use strict";
+// Asks metadata for its state once a second, and shows it.
 
 const EVERY_MS = 1000;
 const PATIENCE_MS = 5000;
-const PLOT_SECONDS = 300;
-const $ = (selector) => document.querySelector(selector);
-
-function make(tag, className, ...children) {
-  const element = document.createElement(tag);
-  if (className) element.className = className;
-  element.append(...children);
-  return element;
-}
-
-function scaled(value, step, units) {
-  let unit = 0;
-  for (; value >= step && unit < units.length - 1; unit++) value /= step;
-  return `${Number(value.toFixed(value < 10 ? 1 : 0))}${units[unit]}`;
-}
-
-const size = (bytes) => scaled(bytes, 1024, [" B", " KiB", " MiB", " GiB", " TiB", " PiB"]);
-const speed = (bytes) => `${size(bytes)}/s`;
-const count = (number) => scaled(number, 1000, ["", " k", " M"]);
-const micros = (us) => (us ? scaled(us, 1000, [" µs", " ms", " s"]) : "-");
-const moment = (seconds) => new Date(seconds * 1000).toLocaleString();
-
-function duration(seconds) {
-  if (seconds === null) return "-";
-  return seconds < 86400 ? scaled(seconds, 60, [" s", " min", " h"]) : `${Math.round(seconds / 86400)} d`;
-}
-
-// Only what has changed is touched, so that a command can be selected and copied.
-function update(parent, children) {
-  children.forEach((child, i) => {
-    const old = parent.children[i];
-    if (!old) parent.append(child);
-    else if (!old.isEqualNode(child)) old.replaceWith(child);
-  });
-  while (parent.children.length > children.length) parent.lastElementChild.remove();
-}
-
-function showTable(section, titles, rows) {
-  const cell = (value) => (value instanceof Node ? value : make("td", "", String(value)));
-  update($(`${section} table`), [
-    make("tr", "", ...titles.map((title) => make("th", "", title))),
-    ...rows.map((row) => make("tr", "", ...row.map(cell))),
-  ]);
-}
 
 function explanationOf(finding) {
   const line = (word, text) => make("p", "", make("b", "", `${word}: `), text);
@@ -80,41 +34,58 @@ function showFindings(findings) {
   });
 }
 
-function showPlot(id, title, samples, keys, format) {
-  const svgOf = (tag) => document.createElementNS("http://www.w3.org/2000/svg", tag);
-  const last = samples.at(-1);
-  const top = Math.max(0, ...samples.flatMap((sample) => keys.map((key) => sample[key])));
-  const svg = svgOf("svg");
-  svg.setAttribute("viewBox", `0 -2 ${PLOT_SECONDS} 104`);
-  svg.setAttribute("preserveAspectRatio", "none");
-  svg.setAttribute("aria-hidden", "true");
-  const caption = make("figcaption", "", title);
-  ["read", "write"].forEach((side, i) => {
-    const line = svgOf("polyline");
-    line.setAttribute("class", side);
-    line.setAttribute("points", samples.map((sample) =>
-      `${PLOT_SECONDS - (last.time - sample.time)},${100 - (100 * sample[keys[i]]) / (top || 1)}`).join(" "));
-    svg.append(line);
-    caption.append(make("span", side, `${i ? "╌ writes" : "─ reads"} ${format(last?.[keys[i]] ?? 0)}`));
-  });
-  update($(id), [caption, make("small", "", `peak: ${format(top)}`), svg]);
-}
-
 function showBanner(state, verdict, summary) {
   $("#banner").className = state;
-  for (const [id, text] of [["#verdict", verdict], ["#summary", summary]]) {
-    if ($(id).textContent !== text) $(id).textContent = text;
-  }
+  setText("#verdict", verdict);
+  setText("#summary", summary);
   document.title = `${verdict} - libstorpool`;
 }
 
-function showCapacity(capacity) {
-  const growth = capacity.growthPerDay > 0
-    ? `; grows by ${size(capacity.growthPerDay)} per day, full in ${duration(capacity.fullInSeconds)}` : "";
-  $("#capacity").textContent = `${size(capacity.stored)} of ${size(capacity.usable)} used${growth}`;
+function showWork({work}) {
+  $("#work").hidden = !work.length;
+  showTable("#work", ["work", "done", "time left", "left", "rate", "disks"], work.map((one) => [
+    one.kind, percentCell(one.doneBytes, one.doneBytes + one.remainingBytes), duration(one.remainingSeconds),
+    size(one.remainingBytes), speed(one.bytesPerSecond), one.disks]));
 }
 
-function show({status, findings, capacity, governor, disks, volumes, samples}) {
+function showCapacity(templates, capacity) {
+  showTable("#templates", ["template", "full", "available", "capacity", "copies", "provisioned", "volumes", "snapshots"],
+    templates.map((one) => [one.name, percentCell(one.capacity - one.available, one.capacity), size(one.available),
+      size(one.capacity), one.replication, size(one.provisioned), one.volumes, one.snapshots]));
+  const growth = capacity.growthPerDay > 0
+    ? `; grows by ${size(capacity.growthPerDay)} per day, the first disk is full in ${duration(capacity.fullInSeconds)}` : "";
+  setText("#capacity", `Templates on the same disks share their available space. Raw: ${
+    size(capacity.stored)} of ${size(capacity.usable)} used${growth}.`);
+}
+
+function nodeCard(node, disks) {
+  const state = node.up ? "up" : "down";
+  const id = `node ${node.id}`;
+  return make("article", state,
+    make("p", "controls", make("strong", "", node.name === id ? id : `${node.name} (${id})`),
+      make("span", "faint", node.address), make("b", "", state)),
+    make("table", "", ...tableRows(["disk", "status", "used", "IOPS", "p99", "size", "class"],
+      disks.filter((disk) => disk.node === node.id).map((disk) => [
+        disk.id, stateCell(disk.status), percentCell(disk.stored, disk.usable), count(iopsOf(disk.perSecond)),
+        micros(latencyOf(disk.perSecond)), size(disk.usable), disk.class]))));
+}
+
+function showNodes(nodes, disks) {
+  const faultSets = [...new Set(nodes.map((node) => node.faultSet))].sort(compareText);
+  update($("#disks"), faultSets.flatMap((name) => [
+    ...(name ? [make("h3", "", `Fault set ${name}`)] : []),
+    ...nodes.filter((node) => node.faultSet === name).map((node) => nodeCard(node, disks)),
+  ]));
+}
+
+function showMetadata({daemons, members, voting, outlook}) {
+  showTable("#metadata", ["daemon", "status", "role", "commands behind"], daemons.map((daemon) => (daemon.up
+    ? [daemon.address, stateCell("up"), daemon.leader ? "leader" : "follower", daemon.commandsBehind]
+    : [daemon.address, stateCell("down"), "-", "-"])));
+  setText("#quorum", `Quorum: ${members ? `${voting} of ${members} etcd members vote; ` : ""}${outlook}`);
+}
+
+function show({status, findings, capacity, governor, templates, nodes, disks, metadata, volumes, volumesVersion, samples}) {
   const worst = findings.find((finding) => finding.severity !== "note")?.severity ?? "good";
   showBanner(worst, `${status.clusterName} is ${status.healthy ? "" : "not "}healthy`, status.summary);
   showFindings(findings);
@@ -122,29 +93,18 @@ function show({status, findings, capacity, governor, disks, volumes, samples}) {
   update($("#alarms ul"), status.alarms.slice(-10).map(
     (alarm) => make("li", "", `${moment(alarm.time)}, ${alarm.from}: ${alarm.text}`)));
   showPlot("#requests", "IOPS", samples, ["reads", "writes"], count);
-  showPlot("#throughput", "Throughput", samples, ["readBytes", "writtenBytes"], speed);
+  showPlot("#throughput", "Throughput", samples, ["readBytes", "writtenBytes"], speed, 1024);
   showPlot("#latency", "Latency, p99", samples, ["readP99Us", "writeP99Us"], micros);
-  $("#work").hidden = !governor.work.length;
-  showTable("#work", ["work", "disks", "left", "rate", "time left"], governor.work.map((work) =>
-    [work.kind, work.disks, size(work.remainingBytes), speed(work.bytesPerSecond), duration(work.remainingSeconds)]));
-  showCapacity(capacity);
-  const state = (word) => make("td", word.split(" ").at(-1), word);
-  const load = (rates) => [count(rates.reads + rates.writes), micros(Math.max(rates.readP99Us, rates.writeP99Us))];
-  showTable("#disks", ["disk", "status", "used", "IOPS", "p99", "node", "class", "size"], disks.map((disk) =>
-    [disk.id, state(disk.status), disk.usable ? `${Math.floor((100 * disk.stored) / disk.usable)} %` : "-",
-      ...load(disk.perSecond), disk.node, disk.class, size(disk.usable)]));
-  showTable("#volumes", ["volume", "status", "size", "IOPS", "p99", "template", "clients"], volumes.map((volume) =>
-    [volume.name, state(volume.status), size(volume.size), ...load(volume.perSecond), volume.templateName, volume.clients.join(" ")]));
-  $("#more").textContent = status.volumes > volumes.length ? `The busiest ${volumes.length} of ${status.volumes}.` : "";
+  showWork(governor);
+  showCapacity(templates, capacity);
+  showNodes(nodes, disks);
+  showMetadata(metadata);
+  showVolumes(volumes, volumesVersion);
 }
 
 async function poll() {
   try {
-    // Without what the address may have of a user and a password, which fetch would refuse.
-    const address = new URL("state", location.origin + location.pathname);
-    const answer = await fetch(address, {cache: "no-store", signal: AbortSignal.timeout(PATIENCE_MS)});
-    if (!answer.ok) throw new Error(await answer.text());
-    show(await answer.json());
+    show(await get("state", PATIENCE_MS));
     document.body.className = "";
   } catch (error) {
     showBanner("critical", "Metadata does not answer", `The data below is stale. ${error.message}`);
@@ -153,4 +113,5 @@ async function poll() {
   setTimeout(poll, EVERY_MS);
 }
 
+setUpVolumes();
 poll();

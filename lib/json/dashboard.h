@@ -1,0 +1,20 @@
+// The data of the dashboard. Its form is private to lib/http/page, and is not part of the JSON API.
+#pragma once
+
+#include "lib/json/json.h"
+#include "storpool/v1/admin.pb.h"
+
+namespace storpool::json {
+
+// Fetched every second, so its size does not depend on the number of volumes.
+Json DashboardState(const StatusAnswer& status, const DiskListAnswer& disks,
+                    const GovernorStatusAnswer& governor, const TrafficListAnswer& traffic,
+                    const ServiceListAnswer& services, const TemplateListAnswer& templates,
+                    const MetadataStatusAnswer& metadata);
+
+Json DashboardVolumes(const VolumeListAnswer& volumes, const VolumeStatusAnswer& statuses,
+                      const AttachListAnswer& attachments);
+
+Json DashboardSpace(const SpaceListAnswer& space);
+
+}  // namespace storpool::json
