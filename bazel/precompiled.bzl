@@ -20,7 +20,8 @@ def _precompiled_header(ctx):
     if (ctx.var.get("precompiled") == "1" and toolchain.compiler == "compiler" and
         ctx.var["COMPILATION_MODE"] == "fastbuild"):
         ctx.actions.symlink(output = header, target_file = ctx.files.hdrs[0])
-        outputs.append(_compile(ctx, toolchain, header))
+        for suffix, flags in _variants(toolchain).items():
+            outputs.append(_compile(ctx, toolchain, header, suffix, flags))
     else:
         ctx.actions.write(header, "")
 
@@ -34,8 +35,14 @@ def _precompiled_header(ctx):
     )
     return [DefaultInfo(files = depset(outputs)), CcInfo(compilation_context = context)]
 
-def _compile(ctx, toolchain, header):
-    result = ctx.actions.declare_file(header.basename + ".gch", sibling = header)
+def _variants(toolchain):
+    """After gcc 12, files below -O2 need a header of their own. gcc tries all in a directory."""
+    if any(["/12/include" in path for path in toolchain.built_in_include_directories]):
+        return {".gch": []}
+    return {".gch/default": [], ".gch/O1": ["-O1"]}
+
+def _compile(ctx, toolchain, header, suffix, flags):
+    result = ctx.actions.declare_file(header.basename + suffix, sibling = header)
     features = cc_common.configure_features(
         ctx = ctx,
         cc_toolchain = toolchain,
@@ -47,7 +54,8 @@ def _compile(ctx, toolchain, header):
         cc_toolchain = toolchain,
         source_file = header.path,
         output_file = result.path,
-        user_compile_flags = ctx.fragments.cpp.copts + ctx.fragments.cpp.cxxopts + ["-xc++-header"],
+        user_compile_flags = ctx.fragments.cpp.copts + ctx.fragments.cpp.cxxopts + flags +
+                             ["-xc++-header"],
         quote_include_directories = depset([".", ctx.bin_dir.path]),
         system_include_directories = depset([ctx.bin_dir.path + "/proto"]),
         use_pic = True,
