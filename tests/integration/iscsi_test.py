@@ -78,10 +78,14 @@ class IscsiTest(unittest.TestCase):
             verdicts = {}
             for tests in RUNS:
                 verdicts |= judge(tests, urls[0])
+            # The first task management test ends the session that the others need.
+            for name, verdict in list(verdicts.items()):
+                if name.startswith("iSCSITMF.") and verdict == "skipped":
+                    verdicts |= judge(name, urls[0])
             return verdicts | judge("MultipathIO", *urls)
         calm = all_runs()
         print(list(calm.values()).count("passed"), "passed")
-        self.assertEqual(len(calm), 230)
+        self.assertGreaterEqual(len(calm), 230)  # libiscsi 1.19; later ones have more
         self.assertEqual({name: verdict for name, verdict in calm.items()
                           if verdict != documented(name)}, {})
         used_s = cluster.nodes[2].cpu_seconds()
