@@ -41,15 +41,14 @@ def that_answer(cluster, volumes):
     """(volume, chunk, whether a write) of those that do, of a chunk on every chain."""
     chains, place = cluster.status()["chains"], next(PLACES) * 8192 + 16 * MIB
     asked = list(itertools.product(volumes, range(chains), (False, True)))
-    answered, devices = set(), {}
+    answered, devices = {}, {}
     for i, (volume, chunk, writes) in enumerate(asked):
         if (key := (volume, i // PER_CONNECTION)) not in devices:
             devices[key] = nbd.NBD()
             devices[key].connect_uri(cluster.nbd_uri(volume))
 
         def on_answer(error, one=(volume, chunk, writes)):
-            assert error.value == 0
-            answered.add(one)
+            answered[one] = error.value
             return 1
 
         send = devices[key].aio_pwrite if writes else devices[key].aio_pread
@@ -62,7 +61,9 @@ def that_answer(cluster, volumes):
                 device.poll(1)
         if len(answered) > count:
             count, since = len(answered), time.monotonic()
-    return answered
+    # Before the connections close, when newer versions of libnbd fail what is still in flight.
+    assert not any(answered.values()), answered
+    return set(answered)
 
 
 def settle(cluster):
