@@ -1,5 +1,6 @@
 """Many or large requests leave a daemon within its budgets of memory and descriptors, and the
 connections that it already has keep working."""
+import queue
 import re
 import resource
 import select
@@ -45,7 +46,12 @@ class Budgets(unittest.TestCase):
         for method in ("Reassign", "Watch", "MetadataBackup"):
             call = self.channel().unary_stream(f"/storpool.Admin/{method}")(malformed)
             self.assertEqual(call.code(), CODE.UNAUTHENTICATED, method)
-        replies = self.channel().unary_stream("/storpool.Control/Connect")(malformed)
+        # The stream stays open, like a daemon's: a peer that has hung up gets no reply.
+        requests = queue.SimpleQueue()
+        requests.put(malformed)
+        self.addCleanup(requests.put, None)
+        connect = self.channel().stream_stream("/storpool.Control/Connect")
+        replies = connect(iter(requests.get, None))
         self.assertIn(b"authentication required", next(replies))
 
     def test_grpc_connections_share_one_budget(self):
