@@ -130,6 +130,11 @@ class Admin final : public Commands {
   void Call(const SpaceListRequest& request, Done<SpaceListAnswer> done);
   void Call(const SnapshotChangesRequest& request, Done<SnapshotChangesAnswer> done);
 
+  void Call(const VolumeUndeleteRequest& request, Done<ChangeAnswer> done);
+  void Call(const TrashListRequest& request, Done<TrashListAnswer> done);
+  void Call(const TrashPurgeRequest& request, Done<ChangeAnswer> done);
+  void Call(const TrashConfirmRequest& request, Done<ChangeAnswer> done);
+
   // Answers when the client has the volume (its device is named), unless no_wait; `busy` when that
   // takes longer than was asked for.
   void Call(const AttachRequest& request, Done<AttachAnswer> done);
@@ -153,6 +158,8 @@ class Admin final : public Commands {
   void Call(const TokenListRequest& request, Done<TokenListAnswer> done);
   void Call(const TokenCreateRequest& request, Done<TokenCreateAnswer> done);
   void Call(const TokenDeleteRequest& request, Done<ChangeAnswer> done);
+  // Always fails: the log belongs to the listeners, whose GuardedCommands answer this.
+  void Call(const AuditListRequest& request, Done<AuditListAnswer> done);
 
   void Call(const ClusterLevelRequest& request, Done<ClusterLevelAnswer> done);
   void Call(const ClusterLevelRaiseRequest& request, Done<ChangeAnswer> done);

@@ -38,6 +38,7 @@ struct PeerFacts {
   uint64_t map_version = 0;
   uint64_t generation = 0;
   uint64_t change = 0;  // the number of its last coming or going
+  std::vector<GuestCertificate> expiring_certificates;  // of a client
 };
 
 // From a client's registration or last heartbeat.

@@ -71,6 +71,7 @@ struct Records {
   // Of volumes and snapshots that have one, those in deletion not; and of those being made.
   std::map<std::string, uint64_t, std::less<>> names;
   std::set<std::pair<int64_t, uint64_t>> expiring;  // when snapshots go, seconds since 1970, which
+  std::set<Pair> trash;                             // TrashEntry.deleted_version, volume
   std::set<Pair> attachments_by_client;             // client, volume
   // Attachments (volume, client) of sessions that may still write a layer that is not the newest.
   std::set<Pair> behind;
