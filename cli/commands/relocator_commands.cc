@@ -12,11 +12,10 @@ namespace {
 
 using Align = Table::Align;
 
-constexpr std::string_view kEstimate =
-    "Bytes are estimated, assuming that a disk's data is spread evenly over its chains.";
-constexpr std::string_view kEstimateOfTemplate =
-    "Chains belong to a template, so the output covers all its volumes. Bytes are estimated, as in "
-    "'relocator disks'.";
+constexpr std::string_view kUsageHelp =
+    "Bytes are those of the chains that a disk serves now, and will serve after all moves.";
+constexpr std::string_view kUsageOfTemplateHelp =
+    "Chains belong to a template, so the output covers all its volumes.";
 
 // "relocator on, no volumes to relocate".
 std::string Sentence(const RelocatorStatusAnswer& status) {
@@ -148,15 +147,15 @@ std::vector<Command> RelocatorCommands() {
        .run = Off},
       {.pattern = "relocator disks",
        .summary = "Show each disk's current and planned usage",
-       .details = kEstimate,
+       .details = kUsageHelp,
        .run = MovesOfAllDisks},
       {.pattern = "relocator volume NAME disks",
        .summary = "Show each disk's current and planned usage for one volume",
-       .details = kEstimateOfTemplate,
+       .details = kUsageOfTemplateHelp,
        .run = DisksOfVolume},
       {.pattern = "relocator snapshot NAME disks",
        .summary = "Show each disk's current and planned usage for one snapshot",
-       .details = kEstimateOfTemplate,
+       .details = kUsageOfTemplateHelp,
        .run = DisksOfSnapshot},
       {.pattern = "task list",
        .summary = "List background tasks: recovery, relocator, delete, fill",

@@ -301,6 +301,8 @@ class ChunkStore {
   // What recovery found, by chain; the caller takes it once.
   virtual std::map<ChainId, ChainRecord> TakeChains() = 0;
   virtual StoreUsage usage() const = 0;
+  // The chain's data blocks in all layers, without those that are not in the index yet.
+  virtual uint64_t DataBlocksOf(ChainId) const { return 0; }
   virtual RepairReport repairs() const { return {}; }
   // The first ones, in key order.
   virtual std::vector<UncertainRange> Uncertain(size_t /*count_max*/) const { return {}; }

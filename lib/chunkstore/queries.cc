@@ -110,6 +110,10 @@ std::vector<ChunkSize> ChunkStoreImpl::ChunksAbove(ChainId chain, Version above)
   return chunks;
 }
 
+uint64_t ChunkStoreImpl::DataBlocksOf(ChainId chain) const {
+  return core_.index.chunks().DataBlocksOf(chain);
+}
+
 std::optional<std::pair<ChunkKey, ChainId>> ChunkStoreImpl::NextChunk(const ChunkKey& from) const {
   const ChunkTable::Rows& rows = core_.index.chunks().rows();
   const Chunk* chunk = rows.At(rows.LowerBound(from));

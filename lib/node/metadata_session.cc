@@ -58,6 +58,15 @@ void ReportCopies(const DiskHost& disk, DiskRoom& room) {
   }
 }
 
+void ReportStored(DiskHost& disk, StoredByChain& stored) {
+  for (const auto& [chain, host] : disk.chains()) {
+    const uint64_t blocks = disk.store().DataBlocksOf(chain);
+    if (blocks == 0) continue;
+    stored.add_chains(chain.raw());
+    stored.add_blocks(blocks);
+  }
+}
+
 }  // namespace
 
 MetadataSession::MetadataSession(Services& services, NodeIdentity identity, env::Entropy& entropy,
@@ -289,6 +298,7 @@ void MetadataSession::Beat() {
     if (grown_bytes >= kSegmentBytes) room.set_grown_bytes(grown_bytes);
     disk->scrubber().Report(room);
     ReportCopies(*disk, room);
+    ReportStored(*disk, *room.mutable_stored());
     if (const auto health = disk->given().health()) *room.mutable_health() = *health;
     if (const auto space = disk->given().backing_space()) *room.mutable_backing() = *space;
   }

@@ -5,7 +5,7 @@ import unittest
 
 import nbd
 
-from tests.integration.fixture import VOLUME, RunningCluster, programs
+from tests.integration.fixture import VOLUME, RunningCluster, programs, restart
 from tests.monitoring.newcomer import Newcomer, findings_of
 from tools.cluster import Cluster
 
@@ -69,6 +69,22 @@ class CapacityTest(unittest.TestCase):
         print(f"stated {stated // MIB} MiB, written {written // MIB} MiB")
         self.assertAlmostEqual(written, stated, delta=stated * 0.05)
         cluster.wait("nothing is available", lambda: available(cluster) < stated * 0.05)
+
+    def test_templates_on_the_same_disks_store_their_own_data_also_after_a_restart(self):
+        def stored():
+            return {one["name"]: one["storedSize"] for one in cluster.ctl_json("template status")}
+
+        with RunningCluster(size_mib=64) as cluster:
+            group = cluster.ctl_json("template", "list")[0]["placeAll"]
+            cluster.ctl("template empty create replication 1 placeAll", group)
+            volume = nbd.NBD()
+            volume.connect_uri(cluster.nbd_uri(VOLUME))
+            volume.pwrite(b"x" * (3 * MIB), 0)
+            cluster.wait("the data is counted", lambda: stored() == {"t": 3 * MIB, "empty": 0})
+            for node in cluster.nodes.values():
+                restart(cluster, node)
+            volume.trim(MIB, 0)
+            cluster.wait("the trim is counted", lambda: stored() == {"t": 2 * MIB, "empty": 0})
 
     def test_unequal_disks(self):
         with Layout(("512M", ""), ("512M", ""), ("4G", "")) as cluster:

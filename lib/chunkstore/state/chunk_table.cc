@@ -29,6 +29,11 @@ const ChunkTable::Keys& ChunkTable::Of(ChainId chain) const {
   return it == of_chain_.end() ? kNone : it->second;
 }
 
+uint64_t ChunkTable::DataBlocksOf(ChainId chain) const {
+  const auto it = data_blocks_.find(chain);
+  return it == data_blocks_.end() ? 0 : it->second;
+}
+
 // The nodes of a B-tree are two thirds full.
 uint64_t ChunkTable::memory_bytes() const {
   return rows_.memory_bytes() + rows_.size() * sizeof(ChunkKey) * 7 / 4 +
@@ -60,14 +65,17 @@ void ChunkTable::Shrink(const ChunkKey& key) {
     return;
   const auto of = of_chain_.find(chunk->chain);
   of->second.erase(key);
-  if (of->second.empty()) of_chain_.erase(of);
+  if (of->second.empty()) {
+    of_chain_.erase(of);
+    data_blocks_.erase(chunk->chain);
+  }
   rows_.Erase(at);
 }
 
 void ChunkTable::Drop(const ChunkKey& key) {
   Chunk& chunk = rows_.Change(rows_.LowerBound(key));
   if (chunk.has_committed()) dropped_.push_back(chunk.serial);
-  entries_ -= chunk.entries;
+  ClearCounts(chunk);
   chunk = {.name = key, .serial = next_serial_++, .chain = chunk.chain, .pending = chunk.pending};
   Shrink(key);
 }
@@ -111,6 +119,7 @@ bool ChunkTable::Restore(const ChunkRow& row, ChunkDigest digest) {
   Keys& keys = of_chain_[chain];
   keys.insert(keys.end(), key);
   entries_ += row.entries;
+  data_blocks_[chain] += row.data_blocks;
   return true;
 }
 

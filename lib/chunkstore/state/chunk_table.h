@@ -11,6 +11,7 @@
 
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
+#include "absl/container/flat_hash_map.h"
 #include "lib/base/chain_record.h"
 #include "lib/chunkstore/format/patch.h"
 #include "lib/chunkstore/tree/sorted_rows.h"
@@ -66,6 +67,7 @@ class ChunkTable {
   bool has_dropped() const { return !dropped_.empty() || !doomed_.empty(); }
   uint64_t next_serial() const { return next_serial_; }
   uint64_t entries() const { return entries_; }
+  uint64_t DataBlocksOf(ChainId chain) const;  // in the tree
   uint64_t memory_bytes() const;
 
   Chunk& Ensure(const ChunkKey& key, ChainId chain);
@@ -79,11 +81,14 @@ class ChunkTable {
     }
     chunk->entries += static_cast<uint32_t>(change);
     entries_ += static_cast<uint64_t>(change);
-    if (!entry.is_hole()) chunk->data_blocks += static_cast<uint32_t>(change);
+    if (entry.is_hole()) return;
+    chunk->data_blocks += static_cast<uint32_t>(change);
+    data_blocks_[chunk->chain] += static_cast<uint64_t>(change);
   }
   // Before all entries of the chunk are counted again.
   void ClearCounts(Chunk& chunk) {
     entries_ -= chunk.entries;
+    data_blocks_[chunk.chain] -= chunk.data_blocks;
     chunk.entries = chunk.data_blocks = 0;
     chunk.digest = {};
   }
@@ -113,6 +118,7 @@ class ChunkTable {
 
   Rows rows_;
   absl::btree_map<ChainId, Keys> of_chain_;
+  absl::flat_hash_map<ChainId, uint64_t> data_blocks_;  // only chains of `of_chain_`
   absl::btree_map<LineageId, Doom> doomed_;
   std::deque<uint64_t> dropped_;
   uint64_t next_serial_ = 0;

@@ -85,6 +85,7 @@ class IndexModel {
                                << " bytes free";
     uint64_t entries = 0;
     uint64_t data_blocks = 0;
+    std::map<ChainId, uint64_t> by_chain;
     for (const Volume& volume : kept_) {
       ASSERT_NO_FATAL_FAILURE(VerifyReads(life, volume));
       ASSERT_NO_FATAL_FAILURE(VerifyScans(life, volume));
@@ -99,8 +100,10 @@ class IndexModel {
         ASSERT_EQ(counter.counts[layer].stored_blocks, data) << "layer " << layer.value();
         entries += blocks.size();
         data_blocks += data;
+        by_chain[ChainOf(volume.line)] += data;
       }
     }
+    for (const auto& [chain, data] : by_chain) ASSERT_EQ(life.store().DataBlocksOf(chain), data);
     const StoreUsage usage = life.store().usage();
     ASSERT_EQ(usage.entries, entries);
     ASSERT_EQ(usage.stored_bytes, data_blocks * kBlockBytes);

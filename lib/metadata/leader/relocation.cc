@@ -33,12 +33,22 @@ std::vector<uint32_t> ServingOf(const ChainConfig& config) {
 
 DiskId Id(uint32_t disk) { return DiskId(static_cast<uint16_t>(disk)); }
 
-uint64_t LargestOf(const State& state, const ChainSizes& sizes, uint32_t table) {
-  uint64_t most = 0;
+uint64_t MeanOf(const State& state, const ChainSizes& sizes, uint32_t table) {
+  uint64_t bytes = 0;
+  uint64_t count = 0;
   for (uint32_t raw : state.ChainsOfTable(table)) {
-    most = std::max(most, sizes.Of(*state.FindChain(raw)));
+    bytes += sizes.Of(*state.FindChain(raw));
+    ++count;
   }
-  return most;
+  return count == 0 ? 0 : bytes / count;
+}
+
+uint64_t BytesOfChain(const StoredByChain& stored, uint32_t chain) {
+  const auto& chains = stored.chains();
+  const auto found = std::lower_bound(chains.begin(), chains.end(), chain);
+  const auto index = static_cast<int>(found - chains.begin());
+  if (found == chains.end() || *found != chain || index >= stored.blocks_size()) return 0;
+  return stored.blocks(index) * kBlockBytes;
 }
 
 // As placement sees them; `chain_bytes`: what one more chain would put there.
@@ -117,21 +127,20 @@ uint64_t SpaceForMoves(const DiskRoom& room) {
   return room.free_bytes() > reserve ? room.free_bytes() - reserve : 0;
 }
 
-ChainSizes::ChainSizes(const State& state, const LiveView& live) {
-  std::map<uint32_t, uint64_t> chains;
+ChainSizes::ChainSizes(const State& state, const LiveView& live) : live_(live) {
   for (const auto& [raw, record] : state.chains()) {
-    for (uint32_t disk : ServingOf(Standing(record))) ++chains[disk];
-  }
-  for (const auto& [disk, count] : chains) {
-    if (const DiskRoom* room = live.room(disk)) per_chain_[disk] = room->stored_bytes() / count;
+    for (uint32_t disk : ServingOf(Standing(record))) ++served_[disk];
   }
 }
 
 uint64_t ChainSizes::Of(const ChainRecord& record) const {
   uint64_t most = 0;
   for (uint32_t disk : ServingOf(Standing(record))) {
-    const auto it = per_chain_.find(disk);
-    if (it != per_chain_.end()) most = std::max(most, it->second);
+    const DiskRoom* room = live_.room(disk);
+    if (room == nullptr) continue;
+    most =
+        std::max(most, room->has_stored() ? BytesOfChain(room->stored(), Standing(record).chain())
+                                          : room->stored_bytes() / served_.at(disk));
   }
   return most;
 }
@@ -142,7 +151,7 @@ RelocationPlan PlanRelocation(const State& state, const LiveView& live,
   const std::map<DiskId, placement::Load> load = PlacedLoad(state);
   const ChainSizes sizes(state, live);
   for (const auto& [id, table] : state.tables()) {
-    const uint64_t chain_bytes = LargestOf(state, sizes, table.id());
+    const uint64_t chain_bytes = MeanOf(state, sizes, table.id());
     PlanOne(state, table, DisksFor(state, live, chain_bytes, gone, present), gone, load, plan);
   }
   return plan;

@@ -47,14 +47,16 @@ bool IsMoving(const ChainRecord& record);
 // The part of a disk's free space that moves and rebuilds may use.
 uint64_t SpaceForMoves(const DiskRoom& room);
 
-// What chains hold, as far as disks have said: an estimate.
+// What chains hold, as disks have last reported. Of a disk whose node reports only a total, the
+// chains are assumed to be equal.
 class ChainSizes {
  public:
   ChainSizes(const State& state, const LiveView& live);
   uint64_t Of(const ChainRecord& record) const;  // one copy, in bytes
 
  private:
-  std::map<uint32_t, uint64_t> per_chain_;  // by disk
+  const LiveView& live_;
+  std::map<uint32_t, uint64_t> served_;  // the number of chains, by disk
 };
 
 }  // namespace storpool::metadata
