@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <utility>
 
 namespace storpool::block {
@@ -29,7 +30,10 @@ class BlankCheck {
   }
 
  private:
-  static constexpr uint64_t kPieceBytes = 16 << 20;
+  // Large, so that the device can skip long holes in one request.
+  uint64_t PieceBytes() const {
+    return std::max<uint64_t>(16 << 20, std::bit_floor(size_bytes_ / looks_.size()));
+  }
 
   // Its range is what is left of its piece.
   struct Look final : BlockIo {
@@ -42,7 +46,7 @@ class BlankCheck {
     if (!blank_.value_or(false)) return;
     if (look.size_bytes == 0) {
       look.offset_bytes = next_bytes_;
-      look.size_bytes = std::min(kPieceBytes, size_bytes_ - next_bytes_);
+      look.size_bytes = std::min(PieceBytes(), size_bytes_ - next_bytes_);
       next_bytes_ += look.size_bytes;
     }
     if (look.size_bytes == 0) return;

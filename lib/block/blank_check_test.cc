@@ -44,7 +44,8 @@ TEST(BlankCheckTest, WhatWasNotSeenWholeIsNotBlank) {
         return io.offset_bytes == 512 << 20 ? absl::DataLossError("damaged") : absl::OkStatus();
       });
   EXPECT_TRUE(absl::IsDataLoss(Check(reactor, device).status()));
-  EXPECT_TRUE(absl::IsCancelled(Check(reactor, device, false).status()));
+  const std::shared_ptr<BlockDevice> intact(new MemoryBlockDevice(reactor, {.size_bytes = kBytes}));
+  EXPECT_TRUE(absl::IsCancelled(Check(reactor, intact, false).status()));
 }
 
 }  // namespace

@@ -93,6 +93,7 @@ struct StoreRead {
   BlockRange blocks;
   bool include_pending = false;
   bool states_only = false;  // without payload, by the index alone
+  bool seek = false;         // also finds StoreReadResult::next_data
 };
 // -> OnStoreExtent: from the first to the last of these blocks of which the chunk has an entry, in
 // whatever layer, those that an earlier effect appended included. By the index alone.
@@ -177,6 +178,7 @@ struct AnswerWrite {
 struct AnswerRead {
   ClientRef client = 0;
   wire::ReadAnswer answer;
+  bool states_only = false;
 };
 struct HintConfig {
   ClientRef client = 0;
@@ -268,6 +270,7 @@ struct StoreReadResult {
   bool ok = false;                       // false: the store has failed
   std::span<const BlockResult> results;  // one for each block, for the duration of the call
   Buffer payload;                        // blocks.count blocks; only the kData ones are filled
+  ChunkIndex next_data = {};             // of a seek: ChunkStore::SeekData
 };
 // A block that the index has and whose bytes on the device do not match: whoever relies on the scan
 // asks another mirror for it, by exact version (4.12).

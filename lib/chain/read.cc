@@ -93,7 +93,7 @@ void AskEarly(ReplicaState& s, Instant now, Effects& out) {
 }
 
 uint64_t PayloadBytes(const PendingRead& read) {
-  return uint64_t{read.request.blocks.count} * kBlockBytes;
+  return read.request.states_only ? 0 : uint64_t{read.request.blocks.count} * kBlockBytes;
 }
 
 // False: what is read for it may not stay here while it waits.
@@ -114,7 +114,9 @@ void ReadStore(const ReplicaState& s, uint64_t id, PendingRead& read, Effects& o
                     .chunk = {read.request.lineage, read.request.chunk},
                     .line = read.line,
                     .layer = read.newest ? model::LayerSearch::kNewestStored : read.request.layer,
-                    .blocks = read.request.blocks});
+                    .blocks = read.request.blocks,
+                    .states_only = read.request.states_only,
+                    .seek = read.request.seek});
 }
 
 // Those that gave back what was read for them go on, as far as there is room: the others answer, or
@@ -156,6 +158,10 @@ uint32_t PackStates(const PendingRead& read, wire::ReadAnswer& answer) {
 
 // The data blocks, moved together; what lies between them is neither here nor sent.
 void Pack(PendingRead& read, wire::ReadAnswer& answer, BufferPool& pool) {
+  if (read.request.seek) {
+    answer.next_data = read.next_data;
+    return;
+  }
   const uint32_t data = PackStates(read, answer);
   if (read.request.states_only || data == 0) return;
   answer.checksums = Checksums(data, pool);
@@ -207,6 +213,9 @@ void OnClientRead(ReplicaState& s, StoreReadResult&& result, Instant now, Effect
   if (!result.ok) return FinishRead(s, result.id, Result::kNotServing, out);
   read->results.assign(result.results.begin(), result.results.end());
   read->payload = std::move(result.payload);
+  // A lost chunk is not a hole: reading it must fail.
+  read->next_data =
+      MayHaveLostBlocks(s, read->request.lineage) ? read->request.chunk : result.next_data;
   if (IsBeyondLine(*read)) {
     out.Add(NeedLine{read->request.lineage, LineVersion(read->request.line_version.value() + 1)});
     return FinishRead(s, result.id, Result::kStaleLine, out);
@@ -250,7 +259,7 @@ void FinishRead(ReplicaState& s, uint64_t id, Result result, Effects& out) {
     answer.chain = s.chain;
     answer.number = read.request.number;
     Pack(read, answer, s.pool);
-    out.Add(AnswerRead{read.client, std::move(answer)});
+    out.Add(AnswerRead{read.client, std::move(answer), read.request.states_only});
   }
   if (read.kept) s.kept_bytes -= PayloadBytes(read);
   read.kept = false;

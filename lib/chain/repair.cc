@@ -36,7 +36,9 @@ void Deliver(ReplicaState& s, uint64_t id, const Entry* entry, Instant now, Effe
   if (read == nullptr) return;
   if (entry == nullptr) return FinishRead(s, repair.waiting, wire::Result::kMediaError, out);
   const uint32_t i = block - read->request.blocks.first;
-  std::memcpy(read->payload.data() + size_t{i} * kBlockBytes, entry->payload.data(), kBlockBytes);
+  if (!read->request.states_only) {
+    std::memcpy(read->payload.data() + size_t{i} * kBlockBytes, entry->payload.data(), kBlockBytes);
+  }
   found.state = BlockResult::State::kData;
   read->results[i] = found;
   AnswerOrConfirm(s, repair.waiting, now, out);

@@ -104,6 +104,7 @@ struct PendingRead {
   std::vector<BlockResult> results;
   Buffer payload;
   bool kept = false;   // the payload counts in `kept_bytes`
+  ChunkIndex next_data;  // of a seek
   uint64_t round = 0;  // confirmed once every other member has answered this round, or a later one
 };
 

@@ -369,6 +369,8 @@ class ChunkStore {
   virtual void InspectAgain(InspectOp* op) = 0;
   // The first chunk from this key on, of whatever lineage.
   virtual std::optional<std::pair<ChunkKey, ChainId>> NextChunk(const ChunkKey& from) const = 0;
+  // From this chunk up to the returned one, no layer of the lineage has data on this disk.
+  virtual ChunkIndex SeekData(const ChunkKey& from) const { return from.chunk; }
   // From the index alone. Never from within the call.
   virtual void Summarize(ChainId chain, const ChunkKey& chunk,
                          absl::AnyInvocable<void(absl::StatusOr<ChunkSummary>)> done) = 0;

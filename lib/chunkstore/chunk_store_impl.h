@@ -88,6 +88,7 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   void Inspect(InspectOp* op) override { inspector_.Inspect(op); }
   void InspectAgain(InspectOp* op) override { inspector_.InspectAgain(op); }
   uint64_t DataBlocksOf(ChainId chain) const override;
+  ChunkIndex SeekData(const ChunkKey& from) const override;
   std::optional<std::pair<ChunkKey, ChainId>> NextChunk(const ChunkKey& from) const override;
   void Summarize(ChainId chain, const ChunkKey& chunk,
                  absl::AnyInvocable<void(absl::StatusOr<ChunkSummary>)> done) override {

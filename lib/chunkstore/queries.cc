@@ -114,6 +114,18 @@ uint64_t ChunkStoreImpl::DataBlocksOf(ChainId chain) const {
   return core_.index.chunks().DataBlocksOf(chain);
 }
 
+ChunkIndex ChunkStoreImpl::SeekData(const ChunkKey& from) const {
+  constexpr int kTrimmedChunksMax = 256;  // bounds the work of one request
+  const ChunkTable::Rows& rows = core_.index.chunks().rows();
+  ChunkTable::Rows::Position at = rows.LowerBound(from);
+  for (int skipped = 0;; ++skipped, at = rows.Next(at)) {
+    const Chunk* chunk = rows.At(at);
+    if (chunk == nullptr || chunk->name.lineage != from.lineage) return ChunkIndex(UINT32_MAX);
+    const bool may_have_data = chunk->data_blocks > 0 || chunk->backlog > 0 || chunk->pending > 0;
+    if (may_have_data || skipped == kTrimmedChunksMax) return chunk->name.chunk;
+  }
+}
+
 std::optional<std::pair<ChunkKey, ChainId>> ChunkStoreImpl::NextChunk(const ChunkKey& from) const {
   const ChunkTable::Rows& rows = core_.index.chunks().rows();
   const Chunk* chunk = rows.At(rows.LowerBound(from));

@@ -162,6 +162,7 @@ void Client::Reconcile() {
     const auto it = volumes_.find(VolumeId(attachment.volume()));
     if (it != volumes_.end()) {
       if (attachment.compares()) it->second.volume->set_compares();
+      if (attachment.seeks()) it->second.volume->set_seeks();
       it->second.volume->SetMinCopies(attachment.min_copies());
       it->second.write_lock = attachment.write_lock();
       if (attachment.detaching()) TakeDetach(it->second);
@@ -273,6 +274,7 @@ void Client::Open(const Attachment& attachment, const storpool::Volume& descript
                         attachment.generation()));
   HoldOpened(*attached.volume);
   if (attachment.compares()) attached.volume->set_compares();
+  if (attachment.seeks()) attached.volume->set_seeks();
   attached.volume->SetMinCopies(attachment.min_copies());
   attached.write_lock = attachment.write_lock();
   attached.for_iscsi = attachment.for_iscsi() && controller_ != nullptr;

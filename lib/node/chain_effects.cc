@@ -174,7 +174,7 @@ void ChainHost::Do(chain::AnswerRead&& e) {
   if (e.answer.result == wire::Result::kOk) {
     services_.throttle.OnClient(services_.reactor.Now());
     ++disk_.counters().reads;
-    disk_.counters().read_bytes += uint64_t{e.answer.blocks} * kBlockBytes;
+    if (!e.states_only) disk_.counters().read_bytes += uint64_t{e.answer.blocks} * kBlockBytes;
   }
   context_.clients.Send(e.client, e.answer);
 }

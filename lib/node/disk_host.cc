@@ -32,6 +32,7 @@ class DiskHost::ReadRun : public chunkstore::ReadOp {
     include_pending = read.include_pending;
     results = found_;
     target = payload_.data();
+    if (read.seek) next_data_ = disk_.store().SeekData(chunk);
     disk_.store().Read(this);
   }
   void OnDone(const absl::Status& status) override {
@@ -39,7 +40,7 @@ class DiskHost::ReadRun : public chunkstore::ReadOp {
     // A head's look at a block is part of a write.
     if (!include_pending) disk_.counters_.store_reads.Add(disk_.services_.reactor.Now() - began_);
     host.Step([&](chain::Replica& r, Instant now, chain::Effects& out) {
-      r.OnStoreRead({id_, status.ok(), found_, std::move(payload_)}, now, out);
+      r.OnStoreRead({id_, status.ok(), found_, std::move(payload_), next_data_}, now, out);
     });
     payload_ = Buffer();
     line = nullptr;
@@ -52,6 +53,7 @@ class DiskHost::ReadRun : public chunkstore::ReadOp {
   uint64_t id_ = 0;
   Instant began_;
   std::vector<BlockResult> found_;
+  ChunkIndex next_data_;
   Buffer payload_;
 };
 

@@ -68,6 +68,8 @@ class StoreTap : public chunkstore::ChunkStore {
   const std::map<LineageId, model::Line>& lines() const override { return inner_->lines(); }
   void Inspect(chunkstore::InspectOp* op) override { inner_->Inspect(op); }
   void InspectAgain(chunkstore::InspectOp* op) override { inner_->InspectAgain(op); }
+  uint64_t DataBlocksOf(ChainId chain) const override { return inner_->DataBlocksOf(chain); }
+  ChunkIndex SeekData(const ChunkKey& from) const override { return inner_->SeekData(from); }
   std::optional<std::pair<ChunkKey, ChainId>> NextChunk(const ChunkKey& from) const override {
     return inner_->NextChunk(from);
   }

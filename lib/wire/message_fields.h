@@ -134,6 +134,8 @@ void Fields(A& a, M& m) {
   a.Enum(m.result, Result::kOk, Result::kDiffers), a(m.attempt);
 }
 
+enum class ReadMode : uint8_t { kData, kStates, kSeek };
+
 template <class A, Is<ReadRequest> M>
 void Fields(A& a, M& m) {
   auto& h = a.header();
@@ -142,7 +144,13 @@ void Fields(A& a, M& m) {
   SessionFields(a, m.session);
   a(m.lineage), a(m.chunk), a(m.layer);
   RangeFields(a, m.blocks);
-  a(m.states_only);
+  ReadMode mode = m.states_only ? ReadMode::kStates : ReadMode::kData;
+  if (m.seek) mode = ReadMode::kSeek;
+  a.Enum(mode, ReadMode::kData, ReadMode::kSeek);
+  if constexpr (!A::kWriting) {
+    m.states_only = mode != ReadMode::kData;
+    m.seek = mode == ReadMode::kSeek;
+  }
   if (m.blocks.count > kRequestBlocksMax) a.Fail();
 }
 
@@ -162,10 +170,16 @@ void Fields(A& a, M& m) {
     if (((m.data[i] | m.absent[i]) & beyond) != 0 || (m.data[i] & m.absent[i]) != 0) a.Fail();
     count += static_cast<size_t>(std::popcount(m.data[i]));
   }
-  bool states_only = count > 0 && m.checksums.size() == 0;
-  a(states_only);
-  if (states_only && count == 0) a.Fail();
-  if (states_only || !a.ok()) return;
+  ReadMode mode = count > 0 && m.checksums.size() == 0 ? ReadMode::kStates : ReadMode::kData;
+  if (m.next_data.has_value()) mode = ReadMode::kSeek;
+  a.Enum(mode, ReadMode::kData, ReadMode::kSeek);
+  if (mode == ReadMode::kSeek) {
+    if constexpr (!A::kWriting) m.next_data.emplace();
+    a(*m.next_data);
+    if (m.blocks != 0) a.Fail();
+  }
+  if (mode == ReadMode::kStates && count == 0) a.Fail();
+  if (mode != ReadMode::kData || !a.ok()) return;
   a.Sums(m.checksums, count);
   a.Blocks(m.payload, count * kBlockBytes);
 }

@@ -126,6 +126,7 @@ struct ReadRequest {
   LayerId layer;  // LayerId(): the newest that the tail knows
   BlockRange blocks;
   bool states_only = false;  // the answer has states, but neither payload nor checksums
+  bool seek = false;         // with `states_only`, from feature level 4: asks for `next_data`
 };
 
 // States of the blocks in order; the payload holds the blocks that are data, densely.
@@ -138,6 +139,9 @@ struct ReadAnswer {
   std::array<uint64_t, kRequestBlocksMax / 64> absent = {};  // bit i: ask the foreign parent
   Checksums checksums;                                       // one for each data block
   Buffer payload;
+  // Of a seek, instead of blocks: from the requested chunk up to this one, the chain has no data
+  // in any layer of the lineage.
+  std::optional<ChunkIndex> next_data = std::nullopt;
 };
 
 // The config that a member has adopted, so that clients follow without metadata (6.6).

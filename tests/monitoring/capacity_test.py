@@ -86,6 +86,29 @@ class CapacityTest(unittest.TestCase):
             volume.trim(MIB, 0)
             cluster.wait("the trim is counted", lambda: stored() == {"t": 2 * MIB, "empty": 0})
 
+    def test_mapping_a_thin_volume_finds_its_data_in_few_requests(self):
+        def add_extents(_context, offset, entries, _error):
+            for length, flags in zip(entries[::2], entries[1::2], strict=True):
+                extents.append((offset, length, flags))
+                offset += length
+
+        size = 64 << 30
+        with RunningCluster(size_mib=size // MIB) as cluster:
+            volume = nbd.NBD()
+            volume.add_meta_context(nbd.CONTEXT_BASE_ALLOCATION)
+            volume.connect_uri(cluster.nbd_uri(VOLUME))
+            written = [CHUNK - PIECE, 70 * CHUNK, 900 * CHUNK + 17 * MIB, size - PIECE]
+            for offset in [*written, 300 * CHUNK]:
+                volume.pwrite(b"x" * PIECE, offset)
+            volume.trim(PIECE, 300 * CHUNK)
+            restart(cluster, cluster.nodes[1])
+            extents = [(0, 0, nbd.STATE_HOLE)]
+            while (offset := sum(extents[-1][:2])) < size:
+                volume.block_status(min(3 << 30, size - offset), offset, add_extents)
+                self.assertLess(len(extents), 60)
+            self.assertEqual([one for one in extents if not one[2] & nbd.STATE_HOLE],
+                             [(offset, PIECE, 0) for offset in written])
+
     def test_unequal_disks(self):
         with Layout(("512M", ""), ("512M", ""), ("4G", "")) as cluster:
             self.assert_available_fits(cluster)

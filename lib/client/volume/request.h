@@ -5,6 +5,7 @@
 #include <array>
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -33,6 +34,8 @@ struct Call : ListNode<Call> {
   bool out = false;  // has its turn (turns.h)
   // kBlockStatus: a bit for each block that it touches, set where there is data.
   std::vector<uint64_t> data_bits;
+  // kBlockStatus, once seeks were sent: no answer so far has data below this offset.
+  std::optional<uint64_t> hole_end_bytes;
   Buffer found;  // kCompareAndWrite, while it reads what its head has found to differ
 
   void Reset() {
@@ -40,6 +43,7 @@ struct Call : ListNode<Call> {
     parts_left = 0;
     status = absl::OkStatus();
     out = false;
+    hole_end_bytes.reset();
     found = Buffer();
   }
 };
@@ -51,6 +55,7 @@ enum class RequestKind : uint8_t {
   kFill,  // whole blocks, where the lineage has no entry (9.4)
   kRead,
   kStates,
+  kSeek,  // the next chunk with data; part of a call, also in a foreign parent
   kBase,  // what foreign parents have of blocks that are absent here, for a fill
 };
 

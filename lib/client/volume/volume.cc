@@ -77,6 +77,7 @@ void Volume::End(const absl::Status& reason) {
   ended_ = reason;
   hold_timer_.Stop();
   hold_id_ = undrained_id_ = 0;
+  CancelSeeks();
   while (Call* call = context_.turns.TakeBack(*this)) {
     call->status = reason;
     Finish(call);
@@ -120,6 +121,7 @@ bool Volume::Reads(const std::vector<LineageId>& lineages) const {
 }
 
 void Volume::OnMap() {
+  CancelSeeks();
   const Ancestry before = lines_;
   TakeLines();
   if (lines_.lines.empty() && lines_.gone != LineageId()) {

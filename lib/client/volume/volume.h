@@ -99,6 +99,8 @@ class Volume final : public block::BlockDevice,
   void set_name(std::string name) { identity_.name = std::move(name); }
   // Every node knows CompareRequest from now on.
   void set_compares() { compares_ = true; }
+  // Every node answers seeks from now on.
+  void set_seeks() { may_seek_ = true; }
   // Writes wait while their chain has fewer mirrors (6.11).
   void SetMinCopies(uint32_t min_copies);
   // Of its callers, in this session.
@@ -177,7 +179,6 @@ class Volume final : public block::BlockDevice,
   void FinishPart(Request* request, const absl::Status& status);
   void Finish(Call* call);
   void Count(const Call& call);
-  void FillExtents(Call& call) const;
   void EndPart(Request* request, const absl::Status& status);
   // Copies what was read to the caller. Nothing if the read was sent again.
   std::optional<absl::Status> TakeRead(Request* request, const wire::ReadAnswer& answer);
@@ -187,6 +188,14 @@ class Volume final : public block::BlockDevice,
   // again. May end the session, and with it the request.
   std::optional<absl::Status> TakeRefusal(Request* request, wire::Result result);
   void SendHint(const Request& request);
+
+  // Block status (volume_status.cc).
+  void StartStatus(Call* call);
+  bool StartSeeks(Call* call);
+  void OnSeekAnswer(Request* request, const wire::ReadAnswer& answer);
+  void EndSeek(Request* request, uint64_t next_data_bytes);
+  void CancelSeeks();
+  static void FillExtents(Call& call);
 
   // Compare and write (volume_compare.cc).
   absl::Status CheckCompare(const block::BlockIo& io) const;
@@ -226,6 +235,8 @@ class Volume final : public block::BlockDevice,
   VolumeEvents& events_;
   absl::Status ended_;
   bool compares_ = false;
+  bool may_seek_ = false;
+  std::vector<Request*> seeks_;  // in flight
   uint32_t min_copies_ = 0;
   Traffic traffic_;
   Ancestry lines_;

@@ -16,8 +16,6 @@ namespace {
 constexpr uint32_t kBadAnswersMax = 3;
 // Of each kind, so that a hint fits a frame.
 constexpr size_t kHintLayersMax = 128;
-// What one kBlockStatus tells at most.
-constexpr uint64_t kStatusBytesMax = 16u << 20;
 
 // Asks for memory that is read next. A caller's data lies in no cache, and the three strides of a
 // CRC-32C over a block defeat the processor's own look-ahead: a MiB takes 60 us so, 150 without.
@@ -43,7 +41,7 @@ Checksums ChecksumsOf(const Part& part, const Buffer& payload, BufferPool& pool)
 }
 
 bool StatesOnly(const Request& request) {
-  return request.kind == RequestKind::kStates ||
+  return request.kind == RequestKind::kStates || request.kind == RequestKind::kSeek ||
          (request.kind == RequestKind::kBase && request.level == 0);
 }
 
@@ -97,11 +95,8 @@ void Volume::OnTurn(Call* call) {
     case block::BlockOp::kTrim:
     case block::BlockOp::kWriteZeroes:
       return AddParts(call, RequestKind::kHole, io->size_bytes);
-    case block::BlockOp::kBlockStatus: {
-      const uint64_t size = std::min(io->size_bytes, kStatusBytesMax);
-      call->data_bits.assign(size / kBlockBytes / 64 + 2, 0);
-      return AddParts(call, RequestKind::kStates, size);
-    }
+    case block::BlockOp::kBlockStatus:
+      return StartStatus(call);
     case block::BlockOp::kFlush:
     case block::BlockOp::kCompareAndWrite:
       return;
@@ -176,6 +171,7 @@ void Volume::Transmit(Request& request) {
   m.layer = newest ? LayerId() : line.layer;
   m.blocks = part.blocks();
   m.states_only = StatesOnly(request);
+  m.seek = request.kind == RequestKind::kSeek;
   request.sent_to->Send(m);
 }
 
@@ -205,6 +201,7 @@ void Volume::OnWriteAnswer(const wire::WriteAnswer& answer) {
 
 void Volume::OnReadAnswer(Request* request, const wire::ReadAnswer& answer) {
   if (answer.chain != request->chain->chain()) return;
+  if (request->kind == RequestKind::kSeek) return OnSeekAnswer(request, answer);
   if (request->level > 0) return OnParentAnswer(request, answer);
   const std::optional<absl::Status> status = answer.result == wire::Result::kOk
                                                  ? TakeRead(request, answer)
@@ -378,7 +375,10 @@ void Volume::FinishPart(Request* request, const absl::Status& status) {
 
 void Volume::Finish(Call* call) {
   block::BlockIo* io = call->io;
-  if (io->op == block::BlockOp::kBlockStatus && call->status.ok()) FillExtents(*call);
+  if (io->op == block::BlockOp::kBlockStatus && call->status.ok()) {
+    if (StartSeeks(call)) return;
+    FillExtents(*call);
+  }
   Count(*call);
   const absl::Status status = std::move(call->status);
   if (call->out) context_.turns.Done(*this, *call);
@@ -397,24 +397,6 @@ void Volume::Count(const Call& call) {
   const bool is_hole = io.op == block::BlockOp::kTrim || io.op == block::BlockOp::kWriteZeroes;
   traffic_.Add(io.op == block::BlockOp::kRead, is_hole ? 0 : io.size_bytes,
                context_.reactor.Now() - call.began);
-}
-
-void Volume::FillExtents(Call& call) const {
-  block::BlockIo& io = *call.io;
-  const uint64_t end = io.offset_bytes + std::min(io.size_bytes, kStatusBytesMax);
-  const uint64_t first = io.offset_bytes / kBlockBytes;
-  io.extents_count = 0;
-  for (uint64_t at = io.offset_bytes; at < end;) {
-    const uint64_t next = std::min((at / kBlockBytes + 1) * kBlockBytes, end);
-    const uint64_t bit = at / kBlockBytes - first;
-    const bool hole = (call.data_bits[bit / 64] >> (bit % 64) & 1) == 0;
-    if (io.extents_count == 0 || io.extents[io.extents_count - 1].hole != hole) {
-      if (io.extents_count == io.extents_max) return;
-      io.extents[io.extents_count++] = {.size_bytes = 0, .hole = hole};
-    }
-    io.extents[io.extents_count - 1].size_bytes += next - at;
-    at = next;
-  }
 }
 
 }  // namespace storpool::client

@@ -101,6 +101,45 @@ TEST_F(VolumeParentsTest, SixRoundsReach32Parents) {
   EXPECT_LE(rounds, 7);
 }
 
+class SeekTest : public VolumeParentsTest {
+ protected:
+  static constexpr uint64_t kWindow = 16 << 20;
+
+  SeekTest() { MakeClone(); }
+
+  // `interruption` is called while seeks are in flight.
+  uint64_t FirstHoleBytes(const std::function<void()>& interruption = nullptr) {
+    reads.clear();
+    block::TestIo* io = Start(block::BlockOp::kBlockStatus, 0, kSize);
+    while (io->done == 0 && (reads.empty() || !reads.back().seek)) reactor.RunTurn();
+    if (interruption) interruption();
+    Run();
+    EXPECT_EQ(io->done, 1);
+    EXPECT_EQ(io->extents_count, 1u);
+    EXPECT_TRUE(io->extents[0].hole);
+    EXPECT_FALSE(volume->busy());
+    return io->extents[0].size_bytes;
+  }
+};
+
+TEST_F(SeekTest, AHoleEndsAtTheFirstChunkWithDataInAnyAncestor) {
+  EXPECT_EQ(FirstHoleBytes(), kWindow) << "below feature level 4";
+  volume->set_seeks();
+  EXPECT_EQ(FirstHoleBytes(), kSize);
+  PutBlock(kLineage, LayerId(1), kSize - 4096, 7);
+  EXPECT_EQ(FirstHoleBytes(), kSize - kChunkBytes);
+  PutBlock(kGrandparent, kGrandparentLayer, 5 * kChunkBytes + 4096, 7);
+  EXPECT_EQ(FirstHoleBytes(), 5 * kChunkBytes);
+  PutBlock(kParent, kParentLayer, kChunkBytes - 4096, 7);
+  EXPECT_EQ(FirstHoleBytes(), kWindow);
+}
+
+TEST_F(SeekTest, ANewMapOrTheEndOfTheSessionLeavesOnlyTheWindow) {
+  volume->set_seeks();
+  EXPECT_EQ(FirstHoleBytes([&] { volume->OnMap(); }), kWindow);
+  EXPECT_EQ(FirstHoleBytes([&] { volume->End(absl::AbortedError("detached")); }), kWindow);
+}
+
 TEST_F(VolumeParentsTest, BlockStatusKnowsTheParents) {
   MakeClone();
   PutBlock(kParent, kParentLayer, 4096, 7);

@@ -80,6 +80,7 @@ Attachment ForItsClient(const State& state, const AttachmentRecord& record) {
   Attachment shown = state.Shown(record);
   if (state.cluster_level() < model::kIscsiLevel) return shown;
   shown.set_compares(true);
+  shown.set_seeks(state.cluster_level() >= model::kRecoveryLevel);
   shown.set_min_copies(MinCopiesOf(state, *state.FindVolume(shown.volume())));
   shown.set_scsi_name(ScsiNameOf(state, *state.FindVolume(shown.volume())));
   const ScsiReservations* kept = state.records().reservations.Find(shown.volume());

@@ -66,6 +66,12 @@ class ScriptedStore {
     answer.number = r.number;
     answer.result = CheckRead(r);
     if (answer.result != wire::Result::kOk) return answer;
+    if (r.seek) {
+      const auto next = entries_.lower_bound({r.lineage, r.chunk, 0});
+      const bool found = next != entries_.end() && std::get<LineageId>(next->first) == r.lineage;
+      answer.next_data = found ? std::get<ChunkIndex>(next->first) : ChunkIndex(UINT32_MAX);
+      return answer;
+    }
     answer.blocks = r.blocks.count;
     Bytes bytes;
     for (uint32_t i = 0; i < r.blocks.count; ++i) {
