@@ -5,7 +5,7 @@
 //   node/ID              Node                disk/ID              DiskRecord
 //   client/ID            ClientRecord        group/ID             PlacementGroup
 //   template/ID          Template            table/ID             Table
-//   chain/RAW            ChainRecord
+//   chain/RAW            ChainRecord         host/NUMBER          Host
 //   volume/ID            Volume              line/LINEAGE         Line, without layers
 //   layer/LIN-LAYER      LayerRecord         removed/LIN-LAYER    RemovedRecord
 //   lost/LINEAGE         Line, whole, of a volume that a restore has forgotten

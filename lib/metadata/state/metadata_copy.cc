@@ -19,7 +19,7 @@ namespace {
 constexpr std::string_view kMetadataCopyPrefixes[] = {
     kClusterKey,   kSectionPrefix, "node/", "disk/",   "client/",  "group/",    "template/",
     "table/",      "volume/",      "line/", "layer/",  "removed/", "lost/",     "fill/",
-    "attachment/", "fence/",       "drop/", "former/", "token/",   "forgotten/"};
+    "attachment/", "fence/",       "drop/", "former/", "token/",   "forgotten/", "host/"};
 
 std::optional<Ark> NewestMetadataCopy(const DiskSummaries& disks) {
   std::optional<Ark> newest;

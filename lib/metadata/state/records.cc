@@ -136,7 +136,8 @@ void IndexRequest(Records& r, uint64_t version, const RequestRecord* before,
 }  // namespace
 
 Records::Records()
-    : nodes("node/", batch, std::bind_front(IndexService<Node>, std::ref(*this))),
+    : hosts("host/", batch),
+      nodes("node/", batch, std::bind_front(IndexService<Node>, std::ref(*this))),
       disks("disk/", batch),
       clients("client/", batch, std::bind_front(IndexService<ClientRecord>, std::ref(*this))),
       groups("group/", batch),
@@ -164,6 +165,7 @@ Records::Records()
       reservations("reservations/", batch) {}
 
 absl::Status Records::Load(const env::KeyValueStore& store) {
+  SP_RETURN_IF_ERROR(hosts.Load(store));
   SP_RETURN_IF_ERROR(nodes.Load(store));
   SP_RETURN_IF_ERROR(disks.Load(store));
   SP_RETURN_IF_ERROR(clients.Load(store));

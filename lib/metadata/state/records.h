@@ -38,6 +38,7 @@ struct Records {
   uint32_t table_chains = 0;  // of the command being applied
 
   ClusterRecord cluster;  // without a uuid: there is none yet
+  Collection<uint64_t, Host> hosts;  // in order of creation
   Collection<uint64_t, Node> nodes;
   Collection<uint64_t, DiskRecord> disks;
   Collection<uint64_t, ClientRecord> clients;
