@@ -6,6 +6,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/base/reactor_address.h"
 #include "lib/control/attachments.h"
 #include "lib/control/convert.h"
 
@@ -156,7 +157,8 @@ absl::Status Directory::ApplyDisks(const DisksSection& section, bool newer, Chan
     if (disk.id() > kDiskIdMax) {
       return absl::InvalidArgumentError(absl::StrCat("disk id ", disk.id(), " is out of range"));
     }
-    if (!disk.address().empty()) addresses[DiskId(disk.id())] = disk.address();
+    if (disk.address().empty()) continue;
+    addresses[DiskId(disk.id())] = ReactorAddress{disk.address(), disk.reactor()}.ToString();
   }
   if (addresses == addresses_) return absl::OkStatus();
   addresses_ = std::move(addresses);

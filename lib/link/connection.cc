@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/base/reactor_address.h"
 #include "lib/model/client_ids.h"
 
 namespace storpool::link {
@@ -114,7 +115,8 @@ absl::Status Connection::CheckPeer(const wire::Hello& hello) const {
         local_.self.protocol_min, " to ", local_.self.protocol_max, ": upgrade the older one"));
   }
   const bool known =
-      hello.is_client ? model::IsClientId(hello.client.value()) : hello.node.value() <= kNodeIdMax;
+      hello.is_client ? model::IsClientId(hello.client.value())
+                      : hello.node.value() <= kNodeIdMax && hello.node_reactor() < kNodeReactorsMax;
   return known ? absl::OkStatus() : absl::DataLossError("its id is out of range");
 }
 
@@ -157,7 +159,7 @@ Digest Connection::ProofOf(const wire::Hello& who, bool by_acceptor) const {
   add(accepted_ ? nonce_ : peer_.nonce);
   add(who.cluster);
   add_number(who.is_client ? 1 : 0);
-  add_number(who.is_client ? who.client.value() : who.node.value());
+  add_number(who.is_client ? who.client.value() : who.node.value() | who.node_reactor() << 16);
   add_number(who.process.value());
   return KeyedDigest(local_.secret_key, text);
 }

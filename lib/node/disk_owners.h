@@ -8,6 +8,7 @@
 
 #include <map>
 
+#include "lib/node/reactor_id.h"
 #include "lib/wire/messages.h"
 
 namespace storpool::node {
@@ -16,13 +17,13 @@ class DiskOwners {
  public:
   // A node says that it has this life of a disk. False: another node has the disk, as far as is
   // known; to be asked again when metadata has said something. `other_connected`: that node is.
-  bool Claims(NodeId node, const wire::DiskHere& here, bool other_connected);
+  bool Claims(ReactorId reactor, const wire::DiskHere& here, bool other_connected);
   // What metadata says last.
-  void Learn(NodeId node, const wire::DiskHere& here) { told_[here.disk] = {node, here}; }
+  void Learn(ReactorId reactor, const wire::DiskHere& here) { told_[here.disk] = {reactor, here}; }
 
  private:
   struct Owner {
-    NodeId node;
+    ReactorId reactor;
     wire::DiskHere here;
   };
   std::map<DiskId, Owner> owners_;  // by the hellos that counted

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/base/limits.h"
+#include "lib/base/reactor_address.h"
 #include "lib/node/chain_table.h"
 #include "lib/node/peer_links.h"
 
@@ -24,34 +25,48 @@ Leases::Leases(Services& services, ChainTable& chains, const PeerLinks& links,
       refresh_(services.reactor, [this] { Refresh(); }),
       ask_(services.reactor, [this] { AskDue(); }) {}
 
-std::optional<NodeId> Leases::NodeOf(DiskId disk) const {
-  return chains_.DiskHere(disk) != nullptr ? services_.self : links_.NodeOf(disk);
+std::optional<ReactorId> Leases::ReactorOf(DiskId disk) const {
+  return chains_.DiskHere(disk) != nullptr ? services_.id() : links_.ReactorOf(disk);
 }
 
+// A disconnected disk may be open on another reactor by now, which new promises of its former
+// reactor do not bind.
 Instant Leases::CoveredUntil(DiskId member) const {
-  const std::optional<NodeId> node = NodeOf(member);
-  return node ? holder_.CoveredUntil(Key(*node)) : Instant();
+  if (chains_.DiskHere(member) != nullptr) return holder_.CoveredUntil(Key(services_.id()));
+  if (const link::Connection* link = links_.Find(member)) {
+    return holder_.CoveredUntil(Key(ReactorId::Of(link->peer())));
+  }
+  const auto last = last_cover_.find(member);
+  return last == last_cover_.end() ? Instant() : last->second;
 }
 
+// Here and in NameAgainst, safety does not depend on knowing which reactor of its node has the
+// tail.
 Instant Leases::PromisedUntil(DiskId tail) const {
-  const std::optional<NodeId> node = NodeOf(tail);
-  return node ? granter_.PromisedUntil(Key(*node)) : Instant();
+  const std::optional<ReactorId> reactor = ReactorOf(tail);
+  Instant until;
+  for (uint32_t index = 0; reactor && index < kNodeReactorsMax; ++index) {
+    until = std::max(until, granter_.PromisedUntil(Key({reactor->node, index})));
+  }
+  return until;
 }
 
 Duration Leases::LongestLease() const { return Duration::Millis(kLeaseMs + kLeaseMarginMs); }
 
 void Leases::NameAgainst(DiskId tail, ChainId chain, Epoch epoch) {
-  const std::optional<NodeId> node = NodeOf(tail);
-  if (node) granter_.NameAgainst(Key(*node), chain, epoch);
+  const std::optional<ReactorId> reactor = ReactorOf(tail);
+  for (uint32_t index = 0; reactor && index < kNodeReactorsMax; ++index) {
+    granter_.NameAgainst(Key({reactor->node, index}), chain, epoch);
+  }
 }
 
-wire::PromiseAnswer Leases::OnRequest(NodeId node, const wire::PromiseRequest& request) {
+wire::PromiseAnswer Leases::OnRequest(ReactorId reactor, const wire::PromiseRequest& request) {
   // It came in this turn: who asked counts from later than the turn's beginning.
-  return granter_.OnRequest(Key(node), request, services_.reactor.clock().Now());
+  return granter_.OnRequest(Key(reactor), request, services_.reactor.clock().Now());
 }
 
-void Leases::OnAnswer(NodeId node, const wire::PromiseAnswer& answer) {
-  holder_.OnAnswer(Key(node), answer);
+void Leases::OnAnswer(ReactorId reactor, const wire::PromiseAnswer& answer) {
+  holder_.OnAnswer(Key(reactor), answer);
   for (const wire::NamedChain& named : answer.named) {
     for (ChainHost* host : chains_.all()) {
       if (host->chain() != named.chain) continue;
@@ -69,10 +84,6 @@ void Leases::OnRead() {
   if (paused) AskDue();
 }
 
-void Leases::OnPeerReady(NodeId node) {
-  if (asked_.contains(node)) AskDue();
-}
-
 void Leases::Refresh() {
   asked_.clear();
   for (const ChainHost* host : chains_.all()) {
@@ -80,8 +91,8 @@ void Leases::Refresh() {
     if (!config.opened || !host->is_tail()) continue;
     for (const model::Member& m : config.members) {
       if (m.role != model::Role::kServing || m.disk == host->disk().id()) continue;
-      const std::optional<NodeId> node = NodeOf(m.disk);
-      if (node) asked_.insert(*node);
+      const std::optional<ReactorId> reactor = ReactorOf(m.disk);
+      if (reactor) asked_.insert(*reactor);
     }
   }
   AskDue();
@@ -91,19 +102,19 @@ void Leases::AskDue() {
   const Instant now = services_.reactor.Now();
   if (wanted_until_ <= now) return ask_.Stop();
   Instant next = Instant::Max();
-  for (NodeId node : asked_) {
-    const bool here = node == services_.self;  // another disk of this node serves too
-    link::Connection* link = links_.Find(node);
+  for (ReactorId reactor : asked_) {
+    const bool here = reactor == services_.id();  // another disk of this node serves too
+    link::Connection* link = links_.Find(reactor);
     if (!here && link == nullptr) continue;  // OnPeerReady comes back to it
-    if (holder_.NextAsk(Key(node)) <= now) {
-      const wire::PromiseRequest request = holder_.Ask(Key(node), now);
+    if (holder_.NextAsk(Key(reactor)) <= now) {
+      const wire::PromiseRequest request = holder_.Ask(Key(reactor), now);
       if (here) {
-        OnAnswer(node, OnRequest(node, request));
+        OnAnswer(reactor, OnRequest(reactor, request));
       } else {
         link->Send(request);
       }
     }
-    next = std::min(next, holder_.NextAsk(Key(node)));
+    next = std::min(next, holder_.NextAsk(Key(reactor)));
   }
   if (next == Instant::Max()) {
     ask_.Stop();

@@ -7,6 +7,7 @@
 // after every chain that it names has been told (R1).
 #pragma once
 
+#include <map>
 #include <optional>
 #include <set>
 
@@ -38,13 +39,17 @@ class Leases : public chain::LeaseView {
   // A client asks a tail of this node: promises are worth asking for, now and for a while.
   void OnRead();
 
-  void OnPeerReady(NodeId node);
-  wire::PromiseAnswer OnRequest(NodeId node, const wire::PromiseRequest& request);
-  void OnAnswer(NodeId node, const wire::PromiseAnswer& answer);
+  void OnPeerReady() { Refresh(); }
+  // To be called before `disk` is disconnected.
+  void OnDiskLeaving(DiskId disk) { last_cover_[disk] = CoveredUntil(disk); }
+  wire::PromiseAnswer OnRequest(ReactorId reactor, const wire::PromiseRequest& request);
+  void OnAnswer(ReactorId reactor, const wire::PromiseAnswer& answer);
 
  private:
-  static chain::ReactorKey Key(NodeId node) { return node.value(); }
-  std::optional<NodeId> NodeOf(DiskId disk) const;
+  static chain::ReactorKey Key(ReactorId reactor) {
+    return reactor.node.value() | reactor.index << 16;
+  }
+  std::optional<ReactorId> ReactorOf(DiskId disk) const;
   void Refresh();
   void AskDue();
 
@@ -54,7 +59,8 @@ class Leases : public chain::LeaseView {
   const bool clock_may_stand_still_;
   chain::PromiseHolder holder_;
   chain::PromiseGranter granter_;
-  std::set<NodeId> asked_;
+  std::set<ReactorId> asked_;
+  std::map<DiskId, Instant> last_cover_;  // when each disk was last disconnected
   Instant wanted_until_;  // nobody is asked later than this
   env::Timer refresh_;
   env::Timer ask_;

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/limits.h"
+#include "lib/base/reactor_address.h"
 #include "lib/link/failure_streak.h"
 #include "lib/node/chain_table.h"
 #include "lib/node/leases.h"
@@ -23,14 +24,14 @@ bool Names(const wire::Hello& hello, DiskId disk) {
 
 }  // namespace
 
-// One other node.
+// One other reactor.
 class Peers::Peer : public link::Connection::Handler {
  public:
-  Peer(Peers& peers, NodeId node)
-      : peers_(peers), node_(node), timer_(peers.services_.reactor, [this] { Connect(); }) {}
+  Peer(Peers& peers, ReactorId id)
+      : peers_(peers), id_(id), timer_(peers.services_.reactor, [this] { Connect(); }) {}
   ~Peer() override = default;
 
-  NodeId node() const { return node_; }
+  ReactorId id() const { return id_; }
 
   void SetAddress(std::string address) {
     if (address == address_) return;
@@ -56,12 +57,14 @@ class Peers::Peer : public link::Connection::Handler {
     if (failures_.OnFailure(reason, peers_.services_.reactor.Now())) {
       peers_.services_.Log(
           env::LogLevel::kWarning,
-          absl::StrCat("cannot reach node ", node_.value(), ": ", reason.message()));
+          absl::StrCat("cannot reach node ", id_.node.value(), ": ", reason.message()));
     } else if (failures_.is_bad()) {
       retry_ = std::max(retry_, kRetryMax / 2);  // even if handshakes succeed
     }
     Drop(reason);
-    if (failures_.is_bad()) peers_.reports_.Suspect(node_, reason);
+    // A reactor that has left the map may have ended for good.
+    const bool is_expected = id_.index == 0 || !address_.empty();
+    if (failures_.is_bad() && is_expected) peers_.reports_.Suspect(id_.node, reason);
   }
   void Stop() {
     timer_.Stop();
@@ -74,7 +77,7 @@ class Peers::Peer : public link::Connection::Handler {
       if (disk.disk.value() > kDiskIdMax || peers_.chains_.DiskHere(disk.disk) != nullptr) continue;
       const link::Connection* const now = peers_.links_.Find(disk.disk);
       if (now == connection_.get()) continue;
-      if (!peers_.owners_.Claims(node_, disk, now != nullptr)) continue;
+      if (!peers_.owners_.Claims(id_, disk, now != nullptr)) continue;
       disks_.push_back(disk.disk);
       peers_.links_.Add(disk.disk, *connection_);
       peers_.chains_.StepAll([&](chain::Replica& r, Instant at, chain::Effects& out) {
@@ -84,7 +87,7 @@ class Peers::Peer : public link::Connection::Handler {
   }
 
  private:
-  bool connects() const { return peers_.services_.self < node_; }
+  bool connects() const { return peers_.services_.id() < id_; }
 
   void Connect() {
     if (connection_ != nullptr || !connects() || address_.empty() || peers_.stopped_) return;
@@ -94,7 +97,7 @@ class Peers::Peer : public link::Connection::Handler {
 
   void OnReady(link::Connection& connection) override {
     const wire::Hello& hello = connection.peer();
-    if (hello.is_client || hello.node != node_) {
+    if (hello.is_client || ReactorId::Of(hello) != id_) {
       return Fail(absl::FailedPreconditionError(
           absl::StrCat("at ", address_, " there is ", connection.peer_name())));
     }
@@ -102,9 +105,9 @@ class Peers::Peer : public link::Connection::Handler {
     failures_.OnReady(peers_.services_.reactor.Now());
     peers_.services_.Log(env::LogLevel::kInfo,
                          absl::StrCat("connected with ", connection.peer_name()));
-    peers_.links_.Add(node_, connection);
+    peers_.links_.Add(id_, connection);
     TakeDisks();
-    peers_.leases_.OnPeerReady(node_);
+    peers_.leases_.OnPeerReady();
   }
 
   void OnMessage(link::Connection& connection, wire::Message&& message) override {
@@ -120,16 +123,17 @@ class Peers::Peer : public link::Connection::Handler {
                       reason.code() == absl::StatusCode::kDataLoss ||
                       reason.code() == absl::StatusCode::kFailedPrecondition;
     s.Log(news ? env::LogLevel::kWarning : env::LogLevel::kDebug,
-          absl::StrCat("connection with node ", node_.value(),
+          absl::StrCat("connection with node ", id_.node.value(),
                        " ended: ", std::string(reason.message())));
     const link::Connection& former = *connection_;
     connection_->Close();
     s.graveyard.Bury(std::move(connection_));
     connection_ = nullptr;
-    peers_.links_.Remove(node_);
+    peers_.links_.Remove(id_);
     const std::vector<DiskId> disks = std::move(disks_);
     disks_.clear();
     for (DiskId disk : disks) {
+      peers_.leases_.OnDiskLeaving(disk);
       if (!peers_.links_.Remove(disk, former)) continue;  // it has moved to another node
       peers_.chains_.StepAll([&](chain::Replica& r, Instant now, chain::Effects& out) {
         r.OnMemberLost(disk, now, out);
@@ -144,7 +148,7 @@ class Peers::Peer : public link::Connection::Handler {
   }
 
   Peers& peers_;
-  const NodeId node_;
+  const ReactorId id_;
   std::string address_;
   std::unique_ptr<link::Connection> connection_;  // connecting or ready
   std::vector<DiskId> disks_;                     // that are connected through it
@@ -167,45 +171,54 @@ Peers::~Peers() = default;
 
 void Peers::Stop() {
   stopped_ = true;
-  for (auto& [node, peer] : peers_) peer->Stop();
+  for (auto& [id, peer] : peers_) peer->Stop();
 }
 
 void Peers::ConnectAnew() {
-  for (auto& [node, peer] : peers_) peer->Drop(absl::UnavailableError("our disks have changed"));
+  for (auto& [id, peer] : peers_) peer->Drop(absl::UnavailableError("our disks have changed"));
 }
 
-Peers::Peer& Peers::FindOrMake(NodeId node) {
-  std::unique_ptr<Peer>& peer = peers_[node];
-  if (peer == nullptr) peer = std::make_unique<Peer>(*this, node);
+Peers::Peer& Peers::FindOrMake(ReactorId reactor) {
+  std::unique_ptr<Peer>& peer = peers_[reactor];
+  if (peer == nullptr) peer = std::make_unique<Peer>(*this, reactor);
   return *peer;
 }
 
+// The map has the first reactor of every node, and the others only if they have a disk.
 void Peers::OnDisks(const DisksSection& section) {
+  std::map<ReactorId, std::string> addresses;
   for (const storpool::Disk& disk : section.disks()) {
     if (disk.id() > kDiskIdMax || disk.node() > kNodeIdMax) continue;
     const DiskId id(static_cast<uint16_t>(disk.id()));
-    const NodeId node(static_cast<uint16_t>(disk.node()));
-    links_.Learn(id, node);
-    owners_.Learn(node, {id, StoreId(disk.store()), Incarnation(disk.incarnation())});
+    const ReactorId owner(NodeId(static_cast<uint16_t>(disk.node())), disk.reactor());
+    links_.Learn(id, owner);
+    owners_.Learn(owner, {id, StoreId(disk.store()), Incarnation(disk.incarnation())});
+    if (owner.index != 0) addresses[owner] = ReactorAddress{disk.address(), owner.index}.ToString();
   }
   for (const storpool::Node& node : section.nodes()) {
-    if (node.id() > kNodeIdMax || node.id() == services_.self.value()) continue;
-    FindOrMake(NodeId(static_cast<uint16_t>(node.id()))).SetAddress(node.address());
+    if (node.id() > kNodeIdMax) continue;
+    addresses[NodeId(static_cast<uint16_t>(node.id()))] = node.address();
   }
-  for (auto& [node, peer] : peers_) peer->TakeDisks();
+  const bool is_listed = addresses.erase(services_.id()) > 0 || services_.reactor_index == 0;
+  if (!is_listed) addresses.clear();
+  for (auto& [id, peer] : peers_) {
+    if (!is_listed || (id.index != 0 && !addresses.contains(id))) peer->SetAddress("");
+  }
+  for (const auto& [id, address] : addresses) FindOrMake(id).SetAddress(address);
+  for (auto& [id, peer] : peers_) peer->TakeDisks();
 }
 
 void Peers::Adopt(std::unique_ptr<link::Connection> connection) {
-  const NodeId node = connection->peer().node;
-  if (node == services_.self) {
+  const ReactorId reactor = ReactorId::Of(connection->peer());
+  if (reactor == services_.id()) {
     services_.Log(env::LogLevel::kError,
-                  absl::StrCat(connection->peer_name(), " has our own node id ", node.value(),
-                               ": give every node an id of its own"));
+                  absl::StrCat(connection->peer_name(), " has our own node id ",
+                               reactor.node.value(), ": give every node an id of its own"));
     connection->Close();
     services_.graveyard.Bury(std::move(connection));
     return;
   }
-  FindOrMake(node).Adopt(std::move(connection));
+  FindOrMake(reactor).Adopt(std::move(connection));
 }
 
 void Peers::OnMessage(Peer& peer, link::Connection& connection, wire::Message&& message) {
@@ -219,9 +232,9 @@ void Peers::OnMessage(Peer& peer, link::Connection& connection, wire::Message&& 
                                                  common->from.value(), ", which is not its own")));
     }
   } else if (const auto* request = std::get_if<wire::PromiseRequest>(&message)) {
-    connection.Send(leases_.OnRequest(peer.node(), *request));
+    connection.Send(leases_.OnRequest(peer.id(), *request));
   } else if (const auto* answer = std::get_if<wire::PromiseAnswer>(&message)) {
-    leases_.OnAnswer(peer.node(), *answer);
+    leases_.OnAnswer(peer.id(), *answer);
   } else {
     peer.Fail(absl::DataLossError(absl::StrCat("it sent a ", wire::TypeName(wire::TypeOf(message)),
                                                ", which only clients may send")));

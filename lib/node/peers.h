@@ -1,5 +1,5 @@
-// Connections to the other nodes: one for each pair, made by the node with the lower id, made again
-// with back-off while the map has the other node.
+// Connections to the other reactors, including those of this node: one for each pair, made by the
+// reactor with the lower id, made again with back-off while the map has both.
 //
 // Invariants: a disk belongs to the node that named it in its hello, and to one only
 // (disk_owners.h); replicas hear of each connection's disks before its first message, and of their
@@ -41,7 +41,7 @@ class Peers {
  private:
   class Peer;
 
-  Peer& FindOrMake(NodeId node);
+  Peer& FindOrMake(ReactorId reactor);
   void OnMessage(Peer& peer, link::Connection& connection, wire::Message&& message);
 
   Services& services_;
@@ -52,7 +52,7 @@ class Peers {
   Leases& leases_;
   Reports& reports_;
   bool stopped_ = false;
-  std::map<NodeId, std::unique_ptr<Peer>> peers_;
+  std::map<ReactorId, std::unique_ptr<Peer>> peers_;
   DiskOwners owners_;
 };
 

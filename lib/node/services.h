@@ -9,6 +9,7 @@
 #include "lib/base/types.h"
 #include "lib/env/log_sink.h"
 #include "lib/env/reactor.h"
+#include "lib/node/reactor_id.h"
 #include "lib/node/throttle.h"
 
 namespace storpool::node {
@@ -33,11 +34,13 @@ struct Services {
   BufferPool& request_pool;  // data of clients' requests, and of nothing else (5.3f)
   env::LogSink& log;
   NodeId self;
+  uint32_t reactor_index = 0;
   Instant started;
   Graveyard& graveyard;
   Throttle throttle{reactor};
   uint32_t cluster_level = 0;  // the feature level; 0 while it is unknown or below 4
 
+  ReactorId id() const { return {self, reactor_index}; }
   void Log(env::LogLevel level, std::string_view text) const { log.Log(level, "node", text); }
 };
 

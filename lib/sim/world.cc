@@ -37,6 +37,7 @@ class World::WorldReactor final : public env::ManualReactor {
   }
 
   bool stands_still = false;
+  Instant stalled_until;
 
  private:
   World& world_;
@@ -53,6 +54,10 @@ void World::StandStill(env::ManualReactor& reactor, bool still) {
   static_cast<WorldReactor&>(reactor).stands_still = still;
 }
 
+void World::Stall(env::ManualReactor& reactor, Duration time) {
+  static_cast<WorldReactor&>(reactor).stalled_until = now() + time;
+}
+
 void World::AdvanceTo(Instant at) {
   const Duration time = at - now();
   clock_.AdvanceTo(at);
@@ -64,6 +69,10 @@ bool World::Step(Instant limit) {
   Instant next = Instant::Max();
   for (WorldReactor* reactor : reactors_) {
     if (reactor->stands_still) continue;
+    if (reactor->stalled_until > now()) {
+      next = std::min(next, reactor->stalled_until);
+      continue;
+    }
     if (reactor->ready()) ready_.push_back(reactor);
     next = std::min(next, reactor->next());
   }

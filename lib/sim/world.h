@@ -50,6 +50,8 @@ class World {
   std::unique_ptr<env::ManualReactor> MakeReactor();
   // The machine of one of these reactors is paused, and its clock with it; or it goes on.
   void StandStill(env::ManualReactor& reactor, bool still);
+  // The reactor gets no turn for `time`, while its clock runs on. Replaces an earlier stall.
+  void Stall(env::ManualReactor& reactor, Duration time);
 
   // Runs until `limit` or until `done` says so, which is asked after every turn. True if it did.
   bool RunUntil(Instant limit, const std::function<bool()>& done);

@@ -51,6 +51,10 @@ struct Hello {
   ClientId client;  // is_client
   Incarnation process;
   std::vector<DiskHere> disks;
+
+  // A node sends the index of its reactor in `client`.
+  uint32_t node_reactor() const { return client.value(); }
+  void set_node_reactor(uint32_t index) { client = ClientId(static_cast<uint16_t>(index)); }
 };
 
 // ---- Client and member ---------------------------------------------------------------------

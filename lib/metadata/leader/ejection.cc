@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/reactor_address.h"
 #include "lib/metadata/state/maintenance.h"
 
 namespace storpool::metadata {
@@ -34,8 +35,9 @@ void Ejection::OnNodeGone(uint32_t node, bool refused) {
 void Ejection::OnSuspect(const PeerState& peer, const Suspect& message) {
   const Instant now = context_.Now();
   const bool is_node = peer.kind == PeerKind::kNode;
+  const std::string_view address = ReactorAddress::Parse(message.address()).node;
   const auto about = std::ranges::find_if(state_.nodes(), [&](const auto& entry) {
-    return is_node ? entry.first == message.node() : entry.second.address() == message.address();
+    return is_node ? entry.first == message.node() : entry.second.address() == address;
   });
   if (about == state_.nodes().end()) return;
   const uint32_t node = about->second.id();

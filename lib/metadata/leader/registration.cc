@@ -162,6 +162,9 @@ void Registration::Welcome(PeerState& peer) {
       static_cast<uint32_t>(context_.options.heartbeat.millis()));
   if (peer.hello.client().leased()) message.mutable_registered()->set_leased_id(peer.id);
   message.mutable_registered()->set_cluster_name(state_.cluster().name());
+  if (state_.cluster_level() >= model::kRecoveryLevel) {
+    message.mutable_registered()->set_cluster_level(state_.cluster_level());
+  }
   message.mutable_registered()->set_restoring(peer.kind == PeerKind::kNode &&
                                               state_.cluster().restoring());
   if (message.registered().restoring() && state_.cluster_level() >= model::kRecoveryLevel) {

@@ -186,7 +186,9 @@ std::vector<Section> SectionsAbove(const State& state, const std::string& name, 
 bool Subscriptions::Add(const SectionVersion& wanted, size_t max) {
   const std::string& name = wanted.section();
   if (!IsSection(name) || (sent_.size() >= max && !sent_.contains(name))) return false;
-  sent_[name] = wanted.version();
+  // The reactors of a node subscribe one by one, and the one that knows least decides.
+  uint64_t& sent = sent_.try_emplace(name, wanted.version()).first->second;
+  sent = std::min(sent, wanted.version());
   added_.insert(name);
   return true;
 }

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
+#include "lib/base/reactor_address.h"
 #include "lib/base/types.h"
 #include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/commands.h"
@@ -45,6 +46,9 @@ absl::Status CheckNode(const Records& r, const NodeJoined& c) {
       return InvalidParam(absl::StrCat("node ", node.id(), " reports disk ", here.id(),
                                        ", which is not a disk id from 0 to ", kDiskIdMax,
                                        " or has no store"));
+    }
+    if (here.reactor() >= kNodeReactorsMax) {
+      return InvalidParam(absl::StrCat("node ", node.id(), " reports reactor ", here.reactor()));
     }
     if (!seen.insert(here.id()).second) {
       return InvalidParam(absl::StrCat("node ", node.id(), " reports disk ", here.id(), " twice"));
@@ -103,6 +107,7 @@ void TakeDisk(Records& r, const NodeJoined& c, const DiskHere& here, Outcome& ou
   disk->set_size_bytes(here.size_bytes());
   disk->set_device_class(here.device_class());
   disk->set_address(c.node().address());
+  disk->set_reactor(here.reactor());
   if (!stays_out) {
     disk->set_state(Disk::UP);
     disk->clear_state_reason();
@@ -112,6 +117,17 @@ void TakeDisk(Records& r, const NodeJoined& c, const DiskHere& here, Outcome& ou
   if (here.has_device()) *record.mutable_device() = here.device();
   r.disks.Put(here.id(), record);
   if (known == nullptr && !r.cluster.restoring()) ForgetContent(r, here, out);
+}
+
+// The reactor of a disk that is gone may not exist any more, and nobody must try to reach it.
+void ClearReactors(Records& r, uint32_t node, const std::set<uint32_t>& except) {
+  std::vector<DiskRecord> stale;
+  for (const auto& [id, record] : r.disks.all()) {
+    const Disk& disk = record.disk();
+    if (disk.node() != node || disk.reactor() == 0 || except.contains(disk.id())) continue;
+    stale.emplace_back(record).mutable_disk()->clear_reactor();
+  }
+  for (const DiskRecord& record : stale) r.disks.Put(record.disk().id(), record);
 }
 
 void TakeHighest(Records& r, const NodeJoined& c) {
@@ -234,6 +250,7 @@ absl::Status Apply(Records& r, const NodeJoined& c, Outcome& out) {
     DiskBecomes(r, id, Disk::DOWN, absl::StrCat("node ", here.id(), " does not give it any more"),
                 c.now_seconds(), out);
   }
+  ClearReactors(r, here.id(), given);
   TakeHighest(r, c);
   Touch(r, "disks", out);
   out.result.set_changed(true);

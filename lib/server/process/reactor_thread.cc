@@ -1,5 +1,7 @@
 #include "lib/server/process/reactor_thread.h"
 
+#include <pthread.h>
+
 #include <condition_variable>
 #include <memory>
 #include <mutex>
@@ -27,6 +29,10 @@ class ReactorThread::Gate {
 };
 
 ReactorThread::ReactorThread() : thread_([this] { reactor_.Run(); }) {}
+
+ReactorThread::ReactorThread(const std::string& name) : ReactorThread() {
+  Run([&name] { pthread_setname_np(pthread_self(), name.c_str()); });
+}
 
 ReactorThread::~ReactorThread() {
   reactor_.Stop();

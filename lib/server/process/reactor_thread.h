@@ -3,6 +3,7 @@
 #pragma once
 
 #include <memory>
+#include <string>
 #include <thread>
 #include <utility>
 
@@ -14,6 +15,8 @@ namespace storpool::embed {
 class ReactorThread {
  public:
   ReactorThread();
+  // `name` is what top and perf show; at most 15 characters.
+  explicit ReactorThread(const std::string& name);
   ReactorThread(const ReactorThread&) = delete;
   ReactorThread& operator=(const ReactorThread&) = delete;
   // Ends the thread after its turn. What lives on the reactor must be gone.

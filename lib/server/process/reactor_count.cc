@@ -1,0 +1,62 @@
+#include "lib/server/process/reactor_count.h"
+
+#include <sched.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <fstream>
+#include <thread>
+#include <vector>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "lib/base/reactor_address.h"
+
+namespace storpool::embed {
+namespace {
+
+std::optional<uint32_t> QuotaOf(const std::filesystem::path& group) {
+  int64_t quota_us = 0, period_us = 0;
+  std::ifstream(group / "cpu.max") >> quota_us >> period_us;  // "max" reads as 0
+  std::ifstream(group / "cpu.cfs_quota_us") >> quota_us;
+  std::ifstream(group / "cpu.cfs_period_us") >> period_us;
+  if (quota_us <= 0 || period_us <= 0) return std::nullopt;
+  return static_cast<uint32_t>(std::clamp<int64_t>(quota_us / period_us, 1, UINT32_MAX));
+}
+
+}  // namespace
+
+absl::StatusOr<uint32_t> ParseReactors(std::string_view text) {
+  const std::string value(text);
+  uint32_t count = 0;
+  if (value == "auto") return count;
+  if (absl::SimpleAtoi(value, &count) && count >= 1 && count <= kNodeReactorsMax) return count;
+  return absl::InvalidArgumentError(absl::StrCat("--reactors must be auto or a number from 1 to ",
+                                                 kNodeReactorsMax, ", not '", value, "'"));
+}
+
+std::optional<uint32_t> CgroupCores(const std::string& root) {
+  std::optional<uint32_t> lowest;
+  std::ifstream groups(root + "/proc/self/cgroup");
+  for (std::string line; std::getline(groups, line);) {  // "ID:CONTROLLERS:PATH"
+    const std::vector<std::string> fields = absl::StrSplit(line, absl::MaxSplits(':', 2));
+    if (fields.size() != 3) continue;
+    std::filesystem::path group = absl::StrCat(root, "/sys/fs/cgroup/", fields[1]);
+    for (const std::filesystem::path& step : std::filesystem::path(fields[2])) {
+      group /= step.relative_path();
+      if (const auto cores = QuotaOf(group)) lowest = std::min(*cores, lowest.value_or(*cores));
+    }
+  }
+  return lowest;
+}
+
+uint32_t AllowedCores() {
+  cpu_set_t allowed;
+  const uint32_t cores = sched_getaffinity(0, sizeof allowed, &allowed) == 0
+                             ? static_cast<uint32_t>(CPU_COUNT(&allowed))
+                             : std::thread::hardware_concurrency();
+  return std::clamp(cores, 1u, CgroupCores("").value_or(UINT32_MAX));
+}
+
+}  // namespace storpool::embed
