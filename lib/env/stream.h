@@ -35,6 +35,14 @@ class StreamHandler {
   virtual void OnClosed(const absl::Status& reason) = 0;
 };
 
+class Reactor;
+class Stream;
+
+// A connection between two reactors. Called once, on a reactor of the kind that it has left, it
+// becomes a stream that is read again. Destroying it closes the connection. Any thread.
+using DetachedStream =
+    absl::AnyInvocable<std::unique_ptr<Stream>(Reactor& reactor, StreamHandler* handler)>;
+
 class Stream {
  public:
   virtual ~Stream() = default;  // Closes.
@@ -55,6 +63,9 @@ class Stream {
     static_cast<void>(last);
     return absl::UnimplementedError("this connection has no TLS");
   }
+  // Gives the connection up for another reactor; this object is then closed. Only while it is open
+  // and nothing is unsent, and not from a call of its handler. Empty if this stream cannot move.
+  virtual DetachedStream Detach() { return nullptr; }
   virtual void Close() = 0;
   virtual std::string peer_address() const = 0;
 };
