@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/model/cluster_level.h"
+#include "lib/node/notice_batcher.h"
+
 namespace storpool::node {
 
 const wire::Common* CommonOf(const wire::Message& message) {
@@ -124,7 +127,9 @@ void ChainTable::Send(DiskId to, wire::Message&& message) {
     queued_.push_back(std::move(message));
     queue_timer_.StartIn(Duration());
   } else if (link::Connection* link = links_.Find(to)) {
-    link->Send(message);
+    const bool batches = services_.cluster_level >= model::kRecoveryLevel &&
+                         link->Takes(wire::FrameType::kNoticeBatch);
+    if (!batches || !links_.BatcherOf(to).Add(message)) link->Send(message);
   }
 }
 

@@ -2,6 +2,7 @@
 // Peers keeps it.
 #pragma once
 
+#include <array>
 #include <map>
 #include <optional>
 #include <vector>
@@ -13,6 +14,8 @@
 
 namespace storpool::node {
 
+class NoticeBatcher;
+
 class PeerLinks {
  public:
   PeerLinks() : by_disk_(kDiskIdMax + 1, nullptr), reactor_of_disk_(kDiskIdMax + 1) {}
@@ -21,7 +24,8 @@ class PeerLinks {
   void Add(ReactorId reactor, link::Connection& connection) { by_reactor_[reactor] = &connection; }
   void Remove(ReactorId reactor) { by_reactor_.erase(reactor); }
   // The other side has proved to be this disk.
-  void Add(DiskId disk, link::Connection& connection) {
+  void Add(DiskId disk, link::Connection& connection, NoticeBatcher& batcher) {
+    batchers_[disk.value()] = &batcher;
     by_disk_[disk.value()] = &connection;
     reactor_of_disk_[disk.value()] = ReactorId::Of(connection.peer());
   }
@@ -44,6 +48,8 @@ class PeerLinks {
     const auto it = by_reactor_.find(reactor);
     return it != by_reactor_.end() && it->second->ready() ? it->second : nullptr;
   }
+  // Of a disk that has a connection.
+  NoticeBatcher& BatcherOf(DiskId disk) const { return *batchers_[disk.value()]; }
   const std::map<ReactorId, link::Connection*>& all() const { return by_reactor_; }
   // Of a disk of another node.
   std::optional<ReactorId> ReactorOf(DiskId disk) const {
@@ -54,6 +60,7 @@ class PeerLinks {
   std::map<ReactorId, link::Connection*> by_reactor_;
   std::vector<link::Connection*> by_disk_;  // [disk]; nullptr
   std::vector<std::optional<ReactorId>> reactor_of_disk_;
+  std::array<NoticeBatcher*, kDiskIdMax + 1> batchers_ = {};
 };
 
 }  // namespace storpool::node

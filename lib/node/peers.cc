@@ -9,6 +9,7 @@
 #include "lib/link/failure_streak.h"
 #include "lib/node/chain_table.h"
 #include "lib/node/leases.h"
+#include "lib/node/notice_batcher.h"
 #include "lib/node/peer_links.h"
 #include "lib/node/reports.h"
 
@@ -79,7 +80,7 @@ class Peers::Peer : public link::Connection::Handler {
       if (now == connection_.get()) continue;
       if (!peers_.owners_.Claims(id_, disk, now != nullptr)) continue;
       disks_.push_back(disk.disk);
-      peers_.links_.Add(disk.disk, *connection_);
+      peers_.links_.Add(disk.disk, *connection_, *batcher_);
       peers_.chains_.StepAll([&](chain::Replica& r, Instant at, chain::Effects& out) {
         r.OnMemberConnected(disk, at, out);
       });
@@ -105,13 +106,22 @@ class Peers::Peer : public link::Connection::Handler {
     failures_.OnReady(peers_.services_.reactor.Now());
     peers_.services_.Log(env::LogLevel::kInfo,
                          absl::StrCat("connected with ", connection.peer_name()));
+    batcher_ = std::make_unique<NoticeBatcher>(
+        peers_.services_.reactor, peers_.services_.pool,
+        [&connection](const wire::NoticeBatch& batch) { connection.Send(batch); });
     peers_.links_.Add(id_, connection);
     TakeDisks();
     peers_.leases_.OnPeerReady();
   }
 
   void OnMessage(link::Connection& connection, wire::Message&& message) override {
-    peers_.OnMessage(*this, connection, std::move(message));
+    const auto* batch = std::get_if<wire::NoticeBatch>(&message);
+    if (batch == nullptr) return peers_.OnMessage(*this, connection, std::move(message));
+    for (const wire::Notice& notice : batch->notices.span()) {
+      std::visit([&](const auto& m) { peers_.OnMessage(*this, connection, m); }, notice);
+      if (connection.closed()) return;
+    }
+    batcher_->OnReceived(*batch);
   }
 
   void OnClosed(link::Connection&, const absl::Status& reason) override { Fail(reason); }
@@ -139,6 +149,7 @@ class Peers::Peer : public link::Connection::Handler {
         r.OnMemberLost(disk, now, out);
       });
     }
+    batcher_.reset();  // only now: no disk refers to it any more
   }
 
   void Retry() {
@@ -151,6 +162,7 @@ class Peers::Peer : public link::Connection::Handler {
   const ReactorId id_;
   std::string address_;
   std::unique_ptr<link::Connection> connection_;  // connecting or ready
+  std::unique_ptr<NoticeBatcher> batcher_;        // of a ready connection
   std::vector<DiskId> disks_;                     // that are connected through it
   Duration retry_ = kRetryFirst;
   link::FailureStreak failures_;

@@ -70,6 +70,13 @@ class TapStream final : public env::Stream {
       case wire::FrameType::kConfirm:
         ++traffic.confirmations;
         break;
+      case wire::FrameType::kNoticeBatch: {
+        const auto batch = std::get<wire::NoticeBatch>(Decoded(header));
+        for (const wire::Notice& notice : batch.notices.span()) {
+          traffic.confirmations += std::holds_alternative<wire::Confirm>(notice) ? 1 : 0;
+        }
+        break;
+      }
       case wire::FrameType::kRepairAnswer:
         traffic.repairs += header.payload_bytes > 0 ? 1 : 0;
         break;

@@ -61,6 +61,7 @@ constexpr TypeInfo kTypes[] = {
     {FrameType::kVoteNotice, "VoteNotice"},
     {FrameType::kVoteAsk, "VoteAsk"},
     {FrameType::kVoteAnswer, "VoteAnswer"},
+    {FrameType::kNoticeBatch, "NoticeBatch"},
 };
 constexpr size_t kTypeCount = std::variant_size_v<Message>;
 static_assert(std::size(kTypes) == kTypeCount);
@@ -275,6 +276,7 @@ SP_ENCODE(SummaryAnswer)
 SP_ENCODE(VoteNotice)
 SP_ENCODE(VoteAsk)
 SP_ENCODE(VoteAnswer)
+SP_ENCODE(NoticeBatch)
 #undef SP_ENCODE
 
 }  // namespace storpool::wire

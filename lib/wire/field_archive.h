@@ -130,6 +130,7 @@ class FieldReader {
     Assign(value, slot);
   }
   const FrameHeader& header() { return header_; }
+  BufferPool& pool() { return pool_; }
 
   template <class T>
   void operator()(T& value) {

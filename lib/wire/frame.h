@@ -54,6 +54,7 @@ enum class FrameType : uint8_t {
   kVoteNotice = 38,
   kVoteAsk = 39,
   kVoteAnswer = 40,
+  kNoticeBatch = 41,
   kKeepAlive = 255,  // says only that the sender lives; never a Message
 };
 
@@ -63,7 +64,7 @@ constexpr uint16_t ProtocolOf(FrameType type) {
   if (type <= FrameType::kRepairAnswer || type == FrameType::kKeepAlive) return 1;
   if (type == FrameType::kCompareRequest) return 2;
   if (type <= FrameType::kSummaryAnswer) return 3;
-  if (type <= FrameType::kVoteAnswer) return 4;
+  if (type <= FrameType::kNoticeBatch) return 4;
   return UINT16_MAX;  // a newer type without a line above can never be sent
 }
 

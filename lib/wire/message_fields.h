@@ -465,4 +465,28 @@ void Fields(A& a, M& m) {
   a(m.end_cursor), a(m.originals);
 }
 
+template <class A, class M>
+void NoticeFields(A& a, M& m) {
+  auto& c = m.common;
+  a(c.chain), a(c.epoch), a(c.from), a(c.to), a(c.durable), a(c.committed), a(c.opened);
+  if (c.opened) a(c.opened_at);
+  if constexpr (!Is<M, Progress>) a(m.round);
+  if constexpr (Is<M, ConfirmAnswer>) a(m.highest_adopted);
+}
+
+template <class A, Is<NoticeBatch> M>
+void Fields(A& a, M& m) {
+  static const std::array<Notice, 3> kBlank = {Progress(), Confirm(), ConfirmAnswer()};
+  auto count = static_cast<uint16_t>(m.notices.span().size());
+  a(m.wants_reply), a(m.is_reply), a(count);
+  if (count > NoticeList::kMax) return a.Fail();
+  for (size_t i = 0; i < count && a.ok(); ++i) {
+    auto kind = static_cast<uint8_t>(A::kWriting ? m.notices.span()[i].index() : 0);
+    a(kind);
+    if (kind >= kBlank.size()) return a.Fail();
+    if constexpr (!A::kWriting) m.notices.Add(kBlank[kind], a.pool());
+    std::visit([&a](auto& notice) { NoticeFields(a, notice); }, m.notices.span()[i]);
+  }
+}
+
 }  // namespace storpool::wire

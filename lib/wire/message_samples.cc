@@ -262,6 +262,14 @@ class Sampler {
     m.entries.resize(random_.Below(4));
     for (Entry& e : m.entries) e = AnyEntry();
   }
+  void Make(NoticeBatch& m) {
+    Set(m.wants_reply, m.is_reply);
+    for (const Notice& blank : {Notice(Progress()), Notice(Confirm()), Notice(ConfirmAnswer())}) {
+      for (uint64_t left = random_.Below(3); left > 0; --left) {
+        std::visit([this](auto& notice) { Make(notice); }, m.notices.Add(blank, pool_));
+      }
+    }
+  }
   void Make(RepairAnswer& m) {
     m.common = AnyCommon();
     Set(m.number);

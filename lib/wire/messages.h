@@ -8,9 +8,11 @@
 
 #include <array>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -418,12 +420,44 @@ struct VoteAnswer {
   std::vector<Entry> entries;  // at most kRepairEntriesMax
 };
 
+// ---- Many chains in one frame (5.2.3, 5.4) ---------------------------------------------------
+
+using Notice = std::variant<Progress, Confirm, ConfirmAnswer>;
+static_assert(std::is_trivially_copyable_v<Notice>);
+
+// At most kMax notices, in a pooled buffer that copies of the list share.
+class NoticeList {
+ public:
+  static constexpr size_t kMax = 128;
+
+  // Requires !full().
+  Notice& Add(const Notice& notice, BufferPool& pool) {
+    if (memory_.empty()) memory_ = pool.Allocate(kMax * sizeof(Notice));
+    return *std::construct_at(span().data() + size_++, notice);
+  }
+  void Clear() { size_ = 0; }
+  bool empty() const { return size_ == 0; }
+  bool full() const { return size_ == kMax; }
+  std::span<Notice> span() const { return {reinterpret_cast<Notice*>(memory_.data()), size_}; }
+
+ private:
+  Buffer memory_;
+  size_t size_ = 0;
+};
+
+// Each notice means what it would mean in a frame of its own. The flags only pace the sender.
+struct NoticeBatch {
+  bool wants_reply = false;
+  bool is_reply = false;
+  NoticeList notices;
+};
+
 using Message =
     std::variant<Hello, WriteRequest, WriteAnswer, ReadRequest, ReadAnswer, ConfigHint, LineHint,
                  Forward, Progress, Resend, RelayAnswer, Adopted, Level, Leveled, Fetch, FetchEntry,
                  FetchEnd, PromiseRequest, PromiseAnswer, Release, Confirm, ConfirmAnswer,
                  CreditAsk, CreditGrant, SyncOpen, SyncBegin, SyncStream, SyncScan, SyncChunkEnd,
                  SyncScanEnd, SyncAck, SyncEnd, RepairRead, RepairAnswer, CompareRequest,
-                 SummaryAsk, SummaryAnswer, VoteNotice, VoteAsk, VoteAnswer>;
+                 SummaryAsk, SummaryAnswer, VoteNotice, VoteAsk, VoteAnswer, NoticeBatch>;
 
 }  // namespace storpool::wire

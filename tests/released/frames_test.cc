@@ -226,6 +226,13 @@ class Values {
     m.entries = {OneEntry()};
     return m;
   }
+  Message Of(NoticeBatch m) {
+    m.wants_reply = true;
+    m.notices.Add(std::get<Progress>(Of(Progress())), pool_);
+    m.notices.Add(std::get<Confirm>(Of(Confirm())), pool_);
+    m.notices.Add(std::get<ConfirmAnswer>(Of(ConfirmAnswer())), pool_);
+    return m;
+  }
   Message Of(RepairAnswer m) {
     m.common = OneCommon();
     set_(m.number);

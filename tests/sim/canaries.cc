@@ -26,15 +26,16 @@ Seams CommitWithoutOneReport() {
   Seams seams;
   seams.on_send = [](const std::string& host, wire::Message& message) {
     if (host != "node1") return;
-    std::visit(
-        [](auto& m) {
-          using M = std::decay_t<decltype(m)>;
-          if constexpr (requires { m.common.durable; } && !std::is_same_v<M, wire::Adopted>) {
-            if (m.common.durable == Version()) return;
-            m.common.durable = Version(m.common.epoch, UINT32_MAX);
-          }
-        },
-        message);
+    const auto overstate = []<class M>(M& m) {
+      if constexpr (requires { m.common.durable; } && !std::is_same_v<M, wire::Adopted>) {
+        if (m.common.durable == Version()) return;
+        m.common.durable = Version(m.common.epoch, UINT32_MAX);
+      }
+    };
+    std::visit(overstate, message);
+    if (const auto* batch = std::get_if<wire::NoticeBatch>(&message)) {
+      for (wire::Notice& notice : batch->notices.span()) std::visit(overstate, notice);
+    }
   };
   return seams;
 }

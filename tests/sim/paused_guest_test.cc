@@ -9,6 +9,7 @@
 #include <memory>
 #include <string>
 
+#include "lib/model/cluster_level.h"
 #include "lib/node/node.h"
 #include "lib/sim/cluster.h"
 
@@ -67,8 +68,11 @@ class FirstBlock final : public ClientUser {
 
 class PausedGuestTest : public testing::TestWithParam<uint64_t> {
  protected:
-  explicit PausedGuestTest(Seams seams = {})
-      : cluster_({.seed = GetParam(), .guests = true, .seams = Watched(std::move(seams))}),
+  explicit PausedGuestTest(Seams seams = {}, uint32_t level = 0)
+      : cluster_({.seed = GetParam(),
+                  .level = level,
+                  .guests = true,
+                  .seams = Watched(std::move(seams))}),
         writer_(cluster_.site(), ClientId(2), [this](const std::string&) { return &writes_; }),
         reader_(cluster_.site(), ClientId(3), [this](const std::string&) { return &reads_; }) {}
 
@@ -137,6 +141,13 @@ class PausedGuestTest : public testing::TestWithParam<uint64_t> {
 
 TEST_P(PausedGuestTest, NothingOldIsRead) { EXPECT_EQ(StaleReads(), 0u); }
 
+class BatchedGuestTest : public PausedGuestTest {
+ protected:
+  BatchedGuestTest() : PausedGuestTest({}, model::kRecoveryLevel) {}
+};
+
+TEST_P(BatchedGuestTest, NothingOldIsRead) { EXPECT_EQ(StaleReads(), 0u); }
+
 // A planted bug: a node that takes the time of its clock for the time that has passed.
 class TrustedClockTest : public PausedGuestTest {
  protected:
@@ -153,6 +164,7 @@ class TrustedClockTest : public PausedGuestTest {
 TEST_P(TrustedClockTest, IsFoundOut) { EXPECT_GT(StaleReads(), 0u); }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, PausedGuestTest, testing::Range<uint64_t>(1, 6));
+INSTANTIATE_TEST_SUITE_P(Seeds, BatchedGuestTest, testing::Range<uint64_t>(1, 6));
 INSTANTIATE_TEST_SUITE_P(Seeds, TrustedClockTest, testing::Range<uint64_t>(1, 6));
 
 }  // namespace
