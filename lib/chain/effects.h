@@ -270,6 +270,7 @@ struct StoreReadResult {
   bool ok = false;                       // false: the store has failed
   std::span<const BlockResult> results;  // one for each block, for the duration of the call
   Buffer payload;                        // blocks.count blocks; only the kData ones are filled
+  bool has_spare_memory = false;         // the node can afford to keep `payload` for a while
   ChunkIndex next_data = {};             // of a seek: ChunkStore::SeekData
 };
 // A block that the index has and whose bytes on the device do not match: whoever relies on the scan

@@ -10,9 +10,9 @@ namespace {
 
 using wire::Result;
 
-// Of each chain, what is read for requests that must wait for a confirmation (design 5.4): a
-// request of any size fits. More would stop all clients of the node, who share its memory, for one
-// chain that waits.
+// What each chain may keep of reads that wait for a confirmation when the node has no memory to
+// spare (design 5.4): a request of any size fits. More would let one stuck chain stall all clients
+// of the node.
 constexpr uint64_t kKeptBytesMax = kRequestBytesMax;
 
 void Refuse(const ReplicaState& s, ClientRef client, uint64_t number, Result result, Effects& out) {
@@ -213,6 +213,7 @@ void OnClientRead(ReplicaState& s, StoreReadResult&& result, Instant now, Effect
   if (!result.ok) return FinishRead(s, result.id, Result::kNotServing, out);
   read->results.assign(result.results.begin(), result.results.end());
   read->payload = std::move(result.payload);
+  read->has_spare_memory = result.has_spare_memory;
   // A lost chunk is not a hole: reading it must fail.
   read->next_data =
       MayHaveLostBlocks(s, read->request.lineage) ? read->request.chunk : result.next_data;
@@ -239,7 +240,7 @@ void AnswerOrConfirm(ReplicaState& s, uint64_t id, Instant now, Effects& out) {
     FinishRead(s, id, Result::kOk, out);
     return ReadAgain(s, now, out);
   }
-  if (Keep(s, read)) {
+  if (Keep(s, read) || read.has_spare_memory) {
     read.stage = PendingRead::Stage::kConfirm;
   } else {
     read.stage = PendingRead::Stage::kAgain;

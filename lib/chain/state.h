@@ -104,7 +104,8 @@ struct PendingRead {
   std::vector<BlockResult> results;
   Buffer payload;
   bool kept = false;   // the payload counts in `kept_bytes`
-  ChunkIndex next_data;  // of a seek
+  bool has_spare_memory = false;  // the payload may stay without counting there
+  ChunkIndex next_data;           // of a seek
   uint64_t round = 0;  // confirmed once every other member has answered this round, or a later one
 };
 

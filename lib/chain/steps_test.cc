@@ -105,10 +105,11 @@ class ReadsTest : public StepsTest {
     EXPECT_EQ(Count<Send>(), 1u) << "one question at a time";
     return Take<StoreRead>();
   }
-  void Answer(const StoreRead& read) {
+  void Answer(const StoreRead& read, bool has_spare_memory = false) {
     std::vector<BlockResult> results(read.blocks.count);
     for (BlockResult& block : results) block.state = BlockResult::State::kData;
-    StoreReadResult result{read.id, true, results, pool_.AllocateZeroed(kRequestBytesMax)};
+    StoreReadResult result{read.id, true, results, pool_.AllocateZeroed(kRequestBytesMax),
+                           has_spare_memory};
     OnClientRead(state_, std::move(result), Instant(), effects_);
   }
   void Confirm() {
@@ -157,6 +158,18 @@ TEST_F(ReadsTest, WhatWaitsForAConfirmationHoldsAsMuchAsOneRequest) {
   EXPECT_EQ(pool_.blocks_in_use(), 0u);
   EXPECT_EQ(state_.kept_bytes, 0u);
   EXPECT_EQ(state_.reads.used(), 0u);
+}
+
+TEST_F(ReadsTest, NothingIsReadTwiceWhileTheNodeHasSpareMemory) {
+  for (const StoreRead& read : Ask(16)) Answer(read, /*has_spare_memory=*/true);
+  EXPECT_EQ(Count<AnswerRead>(), 0u);
+  Confirm();
+  EXPECT_EQ(Count<AnswerRead>(), 1u) << "the others came after the first question";
+  Confirm();
+  EXPECT_EQ(Count<StoreRead>(), 0u);
+  EXPECT_EQ(Take<AnswerRead>().size(), 16u);
+  EXPECT_EQ(state_.kept_bytes, 0u);
+  EXPECT_EQ(pool_.blocks_in_use(), 0u);
 }
 
 TEST_F(ReadsTest, ALeaseAnswersThoseThatWaitOneAfterTheOther) {

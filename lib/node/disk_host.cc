@@ -39,8 +39,10 @@ class DiskHost::ReadRun : public chunkstore::ReadOp {
     ChainHost& host = *host_;
     // A head's look at a block is part of a write.
     if (!include_pending) disk_.counters_.store_reads.Add(disk_.services_.reactor.Now() - began_);
+    const bool has_spare_memory = disk_.services_.request_pool.bytes_in_use() <= kSpareBytes;
     host.Step([&](chain::Replica& r, Instant now, chain::Effects& out) {
-      r.OnStoreRead({id_, status.ok(), found_, std::move(payload_), next_data_}, now, out);
+      r.OnStoreRead({id_, status.ok(), found_, std::move(payload_), has_spare_memory, next_data_},
+                    now, out);
     });
     payload_ = Buffer();
     line = nullptr;
@@ -48,6 +50,10 @@ class DiskHost::ReadRun : public chunkstore::ReadOp {
   }
 
  private:
+  // Reads that wait for confirmations may fill this much of the request pool: a quarter of the
+  // amount at which clients are paused (clients.cc).
+  static constexpr uint64_t kSpareBytes = uint64_t{64} << 20;
+
   DiskHost& disk_;
   ChainHost* host_ = nullptr;
   uint64_t id_ = 0;
