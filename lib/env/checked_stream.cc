@@ -69,6 +69,10 @@ class CheckedStream : public Stream, public StreamHandler {
     target_bytes_ = 0;
     handler_->OnFilled(size_bytes);
   }
+  void BeforeTransmit() override {
+    CheckCall();
+    handler_->BeforeTransmit();
+  }
   void OnDrained() override {
     CheckCall();
     SP_CHECK(connected_ && stream_->unsent_bytes() == 0);

@@ -30,6 +30,9 @@ class StreamHandler {
   // OnBytes then gets nothing until it is full or DirectTarget is empty again.
   virtual std::span<uint8_t> DirectTarget() { return {}; }
   virtual void OnFilled(size_t size_bytes) { static_cast<void>(size_bytes); }
+  // The stream is about to transmit: a handler that gathers bytes may still Send them, and do
+  // nothing else. Any Send leads to this call, even an empty one.
+  virtual void BeforeTransmit() {}
   // All that was queued has left.
   virtual void OnDrained() {}
   virtual void OnClosed(const absl::Status& reason) = 0;

@@ -65,7 +65,9 @@ void MemoryStream::ResumeReading() {
 }
 
 void MemoryStream::OnPhase(Phase) {
-  if (out_.empty() || !connected_ || peer_ == nullptr) return;
+  if (!connected_ || peer_ == nullptr) return;
+  handler_->BeforeTransmit();
+  if (out_.empty()) return;
   const size_t size = out_.size();
   sent_bytes_ += size;
   if (sent_bytes_ > kBytesBeforeReset && hub_.FaultOf(host_, peer_host_) == LinkFault::kReset) {

@@ -117,7 +117,7 @@ void PosixStream::UpdateWatch() {
 }
 
 void PosixStream::ScheduleSend() {
-  if (state_ != State::kOpen || socket_full_) return;
+  if (state_ != State::kOpen || socket_full_ || transmitting_) return;
   const uint64_t turn = reactor_.counters().turns;
   if (reactor_.past_forward()) {
     if (forwarded_in_turn_ == turn) turns_of_one_send_ = kTurnsOfOneSend + 1;
@@ -266,6 +266,9 @@ void PosixStream::OnPhase(Phase phase) {
 }
 
 void PosixStream::SendQueued() {
+  transmitting_ = true;
+  handler_->BeforeTransmit();
+  transmitting_ = false;
   if (queue_.empty()) return;
   std::array<iovec, kPiecesMax> pieces;
   do {

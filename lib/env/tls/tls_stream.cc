@@ -5,6 +5,7 @@
 #include <openssl/ssl.h>
 
 #include <algorithm>
+#include <cstring>
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
@@ -13,16 +14,48 @@ namespace storpool::env {
 
 TlsStream::~TlsStream() { SSL_free(ssl_); }
 
+// OpenSSL reads from the receive buffer and writes to the send queue, with no buffer in between.
+BIO* TlsStream::NewBio() {
+  static const BIO_METHOD* const kMethod = [] {
+    BIO_METHOD* method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "stream");
+    SP_CHECK(method != nullptr);
+    BIO_meth_set_write_ex(method, [](BIO* bio, const char* from, size_t size_bytes, size_t* done) {
+      Stream& inner = *static_cast<TlsStream*>(BIO_get_data(bio))->inner_;
+      inner.Send({reinterpret_cast<const uint8_t*>(from), size_bytes});
+      *done = size_bytes;
+      return 1;
+    });
+    BIO_meth_set_read_ex(method, [](BIO* bio, char* to, size_t size_bytes, size_t* done) {
+      std::span<const uint8_t>& incoming = static_cast<TlsStream*>(BIO_get_data(bio))->incoming_;
+      *done = std::min(size_bytes, incoming.size());
+      if (*done == 0) {
+        BIO_set_retry_read(bio);
+        return -1;
+      }
+      BIO_clear_retry_flags(bio);
+      std::memcpy(to, incoming.data(), *done);
+      incoming = incoming.subspan(*done);
+      return 1;
+    });
+    BIO_meth_set_ctrl(
+        method, [](BIO*, int command, long, void*) { return command == BIO_CTRL_FLUSH ? 1L : 0L; });
+    return method;
+  }();
+  BIO* bio = BIO_new(kMethod);
+  SP_CHECK(bio != nullptr);
+  BIO_set_data(bio, this);
+  BIO_set_init(bio, 1);
+  return bio;
+}
+
 absl::Status TlsStream::Begin() {
   SP_CHECK(ssl_ == nullptr);
   auto credentials = source_();
   if (!credentials.ok()) return credentials.status();
   credentials_ = *std::move(credentials);
   ssl_ = SSL_new(credentials_->context());
-  in_ = BIO_new(BIO_s_mem());
-  out_ = BIO_new(BIO_s_mem());
-  SP_CHECK(ssl_ != nullptr && in_ != nullptr && out_ != nullptr);
-  SSL_set_bio(ssl_, in_, out_);
+  SP_CHECK(ssl_ != nullptr);
+  SSL_set_bio(ssl_, NewBio(), NewBio());
   // Else a server that shows any certificate in place of the shared key would be taken.
   if (connecting_) SSL_set_verify(ssl_, SSL_VERIFY_PEER, nullptr);
   connecting_ ? SSL_set_connect_state(ssl_) : SSL_set_accept_state(ssl_);
@@ -51,15 +84,18 @@ absl::Status TlsStream::OnFirstByte(uint8_t byte) {
 
 void TlsStream::Send(std::span<const uint8_t> bytes) {
   if (ssl_ == nullptr) return inner_->Send(bytes);
-  // A record at a time, which stays in the processor's cache on its way.
   while (!closed_ && !has_gap_ && !bytes.empty()) {
-    size_t written = 0;
-    // Memory takes it all, unless the peer has stopped in the middle of a message of TLS itself.
-    has_gap_ =
-        SSL_write_ex(ssl_, bytes.data(), std::min(bytes.size(), record_.size()), &written) != 1;
-    bytes = bytes.subspan(written);
-    SendSecured();
+    const auto part = bytes.first(std::min(bytes.size(), kRecordBytes - gathered_bytes_));
+    bytes = bytes.subspan(part.size());
+    if (part.size() == kRecordBytes) {
+      Seal(part);
+      continue;
+    }
+    std::memcpy(gathered_.data() + gathered_bytes_, part.data(), part.size());
+    gathered_bytes_ += part.size();
+    if (gathered_bytes_ == kRecordBytes) SealGathered();
   }
+  if (gathered_bytes_ > 0) inner_->Send(std::span<const uint8_t>());  // asks for BeforeTransmit
 }
 
 void TlsStream::Send(Buffer buffer) {
@@ -67,16 +103,20 @@ void TlsStream::Send(Buffer buffer) {
   Send(buffer.span());
 }
 
-void TlsStream::SendSecured() {
-  char* data = nullptr;
-  const long size_bytes = BIO_get_mem_data(out_, &data);
-  if (size_bytes <= 0) return;
-  inner_->Send({reinterpret_cast<const uint8_t*>(data), static_cast<size_t>(size_bytes)});
-  BIO_reset(out_);
+// The queue takes everything, so this fails only if the peer has stopped in the middle of a message
+// of TLS itself.
+void TlsStream::Seal(std::span<const uint8_t> bytes) {
+  size_t written = 0;
+  has_gap_ = SSL_write_ex(ssl_, bytes.data(), bytes.size(), &written) != 1;
+}
+
+void TlsStream::SealGathered() {
+  if (gathered_bytes_ > 0) Seal({gathered_.data(), std::exchange(gathered_bytes_, 0)});
 }
 
 void TlsStream::Close() {
   closed_ = true;
+  gathered_bytes_ = 0;
   inner_->Close();
 }
 
@@ -92,8 +132,7 @@ void TlsStream::OnBytes(std::span<const uint8_t> bytes) {
   }
   if (ssl_ == nullptr) return handler_->OnBytes(bytes);
   if (has_gap_) return Fail(absl::DataLossError("TLS: the peer sent a truncated message"));
-  size_t written = 0;
-  SP_CHECK(BIO_write_ex(in_, bytes.data(), bytes.size(), &written) == 1 && written == bytes.size());
+  incoming_ = bytes;
   Receive();
 }
 
@@ -105,7 +144,6 @@ void TlsStream::Receive() {
     ERR_clear_error();
     const int result = SSL_read_ex(ssl_, target.data(), target.size(), &size_bytes);
     const int error = SSL_get_error(ssl_, result);
-    SendSecured();  // the handshake, or why it failed
     if (connecting_ && SSL_is_init_finished(ssl_) == 1) {
       connecting_ = false;
       handler_->OnConnected();
@@ -116,7 +154,7 @@ void TlsStream::Receive() {
     } else if (result == 1) {
       handler_->OnFilled(size_bytes);
     } else if (error == SSL_ERROR_WANT_READ) {
-      return;
+      if (incoming_.empty()) return;
     } else {
       const char* reason = ERR_reason_error_string(ERR_peek_error());
       const absl::Status status = error == SSL_ERROR_ZERO_RETURN
@@ -126,7 +164,7 @@ void TlsStream::Receive() {
       return Fail(status);
     }
     // OpenSSL takes long to find out that there is nothing.
-    if (BIO_ctrl_pending(in_) == 0 && SSL_has_pending(ssl_) == 0) return;
+    if (incoming_.empty() && SSL_has_pending(ssl_) == 0) return;
   }
 }
 

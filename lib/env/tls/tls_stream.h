@@ -1,4 +1,5 @@
 // One stream: its bytes pass as they are until TLS begins, and through OpenSSL from then on.
+// Small sends are gathered, so each transmission ends with at most one partly filled record.
 //
 // Invariants: what came before is never taken for secured; OpenSSL sees memory only, no socket. A
 // handler destroys it from no call of its own but OnClosed, and, unless it begins TLS itself, sends
@@ -48,7 +49,7 @@ class TlsStream final : public Stream, public StreamHandler {
   void Send(std::span<const uint8_t> bytes) override;
   void Send(Buffer buffer) override;
   absl::Status StartTls(std::span<const uint8_t> last) override;
-  size_t unsent_bytes() const override { return inner_->unsent_bytes(); }
+  size_t unsent_bytes() const override { return gathered_bytes_ + inner_->unsent_bytes(); }
   void PauseReading() override { inner_->PauseReading(); }
   void ResumeReading() override { inner_->ResumeReading(); }
   void Acknowledge() override { inner_->Acknowledge(); }
@@ -59,14 +60,19 @@ class TlsStream final : public Stream, public StreamHandler {
   void OnBytes(std::span<const uint8_t> bytes) override;
   std::span<uint8_t> DirectTarget() override;
   void OnFilled(size_t size_bytes) override { handler_->OnFilled(size_bytes); }
+  void BeforeTransmit() override { SealGathered(); }
   void OnDrained() override { handler_->OnDrained(); }
-  void OnClosed(const absl::Status& reason) override { handler_->OnClosed(reason); }
+  void OnClosed(const absl::Status& reason) override { Fail(reason); }
 
  private:
+  static constexpr size_t kRecordBytes = 16384;
+
+  bio_st* NewBio();
   absl::Status Begin();
   absl::Status OnFirstByte(uint8_t byte);
   void Receive();
-  void SendSecured();
+  void Seal(std::span<const uint8_t> bytes);
+  void SealGathered();
   void Fail(const absl::Status& reason);
 
   const CredentialsSource source_;
@@ -79,9 +85,10 @@ class TlsStream final : public Stream, public StreamHandler {
   // Since TLS has begun.
   std::shared_ptr<const TlsCredentials> credentials_;
   ssl_st* ssl_ = nullptr;
-  bio_st* in_ = nullptr;   // of `ssl_`: what came, and was not looked at yet
-  bio_st* out_ = nullptr;  // of `ssl_`: what has to leave
-  std::array<uint8_t, 16384> record_;
+  std::span<const uint8_t> incoming_;  // during OnBytes: what OpenSSL has not taken yet
+  size_t gathered_bytes_ = 0;
+  std::array<uint8_t, kRecordBytes> gathered_;  // plain text of the next record to send
+  std::array<uint8_t, kRecordBytes> record_;    // plain text of a received one
 };
 
 }  // namespace storpool::env

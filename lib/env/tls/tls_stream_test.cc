@@ -75,6 +75,7 @@ class Client : public StreamHandler {
       plain.append(bytes.begin(), bytes.end());
       return;
     }
+    sealed.insert(sealed.end(), bytes.begin(), bytes.end());
     BIO_write(SSL_get_rbio(ssl_), bytes.data(), static_cast<int>(bytes.size()));
     Pump();
   }
@@ -84,8 +85,18 @@ class Client : public StreamHandler {
     unsaid_ += text;
     Pump();
   }
+  // How many records have arrived since the last call.
+  size_t TakeRecords() {
+    size_t records = 0;
+    for (size_t at = 0; at < sealed.size(); ++records) {
+      at += SSL3_RT_HEADER_LENGTH + size_t{sealed.at(at + 3)} * 256 + sealed.at(at + 4);
+    }
+    sealed.clear();
+    return records;
+  }
 
   std::unique_ptr<Stream> stream;
+  std::vector<uint8_t> sealed;
   std::string plain, received;
   bool secured = false, closed = false;
 
@@ -160,6 +171,34 @@ TEST_F(TlsStreamTest, BytesArriveWholeAndSecured) {
   client_.stream->Close();
   reactor_.AdvanceBy(Duration::Millis(1));
   EXPECT_EQ(server_.closed.size(), 1u);
+}
+
+TEST_F(TlsStreamTest, TheSendsOfATurnFillTheFewestRecords) {
+  constexpr size_t kRecord = SSL3_RT_MAX_PLAIN_LENGTH;
+  client_.Say("a");
+  reactor_.AdvanceBy(Duration::Millis(1));
+  client_.TakeRecords();
+  const std::vector<std::vector<size_t>> turns = {{1},
+                                                  {140, 4096},
+                                                  {kRecord},
+                                                  {kRecord - 1, 1},
+                                                  {1100, 1 << 20, 64},
+                                                  std::vector<size_t>(64, 2118)};
+  for (const std::vector<size_t>& sizes : turns) {
+    std::string sent;
+    for (const size_t size : sizes) {
+      std::string piece(size, 0);
+      for (char& c : piece) c = static_cast<char>(random_.Next());
+      server_.stream->Send(Bytes(piece));
+      sent += piece;
+    }
+    EXPECT_GE(server_.stream->unsent_bytes(), sent.size());
+    client_.received.clear();
+    reactor_.AdvanceBy(Duration::Millis(1));
+    EXPECT_TRUE(client_.received == sent) << sent.size();
+    EXPECT_EQ(client_.TakeRecords(), (sent.size() + kRecord - 1) / kRecord) << sent.size();
+    EXPECT_EQ(server_.stream->unsent_bytes(), 0u);
+  }
 }
 
 TEST_F(TlsStreamTest, WhoSpeaksNoTlsIsCutOff) {
