@@ -243,7 +243,7 @@ class Client final : private control::MetadataLink::Handler,
   Pool<ParentRead> parent_reads_;
   Pool<BaseFill> fills_;
   ReadIds read_ids_;
-  Turns turns_;
+  Turns turns_{reactor_};
   VolumeContext context_;
   std::map<VolumeId, Attached> volumes_;
   std::map<LineageId, Instant> lines_asked_;  // again, when that was last

@@ -18,13 +18,51 @@ uint64_t BytesOf(const Call& call) {
 
 }  // namespace
 
-bool Turns::MayGo(const TurnTaker& taker) const {
+Turns::Turns(env::Reactor& reactor) : reactor_(reactor), timer_(reactor, [this] { NextTurns(); }) {}
+
+bool Turns::HasRoom(const TurnTaker& taker) const {
   const bool own_share =
       taker.requests_out_ < kVolumeRequestsOut && taker.bytes_out_ < kVolumeBytesOut;
   return own_share || (requests_out_ < kClientRequestsOutMax && bytes_out_ < kClientBytesOutMax);
 }
 
-void Turns::GoOut(TurnTaker& taker, const Call& call) {
+bool Turns::WaitsForPace(TurnTaker& taker, const Call& call) {
+  if (BytesOf(call) < kLargeBytes) return false;
+  const Instant now = reactor_.Now();
+  const bool is_own_run = taker.small_run_ == small_run_;
+  if (now >= (is_own_run ? previous_run_protected_until_ : run_protected_until_)) return false;
+  while (taker.paced_bytes_ >= kPacedBytes) {
+    Call& oldest = *taker.paced_.front();
+    if (now < oldest.paced_until) {
+      if (!timer_.active() || oldest.paced_until < timer_.at()) timer_.StartAt(oldest.paced_until);
+      return true;
+    }
+    EndPacing(taker, oldest);
+  }
+  return false;
+}
+
+void Turns::OnSmallCall(TurnTaker& taker) {
+  if (taker.small_run_ != small_run_) {
+    taker.small_run_ = ++small_run_;
+    previous_run_protected_until_ = run_protected_until_;
+  }
+  run_protected_until_ = reactor_.Now() + kProtectedFor;
+}
+
+void Turns::EndPacing(TurnTaker& taker, Call& call) {
+  taker.paced_.Remove(&call);
+  taker.paced_bytes_ -= BytesOf(call);
+}
+
+void Turns::GoOut(TurnTaker& taker, Call& call) {
+  if (BytesOf(call) >= kLargeBytes) {
+    call.paced_until = reactor_.Now() + kPacedFor;
+    taker.paced_.PushBack(&call);
+    taker.paced_bytes_ += BytesOf(call);
+  } else if (BytesOf(call) > 0) {
+    OnSmallCall(taker);
+  }
   ++taker.requests_out_;
   ++requests_out_;
   taker.bytes_out_ += BytesOf(call);
@@ -32,10 +70,8 @@ void Turns::GoOut(TurnTaker& taker, const Call& call) {
 }
 
 bool Turns::Ask(TurnTaker& taker, Call* call) {
-  // Beyond its own share it goes behind those that wait.
-  const bool own_share =
-      taker.requests_out_ < kVolumeRequestsOut && taker.bytes_out_ < kVolumeBytesOut;
-  if (!taker.waits() && MayGo(taker) && (own_share || queue_.empty())) {
+  // This overtakes nobody who waits for room: Done hands out room as soon as there is any.
+  if (!taker.waits() && HasRoom(taker) && !WaitsForPace(taker, *call)) {
     GoOut(taker, *call);
     return true;
   }
@@ -47,7 +83,8 @@ bool Turns::Ask(TurnTaker& taker, Call* call) {
   return false;
 }
 
-void Turns::Done(TurnTaker& taker, const Call& call) {
+void Turns::Done(TurnTaker& taker, Call& call) {
+  if (call.listed()) EndPacing(taker, call);
   --taker.requests_out_;
   --requests_out_;
   taker.bytes_out_ -= BytesOf(call);
@@ -64,11 +101,9 @@ Call* Turns::TakeBack(TurnTaker& taker) {
 void Turns::NextTurns() {
   if (in_turn_) return;
   in_turn_ = true;
-  // Whoever may go is looked for once around: one that may not has used its share, and the room of
-  // all is used up then.
   for (TurnTaker* taker = queue_.front(); taker != nullptr;) {
     TurnTaker* next = List<TurnTaker>::After(taker);
-    if (!MayGo(*taker)) {
+    if (!HasRoom(*taker) || WaitsForPace(*taker, *taker->waiting_.front())) {
       taker = next;
       continue;
     }

@@ -2,11 +2,13 @@
 
 #include <gtest/gtest.h>
 
+#include <deque>
 #include <vector>
 
 #include "lib/base/limits.h"
 #include "lib/block/testing/test_io.h"
 #include "lib/client/volume/request.h"
+#include "lib/env/memory/manual_reactor.h"
 
 namespace storpool::client {
 namespace {
@@ -15,11 +17,12 @@ namespace {
 class Taker final : public TurnTaker {
  public:
   Taker(Turns& turns, uint64_t size_bytes) : turns_(turns), size_bytes_(size_bytes) {}
-  void Start(int calls) {
+  void Start(int calls) { Start(calls, size_bytes_); }
+  void Start(int calls, uint64_t size_bytes) {
     for (int i = 0; i < calls; ++i) {
       block::TestIo* io = &ios_.emplace_back();
       io->op = block::BlockOp::kWrite;
-      io->size_bytes = size_bytes_;
+      io->size_bytes = size_bytes;
       Call* call = &calls_.emplace_back();
       call->io = io;
       if (turns_.Ask(*this, call)) out.push_back(call);
@@ -42,7 +45,8 @@ class Taker final : public TurnTaker {
 };
 
 TEST(TurnsTest, WhatThereIsRoomForNeverWaits) {
-  Turns turns;
+  env::ManualReactor reactor;
+  Turns turns(reactor);
   Taker a(turns, 4096);
   a.Start(kClientRequestsOutMax);
   EXPECT_EQ(a.out.size(), kClientRequestsOutMax);
@@ -54,7 +58,8 @@ TEST(TurnsTest, WhatThereIsRoomForNeverWaits) {
 }
 
 TEST(TurnsTest, AVolumeThatIsStuckStopsNoOther) {
-  Turns turns;
+  env::ManualReactor reactor;
+  Turns turns(reactor);
   Taker stuck(turns, 1 << 20), other(turns, 4096);
   stuck.Start(5000);
   other.Start(kVolumeRequestsOut);
@@ -67,7 +72,8 @@ TEST(TurnsTest, AVolumeThatIsStuckStopsNoOther) {
 }
 
 TEST(TurnsTest, RoomIsSharedByBytesInTurn) {
-  Turns turns;
+  env::ManualReactor reactor;
+  Turns turns(reactor);
   Taker small(turns, 64 << 10), big(turns, 1 << 20), late(turns, 64 << 10);
   big.Start(5000);
   small.Start(50000);
@@ -91,7 +97,8 @@ TEST(TurnsTest, RoomIsSharedByBytesInTurn) {
 }
 
 TEST(TurnsTest, WhatIsTakenBackHasNoTurn) {
-  Turns turns;
+  env::ManualReactor reactor;
+  Turns turns(reactor);
   Taker a(turns, 1 << 20);
   a.Start(100);
   size_t waiting = 0;
@@ -100,6 +107,64 @@ TEST(TurnsTest, WhatIsTakenBackHasNoTurn) {
   EXPECT_GT(waiting, 0u);
   while (!a.out.empty()) a.EndOldest();
   EXPECT_FALSE(a.waits());
+}
+
+class PacingTest : public testing::Test {
+ protected:
+  env::ManualReactor reactor_;
+  Turns turns_{reactor_};
+  Taker small_{turns_, 4096}, large_{turns_, 1 << 20};
+};
+
+// The connection carries 1 MiB per millisecond, in order.
+TEST_F(PacingTest, ASmallCallFindsTwoLargeOnesAheadAndTheConnectionStaysBusy) {
+  large_.Start(16);
+  for (int call = 0; call < 50; ++call) {
+    small_.Start(1);
+    ASSERT_FALSE(small_.waits());
+    const size_t ahead = large_.out.size();
+    ASSERT_GE(ahead, 2u);
+    ASSERT_LE(ahead, call < 5 ? 16u : 2u) << call;
+    for (size_t i = 0; i < ahead; ++i) {
+      reactor_.AdvanceBy(Duration::Millis(1));
+      large_.EndOldest();
+      large_.Start(1);
+    }
+    small_.EndOldest();
+  }
+}
+
+TEST_F(PacingTest, UnansweredCallsStopCounting) {
+  small_.Start(1);
+  large_.Start(16);
+  for (size_t out = 2; out <= 16; out += 2) {
+    EXPECT_EQ(large_.out.size(), out);
+    reactor_.AdvanceBy(Turns::kPacedFor);
+  }
+}
+
+TEST_F(PacingTest, EndsWhenTheSmallCallsDo) {
+  small_.Start(1);
+  reactor_.AdvanceBy(Turns::kProtectedFor);
+  large_.Start(16);
+  EXPECT_FALSE(large_.waits());
+}
+
+TEST_F(PacingTest, OnlyTheSmallCallsOfOtherVolumesCount) {
+  large_.Start(2, 4096);
+  large_.Start(16);
+  EXPECT_FALSE(large_.waits());
+  small_.Start(1);
+  large_.Start(2, 4096);
+  large_.Start(1);
+  EXPECT_TRUE(large_.waits());
+}
+
+TEST_F(PacingTest, APacedVolumeDelaysNoOther) {
+  small_.Start(1);
+  large_.Start(16);
+  small_.Start(4 * kVolumeRequestsOut);
+  EXPECT_FALSE(small_.waits());
 }
 
 }  // namespace

@@ -196,7 +196,7 @@ class VolumeFixture : public testing::Test, public NodeEvents, public VolumeEven
   Pool<ParentRead> parent_reads;
   Pool<BaseFill> fills;
   ReadIds read_ids;
-  Turns turns;
+  Turns turns{reactor};
   QuietLog log;
   VolumeContext context{reactor,      directory, connections, pool,  calls, requests,
                         parent_reads, fills,     read_ids,    turns, log};
