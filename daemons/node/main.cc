@@ -34,9 +34,10 @@ ABSL_FLAG(std::string, disk_folder, "",
           "present; udev maintains /dev/storpool-disks for this purpose");
 ABSL_FLAG(uint16_t, health_seconds, 600,
           "seconds between smartctl health checks of each drive; 0: disabled");
-ABSL_FLAG(std::string, disk_memory, "256M",
+ABSL_FLAG(std::string, disk_memory, "auto",
           "memory for the index of each disk, such as 512M or 2G, at least 64M; a disk takes 24 "
-          "MiB more for each TiB of its size");
+          "MiB more for each TiB of its size. auto: the disks share an eighth of the machine's "
+          "memory, adjusted to the cgroup's limit and reservation");
 ABSL_FLAG(uint16_t, scrub_days, 14,
           "days between the starts of a disk's scrubs; 0: scrub only on 'storpoolctl disk ID scrub "
           "start'");
@@ -78,12 +79,15 @@ absl::StatusOr<storpool::embed::NodeServerOptions> Options() {
   options.disks = storpool::embed::SplitPaths(absl::GetFlag(FLAGS_disks));
   options.disk_folder = absl::GetFlag(FLAGS_disk_folder);
   options.health_every = storpool::Duration::Seconds(absl::GetFlag(FLAGS_health_seconds));
-  const auto disk_memory = storpool::ParseSize(absl::GetFlag(FLAGS_disk_memory));
-  if (!disk_memory.ok()) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("--disk_memory: ", disk_memory.status().message()));
+  options.adapts_disk_memory = absl::GetFlag(FLAGS_disk_memory) == "auto";
+  if (!options.adapts_disk_memory) {
+    const auto disk_memory = storpool::ParseSize(absl::GetFlag(FLAGS_disk_memory));
+    if (!disk_memory.ok()) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("--disk_memory: ", disk_memory.status().message()));
+    }
+    options.disk_memory_bytes = *disk_memory;
   }
-  options.disk_memory_bytes = *disk_memory;
   options.scrub_every =
       storpool::Duration::Seconds(int64_t{absl::GetFlag(FLAGS_scrub_days)} * 24 * 3600);
   options.io = absl::GetFlag(FLAGS_io);

@@ -35,6 +35,8 @@
 
 namespace storpool::chunkstore {
 
+class SharedBudget;
+
 using ClusterUuid = std::array<uint8_t, 16>;
 
 inline constexpr uint64_t kBudgetBytesDefault = uint64_t{256} << 20;
@@ -277,6 +279,8 @@ class ChunkStore {
     // Nobody will append: it cleans only as much as it needs to open.
     bool is_only_read = false;
     Repair repair = Repair::kNone;
+    // If set, it sizes the page cache in place of `budget_bytes`.
+    std::shared_ptr<SharedBudget> shared_budget = nullptr;
   };
 
   // Reads the superblocks only: whose disk is it? kNotFound: not one of ours.

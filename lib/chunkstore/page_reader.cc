@@ -5,6 +5,7 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
+#include "lib/chunkstore/shared_budget.h"
 #include "lib/chunkstore/store_core.h"
 #include "lib/chunkstore/table_reading.h"
 
@@ -15,6 +16,7 @@ namespace {
 constexpr uint64_t kCacheBytesMin = 8u << 20;
 // Batches, the cleaner's windows, and reads under way.
 constexpr uint64_t kBuffersBytes = 12u << 20;
+constexpr Duration kShareCheckEvery = Duration::Seconds(10);
 constexpr char kRepairablePayload[] = "storpool/needs-index-repair";
 
 }  // namespace
@@ -35,6 +37,17 @@ absl::Status RepairableIndexDamage(absl::string_view what) {
 
 bool NeedsIndexRepair(const absl::Status& failure) {
   return failure.GetPayload(kRepairablePayload).has_value();
+}
+
+PageReader::PageReader(StoreCore& core)
+    : core_(core), share_check_(core.reactor, [this] { CheckShare(); }) {
+  if (core_.shared_budget == nullptr) return;
+  core_.shared_budget->Join();
+  share_check_.StartIn(kShareCheckEvery);
+}
+
+PageReader::~PageReader() {
+  if (core_.shared_budget != nullptr) core_.shared_budget->Leave();
 }
 
 void PageReader::Load(const TableRow& table, uint32_t page, PageCache::Frame* frame) {
@@ -82,9 +95,19 @@ void PageReader::End(Fetch* fetch, const absl::Status& status) {
   core_.Wake();
 }
 
+// The share shrinks when another store opens, perhaps on another thread and while this one is idle.
+void PageReader::CheckShare() {
+  core_.cache.Shrink();
+  const bool is_over = core_.cache.memory_bytes() > CacheBytes();
+  share_check_.StartIn(is_over ? Duration::Millis(1) : kShareCheckEvery);
+}
+
 // A sixteenth is left for what the allocator loses.
 uint64_t PageReader::CacheBytes() const {
-  const uint64_t all = MemoryBytesAllowed(core_.budget_bytes, core_.superblock.size_bytes);
+  const SharedBudget* shared = core_.shared_budget.get();
+  const uint64_t budget_bytes =
+      shared == nullptr ? core_.budget_bytes : shared->ShareBytes(core_.budget_bytes);
+  const uint64_t all = MemoryBytesAllowed(budget_bytes, core_.superblock.size_bytes);
   const uint64_t taken = all / 16 + kBuffersBytes + core_.FixedMemoryBytes();
   return std::min(core_.limits.cache_bytes, std::max(all, taken + kCacheBytesMin) - taken);
 }

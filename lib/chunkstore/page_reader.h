@@ -26,7 +26,8 @@ absl::Status RepairableIndexDamage(absl::string_view what);
 
 class PageReader : public PageCache::Source {
  public:
-  explicit PageReader(StoreCore& core) : core_(core) {}
+  explicit PageReader(StoreCore& core);
+  ~PageReader() override;
 
   void Load(const TableRow& table, uint32_t page, PageCache::Frame* frame) override;
   uint64_t CacheBytes() const override;
@@ -46,8 +47,10 @@ class PageReader : public PageCache::Source {
   void OnDone(Fetch* fetch, const absl::Status& status);
   Task Restore(Fetch* fetch);
   void End(Fetch* fetch, const absl::Status& status);
+  void CheckShare();
 
   StoreCore& core_;
+  env::Timer share_check_;
   std::vector<std::unique_ptr<Fetch>> fetches_;
   std::vector<Fetch*> spare_;
   uint64_t pages_read_ = 0;

@@ -1,10 +1,13 @@
 // What must not grow with a drive, counted in steps, reads and bytes (design 4.4, 4.6).
+#include <bit>
+#include <memory>
 #include <set>
 #include <vector>
 
 #include "gtest/gtest.h"
 #include "lib/base/random.h"
 #include "lib/chunkstore/format/superblock.h"
+#include "lib/chunkstore/shared_budget.h"
 #include "lib/chunkstore/testing/sparse_device.h"
 
 namespace storpool::chunkstore {
@@ -51,6 +54,40 @@ TEST_F(ScaleTest, NoTurnIsLongAndMemoryStaysWithinTheBudget) {
   EXPECT_GT(store.store().usage().steps, 500 * kTurnSteps);
   EXPECT_LT(longest, 4 * kTurnSteps);
   EXPECT_LE(memory_bytes, MemoryBytesAllowed(kBudgetBytesMin, medium_.info().size_bytes));
+}
+
+TEST(SharedBudgetTest, GrowsToTheTargetAndShrinksToTheLimit) {
+  SharedBudget budget(uint64_t{1} << 30, uint64_t{2} << 30);
+  std::vector<uint64_t> shares_mib;
+  for (uint32_t stores = 1; stores <= 64; ++stores) {
+    budget.Join();
+    if (std::has_single_bit(stores)) shares_mib.push_back(budget.ShareBytes(256 << 20) >> 20);
+  }
+  EXPECT_EQ(shares_mib, (std::vector<uint64_t>{1024, 512, 256, 256, 128, 64, 64}));
+}
+
+TEST(SharedBudgetTest, AnIdleStoreReturnsMemoryWhenOthersOpen) {
+  constexpr uint64_t kAllBytes = uint64_t{1} << 30;
+  const auto budget = std::make_shared<SharedBudget>(kAllBytes, kAllBytes);
+  SparseMedium medium({.size_bytes = uint64_t{128} << 30, .sector_bytes = 4096});
+  const uint64_t own_bytes = MemoryBytesAllowed(kBudgetBytesMin, medium.info().size_bytes);
+  {
+    SparseStore store(medium);
+    store.Format();
+    store.Open(1, kBudgetBytesMin, budget);
+    store.set_spares_medium(true);
+    for (uint64_t mib = 0; store.store().usage().memory_bytes <= own_bytes; ++mib) {
+      ASSERT_LT(mib, 100'000u) << "the cache does not outgrow the store's own budget";
+      store.Write(mib * kRequestBlocksMax, kRequestBlocksMax);
+      store.Finish();
+    }
+    store.Rest();
+    const uint64_t alone_bytes = store.store().usage().memory_bytes;
+    for (int others = 0; others < 15; ++others) budget->Join();
+    store.Pause(Duration::Seconds(11));
+    EXPECT_LT(store.store().usage().memory_bytes, std::min(own_bytes, alone_bytes) - (8 << 20));
+  }
+  EXPECT_EQ(budget->ShareBytes(kBudgetBytesMin), kAllBytes / 15) << "a closed store has left";
 }
 
 class DropTest : public ScaleTest, public testing::WithParamInterface<bool> {};

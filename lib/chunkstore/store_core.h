@@ -83,6 +83,7 @@ class StoreCore {
   env::Reactor& reactor;
   BufferPool& pool;
   const uint64_t budget_bytes;
+  const std::shared_ptr<SharedBudget> shared_budget;  // may be null
   const bool is_only_read;
   const Repair repair;
   const IndexLimits limits;

@@ -9,6 +9,7 @@
 #include "lib/base/check.h"
 #include "lib/base/size.h"
 #include "lib/chunkstore/chunk_store.h"
+#include "lib/chunkstore/shared_budget.h"
 #include "lib/embed/node_drives.h"
 #include "lib/env/posix/posix_clock.h"
 #include "lib/env/posix/posix_entropy.h"
@@ -17,6 +18,7 @@
 #include "lib/node/node.h"
 #include "lib/rpc/control_link.h"
 #include "lib/server/listeners/encryption.h"
+#include "lib/server/process/cache_memory.h"
 #include "lib/server/process/headroom.h"
 #include "lib/server/process/program.h"
 #include "lib/server/process/reactor_thread.h"
@@ -29,6 +31,22 @@ absl::Status CheckDiskMemory(uint64_t size_bytes) {
   return absl::InvalidArgumentError(
       absl::StrCat(FormatSize(size_bytes), " of memory are too little for a disk: --disk_memory ",
                    "must be at least ", FormatSize(chunkstore::kBudgetBytesMin)));
+}
+
+// All copies of the result share one budget.
+node::OpenStore StoreOpener(const NodeServerOptions& options) {
+  if (!options.adapts_disk_memory) return chunkstore::ChunkStore::Open;
+  const CacheMemory memory = FindCacheMemory();
+  options.log->Log(env::LogLevel::kInfo, "node",
+                   absl::StrCat("the disks share ", memory.target_bytes >> 20,
+                                " MiB of index memory; --disk_memory sets a fixed size per disk"));
+  return [budget =
+              std::make_shared<chunkstore::SharedBudget>(memory.target_bytes, memory.limit_bytes)](
+             chunkstore::ChunkStore::Options store, const chunkstore::ClusterUuid& cluster,
+             auto done) {
+    store.shared_budget = budget;
+    chunkstore::ChunkStore::Open(store, cluster, std::move(done));
+  };
 }
 
 }  // namespace
@@ -97,6 +115,7 @@ class NodeServer::Impl {
         .listen_address = options_.listen,
         .advertised_address = "",
         .disks = {},
+        .open_store = StoreOpener(options_),
         .clock_may_stand_still = !options_.never_paused && env::PosixClock::MayStandStill(),
         .on_refused = options_.on_refused,
         .disk_budget_bytes = options_.disk_memory_bytes,

@@ -52,6 +52,10 @@ struct NodeServerOptions {
   Duration health_every = Duration::Seconds(600);
   // How files and block devices are driven: "libaio", "io_uring", or "auto" for what costs less.
   std::string io = "auto";
+  // Index caches grow or shrink from `disk_memory_bytes` to suit the machine and the cgroup, as
+  // with
+  // --disk_memory=auto (docs/operations/hardware.md).
+  bool adapts_disk_memory = false;
 };
 
 // kInvalidArgument: nobody could be told this address, since it is that of no one machine

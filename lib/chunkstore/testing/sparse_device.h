@@ -139,10 +139,12 @@ class SparseStore : private StoreEvents, private env::LogSink {
     while (!done) Turn();
   }
   // Versions are of `epoch` from now on.
-  void Open(uint32_t epoch, uint64_t budget_bytes = kBudgetBytesDefault) {
+  void Open(uint32_t epoch, uint64_t budget_bytes = kBudgetBytesDefault,
+            std::shared_ptr<SharedBudget> shared = nullptr) {
     epoch_ = Epoch(epoch);
     ChunkStore::Options options{device_, reactor_, pool_, *this};
     options.budget_bytes = budget_bytes;
+    options.shared_budget = std::move(shared);
     options.opened_percent = &opened_percent_;
     ChunkStore::Open(options, {}, [this](absl::StatusOr<std::unique_ptr<ChunkStore>> store) {
       if (Must(store.status())) store_ = *std::move(store);
