@@ -94,6 +94,10 @@ absl::StatusOr<Output> AttachOne(Session& session, const Arguments& arguments, c
     data["blockDevice"] = answer->block_device();
     absl::StrAppend(&text, answer->block_device(), "\n");
   }
+  if (!answer->vhost_socket().empty()) {
+    data["vhostSocket"] = answer->vhost_socket();
+    absl::StrAppend(&text, answer->vhost_socket(), "\n");
+  }
   return Output{.data = data, .generation = answer->generation(), .text = text};
 }
 

@@ -80,6 +80,7 @@ void Admin::Call(const AttachRequest& asked, Done<AttachAnswer> done) {
       if (!waited.ok()) return done(WhyNotThere(it->second, leader_));
       answer.set_device(it->second.attachment().device());
       answer.set_block_device(live().block_device(key.first, request.client()));
+      answer.set_vhost_socket(live().vhost_socket(key.first, request.client()));
       done(std::move(answer));
     };
     leader_.WaitUntil(settled, Duration::Seconds(request.timeout_seconds()), std::move(report),
@@ -180,6 +181,7 @@ void Admin::Call(const AttachListRequest& request, Done<AttachListAnswer> done) 
     Attachment& shown = *answer.add_attachments();
     shown = state().Shown(record);
     shown.set_block_device(live().block_device(shown.volume(), shown.client()));
+    shown.set_vhost_socket(live().vhost_socket(shown.volume(), shown.client()));
   }
   answer.set_generation(generation());
   done(std::move(answer));

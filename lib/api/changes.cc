@@ -61,6 +61,7 @@ storpool::Change Admin::AsItIs(const metadata::ChangeHistory::Change& changed) c
     if (known != state().attachments().end()) {
       attachment = state().Shown(known->second);
       attachment.set_block_device(live().block_device(id, attachment.client()));
+      attachment.set_vhost_socket(live().vhost_socket(id, attachment.client()));
       return change;
     }
     attachment.set_volume(id);

@@ -22,6 +22,12 @@ block::Limits LimitsOf(const storpool::Volume& volume) {
           .bytes_per_second = times(volume.limits().bandwidth_bytes())};
 }
 
+std::vector<ClientId> OtherWritersOf(const Attachment& attachment) {
+  std::vector<ClientId> writers;
+  for (uint32_t client : attachment.other_writers()) writers.emplace_back(client);
+  return writers;
+}
+
 }  // namespace
 
 Client::Client(ClientOptions options, env::Reactor& reactor, env::Network& network,
@@ -164,6 +170,7 @@ void Client::Reconcile() {
       if (attachment.compares()) it->second.volume->set_compares();
       if (attachment.seeks()) it->second.volume->set_seeks();
       it->second.volume->SetMinCopies(attachment.min_copies());
+      it->second.volume->set_other_writers(OtherWritersOf(attachment));
       it->second.write_lock = attachment.write_lock();
       if (attachment.detaching()) TakeDetach(it->second);
       continue;
@@ -276,6 +283,7 @@ void Client::Open(const Attachment& attachment, const storpool::Volume& descript
   if (attachment.compares()) attached.volume->set_compares();
   if (attachment.seeks()) attached.volume->set_seeks();
   attached.volume->SetMinCopies(attachment.min_copies());
+  attached.volume->set_other_writers(OtherWritersOf(attachment));
   attached.write_lock = attachment.write_lock();
   attached.for_iscsi = attachment.for_iscsi() && controller_ != nullptr;
   if (controller_ != nullptr) controller_->OnAttached(attachment, *attached.limits);
@@ -287,6 +295,7 @@ void Client::Open(const Attachment& attachment, const storpool::Volume& descript
 void Client::TakePlace(Attached& attached) {
   attached.place = attached.for_iscsi ? "iSCSI" : events_.PlaceOf(*attached.volume);
   if (!attached.for_iscsi) attached.block_device = events_.BlockDeviceOf(*attached.volume);
+  if (!attached.for_iscsi) attached.vhost_socket = events_.VhostSocketOf(*attached.volume);
   if (!attached.place.empty()) SendReady(attached, !attached.detached, absl::OkStatus());
 }
 

@@ -67,6 +67,8 @@ class ClientEvents {
     static_cast<void>(volume);
     return "";
   }
+  // Likewise the path of its vhost-user-blk socket.
+  virtual std::string VhostSocketOf(const Volume&) { return ""; }
   // Whoever uses the volume from elsewhere is to connect anew, and see how large it is now.
   virtual void OnReconnect(Volume& volume) { static_cast<void>(volume); }
   // A detach is asked for. OK: nothing new will be started, and the detach goes on once what is
@@ -134,6 +136,7 @@ class Client final : private control::MetadataLink::Handler,
     std::unique_ptr<block::LimitDevice> limits;
     std::string place;          // empty: the owner does not know it yet
     std::string block_device;   // of this machine; empty: there is none
+    std::string vhost_socket;   // likewise
     bool for_iscsi = false;     // only the controller knows of it
     bool write_lock = false;
     bool detach_asked = false;  // the owner does not know yet whether it may go

@@ -272,6 +272,7 @@ void Client::SendReady(const Attached& attached, bool is_attached, const absl::S
   if (is_attached) {
     ready.set_device(attached.place);
     ready.set_block_device(attached.block_device);
+    ready.set_vhost_socket(attached.vhost_socket);
   }
   ready.set_rights(attached.volume->info().read_only ? READ_ONLY : READ_WRITE);
   if (!error.ok()) ready.set_error(std::string(error.message()));

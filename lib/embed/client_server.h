@@ -57,6 +57,9 @@ struct ClientServerOptions {
   // Needs feature level 4, no `id`, and neither `devices` nor `iscsi`. If the lease expires, all
   // devices fail and `on_refused` is called.
   bool leased = false;
+  // A directory that gets a vhost-user-blk socket for each attached volume, named by its global id
+  // (docs/integrations/qemu.md). The first guest installs a SIGBUS handler. Empty: disabled.
+  std::string vhost = "";
 };
 
 class ClientServer {

@@ -22,6 +22,7 @@ Json JsonOf(const Attachment& attachment, const std::string& cluster) {
                {"detaching", attachment.detaching()}};
   if (attachment.write_lock()) json["writeLock"] = true;
   if (!attachment.block_device().empty()) json["blockDevice"] = attachment.block_device();
+  if (!attachment.vhost_socket().empty()) json["vhostSocket"] = attachment.vhost_socket();
   if (!cluster.empty()) {
     json["cluster"] = cluster;
     json["clusterId"] = cluster;

@@ -103,6 +103,9 @@ class Volume final : public block::BlockDevice,
   void set_seeks() { may_seek_ = true; }
   // Writes wait while their chain has fewer mirrors (6.11).
   void SetMinCopies(uint32_t min_copies);
+  // The other clients whose writes can still take effect (9.13).
+  const std::vector<ClientId>& other_writers() const { return other_writers_; }
+  void set_other_writers(std::vector<ClientId> writers) { other_writers_ = std::move(writers); }
   // Of its callers, in this session.
   const Traffic& traffic() const { return traffic_; }
   const std::string& global_id() const { return identity_.global_id; }
@@ -238,6 +241,7 @@ class Volume final : public block::BlockDevice,
   bool may_seek_ = false;
   std::vector<Request*> seeks_;  // in flight
   uint32_t min_copies_ = 0;
+  std::vector<ClientId> other_writers_;
   Traffic traffic_;
   Ancestry lines_;
   LayerId write_layer_;

@@ -47,7 +47,8 @@ void OnAttachmentReady(const Context& context, const PeerState& peer,
   }
   const Attachment& a = found->second.attachment();
   if (a.generation() != message.generation()) return;
-  context.live.SetBlockDevice(message.volume(), peer.id, message.block_device());
+  context.live.SetLocalPaths(message.volume(), peer.id,
+                             {message.block_device(), message.vhost_socket()});
   const bool same = a.device() == message.device() && message.attached() && !a.detaching();
   if (same || context.state.IsDetachFenced(message.volume(), peer.id)) return;
   Command command;

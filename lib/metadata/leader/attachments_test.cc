@@ -70,6 +70,25 @@ TEST_F(AttachmentsTest, AnAttachmentReachesItsClientWithItsLine) {
   EXPECT_EQ(cluster.client(1).Find("v")->generation(), 1u);
 }
 
+TEST_F(AttachmentsTest, WritersKnowEachOtherUntilTheFenceOfADetach) {
+  const auto others = [this](uint32_t client) {
+    const auto& ids = cluster.client(client).Find("v")->other_writers();
+    return std::vector<uint32_t>(ids.begin(), ids.end());
+  };
+  Command raise;
+  raise.mutable_raise_cluster_level()->set_to(model::kRecoveryLevel);
+  ASSERT_TRUE(cluster.Do(raise).ok());
+  cluster.AddClient(2);
+  ASSERT_TRUE(Attach(1).ok());
+  EXPECT_TRUE(others(1).empty());
+  ASSERT_TRUE(Attach(2).ok());
+  EXPECT_EQ(others(1), std::vector<uint32_t>{2});
+  EXPECT_EQ(others(2), std::vector<uint32_t>{1});
+  ASSERT_TRUE(Detach(1, true).ok());
+  cluster.Run(Duration::Seconds(1));
+  EXPECT_TRUE(others(2).empty());
+}
+
 TEST_F(AttachmentsTest, AnUnknownClientOrVolumeIsRefused) {
   const absl::Status client = Attach(7);
   EXPECT_EQ(ErrorName(client), "invalidParam");

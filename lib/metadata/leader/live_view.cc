@@ -32,11 +32,11 @@ void LiveView::BeginEpoch(uint32_t chain, const std::set<uint32_t>& members) {
   resyncs_.erase(resyncs_.lower_bound({chain, 0}), resyncs_.upper_bound({chain, UINT32_MAX}));
 }
 
-void LiveView::SetBlockDevice(uint64_t volume, uint32_t client, const std::string& path) {
-  if (path.empty()) {
-    block_devices_.erase({volume, client});
+void LiveView::SetLocalPaths(uint64_t volume, uint32_t client, const LocalPaths& paths) {
+  if (paths.block_device.empty() && paths.vhost_socket.empty()) {
+    local_paths_.erase({volume, client});
   } else {
-    block_devices_[{volume, client}] = path;
+    local_paths_[{volume, client}] = paths;
   }
 }
 

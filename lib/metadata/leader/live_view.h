@@ -37,7 +37,7 @@ struct PeerFacts {
   // had the newest last.
   uint64_t map_version = 0;
   uint64_t generation = 0;
-  uint64_t change = 0;  // the number of its last coming or going
+  uint64_t change = 0;                                  // the number of its last coming or going
   std::vector<GuestCertificate> expiring_certificates;  // of a client
 };
 
@@ -77,7 +77,11 @@ class LiveView {
   Duration pause(uint64_t snapshot) const { return Get(pauses_, snapshot); }
   // "/dev/storpool/NAME" of a volume on the machine of a client that has it; empty: there is none.
   std::string block_device(uint64_t volume, uint32_t client) const {
-    return Get(block_devices_, std::pair(volume, client));
+    return Get(local_paths_, std::pair(volume, client)).block_device;
+  }
+  // Likewise its vhost-user-blk socket.
+  std::string vhost_socket(uint64_t volume, uint32_t client) const {
+    return Get(local_paths_, std::pair(volume, client)).vhost_socket;
   }
   // Why an operation on snapshots was given up; empty if it was not, or too long ago.
   std::string failure(uint64_t operation) const { return Get(failed_operations_, operation); }
@@ -116,8 +120,11 @@ class LiveView {
   // but these disks.
   void BeginEpoch(uint32_t chain, const std::set<uint32_t>& members);
   void SetResync(const ResyncLeft& left) { resyncs_[{left.chain(), left.disk()}] = left; }
-  // Empty: there is none.
-  void SetBlockDevice(uint64_t volume, uint32_t client, const std::string& path);
+  struct LocalPaths {  // empty: there is none
+    std::string block_device;
+    std::string vhost_socket;
+  };
+  void SetLocalPaths(uint64_t volume, uint32_t client, const LocalPaths& paths);
   void AddPause(uint64_t snapshot, Duration pause);
   void AddFailedOperation(uint64_t operation, std::string why);
   void AddAlarm(int64_t at_seconds, const std::string& from, const std::string& text);
@@ -148,12 +155,12 @@ class LiveView {
   std::map<uint32_t, RequestReport> requests_;  // by client
   std::map<uint32_t, DiskRoom> rooms_;
   std::map<uint32_t, DiskDevice> devices_;
-  std::map<std::pair<uint32_t, uint32_t>, uint32_t> opened_percents_;   // node, disk
-  std::map<std::pair<uint32_t, uint32_t>, MemberBase> bases_;           // chain, disk
-  std::map<std::pair<uint32_t, uint32_t>, ResyncLeft> resyncs_;         // chain, target
-  std::map<uint64_t, Duration> pauses_;                                 // of the newest snapshots
-  std::map<uint64_t, std::string> failed_operations_;                   // the newest
-  std::map<std::pair<uint64_t, uint32_t>, std::string> block_devices_;  // volume, client
+  std::map<std::pair<uint32_t, uint32_t>, uint32_t> opened_percents_;  // node, disk
+  std::map<std::pair<uint32_t, uint32_t>, MemberBase> bases_;          // chain, disk
+  std::map<std::pair<uint32_t, uint32_t>, ResyncLeft> resyncs_;        // chain, target
+  std::map<uint64_t, Duration> pauses_;                                // of the newest snapshots
+  std::map<uint64_t, std::string> failed_operations_;                  // the newest
+  std::map<std::pair<uint64_t, uint32_t>, LocalPaths> local_paths_;    // volume, client
   std::deque<RaisedAlarm> alarms_;
   uint64_t alarms_raised_ = 0;
   uint64_t last_change_ = 0;

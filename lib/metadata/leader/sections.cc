@@ -85,6 +85,11 @@ Attachment ForItsClient(const State& state, const AttachmentRecord& record) {
   shown.set_scsi_name(ScsiNameOf(state, *state.FindVolume(shown.volume())));
   const ScsiReservations* kept = state.records().reservations.Find(shown.volume());
   if (kept != nullptr && shown.rights() == READ_WRITE) *shown.mutable_reservations() = *kept;
+  if (state.cluster_level() < model::kRecoveryLevel || shown.rights() != READ_WRITE) return shown;
+  for (uint32_t writer : WritingClients(state.records(), shown.volume())) {
+    const Rights now = state.attachments().at({shown.volume(), writer}).attachment().rights();
+    if (writer != shown.client() && now == READ_WRITE) shown.add_other_writers(writer);
+  }
   return shown;
 }
 

@@ -29,6 +29,14 @@ bool HasOtherWriter(const Records& r, const Attachment& a) {
                              [&](uint32_t client) { return client != a.client(); });
 }
 
+// The writers of a volume are told when one of them comes or goes (9.13).
+void TouchWriters(Records& r, const Attachment& changed, Outcome& out) {
+  if (ClusterLevel(r) < model::kRecoveryLevel || changed.rights() != READ_WRITE) return;
+  for (uint32_t writer : WritingClients(r, changed.volume())) {
+    if (writer != changed.client()) TouchAttachment(r, changed.volume(), writer, out);
+  }
+}
+
 }  // namespace
 
 // Client fences carry generations from one volume to others. So that a restore still jumps over all
@@ -62,6 +70,7 @@ void SetWriteLock(Records& r, uint64_t volume, uint32_t client, Outcome& out) {
 
 void RemoveAttachment(Records& r, uint64_t volume, uint32_t client, Outcome& out) {
   const uint32_t layer = r.attachments.Find({volume, client})->attachment().layer();
+  TouchWriters(r, r.attachments.Find({volume, client})->attachment(), out);
   r.attachments.Erase({volume, client});
   TouchAttachment(r, volume, client, out);
   if (layer != 0) Collect(r, r.volumes.Find(volume)->lineage(), layer, Why::kOther, out);
@@ -91,6 +100,7 @@ void AddAttachment(Records& r, uint64_t volume, uint32_t client, Rights rights, 
   } else {
     BeginSession(r, record, out);
   }
+  TouchWriters(r, a, out);
   TouchAttachment(r, volume, client, out);
 }
 
