@@ -67,8 +67,9 @@ void Clients::Adopt(std::unique_ptr<link::Connection> connection) {
   const chain::ClientRef ref = ++last_ref_;
   services_.Log(env::LogLevel::kInfo, absl::StrCat(connection->peer_name(), " has connected"));
   // 5.8: nothing more is taken from the older one, not even what has arrived already.
-  const chain::ClientRef older = links_.NewestOf(connection->peer().client);
-  if (older != 0) Forget(older, absl::UnavailableError("it has connected again"));
+  for (const chain::ClientRef older : links_.ReplacedBy(connection->peer())) {
+    Forget(older, absl::UnavailableError("it has connected again"));
+  }
   links_.Add(ref, *connection);
   connection->set_pool(services_.request_pool);
   auto client = std::make_shared<Client>(*this, ref, std::move(connection));
@@ -135,6 +136,7 @@ wire::Result Clients::FindLine(LineageId lineage, LineVersion version, const mod
 }
 
 void Clients::OnWrite(Client& client, wire::WriteRequest&& request) {
+  links_.OnRequest(client.ref(), client.connection().peer(), request.session);
   const model::Line* line = nullptr;
   wire::Result result = FindLine(request.lineage, request.line_version, &line);
   ChainHost* host = chains_.HeadOf(request.chain);
@@ -150,6 +152,7 @@ void Clients::OnWrite(Client& client, wire::WriteRequest&& request) {
 }
 
 void Clients::OnRead(Client& client, const wire::ReadRequest& request) {
+  links_.OnRequest(client.ref(), client.connection().peer(), request.session);
   const model::Line* line = nullptr;
   wire::Result result = FindLine(request.lineage, request.line_version, &line);
   ChainHost* host = chains_.TailOf(request.chain);

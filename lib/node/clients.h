@@ -1,6 +1,6 @@
 // Accepted connections of clients and their requests (design 5.8).
 //
-// Invariants: of one client only the newest connection is listened to; a request is handed to a
+// Invariants: only the newest connection of a client's reactor is read; a request is handed to a
 // replica only with the line of its lineage; reading from clients, and only from them, pauses while
 // too much of their data is on its way (5.3f).
 #pragma once
