@@ -3,6 +3,8 @@
 
 #include <unistd.h>
 
+#include <utility>
+
 namespace storpool::env {
 
 class Descriptor {
@@ -13,6 +15,7 @@ class Descriptor {
   ~Descriptor() { Close(); }
 
   int fd() const { return fd_; }  // negative: none
+  int Release() { return std::exchange(fd_, -1); }
   void Close() {
     if (fd_ >= 0) close(fd_);
     fd_ = -1;

@@ -13,6 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
+#include "lib/env/posix/descriptor.h"
 
 namespace storpool::env {
 namespace {
@@ -154,6 +155,19 @@ void PosixStream::ResumeReading() {
 
 void PosixStream::Acknowledge() {
   if (fd_ >= 0) SetNumber(fd_, IPPROTO_TCP, TCP_QUICKACK, 1);
+}
+
+DetachedStream PosixStream::Detach() {
+  SP_CHECK(state_ == State::kOpen && queue_.empty());
+  if (std::exchange(watched_, 0) != 0) reactor_.Unwatch(fd_, this);
+  auto socket = std::make_unique<Descriptor>(std::exchange(fd_, -1));
+  Close();
+  return [socket = std::move(socket), peer = peer_](Reactor& reactor, StreamHandler* handler) {
+    auto stream =
+        std::make_unique<PosixStream>(static_cast<PosixReactor&>(reactor), socket->Release(), peer);
+    stream->set_handler(handler);
+    return stream;
+  };
 }
 
 void PosixStream::CloseFd() {

@@ -33,6 +33,7 @@ class PosixStream : public Stream, private FdHandler, private PhaseHook {
   void PauseReading() override;
   void ResumeReading() override;
   void Acknowledge() override;
+  DetachedStream Detach() override;
   void Close() override;
   std::string peer_address() const override { return peer_; }
 

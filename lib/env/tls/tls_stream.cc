@@ -114,6 +114,23 @@ void TlsStream::SealGathered() {
   if (gathered_bytes_ > 0) Seal({gathered_.data(), std::exchange(gathered_bytes_, 0)});
 }
 
+DetachedStream TlsStream::Detach() {
+  DetachedStream inner = inner_->Detach();
+  if (inner == nullptr) return nullptr;
+  closed_ = true;
+  auto next = std::make_unique<TlsStream>(nullptr, source_, begins_);
+  next->has_gap_ = has_gap_;
+  next->credentials_ = std::move(credentials_);
+  next->ssl_ = std::exchange(ssl_, nullptr);
+  if (next->ssl_ != nullptr) SSL_set_bio(next->ssl_, next->NewBio(), next->NewBio());
+  return [next = std::move(next), inner = std::move(inner)](Reactor& reactor,
+                                                            StreamHandler* handler) mutable {
+    next->handler_ = handler;
+    next->inner_ = inner(reactor, next.get());
+    return std::move(next);
+  };
+}
+
 void TlsStream::Close() {
   closed_ = true;
   gathered_bytes_ = 0;

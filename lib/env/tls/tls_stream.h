@@ -53,6 +53,7 @@ class TlsStream final : public Stream, public StreamHandler {
   void PauseReading() override { inner_->PauseReading(); }
   void ResumeReading() override { inner_->ResumeReading(); }
   void Acknowledge() override { inner_->Acknowledge(); }
+  DetachedStream Detach() override;
   void Close() override;
   std::string peer_address() const override { return inner_->peer_address(); }
 
@@ -78,7 +79,7 @@ class TlsStream final : public Stream, public StreamHandler {
   const CredentialsSource source_;
   Begins begins_ = Begins::kWhenTold;  // and so it is once the first byte has come
   StreamHandler* handler_ = nullptr;
-  const std::unique_ptr<Stream> inner_;
+  std::unique_ptr<Stream> inner_;
   bool closed_ = false;
   bool connecting_ = false;  // the handler waits for the end of the handshake
   bool has_gap_ = false;     // something could not be sent, so nothing more is

@@ -109,6 +109,19 @@ Negotiation::Next Negotiation::OnOption(Option option, std::span<const uint8_t> 
   }
 }
 
+std::optional<std::string> Negotiation::ExportOf(Option option,
+                                                 std::span<const uint8_t> data) const {
+  if (needs_tls_ && !secured_) return std::nullopt;
+  if (option == Option::kList) return "";
+  if (option == Option::kExportName) return std::string(data.begin(), data.end());
+  if (option == Option::kInfo || option == Option::kGo) {
+    if (const auto request = DecodeInfoOption(data)) return request->export_name;
+  } else if (option == Option::kListMetaContext || option == Option::kSetMetaContext) {
+    if (const auto request = DecodeMetaContextOption(data)) return request->export_name;
+  }
+  return std::nullopt;
+}
+
 Negotiation::Next Negotiation::Unsecured(Option option, std::string* out) {
   if (option == Option::kStartTls) {
     *out += EncodeOptionReply(option, OptionReply::kAck);
@@ -137,7 +150,7 @@ void Negotiation::Agree(const std::string& name, block::BlockDevice* device) {
 Negotiation::Next Negotiation::ExportName(std::span<const uint8_t> data, std::string* out) {
   if (extended_headers_) return Drop("an old way to open an export, with extended headers");
   const std::string name(data.begin(), data.end());
-  absl::StatusOr<block::BlockDevice*> device = exports_.Find(name);
+  absl::StatusOr<block::BlockDevice*> device = exports_->Find(name);
   // This option has no way to say no.
   if (!device.ok()) return Drop(absl::StrCat("export \"", name, "\": ", device.status().message()));
   const block::BlockDeviceInfo info = (*device)->info();
@@ -154,7 +167,7 @@ Negotiation::Next Negotiation::InfoOrGo(Option option, std::span<const uint8_t> 
     *out += EncodeOptionReply(option, OptionReply::kErrInvalid, "malformed option data");
     return Next::kOption;
   }
-  absl::StatusOr<block::BlockDevice*> device = exports_.Find(request->export_name);
+  absl::StatusOr<block::BlockDevice*> device = exports_->Find(request->export_name);
   if (!device.ok()) {
     *out += RefusalOfOption(option, device.status());
     return Next::kOption;
@@ -175,7 +188,7 @@ Negotiation::Next Negotiation::List(std::span<const uint8_t> data, std::string* 
     *out += EncodeOptionReply(Option::kList, OptionReply::kErrInvalid, "list takes no data");
     return Next::kOption;
   }
-  const std::vector<std::string> names = exports_.List();
+  const std::vector<std::string> names = exports_->List();
   options_max_ = std::max(options_max_,
                           kNbdOptionsMax + kOptionsPerExport * static_cast<uint32_t>(names.size()));
   for (const std::string& name : names) {
@@ -217,7 +230,7 @@ Negotiation::Next Negotiation::MetaContext(Option option, std::span<const uint8_
         request.has_value() ? "ask for structured replies first" : "malformed option data");
     return Next::kOption;
   }
-  absl::StatusOr<block::BlockDevice*> device = exports_.Find(request->export_name);
+  absl::StatusOr<block::BlockDevice*> device = exports_->Find(request->export_name);
   if (!device.ok()) {
     *out += RefusalOfOption(option, device.status());
     return Next::kOption;

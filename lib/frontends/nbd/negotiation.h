@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -41,14 +42,18 @@ class Negotiation {
 
   // `needs_tls`: a client learns and opens nothing before the connection is secured.
   explicit Negotiation(ExportDirectory& exports, bool needs_tls = false)
-      : exports_(exports), needs_tls_(needs_tls) {}
+      : exports_(&exports), needs_tls_(needs_tls) {}
   // Nothing is left to negotiate.
   Negotiation(ExportDirectory& exports, Agreement agreement)
-      : exports_(exports), agreement_(std::move(agreement)) {}
+      : exports_(&exports), agreement_(std::move(agreement)) {}
 
   // Both append to *out what the client is answered.
   Next OnClientFlags(uint32_t flags);
   Next OnOption(Option option, std::span<const uint8_t> data, bool too_big, std::string* out);
+
+  // The export that OnOption would look up; the empty name if it would list them.
+  std::optional<std::string> ExportOf(Option option, std::span<const uint8_t> data) const;
+  void set_exports(ExportDirectory& exports) { exports_ = &exports; }
 
   // What the client said before does not count any more.
   void OnTls();
@@ -67,7 +72,7 @@ class Negotiation {
   Next MetaContext(Option option, std::span<const uint8_t> data, std::string* out);
   void Agree(const std::string& name, block::BlockDevice* device);
 
-  ExportDirectory& exports_;
+  ExportDirectory* exports_;
   const bool needs_tls_ = false;
   bool secured_ = false;
   uint32_t options_ = 0;

@@ -19,16 +19,30 @@ absl::Status Server::Listen(env::Network& network, std::string_view address, boo
       address, [this](std::unique_ptr<env::Stream> stream) { return Accept(std::move(stream)); });
   if (!listener.ok()) return listener.status();
   listener_ = *std::move(listener);
+  address_ = listener_->address();
   return absl::OkStatus();
 }
 
+void Server::Join(Router& router, std::string address) {
+  router_ = &router;
+  address_ = std::move(address);
+}
+
+bool Server::HasSpaceFor(const std::string& peer) {
+  if (sessions_.size() < kNbdConnectionsMax) return true;
+  log_.Log(
+      env::LogLevel::kWarning, "nbd",
+      absl::StrCat("refused ", peer, ": ", kNbdConnectionsMax, " connections are open already"));
+  return false;
+}
+
+void Server::Adopt(Handover handover) {
+  if (address_.empty() || !HasSpaceFor("a connection")) return;
+  Keep(std::make_unique<Session>(*this, std::move(handover)));
+}
+
 env::StreamHandler* Server::Accept(std::unique_ptr<env::Stream> stream) {
-  if (sessions_.size() >= kNbdConnectionsMax) {
-    log_.Log(env::LogLevel::kWarning, "nbd",
-             absl::StrCat("refused ", stream->peer_address(), ": ", kNbdConnectionsMax,
-                          " connections are open already"));
-    return nullptr;
-  }
+  if (!HasSpaceFor(stream->peer_address())) return nullptr;
   return Keep(std::make_unique<Session>(*this, std::move(stream)));
 }
 
@@ -70,6 +84,7 @@ void Server::CloseDevice(const block::BlockDevice& device, absl::AnyInvocable<vo
 
 void Server::Stop(absl::AnyInvocable<void()> done) {
   listener_ = nullptr;
+  address_.clear();
   std::vector<Session*> sessions;
   for (const auto& session : sessions_) sessions.push_back(session.get());
   CloseSessions(std::move(sessions), std::move(done));

@@ -32,7 +32,13 @@ class Server final : public Session::Host, private env::PhaseHook {
   // without TLS are refused; streams of the network can begin it.
   absl::Status Listen(env::Network& network, std::string_view address, bool needs_tls = false);
   // With the port that was taken; "" before Listen and after Stop.
-  std::string address() const { return listener_ == nullptr ? "" : listener_->address(); }
+  std::string address() const { return address_; }
+
+  // Makes this one of several servers, of which one listens at `address`. `router` outlives it.
+  void Join(Router& router, std::string address);
+  // Takes a connection from one of them. After Stop it is closed.
+  void Adopt(Handover handover);
+  Router* router() override { return router_; }
 
   // Serves `device` to a peer that sends requests without negotiation. `over` comes in a later turn
   // than the end of the session, whatever ended it. Returns the handler of the stream, which lives
@@ -71,6 +77,7 @@ class Server final : public Session::Host, private env::PhaseHook {
   void OnPhase(env::Phase phase) override;
 
   env::StreamHandler* Accept(std::unique_ptr<env::Stream> stream);
+  bool HasSpaceFor(const std::string& peer);
   Session* Keep(std::unique_ptr<Session> session);
   std::vector<Session*> SessionsOf(const block::BlockDevice& device) const;
   void CloseSessions(std::vector<Session*> sessions, absl::AnyInvocable<void()> done);
@@ -79,6 +86,8 @@ class Server final : public Session::Host, private env::PhaseHook {
   env::LogSink& log_;
   ExportDirectory& exports_;
   std::unique_ptr<env::Listener> listener_;
+  std::string address_;  // empty: no connection is let in
+  Router* router_ = nullptr;
   bool needs_tls_ = false;
   Counters counters_;
   std::vector<std::unique_ptr<Session>> sessions_;  // in the order of their arrival

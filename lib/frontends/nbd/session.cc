@@ -46,6 +46,20 @@ Session::Session(Host& host, std::unique_ptr<env::Stream> stream, block::BlockDe
   parser_.BeginTransmission();
 }
 
+Session::Session(Host& host, Handover handover)
+    : host_(host),
+      stream_(handover.stream(host.reactor(), this)),
+      peer_(stream_->peer_address()),
+      negotiation_(std::move(handover.negotiation)),
+      parser_(std::move(handover.parser)),
+      replies_(*stream_),
+      deadline_(host.reactor(), [this] { OnDeadline(); }) {
+  negotiation_.set_exports(host.exports());
+  deadline_.StartAt(handover.deadline);
+  AnswerOption();
+  OnBytes(handover.backlog);
+}
+
 Session::~Session() = default;
 
 // --- What comes in ---
@@ -82,17 +96,13 @@ void Session::Consume(std::span<const uint8_t>* bytes) {
 }
 
 void Session::OnEvent(Parser::Event event) {
-  std::string answer;
   switch (event) {
     case Parser::Event::kClientFlags:
-      AfterNegotiation(negotiation_.OnClientFlags(parser_.client_flags()), answer);
+      AfterNegotiation(negotiation_.OnClientFlags(parser_.client_flags()), "");
       return;
-    case Parser::Event::kOption: {
-      const Negotiation::Next next = negotiation_.OnOption(parser_.option(), parser_.option_data(),
-                                                           parser_.option_too_big(), &answer);
-      AfterNegotiation(next, answer);
+    case Parser::Event::kOption:
+      OnOption();
       return;
-    }
     case Parser::Event::kRequest:
       OnRequest();
       return;
@@ -109,6 +119,32 @@ void Session::OnEvent(Parser::Event event) {
     case Parser::Event::kNeedMore:
       return;
   }
+}
+
+void Session::OnOption() {
+  if (host_.router() == nullptr || parser_.option_too_big()) return AnswerOption();
+  std::optional<std::string> name = negotiation_.ExportOf(parser_.option(), parser_.option_data());
+  if (!name || !host_.router()->IsElsewhere(*name)) return AnswerOption();
+  leaving_for_ = std::move(name);
+  Stall();
+  leave_.StartIn(Duration());
+}
+
+void Session::AnswerOption() {
+  std::string answer;
+  const Negotiation::Next next = negotiation_.OnOption(parser_.option(), parser_.option_data(),
+                                                       parser_.option_too_big(), &answer);
+  AfterNegotiation(next, answer);
+}
+
+void Session::Leave() {
+  if (state_ != State::kNegotiating || stream_->unsent_bytes() > 0) return;
+  env::DetachedStream stream = stream_->Detach();
+  if (stream == nullptr) return Break("it cannot move to the reactor of its export");
+  host_.router()->Forward(*leaving_for_,
+                          {std::move(stream), negotiation_, parser_, backlog_, deadline_.at()});
+  Closed();
+  EndIfDone();
 }
 
 void Session::StartTls(const std::string& answer) {
@@ -352,6 +388,7 @@ void Session::Closed() {
 }
 
 void Session::OnDrained() {
+  if (leaving_for_ && reading()) return leave_.StartIn(Duration());
   Unstall();
   EndIfDone();
 }

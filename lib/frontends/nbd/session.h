@@ -8,6 +8,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,6 +19,7 @@
 #include "lib/frontends/nbd/parser.h"
 #include "lib/frontends/nbd/reply_sender.h"
 #include "lib/frontends/nbd/request_check.h"
+#include "lib/frontends/nbd/router.h"
 
 namespace storpool::nbd {
 
@@ -38,6 +40,7 @@ class Session final : public env::StreamHandler {
    public:
     virtual ~Host() = default;
     virtual ExportDirectory& exports() = 0;
+    virtual Router* router() { return nullptr; }  // nullptr: there are no other servers
     virtual bool needs_tls() const = 0;
     virtual Counters& session_counters() = 0;
     virtual env::LogSink& log() = 0;
@@ -53,6 +56,8 @@ class Session final : public env::StreamHandler {
   // on its next connection, what is not answered on this one. So it is told nothing of requests
   // that ended only because the volume was taken from this process: the connection closes.
   Session(Host& host, std::unique_ptr<env::Stream> stream, block::BlockDevice& device);
+  // Continues a negotiation that began on another reactor.
+  Session(Host& host, Handover handover);
   Session(const Session&) = delete;
   Session& operator=(const Session&) = delete;
   // Early only together with the device and its reactor: a crash, in simulation.
@@ -91,6 +96,9 @@ class Session final : public env::StreamHandler {
   bool reading() const { return state_ == State::kNegotiating || state_ == State::kServing; }
   void Consume(std::span<const uint8_t>* bytes);
   void OnEvent(Parser::Event event);
+  void OnOption();
+  void AnswerOption();
+  void Leave();
   void AfterNegotiation(Negotiation::Next next, const std::string& answer);
   void StartTls(const std::string& answer);
   void OnRequest();
@@ -128,6 +136,11 @@ class Session final : public env::StreamHandler {
   // Memory that other connections free raises no event here.
   env::Timer memory_retry_{host_.reactor(), [this] { OnMemoryRetry(); }};
   int memory_retries_ = 0;
+
+  // The export of another server that the current option names. Input is stalled, and the
+  // connection leaves once earlier answers have been sent.
+  std::optional<std::string> leaving_for_;
+  env::Timer leave_{host_.reactor(), [this] { Leave(); }};
 
   Operation* receiving_ = nullptr;  // a write whose payload is coming in
   Refusal refusal_;                 // of a write whose payload is being dropped
