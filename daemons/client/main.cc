@@ -10,6 +10,7 @@
 #include "lib/server/listeners/encryption.h"
 #include "lib/server/listeners/metrics_listener.h"
 #include "lib/server/process/program.h"
+#include "lib/server/process/reactor_count.h"
 
 ABSL_FLAG(std::string, id, "", "id of this client, 1..4095; unique among running clients");
 ABSL_FLAG(std::string, name, "", "display name of this client");
@@ -36,6 +37,9 @@ ABSL_FLAG(
     std::string, socket, "",
     "unix socket, such as /run/storpool/client.sock, on which storpool_csi and other programs of "
     "this user or root look up a volume's device and whether it is blank; default: disabled");
+ABSL_FLAG(std::string, reactors, "auto",
+          "threads that carry data, 1..16; each volume is served by one. auto: one per two allowed "
+          "cores, at most 4. Only one is used below feature level 4 or with --iscsi");
 ABSL_FLAG(std::string, encryption, "auto", storpool::embed::kEncryptionHelp);
 ABSL_FLAG(std::string, authority, "", storpool::embed::kAuthorityHelp);
 ABSL_FLAG(std::string, metrics, "", storpool::embed::kMetricsHelp);
@@ -69,6 +73,9 @@ absl::StatusOr<storpool::embed::ClientServerOptions> Options() {
   options.devices = absl::GetFlag(FLAGS_devices);
   options.iscsi = storpool::embed::SplitPaths(absl::GetFlag(FLAGS_iscsi));
   options.iscsi_chap = absl::GetFlag(FLAGS_iscsi_chap);
+  const auto reactors = storpool::embed::ParseReactors(absl::GetFlag(FLAGS_reactors));
+  if (!reactors.ok()) return reactors.status();
+  options.reactors = *reactors;
   options.encryption = absl::GetFlag(FLAGS_encryption);
   options.authority = absl::GetFlag(FLAGS_authority);
   return options;

@@ -59,13 +59,14 @@ Client::Client(ClientOptions options, env::Reactor& reactor, env::Network& netwo
   local_.self.cluster = options_.cluster;
   local_.self.is_client = true;
   local_.self.client = options_.id;
-  local_.self.process = Incarnation(entropy.Next());
+  local_.self.process = options_.group ? options_.group->process : Incarnation(entropy.Next());
+  if (options_.group) local_.self.node = NodeId(options_.group->reactor + 1);
 }
 
 Client::~Client() = default;
 
 void Client::Start() {
-  followed_ = {"disks"};
+  if (is_first()) followed_ = {"disks"};
   tick_.StartIn(kTick);
   reported_at_ = reactor_.Now();
   metadata_.Start(this);
@@ -276,9 +277,11 @@ void Client::Open(const Attachment& attachment, const storpool::Volume& descript
       std::make_unique<Volume>(context_, std::move(identity), static_cast<VolumeEvents&>(*this));
   attached.limits =
       std::make_unique<block::LimitDevice>(reactor_, *attached.volume, LimitsOf(description));
-  log_.Log(env::LogLevel::kInfo, "client",
-           absl::StrCat("volume ", attached.volume->name(), " is attached, generation ",
-                        attachment.generation()));
+  log_.Log(
+      env::LogLevel::kInfo, "client",
+      absl::StrCat("volume ", attached.volume->name(), " is attached, generation ",
+                   attachment.generation(),
+                   options_.group ? absl::StrCat(", reactor ", +options_.group->reactor) : ""));
   HoldOpened(*attached.volume);
   if (attachment.compares()) attached.volume->set_compares();
   if (attachment.seeks()) attached.volume->set_seeks();

@@ -34,6 +34,12 @@
 
 namespace storpool::client {
 
+// Of a Client that is one of several in a ReactorGroup.
+struct GroupPlace {
+  uint8_t reactor = 0;
+  Incarnation process;
+};
+
 struct ClientOptions {
   ClientId id;       // 1..kClientIdMax; one process at a time
   std::string name;  // for people
@@ -42,6 +48,7 @@ struct ClientOptions {
   std::string nbd_address;  // where volumes are exported, for people and tools; may be empty
   std::string version;      // of the software
   bool leased = false;      // metadata assigns `id`
+  std::optional<GroupPlace> group = std::nullopt;
 };
 
 // What the owner of a client hears. Called on the reactor; may call the client and its volumes.
@@ -172,6 +179,8 @@ class Client final : private control::MetadataLink::Handler,
   void OnHeld(const Session& session, uint64_t id) override;
   void OnReleased(const Session& session, uint64_t id, const HoldEnd& end) override;
 
+  // The first Client of a group subscribes and reports for the process as a whole.
+  bool is_first() const { return !options_.group || options_.group->reactor == 0; }
   void Register();
   void OnRegistered(const Registered& message);
   void OnRefused(const Refused& message);

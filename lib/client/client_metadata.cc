@@ -65,7 +65,7 @@ void Client::Register() {
 
 // I/O goes on: nodes tell what changes (6.6).
 void Client::OnLinkDown(const absl::Status& reason) {
-  if (registered_) {
+  if (registered_ && is_first()) {
     log_.Log(env::LogLevel::kWarning, "client",
              absl::StrCat("metadata is not reachable, I/O continues: ", reason.message()));
   }
@@ -120,7 +120,7 @@ void Client::OnRefused(const Refused& message) {
       fill.over = true;
     }
   }
-  events_.OnRefused(reason, message.final());
+  if (is_first()) events_.OnRefused(reason, message.final());
 }
 
 void Client::ReturnLease() {
@@ -139,7 +139,7 @@ void Client::OnRegistered(const Registered& message) {
     options_.id = local_.self.client = ClientId(static_cast<uint16_t>(message.leased_id()));
     events_.OnLeased(options_.id);
   }
-  followed_.insert(absl::StrCat("attachments/", options_.id.value()));
+  if (is_first()) followed_.insert(absl::StrCat("attachments/", options_.id.value()));
   cluster_name_ = message.cluster_name();
   registered_ = true;
   if (message.heartbeat_ms() > 0) heartbeat_every_ = Duration::Millis(message.heartbeat_ms());
@@ -194,7 +194,7 @@ void Client::Follow(const std::string& section) {
 }
 
 void Client::Subscribe(const std::set<std::string>& sections) {
-  if (!registered_) return;
+  if (!registered_ || sections.empty()) return;
   ToMetadata message;
   for (const std::string& name : sections) {
     SectionVersion& wanted = *message.mutable_subscribe()->add_sections();
@@ -224,6 +224,7 @@ bool Client::FollowLines(LineageId lineage, LayerId layer) {
 // Only what has changed came, and not since what is known here.
 void Client::AskForWhole(const std::string& section) {
   if (!registered_) return;  // registering subscribes to all
+  if (!is_first() && !followed_.contains(section)) return;
   ToMetadata message;
   message.mutable_subscribe()->add_sections()->set_section(section);
   metadata_.Send(message);

@@ -1,13 +1,15 @@
 #include "lib/embed/client_server.h"
 
+#include <algorithm>
 #include <atomic>
-#include <functional>
+#include <future>
+#include <map>
 
 #include "absl/strings/str_cat.h"
 #include "lib/client/client.h"
+#include "lib/embed/client_reactors.h"
 #include "lib/embed/exports.h"
 #include "lib/embed/iscsi_exports.h"
-#include "lib/env/posix/posix_entropy.h"
 #include "lib/env/posix/posix_network.h"
 #include "lib/env/tls/identity.h"
 #include "lib/env/tls/tls_network.h"
@@ -17,104 +19,74 @@
 #include "lib/server/listeners/encryption.h"
 #include "lib/server/process/headroom.h"
 #include "lib/server/process/program.h"
-#include "lib/server/process/reactor_thread.h"
+#include "lib/server/process/reactor_count.h"
 #include "storpool/v1/local.pb.h"
 
 namespace storpool::embed {
 
 class ClientServer::Impl {
  public:
-  explicit Impl(const ClientServerOptions& options) : options_(options) {}
+  Impl(const ClientServerOptions& options, size_t reactors)
+      : options_(options), reactors_(reactors) {}
   ~Impl() { Stop(); }
 
   absl::Status Start() {
-    return thread_.Await<absl::Status>(
-        [this](absl::AnyInvocable<void(absl::Status)> done) { done(StartOnReactor()); });
-  }
-  const std::string& nbd_address() const { return nbd_address_; }
-  ClientId id() const { return exports_->id(); }
-  uint64_t lease() const { return client_->lease(); }
-
-  // Returns a copy of what `ask` says on the reactor.
-  template <class Value, class Ask>
-  Value Copy(Ask ask) {
-    Value value;
-    thread_.Run([&] { value = std::invoke(ask, *client_); });
-    return value;
-  }
-
-  // On the reactor.
-  LocalStatusAnswer LocalStatus() const {
-    LocalStatusAnswer answer;
-    answer.set_client(id().value());
-    answer.set_cluster_name(client_->cluster_name());
-    answer.set_hears_metadata(client_->registered());
-    const std::optional<kernel::Devices>& devices = exports_->devices();
-    answer.set_makes_devices(devices.has_value());
-    if (!devices.has_value()) return answer;
-    for (const kernel::Devices::Present& present : devices->List()) {
-      LocalDevice& device = *answer.add_devices();
-      device.set_global_id(present.global_id);
-      device.set_path(present.path);
-      device.set_size_bytes(present.state.size_bytes);
-      device.set_read_only(present.state.read_only);
-      device.set_served(present.usable);
-      device.set_first_generation(present.state.first_generation.value_or(0));
-    }
-    return answer;
-  }
-
-  env::Reactor& reactor() { return thread_.reactor(); }
-  void Run(absl::AnyInvocable<void()> fn) { thread_.Run(std::move(fn)); }
-  void Post(absl::AnyInvocable<void(Exports&)> fn) {
-    reactor().Post([this, fn = std::move(fn)]() mutable { fn(*exports_); });
-  }
-  // Runs fn(exports, done) on the reactor and waits for done.
-  absl::Status AwaitExports(absl::AnyInvocable<void(Exports&, Waiters::Done)> fn) {
-    return thread_.Await<absl::Status>(
-        [this, fn = std::move(fn)](Waiters::Done done) mutable { fn(*exports_, std::move(done)); });
-  }
-
- private:
-  absl::Status StartOnReactor() {
     const absl::StatusOr<Encryption> encryption = ParseEncryption(options_.encryption);
     if (!encryption.ok()) return encryption.status();
-    const auto key = MemberKey(options_.cluster, *encryption, options_.authority);
-    if (!key.ok()) return key.status();
-    env::PosixReactor& reactor = thread_.reactor();
-    network_ = std::make_unique<env::PosixNetwork>(reactor, options_.log);
-    data_network_ = DataNetwork(*network_, options_.cluster, *encryption);
-    const absl::StatusOr<kernel::Wish> devices = kernel::WishFor(options_.devices);
-    if (!devices.ok()) return devices.status();
-    if (*devices != kernel::Wish::kNone) OpenDriver(*devices);
-    auto iscsi = IscsiExports::Start(
-        options_, reactor, *network_,
-        [this](const FromController& message) { return client_->Send(message); });
-    if (!iscsi.ok()) return iscsi.status();
-    iscsi_ = *std::move(iscsi);
-    exports_ = std::make_unique<Exports>(options_, reactor, reactor.pool(), driver_.get());
-    if (!options_.nbd.empty()) {
-      const bool secured = !options_.nbd_tls.empty();
-      if (secured) SP_RETURN_IF_ERROR(SecureNbd());
-      env::Network& network = secured ? static_cast<env::Network&>(*tls_network_) : *network_;
-      SP_RETURN_IF_ERROR(exports_->server().Listen(network, options_.nbd, secured));
-      nbd_address_ = exports_->server().address();
+    absl::Status status;
+    for (const auto& one : reactors_.all()) {
+      one->thread.Run([&] { status = OpenReactor(*one, *encryption); });
+      SP_RETURN_IF_ERROR(status);
     }
-    metadata_ = std::make_unique<rpc::ControlLink>(reactor, *options_.log, options_.metadata, *key);
+    first().thread.Run([&] { status = OpenShared(*encryption); });
+    SP_RETURN_IF_ERROR(status);
     const client::ClientOptions options{
         .id = options_.id,
-        .name = options_.name.empty() ? exports_->Who() : options_.name,
+        .name = options_.name.empty() ? first().exports->Who() : options_.name,
         .cluster = options_.cluster.uuid,
         .secret = options_.cluster.secret,
         .nbd_address = nbd_address_,
         .version = std::string(kVersion),
         .leased = options_.leased,
     };
-    client_ =
-        std::make_unique<client::Client>(options, reactor, *data_network_, entropy_, *options_.log,
-                                         reactor.pool(), *metadata_, *exports_);
-    client_->set_controller(&iscsi_->controller());
-    client_->Start();
+    reactors_.StartClients(options, *options_.log, *metadata_, iscsi_->controller());
+    return absl::OkStatus();
+  }
+  const std::string& nbd_address() const { return nbd_address_; }
+  ClientReactors& reactors() { return reactors_; }
+  ClientReactor& first() const { return reactors_.first(); }
+
+ private:
+  absl::Status OpenReactor(ClientReactor& one, Encryption encryption) {
+    env::PosixReactor& reactor = one.thread.reactor();
+    one.network = std::make_unique<env::PosixNetwork>(reactor, options_.log);
+    one.data_network = DataNetwork(*one.network, options_.cluster, encryption);
+    const absl::StatusOr<kernel::Wish> devices = kernel::WishFor(options_.devices);
+    if (!devices.ok()) return devices.status();
+    if (*devices != kernel::Wish::kNone) SP_RETURN_IF_ERROR(OpenDriver(one, *devices));
+    one.exports = std::make_unique<Exports>(options_, reactor, reactor.pool(), one.driver.get());
+    return absl::OkStatus();
+  }
+
+  // What the process has only once, on its first reactor.
+  absl::Status OpenShared(Encryption encryption) {
+    const auto key = MemberKey(options_.cluster, encryption, options_.authority);
+    if (!key.ok()) return key.status();
+    env::PosixReactor& reactor = first().thread.reactor();
+    env::Network& plain = *first().network;
+    auto iscsi = IscsiExports::Start(
+        options_, reactor, plain,
+        [this](const FromController& message) { return first().client->Send(message); });
+    if (!iscsi.ok()) return iscsi.status();
+    iscsi_ = *std::move(iscsi);
+    if (!options_.nbd.empty()) {
+      const bool secured = !options_.nbd_tls.empty();
+      if (secured) SP_RETURN_IF_ERROR(SecureNbd());
+      nbd::Server& server = first().exports->server();
+      SP_RETURN_IF_ERROR(server.Listen(secured ? *tls_network_ : plain, options_.nbd, secured));
+      nbd_address_ = server.address();
+    }
+    metadata_ = std::make_unique<rpc::ControlLink>(reactor, *options_.log, options_.metadata, *key);
     return absl::OkStatus();
   }
 
@@ -135,63 +107,78 @@ class ClientServer::Impl {
         options_.nbd_tls == "cluster" ? CredentialsOfCluster()
                                       : env::CredentialsAt(options_.nbd_tls);
     if (!credentials.ok()) return credentials.status();
-    tls_network_ = std::make_unique<env::TlsNetwork>(*network_, *credentials,
+    tls_network_ = std::make_unique<env::TlsNetwork>(*first().network, *credentials,
                                                      env::TlsStream::Begins::kWhenTold);
     return absl::OkStatus();
   }
 
-  void OpenDriver(kernel::Wish wish) {
+  // Either all reactors have kernel devices, or none has.
+  absl::Status OpenDriver(ClientReactor& one, kernel::Wish wish) {
+    if (one.index > 0 && first().driver == nullptr) return absl::OkStatus();
     const std::string owner =
         absl::StrCat("storpool/", FormatUuid(options_.cluster.uuid), "/", options_.id.value(), "/");
-    auto driver = kernel::OpenDriver(wish, owner, thread_.reactor(), *options_.log);
+    auto driver = kernel::OpenDriver(wish, owner, one.thread.reactor(), *options_.log);
     if (driver.ok()) {
-      driver_ = *std::move(driver);
+      one.driver = *std::move(driver);
+    } else if (one.index > 0) {
+      return driver.status();
     } else {
       options_.log->Log(
           env::LogLevel::kWarning, "client",
           absl::StrCat("kernel block devices are unavailable: ", driver.status().message()));
     }
+    return absl::OkStatus();
   }
 
-  void Stop() {
-    if (exports_ != nullptr) {
-      thread_.Await<bool>([this](absl::AnyInvocable<void(bool)> done) {
-        // Initiators go first, and are waited for last: what they have under way ends with the
-        // volumes.
-        iscsi_->controller().Stop([] {});
-        exports_->Stop(client_.get(), [this, done = std::move(done)]() mutable {
-          iscsi_->controller().Stop([done = std::move(done)]() mutable { done(true); });
-        });
-      });
+  // On all reactors at once, because each may wait some seconds for chains that are down.
+  void StopFrontEnds() {
+    // Initiators go first, and are waited for last: what they have under way ends with the
+    // volumes.
+    first().thread.Run([this] { iscsi_->controller().Stop([] {}); });
+    std::vector<std::future<void>> stopped;
+    for (const auto& one : reactors_.all()) {
+      const auto done = std::make_shared<std::promise<void>>();
+      stopped.push_back(done->get_future());
+      one->thread.Run(
+          [&] { one->exports->Stop(one->client.get(), [done] { done->set_value(); }); });
     }
-    if (options_.leased && client_ != nullptr) {
-      AwaitExports([this](Exports& exports, Waiters::Done done) {
-        exports.ReturnLease(*client_, std::move(done));
-      }).IgnoreError();  // Otherwise it expires.
-    }
-    thread_.Run([this] {
-      client_.reset();
-      metadata_.reset();
-      exports_.reset();
-      iscsi_.reset();
-      driver_.reset();
-      network_.reset();
+    for (const std::future<void>& one : stopped) one.wait();
+    first().thread.Await<bool>([this](absl::AnyInvocable<void(bool)> done) {
+      iscsi_->controller().Stop([done = std::move(done)]() mutable { done(true); });
     });
   }
 
+  void Stop() {
+    if (iscsi_ != nullptr) StopFrontEnds();
+    if (options_.leased && first().client != nullptr) {
+      const auto give_back = [this](Exports& exports, Waiters::Done done) {
+        exports.ReturnLease(*first().client, std::move(done));
+      };
+      first().AwaitExports(give_back).IgnoreError();  // Otherwise it expires.
+    }
+    // In order: only the first reactor posts to the others.
+    for (const auto& one : reactors_.all()) {
+      one->thread.Run([&] {
+        one->client.reset();
+        one->exports.reset();
+        if (one->index == 0) {
+          reactors_.CloseLink();
+          metadata_.reset();
+          iscsi_.reset();
+        }
+        one->driver.reset();
+        one->network.reset();
+      });
+    }
+  }
+
   const ClientServerOptions options_;
-  env::PosixEntropy entropy_;
   std::string nbd_address_;
-  ReactorThread thread_;
-  // On the reactor.
-  std::unique_ptr<env::PosixNetwork> network_;
-  std::unique_ptr<env::Network> data_network_;    // the same, with encryption
-  std::unique_ptr<env::TlsNetwork> tls_network_;  // the same, for NBD
-  std::unique_ptr<kernel::Driver> driver_;        // nullptr: no block devices
+  ClientReactors reactors_;
+  // On the first reactor.
+  std::unique_ptr<env::TlsNetwork> tls_network_;  // for NBD
   std::unique_ptr<IscsiExports> iscsi_;
-  std::unique_ptr<Exports> exports_;
   std::unique_ptr<rpc::ControlLink> metadata_;
-  std::unique_ptr<client::Client> client_;
 };
 
 ClientServer::ClientServer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -205,61 +192,102 @@ absl::StatusOr<std::unique_ptr<ClientServer>> ClientServer::Start(
         "a leased client id cannot be combined with a configured id, kernel block devices or "
         "iSCSI");
   }
-  SP_RETURN_IF_ERROR(CheckHeadroom(1));
-  auto impl = std::make_unique<Impl>(options);
+  const absl::StatusOr<uint32_t> reactors = CountClientReactors(options, AllowedCores());
+  if (!reactors.ok()) return reactors.status();
+  SP_RETURN_IF_ERROR(CheckHeadroom(*reactors));
+  auto impl = std::make_unique<Impl>(options, *reactors);
   SP_RETURN_IF_ERROR(impl->Start());
   return std::unique_ptr<ClientServer>(new ClientServer(std::move(impl)));
 }
 
 ClientFigures ClientServer::Figures() const {
-  return impl_->Copy<ClientFigures>(&client::Client::Figures);
+  ClientFigures all;
+  for (const auto& one : impl_->reactors().all()) {
+    one->thread.Run([&] {
+      if (one->index > 0) return client::MergeFigures(one->client->Figures(), all);
+      all = one->client->Figures();
+    });
+  }
+  return all;
 }
 
 std::optional<Readers> ClientServer::readers() const {
-  return impl_->Copy<std::optional<Readers>>(&client::Client::readers);
+  std::optional<Readers> readers;
+  impl_->first().thread.Run([&] { readers = impl_->first().client->readers(); });
+  return readers;
 }
 
 LocalStatusAnswer ClientServer::LocalStatus() const {
   LocalStatusAnswer answer;
-  impl_->Run([&] { answer = impl_->LocalStatus(); });
+  answer.set_client(id().value());
+  ClientReactor& first = impl_->first();
+  first.thread.Run([&] {
+    answer.set_cluster_name(first.client->cluster_name());
+    answer.set_hears_metadata(first.client->registered());
+    answer.set_makes_devices(first.exports->devices().has_value());
+  });
+  if (!answer.makes_devices()) return answer;
+  // Until the attachments are known, every reactor lists the devices of the previous process.
+  std::map<std::string, kernel::Devices::Present> all;
+  for (const auto& one : impl_->reactors().all()) {
+    one->thread.Run([&] {
+      for (const auto& present : one->exports->devices()->List()) all[present.global_id] = present;
+    });
+  }
+  for (const auto& [global_id, present] : all) {
+    LocalDevice& device = *answer.add_devices();
+    device.set_global_id(global_id);
+    device.set_path(present.path);
+    device.set_size_bytes(present.state.size_bytes);
+    device.set_read_only(present.state.read_only);
+    device.set_served(present.usable);
+    device.set_first_generation(present.state.first_generation.value_or(0));
+  }
   return answer;
 }
 
-ClientId ClientServer::id() const { return impl_->id(); }
+ClientId ClientServer::id() const { return impl_->first().exports->id(); }
 
-uint64_t ClientServer::lease() const { return impl_->lease(); }
+uint64_t ClientServer::lease() const { return impl_->first().client->lease(); }
 
 const std::string& ClientServer::nbd_address() const { return impl_->nbd_address(); }
 
-void ClientServer::Post(absl::AnyInvocable<void()> fn) { impl_->reactor().Post(std::move(fn)); }
+void ClientServer::Post(absl::AnyInvocable<void()> fn) {
+  impl_->first().thread.reactor().Post(std::move(fn));
+}
 
-void ClientServer::Run(absl::AnyInvocable<void()> fn) { impl_->Run(std::move(fn)); }
+void ClientServer::Run(absl::AnyInvocable<void()> fn) { impl_->first().thread.Run(std::move(fn)); }
 
 void ClientServer::WithDevice(const std::string& name, absl::AnyInvocable<void(Device device)> fn) {
-  impl_->Post(
-      [name, fn = std::move(fn)](Exports& exports) mutable { fn(exports.FindDevice(name)); });
+  impl_->reactors().PostFor(name, [name, fn = std::move(fn)](ClientReactor& owner) mutable {
+    fn(owner.exports->FindDevice(name));
+  });
 }
 
 std::string ClientServer::GlobalIdOf(const std::string& name) {
   std::string id;
-  impl_
-      ->AwaitExports([&](Exports& exports, Waiters::Done done) {
-        id = exports.GlobalIdOf(name);
-        done(absl::OkStatus());
-      })
-      .IgnoreError();  // it is OK
+  ClientReactor& owner = impl_->reactors().Find(name);
+  owner.thread.Run([&] { id = owner.exports->GlobalIdOf(name); });
   return id;
 }
 
 absl::Status ClientServer::AwaitRegistered(Duration timeout) {
-  return impl_->AwaitExports([timeout](Exports& exports, Waiters::Done done) {
+  return impl_->first().AwaitExports([timeout](Exports& exports, Waiters::Done done) {
     exports.AwaitRegistered(timeout, std::move(done));
   });
 }
 
 absl::Status ClientServer::AwaitDevice(const std::string& name, Duration timeout,
                                        absl::AnyInvocable<void(Device device)> fn) {
-  return impl_->AwaitExports([&](Exports& exports, Waiters::Done done) {
+  if (impl_->reactors().all().size() > 1) {
+    const env::Clock& clock = impl_->first().thread.reactor().clock();
+    const Instant began = clock.Now();
+    SP_RETURN_IF_ERROR(impl_->first().AwaitExports([&](Exports& exports, Waiters::Done done) {
+      exports.AwaitAssigned(name, timeout, std::move(done));
+    }));
+    if (timeout > Duration()) timeout = std::max(timeout - (clock.Now() - began), Duration());
+  }
+  return impl_->reactors().Find(name).AwaitExports([&](Exports& exports, Waiters::Done done) {
     exports.AwaitDevice(name, timeout,
                         [&, done = std::move(done)](const absl::Status& status) mutable {
                           if (status.ok()) fn(exports.FindDevice(name));
@@ -292,7 +320,7 @@ struct ClientServer::Volume::Shared {
   // Runs fn(device, done) on the reactor and waits for done. kNotFound once the volume is not
   // attached here any more.
   absl::Status Await(absl::AnyInvocable<void(block::BlockDevice&, Waiters::Done)> fn) {
-    return client.AwaitExports(
+    return owner.AwaitExports(
         [this, fn = std::move(fn)](Exports& exports, Waiters::Done done) mutable {
           const Device device = exports.FindDevice(id);
           if (device == nullptr) return done(exports.NotAttached(name));
@@ -307,7 +335,7 @@ struct ClientServer::Volume::Shared {
     });
   }
 
-  Impl& client;
+  ClientReactor& owner;
   const std::string name;  // when it was opened; another volume may have it now
   const VolumeId id;
   std::atomic<uint64_t> size_bytes = 0;  // when it was last asked for
@@ -315,11 +343,12 @@ struct ClientServer::Volume::Shared {
 
 absl::StatusOr<ClientServer::Volume> ClientServer::Open(const std::string& name) {
   VolumeId id;
-  SP_RETURN_IF_ERROR(impl_->AwaitExports([&](Exports& exports, Waiters::Done done) {
+  ClientReactor& owner = impl_->reactors().Find(name);
+  SP_RETURN_IF_ERROR(owner.AwaitExports([&](Exports& exports, Waiters::Done done) {
     id = exports.FindVolume(name);
     done(id == VolumeId() ? exports.NotAttached(name) : absl::OkStatus());
   }));
-  auto shared = std::make_shared<Volume::Shared>(*impl_, name, id);
+  auto shared = std::make_shared<Volume::Shared>(owner, name, id);
   SP_RETURN_IF_ERROR(shared->LookUpSize());
   return Volume(std::move(shared));
 }

@@ -60,6 +60,10 @@ struct ClientServerOptions {
   // A directory that gets a vhost-user-blk socket for each attached volume, named by its global id
   // (docs/integrations/qemu.md). The first guest installs a SIGBUS handler. Empty: disabled.
   std::string vhost = "";
+  // Threads that carry data, up to 16; 0: as many as the allowed cores justify. From feature level
+  // 4 volumes are spread over them. A Device then belongs to the reactor on which WithDevice or
+  // AwaitDevice gave it, while Post and Run use the first. `leased` and `iscsi` allow only one.
+  uint32_t reactors = 1;
 };
 
 class ClientServer {

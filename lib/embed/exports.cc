@@ -123,11 +123,26 @@ void Exports::AwaitDevice(const std::string& name, Duration timeout, Waiters::Do
     if (options_.leased && refused_finally_) return absl::PermissionDeniedError(refusal_);
     return std::nullopt;
   };
-  auto late = [this, name] {
-    return absl::StrCat("volume ", name, " is not ready yet on client ", id().value(),
-                        "; see volume status");
-  };
+  auto late = [this, name] { return NotReady(name); };
   waiters_.Add(timeout, std::move(look), std::move(late), std::move(done));
+}
+
+void Exports::AwaitAssigned(const std::string& name, Duration timeout, Waiters::Done done) {
+  auto look = [this, name]() -> std::optional<absl::Status> {
+    if (FindDevice(name) != nullptr || IsElsewhere(name)) return absl::OkStatus();
+    return std::nullopt;
+  };
+  auto late = [this, name] { return NotReady(name); };
+  waiters_.Add(timeout, std::move(look), std::move(late), std::move(done));
+}
+
+std::string Exports::NotReady(const std::string& name) const {
+  return absl::StrCat("volume ", name, " is not ready yet on client ", id().value(),
+                      "; see volume status");
+}
+
+bool Exports::IsElsewhere(std::string_view name) {
+  return server_.router() != nullptr && server_.router()->IsElsewhere(name);
 }
 
 absl::StatusOr<block::BlockDevice*> Exports::Find(std::string_view name) {
@@ -142,6 +157,7 @@ absl::Status Exports::NotAttached(std::string_view name) const {
 
 std::vector<std::string> Exports::List() {
   std::vector<std::string> names;
+  if (server_.router() != nullptr) names = server_.router()->ListElsewhere();
   for (const auto& [id, exported] : volumes_) {
     if (!exported.leaving) names.push_back(exported.volume->name());
   }
@@ -189,7 +205,15 @@ void Exports::OnReconnect(client::Volume& volume) {
 }
 
 void Exports::OnAttachments(const std::set<std::string>& global_ids) {
+  if (!std::exchange(knows_attachments_, true) && devices_.has_value()) {
+    // Every reactor has found all devices of the previous process.
+    for (const kernel::Devices::Present& left : devices_->List()) {
+      const std::string& id = left.global_id;
+      if (!global_ids.contains(id) && IsElsewhere("~" + id)) devices_->Disown(id);
+    }
+  }
   if (devices_.has_value()) devices_->Follow(global_ids);
+  waiters_.Check();
 }
 
 bool Exports::IsLeft(const std::string& global_id) {

@@ -50,6 +50,8 @@ class Exports final : public client::ClientEvents, public nbd::ExportDirectory {
   // As those of ClientServer.
   void AwaitRegistered(Duration timeout, Waiters::Done done);
   void AwaitDevice(const std::string& name, Duration timeout, Waiters::Done done);
+  // On the first of several reactors: until the volume is here, or is known to be on another.
+  void AwaitAssigned(const std::string& name, Duration timeout, Waiters::Done done);
 
   // nbd::ExportDirectory
   absl::StatusOr<block::BlockDevice*> Find(std::string_view name) override;
@@ -76,6 +78,8 @@ class Exports final : public client::ClientEvents, public nbd::ExportDirectory {
     bool leaving = false;  // its detach goes on: nothing new is started
   };
 
+  bool IsElsewhere(std::string_view name);
+  std::string NotReady(const std::string& name) const;
   void EndVolumes();
 
   const ClientServerOptions& options_;
@@ -86,6 +90,7 @@ class Exports final : public client::ClientEvents, public nbd::ExportDirectory {
   Waiters waiters_;
   std::map<VolumeId, Exported> volumes_;
   std::optional<kernel::Devices> devices_;
+  bool knows_attachments_ = false;
   bool registered_ = false;
   std::string refusal_;  // the last one
   bool refused_finally_ = false;

@@ -283,6 +283,24 @@ TEST_F(ExportsWithDevicesTest, AVolumeIsThereOnceItsDeviceIs) {
   EXPECT_EQ(LastReady(1).device(), "nbd://test:10809/db2");
 }
 
+TEST_F(ExportsTest, LeftDevicesOfOtherReactorsAreNotRemoved) {
+  struct Others final : nbd::Router {
+    bool IsElsewhere(std::string_view name) override { return name != "~detached"; }
+    void Forward(const std::string&, nbd::Handover) override {}
+    std::vector<std::string> ListElsewhere() override { return {}; }
+  } others;
+  nodes_of_kernel_ = {{"mine", {}}, {"theirs", {}}, {"detached", {}}};
+  Exports exports(options_, reactor_, pool_, &driver_);
+  exports.server().Join(others, "test:10809");
+  exports.OnAttachments({"mine"});
+  reactor_.AdvanceBy(Duration::Seconds(2));
+  EXPECT_TRUE(exports.IsLeft("mine"));
+  EXPECT_EQ(nodes_of_kernel_, (kernel::Nodes{{"mine", {}}, {"theirs", {}}}));
+  exports.OnAttachments({});
+  reactor_.AdvanceBy(Duration::Seconds(2));
+  EXPECT_EQ(nodes_of_kernel_, (kernel::Nodes{{"theirs", {}}}));
+}
+
 TEST_F(ExportsWithDevicesTest, AMountedVolumeIsDetachedByForceOnly) {
   Tell({{1, "db1", kMib}});
   Settle();

@@ -21,9 +21,12 @@ wait_for() {
 }
 now_ms() { awk '{ print int($1 * 1000) }' /proc/uptime; }
 
+# Each start has another number of reactors, so devices change their threads.
+reactors=1
 start_client() {
+  reactors=$((reactors % 3 + 1))
   storpool_client --id=1 --cluster=/tmp/metadata/cluster --nbd=127.0.0.1:10809 --devices=$devices \
-    >>/tmp/client.log 2>&1 &
+    --reactors=$reactors >>/tmp/client.log 2>&1 &
   client=$!
 }
 start_node() {
@@ -95,6 +98,7 @@ for _ in 1 2 3 4 5 6 7 8 9 10; do
   start_client
   pause client
 done
+grep -q 'is attached, .* reactor 2' /tmp/client.log || fail "the volumes are not spread"
 killed=$(now_ms)
 kill -9 $node
 wait $node 2>/dev/null

@@ -46,6 +46,9 @@ class Devices final : private Driver::Events {
   // The volumes that are attached to this client: devices of others end, whoever has them open.
   // Called whenever volumes may have grown, too.
   void Follow(const std::set<std::string>& attached);
+  // Leaves the device that a former life has left of this volume to another reactor. Only before
+  // the volume is offered and before the first Follow.
+  void Disown(const std::string& global_id) { entries_.erase(global_id); }
   // There is a device of this volume; a former life of this client may have left it.
   bool Has(const std::string& global_id) const;
 
