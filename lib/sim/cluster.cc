@@ -55,6 +55,7 @@ Cluster::Cluster(ClusterOptions options)
         if (added_loads_.contains(volume)) return &added_loads_.at(volume);
         return clones_ ? clones_->UserOf(volume) : nullptr;
       }) {
+  site_.client_reactors = options_.client_reactors;
   if (options_.scrubs) site_.scrub_every = Duration::Seconds(10);
   if (options_.small_indexes) {
     site_.index_limits = {.memory_table_bytes = 8192,
@@ -234,6 +235,7 @@ void Cluster::SetSlowness(const std::string& a, const std::string& b, int factor
 }
 
 void Cluster::Heal() {
+  client_.EndStalls();
   slowness_.clear();
   network_.ClearFaults();
   metadata_.StandStill(false);

@@ -66,6 +66,7 @@ void Nemesis::RunFor(Duration time, DiskTrouble* trouble, const std::function<vo
 void Nemesis::Strike() {
   if (more_kinds_ && random_.OneIn(1, 10)) return FailLinksOfHost();
   if (more_kinds_ && cluster_.options().metadata_daemons > 1 && random_.OneIn(1, 6)) SlowStore();
+  if (cluster_.options().client_reactors > 1 && random_.OneIn(1, 6)) StallClientReactor();
   if (cluster_.options().guests && random_.OneIn(1, 4)) return PauseMachine();
   if (!cluster_.more_clients().empty() && random_.OneIn(1, 3)) return TroubleMoreClients();
   if (cluster_.options().metadata_daemons > 1 && random_.OneIn(1, 5)) return TroubleDaemon();
@@ -117,6 +118,11 @@ void Nemesis::KillClient() {
   Later(Between(5, 2000), [&client] {
     if (!client.running()) client.Start();
   });
+}
+
+void Nemesis::StallClientReactor() {
+  const size_t reactor = random_.Below(cluster_.options().client_reactors);
+  cluster_.client().Stall(reactor, Between(5, 3000));
 }
 
 void Nemesis::SitePower() {

@@ -43,6 +43,7 @@ class Nemesis {
   void KillNode(bool power);
   void KillMetadata();
   void KillClient();
+  void StallClientReactor();
   void SitePower();
   void Partition();
   void CutOffMetadata();

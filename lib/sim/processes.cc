@@ -1,5 +1,6 @@
 #include "lib/sim/processes.h"
 
+#include <deque>
 #include <map>
 #include <optional>
 #include <utility>
@@ -8,6 +9,7 @@
 #include "lib/base/check.h"
 #include "lib/base/crc32c.h"
 #include "lib/chunkstore/chunk_store.h"
+#include "lib/client/reactor_group.h"
 #include "lib/frontends/iscsi/controller/controller.h"
 #include "lib/sim/wire_tap.h"
 
@@ -187,37 +189,14 @@ void SimNode::Crash(bool power_lost) {
 
 // ---- Client -----------------------------------------------------------------------------------
 
-struct SimClient::Life final : client::ClientEvents {
-  Life(Site& site, ClientId id, const std::string& host, const UserOf& user_of)
+// One reactor of a client, and the users of its volumes.
+struct SimClient::Part final : client::ClientEvents {
+  Part(Site& site, const std::string& host, const UserOf& user_of)
       : user_of(user_of),
         reactor(site.world.MakeReactor()),
         entropy(site.world.random().Fork()),
         log(site.log, host),
-        network(MakeTappedNetwork(site, *reactor, host)),
-        metadata(site, host, *reactor),
-        portals(site.lan, *reactor, host),
-        controller(
-            {.id = id,
-             .cluster_uuid = {site.cluster.begin(), site.cluster.end()},
-             .reactor = *reactor,
-             .pool = pool,
-             .network = portals,
-             .addresses = portals,
-             .entropy = entropy,
-             .log = log,
-             .refusals = log,
-             .send = [this](const FromController& message) { return client.Send(message); }}),
-        // An id above the configured ones only names the host: metadata leases the real one.
-        client({.id = id.value() > kClientIdMax ? ClientId() : id,
-                .name = host,
-                .cluster = site.cluster,
-                .secret = site.secret,
-                .nbd_address = "",
-                .version = "",
-                .leased = id.value() > kClientIdMax},
-               *reactor, *network, entropy, log, pool, metadata, *this) {
-    client.set_controller(&controller);
-  }
+        network(MakeTappedNetwork(site, *reactor, host)) {}
 
   void OnAttached(client::Volume& volume, block::BlockDevice&) override {
     if (ClientUser* user = user_of(volume.name())) {
@@ -251,10 +230,53 @@ struct SimClient::Life final : client::ClientEvents {
   SeededEntropy entropy;
   ProcessLog log;
   std::unique_ptr<env::Network> network;
+};
+
+struct SimClient::Life {
+  Life(Site& site, ClientId id, const std::string& host, const UserOf& user_of)
+      : first(parts.emplace_back(site, host, user_of)),
+        metadata(site, host, *first.reactor),
+        portals(site.lan, *first.reactor, host),
+        controller(
+            {.id = id,
+             .cluster_uuid = {site.cluster.begin(), site.cluster.end()},
+             .reactor = *first.reactor,
+             .pool = first.pool,
+             .network = portals,
+             .addresses = portals,
+             .entropy = first.entropy,
+             .log = first.log,
+             .refusals = first.log,
+             .send = [this](const FromController& message) { return clients[0].Send(message); }}) {
+    std::vector<env::Reactor*> reactors = {first.reactor.get()};
+    while (parts.size() < site.client_reactors) {
+      reactors.push_back(parts.emplace_back(site, host, user_of).reactor.get());
+    }
+    if (parts.size() > 1) group.emplace(reactors, metadata, Incarnation(first.entropy.Next()));
+    // An id above the configured ones only names the host: metadata leases the real one.
+    const client::ClientOptions options{.id = id.value() > kClientIdMax ? ClientId() : id,
+                                        .name = host,
+                                        .cluster = site.cluster,
+                                        .secret = site.secret,
+                                        .nbd_address = "",
+                                        .version = "",
+                                        .leased = id.value() > kClientIdMax};
+    for (size_t i = 0; i < parts.size(); ++i) {
+      Part& part = parts[i];
+      clients.emplace_back(group ? group->OptionsOf(i, options) : options, *part.reactor,
+                           *part.network, part.entropy, part.log, part.pool,
+                           group ? group->LinkOf(i) : metadata, part);
+    }
+    clients[0].set_controller(&controller);
+  }
+
+  std::deque<Part> parts;
+  Part& first;
   SimLink metadata;
   PortalLan::Machine portals;
   controller::Controller controller;
-  client::Client client;
+  std::optional<client::ReactorGroup> group;
+  std::deque<client::Client> clients;  // one for each part
 };
 
 SimClient::SimClient(Site& site, ClientId id, UserOf user_of)
@@ -275,17 +297,38 @@ void SimClient::Start() {
   SP_CHECK(life_ == nullptr);
   site_.log.Add(host_, "starts");
   life_ = std::make_unique<Life>(site_, id_, host_, user_of_);
-  life_->client.Start();
+  for (size_t i = life_->clients.size(); i-- > 0;) life_->clients[i].Start();
 }
 
 void SimClient::StandStill(bool still) {
-  if (life_ != nullptr) site_.PauseMachine(host_, *life_->reactor, still);
+  if (life_ == nullptr) return;
+  for (Part& part : life_->parts) site_.PauseMachine(host_, *part.reactor, still);
+}
+
+void SimClient::Stall(size_t reactor, Duration time) {
+  if (life_ == nullptr) return;
+  site_.log.Add(host_, absl::StrCat("reactor ", reactor, " stalls for ", time.millis(), " ms"));
+  site_.world.Stall(*life_->parts[reactor].reactor, time);
+}
+
+void SimClient::EndStalls() {
+  if (life_ == nullptr) return;
+  for (Part& part : life_->parts) site_.world.Stall(*part.reactor, Duration());
+}
+
+std::optional<size_t> SimClient::ReactorOf(const std::string& volume) {
+  for (size_t i = 0; life_ != nullptr && i < life_->clients.size(); ++i) {
+    if (life_->clients[i].FindVolume(volume) != nullptr) return i;
+  }
+  return std::nullopt;
 }
 
 void SimClient::Crash() {
   if (life_ == nullptr) return;
   site_.log.Add(host_, "is killed");
-  for (const auto& [name, user] : life_->users) user->OnVolumeGone();
+  for (const Part& part : life_->parts) {
+    for (const auto& [name, user] : part.users) user->OnVolumeGone();
+  }
   life_.reset();
 }
 

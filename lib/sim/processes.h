@@ -8,6 +8,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -106,9 +107,15 @@ class SimClient {
   void Crash();
   // As a node's.
   void StandStill(bool still);
+  // One reactor gets no turn for `time`.
+  void Stall(size_t reactor, Duration time);
+  void EndStalls();
+  // None: the volume cannot be used here.
+  std::optional<size_t> ReactorOf(const std::string& volume);
   bool running() const { return life_ != nullptr; }
 
  private:
+  struct Part;
   struct Life;
   Site& site_;
   const ClientId id_;

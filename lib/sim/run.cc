@@ -55,6 +55,7 @@ ClusterOptions OptionsOf(const RunOptions& options) {
   cluster.group = cluster.snapshots && options.seed % 2 == 0;
   cluster.apart = cluster.group && options.seed % 4 == 0;
   cluster.clones = MakesClones(options.seed);
+  if (!options.fresh) cluster.client_reactors = ClientReactors(options.seed);
   cluster.guests = HasGuests(options.seed);
   cluster.scrubs = HasScrubs(options.seed);
   cluster.small_indexes = HasSmallIndexes(options.seed);

@@ -98,6 +98,9 @@ inline bool HasRollbacks(uint64_t seed) {
 // A seventh of all seeds have several metadata daemons, which share a log.
 inline int MetadataDaemons(uint64_t seed) { return seed % 7 == 6 ? 3 : 1; }
 
+// In two thirds of the aged clusters, clients have several reactors.
+inline size_t ClientReactors(uint64_t seed) { return 1 + seed % 29 % 3; }
+
 // In four of seventeen seeds an incident (incident.h) comes before the other faults.
 inline bool HasIncident(uint64_t seed) { return seed % 17 % 4 == 3; }
 
