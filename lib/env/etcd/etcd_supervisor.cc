@@ -174,7 +174,7 @@ void EtcdSupervisor::Take(EtcdStep step, const EtcdMember& answered) {
     case EtcdStep::kNone:
       break;
     case EtcdStep::kReplace:
-      return Replace(answered);
+      return view_.is_broken ? Replace(answered) : ReplaceIfSilent(answered);
     case EtcdStep::kAdd:
       return Add(answered);
     case EtcdStep::kRun:
@@ -195,6 +195,22 @@ void EtcdSupervisor::Take(EtcdStep step, const EtcdMember& answered) {
       break;
   }
   look_.StartIn(view_.enters ? kLookSoon : kLookEvery);
+}
+
+// Another member is listed at this one's address. It may be lost, or it may still run there.
+void EtcdSupervisor::ReplaceIfSilent(const EtcdMember& answered) {
+  const auto refuse = [this](const std::string& why) {
+    SetError(absl::StrCat("another etcd member has its address, and is not replaced: ", why,
+                          "; delete this daemon's directory, and join with another address"));
+    look_.StartIn(kLookEvery);
+  };
+  if (const absl::Status free = CheckCanListen(options_.kept.peer_address); !free.ok())
+    return refuse(std::string(free.message()));
+  questions_.Ask<etcd::MemberListResponse>(
+      asked_.front(), "Cluster/MemberList", etcd::MemberListRequest(),
+      [this, answered, refuse](const grpc::Status& status, const etcd::MemberListResponse&) {
+        status.ok() ? refuse("it answers") : Replace(answered);
+      });
 }
 
 void EtcdSupervisor::Replace(const EtcdMember& answered) {

@@ -74,6 +74,7 @@ class EtcdSupervisor {
   absl::Status CheckHost() const;
   // Each of these schedules the next look. `answered` has listed the members.
   void Take(EtcdStep step, const EtcdMember& answered);
+  void ReplaceIfSilent(const EtcdMember& answered);
   void Replace(const EtcdMember& answered);
   void Add(const EtcdMember& answered);
   void OnChanged(const grpc::Status& status);
