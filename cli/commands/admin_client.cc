@@ -96,6 +96,13 @@ ApiError ApiErrorOf(const absl::Status& status) {
   return error;
 }
 
+absl::Status BusyError(const std::string& text) {
+  ApiError error;
+  error.set_name("busy");
+  error.set_descr(text);
+  return FromApiError(error, grpc::StatusCode::FAILED_PRECONDITION);
+}
+
 absl::Status AdminClient::Ask(const google::protobuf::Message& request, bool only_once,
                               int64_t timeout_seconds, google::protobuf::Message& answer) {
   return Try({request.GetDescriptor()->name(), timeout_seconds, only_once},
@@ -154,6 +161,11 @@ AdminClient::Attempt AdminClient::TryAt(const std::string& address, Duration lim
       sent ? send(**channel, context)
            : grpc::Status(grpc::StatusCode::UNAVAILABLE,
                           channel.ok() ? "no connection" : std::string(channel.status().message()));
+  if (status.ok() && on_addresses_) {
+    const std::string all =
+        rpc::HeaderOf(context.GetServerTrailingMetadata(), rpc::kAddressesHeader);
+    if (!all.empty()) addresses_ = on_addresses_(absl::StrCat(address, " ", all));
+  }
   if (status.ok()) return {kFinal, absl::OkStatus()};
   const grpc::StatusCode code = status.error_code();
   if (code == grpc::StatusCode::UNAUTHENTICATED) {

@@ -25,6 +25,8 @@ namespace storpool::cli {
 
 // The ApiError that a status carries, or one made from its code.
 ApiError ApiErrorOf(const absl::Status& status);
+// A `busy` that is not transient.
+absl::Status BusyError(const std::string& text);
 
 // Requests that are no longer the same when they come again: their answer lost, they are not sent
 // once more, for the change may have been made. What is made or taken away by its name is one of
@@ -40,6 +42,7 @@ inline bool OnlyOnce(const VolumeUpdateRequest& request) { return request.size_a
 inline bool OnlyOnce(const VolumeRevertRequest&) { return true; }
 inline bool OnlyOnce(const MetadataRemoveRequest&) { return true; }
 inline bool OnlyOnce(const MetadataJoinRequest&) { return true; }
+inline bool OnlyOnce(const ClusterShutdownRequest&) { return true; }
 // One with a name is made once, and with it all others of the request.
 inline bool OnlyOnce(const SnapshotCreateRequest& request) {
   return std::ranges::all_of(request.volumes(), [](const auto& one) { return one.name().empty(); });
@@ -77,6 +80,11 @@ class AdminClient {
     return answer;
   }
 
+  // Gets the address that has answered, then those of all metadata daemons, separated by spaces.
+  // Returns the addresses for later calls.
+  using OnAddresses = std::function<std::vector<std::string>(const std::string& addresses)>;
+  void LearnAddresses(OnAddresses on_addresses) { on_addresses_ = std::move(on_addresses); }
+
   // Gives the pieces of a backup in order, until one is refused.
   absl::Status Backup(const std::function<absl::Status(const std::string& piece)>& on_piece);
 
@@ -100,7 +108,8 @@ class AdminClient {
   Attempt TryAt(const std::string& address, Duration limit, const rpc::Key& key,
                 const Sending& sending, const Send& send, Lock& lock);
 
-  const std::vector<std::string> addresses_;
+  std::vector<std::string> addresses_;
+  OnAddresses on_addresses_;
   const Connect connect_;
   const FindKey find_key_;
 };

@@ -198,7 +198,8 @@ absl::StatusOr<Output> ListAttachments(Session& session, const Arguments&) {
                {.title = "globalId", .spare = 1},
                {"mode"},
                {"status"},
-               {"device"}});
+               {"device"},
+               {.title = "host", .spare = 2}});
   json::Json data = json::Json::array();
   for (const Attachment& attachment : answer->attachments()) {
     data.push_back(json::JsonOf(attachment));
@@ -211,7 +212,7 @@ absl::StatusOr<Output> ListAttachments(Session& session, const Arguments&) {
                   attachment.detaching() ? "detaching"
                   : ready                ? "attached"
                                          : "attaching",
-                  attachment.device()});
+                  attachment.device(), attachment.host()});
   }
   return Output{.data = data, .generation = answer->generation(), .table = table};
 }

@@ -78,8 +78,9 @@ absl::StatusOr<Output> ServiceList(Session& session, const Arguments&) {
                {"ver"},
                {.title = "uptime", .align = Table::Align::kRight, .spare = 2},
                {"disks", Table::Align::kLeft, true},
-               {"name"},
-               {.title = "fault set", .spare = 1}});
+               {.title = "name", .spare = 3},
+               {.title = "fault set", .spare = 1},
+               {"host"}});
   json::Json data = json::Json::array();
   for (const Service& service : answer->services()) {
     data.push_back(json::JsonOf(service));
@@ -87,7 +88,7 @@ absl::StatusOr<Output> ServiceList(Session& session, const Arguments&) {
     table.AddRow(
         {service.kind(), absl::StrCat(service.id()), status, service.address(), service.version(),
          service.up() ? UptimeText(session.world.now_seconds() - service.up_since_seconds()) : "-",
-         absl::StrJoin(service.disks(), " "), service.name(), service.fault_set()});
+         absl::StrJoin(service.disks(), " "), service.name(), service.fault_set(), service.host()});
   }
   return Output{.data = data, .generation = answer->generation(), .table = table};
 }
@@ -145,7 +146,7 @@ std::vector<Command> ClusterCommands() {
                  {"active", "The metadata leader."},
                  {"fault set",
                   "A failure domain, such as a rack: nodes that may fail together. Mirrors are "
-                  "placed in different fault sets. Set it with storpool_node --fault_set."}},
+                  "placed in different fault sets. Set it with host NAME rack."}},
        .run = ServiceList},
       {.pattern = "service node ID forget",
        .summary = "Forget a node that is permanently down",

@@ -10,6 +10,7 @@
 namespace storpool::cli {
 
 std::vector<Command> ClusterCommands();
+std::vector<Command> HostCommands();
 std::vector<Command> HealthCommands();
 std::vector<Command> TopCommands();
 std::vector<Command> MaintenanceCommands();

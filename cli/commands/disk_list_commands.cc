@@ -122,9 +122,10 @@ absl::StatusOr<Output> ListDisks(Session& session, const Arguments&) {
                  {"used", Align::kRight},
                  {"est.free", Align::kRight},
                  {"%", Align::kRight},
-                 {"chains", Align::kRight},
+                 {.title = "chains", .align = Align::kRight, .spare = 1},
                  {"status", Align::kLeft, true},
-                 {"reason", Align::kLeft, false, Table::Shown::kPrograms}},
+                 {"reason", Align::kLeft, false, Table::Shown::kPrograms},
+                 {"host"}},
                 [](const DiskInfo& info) -> std::vector<Cell> {
                   const Disk& disk = info.disk();
                   return {absl::StrCat(disk.id()),
@@ -135,7 +136,8 @@ absl::StatusOr<Output> ListDisks(Session& session, const Arguments&) {
                           UsedPercent(info),
                           absl::StrCat(info.chains()),
                           StateOf(info),
-                          ReasonOf(info)};
+                          ReasonOf(info),
+                          info.host()};
                 });
 }
 
@@ -211,6 +213,7 @@ absl::StatusOr<Output> ShowDisk(Session& session, const Arguments& arguments) {
       .table = Table::Properties({
           {"disk", absl::StrCat(disk.id())},
           {"server", absl::StrCat(disk.node(), " ", it->node_name())},
+          {"host", it->host()},
           {"class", disk.device_class()},
           {"description", disk.description()},
           {"status", StateOf(*it)},

@@ -32,9 +32,10 @@ std::string ExplanationOf(const Finding& finding, int64_t now_seconds) {
       " ago\n  cause:     ", finding.cause(), "\n  ends when: ", finding.ends(), "\n");
   const char* word = "remedy:    ";
   for (const Finding::Remedy& remedy : finding.remedies()) {
+    const std::string host = remedy.host().empty() ? "" : " on " + remedy.host();
     absl::StrAppend(&text, "  ", std::exchange(word, "or:        "),
-                    remedy.machine().empty() ? "" : "at " + remedy.machine() + ", ", remedy.text(),
-                    "\n");
+                    remedy.machine().empty() ? "" : "at " + remedy.machine() + host + ", ",
+                    remedy.text(), "\n");
     for (const std::string& command : remedy.commands())
       absl::StrAppend(&text, "               ", command, "\n");
   }

@@ -2,13 +2,16 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <memory>
 #include <vector>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "lib/control/leader_search.h"
 #include "lib/embed/metadata_folder.h"
 #include "lib/env/tls/certificate_check.h"
+#include "lib/server/config/address_book.h"
 #include "lib/server/listeners/encryption.h"
 
 namespace storpool::cli {
@@ -87,6 +90,17 @@ absl::StatusOr<rpc::Key> KeyThatFits(const AdminClient::Lock& lock, const World&
   return rpc::Key();
 }
 
+// Without a credential the cluster is not known, so nothing is kept for it.
+std::shared_ptr<embed::AddressBook> AddressBookOf(const Options& options, const World& world) {
+  std::string credential = options.cluster.empty() ? world.Setting("STORPOOL_TOKEN") : "";
+  if (credential.empty()) {
+    if (const auto file = ClusterFileOf(options, world); file.ok()) credential = file->secret;
+  }
+  const std::string folder =
+      credential.empty() ? "" : embed::StateFolder(world.Setting("STORPOOL_STATE_FOLDER"));
+  return std::make_shared<embed::AddressBook>(folder, credential, options.metadata);
+}
+
 }  // namespace
 
 AdminClient AdminOf(const Options& options, World& world) {
@@ -100,7 +114,15 @@ AdminClient AdminOf(const Options& options, World& world) {
     key->says = "storpoolctl " + world.user;
     return known = *std::move(key);
   };
-  return {options.metadata, world.connect, find};
+  if (options.names_metadata) return {options.metadata, world.connect, find};  // exactly these
+  const std::shared_ptr<embed::AddressBook> book = AddressBookOf(options, world);
+  AdminClient admin(control::MergeAddresses(book->learned(), options.metadata), world.connect,
+                    find);
+  admin.LearnAddresses([book, &options](const std::string& addresses) {
+    book->Keep(embed::ParseAddressList(addresses));
+    return control::MergeAddresses(book->learned(), options.metadata);
+  });
+  return admin;
 }
 
 absl::StatusOr<embed::ClusterFile> ClusterFileOf(const Options& options, const World& world) {

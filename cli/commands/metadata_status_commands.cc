@@ -29,7 +29,8 @@ json::Json JsonOf(const Daemon& daemon) {
   return {{"name", daemon.name()},
           {"address", daemon.address()},
           {"status", StatusOf(daemon)},
-          {"commandsBehind", daemon.commands_behind()}};
+          {"commandsBehind", daemon.commands_behind()},
+          {"host", daemon.host()}};
 }
 
 json::Json JsonOf(const EtcdMember& member) {
@@ -63,15 +64,17 @@ Table TableOf(const MetadataStatusAnswer& answer) {
                {"database", Table::Align::kRight},
                {.title = "quota", .align = Table::Align::kRight, .spare = 1},
                {"alarms", Table::Align::kLeft, true},
-               {.title = "name", .spare = 2}});
+               {.title = "name", .spare = 2},
+               {"host"}});
   for (const Daemon& daemon : answer.daemons()) {
     table.AddRow({"metadata", daemon.address(), StatusOf(daemon),
-                  absl::StrCat(daemon.commands_behind()), "", "", "", "", daemon.name()});
+                  absl::StrCat(daemon.commands_behind()), "", "", "", "", daemon.name(),
+                  daemon.host()});
   }
   for (const EtcdMember& member : answer.etcd()) {
     table.AddRow({"etcd", member.address(), StatusOf(member), "", member.version(),
                   SizeCell(member.database_bytes()), SizeCell(member.quota_bytes()),
-                  absl::StrJoin(member.alarms(), " "), member.name()});
+                  absl::StrJoin(member.alarms(), " "), member.name(), ""});
   }
   return table;
 }

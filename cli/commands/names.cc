@@ -55,6 +55,14 @@ std::vector<std::string> ClientNames(AdminClient& admin) {
   return names;
 }
 
+std::vector<std::string> HostNames(AdminClient& admin) {
+  std::vector<std::string> names;
+  const absl::StatusOr<HostListAnswer> answer = admin.Call(HostListRequest(), kNamesSeconds);
+  if (!answer.ok()) return names;
+  for (const HostInfo& info : answer->hosts()) names.push_back(info.host().name());
+  return names;
+}
+
 }  // namespace
 
 NameSource NamesOf(AdminClient& admin) {
@@ -72,6 +80,8 @@ NameSource NamesOf(AdminClient& admin) {
         return GroupNames(admin);
       case Names::kDisks:
         return DiskNames(admin);
+      case Names::kHosts:
+        return HostNames(admin);
       case Names::kClients:
         return ClientNames(admin);
     }

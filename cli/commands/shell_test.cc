@@ -64,6 +64,8 @@ std::vector<std::string> SomeNames(Names names) {
       return {"hdd", "ssd"};
     case Names::kDisks:
       return {"101", "201"};
+    case Names::kHosts:
+      return {"host1"};
     case Names::kClients:
       return {"1", "12"};
   }

@@ -34,18 +34,18 @@ std::vector<Topic> MonitoringTopics() {
 std::vector<Topic> DataTopics() {
   return {
       {{"drain", "decommission", "evacuate"},
-       "A soft eject drains a disk without reducing redundancy. To decommission a node, drain, "
-       "remove and forget each of its disks, then stop the node and forget it.",
-       {"disk ID softEject [WHAT]", "relocator status", "disk ID remove", "disk ID forget",
-        "service node ID forget"}},
+       "A soft eject drains a disk without reducing redundancy. Removing a host drains "
+       "all its disks, hands over its metadata role, and forgets it.",
+       {"host NAME remove", "disk ID softEject [WHAT]", "relocator status", "disk ID remove",
+        "disk ID forget", "service node ID forget"}},
       {{"rebalance", "balance", "backfill"},
        "The relocator rebalances data automatically when the disks of a placement group change.",
        {"relocator status", "relocator disks", "relocator on", "relocator off",
         "mgmtConfig backgroundLimit RATE"}},
-      {{"failure domain", "rack", "fault set"},
-       "Give the nodes of a rack the same fault set (failure domain) with storpool_node "
-       "--fault_set=NAME. Mirrors are placed in different fault sets.",
-       {"service list", "volume NAME describe"}},
+      {{"failure domain", "racks", "fault set"},
+       "A host's rack is the fault set (failure domain) of its nodes, and overrides storpool_node "
+       "--fault_set. Mirrors are placed in different fault sets.",
+       {"host NAME rack RACK", "host list", "volume NAME describe"}},
       {{"rollback", "roll back"},
        "To roll a volume back, detach it and revert it to a snapshot. If metadata itself went back "
        "to an older state, run explain.",
@@ -80,10 +80,11 @@ std::vector<Topic> ClusterTopics() {
       {{"requirements", "firewall", "ports"},
        "Run doctor on each machine to check its settings and that it can reach the nodes' ports.",
        {"doctor", "service list"}},
-      {{"shutdown", "reboot"},
-       "Put a node into maintenance before you stop it with systemctl. To shut down the whole "
-       "cluster, see docs/operations/shutdown.md.",
-       {"maintenance set node ID", "maintenance check node ID", "maintenance complete node ID"}},
+      {{"reboot", "shut down"},
+       "Put a node into maintenance before you stop it with systemctl. One command stops the "
+       "whole cluster.",
+       {"cluster shutdown", "maintenance set node ID", "maintenance check node ID",
+        "maintenance complete node ID"}},
       {{"upgrade", "feature level"},
        "Upgrade one machine at a time, then raise the feature level.",
        {"metadata level", "maintenance check node ID", "metadata level raise"}},

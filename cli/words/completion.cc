@@ -19,7 +19,7 @@ std::optional<Names> NamesBehind(std::string_view before, std::string_view place
     std::string_view placeholder;
     Names names;
   };
-  static constexpr std::array<Rule, 17> kRules = {{
+  static constexpr std::array<Rule, 18> kRules = {{
       {"volume", "NAME", Names::kVolumes},
       {"groupSnapshot", "VOLUME", Names::kVolumes},
       {"baseOn", "VOLUME", Names::kVolumes},
@@ -32,6 +32,7 @@ std::optional<Names> NamesBehind(std::string_view before, std::string_view place
       {"placeAll", "GROUP", Names::kPlacementGroups},
       {"placeHead", "GROUP", Names::kPlacementGroups},
       {"placeTail", "GROUP", Names::kPlacementGroups},
+      {"host", "NAME", Names::kHosts},
       {"disk", "ID", Names::kDisks},
       {"addDisk", "ID", Names::kDisks},
       {"rmDisk", "ID", Names::kDisks},

@@ -20,6 +20,7 @@ enum class Names {
   kPlacementGroups,
   kDisks,
   kClients,
+  kHosts,
 };
 
 // Asks the cluster; nothing if it does not answer at once.

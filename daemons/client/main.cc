@@ -7,6 +7,7 @@
 #include "lib/embed/client_server.h"
 #include "lib/embed/local/local_listener.h"
 #include "lib/env/posix/file_log.h"
+#include "lib/server/config/address_book.h"
 #include "lib/server/listeners/encryption.h"
 #include "lib/server/listeners/metrics_listener.h"
 #include "lib/server/process/program.h"
@@ -14,6 +15,10 @@
 
 ABSL_FLAG(std::string, id, "", "id of this client, 1..4095; unique among running clients");
 ABSL_FLAG(std::string, name, "", "display name of this client");
+ABSL_FLAG(std::string, host, "", "name of this host in the cluster; default: its hostname");
+ABSL_FLAG(std::string, state_folder, "",
+          "directory that keeps the addresses learned from metadata; default: /var/lib/storpool if "
+          "writable, else ~/.local/state/storpool");
 ABSL_FLAG(std::string, cluster, "", "cluster file, created by 'storpoolctl metadata init'");
 ABSL_FLAG(std::string, metadata, std::string(storpool::embed::kMetadataAddress),
           "address of the metadata daemon, HOST:PORT[,HOST:PORT...]: tried in turn");
@@ -59,6 +64,8 @@ absl::StatusOr<storpool::embed::ClientServerOptions> Options() {
   if (!id.ok()) return id.status();
   options.id = storpool::ClientId(*id);
   options.name = absl::GetFlag(FLAGS_name);
+  options.host = absl::GetFlag(FLAGS_host);
+  options.state_folder = storpool::embed::StateFolder(absl::GetFlag(FLAGS_state_folder));
   SP_RETURN_IF_ERROR(
       storpool::embed::CheckGiven(absl::GetFlag(FLAGS_cluster), kProgram, "--cluster=FILE"));
   auto cluster = storpool::embed::LoadClusterFile(absl::GetFlag(FLAGS_cluster));
@@ -92,6 +99,7 @@ int main(int argc, char** argv) {
   auto options = Options();
   if (!options.ok()) return StartFailed(kProgram, options.status());
   options->log = log.get();
+  options->on_stop = storpool::embed::Ending::Stop;
   options->on_refused = [&](std::string_view reason) {
     ending.Fail(absl::StrCat(kProgram, ": metadata refuses client ", options->id.value(), ": ",
                              std::string(reason)));

@@ -12,6 +12,7 @@ ABSL_FLAG(std::string, folder, "", "metadata directory, created by 'storpoolctl 
 ABSL_FLAG(std::string, listen, std::string(storpool::embed::kMetadataAddress),
           "address that nodes, clients and storpoolctl connect to; an older cluster requires no "
           "authentication until 'access lock'; port 0: any");
+ABSL_FLAG(std::string, host, "", "name of this host in the cluster; default: its hostname");
 ABSL_FLAG(std::string, names, "",
           "HOST[,HOST...]: extra names for this daemon's certificate, in addition to the name and "
           "addresses of this machine");
@@ -74,6 +75,8 @@ int main(int argc, char** argv) {
       .key = absl::GetFlag(FLAGS_key),
       .names = storpool::embed::SplitPaths(absl::GetFlag(FLAGS_names)),
       .metrics = absl::GetFlag(FLAGS_metrics),
+      .host = absl::GetFlag(FLAGS_host),
+      .on_stop = storpool::embed::Ending::Stop,
   };
   const bool http_by_default = options.http.empty();
   if (http_by_default) options.http = kHttpAddress;

@@ -7,6 +7,7 @@
 #include "lib/base/size.h"
 #include "lib/embed/node_server.h"
 #include "lib/env/posix/file_log.h"
+#include "lib/server/config/address_book.h"
 #include "lib/server/listeners/encryption.h"
 #include "lib/server/listeners/metrics_listener.h"
 #include "lib/server/process/program.h"
@@ -16,6 +17,10 @@ ABSL_FLAG(std::string, name, "", "display name of this node");
 ABSL_FLAG(std::string, fault_set, "",
           "this node's fault set (failure domain): a name shared by nodes that may fail together, "
           "such as a rack");
+ABSL_FLAG(std::string, host, "", "name of this host in the cluster; default: its hostname");
+ABSL_FLAG(std::string, state_folder, "",
+          "directory that keeps the addresses learned from metadata; default: /var/lib/storpool if "
+          "writable, else ~/.local/state/storpool");
 ABSL_FLAG(std::string, cluster, "", "cluster file, created by 'storpoolctl metadata init'");
 ABSL_FLAG(std::string, metadata, std::string(storpool::embed::kMetadataAddress),
           "address of the metadata daemon, HOST:PORT[,HOST:PORT...]: tried in turn");
@@ -65,6 +70,8 @@ absl::StatusOr<storpool::embed::NodeServerOptions> Options() {
   if (!id.ok()) return id.status();
   options.id = storpool::NodeId(*id);
   options.name = absl::GetFlag(FLAGS_name);
+  options.host = absl::GetFlag(FLAGS_host);
+  options.state_folder = storpool::embed::StateFolder(absl::GetFlag(FLAGS_state_folder));
   options.fault_set = absl::GetFlag(FLAGS_fault_set);
   SP_RETURN_IF_ERROR(
       storpool::embed::CheckGiven(absl::GetFlag(FLAGS_cluster), kProgram, "--cluster=FILE"));
@@ -108,6 +115,7 @@ int main(int argc, char** argv) {
   auto options = Options();
   if (!options.ok()) return StartFailed(kProgram, options.status());
   options->log = log.get();
+  options->on_stop = storpool::embed::Ending::Stop;
   options->on_refused = [&](std::string_view reason) {
     ending.Fail(absl::StrCat(kProgram, ": metadata refuses node ", options->id.value(), ": ",
                              std::string(reason)));

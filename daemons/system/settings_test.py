@@ -9,7 +9,8 @@ import unittest
 
 CONF = "daemons/system/storpool.conf"
 PROGRAMS = sys.argv[1:]
-SHARED = ("SP_OURID", "STORPOOL_METADATA", "STORPOOL_AUTHORITY", "STORPOOL_ENCRYPTION")
+SHARED = ("SP_OURID", "STORPOOL_METADATA", "STORPOOL_AUTHORITY", "STORPOOL_ENCRYPTION",
+          "STORPOOL_HOST", "STORPOOL_STATE_FOLDER")
 
 
 def settings_of(program: str) -> dict[str, str]:

@@ -39,6 +39,7 @@ class State;
 
 namespace storpool::health {
 class Findings;
+struct HostsView;
 }  // namespace storpool::health
 
 namespace storpool::api {
@@ -59,6 +60,8 @@ class Admin final : public Commands {
     std::function<std::vector<std::string>()> listener_warnings = nullptr;
     // Fills in the size and free space of the file system that holds its directory.
     std::function<void(MetadataStatusAnswer::Daemon&)> measure_space = nullptr;
+    std::string host = "";
+    uint64_t process = 0;  // as in MetadataStatusAnswer.Daemon
   };
 
   // `leader` and `clock` outlive the Admin.
@@ -68,6 +71,8 @@ class Admin final : public Commands {
 
   // Now and then, so that findings are known from their begin, not from when somebody asks.
   void NoteOnsets();
+  // Once a second: takes the next step for each host that is being removed.
+  void ContinueRemovals();
   MetadataStatusAnswer StatusOfMetadata() const;
 
   void Call(const StatusRequest& request, Done<StatusAnswer> done);
@@ -89,6 +94,12 @@ class Admin final : public Commands {
   void Call(const RecoverStatusRequest& request, Done<RecoverAnswer> done);
   void Call(const RecoverRequest& request, Done<RecoverAnswer> done);
   void Call(const RecoverDiscardRequest& request, Done<ChangeAnswer> done);
+
+  void Call(const HostListRequest& request, Done<HostListAnswer> done);
+  void Call(const HostUpdateRequest& request, Done<ChangeAnswer> done);
+  void Call(const HostRemoveRequest& request, Done<ChangeAnswer> done);
+  void Call(const HostForgetRequest& request, Done<ChangeAnswer> done);
+  void Call(const ClusterShutdownRequest& request, Done<ClusterShutdownAnswer> done);
 
   void Call(const DiskListRequest& request, Done<DiskListAnswer> done);
   void Call(const DiskForgetRequest& request, Done<ChangeAnswer> done);
@@ -183,6 +194,7 @@ class Admin final : public Commands {
  private:
   const metadata::State& state() const;
   const metadata::LiveView& live() const;
+  health::HostsView ViewOfHosts() const;
   health::Findings OfIscsi() const;
   // In the order of `status`.
   health::Findings FindAll(StatusAnswer& answer) const;

@@ -182,6 +182,7 @@ void Admin::Call(const AttachListRequest& request, Done<AttachListAnswer> done) 
     shown = state().Shown(record);
     shown.set_block_device(live().block_device(shown.volume(), shown.client()));
     shown.set_vhost_socket(live().vhost_socket(shown.volume(), shown.client()));
+    shown.set_host(metadata::HostOfClient(state(), live(), shown.client()));
   }
   answer.set_generation(generation());
   done(std::move(answer));

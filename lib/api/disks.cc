@@ -81,6 +81,7 @@ void Admin::Call(const DiskListRequest&, Done<DiskListAnswer> done) {
     }
     if (const Node* node = state().FindNode(record.disk().node())) {
       info->set_node_name(node->name());
+      info->set_host(metadata::HostOfNode(state(), live(), node->id()));
     }
     const DiskDevice* device = live().device(disk);
     *info->mutable_device() = device != nullptr ? *device : record.device();

@@ -17,6 +17,8 @@ MetadataStatusAnswer StatusOfOnlyDaemon(const Admin::Self& self, uint64_t term) 
   answer.set_term(term);
   MetadataStatusAnswer::Daemon& daemon = *answer.add_daemons();
   daemon.set_address(self.address);
+  daemon.set_host(self.host);
+  daemon.set_process(self.process);
   daemon.set_leads(true);
   daemon.set_runs(true);
   if (self.measure_space) self.measure_space(daemon);

@@ -19,6 +19,7 @@ Service Shown(const Node& node, const metadata::State& state, const metadata::Li
   service.set_kind("server");
   service.set_id(node.id());
   service.set_name(node.name());
+  service.set_host(metadata::HostOfNode(state, live, node.id()));
   service.set_fault_set(node.fault_set());
   service.set_up(node.up() && facts.up);
   service.set_address(node.address());
@@ -36,6 +37,7 @@ Service Shown(const metadata::ClientRecord& client, const metadata::LiveView& li
   service.set_kind("client");
   service.set_id(client.id());
   service.set_name(client.name());
+  service.set_host(client.host().empty() ? facts.host : client.host());
   service.set_up(facts.up);
   service.set_address(client.nbd_address());
   service.set_version(facts.version);
@@ -71,6 +73,7 @@ void Admin::Call(const ServiceListRequest&, Done<ServiceListAnswer> done) {
   metadata->set_up(true);
   metadata->set_active(true);
   metadata->set_address(self_.address);
+  metadata->set_host(self_.host);
   metadata->set_version(self_.version);
   metadata->set_up_since_seconds(live().started_seconds());
   const auto add_clock = [this](metadata::PeerKind kind, Service& service) {

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/api/admin.h"
 #include "lib/health/findings.h"
+#include "lib/health/hosts.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/model/cluster_level.h"
@@ -62,22 +63,25 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
   const health::Findings kept = health::OfKeptCopies(leader_);
   causes.Append(kept);
   const health::ChainFindings chains = health::OfChains(leader_, causes, now, answer);
+  const health::HostsView view = ViewOfHosts();
+  const health::Hosts hosts = health::AllHosts(view);
   health::Findings all = health::OfRollback(leader_);  // It explains the others.
   all.Append(chains.dangers);
   all.Append(health::OfStalledResyncs(leader_, now));
   for (const health::Findings& more :
-       {health::OfMetadata(StatusOfMetadata()), nodes, disks, kept, health::OfLostRanges(leader_),
+       {health::OfMetadata(view.metadata), nodes, disks, kept, health::OfLostRanges(leader_),
         chains.others, health::OfClients(leader_, answer), links, OfIscsi(),
         health::OfStarvation(leader_), health::OfCapacity(leader_, answer),
         health::OfMaintenance(leader_, now), health::OfMoves(leader_), health::OfFills(leader_)}) {
     all.Append(more);
   }
   all.Append(health::OfDuplicates(leader_));
+  all.Append(health::OfHostRemovals(hosts));
   if (self_.listener_warnings) all.Append(OfListeners(state(), self_.listener_warnings()));
   all.Append(health::OfRestoration(leader_));
   all.Append(health::OfFaultSets(leader_));
   all.Append(health::OfRequests(leader_, causes, now));  // A symptom comes after its causes.
-  return all;
+  return health::WithHostNames(view, hosts, all);
 }
 
 void Admin::AddFindings(StatusAnswer& answer) {

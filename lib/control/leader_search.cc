@@ -15,6 +15,14 @@ constexpr Duration kConnectMax = Duration::Seconds(5);
 
 }  // namespace
 
+std::vector<std::string> MergeAddresses(std::vector<std::string> learned,
+                                        const std::vector<std::string>& configured) {
+  for (const std::string& address : configured) {
+    if (std::ranges::count(learned, address) == 0) learned.push_back(address);
+  }
+  return learned;
+}
+
 LeaderSearch::LeaderSearch(std::vector<std::string> addresses, Instant now)
     : addresses_(std::move(addresses)), since_(now) {
   SP_CHECK(!addresses_.empty());

@@ -14,6 +14,10 @@
 
 namespace storpool::control {
 
+// `learned`, then those of `configured` that are not among them.
+std::vector<std::string> MergeAddresses(std::vector<std::string> learned,
+                                        const std::vector<std::string>& configured);
+
 class LeaderSearch {
  public:
   struct Try {
@@ -26,6 +30,9 @@ class LeaderSearch {
 
   // `addresses` ("host:port") is not empty.
   LeaderSearch(std::vector<std::string> addresses, Instant now);
+
+  // Likewise not empty. The current round continues.
+  void SetAddresses(std::vector<std::string> addresses) { addresses_ = std::move(addresses); }
 
   // When the last one has failed, does not lead, or is lost.
   Try Next(Instant now);
@@ -45,7 +52,7 @@ class LeaderSearch {
   // Of the list, one that this round has not tried; empty: there is none.
   std::string Untried();
 
-  const std::vector<std::string> addresses_;
+  std::vector<std::string> addresses_;
   size_t next_ = 0;                 // of the list
   std::string named_;               // by the last one
   std::vector<std::string> tried_;  // in this round, the last one behind

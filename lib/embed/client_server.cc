@@ -17,6 +17,7 @@
 #include "lib/frontends/kernel/linux/open_driver.h"
 #include "lib/rpc/control_link.h"
 #include "lib/server/listeners/encryption.h"
+#include "lib/server/listeners/host_link.h"
 #include "lib/server/process/headroom.h"
 #include "lib/server/process/program.h"
 #include "lib/server/process/reactor_count.h"
@@ -86,7 +87,10 @@ class ClientServer::Impl {
       SP_RETURN_IF_ERROR(server.Listen(secured ? *tls_network_ : plain, options_.nbd, secured));
       nbd_address_ = server.address();
     }
-    metadata_ = std::make_unique<rpc::ControlLink>(reactor, *options_.log, options_.metadata, *key);
+    const absl::StatusOr<rpc::LinkOptions> link = LinkOptionsOf(options_);
+    if (!link.ok()) return link.status();
+    metadata_ =
+        std::make_unique<rpc::ControlLink>(reactor, *options_.log, options_.metadata, *key, *link);
     return absl::OkStatus();
   }
 

@@ -64,6 +64,13 @@ struct ClientServerOptions {
   // 4 volumes are spread over them. A Device then belongs to the reactor on which WithDevice or
   // AwaitDevice gave it, while Post and Run use the first. `leased` and `iscsi` allow only one.
   uint32_t reactors = 1;
+  // The name of this machine in the cluster; empty: its hostname.
+  std::string host = "";
+  // A directory that keeps the addresses learned from metadata over a restart; empty: none.
+  std::string state_folder = "";
+  // The cluster is shutting down, or this host was removed: destroy the server, but not from this
+  // call, which comes on its thread. Without it the server takes no such order.
+  std::function<void(std::string_view reason)> on_stop = nullptr;
 };
 
 class ClientServer {

@@ -36,7 +36,8 @@ MetadataListeners::MetadataListeners(const MetadataServerOptions& options, Clust
           thread.reactor(), daemon.peer_router(),
           {authenticator_, [&daemon] { return daemon.state().cluster().locked(); }, refusals_}),
       admin_(thread.reactor(), guarded_, authenticator_,
-             std::bind_front(&api::GuardedCommands::Screen, &guarded_)) {}
+             std::bind_front(&api::GuardedCommands::Screen, &guarded_),
+             [&daemon] { return daemon.addresses(); }) {}
 
 absl::Status MetadataListeners::MakeCertificate(
     const std::optional<env::InterfaceAddress>& floating) {

@@ -11,6 +11,7 @@
 #include "lib/embed/metadata_store.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/rpc/leader_commands.h"
+#include "lib/server/listeners/host_link.h"
 #include "lib/server/listeners/leader_address.h"
 #include "lib/server/membership/metadata_log.h"
 #include "lib/server/metadata_daemon/daemon.h"
@@ -19,6 +20,13 @@
 #include "lib/server/process/reactor_thread.h"
 
 namespace storpool::embed {
+namespace {
+
+constexpr Duration kTickEvery = Duration::Seconds(1);
+// etcd must keep its quorum until the other daemons have read the order to stop, too.
+constexpr int kTicksBeforeStop = 3;
+
+}  // namespace
 
 class MetadataServer::Impl {
  public:
@@ -92,12 +100,36 @@ class MetadataServer::Impl {
 
   void Say(const std::string& text) { options_.log->Log(env::LogLevel::kInfo, "metadata", text); }
 
+  // The log ends for a removed daemon. That is no failure if its whole host is leaving.
+  void OnHalt(const absl::Status& why) {
+    const bool leaves = absl::IsFailedPrecondition(why) && daemon_ && daemon_->IsHostLeaving();
+    if (!leaves || !options_.on_stop) return OnFailure(why);
+    options_.on_stop(std::string(why.message()));
+  }
+
+  void Tick() {
+    if (daemon_->IsOrderedToStop() && ++ticks_since_order_ == kTicksBeforeStop)
+      return options_.on_stop("the cluster is shutting down");
+    daemon_->Tick();
+    tick_->StartIn(kTickEvery);
+  }
+
+  absl::Status Identify(api::Admin::Self& self) {
+    const absl::StatusOr<std::string> host = NameOfHost(options_.host);
+    if (!host.ok()) return host.status();
+    self.host = *host;
+    if (options_.on_stop) self.process = entropy_.Next() | 1;
+    log_->Identify(self.host, self.process);
+    return absl::OkStatus();
+  }
+
   absl::Status MakeDaemon() {
     env::PosixReactor& reactor = thread_.reactor();
     metadata::Daemon::Settings settings;
     // How long snapshots live is remembered by who leads all the time.
     if (log_->group() == nullptr) settings.leader.own_store = &store_->daemon();
     settings.self.version = kVersion;
+    SP_RETURN_IF_ERROR(Identify(settings.self));
     settings.self.group = log_->group();
     settings.self.entropy = &entropy_;
     settings.self.listener_warnings = [this] { return listeners_->Warnings(); };
@@ -149,12 +181,13 @@ class MetadataServer::Impl {
           if (floating_ != nullptr) floating_->GiveUp();
           daemon_->LeadElsewhere(address);
         },
-        on_failure};
+        [this](const absl::Status& why) { OnHalt(why); }};
     auto log = MetadataLog::Open(options_.folder, *store_, options_.listen, reactor, *options_.log,
                                  events);
     if (!log.ok()) return log.status();
     log_ = *std::move(log);
     SP_RETURN_IF_ERROR(MakeDaemon());
+    tick_.emplace(reactor, [this] { Tick(); }).StartIn(kTickEvery);
     if (floating_address_.has_value()) {
       floating_ =
           MakeLeaderAddress(*floating_address_, reactor, log_->log(), *daemon_, *options_.log);
@@ -163,6 +196,7 @@ class MetadataServer::Impl {
   }
 
   void DestroyParts() {
+    tick_.reset();
     floating_.reset();
     daemon_.reset();
     log_.reset();
@@ -179,6 +213,8 @@ class MetadataServer::Impl {
   std::unique_ptr<metadata::Daemon> daemon_;
   std::unique_ptr<env::FloatingAddress> floating_;
   std::unique_ptr<MetadataListeners> listeners_;
+  std::optional<env::Timer> tick_;
+  int ticks_since_order_ = 0;
 };
 
 MetadataServer::MetadataServer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}

@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -35,6 +36,11 @@ struct MetadataServerOptions {
   std::vector<std::string> names = {};
   // For the status page and Prometheus (docs/operations/monitoring.md); empty: none.
   std::string metrics = "";
+  // The name of this machine in the cluster; empty: its hostname.
+  std::string host = "";
+  // The cluster is shutting down, or this host was removed: destroy the server, but not from this
+  // call, which comes on its thread. Without it the server takes no such order.
+  std::function<void(std::string_view reason)> on_stop = nullptr;
 };
 
 class MetadataServer {

@@ -18,6 +18,7 @@
 #include "lib/node/node.h"
 #include "lib/rpc/control_link.h"
 #include "lib/server/listeners/encryption.h"
+#include "lib/server/listeners/host_link.h"
 #include "lib/server/process/cache_memory.h"
 #include "lib/server/process/headroom.h"
 #include "lib/server/process/program.h"
@@ -132,7 +133,10 @@ class NodeServer::Impl {
     options.bay = drives_.get();
     network_ = std::make_unique<env::PosixNetwork>(reactor, options_.log);
     data_network_ = DataNetwork(*network_, options_.cluster, *encryption);
-    metadata_ = std::make_unique<rpc::ControlLink>(reactor, *options_.log, options_.metadata, *key);
+    const absl::StatusOr<rpc::LinkOptions> link = LinkOptionsOf(options_);
+    if (!link.ok()) return link.status();
+    metadata_ =
+        std::make_unique<rpc::ControlLink>(reactor, *options_.log, options_.metadata, *key, *link);
     node_ = std::make_unique<node::Node>(std::move(options), reactor, *data_network_, entropy_,
                                          *options_.log, *metadata_);
     return absl::OkStatus();

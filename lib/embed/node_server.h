@@ -56,6 +56,13 @@ struct NodeServerOptions {
   // with
   // --disk_memory=auto (docs/operations/hardware.md).
   bool adapts_disk_memory = false;
+  // The name of this machine in the cluster; empty: its hostname.
+  std::string host = "";
+  // A directory that keeps the addresses learned from metadata over a restart; empty: none.
+  std::string state_folder = "";
+  // The cluster is shutting down, or this host was removed: destroy the server, but not from this
+  // call, which comes on its thread. Without it the server takes no such order.
+  std::function<void(std::string_view reason)> on_stop = nullptr;
 };
 
 // kInvalidArgument: nobody could be told this address, since it is that of no one machine

@@ -39,6 +39,7 @@ class Findings {
  public:
   FindingDraft Add(Finding::Severity severity, std::string kind, std::string subject,
                    std::string text);
+  void Append(Finding finding) { all_.push_back(std::move(finding)); }
   void Append(const Findings& more) { all_.insert(all_.end(), more.all_.begin(), more.all_.end()); }
   const std::deque<Finding>& all() const { return all_; }
 

@@ -50,9 +50,8 @@ void RemedyByFaultSet(const Table& table, FindingDraft& draft) {
       .Remedy(absl::StrCat("add a disk of another fault set: ", table.replication(),
                            " fault sets with free space are needed"),
               commands)
-      .Remedy(
-          "if a node's fault set is wrong, correct STORPOOL_NODE_FAULT_SET and restart the node",
-          {"storpoolctl service list"});
+      .Remedy("if a host is in the wrong rack, correct that with 'host NAME rack RACK'",
+              {"storpoolctl host list"});
 }
 
 }  // namespace

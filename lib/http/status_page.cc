@@ -45,9 +45,10 @@ Run AskForMetrics() {
     if (!commands.runs_here())
       return finish(Render([] { return Json(metrics::TextOfFollower()); }));
     AskAll<StatusAnswer, ServiceListAnswer, DiskListAnswer, GovernorStatusAnswer,
-           MaintenanceListAnswer, TemplateListAnswer>(
+           MaintenanceListAnswer, TemplateListAnswer, HostListAnswer>(
         std::tuple(StatusRequest(), ServiceListRequest(), DiskListRequest(),
-                   GovernorStatusRequest(), MaintenanceListRequest(), TemplateListRequest()),
+                   GovernorStatusRequest(), MaintenanceListRequest(), TemplateListRequest(),
+                   HostListRequest()),
         metrics::TextOfLeader)(commands, std::move(finish));
   };
 }
@@ -63,9 +64,10 @@ Run AskFor(std::string_view path) {
   }
   if (path != "/state") return nullptr;
   return AskAll<StatusAnswer, DiskListAnswer, GovernorStatusAnswer, TrafficListAnswer,
-                ServiceListAnswer, TemplateListAnswer, MetadataStatusAnswer>(
+                ServiceListAnswer, TemplateListAnswer, MetadataStatusAnswer, HostListAnswer>(
       std::tuple(StatusRequest(), DiskListRequest(), GovernorStatusRequest(), TrafficListRequest(),
-                 ServiceListRequest(), TemplateListRequest(), MetadataStatusRequest()),
+                 ServiceListRequest(), TemplateListRequest(), MetadataStatusRequest(),
+                 HostListRequest()),
       json::DashboardState);
 }
 

@@ -20,6 +20,7 @@ Json JsonOf(const Attachment& attachment, const std::string& cluster) {
                {"device", attachment.device()},
                {"ready", attachment.granted() && !attachment.device().empty()},
                {"detaching", attachment.detaching()}};
+  if (!attachment.host().empty()) json["host"] = attachment.host();
   if (attachment.write_lock()) json["writeLock"] = true;
   if (!attachment.block_device().empty()) json["blockDevice"] = attachment.block_device();
   if (!attachment.vhost_socket().empty()) json["vhostSocket"] = attachment.vhost_socket();

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/json/health.h"
+#include "lib/json/hosts.h"
 #include "lib/json/services.h"
 
 namespace storpool::json {
@@ -35,6 +36,7 @@ Json DashboardNodes(const ServiceListAnswer& services) {
     if (service.kind() != "server") continue;
     all.push_back({{"id", service.id()},
                    {"name", service.name()},
+                   {"host", service.host()},
                    {"address", service.address()},
                    {"faultSet", service.fault_set()},
                    {"up", service.up()}});
@@ -60,6 +62,7 @@ Json DashboardMetadata(const MetadataStatusAnswer& metadata) {
   Json daemons = Json::array();
   for (const MetadataStatusAnswer::Daemon& daemon : metadata.daemons()) {
     daemons.push_back({{"address", daemon.address()},
+                       {"host", daemon.host()},
                        {"up", daemon.runs()},
                        {"leader", daemon.leads()},
                        {"commandsBehind", daemon.commands_behind()}});
@@ -78,13 +81,15 @@ Json DashboardMetadata(const MetadataStatusAnswer& metadata) {
 Json DashboardState(const StatusAnswer& status, const DiskListAnswer& disks,
                     const GovernorStatusAnswer& governor, const TrafficListAnswer& traffic,
                     const ServiceListAnswer& services, const TemplateListAnswer& templates,
-                    const MetadataStatusAnswer& metadata) {
+                    const MetadataStatusAnswer& metadata, const HostListAnswer& hosts) {
   Json state = JsonOf(traffic);
   state["status"] = JsonOf(status);
   state["capacity"] = JsonOf(status.capacity());
   state["governor"] = JsonOf(governor);
   state["findings"] = Json::array();
   for (const Finding& finding : status.findings()) state["findings"].push_back(JsonOf(finding));
+  state["hosts"] = Json::array();
+  for (const HostInfo& info : hosts.hosts()) state["hosts"].push_back(JsonOf(info));
   state["disks"] = DashboardDisks(disks);
   state["nodes"] = DashboardNodes(services);
   state["templates"] = DashboardTemplates(templates);

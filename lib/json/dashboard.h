@@ -10,7 +10,7 @@ namespace storpool::json {
 Json DashboardState(const StatusAnswer& status, const DiskListAnswer& disks,
                     const GovernorStatusAnswer& governor, const TrafficListAnswer& traffic,
                     const ServiceListAnswer& services, const TemplateListAnswer& templates,
-                    const MetadataStatusAnswer& metadata);
+                    const MetadataStatusAnswer& metadata, const HostListAnswer& hosts);
 
 Json DashboardVolumes(const VolumeListAnswer& volumes, const VolumeStatusAnswer& statuses,
                       const AttachListAnswer& attachments);

@@ -144,6 +144,7 @@ Json JsonOf(const DiskInfo& info) {
     AddScrubbing(info.scrub(), json);
   }
   AddOwn(info, json);
+  if (!info.host().empty()) json["host"] = info.host();
   if (up) json["perSecond"] = JsonOf(info.rates());
   if (info.has_rebuild_in_seconds()) json["rebuildInSeconds"] = info.rebuild_in_seconds();
   return json;

@@ -30,15 +30,13 @@ Json JsonOf(const Finding& finding) {
   for (const Finding::Remedy& remedy : finding.remedies()) {
     remedies.push_back({{"text", remedy.text()},
                         {"commands", ArrayOf(remedy.commands())},
-                        {"machine", remedy.machine()}});
+                        {"machine", remedy.machine()},
+                        {"host", remedy.host()}});
   }
-  return {{"kind", finding.kind()},
-          {"subject", finding.subject()},
-          {"severity", WordOf(finding.severity())},
-          {"text", finding.text()},
-          {"since", finding.since_seconds()},
-          {"cause", finding.cause()},
-          {"endsWhen", finding.ends()},
+  return {{"kind", finding.kind()},         {"subject", finding.subject()},
+          {"host", finding.host()},         {"severity", WordOf(finding.severity())},
+          {"text", finding.text()},         {"since", finding.since_seconds()},
+          {"cause", finding.cause()},       {"endsWhen", finding.ends()},
           {"remedies", std::move(remedies)}};
 }
 

@@ -5,6 +5,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "lib/base/limits.h"
 #include "lib/metrics/exposition.h"
 #include "lib/metrics/metrics.h"
@@ -23,6 +24,7 @@ void AddHealth(const StatusAnswer& status, Exposition& out) {
     out.Gauge({"finding", "1 for each finding of 'storpoolctl explain'."},
               {{"kind", finding.kind()},
                {"subject", finding.subject()},
+               {"host", finding.host()},
                {"level", absl::AsciiStrToLower(Finding::Severity_Name(finding.severity()))}},
               1);
   }
@@ -73,6 +75,30 @@ void AddMembers(const ServiceListAnswer& services, const DiskListAnswer& disks,
   }
 }
 
+// Series of nodes and clients get no host label, which would break queries that match them with the
+// daemons' own series. The info series join them to their hosts.
+void AddHosts(const HostListAnswer& hosts, Exposition& out) {
+  for (const HostInfo& info : hosts.hosts()) {
+    if (info.host().state() == Host::REMOVED) continue;
+    const std::string& name = info.host().name();
+    const Exposition::Labels labels = {{"host", name}, {"rack", absl::StrJoin(info.racks(), ",")}};
+    out.Gauge({"host_up", "1 while any daemon of the host runs."}, labels,
+              info.status() != HostInfo::DOWN);
+    out.Gauge({"host_usable_bytes", "Usable capacity of the host's disks that are up."}, labels,
+              info.usable_bytes());
+    out.Gauge({"host_stored_bytes", "Data on the host's disks that are up."}, labels,
+              info.stored_bytes());
+    for (const uint32_t id : info.nodes()) {
+      out.Gauge({"node_info", "The host of the node; always 1."},
+                {{"node", absl::StrCat(id)}, {"host", name}}, 1);
+    }
+    for (const uint32_t id : info.clients()) {
+      out.Gauge({"client_info", "The host of the client; always 1."},
+                {{"client", absl::StrCat(id)}, {"host", name}}, 1);
+    }
+  }
+}
+
 void AddTemplates(const TemplateListAnswer& templates, Exposition& out) {
   for (const TemplateInfo& info : templates.templates()) {
     const Exposition::Labels labels = {{"template", info.template_().name()}};
@@ -105,11 +131,12 @@ void AddWork(const GovernorStatusAnswer& governor, Exposition& out) {
 std::string TextOfLeader(const StatusAnswer& status, const ServiceListAnswer& services,
                          const DiskListAnswer& disks, const GovernorStatusAnswer& governor,
                          const MaintenanceListAnswer& maintenance,
-                         const TemplateListAnswer& templates) {
+                         const TemplateListAnswer& templates, const HostListAnswer& hosts) {
   Exposition out;
   out.Gauge(kLeads, {}, 1);
   AddHealth(status, out);
   AddMembers(services, disks, maintenance, out);
+  AddHosts(hosts, out);
   AddTemplates(templates, out);
   AddWork(governor, out);
   return out.Text();

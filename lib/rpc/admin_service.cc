@@ -9,10 +9,12 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_join.h"
 #include "lib/api/unanswered.h"
 #include "lib/base/check.h"
 #include "lib/rpc/command_error.h"
 #include "lib/rpc/forwarding.h"
+#include "lib/rpc/headers.h"
 #include "lib/rpc/watch_stream.h"
 
 namespace storpool::rpc {
@@ -64,11 +66,12 @@ std::unique_ptr<grpc::internal::RpcServiceMethod> StreamMethod(
 }  // namespace
 
 AdminService::AdminService(env::Reactor& reactor, api::Commands& commands,
-                           const Authenticator& authenticator, Screen screen)
+                           const Authenticator& authenticator, Screen screen, Addresses addresses)
     : reactor_(reactor),
       commands_(commands),
       authenticator_(authenticator),
-      screen_(std::move(screen)) {
+      screen_(std::move(screen)),
+      addresses_(std::move(addresses)) {
   struct Method {
     const char* path;
     const Message& request;
@@ -111,6 +114,8 @@ void AdminService::Run(UnaryCall& call, Message& request, const std::shared_ptr<
     }
     authenticator_.ShowWay(status, call.context());
     if (!status.ok()) return call.Finish(ToGrpc(status));
+    const std::string addresses = addresses_ && !passed ? absl::StrJoin(addresses_(), " ") : "";
+    if (!addresses.empty()) call.context().AddTrailingMetadata(kAddressesHeader, addresses);
     call.Answer(*answer, budget_.Add(answer->ByteSizeLong()));
   };
   charge.ok() ? commands_.Run(request, answer, caller, std::move(ended)) : ended(charge.status());

@@ -4,6 +4,8 @@
 
 #include <functional>
 #include <memory>
+#include <string>
+#include <vector>
 
 #include "lib/api/commands.h"
 #include "lib/env/reactor.h"
@@ -21,9 +23,12 @@ class AdminService final : public UnaryService {
   using Screen = std::function<absl::Status(const google::protobuf::Message& empty_request,
                                             const metadata::Caller& caller)>;
 
+  // Of all metadata daemons; called on the reactor.
+  using Addresses = std::function<std::vector<std::string>()>;
+
   // All outlive the gRPC server that this service is registered with.
   AdminService(env::Reactor& reactor, api::Commands& commands, const Authenticator& authenticator,
-               Screen screen = nullptr);
+               Screen screen = nullptr, Addresses addresses = nullptr);
 
  private:
   // On the reactor. `request` and `answer` are empty ones.
@@ -39,6 +44,7 @@ class AdminService final : public UnaryService {
   api::Commands& commands_;
   const Authenticator& authenticator_;
   const Screen screen_;
+  const Addresses addresses_;
   CallBudget budget_;
 };
 

@@ -156,11 +156,13 @@ class ControlLink::Call final : public grpc::ClientBidiReactor<ToMetadata, FromM
 };
 
 ControlLink::ControlLink(env::Reactor& reactor, env::LogSink& log,
-                         std::vector<std::string> addresses, Key key)
+                         std::vector<std::string> addresses, Key key, LinkOptions options)
     : reactor_(reactor),
       log_(log),
       key_(std::move(key)),
-      search_(std::move(addresses), reactor.Now()),
+      options_(std::move(options)),
+      configured_(std::move(addresses)),
+      search_(control::MergeAddresses(options_.learned, configured_), reactor.Now()),
       retry_(reactor, [this] { Connect(/*in_clear=*/false); }),
       silence_(reactor, [this] { OnSilence(); }),
       self_(std::make_shared<ControlLink*>(this)) {}
@@ -184,6 +186,9 @@ void ControlLink::Send(const ToMetadata& message) {
   ToMetadata hello = message;
   Register& who = *hello.mutable_register_();
   if (search_.HasOthers()) who.set_knows_alive(true);
+  who.set_host(options_.host);
+  who.set_takes_addresses(true);
+  who.set_takes_stop_order(options_.on_stop != nullptr);
   if (who.client().leased()) return call_->Send(hello);  // It has no id to keep over a restart.
   if (!host_slot_) {
     host_slot_.emplace(absl::StrCat(who.cluster(), "/", who.node().id(), "/", who.client().id()));
@@ -259,7 +264,20 @@ void ControlLink::OnMessage(uint64_t call, const FromMetadata& message) {
     silences_ = 0;
     silence_.StartIn(kSilence);
   }
+  if (message.has_addresses()) return OnAddresses(message.addresses());
+  if (message.has_stop()) return OnStop(message.stop());
   if (!message.has_alive()) handler_->OnLinkMessage(message);
+}
+
+void ControlLink::OnAddresses(const MetadataAddresses& message) {
+  const std::vector<std::string> learned = control::MergeAddresses(
+      {next_.address}, {message.addresses().begin(), message.addresses().end()});
+  search_.SetAddresses(control::MergeAddresses(learned, configured_));
+  if (options_.on_learned) options_.on_learned(learned);
+}
+
+void ControlLink::OnStop(const StopOrder& order) {
+  if (options_.on_stop && !std::exchange(is_stopping_, true)) options_.on_stop(order.reason());
 }
 
 void ControlLink::OnDown(uint64_t call, const absl::Status& reason) {

@@ -7,9 +7,11 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "lib/control/leader_search.h"
@@ -21,11 +23,21 @@
 
 namespace storpool::rpc {
 
+// Its functions are called on the reactor.
+struct LinkOptions {
+  std::string host = "";
+  // Addresses from an earlier `on_learned`; tried before the configured ones.
+  std::vector<std::string> learned = {};
+  // Gets the leader's address, then those of the other daemons.
+  std::function<void(const std::vector<std::string>& addresses)> on_learned = nullptr;
+  std::function<void(std::string_view reason)> on_stop = nullptr;  // at most once
+};
+
 class ControlLink final : public control::MetadataLink {
  public:
   // `addresses` ("host:port") is not empty. `reactor` and `log` outlive the link.
   ControlLink(env::Reactor& reactor, env::LogSink& log, std::vector<std::string> addresses,
-              Key key = {});
+              Key key = {}, LinkOptions options = {});
   // Waits for gRPC's threads to be done with it.
   ~ControlLink() override;
 
@@ -40,6 +52,8 @@ class ControlLink final : public control::MetadataLink {
   void OnUp(uint64_t call);
   void OnMessage(uint64_t call, const FromMetadata& message);
   void OnDown(uint64_t call, const absl::Status& reason);
+  void OnAddresses(const MetadataAddresses& message);
+  void OnStop(const StopOrder& order);
   void OnSilence();
   void Leave(std::string reason);
   void SearchOn();
@@ -47,6 +61,8 @@ class ControlLink final : public control::MetadataLink {
   env::Reactor& reactor_;
   env::LogSink& log_;
   const Key key_;
+  const LinkOptions options_;
+  const std::vector<std::string> configured_;
   control::LeaderSearch search_;
   control::LeaderSearch::Try next_;
   Handler* handler_ = nullptr;
@@ -60,7 +76,8 @@ class ControlLink final : public control::MetadataLink {
   std::shared_ptr<Verdict> verdict_;
   Instant called_;
   std::string warned_;  // last
-  bool was_taken_in_ = false;
+  bool was_taken_in_ = !options_.learned.empty();  // if only in an earlier life
+  bool is_stopping_ = false;
   bool up_ = false;
   bool leads_ = false;    // who is at the other end
   std::string left_for_;  // why this end has given up the call

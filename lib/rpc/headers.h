@@ -15,6 +15,8 @@ inline constexpr char kVisitorHeader[] = "storpool-visitor-bin";
 // To who came without a key: the cluster's uuid, and where this daemon has the cluster file.
 inline constexpr char kClusterHeader[] = "storpool-cluster-bin";
 inline constexpr char kClusterFileHeader[] = "storpool-cluster-file-bin";
+// After an answer of one of several metadata daemons: all their addresses, separated by spaces.
+inline constexpr char kAddressesHeader[] = "storpool-addresses-bin";
 
 using Headers = std::multimap<grpc::string_ref, grpc::string_ref>;
 

@@ -23,7 +23,7 @@ ROLES = {
         RelocatorStatus ServiceList SnapshotList SpaceList Status TaskList TemplateList
         VolumeDescribe VolumeInfo VolumeList VolumeStatus Watch TrafficList GovernorStatus
         SettingsList MaintenanceStatus MaintenanceList RecoverStatus SnapshotChanges
-        ForgottenList""",
+        HostList ForgottenList""",
     "operate": """AlarmClear Attach AttachReconnect Detach IscsiChange KeyValueChange Reassign
         SnapshotCreate VolumeCreate VolumeDelete VolumeFreeze VolumeRebase VolumeRevert
         VolumeUpdate AlarmAcknowledge""",
@@ -31,6 +31,7 @@ ROLES = {
         MetadataBackup MetadataRemove PlacementGroupDelete PlacementGroupUpdate RelocatorSet
         ServiceForget TemplateCreate TemplateDelete TemplateUpdate TokenCreate TokenDelete
         TokenList DiskScrub DiskAdd DiskRemove DiskLocate SettingsUpdate MaintenanceSet
+        HostUpdate HostRemove HostForget ClusterShutdown
         MaintenanceComplete ForgottenAdopt RollbackConfirm MetadataRescan Recover RecoverDiscard""",
 }
 BY_TICKET = "MetadataJoin"

@@ -111,15 +111,15 @@ class PageTest(unittest.TestCase):
             cluster.ctl("volume vm77 update tag owner=sales")
             cluster.ctl("volume vm500 snapshot")
             qemu_io(cluster, VOLUME, "write 0 3M")
-            cluster.nodes[3].set_flags(name=MARKUP, fault_set="rack2")
+            cluster.nodes[3].set_flags(name=MARKUP, fault_set="rack2", host="host3")
             restart(cluster, cluster.nodes[3])
             cluster.wait_healthy()
             self.resize(1200, 900)
             self.log_in(cluster)
             cluster.wait("all are listed", lambda: self.texts("#range")[0].endswith("25 of 10000"))
             cluster.wait("space is measured", lambda: "measured at" in self.texts("#measured")[0])
-            self.assertEqual(self.texts("#disks h3, h3 + article strong"),
-                             ["Fault set rack2", f"{MARKUP} (node 3)"])
+            self.assertEqual(self.texts("#disks h3, h3 + article :is(h4, strong)"),
+                             ["Rack rack2", "host3", f"{MARKUP} (node 3)"])
             for button, first in (("size", "vm9999"), ("Next", "vm9974"), ("size", "vm1"),
                                   ("snapshots", "vm500"), ("used", VOLUME)):
                 self.click(button)

@@ -5,8 +5,9 @@ const PATIENCE_MS = 5000;
 
 function explanationOf(finding) {
   const line = (word, text) => make("p", "", make("b", "", `${word}: `), text);
+  const placeOf = ({machine, host}) => (machine ? `at ${machine}${host ? ` on ${host}` : ""}, ` : "");
   const remedies = finding.remedies.flatMap((remedy, i) => [
-    line(i ? "Or" : "Remedy", (remedy.machine ? `at ${remedy.machine}, ` : "") + remedy.text),
+    line(i ? "Or" : "Remedy", placeOf(remedy) + remedy.text),
     ...(remedy.commands.length ? [make("pre", "", remedy.commands.join("\n"))] : []),
   ]);
   return [
@@ -58,34 +59,51 @@ function showCapacity(templates, capacity) {
     size(capacity.stored)} of ${size(capacity.usable)} used${growth}.`);
 }
 
-function nodeCard(node, disks) {
-  const state = node.up ? "up" : "down";
+function nodeRows(node, disks) {
   const id = `node ${node.id}`;
-  return make("article", state,
-    make("p", "controls", make("strong", "", node.name === id ? id : `${node.name} (${id})`),
-      make("span", "faint", node.address), make("b", "", state)),
+  return [
+    make("p", "controls faint", make("strong", "", node.name === id ? id : `${node.name} (${id})`),
+      make("span", "", node.address), ...(node.up ? [] : [make("b", "down", "down")])),
     make("table", "", ...tableRows(["disk", "status", "used", "IOPS", "p99", "size", "class"],
       disks.filter((disk) => disk.node === node.id).map((disk) => [
         disk.id, stateCell(disk.status), percentCell(disk.stored, disk.usable), count(iopsOf(disk.perSecond)),
-        micros(latencyOf(disk.perSecond)), size(disk.usable), disk.class]))));
+        micros(latencyOf(disk.perSecond)), size(disk.usable), disk.class]))),
+  ];
 }
 
-function showNodes(nodes, disks) {
-  const faultSets = [...new Set(nodes.map((node) => node.faultSet))].sort(compareText);
-  update($("#disks"), faultSets.flatMap((name) => [
-    ...(name ? [make("h3", "", `Fault set ${name}`)] : []),
-    ...nodes.filter((node) => node.faultSet === name).map((node) => nodeCard(node, disks)),
-  ]));
+function hostCard({name, status, metadata, clients, removal}, nodes, disks) {
+  const facts = [metadata && `metadata ${metadata}`, clients.length && `client ${clients.join(", ")}`,
+    removal?.remainingChains && `${size(removal.remainingBytes)} left to move`];
+  return make("article", status,
+    make("header", "controls", make("h4", "", name), make("span", "faint", facts.filter(Boolean).join("; ")),
+      make("b", "", status)),
+    ...nodes.flatMap((node) => nodeRows(node, disks)));
+}
+
+// A host whose nodes are in several fault sets has a card in each. Nodes of an older release report no host.
+function showHosts(hosts, nodes, disks) {
+  const cards = [...hosts.filter((host) => host.status !== "removed"), {name: "", clients: []}].flatMap((host) => {
+    const own = nodes.filter((node) => node.host === host.name);
+    const racks = own.length || !host.name ? own.map((node) => node.faultSet) : [host.racks[0] ?? ""];
+    return [...new Set(racks)].map((rack) => ({
+      rack, hasNodes: own.length > 0, name: host.name,
+      card: hostCard({status: "", ...host, name: host.name || "Host unknown"},
+        own.filter((node) => node.faultSet === rack), disks),
+    }));
+  }).sort((a, b) => compareText(a.rack, b.rack) || b.hasNodes - a.hasNodes || compareText(a.name, b.name));
+  update($("#disks"), cards.flatMap(({rack, card}, i) => (
+    rack && rack !== cards[i - 1]?.rack ? [make("h3", "", `Rack ${rack}`), card] : [card])));
 }
 
 function showMetadata({daemons, members, voting, outlook}) {
-  showTable("#metadata", ["daemon", "status", "role", "commands behind"], daemons.map((daemon) => (daemon.up
-    ? [daemon.address, stateCell("up"), daemon.leader ? "leader" : "follower", daemon.commandsBehind]
-    : [daemon.address, stateCell("down"), "-", "-"])));
+  showTable("#metadata", ["host", "status", "role", "address", "commands behind"], daemons.map((daemon) => (daemon.up
+    ? [daemon.host, stateCell("up"), daemon.leader ? "leader" : "follower", daemon.address, daemon.commandsBehind]
+    : [daemon.host, stateCell("down"), "-", daemon.address, "-"])));
   setText("#quorum", `Quorum: ${members ? `${voting} of ${members} etcd members vote; ` : ""}${outlook}`);
 }
 
-function show({status, findings, capacity, governor, templates, nodes, disks, metadata, volumes, volumesVersion, samples}) {
+function show({status, findings, capacity, governor, templates, hosts, nodes, disks, metadata, volumes,
+  volumesVersion, samples}) {
   const worst = findings.find((finding) => finding.severity !== "note")?.severity ?? "good";
   showBanner(worst, `${status.clusterName} is ${status.healthy ? "" : "not "}healthy`, status.summary);
   showFindings(findings);
@@ -97,7 +115,7 @@ function show({status, findings, capacity, governor, templates, nodes, disks, me
   showPlot("#latency", "Latency, p99", samples, ["readP99Us", "writeP99Us"], micros);
   showWork(governor);
   showCapacity(templates, capacity);
-  showNodes(nodes, disks);
+  showHosts(hosts, nodes, disks);
   showMetadata(metadata);
   showVolumes(volumes, volumesVersion);
 }

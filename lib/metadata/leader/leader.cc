@@ -59,6 +59,7 @@ void Leader::OnApplied(const Command& command, const Outcome& outcome, uint64_t 
   if (outcome.status.ok()) controllers_.OnApplied(command);
   if (outcome.status.ok()) disk_losses_.NoteMaintenance(command);
   if (outcome.status.ok()) SendReadersIfChanged(context_, command);
+  if (outcome.status.ok()) host_orders_.OnApplied(command);
   rollback_guard_.OnApplied(command, outcome);
   if (command.has_begin_restore()) restoration_.Start(reactor_.Now());
   metadata_copy_sender_.OnApplied();
@@ -122,6 +123,7 @@ void Leader::Settle() {
 
 void Leader::Decide() {
   if (!state_.initialized() || rollback_guard_.halted_by() != nullptr) return;
+  if (host_orders_.nodes_are_stopping()) return;
   if (!state_.cluster().restoring()) openings_.Decide();
   membership_.Decide();
   if (state_.cluster().restoring()) return;
@@ -135,6 +137,7 @@ void Leader::Tick() {
   const Instant now = reactor_.Now();
   tick_.StartAt(now + options_.tick);
   if (now >= alive_at_) SendAlive(now);
+  if (host_orders_.nodes_are_stopping()) return Settle();
   registration_.Tick(now);
   client_leases_.Tick(now);
   rollback_guard_.Tick(now);
@@ -156,7 +159,7 @@ void Leader::SendAlive(Instant now) {
   FromMetadata message;
   for (const auto& [arrival, peer] : peers_.all()) {
     message.mutable_alive()->set_term(peer->term);
-    if (peer->registered && peer->hello.knows_alive()) peer->link->Send(message);
+    if (peer->registered && host_orders_.NeedsSignsOfLife(*peer)) peer->link->Send(message);
   }
 }
 

@@ -35,6 +35,7 @@
 #include "lib/metadata/leader/fences.h"
 #include "lib/metadata/leader/fills.h"
 #include "lib/metadata/leader/horizon_orders.h"
+#include "lib/metadata/leader/host_orders.h"
 #include "lib/metadata/leader/line_orders.h"
 #include "lib/metadata/leader/live_view.h"
 #include "lib/metadata/leader/map_news.h"
@@ -99,6 +100,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
 
   ChangedBlockQueries& changed_block_queries() { return changed_block_queries_; }
   DriveOrders& drive_orders() { return drive_orders_; }
+  HostOrders& host_orders() { return host_orders_; }
 
   // `from` is whom it is about, "node 3". It is logged, too.
   void AddAlarm(const std::string& from, const std::string& text) { context_.AddAlarm(from, text); }
@@ -159,6 +161,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   ClientLeases client_leases_{context_};
   Restoration restoration_{context_};
   MapNews map_news_{context_};
+  HostOrders host_orders_{context_};
   // Chains.
   Ejection ejection_{context_};
   DiskLosses disk_losses_{context_};

@@ -20,7 +20,7 @@ void Leader::OnPeerGone(control::Peer* peer, bool refused) {
   if (!state->registered) return;
   if (state->kind == PeerKind::kNode) {
     live_.SetUp(live_.FactsOfNode(state->id), false);
-    ejection_.OnNodeGone(state->id, refused);
+    if (!host_orders_.nodes_are_stopping()) ejection_.OnNodeGone(state->id, refused);
   } else {
     live_.SetUp(live_.FactsOfClient(state->id), false);
     live_.FactsOfClient(state->id).down_since = reactor_.Now();
@@ -136,6 +136,7 @@ void Leader::OnHeartbeat(const PeerState& peer, const Heartbeat& message) {
 void Leader::OnJoined(const PeerState& peer) {
   live_.activities().Forget(peer.kind, peer.id);
   SendReaders(context_, peer);
+  host_orders_.OnJoined(peer);
   if (peer.kind == PeerKind::kNode) {
     WelcomeNode(peer);
   } else {

@@ -5,9 +5,12 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
 #include "lib/base/digest.h"
+#include "lib/metadata/leader/host_orders.h"
 #include "lib/metadata/state/command_level.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/hosts.h"
 #include "lib/metadata/state/restoring.h"
 #include "lib/model/cluster_level.h"
 
@@ -40,6 +43,7 @@ absl::Status Registration::CheckRegister(const Register& message) const {
   if (message.process() == 0 || message.who_case() == Register::WHO_NOT_SET) {
     return absl::InvalidArgumentError("an incomplete Register");
   }
+  if (!message.host().empty()) SP_RETURN_IF_ERROR(CheckHostName(message.host()));
   if (message.client().leased() && state_.cluster_level() < model::kRecoveryLevel) {
     return absl::InvalidArgumentError(
         absl::StrCat("leased client ids need feature level ", model::kRecoveryLevel,
@@ -59,11 +63,12 @@ void Registration::OnRegister(const std::shared_ptr<PeerState>& peer, const Regi
   peer->hello = message;
   peer->kind = message.has_node() ? PeerKind::kNode : PeerKind::kClient;
   peer->id = message.has_node() ? message.node().id() : message.client().id();
-  if (!rollback_guard_.Admit(*peer)) return;
+  if (DismissIfRemoved(state_, *peer) || !rollback_guard_.Admit(*peer)) return;
   if (message.client().leased()) return JoinWithLease(peer);
   if (const auto refused = id_guard_.Claim(*peer)) return Refuse(*peer, *refused);
   const uint64_t host_slot =
       state_.cluster_level() >= model::kRecoveryLevel ? message.host_slot() : 0;
+  const std::string host = state_.cluster_level() >= model::kRecoveryLevel ? message.host() : "";
   Command command;
   if (message.has_node()) {
     NodeJoined& joined = *command.mutable_node_joined();
@@ -73,11 +78,13 @@ void Registration::OnRegister(const std::shared_ptr<PeerState>& peer, const Regi
     }
     joined.set_process(message.process());
     joined.set_host_slot(host_slot);
+    joined.set_host(host);
     joined.set_now_seconds(context_.reactor.clock().WallSeconds());
   } else {
     *command.mutable_client_joined()->mutable_client() = message.client();
     command.mutable_client_joined()->set_process(message.process());
     command.mutable_client_joined()->set_host_slot(host_slot);
+    command.mutable_client_joined()->set_host(host);
   }
   const std::weak_ptr<PeerState> weak = peer;
   const IdGuard::Claimant claim = IdGuard::ClaimantOf(*peer);
@@ -85,6 +92,7 @@ void Registration::OnRegister(const std::shared_ptr<PeerState>& peer, const Regi
     id_guard_.OnJoinEnded(claim, result.ok());
     const std::shared_ptr<PeerState> joined = weak.lock();
     if (joined == nullptr || joined->link == nullptr) return;
+    if (DismissIfRemoved(state_, *joined)) return;  // meanwhile
     if (result.ok()) {
       Welcome(*joined);
     } else {
@@ -150,6 +158,7 @@ void Registration::Welcome(PeerState& peer) {
   facts.registered_at = facts.last_heard = context_.Now();
   facts.up_since_seconds = context_.reactor.clock().WallSeconds();
   facts.version = peer.hello.version();
+  facts.host = peer.hello.host();
   facts.address = peer.kind == PeerKind::kNode ? peer.hello.node().address()
                                                : peer.hello.client().nbd_address();
   for (const DiskHere& disk : peer.hello.node().disks()) context_.live.SetHere(disk);

@@ -19,6 +19,8 @@ env::SharedStore::Transaction Roster::Renewal(uint64_t applied, const Condition&
   presence.set_member_error(condition.member_error);
   presence.set_file_system_bytes(condition.file_system_bytes);
   presence.set_free_bytes(condition.free_bytes);
+  presence.set_host(condition.host);
+  presence.set_process(condition.process);
   env::SharedStore::Transaction renewal{
       {env::SharedStore::Comparison::There(keys_.Daemon(own_))},
       {Operation::Put(keys_.Presence(own_), presence.SerializeAsString())},
@@ -57,7 +59,7 @@ void Roster::OnRecords(Instant now, uint64_t last, const env::SharedStore::Resul
     one->second.presence = value;
     one->second.applied = presence.applied();
     one->second.condition = {presence.member_error(), presence.file_system_bytes(),
-                             presence.free_bytes()};
+                             presence.free_bytes(), presence.host(), presence.process()};
     one->second.quiet = Duration();
   }
   for (auto& [name, one] : seen) {

@@ -26,6 +26,8 @@ class Roster {
     std::string member_error;
     uint64_t file_system_bytes = 0;
     uint64_t free_bytes = 0;
+    std::string host = {};
+    uint64_t process = 0;
     bool operator==(const Condition&) const = default;
   };
   struct Daemon {

@@ -10,6 +10,7 @@
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/fences.h"
+#include "lib/metadata/state/hosts.h"
 #include "lib/metadata/state/restoring.h"
 #include "lib/metadata/state/sessions.h"
 #include "lib/metadata/state/versions.h"
@@ -63,12 +64,14 @@ absl::Status Apply(Records& r, const ClientJoined& c, Outcome& out) {
   const absl::StatusOr<uint32_t> id = IdOfJoining(r, c);
   if (!id.ok()) return id.status();
   SP_RETURN_IF_ERROR(CheckKnowsLevel(r, c.client().cluster_level_max()));
+  SP_RETURN_IF_ERROR(CheckHostNotRemoved(r, c.host()));
   const ClientRecord* known = r.clients.Find(*id);
   const bool new_life = known == nullptr || known->process() != c.process();
   ClientRecord record;
   record.set_id(*id);
   record.set_name(c.client().name());
   record.set_process(c.process());
+  record.set_host(c.host());
   record.set_host_slot(c.host_slot());
   record.set_nbd_address(c.client().nbd_address());
   record.set_cluster_level_max(c.client().cluster_level_max());

@@ -13,6 +13,7 @@
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/disks.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/hosts.h"
 #include "lib/metadata/state/records.h"
 #include "lib/metadata/state/restoring.h"
 #include "lib/metadata/state/versions.h"
@@ -37,6 +38,7 @@ absl::Status CheckNode(const Records& r, const NodeJoined& c) {
     return InvalidParam(absl::StrCat("node id ", node.id(), " is above ", kNodeIdMax));
   }
   SP_RETURN_IF_ERROR(CheckKnowsLevel(r, node.cluster_level_max()));
+  SP_RETURN_IF_ERROR(CheckHostNotRemoved(r, c.host()));
   if (!node.fault_set().empty()) {
     SP_RETURN_IF_ERROR(AsInvalid(model::ValidateGroupName(node.fault_set())));
   }
@@ -233,7 +235,7 @@ absl::Status Apply(Records& r, const NodeJoined& c, Outcome& out) {
   node.set_process(c.process());
   node.set_host_slot(c.host_slot());
   node.set_cluster_level_max(here.cluster_level_max());
-  r.nodes.Put(node.id(), node);
+  PutNodeOnHost(r, node, c.host(), out);
   std::set<uint32_t> given;
   for (const DiskHere& disk : here.disks()) {
     given.insert(disk.id());

@@ -22,6 +22,8 @@ uint32_t LevelOfKind(const Command& command) {
     case Command::kRaiseClusterLevel:
       return command.raise_cluster_level().to();
     case Command::kSetDuplicates:
+    case Command::kChangeHost:
+    case Command::kStopDaemons:
     case Command::kEndLease:
     case Command::kBeginRestore:
     case Command::kRecordsFound:
@@ -79,6 +81,7 @@ uint32_t LevelOfFields(const Command& command) {
   }
   if (!command.change_members().fence_down_chains().empty()) level = model::kRecoveryLevel;
   if (command.node_joined().host_slot() != 0 || command.client_joined().host_slot() != 0 ||
+      !command.node_joined().host().empty() || !command.client_joined().host().empty() ||
       command.update_settings().has_rebuild_deadline_seconds() ||
       command.create_snapshots().lifetime_end_seconds() != 0 ||
       command.update_volume().lifetime_end_seconds() != 0 ||

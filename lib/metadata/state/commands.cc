@@ -64,6 +64,21 @@ absl::Status ApplyToVolumes(Records& r, const Command& command, Outcome& out) {
   }
 }
 
+absl::Status ApplyToHosts(Records& r, const Command& command, Outcome& out) {
+  switch (command.what_case()) {
+    case Command::kChangeHost:
+      return Apply(r, command.change_host(), out);
+    case Command::kStopDaemons:
+      return Apply(r, command.stop_daemons(), out);
+    case Command::kSetMaintenance:
+      return Apply(r, command.set_maintenance(), out);
+    case Command::kCompleteMaintenance:
+      return Apply(r, command.complete_maintenance(), out);
+    default:
+      return ApplyToVolumes(r, command, out);
+  }
+}
+
 absl::Status ApplyOne(Records& r, const Command& command, Outcome& out) {
   switch (command.what_case()) {
     case Command::kInit:
@@ -124,12 +139,8 @@ absl::Status ApplyOne(Records& r, const Command& command, Outcome& out) {
       return Apply(r, command.delete_token(), out);
     case Command::kUpdateSettings:
       return Apply(r, command.update_settings(), out);
-    case Command::kSetMaintenance:
-      return Apply(r, command.set_maintenance(), out);
-    case Command::kCompleteMaintenance:
-      return Apply(r, command.complete_maintenance(), out);
     default:
-      return ApplyToVolumes(r, command, out);
+      return ApplyToHosts(r, command, out);
   }
 }
 

@@ -33,6 +33,10 @@ absl::Status Apply(Records& r, const SetDuplicates& c, Outcome& out);
 absl::Status Apply(Records& r, const ForgetService& c, Outcome& out);
 absl::Status Apply(Records& r, const RaiseClusterLevel& c, Outcome& out);
 
+// apply_hosts.cc
+absl::Status Apply(Records& r, const ChangeHost& c, Outcome& out);
+absl::Status Apply(Records& r, const StopDaemons& c, Outcome& out);
+
 // apply_access.cc
 absl::Status Apply(Records& r, const AccessLockRequest& c, Outcome& out);
 absl::Status Apply(Records& r, const TokenRecord& c, Outcome& out);

@@ -17,8 +17,8 @@ namespace {
 // Not among them: chains, which disks know themselves; the settings of iSCSI, which have secrets;
 // buckets, which may be large; what is of one log only.
 constexpr std::string_view kMetadataCopyPrefixes[] = {
-    kClusterKey,   kSectionPrefix, "node/", "disk/",   "client/",  "group/",    "template/",
-    "table/",      "volume/",      "line/", "layer/",  "removed/", "lost/",     "fill/",
+    kClusterKey,   kSectionPrefix, "node/", "disk/",   "client/",  "group/",     "template/",
+    "table/",      "volume/",      "line/", "layer/",  "removed/", "lost/",      "fill/",
     "attachment/", "fence/",       "drop/", "former/", "token/",   "forgotten/", "host/"};
 
 std::optional<Ark> NewestMetadataCopy(const DiskSummaries& disks) {

@@ -18,6 +18,8 @@ std::string SettingOf(std::string_view program, std::string_view flag) {
 
 std::string_view SharedSettingOf(std::string_view flag) {
   if (flag == "id") return "SP_OURID";
+  if (flag == "host") return "STORPOOL_HOST";
+  if (flag == "state_folder") return "STORPOOL_STATE_FOLDER";
   if (flag == "metadata") return "STORPOOL_METADATA";
   if (flag == "cluster") return "STORPOOL_CLUSTER";
   if (flag == "authority") return "STORPOOL_AUTHORITY";

@@ -26,8 +26,15 @@ std::vector<std::string> ConfFilesOf(const std::string& folder) {
 }  // namespace
 
 std::vector<std::string> SharedSettings() {
-  return {"SP_OURID",       "STORPOOL_METADATA",  "SP_CLI_PROMPT",      "STORPOOL_CLUSTER",
-          "STORPOOL_TOKEN", "STORPOOL_AUTHORITY", "STORPOOL_ENCRYPTION"};
+  return {"SP_OURID",
+          "STORPOOL_METADATA",
+          "SP_CLI_PROMPT",
+          "STORPOOL_CLUSTER",
+          "STORPOOL_TOKEN",
+          "STORPOOL_AUTHORITY",
+          "STORPOOL_ENCRYPTION",
+          "STORPOOL_HOST",
+          "STORPOOL_STATE_FOLDER"};
 }
 
 absl::StatusOr<FileSettings> LoadSettings(const std::string& path, std::string_view host) {

@@ -18,7 +18,7 @@ constexpr Duration kTryFor = Duration::Seconds(8);
 shared_log::Roster::Condition EtcdMetadataGroup::OwnCondition() const {
   const FolderSpace space = SpaceOf(folder_);
   return {supervisor_ == nullptr ? "" : supervisor_->error(), space.file_system_bytes,
-          space.free_bytes};
+          space.free_bytes, host_, process_};
 }
 
 MetadataStatusAnswer EtcdMetadataGroup::Status() const {
@@ -44,6 +44,8 @@ MetadataStatusAnswer EtcdMetadataGroup::Status() const {
     one.set_member_error(condition.member_error);
     one.set_file_system_bytes(condition.file_system_bytes);
     one.set_free_bytes(condition.free_bytes);
+    one.set_host(condition.host);
+    one.set_process(condition.process);
   }
   for (const env::EtcdMemberHealth& member : etcd_->members()) {
     MetadataStatusAnswer::EtcdMember& one = *answer.add_etcd();

@@ -31,6 +31,10 @@ class EtcdMetadataGroup final : public api::MetadataGroup {
         welcome_(std::move(welcome)),
         again_(reactor, [this] { Continue(); }) {}
 
+  void Identify(std::string host, uint64_t process) {
+    host_ = std::move(host);
+    process_ = process;
+  }
   void set_health(std::unique_ptr<env::EtcdHealth> health) { etcd_ = std::move(health); }
   // The daemons run the members of etcd themselves: who is removed takes his along. `supervisor`
   // outlives the group.
@@ -61,6 +65,8 @@ class EtcdMetadataGroup final : public api::MetadataGroup {
   shared_log::SharedLog& log_;
   const std::string folder_;
   const Welcome welcome_;
+  std::string host_;
+  uint64_t process_ = 0;
   std::unique_ptr<env::EtcdHealth> etcd_;
   env::EtcdSupervisor* supervisor_ = nullptr;
   Tickets tickets_;

@@ -151,6 +151,9 @@ class SharedMetadataLog final : public MetadataLog {
 
   env::ReplicatedLog& log() override { return log_; }
   api::MetadataGroup* group() override { return &group_; }
+  void Identify(const std::string& host, uint64_t process) override {
+    group_.Identify(host, process);
+  }
   void Start() override {
     if (file_.begins) Begin();
   }

@@ -39,6 +39,8 @@ class MetadataLog {
   virtual env::ReplicatedLog& log() = 0;
   // Who shares it; nullptr: nobody.
   virtual api::MetadataGroup* group() { return nullptr; }
+  // For the other daemons, as in MetadataStatusAnswer.Daemon.
+  virtual void Identify(const std::string& /*host*/, uint64_t /*process*/) {}
   // Whoever follows has subscribed.
   virtual void Start() = 0;
 };

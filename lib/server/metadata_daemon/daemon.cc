@@ -1,5 +1,6 @@
 #include "lib/server/metadata_daemon/daemon.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -7,6 +8,7 @@
 #include "lib/base/check.h"
 #include "lib/health/metadata_health.h"
 #include "lib/metadata/state/backup.h"
+#include "lib/metadata/state/hosts.h"
 
 namespace storpool::metadata {
 namespace {
@@ -124,6 +126,25 @@ void Daemon::LeadElsewhere(const std::string& address) {
   elsewhere_ = std::move(next);
   led_.reset();
 }
+
+void Daemon::Tick() {
+  if (self_.group != nullptr) {
+    const MetadataStatusAnswer status = self_.group->Status();
+    if (status.daemons().empty()) return;  // not known yet
+    addresses_.clear();
+    for (const auto& daemon : status.daemons()) addresses_.push_back(daemon.address());
+  }
+  if (led_ == nullptr) return;
+  led_->leader.host_orders().SetAddresses(addresses_);
+  led_->admin.ContinueRemovals();
+}
+
+bool Daemon::IsOrderedToStop() const {
+  return self_.process != 0 &&
+         std::ranges::count(state().cluster().stopped_daemons().processes(), self_.process) > 0;
+}
+
+bool Daemon::IsHostLeaving() const { return StateOfHost(state(), self_.host) != Host::ACTIVE; }
 
 void Daemon::set_address(const std::string& address) {
   self_.address = address;

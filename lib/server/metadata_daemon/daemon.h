@@ -10,6 +10,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "lib/api/admin.h"
 #include "lib/api/commands.h"
@@ -54,6 +55,14 @@ class Daemon {
   // Where it listens; known only once it does.
   void set_address(const std::string& address);
 
+  // Once a second: notes the addresses of all daemons. A leader passes them on, and continues the
+  // removal of hosts.
+  void Tick();
+  // Empty for a daemon with a log of its own.
+  const std::vector<std::string>& addresses() const { return addresses_; }
+  bool IsOrderedToStop() const;
+  bool IsHostLeaving() const;
+
   control::PeerHandler& peer_router() { return router_; }
   api::Commands& commands() { return guard_; }
   const State& state() const { return replica_->state(); }
@@ -83,6 +92,7 @@ class Daemon {
   env::LogSink& sink_;
   const Settings settings_;
   api::Admin::Self self_;
+  std::vector<std::string> addresses_;
   std::unique_ptr<Replica> replica_;
   control::PeerRouter router_;
   std::unique_ptr<Led> led_;

@@ -124,6 +124,11 @@ void Ending::Fail(std::string_view reason) {
   kill(getpid(), SIGTERM);
 }
 
+void Ending::Stop(std::string_view reason) {
+  std::fprintf(stderr, "stopping: %.*s\n", static_cast<int>(reason.size()), reason.data());
+  kill(getpid(), SIGTERM);
+}
+
 void ParseFlags(std::string_view program, std::string_view usage, int argc, char** argv) {
   const auto asks = [&](std::string_view what) {
     return std::any_of(argv + 1, argv + argc, [&](const char* word) { return what == word; });

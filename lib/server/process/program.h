@@ -22,6 +22,8 @@ class Ending {
   int Wait();
   // Any thread: the daemon cannot go on. The reason goes to standard error.
   void Fail(std::string_view reason);
+  // Any thread: ends the daemon as SIGTERM does. The reason goes to standard error.
+  static void Stop(std::string_view reason);
 
  private:
   std::atomic<bool> failed_ = false;

@@ -1,0 +1,43 @@
+// The cluster by host: what runs where, and how far the removal of a host is. Pure.
+//
+// Invariant: the next step of a removal follows from the state alone, so any leader continues it.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "lib/health/findings.h"
+#include "lib/metadata/leader/leader.h"
+#include "storpool/v1/admin.pb.h"
+
+namespace storpool::health {
+
+struct HostsView {
+  const metadata::Leader& leader;
+  MetadataStatusAnswer metadata;
+};
+
+using Hosts = std::map<std::string, HostInfo>;  // by name
+
+// hosts.cc
+Hosts AllHosts(const HostsView& view);
+// Empty if unknown.
+std::string HostOfDaemon(const HostsView& view, const MetadataStatusAnswer::Daemon& daemon);
+
+// host_removal.cc
+// Why a removal that began now could not end, each with its remedy.
+std::vector<std::string> ObstaclesToRemoval(const HostsView& view, const Host& host);
+struct RemovalPlan {
+  HostRemoval progress;
+  std::string daemon_to_remove;  // now; empty: none
+  bool may_finish = false;
+};
+RemovalPlan PlanRemoval(const HostsView& view, const Host& host);
+
+// findings_of_hosts.cc
+Findings OfHostRemovals(const Hosts& hosts);
+// Adds the hosts of subjects and remedies; to the texts only if there are several hosts.
+Findings WithHostNames(const HostsView& view, const Hosts& hosts, const Findings& findings);
+
+}  // namespace storpool::health

@@ -1,0 +1,14 @@
+// Any text gives a list of addresses that reads back unchanged.
+#include <cstddef>
+#include <cstdint>
+
+#include "absl/strings/str_join.h"
+#include "lib/base/check.h"
+#include "lib/server/config/address_book.h"
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  using storpool::embed::ParseAddressList;
+  const auto addresses = ParseAddressList({reinterpret_cast<const char*>(data), size});
+  SP_CHECK(ParseAddressList(absl::StrJoin(addresses, "\n")) == addresses);
+  return 0;
+}

@@ -1,0 +1,63 @@
+#include "lib/server/config/address_book.h"
+
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <fstream>
+#include <string>
+#include <vector>
+
+namespace storpool::embed {
+namespace {
+
+using Addresses = std::vector<std::string>;
+
+class AddressBookTest : public testing::Test {
+ protected:
+  AddressBook Open() const { return {folder_, "secret", {"a:1"}}; }
+
+  const std::string folder_ =
+      testing::TempDir() + "/" + testing::UnitTest::GetInstance()->current_test_info()->name();
+};
+
+TEST_F(AddressBookTest, KeepsTheLastListForTheNextStart) {
+  {
+    AddressBook book = Open();
+    book.Keep({"a:1", "b:1"});
+    book.Keep({"c:1", "b:1", "c:1"});
+  }
+  EXPECT_EQ(Open().learned(), (Addresses{"c:1", "b:1"}));
+  Open().Keep({"a:1"});
+  EXPECT_EQ(Open().learned(), Addresses());
+}
+
+TEST_F(AddressBookTest, WritesNothingIfTheConfigurationIsComplete) {
+  Open().Keep({"a:1"});
+  EXPECT_FALSE(std::filesystem::exists(folder_));
+}
+
+TEST_F(AddressBookTest, AnotherClusterOrConfigurationStartsAfresh) {
+  Open().Keep({"b:1"});
+  EXPECT_EQ(AddressBook(folder_, "other", {"a:1"}).learned(), Addresses());
+  EXPECT_EQ(AddressBook(folder_, "secret", {"z:1"}).learned(), Addresses());
+}
+
+TEST_F(AddressBookTest, IgnoresAndReplacesADamagedFile) {
+  for (const std::string& damage :
+       Addresses{"", std::string(8, '\0'), "b:1\nc:", "b:99999", std::string(1 << 20, 'b')}) {
+    Open().Keep({"b:1"});
+    ASSERT_EQ(Open().learned(), Addresses{"b:1"});
+    std::ofstream(std::filesystem::directory_iterator(folder_)->path()) << damage;
+    EXPECT_EQ(Open().learned(), Addresses());
+  }
+}
+
+TEST_F(AddressBookTest, ReportsADirectoryThatCannotBeWritten) {
+  std::ofstream(folder_) << "a file";
+  absl::Status error;
+  AddressBook(folder_, "secret", {"a:1"}, [&](const absl::Status& s) { error = s; }).Keep({"b:1"});
+  EXPECT_NE(error.message().find(folder_), std::string::npos) << error;
+}
+
+}  // namespace
+}  // namespace storpool::embed

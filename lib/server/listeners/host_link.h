@@ -1,0 +1,32 @@
+// What the daemons of a host share in their dealings with metadata: the host's name, and the kept
+// addresses of metadata.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "lib/env/log_sink.h"
+#include "lib/rpc/control_link.h"
+
+namespace storpool::embed {
+
+// `configured`, or else the name of this machine.
+absl::StatusOr<std::string> NameOfHost(const std::string& configured);
+
+// Lets `link` use and update the address book in `folder`. `log` outlives the link.
+void KeepAddresses(const std::string& folder, const std::string& secret,
+                   const std::vector<std::string>& configured, env::LogSink& log,
+                   rpc::LinkOptions& link);
+
+// From NodeServerOptions or ClientServerOptions.
+template <class Options>
+absl::StatusOr<rpc::LinkOptions> LinkOptionsOf(const Options& options) {
+  const absl::StatusOr<std::string> host = NameOfHost(options.host);
+  if (!host.ok()) return host.status();
+  rpc::LinkOptions link{.host = *host, .on_stop = options.on_stop};
+  KeepAddresses(options.state_folder, options.cluster.secret, options.metadata, *options.log, link);
+  return link;
+}
+
+}  // namespace storpool::embed
