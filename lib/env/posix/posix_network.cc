@@ -37,7 +37,7 @@ void HandOver(PosixReactor& reactor, int fd, std::string peer, Network::Acceptor
 
 class PosixListener : public Listener, private FdHandler {
  public:
-  PosixListener(PosixReactor& reactor, int fd, Network::Acceptor acceptor, LogSink* log)
+  PosixListener(PosixReactor& reactor, int fd, SocketAcceptor acceptor, LogSink* log)
       : reactor_(reactor),
         fd_(fd),
         acceptor_(std::move(acceptor)),
@@ -82,7 +82,7 @@ class PosixListener : public Listener, private FdHandler {
       WarnOfDescriptors();
       return true;
     }
-    HandOver(reactor_, fd, local_.is_unix() ? address_ : peer.ToString(), acceptor_);
+    acceptor_(fd, local_.is_unix() ? address_ : peer.ToString());
     return true;
   }
 
@@ -94,7 +94,7 @@ class PosixListener : public Listener, private FdHandler {
 
   PosixReactor& reactor_;
   const int fd_;
-  Network::Acceptor acceptor_;
+  SocketAcceptor acceptor_;
   const SocketAddress local_;
   const std::string address_;
   Timer retry_;
@@ -128,6 +128,16 @@ absl::Status ListenError(const std::string& address, int error) {
 
 absl::StatusOr<std::unique_ptr<Listener>> PosixNetwork::Listen(std::string_view address,
                                                                Acceptor acceptor) {
+  auto hand_over = [&reactor = reactor_, acceptor = std::move(acceptor)](int fd,
+                                                                         std::string peer) mutable {
+    HandOver(reactor, fd, std::move(peer), acceptor);
+  };
+  return ListenForSockets(reactor_, address, std::move(hand_over), log_);
+}
+
+absl::StatusOr<std::unique_ptr<Listener>> ListenForSockets(PosixReactor& reactor,
+                                                           std::string_view address,
+                                                           SocketAcceptor acceptor, LogSink* log) {
   const std::string name(address);
   auto parsed = SocketAddress::Parse(address);
   if (!parsed.ok()) return parsed.status();
@@ -141,7 +151,7 @@ absl::StatusOr<std::unique_ptr<Listener>> PosixNetwork::Listen(std::string_view 
     close(fd);
     return ListenError(name, error);
   }
-  return std::make_unique<PosixListener>(reactor_, fd, std::move(acceptor), log_);
+  return std::make_unique<PosixListener>(reactor, fd, std::move(acceptor), log);
 }
 
 void PosixNetwork::Adopt(int fd, std::string peer, Acceptor& acceptor) {

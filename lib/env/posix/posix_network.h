@@ -34,4 +34,11 @@ class PosixNetwork : public Network {
   LogSink* const log_;
 };
 
+// As PosixNetwork::Listen, for protocols that need more than a stream. The acceptor takes over
+// `fd`, which does not block.
+using SocketAcceptor = absl::AnyInvocable<void(int fd, std::string peer)>;
+absl::StatusOr<std::unique_ptr<Listener>> ListenForSockets(PosixReactor& reactor,
+                                                           std::string_view address,
+                                                           SocketAcceptor acceptor, LogSink* log);
+
 }  // namespace storpool::env
