@@ -333,7 +333,7 @@ std::vector<Command> AttachCommands() {
       {.pattern = "attach",
        .summary = "Attach a volume or snapshot to clients, and wait until it is ready",
        .parameters = AttachParameters(),
-       .details = "Prints the NBD address and, if there is one, the block device. After a timeout "
+       .details = "Prints the NBD address, and any block device and vhost socket. After a timeout "
                   "the attachment remains and takes effect when the client starts.",
        .example = "attach volume db1 client 1",
        .run = Attach},

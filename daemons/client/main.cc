@@ -32,6 +32,9 @@ ABSL_FLAG(std::string, nbd_tls, "",
 ABSL_FLAG(std::string, devices, "none",
           "expose volumes as block devices, /dev/storpool/NAME. auto: if the kernel has a driver "
           "that this process may use; nbd, ublk: with that driver; none: disabled");
+ABSL_FLAG(std::string, vhost, "",
+          "directory, such as /run/storpool/vhost, that gets a vhost-user-blk socket for each "
+          "attached volume; the owner and group of a socket can use the volume; default: disabled");
 ABSL_FLAG(std::string, iscsi, "",
           "HOST:PORT[,HOST:PORT...], such as 10.0.0.2:3260: also export volumes as iSCSI targets, "
           "with one path per address; default: disabled");
@@ -78,6 +81,7 @@ absl::StatusOr<storpool::embed::ClientServerOptions> Options() {
   options.nbd = absl::GetFlag(FLAGS_nbd);
   options.nbd_tls = absl::GetFlag(FLAGS_nbd_tls);
   options.devices = absl::GetFlag(FLAGS_devices);
+  options.vhost = absl::GetFlag(FLAGS_vhost);
   options.iscsi = storpool::embed::SplitPaths(absl::GetFlag(FLAGS_iscsi));
   options.iscsi_chap = absl::GetFlag(FLAGS_iscsi_chap);
   const auto reactors = storpool::embed::ParseReactors(absl::GetFlag(FLAGS_reactors));

@@ -65,7 +65,14 @@ class ClientServer::Impl {
     const absl::StatusOr<kernel::Wish> devices = kernel::WishFor(options_.devices);
     if (!devices.ok()) return devices.status();
     if (*devices != kernel::Wish::kNone) SP_RETURN_IF_ERROR(OpenDriver(one, *devices));
-    one.exports = std::make_unique<Exports>(options_, reactor, reactor.pool(), one.driver.get());
+    std::unique_ptr<vhost::Server> vhost;
+    if (!options_.vhost.empty()) {
+      auto started = vhost::Server::Start(reactor, *options_.log, options_.vhost);
+      if (!started.ok()) return started.status();
+      vhost = *std::move(started);
+    }
+    one.exports = std::make_unique<Exports>(options_, reactor, reactor.pool(), one.driver.get(),
+                                            std::move(vhost));
     return absl::OkStatus();
   }
 

@@ -16,9 +16,9 @@ namespace {
 
 constexpr Duration kReturnLeaseTime = Duration::Seconds(2);
 
-// A name as it stands in a URI, where a # would end it.
+// A name or a path as it stands in a URI, where a # would end it.
 std::string UriText(std::string_view name) {
-  constexpr std::string_view kAsTheyAre = "-._~:@*";
+  constexpr std::string_view kAsTheyAre = "-._~:@*/";
   std::string text;
   for (const char c : name) {
     const bool as_it_is = absl::ascii_isalnum(static_cast<unsigned char>(c)) ||
@@ -31,12 +31,13 @@ std::string UriText(std::string_view name) {
 }  // namespace
 
 Exports::Exports(const ClientServerOptions& options, env::Reactor& reactor, BufferPool& pool,
-                 kernel::Driver* driver)
+                 kernel::Driver* driver, std::unique_ptr<vhost::Server> vhost)
     : options_(options),
       reactor_(reactor),
       pool_(pool),
       server_(reactor, *options.log, *this),
       waiters_(reactor),
+      vhost_(std::move(vhost)),
       end_now_(reactor, [this] { EndVolumes(); }) {
   if (driver != nullptr) devices_.emplace(reactor, *options.log, *driver);
 }
@@ -46,6 +47,7 @@ Exports::Exports(const ClientServerOptions& options, env::Reactor& reactor, Buff
 // whose request a new connection would still see through.
 void Exports::Stop(client::Client* client, absl::AnyInvocable<void()> done) {
   ending_ = client;
+  if (vhost_ != nullptr) vhost_->Stop();
   end_now_.StartIn(Duration::Millis(kClientEndMs));
   const auto serving = std::make_shared<int>(devices_.has_value() ? 2 : 1);
   const auto all_ended = std::make_shared<absl::AnyInvocable<void()>>(std::move(done));
@@ -179,7 +181,14 @@ void Exports::OnAttached(client::Volume& volume, block::BlockDevice& limited) {
     devices_->Offer(volume.global_id(), volume.name(), volume.position(), *device,
                     volume.first_generation());
   }
+  OfferToGuests(volumes_.at(volume.session().volume));
   waiters_.Check();
+}
+
+void Exports::OfferToGuests(const Exported& exported) {
+  if (vhost_ == nullptr) return;
+  vhost_->Offer(exported.volume->global_id(), *exported.device, id());
+  vhost_->Update(exported.volume->global_id(), exported.volume->other_writers());
 }
 
 void Exports::OnRenamed(client::Volume& volume) {
@@ -190,8 +199,17 @@ void Exports::OnRenamed(client::Volume& volume) {
 std::string Exports::PlaceOf(const client::Volume& volume) {
   if (devices_.has_value() && !devices_->Settled(volume.global_id())) return "";
   if (server_.address().empty()) return absl::StrCat("client ", id().value());
-  const char* scheme = options_.nbd_tls.empty() ? "nbd://" : "nbds://";
-  return absl::StrCat(scheme, server_.address(), "/", UriText(volume.name()));
+  const char* scheme = options_.nbd_tls.empty() ? "nbd" : "nbds";
+  const std::string address = server_.address();
+  if (constexpr std::string_view kUnix = "unix:"; address.starts_with(kUnix)) {
+    return absl::StrCat(scheme, "+unix:///", UriText(volume.name()),
+                        "?socket=", UriText(address.substr(kUnix.size())));
+  }
+  return absl::StrCat(scheme, "://", address, "/", UriText(volume.name()));
+}
+
+std::string Exports::VhostSocketOf(const client::Volume& volume) {
+  return vhost_ == nullptr ? "" : vhost_->SocketOf(volume.global_id());
 }
 
 std::string Exports::BlockDeviceOf(const client::Volume& volume) {
@@ -213,6 +231,11 @@ void Exports::OnAttachments(const std::set<std::string>& global_ids) {
     }
   }
   if (devices_.has_value()) devices_->Follow(global_ids);
+  if (vhost_ != nullptr) {
+    for (const auto& [id, exported] : volumes_) {
+      vhost_->Update(exported.volume->global_id(), exported.volume->other_writers());
+    }
+  }
   waiters_.Check();
 }
 
@@ -226,12 +249,18 @@ std::optional<absl::Status> Exports::OnDetach(client::Volume& volume) {
   Exported& exported = it->second;
   std::vector<std::string> holders = server_.ClientsOf(*exported.device);
   if (exported.device.use_count() > 1) holders.push_back("the program of this client");
+  if (vhost_ != nullptr) {
+    for (std::string& user : vhost_->UsersOf(volume.global_id()))
+      holders.push_back(std::move(user));
+  }
   if (holders.empty()) {
     exported.leaving = true;
+    if (vhost_ != nullptr) vhost_->Withdraw(volume.global_id());
     if (!devices_.has_value()) return absl::OkStatus();
     const std::optional<absl::Status> released = devices_->Release(volume.global_id());
     if (!released.has_value() || released->ok()) return released;
     exported.leaving = false;
+    OfferToGuests(exported);
     holders.push_back(absl::StrCat("a mount or a program, as /dev/",
                                    kernel::LinkByName(volume.name()), " (", released->message(),
                                    ")"));
@@ -247,6 +276,7 @@ void Exports::OnGone(client::Volume& volume, const absl::Status& reason) {
   options_.log->Log(env::LogLevel::kInfo, "client",
                     absl::StrCat("detached ", volume.name(), ": ", reason.message()));
   if (devices_.has_value()) devices_->Withdraw(volume.global_id());
+  if (vhost_ != nullptr) vhost_->Withdraw(volume.global_id());
   // Connections that have it open get errors until they are closed; then it can go.
   std::shared_ptr<block::SwitchDevice> device = std::move(it->second.device);
   volumes_.erase(it);

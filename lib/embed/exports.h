@@ -19,14 +19,16 @@
 #include "lib/embed/waiters.h"
 #include "lib/frontends/kernel/devices.h"
 #include "lib/frontends/nbd/server.h"
+#include "lib/frontends/vhost/linux/server.h"
 
 namespace storpool::embed {
 
 class Exports final : public client::ClientEvents, public nbd::ExportDirectory {
  public:
   // All outlive the exports. With `driver`, volumes are block devices of this machine, too.
+  // With `vhost`, they have vhost-user-blk sockets.
   Exports(const ClientServerOptions& options, env::Reactor& reactor, BufferPool& pool,
-          kernel::Driver* driver = nullptr);
+          kernel::Driver* driver = nullptr, std::unique_ptr<vhost::Server> vhost = nullptr);
 
   nbd::Server& server() { return server_; }
   ClientId id() const { return id_; }  // Any thread.
@@ -64,6 +66,7 @@ class Exports final : public client::ClientEvents, public nbd::ExportDirectory {
   void OnRenamed(client::Volume& volume) override;
   std::string PlaceOf(const client::Volume& volume) override;
   std::string BlockDeviceOf(const client::Volume& volume) override;
+  std::string VhostSocketOf(const client::Volume& volume) override;
   void OnReconnect(client::Volume& volume) override;
   std::optional<absl::Status> OnDetach(client::Volume& volume) override;
   void OnAttachments(const std::set<std::string>& global_ids) override;
@@ -81,6 +84,7 @@ class Exports final : public client::ClientEvents, public nbd::ExportDirectory {
   bool IsElsewhere(std::string_view name);
   std::string NotReady(const std::string& name) const;
   void EndVolumes();
+  void OfferToGuests(const Exported& exported);
 
   const ClientServerOptions& options_;
   std::atomic<ClientId> id_{options_.id};
@@ -90,6 +94,7 @@ class Exports final : public client::ClientEvents, public nbd::ExportDirectory {
   Waiters waiters_;
   std::map<VolumeId, Exported> volumes_;
   std::optional<kernel::Devices> devices_;
+  std::unique_ptr<vhost::Server> vhost_;
   bool knows_attachments_ = false;
   bool registered_ = false;
   std::string refusal_;  // the last one

@@ -36,6 +36,7 @@ done
 shift $((OPTIND - 1))
 (($# == 1)) || { usage >&2 && exit 125; }
 
+PATH=$PATH:/usr/sbin:/sbin # modprobe and depmod
 cache=${GUEST_CACHE:-/var/tmp/storpool-guest}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
