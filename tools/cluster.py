@@ -42,9 +42,10 @@ class Process:
         self.popen = None
 
     def start(self):
+        environment = {**os.environ, "STORPOOL_STATE_FOLDER": os.path.dirname(self.log)}
         with open(self.log, "ab") as log:
             self.popen = subprocess.Popen(self.command, stdin=subprocess.DEVNULL, stdout=log,
-                                          stderr=log, start_new_session=True)
+                                          stderr=log, start_new_session=True, env=environment)
 
     @property
     def pid(self):

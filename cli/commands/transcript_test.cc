@@ -118,6 +118,7 @@ class Transcript : public testing::Test {
 };
 
 TEST_F(Transcript, Cluster) { Replay("cli/commands/testdata/cluster.txt"); }
+TEST_F(Transcript, Hosts) { Replay("cli/commands/testdata/hosts.txt"); }
 TEST_F(Transcript, Disks) { Replay("cli/commands/testdata/disks.txt"); }
 TEST_F(Transcript, PlacementGroups) { Replay("cli/commands/testdata/placement_groups.txt"); }
 TEST_F(Transcript, Templates) { Replay("cli/commands/testdata/templates.txt"); }

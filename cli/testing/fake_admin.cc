@@ -59,6 +59,9 @@ void Fill(FakeAdmin&, const GovernorStatusRequest&, GovernorStatusAnswer& answer
 void Fill(FakeAdmin&, const MaintenanceStatusRequest& request, MaintenanceStatusAnswer& answer) {
   answer = FaultToleranceOf(request.node());
 }
+void Fill(FakeAdmin&, const HostListRequest& request, HostListAnswer& answer) {
+  answer = HostsNamed(request.name());
+}
 void Fill(FakeAdmin&, const MaintenanceListRequest&, MaintenanceListAnswer& answer) {
   answer = NodesInMaintenance();
 }

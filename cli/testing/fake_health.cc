@@ -66,6 +66,34 @@ MaintenanceListAnswer NodesInMaintenance() {
   return answer;
 }
 
+HostListAnswer HostsNamed(const std::string& name) {
+  HostListAnswer answer;
+  for (const Host::State state : {Host::ACTIVE, Host::REMOVING, Host::REMOVED}) {
+    const auto id = static_cast<uint32_t>(state) + 1;
+    const std::string number = std::to_string(id);
+    if (!name.empty() && name != "host" + number) continue;
+    HostInfo& info = *answer.add_hosts();
+    info.mutable_host()->set_name("host" + number);
+    info.mutable_host()->set_state(state);
+    if (state == Host::REMOVED) continue;
+    info.set_status(HostInfo::UP);
+    info.set_metadata(id == 1 ? HostInfo::METADATA_LEADER : HostInfo::METADATA_FOLLOWER);
+    info.add_addresses("10.0.0." + number);
+    info.add_racks("a");
+    info.add_nodes(id);
+    info.add_disks(id * 100 + 1);
+    info.set_disks_up(1);
+    info.set_usable_bytes(uint64_t{4} << 40);
+    info.set_stored_bytes(uint64_t{1} << 40);
+    if (state == Host::ACTIVE) continue;
+    info.mutable_removal()->set_step(HostRemoval::DRAIN);
+    info.mutable_removal()->set_chains_left(12);
+    info.mutable_removal()->set_bytes_left(info.stored_bytes());
+    info.mutable_removal()->add_obstacles("the relocator is off");
+  }
+  return answer;
+}
+
 RecoverAnswer PlannedRecovery() {
   RecoverAnswer answer;
   answer.set_chains(64);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 #include "storpool/v1/admin.pb.h"
 
@@ -13,6 +14,8 @@ GovernorStatusAnswer WorkOfGovernor();
 // Only node 1 may be stopped.
 MaintenanceStatusAnswer FaultToleranceOf(uint32_t node);
 MaintenanceListAnswer NodesInMaintenance();
+// Only the one of this name, unless it is empty.
+HostListAnswer HostsNamed(const std::string& name);
 // One volume for each kind of loss.
 RecoverAnswer PlannedRecovery();
 

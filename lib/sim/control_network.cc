@@ -101,11 +101,10 @@ class ControlNetwork::Link final : public control::MetadataLink {
   }
   void Send(const ToMetadata& message) override {
     if (!up_ || peer_ == nullptr) return;
-    if (!message.has_register_() || !has_others()) {
-      return peer_->OnMessage(message.SerializeAsString());
-    }
+    if (!message.has_register_()) return peer_->OnMessage(message.SerializeAsString());
     ToMetadata hello = message;
-    hello.mutable_register_()->set_knows_alive(true);
+    hello.mutable_register_()->set_knows_alive(has_others());
+    if (network_.reports_hosts_) hello.mutable_register_()->set_host(host_);
     peer_->OnMessage(hello.SerializeAsString());
   }
 

@@ -35,6 +35,9 @@ class ControlNetwork {
   // leads. Before there is any link.
   void set_metadata_hosts(std::vector<std::string> hosts) { metadata_hosts_ = std::move(hosts); }
 
+  // From now on, nodes and clients register with the names of their hosts.
+  void ReportHosts() { reports_hosts_ = true; }
+
   // Metadata is there, on its reactor; both must live until MetadataDown.
   void MetadataUp(env::Reactor& reactor, control::PeerHandler& handler,
                   const std::string& host = kMetadata);
@@ -76,6 +79,7 @@ class ControlNetwork {
   uint64_t next_link_ = 1;
   uint64_t next_peer_ = 1;
   uint64_t messages_ = 0;
+  bool reports_hosts_ = false;
 };
 
 }  // namespace storpool::sim

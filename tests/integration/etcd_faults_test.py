@@ -70,6 +70,7 @@ class EtcdFaultsTest(unittest.TestCase):
         programs = os.path.dirname(self.cluster.programs["storpoolctl"])
         return subprocess.check_output(command, shell=True, text=True, timeout=120, env={
             "PATH": f"{programs}:{os.environ['PATH']}",
+            "STORPOOL_STATE_FOLDER": self.cluster.folder,
             "STORPOOL_METADATA": self.cluster.metadata_address, **settings})
 
     def run_remedy(self, text, daemon):

@@ -67,6 +67,8 @@ class MetricsTest(unittest.TestCase):
         self.assertGreater(total(text, "client_request_seconds_sum", op="write"),
                            total(text, "disk_request_seconds_sum", hop="mirrors"))
         self.assertEqual((total(text, "disk_up"), total(text, "healthy")), (12, 1))
+        self.assertEqual([total(text, name, host="host1")
+                          for name in ("host_up", "node_info", "client_info")], [1, 1, 1])
 
     def board_has_data(self, cluster, token):
         prometheus = Prometheus(cluster.folder, list(cluster.metrics.values()), "1s")

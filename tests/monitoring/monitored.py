@@ -14,7 +14,7 @@ class WithMetrics(Cluster):
                  disks: Sequence[str] = ()) -> Process:
         process: Process = super()._process(role, number, command, disks)
         address = self.metrics[name_of(process)] = f"127.0.0.1:{self._port()}"
-        process.set_flags(metrics=address)
+        process.set_flags(metrics=address, host=f"host{number or 1}")
         return process
 
 

@@ -104,6 +104,7 @@ class Newcomer:
         # The settings that /etc/storpool.conf has on an installed host.
         environment = {**os.environ, "PATH": os.pathsep.join([*path, os.environ["PATH"]]),
                        "STORPOOL_METADATA": self.cluster.metadata_address,
+                       "STORPOOL_STATE_FOLDER": self.cluster.folder,
                        "STORPOOL_NODE_CLUSTER": self.cluster.cluster_file}
         sandbox = PRIVATE_SYSTEMD_FILES if command.startswith("storpoolctl cg ") else []
         done = subprocess.run([*sandbox, "sh", "-c", command], env=environment, text=True,

@@ -84,7 +84,7 @@ class PageTest(unittest.TestCase):
 
     def test_the_page(self):
         with MonitoredCluster() as cluster, browser(cluster.folder) as self.driver:
-            self.resize(1200, 1120)
+            self.resize(1200, 1180)
             address = cluster.metrics["metadata"]
             self.log_in(cluster)
             cluster.wait_healthy()
@@ -111,7 +111,7 @@ class PageTest(unittest.TestCase):
             cluster.ctl("volume vm77 update tag owner=sales")
             cluster.ctl("volume vm500 snapshot")
             qemu_io(cluster, VOLUME, "write 0 3M")
-            cluster.nodes[3].set_flags(name=MARKUP, fault_set="rack2", host="host3")
+            cluster.nodes[3].set_flags(name=MARKUP, fault_set="rack2")
             restart(cluster, cluster.nodes[3])
             cluster.wait_healthy()
             self.resize(1200, 900)
@@ -168,6 +168,7 @@ class PageTest(unittest.TestCase):
         report_time("dashboard update after a node is killed", time.monotonic() - began)
         self.says_what_status_says(cluster)
         self.assertEqual(self.texts("#disks td[class]"), ["up", "out", "up"])
+        self.assertEqual(self.texts("#disks article.down h4"), ["host2"])
         self.resize(360, 760)
         self.driver.find_element("css selector", "#findings summary").click()
         time.sleep(1.5)  # Past the next answer: it stays open.

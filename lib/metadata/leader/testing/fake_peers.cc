@@ -41,6 +41,9 @@ void FakePeer::Connect() {
   hello.set_nonce("nonce");
   hello.set_knows_alive(knows_alive);
   hello.set_host_slot(host_slot);
+  hello.set_host(host);
+  hello.set_takes_addresses(!host.empty());
+  hello.set_takes_stop_order(!host.empty());
   hello.set_seen_term(term);
   hello.set_seen_version(seen_version);
   hello.set_proof(std::string(AsText(ProofOf(SecretKey(secret), "nonce"))));
@@ -116,6 +119,7 @@ void FakePeer::Pump() {
   for (const FromMetadata& message : messages) {
     if (message.has_refused()) refusal = message.refused().reason();
     if (message.has_refused()) refused_for_good = message.refused().final();
+    if (message.has_stop()) stop_reason = message.stop().reason();
     if (message.has_registered()) {
       registered = true;
       term = message.registered().term();
