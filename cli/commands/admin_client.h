@@ -40,6 +40,8 @@ bool OnlyOnce(const Request& request) {
 inline bool OnlyOnce(const VolumeUpdateRequest& request) { return request.size_add_bytes() > 0; }
 // A revert that comes late takes away what was written since the first.
 inline bool OnlyOnce(const VolumeRevertRequest&) { return true; }
+inline bool OnlyOnce(const VolumeUndeleteRequest&) { return true; }
+inline bool OnlyOnce(const TrashPurgeRequest&) { return true; }
 inline bool OnlyOnce(const MetadataRemoveRequest&) { return true; }
 inline bool OnlyOnce(const MetadataJoinRequest&) { return true; }
 inline bool OnlyOnce(const ClusterShutdownRequest&) { return true; }

@@ -34,6 +34,7 @@ std::vector<Command> TemplateCommands();
 std::vector<Command> VolumeCommands();
 std::vector<Command> VolumeStatusCommands();
 std::vector<Command> VolumeChangeCommands();
+std::vector<Command> TrashCommands();
 std::vector<Command> SnapshotCommands();
 std::vector<Command> SpaceCommands();
 std::vector<Command> AttachCommands();

@@ -81,16 +81,20 @@ absl::StatusOr<Output> ListSettings(Session& session, const Arguments&) {
   const uint64_t delay = answer->settings().rebuild_delay_seconds();
   const uint64_t limit = answer->settings().background_limit_bytes_per_second();
   const uint64_t deadline = answer->settings().rebuild_deadline_seconds();
+  const uint64_t retention = answer->settings().trash_retention_seconds();
   return Output{
       .data = {{"rebuildDelay", delay},
                {"backgroundLimit", limit == 0 ? json::Json(nullptr) : json::Json(limit)},
-               {"rebuildDeadline", deadline}},
+               {"rebuildDeadline", deadline},
+               {"trashRetention", retention}},
       .generation = answer->generation(),
       .table = Table::Properties(
           {{"rebuildDelay", {FormatSeconds(delay), absl::StrCat(delay)}},
            {"backgroundLimit", limit == 0 ? Cell("-") : SizeCell(limit)},
            {"rebuildDeadline",
-            {deadline == 0 ? "none" : FormatSeconds(deadline), absl::StrCat(deadline)}}})};
+            {deadline == 0 ? "none" : FormatSeconds(deadline), absl::StrCat(deadline)}},
+           {"trashRetention",
+            {retention == 0 ? "off" : FormatSeconds(retention), absl::StrCat(retention)}}})};
 }
 
 absl::StatusOr<Output> SetRebuildDelay(Session& session, const Arguments& arguments) {

@@ -88,6 +88,7 @@ absl::StatusOr<Output> MakeOrChangeVolume(Session& session, const Arguments& arg
 absl::StatusOr<Output> RemoveVolume(Session& session, const Arguments& arguments) {
   VolumeDeleteRequest request;
   request.set_name(arguments.Text("NAME"));
+  request.set_skip_trash(arguments.Has("skipTrash"));
   return ChangeOutput(session.admin.Call(request));
 }
 
@@ -210,7 +211,11 @@ std::vector<Command> VolumeChangeCommands() {
        .run = MakeOrChangeVolume},
       {.pattern = "volume NAME delete NAME",
        .summary = "Delete a volume and all its data; repeat its name to confirm",
-       .details = "The volume must be detached. Its snapshots are kept.",
+       .parameters = {{.word = "skipTrash",
+                       .kind = Kind::kFlag,
+                       .help = "Delete it permanently, even if the trash is on."}},
+       .details = "The volume must be detached. Its snapshots are kept. If the trash is on, "
+                  "undelete restores it.",
        .example = "volume db1 delete db1",
        .run = RemoveVolume},
       {.pattern = "volume NAME freeze",

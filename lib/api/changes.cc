@@ -47,7 +47,7 @@ storpool::Change Admin::AsItIs(const metadata::ChangeHistory::Change& changed) c
   storpool::Change change;
   if (kind == ChangeHistory::Kind::kVolume) {
     const Volume* volume = state().FindVolume(id);
-    if (volume != nullptr) {
+    if (volume != nullptr && !volume->has_trash()) {
       *change.mutable_volume() = Describe(*volume);
       return change;
     }

@@ -126,6 +126,7 @@ void Admin::Call(const SettingsListRequest&, Done<SettingsListAnswer> done) {
       static_cast<uint64_t>(leader_.disk_losses().rebuild_delay().millis() / 1000));
   settings.set_rebuild_deadline_seconds(
       static_cast<uint64_t>(metadata::RebuildDeadlineOf(state()).millis() / 1000));
+  settings.set_trash_retention_seconds(state().cluster().settings().trash_retention_seconds());
   settings.set_background_limit_bytes_per_second(
       state().cluster().settings().background_limit_bytes_per_second());
   answer.set_generation(generation());

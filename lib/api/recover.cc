@@ -68,7 +68,7 @@ RecoverAnswer DescribePlans(const metadata::State& state, const RecoveryPlans& p
   }
   std::vector<AffectedVolume> volumes;
   for (const auto& [id, volume] : state.volumes()) {
-    if (volume.deleted()) continue;
+    if (volume.deleted() && !volume.has_trash()) continue;
     const std::vector<metadata::ChainShare> shares = metadata::SharesOn(state, volume, chains);
     if (!shares.empty()) volumes.push_back(EffectOn(state, volume, shares, plans));
   }

@@ -13,42 +13,23 @@ namespace {
 
 using metadata::Visitor;
 
-constexpr std::string_view kToRead[] = {"AccessStatus",
-                                        "AttachList",
-                                        "Changes",
-                                        "ClientStatus",
-                                        "ClusterLevel",
-                                        "DiskList",
-                                        "IscsiList",
-                                        "KeyValueBuckets",
-                                        "KeyValueRead",
-                                        "MetadataStatus",
-                                        "PlacementGroupList",
-                                        "RelocatorDisks",
-                                        "RelocatorStatus",
-                                        "ServiceList",
-                                        "SnapshotChanges",
-                                        "SnapshotList",
-                                        "SpaceList",
-                                        "Status",
-                                        "TaskList",
-                                        "TemplateList",
-                                        "VolumeDescribe",
-                                        "VolumeInfo",
-                                        "VolumeList",
-                                        "VolumeStatus",
-                                        "TrafficList",
-                                        "GovernorStatus",
-                                        "SettingsList",
-                                        "MaintenanceStatus",
-                                        "MaintenanceList",
-                                        "ForgottenList",
-                                        "RecoverStatus",
-                                        "HostList"};
+constexpr std::string_view kToRead[] = {
+    "AccessStatus",      "AttachList",         "Changes",
+    "ClientStatus",      "ClusterLevel",       "DiskList",
+    "IscsiList",         "KeyValueBuckets",    "KeyValueRead",
+    "MetadataStatus",    "PlacementGroupList", "RelocatorDisks",
+    "RelocatorStatus",   "ServiceList",        "SnapshotChanges",
+    "SnapshotList",      "SpaceList",          "Status",
+    "TaskList",          "TemplateList",       "VolumeDescribe",
+    "VolumeInfo",        "VolumeList",         "VolumeStatus",
+    "TrafficList",       "GovernorStatus",     "SettingsList",
+    "MaintenanceStatus", "MaintenanceList",    "ForgottenList",
+    "RecoverStatus",     "HostList",           "TrashList"};
 constexpr std::string_view kToOperate[] = {
     "AlarmClear",     "Attach",       "AttachReconnect", "Detach",       "IscsiChange",
     "KeyValueChange", "Reassign",     "SnapshotCreate",  "VolumeCreate", "VolumeDelete",
-    "VolumeFreeze",   "VolumeRebase", "VolumeRevert",    "VolumeUpdate", "AlarmAcknowledge"};
+    "VolumeFreeze",   "VolumeRebase", "VolumeRevert",    "VolumeUpdate", "AlarmAcknowledge",
+    "VolumeUndelete", "TrashPurge"};
 constexpr std::string_view kToAdminister[] = {"ClusterLevelRaise",
                                               "DiskAdd",
                                               "DiskEject",
@@ -78,7 +59,8 @@ constexpr std::string_view kToAdminister[] = {"ClusterLevelRaise",
                                               "SettingsUpdate",
                                               "TemplateCreate",
                                               "TemplateDelete",
-                                              "TemplateUpdate"};
+                                              "TemplateUpdate",
+                                              "TrashConfirm"};
 // These want an admin's key while the cluster is not locked, too: so nobody locks himself out, and
 // no stranger makes a token for later.
 constexpr std::string_view kToKeepKeys[] = {"AccessLock", "TokenCreate", "TokenDelete",

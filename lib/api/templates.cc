@@ -55,7 +55,7 @@ void AddStored(const metadata::State& state, const metadata::ChainSizes& sizes,
 
 void AddVolumes(const metadata::State& state, TemplateInfo& info) {
   for (const auto& [id, volume] : state.volumes()) {
-    if (volume.template_id() != info.template_().id()) continue;
+    if (volume.template_id() != info.template_().id() || volume.has_trash()) continue;
     if (!volume.snapshot()) {
       info.set_volumes(info.volumes() + 1);
       info.set_volumes_size_bytes(info.volumes_size_bytes() + volume.size_bytes());

@@ -18,7 +18,7 @@ namespace storpool::api {
 std::vector<const Volume*> Admin::ByName(bool snapshots) const {
   std::vector<const Volume*> sorted;
   for (const auto& [id, volume] : state().volumes()) {
-    if (volume.snapshot() == snapshots) sorted.push_back(&volume);
+    if (volume.snapshot() == snapshots && !volume.has_trash()) sorted.push_back(&volume);
   }
   std::ranges::stable_sort(sorted, {}, [](const Volume* v) { return std::string_view(v->name()); });
   return sorted;
@@ -44,6 +44,7 @@ const Volume* Admin::ParentOf(const Volume& volume) const {
 
 void Admin::DescribeSnapshot(const Volume& snapshot, VolumeInfoAnswer& info) const {
   const Volume* on = state().FindVolume(snapshot.on_volume());
+  if (on != nullptr && on->has_trash()) on = nullptr;
   info.set_on_volume(on == nullptr ? "-" : metadata::NameOf(*on));
   if (on == nullptr) info.mutable_volume()->set_on_volume(0);
   const bool newer = state().NextNewer(snapshot.lineage(), snapshot.layer()) != 0;
@@ -76,7 +77,7 @@ VolumeInfoAnswer Admin::Describe(const Volume& volume) const {
 void Admin::Call(const VolumeListRequest& request, Done<VolumeListAnswer> done) {
   const absl::StatusOr<VolumePage> page =
       PageOfVolumes(state(), request.filter(), request.page_size(), request.page(),
-                    [](const Volume& volume) { return !volume.snapshot(); });
+                    [](const Volume& volume) { return !volume.snapshot() && !volume.has_trash(); });
   page.ok() ? done(Describe(*page)) : done(page.status());
 }
 
@@ -166,7 +167,19 @@ void Admin::Call(const VolumeDeleteRequest& request, Done<ChangeAnswer> done) {
   metadata::Command command;
   *command.mutable_delete_volume()->mutable_remove() = request;
   NameRequest(request.request_id(), request, command);
-  Change(std::move(command), std::move(done));
+  auto deleted = [this, done = std::move(done)](
+                     const absl::StatusOr<metadata::CommandResult>& result) mutable {
+    if (!result.ok()) return done(result.status());
+    ChangeAnswer answer;
+    answer.set_generation(result->generation());
+    const Volume* volume = state().FindVolume(result->id());
+    if (volume != nullptr && volume->has_trash()) {
+      answer.set_info(absl::StrCat("moved to the trash; to restore it: volume ~",
+                                   volume->global_id(), " undelete"));
+    }
+    done(std::move(answer));
+  };
+  leader_.Propose(std::move(command), std::move(deleted));
 }
 
 void Admin::Call(const VolumeFreezeRequest& request, Done<ChangeAnswer> done) {

@@ -79,6 +79,21 @@ void AddForgotten(const metadata::State& state, Findings& findings) {
                {"storpoolctl metadata adoptAll"});
 }
 
+void AddHeldTrash(const metadata::State& state, Findings& findings) {
+  size_t count = 0;
+  for (const auto& [version, id] : state.records().trash) {
+    if (state.FindVolume(id)->trash().held()) ++count;
+  }
+  if (count == 0) return;
+  findings
+      .Add(Finding::WARNING, "trash-held", "metadata",
+           absl::StrCat("volumes in the trash that are not purged, even if disks fill up: ", count))
+      .Because("metadata was restored, and may have forgotten that they were undeleted")
+      .Until("you confirm their deletion")
+      .Remedy("review the trash and undelete the volumes that you need, then confirm",
+              {"storpoolctl trash list", "storpoolctl trash confirm"});
+}
+
 }  // namespace
 
 Findings OfRollback(const metadata::Leader& leader) {
@@ -92,6 +107,7 @@ Findings OfRollback(const metadata::Leader& leader) {
   if (state.cluster().restoring()) return findings;
   AddLeftBehind(state, findings);
   AddForgotten(state, findings);
+  AddHeldTrash(state, findings);
   return findings;
 }
 

@@ -8,7 +8,7 @@ std::vector<Volume> ErasureChecker::LiveVolumes() const {
   const metadata::State& state = cluster_.metadata().leader().state();
   std::vector<Volume> live;
   for (const auto& [id, volume] : state.volumes()) {
-    if (volume.deleted()) continue;
+    if (volume.deleted() && !volume.has_trash()) continue;
     live.push_back(volume);
     if (!volume.snapshot()) live.back().set_layer(state.NewestLayer(volume.lineage()));
   }

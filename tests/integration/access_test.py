@@ -23,14 +23,14 @@ ROLES = {
         RelocatorStatus ServiceList SnapshotList SpaceList Status TaskList TemplateList
         VolumeDescribe VolumeInfo VolumeList VolumeStatus Watch TrafficList GovernorStatus
         SettingsList MaintenanceStatus MaintenanceList RecoverStatus SnapshotChanges
-        HostList ForgottenList""",
+        HostList ForgottenList TrashList""",
     "operate": """AlarmClear Attach AttachReconnect Detach IscsiChange KeyValueChange Reassign
         SnapshotCreate VolumeCreate VolumeDelete VolumeFreeze VolumeRebase VolumeRevert
-        VolumeUpdate AlarmAcknowledge""",
+        VolumeUpdate AlarmAcknowledge VolumeUndelete TrashPurge""",
     "admin": """AccessLock ClusterLevelRaise DiskEject DiskForget DiskUpdate MetadataAdd
         MetadataBackup MetadataRemove PlacementGroupDelete PlacementGroupUpdate RelocatorSet
         ServiceForget TemplateCreate TemplateDelete TemplateUpdate TokenCreate TokenDelete
-        TokenList DiskScrub DiskAdd DiskRemove DiskLocate SettingsUpdate MaintenanceSet
+        TokenList DiskScrub DiskAdd DiskRemove DiskLocate SettingsUpdate MaintenanceSet TrashConfirm
         HostUpdate HostRemove HostForget ClusterShutdown
         MaintenanceComplete ForgottenAdopt RollbackConfirm MetadataRescan Recover RecoverDiscard""",
 }

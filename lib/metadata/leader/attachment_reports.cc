@@ -14,7 +14,15 @@ namespace {
 // client of an older program does not say with which rights it has a volume: then it may write.
 void AttachAgain(const Context& context, uint32_t client, const AttachmentReady& ready) {
   const Volume* volume = context.state.FindVolume(ready.volume());
-  if (volume == nullptr || volume->deleted() || !context.state.cluster().restoring()) return;
+  if (volume == nullptr || !context.state.cluster().restoring()) return;
+  if (volume->has_trash()) {  // It was undeleted after the backup, too.
+    Command command;
+    command.mutable_undelete_volume()->mutable_undelete()->set_name("~" + volume->global_id());
+    command.mutable_undelete_volume()->set_reported(true);
+    context.propose(std::move(command), [](const absl::StatusOr<CommandResult>&) {});
+  } else if (volume->deleted()) {
+    return;
+  }
   Command command;
   Attach& attach = *command.mutable_attach();
   attach.set_volume(absl::StrCat("~", volume->global_id()));

@@ -55,6 +55,13 @@ void Expiry::AddLifetime(Command& command) const {
   if (const uint64_t seconds = command.freeze_volume().freeze().delete_after_seconds()) {
     command.mutable_freeze_volume()->set_lifetime_end_seconds(end(seconds));
   }
+  const VolumeDeleteRequest& remove = command.delete_volume().remove();
+  const uint64_t retention = state_.cluster().settings().trash_retention_seconds();
+  if (command.has_delete_volume() && retention != 0 && !remove.snapshot() && !remove.skip_trash()) {
+    TrashEntry& entry = *command.mutable_delete_volume()->mutable_trash();
+    entry.set_deleted_seconds(context_.reactor.clock().WallSeconds());
+    entry.set_lifetime_end_seconds(end(retention));
+  }
 }
 
 void Expiry::OnApplied(const Command& command, const CommandResult& result) {
@@ -79,7 +86,7 @@ void Expiry::Checkpoint(Instant now) {
   const auto has_lifetime = [this](const auto& entry) {
     return state_.FindVolume(entry.second)->lifetime_end_seconds() != 0;
   };
-  if (std::ranges::none_of(state_.expiring(), has_lifetime)) {
+  if (state_.records().trash.empty() && std::ranges::none_of(state_.expiring(), has_lifetime)) {
     clock_base_seconds_ = state_.cluster().lifetime_clock_seconds();
     clock_base_at_ = now;
     return;
@@ -147,7 +154,7 @@ void Expiry::Tick(Instant now) {
   wall_seconds_ = wall;
   ticked_at_ = now;
   Checkpoint(now);
-  if (expiring_ || now < expire_from_ || !state_.initialized()) return;
+  if (expiring_ || IsPaused(now) || !state_.initialized()) return;
   // After a rollback a snapshot may lack the extension that it was given.
   if (state_.cluster().restoring() || state_.cluster().has_rollback()) return;
   DateByLife(now, wall);

@@ -27,15 +27,18 @@ class Expiry {
       : context_(context), state_(context.state), lifetimes_(context.options.own_store) {}
 
   absl::Status Start(Instant now);
-  // Before every command is proposed: adds the end of the lifetime that it asks for.
+  // Before every command is proposed: adds the end of the lifetime that it asks for, or of the
+  // time in the trash.
   void AddLifetime(Command& command) const;
   // After every command that succeeded: it may begin a life.
   void OnApplied(const Command& command, const CommandResult& result);
   void Tick(Instant now);
 
+  int64_t LifetimeClock(Instant now) const;
+  bool IsPaused(Instant now) const { return now < expire_from_; }
+
  private:
   bool LogsLifetimes() const;
-  int64_t LifetimeClock(Instant now) const;
   // None: only its date counts.
   std::optional<int64_t> LeftSeconds(const Volume& snapshot, Instant now) const;
   void Checkpoint(Instant now);

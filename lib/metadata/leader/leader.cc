@@ -147,6 +147,7 @@ void Leader::Tick() {
   slow_orders_.Tick(now);
   restoration_.Tick(now);
   expiry_.Tick(now);
+  trash_purger_.Tick(now);
   controllers_.Tick(now);
   pace_orders_.Tick(now);
   starvation_.Look();

@@ -54,6 +54,7 @@
 #include "lib/metadata/leader/slow_orders.h"
 #include "lib/metadata/leader/snapshots.h"
 #include "lib/metadata/leader/space_questions.h"
+#include "lib/metadata/leader/trash_purger.h"
 #include "lib/metadata/leader/waits.h"
 #include "lib/metadata/state/replica.h"
 #include "lib/metadata/state/state.h"
@@ -120,6 +121,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   const RollbackGuard& rollback_guard() const { return rollback_guard_; }
   const Proposals& proposals() const { return proposals_; }
   const Fills& fills() const { return fills_; }
+  const TrashPurger& trash_purger() const { return trash_purger_; }
   const env::Starvation& starvation() const { return starvation_; }
 
   void OnPeer(control::Peer* peer) override;
@@ -183,6 +185,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   SpaceQuestions space_questions_{context_};
   ChangedBlockQueries changed_block_queries_{context_};
   Expiry expiry_{context_};
+  TrashPurger trash_purger_{context_, expiry_, line_orders_.progress(), space_questions_};
   Controllers controllers_{context_};
 
   env::Starvation starvation_{reactor_.clock(), context_.sink};

@@ -69,6 +69,9 @@ std::vector<std::string> UsersOfGroup(const Records& r, const std::string& group
     }
     const Volume* volume = r.volumes.Find(line.volume());
     users.push_back(volume == nullptr ? "a volume that is being deleted" : Called(*volume));
+    if (volume != nullptr && volume->has_trash()) {
+      absl::StrAppend(&users.back(), " (run 'trash purge ~", volume->global_id(), "')");
+    }
   }
   return users;
 }

@@ -35,6 +35,9 @@ absl::Status Apply(Records& r, const ClusterSettings& c, Outcome& out) {
   if (c.rebuild_deadline_seconds() > kPatienceSecondsMax) {
     return InvalidParam("the rebuild deadline must be at most a year");
   }
+  if (c.trash_retention_seconds() > kPatienceSecondsMax) {
+    return InvalidParam("the trash retention must be at most a year");
+  }
   const uint64_t limit = c.background_limit_bytes_per_second();
   if (limit != 0 && limit < kBackgroundLimitMin) {
     return InvalidParam("the background limit must be at least 1 MiB per second, or unlimited");

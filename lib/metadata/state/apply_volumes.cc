@@ -8,9 +8,9 @@
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/find_by_name.h"
-#include "lib/metadata/state/lines.h"
 #include "lib/metadata/state/new_volume.h"
 #include "lib/metadata/state/snapshots.h"
+#include "lib/metadata/state/trash.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volume_version.h"
 #include "lib/metadata/state/volumes.h"
@@ -88,10 +88,11 @@ absl::Status Apply(Records& r, const DeleteVolume& c, Outcome& out) {
     DeleteSnapshot(r, *volume, out);
     return absl::OkStatus();
   }
-  r.reservations.Erase(volume->id());
-  r.volumes.Erase(volume->id());
-  r.fills.Erase(volume->lineage());
-  Collect(r, volume->lineage(), NewestLayer(r, volume->lineage()), Why::kChildDeleted, out);
+  if (c.has_trash()) {
+    MoveToTrash(r, *volume, c.trash());
+  } else {
+    EraseVolume(r, volume->id(), out);
+  }
   BumpGeneration(r, out);
   return absl::OkStatus();
 }

@@ -25,6 +25,10 @@ uint32_t LevelOfKind(const Command& command) {
     case Command::kChangeHost:
     case Command::kStopDaemons:
     case Command::kEndLease:
+    case Command::kUndeleteVolume:
+    case Command::kPurgeTrash:
+    case Command::kConfirmTrash:
+    case Command::kExpireTrash:
     case Command::kBeginRestore:
     case Command::kRecordsFound:
     case Command::kAdoptForgotten:
@@ -83,6 +87,8 @@ uint32_t LevelOfFields(const Command& command) {
   if (command.node_joined().host_slot() != 0 || command.client_joined().host_slot() != 0 ||
       !command.node_joined().host().empty() || !command.client_joined().host().empty() ||
       command.update_settings().has_rebuild_deadline_seconds() ||
+      command.update_settings().has_trash_retention_seconds() ||
+      command.delete_volume().has_trash() ||
       command.create_snapshots().lifetime_end_seconds() != 0 ||
       command.update_volume().lifetime_end_seconds() != 0 ||
       command.freeze_volume().lifetime_end_seconds() != 0 ||

@@ -15,6 +15,14 @@ absl::Status ApplyToVolumes(Records& r, const Command& command, Outcome& out) {
       return Apply(r, command.update_volume(), out);
     case Command::kDeleteVolume:
       return Apply(r, command.delete_volume(), out);
+    case Command::kUndeleteVolume:
+      return Apply(r, command.undelete_volume(), out);
+    case Command::kPurgeTrash:
+      return Apply(r, command.purge_trash(), out);
+    case Command::kConfirmTrash:
+      return Apply(r, command.confirm_trash(), out);
+    case Command::kExpireTrash:
+      return Apply(r, command.expire_trash(), out);
     case Command::kAttach:
       return Apply(r, command.attach(), out);
     case Command::kDetach:

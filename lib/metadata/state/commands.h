@@ -78,6 +78,12 @@ absl::Status Apply(Records& r, const DeleteVolume& c, Outcome& out);
 absl::Status Apply(Records& r, const DeleteExpired& c, Outcome& out);
 absl::Status Apply(Records& r, const UpdateVolume& c, Outcome& out);
 
+// trash.cc
+absl::Status Apply(Records& r, const UndeleteVolume& c, Outcome& out);
+absl::Status Apply(Records& r, const TrashPurgeRequest& c, Outcome& out);
+absl::Status Apply(Records& r, const TrashConfirmRequest& c, Outcome& out);
+absl::Status Apply(Records& r, const ExpireTrash& c, Outcome& out);
+
 // apply_attachments.cc
 absl::Status Apply(Records& r, const Attach& c, Outcome& out);
 absl::Status Apply(Records& r, const Detach& c, Outcome& out);

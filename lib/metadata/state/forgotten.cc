@@ -18,6 +18,7 @@
 #include "lib/metadata/state/line_changes.h"
 #include "lib/metadata/state/lines.h"
 #include "lib/metadata/state/sessions.h"
+#include "lib/metadata/state/trash.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volume_parts.h"
 #include "lib/metadata/state/volumes.h"
@@ -106,6 +107,7 @@ void DescribeForgotten(const Records& r, Records::Pair layer, Volume& volume) {
   // Its time may be over when it is adopted, and it would vanish at once.
   volume.clear_delete_at_seconds();
   volume.clear_lifetime_end_seconds();
+  if (volume.has_trash()) volume.mutable_trash()->set_held(true);
 }
 
 void AssignUnusedId(Records& r, std::set<uint64_t>& taken, ForgottenRecord& record) {
@@ -169,7 +171,12 @@ void RecordForgotten(Records& r, Outcome& out) {
   std::map<Records::Pair, ForgottenRecord> described = r.forgotten.TakeAll();
   for (const auto& [key, record] : described) {
     const Volume* known = r.volumes.Find(record.volume().id());
-    if (known == nullptr || known->deleted() || record.attachments().empty()) continue;
+    if (known == nullptr || record.attachments().empty()) continue;
+    if (known->has_trash()) {
+      TakeFromTrash(r, *known);  // The lost history has undeleted it.
+    } else if (known->deleted()) {
+      continue;
+    }
     DetachFormerWriters(r, record, out);
     Reattach(r, record, out);
   }
@@ -182,8 +189,8 @@ void RecordForgotten(Records& r, Outcome& out) {
     AssignUnusedId(r, taken, record);
     r.forgotten.Put(key, record);
     if (!volume.transient() && !volume.deleted()) continue;
-    // It exists only for its clones and goes with them: there is nothing to decide.
-    if (r.names.contains(volume.name())) volume.clear_name();
+    // It returns to the trash, or exists only for its clones: there is nothing to decide.
+    if (!volume.has_trash() && r.names.contains(volume.name())) volume.clear_name();
     Adopt(r, record, out);
   }
 }

@@ -33,6 +33,7 @@ void Jump(ChainRecord& chain) {
 
 void Jump(Volume& volume) {
   volume.set_next_generation(volume.next_generation() + kGenerationJump);
+  if (volume.has_trash()) volume.mutable_trash()->set_held(true);
 }
 
 void Jump(Line& line) {

@@ -44,6 +44,16 @@ void IndexService(Records& r, uint64_t id, const Record* before, const Record* n
 }
 
 void IndexVolume(Records& r, uint64_t id, const Volume* before, const Volume* now) {
+  // For watchers and all other indexes, a volume in the trash does not exist.
+  if (before != nullptr && before->has_trash()) {
+    r.trash.erase({before->trash().deleted_version(), id});
+    before = nullptr;
+  }
+  if (now != nullptr && now->has_trash()) {
+    r.trash.insert({now->trash().deleted_version(), id});
+    now = nullptr;
+  }
+  if (before == nullptr && now == nullptr) return;
   if (before == nullptr || now == nullptr || !LooksTheSame(*before, *now)) {
     Remember(r, {Kind::kVolume, id}, now == nullptr ? NameOf(*before) : "");
   }

@@ -84,6 +84,8 @@ bool ChangesLines(Command::WhatCase what) {
     case Command::kCreateVolume:
     case Command::kUpdateVolume:
     case Command::kDeleteVolume:
+    case Command::kPurgeTrash:
+    case Command::kExpireTrash:
     case Command::kCreateSnapshots:
     case Command::kSealSnapshots:
     case Command::kAbortSnapshots:

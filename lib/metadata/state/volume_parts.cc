@@ -39,7 +39,8 @@ std::string NameOf(const Volume& volume) {
 }
 
 std::string Called(const Volume& volume) {
-  return absl::StrCat(volume.snapshot() ? "snapshot " : "volume ", NameOf(volume));
+  return absl::StrCat(volume.snapshot() ? "snapshot " : "volume ", NameOf(volume),
+                      volume.has_trash() ? " in the trash" : "");
 }
 
 uint32_t FirstChainOf(uint64_t lineage, uint32_t chains) {
