@@ -2,6 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cli/commands/session.h"
+#include "cli/output/text.h"
 #include "lib/base/limits.h"
 #include "lib/base/size.h"
 #include "lib/json/units.h"
@@ -153,7 +154,7 @@ Cell BandwidthCell(const Limits& limits) {
 std::string TagsText(const google::protobuf::RepeatedPtrField<Tag>& tags) {
   std::string text;
   for (const Tag& tag : tags) {
-    absl::StrAppend(&text, text.empty() ? "" : " ", tag.name(), "=", tag.value());
+    absl::StrAppend(&text, text.empty() ? "" : " ", tag.name(), "=", QuotedIfNeeded(tag.value()));
   }
   return text;
 }

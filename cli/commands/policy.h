@@ -43,7 +43,7 @@ absl::Status TakeExpiry(const Arguments& arguments, Request& request);
 // "1000", "1000/GiB", or "-".
 Cell IopsCell(const Limits& limits);
 Cell BandwidthCell(const Limits& limits);
-// "a=1 b=2".
+// a=1 b="two words"
 std::string TagsText(const google::protobuf::RepeatedPtrField<Tag>& tags);
 
 absl::Status BothExpiriesError();

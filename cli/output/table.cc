@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "cli/output/text.h"
 #include "lib/base/check.h"
 #include "lib/base/size.h"
 
@@ -16,25 +17,10 @@ constexpr size_t kBrokenColumnMin = 8;
 constexpr size_t kBrokenWordMin = 3;
 constexpr size_t kTextLeast = 16;  // of a text that is broken while others are left out
 
-// Columns that a text takes on a terminal: one for each character of UTF-8.
-size_t Columns(const std::string& text) {
-  return static_cast<size_t>(
-      std::ranges::count_if(text, [](char c) { return (c & 0xc0) != 0x80; }));
-}
-
 std::string Padded(const std::string& text, size_t width, Table::Align align) {
   const size_t columns = Columns(text);
   const std::string space(width > columns ? width - columns : 0, ' ');
   return align == Table::Align::kRight ? space + text : text + space;
-}
-
-// The first `columns` characters of UTF-8.
-size_t BytesOf(const std::string& text, size_t columns) {
-  size_t at = 0;
-  for (; at < text.size(); ++at) {
-    if ((text[at] & 0xc0) != 0x80 && columns-- == 0) break;
-  }
-  return at;
 }
 
 // Whether a spreadsheet would evaluate it, quoted or not. "-" and negative numbers are harmless.

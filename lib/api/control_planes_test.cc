@@ -200,6 +200,23 @@ TEST_F(ControlPlanesTest, AttachingAVolumeDoesNotChangeItsVersion) {
   EXPECT_EQ(Info("v").version(), version);
 }
 
+TEST_F(ControlPlanesTest, TextInTagsWaitsForLevelFour) {
+  VolumeUpdateRequest update;
+  update.set_name("v");
+  Tag& tag = *update.add_tags();
+  tag.set_name("owner");
+  for (int i = 0; i < 199; ++i) *tag.mutable_value() += "ü";
+  for (const uint32_t level : {3, 4}) {
+    metadata::Command raise;
+    raise.mutable_raise_cluster_level()->set_to(level);
+    ASSERT_TRUE(cluster.Do(raise).ok());
+    EXPECT_EQ(Call<ChangeAnswer>(update).ok(), level == 4);
+  }
+  EXPECT_EQ(cluster.state().FindVolume("v")->tags(0).value(), tag.value());
+  *tag.mutable_value() += "x";
+  EXPECT_TRUE(absl::IsInvalidArgument(Call<ChangeAnswer>(update).status()));
+}
+
 TEST_F(ControlPlanesTest, SlashesInTagsWaitForTheLevel) {
   VolumeUpdateRequest request;
   request.set_name("v");

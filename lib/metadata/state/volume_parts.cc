@@ -8,6 +8,7 @@
 #include "lib/base/limits.h"
 #include "lib/metadata/state/command_level.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/model/cluster_level.h"
 #include "lib/model/names.h"
 #include "lib/placement/locate.h"
 
@@ -50,7 +51,20 @@ uint32_t FirstChainOf(uint64_t lineage, uint32_t chains) {
 absl::Status CheckTags(const Tags& tags, uint32_t cluster_level) {
   const bool slashes = cluster_level >= kSlashesInTagsLevel;
   for (const Tag& tag : tags) {
-    SP_RETURN_IF_ERROR(AsInvalid(model::ValidateTag(tag.name(), tag.value(), slashes)));
+    SP_RETURN_IF_ERROR(AsInvalid(model::ValidateTag(tag.name(), "", slashes)));
+    // It is valid UTF-8, as every string of a command is.
+    const auto characters = static_cast<size_t>(
+        std::ranges::count_if(tag.value(), [](char c) { return (c & 0xc0) != 0x80; }));
+    if (characters > kNameBytesMax) {
+      return InvalidParam(absl::StrCat("the value of tag ", tag.name(), " has ", characters,
+                                       " characters, at most ", kNameBytesMax, " are possible"));
+    }
+    if (cluster_level < model::kRecoveryLevel &&
+        !model::ValidateTag(tag.name(), tag.value(), slashes).ok()) {
+      return InvalidParam(absl::StrCat(
+          "the value of tag ", tag.name(), " may only have letters, digits and _.:-",
+          slashes ? "/" : "", " below feature level 4; 'metadata level' shows how to raise it"));
+    }
   }
   return absl::OkStatus();
 }

@@ -28,7 +28,8 @@ uint32_t FirstChainOf(uint64_t lineage, uint32_t chains);
 
 using Tags = google::protobuf::RepeatedPtrField<Tag>;
 
-// Names and values of StorPool's characters; a value may be empty.
+// Names and values of StorPool's characters; a value may be empty, and from feature level 4 on
+// any text.
 absl::Status CheckTags(const Tags& tags, uint32_t cluster_level);
 // No more than kTagsPerVolumeMax.
 absl::Status CheckTagCount(const Volume& volume);

@@ -24,7 +24,9 @@ std::string VersionOf(const Volume& volume) {
   absl::StrAppend(&text, volume.snapshot(), volume.bound(), volume.deleted(), "\n",
                   volume.delete_at_seconds(), "\n");
   absl::StrAppend(&text, limits.iops(), "\n", limits.bandwidth_bytes(), "\n", limits.per_gib());
-  for (const Tag& tag : volume.tags()) absl::StrAppend(&text, "\n", tag.name(), "=", tag.value());
+  for (const Tag& tag : volume.tags()) {  // A newline in a value must not look like the next tag.
+    absl::StrAppend(&text, "\n", tag.name(), "=", absl::CEscape(tag.value()));
+  }
   Sha256 digest;
   digest.Add(std::string_view(text));
   const Digest whole = digest.Finish();
