@@ -86,6 +86,8 @@ class AdminClient {
   // Returns the addresses for later calls.
   using OnAddresses = std::function<std::vector<std::string>(const std::string& addresses)>;
   void LearnAddresses(OnAddresses on_addresses) { on_addresses_ = std::move(on_addresses); }
+  // Calls only this daemon, with the same credentials.
+  AdminClient At(const std::string& address) const { return {{address}, connect_, find_key_}; }
 
   // Gives the pieces of a backup in order, until one is refused.
   absl::Status Backup(const std::function<absl::Status(const std::string& piece)>& on_piece);

@@ -17,6 +17,7 @@ std::vector<Command> MaintenanceCommands();
 std::vector<Command> RecoverCommands();
 std::vector<Command> MachineCommands();
 std::vector<Command> AccessCommands();
+std::vector<Command> AuditCommands();
 std::vector<Command> IscsiListCommands();
 std::vector<Command> IscsiPortalCommands();
 std::vector<Command> IscsiInitiatorCommands();

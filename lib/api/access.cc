@@ -66,4 +66,8 @@ void Admin::Call(const TokenDeleteRequest& request, Done<ChangeAnswer> done) {
   Change(std::move(command), std::move(done));
 }
 
+void Admin::Call(const AuditListRequest&, Done<AuditListAnswer> done) {
+  done(absl::UnimplementedError("the audit log is served only at metadata's gRPC address"));
+}
+
 }  // namespace storpool::api

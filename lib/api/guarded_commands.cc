@@ -48,10 +48,30 @@ void GuardedCommands::Run(const google::protobuf::Message& request,
                           metadata::Caller caller, Ended ended) {
   absl::StatusOr<Leave> leave = Enter(request, caller, !OnlyAsks(request));
   if (!leave.ok()) return ended(leave.status());
+  if (const auto* list = dynamic_cast<const AuditListRequest*>(&request)) {
+    return ListAudit(*list, std::static_pointer_cast<AuditListAnswer>(answer), std::move(caller),
+                     std::move(ended));
+  }
   inner_.Run(request, std::move(answer), std::move(caller),
              [leave = *std::move(leave), ended = std::move(ended)](absl::Status outcome) mutable {
                ended(leave(std::move(outcome)));
              });
+}
+
+// Each daemon serves its own log, but only the leader knows whether a token is still valid.
+void GuardedCommands::ListAudit(const AuditListRequest& request,
+                                std::shared_ptr<AuditListAnswer> answer, metadata::Caller caller,
+                                Ended ended) {
+  auto read = [this, request, answer = std::move(answer),
+               ended = std::move(ended)](const absl::StatusOr<AccessStatusAnswer>& access) mutable {
+    if (!access.ok()) return ended(access.status());
+    if (access->role() != ACCESS_ROLE_ADMIN) {
+      return ended(
+          absl::PermissionDeniedError("AuditList needs admin: use a token with that role"));
+    }
+    ended(read_audit_(request, *answer));
+  };
+  inner_.Call(AccessStatusRequest(), {std::move(read), std::move(caller)});
 }
 
 // It changes nothing, but holds the cluster's key.

@@ -19,12 +19,15 @@ namespace storpool::api {
 class GuardedCommands final : public Commands {
  public:
   using RecordsNow = std::function<const metadata::Records&()>;
+  using ReadAudit = std::function<absl::Status(const AuditListRequest&, AuditListAnswer&)>;
 
   // `inner` answers nothing after the end of this. `refusals` hears of each, and outlives this.
-  GuardedCommands(Commands& inner, RecordsNow records, Audit audit, env::LogSink& refusals)
+  GuardedCommands(Commands& inner, RecordsNow records, Audit audit, ReadAudit read_audit,
+                  env::LogSink& refusals)
       : inner_(inner),
         records_(std::move(records)),
         audit_(std::move(audit)),
+        read_audit_(std::move(read_audit)),
         refusals_(refusals) {}
 
   // Refuses a caller who may send no request of this type, so that it need not be parsed.
@@ -45,10 +48,13 @@ class GuardedCommands final : public Commands {
   using Leave = absl::AnyInvocable<absl::Status(absl::Status outcome)>;
   absl::StatusOr<Leave> Enter(const google::protobuf::Message& request,
                               const metadata::Caller& caller, bool is_audited);
+  void ListAudit(const AuditListRequest& request, std::shared_ptr<AuditListAnswer> answer,
+                 metadata::Caller caller, Ended ended);
 
   Commands& inner_;
   const RecordsNow records_;
   Audit audit_;
+  const ReadAudit read_audit_;
   env::LogSink& refusals_;
 };
 

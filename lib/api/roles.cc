@@ -30,7 +30,8 @@ constexpr std::string_view kToOperate[] = {
     "KeyValueChange", "Reassign",     "SnapshotCreate",  "VolumeCreate", "VolumeDelete",
     "VolumeFreeze",   "VolumeRebase", "VolumeRevert",    "VolumeUpdate", "AlarmAcknowledge",
     "VolumeUndelete", "TrashPurge"};
-constexpr std::string_view kToAdminister[] = {"ClusterLevelRaise",
+constexpr std::string_view kToAdminister[] = {"AuditList",
+                                              "ClusterLevelRaise",
                                               "DiskAdd",
                                               "DiskEject",
                                               "DiskForget",

@@ -16,6 +16,18 @@
 #include "lib/server/listeners/metrics_listener.h"
 
 namespace storpool::embed {
+namespace {
+
+absl::Status ReadAuditPage(const AuditFile& file, const AuditListRequest& request,
+                           AuditListAnswer& answer) {
+  absl::StatusOr<AuditFile::Page> page = file.Read(request.page());
+  if (!page.ok()) return page.status();
+  for (std::string& line : page->lines) answer.add_lines(std::move(line));
+  answer.set_next_page(page->next);
+  return absl::OkStatus();
+}
+
+}  // namespace
 
 MetadataListeners::MetadataListeners(const MetadataServerOptions& options, Cluster cluster,
                                      ReactorThread& thread, metadata::Daemon& daemon)
@@ -30,7 +42,7 @@ MetadataListeners::MetadataListeners(const MetadataServerOptions& options, Clust
           [&daemon]() -> const metadata::Records& { return daemon.state().records(); },
           api::Audit(thread.reactor().clock(),
                      [this](std::string_view line) { audit_.Write(line); }),
-          refusals_),
+          std::bind_front(ReadAuditPage, std::cref(audit_)), refusals_),
       authenticator_(cluster_.keys),
       control_(
           thread.reactor(), daemon.peer_router(),

@@ -27,7 +27,7 @@ ROLES = {
     "operate": """AlarmClear Attach AttachReconnect Detach IscsiChange KeyValueChange Reassign
         SnapshotCreate VolumeCreate VolumeDelete VolumeFreeze VolumeRebase VolumeRevert
         VolumeUpdate AlarmAcknowledge VolumeUndelete TrashPurge""",
-    "admin": """AccessLock ClusterLevelRaise DiskEject DiskForget DiskUpdate MetadataAdd
+    "admin": """AccessLock ClusterLevelRaise DiskEject DiskForget DiskUpdate MetadataAdd AuditList
         MetadataBackup MetadataRemove PlacementGroupDelete PlacementGroupUpdate RelocatorSet
         ServiceForget TemplateCreate TemplateDelete TemplateUpdate TokenCreate TokenDelete
         TokenList DiskScrub DiskAdd DiskRemove DiskLocate SettingsUpdate MaintenanceSet TrashConfirm

@@ -3,19 +3,73 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <filesystem>
+#include <utility>
 
 #include "absl/status/status.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 
 namespace storpool::embed {
+namespace {
+
+constexpr uint64_t kPageBytes = 512 << 10;  // above the longest line
+
+// Reads the whole lines in the page before `end`. Returns the offset of the oldest.
+absl::StatusOr<uint64_t> ReadLinesBefore(const std::string& path, uint64_t end,
+                                         std::vector<std::string>& lines) {
+  std::string text(std::min(end, kPageBytes), '\0');
+  const uint64_t begin = end - text.size();
+  const env::Descriptor file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (file.fd() < 0 || pread(file.fd(), text.data(), text.size(), static_cast<off_t>(begin)) < 0) {
+    return absl::InternalError(absl::ErrnoToStatus(errno, "cannot read " + path).message());
+  }
+  size_t partial = begin == 0 ? 0 : text.find('\n') + 1;
+  if (partial == text.size()) partial = 0;  // Damage that fills the page must not stop the reader.
+  lines = absl::StrSplit(text.substr(partial), '\n', absl::SkipEmpty());
+  std::ranges::reverse(lines);
+  return begin + partial;
+}
+
+}  // namespace
+
+std::string AuditFile::PathOf(int age) const {
+  return age == 0 ? path_ : absl::StrCat(path_, ".", age);
+}
+
+// A position is "INODE:OFFSET".
+absl::StatusOr<AuditFile::Page> AuditFile::Read(const std::string& position) const {
+  uint64_t inode = 0, end = UINT64_MAX;
+  const std::pair<std::string, std::string> parts = absl::StrSplit(position, ':');
+  if (!position.empty() &&
+      (!absl::SimpleAtoi(parts.first, &inode) || !absl::SimpleAtoi(parts.second, &end))) {
+    return absl::InvalidArgumentError("the page must be empty, or the next_page of an answer");
+  }
+  Page page;
+  bool was_read = false;
+  for (int age = 0; age <= kOlderFiles && page.next.empty(); ++age) {
+    struct stat facts = {};
+    if (stat(PathOf(age).c_str(), &facts) != 0) continue;
+    if (was_read) {
+      page.next = absl::StrCat(facts.st_ino, ":", facts.st_size);
+    } else if (position.empty() || facts.st_ino == inode) {
+      const auto begin =
+          ReadLinesBefore(PathOf(age), std::min<uint64_t>(end, facts.st_size), page.lines);
+      if (!begin.ok()) return begin.status();
+      if (*begin > 0) page.next = absl::StrCat(facts.st_ino, ":", *begin);
+      was_read = true;
+    }
+  }
+  return page;
+}
 
 void AuditFile::MoveAside() const {
   std::error_code ignored;  // Not all of them are there yet.
   for (int age = kOlderFiles; age > 0; --age) {
-    std::filesystem::rename(age == 1 ? path_ : absl::StrCat(path_, ".", age - 1),
-                            absl::StrCat(path_, ".", age), ignored);
+    std::filesystem::rename(PathOf(age - 1), PathOf(age), ignored);
   }
 }
 

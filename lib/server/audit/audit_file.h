@@ -10,7 +10,9 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
+#include "absl/status/statusor.h"
 #include "lib/env/log_sink.h"
 #include "lib/env/posix/descriptor.h"
 
@@ -27,10 +29,19 @@ class AuditFile {
   // With its newline.
   void Write(std::string_view line);
 
+  struct Page {
+    std::vector<std::string> lines;  // newest first, without newlines
+    std::string next;                // empty after the oldest line
+  };
+  // Reads backwards, a bounded amount at a time. `position` is empty for the newest lines, or a
+  // `next`, which stays valid while lines are added and files rotate.
+  absl::StatusOr<Page> Read(const std::string& position) const;
+
  private:
   // Of a file that has room; negative if there is none.
   int Open();
   void MoveAside() const;
+  std::string PathOf(int age) const;
 
   const std::string path_;
   env::LogSink& log_;

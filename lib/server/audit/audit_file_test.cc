@@ -49,6 +49,32 @@ TEST_F(AuditFileTest, ALineThatAPowerCutHasTornStaysAlone) {
   EXPECT_EQ(Text(""), "whole\nto\nnext\n");
 }
 
+TEST_F(AuditFileTest, PagesHaveEachLineOnceWhileTheFilesRotate) {
+  AuditFile file(folder_, *this, 1 << 20);
+  EXPECT_TRUE(file.Read("")->lines.empty());
+  const auto line_of = [](int number) { return std::to_string(number) + std::string(999, '.'); };
+  int count = 0;
+  while (count < 2500) file.Write(line_of(count++) + "\n");
+  std::string position;
+  do {
+    const AuditFile::Page page = file.Read(position).value();
+    for (const std::string& line : page.lines) ASSERT_EQ(line, line_of(--count));
+    position = page.next;
+    for (int i = 0; i < 400; ++i) file.Write(line_of(-1) + "\n");
+  } while (!position.empty());
+  EXPECT_EQ(count, 0);
+  EXPECT_FALSE(file.Read("1:-1").ok());
+}
+
+TEST_F(AuditFileTest, ReadingGetsPastALongRunOfZeros) {
+  std::ofstream(folder_ + "/audit.log") << "old\n" << std::string(1200000, '\0') << "\nnew\n";
+  const AuditFile file(folder_, *this);
+  AuditFile::Page page = file.Read("").value();
+  EXPECT_EQ(page.lines.front(), "new");
+  for (int i = 0; i < 10 && !page.next.empty(); ++i) page = file.Read(page.next).value();
+  EXPECT_EQ(page.lines.back(), "old");
+}
+
 TEST_F(AuditFileTest, WhatCannotBeWrittenIsLogged) {
   AuditFile file(folder_, *this);
   file.Write("first\n");
