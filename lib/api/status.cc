@@ -78,6 +78,7 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
   all.Append(health::OfDuplicates(leader_));
   all.Append(health::OfHostRemovals(hosts));
   if (self_.listener_warnings) all.Append(OfListeners(state(), self_.listener_warnings()));
+  all.Append(health::OfGuestCertificates(leader_));
   all.Append(health::OfRestoration(leader_));
   all.Append(health::OfFaultSets(leader_));
   all.Append(health::OfRequests(leader_, causes, now));  // A symptom comes after its causes.

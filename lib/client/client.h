@@ -8,6 +8,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -49,6 +50,8 @@ struct ClientOptions {
   std::string version;      // of the software
   bool leased = false;      // metadata assigns `id`
   std::optional<GroupPlace> group = std::nullopt;
+  // Adds the owner's own reports to each heartbeat; called on the client's reactor.
+  std::function<void(Heartbeat&)> extend_heartbeat = nullptr;
 };
 
 // What the owner of a client hears. Called on the reactor; may call the client and its volumes.
@@ -141,10 +144,10 @@ class Client final : private control::MetadataLink::Handler,
   struct Attached {
     std::unique_ptr<Volume> volume;
     std::unique_ptr<block::LimitDevice> limits;
-    std::string place;          // empty: the owner does not know it yet
-    std::string block_device;   // of this machine; empty: there is none
-    std::string vhost_socket;   // likewise
-    bool for_iscsi = false;     // only the controller knows of it
+    std::string place;         // empty: the owner does not know it yet
+    std::string block_device;  // of this machine; empty: there is none
+    std::string vhost_socket;  // likewise
+    bool for_iscsi = false;    // only the controller knows of it
     bool write_lock = false;
     bool detach_asked = false;  // the owner does not know yet whether it may go
     bool detaching = false;     // the owner agreed; waits for requests to end
@@ -279,7 +282,7 @@ class Client final : private control::MetadataLink::Handler,
   bool link_up_ = false;
   bool lease_over_ = false;
   bool registered_ = false;
-  uint64_t term_ = 0;  // the highest seen
+  uint64_t term_ = 0;          // the highest seen
   uint64_t seen_version_ = 0;  // of metadata's state, the last seen
   uint64_t heartbeat_number_ = 0;
   Duration heartbeat_every_;

@@ -254,6 +254,7 @@ void Client::SendHeartbeat() {
     section.set_version(known->second);
   }
   AddActivity(heartbeat);
+  if (options_.extend_heartbeat) options_.extend_heartbeat(heartbeat);
   if (const auto oldest = OldestOpenRequest()) *heartbeat.mutable_oldest_request() = *oldest;
   metadata_.Send(message);
   RepeatSnapshots();

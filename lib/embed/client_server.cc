@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <ctime>
 #include <future>
 #include <map>
 
@@ -12,6 +13,7 @@
 #include "lib/embed/iscsi_exports.h"
 #include "lib/env/posix/posix_network.h"
 #include "lib/env/tls/identity.h"
+#include "lib/env/tls/peer_certificates.h"
 #include "lib/env/tls/tls_network.h"
 #include "lib/frontends/kernel/choice.h"
 #include "lib/frontends/kernel/linux/open_driver.h"
@@ -49,6 +51,7 @@ class ClientServer::Impl {
         .nbd_address = nbd_address_,
         .version = std::string(kVersion),
         .leased = options_.leased,
+        .extend_heartbeat = [this](Heartbeat& heartbeat) { ReportCertificates(heartbeat); },
     };
     reactors_.StartClients(options, *options_.log, *metadata_, iscsi_->controller());
     return absl::OkStatus();
@@ -113,13 +116,27 @@ class ClientServer::Impl {
     };
   }
 
+  void ReportCertificates(Heartbeat& heartbeat) {
+    constexpr int kReportedMax = 16;  // the most urgent
+    const int64_t now = std::time(nullptr);
+    for (const env::PeerCertificates::Peer& peer : guest_certificates_.Expiring(now)) {
+      GuestCertificate& certificate = *heartbeat.add_expiring_certificates();
+      certificate.set_name(peer.name);
+      certificate.set_expires_seconds(peer.expires_seconds);
+      certificate.set_expired(peer.expires_seconds < now);
+      certificate.set_built_in_authority(options_.nbd_tls == "cluster");
+      if (heartbeat.expiring_certificates_size() == kReportedMax) break;
+    }
+  }
+
   absl::Status SecureNbd() {
     const absl::StatusOr<env::CredentialsSource> credentials =
         options_.nbd_tls == "cluster" ? CredentialsOfCluster()
                                       : env::CredentialsAt(options_.nbd_tls);
     if (!credentials.ok()) return credentials.status();
-    tls_network_ = std::make_unique<env::TlsNetwork>(*first().network, *credentials,
-                                                     env::TlsStream::Begins::kWhenTold);
+    tls_network_ =
+        std::make_unique<env::TlsNetwork>(*first().network, guest_certificates_.Watch(*credentials),
+                                          env::TlsStream::Begins::kWhenTold);
     return absl::OkStatus();
   }
 
@@ -184,6 +201,7 @@ class ClientServer::Impl {
   }
 
   const ClientServerOptions options_;
+  env::PeerCertificates guest_certificates_;
   std::string nbd_address_;
   ClientReactors reactors_;
   // On the first reactor.

@@ -10,6 +10,7 @@ import nbd
 
 from tests.integration.fixture import VOLUME, RunningCluster
 from tests.integration.own_authority import make_authority
+from tests.monitoring.newcomer import Newcomer, findings_of
 
 
 class NbdTlsTest(unittest.TestCase):
@@ -66,6 +67,46 @@ class NbdTlsTest(unittest.TestCase):
             shutil.copy(os.path.join(self.others, name), folder)
         with self.assertRaises(nbd.Error):
             self.connect(certificates=folder)
+
+    def certificate_warnings(self):
+        return [one["text"] for one in findings_of(self.cluster)
+                if one["kind"] == "guest-certificate"]
+
+    def test_a_guests_certificate_that_expires_soon(self):
+        self.restart("cluster")
+
+        def guest(name, days):
+            folder = os.path.join(self.cluster.folder, name)
+            self.cluster.ctl(f"--cluster={self.cluster.cluster_file}", "access", "certificate",
+                             name, folder, "days", str(days))
+            return self.connect(certificates=folder)
+
+        def await_warnings(*names):
+            self.cluster.wait(f"only {names} expire", lambda: names == tuple(
+                text.split()[5] for text in self.certificate_warnings()))
+
+        guest("later", 31).shutdown()
+        old = guest("vm1", 28)
+        await_warnings("vm1")
+        folder = os.path.join(self.cluster.folder, "vm1")
+        Newcomer(self.cluster).apply("guest-certificate", "issue", DIRECTORY=folder)
+        self.connect(certificates=folder).shutdown()
+        guest("nightly", 29).shutdown()
+        await_warnings("vm1", "nightly")  # The first connection still depends on the old one.
+        old.shutdown()
+        await_warnings("nightly")
+
+    def test_an_expired_certificate_is_refused_and_named(self):
+        self.restart(self.ours)
+        folder = shutil.copytree(self.ours, os.path.join(self.cluster.folder, "expired"))
+        subprocess.run(["openssl", "x509", "-req", "-in", "client.csr", "-days", "0",
+                        "-CA", "ca-cert.pem", "-CAkey", "ca-key.pem", "-out", "client-cert.pem"],
+                       cwd=folder, check=True)
+        with self.assertRaises(nbd.Error):
+            self.connect(certificates=folder)
+        self.cluster.wait("it is a finding", lambda: any(
+            "expired on" in text for text in self.certificate_warnings()))
+        self.assertIn("certificate has expired", self.cluster.client.log_tail())
 
     def test_certificates_on_both_sides(self):
         self.restart(self.ours)

@@ -173,7 +173,10 @@ void TlsStream::Receive() {
     } else if (error == SSL_ERROR_WANT_READ) {
       if (incoming_.empty()) return;
     } else {
-      const char* reason = ERR_reason_error_string(ERR_peek_error());
+      const auto verified = SSL_get_verify_result(ssl_);
+      const char* reason = verified == X509_V_ERR_CERT_HAS_EXPIRED
+                               ? "its certificate has expired"
+                               : ERR_reason_error_string(ERR_peek_error());
       const absl::Status status = error == SSL_ERROR_ZERO_RETURN
                                       ? absl::UnavailableError("the peer has ended it")
                                       : absl::UnauthenticatedError(absl::StrCat(

@@ -129,6 +129,8 @@ void Leader::OnHeartbeat(const PeerState& peer, const Heartbeat& message) {
   if (peer.kind == PeerKind::kNode) drive_orders_.OnHeartbeat(peer.id, message);
   if (peer.kind == PeerKind::kClient) {
     live_.SetRequests(peer.id, {message.oldest_request(), reactor_.Now()});
+    const auto& expiring = message.expiring_certificates();
+    live_.FactsOfClient(peer.id).expiring_certificates.assign(expiring.begin(), expiring.end());
     map_news_.OnHeartbeat(peer.id, message);
   }
 }
