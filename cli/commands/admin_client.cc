@@ -85,6 +85,12 @@ void SetTimeout(int64_t seconds, grpc::ClientContext& context) {
 
 }  // namespace
 
+absl::Status WithNote(const absl::Status& status, const std::string& note) {
+  ApiError error = ApiErrorOf(status);
+  absl::StrAppend(error.mutable_descr(), "; ", note);
+  return FromApiError(error, static_cast<grpc::StatusCode>(status.code()));
+}
+
 ApiError ApiErrorOf(const absl::Status& status) {
   ApiError error;
   const absl::optional<absl::Cord> payload = status.GetPayload(kPayload);

@@ -25,6 +25,8 @@ namespace storpool::cli {
 
 // The ApiError that a status carries, or one made from its code.
 ApiError ApiErrorOf(const absl::Status& status);
+// The same error, with `note` appended to its description.
+absl::Status WithNote(const absl::Status& status, const std::string& note);
 // A `busy` that is not transient.
 absl::Status BusyError(const std::string& text);
 
@@ -86,6 +88,7 @@ class AdminClient {
   // Returns the addresses for later calls.
   using OnAddresses = std::function<std::vector<std::string>(const std::string& addresses)>;
   void LearnAddresses(OnAddresses on_addresses) { on_addresses_ = std::move(on_addresses); }
+  const std::vector<std::string>& addresses() const { return addresses_; }
   // Calls only this daemon, with the same credentials.
   AdminClient At(const std::string& address) const { return {{address}, connect_, find_key_}; }
 

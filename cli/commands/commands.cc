@@ -23,10 +23,10 @@ std::vector<Command> AllCommands() {
                         DiskCommands,           DriveCommands,       ScrubCommands,
                         PlacementGroupCommands, TemplateCommands,    VolumeCommands,
                         VolumeStatusCommands,   SpaceCommands,       VolumeChangeCommands,
-                        TrashCommands,          SnapshotCommands,    AttachCommands,
-                        RelocatorCommands,      AccessCommands,      AuditCommands,
-                        IscsiListCommands,      IscsiPortalCommands, IscsiInitiatorCommands,
-                        IscsiTargetCommands}) {
+                        TrashCommands,          SnapshotCommands,    ImageCommands,
+                        AttachCommands,         RelocatorCommands,   AccessCommands,
+                        AuditCommands,          IscsiListCommands,   IscsiPortalCommands,
+                        IscsiInitiatorCommands, IscsiTargetCommands}) {
     std::vector<Command> some = commands();
     all.insert(all.end(), std::make_move_iterator(some.begin()),
                std::make_move_iterator(some.end()));

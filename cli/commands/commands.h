@@ -37,6 +37,7 @@ std::vector<Command> VolumeStatusCommands();
 std::vector<Command> VolumeChangeCommands();
 std::vector<Command> TrashCommands();
 std::vector<Command> SnapshotCommands();
+std::vector<Command> ImageCommands();
 std::vector<Command> SpaceCommands();
 std::vector<Command> AttachCommands();
 std::vector<Command> RelocatorCommands();

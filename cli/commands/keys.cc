@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "absl/strings/ascii.h"
@@ -82,12 +83,16 @@ absl::StatusOr<rpc::Key> FirstKey(const Options& options, const World& world) {
   return rpc::Key();
 }
 
-absl::StatusOr<rpc::Key> KeyThatFits(const AdminClient::Lock& lock, const World& world) {
+std::optional<embed::ClusterFile> FileThatFits(const AdminClient::Lock& lock, const World& world) {
   for (const embed::ClusterFile& file : ReadableClusterFiles(world, lock.cluster_file)) {
-    if (std::string(file.uuid.begin(), file.uuid.end()) == lock.cluster)
-      return KeyOfFile(file, world);
+    if (std::string(file.uuid.begin(), file.uuid.end()) == lock.cluster) return file;
   }
-  return rpc::Key();
+  return std::nullopt;
+}
+
+absl::StatusOr<rpc::Key> KeyThatFits(const AdminClient::Lock& lock, const World& world) {
+  const std::optional<embed::ClusterFile> file = FileThatFits(lock, world);
+  return file ? KeyOfFile(*file, world) : rpc::Key();
 }
 
 // Without a credential the cluster is not known, so nothing is kept for it.
@@ -108,6 +113,7 @@ AdminClient AdminOf(const Options& options, World& world) {
     rpc::Key& known =
         world.keys[absl::StrCat(absl::StrJoin(options.metadata, ","), " ", options.cluster)];
     if (!known.word.empty()) return known;
+    if (lock != nullptr) world.locks[options.metadata] = *lock;
     absl::StatusOr<rpc::Key> key =
         lock == nullptr ? FirstKey(options, world) : KeyThatFits(*lock, world);
     if (!key.ok()) return key;
@@ -128,6 +134,9 @@ AdminClient AdminOf(const Options& options, World& world) {
 absl::StatusOr<embed::ClusterFile> ClusterFileOf(const Options& options, const World& world) {
   const std::string named = NamedClusterFile(options, world);
   if (!named.empty()) return embed::LoadClusterFile(named);
+  if (const auto lock = world.locks.find(options.metadata); lock != world.locks.end()) {
+    if (const auto file = FileThatFits(lock->second, world)) return *file;
+  }
   const std::vector<embed::ClusterFile> files = ReadableClusterFiles(world, "");
   if (!files.empty()) return files.front();
   return absl::InvalidArgumentError(

@@ -15,7 +15,7 @@ namespace storpool::cli {
 // Calls the metadata of `options`. No file is read before the first call. Both outlive it.
 AdminClient AdminOf(const Options& options, World& world);
 
-// For commands that need no server: the file that was named, or that of this machine's daemons.
+// The file that was named, or that an earlier call has used, or that of this machine's daemons.
 absl::StatusOr<embed::ClusterFile> ClusterFileOf(const Options& options, const World& world);
 
 }  // namespace storpool::cli

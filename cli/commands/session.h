@@ -42,6 +42,7 @@ struct World {
   std::function<int(const std::vector<std::string>& arguments)> run_apart;
   std::string user = "";                      // "root@host1", for the audit log
   std::map<std::string, rpc::Key> keys = {};  // that earlier commands have found (keys.h)
+  std::map<std::vector<std::string>, AdminClient::Lock> locks = {};  // by metadata's addresses
 
   // Empty if there is no such setting.
   std::string Setting(const std::string& key) const {

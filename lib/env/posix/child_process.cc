@@ -21,7 +21,7 @@ namespace {
 constexpr int kCannotRun = 127;
 
 // In the child, between fork and exec: only what is safe there in a process that has threads.
-[[noreturn]] void Become(char* const* words, pid_t parent) {
+[[noreturn]] void Become(char* const* words, pid_t parent, int output) {
   // An exec that gains capabilities, as root's does after dropping some, clears the death signal.
   prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
   prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -34,7 +34,8 @@ constexpr int kCannotRun = 127;
   prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0);  // what the parent may do is its own
   // What some library has left open would keep ports and files from the next life of the parent.
   close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC);
-  dup2(STDERR_FILENO, STDOUT_FILENO);
+  dup2(output, STDOUT_FILENO);
+  dup2(output, STDERR_FILENO);
   char* const environment[] = {nullptr};
   execve(words[0], words, environment);
   _exit(kCannotRun);
@@ -57,7 +58,7 @@ absl::StatusOr<std::string> FindProgram(const std::string& name) {
 }
 
 absl::StatusOr<std::unique_ptr<ChildProcess>> ChildProcess::Start(
-    const std::vector<std::string>& words) {
+    const std::vector<std::string>& words, int output) {
   SP_CHECK(!words.empty());
   std::vector<char*> arguments;
   arguments.reserve(words.size() + 1);
@@ -66,7 +67,7 @@ absl::StatusOr<std::unique_ptr<ChildProcess>> ChildProcess::Start(
   const pid_t parent = getpid();
   const pid_t pid = fork();
   if (pid < 0) return absl::ErrnoToStatus(errno, absl::StrCat("cannot start ", words[0]));
-  if (pid == 0) Become(arguments.data(), parent);
+  if (pid == 0) Become(arguments.data(), parent, output);
   return std::unique_ptr<ChildProcess>(new ChildProcess(pid));
 }
 
@@ -90,6 +91,7 @@ bool ChildProcess::Running() {
   if (ended == 0) return true;
   pid_ = 0;
   was_killed_ = WIFSIGNALED(status) && (WTERMSIG(status) == SIGKILL || WTERMSIG(status) == SIGTERM);
+  succeeded_ = ended > 0 && status == 0;
   how_it_ended_ = ended < 0 ? "its exit status is unknown" : Describe(status);
   return false;
 }

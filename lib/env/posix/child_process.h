@@ -6,6 +6,7 @@
 #pragma once
 
 #include <sys/types.h>
+#include <unistd.h>
 
 #include <memory>
 #include <string>
@@ -22,8 +23,9 @@ absl::StatusOr<std::string> FindProgram(const std::string& name);
 class ChildProcess {
  public:
   // `words`: the path of the program, and its arguments. That it cannot be run is seen when it has
-  // ended at once.
-  static absl::StatusOr<std::unique_ptr<ChildProcess>> Start(const std::vector<std::string>& words);
+  // ended at once. `output`: a descriptor that gets all that it prints, instead of stderr.
+  static absl::StatusOr<std::unique_ptr<ChildProcess>> Start(const std::vector<std::string>& words,
+                                                             int output = STDERR_FILENO);
   ChildProcess(const ChildProcess&) = delete;
   ChildProcess& operator=(const ChildProcess&) = delete;
   // Asks it to end, and waits; after `kPatience` it is killed.
@@ -35,12 +37,14 @@ class ChildProcess {
   const std::string& how_it_ended() const { return how_it_ended_; }
   // Whether SIGKILL or SIGTERM ended it, rather than a failure of its own.
   bool was_killed() const { return was_killed_; }
+  bool succeeded() const { return succeeded_; }
 
  private:
   explicit ChildProcess(pid_t pid) : pid_(pid) {}
   pid_t pid_;  // 0: it has ended
   std::string how_it_ended_;
   bool was_killed_ = false;
+  bool succeeded_ = false;
 };
 
 }  // namespace storpool::env
