@@ -41,6 +41,7 @@ class Terminal:
                                         preexec_fn=become_foreground)
         os.close(follower)
         self.text = ""
+        self.raw = ""  # all that was read, with its control sequences
 
     def resize(self, columns):
         fcntl.ioctl(self.leader, termios.TIOCSWINSZ, struct.pack("HHHH", 24, columns, 0, 0))
@@ -58,6 +59,7 @@ class Terminal:
                 piece = ""
             if not piece:
                 raise AssertionError(f"ended without {wanted!r}: {self.text!r}")
+            self.raw += piece
             self.text += re.sub(r"\x1b\[[0-9;?]*[A-Za-z]", "", piece)
         at = self.text.index(wanted) + len(wanted)
         read, self.text = self.text[:at], self.text[at:]
@@ -187,6 +189,24 @@ class TerminalTest(unittest.TestCase):
         terminal.read_until("StorPool> ")
         terminal.write("exit\n")
         self.assertEqual(terminal.end(), 2)
+
+    def test_top_redraws_in_place_until_it_is_interrupted(self):
+        terminal = self.open("top", "disks", prompt="101")
+        terminal.resize(60)
+        for _ in range(3):
+            terminal.read_until("101")
+        terminal.write("\x03")
+        self.assertEqual(terminal.end(), -signal.SIGINT)
+        parts = re.split(r"\x1b\[(\d+)A\r\x1b\[J", terminal.raw)
+        frames, moves_up = parts[0:-1:2], parts[1::2]
+        self.assertGreaterEqual(len(frames), 3)
+        self.assertEqual([frame.count("\n") for frame in frames], list(map(int, moves_up)))
+        self.assertIn("-" * 61, frames[0])
+        self.assertNotIn("-" * 61, parts[-1])
+
+    def test_top_prints_once_for_programs(self):
+        for option in ("-B", "-j"):
+            self.assertEqual(self.open(option, "top", "disks", prompt="101").end(), 0)
 
     def test_a_command_can_be_interrupted(self):
         terminal = self.open("--watch", "task", "list", prompt="3 GiB")
