@@ -14,6 +14,7 @@
 #include <thread>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "lib/base/check.h"
 #include "lib/embed/cluster_file.h"
 #include "lib/env/posix/file_log.h"
@@ -21,10 +22,6 @@
 
 namespace storpool::bench {
 namespace {
-
-constexpr int kNodes = 3;
-
-int DiskOf(int node) { return 100 * node + 1; }
 
 // A TCP port of loopback that is free, and that the kernel gives to nobody who asks for any: else
 // another's connection could have it before the daemon that it is for.
@@ -84,8 +81,16 @@ absl::StatusOr<std::string> BenchCluster::PathOf(const std::string& program) con
   return options_.programs + program.substr(program.rfind('/'));
 }
 
-std::string BenchCluster::DiskPath(int node) const {
-  return absl::StrCat(options_.folder, "/disk", DiskOf(node));
+std::vector<int> BenchCluster::DisksOf(int first_node, int last_node) const {
+  std::vector<int> disks;
+  for (int node = first_node; node <= last_node; ++node) {
+    for (int i = 1; i <= options_.disks_per_node; ++i) disks.push_back(100 * node + i);
+  }
+  return disks;
+}
+
+std::string BenchCluster::DiskPath(int disk) const {
+  return absl::StrCat(options_.folder, "/disk", disk);
 }
 
 absl::StatusOr<std::string> BenchCluster::Control(std::vector<std::string> words) const {
@@ -111,44 +116,53 @@ absl::Status BenchCluster::MakeDisks() {
   metadata_address_ = absl::StrCat("127.0.0.1:", *port);
   const auto made = Control({"metadata", "init", options_.folder + "/metadata"});
   if (!made.ok()) return made.status();
-  for (int node = 1; node <= kNodes; ++node) {
+  for (const int id : AllDisks()) {
     const auto disk =
-        Control({"disk", "init", DiskPath(node), "id", absl::StrCat(DiskOf(node)), "size",
+        Control({"disk", "init", DiskPath(id), "id", absl::StrCat(id), "size",
                  absl::StrCat(options_.disk_bytes >> 20, "M"), "cluster", ClusterFile()});
     if (!disk.ok()) return disk.status();
     if (options_.preallocate) {
-      const absl::Status taken = TakeSpace(DiskPath(node), options_.disk_bytes);
+      const absl::Status taken = TakeSpace(DiskPath(id), options_.disk_bytes);
       if (!taken.ok()) return taken;
     }
   }
   return absl::OkStatus();
 }
 
+absl::Status BenchCluster::StartDaemon(const std::string& name, const std::string& program,
+                                       std::vector<std::string> words) {
+  const absl::StatusOr<std::string> path = PathOf(program);
+  if (!path.ok()) return path.status();
+  words.insert(words.begin(), *path);
+  std::vector<std::string> environment = options_.node_environment;
+  // Not a flag, which the client of an older release would reject.
+  environment.push_back("STORPOOL_CLIENT_VHOST=" + vhost_folder());
+  auto child = Child::Start({std::move(words), std::move(environment)},
+                            absl::StrCat(options_.folder, "/", name, ".log"));
+  if (child.ok()) daemons_.emplace_back(name, *std::move(child));
+  return child.status();
+}
+
 absl::Status BenchCluster::StartDaemons() {
-  const auto start = [this](const std::string& name, const std::string& program,
-                            std::vector<std::string> words) {
-    const absl::StatusOr<std::string> path = PathOf(program);
-    if (!path.ok()) return path.status();
-    words.insert(words.begin(), *path);
-    auto child = Child::Start({std::move(words), options_.node_environment},
-                              absl::StrCat(options_.folder, "/", name, ".log"));
-    if (child.ok()) daemons_.emplace_back(name, *std::move(child));
-    return child.status();
-  };
-  absl::Status started = start("metadata", "daemons/metadata/storpool_metadata",
-                               {"--folder=" + options_.folder + "/metadata",
-                                "--listen=" + metadata_address_, "--http=none"});
-  for (int node = 1; node <= kNodes && started.ok(); ++node) {
-    started = start(absl::StrCat("node", node), "daemons/node/storpool_node",
+  absl::Status started = StartDaemon("metadata", "daemons/metadata/storpool_metadata",
+                                     {"--folder=" + options_.folder + "/metadata",
+                                      "--listen=" + metadata_address_, "--http=none"});
+  // A starting node asks for the feature level to decide on its reactors.
+  if (started.ok()) started = WaitForServices(0);
+  for (int node = 1; node <= options_.nodes && started.ok(); ++node) {
+    std::vector<std::string> disks;
+    for (const int id : DisksOf(node, node)) disks.push_back(DiskPath(id));
+    started =
+        StartDaemon(absl::StrCat("node", node), "daemons/node/storpool_node",
                     {absl::StrCat("--id=", node), "--cluster=" + ClusterFile(),
-                     "--metadata=" + metadata_address_, "--disks=" + DiskPath(node)});
+                     "--metadata=" + metadata_address_, "--disks=" + absl::StrJoin(disks, ",")});
   }
   if (!started.ok()) return started;
-  const absl::Status ready = WaitForServices(kNodes);
-  a_disk_fd_ = open(DiskPath(1).c_str(), O_RDONLY | O_CLOEXEC);
+  const absl::Status ready = WaitForServices(options_.nodes);
+  a_disk_fd_ = open(DiskPath(AllDisks().front()).c_str(), O_RDONLY | O_CLOEXEC);
   a_disk_ = absl::StrCat("/proc/", getpid(), "/fd/", a_disk_fd_);
   // The nodes hold their disks open: without a name they go with the nodes.
-  for (int node = 1; node <= kNodes; ++node) unlink(DiskPath(node).c_str());
+  for (const int id : AllDisks()) unlink(DiskPath(id).c_str());
   return ready;
 }
 
@@ -160,18 +174,27 @@ absl::Status BenchCluster::StartClient() {
   options.id = ClientId(1);
   options.cluster = *cluster;
   options.metadata = {metadata_address_};
-  options.nbd = options_.nbd;
-  if (options_.iscsi) {
-    const absl::StatusOr<uint16_t> port = FreePort();
-    if (!port.ok()) return port.status();
-    iscsi_address_ = absl::StrCat("127.0.0.1:", *port);
-    options.iscsi = {iscsi_address_};
-  }
+  options.nbd = "";
+  options.encryption = options_.encryption;
   options.log = log_.get();
   auto client = embed::ClientServer::Start(options);
   if (!client.ok()) return client.status();
   client_ = *std::move(client);
-  return WaitForServices(kNodes + 1);
+  return WaitForServices(options_.nodes + 1);
+}
+
+absl::Status BenchCluster::StartClientDaemon() {
+  if (!client_daemons().empty()) return absl::OkStatus();
+  for (std::string* address : {&nbd_address_, &iscsi_address_}) {
+    const absl::StatusOr<uint16_t> port = FreePort();
+    if (!port.ok()) return port.status();
+    *address = absl::StrCat("127.0.0.1:", *port);
+  }
+  SP_RETURN_IF_ERROR(StartDaemon(
+      "client", "daemons/client/storpool_client",
+      {absl::StrCat("--id=", kDaemonClient), "--cluster=" + ClusterFile(),
+       "--metadata=" + metadata_address_, "--nbd=" + nbd_address_, "--iscsi=" + iscsi_address_}));
+  return WaitForServices(options_.nodes + 2);
 }
 
 // A node is up a little before its disks are known.
@@ -185,7 +208,8 @@ bool BenchCluster::AllKnown(size_t services, absl::Status* last) const {
   for (const auto& service : known["data"]) {
     if (service["kind"] != "metadata" && service["up"].get<bool>()) ++up;
   }
-  return up >= services && nlohmann::json::parse(*disks)["data"].size() == kNodes;
+  return services == 0 ||
+         (up >= services && nlohmann::json::parse(*disks)["data"].size() == AllDisks().size());
 }
 
 absl::Status BenchCluster::WaitForServices(size_t count) {
@@ -202,21 +226,40 @@ absl::Status BenchCluster::WaitForServices(size_t count) {
 
 absl::Status BenchCluster::MakeVolume() {
   std::vector<std::string> group = {"placementGroup", "default", "create"};
-  for (int node = 1; node <= kNodes; ++node) {
-    group.insert(group.end(), {"addDisk", absl::StrCat(DiskOf(node))});
+  for (const int id : AllDisks()) {
+    group.insert(group.end(), {"addDisk", absl::StrCat(id)});
   }
-  std::vector<std::vector<std::string>> commands = {
-      group, {"template", "t", "create", "replication", absl::StrCat(options_.replicas)}};
-  for (const std::string& volume : options_.volumes) {
-    commands.push_back({"volume", volume, "create", "size",
-                        absl::StrCat(options_.volume_bytes >> 20, "M"), "template", "t"});
-    commands.push_back({"attach", "volume", volume, "client", "1"});
-  }
-  for (const auto& command : commands) {
-    const auto done = Control(command);
-    if (!done.ok()) return done.status();
-  }
+  SP_RETURN_IF_ERROR(Control(group).status());
+  SP_RETURN_IF_ERROR(
+      Control({"template", "t", "create", "replication", absl::StrCat(options_.replicas)})
+          .status());
+  for (const std::string& volume : options_.volumes) SP_RETURN_IF_ERROR(AddVolume(volume, 1));
   return absl::OkStatus();
+}
+
+absl::Status BenchCluster::AddVolume(const std::string& name, int client) {
+  const std::string size = absl::StrCat(options_.volume_bytes >> 20, "M");
+  SP_RETURN_IF_ERROR(Control({"volume", name, "create", "size", size, "template", "t"}).status());
+  if (client == 0) return absl::OkStatus();
+  return Control({"attach", "volume", name, "client", absl::StrCat(client)}).status();
+}
+
+absl::StatusOr<std::string> BenchCluster::GlobalIdOf(const std::string& volume) const {
+  const absl::StatusOr<std::string> info = Control({"-j", "volume", volume, "info"});
+  if (!info.ok()) return info.status();
+  return nlohmann::json::parse(*info)["data"]["globalId"].get<std::string>();
+}
+
+absl::StatusOr<uint64_t> BenchCluster::UsableBytes() const {
+  for (int tries = 0; tries < 300; ++tries) {
+    const absl::StatusOr<std::string> capacity = Control({"-j", "capacity"});
+    if (!capacity.ok()) return capacity.status();
+    const auto usable_bytes = nlohmann::json::parse(*capacity)["data"]["usable"].get<uint64_t>();
+    // Less: a disk has not sent its first heartbeat yet.
+    if (usable_bytes > (AllDisks().size() - 1) * options_.disk_bytes) return usable_bytes;
+    std::this_thread::sleep_for(std::chrono::milliseconds(100));
+  }
+  return absl::DeadlineExceededError("not all disks have reported their space after 30 s");
 }
 
 void BenchCluster::OnReactor(const std::function<void(block::BlockDevice&)>& fn) {
@@ -245,8 +288,13 @@ void BenchCluster::Run(const std::function<void()>& fn) {
 
 std::vector<pid_t> BenchCluster::metadata_and_nodes() const {
   std::vector<pid_t> pids;
-  for (const auto& [name, child] : daemons_) pids.push_back(child.pid());
+  for (int i = 0; i <= options_.nodes; ++i) pids.push_back(daemons_[i].second.pid());
   return pids;
+}
+
+std::vector<pid_t> BenchCluster::client_daemons() const {
+  if (daemons_.back().first != "client") return {};
+  return {daemons_.back().second.pid()};
 }
 
 std::vector<pid_t> BenchCluster::nodes() const {

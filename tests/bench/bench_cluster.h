@@ -1,6 +1,6 @@
-// A real cluster for one run: metadata and three nodes with one disk each as processes of their own
-// with default options, and volumes attached to a client inside this process, so that load starts
-// on the client's reactor.
+// A real cluster for one run: metadata and nodes as processes of their own with default options,
+// and volumes attached to a client inside this process, so that load starts on the client's
+// reactor. Front ends are those of a client daemon.
 //
 // Invariant: whatever happens to the bench, no process and no file of a disk stays behind.
 #pragma once
@@ -30,12 +30,15 @@ struct ClusterOptions {
   bool preallocate = false;
   uint32_t replicas = 3;
   std::vector<std::string> node_environment;
-  std::string nbd;  // where the client exports volumes, as "127.0.0.1:0"; empty: nowhere
-  bool iscsi = false;  // they are targets, too
+  int nodes = 3;
+  int disks_per_node = 1;
+  std::string encryption = "auto";  // of the client in this process
 };
 
 class BenchCluster {
  public:
+  static constexpr int kDaemonClient = 2;
+
   static absl::StatusOr<std::unique_ptr<BenchCluster>> Start(const ClusterOptions& options);
   BenchCluster(const BenchCluster&) = delete;
   BenchCluster& operator=(const BenchCluster&) = delete;
@@ -49,9 +52,16 @@ class BenchCluster {
   // Runs `fn` on the client's reactor, and waits for it.
   void Run(const std::function<void()>& fn);
   const std::string& metadata_address() const { return metadata_address_; }
-  const std::string& nbd_address() const { return client_->nbd_address(); }
+  // Attaches it to the client, unless that is 0.
+  absl::Status AddVolume(const std::string& name, int client);
+  // Starts client kDaemonClient with all front ends, unless it runs already.
+  absl::Status StartClientDaemon();
+  const std::string& nbd_address() const { return nbd_address_; }
   const std::string& iscsi_address() const { return iscsi_address_; }
-  std::string GlobalIdOf(const std::string& volume) { return client_->GlobalIdOf(volume); }
+  std::string vhost_folder() const { return options_.folder + "/vhost"; }
+  absl::StatusOr<std::string> GlobalIdOf(const std::string& volume) const;
+  absl::StatusOr<uint64_t> UsableBytes() const;  // of all disks
+  std::vector<pid_t> client_daemons() const;
   // Of the daemons; the client is this process.
   std::vector<pid_t> metadata_and_nodes() const;
   std::vector<pid_t> nodes() const;
@@ -65,6 +75,8 @@ class BenchCluster {
   explicit BenchCluster(const ClusterOptions& options) : options_(options) {}
   absl::Status StartAll();
   absl::Status MakeDisks();
+  absl::Status StartDaemon(const std::string& name, const std::string& program,
+                           std::vector<std::string> words);
   absl::Status StartDaemons();
   absl::Status StartClient();
   // Nodes and clients that are up, and their disks.
@@ -73,7 +85,9 @@ class BenchCluster {
   absl::Status MakeVolume();
   absl::StatusOr<std::string> Control(std::vector<std::string> words) const;
   absl::StatusOr<std::string> PathOf(const std::string& program) const;
-  std::string DiskPath(int node) const;
+  std::vector<int> DisksOf(int first_node, int last_node) const;
+  std::vector<int> AllDisks() const { return DisksOf(1, options_.nodes); }
+  std::string DiskPath(int disk) const;
   static absl::Status TakeSpace(const std::string& path, uint64_t bytes);
   std::string ClusterFile() const { return options_.folder + "/metadata/cluster"; }
 
@@ -81,10 +95,11 @@ class BenchCluster {
   std::unique_ptr<ScratchFolder> folder_;  // outlives what uses it
   std::string storpoolctl_;
   std::string metadata_address_;
+  std::string nbd_address_;
   std::string iscsi_address_;
   int a_disk_fd_ = -1;
   std::string a_disk_;
-  std::vector<std::pair<std::string, Child>> daemons_;  // name and process; metadata is the first
+  std::vector<std::pair<std::string, Child>> daemons_;  // by name: metadata, nodes, client
   std::unique_ptr<env::LogSink> log_;
   std::unique_ptr<embed::ClientServer> client_;
 };

@@ -4,15 +4,16 @@
 #include <cstring>
 #include <filesystem>
 
+#include "cli/bench/load.h"
 #include "lib/block/testing/memory_block_device.h"
 #include "lib/env/memory/manual_reactor.h"
 #include "tests/bench/cases.h"
 #include "tests/bench/child.h"
 #include "tests/bench/floor.h"
 #include "tests/bench/floor_program.h"
-#include "tests/bench/load.h"
 #include "tests/bench/process_cpu.h"
 #include "tests/bench/report.h"
+#include "tests/bench/rows.h"
 
 namespace storpool::bench {
 namespace {
@@ -57,6 +58,34 @@ TEST(CasesTest, OptionsChooseAndErrorsName) {
                           "--disk-mib=x", "--programs="}) {
     EXPECT_FALSE(ParseOptions({bad}).ok()) << bad;
   }
+}
+
+TEST(RowsTest, RowsAreSelectedByGroupOrWorkload) {
+  const auto options = ParseRowOptions({"--row=tls/read-4k-qd32", "--row=tls/write-64k-qd4",
+                                        "--row=full", "--on-disk", "--rounds=7"});
+  ASSERT_TRUE(options.ok()) << options.status();
+  ASSERT_EQ(options->groups.size(), 2u);
+  const Group& tls = options->groups[0];
+  ASSERT_EQ(tls.rows.size(), 2u);
+  EXPECT_EQ(tls.rows[0].target, 0.7);
+  EXPECT_EQ(CaseOf(tls.rows[1], tls.place)->Name(), "write-64k-qd4-r3-ext4");
+  EXPECT_EQ(options->groups[1].rows.size(), 2u);
+  EXPECT_EQ(options->bench.rounds, 7u);
+  EXPECT_EQ(ParseRowOptions({})->groups.back().name, "durable");
+  EXPECT_EQ(ParseRowOptions({"--against=/old"})->groups.front().name, "against");
+  for (const char* bad : {"--row=", "--row=fast", "--row=nbd/read", "--row=nbd/read-12k-qd1",
+                          "--row=index/read-1m-qd1", "--row=against",
+                          "--against=", "--confirm-reads", "--rounds=0"}) {
+    EXPECT_FALSE(ParseRowOptions({bad}).ok()) << bad;
+  }
+}
+
+TEST(RowsTest, OnlyTargetsOfLatencyAreUpperBounds) {
+  const Row row{"read-4k-qd1", 6};
+  EXPECT_TRUE(MeetsTarget(row, Metric::kMeanLatency, 5));
+  EXPECT_FALSE(MeetsTarget(row, Metric::kP99Latency, 7));
+  EXPECT_FALSE(MeetsTarget(row, Metric::kIops, 5));
+  EXPECT_TRUE(MeetsTarget(row, Metric::kPerBusiestThread, 7));
 }
 
 TEST(ReportTest, MediansAndJson) {
@@ -138,6 +167,19 @@ TEST_F(LoadTest, PrefillThenWriteThenReadFindsEveryBlock) {
   Run(read, 300);
   EXPECT_GT(read.latencies().count(), 300u);
   EXPECT_TRUE(read.status().ok()) << read.status();
+}
+
+TEST_F(LoadTest, ALayoutLeavesGaps) {
+  const Layout layout{.data_bytes = 64 << 10, .run_bytes = 8 << 10, .stride_bytes = 1 << 20};
+  Load fill(device, reactor.clock(), content, {.sequential = true, .layout = layout});
+  Run(fill, 1000);
+  EXPECT_EQ(fill.latencies().count(), 16u);
+  Load read(device, reactor.clock(), content, {.read = true, .layout = layout});
+  Run(read, 300);
+  EXPECT_TRUE(read.status().ok()) << read.status();
+  Load dense(device, reactor.clock(), content, {.read = true, .sequential = true});
+  Run(dense, 300);
+  EXPECT_EQ(dense.status().message(), "the bytes read at 8192 are not those written");
 }
 
 TEST_F(LoadTest, ABlockThatDiffersStopsTheLoad) {

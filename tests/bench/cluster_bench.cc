@@ -1,15 +1,11 @@
-// How fast the whole is: three nodes as processes of their own, a volume on them, load from a
-// client, by turns with the floor of the machine. See README.md for the options.
-#include <sys/statvfs.h>
-#include <sys/vfs.h>
+// The benchmark of a whole cluster: by default its rows (rows.h), or single cases by turns with the
+// floor of the machine. See README.md for the options.
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
-#include <filesystem>
-#include <fstream>
 #include <optional>
 #include <string>
 #include <thread>
@@ -21,7 +17,9 @@
 #include "tests/bench/cases.h"
 #include "tests/bench/floor_program.h"
 #include "tests/bench/measure.h"
+#include "tests/bench/place.h"
 #include "tests/bench/report.h"
+#include "tests/bench/run_rows.h"
 
 namespace storpool::bench {
 namespace {
@@ -39,15 +37,6 @@ void SayRound(const Round& round, const CaseResult& floor, Place place) {
                  round.bytes_written);
   }
   std::fprintf(stderr, "\n");
-}
-
-uint64_t AvailableMemory() {
-  std::ifstream file("/proc/meminfo");
-  for (std::string word; file >> word;) {
-    uint64_t kib = 0;
-    if (word == "MemAvailable:" && file >> kib) return kib << 10;
-  }
-  return 0;
 }
 
 // Room for five rounds of a case before the log must be cleaned, unless the machine is very fast:
@@ -96,33 +85,14 @@ class Bench {
   }
 
  private:
-  std::string PlaceFolder(Place place) const {
-    if (place == Place::kTmpfs) return "/dev/shm";
-    if (!options_.folder.empty()) return std::filesystem::absolute(options_.folder);
-    const char* test = std::getenv("TEST_TMPDIR");
-    return test != nullptr ? std::string(test) : std::filesystem::temp_directory_path().string();
-  }
-
   // The size of a disk; the floor's files fit beside ours, and something is left for others.
   absl::StatusOr<uint64_t> FindRoom(const std::string& folder, Place place) const {
-    constexpr long kExt4Magic = 0xef53;
-    struct statvfs room = {};
-    struct statfs kind = {};
-    if (statvfs(folder.c_str(), &room) != 0 || statfs(folder.c_str(), &kind) != 0) {
-      return absl::ErrnoToStatus(errno, folder);
-    }
-    if (place == Place::kExt4 && kind.f_type != kExt4Magic) {
-      Say(absl::StrCat("note: ", folder, " is not on ext4; --dir=FOLDER chooses another"));
-    }
+    const absl::StatusOr<uint64_t> free = FreeBytes(folder, place);
+    if (!free.ok()) return free.status();
     const uint64_t floor = place == Place::kExt4 ? options_.volume_bytes : kFloorFileBytes;
-    uint64_t free = uint64_t{room.f_bavail} * room.f_frsize;
-    if (place == Place::kTmpfs) free = std::min(free, AvailableMemory());
-    const uint64_t disk = DiskBytes(options_, place, free);
-    const uint64_t wanted = 3 * (disk + floor) + 256 * kMiB;
-    if (free >= wanted) return disk;
-    return absl::ResourceExhaustedError(
-        absl::StrCat(folder, " has ", free / kMiB, " MiB left, the run needs ", wanted / kMiB,
-                     "; choose a smaller --volume-mib or another --dir"));
+    const uint64_t disk = DiskBytes(options_, place, *free);
+    SP_RETURN_IF_ERROR(CheckSpace(folder, *free, 3 * (disk + floor) + 256 * kMiB));
+    return disk;
   }
 
   // A device answers the faster the closer together and the fresher its blocks are: on one, the
@@ -131,7 +101,7 @@ class Bench {
   FloorRun FloorOf(const std::string& program, Place place, const BenchCluster& cluster) const {
     FloorRun run;
     run.program = program;
-    run.folder = PlaceFolder(place);
+    run.folder = PlaceFolder(options_, place);
     run.file_bytes = std::min(kFloorFileBytes, options_.volume_bytes);
     run.seconds = options_.seconds;
     if (place == Place::kExt4 && options_.floor_program.empty()) {
@@ -162,7 +132,7 @@ class Bench {
 
   absl::Status RunGroup(const std::vector<Case>& group) {
     const Case& first = group[0];
-    const std::string place = PlaceFolder(first.place);
+    const std::string place = PlaceFolder(options_, first.place);
     const absl::StatusOr<uint64_t> disk_bytes = FindRoom(place, first.place);
     if (!disk_bytes.ok()) return disk_bytes.status();
     ClusterOptions cluster_options;
@@ -265,7 +235,12 @@ absl::Status BeginAgainWithProbe(char** argv) {
 int main(int argc, char** argv) {
   using namespace storpool::bench;
   RemoveFoldersWhenInterrupted();
-  const auto options = ParseOptions({argv + 1, argv + argc});
+  const std::vector<std::string> arguments(argv + 1, argv + argc);
+  const auto asks_for_cases = [](const std::string& argument) {
+    return argument.starts_with("--case=") || argument == "--counters";
+  };
+  if (std::ranges::none_of(arguments, asks_for_cases)) return RunRows(arguments);
+  const auto options = ParseOptions(arguments);
   if (!options.ok()) {
     Say(std::string(options.status().message()));
     return 2;

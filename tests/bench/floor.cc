@@ -21,9 +21,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "cli/bench/latencies.h"
 #include "lib/base/random.h"
 #include "tests/bench/floor_loop.h"
-#include "tests/bench/latencies.h"
 
 namespace storpool::bench {
 namespace {

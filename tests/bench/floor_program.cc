@@ -22,7 +22,7 @@ absl::StatusOr<FloorResult> ParseFloor(std::string_view line) {
     }
     *value = json[name].get<double>();
   }
-  if (result.iops <= 0) return absl::InternalError("the floor did nothing in its time");
+  if (result.iops <= 0) return absl::DeadlineExceededError("the floor did nothing in its time");
   return result;
 }
 

@@ -1,90 +1,82 @@
 #include "tests/bench/front_end.h"
 
-#include <unistd.h>
+#include <chrono>
+#include <memory>
+#include <thread>
+#include <utility>
 
-#include <cstdio>
-#include <filesystem>
-#include <string>
-#include <vector>
-
-#include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
-#include "tests/bench/bench_cluster.h"
-#include "tests/bench/cases.h"
-#include "tests/bench/measure.h"
-#include "tests/bench/report.h"
+#include "lib/env/posix/posix_network.h"
+#include "lib/frontends/iscsi/testing/initiator_device.h"
+#include "lib/frontends/vhost/linux/testing/driver_device.h"
+#include "lib/server/process/reactor_thread.h"
+#include "tests/bench/nbd_device.h"
 
 namespace storpool::bench {
 namespace {
 
-constexpr char kNative[] = "native";
+// A device on a thread of its own, as QEMU has it.
+class Guest {
+ public:
+  ~Guest() {
+    thread_.Run([this] { device_.reset(); });
+  }
 
-absl::Status CompareCase(Measurement& native, Measurement& guest, const Case& what,
-                         const BenchOptions& options) {
-  std::vector<CaseResult> natives, guests;
-  for (uint32_t round = 0; round < options.rounds; ++round) {
-    for (const auto& [measurement, results] :
-         {std::pair(&native, &natives), std::pair(&guest, &guests)}) {
-      const absl::StatusOr<Round> done = measurement->Run(what, options.seconds, 100 + round);
-      if (!done.ok()) return done.status();
-      results->push_back(done->result);
+  absl::Status Connect(const BenchCluster& cluster, Route route, const std::string& volume) {
+    env::PosixReactor& reactor = thread_.reactor();
+    if (route == Route::kNbd) {
+      return Negotiate<NbdDevice>(network_, reactor.pool(), cluster.nbd_address(), volume);
     }
+    const absl::StatusOr<std::string> id = cluster.GlobalIdOf(volume);
+    if (!id.ok()) return id.status();
+    if (route == Route::kIscsi) {
+      const iscsi::InitiatorDevice::Options options{.initiator = "bench",
+                                                    .target = "iqn.2026-12.local.storpool:" + *id,
+                                                    .address = cluster.iscsi_address()};
+      return Negotiate<iscsi::InitiatorDevice>(reactor, network_, reactor.pool(), options);
+    }
+    absl::Status status;
+    thread_.Run([&] {
+      auto device = vhost::DriverDevice::Connect(reactor, cluster.vhost_folder() + "/" + *id, {});
+      status = device.status();
+      if (status.ok()) device_ = *std::move(device);
+    });
+    return status;
   }
-  const CaseResult by_client = Median(natives), by_guest = Median(guests);
-  std::printf("%-24s %9.0f %9.0f %6.2f %9.1f %9.1f %6.2f\n", what.Name().c_str(), by_client.mean_us,
-              by_guest.mean_us, by_guest.mean_us / by_client.mean_us, by_client.cpu_us_per_op,
-              by_guest.cpu_us_per_op, by_guest.cpu_us_per_op / by_client.cpu_us_per_op);
-  std::fflush(stdout);
-  return absl::OkStatus();
-}
+  void Run(const std::function<void(block::BlockDevice&)>& fn) {
+    thread_.Run([&] { fn(*device_); });
+  }
 
-absl::Status Compare(const BenchOptions& options, const FrontEnd& front_end) {
-  const std::string place =
-      options.folder.empty() ? std::filesystem::temp_directory_path().string() : options.folder;
-  ClusterOptions cluster_options = front_end.cluster;
-  cluster_options.folder = absl::StrCat(place, "/storpool-front-end-bench.", getpid());
-  cluster_options.programs = options.programs;
-  cluster_options.volumes = {kNative, kGuestVolume};
-  cluster_options.volume_bytes = options.volume_bytes;
-  cluster_options.disk_bytes =
-      options.disk_bytes > 0 ? options.disk_bytes : 4 * options.volume_bytes + (1 << 30);
-  const auto cluster = BenchCluster::Start(cluster_options);
-  if (!cluster.ok()) return cluster.status();
-  const absl::StatusOr<Measurement::OnDevice> connected = front_end.connect(**cluster);
-  if (!connected.ok()) return connected.status();
-  Measurement native(**cluster, "");
-  Measurement guest(**cluster, "", *connected);
-  SP_RETURN_IF_ERROR(native.Fill());
-  SP_RETURN_IF_ERROR(guest.Fill());
-  std::printf("%-24s %9s %9s %6s %9s %9s %6s\n", "case", "mean us", front_end.name, "ratio",
-              "CPU us", front_end.name, "ratio");
-  for (const Case& what : options.cases) {
-    SP_RETURN_IF_ERROR(CompareCase(native, guest, what, options));
+ private:
+  template <class Device, class... Arguments>
+  absl::Status Negotiate(Arguments&... arguments) {
+    thread_.Run([&] { device_ = std::make_unique<Device>(arguments...); });
+    const auto& device = static_cast<const Device&>(*device_);
+    absl::Status status;
+    for (bool is_ready = false; !is_ready && status.ok();) {
+      std::this_thread::sleep_for(std::chrono::milliseconds(5));
+      thread_.Run([&] {
+        is_ready = device.ready();
+        status = device.status();
+      });
+    }
+    return status;
   }
-  return absl::OkStatus();
-}
+
+  embed::ReactorThread thread_{"guest"};
+  env::PosixNetwork network_{thread_.reactor()};
+  std::unique_ptr<block::BlockDevice> device_;
+};
 
 }  // namespace
 
-int CompareWithClient(const std::vector<std::string>& arguments, const FrontEnd& front_end) {
-  RemoveFoldersWhenInterrupted();
-  auto options = ParseOptions(arguments);
-  if (!options.ok()) {
-    std::fprintf(stderr, "%s\n", std::string(options.status().message()).c_str());
-    return 2;
-  }
-  if (options->cases == GatedCases()) {
-    options->cases.clear();
-    for (const uint32_t depth : {1u, 32u}) {
-      for (const bool read : {false, true}) {
-        options->cases.push_back({.read = read, .depth = depth});
-      }
-    }
-  }
-  const absl::Status status = Compare(*options, front_end);
-  if (status.ok()) return 0;
-  std::fprintf(stderr, "%s: %s\n", front_end.name, std::string(status.message()).c_str());
-  return 1;
+absl::StatusOr<Measurement::OnDevice> ConnectAsGuest(BenchCluster& cluster, Route route,
+                                                     const std::string& volume) {
+  SP_RETURN_IF_ERROR(cluster.StartClientDaemon());
+  SP_RETURN_IF_ERROR(cluster.AddVolume(volume, BenchCluster::kDaemonClient));
+  const auto guest = std::make_shared<Guest>();
+  SP_RETURN_IF_ERROR(guest->Connect(cluster, route, volume));
+  return Measurement::OnDevice([guest](const auto& fn) { guest->Run(fn); });
 }
 
 }  // namespace storpool::bench

@@ -25,13 +25,15 @@ const env::Clock& RealClock() {
 
 }  // namespace
 
-Measurement::Measurement(BenchCluster& cluster, std::string probe_folder, OnDevice on_device)
+Measurement::Measurement(BenchCluster& cluster, std::string probe_folder, OnDevice on_device,
+                         const Layout& layout)
     : cluster_(cluster),
       probe_folder_(std::move(probe_folder)),
       on_device_(on_device != nullptr ? std::move(on_device)
-                                      : [&cluster](const auto& fn) { cluster.OnReactor(fn); }) {
+                                      : [&cluster](const auto& fn) { cluster.OnReactor(fn); }),
+      layout_(layout) {
   on_device_([this](block::BlockDevice& device) {
-    content_ = std::make_unique<Content>(device.pool(), device.info().size_bytes, 20240607);
+    content_ = std::make_unique<Content>(device.pool(), layout_.DataBytesOn(device), 20240607);
   });
 }
 
@@ -42,7 +44,8 @@ Measurement::~Measurement() {
   });
 }
 
-void Measurement::Start(const LoadOptions& options) {
+void Measurement::Start(LoadOptions options) {
+  options.layout = layout_;
   on_device_([&](block::BlockDevice& device) {
     load_ = std::make_unique<Load>(device, RealClock(), *content_, options);
     load_->Start();
@@ -76,7 +79,10 @@ void Measurement::AwaitOneMeasured(double limit_seconds) {
 }
 
 absl::Status Measurement::Fill() {
-  Start({.read = false, .sequential = true, .block_bytes = 1 << 20, .depth = 8, .seed = 1});
+  const bool has_lone_blocks = layout_.run_bytes == kBlockBytes;
+  Start({.sequential = true,
+         .block_bytes = has_lone_blocks ? kBlockBytes : kRequestBytesMax,
+         .depth = has_lone_blocks ? 128u : 8u});
   return Finish(1800);
 }
 
@@ -99,12 +105,15 @@ absl::Status Measurement::AwaitRest() {
 Measurement::Reading Measurement::Read() const {
   std::vector<pid_t> all = cluster_.metadata_and_nodes();
   all.push_back(getpid());
+  for (const pid_t pid : cluster_.client_daemons()) all.push_back(pid);
   Reading reading{.seconds = NowSeconds(),
                   .cpu_nanos = static_cast<double>(CpuNanos(all)),
                   .sleeps = static_cast<double>(Sleeps(all)),
                   .client = {},
                   .nodes = {},
-                  .devices = DeviceBytesOf(cluster_.nodes())};
+                  .devices = DeviceBytesOf(cluster_.nodes()),
+                  .node_threads = ThreadCpuNanos(cluster_.nodes()),
+                  .client_cpu_nanos = static_cast<double>(CpuNanos(cluster_.client_daemons()))};
   if (probe_folder_.empty()) return reading;
   const pid_t self = getpid();
   reading.client = ReadProbes(probe_folder_, {&self, 1});
@@ -112,34 +121,53 @@ Measurement::Reading Measurement::Read() const {
   return reading;
 }
 
-absl::StatusOr<Round> Measurement::Run(const Case& what, double seconds, uint64_t seed) {
+void Measurement::Begin(const Case& what, uint64_t seed) {
   Start({.read = what.read,
          .sequential = false,
          .block_bytes = what.block_bytes,
          .depth = what.depth,
          .seed = seed});
-  Sleep(std::min(kWarmUpSeconds, seconds));
-  SetMeasuring(true);
-  const Reading before = Read();
-  Sleep(seconds);
-  AwaitOneMeasured(60);
-  const Reading after = Read();
+}
+
+absl::Status Measurement::End() {
   on_device_([&](block::BlockDevice&) {
     load_->SetMeasuring(false);
     load_->Stop();
   });
-  const absl::Status finished = Finish(60);
+  return Finish(60);
+}
+
+absl::StatusOr<Round> Measurement::Run(const Case& what, double seconds, uint64_t seed) {
+  Begin(what, seed);
+  Sleep(std::min(kWarmUpSeconds, seconds / 4));
+  // Reading /proc takes time, in which no request may count.
+  const Reading before = Read();
+  const double began = NowSeconds();
+  SetMeasuring(true);
+  Sleep(seconds);
+  AwaitOneMeasured(60);
+  SetMeasuring(false);
+  const Reading after = Read();
+  const absl::Status finished = End();
   if (!finished.ok()) return finished;
   Latencies& latencies = load_->latencies();
   if (latencies.count() == 0) return absl::DeadlineExceededError("nothing ended within the time");
   const auto operations = static_cast<double>(latencies.count());
   Round round;
-  round.result = {.iops = operations / (after.seconds - before.seconds),
+  round.result = {.iops = operations / (after.seconds - began),
                   .mean_us = latencies.mean_us(),
                   .p50_us = latencies.Percentile(0.5),
                   .p99_us = latencies.Percentile(0.99),
                   .p999_us = latencies.Percentile(0.999),
                   .cpu_us_per_op = (after.cpu_nanos - before.cpu_nanos) / 1e3 / operations};
+  for (const auto& [thread, nanos] : after.node_threads) {
+    const auto then = before.node_threads.find(thread);
+    if (then == before.node_threads.end() || nanos < then->second) continue;
+    const double cpu_us = static_cast<double>(nanos - then->second) / 1e3 / operations;
+    round.nodes_cpu_us += cpu_us;
+    round.busiest_cpu_us = std::max(round.busiest_cpu_us, cpu_us);
+  }
+  round.client_cpu_us = (after.client_cpu_nanos - before.client_cpu_nanos) / 1e3 / operations;
   round.costs.sleeps = (after.sleeps - before.sleeps) / operations;
   round.costs.client = after.client.Since(before.client).Each(operations);
   round.costs.nodes = after.nodes.Since(before.nodes).Each(operations);

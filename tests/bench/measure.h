@@ -2,22 +2,23 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "cli/bench/load.h"
 #include "tests/bench/bench_cluster.h"
 #include "tests/bench/cases.h"
-#include "tests/bench/load.h"
 #include "tests/bench/probe.h"
 #include "tests/bench/process_cpu.h"
 #include "tests/bench/report.h"
 
 namespace storpool::bench {
 
-// Before each round; before a shorter one as long as that.
+// Before each round; at most a quarter of its length.
 inline constexpr double kWarmUpSeconds = 0.5;
 
 struct Round {
@@ -26,6 +27,10 @@ struct Round {
   // By the nodes, from and to devices, for each byte that the mirrors were asked for.
   double bytes_read = 0;
   double bytes_written = 0;
+  // CPU per request, in microseconds.
+  double nodes_cpu_us = 0;
+  double busiest_cpu_us = 0;  // the busiest thread of any node
+  double client_cpu_us = 0;   // the client daemon; 0 without one
 };
 
 class Measurement {
@@ -35,7 +40,8 @@ class Measurement {
 
   // `probe_folder` is empty without the probe. The cluster outlives it. Without `on_device` the
   // first volume of the cluster's client is measured.
-  Measurement(BenchCluster& cluster, std::string probe_folder, OnDevice on_device = nullptr);
+  Measurement(BenchCluster& cluster, std::string probe_folder, OnDevice on_device = nullptr,
+              const Layout& layout = {});
   ~Measurement();
 
   // Writes every block of the volume once.
@@ -46,15 +52,22 @@ class Measurement {
   absl::Status AwaitRest();
   // `seed` chooses the places; every round has its own.
   absl::StatusOr<Round> Run(const Case& what, double seconds, uint64_t seed);
+  // A load that runs beside another measurement, until End.
+  void Begin(const Case& what, uint64_t seed);
+  absl::Status End();
+  // Later loads use only the first bytes of the layout's data.
+  void set_data_bytes(uint64_t data_bytes) { layout_.data_bytes = data_bytes; }
 
  private:
   struct Reading {  // totals so far
     double seconds = 0, cpu_nanos = 0, sleeps = 0;
     ProbeCounts client, nodes;
     DeviceBytes devices;
+    std::map<std::string, uint64_t> node_threads;  // CPU nanoseconds
+    double client_cpu_nanos = 0;
   };
   Reading Read() const;
-  void Start(const LoadOptions& options);
+  void Start(LoadOptions options);
   void SetMeasuring(bool measuring);
   void AwaitOneMeasured(double limit_seconds);
   // Waits until all that is under way has ended.
@@ -63,6 +76,7 @@ class Measurement {
   BenchCluster& cluster_;
   const std::string probe_folder_;
   const OnDevice on_device_;
+  Layout layout_;
   std::unique_ptr<Content> content_;  // both on the device's thread
   std::unique_ptr<Load> load_;
 };

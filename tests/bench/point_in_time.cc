@@ -13,12 +13,12 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cli/bench/latencies.h"
 #include "cli/commands/admin_client.h"
 #include "lib/embed/cluster_file.h"
 #include "lib/env/posix/posix_clock.h"
 #include "lib/rpc/channel.h"
 #include "tests/bench/bench_cluster.h"
-#include "tests/bench/latencies.h"
 #include "tests/bench/point_in_time_options.h"
 #include "tests/bench/stamps.h"
 #include "tests/bench/steady_writes.h"

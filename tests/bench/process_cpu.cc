@@ -22,14 +22,22 @@ uint64_t SumOverThreads(std::span<const pid_t> pids, const Value& value) {
   return sum;
 }
 
+uint64_t CpuNanosOf(const std::filesystem::path& task) {
+  std::ifstream file(task / "schedstat");
+  uint64_t nanos = 0;
+  return file >> nanos ? nanos : 0;
+}
+
 }  // namespace
 
-uint64_t CpuNanos(std::span<const pid_t> pids) {
-  return SumOverThreads(pids, [](const std::filesystem::path& task) {
-    std::ifstream file(task / "schedstat");
-    uint64_t nanos = 0;
-    return file >> nanos ? nanos : 0;
+uint64_t CpuNanos(std::span<const pid_t> pids) { return SumOverThreads(pids, CpuNanosOf); }
+
+std::map<std::string, uint64_t> ThreadCpuNanos(std::span<const pid_t> pids) {
+  std::map<std::string, uint64_t> threads;
+  SumOverThreads(pids, [&](const std::filesystem::path& task) {
+    return threads[task.filename()] = CpuNanosOf(task);
   });
+  return threads;
 }
 
 uint64_t Sleeps(std::span<const pid_t> pids) {

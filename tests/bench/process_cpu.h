@@ -5,12 +5,16 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <span>
+#include <string>
 
 namespace storpool::bench {
 
 // Nanoseconds that all threads of these processes have run so far; of one that is gone: nothing.
 uint64_t CpuNanos(std::span<const pid_t> pids);
+// The same by thread id.
+std::map<std::string, uint64_t> ThreadCpuNanos(std::span<const pid_t> pids);
 // How often their threads have gone to sleep, waiting for something: each costs a wake-up.
 uint64_t Sleeps(std::span<const pid_t> pids);
 

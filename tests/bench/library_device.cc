@@ -1,4 +1,4 @@
-// What the public C++ API costs: the time of Appliance::Open, and I/O against the internal client.
+// The public C++ API as a front end. Also reports the time of Appliance::Open.
 #include <storpool/appliance.h>
 
 #include <chrono>
@@ -63,27 +63,24 @@ void TimeAppliance(const std::filesystem::path& dir) {
     box.cluster().PutTemplate({.name = "three"}).value();
     auto device = box.cluster().EnsureVolume("db", 1_GiB, "three")->Open().value();
     device.Write(0, std::string(4_KiB, 'x')).value();
-    std::printf("Appliance::Open, %s: %.2f s; first write done at %.2f s\n", start, opened,
-                seconds());
+    std::fprintf(stderr, "Appliance::Open, %s: %.2f s; first write done at %.2f s\n", start, opened,
+                 seconds());
   }
   std::filesystem::remove_all(dir);
 }
 
-Measurement::OnDevice Connect(BenchCluster& cluster) {
+}  // namespace
+
+absl::StatusOr<Measurement::OnDevice> ConnectByLibrary(BenchCluster& cluster,
+                                                       const std::string& volume) {
+  SP_RETURN_IF_ERROR(cluster.AddVolume(volume, /*client=*/0));
   TimeAppliance(cluster.folder() + "/box");
   const auto connection = Cluster::Connect({.metadata = cluster.metadata_address(),
                                             .cluster_file = cluster.folder() + "/metadata/cluster",
-                                            .client = 2});
+                                            .client = BenchCluster::kDaemonClient + 1});
   const auto device =
-      std::make_shared<LibraryDevice>(connection->GetVolume(kGuestVolume)->Open().value());
-  return [device](const auto& fn) { device->RunOnConnectionThread(fn); };
+      std::make_shared<LibraryDevice>(connection->GetVolume(volume)->Open().value());
+  return Measurement::OnDevice([device](const auto& fn) { device->RunOnConnectionThread(fn); });
 }
 
-}  // namespace
 }  // namespace storpool::bench
-
-int main(int argc, char** argv) {
-  using namespace storpool::bench;
-  return CompareWithClient({argv + 1, argv + argc},
-                           {.name = "C++ API", .cluster = {}, .connect = Connect});
-}

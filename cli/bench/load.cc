@@ -1,4 +1,4 @@
-#include "tests/bench/load.h"
+#include "cli/bench/load.h"
 
 #include <algorithm>
 #include <cstring>
@@ -55,7 +55,7 @@ Load::Load(block::BlockDevice& device, const env::Clock& clock, Content& content
       content_(content),
       options_(options),
       blocks_(options.block_bytes / kBlockBytes),
-      places_(device.info().size_bytes / options.block_bytes),
+      places_(options.layout.DataBytesOn(device) / options.block_bytes),
       random_(options.seed) {
   SP_CHECK(blocks_ > 0 && places_ >= 2 * uint64_t{options.depth});
   for (uint32_t i = 0; i < options.depth; ++i) {
@@ -92,7 +92,7 @@ void Load::Next(Io& io) {
   if (stopping_ || !Choose(io.place)) return;
   const uint64_t first_block = io.place * blocks_;
   io.active = true;
-  io.offset_bytes = io.place * options_.block_bytes;
+  io.offset_bytes = options_.layout.OffsetOf(io.place * options_.block_bytes);
   if (!options_.read) io.payload = content_.Write(first_block, blocks_, random_);
   ++under_way_;
   io.measured = measuring_;

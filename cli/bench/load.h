@@ -7,11 +7,11 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "cli/bench/latencies.h"
 #include "lib/base/buffer.h"
 #include "lib/base/random.h"
 #include "lib/block/block_device.h"
 #include "lib/env/clock.h"
-#include "tests/bench/latencies.h"
 
 namespace storpool::bench {
 
@@ -32,12 +32,28 @@ class Content {
   std::vector<uint16_t> held_;  // by block of the device: index in store_
 };
 
+// Where the data lies on the device: in runs with gaps between them, so that a small amount still
+// reaches as many chains as a large volume does. No request may straddle two runs.
+struct Layout {
+  uint64_t data_bytes = 0;  // 0: the whole device, without gaps
+  uint64_t run_bytes = 0;
+  uint64_t stride_bytes = 0;
+
+  uint64_t DataBytesOn(const block::BlockDevice& device) const {
+    return data_bytes == 0 ? device.info().size_bytes : data_bytes;
+  }
+  uint64_t OffsetOf(uint64_t at_bytes) const {
+    return data_bytes == 0 ? at_bytes : at_bytes / run_bytes * stride_bytes + at_bytes % run_bytes;
+  }
+};
+
 struct LoadOptions {
   bool read = false;
   bool sequential = false;  // once over the whole device: the prefill
   uint32_t block_bytes = 4096;
   uint32_t depth = 1;
   uint64_t seed = 1;
+  Layout layout = {};
 };
 
 class Load {
