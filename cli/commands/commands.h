@@ -13,6 +13,7 @@ std::vector<Command> ClusterCommands();
 std::vector<Command> HostCommands();
 std::vector<Command> HealthCommands();
 std::vector<Command> TopCommands();
+std::vector<Command> BenchCommands();
 std::vector<Command> MaintenanceCommands();
 std::vector<Command> RecoverCommands();
 std::vector<Command> MachineCommands();

@@ -23,7 +23,7 @@ std::vector<Topic> MonitoringTopics() {
        {"volume usedSpace", "snapshot space"}},
       {{"latency", "throughput", "iostat"},
        "Compare the disks first, then check background work and the host's settings.",
-       {"disk list performance", "top", "governor status", "doctor"}},
+       {"disk list performance", "top", "governor status", "doctor", "bench"}},
       {{"monitoring", "metrics", "prometheus"},
        "storpool_metadata --metrics=HOST:PORT serves the dashboard and Prometheus metrics. Both "
        "need a token; the role read is enough.",
