@@ -16,6 +16,7 @@
 #include "lib/metadata/state/placing.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/model/cluster_level.h"
+#include "lib/placement/align.h"
 #include "lib/placement/even.h"
 #include "lib/placement/fill.h"
 
@@ -43,6 +44,11 @@ absl::StatusOr<std::vector<placement::Row>> RowsFor(const Records& r, const Tabl
                   ? placement::FillTable(disks, *groups, kChainsPerTableFirst, PlacedLoad(r))
                   : placement::FillEvenly(disks, *groups, chains, PlacedLoad(r));
   if (!rows.ok()) return InsufficientResources(std::string(rows.status().message()));
+  std::map<DiskId, placement::DiskReactor> reactors;
+  for (const placement::Disk& disk : disks) {
+    reactors[disk.id] = {disk.node, r.disks.Find(disk.id.value())->disk().reactor()};
+  }
+  placement::AlignReactors(reactors, *rows);
   return rows;
 }
 
