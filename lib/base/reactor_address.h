@@ -1,5 +1,5 @@
 // Addresses of the reactors of a node. They share one port: "10.0.0.2:7481#3" is reactor 3, and the
-// plain address is reactor 0. Every env::Network can listen at and connect to both forms.
+// plain address is reactor 0. Every env::Network can connect to both forms.
 #pragma once
 
 #include <charconv>

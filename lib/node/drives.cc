@@ -64,6 +64,7 @@ env::Device& Drives::Vacate(size_t place) {
   Drive& drive = drives_[place];
   drive.device = nullptr;
   drive.id.reset();
+  if (options_.siblings != nullptr) options_.siblings->Release(drive.given.name);
   drive.bad_ranges = {};
   drive.calm_for = kCalmFirst;
   env::Device& device = *drive.given.device;
@@ -105,8 +106,25 @@ void Drives::OnIdentified(size_t place, const WatchedDevice* device,
   if (identity->cluster == options_.cluster) {
     const absl::Status admitted = drive.admit ? drive.admit(*identity) : absl::OkStatus();
     if (!admitted.ok()) return End(place, device, admitted);
+    if (options_.siblings != nullptr) return Claim(place, device, identity->disk);
     drive.id = identity->disk;
   }
+  Recover(place, device);
+}
+
+void Drives::Claim(size_t place, const WatchedDevice* device, DiskId disk) {
+  options_.siblings->Claim(
+      disk, drives_[place].given.name,
+      [this, place, device, disk, alive = std::weak_ptr<bool>(alive_)](const absl::Status& status) {
+        if (alive.expired() || !IsAwaited(place, device)) return;
+        if (!status.ok()) return End(place, device, status);
+        drives_[place].id = disk;
+        Recover(place, device);
+      });
+}
+
+void Drives::Recover(size_t place, const WatchedDevice* device) {
+  Drive& drive = drives_[place];
   const chunkstore::ChunkStore::Options store = {
       .device = *drive.device,
       .reactor = services_.reactor,

@@ -91,6 +91,8 @@ class Drives {
   bool IsAwaited(size_t place, const WatchedDevice* device) const;
   void OnIdentified(size_t place, const WatchedDevice* device,
                     const absl::StatusOr<chunkstore::StoreIdentity>& identity);
+  void Claim(size_t place, const WatchedDevice* device, DiskId disk);
+  void Recover(size_t place, const WatchedDevice* device);
   void End(size_t place, const WatchedDevice* device, Store store);
   void OnGivenUp(size_t place, const absl::Status& why);
   void Look();

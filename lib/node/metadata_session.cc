@@ -101,12 +101,11 @@ void MetadataSession::Stop() {
   register_again_.Stop();
 }
 
-// One that ends does not come back: metadata would wait for its disks.
-void MetadataSession::OnLinkUp() {
-  if (!stopped_) Register();
-}
+void MetadataSession::OnLinkUp() { Register(); }
 
 void MetadataSession::Register() {
+  if (stopped_) return;  // One that ends does not come back: metadata would wait for its disks.
+  register_again_.Stop();
   ToMetadata message;
   storpool::Register& r = *message.mutable_register_();
   r.set_cluster(Text(identity_.cluster));
@@ -155,9 +154,9 @@ void MetadataSession::FillDisk(DiskHost& disk, storpool::DiskHere& message) cons
 
 void MetadataSession::OnLinkDown(const absl::Status& reason) {
   if (reports_.registered()) {
-    services_.Log(env::LogLevel::kWarning,
-                  absl::StrCat("lost the connection to metadata: ", std::string(reason.message()),
-                               "; I/O continues"));
+    services_.LogOnce(env::LogLevel::kWarning,
+                      absl::StrCat("lost the connection to metadata: ",
+                                   std::string(reason.message()), "; I/O continues"));
   }
   reports_.set_registered(false);
   beat_.Stop();
@@ -210,9 +209,9 @@ void MetadataSession::OnRefused(const Refused& refused) {
   reports_.set_registered(false);
   beat_.Stop();
   if (std::exchange(refusal_, refused.reason()) != refused.reason()) {
-    services_.Log(env::LogLevel::kError,
-                  absl::StrCat("metadata refuses node ", services_.self.value(), ": ",
-                               refused.reason(), refused.final() ? "" : "; retrying"));
+    services_.LogOnce(env::LogLevel::kError,
+                      absl::StrCat("metadata refuses node ", services_.self.value(), ": ",
+                                   refused.reason(), refused.final() ? "" : "; retrying"));
   }
   if (!refused.final()) return register_again_.StartIn(kRegisterAgain);
   if (identity_.on_refused) identity_.on_refused(refused.reason());
@@ -220,14 +219,14 @@ void MetadataSession::OnRefused(const Refused& refused) {
 
 void MetadataSession::OnRegistered(const Registered& registered) {
   if (registered.term() < term_) {
-    services_.Log(env::LogLevel::kWarning, "a former metadata leader answered; retrying");
+    services_.LogOnce(env::LogLevel::kWarning, "a former metadata leader answered; retrying");
     return register_again_.StartIn(kRegisterAgain);
   }
   term_ = registered.term();
   reports_.set_registered(true);
   refusal_.clear();
-  services_.Log(env::LogLevel::kInfo,
-                absl::StrCat("registered with metadata of cluster ", registered.cluster_name()));
+  services_.LogOnce(env::LogLevel::kInfo, absl::StrCat("registered with metadata of cluster ",
+                                                       registered.cluster_name()));
   if (registered.heartbeat_ms() > 0) {
     beat_every_ = Duration::Millis(std::max(registered.heartbeat_ms(), kHeartbeatMsMin));
   }

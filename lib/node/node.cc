@@ -7,22 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
-#include "lib/chunkstore/chunk_store.h"
-#include "lib/directory/directory.h"
-#include "lib/link/connection.h"
-#include "lib/node/chain_table.h"
-#include "lib/node/changed_blocks.h"
-#include "lib/node/clients.h"
-#include "lib/node/disk_host.h"
-#include "lib/node/doorstep.h"
-#include "lib/node/drive_changes.h"
-#include "lib/node/drives.h"
-#include "lib/node/leases.h"
-#include "lib/node/lines.h"
-#include "lib/node/metadata_session.h"
-#include "lib/node/peers.h"
-#include "lib/node/scan_queue.h"
-#include "lib/node/space.h"
+#include "lib/node/node_impl.h"
 
 namespace storpool::node {
 namespace {
@@ -42,101 +27,6 @@ absl::Status Named(const absl::Status& status, const std::string& what) {
 
 }  // namespace
 
-class Node::Impl : private ChainEvents, private DriveChanges::Host {
- public:
-  Impl(NodeOptions options, env::Reactor& reactor, env::Network& network, env::Entropy& entropy,
-       env::LogSink& log, control::MetadataLink& metadata);
-
-  void Start(absl::AnyInvocable<void(absl::Status)> done);
-  void Provide(size_t place, NodeDisk disk);
-  void Stop(absl::AnyInvocable<void(absl::Status)> done);
-  std::string address() const { return listener_ == nullptr ? "" : listener_->address(); }
-
- private:
-  friend class Node;
-
-  // ChainEvents
-  void OnConfig(ChainId chain, Epoch epoch) override { leases_.OnConfig(chain, epoch); }
-  void OnNamedAgainst(DiskId tail, ChainId chain, Epoch epoch) override {
-    leases_.NameAgainst(tail, chain, epoch);
-  }
-  void OnLineNeeded(ChainHost& host, LineageId lineage, LineVersion version) override {
-    lines_.Await(host, lineage, version);
-  }
-  void OnLineWanted(LineageId lineage) override { lines_.Want(lineage); }
-  void OnLineKept(DiskId disk, LineageId lineage) override { lines_.OnKept(disk, lineage); }
-  void OnDiskFailed(DiskId disk) override;
-
-  // DriveChanges::Host
-  absl::Status Join(size_t place, std::unique_ptr<chunkstore::ChunkStore> store) override;
-  void Drop(size_t place) override;
-  void OnAnswer() override { metadata_.BeatNow(); }
-
-  NodeIdentity MakeIdentity() const;
-  void OpenFirst(size_t place);
-  void OnOpened(size_t place, Drives::Store store);
-  bool OnGivenUp(size_t place, const absl::Status& why);
-  void OnCalm(size_t place);
-  void OnReturned(size_t place, Drives::Store store);
-  void OnAllOpened();
-  void OnOpeningLasts();
-  void OnOpenedLate(size_t place, const absl::Status& status);
-  void Announce(DiskHost& disk);
-  void GoOnWithout(const absl::Status& why);
-  void TellSoon(const std::string& alarm);
-  void TellAlarms();
-  absl::Status AddDisk(size_t place, std::unique_ptr<chunkstore::ChunkStore> store);
-  absl::Status Listen();
-  void Finish(const absl::Status& status);
-  void LookWhetherDone();
-  void StopServing();
-  void CloseAll();
-  void OnClosed(size_t place, const absl::Status& status);
-
-  // Order matters: what is used by others is made before them and goes after them.
-  NodeOptions options_;
-  env::Reactor& reactor_;
-  env::Network& network_;
-  BufferPool pool_, request_pool_;
-  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
-  Graveyard graveyard_;
-  Services services_;
-  link::Local local_;
-  directory::Directory directory_;
-  Reports reports_;
-  ClientLinks client_links_;
-  PeerLinks peer_links_;
-  ChainTable chains_;
-  ScanQueue scans_;
-  Leases leases_;
-  Lines lines_;
-  Space space_;
-  ChangedBlocks changed_blocks_;
-  Peers peers_;
-  Clients clients_;
-  Doorstep doorstep_;
-  MetadataSession metadata_;
-  ChainContext chain_context_;
-  Drives drives_;
-  DriveChanges changes_;
-  std::map<size_t, std::unique_ptr<DiskHost>> disks_;  // by place; none, or nullptr: not open
-  std::unique_ptr<env::Listener> listener_;
-  size_t opening_ = 0;                       // disks whose first opening has not ended
-  std::set<size_t> closing_;                 // places that the stop waits for
-  std::map<size_t, absl::Status> unopened_;  // why disks are not here, by place
-  absl::Status add_status_;                  // why the start fails, though they opened
-  bool starting_ = false;                    // Start has not been answered
-  bool stopping_ = false;
-  bool serving_ = false;
-  env::Timer opening_timer_;
-  std::vector<std::string> alarms_;  // that metadata has not been told
-  env::Timer tell_timer_;
-  absl::AnyInvocable<void(absl::Status)> done_;
-  absl::Status close_status_;
-  Instant stop_until_;
-  env::Timer stop_timer_;
-};
-
 Node::Impl::Impl(NodeOptions options, env::Reactor& reactor, env::Network& network,
                  env::Entropy& entropy, env::LogSink& log, control::MetadataLink& metadata)
     : options_(std::move(options)),
@@ -148,6 +38,7 @@ Node::Impl::Impl(NodeOptions options, env::Reactor& reactor, env::Network& netwo
                 .request_pool = request_pool_,
                 .log = log,
                 .self = options_.id,
+                .reactor_index = options_.siblings ? options_.siblings->own_index() : 0,
                 .started = reactor.Now(),
                 .graveyard = graveyard_},
       local_{.reactor = reactor,
@@ -178,6 +69,7 @@ Node::Impl::Impl(NodeOptions options, env::Reactor& reactor, env::Network& netwo
       stop_timer_(reactor, [this] { LookWhetherDone(); }) {
   local_.self.cluster = options_.cluster;
   local_.self.node = options_.id;
+  local_.self.set_node_reactor(services_.reactor_index);
   local_.self.process = Incarnation(entropy.Next());
   metadata_.SetProcess(local_.self.process);
 }
@@ -251,15 +143,19 @@ void Node::Impl::OnOpenedLate(size_t place, const absl::Status& status) {
     if (!disk.damage().empty()) TellSoon(disk.damage());
     metadata_.LoadFrom(disk);
     Announce(disk);
-  } else if (starting_ && opening_ == 0) {
+  } else if (!starting_ || opening_ > 0) {
+    GoOnWithout(status);
+  } else if (options_.siblings != nullptr) {
+    options_.siblings->OnNoDisk(status);
+    GoOnWithout(status);
+    Finish(absl::OkStatus());
+  } else {
     listener_.reset();
     doorstep_.Stop();
     tell_timer_.Stop();
     drives_.Stop();
     StopServing();
     Finish(unopened_.begin()->second);
-  } else {
-    GoOnWithout(status);
   }
 }
 
@@ -282,6 +178,8 @@ void Node::Impl::Drop(size_t place) {
   if (std::unique_ptr<DiskHost> former = std::move(disks_[place])) {
     chains_.Remove(*former);
     scans_.Forget(former->id());
+    // It may return on another reactor at once: peers must not take our promises for its own.
+    if (options_.siblings != nullptr) peers_.ConnectAnew();
   }
 }
 
@@ -322,7 +220,10 @@ void Node::Impl::Announce(DiskHost& disk) {
 void Node::Impl::OnAllOpened() {
   opening_timer_.Stop();
   if (!add_status_.ok()) return Finish(add_status_);
-  if (chains_.disks().empty() && !unopened_.empty()) return Finish(unopened_.begin()->second);
+  if (chains_.disks().empty() && !unopened_.empty()) {
+    if (options_.siblings == nullptr) return Finish(unopened_.begin()->second);
+    options_.siblings->OnNoDisk(unopened_.begin()->second);
+  }
   Finish(Listen());
 }
 
@@ -380,11 +281,7 @@ absl::Status Node::Impl::Listen() {
   }
   metadata_.SetAddress(options_.advertised_address.empty() ? listener_->address()
                                                            : options_.advertised_address);
-  services_.Log(
-      env::LogLevel::kInfo,
-      absl::StrCat("node ", options_.id.value(), " listens at ", listener_->address(), " with ",
-                   chains_.disks().size(), " disks",
-                   opening_ == 0 ? "" : absl::StrCat("; it is opening ", opening_, " more")));
+  LogListening();
   for (ChainHost* host : chains_.all()) chains_.Introduce(*host);
   // Only now: the last map leads to connections, and our hello must name every disk.
   for (DiskHost* disk : chains_.disks()) metadata_.LoadFrom(*disk);
@@ -392,13 +289,23 @@ absl::Status Node::Impl::Listen() {
   return absl::OkStatus();
 }
 
+void Node::Impl::LogListening() const {
+  const uint32_t index = services_.reactor_index;
+  if (index != 0 && options_.disks.empty()) return;
+  services_.Log(
+      env::LogLevel::kInfo,
+      absl::StrCat("node ", options_.id.value(),
+                   index == 0 ? " listens at " + listener_->address() + " with " : " has ",
+                   chains_.disks().size(), " disks",
+                   options_.siblings == nullptr ? "" : absl::StrCat(" on reactor ", index),
+                   opening_ == 0 ? "" : absl::StrCat("; it is opening ", opening_, " more")));
+}
+
 void Node::Impl::Finish(const absl::Status& status) {
   starting_ = false;
   // In a turn of its own: never from within Start.
-  reactor_.Post([this, status, alive = std::weak_ptr<bool>(alive_)] {
-    if (alive.expired()) return;
-    auto done = std::move(done_);
-    done(status);
+  reactor_.Post([status, done = std::move(done_), alive = std::weak_ptr<bool>(alive_)]() mutable {
+    if (!alive.expired()) done(status);
   });
 }
 
@@ -471,6 +378,8 @@ Node::~Node() = default;
 void Node::Start(absl::AnyInvocable<void(absl::Status)> done) { impl_->Start(std::move(done)); }
 void Node::Provide(size_t place, NodeDisk disk) { impl_->Provide(place, std::move(disk)); }
 void Node::Stop(absl::AnyInvocable<void(absl::Status)> done) { impl_->Stop(std::move(done)); }
+void Node::SendRegister() { impl_->metadata_.Register(); }
+void Node::SendHeartbeat() { impl_->metadata_.BeatNow(); }
 std::string Node::address() const { return impl_->address(); }
 void Node::AddDisk(const std::string& path) { impl_->changes_.OnAppeared(path); }
 void Node::RemoveDisk(const std::string& path) { impl_->changes_.OnGone(path); }

@@ -61,6 +61,19 @@ class DriveBay {
                       absl::AnyInvocable<void(absl::Status)> done) = 0;
 };
 
+// The other reactors of the same node (reactor_group.h). Nobody is called from within a call.
+class Siblings {
+ public:
+  virtual ~Siblings() = default;
+  virtual uint32_t own_index() const = 0;
+  // Reserves a disk id for a drive until Release. An error: another drive of the node has it.
+  virtual void Claim(DiskId disk, const std::string& drive,
+                     absl::AnyInvocable<void(absl::Status)> done) = 0;
+  virtual void Release(const std::string& drive) = 0;
+  // None of options.disks opened. This reactor starts anyway, since the others may have disks.
+  virtual void OnNoDisk(const absl::Status& why) = 0;
+};
+
 struct NodeOptions {
   NodeId id;
   std::string name;                            // for people; "node 3" if empty
@@ -82,6 +95,7 @@ struct NodeOptions {
   uint64_t disk_budget_bytes = chunkstore::kBudgetBytesDefault;  // of each store
   Duration scrub_every = {};  // each disk; zero: only when metadata says so
   DriveBay* bay = nullptr;    // outlives the node; nullptr: its disks stay as they are
+  Siblings* siblings = nullptr;  // outlives the node; nullptr: it has no other reactor
 };
 
 // For tests, status and tools. `replica` is valid until the node's next turn.
@@ -119,6 +133,10 @@ class Node {
   // node nor the device may be destroyed.
   bool hangs(size_t disk) const;
   bool hangs(const env::Device& device) const;  // the same, also of one that was added
+
+  // Another reactor has sent its part of this message to metadata.
+  void SendRegister();
+  void SendHeartbeat();
 
   // Where it listens, once started.
   std::string address() const;

@@ -42,6 +42,10 @@ struct Services {
 
   ReactorId id() const { return {self, reactor_index}; }
   void Log(env::LogLevel level, std::string_view text) const { log.Log(level, "node", text); }
+  // For events that every reactor of the node sees.
+  void LogOnce(env::LogLevel level, std::string_view text) const {
+    if (reactor_index == 0) Log(level, text);
+  }
 };
 
 }  // namespace storpool::node

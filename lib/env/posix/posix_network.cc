@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/base/reactor_address.h"
 #include "lib/env/posix/descriptor_budget.h"
 #include "lib/env/posix/posix_stream.h"
 #include "lib/env/posix/socket_address.h"
@@ -159,7 +160,11 @@ void PosixNetwork::Adopt(int fd, std::string peer, Acceptor& acceptor) {
 }
 
 std::unique_ptr<Stream> PosixNetwork::Connect(std::string_view address, StreamHandler* handler) {
-  return PosixStream::Connect(reactor_, address, handler);
+  const ReactorAddress to = ReactorAddress::Parse(address);
+  std::unique_ptr<Stream> stream = PosixStream::Connect(reactor_, to.node, handler);
+  const uint8_t route[] = {static_cast<uint8_t>(kRouteByteBase + to.reactor)};
+  if (to.reactor != 0) stream->Send(route);
+  return stream;
 }
 
 }  // namespace storpool::env

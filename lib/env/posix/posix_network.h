@@ -13,6 +13,9 @@
 
 namespace storpool::env {
 
+// A connection to "host:port#N" begins with this byte plus N. Frames and TLS begin with lower ones.
+inline constexpr uint8_t kRouteByteBase = 0x80;
+
 class PosixNetwork : public Network {
  public:
   // The reactor outlives the network and all of its streams. So does `log`, which is told of
