@@ -11,6 +11,7 @@
 #include "lib/server/listeners/encryption.h"
 #include "lib/server/listeners/metrics_listener.h"
 #include "lib/server/process/program.h"
+#include "lib/server/process/reactor_count.h"
 
 ABSL_FLAG(std::string, id, "", "id of this node, 0..63");
 ABSL_FLAG(std::string, name, "", "display name of this node");
@@ -34,6 +35,9 @@ ABSL_FLAG(std::string, disks, "",
 ABSL_FLAG(std::string, io, "auto",
           "I/O engine for files and block devices: libaio, io_uring, or auto, which uses io_uring "
           "for an SSD if a short trial shows that it costs less CPU");
+ABSL_FLAG(std::string, reactors, "auto",
+          "threads that serve the disks, 1..16; auto: one for every two drives, up to 8 and to "
+          "half of the allowed cores. More than one needs feature level 4");
 ABSL_FLAG(std::string, disk_folder, "",
           "directory to watch: each file or block device in it is used as a disk while it is "
           "present; udev maintains /dev/storpool-disks for this purpose");
@@ -98,6 +102,9 @@ absl::StatusOr<storpool::embed::NodeServerOptions> Options() {
   options.scrub_every =
       storpool::Duration::Seconds(int64_t{absl::GetFlag(FLAGS_scrub_days)} * 24 * 3600);
   options.io = absl::GetFlag(FLAGS_io);
+  const auto reactors = storpool::embed::ParseReactors(absl::GetFlag(FLAGS_reactors));
+  if (!reactors.ok()) return reactors.status();
+  options.reactors = *reactors;
   options.never_paused = absl::GetFlag(FLAGS_never_paused);
   options.encryption = absl::GetFlag(FLAGS_encryption);
   options.authority = absl::GetFlag(FLAGS_authority);

@@ -1,11 +1,7 @@
 #include "lib/embed/node_drives.h"
 
-#include <sys/stat.h>
-
 #include <algorithm>
-#include <cerrno>
 #include <chrono>
-#include <cstdlib>
 #include <filesystem>
 #include <thread>
 
@@ -27,7 +23,6 @@ constexpr int64_t kBusyRetryMs = 50;
 constexpr Duration kMeasureSparseFile = Duration::Seconds(1);
 constexpr Duration kMeasureOtherFile = Duration::Seconds(20);
 constexpr Duration kLookWhileAsking = Duration::Millis(20);
-constexpr Duration kLookAtFolder = Duration::Seconds(1);
 
 // Of the file or device, whatever range of it is named.
 std::filesystem::path RealPathOf(const std::string& place) {
@@ -48,10 +43,17 @@ absl::Status Silent() {
 
 }  // namespace
 
+std::string DriveOf(const std::string& path) {
+  env::BackgroundCall<std::string> resolve([path] { return RealPathOf(path).string(); });
+  const std::string drive = resolve.HasEnded(kOpenInTurn) ? resolve.Take() : "";
+  return drive.empty() ? path : drive;
+}
+
 NodeDrives::NodeDrives(env::PosixReactor& reactor, const NodeServerOptions& options, env::IoWish io)
     : reactor_(reactor), options_(options), io_(io), look_(reactor, [this] { Look(); }) {}
 
-std::vector<node::NodeDisk> NodeDrives::OpenFirst() {
+std::vector<node::NodeDisk> NodeDrives::OpenFirst(const std::vector<std::string>& named,
+                                                  const std::vector<std::string>& found) {
   std::vector<node::NodeDisk> disks;
   const Instant busy_until = reactor_.clock().Now() + kBusyPatience;
   const auto begin = [&](const std::string& path) {
@@ -66,11 +68,8 @@ std::vector<node::NodeDisk> NodeDrives::OpenFirst() {
     openings_.push_back({path, std::move(opening), provide, place});
     disks.push_back(Missing(path, absl::OkStatus()));
   };
-  for (const std::string& path : options_.disks) begin(path);
-  if (!options_.disk_folder.empty()) {
-    entries_ = EntriesOf(ListFolder(options_.disk_folder, {}, std::nullopt));
-  }
-  for (const auto& [path, identity] : entries_) {
+  for (const std::string& path : named) begin(path);
+  for (const std::string& path : found) {
     if (!IsHeld(path)) begin(path);
   }
   return disks;
@@ -194,10 +193,6 @@ void NodeDrives::Look() {
     return true;
   });
   Instant next = Instant::Max();
-  if (!options_.disk_folder.empty()) {
-    if (reactor_.Now() >= folder_at_) LookAtFolder();
-    next = folder_at_;
-  }
   bool asks = !openings_.empty() || !lamps_.empty() || !refusals_.empty();
   for (Drive& drive : drives_) {
     if (drive.kernel_name.empty() || options_.health_every == Duration()) continue;
@@ -224,44 +219,6 @@ void NodeDrives::LookAtOpenings() {
   }
 }
 
-NodeDrives::Listing NodeDrives::ListFolder(const std::string& folder, const Entries& known,
-                                           std::optional<int64_t> now_seconds) {
-  Entries entries;
-  std::error_code error;
-  for (std::filesystem::directory_iterator it(folder, error), end; !error && it != end;
-       it.increment(error)) {
-    struct stat file;
-    const bool is_hidden = it->path().filename().string().starts_with('.');
-    if (is_hidden) continue;
-    if (stat(it->path().c_str(), &file) != 0) {
-      const auto entry = known.find(it->path());
-      if (errno != ENOENT && entry != known.end()) entries.insert(*entry);
-      continue;
-    }
-    // A new file that was written a moment ago is still being initialised.
-    const bool is_in_the_making =
-        now_seconds && !known.contains(it->path()) && std::abs(*now_seconds - file.st_mtime) < 2;
-    if (S_ISBLK(file.st_mode) || (S_ISREG(file.st_mode) && !is_in_the_making)) {
-      entries[it->path()] = {file.st_dev, file.st_ino};
-    }
-  }
-  return {entries, error};
-}
-
-NodeDrives::Entries NodeDrives::EntriesOf(const Listing& listing) {
-  const std::error_code error = listing.error;
-  // udev makes the folder with its first link, and takes it away with its last.
-  const bool is_absent = error == std::errc::no_such_file_or_directory;
-  if (std::exchange(folder_error_, error) != error && error) {
-    options_.log->Log(is_absent ? env::LogLevel::kInfo : env::LogLevel::kError, "node",
-                      absl::StrCat("the disk directory ", options_.disk_folder,
-                                   is_absent ? " does not exist: checking again every second"
-                                             : " cannot be read, so its disks stay as they are: " +
-                                                   error.message()));
-  }
-  return error && !is_absent ? entries_ : listing.entries;
-}
-
 bool NodeDrives::IsHeld(const std::string& path) const {
   const auto is_same = [real = RealPathOf(path)](const auto& o) {
     return RealPathOf(o.path) == real;
@@ -269,28 +226,9 @@ bool NodeDrives::IsHeld(const std::string& path) const {
   return std::ranges::any_of(drives_, is_same) || std::ranges::any_of(openings_, is_same);
 }
 
-// What is gone is let go first: a new drive may have its name, or its disk's id.
-void NodeDrives::LookAtFolder() {
-  if (!listing_) {
-    listing_.emplace(
-        [folder = options_.disk_folder, known = entries_,
-         seconds = reactor_.clock().WallSeconds()] { return ListFolder(folder, known, seconds); });
-  }
-  const bool is_listed = listing_->HasEnded();
-  folder_at_ = reactor_.Now() + (is_listed ? kLookAtFolder : kLookWhileAsking);
-  if (!is_listed) return;
-  const Entries now = EntriesOf(listing_->Take());
-  listing_.reset();
-  const size_t gone = std::erase_if(entries_, [&](const auto& entry) {
-    const auto found = now.find(entry.first);
-    if (found != now.end() && found->second == entry.second) return false;
-    node_->RemoveDisk(entry.first);
-    return true;
-  });
-  if (gone > 0) return;
-  for (const auto& entry : now) {
-    if (entries_.insert(entry).second && !IsHeld(entry.first)) node_->AddDisk(entry.first);
-  }
+void NodeDrives::OnFolderChange(const std::string& path, bool is_present) {
+  if (!is_present) return node_->RemoveDisk(path);
+  if (!IsHeld(path)) node_->AddDisk(path);
 }
 
 // What a drive has said last holds while it sleeps, and when it cannot be asked any more: a failing

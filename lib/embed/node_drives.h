@@ -1,5 +1,5 @@
-// The real drives of a node: opens their devices beside the reactor, watches a folder for new ones,
-// asks each for its health, and lights its lamp.
+// The real drives of one reactor of a node: opens their devices beside the reactor, asks each for
+// its health, and lights its lamp.
 //
 // Always holds: once the node has started no drive is opened or asked on the reactor; a device is
 // destroyed only when the node has given it back, or has ended and says that it does not hang.
@@ -8,11 +8,9 @@
 
 #include <atomic>
 #include <list>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
-#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -24,15 +22,21 @@
 
 namespace storpool::embed {
 
+// The file or device behind a disk's path; `path` itself if that cannot be found out in a moment.
+std::string DriveOf(const std::string& path);
+
 class NodeDrives : public node::DriveBay {
  public:
   // Both outlive it.
   NodeDrives(env::PosixReactor& reactor, const NodeServerOptions& options, env::IoWish io);
 
   // Those of the options and of the folder, for NodeOptions::disks. It waits a moment for each.
-  std::vector<node::NodeDisk> OpenFirst();
+  std::vector<node::NodeDisk> OpenFirst(const std::vector<std::string>& named,
+                                        const std::vector<std::string>& found);
   // The node has been started with those: it gets the rest of them, and what appears.
   void Serve(node::Node& node);
+  // After Serve: an entry of the folder has appeared, or is gone.
+  void OnFolderChange(const std::string& path, bool is_present);
   // The node is called no more. False: a drive hangs, so that the node must stay, too.
   bool End();
 
@@ -60,29 +64,16 @@ class NodeDrives : public node::DriveBay {
     absl::AnyInvocable<void(node::NodeDisk)> done;
     std::optional<size_t> first_place = std::nullopt;  // until it is said to be missing
   };
-  // What the entries of the folder are, by path: another drive may get the name of one that is
-  // gone.
-  using Entries = std::map<std::string, std::pair<uint64_t, uint64_t>>;
-  struct Listing {
-    Entries entries;
-    std::error_code error;
-  };
 
   // If the disk is in use, sets `was_busy` and tries again for `busy_patience`.
   DiskOpening Begin(const std::string& path, Duration busy_patience,
                     const std::shared_ptr<std::atomic<bool>>& was_busy = nullptr) const;
   node::NodeDisk Take(const std::string& path, DiskOpening& opening);
-  // Blocks. Skips new files that were modified at about `now_seconds`.
-  static Listing ListFolder(const std::string& folder, const Entries& known,
-                            std::optional<int64_t> now_seconds);
-  // An unreadable folder is no reason to let go of anything: then these are the known entries.
-  Entries EntriesOf(const Listing& listing);
   // Returns the last measurement, and starts the next one.
   std::optional<BackingSpace> SpaceOf(Drive& drive);
   bool IsHeld(const std::string& path) const;
   void Look();
   void LookAtOpenings();
-  void LookAtFolder();
   void LookAtHealth(Drive& drive);
 
   env::PosixReactor& reactor_;
@@ -93,10 +84,7 @@ class NodeDrives : public node::DriveBay {
   std::list<Opening> openings_;
   std::list<std::pair<env::DriveRequest, absl::AnyInvocable<void(absl::Status)>>> lamps_;
   std::list<absl::AnyInvocable<void()>> refusals_;
-  Entries entries_;
-  std::optional<env::BackgroundCall<Listing>> listing_;
-  std::error_code folder_error_;  // of the last look
-  Instant missing_at_, folder_at_;
+  Instant missing_at_;
   env::Timer look_;
 };
 

@@ -1,27 +1,36 @@
 #include "lib/embed/node_server.h"
 
 #include <algorithm>
+#include <deque>
 #include <functional>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/base/reactor_address.h"
 #include "lib/base/size.h"
 #include "lib/chunkstore/chunk_store.h"
 #include "lib/chunkstore/shared_budget.h"
+#include "lib/control/leader_search.h"
+#include "lib/embed/disk_folder.h"
+#include "lib/embed/drive_assignment.h"
+#include "lib/embed/level_probe.h"
 #include "lib/embed/node_drives.h"
 #include "lib/env/posix/posix_clock.h"
 #include "lib/env/posix/posix_entropy.h"
-#include "lib/env/posix/posix_network.h"
+#include "lib/env/posix/shared_port.h"
 #include "lib/env/posix/socket_address.h"
+#include "lib/model/cluster_level.h"
 #include "lib/node/node.h"
+#include "lib/node/reactor_group.h"
 #include "lib/rpc/control_link.h"
 #include "lib/server/listeners/encryption.h"
 #include "lib/server/listeners/host_link.h"
 #include "lib/server/process/cache_memory.h"
 #include "lib/server/process/headroom.h"
 #include "lib/server/process/program.h"
+#include "lib/server/process/reactor_count.h"
 #include "lib/server/process/reactor_thread.h"
 
 namespace storpool::embed {
@@ -54,50 +63,70 @@ node::OpenStore StoreOpener(const NodeServerOptions& options) {
 
 class NodeServer::Impl {
  public:
-  explicit Impl(const NodeServerOptions& options) : options_(options) {}
+  Impl(const NodeServerOptions& options, DriveAssignment assignment)
+      : options_(options), assignment_(std::move(assignment)) {
+    std::vector<env::PosixReactor*> reactors(assignment_.reactors());
+    for (size_t i = 0; i < reactors.size(); ++i)
+      reactors[i] = &parts_.emplace_back(i).thread.reactor();
+    port_.emplace(reactors, options_.log);
+  }
 
   ~Impl() {
-    if (started_) {
-      const absl::Status stopped = thread_.Await<absl::Status>(
-          [this](absl::AnyInvocable<void(absl::Status)> done) { node_->Stop(std::move(done)); });
-      if (!stopped.ok()) {
-        options_.log->Log(env::LogLevel::kError, "node",
-                          absl::StrCat("did not stop cleanly: ", stopped.message()));
-      }
+    if (group_) Stop();
+    for (Part& part : parts_) {
+      part.thread.Run([&part] {
+        if (part.drives != nullptr && !part.drives->End()) static_cast<void>(part.node.release());
+        part.node.reset();
+        part.drives.reset();
+      });
     }
-    thread_.Run([this] {
-      if (drives_ != nullptr && !drives_->End()) static_cast<void>(node_.release());
-      node_.reset();
-      metadata_.reset();
-      drives_.reset();
-      network_.reset();
-    });
+    while (!parts_.empty()) parts_.pop_back();  // The others post to the first until they end.
   }
 
   absl::Status Start() {
-    const absl::Status opened = thread_.Await<absl::Status>(
-        [this](absl::AnyInvocable<void(absl::Status)> done) { done(MakeParts()); });
-    SP_RETURN_IF_ERROR(opened);
-    const absl::Status started =
-        thread_.Await<absl::Status>([this](absl::AnyInvocable<void(absl::Status)> done) {
-          node_->Start(std::move(done));
-          drives_->Serve(*node_);
-        });
-    started_ = started.ok();
-    if (started_) thread_.Run([this] { address_ = node_->address(); });
-    return started;
+    SP_RETURN_IF_ERROR(MakeParts());
+    SP_RETURN_IF_ERROR(first().thread.Await<absl::Status>([this](node::ReactorGroup::Done done) {
+      group_->Start(std::move(done));
+      for (Part& part : parts_) {
+        part.thread.reactor().Post([&part] { part.drives->Serve(*part.node); });
+      }
+      if (folder_) folder_->Watch(std::bind_front(&Impl::OnFolderChange, this));
+    }));
+    first().thread.Run([this] { address_ = first().node->address(); });
+    return absl::OkStatus();
   }
   const std::string& address() const { return address_; }
 
-  // Returns a copy of what `ask` says on the reactor.
-  template <class Value, class Ask>
-  Value Copy(Ask ask) {
-    Value value;
-    thread_.Run([&] { value = std::invoke(ask, *node_); });
-    return value;
+  NodeFigures Figures() {
+    NodeFigures all;
+    for (Part& part : parts_) {
+      const uint32_t starved_percent = all.starved_percent();
+      part.thread.Run([&] { all.MergeFrom(part.node->Figures()); });
+      all.set_starved_percent(std::max(starved_percent, all.starved_percent()));
+    }
+    return all;
+  }
+  std::optional<Readers> readers() {
+    std::optional<Readers> copy;
+    first().thread.Run([&] { copy = first().node->readers(); });
+    return copy;
   }
 
  private:
+  // One reactor, and what lives on it.
+  struct Part {
+    explicit Part(size_t index) : thread(absl::StrCat("node/", index)) {}
+
+    std::vector<std::string> named, found;  // its first drives: of the options, of the folder
+    env::PosixEntropy entropy;
+    std::unique_ptr<env::Network> network;
+    std::unique_ptr<NodeDrives> drives;
+    std::unique_ptr<node::Node> node;
+    ReactorThread thread;
+  };
+
+  Part& first() { return parts_.front(); }
+
   absl::Status MakeParts() {
     const absl::StatusOr<Encryption> encryption = ParseEncryption(options_.encryption);
     if (!encryption.ok()) return encryption.status();
@@ -105,7 +134,29 @@ class NodeServer::Impl {
     if (!key.ok()) return key.status();
     const absl::StatusOr<env::IoWish> io = env::ParseIoWish(options_.io);
     if (!io.ok()) return io.status();
-    env::PosixReactor& reactor = thread_.reactor();
+    const absl::StatusOr<rpc::LinkOptions> link = LinkOptionsOf(options_);
+    if (!link.ok()) return link.status();
+    const node::NodeOptions common = CommonOptions();
+    first().thread.Run([&] {
+      MakeGroup(*key, *link);
+      AssignFirstDrives(control::MergeAddresses(link->learned, options_.metadata), *key);
+    });
+    for (size_t i = 0; i < parts_.size(); ++i) {
+      Part& part = parts_[i];
+      part.thread.Run([&] {
+        part.drives = std::make_unique<NodeDrives>(part.thread.reactor(), options_, *io);
+        part.network = DataNetwork(port_->network(i), options_.cluster, *encryption);
+        node::NodeOptions options = common;
+        options.disks = part.drives->OpenFirst(part.named, part.found);
+        options.bay = part.drives.get();
+        part.node =
+            group_->MakeNode(i, std::move(options), *part.network, part.entropy, *options_.log);
+      });
+    }
+    return absl::OkStatus();
+  }
+
+  node::NodeOptions CommonOptions() const {
     node::NodeOptions options{
         .id = options_.id,
         .name = options_.name,
@@ -128,31 +179,73 @@ class NodeServer::Impl {
           "this machine is virtual and may be paused unnoticed: read leases are off and each read "
           "is confirmed with the other mirrors; set --never_paused if it is never paused");
     }
-    drives_ = std::make_unique<NodeDrives>(reactor, options_, *io);
-    options.disks = drives_->OpenFirst();
-    options.bay = drives_.get();
-    network_ = std::make_unique<env::PosixNetwork>(reactor, options_.log);
-    data_network_ = DataNetwork(*network_, options_.cluster, *encryption);
-    const absl::StatusOr<rpc::LinkOptions> link = LinkOptionsOf(options_);
-    if (!link.ok()) return link.status();
+    return options;
+  }
+
+  void MakeGroup(const rpc::Key& key, const rpc::LinkOptions& link) {
+    env::Reactor& reactor = first().thread.reactor();
     metadata_ =
-        std::make_unique<rpc::ControlLink>(reactor, *options_.log, options_.metadata, *key, *link);
-    node_ = std::make_unique<node::Node>(std::move(options), reactor, *data_network_, entropy_,
-                                         *options_.log, *metadata_);
-    return absl::OkStatus();
+        std::make_unique<rpc::ControlLink>(reactor, *options_.log, options_.metadata, key, link);
+    std::vector<env::Reactor*> reactors;
+    for (Part& part : parts_) reactors.push_back(&part.thread.reactor());
+    group_.emplace(reactors, *metadata_, std::bind_front(&Impl::Assign, this));
+    if (!options_.disk_folder.empty())
+      folder_.emplace(reactor, *options_.log, options_.disk_folder);
+  }
+
+  void AssignFirstDrives(const std::vector<std::string>& metadata, const rpc::Key& key) {
+    const std::vector<std::string> found =
+        folder_ ? folder_->ListFirst() : std::vector<std::string>();
+    std::vector<std::string> all = options_.disks;
+    all.insert(all.end(), found.begin(), found.end());
+    if (assignment_.Spreads(all.size())) {
+      const absl::Status allowed = CheckLevelForReactors(options_.cluster, metadata, key, all);
+      has_level_at_start_ = allowed.ok();
+      if (!allowed.ok()) {
+        options_.log->Log(env::LogLevel::kWarning, "node",
+                          absl::StrCat("one reactor serves all disks: ", allowed.message()));
+      }
+    }
+    for (const std::string& path : options_.disks) parts_[Assign(path)].named.push_back(path);
+    for (const std::string& path : found) parts_[Assign(path)].found.push_back(path);
+  }
+
+  size_t Assign(const std::string& path) {
+    if (parts_.size() == 1) return 0;
+    const bool has_level = has_level_at_start_ || group_->cluster_level() >= model::kRecoveryLevel;
+    return assignment_.Assign(path, DriveOf(path), has_level);
+  }
+
+  void OnFolderChange(const std::string& path, bool is_present) {
+    Part& part = parts_[Assign(path)];
+    part.thread.reactor().Post(
+        [&part, path, is_present] { part.drives->OnFolderChange(path, is_present); });
+  }
+
+  void Stop() {
+    const auto stopped = first().thread.Await<absl::Status>(
+        [this](node::ReactorGroup::Done done) { group_->Stop(std::move(done)); });
+    if (!stopped.ok()) {
+      options_.log->Log(env::LogLevel::kError, "node",
+                        absl::StrCat("did not stop cleanly: ", stopped.message()));
+    }
+    first().thread.Run([this] {
+      group_->Close();
+      folder_.reset();
+      metadata_.reset();
+    });
   }
 
   const NodeServerOptions options_;
-  env::PosixEntropy entropy_;
   std::string address_;
-  bool started_ = false;
-  ReactorThread thread_;
-  // On the reactor.
-  std::unique_ptr<env::PosixNetwork> network_;
-  std::unique_ptr<env::Network> data_network_;  // the same, with encryption
-  std::unique_ptr<NodeDrives> drives_;
+  std::optional<env::SharedPort> port_;
+  // On the first reactor.
+  DriveAssignment assignment_;
+  bool has_level_at_start_ = false;
+  std::optional<DiskFolder> folder_;
   std::unique_ptr<rpc::ControlLink> metadata_;
-  std::unique_ptr<node::Node> node_;
+  std::optional<node::ReactorGroup> group_;
+  std::deque<Part> parts_;
 };
 
 NodeServer::NodeServer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -188,17 +281,24 @@ absl::StatusOr<std::unique_ptr<NodeServer>> NodeServer::Start(const NodeServerOp
   SP_RETURN_IF_ERROR(CheckListen(options.listen));
   SP_RETURN_IF_ERROR(CheckEachIsNamedOnce(options.disks));
   SP_RETURN_IF_ERROR(CheckDiskMemory(options.disk_memory_bytes));
-  SP_RETURN_IF_ERROR(CheckHeadroom(1));
-  auto impl = std::make_unique<Impl>(options);
+  // Reactors can share only a TCP port.
+  const bool is_unix = options.listen.starts_with("unix:");
+  if (options.reactors > (is_unix ? 1 : kNodeReactorsMax)) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("a node has at most ", kNodeReactorsMax,
+                     " reactors, and only one if it listens at a Unix socket: lower --reactors"));
+  }
+  DriveAssignment assignment(is_unix ? 1 : options.reactors, AllowedCores(),
+                             FindCacheMemory().limit_bytes);
+  SP_RETURN_IF_ERROR(CheckHeadroom(assignment.reactors()));
+  auto impl = std::make_unique<Impl>(options, std::move(assignment));
   SP_RETURN_IF_ERROR(impl->Start());
   return std::unique_ptr<NodeServer>(new NodeServer(std::move(impl)));
 }
 
-NodeFigures NodeServer::Figures() const { return impl_->Copy<NodeFigures>(&node::Node::Figures); }
+NodeFigures NodeServer::Figures() const { return impl_->Figures(); }
 
-std::optional<Readers> NodeServer::readers() const {
-  return impl_->Copy<std::optional<Readers>>(&node::Node::readers);
-}
+std::optional<Readers> NodeServer::readers() const { return impl_->readers(); }
 
 const std::string& NodeServer::address() const { return impl_->address(); }
 

@@ -1,4 +1,4 @@
-// A storage node on a thread of its own: what storpool_node is, and what an appliance links.
+// A storage node on threads of its own: what storpool_node is, and what an appliance links.
 #pragma once
 
 #include <cstdint>
@@ -63,6 +63,9 @@ struct NodeServerOptions {
   // The cluster is shutting down, or this host was removed: destroy the server, but not from this
   // call, which comes on its thread. Without it the server takes no such order.
   std::function<void(std::string_view reason)> on_stop = nullptr;
+  // Threads that serve the disks, at most 16; 0: as many as drives and allowed cores justify. With
+  // more than one, `log` is called from all of them. Below feature level 4 only one gets disks.
+  uint32_t reactors = 1;
 };
 
 // kInvalidArgument: nobody could be told this address, since it is that of no one machine
