@@ -59,8 +59,7 @@ void Watch::LookAtServing(ChainId chain, const chain::ReplicaStatus& status) {
 void Watch::Look() {
   ++looks_;
   for (const auto& node : cluster_.nodes()) {
-    if (node->node() == nullptr) continue;
-    for (const node::ChainHere& here : node->node()->chains()) LookAt(*node, here);
+    for (const node::ChainHere& here : node->chains()) LookAt(*node, here);
   }
   cluster_.site().ledger.LookDone();
 }
@@ -94,8 +93,8 @@ bool IsDroppedMember(Cluster& cluster, const node::ChainHere& here) {
 absl::Status CheckSettled(Cluster& cluster) {
   std::map<ChainId, Version> committed;
   for (const auto& node : cluster.nodes()) {
-    if (node->node() == nullptr) return absl::UnavailableError("a node is down");
-    for (const node::ChainHere& here : node->node()->chains()) {
+    if (!node->running()) return absl::UnavailableError("a node is down");
+    for (const node::ChainHere& here : node->chains()) {
       const chain::ReplicaStatus& s = here.status;
       if (IsDroppedMember(cluster, here)) continue;
       const std::string who = absl::StrCat(node->host(), " chain ", ToString(here.chain));

@@ -56,6 +56,7 @@ Cluster::Cluster(ClusterOptions options)
         return clones_ ? clones_->UserOf(volume) : nullptr;
       }) {
   site_.client_reactors = options_.client_reactors;
+  site_.node_reactors = options_.node_reactors;
   if (options_.scrubs) site_.scrub_every = Duration::Seconds(10);
   if (options_.small_indexes) {
     site_.index_limits = {.memory_table_bytes = 8192,
@@ -236,6 +237,7 @@ void Cluster::SetSlowness(const std::string& a, const std::string& b, int factor
 
 void Cluster::Heal() {
   client_.EndStalls();
+  for (auto& node : nodes_) node->EndStalls();
   slowness_.clear();
   network_.ClearFaults();
   metadata_.StandStill(false);

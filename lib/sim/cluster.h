@@ -43,6 +43,7 @@ struct ClusterOptions {
   uint32_t level = 0;  // to which it is raised before anything is created; 0: it is not
   int metadata_daemons = 1;
   size_t client_reactors = 1;
+  size_t node_reactors = 1;  // at most; more than one needs level 4
   // Clients 11, 12 ... besides, to which nothing is attached: who uses what a test gives each.
   std::vector<SimClient::UserOf> more_clients = {};
   // All machines are virtual: they may stand still, and their clocks with them.

@@ -21,7 +21,7 @@ DiskDeath::DiskDeath(Cluster& cluster, Watch& watch, uint64_t seed)
       spare_(SpareDrive(cluster, node_.disks().front(), StoreId(random_.Next()))),
       earliest_(cluster.world().now() +
                 Duration::Millis(static_cast<int64_t>(random_.Below(20000)))) {
-  for (const node::ChainHere& here : node_.node()->chains()) chains_.push_back(here.chain);
+  for (const node::ChainHere& here : node_.chains()) chains_.push_back(here.chain);
 }
 
 void DiskDeath::Look() {

@@ -49,8 +49,7 @@ HealthChecker::Chains HealthChecker::ReadChains() const {
     for (const auto& [key, since] : degraded_since_) chains[key.first].opened = key.second;
   }
   for (const auto& node : cluster_.nodes()) {
-    if (node->node() == nullptr) continue;
-    for (const node::ChainHere& here : node->node()->chains()) {
+    for (const node::ChainHere& here : node->chains()) {
       const auto found = chains.find(here.chain);
       if (found == chains.end() || here.replica->state().store_failed) continue;
       Mirrors& mirrors = found->second;

@@ -67,6 +67,7 @@ void Nemesis::Strike() {
   if (more_kinds_ && random_.OneIn(1, 10)) return FailLinksOfHost();
   if (more_kinds_ && cluster_.options().metadata_daemons > 1 && random_.OneIn(1, 6)) SlowStore();
   if (cluster_.options().client_reactors > 1 && random_.OneIn(1, 6)) StallClientReactor();
+  if (cluster_.options().node_reactors > 1 && random_.OneIn(1, 5)) return StallNodeReactor();
   if (cluster_.options().guests && random_.OneIn(1, 4)) return PauseMachine();
   if (!cluster_.more_clients().empty() && random_.OneIn(1, 3)) return TroubleMoreClients();
   if (cluster_.options().metadata_daemons > 1 && random_.OneIn(1, 5)) return TroubleDaemon();
@@ -123,6 +124,14 @@ void Nemesis::KillClient() {
 void Nemesis::StallClientReactor() {
   const size_t reactor = random_.Below(cluster_.options().client_reactors);
   cluster_.client().Stall(reactor, Between(5, 3000));
+}
+
+void Nemesis::StallNodeReactor() {
+  SimNode& node = *cluster_.nodes()[random_.Below(cluster_.nodes().size())];
+  if (!node.running()) return;
+  ++counts_.reactor_stalls;
+  const size_t reactor = random_.Below(node.reactors());
+  node.Stall(reactor, Span());
 }
 
 void Nemesis::SitePower() {

@@ -24,6 +24,7 @@ struct FaultCounts {
   uint64_t drops = 0;
   uint64_t slow_links = 0;
   uint64_t pauses = 0;  // of virtual machines
+  uint64_t reactor_stalls = 0;  // in nodes
 };
 
 class Nemesis {
@@ -44,6 +45,7 @@ class Nemesis {
   void KillMetadata();
   void KillClient();
   void StallClientReactor();
+  void StallNodeReactor();
   void SitePower();
   void Partition();
   void CutOffMetadata();

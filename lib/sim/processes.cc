@@ -104,27 +104,19 @@ void SimNode::Format() {
   }
 }
 
-void SimNode::Start() {
-  SP_CHECK(life_ == nullptr);
-  site_.log.Add(host_, "starts");
-  life_ = std::make_unique<Life>();
-  Life& life = *life_;
-  life.reactor = site_.world.MakeReactor();
-  life.entropy = std::make_unique<SeededEntropy>(site_.world.random().Fork());
-  life.log = std::make_unique<ProcessLog>(site_.log, host_);
-  life.network = MakeTappedNetwork(site_, *life.reactor, host_);
-  life.metadata = std::make_unique<SimLink>(site_, host_, *life.reactor);
+node::NodeOptions SimNode::OptionsOf(Thread& thread, const std::vector<DiskHere*>& disks) {
   node::NodeOptions options;
   options.id = id_;
   options.cluster = site_.cluster;
   options.secret = site_.secret;
   options.version = "sim";
   options.listen_address = absl::StrCat(host_, ":3761");
-  for (DiskHere& disk : disks_) {
-    if (site_.seams.before_start) site_.seams.before_start(disk.id, disk.disk);
-    life.devices.push_back(std::make_unique<SimDevice>(site_, *life.reactor, &disk.disk, disk.id));
+  for (DiskHere* disk : disks) {
+    if (site_.seams.before_start) site_.seams.before_start(disk->id, disk->disk);
+    thread.devices.push_back(
+        std::make_unique<SimDevice>(site_, *thread.reactor, &disk->disk, disk->id));
     options.disks.push_back(
-        {life.devices.back().get(), absl::StrCat("disk", disk.id.value()), "ssd"});
+        {thread.devices.back().get(), absl::StrCat("disk", disk->id.value()), "ssd"});
   }
   if (!host_.ends_with(kCloneSuffix)) {
     options.open_store = OpenTapped(site_.ledger, site_.seams.wrap_store, site_.index_limits);
@@ -132,10 +124,39 @@ void SimNode::Start() {
   options.clock_may_stand_still = site_.guests;
   options.scrub_every = site_.scrub_every;
   if (site_.seams.node_options) site_.seams.node_options(options);
-  life.node = std::make_unique<node::Node>(std::move(options), *life.reactor, *life.network,
-                                           *life.entropy, *life.log, *life.metadata);
+  return options;
+}
+
+// Each life draws its number of reactors, and the reactor of each disk.
+void SimNode::Start() {
+  SP_CHECK(life_ == nullptr);
+  site_.log.Add(host_, "starts");
+  life_ = std::make_unique<Life>();
+  Life& life = *life_;
+  Random& random = site_.world.random();
+  const bool has_several = site_.node_reactors > 1 && !random.OneIn(1, 6);
+  life.threads.resize(has_several ? 2 + random.Below(site_.node_reactors - 1) : 1);
+  std::vector<env::Reactor*> own;
+  for (Thread& thread : life.threads) {
+    thread.reactor = site_.world.MakeReactor();
+    thread.network = MakeTappedNetwork(site_, *thread.reactor, host_);
+    own.push_back(thread.reactor.get());
+  }
+  life.entropy = std::make_unique<SeededEntropy>(random.Fork());
+  life.log = std::make_unique<ProcessLog>(site_.log, host_);
+  life.metadata = std::make_unique<SimLink>(site_, host_, *own.front());
+  life.group = std::make_unique<node::ReactorGroup>(own, *life.metadata,
+                                                    [](const std::string&) { return size_t{0}; });
+  std::vector<std::vector<DiskHere*>> shares(own.size());
+  size_t next = has_several ? random.Below(own.size()) : 0;
+  for (DiskHere& disk : disks_) shares[next++ % own.size()].push_back(&disk);
+  for (size_t i = 0; i < own.size(); ++i) {
+    Thread& thread = life.threads[i];
+    thread.node = life.group->MakeNode(i, OptionsOf(thread, shares[i]), *thread.network,
+                                       *life.entropy, *life.log);
+  }
   start_status_ = absl::OkStatus();
-  life.node->Start([this, &life](absl::Status status) {
+  life.group->Start([this, &life](absl::Status status) {
     life.started = status.ok();
     start_status_ = status;
     if (!status.ok()) site_.log.Add(host_, absl::StrCat("cannot start: ", status.ToString()));
@@ -145,18 +166,38 @@ void SimNode::Start() {
 void SimNode::Stop() {
   site_.log.Add(host_, "is stopped");
   life_->stopping = true;
-  life_->node->Stop([this](const absl::Status& status) {
+  life_->group->Stop([this](const absl::Status& status) {
     site_.log.Add(host_, absl::StrCat("has stopped: ", status.ToString()));
   });
 }
 
 void SimNode::StandStill(bool still) {
-  if (life_ != nullptr) site_.PauseMachine(host_, *life_->reactor, still);
+  if (life_ == nullptr) return;
+  for (Thread& thread : life_->threads) site_.PauseMachine(host_, *thread.reactor, still);
+}
+
+void SimNode::Stall(size_t reactor, Duration time) {
+  site_.log.Add(host_, absl::StrCat("reactor ", reactor, " stalls for ", time.millis(), " ms"));
+  site_.world.Stall(*life_->threads[reactor].reactor, time);
+}
+
+void SimNode::EndStalls() {
+  for (size_t i = 0; i < reactors(); ++i) site_.world.Stall(*life_->threads[i].reactor, Duration());
+}
+
+std::vector<node::ChainHere> SimNode::chains() const {
+  std::vector<node::ChainHere> all;
+  for (size_t i = 0; i < reactors(); ++i) {
+    std::vector<node::ChainHere> some = life_->threads[i].node->chains();
+    if (all.empty()) all.swap(some);
+    all.insert(all.end(), some.begin(), some.end());
+  }
+  return all;
 }
 
 bool SimNode::has_failed_disk() const {
   if (life_ == nullptr || !life_->started) return false;
-  for (const node::ChainHere& here : life_->node->chains()) {
+  for (const node::ChainHere& here : chains()) {
     if (here.replica->state().store_failed) return true;
   }
   return false;
@@ -165,18 +206,18 @@ bool SimNode::has_failed_disk() const {
 void SimNode::Crash(bool power_lost) {
   if (life_ != nullptr) {
     site_.log.Add(host_, power_lost ? "loses power" : "is killed");
-    // What opens a store holds on to itself until it has its answers.
-    bool ends = false;
-    for (size_t i = 0; i < life_->devices.size(); ++i) {
-      if (life_->started && !life_->node->hangs(i)) continue;
-      life_->devices[i]->Die();
-      ends = true;
+    life_->group->Close();
+    for (Thread& thread : life_->threads) {
+      // What opens a store holds on to itself until it has its answers.
+      bool ends = false;
+      for (size_t i = 0; i < thread.devices.size(); ++i) {
+        if (life_->started && !thread.node->hangs(i)) continue;
+        thread.devices[i]->Die();
+        ends = true;
+      }
+      if (ends) thread.reactor->RunUntilIdle();
     }
-    if (ends) life_->reactor->RunUntilIdle();
-    life_->node.reset();
-    life_->metadata.reset();
-    life_->network.reset();
-    life_->devices.clear();
+    for (Thread& thread : life_->threads) thread.node.reset();
     life_.reset();
   }
   for (DiskHere& disk : disks_) {

@@ -15,6 +15,7 @@
 #include "lib/client/client.h"
 #include "lib/env/memory/memory_device.h"
 #include "lib/node/node.h"
+#include "lib/node/reactor_group.h"
 #include "lib/sim/sim_device.h"
 #include "lib/sim/site.h"
 
@@ -40,6 +41,9 @@ class SimNode {
   void Crash(bool power_lost);
   // Its virtual machine is paused, and its clock with it; or it goes on.
   void StandStill(bool still);
+  // One reactor gets no CPU for so long.
+  void Stall(size_t reactor, Duration time);
+  void EndStalls();
   // Ends properly: `running` until it has. The first error of a stop is kept.
   void Stop();
   bool running() const { return life_ != nullptr; }
@@ -48,7 +52,9 @@ class SimNode {
   bool has_failed_disk() const;
   // The error that a start ended with, if it did.
   const absl::Status& start_status() const { return start_status_; }
-  node::Node* node() { return life_ == nullptr ? nullptr : life_->node.get(); }
+  // Of all its reactors; none while it does not run.
+  std::vector<node::ChainHere> chains() const;
+  size_t reactors() const { return life_ == nullptr ? 0 : life_->threads.size(); }
 
   // A disk while the node does not run: for checkers.
   struct DiskHere {
@@ -58,17 +64,23 @@ class SimNode {
   std::vector<DiskHere>& disks() { return disks_; }
 
  private:
-  struct Life {
+  struct Thread {
     std::unique_ptr<env::ManualReactor> reactor;
-    std::unique_ptr<SeededEntropy> entropy;
-    std::unique_ptr<ProcessLog> log;
     std::vector<std::unique_ptr<SimDevice>> devices;
     std::unique_ptr<env::Network> network;
-    std::unique_ptr<control::MetadataLink> metadata;
     std::unique_ptr<node::Node> node;
+  };
+  struct Life {
+    std::vector<Thread> threads;
+    std::unique_ptr<SeededEntropy> entropy;
+    std::unique_ptr<ProcessLog> log;
+    std::unique_ptr<control::MetadataLink> metadata;
+    std::unique_ptr<node::ReactorGroup> group;
     bool started = false;
     bool stopping = false;
   };
+  node::NodeOptions OptionsOf(Thread& thread, const std::vector<DiskHere*>& disks);
+
   Site& site_;
   const NodeId id_;
   std::string host_;

@@ -63,6 +63,12 @@ ClusterOptions OptionsOf(const RunOptions& options) {
       options.metadata_daemons != 0 ? options.metadata_daemons : MetadataDaemons(options.seed);
   if (HasRollbacks(options.seed)) cluster.level = model::kRecoveryLevel;
   if (!options.fresh && HasNewestLevel(options.seed)) cluster.level = model::kClusterLevelMax;
+  if (options.reactors || (!options.fresh && HasNodeReactors(options.seed))) {
+    cluster.level = model::kClusterLevelMax;
+    cluster.disks_per_node = 2;
+    cluster.node_reactors = 3;
+  }
+  if (options.reactors) cluster.client_reactors = std::max<size_t>(cluster.client_reactors, 2);
   cluster.verbose = options.verbose;
   cluster.seams = options.seams;
   return cluster;
@@ -280,6 +286,7 @@ class OneRun {
     counts.drops = faults.drops;
     counts.slow_links = faults.slow_links;
     counts.pauses = faults.pauses;
+    counts.reactor_stalls = faults.reactor_stalls;
     counts.rollbacks = rollbacks_.counts();
     counts.health = health_.counts();
     if (trouble_) {
@@ -305,8 +312,7 @@ class OneRun {
     absl::StrAppend(&text, "under way:\n");
     for (Workload* load : cluster_.loads()) absl::StrAppend(&text, load->Describe());
     for (const auto& node : cluster_.nodes()) {
-      if (node->node() == nullptr) continue;
-      for (const node::ChainHere& here : node->node()->chains()) {
+      for (const node::ChainHere& here : node->chains()) {
         const chain::ReplicaStatus& s = here.status;
         const bool well = s.role == chain::ReplicaStatus::Role::kServing && s.opened &&
                           s.pending == 0 && s.waiting == 0;
@@ -381,6 +387,7 @@ std::string ToString(const RunCounts& r) {
              r.media_errors, r.health.old_requests, r.health.missing_copies,
              r.health.stalled_resyncs) +
          (r.dead_disks == 0 ? "" : ", a disk died") +
+         (r.reactor_stalls == 0 ? "" : absl::StrCat(", reactor stalls ", r.reactor_stalls)) +
          absl::StrFormat(", rollbacks: metadata %d, nodes %d, clients %d", r.rollbacks.metadata,
                          r.rollbacks.nodes, r.rollbacks.clients) +
          (r.snapshots.asked == 0 ? "" : ToString(r.snapshots)) +

@@ -21,6 +21,7 @@ struct RunOptions {
   // The cluster is not aged, and there are no incidents, bad sectors, slow etcd or final admin
   // commands. Seeds that were pinned without these need it to draw the same faults.
   bool fresh = false;
+  bool reactors = false;  // nodes and clients have several, whatever the seed says
   Seams seams;
 };
 
@@ -42,6 +43,7 @@ struct RunCounts {
   uint64_t drops = 0;
   uint64_t slow_links = 0;
   uint64_t pauses = 0;  // only in runs of virtual machines
+  uint64_t reactor_stalls = 0;
   uint64_t dead_disks = 0;
   // Only in runs with such trouble (lib/sim/disk_trouble.h).
   uint64_t failed_disks = 0;
@@ -106,6 +108,9 @@ inline bool HasIncident(uint64_t seed) { return seed % 17 % 4 == 3; }
 
 // Three quarters of the aged clusters have the highest feature level from the start.
 inline bool HasNewestLevel(uint64_t seed) { return seed % 19 % 4 != 0; }
+
+// In a third of those, nodes have two disks and up to three reactors.
+inline bool HasNodeReactors(uint64_t seed) { return HasNewestLevel(seed) && seed % 23 >= 15; }
 
 RunReport Run(const RunOptions& options);
 

@@ -130,6 +130,7 @@ struct Site {
   std::optional<chunkstore::IndexLimits> index_limits = std::nullopt;  // none: by the budget
   Duration scrub_every = {};
   size_t client_reactors = 1;  // of clients that start from now on
+  size_t node_reactors = 1;    // at most, in nodes that start from now on
 
   // The machine of a process stands still, and its clock with it; or it goes on.
   void PauseMachine(std::string_view host, env::ManualReactor& reactor, bool still);

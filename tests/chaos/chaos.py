@@ -71,6 +71,8 @@ def parse():
                         help="for how long (default: 60)")
     parser.add_argument("--faults", type=kinds_of, metavar="KIND[,KIND...]",
                         default=list(KINDS), help="all, or some of those below (default: all)")
+    parser.add_argument("--reactors", type=int, choices=range(1, 17), metavar="N",
+                        help="reactors of each node and client (default: the daemons choose)")
     return parser.parse_args()
 
 
@@ -166,11 +168,11 @@ def keep_logs(folder, seed):
     return kept
 
 
-def run(seed, kinds, net, end, make_load=Load, aged=True):
+def run(seed, kinds, net, end, make_load=Load, aged=True, reactors=None):
     """Returns whether all held."""
     say(f"seed {seed}")
     with tempfile.TemporaryDirectory(prefix="chaos-", dir=os.environ.get("TEST_TMPDIR")) as folder:
-        cluster = HostedCluster(folder, programs(), net, DEVICE_FAULT)
+        cluster = HostedCluster(folder, programs(), net, DEVICE_FAULT, reactors)
         try:
             with running(cluster):
                 if aged:
@@ -179,7 +181,8 @@ def run(seed, kinds, net, end, make_load=Load, aged=True):
         except Wrong as wrong:
             say(f"FAILED with seed {seed}: {wrong}\n"
                 f"logs: {keep_logs(folder, seed)}\n"
-                f"again: bazel run //tests/chaos -- --seed={seed} --faults={','.join(kinds)}")
+                f"again: bazel run //tests/chaos -- --seed={seed} --faults={','.join(kinds)}" +
+                (f" --reactors={reactors}" if reactors else ""))
             return False
     return True
 
@@ -200,7 +203,7 @@ def main():
     seed = random.SystemRandom().randrange(1 << 32) if options.seed is None else options.seed
     with network.Network(HOSTS) if not why_not else contextlib.nullcontext() as net:
         while time.monotonic() < end:
-            if not run(seed, kinds, net, end):
+            if not run(seed, kinds, net, end, reactors=options.reactors):
                 return 1
             seed += 1
     say("all held")

@@ -84,8 +84,8 @@ std::string ReplayCommand(const RunOptions& options) {
       "bazel run //tests/sim -- --seed=", options.seed, options.faults ? "" : " --no-faults",
       options.metadata_daemons == 0 ? std::string()
                                     : absl::StrCat(" --metadata=", options.metadata_daemons),
-      options.fresh ? " --fresh" : "", " --seconds=", options.load_time.millis() / 1000,
-      " --verbose");
+      options.fresh ? " --fresh" : "", options.reactors ? " --reactors" : "",
+      " --seconds=", options.load_time.millis() / 1000, " --verbose");
 }
 
 }  // namespace storpool::sim

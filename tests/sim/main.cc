@@ -18,6 +18,7 @@ struct Arguments {
   bool verbose = false;
   bool faults = true;
   bool fresh = false;
+  bool reactors = false;
   int64_t seconds = 40;
   int metadata_daemons = 0;
 };
@@ -26,8 +27,9 @@ struct Arguments {
   std::fprintf(
       stderr,
       "Usage: sim [--seed=N | --seeds=A..B] [--verbose] [--no-faults] [--seconds=S] "
-      "[--metadata=DAEMONS] [--fresh]\n"
+      "[--metadata=DAEMONS] [--fresh] [--reactors]\n"
       "Runs a cluster in virtual time from each seed, with faults, and checks it.\n"
+      "--reactors: nodes and clients have several reactors in every seed.\n"
       "--fresh: without aging and the faults of aged runs, as most of regressions.txt needs.\n");
   std::exit(2);
 }
@@ -51,6 +53,8 @@ Arguments Parse(int argc, char** argv) {
       a.verbose = true;
     } else if (arg == "--fresh") {
       a.fresh = true;
+    } else if (arg == "--reactors") {
+      a.reactors = true;
     } else if (arg == "--no-faults") {
       a.faults = false;
     } else {
@@ -68,6 +72,7 @@ bool RunOne(uint64_t seed, const Arguments& a) {
                            .verbose = a.verbose,
                            .metadata_daemons = a.metadata_daemons,
                            .fresh = a.fresh,
+                           .reactors = a.reactors,
                            .seams = {}};
   const ChildReport report = storpool::sim::RunInChild(options);
   const double took =

@@ -103,6 +103,22 @@ class PausedGuestTest : public testing::TestWithParam<uint64_t> {
     return stale;
   }
 
+  // Another mirror's node returns without its disk, which may be serving elsewhere by now.
+  bool ReadsWithoutAMirror() {
+    Write('A');
+    for (int i = 0; i < 100; ++i) EXPECT_EQ(Read(), 'A');
+    cluster_.metadata().CrashAll(false);
+    // The tail must be the one that connects: a node without disks has no map.
+    SimNode& other = *cluster_.nodes().back();
+    if (other.host() == tail_) ADD_FAILURE() << "the last node is the tail";
+    cluster_.site().seams.node_options = [](node::NodeOptions& options) { options.disks.clear(); };
+    other.Crash(false);
+    other.Start();
+    cluster_.world().RunFor(Duration::Seconds(2));
+    reads_.Read();
+    return Await([this] { return reads_.idle(); });
+  }
+
  private:
   Seams Watched(Seams seams) {
     seams.on_send = [this](const std::string& host, const wire::Message& message) {
@@ -162,6 +178,10 @@ class TrustedClockTest : public PausedGuestTest {
 };
 
 TEST_P(TrustedClockTest, IsFoundOut) { EXPECT_GT(StaleReads(), 0u); }
+
+TEST_P(TrustedClockTest, ALeaseCoversNoDiskThatHasLeftItsReactor) {
+  EXPECT_FALSE(ReadsWithoutAMirror());
+}
 
 INSTANTIATE_TEST_SUITE_P(Seeds, PausedGuestTest, testing::Range<uint64_t>(1, 6));
 INSTANTIATE_TEST_SUITE_P(Seeds, BatchedGuestTest, testing::Range<uint64_t>(1, 6));
