@@ -34,6 +34,19 @@ bool IsControl(uint32_t c) {
 
 }  // namespace
 
+bool IsUtf8(std::string_view text) {
+  for (size_t at = 0; at < text.size();) {
+    const size_t begin = at;
+    const int announced = std::countl_one(static_cast<uint8_t>(text[at]));
+    const uint32_t c = TakeCharacter(text, at);
+    if (announced == 0) continue;
+    const int needed = c < 0x800 ? 2 : c < 0x10000 ? 3 : 4;
+    if (announced != needed || at - begin != static_cast<size_t>(needed)) return false;
+    if (c < 0x80 || c > 0x10ffff || (c >= 0xd800 && c <= 0xdfff)) return false;
+  }
+  return true;
+}
+
 size_t Columns(std::string_view text) {
   size_t columns = 0;
   for (size_t at = 0; at < text.size();) columns += ColumnsOfCharacter(TakeCharacter(text, at));

@@ -7,6 +7,8 @@
 
 namespace storpool::cli {
 
+bool IsUtf8(std::string_view text);
+
 // Terminal columns, by the locale; one for each character that the locale does not know.
 size_t Columns(std::string_view text);
 

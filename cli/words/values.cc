@@ -12,6 +12,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/time/time.h"
+#include "cli/output/text.h"
 #include "lib/base/size.h"
 
 namespace storpool::cli {
@@ -139,6 +140,9 @@ absl::StatusOr<Arguments::Value> ReadValue(const Parameter& parameter,
     return NotUnderstood(parameter, word.text, "a lone ? asks for help");
   }
   const bool is_tag = parameter.kind == Kind::kTag && word.text.find('=', 1) != std::string::npos;
+  if (is_tag && !IsUtf8(word.argument)) {
+    return absl::InvalidArgumentError("the tag is not UTF-8: convert it, or use a UTF-8 locale");
+  }
   if (is_tag || parameter.kind == Kind::kPath || parameter.kind == Kind::kPhrase) {
     at += word.words_of_argument;
     const bool keeps_blanks = word.words_of_argument > 1 || parameter.kind == Kind::kPath;

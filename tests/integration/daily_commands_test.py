@@ -59,8 +59,12 @@ class VolumesTest(unittest.TestCase):
             self.assertEqual({sum(1 + (unicodedata.east_asian_width(c) == "W") for c in line)
                               for line in lines}, {len(lines[0])})
         self.assertEqual(len(self.cluster.ctl_json("audit list match Müller")), 1)
-        with self.assertRaisesRegex(CommandFailed, "UTF-8"):
-            ctl("volume", VOLUME, "update", "tag", os.fsdecode(b"note=M\xfcller"))
+        for value in (b"M\xfcller", b"\x80", b"\xe2\x82", b"\xc0\x80", b"\xed\xa0\x80"):
+            refused = subprocess.run(
+                [self.cluster.programs["storpoolctl"], "volume", VOLUME, "update", "tag",
+                 b"note=" + value, f"--metadata={self.cluster.metadata_address}"],
+                capture_output=True, check=False)
+            self.assertIn(b"the tag is not UTF-8", refused.stderr)
 
 
 class AuditTest(unittest.TestCase):
