@@ -1,59 +1,13 @@
-// Sends admin commands to whichever metadata daemon answers. Any thread; blocks.
-//
-// Invariant: a command that may have been executed is sent again only if that is harmless.
+// The blocking admin client and its deadlines, under the names that the C API's sources use.
 #pragma once
 
-#include <atomic>
-#include <chrono>
-#include <cstdint>
-#include <string>
-#include <utility>
-#include <vector>
-
-#include "absl/status/statusor.h"
-#include "lib/base/types.h"
-#include "lib/rpc/key.h"
-
-namespace google::protobuf {
-class Message;
-}  // namespace google::protobuf
+#include "lib/rpc/admin_client.h"
 
 namespace storpool::capi {
 
-// Steady, so that a change of the wall clock ends no wait.
-using Deadline = std::chrono::steady_clock::time_point;
-
-// `timeout_ms` from now; negative: never.
-Deadline DeadlineIn(int64_t timeout_ms);
-// What is left until then, for calls that take a time: negative for never, else 0 or more.
-Duration LeftUntil(Deadline deadline);
-
-class AdminClient {
- public:
-  using Message = google::protobuf::Message;
-  enum class Resend { kNever, kIfUnanswered };
-
-  // `metadata`: "host:port" of each daemon, at least one.
-  explicit AdminClient(std::vector<std::string> metadata, rpc::Key key = {})
-      : metadata_(std::move(metadata)), key_(std::move(key)) {}
-
-  // Tries the addresses in turn until one answers. kDeadlineExceeded begins with `what`, and means
-  // that the outcome is unknown.
-  absl::Status Send(const std::string& what, const Message& request, Message& answer,
-                    Deadline deadline, Resend resend);
-
-  // Send, for any command. Queries are resent, and so are changes that take a request id, which is
-  // filled in.
-  absl::Status Call(Message& request, Message& answer, Deadline deadline);
-
-  // Whether the cluster has reached this feature level.
-  absl::StatusOr<bool> HasLevel(uint32_t level, Deadline deadline);
-
- private:
-  const std::vector<std::string> metadata_;
-  const rpc::Key key_;
-  std::atomic<size_t> preferred_ = 0;  // the address that answered last
-  std::atomic<uint32_t> level_ = 0;    // as last seen; a cluster's level never falls
-};
+using rpc::AdminClient;
+using rpc::Deadline;
+using rpc::DeadlineIn;
+using rpc::LeftUntil;
 
 }  // namespace storpool::capi

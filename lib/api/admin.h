@@ -44,6 +44,7 @@ struct HostsView;
 
 namespace storpool::api {
 
+class JoinSupport;
 class MetadataGroup;
 struct VolumePage;
 
@@ -61,7 +62,8 @@ class Admin final : public Commands {
     // Fills in the size and free space of the file system that holds its directory.
     std::function<void(MetadataStatusAnswer::Daemon&)> measure_space = nullptr;
     std::string host = "";
-    uint64_t process = 0;  // as in MetadataStatusAnswer.Daemon
+    uint64_t process = 0;                 // as in MetadataStatusAnswer.Daemon
+    JoinSupport* join_support = nullptr;  // outlives the Admin; nullptr: no host can join
   };
 
   // `leader` and `clock` outlive the Admin.
@@ -172,6 +174,11 @@ class Admin final : public Commands {
   // Always fails: the log belongs to the listeners, whose GuardedCommands answer this.
   void Call(const AuditListRequest& request, Done<AuditListAnswer> done);
 
+  void Call(const JoinTokenCreateRequest& request, Done<JoinTokenCreateAnswer> done);
+  void Call(const JoinTokenRedeemRequest& request, Done<JoinTokenRedeemAnswer> done);
+  void Call(const HostEnrollRequest& request, Done<HostEnrollAnswer> done);
+  void Call(const StandbyStatusRequest& request, Done<StandbyStatusAnswer> done);
+
   void Call(const ClusterLevelRequest& request, Done<ClusterLevelAnswer> done);
   void Call(const ClusterLevelRaiseRequest& request, Done<ChangeAnswer> done);
 
@@ -232,6 +239,8 @@ class Admin final : public Commands {
   metadata::Leader& leader_;
   const env::Clock& clock_;
   Self self_;
+  std::string invited_host_;  // to take up the metadata role
+  Instant invited_until_;
   std::map<std::pair<std::string, std::string>, int64_t> onsets_;  // by kind and subject
 };
 

@@ -58,14 +58,15 @@ constexpr std::string_view kToAdminister[] = {"AuditList",
                                               "RollbackConfirm",
                                               "ServiceForget",
                                               "SettingsUpdate",
+                                              "StandbyStatus",
                                               "TemplateCreate",
                                               "TemplateDelete",
                                               "TemplateUpdate",
                                               "TrashConfirm"};
 // These want an admin's key while the cluster is not locked, too: so nobody locks himself out, and
 // no stranger makes a token for later.
-constexpr std::string_view kToKeepKeys[] = {"AccessLock", "TokenCreate", "TokenDelete",
-                                            "TokenList"};
+constexpr std::string_view kToKeepKeys[] = {"AccessLock",  "HostEnroll",  "JoinTokenCreate",
+                                            "TokenCreate", "TokenDelete", "TokenList"};
 // It comes with a ticket that an admin has made, and only who has that can read the answer.
 constexpr std::string_view kByTicket = "MetadataJoin";
 
@@ -131,6 +132,7 @@ absl::StatusOr<Standing> Permit(const Visitor& visitor, const google::protobuf::
                                 const metadata::Records& records) {
   const std::string command = CommandOf(request);
   if (command == kByTicket) return Standing{"a ticket"};
+  if (command == "JoinTokenRedeem") return Standing{"a join token"};  // which the command checks
   absl::StatusOr<Standing> standing = StandingOf(visitor, records);
   if (!standing.ok()) return standing;
   if (visitor.key() == Visitor::NONE && IsAmong(kToKeepKeys, command)) {

@@ -13,6 +13,7 @@
 #include "lib/rpc/leader_commands.h"
 #include "lib/server/listeners/host_link.h"
 #include "lib/server/listeners/leader_address.h"
+#include "lib/server/membership/join_support.h"
 #include "lib/server/membership/metadata_log.h"
 #include "lib/server/metadata_daemon/daemon.h"
 #include "lib/server/process/headroom.h"
@@ -132,6 +133,8 @@ class MetadataServer::Impl {
     SP_RETURN_IF_ERROR(Identify(settings.self));
     settings.self.group = log_->group();
     settings.self.entropy = &entropy_;
+    join_support_ = MakeJoinSupport(options_.folder, reactor);
+    settings.self.join_support = join_support_.get();
     settings.self.listener_warnings = [this] { return listeners_->Warnings(); };
     settings.self.measure_space = [this](MetadataStatusAnswer::Daemon& daemon) {
       const FolderSpace space = SpaceOf(options_.folder);
@@ -198,6 +201,7 @@ class MetadataServer::Impl {
   void DestroyParts() {
     tick_.reset();
     floating_.reset();
+    join_support_.reset();
     daemon_.reset();
     log_.reset();
     store_.reset();
@@ -210,6 +214,7 @@ class MetadataServer::Impl {
   // On the reactor.
   std::unique_ptr<MetadataStore> store_;
   std::unique_ptr<MetadataLog> log_;
+  std::unique_ptr<api::JoinSupport> join_support_;
   std::unique_ptr<metadata::Daemon> daemon_;
   std::unique_ptr<env::FloatingAddress> floating_;
   std::unique_ptr<MetadataListeners> listeners_;

@@ -54,12 +54,39 @@ void RemedyByFaultSet(const Table& table, FindingDraft& draft) {
               {"storpoolctl host list"});
 }
 
+// Under the automatic policy, a cluster that is too small to separate the copies is still healthy.
+// Returns whether that is the case.
+bool AddTooFewDomains(const metadata::State& state, const Table& table, Findings& findings) {
+  const absl::StatusOr<placement::Policy> policy = metadata::PolicyOf(state, table);
+  if (!policy.ok()) return false;
+  const bool is_single = table.replication() == 1 && table.template_id() != 0 &&
+                         table.template_id() == state.cluster().automatic().default_template() &&
+                         !state.cluster().automatic().overridden();
+  if (policy->apart == placement::Level::kFaultSet && !is_single) return false;
+  const bool of_racks = policy->apart == placement::Level::kNode;
+  const std::string domain = of_racks ? "rack" : "host";
+  const std::string subject = metadata::NameOfTable(state, table);
+  findings
+      .Add(Finding::WARNING, of_racks ? "too-few-racks" : "too-few-hosts", subject,
+           is_single ? subject + " has only one copy"
+                     : absl::StrCat("copies of ", subject, " share a ", domain))
+      .Because(absl::StrCat("its disks are in only ",
+                            policy->spans ? "two " + domain + "s" : "one " + domain))
+      .Until(absl::StrCat("there is a ", domain,
+                          " for each copy; the copies then spread by themselves"))
+      .Remedy(absl::StrCat("join a host with disks", of_racks ? " in another rack" : "",
+                           "; this command prints what to run there"),
+              {"storpoolctl cluster token"});
+  return true;
+}
+
 }  // namespace
 
 Findings OfFaultSets(const metadata::Leader& leader) {
   const metadata::State& state = leader.state();
   Findings findings;
   for (const auto& [id, table] : state.tables()) {
+    if (AddTooFewDomains(state, table, findings)) continue;
     const Crowding crowding = CrowdingOf(state, table);
     if (crowding.chains == 0) continue;
     const std::string subject = metadata::NameOfTable(state, table);
@@ -67,7 +94,9 @@ Findings OfFaultSets(const metadata::Leader& leader) {
         Finding::DEGRADED, "mirrors-share-fault-set", subject,
         absl::StrCat(crowding.chains, " chains of ", subject, " have several mirrors in ",
                      absl::StrJoin(crowding.fault_sets, ", ")));
-    draft.Because("a fault set was changed, or a drive was moved, after the data was placed")
+    draft
+        .Because(
+            "a host joined, a fault set was changed or a drive was moved after the data was placed")
         .Until("the mirrors of each chain are in different fault sets");
     if (state.cluster().relocator_off()) {
       draft.Remedy("let the relocator move them", {"storpoolctl relocator on"});

@@ -59,7 +59,7 @@ class Dealer {
         const auto is_in_the_way = [&](DiskId other) {
           return other != from && spread_.Domain(other) == spread_.Domain(to);
         };
-        if (std::ranges::any_of(row, is_in_the_way)) continue;
+        if (std::ranges::any_of(row, is_in_the_way) || !spread_.Spans(row, from, to)) continue;
         row[position] = to;
         Give(from, chains_[from] - 1);
         Give(to, chains_[to] + 1);
@@ -95,7 +95,7 @@ class Dealer {
 
   // From the tail to the head; the positions from `end` on are chosen.
   bool ChooseBefore(size_t end, Row& row) const {
-    if (end == 0) return true;
+    if (end == 0) return spread_.Spans(row);
     std::set<uint32_t> passed;  // domains: where one disk leads to no row, none does
     for (size_t i = end; i < row.size(); ++i) passed.insert(spread_.Domain(row[i]));
     for (const auto& [share, lot, id] : waiting_[end - 1]) {

@@ -83,11 +83,11 @@ bool Planner::KeepsRules(const Row& row) const {
   std::vector<std::string> domains;
   for (size_t i = 0; i < row.size(); ++i) {
     if (!spread_.MayStay(row[i], PartAt(i, row.size()))) return false;
-    std::string domain = DomainOf(*spread_.Find(row[i]));
+    std::string domain = DomainOf(*spread_.Find(row[i]), policy_.apart);
     if (std::ranges::find(domains, domain) != domains.end()) return false;
     domains.push_back(std::move(domain));
   }
-  return true;
+  return spread_.Spans(row);
 }
 
 size_t Planner::Right(const Row& row) const {
@@ -145,7 +145,7 @@ void Planner::Enumerate(const Chain& chain, const std::vector<DiskId>& members, 
       if (!other) return false;
       const Disk* there = spread_.Find(*other);
       return *other == d ||
-             (disk != nullptr && there != nullptr && DomainOf(*disk) == DomainOf(*there));
+             (disk != nullptr && there != nullptr && spread_.Domain(d) == spread_.Domain(*other));
     });
     if (clash) continue;
     Choice with = choice;
@@ -263,7 +263,7 @@ bool Planner::MayMove(size_t i, size_t position, const Disk& to) const {
     if (row[k] == to.id) return false;
     if (k != position && spread_.Domain(row[k]) == spread_.Domain(to.id)) return false;
   }
-  return true;
+  return spread_.Spans(row, row[position], to.id);
 }
 
 // Disks that are better off with a chain of `from`, the emptiest first.

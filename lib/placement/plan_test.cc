@@ -339,5 +339,28 @@ TEST_F(PlanTest, RandomChangesSettle) {
   }
 }
 
+TEST_F(PlanTest, FittedRowsSpreadAsHostsJoinAndStayEven) {
+  std::vector<int> ids;
+  for (uint16_t hosts = 1; hosts <= 4; ++hosts) {
+    for (int i = 1; i <= 4; ++i) disks.push_back(Make(ids.emplace_back(hosts * 100 + i), hosts));
+    Policy policy = Same(3, ids);
+    FitToDomains(disks, policy);
+    if (hosts == 1) Settle(policy, 256);
+    const Plan plan = Next(policy);
+    ASSERT_TRUE(plan.missing.ok()) << plan.missing;
+    table.clear();
+    for (const Row& row : plan.rows) {
+      std::set<NodeId> nodes;
+      for (const DiskId disk : row) nodes.insert(Of(disk.value()).node);
+      ASSERT_EQ(std::set(row.begin(), row.end()).size(), 3u);
+      ASSERT_EQ(nodes.size(), std::min<size_t>(hosts, 3));
+      table.push_back({row, row, {}, {}});
+    }
+    const double mean = 256.0 * 3 / static_cast<double>(ids.size());
+    for (const int id : ids) EXPECT_NEAR(Chains(plan)[id], mean, mean / 6) << id;
+    EXPECT_EQ(Next(policy).rows, plan.rows);
+  }
+}
+
 }  // namespace
 }  // namespace storpool::placement

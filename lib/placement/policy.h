@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -27,9 +28,15 @@ struct Group {
   std::vector<DiskId> disks;
 };
 
+// Kinds of failure domain, widest first.
+enum class Level { kFaultSet, kNode, kDisk };
+
 struct Policy {
   uint32_t replication = 1;  // 1..kReplicationMax
   Group head, all, tail;     // with replication 1 the tail's group counts, with 2 head and tail
+  Level apart = Level::kFaultSet;  // no two mirrors share a domain of this level
+  // A wider level that has two domains for three mirrors: each row uses both.
+  std::optional<Level> spans = std::nullopt;
 };
 
 // What other tables have put on a disk already, so that several tables stay balanced together.
@@ -53,10 +60,15 @@ inline const Group& GroupOf(const Policy& policy, Part part) {
   return part == Part::kAll ? policy.all : policy.tail;
 }
 
-// Nodes that may fail together: a fault set, or a node that is in none.
-inline std::string DomainOf(const Disk& disk) {
-  if (!disk.fault_set.empty()) return "fault set " + disk.fault_set;
+// Disks that may fail together. A node that is in no fault set is one of its own.
+inline std::string DomainOf(const Disk& disk, Level level = Level::kFaultSet) {
+  if (level == Level::kDisk) return "disk " + std::to_string(disk.id.value());
+  if (level == Level::kFaultSet && !disk.fault_set.empty()) return "fault set " + disk.fault_set;
   return "node " + std::to_string(disk.node.value());
 }
+
+// Sets `apart` and `spans` to the best separation that `disks` allow. Disks that are down belong
+// among them, so that an outage never brings mirrors closer together.
+void FitToDomains(const std::vector<Disk>& disks, Policy& policy);
 
 }  // namespace storpool::placement

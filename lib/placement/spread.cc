@@ -24,12 +24,31 @@ bool Better(uint64_t from, const Disk& of_from, uint64_t to, const Disk& of_to, 
 
 uint64_t Weight(const Disk& disk) { return std::max<uint64_t>(disk.size_bytes >> 20, 1); }
 
+void FitToDomains(const std::vector<Disk>& disks, Policy& policy) {
+  std::set<DiskId> used;
+  for (const Part part : {Part::kHead, Part::kAll, Part::kTail}) {
+    const uint32_t needs = part == Part::kTail ? 1 : part == Part::kHead ? 2 : 3;
+    const std::vector<DiskId>& group = GroupOf(policy, part).disks;
+    if (policy.replication >= needs) used.insert(group.begin(), group.end());
+  }
+  for (const Level level : {Level::kFaultSet, Level::kNode, Level::kDisk}) {
+    std::set<std::string> domains;
+    for (const Disk& disk : disks) {
+      if (used.contains(disk.id)) domains.insert(DomainOf(disk, level));
+    }
+    policy.apart = level;
+    if (domains.size() >= policy.replication) return;
+    if (domains.size() > 1 && !policy.spans) policy.spans = level;
+  }
+}
+
 Spread::Spread(const std::vector<Disk>& disks, const Policy& policy,
                const std::map<DiskId, Load>& elsewhere)
     : policy_(policy), elsewhere_(elsewhere) {
   for (const Disk& d : disks) {
     const auto next = static_cast<uint32_t>(domains_.size());
-    SlotOf(d.id) = {&d, domains_.emplace(DomainOf(d), next).first->second, {}, d.room_chains};
+    SlotOf(d.id) = {
+        &d, domains_.emplace(DomainOf(d, policy_.apart), next).first->second, {}, d.room_chains};
   }
   for (Part part : {Part::kHead, Part::kAll, Part::kTail}) {
     for (DiskId id : GroupOf(policy, part).disks) {
@@ -51,6 +70,15 @@ const Disk* Spread::Find(DiskId id) const {
 bool Spread::MayStay(DiskId id, Part part) const {
   const Disk* d = Find(id);
   return d != nullptr && d->stays && InGroup(id, part);
+}
+
+bool Spread::Spans(const Row& row, DiskId from, DiskId to) const {
+  if (!policy_.spans) return true;
+  std::set<std::string> domains;
+  for (const DiskId id : row) {
+    if (const Disk* d = Find(id == from ? to : id)) domains.insert(DomainOf(*d, *policy_.spans));
+  }
+  return domains.size() > 1;
 }
 
 bool Spread::MayTake(const Disk& disk) const {
@@ -115,15 +143,20 @@ std::vector<const Disk*> Spread::Candidates(Part part, bool empty,
 
 bool Spread::Choose(std::vector<const Disk*>& row, const std::vector<size_t>& order, size_t next,
                     std::set<std::string>& used, const std::vector<DiskId>& barred) const {
-  if (next == order.size()) return true;
+  if (next == order.size()) {
+    if (!policy_.spans) return true;
+    Row ids;
+    for (const Disk* d : row) ids.push_back(d->id);
+    return Spans(ids);
+  }
   const size_t position = order[next];
   const bool empty = order.size() == row.size();
   for (const Disk* d : Candidates(PartAt(position, row.size()), empty, barred)) {
-    if (!used.insert(DomainOf(*d)).second) continue;
+    if (!used.insert(DomainOf(*d, policy_.apart)).second) continue;
     row[position] = d;
     if (Choose(row, order, next + 1, used, barred)) return true;
     row[position] = nullptr;
-    used.erase(DomainOf(*d));
+    used.erase(DomainOf(*d, policy_.apart));
   }
   return false;
 }
@@ -131,7 +164,7 @@ bool Spread::Choose(std::vector<const Disk*>& row, const std::vector<size_t>& or
 bool Spread::Complete(std::vector<const Disk*>& row, const std::vector<DiskId>& barred) const {
   std::set<std::string> used;
   for (const Disk* d : row) {
-    if (d != nullptr) used.insert(DomainOf(*d));
+    if (d != nullptr) used.insert(DomainOf(*d, policy_.apart));
   }
   // Tail first: it is the scarcest where reads are to be spread, then head, then the middle.
   std::vector<size_t> order;
@@ -154,7 +187,7 @@ absl::Status Spread::Missing() const {
     std::set<std::string> domains;
     for (const Disk* d : Of(part)) {
       if (!d->stays || !d->takes) continue;
-      domains.insert(DomainOf(*d));
+      domains.insert(DomainOf(*d, policy_.apart));
       if (slots_[d->id.value()].room <= 0 && named.insert(d->id).second) {
         full.push_back(absl::StrCat(d->id.value()));
       }

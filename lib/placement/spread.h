@@ -31,6 +31,8 @@ class Spread {
   bool InGroup(DiskId id, Part part) const { return groups_[Index(part)].contains(id); }
   // It may stay in that part of a row.
   bool MayStay(DiskId id, Part part) const;
+  // Whether the row, with `from` replaced by `to`, meets Policy::spans.
+  bool Spans(const Row& row, DiskId from = {}, DiskId to = {}) const;
   const std::vector<const Disk*>& Of(Part part) const { return by_part_[Index(part)]; }
 
   void Add(const Row& row) { Change(row, 1); }

@@ -159,6 +159,11 @@ absl::Status Cluster::SetUp() {
 }
 
 absl::Status Cluster::Configure() {
+  if (nodes_.size() < options_.replication) {  // only the automatic policy lets copies share a node
+    metadata::Command policy;
+    policy.mutable_advance_policy();
+    SP_RETURN_IF_ERROR(metadata_.Do(policy).status());
+  }
   metadata::Command group;
   group.mutable_update_group()->set_name("default");
   for (const auto& node : nodes_) {

@@ -31,10 +31,10 @@ ROLES = {
         MetadataBackup MetadataRemove PlacementGroupDelete PlacementGroupUpdate RelocatorSet
         ServiceForget TemplateCreate TemplateDelete TemplateUpdate TokenCreate TokenDelete
         TokenList DiskScrub DiskAdd DiskRemove DiskLocate SettingsUpdate MaintenanceSet TrashConfirm
-        HostUpdate HostRemove HostForget ClusterShutdown
+        HostUpdate HostRemove HostForget ClusterShutdown HostEnroll JoinTokenCreate StandbyStatus
         MaintenanceComplete ForgottenAdopt RollbackConfirm MetadataRescan Recover RecoverDiscard""",
 }
-BY_TICKET = "MetadataJoin"
+BY_TICKET = {"MetadataJoin", "JoinTokenRedeem"}
 CODE = grpc.StatusCode
 LIST_SERVICES = b"\x3a\x00"  # a request of reflection
 
@@ -56,7 +56,7 @@ class AccessTest(unittest.TestCase):
         cls.admin, _, cls.service = generate_stubs(
             tempfile.mkdtemp(dir=os.environ.get("TEST_TMPDIR")))
         services = importlib.import_module("storpool.v1.service_pb2").DESCRIPTOR.services_by_name
-        cls.commands = set(services["Admin"].methods_by_name) - {BY_TICKET}
+        cls.commands = set(services["Admin"].methods_by_name) - BY_TICKET
         running = RunningCluster(size_mib=64)
         cls.cluster = running.__enter__()
         cls.addClassCleanup(running.__exit__, None, None, None)
@@ -112,7 +112,8 @@ class AccessTest(unittest.TestCase):
                                  (self.clear_channel(), [("authorization", f"Bearer {admin}")])):
             self.assertEqual(set(self.codes(channel, metadata=headers).values()),
                              {CODE.UNAUTHENTICATED})
-            self.assertNotEqual(code_of(channel, f"/storpool.Admin/{BY_TICKET}"), CODE.OK)
+            for name in BY_TICKET:
+                self.assertNotEqual(code_of(channel, f"/storpool.Admin/{name}"), CODE.OK)
             self.assertEqual(code_of(channel, reflection, LIST_SERVICES), CODE.CANCELLED)
             self.assertEqual(code_of(channel, "/grpc.health.v1.Health/Check"), CODE.OK)
         self.assertEqual(len(self.audit()), lines)
@@ -202,7 +203,8 @@ class AccessTest(unittest.TestCase):
         self.assertIn("warning: the cluster is not locked", self.cluster.ctl("status"))
         self.assertEqual({name for name, code in self.codes(self.clear_channel()).items()
                           if code in (CODE.UNAUTHENTICATED, CODE.PERMISSION_DENIED)},
-                         {"AccessLock", "TokenCreate", "TokenDelete", "TokenList"})
+                         {"AccessLock", "TokenCreate", "TokenDelete", "TokenList",
+                          "HostEnroll", "JoinTokenCreate"})
 
 
 if __name__ == "__main__":

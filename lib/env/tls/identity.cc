@@ -27,6 +27,7 @@ namespace {
 using Number = Owned<BIGNUM, BN_clear_free>;
 
 constexpr char kCurve[] = "prime256v1";  // the one that every client of TLS has
+constexpr size_t kPointBytes = 65;       // uncompressed: a byte that says so, and two coordinates
 constexpr char kAuthorityName[] = "storpool cluster";
 constexpr char kListenerAuthorityName[] = "storpool cluster doors";
 constexpr int64_t kGoodBeforeSeconds = int64_t{7} * 24 * 3600;
@@ -52,7 +53,7 @@ Key AuthorityKey(std::span<const uint8_t> secret) {
   SP_CHECK(curve != nullptr);
   const Number number = NumberOf(secret, *curve);
   const Owned<EC_POINT, EC_POINT_free> point(EC_POINT_new(curve.get()));
-  std::array<uint8_t, 65> bytes;  // uncompressed: a byte that says so, and two coordinates
+  std::array<uint8_t, kPointBytes> bytes;
   SP_CHECK(point != nullptr &&
            EC_POINT_mul(curve.get(), point.get(), number.get(), nullptr, nullptr, nullptr) == 1 &&
            EC_POINT_point2oct(curve.get(), point.get(), POINT_CONVERSION_UNCOMPRESSED, bytes.data(),
@@ -137,13 +138,18 @@ struct Signer {
   Certificate certificate;
 };
 
-Signer SignerOf(std::span<const uint8_t> secret, const std::string& name) {
-  Key key = AuthorityKey(secret);
-  Certificate authority = Begin(name, *key, nullptr);
+Certificate AuthorityCertificate(const std::string& name, EVP_PKEY& key, EVP_PKEY& signer) {
+  Certificate authority = Begin(name, key, nullptr);
   SetExtension(*authority, *authority, NID_basic_constraints, "critical,CA:TRUE");
   SetExtension(*authority, *authority, NID_key_usage, "critical,keyCertSign");
   SetExtension(*authority, *authority, NID_subject_key_identifier, "hash");
-  SP_CHECK(X509_sign(authority.get(), key.get(), EVP_sha256()) > 0);
+  SP_CHECK(X509_sign(authority.get(), &signer, EVP_sha256()) > 0);
+  return authority;
+}
+
+Signer SignerOf(std::span<const uint8_t> secret, const std::string& name) {
+  Key key = AuthorityKey(secret);
+  Certificate authority = AuthorityCertificate(name, *key, *key);
   return {std::move(key), std::move(authority)};
 }
 
@@ -192,6 +198,26 @@ absl::StatusOr<Identity> MakeListenerIdentity(std::span<const uint8_t> secret,
   }
   return Sign(SignerOfListeners(secret), subject,
               subject.hosts.empty() ? "clientAuth" : "serverAuth", now_seconds);
+}
+
+std::string ListenerAuthorityKey(std::span<const uint8_t> secret) {
+  const Signer signer = SignerOfListeners(secret);
+  const ASN1_BIT_STRING* point = X509_get0_pubkey_bitstr(signer.certificate.get());
+  return {reinterpret_cast<const char*>(ASN1_STRING_get0_data(point)),
+          static_cast<size_t>(ASN1_STRING_length(point))};
+}
+
+absl::StatusOr<std::string> PinnedAuthority(const std::string& public_key) {
+  // The signature on a trust anchor is never checked, so any key can make it.
+  const Key signer(EVP_EC_gen(kCurve)), pinned(EVP_PKEY_new());
+  SP_CHECK(signer && pinned && EVP_PKEY_copy_parameters(pinned.get(), signer.get()) == 1);
+  const auto* point = reinterpret_cast<const unsigned char*>(public_key.data());
+  if (public_key.size() != kPointBytes ||
+      EVP_PKEY_set1_encoded_public_key(pinned.get(), point, public_key.size()) != 1) {
+    ERR_clear_error();
+    return absl::InvalidArgumentError("the pinned key of the CA is invalid");
+  }
+  return Pem(*AuthorityCertificate(kListenerAuthorityName, *pinned, *signer));
 }
 
 std::string ListenerAuthority(std::span<const uint8_t> secret) {

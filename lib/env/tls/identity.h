@@ -38,6 +38,10 @@ absl::StatusOr<Identity> MakeListenerIdentity(std::span<const uint8_t> secret,
                                               const ListenerSubject& subject, int64_t now_seconds);
 // The certificate of the listeners' authority, in PEM form. It is no secret, and has no end.
 std::string ListenerAuthority(std::span<const uint8_t> secret);
+// Its public key, which is short enough for a join token.
+std::string ListenerAuthorityKey(std::span<const uint8_t> secret);
+// A trust anchor in PEM form that accepts only what that key has signed.
+absl::StatusOr<std::string> PinnedAuthority(const std::string& public_key);
 
 // Whether it can stand in a certificate: an address, or the name of a machine.
 bool IsHost(const std::string& host);

@@ -144,6 +144,7 @@ void Leader::Tick() {
   if (rollback_guard_.halted_by() == nullptr) ejection_.Tick(now);
   membership_.Tick(now);
   automatic_recovery_.Tick(now);
+  policy_steps_.Tick(now);
   slow_orders_.Tick(now);
   restoration_.Tick(now);
   expiry_.Tick(now);

@@ -45,6 +45,7 @@
 #include "lib/metadata/leader/options.h"
 #include "lib/metadata/leader/pace_orders.h"
 #include "lib/metadata/leader/peers.h"
+#include "lib/metadata/leader/policy_steps.h"
 #include "lib/metadata/leader/proposals.h"
 #include "lib/metadata/leader/registration.h"
 #include "lib/metadata/leader/relocator.h"
@@ -174,6 +175,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   Membership membership_{context_, {ejection_, disk_losses_, relocator_, fences_}};
   Openings openings_{context_};
   AutomaticRecovery automatic_recovery_{context_, disk_losses_};
+  PolicySteps policy_steps_{context_};
   HorizonOrders horizon_orders_{context_};
   PaceOrders pace_orders_{context_};
   MetadataCopySender metadata_copy_sender_{context_};

@@ -7,6 +7,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/metadata/state/automatic_policy.h"
 #include "lib/metadata/state/chain_tables.h"
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/errors.h"
@@ -209,6 +210,7 @@ absl::Status Apply(Records& r, const UpdateTemplate& c, Outcome& out) {
   if (t->table() != before) EraseTableIfUnused(r, before, out);
   if (update.propagate()) Propagate(r, *t, out);
   ShowTemplate(r, t->id(), t->id(), t->name());
+  NoteOverride(r, t->id(), update);
   BumpGeneration(r, out);
   return absl::OkStatus();
 }

@@ -31,8 +31,12 @@ absl::StatusOr<std::vector<placement::Row>> RowsFor(const Records& r, const Tabl
     return InvalidParam(absl::StrCat("replication ", policy.replication(), " is not within 1 and ",
                                      kReplicationMax));
   }
-  const auto groups = PolicyOf(r, policy);
+  auto groups = PolicyOf(r, policy);
   if (!groups.ok()) return groups.status();
+  // With enough hosts, groups on too few of them are a mistake.
+  if (r.nodes.all().size() >= policy.replication()) {
+    groups->apart = std::min(groups->apart, placement::Level::kNode);
+  }
   const uint32_t chains = r.table_chains;
   if (chains != 0 && (!std::has_single_bit(chains) || chains > kChainsPerTableMax)) {
     return InvalidParam(absl::StrCat("a table cannot have ", chains,

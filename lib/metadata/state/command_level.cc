@@ -29,6 +29,8 @@ uint32_t LevelOfKind(const Command& command) {
     case Command::kPurgeTrash:
     case Command::kConfirmTrash:
     case Command::kExpireTrash:
+    case Command::kEnrollHost:
+    case Command::kAdvancePolicy:
     case Command::kBeginRestore:
     case Command::kRecordsFound:
     case Command::kAdoptForgotten:

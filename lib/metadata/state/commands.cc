@@ -61,6 +61,10 @@ absl::Status ApplyToVolumes(Records& r, const Command& command, Outcome& out) {
       return Apply(r, command.move_addresses(), out);
     case Command::kKeepReservations:
       return Apply(r, command.keep_reservations(), out);
+    case Command::kEnrollHost:
+      return Apply(r, command.enroll_host(), out);
+    case Command::kAdvancePolicy:
+      return Apply(r, command.advance_policy(), out);
     case Command::kRecordsFound:
       return Apply(r, command.records_found(), out);
     case Command::kAdoptForgotten:

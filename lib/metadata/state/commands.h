@@ -53,6 +53,10 @@ absl::Status Apply(Records& r, const ClusterSettings& c, Outcome& out);
 absl::Status Apply(Records& r, const SetMaintenance& c, Outcome& out);
 absl::Status Apply(Records& r, const MaintenanceCompleteRequest& c, Outcome& out);
 
+// enrollment.cc, automatic_policy.cc
+absl::Status Apply(Records& r, const HostEnrollRequest& c, Outcome& out);
+absl::Status Apply(Records& r, const AdvancePolicy& c, Outcome& out);
+
 // apply_recovery.cc
 absl::Status Apply(Records& r, const RecoverChains& c, Outcome& out);
 absl::Status Apply(Records& r, const KeepAside& c, Outcome& out);

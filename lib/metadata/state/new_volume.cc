@@ -30,6 +30,9 @@ absl::Status SetPolicy(const Records& r, const VolumeCreateRequest& create, cons
     t = r.templates.Find(parent->template_id());
     plan.policy = *r.tables.Find(r.lines.Find(parent->lineage())->table());
   }
+  if (t == nullptr && parent == nullptr && create.replication() == 0 && r.cluster.has_automatic()) {
+    t = r.templates.Find(r.cluster.automatic().default_template());
+  }
   if (t != nullptr) plan.policy = PolicyOfTemplate(*t);
   const Table before = plan.policy;
   if (create.replication() != 0) plan.policy.set_replication(create.replication());

@@ -1,5 +1,7 @@
 #include "lib/metadata/state/placing.h"
 
+#include <set>
+
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/metadata/state/errors.h"
@@ -12,6 +14,22 @@ placement::Group GroupOf(const PlacementGroup& group) {
   placement::Group result{group.name(), {}};
   for (uint32_t id : group.disks()) result.disks.push_back(DiskId(static_cast<uint16_t>(id)));
   return result;
+}
+
+// Also those that are down, but not those of hosts that are being removed.
+std::vector<placement::Disk> DisksThatStay(const Records& r) {
+  std::set<std::string> leaving;
+  for (const auto& [key, host] : r.hosts.all()) {
+    if (host.state() != Host::ACTIVE) leaving.insert(host.name());
+  }
+  std::vector<placement::Disk> disks;
+  for (const auto& [id, record] : r.disks.all()) {
+    const Node* node = r.nodes.Find(record.disk().node());
+    if (node == nullptr || leaving.contains(node->host())) continue;
+    disks.push_back({DiskId(static_cast<uint16_t>(id)), NodeId(static_cast<uint16_t>(node->id())),
+                     node->fault_set()});
+  }
+  return disks;
 }
 
 }  // namespace
@@ -59,6 +77,7 @@ absl::StatusOr<placement::Policy> PolicyOf(const Records& r, const Table& table)
   SP_RETURN_IF_ERROR(fill(table.place_head(), policy.head));
   SP_RETURN_IF_ERROR(fill(table.place_all(), policy.all));
   SP_RETURN_IF_ERROR(fill(table.place_tail(), policy.tail));
+  if (r.cluster.has_automatic()) placement::FitToDomains(DisksThatStay(r), policy);
   return policy;
 }
 

@@ -3,6 +3,7 @@
 #include <optional>
 
 #include "lib/base/limits.h"
+#include "lib/metadata/state/automatic_policy.h"
 #include "lib/metadata/state/chain_tables.h"
 #include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/command_level.h"
@@ -34,6 +35,7 @@ std::optional<Table> PlaceOfCommand(const Records& r, const Command& command) {
 
 uint32_t TableChainsFor(const Records& r, const Command& command) {
   if (ClusterLevel(r) < kManyDrivesLevel) return 0;
+  if (command.has_advance_policy()) return ChainsOfDefaultTable(r, command.advance_policy());
   const std::optional<Table> place = PlaceOfCommand(r, command);
   if (!place || place->id() != 0 || FindTableFor(r, *place) != 0) return 0;
   const absl::StatusOr<placement::Policy> policy = PolicyOf(r, *place);

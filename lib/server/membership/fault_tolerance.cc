@@ -63,7 +63,8 @@ void AddDaemonWarnings(MetadataStatusAnswer& answer) {
   }
   if (answer.daemons_size() == 1) {
     answer.add_warnings(
-        "metadata has only one daemon: add two for high availability ('metadata add')");
+        "metadata has only one daemon: for high availability, join hosts until three have disks "
+        "('cluster token'), or add two daemons ('metadata add')");
   } else if (std::ranges::count_if(answer.daemons(), &Daemon::runs) == 1) {
     answer.add_warnings(
         "the metadata log is not trimmed and fills etcd while fewer than two daemons run: start "

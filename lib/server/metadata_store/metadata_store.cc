@@ -259,11 +259,18 @@ absl::StatusOr<ClusterFile> InitMetadata(const std::string& folder, const std::s
   SP_RETURN_IF_ERROR(MakeFolder(folder));
   absl::StatusOr<ClusterFile> cluster = TakeClusterFile(folder, cluster_name, entropy, doors);
   if (!cluster.ok()) return cluster;
+  SP_RETURN_IF_ERROR(InitMetadataStore(folder, *cluster, doors, {}));
+  return cluster;
+}
+
+absl::Status InitMetadataStore(const std::string& folder, const ClusterFile& cluster, Doors doors,
+                               const std::vector<metadata::Command>& more) {
   const absl::StatusOr<std::string> store = BeginStore(folder);
   if (!store.ok()) return store.status();
-  SP_RETURN_IF_ERROR(ProposeInit(*store, FirstCommands(*cluster, doors)));
-  SP_RETURN_IF_ERROR(FinishStore(folder));
-  return cluster;
+  std::vector<metadata::Command> commands = FirstCommands(cluster, doors);
+  commands.insert(commands.end(), more.begin(), more.end());
+  SP_RETURN_IF_ERROR(ProposeInit(*store, commands));
+  return FinishStore(folder);
 }
 
 // `backup` names `content` in errors.

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
@@ -21,6 +22,7 @@ class RocksDatabase;
 }  // namespace storpool::env
 
 namespace storpool::metadata {
+class Command;
 class DiskSummaries;
 struct Rebuilt;
 }  // namespace storpool::metadata
@@ -74,6 +76,10 @@ absl::StatusOr<std::unique_ptr<MetadataStore>> OpenMetadataStore(
 // finished with what that file says.
 absl::StatusOr<ClusterFile> InitMetadata(const std::string& folder, const std::string& cluster_name,
                                          env::Entropy& entropy, Doors doors = Doors::kLocked);
+
+// The same for a cluster file that `folder` has already, with further commands in the log.
+absl::Status InitMetadataStore(const std::string& folder, const ClusterFile& cluster, Doors doors,
+                               const std::vector<metadata::Command>& more);
 
 // Makes the store of `folder` from a backup, or from what is left in a damaged folder.
 // kAlreadyExists if there is one; a cluster file that is there must be that of the backup. The

@@ -224,6 +224,7 @@ void FakeCluster::CheckRules() {
                  was->role() == CHAIN_ROLE_SERVING && was->store() == m.store();
         });
     ASSERT_TRUE(former) << "chain " << raw << " epoch " << named.epoch();
+    if (state().cluster().has_automatic()) continue;  // where copies may share a node
     std::set<uint32_t> nodes;
     for (const ChainMember& m : named.members()) {
       if (m.role() != CHAIN_ROLE_SERVING) continue;

@@ -1,4 +1,4 @@
-#include "bindings/c/admin_client.h"
+#include "lib/rpc/admin_client.h"
 
 #include <grpcpp/channel.h>
 #include <grpcpp/client_context.h>
@@ -15,7 +15,7 @@
 #include "lib/rpc/api_error.h"
 #include "lib/rpc/channel.h"
 
-namespace storpool::capi {
+namespace storpool::rpc {
 namespace {
 
 using std::chrono::milliseconds;
@@ -28,7 +28,7 @@ constexpr Duration kConnectLimitMin = Duration::Millis(100);
 constexpr Duration kConnectLimitMax = Duration::Seconds(20);
 
 absl::Status FromMetadata(const grpc::Status& status) {
-  const ApiError error = rpc::ErrorOf(status);
+  const ApiError error = ErrorOf(status);
   // "busy" travels as kUnavailable, which is for metadata that cannot be reached here.
   const auto code = error.name() == "busy" ? absl::StatusCode::kFailedPrecondition
                                            : static_cast<absl::StatusCode>(status.error_code());
@@ -37,14 +37,14 @@ absl::Status FromMetadata(const grpc::Status& status) {
 
 // Whether metadata itself has said something, not only a connection or a daemon without a leader.
 bool IsAnswer(const grpc::Status& status) {
-  if (!status.error_details().empty()) return !rpc::ErrorOf(status).unanswered();
+  if (!status.error_details().empty()) return !ErrorOf(status).unanswered();
   return status.error_code() != grpc::StatusCode::UNAVAILABLE &&
          status.error_code() != grpc::StatusCode::DEADLINE_EXCEEDED;
 }
 
 // A daemon that knows no leader says that it did nothing.
 bool WasNotExecuted(const grpc::Status& status) {
-  const ApiError error = rpc::ErrorOf(status);
+  const ApiError error = ErrorOf(status);
   return error.unanswered() && error.transient();
 }
 
@@ -78,12 +78,12 @@ absl::Status AdminClient::Send(const std::string& what, const Message& request, 
                              std::chrono::nanoseconds(LeftUntil(deadline).nanos()));
         limit = std::clamp(LeftUntil(deadline), kConnectLimitMin, connect_limit);
       }
-      const auto channel = rpc::Dial(metadata_[index], limit, key_);
-      if (!channel.ok() || !rpc::IsConnected(**channel, limit)) {
+      const auto channel = Dial(metadata_[index], limit, key_);
+      if (!channel.ok() || !IsConnected(**channel, limit)) {
         last = channel.ok() ? "no connection" : std::string(channel.status().message());
         continue;
       }
-      const grpc::Status status = rpc::CallAdmin(**channel, context, request, answer);
+      const grpc::Status status = CallAdmin(**channel, context, request, answer);
       if (IsAnswer(status)) {
         preferred_ = index;
         return status.ok() ? absl::OkStatus() : FromMetadata(status);
@@ -119,6 +119,20 @@ absl::Status AdminClient::Call(Message& request, Message& answer, Deadline deadl
               is_repeatable ? Resend::kIfUnanswered : Resend::kNever);
 }
 
+absl::StatusOr<std::string> AdminClient::Backup(int64_t timeout_ms) {
+  const auto channel = Dial(metadata_[preferred_], kConnectLimitMax, key_);
+  if (!channel.ok()) return channel.status();
+  grpc::ClientContext context;
+  context.set_deadline(std::chrono::system_clock::now() + milliseconds(timeout_ms));
+  std::string backup;
+  const grpc::Status status = ReadBackup(**channel, context, [&backup](const std::string& piece) {
+    backup += piece;
+    return true;
+  });
+  if (!status.ok()) return FromMetadata(status);
+  return backup;
+}
+
 absl::StatusOr<bool> AdminClient::HasLevel(uint32_t level, Deadline deadline) {
   if (level_ >= level) return true;
   ClusterLevelAnswer answer;
@@ -130,4 +144,4 @@ absl::StatusOr<bool> AdminClient::HasLevel(uint32_t level, Deadline deadline) {
   return answer.level() >= level;
 }
 
-}  // namespace storpool::capi
+}  // namespace storpool::rpc

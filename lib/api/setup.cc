@@ -1,0 +1,163 @@
+// Commands for hosts that join: tokens, ids, and the metadata role.
+#include <algorithm>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/api/admin.h"
+#include "lib/api/join_support.h"
+#include "lib/api/join_token.h"
+#include "lib/metadata/leader/leader.h"
+#include "lib/metadata/state/automatic_policy.h"
+#include "lib/metadata/state/enrollment.h"
+#include "lib/metadata/state/hosts.h"
+#include "lib/model/cluster_level.h"
+
+namespace storpool::api {
+namespace {
+
+constexpr uint64_t kJoinTokenSeconds = 3600;
+constexpr uint64_t kJoinTokenSecondsMax = 7 * 24 * 3600;
+constexpr int kProbedPortsMax = 8;
+constexpr size_t kMetadataHostsWanted = 3;
+constexpr Duration kInvitationTime = Duration::Seconds(60);
+
+absl::StatusOr<JoinSupport::Credentials> CredentialsForJoin(JoinSupport* support,
+                                                            const metadata::State& state) {
+  if (support == nullptr) return absl::UnimplementedError("no host can join this metadata server");
+  if (state.cluster_level() >= model::kRecoveryLevel) return support->LoadCredentials();
+  return metadata::Busy(absl::StrCat("joining with a token needs feature level ",
+                                     model::kRecoveryLevel, "; see 'storpoolctl help upgrade'"));
+}
+
+// The hosts that should take up the metadata role.
+struct RoleCandidates {
+  std::set<std::string> all;
+  std::set<std::string> preferred;  // in a rack without a daemon
+};
+
+// Two daemons are less available than one, so a second joins only on the way to three, or to take
+// over from a host that leaves.
+RoleCandidates MetadataCandidates(const metadata::Leader& leader,
+                                  const MetadataStatusAnswer& status) {
+  const metadata::Records& records = leader.state().records();
+  std::set<std::string> members, racks, standbys, in_other_racks;
+  size_t staying = 0;
+  for (const MetadataStatusAnswer::Daemon& daemon : status.daemons()) {
+    members.insert(daemon.address());
+    const Host* host = metadata::FindHost(records, daemon.host());
+    if (host != nullptr && host->state() != Host::ACTIVE) continue;
+    ++staying;
+    if (host != nullptr) racks.insert(host->rack());
+  }
+  for (const auto& [key, host] : records.hosts.all()) {
+    const Host::Enrollment& enrollment = host.enrollment();
+    if (host.state() != Host::ACTIVE || enrollment.disks().empty() ||
+        members.contains(enrollment.address()) || !leader.live().node(enrollment.id()).up) {
+      continue;
+    }
+    standbys.insert(host.name());
+    if (!racks.contains(host.rack())) in_other_racks.insert(host.name());
+  }
+  const bool gains = staying == 0 || staying + standbys.size() >= kMetadataHostsWanted;
+  if (members.empty() || staying >= kMetadataHostsWanted || !gains) return {};
+  return {standbys, in_other_racks.empty() ? standbys : in_other_racks};
+}
+
+}  // namespace
+
+void Admin::Call(const JoinTokenCreateRequest& request, Done<JoinTokenCreateAnswer> done) {
+  const auto credentials = CredentialsForJoin(self_.join_support, state());
+  if (!credentials.ok()) return done(credentials.status());
+  const uint64_t seconds = request.lifetime_seconds();
+  if (seconds > kJoinTokenSecondsMax) {
+    return done(metadata::InvalidParam("a join token can be valid for 7 days at most"));
+  }
+  JoinTokenCreateAnswer answer;
+  answer.set_expires_seconds(clock_.WallSeconds() +
+                             static_cast<int64_t>(seconds == 0 ? kJoinTokenSeconds : seconds));
+  JoinToken token;
+  token.add_addresses(self_.address);
+  const MetadataStatusAnswer status = StatusOfMetadata();
+  for (const MetadataStatusAnswer::Daemon& daemon : status.daemons()) {
+    if (daemon.address() != self_.address) token.add_addresses(daemon.address());
+  }
+  token.set_authority_key(credentials->authority_key);
+  *token.mutable_claim() = SignJoinClaim(state().cluster().secret(), answer.expires_seconds());
+  answer.set_token(FormatJoinToken(token));
+  done(std::move(answer));
+}
+
+void Admin::Call(const JoinTokenRedeemRequest& request, Done<JoinTokenRedeemAnswer> done) {
+  const absl::Status valid =
+      CheckJoinClaim(state().cluster().secret(), request, clock_.WallSeconds());
+  if (!valid.ok()) return done(valid);
+  const auto credentials = CredentialsForJoin(self_.join_support, state());
+  if (!credentials.ok()) return done(credentials.status());
+  JoinTokenRedeemAnswer answer;
+  answer.set_cluster_file(credentials->cluster_file);
+  done(std::move(answer));
+}
+
+void Admin::Call(const HostEnrollRequest& request, Done<HostEnrollAnswer> done) {
+  const absl::StatusOr<Host> planned = metadata::PlanEnrollment(state().records(), request);
+  if (!planned.ok()) return done(planned.status());
+  if (request.ports_size() > (request.dry_run() && self_.join_support ? kProbedPortsMax : 0)) {
+    return done(metadata::InvalidParam(
+        absl::StrCat("only a dry run checks ports, and at most ", kProbedPortsMax)));
+  }
+  HostEnrollAnswer answer;
+  if (!request.dry_run()) {
+    metadata::Command command;
+    *command.mutable_enroll_host() = request;
+    return Change(std::move(command), [this, answer, name = request.name(), done = std::move(done)](
+                                          const absl::StatusOr<ChangeAnswer>& changed) mutable {
+      if (!changed.ok()) return done(changed.status());
+      const Host* host = metadata::FindHost(state().records(), name);
+      if (host == nullptr) return done(metadata::BusyForNow("the host was forgotten meanwhile"));
+      *answer.mutable_enrollment() = host->enrollment();
+      done(std::move(answer));
+    });
+  }
+  *answer.mutable_enrollment() = planned->enrollment();
+  if (request.ports().empty()) return done(std::move(answer));
+  const std::string host = request.address().substr(0, request.address().rfind(':'));
+  std::vector<std::string> addresses;
+  for (const uint32_t port : request.ports()) addresses.push_back(absl::StrCat(host, ":", port));
+  auto probed = [answer, from = self_.address,
+                 done = std::move(done)](const std::vector<std::string>& unreachable) mutable {
+    if (unreachable.empty()) return done(std::move(answer));
+    done(metadata::Busy(absl::StrCat(
+        "the metadata leader at ", from, " cannot connect to ", absl::StrJoin(unreachable, ", "),
+        "; allow these TCP ports in the firewall, or choose another 'address IP'")));
+  };
+  self_.join_support->Probe(std::move(addresses), std::move(probed));
+}
+
+// etcd admits one member at a time, so an invitation lasts until its host has a vote.
+void Admin::Call(const StandbyStatusRequest& request, Done<StandbyStatusAnswer> done) {
+  const MetadataStatusAnswer status = StatusOfMetadata();
+  StandbyStatusAnswer answer;
+  answer.set_placing(metadata::NextPolicyStep(state().records()).has_value());
+  if (!status.etcd_is_own()) return done(std::move(answer));
+  const auto [candidates, preferred] = MetadataCandidates(leader_, status);
+  const auto learns = [](const auto& member) { return member.learner(); };
+  const bool is_joining =
+      status.etcd_size() != status.daemons_size() || std::ranges::any_of(status.etcd(), learns);
+  const bool is_reserved = candidates.contains(invited_host_) && clock_.Now() < invited_until_;
+  if (!is_joining && !is_reserved && candidates.contains(request.host())) {
+    // Any host will do once a preferred one has let its invitation lapse.
+    const bool will_do = preferred.contains(request.host()) || preferred.contains(invited_host_);
+    invited_host_ = will_do ? request.host() : *preferred.begin();
+    invited_until_ = clock_.Now() + kInvitationTime;
+  }
+  answer.set_growing(is_joining || !candidates.empty());
+  answer.set_invited(!is_joining && request.host() == invited_host_ &&
+                     candidates.contains(invited_host_));
+  done(std::move(answer));
+}
+
+}  // namespace storpool::api

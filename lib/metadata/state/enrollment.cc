@@ -1,0 +1,127 @@
+#include "lib/metadata/state/enrollment.h"
+
+#include <algorithm>
+#include <set>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
+#include "lib/base/limits.h"
+#include "lib/metadata/state/commands.h"
+#include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/hosts.h"
+#include "lib/metadata/state/restoring.h"
+#include "lib/metadata/state/versions.h"
+#include "lib/model/names.h"
+
+namespace storpool::metadata {
+namespace {
+
+constexpr size_t kEnrolledAddressBytesMax = 64;
+constexpr uint32_t kDiskIdsPerHost = 100;  // by convention, node 3 has disks 301, 302, ...
+
+// The first id of 1..`max` that is not taken, from `first` on and wrapping around; 0 if none.
+uint32_t FirstFreeId(const std::set<uint32_t>& taken, uint32_t first, uint32_t max) {
+  for (uint32_t i = 0; i < max; ++i) {
+    const uint32_t id = (first - 1 + i) % max + 1;
+    if (!taken.contains(id)) return id;
+  }
+  return 0;
+}
+
+absl::Status CheckNewcomer(const Records& r, const Host& host, const std::string& address) {
+  const std::string& name = host.name();
+  if (host.state() == Host::REMOVING) {
+    return Busy(absl::StrCat("host ", name, " is being removed; join when that has finished"));
+  }
+  const auto runs_there = [&name](const auto& entry) { return entry.second.host() == name; };
+  const bool has_daemons = std::ranges::any_of(r.nodes.all(), runs_there) ||
+                           std::ranges::any_of(r.clients.all(), runs_there);
+  if ((has_daemons || host.has_enrollment()) && host.enrollment().address() != address) {
+    return ObjectExists(
+        absl::StrCat("the cluster has another host named ", name,
+                     "; add 'hostname NAME', or remove the other one with 'storpoolctl host ", name,
+                     has_daemons ? " remove'" : " forget'"));
+  }
+  for (const auto& [key, other] : r.hosts.all()) {
+    if (other.name() == name || other.enrollment().address() != address) continue;
+    return ObjectExists(absl::StrCat(address, " belongs to host ", other.name(),
+                                     "; add 'address IP' or, if this is that host, 'hostname ",
+                                     other.name(), "'"));
+  }
+  return absl::OkStatus();
+}
+
+// Node ids are scarce, so hosts without disks get the ids above them.
+absl::StatusOr<uint32_t> ChooseHostId(const Records& r, uint32_t former, bool has_disks) {
+  const uint32_t max = has_disks ? kNodeIdMax : kClientIdMax;
+  if (former != 0 && former <= max) return former;
+  std::set<uint32_t> taken;
+  for (const auto& [id, node] : r.nodes.all()) taken.insert(node.id());
+  for (const auto& [id, client] : r.clients.all()) taken.insert(client.id());
+  for (const auto& [key, host] : r.hosts.all()) taken.insert(host.enrollment().id());
+  if (const uint32_t id = FirstFreeId(taken, has_disks ? 1 : kNodeIdMax + 1, max)) return id;
+  return InsufficientResources(absl::StrCat("all ", max, has_disks ? " node" : " client",
+                                            " ids are in use; remove a host first"));
+}
+
+absl::Status ChooseDiskIds(const Records& r, const HostEnrollRequest& request,
+                           Host::Enrollment& enrollment) {
+  std::set<uint32_t> own(enrollment.disks().begin(), enrollment.disks().end());
+  std::set<uint32_t> taken(request.disks().begin(), request.disks().end());
+  for (const auto& [key, record] : r.disks.all()) {
+    const Disk& disk = record.disk();
+    taken.insert(disk.id());
+    own.erase(disk.id());
+    if (disk.node() == enrollment.id() && disk.id() != 0) own.insert(disk.id());
+  }
+  for (const auto& [key, host] : r.hosts.all()) {
+    if (host.name() == request.name()) continue;
+    taken.insert(host.enrollment().disks().begin(), host.enrollment().disks().end());
+  }
+  enrollment.clear_disks();
+  for (uint32_t id : request.disks()) {
+    if (own.erase(id) == 0)
+      id = FirstFreeId(taken, enrollment.id() * kDiskIdsPerHost + 1, kDiskIdMax);
+    if (id == 0) return InsufficientResources("all disk ids are in use; forget unused disks first");
+    taken.insert(id);
+    enrollment.add_disks(id);
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::StatusOr<Host> PlanEnrollment(const Records& r, const HostEnrollRequest& request) {
+  SP_RETURN_IF_ERROR(CheckNotRestoring(r));
+  SP_RETURN_IF_ERROR(CheckHostName(request.name()));
+  if (!request.rack().empty() && !model::ValidateGroupName(request.rack()).ok()) {
+    return InvalidParam(absl::StrCat("\"", request.rack(),
+                                     "\" is not a valid rack name; use letters, digits, _ and -"));
+  }
+  if (request.address().empty() || request.address().size() > kEnrolledAddressBytesMax) {
+    return InvalidParam("a host needs an address, IP:PORT");
+  }
+  const Host* known = FindHost(r, request.name());
+  Host host = known == nullptr || known->state() == Host::REMOVED ? Host() : *known;
+  host.set_name(request.name());
+  SP_RETURN_IF_ERROR(CheckNewcomer(r, host, request.address()));
+  if (!request.rack().empty()) host.set_rack(request.rack());
+  Host::Enrollment& enrollment = *host.mutable_enrollment();
+  const absl::StatusOr<uint32_t> id = ChooseHostId(r, enrollment.id(), !request.disks().empty());
+  if (!id.ok()) return id.status();
+  enrollment.set_id(*id);
+  enrollment.set_address(request.address());
+  SP_RETURN_IF_ERROR(ChooseDiskIds(r, request, enrollment));
+  return host;
+}
+
+absl::Status Apply(Records& r, const HostEnrollRequest& c, Outcome& out) {
+  const absl::StatusOr<Host> host = PlanEnrollment(r, c);
+  if (!host.ok()) return host.status();
+  PutHost(r, *host, out);
+  BumpGeneration(r, out);
+  return absl::OkStatus();
+}
+
+}  // namespace storpool::metadata

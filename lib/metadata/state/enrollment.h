@@ -1,0 +1,15 @@
+// Chooses the ids of a host that joins.
+//
+// Invariants: no id is given to two hosts, even if they join at once, and a host that asks again
+// gets the same ids. Logs are replayed, so the result for a given input never changes.
+#pragma once
+
+#include "absl/status/statusor.h"
+#include "lib/metadata/state/records.h"
+
+namespace storpool::metadata {
+
+// The host's record as the request would leave it.
+absl::StatusOr<Host> PlanEnrollment(const Records& r, const HostEnrollRequest& request);
+
+}  // namespace storpool::metadata

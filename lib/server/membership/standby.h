@@ -1,0 +1,41 @@
+// A metadata daemon without a store, which waits until the cluster needs it. It then does what
+// `metadata add` and `metadata join` do.
+//
+// Invariant: the store appears whole or not at all, so a standby may be killed at any time.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "lib/base/types.h"
+#include "lib/env/log_sink.h"
+#include "lib/rpc/admin_client.h"
+#include "lib/server/config/cluster_file.h"
+
+namespace storpool::embed {
+
+// A host's etcd ports follow its metadata port at this distance.
+inline constexpr int kEtcdPortOffset = 8;
+
+// Tries the addresses that the host's daemons have learned, then the configured ones.
+std::unique_ptr<rpc::AdminClient> ConnectAsMember(const ClusterFile& cluster,
+                                                  const std::vector<std::string>& metadata,
+                                                  const std::string& state_folder);
+
+struct StandbyOptions {
+  std::string folder, listen, host;  // as in MetadataServerOptions
+  ClusterFile cluster;
+  std::vector<std::string> metadata;  // the configured addresses
+  std::string state_folder;           // where the host's other daemons keep the current ones
+  env::LogSink* log = nullptr;
+  // Waits that long; false if the standby is to end.
+  std::function<bool(Duration)> pause;
+};
+
+// True once the folder has a store; false if `pause` ended the wait.
+absl::StatusOr<bool> AwaitMetadataRole(const StandbyOptions& options);
+
+}  // namespace storpool::embed
