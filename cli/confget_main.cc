@@ -32,7 +32,7 @@ void Print(const std::string& key, const std::string& value, bool quote) {
 
 int main(int argc, char** argv) {
   bool quote = false;
-  std::string host = embed::HostName(), path(embed::kSettingsPath);
+  std::string host = embed::HostName(), path = embed::SettingsPath();
   for (int option; (option = getopt(argc, argv, "Ss:f:")) != -1;) {
     if (option == 'S') quote = true;
     if (option == 's') host = optarg;

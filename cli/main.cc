@@ -50,8 +50,8 @@ int main(int argc, char** argv) {
   signal(SIGXFSZ, SIG_IGN);      // a file that may not grow is an error of that file
   // gRPC would say in its own words what an error says in ours.
   if (std::getenv("GRPC_VERBOSITY") == nullptr) gpr_set_log_function([](gpr_log_func_args*) {});
-  absl::StatusOr<storpool::embed::FileSettings> files = storpool::embed::LoadSettings(
-      std::string(storpool::embed::kSettingsPath), storpool::embed::HostName());
+  absl::StatusOr<storpool::embed::FileSettings> files =
+      storpool::embed::LoadSettings(storpool::embed::SettingsPath(), storpool::embed::HostName());
   if (!files.ok()) {
     std::cerr << "Error: invalidParam: " << files.status().message() << "\n";
     return storpool::cli::kUsage;

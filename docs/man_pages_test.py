@@ -41,6 +41,7 @@ Each option can be set as KEY=VALUE, under the setting name shown above, here or
 .BR /etc/storpool.conf.d/*.conf .
 Lines below [HOST] apply only to that machine. The environment overrides the files; the command \
 line overrides both.
+The option \\-\\-config=FILE or the variable STORPOOL_CONFIG names another file.
 """
 END = """.SH SIGNALS
 SIGTERM and SIGINT stop the daemon cleanly.

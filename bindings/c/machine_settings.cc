@@ -36,8 +36,8 @@ absl::StatusOr<std::map<std::string, std::string>> MachineSettings(const std::st
   if (!config_file.empty() && !IsReadableFile(config_file)) {
     return absl::InvalidArgumentError("cannot read the configuration file " + config_file);
   }
-  auto files = embed::LoadSettings(
-      config_file.empty() ? std::string(embed::kSettingsPath) : config_file, embed::HostName());
+  auto files = embed::LoadSettings(config_file.empty() ? embed::SettingsPath() : config_file,
+                                   embed::HostName());
   if (!files.ok()) return files.status();
   embed::Settings& settings = files->values;
   if (config_file.empty() && environ != nullptr) embed::AddEnvironment(environ, settings);

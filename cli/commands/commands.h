@@ -16,6 +16,7 @@ std::vector<Command> TopCommands();
 std::vector<Command> BenchCommands();
 std::vector<Command> MaintenanceCommands();
 std::vector<Command> RecoverCommands();
+std::vector<Command> SetupCommands();
 std::vector<Command> MachineCommands();
 std::vector<Command> AccessCommands();
 std::vector<Command> AuditCommands();

@@ -133,12 +133,20 @@ int Perform(const Options& options, const std::vector<Command>& commands,
     return ReportUsage(absl::InvalidArgumentError("this command does not support --watch"), words,
                        options.form, world, where);
   }
+  if (options.dry_run && !parsed->command->may_dry_run) {
+    return ReportUsage(absl::InvalidArgumentError("this command does not support --dry-run"), words,
+                       options.form, world, where);
+  }
   const absl::StatusOr<Output> output = options.watch ? Watch(run, session) : run();
   if (!output.ok()) return ReportFailure(output.status(), words, options.form, world, where);
   if (options.watch) return output->all_well ? kOk : kNotWell;
   world.out << Rendered(*output, options.form, world.columns());
   const bool only_rows = options.form == Form::kCsv || options.form == Form::kRaw;
   if (only_rows && !output->missing.empty()) world.err << where << NotCounted(*output);
+  if (output->then) {
+    world.out.flush();
+    return output->then();
+  }
   return output->exit_code.value_or(output->code_tells && !output->all_well ? kNotWell : kOk);
 }
 

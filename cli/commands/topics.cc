@@ -65,11 +65,14 @@ std::vector<Topic> DataTopics() {
 
 std::vector<Topic> ClusterTopics() {
   return {
+      {{"install", "setup", "bootstrap"},
+       "Run cluster create on the first host, and the command that it prints on each other one.",
+       {"cluster create", "cluster join TOKEN", "cluster token", "cluster run"}},
       {{"high availability", "ha", "quorum", "failover"},
        "Run metadata on three machines to survive the loss of one. Without a quorum, I/O "
        "continues, but nothing can be changed and chains cannot fail over.",
-       {"metadata status", "metadata share FOLDER", "metadata add", "metadata join TICKET",
-        "metadata remove DAEMON"}},
+       {"metadata status", "cluster join TOKEN", "metadata share FOLDER", "metadata add",
+        "metadata join TICKET", "metadata remove DAEMON"}},
       {{"disaster recovery", "recovery"},
        "Run explain first: it names the recovery command that applies. The procedures are in "
        "docs/operations/disaster-recovery.md.",

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 
@@ -24,6 +25,8 @@ struct Output {
   std::string progress = {};
   bool code_tells = false;  // without --watch, too, the exit code says whether all is well
   std::optional<int> exit_code = std::nullopt;  // of a command that has its own
+  // Of a command that stays in the foreground: runs once this is printed; returns the exit code.
+  std::function<int()> then = nullptr;
 };
 
 // A line that says so; empty if nothing is missing. JSON has it beside the data and people read it

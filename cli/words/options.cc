@@ -67,6 +67,8 @@ class Reader {
       options_.man = true;
     } else if (name == "--watch") {
       options_.watch = true;
+    } else if (name == "--dry-run") {
+      options_.dry_run = true;
     } else if (name == "--complete") {
       options_.complete = true;
       only_words_ = true;  // the words are being written, whatever they look like
@@ -147,6 +149,7 @@ std::vector<std::string> ArgumentsOf(const Options& options) {
   if (options.form == Form::kRaw) arguments.emplace_back("-r");
   if (options.batch) arguments.emplace_back("-B");
   if (options.watch) arguments.emplace_back("--watch");
+  if (options.dry_run) arguments.emplace_back("--dry-run");
   return arguments;
 }
 
@@ -171,6 +174,7 @@ const std::vector<OptionText>& OptionTexts() {
       {"-M", "Multi-cluster mode: accepted; there is one cluster."},
       {"--watch",
        "Refreshes a status until its work is finished: resync, relocation, deletion, fill."},
+      {"--dry-run", "For cluster create and cluster join: checks the host and prints the plan."},
       {"-h", "As --help."},
       {"--help", "Help for the given command or topic."},
       {"--version", "Prints the release."},

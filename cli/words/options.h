@@ -17,6 +17,7 @@ struct Options {
   Form form = Form::kPeople;
   bool batch = false;
   bool watch = false;
+  bool dry_run = false;
   bool help = false;
   bool version = false;
   bool man = false;                // the man page, for whoever packages this

@@ -3,9 +3,11 @@
 
 #include "absl/flags/flag.h"
 #include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
 #include "lib/embed/metadata_server.h"
 #include "lib/env/address/rights.h"
 #include "lib/env/posix/file_log.h"
+#include "lib/server/membership/standby.h"
 #include "lib/server/process/program.h"
 
 ABSL_FLAG(std::string, folder, "", "metadata directory, created by 'storpoolctl metadata init'");
@@ -33,6 +35,12 @@ ABSL_FLAG(std::string, floating_address, "",
 ABSL_FLAG(std::string, metrics, "",
           "HOST:PORT of the dashboard and of /metrics for Prometheus (both need a token); "
           "https://HOST:PORT uses TLS with the cluster's CA; default: disabled");
+ABSL_FLAG(std::string, standby, "",
+          "cluster file of a host set up by 'storpoolctl cluster join': if --folder has no "
+          "metadata, wait until the cluster needs this daemon, then join");
+ABSL_FLAG(std::string, metadata, "", "for --standby: the other daemons, HOST:PORT[,HOST:PORT...]");
+ABSL_FLAG(std::string, state_folder, "",
+          "for --standby: where this host's node keeps the addresses that it has learned");
 ABSL_FLAG(std::string, log_level, "info", "debug, info, warning or error");
 
 namespace {
@@ -45,6 +53,20 @@ constexpr char kProgram[] = "storpool_metadata";
 constexpr char kUsage[] =
     "Manages cluster membership, volumes and data placement.\n"
     "  storpool_metadata --folder=FOLDER [--listen=HOST:PORT] [--http=HOST:PORT]";
+
+// False: the daemon was stopped while it stood by.
+absl::StatusOr<bool> AwaitRole(const storpool::embed::MetadataServerOptions& options) {
+  namespace embed = storpool::embed;
+  if (absl::GetFlag(FLAGS_standby).empty()) return true;
+  const auto cluster = embed::LoadClusterFile(absl::GetFlag(FLAGS_standby));
+  if (!cluster.ok()) return cluster.status();
+  SP_RETURN_IF_ERROR(
+      embed::CheckGiven(absl::GetFlag(FLAGS_metadata), kProgram, "--metadata=HOST:PORT"));
+  return embed::AwaitMetadataRole({options.folder, options.listen, options.host, *cluster,
+                                   embed::SplitAddresses(absl::GetFlag(FLAGS_metadata)),
+                                   absl::GetFlag(FLAGS_state_folder), options.log,
+                                   embed::Ending::Pause});
+}
 
 }  // namespace
 
@@ -78,6 +100,9 @@ int main(int argc, char** argv) {
       .host = absl::GetFlag(FLAGS_host),
       .on_stop = storpool::embed::Ending::Stop,
   };
+  const absl::StatusOr<bool> has_role = AwaitRole(options);
+  if (!has_role.ok()) return StartFailed(kProgram, has_role.status());
+  if (!*has_role) return 0;
   const bool http_by_default = options.http.empty();
   if (http_by_default) options.http = kHttpAddress;
   if (options.http == "none") options.http.clear();

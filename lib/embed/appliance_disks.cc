@@ -36,30 +36,10 @@ absl::Status Occupied(const std::string& path, const std::string& how) {
       "disk ", path, " ", how, "; choose another disk, or erase this one if its data can go"));
 }
 
-// The identity of the store on a device; none if it has no store but is large enough for one.
-absl::StatusOr<std::optional<chunkstore::StoreIdentity>> ReadIdentity(const std::string& path) {
-  using Answer = absl::StatusOr<chunkstore::StoreIdentity>;
-  Answer answer = absl::DeadlineExceededError("it does not answer; check the system log");
-  bool answered = false;
-  env::PosixReactor reactor;
-  const auto device = env::nvme::OpenAnyDevice(reactor, path);
-  if (!device.ok()) return device.status();
-  const auto usable = chunkstore::UsableSize((*device)->info().size_bytes);
-  if (!usable.ok()) return AboutDisk(path, usable.status());
-  chunkstore::ChunkStore::Identify(**device, reactor, reactor.pool(), [&](Answer found) {
-    answer = std::move(found);
-    answered = true;
-  });
-  reactor.RunUntil([&answered] { return answered; }, kDiskTimeout);
-  if (answer.ok()) return *answer;
-  if (absl::IsNotFound(answer.status())) return std::nullopt;
-  return AboutDisk(path, answer.status());
-}
-
 absl::StatusOr<AssignedDisk> Inspect(const std::string& path, const ClusterUuid& cluster) {
   const auto place = env::ParseDiskPlace(path);
   if (!place.ok()) return place.status();
-  const auto identity = ReadIdentity(path);
+  const auto identity = ReadDiskIdentity(path);
   if (!identity.ok()) return identity.status();
   if (const auto& store = *identity) {
     if (store->cluster == cluster) return AssignedDisk{path, store->disk, false};
@@ -109,6 +89,25 @@ absl::Status NumberBlankDisks(const KnownIds& known, std::vector<AssignedDisk>& 
 }
 
 }  // namespace
+
+absl::StatusOr<std::optional<chunkstore::StoreIdentity>> ReadDiskIdentity(const std::string& path) {
+  using Answer = absl::StatusOr<chunkstore::StoreIdentity>;
+  Answer answer = absl::DeadlineExceededError("it does not answer; check the system log");
+  bool answered = false;
+  env::PosixReactor reactor;
+  const auto device = env::nvme::OpenAnyDevice(reactor, path);
+  if (!device.ok()) return device.status();
+  const auto usable = chunkstore::UsableSize((*device)->info().size_bytes);
+  if (!usable.ok()) return AboutDisk(path, usable.status());
+  chunkstore::ChunkStore::Identify(**device, reactor, reactor.pool(), [&](Answer found) {
+    answer = std::move(found);
+    answered = true;
+  });
+  reactor.RunUntil([&answered] { return answered; }, kDiskTimeout);
+  if (answer.ok()) return *answer;
+  if (absl::IsNotFound(answer.status())) return std::nullopt;
+  return AboutDisk(path, answer.status());
+}
 
 absl::Status CreateDiskFiles(const std::vector<ApplianceDisk>& disks,
                              std::vector<std::string>& created) {

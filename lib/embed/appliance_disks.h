@@ -4,12 +4,14 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "lib/base/types.h"
+#include "lib/chunkstore/chunk_store.h"
 #include "lib/embed/cluster_file.h"
 #include "lib/env/log_sink.h"
 
@@ -30,6 +32,9 @@ struct AssignedDisk {
   DiskId id;  // also the id of its node
   bool is_blank = false;
 };
+
+// The identity of the store on a device; none if it has no store but is large enough for one.
+absl::StatusOr<std::optional<chunkstore::StoreIdentity>> ReadDiskIdentity(const std::string& path);
 
 // Creates the missing files and appends their paths to `created`, also if it fails.
 absl::Status CreateDiskFiles(const std::vector<ApplianceDisk>& disks,

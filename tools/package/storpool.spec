@@ -12,6 +12,7 @@ Release: 1
 Summary: Distributed, shared-nothing block storage
 License: Apache-2.0
 Requires(post): systemd
+Recommends: etcd
 
 %description
 Pools the drives of ordinary servers into replicated volumes. This package has

@@ -21,7 +21,11 @@ namespace {
 constexpr int kCannotRun = 127;
 
 // In the child, between fork and exec: only what is safe there in a process that has threads.
-[[noreturn]] void Become(char* const* words, pid_t parent, int output) {
+[[noreturn]] void Become(char* const* words, char* const* environment,
+                         const ChildProcess::Options& options, pid_t parent) {
+  prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0);  // what the parent may do is its own
+  // Early, because a change of user clears the death signal.
+  if (options.prepare && !options.prepare()) _exit(kCannotRun);
   // An exec that gains capabilities, as root's does after dropping some, clears the death signal.
   prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0);
   prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -31,14 +35,20 @@ constexpr int kCannotRun = 127;
   sigemptyset(&none);
   sigprocmask(SIG_SETMASK, &none, nullptr);
   signal(SIGPIPE, SIG_DFL);
-  prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0);  // what the parent may do is its own
   // What some library has left open would keep ports and files from the next life of the parent.
   close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC);
-  dup2(output, STDOUT_FILENO);
-  dup2(output, STDERR_FILENO);
-  char* const environment[] = {nullptr};
+  dup2(options.output, STDOUT_FILENO);
+  dup2(options.output, STDERR_FILENO);
   execve(words[0], words, environment);
   _exit(kCannotRun);
+}
+
+std::vector<char*> ExecList(const std::vector<std::string>& words) {
+  std::vector<char*> arguments;
+  arguments.reserve(words.size() + 1);
+  for (const std::string& word : words) arguments.push_back(const_cast<char*>(word.c_str()));
+  arguments.push_back(nullptr);
+  return arguments;
 }
 
 std::string Describe(int status) {
@@ -59,16 +69,18 @@ absl::StatusOr<std::string> FindProgram(const std::string& name) {
 
 absl::StatusOr<std::unique_ptr<ChildProcess>> ChildProcess::Start(
     const std::vector<std::string>& words, int output) {
+  return Start(words, {{}, nullptr, kPatience, output});
+}
+
+absl::StatusOr<std::unique_ptr<ChildProcess>> ChildProcess::Start(
+    const std::vector<std::string>& words, const Options& options) {
   SP_CHECK(!words.empty());
-  std::vector<char*> arguments;
-  arguments.reserve(words.size() + 1);
-  for (const std::string& word : words) arguments.push_back(const_cast<char*>(word.c_str()));
-  arguments.push_back(nullptr);
+  const std::vector<char*> arguments = ExecList(words), environment = ExecList(options.environment);
   const pid_t parent = getpid();
   const pid_t pid = fork();
   if (pid < 0) return absl::ErrnoToStatus(errno, absl::StrCat("cannot start ", words[0]));
-  if (pid == 0) Become(arguments.data(), parent, output);
-  return std::unique_ptr<ChildProcess>(new ChildProcess(pid));
+  if (pid == 0) Become(arguments.data(), environment.data(), options, parent);
+  return std::unique_ptr<ChildProcess>(new ChildProcess(pid, options.patience));
 }
 
 ChildProcess::~ChildProcess() {
@@ -76,7 +88,7 @@ ChildProcess::~ChildProcess() {
   if (!Running()) return;
   kill(pid_, SIGTERM);
   constexpr int kLookEveryMs = 10;
-  for (int64_t waited_ms = 0; waited_ms < kPatience.millis(); waited_ms += kLookEveryMs) {
+  for (int64_t waited_ms = 0; waited_ms < patience_.millis(); waited_ms += kLookEveryMs) {
     if (!Running()) return;
     std::this_thread::sleep_for(milliseconds(kLookEveryMs));
   }

@@ -2,12 +2,13 @@
 //
 // Always holds: it does not outlive the thread that started it, however that ends: the kernel kills
 // it. What it prints goes where this process prints, and nothing of its environment is passed on:
-// the command line says all. One thread.
+// the arguments of Start say all. One thread.
 #pragma once
 
 #include <sys/types.h>
 #include <unistd.h>
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -32,16 +33,27 @@ class ChildProcess {
   ~ChildProcess();
   static constexpr Duration kPatience = Duration::Seconds(5);
 
+  struct Options {
+    std::vector<std::string> environment;  // NAME=VALUE
+    // Runs in the child before exec, so it may only make system calls. False: the child exits.
+    std::function<bool()> prepare;
+    Duration patience = kPatience;
+    int output = STDERR_FILENO;
+  };
+  static absl::StatusOr<std::unique_ptr<ChildProcess>> Start(const std::vector<std::string>& words,
+                                                             const Options& options);
+
   bool Running();
   // In words, once it does not run.
   const std::string& how_it_ended() const { return how_it_ended_; }
   // Whether SIGKILL or SIGTERM ended it, rather than a failure of its own.
   bool was_killed() const { return was_killed_; }
-  bool succeeded() const { return succeeded_; }
+  bool succeeded() const { return succeeded_; }  // it exited with 0
 
  private:
-  explicit ChildProcess(pid_t pid) : pid_(pid) {}
+  ChildProcess(pid_t pid, Duration patience) : pid_(pid), patience_(patience) {}
   pid_t pid_;  // 0: it has ended
+  const Duration patience_;
   std::string how_it_ended_;
   bool was_killed_ = false;
   bool succeeded_ = false;

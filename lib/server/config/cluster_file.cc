@@ -128,15 +128,20 @@ absl::StatusOr<ClusterFile> LoadClusterFile(const std::string& path) {
   return ParseClusterFile(text, path);
 }
 
-absl::StatusOr<ClusterFile> CreateClusterFile(const std::string& path, const std::string& name,
-                                              env::Entropy& entropy, Doors doors) {
-  if (absl::Status status = model::ValidateClusterName(name); !status.ok()) return status;
+ClusterFile DrawClusterFile(const std::string& name, env::Entropy& entropy, Doors doors) {
   ClusterFile file{.name = name, .secret = std::string(kSecretBytes, '\0')};
   entropy.Fill(file.uuid);
   const uint8_t version = doors == Doors::kLocked ? kUuidOfLocked : kUuidRandom;
   file.uuid[6] = static_cast<uint8_t>((file.uuid[6] & 0x0f) | version);
   file.uuid[8] = static_cast<uint8_t>((file.uuid[8] & 0x3f) | 0x80);
   entropy.Fill({reinterpret_cast<uint8_t*>(file.secret.data()), file.secret.size()});
+  return file;
+}
+
+absl::StatusOr<ClusterFile> CreateClusterFile(const std::string& path, const std::string& name,
+                                              env::Entropy& entropy, Doors doors) {
+  if (absl::Status status = model::ValidateClusterName(name); !status.ok()) return status;
+  ClusterFile file = DrawClusterFile(name, entropy, doors);
   const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   if (fd < 0 && errno == EEXIST) {
     return absl::AlreadyExistsError(absl::StrCat("there is a cluster file ", path, " already"));

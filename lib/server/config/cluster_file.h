@@ -39,6 +39,8 @@ absl::StatusOr<ClusterFile> ParseClusterFile(std::string_view text, const std::s
 
 // kNotFound, kPermissionDenied with the way out; refuses a file that others may read.
 absl::StatusOr<ClusterFile> LoadClusterFile(const std::string& path);
+// A new uuid and secret, not yet stored.
+ClusterFile DrawClusterFile(const std::string& name, env::Entropy& entropy, Doors doors);
 // A new cluster of that name, with a uuid and a secret of its own. kAlreadyExists if there is such
 // a file. Durable when it returns.
 absl::StatusOr<ClusterFile> CreateClusterFile(const std::string& path, const std::string& name,

@@ -67,7 +67,7 @@ std::map<std::string, absl::CommandLineFlag*> FlagsOfDaemon() {
 }
 
 absl::Status SetFlags(std::string_view program) {
-  absl::StatusOr<FileSettings> files = LoadSettings(std::string(kSettingsPath), HostName());
+  absl::StatusOr<FileSettings> files = LoadSettings(SettingsPath(), HostName());
   if (!files.ok()) return files.status();
   const std::map<std::string, absl::CommandLineFlag*> flags = FlagsOfDaemon();
   std::vector<std::string> names;

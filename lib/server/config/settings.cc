@@ -3,6 +3,7 @@
 #include <dirent.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <fstream>
 #include <memory>
 
@@ -25,6 +26,11 @@ std::vector<std::string> ConfFilesOf(const std::string& folder) {
 
 }  // namespace
 
+std::string SettingsPath() {
+  const char* const path = secure_getenv(kSettingsVariable);
+  return path != nullptr && *path != '\0' ? path : std::string(kSettingsPath);
+}
+
 std::vector<std::string> SharedSettings() {
   return {"SP_OURID",
           "STORPOOL_METADATA",
@@ -38,6 +44,11 @@ std::vector<std::string> SharedSettings() {
 }
 
 absl::StatusOr<FileSettings> LoadSettings(const std::string& path, std::string_view host) {
+  // Otherwise a mistyped name would lead to the cluster at the default address.
+  if (path != kSettingsPath && path == SettingsPath() && !std::ifstream(path)) {
+    return absl::InvalidArgumentError("cannot read " + path + "; correct or unset " +
+                                      kSettingsVariable);
+  }
   std::vector<std::string> paths = ConfFilesOf(path + ".d");
   paths.insert(paths.begin(), path);
   FileSettings settings;

@@ -14,6 +14,9 @@
 namespace storpool::embed {
 
 inline constexpr std::string_view kSettingsPath = "/etc/storpool.conf";
+// The environment variable that names another file in its place.
+inline constexpr char kSettingsVariable[] = "STORPOOL_CONFIG";
+std::string SettingsPath();
 
 // The names that all programs share; of the others ours are those of the daemons' flags
 // (flag_settings.h).

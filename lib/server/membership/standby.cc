@@ -55,7 +55,7 @@ absl::StatusOr<Duration> Offer(const StandbyOptions& options, const OwnMember& m
   SP_RETURN_IF_ERROR(env::CheckCanListen(member.peer_address));
   const auto admin = ConnectAsMember(options.cluster, options.metadata, options.state_folder);
   StandbyStatusRequest request;
-  request.set_host(options.host);
+  request.set_host(options.host.empty() ? env::NameHere() : options.host);
   const auto answer = admin->Ask(request, kStandbyCallMs);
   if (!answer.ok()) return answer.status();
   if (!answer->invited()) return answer->growing() ? kPollWhileGrowing : kPollWhileIdle;

@@ -118,6 +118,13 @@ int Ending::Wait() {
   return failed_ ? 1 : 0;
 }
 
+bool Ending::Pause(Duration time) {
+  TellSystemd();
+  const sigset_t signals = EndingSignals();
+  const timespec limit = {time.nanos() / 1'000'000'000, time.nanos() % 1'000'000'000};
+  return sigtimedwait(&signals, nullptr, &limit) < 0;
+}
+
 void Ending::Fail(std::string_view reason) {
   std::fprintf(stderr, "%.*s\n", static_cast<int>(reason.size()), reason.data());
   failed_ = true;
@@ -137,7 +144,7 @@ void ParseFlags(std::string_view program, std::string_view usage, int argc, char
     const std::string text = absl::StrCat(
         std::string(usage), "\n\n", HelpOfFlags(program), "  --help\n", "  --version\n\n",
         "Settings are read from the environment and from ", std::string(kSettingsPath),
-        ".\n"
+        ",\nor the file that --config=FILE or STORPOOL_CONFIG names.\n"
         "The environment overrides the file; the command line overrides both.\n");
     std::fputs(text.c_str(), stdout);
     std::exit(0);
@@ -151,6 +158,12 @@ void ParseFlags(std::string_view program, std::string_view usage, int argc, char
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   env::RaiseDescriptorLimit();
   absl::SetProgramUsageMessage(std::string(usage));
+  // --config decides where the other flags get their defaults, so it cannot be one of them.
+  const auto takes_config = [](std::string_view word) {
+    constexpr std::string_view kFlag = "--config=";
+    return word.starts_with(kFlag) && setenv(kSettingsVariable, word.data() + kFlag.size(), 1) == 0;
+  };
+  argc = static_cast<int>(std::remove_if(argv + 1, argv + argc, takes_config) - argv);
   if (const absl::Status set = SetFlags(program); !set.ok()) std::exit(StartFailed(program, set));
   const std::vector<char*> left = absl::ParseCommandLine(argc, argv);
   if (left.size() < 2) return;

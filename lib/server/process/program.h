@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "lib/base/types.h"
 #include "lib/env/log_sink.h"
 
 namespace storpool::embed {
@@ -20,6 +21,8 @@ class Ending {
   // The daemon serves: tells systemd so, and waits for one of the signals or for Fail. Returns the
   // exit code of the process: 0 or 1.
   int Wait();
+  // Before Wait, for a daemon that is ready but idle: waits that long. False if it is to end.
+  static bool Pause(Duration time);
   // Any thread: the daemon cannot go on. The reason goes to standard error.
   void Fail(std::string_view reason);
   // Any thread: ends the daemon as SIGTERM does. The reason goes to standard error.

@@ -1,0 +1,287 @@
+// cluster create, join, token, run, leave: from bare hosts to a cluster.
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
+#include "cli/commands/commands.h"
+#include "cli/commands/execute.h"
+#include "lib/base/check.h"
+#include "lib/embed/host/leave.h"
+#include "lib/embed/host/setup.h"
+#include "lib/embed/host/supervisor.h"
+
+namespace storpool::cli {
+namespace {
+
+// Gives the errors of a command that works on this host their names in StorPool's terms.
+template <auto kRun>
+absl::StatusOr<Output> OnThisHost(Session& session, const Arguments& arguments) {
+  const auto layout = embed::HostLayout::Of(arguments.Text("directory"));
+  absl::StatusOr<Output> output = layout.ok() ? kRun(session, arguments, *layout) : layout.status();
+  switch (output.status().code()) {
+    case absl::StatusCode::kFailedPrecondition:
+    case absl::StatusCode::kNotFound:
+    case absl::StatusCode::kPermissionDenied:
+      return absl::InvalidArgumentError(output.status().message());
+    case absl::StatusCode::kDeadlineExceeded:
+      return absl::UnavailableError(output.status().message());
+    default:
+      return output;
+  }
+}
+
+std::shared_ptr<embed::Supervisor> MakeSupervisor(World& world, const Arguments& arguments,
+                                                  const embed::HostLayout& layout,
+                                                  bool logs_to_files) {
+  const auto report = [&world](const std::string& line) { world.err << line << std::endl; };
+  return std::make_shared<embed::Supervisor>(
+      layout, embed::Supervisor::Options{logs_to_files, !arguments.Has("noRestart"), report});
+}
+
+void AddJoinCommand(const JoinTokenCreateAnswer& answer, Output& output) {
+  output.data["token"] = answer.token();
+  output.data["tokenExpires"] = answer.expires_seconds();
+  absl::StrAppend(
+      &output.text, "To add a host, run this on it before ",
+      absl::FormatTime("%Y-%m-%d %H:%M UTC", absl::FromUnixSeconds(answer.expires_seconds()),
+                       absl::UTCTimeZone()),
+      ":\n  storpoolctl cluster join ", answer.token(),
+      " disks DISK...\nThe token gives full access to the cluster: keep it secret.\n");
+}
+
+absl::Status DescribeNewHost(const embed::HostLayout& layout, const embed::HostConfig& config,
+                             bool with_token, Output& output) {
+  const auto admin = embed::ConnectAsHost(layout, config);
+  const auto templates = admin->Ask(TemplateListRequest());
+  if (!templates.ok()) return templates.status();
+  const auto metadata = admin->Ask(MetadataStatusRequest());
+  if (!metadata.ok()) return metadata.status();
+  const int daemons = metadata->daemons_size();
+  output.data["metadataHosts"] = daemons;
+  output.text =
+      absl::StrCat("Host ", config.name, " is in cluster ", config.cluster.name,
+                   ".\nMetadata runs on ", daemons, daemons == 1 ? " host" : " hosts",
+                   daemons < 3 ? "; high availability needs three hosts with disks.\n" : ".\n");
+  if (!layout.user) {
+    absl::StrAppend(&output.text, "To administer it:\n  export STORPOOL_CONFIG='", layout.settings,
+                    "'\n");
+  }
+  for (const TemplateInfo& info : templates->templates()) {
+    if (info.template_().name() != "default") continue;
+    const uint32_t copies = info.template_().replication();
+    output.data["replication"] = copies;
+    absl::StrAppend(&output.text, "To use a volume with ", copies,
+                    copies == 1 ? " copy" : " copies",
+                    " on this host:\n  storpoolctl volume NAME create size SIZE\n",
+                    "  storpoolctl attach volume NAME client ", config.id, "\n");
+  }
+  if (!with_token) return absl::OkStatus();
+  const auto token = admin->Ask(JoinTokenCreateRequest());
+  if (token.ok()) AddJoinCommand(*token, output);
+  return token.status();
+}
+
+absl::StatusOr<Output> CreateOrJoin(Session& session, const Arguments& arguments,
+                                    const embed::HostLayout& layout) {
+  embed::HostSetupOptions options;
+  if (arguments.Has("TOKEN")) options.token = arguments.Text("TOKEN");
+  if (options.token == "-") std::getline(session.world.in, options.token.emplace());
+  options.cluster_name = arguments.Text("name");
+  options.name = arguments.Text("hostname");
+  options.rack = arguments.Text("rack");
+  options.address = arguments.Text("address");
+  options.port = static_cast<int>(arguments.Number("port"));
+  for (const Arguments::Value& disk : arguments.All("disks")) {
+    options.disks.push_back({disk.text, arguments.Number("size")});
+  }
+  options.erase = arguments.Has("erase");
+  options.dry_run = session.options.dry_run;
+  Output output = LocalOutput({{"dryRun", options.dry_run}},
+                              "All checks passed, and nothing was changed. The plan:\n");
+  options.on_step = [&](const std::string& step) {
+    output.data["steps"].push_back(step);
+    const std::string line = absl::StrCat(output.data["steps"].size(), ". ", step, "\n");
+    output.text += line;
+    if (!options.dry_run) session.world.err << line << std::flush;
+  };
+  const auto supervisor = MakeSupervisor(session.world, arguments, layout, /*logs_to_files=*/true);
+  const auto systemd = embed::UsesSystemd(layout) ? embed::MakeSystemdDaemons() : nullptr;
+  if (systemd && arguments.Has("noRestart")) {
+    return UsageError("noRestart is for hosts without systemd");
+  }
+  const auto config = embed::SetUpHost(layout, options, systemd ? *systemd : *supervisor);
+  if (!config.ok()) return config.status();
+  output.data.update({{"cluster", config->cluster.name},
+                      {"host", config->name},
+                      {"id", config->id},
+                      {"disks", config->disks},
+                      {"config", layout.own_settings},
+                      {"foreground", supervisor->has_daemons()}});
+  if (options.dry_run) return output;
+  SP_RETURN_IF_ERROR(DescribeNewHost(layout, *config, !options.token, output));
+  if (!supervisor->has_daemons()) return output;
+  absl::StrAppend(&output.text, "This command now runs the daemons, with logs in ", layout.state,
+                  ". Ctrl-C stops them. To start them again:\n  ", layout.Command("run"), "\n");
+  output.then = [supervisor] { return supervisor->Run() ? kOk : kFailed; };
+  return output;
+}
+
+absl::StatusOr<Output> IssueJoinToken(Session& session, const Arguments& arguments) {
+  JoinTokenCreateRequest request;
+  request.set_lifetime_seconds(arguments.Number("valid"));
+  if (arguments.Has("valid") && request.lifetime_seconds() == 0) {
+    return UsageError("a token must be valid for at least a second");
+  }
+  const absl::StatusOr<JoinTokenCreateAnswer> answer = session.admin.Call(request);
+  if (!answer.ok()) return answer.status();
+  Output output;
+  AddJoinCommand(*answer, output);
+  return output;
+}
+
+absl::StatusOr<Output> RunHost(Session& session, const Arguments& arguments,
+                               const embed::HostLayout& layout) {
+  const absl::StatusOr<embed::HostConfig> config = embed::LoadHostConfig(layout);
+  if (!config.ok()) return config.status();
+  if (embed::UsesSystemd(layout)) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "systemd runs this host's daemons; use 'systemctl start ",
+        config->disks.empty() ? "" : "storpool_metadata storpool_node ", "storpool_client'"));
+  }
+  const auto supervisor = MakeSupervisor(session.world, arguments, layout, /*logs_to_files=*/false);
+  SP_RETURN_IF_ERROR(supervisor->Start(*config));
+  if (!supervisor->has_daemons()) {
+    return absl::AlreadyExistsError("another command already runs this host's daemons");
+  }
+  Output output = LocalOutput(
+      {{"cluster", config->cluster.name}, {"host", config->name}},
+      absl::StrCat("Running the daemons of host ", config->name, ". Ctrl-C stops them.\n"));
+  output.then = [supervisor] { return supervisor->Run() ? kOk : kFailed; };
+  return output;
+}
+
+absl::StatusOr<Output> LeaveHost(Session&, const Arguments& arguments,
+                                 const embed::HostLayout& layout) {
+  const absl::StatusOr<std::string> archive = embed::LeaveCluster(layout, arguments.Has("force"));
+  if (!archive.ok()) return archive.status();
+  return LocalOutput({{"ok", true}, {"archive", *archive}},
+                     archive->empty()
+                         ? "OK\nthis host is in no cluster\n"
+                         : absl::StrCat("OK\nthe disks are unchanged; the configuration, with the "
+                                        "cluster's secret, is now in ",
+                                        *archive, "\n"));
+}
+
+Parameter HostDirectoryParameter() {
+  return {.word = "directory",
+          .value = "DIR",
+          .kind = Kind::kPath,
+          .help =
+              "Keeps the host's files there instead of in /etc and /var/lib/storpool. Needs "
+              "neither root nor systemd."};
+}
+
+Parameter NoRestartParameter() {
+  return {.word = "noRestart",
+          .kind = Kind::kFlag,
+          .help = "In the foreground: leaves a failed daemon stopped, for failure drills."};
+}
+
+std::vector<Parameter> SetupParameters(bool creates) {
+  std::vector<Parameter> parameters = {
+      {.word = "disks",
+       .value = "PATH",
+       .kind = Kind::kPath,
+       .help = "The drives or files to format and use.",
+       .required = creates,
+       .repeated = true},
+      {.word = "rack",
+       .value = "RACK",
+       .help = "The host's failure domain; default: the host alone."},
+      {.word = "address",
+       .value = "IP",
+       .help =
+           creates
+               ? "The host's address in the storage network; default: that of its default route."
+               : "The host's address in the storage network; default: the one that reaches the "
+                 "cluster."},
+      {.word = "hostname",
+       .value = "HOSTNAME",
+       .help = "The host's name in the cluster; default: the system's."},
+      {.word = "erase", .kind = Kind::kFlag, .help = "Formats disks even if they hold data."},
+      {.word = "size",
+       .value = "SIZE",
+       .kind = Kind::kSize,
+       .help = "Creates the disks that do not exist as files of this size."},
+      {.word = "port",
+       .value = "PORT",
+       .kind = Kind::kNumber,
+       .help = "The first of the eleven ports that the host may use; default: 7480.",
+       .min = 1,
+       .max = embed::kHostPortMax},
+      HostDirectoryParameter(),
+      NoRestartParameter(),
+  };
+  if (creates) {
+    parameters.insert(parameters.begin() + 1, {.word = "name",
+                                               .value = "LOCATION.CLUSTER",
+                                               .help = "The cluster's name; default: local.one."});
+  }
+  return parameters;
+}
+
+}  // namespace
+
+std::vector<Command> SetupCommands() {
+  return {
+      {.pattern = "cluster create",
+       .summary = "Set up a new cluster with this host as its first",
+       .parameters = SetupParameters(/*creates=*/true),
+       .may_dry_run = true,
+       .details = "Checks the host, formats the disks, starts the daemons, creates a default "
+                  "template, and prints the "
+                  "command for the other hosts. Without systemd it then stays in the foreground. "
+                  "--dry-run shows the plan. If it is interrupted, repeat it.",
+       .example = "cluster create disks /dev/sdb /dev/sdc",
+       .run = OnThisHost<CreateOrJoin>},
+      {.pattern = "cluster join TOKEN",
+       .summary = "Set up this host as a member of a cluster",
+       .values = {{.word = "TOKEN",
+                   .value = "TOKEN",
+                   .help =
+                       "From cluster create or cluster token; - reads it from standard input."}},
+       .parameters = SetupParameters(/*creates=*/false),
+       .may_dry_run = true,
+       .details = "Works like cluster create. Copies spread to the new disks, and metadata runs on "
+                  "three hosts "
+                  "once three have disks. A host without disks only uses volumes.",
+       .run = OnThisHost<CreateOrJoin>},
+      {.pattern = "cluster token",
+       .summary = "Print the command with which other hosts join",
+       .parameters = {{.word = "valid",
+                       .value = "TIME",
+                       .kind = Kind::kDuration,
+                       .help = "For how long; default: 1h, at most 7d."}},
+       .details = "Any number of hosts can use the token until it expires. It cannot be revoked.",
+       .run = IssueJoinToken},
+      {.pattern = "cluster run",
+       .summary = "Run this host's daemons in the foreground, where there is no systemd",
+       .parameters = {HostDirectoryParameter(), NoRestartParameter()},
+       .details = "The daemons log to standard error, and are restarted if they fail. SIGINT or "
+                  "SIGTERM stops them.",
+       .run = OnThisHost<RunHost>},
+      {.pattern = "cluster leave",
+       .summary = "Disable the daemons of a removed host and move its configuration aside",
+       .parameters = {{.word = "force",
+                       .kind = Kind::kFlag,
+                       .help =
+                           "Leaves even if the cluster still uses the host, or does not answer."},
+                      HostDirectoryParameter()},
+       .run = OnThisHost<LeaveHost>},
+  };
+}
+
+}  // namespace storpool::cli

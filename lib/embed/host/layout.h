@@ -1,0 +1,71 @@
+// The files of a host that `cluster create` or `cluster join` has set up.
+//
+// Invariant: the settings file is written atomically, after the disks and the cluster file. A host
+// is a member exactly if that file exists.
+#pragma once
+
+#include <sys/types.h>
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "lib/env/posix/descriptor.h"
+#include "lib/rpc/admin_client.h"
+#include "lib/server/config/cluster_file.h"
+#include "lib/server/config/settings_text.h"
+
+namespace storpool::embed {
+
+struct ServiceUser {
+  uid_t uid = 0;
+  gid_t gid = 0;
+  gid_t disk_gid = 0;  // the group of block devices
+};
+
+struct HostLayout {
+  // An empty `directory` stands for the system's: /etc and /var/lib/storpool, for root only.
+  static absl::StatusOr<HostLayout> Of(const std::string& directory);
+
+  std::string metadata() const { return state + "/metadata"; }
+  std::string staging() const { return state + "/metadata.new"; }  // until a new cluster is whole
+  std::string activated() const { return state + "/activated"; }   // exists once setup is complete
+  // "storpoolctl cluster WORDS", with the directory if there is one.
+  std::string Command(const std::string& words) const;
+  // Gives a file or a tree to `user`.
+  absl::Status Give(const std::string& path) const;
+
+  std::string settings;      // what the programs are told to read
+  std::string own_settings;  // the file that setup writes: the same, or one of its drop-ins
+  std::string cluster_file;
+  std::string state;
+  std::optional<ServiceUser> user;  // none: the daemons run as the caller
+};
+
+struct HostConfig {
+  ClusterFile cluster;
+  std::string name;
+  uint32_t id = 0;
+  std::string address;  // of its metadata daemon, or where that would listen
+  std::string node_address;
+  std::vector<std::string> disks;  // none: it is a client only
+  std::vector<std::string> metadata;
+};
+
+// kInvalidArgument if a value cannot be written into a settings file.
+absl::StatusOr<std::string> FormatHostConfig(const HostLayout& layout, const HostConfig& config,
+                                             Settings more);
+absl::StatusOr<HostConfig> LoadHostConfig(const HostLayout& layout);
+
+std::unique_ptr<rpc::AdminClient> ConnectAsHost(const HostLayout& layout, const HostConfig& config);
+
+bool PathExists(const std::string& path);
+// Creates it and its parents, readable by all whatever the umask, unless it exists.
+absl::Status MakeOpenDirectory(const std::string& path);
+// An exclusive lock on an existing file or directory; nullptr if another holder has it.
+absl::StatusOr<std::unique_ptr<env::Descriptor>> TryLock(const std::string& path);
+
+}  // namespace storpool::embed
