@@ -6,26 +6,35 @@
 #include <map>
 #include <memory>
 #include <new>
+#include <optional>
 #include <string>
 #include <utility>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "bindings/c/arguments.h"
 #include "bindings/c/host.h"
 #include "bindings/c/storpool_admin.h"
 #include "bindings/c/storpool_appliance.h"
 #include "lib/base/check.h"
+#include "lib/embed/host/embedded_host.h"
 #include "lib/server/process/headroom.h"
 
 struct sp_appliance {
   struct Running {
     storpool::capi::GrpcUse grpc;
-    std::unique_ptr<storpool::embed::Appliance> servers;
+    std::unique_ptr<storpool::embed::Appliance> servers;  // one of these two
+    std::unique_ptr<storpool::embed::EmbeddedHost> host;
+    std::string admin_address, nbd_address;
+    uint32_t export_client = 0;
     sp_cluster cluster;
   };
 
   storpool::capi::HostLog log;
   storpool::embed::ApplianceOptions options;
+  storpool::embed::HostSetupOptions setup;
+  std::string port;
   std::unique_ptr<Running> running;
 };
 
@@ -54,19 +63,49 @@ int RequireClosed(const sp_appliance* appliance) {
   return IsOpen(appliance) ? Report(SP_EINVAL, "the appliance is already open") : SP_OK;
 }
 
-absl::Status Start(sp_appliance& appliance) {
+absl::Status StartAlone(sp_appliance& appliance, sp_appliance::Running& running) {
+  auto servers = Appliance::Open(appliance.options);
+  if (!servers.ok()) return servers.status();
+  running.servers = *std::move(servers);
+  running.admin_address = running.servers->admin_address();
+  running.nbd_address = running.servers->nbd_address();
+  running.export_client = Appliance::kExportClient.value();
+  SP_RETURN_IF_ERROR(running.cluster.Set("metadata", running.admin_address));
+  SP_RETURN_IF_ERROR(running.cluster.Set("cluster", running.servers->cluster_file()));
+  return running.cluster.Set("client", absl::StrCat(Appliance::kHostClient.value()));
+}
+
+absl::Status StartAsHost(sp_appliance& appliance, sp_appliance::Running& running) {
+  if (!appliance.port.empty() && !absl::SimpleAtoi(appliance.port, &appliance.setup.port)) {
+    return absl::InvalidArgumentError("the port is not a number: " + appliance.port);
+  }
+  auto host = embed::EmbeddedHost::Open(appliance.options, appliance.setup);
+  if (!host.ok()) return host.status();
+  running.host = *std::move(host);
+  const embed::HostLayout& layout = running.host->layout();
+  const auto status = ConnectAsHost(layout, running.host->config())->Ask(MetadataStatusRequest());
+  if (!status.ok()) return status.status();
+  running.admin_address =
+      absl::StrJoin(status->daemons(), ",",
+                    [](std::string* out, const auto& daemon) { *out += daemon.address(); });
+  running.nbd_address = running.host->nbd_address();
+  running.export_client = running.host->config().id;
+  // This host may get the metadata role later, and outlive the others.
+  SP_RETURN_IF_ERROR(running.cluster.Set(
+      "metadata", running.admin_address + "," + running.host->config().address));
+  SP_RETURN_IF_ERROR(running.cluster.Set("cluster", layout.cluster_file));
+  return running.cluster.Set("client", "auto");
+}
+
+absl::Status Start(sp_appliance& appliance, const char* directory, decltype(StartAlone) start) {
   if (IsForked()) return ForkedError();
+  appliance.options.directory = Text(directory);
+  appliance.options.log = &appliance.log;
   const SignalsBlocked blocked;
   SP_RETURN_IF_ERROR(embed::CheckHeadroom(0));  // for gRPC
   auto running = std::make_unique<sp_appliance::Running>();
-  auto servers = Appliance::Open(appliance.options);
-  if (!servers.ok()) return servers.status();
-  running->servers = *std::move(servers);
-  sp_cluster& cluster = running->cluster;
-  SP_RETURN_IF_ERROR(cluster.Set("metadata", running->servers->admin_address()));
-  SP_RETURN_IF_ERROR(cluster.Set("cluster", running->servers->cluster_file()));
-  SP_RETURN_IF_ERROR(cluster.Set("client", absl::StrCat(Appliance::kHostClient.value())));
-  SP_RETURN_IF_ERROR(cluster.Connect(kConnectMs));
+  SP_RETURN_IF_ERROR(start(appliance, *running));
+  SP_RETURN_IF_ERROR(running->cluster.Connect(kConnectMs));
   appliance.running = std::move(running);
   [[maybe_unused]] static const int registered = std::atexit([] { is_exiting = true; });
   return absl::OkStatus();
@@ -81,15 +120,22 @@ sp_appliance* sp_appliance_new(void) { return new (std::nothrow) sp_appliance; }
 int sp_appliance_set(sp_appliance* appliance, const char* key, const char* value) {
   if (const int error = RequireClosed(appliance)) return error;
   embed::ApplianceOptions& options = appliance->options;
-  const std::map<std::string, std::string*> settings = {{"admin", &options.admin},
-                                                        {"nbd", &options.nbd},
-                                                        {"nbd_tls", &options.nbd_tls},
-                                                        {"iscsi", &options.iscsi},
-                                                        {"iscsi_chap", &options.iscsi_chap}};
+  const std::map<std::string, std::string*> settings = {
+      {"admin", &options.admin},
+      {"nbd", &options.nbd},
+      {"nbd_tls", &options.nbd_tls},
+      {"iscsi", &options.iscsi},
+      {"iscsi_chap", &options.iscsi_chap},
+      {"cluster_name", &appliance->setup.cluster_name},
+      {"hostname", &appliance->setup.name},
+      {"rack", &appliance->setup.rack},
+      {"address", &appliance->setup.address},
+      {"port", &appliance->port}};
   const auto found = settings.find(Text(key));
   if (found == settings.end()) {
     return Report(SP_EINVAL, "no such setting: " + Text(key) +
-                                 "; valid settings are admin, nbd, nbd_tls, iscsi and iscsi_chap");
+                                 "; valid settings are admin, nbd, nbd_tls, iscsi, iscsi_chap, "
+                                 "cluster_name, hostname, rack, address and port");
   }
   *found->second = Text(value);
   return SP_OK;
@@ -104,9 +150,33 @@ int sp_appliance_add_disk(sp_appliance* appliance, const char* path, uint64_t cr
 
 int sp_appliance_open(sp_appliance* appliance, const char* directory) {
   if (const int error = RequireClosed(appliance)) return error;
-  appliance->options.directory = Text(directory);
-  appliance->options.log = &appliance->log;
-  return Report(Start(*appliance));
+  return Report(Start(*appliance, directory, StartAlone));
+}
+
+int sp_appliance_create_cluster(sp_appliance* appliance, const char* directory) {
+  if (const int error = RequireClosed(appliance)) return error;
+  appliance->setup.token = std::nullopt;
+  return Report(Start(*appliance, directory, StartAsHost));
+}
+
+int sp_appliance_join_cluster(sp_appliance* appliance, const char* directory, const char* token) {
+  if (const int error = RequireClosed(appliance)) return error;
+  appliance->setup.token = Text(token);
+  return Report(Start(*appliance, directory, StartAsHost));
+}
+
+int sp_appliance_join_token(sp_appliance* appliance, uint64_t lifetime_s, char* token) {
+  if (const int error = RequireOpen(appliance)) return error;
+  if (token == nullptr) return Missing("token");
+  if (appliance->running->host == nullptr) {
+    return Report(SP_EINVAL, "no host can join a standalone appliance; create a cluster instead");
+  }
+  JoinTokenCreateRequest request;
+  request.set_lifetime_seconds(lifetime_s);
+  JoinTokenCreateAnswer answer;
+  if (const int error = Command(&appliance->running->cluster, request, answer)) return error;
+  token[answer.token().copy(token, SP_JOIN_TOKEN_MAX - 1)] = '\0';
+  return SP_OK;
 }
 
 sp_cluster* sp_appliance_cluster(sp_appliance* appliance) {
@@ -114,11 +184,11 @@ sp_cluster* sp_appliance_cluster(sp_appliance* appliance) {
 }
 
 const char* sp_appliance_admin_address(const sp_appliance* appliance) {
-  return IsOpen(appliance) ? appliance->running->servers->admin_address().c_str() : "";
+  return IsOpen(appliance) ? appliance->running->admin_address.c_str() : "";
 }
 
 const char* sp_appliance_nbd_address(const sp_appliance* appliance) {
-  return IsOpen(appliance) ? appliance->running->servers->nbd_address().c_str() : "";
+  return IsOpen(appliance) ? appliance->running->nbd_address.c_str() : "";
 }
 
 int sp_appliance_export(sp_appliance* appliance, const char* name) {
@@ -128,18 +198,21 @@ int sp_appliance_export(sp_appliance* appliance, const char* name) {
   }
   AttachRequest request;
   request.set_volume(Text(name));
-  request.set_client(Appliance::kExportClient.value());
+  request.set_client(appliance->running->export_client);
   return Command(&appliance->running->cluster, request);
 }
 
 int sp_appliance_unexport(sp_appliance* appliance, const char* name) {
   if (const int error = RequireOpen(appliance)) return error;
-  return sp_volume_detach(&appliance->running->cluster, name, Appliance::kExportClient.value(), 0);
+  return sp_volume_detach(&appliance->running->cluster, name, appliance->running->export_client, 0);
 }
 
 int sp_appliance_wait(sp_appliance* appliance, int64_t timeout_ms) {
   if (const int error = RequireOpen(appliance)) return error;
-  return Report(appliance->running->servers->AwaitFailure(DeadlineIn(timeout_ms)));
+  const sp_appliance::Running& running = *appliance->running;
+  const Deadline deadline = DeadlineIn(timeout_ms);
+  return Report(running.host ? running.host->AwaitFailure(deadline)
+                             : running.servers->AwaitFailure(deadline));
 }
 
 void sp_appliance_free(sp_appliance* appliance) {

@@ -4,6 +4,10 @@
 
 #include <filesystem>
 
+#include "absl/strings/str_join.h"
+#include "lib/control/leader_search.h"
+#include "lib/server/config/address_book.h"
+#include "lib/server/config/cluster_file.h"
 #include "lib/server/config/settings.h"
 #include "lib/server/process/program.h"
 
@@ -46,6 +50,12 @@ absl::StatusOr<std::map<std::string, std::string>> MachineSettings(const std::st
                                              {"encryption", settings["STORPOOL_ENCRYPTION"]},
                                              {"authority", settings["STORPOOL_AUTHORITY"]},
                                              {"client", "auto"}};
+  if (const auto cluster = embed::LoadClusterFile(keys["cluster"]); cluster.ok()) {
+    const std::vector<std::string> configured = embed::SplitAddresses(keys["metadata"]);
+    const embed::AddressBook book(embed::StateFolder(settings["STORPOOL_STATE_FOLDER"]),
+                                  cluster->secret, configured);
+    keys["metadata"] = absl::StrJoin(control::MergeAddresses(book.learned(), configured), ",");
+  }
   std::erase_if(keys, [](const auto& entry) { return entry.second.empty(); });
   keys.emplace("metadata", embed::kMetadataAddress);
   return keys;

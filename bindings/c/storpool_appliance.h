@@ -27,6 +27,10 @@ sp_appliance* sp_appliance_new(void);
  *     nbd_tls     a directory of certificates or a file of keys; NBD then requires TLS.
  *     iscsi       "host:port" at which exported volumes are iSCSI targets.
  *     iscsi_chap  a file of accounts; initiators must then authenticate.
+ *
+ * For sp_appliance_create_cluster() and sp_appliance_join_cluster(), which ignore "admin":
+ *
+ *     cluster_name, hostname, rack, address, port   as for "storpoolctl cluster create"
  */
 int sp_appliance_set(sp_appliance* appliance, const char* key, const char* value);
 
@@ -45,6 +49,24 @@ int sp_appliance_add_disk(sp_appliance* appliance, const char* path, uint64_t cr
  * newer release, and a directory, disk or address in use.
  */
 int sp_appliance_open(sp_appliance* appliance, const char* directory);
+
+/*
+ * Instead of sp_appliance_open(): makes this process one host of a cluster that spans several, as
+ * "storpoolctl cluster create" and "cluster join" do. A host with disks needs etcd in PATH.
+ *
+ * The same call restarts the host, even if the token has expired, and finishes a call that was
+ * interrupted. It waits for metadata's quorum, for two minutes at most.
+ */
+int sp_appliance_create_cluster(sp_appliance* appliance, const char* directory);
+int sp_appliance_join_cluster(sp_appliance* appliance, const char* directory, const char* token);
+
+#define SP_JOIN_TOKEN_MAX 4097
+
+/*
+ * Writes a token with which other hosts can join for `lifetime_s` seconds (0: an hour) into
+ * `token`, which has SP_JOIN_TOKEN_MAX bytes. SP_EINVAL after sp_appliance_open().
+ */
+int sp_appliance_join_token(sp_appliance* appliance, uint64_t lifetime_s, char* token);
 
 /* The connected cluster, or NULL if the appliance is not open. Do not free it. */
 sp_cluster* sp_appliance_cluster(sp_appliance* appliance);

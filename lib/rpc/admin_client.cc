@@ -8,12 +8,15 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "lib/api/admin_methods.h"
 #include "lib/base/check.h"
+#include "lib/control/leader_search.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/rpc/admin_call.h"
 #include "lib/rpc/api_error.h"
 #include "lib/rpc/channel.h"
+#include "lib/rpc/headers.h"
 
 namespace storpool::rpc {
 namespace {
@@ -63,14 +66,24 @@ Duration LeftUntil(Deadline deadline) {
   return Duration::Nanos(std::max<int64_t>(0, std::chrono::nanoseconds(left).count()));
 }
 
+std::vector<std::string> AdminClient::Addresses() {
+  const std::lock_guard lock(mutex_);
+  return addresses_;
+}
+
+void AdminClient::Learn(const std::string& answered, const std::string& all) {
+  const std::lock_guard lock(mutex_);
+  if (!all.empty()) addresses_ = control::MergeAddresses(absl::StrSplit(all, ' '), configured_);
+  addresses_ = control::MergeAddresses({answered}, addresses_);
+}
+
 absl::Status AdminClient::Send(const std::string& what, const Message& request, Message& answer,
                                Deadline deadline, Resend resend) {
   std::string last = "no answer";
-  const size_t first = preferred_;
+  const std::vector<std::string> addresses = Addresses();
   for (Duration connect_limit = kConnectLimitFirst;;
        connect_limit = std::min(connect_limit * 2, kConnectLimitMax)) {
-    for (size_t i = 0; i < metadata_.size(); ++i) {
-      const size_t index = (first + i) % metadata_.size();
+    for (const std::string& address : addresses) {
       grpc::ClientContext context;
       Duration limit = connect_limit;
       if (deadline != Deadline::max()) {
@@ -78,26 +91,26 @@ absl::Status AdminClient::Send(const std::string& what, const Message& request, 
                              std::chrono::nanoseconds(LeftUntil(deadline).nanos()));
         limit = std::clamp(LeftUntil(deadline), kConnectLimitMin, connect_limit);
       }
-      const auto channel = Dial(metadata_[index], limit, key_);
+      const auto channel = Dial(address, limit, key_);
       if (!channel.ok() || !IsConnected(**channel, limit)) {
         last = channel.ok() ? "no connection" : std::string(channel.status().message());
         continue;
       }
       const grpc::Status status = CallAdmin(**channel, context, request, answer);
       if (IsAnswer(status)) {
-        preferred_ = index;
+        Learn(address, HeaderOf(context.GetServerTrailingMetadata(), kAddressesHeader));
         return status.ok() ? absl::OkStatus() : FromMetadata(status);
       }
       last = status.error_message();
       if (resend == Resend::kNever && !WasNotExecuted(status)) {
         return absl::DeadlineExceededError(
-            absl::StrCat(what, ": metadata at ", metadata_[index], " has not answered: ", last,
+            absl::StrCat(what, ": metadata at ", address, " has not answered: ", last,
                          "; check whether the change was made before repeating it"));
       }
     }
     if (LeftUntil(deadline) == Duration()) {
       return absl::DeadlineExceededError(absl::StrCat(
-          what, ": metadata at ", absl::StrJoin(metadata_, ", "), " has not answered: ", last));
+          what, ": metadata at ", absl::StrJoin(addresses, ", "), " has not answered: ", last));
     }
     std::this_thread::sleep_for(kBetweenRounds);
   }
@@ -120,7 +133,7 @@ absl::Status AdminClient::Call(Message& request, Message& answer, Deadline deadl
 }
 
 absl::StatusOr<std::string> AdminClient::Backup(int64_t timeout_ms) {
-  const auto channel = Dial(metadata_[preferred_], kConnectLimitMax, key_);
+  const auto channel = Dial(Addresses().front(), kConnectLimitMax, key_);
   if (!channel.ok()) return channel.status();
   grpc::ClientContext context;
   context.set_deadline(std::chrono::system_clock::now() + milliseconds(timeout_ms));

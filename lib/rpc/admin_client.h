@@ -6,6 +6,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <mutex>
 #include <string>
 #include <utility>
 #include <vector>
@@ -30,9 +31,9 @@ class AdminClient {
   using Message = google::protobuf::Message;
   enum class Resend { kNever, kIfUnanswered };
 
-  // `metadata`: "host:port" of each daemon, at least one.
+  // `metadata`: "host:port" of each daemon, at least one. It learns the others from answers.
   explicit AdminClient(std::vector<std::string> metadata, Key key = {})
-      : metadata_(std::move(metadata)), key_(std::move(key)) {}
+      : configured_(std::move(metadata)), key_(std::move(key)), addresses_(configured_) {}
 
   // Tries the addresses in turn until one answers. kDeadlineExceeded begins with `what`, and means
   // that the outcome is unknown.
@@ -60,10 +61,14 @@ class AdminClient {
   absl::StatusOr<bool> HasLevel(uint32_t level, Deadline deadline);
 
  private:
-  const std::vector<std::string> metadata_;
+  std::vector<std::string> Addresses();
+  void Learn(const std::string& answered, const std::string& all);
+
+  const std::vector<std::string> configured_;
   const Key key_;
-  std::atomic<size_t> preferred_ = 0;  // the address that answered last
-  std::atomic<uint32_t> level_ = 0;    // as last seen; a cluster's level never falls
+  std::mutex mutex_;                    // guards addresses_
+  std::vector<std::string> addresses_;  // the one that answered last comes first
+  std::atomic<uint32_t> level_ = 0;     // as last seen; a cluster's level never falls
 };
 
 }  // namespace storpool::rpc

@@ -7,6 +7,7 @@
 //   box.Wait().value();
 //
 // Each disk is a node and failure domain of its own, so N copies need N disks (at most 63).
+// Appliances on several machines form one cluster with CreateCluster and JoinCluster instead.
 // Link storpool::appliance instead of storpool::storpool.
 #pragma once
 
@@ -17,6 +18,7 @@
 #include <concepts>
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -45,6 +47,16 @@ struct ApplianceOptions {
   std::string admin = "127.0.0.1:0";
 };
 
+// As for `storpoolctl cluster create`, with the same defaults for what is empty or 0.
+struct HostOptions {
+  std::string cluster_name = {};
+  std::string hostname = {};
+  std::string rack = {};
+  std::string address = {};  // an IP address that the other hosts can reach
+  uint16_t port = 0;
+  ApplianceOptions exports = {};  // `admin` is ignored
+};
+
 // A copyable, thread-safe handle. The appliance shuts down cleanly when its last handle, and the
 // last Cluster, Volume, Snapshot and Device obtained from it, are destroyed. If the process exits
 // first, no completed write is lost.
@@ -61,6 +73,36 @@ class Appliance {
   static Result<Appliance> Open(const std::filesystem::path& directory,
                                 const std::vector<DiskPath>& disks,
                                 const ApplianceOptions& options = {});
+
+  // Make this process the first host of a cluster, or a further one, exactly like `storpoolctl
+  // cluster create` and `cluster join`; a cluster may have hosts of both kinds. A host with disks
+  // needs etcd in PATH, and one without disks is a client only.
+  //
+  // The same call restarts the host, even if the token has expired, and finishes a call that was
+  // interrupted. It waits for metadata's quorum, for two minutes at most.
+  static Result<Appliance> CreateCluster(const std::filesystem::path& directory,
+                                         const std::vector<DiskPath>& disks,
+                                         const HostOptions& options = {}) {
+    return Start(disks, options, [&](sp_appliance* handle) {
+      return sp_appliance_create_cluster(handle, directory.c_str());
+    });
+  }
+  static Result<Appliance> JoinCluster(const std::string& token,
+                                       const std::filesystem::path& directory,
+                                       const std::vector<DiskPath>& disks,
+                                       const HostOptions& options = {}) {
+    return Start(disks, options, [&](sp_appliance* handle) {
+      return sp_appliance_join_cluster(handle, directory.c_str(), token.c_str());
+    });
+  }
+  // For JoinCluster on any number of hosts. It gives full access to the cluster.
+  Result<std::string> CreateJoinToken(std::chrono::seconds lifetime = std::chrono::hours(1)) const {
+    char token[SP_JOIN_TOKEN_MAX];
+    const int code =
+        sp_appliance_join_token(handle_.get(), static_cast<uint64_t>(lifetime.count()), token);
+    if (code != SP_OK) return detail::LastError(code);
+    return std::string(token);
+  }
 
   Cluster cluster() const { return Cluster({handle_, sp_appliance_cluster(handle_.get())}); }
 
@@ -87,6 +129,8 @@ class Appliance {
 
  private:
   Appliance() : handle_(sp_appliance_new(), sp_appliance_free) {}
+  static Result<Appliance> Start(const std::vector<DiskPath>& disks, const HostOptions& host,
+                                 const std::function<int(sp_appliance*)>& open);
 
   std::shared_ptr<sp_appliance> handle_;
 };
@@ -94,13 +138,22 @@ class Appliance {
 inline Result<Appliance> Appliance::Open(const std::filesystem::path& directory,
                                          const std::vector<DiskPath>& disks,
                                          const ApplianceOptions& options) {
+  return Start(disks, {.exports = options},
+               [&](sp_appliance* handle) { return sp_appliance_open(handle, directory.c_str()); });
+}
+
+inline Result<Appliance> Appliance::Start(const std::vector<DiskPath>& disks,
+                                          const HostOptions& host,
+                                          const std::function<int(sp_appliance*)>& open) {
+  const ApplianceOptions& options = host.exports;
   Appliance appliance;
   sp_appliance* const handle = appliance.handle_.get();
-  const std::pair<const char*, std::string> settings[] = {{"nbd", options.nbd},
-                                                          {"nbd_tls", options.nbd_tls},
-                                                          {"iscsi", options.iscsi},
-                                                          {"iscsi_chap", options.iscsi_chap},
-                                                          {"admin", options.admin}};
+  const std::pair<const char*, std::string> settings[] = {
+      {"nbd", options.nbd},        {"nbd_tls", options.nbd_tls},
+      {"iscsi", options.iscsi},    {"iscsi_chap", options.iscsi_chap},
+      {"admin", options.admin},    {"cluster_name", host.cluster_name},
+      {"hostname", host.hostname}, {"rack", host.rack},
+      {"address", host.address},   {"port", std::to_string(host.port)}};
   int code = SP_OK;
   for (const auto& [key, value] : settings) {
     if (code == SP_OK) code = sp_appliance_set(handle, key, value.c_str());
@@ -108,7 +161,7 @@ inline Result<Appliance> Appliance::Open(const std::filesystem::path& directory,
   for (const DiskPath& disk : disks) {
     if (code == SP_OK) code = sp_appliance_add_disk(handle, disk.path.c_str(), disk.create_size);
   }
-  if (code == SP_OK) code = sp_appliance_open(handle, directory.c_str());
+  if (code == SP_OK) code = open(handle);
   if (code != SP_OK) return detail::LastError(code);
   return appliance;
 }

@@ -1,0 +1,60 @@
+// Appliances that form a cluster, each on a loopback address of its own.
+#include <future>
+#include <optional>
+#include <string>
+
+#include "bindings/cpp/testing/appliance_fixture.h"
+
+namespace storpool::inline v1 {
+namespace {
+
+class HostsTest : public ApplianceFixture {
+ protected:
+  Result<Appliance> Start(int number) const {
+    const std::string name = "box" + std::to_string(number);
+    const HostOptions options{
+        .hostname = name,
+        .address = "127.58." + std::to_string(getpid() % 256) + "." + std::to_string(number),
+        .exports = {.nbd = "127.0.0.1:0"}};
+    const std::vector<DiskPath> disks = {NewDisk(name + ".disk")};
+    return number == 1 ? Appliance::CreateCluster(Path(name), disks, options)
+                       : Appliance::JoinCluster(token_, Path(name), disks, options);
+  }
+
+  std::string token_;
+};
+
+TEST_F(HostsTest, ThreeSurviveTheFirstAndRestartWithTheSameCall) {
+  {
+    std::optional<Appliance> first = Start(1).value();
+    first->cluster()
+        .EnsureVolume("db", 64_MiB, "default")
+        .value()
+        .Open()
+        .value()
+        .Write(0, Block('a'))
+        .value();
+    EXPECT_THAT(Start(1), FailsWith(ErrorCode::kBusy, "in use"));
+    token_ = first->CreateJoinToken().value();
+    const Appliance second = Start(2).value(), third = Start(3).value();
+    Await([&] { return third.cluster().ListTemplates().value().at(0).min_copies == 2; });
+    first.reset();
+
+    const Volume volume = second.cluster().GetVolume("db").value();
+    volume.Open().value().Write(4_KiB, Block('b')).value();
+    third.Export(volume).value();
+  }
+  auto starting = std::async(std::launch::async, [this] { return Start(2); });
+  const Appliance third = Start(3).value(), second = starting.get().value();
+  const Volume volume = third.cluster().GetVolume("db").value();
+  EXPECT_EQ(ReadBlock(volume), Block('a'));
+  EXPECT_EQ(ReadBlock(volume, 4_KiB), Block('b'));
+}
+
+TEST_F(HostsTest, ABadTokenChangesNothing) {
+  EXPECT_THAT(Start(2).error().what(), testing::HasSubstr("token is invalid"));
+  EXPECT_TRUE(std::filesystem::is_empty(Path("")));
+}
+
+}  // namespace
+}  // namespace storpool::inline v1
