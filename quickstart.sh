@@ -1,6 +1,6 @@
 #!/bin/bash
-# A real cluster on this machine, from a fresh clone: installs what is missing, builds, starts one
-# metadata daemon, three nodes with two file disks each and one client on loopback, and shows that
+# A real cluster on this machine, from a fresh clone: installs what is missing, builds, sets up
+# three hosts on loopback with `storpoolctl cluster create` and `cluster join`, and shows that
 # a volume outlives the kill of a node. ./quickstart.sh --help says more.
 set -euo pipefail
 cd "$(dirname "$(realpath "$0")")"

@@ -231,7 +231,8 @@ class Cluster:
         def all_up():
             services = self.ctl_json("service", "list")
             up = [s for s in services if s["up"]]
-            wanted = sum(p.running() for p in self.processes())
+            roles = [p.role for p in self.processes() if p.running()]
+            wanted = len(roles) - max(roles.count("metadata") - 1, 0)  # only the leader is listed
             known = {int(disk["id"]) for disk in self.ctl_json("disk", "list").values()}
             disks = {disk for node, process in self.nodes.items() if process.running()
                      for _, disk in self.disks_of(node)}

@@ -9,9 +9,9 @@ import tempfile
 import threading
 import time
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-import nbd_copy  # noqa: E402  beside this file
-from cluster import Cluster  # noqa: E402
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from tools import nbd_copy  # noqa: E402
+from tools.local_hosts import HostsCluster  # noqa: E402
 
 VOLUME = "demo"
 IMAGE_MIB = 576
@@ -29,8 +29,8 @@ def step(number, text):
 def parse():
     parser = argparse.ArgumentParser(
         prog="quickstart.sh",
-        description="Builds libstorpool, starts a cluster of one metadata daemon, three nodes and "
-                    "one client on loopback, copies a file system image into a replicated volume "
+        description="Builds libstorpool, forms a cluster of three hosts with one command each "
+                    "on loopback, copies a file system image into a replicated volume "
                     "while a node is killed, verifies it from every mirror, and cleans up.")
     parser.add_argument("--keep", action="store_true", help="leave the cluster running")
     parser.add_argument("--dir", help="directory for disks and logs (default: a temporary one)")
@@ -107,16 +107,11 @@ def verify(cluster, image, what):
 
 
 def run(cluster, folder):
-    step(3, f"Cluster in {folder}: disks of {cluster.disk_size} for three nodes")
-    cluster.create()
+    step(3, f"Cluster in {folder}: disks of {cluster.disk_size} for three hosts")
     cluster.start()
-    disks = [str(disk) for node in cluster.nodes for _, disk in cluster.disks_of(node)]
-    cluster.ctl("placementGroup", "default", "create",
-                *(word for disk in disks for word in ("addDisk", disk)))
-    cluster.ctl("template", "three", "create", "replication", "3", "placeAll", "default")
-    cluster.ctl("volume", VOLUME, "create", "size", VOLUME_SIZE, "template", "three")
+    cluster.ctl("volume", VOLUME, "create", "size", VOLUME_SIZE)
     cluster.ctl("attach", "volume", VOLUME, "client", str(cluster.client_id))
-    say(cluster.ctl("service", "list"))
+    say(cluster.ctl("host", "list"))
 
     step(4, f"Build an ext4 image of {IMAGE_MIB} MiB from files of this machine")
     image = os.path.join(folder, "image.ext4")
@@ -171,7 +166,7 @@ def what_next(cluster, keep):
         f"  {ctl} volume list\n"
         f"  nbdinfo {cluster.nbd_uri(VOLUME)}\n"
         f"  kill -9 {cluster.nodes[3].pid}    # node 3; then watch: {ctl} volume status\n"
-        f"  kill {' '.join(str(p.pid) for p in cluster.processes())}    # stop everything")
+        f"  {ctl} cluster shutdown    # stop everything")
 
 
 def main():
@@ -180,8 +175,7 @@ def main():
     os.makedirs(folder, exist_ok=True)
     if os.listdir(folder):
         sys.exit(f"quickstart.sh: {folder} is not empty; choose another --dir or empty it")
-    cluster = Cluster(folder, programs_in(options.programs), disks_per_node=2, disk_size="1G",
-                      say=say)
+    cluster = HostsCluster(folder, programs_in(options.programs), say)
     finished = False
     try:
         run(cluster, folder)
@@ -194,7 +188,7 @@ def main():
         raise SystemExit(1) from failed
     finally:
         if not (finished and options.keep):
-            cluster.kill_all() if not finished else cluster.stop()
+            cluster.kill_all()
         if finished and not options.keep:
             shutil.rmtree(folder)
 

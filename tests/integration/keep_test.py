@@ -7,7 +7,6 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 
 from tests.chaos.time_limits import report_time
@@ -15,6 +14,7 @@ from tests.integration.fixture import MIB, in_background, wait_for_writes
 from tests.integration.gateway import Gateway
 from tests.integration.stamps import StampWriter
 from tools.cluster import Cluster, Process
+from tools.local_hosts import Adopted, command_of
 
 SIZE_MIB = 64
 KILL_AT = 0.45
@@ -29,45 +29,24 @@ class Kept(Cluster):
             said = json.load(f)
         self.metadata_address, self.nbd = said["metadata"], said["nbd"]
         self.nbd_address = self.nbd.split("/")[2]
+        self.all = []
         for one in said["processes"]:
             process = Process(one["role"], one["id"], one["command"],
                               os.path.join(folder, f"again-{one['role']}{one['id']}.log"),
                               one["disks"])
             process.popen = Adopted(one["pid"])
+            self.all.append(process)
             if one["role"] == "node":
                 self.nodes[one["id"]] = process
-            else:
+            elif one["id"] == 1:
                 setattr(self, one["role"], process)
+
+    def processes(self):
+        return self.all
 
     def disks_of(self, node):
         return [(path, int(os.path.basename(path).removeprefix("disk")))
                 for path in self.nodes[node].disks]
-
-
-def command_of(pid):
-    """Empty: it has ended."""
-    try:
-        with open(f"/proc/{pid}/cmdline", "rb") as f:
-            return [word.decode() for word in f.read().split(b"\0")[:-1]]
-    except (FileNotFoundError, ProcessLookupError):  # before it was opened, or since
-        return []
-
-
-class Adopted:
-    """As subprocess.Popen, of a process that is no child of ours."""
-
-    def __init__(self, pid):
-        self.pid = pid
-
-    def poll(self):
-        return None if command_of(self.pid) else 0
-
-    def kill(self):
-        os.kill(self.pid, 9)
-
-    def wait(self):
-        while self.poll() is None:
-            time.sleep(0.01)
 
 
 def run(*command, cwd=None):
@@ -94,7 +73,7 @@ class KeepTest(unittest.TestCase):
     def test_what_endpoints_say_is_true(self):
         cluster = self.cluster
         roles = [process.role for process in cluster.processes()]
-        self.assertEqual(roles, ["metadata", "node", "node", "node", "client"])
+        self.assertEqual(roles, ["metadata"] * 3 + ["node"] * 3 + ["client"] * 3)
         for process in cluster.processes():
             self.assertEqual(command_of(process.pid), process.command)
             for disk in process.disks:
@@ -132,7 +111,7 @@ class KeepTest(unittest.TestCase):
 
     def test_the_client_is_killed_then_everything(self):
         cluster = self.cluster
-        cluster.ctl("volume", "stamps", "create", "size", f"{SIZE_MIB}M", "template", "three")
+        cluster.ctl("volume", "stamps", "create", "size", f"{SIZE_MIB}M")
         cluster.ctl("attach", "volume", "stamps", "client", str(cluster.client.number))
         writer = StampWriter(cluster.nbd_uri("stamps"), blocks=2048, seed=7, depth=32)
         running = in_background(writer.run)

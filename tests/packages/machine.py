@@ -65,6 +65,8 @@ class Machine:
             os.makedirs(os.path.join(self.own, part), exist_ok=True)
         with open(os.path.join(self.changes, "etc/hostname"), "w", encoding="utf-8") as f:
             f.write(name + "\n")
+        with open(os.path.join(self.changes, "etc/hosts"), "w", encoding="utf-8") as f:
+            f.write(f"127.0.0.1 localhost {name}\n")
         self.cgroup = os.path.join(unified_cgroups(), f"storpool-{os.getpid()}-{name}")
         self.loops: list[str] = []
         self.outer: subprocess.Popen[bytes] | None = None

@@ -8,8 +8,10 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "lib/model/cluster_level.h"
 #include "lib/sim/checkers.h"
 #include "lib/sim/cluster.h"
+#include "lib/sim/disk_death.h"
 
 namespace storpool::sim {
 namespace {
@@ -33,6 +35,9 @@ class AvailabilityTest : public testing::Test {
   void Begin(uint64_t seed, uint32_t replication = 3) {
     ClusterOptions options{.seed = seed, .seams = {}};
     options.replication = replication;
+    Begin(options);
+  }
+  void Begin(ClusterOptions options) {
     options.load.requests_under_way = 200;
     options.load.pause_max = Duration::Seconds(4);
     options.load.may_lack_room = true;
@@ -109,6 +114,32 @@ class AvailabilityTest : public testing::Test {
   std::unique_ptr<Watch> watch_;
   std::vector<env::MemoryDisk> blank_;
 };
+
+class FewHostsTest : public AvailabilityTest, public testing::WithParamInterface<int> {};
+INSTANTIATE_TEST_SUITE_P(Hosts, FewHostsTest, testing::Values(1, 2));
+
+TEST_P(FewHostsTest, CopiesOnOneNodeSurviveAPowerCutAndADeadDisk) {
+  Begin({.seed = 31,
+         .nodes = GetParam(),
+         .disks_per_node = 4 - GetParam(),
+         .level = model::kRecoveryLevel,
+         .node_reactors = 2,
+         .seams = {}});
+  SimNode& node = *cluster_->nodes()[0];
+  const env::MemoryDisk spare = SpareDrive(*cluster_, node.disks()[1], StoreId(77));
+  for (const bool disk_dies : {false, true}) {
+    node.Crash(/*power_lost=*/true);
+    Pass(Duration::Seconds(5));
+    if (disk_dies) {
+      node.disks()[1].disk = spare;
+      watch_->Replaced(node.disks()[1].id);
+    }
+    node.Start();
+    Pass(Duration::Seconds(2));
+    AwaitHealthy(Duration::Seconds(60));
+  }
+  End();
+}
 
 // Answers of tails are lost with it, while the heads take and answer new requests all the time.
 TEST_F(AvailabilityTest, ALostConnectionWithATailHoldsNoRequestUp) {
