@@ -15,7 +15,8 @@ import unittest
 from tools.cluster import free_port
 
 # In the order in which they are run.
-PAGES = ("docs/getting-started.md", "docs/operations/volumes.md", "docs/operations/shutdown.md",
+PAGES = ("docs/operations/manual-setup.md",
+         "docs/operations/volumes.md", "docs/operations/shutdown.md",
          "docs/integrations/qemu.md", "docs/operations/placement.md", "docs/operations/disks.md",
          "docs/operations/disaster-recovery.md", "docs/operations/monitoring.md",
          "docs/operations/security.md", "docs/operations/upgrade.md")

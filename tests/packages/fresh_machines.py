@@ -21,8 +21,7 @@ from tests.docs import manual
 from tests.packages.bare_debian import make_base
 from tests.packages.machine import Machine
 
-INSTALL = "docs/operations/install.md"
-TUTORIAL = "docs/getting-started.md"
+INSTALL = "docs/operations/manual-setup.md"
 DISK_BYTES = 768 << 20  # sparse
 KNOWN_S = 60
 IO = ["qemu-io", "-f", "raw", "nbd://127.0.0.1:10809/db1", "-c"]
@@ -94,7 +93,7 @@ def one_machine(machine: Machine) -> None:
     for block in manual.blocks(INSTALL, "One host"):
         machine.run(block)
     until_disks_are_up(machine, 3)
-    machine.run(manual.blocks(TUTORIAL, "Create a volume")[0])
+    machine.run(manual.blocks(INSTALL, "Create a volume")[0])
     machine.reach(*IO, "write -P 7 0 16M")
     owners = machine.run("stat -c %U " + " ".join(f"/proc/{pid}" for pid in processes(machine)))
     expect(set(owners.split()), {"storpool"}, "the user of the daemons")
@@ -162,7 +161,7 @@ def three_machines(stack: contextlib.ExitStack, lower: str, folder: str) -> None
                     f"<<'END'\n{cluster}\nEND")
         machine.run(node.replace("id 101", f"id {number}01"))
     until_disks_are_up(first, 3)
-    first.run(manual.blocks(TUTORIAL, "Create a volume")[0])
+    first.run(manual.blocks(INSTALL, "Create a volume")[0])
     first.reach(*IO, "write -P 8 0 16M")
     machines[2].stop()
     first.reach(*IO, "read -P 8 0 16M")
