@@ -20,9 +20,9 @@ void Request::Parse(GuestMemory& memory) {
   const uint64_t to_guest = chain.writable.size_bytes() - sizeof(RequestStatus);
   switch (header.type) {
     case RequestType::kRead:
-      return Aim(BlockOp::kRead, header.sector, to_guest, kTransferBytesMax);
+      return SetRange(BlockOp::kRead, header.sector, to_guest, kTransferBytesMax);
     case RequestType::kWrite:
-      return Aim(BlockOp::kWrite, header.sector, from_guest, kTransferBytesMax);
+      return SetRange(BlockOp::kWrite, header.sector, from_guest, kTransferBytesMax);
     case RequestType::kDiscard:
       return ParseRange(memory, BlockOp::kTrim, 0);
     case RequestType::kWriteZeroes:
@@ -45,10 +45,10 @@ void Request::ParseRange(GuestMemory& memory, BlockOp operation, uint32_t valid_
     result = RequestStatus::kUnsupported;
     return;
   }
-  Aim(operation, range.sector, uint64_t{range.sectors} * kSectorBytes, kRangeBytesMax);
+  SetRange(operation, range.sector, uint64_t{range.sectors} * kSectorBytes, kRangeBytesMax);
 }
 
-void Request::Aim(BlockOp operation, uint64_t sector, uint64_t bytes, uint64_t bytes_max) {
+void Request::SetRange(BlockOp operation, uint64_t sector, uint64_t bytes, uint64_t bytes_max) {
   op = operation;
   const block::BlockDeviceInfo info = disk_.device().info();
   const uint64_t sectors = info.size_bytes / kSectorBytes;

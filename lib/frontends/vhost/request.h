@@ -47,7 +47,7 @@ class Request final : public block::BlockIo {
 
  private:
   void ParseRange(GuestMemory& memory, block::BlockOp operation, uint32_t valid_flags);
-  void Aim(block::BlockOp operation, uint64_t sector, uint64_t bytes, uint64_t bytes_max);
+  void SetRange(block::BlockOp operation, uint64_t sector, uint64_t bytes, uint64_t bytes_max);
 
   Disk& disk_;
   Buffer read_buffer_;

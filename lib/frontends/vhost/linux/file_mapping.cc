@@ -6,6 +6,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cerrno>
 #include <csignal>
@@ -14,6 +15,23 @@
 
 namespace storpool::vhost {
 namespace {
+
+// Guests get half of the address space, and a quarter of Linux's default limit on mappings. The
+// process itself must not run out of either.
+constexpr uint64_t kBudgetBytes = uint64_t{64} << 40;
+constexpr uint64_t kMappingsMax = 16384;
+std::atomic<uint64_t> budget_left_bytes = kBudgetBytes;
+
+uint64_t ChargeFor(uint64_t size_bytes) {
+  return std::max(size_bytes, kBudgetBytes / kMappingsMax);
+}
+
+bool TakeFromBudget(uint64_t charge) {
+  for (uint64_t left = budget_left_bytes; left >= charge;) {
+    if (budget_left_bytes.compare_exchange_weak(left, left - charge)) return true;
+  }
+  return false;
+}
 
 class FileMapping final : public SharedMemory {
  public:
@@ -24,6 +42,7 @@ class FileMapping final : public SharedMemory {
     while (*link != this) link = &(*link)->next_;
     *link = next_;
     munmap(pages_.data(), pages_.size());
+    budget_left_bytes += ChargeFor(pages_.size());
   }
 
   std::span<uint8_t> bytes() const override { return bytes_; }
@@ -95,9 +114,16 @@ absl::StatusOr<std::unique_ptr<SharedMemory>> MapFile(int fd, uint64_t offset_by
   const uint64_t page_bytes = PageBytesOf(fd);
   const uint64_t within = offset_bytes % page_bytes;
   const uint64_t mapped_bytes = (within + size_bytes + page_bytes - 1) / page_bytes * page_bytes;
+  if (!TakeFromBudget(ChargeFor(mapped_bytes))) {
+    return absl::ResourceExhaustedError(
+        "too much guest memory is mapped; run another client for further guests");
+  }
   void* start = mmap(nullptr, mapped_bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_NORESERVE, fd,
                      static_cast<off_t>(offset_bytes - within));
-  if (start == MAP_FAILED) return absl::ErrnoToStatus(errno, "cannot map shared memory");
+  if (start == MAP_FAILED) {
+    budget_left_bytes += ChargeFor(mapped_bytes);
+    return absl::ErrnoToStatus(errno, "cannot map shared memory");
+  }
   madvise(start, mapped_bytes, MADV_DONTDUMP);
   madvise(start, mapped_bytes, MADV_DONTFORK);
   const std::span pages(static_cast<uint8_t*>(start), mapped_bytes);

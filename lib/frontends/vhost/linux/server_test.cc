@@ -146,6 +146,20 @@ TEST_F(ServerTest, ReportsUnusablePaths) {
   EXPECT_TRUE(Read(*Connect()).ok());
 }
 
+TEST(FileMappingTest, AllMappingsShareOneBudget) {
+  const env::Descriptor file(memfd_create("guest", MFD_CLOEXEC));
+  ASSERT_EQ(ftruncate(file.fd(), off_t{64} << 40), 0);
+  const auto is_refused = [&](uint64_t size_bytes) {
+    return absl::StrContains(MapFile(file.fd(), 0, size_bytes).status().message(), "too much");
+  };
+  std::vector<std::unique_ptr<SharedMemory>> held;
+  while (held.size() < 16384) held.push_back(MapFile(file.fd(), 0, 4096).value());
+  EXPECT_TRUE(is_refused(4096));
+  while (held.size() > 1) held.pop_back();
+  EXPECT_FALSE(is_refused(4096));
+  EXPECT_TRUE(is_refused(uint64_t{64} << 40));
+}
+
 TEST(FileMappingDeathTest, OtherBusErrorsStayFatal) {
   const env::Descriptor file(memfd_create("guest", MFD_CLOEXEC));
   ASSERT_EQ(ftruncate(file.fd(), 4096), 0);
