@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "lib/server/process/cgroups.h"
+
 namespace storpool::embed {
 namespace {
 
@@ -20,23 +22,12 @@ std::optional<uint64_t> MachineBytes(const Path& root) {
   return std::nullopt;
 }
 
-// The lowest positive value of `setting` in the process's cgroup and its ancestors. `controller` is
-// empty for cgroup v2.
-std::optional<uint64_t> LowestSetting(const Path& root, const std::string& controller,
-                                      std::string_view setting) {
-  const std::string mark = ":" + controller + ":/";
+// The lowest positive value of `setting` in the process's cgroup and its ancestors.
+std::optional<uint64_t> LowestSetting(const Path& root, std::string_view setting) {
   std::optional<uint64_t> lowest;
-  std::ifstream groups(root / "proc/self/cgroup");
-  for (std::string line; std::getline(groups, line);) {
-    const size_t at = line.find(mark);
-    if (at == std::string::npos) continue;
-    for (Path group = Path(line.substr(at + mark.size())).relative_path();;
-         group = group.parent_path()) {
-      std::ifstream file(root / "sys/fs/cgroup" / controller / group / setting);
-      if (uint64_t value = 0; file >> value && value > 0) {
-        lowest = std::min(value, lowest.value_or(value));
-      }
-      if (group.empty()) break;
+  for (const Path& group : CgroupDirectories(root)) {
+    if (uint64_t value = 0; std::ifstream(group / setting) >> value && value > 0) {
+      lowest = std::min(value, lowest.value_or(value));
     }
   }
   return lowest;
@@ -46,12 +37,11 @@ std::optional<uint64_t> LowestSetting(const Path& root, const std::string& contr
 
 CacheMemory FindCacheMemory(const Path& root) {
   const std::optional<uint64_t> machine_bytes = MachineBytes(root);
-  const uint64_t allowed_bytes =
-      std::min({machine_bytes.value_or(UINT64_MAX),
-                LowestSetting(root, "", "memory.max").value_or(UINT64_MAX),
-                LowestSetting(root, "", "memory.high").value_or(UINT64_MAX),
-                LowestSetting(root, "memory", "memory.limit_in_bytes").value_or(UINT64_MAX)});
-  const std::optional<uint64_t> reserved_bytes = LowestSetting(root, "", "memory.min");
+  const uint64_t allowed_bytes = std::min(
+      {machine_bytes.value_or(UINT64_MAX), LowestSetting(root, "memory.max").value_or(UINT64_MAX),
+       LowestSetting(root, "memory.high").value_or(UINT64_MAX),
+       LowestSetting(root, "memory.limit_in_bytes").value_or(UINT64_MAX)});
+  const std::optional<uint64_t> reserved_bytes = LowestSetting(root, "memory.min");
   const uint64_t target_bytes =
       reserved_bytes ? *reserved_bytes / 2 : machine_bytes.value_or(0) / 8;
   return {.target_bytes = std::min(target_bytes, allowed_bytes / 2),

@@ -6,12 +6,11 @@
 #include <filesystem>
 #include <fstream>
 #include <thread>
-#include <vector>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
 #include "lib/base/reactor_address.h"
+#include "lib/server/process/cgroups.h"
 
 namespace storpool::embed {
 namespace {
@@ -38,15 +37,8 @@ absl::StatusOr<uint32_t> ParseReactors(std::string_view text) {
 
 std::optional<uint32_t> CgroupCores(const std::string& root) {
   std::optional<uint32_t> lowest;
-  std::ifstream groups(root + "/proc/self/cgroup");
-  for (std::string line; std::getline(groups, line);) {  // "ID:CONTROLLERS:PATH"
-    const std::vector<std::string> fields = absl::StrSplit(line, absl::MaxSplits(':', 2));
-    if (fields.size() != 3) continue;
-    std::filesystem::path group = absl::StrCat(root, "/sys/fs/cgroup/", fields[1]);
-    for (const std::filesystem::path& step : std::filesystem::path(fields[2])) {
-      group /= step.relative_path();
-      if (const auto cores = QuotaOf(group)) lowest = std::min(*cores, lowest.value_or(*cores));
-    }
+  for (const std::filesystem::path& group : CgroupDirectories(root)) {
+    if (const auto cores = QuotaOf(group)) lowest = std::min(*cores, lowest.value_or(*cores));
   }
   return lowest;
 }
@@ -56,7 +48,7 @@ uint32_t AllowedCores() {
   const uint32_t cores = sched_getaffinity(0, sizeof allowed, &allowed) == 0
                              ? static_cast<uint32_t>(CPU_COUNT(&allowed))
                              : std::thread::hardware_concurrency();
-  return std::clamp(cores, 1u, CgroupCores("").value_or(UINT32_MAX));
+  return std::clamp(cores, 1u, CgroupCores("/").value_or(UINT32_MAX));
 }
 
 }  // namespace storpool::embed
