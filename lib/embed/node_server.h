@@ -52,9 +52,8 @@ struct NodeServerOptions {
   Duration health_every = Duration::Seconds(600);
   // How files and block devices are driven: "libaio", "io_uring", or "auto" for what costs less.
   std::string io = "auto";
-  // Index caches grow or shrink from `disk_memory_bytes` to suit the machine and the cgroup, as
-  // with
-  // --disk_memory=auto (docs/operations/hardware.md).
+  // Index caches grow or shrink from `disk_memory_bytes` to suit the machine and the cgroup. This
+  // is the daemon's --disk_memory=auto (docs/operations/hardware.md).
   bool adapts_disk_memory = false;
   // The name of this machine in the cluster; empty: its hostname.
   std::string host = "";
