@@ -79,7 +79,7 @@ class Peers::Peer : public link::Connection::Handler {
       const link::Connection* const now = peers_.links_.Find(disk.disk);
       if (now == connection_.get()) continue;
       if (!peers_.owners_.Claims(id_, disk, now != nullptr)) continue;
-      disks_.push_back(disk.disk);
+      if (std::ranges::count(disks_, disk.disk) == 0) disks_.push_back(disk.disk);
       peers_.links_.Add(disk.disk, *connection_, *batcher_);
       peers_.chains_.StepAll([&](chain::Replica& r, Instant at, chain::Effects& out) {
         r.OnMemberConnected(disk, at, out);
@@ -150,6 +150,9 @@ class Peers::Peer : public link::Connection::Handler {
       });
     }
     batcher_.reset();  // only now: no disk refers to it any more
+    if (disks.empty()) return;
+    // If this was a clone, the disks' real owner may have stayed connected all along.
+    for (auto& [id, peer] : peers_.peers_) peer->TakeDisks();
   }
 
   void Retry() {
