@@ -8,16 +8,13 @@
 
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
-#include "lib/placement/locate.h"
-#include "lib/placement/plan.h"
+#include "lib/placement/planner.h"
 #include "lib/placement/row_order.h"
 #include "lib/placement/spread.h"
 
 namespace storpool::placement {
 namespace {
 
-// Of so many, one more is 5 %.
-constexpr uint64_t kEvenFrom = 20;
 // Over all tables. Each chain costs its disks memory, and records when members or sessions change.
 constexpr uint64_t kChainsPerDisk = 256;
 
@@ -90,7 +87,7 @@ class Dealer {
   Turn TurnOf(DiskId id) {
     const uint64_t chains = chains_[id];
     const uint64_t round = chains + ChainsOn(id, elsewhere_);
-    return {ShareOf(id, chains + 1), HashLineage(LineageId(round << 16 | id.value())), id};
+    return {ShareOf(id, chains + 1), Shuffled(round, id), id};
   }
 
   // From the tail to the head; the positions from `end` on are chosen.
@@ -156,7 +153,7 @@ absl::StatusOr<std::vector<Row>> FillEvenly(const std::vector<Disk>& disks, cons
   std::vector<Chain> dealt;
   dealt.reserve(rows.size());
   for (const Row& row : rows) dealt.push_back({row, row, {}, {}});
-  return PlanTable(disks, policy, dealt, elsewhere).rows;
+  return PlanNewTable(disks, policy, dealt, elsewhere).rows;
 }
 
 }  // namespace storpool::placement

@@ -15,6 +15,9 @@
 
 namespace storpool::placement {
 
+// Chains per disk from which disks fill evenly: one more is 5 %.
+inline constexpr uint64_t kEvenFrom = 20;
+
 // A power of two from kChainsPerTableFirst to kChainsPerTableMax: the fewest with which equal disks
 // differ by no more than a twentieth in chains, heads and tails. Where other tables (`elsewhere`)
 // have given the disks many chains already, only in chains.

@@ -3,9 +3,12 @@
 //
 // What holds for every plan: rows keep the rules of fill.h; a chain moves only what it must, so a
 // disk that may stay stays; a move that has begun goes on while it leads to a row that keeps the
-// rules; disks that became empty or came new are filled up to about what their capacity asks for;
-// order in a row changes alone only to spread tails, which costs no bytes. The plan of a plan is
-// itself. Where fault sets are too few for these rules, few_fault_sets.h applies.
+// rules; disks that became empty or came new are filled up to about what their capacity asks for,
+// with chains that give each disk many peers; order in a row changes alone only to spread tails
+// and, while the table moves, heads, which costs no bytes. The plan of a plan is itself. Where
+// fault sets are too few for these rules, few_fault_sets.h applies.
+//
+// Plans enter the log as rows, so they may change from release to release.
 #pragma once
 
 #include <map>

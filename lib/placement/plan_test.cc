@@ -187,7 +187,7 @@ TEST_F(PlanTest, ASoftEjectedDiskLosesItsChainsAndItsReturnTakesTheWaitingBack) 
   const Plan plan = Next(policy);
   EXPECT_EQ(Chains(plan)[2], 0);
   EXPECT_GE(Moved(plan), 32u);
-  EXPECT_LE(Moved(plan), 40u);  // and what the others need to be even again
+  EXPECT_LE(Moved(plan), 42u);  // and what the others need to be even again
   EXPECT_LE(Uneven(Tails(plan)), 28);
   // One of the moves has begun when it is cancelled: it goes on, the others never were.
   std::optional<size_t> begun;

@@ -21,6 +21,7 @@ struct Disk {
   bool stays = true;                  // what it holds may stay there
   bool takes = true;                  // it may be given more
   uint32_t room_chains = UINT32_MAX;  // how many more chains of the table fit
+  uint32_t reactor = 0;               // its index within the node
 };
 
 struct Group {

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "lib/placement/locate.h"
 
 namespace storpool::placement {
 namespace {
@@ -14,15 +15,19 @@ int Compare(uint64_t a, const Disk& of_a, uint64_t b, const Disk& of_b) {
   return left < right ? -1 : left > right ? 1 : 0;
 }
 
-bool Better(uint64_t from, const Disk& of_from, uint64_t to, const Disk& of_to, bool margin) {
-  // An eighth.
+bool Better(uint64_t from, const Disk& of_from, uint64_t to, const Disk& of_to, Margin margin) {
   const uint64_t now = from * Weight(of_to), then = (to + 1) * Weight(of_from);
-  return margin ? now * 8 > then * 9 : now > then;
+  if (margin == Margin::kNone) return now > then;
+  return margin == Margin::kWide ? now * 8 > then * 9 : now * 16 > then * 17;
 }
 
 }  // namespace
 
 uint64_t Weight(const Disk& disk) { return std::max<uint64_t>(disk.size_bytes >> 20, 1); }
+
+uint64_t Shuffled(uint64_t round, DiskId id) {
+  return HashLineage(LineageId(round << 16 | id.value()));
+}
 
 void FitToDomains(const std::vector<Disk>& disks, Policy& policy) {
   std::set<DiskId> used;
@@ -43,12 +48,14 @@ void FitToDomains(const std::vector<Disk>& disks, Policy& policy) {
 }
 
 Spread::Spread(const std::vector<Disk>& disks, const Policy& policy,
-               const std::map<DiskId, Load>& elsewhere)
-    : policy_(policy), elsewhere_(elsewhere) {
+               const std::map<DiskId, Load>& elsewhere, Ties ties)
+    : policy_(policy), elsewhere_(elsewhere), ties_(ties) {
   for (const Disk& d : disks) {
     const auto next = static_cast<uint32_t>(domains_.size());
-    SlotOf(d.id) = {
-        &d, domains_.emplace(DomainOf(d, policy_.apart), next).first->second, {}, d.room_chains};
+    Slot& slot = SlotOf(d.id);
+    slot.disk = &d;
+    slot.domain = domains_.emplace(DomainOf(d, policy_.apart), next).first->second;
+    slot.room = d.room_chains;
   }
   for (Part part : {Part::kHead, Part::kAll, Part::kTail}) {
     for (DiskId id : GroupOf(policy, part).disks) {
@@ -61,10 +68,6 @@ Spread::Spread(const std::vector<Disk>& disks, const Policy& policy,
 Spread::Slot& Spread::SlotOf(DiskId id) {
   if (id.value() >= slots_.size()) slots_.resize(size_t{id.value()} + 1);
   return slots_[id.value()];
-}
-
-const Disk* Spread::Find(DiskId id) const {
-  return id.value() < slots_.size() ? slots_[id.value()].disk : nullptr;
 }
 
 bool Spread::MayStay(DiskId id, Part part) const {
@@ -86,26 +89,29 @@ bool Spread::MayTake(const Disk& disk) const {
 }
 
 void Spread::Change(const Row& row, int by) {
-  for (DiskId id : row) SlotOf(id).load.chains += static_cast<uint32_t>(by);
-  if (!row.empty()) SlotOf(row.back()).load.tails += static_cast<uint32_t>(by);
+  if (row.empty()) return;
+  for (DiskId id : row) {
+    Slot& slot = SlotOf(id);
+    slot.load.chains += static_cast<uint32_t>(by);
+    if (slot.disk) slot.fullness = (uint64_t{slot.load.chains} << 32) / Weight(*slot.disk);
+  }
+  SlotOf(row.front()).heads += static_cast<uint32_t>(by);
+  SlotOf(row.back()).load.tails += static_cast<uint32_t>(by);
 }
 
 Load Spread::LoadOf(DiskId id) const {
   return id.value() < slots_.size() ? slots_[id.value()].load : Load();
 }
 
-uint64_t Spread::Fullness(DiskId id) const {
-  const Disk* d = Find(id);
-  if (d == nullptr) return UINT64_MAX;
-  return (uint64_t{LoadOf(id).chains} << 32) / Weight(*d);
-}
-
-bool Spread::Relieves(DiskId from, DiskId to, bool margin) const {
+bool Spread::Relieves(DiskId from, DiskId to, Margin margin) const {
   return Better(LoadOf(from).chains, *Find(from), LoadOf(to).chains, *Find(to), margin);
 }
 
-bool Spread::RelievesTails(DiskId from, DiskId to, bool margin) const {
-  return Better(LoadOf(from).tails, *Find(from), LoadOf(to).tails, *Find(to), margin);
+bool Spread::RelievesEnd(Part end, DiskId from, DiskId to, Margin margin) const {
+  const auto count = [&](DiskId id) {
+    return end == Part::kTail ? LoadOf(id).tails : slots_[id.value()].heads;
+  };
+  return Better(count(from), *Find(from), count(to), *Find(to), margin);
 }
 
 bool Spread::Less(Part part, bool empty, const Disk& a, const Disk& b) const {
@@ -114,13 +120,16 @@ bool Spread::Less(Part part, bool empty, const Disk& a, const Disk& b) const {
   if (part == Part::kTail && empty && tails != 0) return tails < 0;
   const int chains = Compare(la.chains + 1, a, lb.chains + 1, b);
   if (chains != 0) return chains < 0;
-  // Equal otherwise: one that is less of a tail, so that work is spread over parts too.
-  if (part != Part::kTail && tails != 0) return tails > 0;
   const auto others = [&](DiskId id) {
     const auto it = elsewhere_.find(id);
     return it == elsewhere_.end() ? Load() : it->second;
   };
   const Load oa = others(a.id), ob = others(b.id);
+  if (ties_ == Ties::kShuffled) {
+    return Shuffled(la.chains + oa.chains, a.id) < Shuffled(lb.chains + ob.chains, b.id);
+  }
+  // Equal otherwise: one that is less of a tail, so that work is spread over parts too.
+  if (part != Part::kTail && tails != 0) return tails > 0;
   const int there =
       part == Part::kTail ? Compare(oa.tails, a, ob.tails, b) : Compare(oa.chains, a, ob.chains, b);
   return there != 0 ? there < 0 : a.id < b.id;

@@ -19,13 +19,27 @@ namespace storpool::placement {
 // Its capacity in whole MiB, so that products fit.
 uint64_t Weight(const Disk& disk);
 
+// A sort key that is unrelated from one round to the next, and from one disk to the next.
+uint64_t Shuffled(uint64_t round, DiskId id);
+
+// How much fuller than another a disk must be to give it something: not at all, a sixteenth, an
+// eighth.
+enum class Margin { kNone, kNarrow, kWide };
+
+// How Complete chooses among equally full disks. In a fixed order, the same disks meet in row after
+// row.
+enum class Ties { kFixedOrder, kShuffled };
+
 class Spread {
  public:
   // All arguments outlive it.
   Spread(const std::vector<Disk>& disks, const Policy& policy,
-         const std::map<DiskId, Load>& elsewhere);
+         const std::map<DiskId, Load>& elsewhere, Ties ties = Ties::kFixedOrder);
 
-  const Disk* Find(DiskId id) const;  // nullptr: it is not known
+  // nullptr: it is not known.
+  const Disk* Find(DiskId id) const {
+    return id.value() < slots_.size() ? slots_[id.value()].disk : nullptr;
+  }
   // Of a disk that is known: DomainOf as a number.
   uint32_t Domain(DiskId id) const { return slots_[id.value()].domain; }
   bool InGroup(DiskId id, Part part) const { return groups_[Index(part)].contains(id); }
@@ -42,12 +56,14 @@ class Spread {
   void GiveRoom(DiskId id) { ++SlotOf(id).room; }
   bool MayTake(const Disk& disk) const;
 
-  // Chains (or tails) by capacity, for comparisons; UINT64_MAX for a disk that is not known.
-  uint64_t Fullness(DiskId id) const;
-  // One chain (tail) less on `from` and one more on `to` is better: also by how much of a margin,
-  // so that nothing moves to and fro for next to nothing.
-  bool Relieves(DiskId from, DiskId to, bool margin) const;
-  bool RelievesTails(DiskId from, DiskId to, bool margin) const;
+  // Chains by capacity, for comparisons; UINT64_MAX for a disk that is not known.
+  uint64_t Fullness(DiskId id) const {
+    return Find(id) == nullptr ? UINT64_MAX : slots_[id.value()].fullness;
+  }
+  // Whether one chain less on `from` and one more on `to` is better.
+  bool Relieves(DiskId from, DiskId to, Margin margin) const;
+  // The same for heads or tails.
+  bool RelievesEnd(Part end, DiskId from, DiskId to, Margin margin) const;
 
   // Chooses a disk for each position of `row` that has none, of those that may be given more and
   // are not `barred`; false if there is no way.
@@ -61,6 +77,8 @@ class Spread {
     const Disk* disk = nullptr;  // nullptr: it is not known
     uint32_t domain = 0;
     Load load;
+    uint32_t heads = 0;
+    uint64_t fullness = 0;
     int64_t room = 0;
   };
 
@@ -78,6 +96,7 @@ class Spread {
 
   const Policy& policy_;
   const std::map<DiskId, Load>& elsewhere_;
+  const Ties ties_;
   std::vector<Slot> slots_;  // by id: a plan for hundreds of disks looks at them millions of times
   std::map<std::string, uint32_t> domains_;
   std::array<std::set<DiskId>, 3> groups_;

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <iostream>
 #include <map>
+#include <set>
 
 #include "lib/base/limits.h"
 #include "lib/base/random.h"
@@ -107,6 +108,43 @@ TEST_F(ManyDrivesTest, BelowItsLevelATableHas64ChainsAndKeepsThemWhenThatIsRaise
   sized.mutable_create_template();
   sized.set_table_chains(512);
   EXPECT_EQ(LevelOf(sized), kManyDrivesLevel);
+}
+
+TEST_F(ManyDrivesTest, TheRelocatorSpreadsPeersAndHeadsOfAGrownTableAndSettles) {
+  Build(3, 3);
+  Command group;
+  group.mutable_update_group()->set_name("default");
+  for (uint32_t disk = 3; disk < 9; ++disk) {
+    cluster.AddNode(disk + 1, {disk});
+    group.mutable_update_group()->add_add_disks(disk);
+  }
+  cluster.Run(Duration::Millis(500));
+  ASSERT_TRUE(cluster.Do(group).ok());
+  cluster.Run(Duration::Seconds(30));
+  ASSERT_EQ(cluster.FullyServing(3), 64u);
+  std::map<uint32_t, std::set<uint32_t>> met;
+  std::map<uint32_t, uint32_t> chains, heads, tails, epochs;
+  for (const auto& [raw, chain] : cluster.state().chains()) {
+    const ChainConfig& config = chain.config().named();
+    epochs[config.chain()] = config.epoch();
+    ++heads[config.members(0).disk()];
+    ++tails[config.members(2).disk()];
+    for (const ChainMember& member : config.members()) {
+      ++chains[member.disk()];
+      for (const ChainMember& other : config.members()) met[member.disk()].insert(other.disk());
+    }
+  }
+  for (uint32_t disk = 0; disk < 9; ++disk) {
+    EXPECT_GE(met[disk].size(), 7u) << disk;
+    EXPECT_LE(chains[disk], 23u) << disk;
+    EXPECT_LE(heads[disk], 8u) << disk;
+    EXPECT_LE(tails[disk], 8u) << disk;
+  }
+  cluster.RestartLeader();  // It plans again.
+  cluster.Run(Duration::Seconds(10));
+  for (const auto& [raw, epoch] : epochs) {
+    EXPECT_EQ(cluster.state().FindChain(raw)->config().named().epoch(), epoch);
+  }
 }
 
 TEST_F(ManyDrivesTest, ALateFenceNamesNoMoreChainsAtOnceThanACommandTakes) {

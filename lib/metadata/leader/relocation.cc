@@ -65,6 +65,7 @@ std::vector<placement::Disk> DisksFor(const State& state, const LiveView& live,
     d.node = NodeId(static_cast<uint16_t>(node->id()));
     d.fault_set = node->fault_set();
     d.size_bytes = record.disk().size_bytes();
+    d.reactor = record.disk().reactor();
     const Disk::SoftEject soft_eject = record.disk().soft_eject();
     d.stays = !gone.contains(disk) && soft_eject != Disk::SOFT_EJECT_ON;
     const DiskRoom* room = live.room(disk);
