@@ -131,6 +131,13 @@ TEST_F(RealAdmin, AWriteLockIsShownAndItsErrorSaysHowToEndIt) {
   EXPECT_EQ(Run("attach volume db1 client 2"), kOk) << err_.str();
 }
 
+TEST_F(RealAdmin, ATemplateGetsTheRequestedChains) {
+  ASSERT_EQ(Run("metadata level raise"), kOk) << err_.str();
+  ASSERT_EQ(Run("template large create replication 3 chains 128"), kOk) << err_.str();
+  ASSERT_EQ(Run("-j template list"), kOk);
+  EXPECT_NE(out_.str().find(R"("chains":128)"), std::string::npos) << out_.str();
+}
+
 TEST_F(RealAdmin, WhatIsOfTheOtherKindIsCalledWhatItIs) {
   ASSERT_TRUE(cluster_.CreateVolume("db1").ok());
   ASSERT_EQ(Run("volume db1 snapshot monday"), kOk) << err_.str();

@@ -6,6 +6,7 @@
 #include "lib/base/limits.h"
 #include "lib/base/size.h"
 #include "lib/json/placement.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::cli {
 namespace {
@@ -34,7 +35,8 @@ absl::StatusOr<Output> ListTemplates(Session& session, const Arguments&) {
                {.title = "parent", .spare = 4},
                {.title = "volumes", .align = Align::kRight, .spare = 3},
                {"avail.", Align::kRight},
-               {.title = "minCopies", .align = Align::kRight, .spare = 7}});
+               {.title = "minCopies", .align = Align::kRight, .spare = 7},
+               {.title = "chains", .align = Align::kRight, .spare = 3}});
   json::Json data = json::Json::array();
   for (const TemplateInfo& info : answer->templates()) {
     data.push_back(json::JsonOf(info));
@@ -43,7 +45,8 @@ absl::StatusOr<Output> ListTemplates(Session& session, const Arguments&) {
                   t.place_head(), t.place_all(), t.place_tail(), IopsCell(t.limits()),
                   BandwidthCell(t.limits()), info.parent_name(), absl::StrCat(info.volumes()),
                   SizeCell(info.free_bytes()),
-                  t.min_copies() > 1 ? absl::StrCat(t.min_copies()) : "-"});
+                  t.min_copies() > 1 ? absl::StrCat(t.min_copies()) : "-",
+                  info.chains() != 0 ? absl::StrCat(info.chains()) : "-"});
   }
   return Output{.data = data, .generation = answer->generation(), .table = table};
 }
@@ -93,8 +96,18 @@ absl::Status CheckKnowsMinCopies(Session& session, const Arguments& arguments) {
                                     : absl::OkStatus();
 }
 
+// An older release would ignore the number.
+absl::Status CheckKnowsChains(Session& session, const Arguments& arguments) {
+  if (!arguments.Has("chains")) return absl::OkStatus();
+  const absl::StatusOr<ClusterLevelAnswer> level = session.admin.Call(ClusterLevelRequest());
+  if (!level.ok() || level->level_max() >= model::kRecoveryLevel) return level.status();
+  return BusyError(absl::StrCat("chains needs feature level ", model::kRecoveryLevel,
+                                ": upgrade the cluster, then run 'metadata level raise'"));
+}
+
 absl::StatusOr<Output> MakeTemplate(Session& session, const Arguments& arguments) {
   SP_RETURN_IF_ERROR(CheckKnowsMinCopies(session, arguments));
+  SP_RETURN_IF_ERROR(CheckKnowsChains(session, arguments));
   TemplateCreateRequest request;
   request.set_name(arguments.Text("NAME"));
   request.set_replication(arguments.Id("replication"));
@@ -102,6 +115,7 @@ absl::StatusOr<Output> MakeTemplate(Session& session, const Arguments& arguments
   request.set_place_head(arguments.Text("placeHead"));
   request.set_place_tail(arguments.Text("placeTail"));
   request.set_min_copies(arguments.Id("minCopies"));
+  request.set_chains(arguments.Id("chains"));
   request.set_size_bytes(arguments.Number("size"));
   request.set_parent(ParentOf(arguments));
   if (const auto limits = GivenLimits(arguments)) {
@@ -145,7 +159,12 @@ absl::StatusOr<Output> MakeOrChangeTemplate(Session& session, const Arguments& a
   if (!all.ok()) return all.status();
   const std::string name = arguments.Text("NAME");
   for (const TemplateInfo& info : all->templates()) {
-    if (info.template_().name() == name) return ChangeTemplate(session, arguments);
+    if (info.template_().name() != name) continue;
+    if (arguments.Has("chains") && arguments.Id("chains") != info.chains()) {
+      return UsageError(absl::StrCat("template ", name, " exists, and its number of chains cannot ",
+                                     "be changed; create another template and move the volumes"));
+    }
+    return ChangeTemplate(session, arguments);
   }
   // With propagate too: a new one has nothing to propagate to.
   if (!arguments.Has("replication") || arguments.Has("rename")) {
@@ -185,6 +204,17 @@ std::vector<Parameter> TemplateParameters(const PlacementHelp& help, bool create
                  LimitParameters()});
 }
 
+std::vector<Parameter> OnlyNewTemplate() {
+  return {{.word = "chains",
+           .value = "N",
+           .kind = Kind::kNumber,
+           .help = "The size of a new template's chain table, a power of two from 64 to 32768; "
+                   "default: enough for today's disks. It cannot be changed, so allow 20 chains "
+                   "per future disk, divided by the replication.",
+           .min = kChainsPerTableFirst,
+           .max = kChainsPerTableMax}};
+}
+
 std::vector<Parameter> OnlyTemplateChange() {
   return {
       {.word = "rename", .value = "NEW", .help = "The new name."},
@@ -211,7 +241,7 @@ std::vector<Command> TemplateCommands() {
        .run = ShowTemplates},
       {.pattern = "template NAME create",
        .summary = "Create a template: how many mirrors, and on which disks",
-       .parameters = TemplateParameters(kOfNewTemplate, true),
+       .parameters = Joined({TemplateParameters(kOfNewTemplate, true), OnlyNewTemplate()}),
        .example = "template hybrid create replication 3 placeAll hdd placeTail ssd",
        .run = MakeTemplate},
       {.pattern = "template NAME update",
@@ -225,7 +255,8 @@ std::vector<Command> TemplateCommands() {
        .run = ChangeTemplate},
       {.pattern = "template NAME",
        .summary = "Update a template, or create it if it does not exist",
-       .parameters = Joined({TemplateParameters(kOfEither, false), OnlyTemplateChange()}),
+       .parameters =
+           Joined({TemplateParameters(kOfEither, false), OnlyNewTemplate(), OnlyTemplateChange()}),
        .wants_parameter = true,
        .details = "StorPool's short form, with the defaults of create or update; propagate has no "
                   "effect on a new template. Prefer the explicit commands.",

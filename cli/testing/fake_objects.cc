@@ -199,6 +199,7 @@ TemplateListAnswer Templates() {
   three.set_place_all("default");
   three.set_place_tail("ssd");
   info.set_volumes(2);
+  info.set_chains(64);
   info.set_capacity_bytes(900 * kGiB);
   info.set_free_bytes(450 * kGiB);
   TemplateInfo sized = info;

@@ -81,6 +81,7 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
   all.Append(health::OfGuestCertificates(leader_));
   all.Append(health::OfRestoration(leader_));
   all.Append(health::OfFaultSets(leader_));
+  all.Append(health::OfTables(leader_));
   all.Append(health::OfRequests(leader_, causes, now));  // A symptom comes after its causes.
   return health::WithHostNames(view, hosts, all);
 }

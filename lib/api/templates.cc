@@ -79,6 +79,7 @@ void Admin::Call(const TemplateListRequest& request, Done<TemplateListAnswer> do
     if (!request.name().empty() && t.name() != request.name()) continue;
     TemplateInfo* info = answer.add_templates();
     *info->mutable_template_() = t;
+    info->set_chains(state().FindTable(t.table())->chains());
     AddVolumes(state(), *info);
     AddRoom(state(), live(), *info);
     AddStored(state(), sizes, *info);
@@ -103,6 +104,7 @@ void Admin::Call(const TemplateCreateRequest& request, Done<ChangeAnswer> done) 
   if (request.has_limits()) *create.mutable_limits() = request.limits();
   create.set_parent(request.parent());
   create.set_min_copies(request.min_copies());
+  create.set_chains(request.chains());
   Change(std::move(command), std::move(done));
 }
 

@@ -90,6 +90,9 @@ Findings OfRequests(const metadata::Leader& leader, const Findings& causes, Inst
 // findings_of_fault_sets.cc
 Findings OfFaultSets(const metadata::Leader& leader);
 
+// findings_of_tables.cc
+Findings OfTables(const metadata::Leader& leader);
+
 // findings_of_guests.cc
 Findings OfGuestCertificates(const metadata::Leader& leader);
 

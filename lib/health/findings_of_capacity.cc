@@ -11,6 +11,7 @@
 #include "lib/health/disk_health.h"
 #include "lib/health/findings.h"
 #include "lib/metadata/leader/relocation.h"
+#include "lib/metadata/state/placing.h"
 
 namespace storpool::health {
 namespace {
@@ -96,10 +97,9 @@ std::map<std::string, uint32_t> CopiesByGroup(const metadata::State& state) {
   std::map<std::string, uint32_t> most;
   for (const auto& [id, table] : state.tables()) {
     if (table.replication() < 2) continue;
-    std::map<std::string, uint32_t> copies = {{table.place_head(), 1}};
-    ++copies[table.place_tail()];
-    if (table.replication() > 2) copies[table.place_all()] += table.replication() - 2;
-    for (const auto& [group, count] : copies) most[group] = std::max(most[group], count);
+    for (const auto& [group, count] : metadata::CopiesByGroupOf(table)) {
+      most[group] = std::max(most[group], count);
+    }
   }
   return most;
 }

@@ -69,6 +69,7 @@ Json JsonOf(const TemplateInfo& info) {
   json["reuseServer"] = false;
   AddLimits(t.limits(), json);
   json["minCopies"] = std::max(t.min_copies(), 1u);
+  if (info.chains() != 0) json["chains"] = info.chains();  // An older release does not say.
   json["volumesCount"] = info.volumes();
   json["stored"] = {{"capacity", info.capacity_bytes()}, {"free", info.free_bytes()}};
   return json;

@@ -13,6 +13,7 @@
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/find_by_name.h"
 #include "lib/metadata/state/placing.h"
+#include "lib/metadata/state/table_size.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volume_parts.h"
 #include "lib/metadata/state/volumes.h"
@@ -176,6 +177,11 @@ absl::Status Apply(Records& r, const CreateTemplate& c, Outcome& out) {
   const absl::StatusOr<uint64_t> parent = ParentOf(r, c.parent());
   if (!parent.ok()) return parent.status();
   t.set_parent(*parent);
+  if (c.chains() != 0) {
+    const absl::Status allowed = CheckChainCount(r, PolicyOfTemplate(t), c.chains());
+    if (!allowed.ok()) return Of(c.name(), allowed);
+    r.table_chains = c.chains();
+  }
   const absl::StatusOr<uint32_t> table = MakeTable(r, PolicyOfTemplate(t), out);
   if (!table.ok()) return Of(c.name(), table.status());
   t.set_table(*table);

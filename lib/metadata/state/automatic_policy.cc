@@ -12,6 +12,7 @@
 #include "lib/metadata/state/find_by_name.h"
 #include "lib/metadata/state/placing.h"
 #include "lib/metadata/state/restoring.h"
+#include "lib/metadata/state/table_size.h"
 #include "lib/placement/even.h"
 
 namespace storpool::metadata {
@@ -20,8 +21,6 @@ namespace {
 constexpr char kDefaultName[] = "default";  // of the template and of its placement group
 constexpr uint32_t kDefaultCopies = 3;
 constexpr uint32_t kDefaultMinCopies = 2;
-// Each mirror ties up a few MiB as credit, which must stay a small part of a disk.
-constexpr uint64_t kBytesPerMirrorMin = 16 * kCreditPieceBytesMax;
 
 // With id 0 before it is created; none if the policy no longer controls it.
 std::optional<Template> ControlledTemplate(const Records& r) {

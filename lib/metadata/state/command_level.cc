@@ -85,6 +85,7 @@ uint32_t LevelOfFields(const Command& command) {
       command.update_template().update().min_copies() != 0) {
     level = std::max(level, kMaintenanceLevel);
   }
+  if (command.create_template().chains() != 0) level = model::kRecoveryLevel;
   if (!command.change_members().fence_down_chains().empty()) level = model::kRecoveryLevel;
   if (command.node_joined().host_slot() != 0 || command.client_joined().host_slot() != 0 ||
       !command.node_joined().host().empty() || !command.client_joined().host().empty() ||

@@ -91,6 +91,13 @@ Table PolicyOfTemplate(const Template& t) {
   return policy;
 }
 
+std::map<std::string, uint32_t> CopiesByGroupOf(const Table& table) {
+  std::map<std::string, uint32_t> copies = {{table.place_tail(), 1}};
+  if (table.replication() > 1) ++copies[table.place_head()];
+  if (table.replication() > 2) ++copies[table.place_all()];
+  return copies;
+}
+
 bool SamePolicy(const Table& a, const Table& b) {
   return a.replication() == b.replication() && a.place_head() == b.place_head() &&
          a.place_all() == b.place_all() && a.place_tail() == b.place_tail();

@@ -21,5 +21,7 @@ Table PolicyOfTemplate(const Template& t);
 bool SamePolicy(const Table& a, const Table& b);
 // For people: the template whose volumes lie there, or the values of their own that they have.
 std::string NameOfTable(const Records& r, const Table& table);
+// How many mirrors of each chain a group holds, by its name.
+std::map<std::string, uint32_t> CopiesByGroupOf(const Table& table);
 
 }  // namespace storpool::metadata

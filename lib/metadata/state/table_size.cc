@@ -1,14 +1,21 @@
 #include "lib/metadata/state/table_size.h"
 
+#include <algorithm>
+#include <bit>
 #include <optional>
+#include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "lib/base/limits.h"
 #include "lib/metadata/state/automatic_policy.h"
 #include "lib/metadata/state/chain_tables.h"
 #include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/command_level.h"
 #include "lib/metadata/state/commands.h"
+#include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/find_by_name.h"
 #include "lib/metadata/state/placing.h"
+#include "lib/model/cluster_level.h"
 #include "lib/placement/even.h"
 
 namespace storpool::metadata {
@@ -31,6 +38,35 @@ std::optional<Table> PlaceOfCommand(const Records& r, const Command& command) {
   }
 }
 
+// Limits on a requested number. Every open chain reserves credit on its disks, even if it is empty.
+constexpr uint64_t kRequestedMirrorsPerDiskMax = 4096;
+constexpr uint64_t kRequestedBytesPerMirrorMin = 4 * kCreditFirstBytes;
+
+// A group without disks sets no limit here: placing the table reports it.
+uint32_t MostChains(const Records& r, const Table& place) {
+  const std::vector<placement::Disk> disks = PlaceableDisks(r);
+  uint64_t most = kChainsPerTableMax;
+  for (const auto& [name, copies] : CopiesByGroupOf(place)) {
+    const PlacementGroup* group = FindGroup(r, name);
+    if (group == nullptr) continue;
+    uint64_t mirrors = 0;
+    for (const placement::Disk& disk : disks) {
+      if (!std::ranges::binary_search(group->disks(), disk.id.value())) continue;
+      mirrors +=
+          std::min(kRequestedMirrorsPerDiskMax, disk.size_bytes / kRequestedBytesPerMirrorMin);
+    }
+    if (mirrors != 0) most = std::min(most, mirrors / copies);
+  }
+  return std::max(kChainsPerTableFirst, static_cast<uint32_t>(std::bit_floor(most)));
+}
+
+// What a template keeps when an update gives it a new table.
+uint32_t InheritedChains(const Records& r, const Command& command, const Table& place) {
+  if (!command.has_update_template() || ClusterLevel(r) < model::kRecoveryLevel) return 0;
+  const Table& before = *r.tables.Find(r.templates.Find(place.template_id())->table());
+  return std::min(before.chains(), MostChains(r, place));
+}
+
 }  // namespace
 
 uint32_t TableChainsFor(const Records& r, const Command& command) {
@@ -40,7 +76,22 @@ uint32_t TableChainsFor(const Records& r, const Command& command) {
   if (!place || place->id() != 0 || FindTableFor(r, *place) != 0) return 0;
   const absl::StatusOr<placement::Policy> policy = PolicyOf(r, *place);
   if (!policy.ok() || policy->replication < 1 || policy->replication > kReplicationMax) return 0;
-  return placement::ChainsForTable(PlaceableDisks(r), *policy, PlacedLoad(r));
+  return std::max(placement::ChainsForTable(PlaceableDisks(r), *policy, PlacedLoad(r)),
+                  InheritedChains(r, command, *place));
+}
+
+absl::Status CheckChainCount(const Records& r, const Table& place, uint32_t chains) {
+  if (!std::has_single_bit(chains) || chains < kChainsPerTableFirst ||
+      chains > kChainsPerTableMax) {
+    return InvalidParam(absl::StrCat("chains must be a power of two from ", kChainsPerTableFirst,
+                                     " to ", kChainsPerTableMax, ", not ", chains));
+  }
+  const uint32_t most = MostChains(r, place);
+  if (chains <= most) return absl::OkStatus();
+  return InsufficientResources(absl::StrCat(
+      "its disks can hold at most ", most, " chains, not ", chains, ": a disk takes one per ",
+      kRequestedBytesPerMirrorMin >> 20, " MiB of its size, and at most ",
+      kRequestedMirrorsPerDiskMax, "; request fewer chains, or add disks first"));
 }
 
 }  // namespace storpool::metadata
