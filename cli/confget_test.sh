@@ -1,5 +1,5 @@
 #!/bin/sh
-# storpool_confget over files: sections, order, quoting, the environment.
+# storpool_confget and storpool_confshow over files: sections, order, quoting, the environment.
 set -u
 confget=$(pwd)/$1
 folder=$(mktemp -d)
@@ -49,4 +49,39 @@ SP_A=2" -s none SP_A
 printf 'nothing\n' > "$folder/c.d/y.conf"
 bad="line 1 is not understood: KEY=VALUE, [HOST], or a # and a comment"
 expect 2 "storpool_confget: $folder/c.d/y.conf: $bad"
+
+# OpenNebula asks a host that has joined a cluster for the ids of other hosts.
+printf 'SP_OURID=1\nSTORPOOL_HOST=front\n[kvm2]\nSP_OURID=2\n' > "$folder/c.d/y.conf"
+expect 0 "SP_OURID=1" SP_OURID
+expect 0 "SP_OURID=1" -s Front.example.com SP_OURID
+expect 0 "SP_OURID=2" -s kvm2 SP_OURID
+expect 0 "SP_A=2
+SP_B=env" -s front2
+
+ln -s "$confget" "$folder/storpool_confshow"
+cat > "$folder/c.d/y.conf" <<'END'
+SP_CLUSTER_ID=sofia.a
+SP_CLUSTER_ID_OLD=sofia.b
+SP_CLUSTER_NAME=$(touch ran) `touch ran`;it's  ~ * "\ $HOME
+SP_HOME=~
+touch${IFS}ran;X=1
+END
+# shellcheck disable=SC2016
+name='$(touch ran) `touch ran`;it'\''s  ~ * "\ $HOME'
+for command in "$confget -S" "$folder/storpool_confshow"; do
+  (
+    cd "$folder" || exit 1
+    eval "$($command -f c 2>/dev/null)"
+    [ ! -e ran ] && [ "$SP_CLUSTER_NAME" = "$name" ] && [ "$SP_HOME" = "~" ]
+  ) || { echo "$command: a shell does not get the values as text" >&2; failed=1; }
+done
+confget=$folder/storpool_confshow
+expect 1 "SP_CLUSTER_ID=sofia.a
+SP_OURID=7" -s h1 -e SP_CLUSTER_ID SP_UNSET SP_OURID
+expect 0 "SP_CLUSTER_ID=sofia.a
+SP_CLUSTER_ID_OLD=sofia.b" CLUSTER_ID
+expect 0 "$name" -ne SP_CLUSTER_NAME
+"$confget" --help | grep -q '^Usage: storpool_confshow' || failed=1
+"$confget" -S 2>/dev/null
+[ $? -eq 2 ] || failed=1
 exit $failed

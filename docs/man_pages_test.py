@@ -94,7 +94,7 @@ class ManPagesTest(unittest.TestCase):
     def test_pages_are_well_formed(self):
         self.assertTrue(shutil.which("mandoc"), "tools/install.sh test installs mandoc")
         pages = sorted(os.listdir(FOLDER))
-        self.assertEqual(len(pages), len(ABOUT) + 2)
+        self.assertEqual(len(pages), len(ABOUT) + 3)
         for page in pages:
             done = subprocess.run(["mandoc", "-T", "lint", "-W", "warning",
                                    os.path.join(FOLDER, page)], stdout=subprocess.PIPE,

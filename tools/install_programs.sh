@@ -7,13 +7,13 @@ usage() {
   cat <<'END'
 Usage: bazel run //:install -- [--prefix=/usr/local] [--destdir=FOLDER] [--remove]
 
-Installs storpoolctl (also as storpool), storpool_confget, storpool_disk, the daemons
-storpool_metadata, storpool_node, storpool_client and storpool_csi, their manual pages, completion
-for bash and zsh, units for systemd, manifests for Kubernetes, and share/storpool/storpool.conf, to
-be copied to /etc; libstorpool.so and libstorpool_appliance.so with their C and C++ headers and
-files for CMake and pkg-config; and the .proto files of the API.
+Installs storpoolctl (also as storpool), storpool_confget (also as storpool_confshow),
+storpool_disk, the daemons storpool_metadata, storpool_node, storpool_client and storpool_csi, their
+manual pages, completion for bash and zsh, units for systemd, manifests for Kubernetes, and
+share/storpool/storpool.conf, to be copied to /etc; libstorpool.so and libstorpool_appliance.so with
+their C and C++ headers and files for CMake and pkg-config; and the .proto files of the API.
 
-  --prefix=FOLDER   below which bin/, lib/, include/ and share/ lie
+  --prefix=FOLDER   below which bin/, sbin/, lib/, include/ and share/ lie
   --destdir=FOLDER  goes before all of that, for those who make packages
   --remove          removes what an installation with the same folders has put there
 END
@@ -63,9 +63,25 @@ also() {
   fi
 }
 
+# also_in_sbin PROGRAM: a link to one in bin, unless the system has merged the two directories.
+also_in_sbin() {
+  if [[ -n $remove ]]; then
+    rm -f "$to/sbin/$1"
+  elif [[ ! $to/sbin -ef $to/bin ]]; then
+    mkdir -p "$to/sbin"
+    ln -sf "../bin/$1" "$to/sbin/$1"
+  fi
+}
+
 file 755 cli/storpoolctl bin/storpoolctl
 also bin/storpoolctl storpool
 file 755 cli/storpool_confget bin/storpool_confget
+also bin/storpool_confget storpool_confshow
+# StorPool's plugins call these two by their paths in /usr/sbin.
+also_in_sbin storpool_confget
+also_in_sbin storpool_confshow
+file 644 docs/man/storpool_confget.8 share/man/man8/storpool_confget.8
+also share/man/man8/storpool_confget.8 storpool_confshow.8
 file 755 cli/disk/storpool_disk bin/storpool_disk
 file 644 docs/man/storpool_disk.8 share/man/man8/storpool_disk.8
 units=lib/systemd/system
@@ -115,6 +131,6 @@ done
 if [[ -n $remove ]]; then
   echo "removed from $to"
 else
-  echo "installed below $to: storpoolctl (also storpool), storpool_confget, storpool_disk," \
-    "storpool_metadata, storpool_node, storpool_client, storpool_csi, libstorpool"
+  echo "installed below $to: storpoolctl (also storpool), storpool_confget, storpool_confshow," \
+    "storpool_disk, storpool_metadata, storpool_node, storpool_client, storpool_csi, libstorpool"
 fi

@@ -19,9 +19,11 @@ done
 for program in storpool_metadata storpool_node storpool_client storpool_csi; do
   [[ $("$at/bin/$program" --version) == "$program $2" ]] || fail "$program is not release $2"
 done
-"$at/bin/storpool_confget" >/dev/null || fail "storpool_confget ends with $?"
+for program in {bin,sbin}/storpool_conf{get,show}; do
+  [[ $("$at/$program" --help) == "Usage: ${program#*/} "* ]] || fail "$program is another program"
+done
 [[ $("$at/bin/storpool" --complete volu) == volume* ]] || fail "storpool completes nothing"
-for page in storpoolctl storpool storpool_metadata storpool_node storpool_client storpool_csi; do
+for page in storpoolctl storpool storpool_{metadata,node,client,csi,confget,confshow}; do
   grep -q '^\.TH ' "$at/share/man/man8/$page.8" || fail "no manual page $page"
 done
 grep -q '^complete .* storpool$' "$at/share/bash-completion/completions/storpool" ||
@@ -41,8 +43,11 @@ cd - >/dev/null || exit 1
 left=$(find "$folder" -not -type d)
 [[ -z $left ]] || fail "--remove leaves $left"
 
-# Where it was put for good, programs and units find each other.
+# Where it was put for good, programs and units find each other. Some systems merge sbin into bin.
+mkdir -p "$folder/here/bin"
+ln -s bin "$folder/here/sbin"
 "$1" --prefix="$folder/here" >/dev/null || fail "it ends with $?"
+"$folder/here/sbin/storpool_confget" >/dev/null || fail "storpool_confget ends with $?"
 export PKG_CONFIG_PATH=$folder/here/lib/pkgconfig
 read -ra flags < <(pkg-config --cflags --libs libstorpool)
 printf '#include <storpool.h>\nint main(void) { return sp_strerror(0) == 0; }\n' >"$folder/x.c"

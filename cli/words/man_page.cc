@@ -74,15 +74,9 @@ void AddEnd(std::string& page) {
   AddTagged("/etc/storpool.conf.d/*.conf", "Further settings, read afterwards in name order.",
             page);
   AddTagged("~/.storpoolctl_history", "Shell history.", page);
-  absl::StrAppend(&page, ".SH STORPOOL_CONFGET\n.B storpool_confget\n",
-                  Roff("[-S] [-s HOST] [-f FILE] [KEY...]"), "\n.PP\n",
-                  Roff("Prints all settings, or the named ones, for scripts: one KEY=VALUE per "
-                       "line. The exit status is 1 if a named setting is not set. -S quotes the "
-                       "values for a shell, -s selects another host, -f another file."),
-                  "\n");
   page +=
       ".SH SEE ALSO\n.BR storpool_metadata (8),\n.BR storpool_node (8),\n"
-      ".BR storpool_client (8)\n";
+      ".BR storpool_client (8),\n.BR storpool_confget (8)\n";
 }
 
 }  // namespace

@@ -69,6 +69,8 @@ fi
 bindings/python/wheel.sh "$out" "$version" "manylinux_2_34_$machine" "$work/libstorpool.so.0" \
   "$root/usr/share/doc/storpool/NOTICE"
 
+# Where sbin is a link to bin, these links would replace the programs. The rpm makes them as needed.
+rm -r "$root/usr/sbin"
 rpmbuild -bb --quiet --nodeps --define "_topdir $work/rpm" --define "_dbpath $work/rpm/db" \
   --define "storpool_version $version" --define "storpool_files $root" tools/package/storpool.spec
 for rpm in "$work"/rpm/RPMS/*/*.rpm; do

@@ -43,6 +43,10 @@ chmod 755 usr/lib64/*.so.*
 cp -a usr/share/doc/storpool usr/share/doc/libstorpool
 
 %post
+# Not among the files, because some systems have merged sbin into bin.
+for program in storpool_confget storpool_confshow; do
+  [ -e "/usr/sbin/$program" ] || ln -sf "../bin/$program" "/usr/sbin/$program"
+done
 systemd-sysusers storpool.conf
 systemd-tmpfiles --create storpool.conf || true
 if [ -d /run/systemd/system ]; then
@@ -60,6 +64,7 @@ fi
 
 %postun
 if [ "$1" = 0 ]; then
+  rm -f /usr/sbin/storpool_conf{get,show}
   rm -f /etc/systemd/system/multi-user.target.wants/storpool_{metadata,client,node,node@*}.service
 fi
 if [ -d /run/systemd/system ]; then
