@@ -108,6 +108,7 @@ std::vector<Command> IscsiPortalCommands() {
        .run = ByName<&IscsiCommand::mutable_delete_portal_group>},
       {.pattern = "iscsi config portalGroup NAME addNet NET",
        .summary = "Add a network to a portal group, given as an unused floating address",
+       .details = "IPv6, such as fd00:1::100/64, needs feature level 4.",
        .example = "iscsi config portalGroup san addNet 10.0.1.100/24",
        .run = ByNetwork<&IscsiCommand::mutable_add_group_network>},
       {.pattern = "iscsi config portalGroup NAME deleteNet NET",
@@ -164,6 +165,7 @@ std::vector<Command> IscsiInitiatorCommands() {
       {.pattern = "iscsi config initiator NAME addNet NET",
        .summary =
            "Allow an initiator to connect from this network; with none listed, all are allowed",
+       .details = "IPv6, such as fd00:1::/64, needs feature level 4.",
        .example = "iscsi config initiator iqn.2026-01.com.example:esx1 addNet 10.0.1.0/24",
        .run = ByNetwork<&IscsiCommand::mutable_add_initiator_network>},
       {.pattern = "iscsi config initiator NAME deleteNet NET",

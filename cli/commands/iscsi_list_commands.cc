@@ -9,6 +9,7 @@
 #include "cli/commands/commands.h"
 #include "cli/words/values.h"
 #include "lib/json/iscsi.h"
+#include "lib/model/ipv4.h"
 
 namespace storpool::cli {
 namespace {
@@ -57,7 +58,7 @@ Output ShowPortals(const IscsiListAnswer& answer) {
   for (const IscsiPortalGroup& group : answer.settings().portal_groups()) {
     for (const IscsiAddress& one : group.addresses()) {
       if (one.home() == 0) continue;
-      table.AddRow({group.name(), absl::StrCat(one.ip(), ":", one.port()),
+      table.AddRow({group.name(), model::JoinIpPort(one.ip(), one.port()),
                     ControllerText(one.home()), ControllerText(one.controller()),
                     one.moves() ? "yes" : "no"});
     }

@@ -42,7 +42,7 @@ bool IsChangingHands(uint64_t volume, const metadata::State& state) {
 void Admin::Call(const IscsiListRequest&, Done<IscsiListAnswer> done) {
   IscsiListAnswer answer;
   IscsiSettings& settings = *answer.mutable_settings();
-  settings = metadata::ShownIscsi(state());
+  settings = leader_.controllers().Settings();
   if (const metadata::Visitor* visitor = done.caller().visitor()) {
     const absl::StatusOr<Standing> standing = StandingOf(*visitor, state());
     if (!standing.ok()) return done(standing.status());

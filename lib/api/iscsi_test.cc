@@ -5,9 +5,11 @@
 #include <google/protobuf/text_format.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <string>
 
 #include "lib/api/testing/api_fixture.h"
+#include "lib/metadata/state/command_level.h"
 
 namespace storpool::api {
 namespace {
@@ -62,6 +64,13 @@ TEST_F(IscsiApiTest, AWrongCommandSaysWhyAndUndoesThoseBeforeIt) {
            {R"(add_group_network { of: "san" net: "10.0.0.9/16" })", "in that network already"},
            {R"(add_group_network { of: "san" net: "10.0.1.0/24" })", "the whole network"},
            {R"(add_group_network { of: "san" net: "10.0.1.9" })", "with a prefix"},
+           {R"(add_group_network { of: "san" net: "fd00::/64" })", "the whole network"},
+           {R"(add_group_network { of: "san" net: "fd00::9/127" })", "with a prefix"},
+           {R"(add_group_network { of: "san" net: "fe80::9/64" })", "link-local"},
+           {R"(add_group_network { of: "san" net: "::1/64" })", "reserved"},
+           {R"(create_portal { portal_group: "san" ip: "[fd00::3]" controller: 1 })", "not an IP"},
+           {R"(set_base_name: "a_b")", "digits and - . :"},
+           {R"(create_initiator { initiator: "a b" })", "digits and _ - . :"},
            {R"(delete_group_network { of: "san" net: "10.0.0.100/24" })", "there are portals"},
            {R"(create_portal { portal_group: "san" ip: "10.0.0.100" controller: 1 })", "already"},
            {R"(create_portal { portal_group: "san" ip: "10.0.1.3" controller: 1 })", "addNet"},
@@ -83,6 +92,75 @@ TEST_F(IscsiApiTest, AWrongCommandSaysWhyAndUndoesThoseBeforeIt) {
                 HasSubstr(said));
   }
   EXPECT_EQ(Settings().DebugString(), before);
+}
+
+TEST_F(IscsiApiTest, AnIpv6AddressIsTheSameInEverySpelling) {
+  ASSERT_EQ(Change({R"(add_group_network { of: "san" net: "FD00:0::0100/64" })",
+                    R"(create_portal { portal_group: "san" ip: "fd00:0:0::1" controller: 1 })",
+                    R"(add_initiator_network { of: "host" net: "FD00:0::/64" })"}),
+            absl::OkStatus());
+  EXPECT_EQ(Settings().portal_groups(0).addresses(3).ip(), "fd00::100");
+  EXPECT_EQ(Settings().portal_groups(0).addresses(4).ip(), "fd00::1");
+  EXPECT_EQ(Settings().initiators(0).nets(0), "fd00::/64");
+  EXPECT_EQ(
+      ErrorName(Change({R"(create_portal { portal_group: "san" ip: "FD00::1" controller: 2 })"})),
+      "objectExists");
+  EXPECT_EQ(Change({R"(delete_portal { ip: "fd00::0001" })",
+                    R"(delete_group_network { of: "san" net: "fd00::0:100/64" })",
+                    R"(delete_initiator_network { of: "host" net: "fd00::0/64" })"}),
+            absl::OkStatus());
+}
+
+class IscsiLevel3Test : public IscsiApiTest {
+ protected:
+  void SetUp() override {
+    ApiTest::SetUp();  // NOLINT(bugprone-parent-virtual-call): the parent raises the level
+    metadata::Command raise;
+    raise.mutable_raise_cluster_level()->set_to(3);
+    ASSERT_TRUE(cluster.Do(raise).ok());
+    ASSERT_TRUE(
+        Change({R"(create_portal_group: "san")", R"(create_initiator { initiator: "host" })"})
+            .ok());
+  }
+};
+
+// An earlier release may have logged and rejected these, so they must also fail in replay.
+TEST_F(IscsiLevel3Test, Ipv6AndUnderscoresWaitForLevel4) {
+  const std::vector<std::string> commands = {
+      R"(add_group_network { of: "san" net: "fd00::100/64" })",
+      R"(add_initiator_network { of: "host" net: "fd00::/64" })",
+      R"(create_initiator { initiator: "iqn.1991-05.com.microsoft:SQL_1" })"};
+  for (const std::string& text : commands) {
+    metadata::Command logged;
+    ASSERT_TRUE(google::protobuf::TextFormat::ParseFromString(
+        text, logged.mutable_change_iscsi()->add_commands()));
+    EXPECT_EQ(metadata::LevelOf(logged), 3u) << "it reaches Apply, as in replay";
+    EXPECT_THAT(cluster.Do(logged).status().ToString(), HasSubstr("needs feature level 4"));
+  }
+  ASSERT_TRUE(Call<ChangeAnswer>(ClusterLevelRaiseRequest()).ok());
+  ASSERT_EQ(Change(commands), absl::OkStatus());
+  EXPECT_EQ(Settings().initiators(1).name(), "iqn.1991-05.com.microsoft:sql_1");
+}
+
+TEST_F(IscsiApiTest, SpaceIsLowFromTheFindingUntilTheDisksOfTheVolumeAreBelow80Percent) {
+  cluster.AddNode(4);
+  const auto is_low_at = [this](uint32_t node, uint64_t permille) {
+    cluster.node(node).stored_bytes = cluster.node(node).disks[0].size_bytes() / 1000 * permille;
+    cluster.Run(Duration::Seconds(3));
+    return Settings().targets(0).space_is_low();
+  };
+  const auto has_finding = [this] {
+    const StatusAnswer status = *Call<StatusAnswer>(StatusRequest());
+    return std::ranges::count(status.findings(), "disk-filling", &Finding::kind) > 0;
+  };
+  EXPECT_FALSE(is_low_at(1, 845));
+  EXPECT_FALSE(has_finding());
+  EXPECT_TRUE(is_low_at(1, 855));
+  EXPECT_TRUE(has_finding());
+  EXPECT_TRUE(is_low_at(1, 805));
+  EXPECT_FALSE(is_low_at(1, 795));
+  EXPECT_FALSE(is_low_at(1, 845));
+  EXPECT_FALSE(is_low_at(4, 950)) << "the volume has no copy there";
 }
 
 TEST_F(IscsiApiTest, ATargetKeepsItsNamesWhenAnotherVolumeTakesThatOfItsVolume) {

@@ -5,14 +5,7 @@
 #include <optional>
 #include <set>
 
-#include "lib/base/limits.h"
-
 namespace storpool::health {
-
-// A head asks for room in pieces of this size at most: with less, some writes are refused (4.11).
-bool IsFull(const DiskRoom& room) {
-  return room.usable_bytes() > 0 && room.free_bytes() < kCreditPieceBytesMax;
-}
 
 const DiskRoom* SpaceOfDisk(uint32_t disk, const metadata::State& state,
                             const metadata::LiveView& live) {
@@ -37,7 +30,7 @@ TableCapacity CapacityOfTable(uint32_t table, const metadata::State& state,
     if (space == nullptr) continue;
     // Not free_bytes, which leaves out the credits that chains hold for their next writes.
     const uint64_t unused =
-        IsFull(*space)
+        metadata::IsFull(*space)
             ? 0
             : space->usable_bytes() - std::min(space->usable_bytes(), space->stored_bytes());
     const TableCapacity limit = {space->usable_bytes() * chains / count, unused * chains / count};

@@ -20,9 +20,6 @@ struct TableCapacity {
 TableCapacity CapacityOfTable(uint32_t table, const metadata::State& state,
                               const metadata::LiveView& live);
 
-// It refuses some writes for lack of space.
-bool IsFull(const DiskRoom& room);
-
 // nullptr if the disk is not up or has not reported yet.
 const DiskRoom* SpaceOfDisk(uint32_t disk, const metadata::State& state,
                             const metadata::LiveView& live);

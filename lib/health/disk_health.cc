@@ -37,13 +37,6 @@ std::string ReasonOf(const metadata::DiskRecord& record, const metadata::State& 
   return disk.state_reason();
 }
 
-uint32_t UsedPercent(const DiskRoom& room) {
-  const uint64_t usable = room.usable_bytes();
-  if (usable == 0) return 0;
-  const uint64_t used = usable - std::min(room.free_bytes(), usable);
-  return static_cast<uint32_t>(static_cast<double>(used) * 100 / static_cast<double>(usable));
-}
-
 DiskScrub WithNames(const DiskScrub& scrub, const metadata::State& state) {
   DiskScrub named = scrub;
   named.clear_lost();

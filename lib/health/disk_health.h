@@ -15,9 +15,6 @@ namespace storpool::health {
 std::string ReasonOf(const metadata::DiskRecord& record, const metadata::State& state,
                      const metadata::LiveView& live);
 
-// Of what clients may use; 0 if it is not known.
-uint32_t UsedPercent(const DiskRoom& room);
-
 // Its lost blocks say whose they are; those of what has been deleted are left out.
 DiskScrub WithNames(const DiskScrub& scrub, const metadata::State& state);
 

@@ -7,7 +7,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/base/size.h"
-#include "lib/health/capacity.h"
 #include "lib/health/disk_health.h"
 #include "lib/health/findings.h"
 #include "lib/metadata/leader/slow_disks.h"
@@ -16,8 +15,7 @@
 namespace storpool::health {
 namespace {
 
-// How full a disk may be before somebody should do something, and when it is late for that.
-constexpr uint32_t kWarningPercent = 85;
+// From this share of its space on, a disk that is filling needs urgent action.
 constexpr uint32_t kFullPercent = 90;
 
 Finding::Remedy Replacement(const Disk& disk) {
@@ -41,8 +39,8 @@ Finding::Remedy Replacement(const Disk& disk) {
 
 void AddFullness(const metadata::State& state, const Disk& disk, const DiskRoom& room,
                  Findings& findings) {
-  const uint32_t percent = IsFull(room) ? 100 : UsedPercent(room);
-  if (percent < kWarningPercent) return;
+  const uint32_t percent = metadata::UsedPercent(room);
+  if (percent < metadata::kDiskFillingPercent) return;
   const std::string subject = Subject("disk", disk.id());
   const Finding::Severity severity = percent == 100            ? Finding::CRITICAL
                                      : percent >= kFullPercent ? Finding::DEGRADED
@@ -55,7 +53,7 @@ void AddFullness(const metadata::State& state, const Disk& disk, const DiskRoom&
           "volumes and snapshots use ", FormatSize(room.stored_bytes()), " of its ",
           FormatSize(room.usable_bytes()), ", and ", FormatSize(room.free_bytes()),
           " are neither used nor reserved; without free space, writes to unallocated blocks fail"))
-      .Until(absl::StrCat("it is less than ", kWarningPercent, " % full"))
+      .Until(absl::StrCat("it is less than ", metadata::kDiskFillingPercent, " % full"))
       .RemedyByDisk(disk.node(), GroupsOf(disk.id(), state))
       .Remedy("delete or trim unneeded data; these commands show what uses the space",
               {"storpoolctl volume usedSpace", "storpoolctl snapshot space"});

@@ -143,16 +143,46 @@ TEST(ScsiName, NeverChanges) {
             "65e53501234567890000000000000102");
 }
 
-TEST(Ipv4Network, HasOneSpellingAndTheAddressesOfItsPrefix) {
+TEST(IpNetwork, HasOneSpellingAndTheAddressesOfItsPrefix) {
   for (const char* wrong : {"10.0.0.1", "10.0.0.01/8", "10.0.0.256/8", "10.0.0/8", "10.0.0.1/33",
-                            " 10.0.0.1/8", "10.0.0.1/+8", "::1/8"}) {
-    EXPECT_FALSE(Ipv4Network::Parse(wrong).has_value()) << wrong;
+                            " 10.0.0.1/8", "10.0.0.1/+8"}) {
+    EXPECT_FALSE(IpNetwork::Parse(wrong).has_value()) << wrong;
   }
-  const Ipv4Network network = Ipv4Network::Parse("10.0.1.9/23").value_or(Ipv4Network());
+  const IpNetwork network = IpNetwork::Parse("10.0.1.9/23").value_or(IpNetwork());
   EXPECT_TRUE(network.Has("10.0.0.255"));
   EXPECT_FALSE(network.Has("10.0.2.0"));
   EXPECT_FALSE(network.Has("host"));
-  EXPECT_TRUE((Ipv4Network{"0.0.0.0", 0}.Has("255.1.1.1")));
+  EXPECT_TRUE((IpNetwork{"0.0.0.0", 0}.Has("255.1.1.1")));
+  EXPECT_FALSE((IpNetwork{"0.0.0.0", 0}.Has("fd00::1")));
+}
+
+TEST(IpNetwork, SpellsIpv6AsRfc5952Does) {
+  for (const auto& [typed, stored] : {std::pair{"FD00:0000:0:0:0:0:0:0009", "fd00::9"},
+                                      {"1:0:0:2:0:0:0:3", "1:0:0:2::3"},
+                                      {"1:0:0:2:3:0:0:4", "1::2:3:0:0:4"},
+                                      {"1::2:3:4:5:6:7", "1:0:2:3:4:5:6:7"},
+                                      {"fd00:0::", "fd00::"},
+                                      {"::", "::"}}) {
+    EXPECT_EQ(CanonicalIp(typed), stored);
+  }
+  for (const char* wrong :
+       {":", ":::", "1::2::3", ":1::", "1::2:", "1:2:3:4:5:6:7", "1:2:3:4:5:6:7:8:9",
+        "1:2:3:4::5:6:7:8", "12345::", "0x1::", "+1::", "g::", " ::1", "[::1]", "fe80::1%eth0"}) {
+    EXPECT_EQ(CanonicalIp(wrong), std::nullopt) << wrong;
+  }
+  EXPECT_EQ(JoinIpPort("fd00::9", 3260), "[fd00::9]:3260");
+}
+
+TEST(IpNetwork, AnIpv6NetworkHasTheAddressesOfItsPrefix) {
+  EXPECT_FALSE(IpNetwork::Parse("fd00::/129").has_value());
+  const IpNetwork network = IpNetwork::Parse("FD00:0:0:3::9/63").value_or(IpNetwork());
+  EXPECT_EQ(network.ToString(), "fd00:0:0:3::9/63");
+  EXPECT_TRUE(network.Has("fd00:0:0:2:ffff::"));
+  EXPECT_FALSE(network.Has("fd00:0:0:4::"));
+  EXPECT_FALSE((IpNetwork{"::", 0}.Has("10.0.0.1")));
+  EXPECT_TRUE((IpNetwork{"fd00::", 64}.IsWholeNetwork()));
+  EXPECT_TRUE((IpNetwork{"10.0.0.255", 24}.IsWholeNetwork()));
+  EXPECT_FALSE((IpNetwork{"fd00::ff", 120}.IsWholeNetwork())) << "IPv6 has no broadcast";
 }
 
 }  // namespace

@@ -9,6 +9,7 @@ import sys
 INSIDE = "STORPOOL_CHAOS_INSIDE"
 OWN_NAMESPACES = ["unshare", "--user", "--map-root-user", "--net", "--mount"]
 NETWORK = "10.9.8."
+NETWORK6 = "fd09::"
 OWN_NUMBER = 254
 NOWHERE = "02:00:00:00:ff:ff"
 
@@ -77,6 +78,12 @@ class Network:
            f"netns {holder.pid}", f"link set port{number} master lan up")
         ip("link set lo up", f"address add {host.address}/24 dev lan", "link set lan up", host=host)
         return host
+
+    def add_ipv6(self) -> None:
+        """Gives this process and each host an address in NETWORK6 too."""
+        ip(f"address add {NETWORK6}{OWN_NUMBER}/64 dev lan nodad")
+        for host in self.hosts.values():
+            ip(f"address add {NETWORK6}{host.number}/64 dev lan nodad", host=host)
 
     @staticmethod
     def cut(sender, receiver):

@@ -13,8 +13,8 @@ from tests.chaos import network
 from tests.chaos.hosted_cluster import HOSTS, HostedCluster, running
 from tests.chaos.time_limits import report_time
 from tests.integration.fixture import end_in_order, in_background, programs, wait_for_line
-from tests.integration.iscsi import export, make_portal_group, target_info, url_of
-from tests.integration.libiscsi import SECTOR, Session
+from tests.integration.iscsi import SECRET, USER, export, make_portal_group, target_info, url_of
+from tests.integration.libiscsi import HOST, SECTOR, Session
 
 PLACES = 64
 
@@ -44,13 +44,16 @@ class Writer:
 
 
 class PortalsTest(unittest.TestCase):
+    STEM = network.NETWORK  # of the portals' addresses
+
     def setUp(self):
         self.net = self.enterContext(network.Network(HOSTS))
+        self.net.add_ipv6()
         folder = self.enterContext(tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")))
         self.cluster = self.enterContext(running(
             HostedCluster(folder, programs(), self.net, "tests/chaos/libdevice_fault.so")))
         self.cluster.ctl("volume lun create size 64M template three")
-        self.portal = make_portal_group(self.cluster, [1, 2], network=network.NETWORK.rstrip("."))
+        self.portal = make_portal_group(self.cluster, [1, 2], network=self.STEM.rstrip("."))
         self.writer = Writer(url_of(self.portal, export(self.cluster, "lun")))
         self.addCleanup(self.writer.stop)
         self.assertEqual(self.controller(), 1)
@@ -61,9 +64,9 @@ class PortalsTest(unittest.TestCase):
     def addresses(self, number):
         """The last numbers of those that a client's host has."""
         said = subprocess.check_output(
-            self.net.hosts[f"client{number}"].command(["ip", "-json", "-4", "address"]))
-        return {int(one["local"].split(".")[-1])
-                for link in json.loads(said) for one in link["addr_info"]} & {100, 101, 102}
+            self.net.hosts[f"client{number}"].command(["ip", "-json", "address"]))
+        held = {one["local"] for link in json.loads(said) for one in link["addr_info"]}
+        return {last for last in (100, 101, 102) if f"{self.STEM}{last}" in held}
 
     def goes_on(self, what, controller):
         writer = self.writer
@@ -96,9 +99,10 @@ class PortalsTest(unittest.TestCase):
 
     def test_the_address_of_another_machine_is_left_to_it(self):
         taken = self.net.hosts["node1"]
-        self.cluster.ctl(f"iscsi config portal create portalGroup san address {taken.address} "
+        address = f"{self.STEM}{taken.number}"
+        self.cluster.ctl(f"iscsi config portal create portalGroup san address {address} "
                          "controller 1")
-        said = f"another machine, {taken.hardware_address}, has {taken.address}"
+        said = f"another machine, {taken.hardware_address}, has {address}"
         wait_for_line(self.cluster, self.cluster.client, said)
         self.assertIn(said, self.cluster.ctl("status"))
         self.goes_on("without failover", 1)
@@ -109,6 +113,30 @@ class PortalsTest(unittest.TestCase):
             self.cluster.ctl(f"iscsi config target move {name} controller 1")
             with Session(url) as session:
                 session.read(0)
+
+
+class Ipv6PortalsTest(PortalsTest):
+    STEM = network.NETWORK6
+
+    def test_discovery_and_an_initiator_network(self):
+        cluster, target = self.cluster, target_info(self.cluster, "lun")["name"]
+        listed = subprocess.check_output(
+            ["iscsi-ls", "-i", HOST, f"iscsi://{USER}%{SECRET}@{self.portal}"], text=True)
+        self.assertEqual(listed.strip(), f"Target:{target} Portal:[fd09::100]:3260,1")
+        self.assertIn("[fd09::101]:3260", cluster.ctl("iscsi portal list"))
+        guest = "iqn.2026-01.com.example:guest"
+        cluster.ctl(f"iscsi config initiator {guest} create")
+        cluster.ctl(f"iscsi config export initiator {guest} portalGroup san volume lun")
+        for net in ("0.0.0.0/0", "fd09:1::/64"):
+            cluster.ctl(f"iscsi config initiator {guest} addNet {net}")
+        url = f"iscsi://{self.portal}/{target}/0"
+        with self.assertRaisesRegex(ConnectionError, "Authorization failure"):
+            Session(url, guest)
+        cluster.ctl(f"iscsi config initiator {guest} addNet FD09:0::/64")
+        with Session(url, guest):
+            cluster.wait("its session is listed", lambda: (guest, "fd09::254") in {
+                (one["initiator"], one["initiatorIP"])
+                for one in cluster.ctl_json("iscsi", "sessions", "list")["sessions"]})
 
 
 if __name__ == "__main__":

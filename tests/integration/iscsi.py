@@ -9,8 +9,8 @@ TARGET_USER, TARGET_SECRET = "storpool", "fedcba9876543210"
 
 
 def serve_iscsi(cluster):
-    """Its two portals, which ask for CHAP."""
-    portals = [f"127.0.0.1:{cluster._port()}" for _ in range(2)]
+    """Its portals, which ask for CHAP: two of IPv4 and one of IPv6."""
+    portals = [f"{host}:{cluster._port()}" for host in ("127.0.0.1", "127.0.0.1", "[::1]")]
     accounts = os.path.join(cluster.folder, "chap")
     with open(os.open(accounts, os.O_CREAT | os.O_WRONLY, 0o600), "w", encoding="ascii") as file:
         file.write(f"{USER} {SECRET} {TARGET_USER} {TARGET_SECRET}\n")
@@ -29,14 +29,17 @@ def url_of(portal, target, secret=SECRET):
 
 
 def make_portal_group(cluster, controllers, name="san", network="127.0.1"):
-    """Its floating address. Those of loopback are on the machine anyway."""
+    """Its floating address. Those of loopback are on the machine anyway. An IPv6 network is given
+    as "fd09::"."""
+    is_ipv6 = ":" in network
+    stem = network if is_ipv6 else f"{network}."
     port = cluster._port() if network.startswith("127.") else 3260
     cluster.ctl(f"iscsi config portalGroup {name} create")
-    cluster.ctl(f"iscsi config portalGroup {name} addNet {network}.100/24")
+    cluster.ctl(f"iscsi config portalGroup {name} addNet {stem}100/{64 if is_ipv6 else 24}")
     for number in controllers:
         cluster.ctl(f"iscsi config portal create portalGroup {name} "
-                    f"address {network}.{100 + number} controller {number} port {port}")
-    return f"{network}.100:{port}"
+                    f"address {stem}{100 + number} controller {number} port {port}")
+    return f"[{stem}100]:{port}" if is_ipv6 else f"{stem}100:{port}"
 
 
 def export(cluster, volume, initiators=(HOST,), groups=("san",)):

@@ -98,6 +98,25 @@ class IscsiSharingTest(unittest.TestCase):
             with self.assertRaisesRegex(OSError, f"status {CONFLICT:#x}"):
                 host.write(0, bytes(SECTOR))
 
+    def test_a_registration_for_all_target_ports_outlasts_a_move(self):
+        cluster, windows = self.cluster, "iqn.1991-05.com.microsoft:sql_1"
+        cluster.ctl("volume ports create size 16M template t")
+        portals = [make_portal_group(cluster, [1, 2], name, network)
+                   for name, network in (("left", "127.0.3"), ("right", "127.0.4"))]
+        target = export(cluster, "ports", (windows, RIVAL), ("left", "right"))
+        left, right = (url_of(portal, target) for portal in portals)
+        with Session(left, windows) as host:
+            self.assertEqual([host.change_reservations(REGISTER, 0, 1, all_ports=True),
+                              host.change_reservations(RESERVE, 1, kind=REGISTRANTS_ONLY)],
+                             [GOOD] * 2)
+        other = 3 - target_info(cluster, "ports")["currentControllerId"]
+        cluster.ctl(f"iscsi config target move ports controller {other}")
+        self.assertEqual(target_info(cluster, "ports")["currentControllerId"], other)
+        with Session(right, windows) as host, Session(right, RIVAL) as rival:
+            host.write(0, bytes(SECTOR))
+            with self.assertRaisesRegex(OSError, f"status {CONFLICT:#x}"):
+                rival.write(0, bytes(SECTOR))
+
     def log_in(self, url, sessions):
         try:
             sessions.append(Session(url))

@@ -1,10 +1,11 @@
 """Volumes of a real cluster over iSCSI, as libiscsi's suite judges them and as QEMU uses them."""
+import os
 import re
 import subprocess
 import unittest
 
 from tests.integration.aging import AgedCluster
-from tests.integration.fixture import MIB, VOLUME, in_background, wait_for_line
+from tests.integration.fixture import MIB, VOLUME, RunningCluster, in_background, wait_for_line
 from tests.integration.iscsi import (
     SECRET,
     TARGET_SECRET,
@@ -16,7 +17,7 @@ from tests.integration.iscsi import (
     target_of,
     url_of,
 )
-from tests.integration.libiscsi import HOST, Session
+from tests.integration.libiscsi import HOST, SECTOR, Session
 from tools.cluster import CommandFailed
 
 # One of the tests whose names begin with I spoils all after it, so each of these has its own run.
@@ -24,6 +25,7 @@ RUNS = ("*.[!I]*", "CompareAndWrite.InvalidDataOutSize", "WriteSame10.InvalidDat
         "WriteSame16.InvalidDataOutSize", "PreventAllow.ITNexusLoss", "Reserve6.ITNexusLoss",
         "Sanitize.InvalidServiceAction")
 
+SOFT_THRESHOLD_REACHED = 0x3807
 JUDGES = ("iqn.2007-10.com.github:sahlberg:libiscsi:iscsi-test",
           "iqn.2007-10.com.github:sahlberg:libiscsi:iscsi-test-2")
 
@@ -144,6 +146,13 @@ class IscsiTest(unittest.TestCase):
         self.assertIn("Vendor:LIBSPOOL", run("iscsi-inq", mutual + TARGET_SECRET).stdout)
         self.assertNotEqual(run("iscsi-inq", mutual + SECRET).returncode, 0)
 
+    def test_a_standalone_target_over_ipv6(self):
+        portal = self.portals[2]
+        self.assertIn(f"Target:{self.target} Portal:{portal},3",
+                      run("iscsi-ls", f"iscsi://{USER}%{SECRET}@{portal}").stdout)
+        self.assertIn("Vendor:LIBSPOOL", run("iscsi-inq", self.urls[2]).stdout)
+        wait_for_line(self.cluster, self.cluster.client, "at ::1 has logged in")
+
     def test_qemu_goes_on_when_the_client_is_killed(self):
         qemu = self.enterContext(subprocess.Popen(
             ["qemu-io", "-f", "raw", self.urls[0]], text=True, stdin=subprocess.PIPE,
@@ -160,6 +169,24 @@ class IscsiTest(unittest.TestCase):
         read = run("qemu-io", "-f", "raw", "-c", "read -P 7 30M 4M", "-c", "read -P 8 34M 512",
                    self.cluster.nbd_uri(VOLUME))
         self.assertEqual(read.returncode, 0, read.stdout)
+
+
+class LowSpaceTest(unittest.TestCase):
+    def test_a_host_is_warned_once_before_space_runs_out(self):
+        cluster = self.enterContext(RunningCluster(size_mib=16, disk_size="256M"))
+        cluster.ctl("volume thin create size 1G template t")
+        url = url_of(make_portal_group(cluster, [1]), export(cluster, "thin"))
+        session = self.enterContext(Session(url))
+        pieces = iter(range(1024))
+
+        def write_more():
+            session.write(next(pieces) * MIB // SECTOR, os.urandom(MIB))
+            return session.attentions.count(SOFT_THRESHOLD_REACHED)
+        self.assertFalse(any(write_more() for _ in range(64)))
+        # Slowly, because metadata learns of the usage by heartbeats.
+        cluster.wait("the host is warned", write_more, poll_s=0.15)
+        self.assertIn("% full", cluster.ctl("status"))
+        self.assertEqual(write_more(), 1)
 
 
 if __name__ == "__main__":

@@ -36,6 +36,7 @@ class Session:
     """At LUN 0, always with the same ISID. ConnectionError says what libiscsi does."""
 
     def __init__(self, url, initiator=HOST, reconnects=True):
+        self.attentions = []  # the sense codes of those that `command` has met
         self.context = ctypes.c_void_p(lib.iscsi_create_context(initiator.encode()))
         parsed = lib.iscsi_parse_full_url(self.context, url.encode())
         lib.iscsi_set_isid_random(self.context, 1, 0)
@@ -69,6 +70,8 @@ class Session:
             if not lib.iscsi_scsi_command_sync(self.context, 0, task, data):
                 raise ConnectionError(lib.iscsi_get_error(self.context).decode())
             status, key = task.contents.status, task.contents.key
+            if (status, key) == (CHECK_CONDITION, ATTENTION):
+                self.attentions.append(task.contents.code)
             lib.scsi_free_scsi_task(task)
             if status > 0xff:
                 raise ConnectionError(lib.iscsi_get_error(self.context).decode())
@@ -97,10 +100,10 @@ class Session:
             raise OSError(f"COMPARE AND WRITE has ended with {outcome}")
         return outcome[0] == GOOD
 
-    def change_reservations(self, action, key, other_key=0, kind=0):
+    def change_reservations(self, action, key, other_key=0, kind=0, all_ports=False):
         """PERSISTENT RESERVE OUT; its status."""
         return self.command(struct.pack(">BBB2xIx", 0x5f, action, kind, 24),
-                            struct.pack(">QQ8x", key, other_key))[0]
+                            struct.pack(">QQ4xB3x", key, other_key, 4 if all_ports else 0))[0]
 
     def ask_reservations(self, action):
         return self.good(struct.pack(">BB5xHx", 0x5e, action, 1024), in_bytes=1024)

@@ -14,8 +14,8 @@ namespace storpool::env {
 // kUnimplemented: it is no Ethernet.
 absl::Status AnnounceAddress(const InterfaceAddress& address, int interface);
 
-// Asks them whether one has this IPv4 address (RFC 5227), and blocks for a third of a second.
-// kAlreadyExists names who has.
+// Asks them whether one has this address, by ARP (RFC 5227) or by a neighbour solicitation, and
+// blocks for a third of a second. kAlreadyExists names who has.
 absl::Status ProbeAddress(const InterfaceAddress& address, int interface);
 
 // "52:54:00:12:34:56"; empty if the interface has none.

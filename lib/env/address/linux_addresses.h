@@ -1,4 +1,4 @@
-// env::Addresses of this machine, IPv4.
+// env::Addresses of this machine, IPv4 and IPv6.
 //
 // Always holds: an address that a neighbour or this machine's configuration has is left to them,
 // unless it is taken over. Those of loopback are there anyway, and need no rights.

@@ -156,6 +156,26 @@ TEST_F(NeighboursTest, NoticeThatAnAddressMoves) { MovesAndIsNoticed(Parse("10.9
 
 TEST_F(NeighboursTest, NoticeThatAnAddressOfIPv6Moves) { MovesAndIsNoticed(Parse("fd09::99/64")); }
 
+TEST_F(NeighboursTest, AProbeFindsOnlyAnotherMachineThatHasTheAddress) {
+  one_->Enter();
+  for (const auto& [taken, unused] :
+       {std::pair{"10.9.8.2/24", "10.9.8.100/24"}, {"fd09::2/64", "fd09::99/64"}}) {
+    const int interface = FindHome(Parse(taken))->interface;
+    absl::Status found;
+    // A link that has just come up may not carry multicast yet.
+    EXPECT_TRUE(BecomesTrue([&, taken = taken] {
+      found = ProbeAddress(Parse(taken), interface);
+      return absl::IsAlreadyExists(found);
+    })) << found;
+    EXPECT_TRUE(Has(std::string(found.message()), Machine::Hardware(2))) << found;
+    EXPECT_EQ(ProbeAddress(Parse(unused), interface), absl::OkStatus());
+    // As after a crash of the process that held it.
+    ASSERT_TRUE(HoldAddress(Parse(unused)).ok());
+    EXPECT_EQ(ProbeAddress(Parse(unused), interface), absl::OkStatus());
+    EXPECT_TRUE(ReleaseAddress(Parse(unused)).ok());
+  }
+}
+
 TEST_F(NeighboursTest, AnAddressEndsUnlessItIsHeldAgain) {
   one_->Enter();
   for (const std::string text : {"10.9.8.100/24", "fd09::99/64"}) {

@@ -12,8 +12,8 @@
 namespace storpool::iscsi {
 namespace {
 
-enum Change { kRegister = 0, kReserve = 1, kPreempt = 4, kPreemptAndAbort = 5 };
-constexpr int kExclusive = 3;
+enum Change { kRegister = 0, kReserve = 1, kPreempt = 4, kPreemptAndAbort = 5, kRegisterAnyway };
+constexpr int kExclusive = 3, kAllTargetPorts = 0x04;
 
 class SharedDiskTest : public IscsiTest {
  protected:
@@ -39,13 +39,22 @@ class SharedDiskTest : public IscsiTest {
     return letters;
   }
   // Metadata does not answer yet.
-  static std::string Ask(TestInitiator& by, Change change, int key, int other_key) {
-    return Do(by, absl::StrFormat("5f%02x%02x000000000018", change, kExclusive),
-              ParseHex(absl::StrFormat("%016x%016x%016x", key, other_key, 0)).value_or(""));
+  static std::string Ask(TestInitiator& by, Change change, int key, int other_key, int flags = 0) {
+    return Do(
+        by, absl::StrFormat("5f%02x%02x000000000018", change, kExclusive),
+        ParseHex(absl::StrFormat("%016x%016x%010x000000", key, other_key, flags)).value_or(""));
   }
   std::string Keep(TestInitiator& by, bool is_kept = true) {
     target_.unit->OnKept(is_kept);
     return OutcomeOf(by.Take());
+  }
+  // "PORT:KEY" of each registration.
+  std::string Registered() const {
+    std::string all;
+    for (const scsi::Registration& one : target_.unit->reservations().registrations) {
+      absl::StrAppendFormat(&all, "%d:%d ", one.nexus.port, one.key);
+    }
+    return all;
   }
   // One has the key 1 and the disk for himself, the other has the key 2.
   void Reserve() {
@@ -181,6 +190,47 @@ TEST_F(SharedDiskTest, TheTwoKindsOfReservationsExcludeEachOther) {
   EXPECT_EQ(Do(one_, "17"), "00");
   Ask(other_, kRegister, 0, 2);
   EXPECT_EQ(Do(one_, "16"), "18") << "also while that is being kept";
+}
+
+TEST_F(SharedDiskTest, OneCommandRegistersAndUnregistersAllTargetPorts) {
+  target_.unit->identity().ports = {1, 3};
+  one_.Send(CommandOf(1, kFinal | kReads, 8, "5e020000000000000800"));
+  EXPECT_EQ(one_.Take().data.at(2) & 0x04, 0x04) << "ATP_C";
+  Ask(other_, kRegister, 0, 2);
+  Keep(other_);
+  Ask(one_, kRegister, 0, 7, kAllTargetPorts);
+  EXPECT_EQ(Keep(one_), "00");
+  EXPECT_EQ(Registered(), "1:2 1:7 3:7 ");
+  EXPECT_EQ(target_.unit->reservations().generation, 2u);
+  Ask(one_, kRegister, 7, 8);
+  Keep(one_);
+  EXPECT_EQ(Ask(one_, kRegister, 8, 9, kAllTargetPorts), "18") << "port 3 has another key";
+  EXPECT_EQ(Registered(), "1:2 1:8 3:7 ");
+  Ask(one_, kRegisterAnyway, 0, 9, kAllTargetPorts);
+  Keep(one_);
+  EXPECT_EQ(Registered(), "1:2 1:9 3:9 ");
+  Ask(one_, kReserve, 9, 0);
+  Keep(one_);
+  target_.unit->identity().ports.insert(4);
+  Ask(one_, kRegister, 9, 0, kAllTargetPorts);
+  EXPECT_EQ(Keep(one_), "00");
+  EXPECT_EQ(Registered(), "1:2 ");
+  EXPECT_EQ(Write(other_, 0, 'a'), "00");
+}
+
+TEST_F(SharedDiskTest, EachSessionIsWarnedOnceEachTimeSpaceGetsLow) {
+  for (int round = 0; round < 2; ++round) {
+    target_.unit->SetSpaceLow(true);
+    EXPECT_EQ(Write(one_, 0, 'a'), "02063807");
+    target_.unit->SetSpaceLow(true);
+    EXPECT_EQ(Write(one_, 0, 'a'), "00");
+    target_.unit->SetSpaceLow(false);
+    EXPECT_EQ(Write(other_, 0, 'a'), "00") << "a warning that is no longer true is dropped";
+  }
+  target_.unit->SetSpaceLow(true);
+  TestInitiator late(target_);
+  late.LogIn("late");
+  EXPECT_EQ(Write(late, 0, 'a'), "02063807");
 }
 
 TEST_F(IscsiTest, ADeepQueueIsRefusedFirstWhenMemoryIsShort) {

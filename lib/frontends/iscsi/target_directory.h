@@ -16,12 +16,18 @@ namespace storpool::iscsi {
 // Where a connection has come in.
 struct Portal {
   uint16_t group = 1;
-  std::string address;  // "10.0.0.9:3260"
+  std::string address;  // "10.0.0.9:3260", "[fd00::9]:3260"
 };
+
+// Such an address without its port and brackets.
+inline std::string IpOf(const std::string& address) {
+  const std::string host = address.substr(0, address.rfind(':'));
+  return host.starts_with('[') ? host.substr(1, host.size() - 2) : host;
+}
 
 struct Visitor {
   std::string initiator;  // by his own word; in lower case, as all names
-  std::string machine;    // "10.0.0.7"
+  std::string machine;    // "10.0.0.7", "fd00::7"
   Portal portal;
 };
 

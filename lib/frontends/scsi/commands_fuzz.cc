@@ -1,5 +1,5 @@
-// Any commands with any lists, from four initiators at one disk: what passes lies within the
-// device, and reservations stay as reservations.h says.
+// Any commands with any lists, from four initiators at two ports of one disk: what passes lies
+// within the device, and reservations stay as reservations.h says.
 #include <algorithm>
 #include <span>
 #include <string>
@@ -33,7 +33,7 @@ void Serve(const Cdb& cdb, std::span<const uint8_t> list, const NexusName& by, R
   SP_CHECK(command.size_bytes <= kDevice.size_bytes - command.offset_bytes);
   list = list.first(command.out_bytes);
   if (command.action == Action::kChangeReservations) {
-    const Verdict verdict = ChangeReservations(all, by, cdb, list);
+    const Verdict verdict = ChangeReservations(all, by, {1, 2}, cdb, list);
     if (verdict.result.good()) all = verdict.next;
     return CheckWellFormed(all);
   }
@@ -54,7 +54,7 @@ void Feed(std::span<const uint8_t> input) {
   Reservations all;
   Cdb cdb;
   while (input.size() >= 2 + cdb.size()) {
-    const NexusName by{std::to_string(input[0] % 4)};
+    const NexusName by{std::to_string(input[0] % 4), static_cast<uint16_t>(1 + input[0] / 128)};
     std::ranges::copy(input.subspan(2, cdb.size()), cdb.begin());
     const size_t list_bytes = std::min<size_t>(input[1], input.size() - 2 - cdb.size());
     Serve(cdb, input.subspan(2 + cdb.size(), list_bytes), by, all);

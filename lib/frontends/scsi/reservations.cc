@@ -1,6 +1,7 @@
 #include "lib/frontends/scsi/reservations.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "lib/base/big_endian.h"
 
@@ -21,21 +22,25 @@ class ReservationChange {
       : verdict_(verdict), next_(verdict.next), by_(by) {}
 
   // nullptr: he is not registered.
-  Registration* own() {
-    const auto it = std::ranges::find(next_.registrations, by_, &Registration::nexus);
-    return it == next_.registrations.end() ? nullptr : &*it;
-  }
+  Registration* own() { return AtPort(by_.port); }
 
-  Result Register(uint64_t key) {
+  // Through the port that he uses, and also through `ports`. Unless `old_key` is empty, his
+  // registrations there must have that key, or the new one.
+  Result Register(std::optional<uint64_t> old_key, uint64_t key, std::set<uint16_t> ports) {
     ++next_.generation;
-    if (key == 0) {
-      std::erase_if(next_.registrations, [this](const auto& one) { return one.nexus == by_; });
-      if (std::ranges::none_of(next_.registrations, &Registration::holds)) EndReservation();
-    } else if (Registration* const known = own()) {
-      known->key = key;
-    } else {
-      next_.registrations.push_back({by_, key, IsHeldByAll(next_.type)});
+    ports.insert(by_.port);
+    for (const uint16_t port : ports) {
+      Registration* const known = AtPort(port);
+      if (known == nullptr) {
+        next_.registrations.push_back({{by_.initiator, port}, key, IsHeldByAll(next_.type)});
+      } else if (old_key && known->key != *old_key && known->key != key) {
+        return kReservationConflict;
+      } else {
+        known->key = key;
+      }
     }
+    std::erase_if(next_.registrations, [](const Registration& one) { return one.key == 0; });
+    if (std::ranges::none_of(next_.registrations, &Registration::holds)) EndReservation();
     return next_.registrations.size() > kRegistrationsMax ? kTooManyRegistrations : kGood;
   }
 
@@ -81,6 +86,11 @@ class ReservationChange {
   }
 
  private:
+  Registration* AtPort(uint16_t port) {
+    const auto it = std::ranges::find(next_.registrations, NexusName{by_.initiator, port},
+                                      &Registration::nexus);
+    return it == next_.registrations.end() ? nullptr : &*it;
+  }
   void Hold(uint8_t type) {
     next_.type = type;
     for (Registration& one : next_.registrations) {
@@ -102,8 +112,8 @@ class ReservationChange {
   const NexusName& by_;
 };
 
-Result TakeReservationCommand(ReservationChange change, const Cdb& cdb,
-                              std::span<const uint8_t> list) {
+Result TakeReservationCommand(ReservationChange change, const std::set<uint16_t>& ports,
+                              const Cdb& cdb, std::span<const uint8_t> list) {
   enum Asked { kRegister, kReserve, kRelease, kClear, kPreempt, kPreemptAndAbort, kRegisterAnyway };
   constexpr uint8_t kForOtherInitiators = 0x08, kForAllPorts = 0x04;
   const int asked = cdb[1] & 0x1f;
@@ -112,7 +122,8 @@ Result TakeReservationCommand(ReservationChange change, const Cdb& cdb,
   if ((list[20] & kForOtherInitiators) != 0) return kWrongFieldInList;
   if (asked != kRegisterAnyway && key != own_key) return kReservationConflict;
   if (asked == kRegister || asked == kRegisterAnyway) {
-    return (list[20] & kForAllPorts) != 0 ? kWrongFieldInList : change.Register(other_key);
+    return change.Register(asked == kRegister ? std::optional(key) : std::nullopt, other_key,
+                           (list[20] & kForAllPorts) != 0 ? ports : std::set<uint16_t>());
   }
   if (own_key == 0) return kReservationConflict;
   if (asked == kReserve) return change.Reserve(cdb[2]);
@@ -138,18 +149,19 @@ bool Reservations::Allow(const NexusName& nexus, Access access) const {
   return own != registrations.end() && (own->holds || LetsRegistrantsIn(type));
 }
 
-Verdict ChangeReservations(const Reservations& now, const NexusName& by, const Cdb& cdb,
+Verdict ChangeReservations(const Reservations& now, const NexusName& by,
+                           const std::set<uint16_t>& ports, const Cdb& cdb,
                            std::span<const uint8_t> list) {
   Verdict verdict{kGood, now, {}, {}};
-  verdict.result = TakeReservationCommand({verdict, by}, cdb, list);
+  verdict.result = TakeReservationCommand({verdict, by}, ports, cdb, list);
   return verdict;
 }
 
 Page TellReservations(const Reservations& now, const Cdb& cdb) {
   enum Asked { kKeys, kReservation, kCapabilities, kFullStatus };
   const int asked = cdb[1] & 0x1f;
-  // They outlast a loss of power, asked for or not; there are all six types.
-  if (asked == kCapabilities) return Page().Bytes({0, 8, 0x01, 0x81, 0xea, 0x01, 0, 0});
+  // ALL_TG_PT works; they outlast a loss of power, asked for or not; there are all six types.
+  if (asked == kCapabilities) return Page().Bytes({0, 8, 0x05, 0x81, 0xea, 0x01, 0, 0});
   Page rest;
   for (const Registration& one : now.registrations) {
     if (asked == kKeys) rest.Number(8, one.key);

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -46,8 +47,10 @@ struct Verdict {
   std::vector<NexusName> aborted;  // whose tasks are
 };
 
-// PERSISTENT RESERVE OUT, as Decode has let it pass.
-Verdict ChangeReservations(const Reservations& now, const NexusName& by, const Cdb& cdb,
+// PERSISTENT RESERVE OUT, as Decode has let it pass. With ALL_TG_PT, a registration applies as if
+// the same initiator had sent it through each of `ports`.
+Verdict ChangeReservations(const Reservations& now, const NexusName& by,
+                           const std::set<uint16_t>& ports, const Cdb& cdb,
                            std::span<const uint8_t> list);
 // PERSISTENT RESERVE IN, likewise.
 Page TellReservations(const Reservations& now, const Cdb& cdb);

@@ -49,6 +49,7 @@ inline constexpr Result kReservationsReleased{kCheckCondition, 0x06, 0x2a04};
 inline constexpr Result kRegistrationsPreempted{kCheckCondition, 0x06, 0x2a05};
 inline constexpr Result kCapacityChanged{kCheckCondition, 0x06, 0x2a09};
 inline constexpr Result kClearedByAnother{kCheckCondition, 0x06, 0x2f00};
+inline constexpr Result kSoftThresholdReached{kCheckCondition, 0x06, 0x3807};
 inline constexpr Result kWriteProtected{kCheckCondition, 0x07, 0x2700};
 inline constexpr Result kNoSpace{kCheckCondition, 0x07, 0x2707};
 inline constexpr Result kCopyAborted{kCheckCondition, 0x0a, 0x0000};

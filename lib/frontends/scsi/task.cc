@@ -183,7 +183,7 @@ void Task::Start(BlockOp what, uint64_t from_bytes, uint64_t bytes) {
 }
 
 Verdict Task::Judge(const Reservations& now) const {
-  return ChangeReservations(now, nexus_.name(), cdb_, data_.span());
+  return ChangeReservations(now, nexus_.name(), unit_.identity().ports, cdb_, data_.span());
 }
 
 bool Task::Abort() {

@@ -18,6 +18,11 @@ void Unit::Leave(Nexus& nexus) {
   std::erase(nexuses_, &nexus);
 }
 
+void Unit::SetSpaceLow(bool is_low) {
+  if (std::exchange(space_is_low_, is_low) == is_low) return;
+  for (Nexus* nexus : nexuses_) nexus->knows_space_is_low_ = false;
+}
+
 Result Unit::TakeAttention(Nexus& nexus) const {
   if (!nexus.attentions_.empty()) {
     const Result first = nexus.attentions_.front();
@@ -25,7 +30,9 @@ Result Unit::TakeAttention(Nexus& nexus) const {
     return first;
   }
   const uint64_t size_bytes = device_->info().size_bytes;
-  return std::exchange(nexus.size_told_bytes_, size_bytes) == size_bytes ? kGood : kCapacityChanged;
+  if (std::exchange(nexus.size_told_bytes_, size_bytes) != size_bytes) return kCapacityChanged;
+  const bool warns = space_is_low_ && !std::exchange(nexus.knows_space_is_low_, true);
+  return warns ? kSoftThresholdReached : kGood;
 }
 
 Result Unit::Reserve(const Nexus& nexus) {

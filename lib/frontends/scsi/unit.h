@@ -48,6 +48,7 @@ class Nexus {
   const NexusName name_;
   std::vector<Result> attentions_ = {kPoweredOn};
   uint64_t size_told_bytes_ = 0;
+  bool knows_space_is_low_ = false;
 };
 
 // A command that would change the persistent reservations.
@@ -73,6 +74,9 @@ class Unit {
 
   void Join(Nexus& nexus);
   void Leave(Nexus& nexus);
+
+  // While space is low, each session gets one soft threshold warning, even if it begins later.
+  void SetSpaceLow(bool is_low);
 
   // What he has to hear before anything else; kGood if there is nothing.
   Result TakeAttention(Nexus& nexus) const;
@@ -111,6 +115,7 @@ class Unit {
   std::vector<Nexus*> nexuses_;
   const Nexus* holder_ = nullptr;
   size_t stragglers_ = 0;
+  bool space_is_low_ = false;
   Reservations reservations_;
   std::deque<Petition*> petitions_;
   Petition* heard_ = nullptr;       // nullptr also if it was withdrawn

@@ -57,6 +57,42 @@ void Controllers::Tick(Instant now) {
   const bool stood_still = now - std::exchange(ticked_at_, now) > context_.options.tick * 4;
   if (stood_still) hearing_since_ = now;
   is_due_ = true;
+  if (!IscsiOf(state_).targets().empty()) ReviewSpace();
+}
+
+// A disk that is down keeps its last report, so a restart of its node repeats no warning.
+void Controllers::ReviewSpace() {
+  std::set<uint32_t> disks;
+  for (const auto& [id, record] : state_.disks()) {
+    const uint32_t disk = record.disk().id();
+    const DiskRoom* const room = context_.live.room(disk);
+    const uint32_t limit = low_disks_.contains(disk) ? kSpaceRecoveredPercent : kDiskFillingPercent;
+    if (room != nullptr && UsedPercent(*room) >= limit) disks.insert(disk);
+  }
+  low_disks_ = std::move(disks);
+  std::set<uint64_t> volumes;
+  std::map<uint32_t, bool> table_is_low;
+  for (const IscsiTarget& target : IscsiOf(state_).targets()) {
+    if (low_disks_.empty()) break;
+    const Line* const line = state_.FindLine(state_.FindVolume(target.volume())->lineage());
+    if (line == nullptr) continue;
+    const auto [table, is_new] = table_is_low.try_emplace(line->table());
+    if (is_new) {
+      table->second = std::ranges::any_of(state_.DisksOfTable(line->table()),
+                                          [this](uint32_t id) { return low_disks_.contains(id); });
+    }
+    if (table->second) volumes.insert(target.volume());
+  }
+  if (volumes != low_volumes_) has_news_ = true;
+  low_volumes_ = std::move(volumes);
+}
+
+IscsiSettings Controllers::Settings() const {
+  IscsiSettings settings = ShownIscsi(state_);
+  for (IscsiTarget& target : *settings.mutable_targets()) {
+    target.set_space_is_low(low_volumes_.contains(target.volume()));
+  }
+  return settings;
 }
 
 bool Controllers::IsHeard(uint32_t client) const {
@@ -137,7 +173,7 @@ void Controllers::Tell() {
   for (const uint32_t former : std::exchange(told_, ControllersOf(IscsiOf(state_)))) {
     if (!told_.contains(former)) context_.peers.Send(PeerKind::kClient, former, message);
   }
-  settings = ShownIscsi(state_);
+  settings = Settings();
   settings.set_version(told_version_ = state_.version());
   for (const uint32_t id : told_) context_.peers.Send(PeerKind::kClient, id, message);
 }

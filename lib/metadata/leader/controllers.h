@@ -20,6 +20,9 @@ class Controllers {
   // Three heartbeats. TCP repeats after 3 s and then after 6: the first has to find the successor.
   static constexpr Duration kSilence = Duration::Millis(2200);
   static constexpr Duration kSteadyAfter = Duration::Seconds(30);
+  // A disk that reached kDiskFillingPercent is low on space until it falls below this, so that
+  // initiators are not warned again with every fluctuation.
+  static constexpr uint32_t kSpaceRecoveredPercent = 80;
 
   explicit Controllers(const Context& context) : context_(context), state_(context.state) {}
 
@@ -30,6 +33,8 @@ class Controllers {
   // Every turn.
   void Decide();
 
+  // As controllers get them.
+  IscsiSettings Settings() const;
   bool IsHeard(uint32_t client) const;
   // Empty while it is not heard.
   const IscsiReport& ReportOf(uint32_t client) const;
@@ -42,6 +47,7 @@ class Controllers {
   // By who has it, or tries to.
   const IscsiReport::Address& SaidOf(const IscsiAddress& address) const;
   std::set<std::string> ClosedPortals() const;
+  void ReviewSpace();
   void Tell();
   void ProposeAddresses(const Fitnesses& fitnesses);
   void ProposeMove(const TargetMove& move);
@@ -51,7 +57,9 @@ class Controllers {
   const State& state_;
   std::map<uint32_t, IscsiReport> reports_;
   std::map<uint32_t, Instant> failed_at_;
-  std::set<uint32_t> told_;  // those that may have settings
+  std::set<uint32_t> low_disks_;
+  std::set<uint64_t> low_volumes_;  // of targets, with a copy on one of those disks
+  std::set<uint32_t> told_;         // those that may have settings
   uint64_t told_version_ = 0;
   bool has_news_ = false;  // for them
   bool is_due_ = false;

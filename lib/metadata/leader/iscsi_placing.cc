@@ -48,7 +48,7 @@ uint32_t PlaceAddress(const IscsiPortalGroup& group, const IscsiAddress& address
                       const Fitnesses& fitnesses) {
   const uint32_t home = address.home();
   if (home != 0 && (!address.moves() || fitnesses.at(home) != Fitness::kGone)) return home;
-  const model::Ipv4Network network{address.ip(), address.prefix_bits()};
+  const model::IpNetwork network{address.ip(), address.prefix_bits()};
   std::set<uint32_t> neighbours;
   for (const IscsiAddress& other : group.addresses()) {
     if (other.home() != 0 && network.Has(other.ip())) neighbours.insert(other.home());

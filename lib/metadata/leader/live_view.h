@@ -52,6 +52,14 @@ inline bool IsScrubbing(const DiskScrub& scrub) {
   return scrub.began_seconds() != 0 && scrub.paused_seconds() == 0;
 }
 
+// From this share of its space on, operators and iSCSI initiators are warned about a disk.
+inline constexpr uint32_t kDiskFillingPercent = 85;
+
+// It refuses some writes for lack of space.
+bool IsFull(const DiskRoom& room);
+// Of the space that clients may use; 100 if the disk is full, 0 if its size is not known.
+uint32_t UsedPercent(const DiskRoom& room);
+
 class LiveView {
  public:
   static constexpr size_t kAlarmsMax = 100;

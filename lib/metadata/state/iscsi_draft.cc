@@ -3,7 +3,9 @@
 #include <map>
 
 #include "absl/strings/ascii.h"
+#include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/iscsi.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
 
@@ -11,16 +13,24 @@ bool IsIqnCharacter(char c) {
   return absl::ascii_islower(c) || absl::ascii_isdigit(c) || c == '-' || c == '.' || c == ':';
 }
 
-absl::Status CheckIqn(const std::string& name, size_t bytes_max) {
-  if (!name.empty() && name.size() <= bytes_max && std::ranges::all_of(name, IsIqnCharacter)) {
+absl::Status CheckIqn(const std::string& name, size_t bytes_max, bool allows_underscore) {
+  const auto fits = [=](char c) { return IsIqnCharacter(c) || (allows_underscore && c == '_'); };
+  if (!name.empty() && name.size() <= bytes_max && std::ranges::all_of(name, fits)) {
     return absl::OkStatus();
   }
   return InvalidParam(
       absl::StrCat("an iSCSI name, such as iqn.2026-01.com.example:host1, has 1 to ", bytes_max,
-                   " letters, digits and - . :"));
+                   " letters, digits and ", allows_underscore ? "_ " : "", "- . :"));
 }
 
 IscsiDraft::IscsiDraft(const Records& records) : records_(records), settings_(IscsiOf(records)) {}
+
+absl::Status IscsiDraft::CheckLevel4(const std::string& what) const {
+  if (ClusterLevel(records_) >= model::kRecoveryLevel) return absl::OkStatus();
+  return Busy(absl::StrCat(what, " needs feature level ", model::kRecoveryLevel,
+                           " of the cluster, which is at level ", ClusterLevel(records_),
+                           "; 'metadata level' shows how to raise it"));
+}
 
 absl::Status IscsiDraft::Take(const IscsiCommand& command) {
   switch (command.what_case()) {

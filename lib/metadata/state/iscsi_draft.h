@@ -63,6 +63,10 @@ class IscsiDraft {
     return true;
   }
 
+  // For settings that earlier releases reject. It is checked when a command is applied, because
+  // their logs may hold the rejected command, which must fail again in replay.
+  absl::Status CheckLevel4(const std::string& what) const;
+
   // iscsi_portals.cc
   absl::StatusOr<IscsiPortalGroup*> Group(const std::string& name);
   absl::Status CheckNewAddress(const std::string& ip) const;
@@ -94,6 +98,6 @@ class IscsiDraft {
 inline constexpr size_t kIqnBytesMax = 223;
 // Of iSCSI names, in lower case.
 bool IsIqnCharacter(char c);
-absl::Status CheckIqn(const std::string& name, size_t bytes_max);
+absl::Status CheckIqn(const std::string& name, size_t bytes_max, bool allows_underscore);
 
 }  // namespace storpool::metadata

@@ -29,7 +29,10 @@ absl::StatusOr<IscsiInitiator*> IscsiDraft::Initiator(const std::string& name) {
 
 absl::Status IscsiDraft::CreateInitiator(const IscsiCommand::Account& account) {
   const std::string name = absl::AsciiStrToLower(account.initiator());
-  SP_RETURN_IF_ERROR(CheckIqn(name, kIqnBytesMax));
+  // The standard has no underscore, but Windows and ESXi copy it from the host's name.
+  SP_RETURN_IF_ERROR(CheckIqn(name, kIqnBytesMax, /*allows_underscore=*/true));
+  if (name.find('_') != std::string::npos)
+    SP_RETURN_IF_ERROR(CheckLevel4("an initiator name with _"));
   SP_RETURN_IF_ERROR(Add(*settings_.mutable_initiators(), "initiator", name, kInitiatorsMax));
   return SetChap(account);
 }
@@ -72,11 +75,13 @@ absl::Status IscsiDraft::DeleteInitiator(const std::string& name) {
 absl::Status IscsiDraft::SetInitiatorNetwork(const IscsiCommand::Network& network, bool is_wanted) {
   const auto initiator = Initiator(network.of());
   if (!initiator.ok()) return initiator.status();
-  const std::string& net = network.net();
-  if (!model::Ipv4Network::Parse(net)) {
-    return InvalidParam(
-        absl::StrCat(net, " is not an IPv4 network, such as 10.0.0.0/24 or 10.0.0.7/32"));
+  const auto parsed = model::IpNetwork::Parse(network.net());
+  if (!parsed) {
+    return InvalidParam(absl::StrCat(
+        network.net(), " is not a network, such as 10.0.0.0/24, 10.0.0.7/32 or fd00::/64"));
   }
+  if (model::IsIpv6(parsed->ip)) SP_RETURN_IF_ERROR(CheckLevel4("IPv6"));
+  const std::string net = parsed->ToString();
   const bool had =
       EraseFirst(*(*initiator)->mutable_nets(), [&](const auto& one) { return one == net; });
   if (had && is_wanted) return ObjectExists(absl::StrCat(network.of(), " has ", net, " already"));

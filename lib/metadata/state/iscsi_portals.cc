@@ -15,20 +15,23 @@ constexpr uint32_t kIscsiPort = 3260;
 constexpr int kPortalGroupsMax = 64, kGroupAddressesMax = 256;
 constexpr size_t kPortalGroupNameBytesMax = 64;
 
-model::Ipv4Network NetworkOf(const IscsiAddress& address) {
+model::IpNetwork NetworkOf(const IscsiAddress& address) {
   return {address.ip(), address.prefix_bits()};
 }
 
-bool HasPortalIn(const IscsiPortalGroup& group, const model::Ipv4Network& network) {
+bool HasPortalIn(const IscsiPortalGroup& group, const model::IpNetwork& network) {
   return std::ranges::any_of(group.addresses(), [&](const IscsiAddress& address) {
     return address.home() != 0 && network.Has(address.ip());
   });
 }
 
 absl::Status AddAddress(IscsiPortalGroup& group, const IscsiAddress& address) {
-  const uint32_t host_mask = UINT32_MAX >> address.prefix_bits();
-  const uint32_t host = model::ParseIpv4(address.ip()).value_or(0) & host_mask;
-  if (host == 0 || host == host_mask) {
+  if (NetworkOf(address).IsSpecialIpv6()) {
+    return InvalidParam(absl::StrCat(
+        address.ip(),
+        " is link-local, multicast or reserved: specify a global or unique local IPv6 address"));
+  }
+  if (NetworkOf(address).IsWholeNetwork()) {
     return InvalidParam(absl::StrCat(
         address.ip(), " is the address of the whole network: specify an unused address in it"));
   }
@@ -82,11 +85,13 @@ absl::Status IscsiDraft::DeleteGroup(const std::string& name) {
 absl::Status IscsiDraft::AddGroupNetwork(const IscsiCommand::Network& network) {
   const auto group = Group(network.of());
   if (!group.ok()) return group.status();
-  const std::optional<model::Ipv4Network> net = model::Ipv4Network::Parse(network.net());
-  if (!net || net->prefix_bits < 8 || net->prefix_bits > 30) {
-    return InvalidParam(absl::StrCat(
-        network.net(), " is not an IPv4 address with a prefix of 8 to 30, such as 10.0.0.9/24"));
+  const std::optional<model::IpNetwork> net = model::IpNetwork::Parse(network.net());
+  if (!net || net->prefix_bits < 8 || net->prefix_bits > (model::IsIpv6(net->ip) ? 126u : 30u)) {
+    return InvalidParam(absl::StrCat(network.net(),
+                                     " is not an address with a prefix of 8 to 30 (IPv6: 126), "
+                                     "such as 10.0.0.9/24 or fd00::9/64"));
   }
+  if (model::IsIpv6(net->ip)) SP_RETURN_IF_ERROR(CheckLevel4("IPv6"));
   SP_RETURN_IF_ERROR(CheckNewAddress(net->ip));
   for (const IscsiAddress& other : (*group)->addresses()) {
     if (!net->Has(other.ip()) && !NetworkOf(other).Has(net->ip)) continue;
@@ -103,8 +108,7 @@ absl::Status IscsiDraft::AddGroupNetwork(const IscsiCommand::Network& network) {
 absl::Status IscsiDraft::DeleteGroupNetwork(const IscsiCommand::Network& network) {
   const auto group = Group(network.of());
   if (!group.ok()) return group.status();
-  const model::Ipv4Network net =
-      model::Ipv4Network::Parse(network.net()).value_or(model::Ipv4Network());
+  const model::IpNetwork net = model::IpNetwork::Parse(network.net()).value_or(model::IpNetwork());
   const auto is_it = [&net](const IscsiAddress& one) {
     return one.home() == 0 && one.ip() == net.ip && one.prefix_bits() == net.prefix_bits;
   };
@@ -128,9 +132,14 @@ absl::Status IscsiDraft::CreatePortal(const IscsiCommand::Portal& portal) {
     return InvalidParam("a controller needs a configured client id, not a leased one");
   }
   if (portal.port() > UINT16_MAX) return InvalidParam("the port must be 1 to 65535");
-  SP_RETURN_IF_ERROR(CheckNewAddress(portal.ip()));
+  const std::optional<std::string> ip = model::CanonicalIp(portal.ip());
+  if (!ip) {
+    return InvalidParam(
+        absl::StrCat(portal.ip(), " is not an IP address, such as 10.0.0.9 or fd00::9"));
+  }
+  SP_RETURN_IF_ERROR(CheckNewAddress(*ip));
   for (IscsiAddress& floating : *(*group)->mutable_addresses()) {
-    if (floating.home() != 0 || !NetworkOf(floating).Has(portal.ip())) continue;
+    if (floating.home() != 0 || !NetworkOf(floating).Has(*ip)) continue;
     if (portal.port() != 0 && portal.port() != floating.port()) {
       if (HasPortalIn(**group, NetworkOf(floating))) {
         return InvalidParam(absl::StrCat("all portals of a network must use the same port, here ",
@@ -139,7 +148,7 @@ absl::Status IscsiDraft::CreatePortal(const IscsiCommand::Portal& portal) {
       floating.set_port(portal.port());
     }
     IscsiAddress address = floating;
-    address.set_ip(portal.ip());
+    address.set_ip(*ip);
     address.set_home(portal.controller());
     address.clear_controller();  // until it listens
     address.clear_moves();
@@ -151,9 +160,9 @@ absl::Status IscsiDraft::CreatePortal(const IscsiCommand::Portal& portal) {
 }
 
 absl::Status IscsiDraft::DeletePortal(const IscsiCommand::Portal& portal) {
-  const auto is_it = [&portal](const IscsiAddress& one) {
-    return one.home() != 0 && one.ip() == portal.ip() &&
-           (portal.port() == 0 || portal.port() == one.port());
+  const std::optional<std::string> ip = model::CanonicalIp(portal.ip());
+  const auto is_it = [&](const IscsiAddress& one) {
+    return one.home() != 0 && one.ip() == ip && (portal.port() == 0 || portal.port() == one.port());
   };
   for (IscsiPortalGroup& group : *settings_.mutable_portal_groups()) {
     if (EraseFirst(*group.mutable_addresses(), is_it)) return absl::OkStatus();

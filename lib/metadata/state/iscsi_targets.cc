@@ -30,7 +30,7 @@ absl::StatusOr<IscsiTarget*> IscsiDraft::Target(const std::string& volume) {
 
 absl::Status IscsiDraft::SetBaseName(const std::string& name) {
   settings_.set_base_name(absl::AsciiStrToLower(name));
-  return CheckIqn(settings_.base_name(), kBaseNameBytesMax);
+  return CheckIqn(settings_.base_name(), kBaseNameBytesMax, /*allows_underscore=*/false);
 }
 
 absl::Status IscsiDraft::CreateTarget(const std::string& volume) {

@@ -9,7 +9,7 @@
 namespace storpool::controller {
 
 std::string EndpointOf(const IscsiAddress& address) {
-  return absl::StrCat(address.ip(), ":", address.port());
+  return model::JoinIpPort(address.ip(), address.port());
 }
 
 void ExportedTargets::Follow(const IscsiSettings& settings) {
@@ -27,7 +27,7 @@ absl::StatusOr<std::vector<iscsi::Account>> ExportedTargets::AccountsOf(
     return absl::PermissionDeniedError("it is not known: iscsi config initiator NAME create");
   }
   const auto has_him = [&visitor](const std::string& text) {
-    const auto network = model::Ipv4Network::Parse(text);
+    const auto network = model::IpNetwork::Parse(text);
     return network && network->Has(visitor.machine);
   };
   if (!known->second->nets().empty() && std::ranges::none_of(known->second->nets(), has_him)) {
@@ -49,12 +49,12 @@ bool ExportedTargets::IsExported(const IscsiTarget& target, const iscsi::Visitor
 }
 
 std::vector<const IscsiAddress*> ExportedTargets::NeighboursOf(const iscsi::Portal& portal) const {
-  const std::string ip = portal.address.substr(0, portal.address.rfind(':'));
+  const std::string ip = iscsi::IpOf(portal.address);
   std::vector<const IscsiAddress*> all;
   for (const IscsiPortalGroup& group : settings_.portal_groups()) {
     if (group.id() != portal.group) continue;
     for (const IscsiAddress& one : group.addresses()) {
-      if (model::Ipv4Network{one.ip(), one.prefix_bits()}.Has(ip)) all.push_back(&one);
+      if (model::IpNetwork{one.ip(), one.prefix_bits()}.Has(ip)) all.push_back(&one);
     }
   }
   return all;
@@ -85,6 +85,8 @@ absl::StatusOr<iscsi::Target> ExportedTargets::FindTarget(const iscsi::Visitor& 
   if (target.controller() != self_.value() || entry == nullptr || !entry->attachment.for_iscsi()) {
     return absl::UnavailableError("its former controller is being fenced");
   }
+  // Reached at each login, and for each session when the settings change (Server::Review).
+  entry->unit->SetSpaceLow(target.space_is_low());
   scsi::Identity& identity = entry->unit->identity();
   identity.target = name;
   identity.ports.clear();
