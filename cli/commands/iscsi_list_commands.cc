@@ -9,7 +9,7 @@
 #include "cli/commands/commands.h"
 #include "cli/words/values.h"
 #include "lib/json/iscsi.h"
-#include "lib/model/ipv4.h"
+#include "lib/model/ip_network.h"
 
 namespace storpool::cli {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "absl/strings/escaping.h"
 #include "lib/model/chain_config.h"
-#include "lib/model/ipv4.h"
+#include "lib/model/ip_network.h"
 #include "lib/model/line.h"
 #include "lib/model/line_view.h"
 #include "lib/model/names.h"

@@ -6,7 +6,7 @@
 
 #include "lib/base/limits.h"
 #include "lib/metadata/state/iscsi.h"
-#include "lib/model/ipv4.h"
+#include "lib/model/ip_network.h"
 
 namespace storpool::metadata {
 namespace {

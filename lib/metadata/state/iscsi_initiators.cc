@@ -2,7 +2,7 @@
 #include "absl/strings/ascii.h"
 #include "lib/base/check.h"
 #include "lib/metadata/state/iscsi_draft.h"
-#include "lib/model/ipv4.h"
+#include "lib/model/ip_network.h"
 
 namespace storpool::metadata {
 namespace {

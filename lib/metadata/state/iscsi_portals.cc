@@ -6,7 +6,7 @@
 #include "lib/metadata/state/iscsi.h"
 #include "lib/metadata/state/iscsi_draft.h"
 #include "lib/model/client_ids.h"
-#include "lib/model/ipv4.h"
+#include "lib/model/ip_network.h"
 
 namespace storpool::metadata {
 namespace {

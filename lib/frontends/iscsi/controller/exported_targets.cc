@@ -4,7 +4,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "lib/model/ipv4.h"
+#include "lib/model/ip_network.h"
 
 namespace storpool::controller {
 

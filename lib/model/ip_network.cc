@@ -1,4 +1,4 @@
-#include "lib/model/ipv4.h"
+#include "lib/model/ip_network.h"
 
 #include <algorithm>
 #include <span>
