@@ -32,7 +32,7 @@ struct Call : ListNode<Call> {
   absl::Status status;
   Instant began;
   bool out = false;  // has its turn (turns.h)
-  Instant paced_until;  // of a large call that is out
+  Instant out_since;
   // kBlockStatus: a bit for each block that it touches, set where there is data.
   std::vector<uint64_t> data_bits;
   // kBlockStatus, once seeks were sent: no answer so far has data below this offset.

@@ -33,8 +33,9 @@ bool Turns::WaitsForPace(TurnTaker& taker, const Call& call) {
   if (now >= (is_own_run ? previous_run_protected_until_ : run_protected_until_)) return false;
   while (taker.paced_bytes_ >= kPacedBytes) {
     Call& oldest = *taker.paced_.front();
-    if (now < oldest.paced_until) {
-      if (!timer_.active() || oldest.paced_until < timer_.at()) timer_.StartAt(oldest.paced_until);
+    const Instant until = oldest.out_since + paced_for_;
+    if (now < until) {
+      if (!timer_.active() || until < timer_.at()) timer_.StartAt(until);
       return true;
     }
     EndPacing(taker, oldest);
@@ -47,7 +48,8 @@ void Turns::OnSmallCall(TurnTaker& taker) {
     taker.small_run_ = ++small_run_;
     previous_run_protected_until_ = run_protected_until_;
   }
-  run_protected_until_ = reactor_.Now() + kProtectedFor;
+  // Longer on a slow path, where it would otherwise end before the call is answered.
+  run_protected_until_ = reactor_.Now() + kProtectedFor * (paced_for_.nanos() / kPacedFor.nanos());
 }
 
 void Turns::EndPacing(TurnTaker& taker, Call& call) {
@@ -56,8 +58,8 @@ void Turns::EndPacing(TurnTaker& taker, Call& call) {
 }
 
 void Turns::GoOut(TurnTaker& taker, Call& call) {
+  call.out_since = reactor_.Now();
   if (BytesOf(call) >= kLargeBytes) {
-    call.paced_until = reactor_.Now() + kPacedFor;
     taker.paced_.PushBack(&call);
     taker.paced_bytes_ += BytesOf(call);
   } else if (BytesOf(call) > 0) {
@@ -85,6 +87,10 @@ bool Turns::Ask(TurnTaker& taker, Call* call) {
 
 void Turns::Done(TurnTaker& taker, Call& call) {
   if (call.listed()) EndPacing(taker, call);
+  if (BytesOf(call) > 0 && BytesOf(call) < kLargeBytes) {
+    const Duration latency = reactor_.Now() - call.out_since;
+    paced_for_ = std::clamp(latency * kPacedForSmallCalls, kPacedFor, kProtectedFor);
+  }
   --taker.requests_out_;
   --requests_out_;
   taker.bytes_out_ -= BytesOf(call);

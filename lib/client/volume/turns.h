@@ -46,10 +46,13 @@ class Turns {
   // A small call paces the other volumes for this long.
   static constexpr Duration kProtectedFor = Duration::Millis(50);
   // A paced volume sends no large call while it has this much of them out.
-  static constexpr uint64_t kPacedBytes = 2u << 20;
+  static constexpr uint64_t kPacedBytes = 1u << 20;
   // An older call no longer counts. It probably waits for a slow disk or a stuck chain, not for the
   // connection, and holding back its successors would help nobody.
   static constexpr Duration kPacedFor = Duration::Millis(4);
+  // Unless small calls are slow as well, as on a slow network or a busy host: then it counts for
+  // this many times their latency, up to kProtectedFor, and pacing lasts longer in proportion.
+  static constexpr int kPacedForSmallCalls = 16;
 
   explicit Turns(env::Reactor& reactor);
 
@@ -77,6 +80,7 @@ class Turns {
   // another one last made a small call.
   uint64_t small_run_ = 1;
   Instant run_protected_until_, previous_run_protected_until_;
+  Duration paced_for_ = kPacedFor;
   List<TurnTaker> queue_;  // those with calls that wait; the front one has its turn
   uint64_t requests_out_ = 0;
   uint64_t bytes_out_ = 0;

@@ -116,17 +116,20 @@ class PacingTest : public testing::Test {
   Taker small_{turns_, 4096}, large_{turns_, 1 << 20};
 };
 
-// The connection carries 1 MiB per millisecond, in order.
-TEST_F(PacingTest, ASmallCallFindsTwoLargeOnesAheadAndTheConnectionStaysBusy) {
+// The parameter is the milliseconds in which the connection carries 1 MiB, in order.
+class PacedConnectionTest : public PacingTest, public testing::WithParamInterface<int> {};
+INSTANTIATE_TEST_SUITE_P(FastAndSlow, PacedConnectionTest, testing::Values(1, 3, 10));
+
+TEST_P(PacedConnectionTest, ASmallCallFindsOneLargeCallAhead) {
   large_.Start(16);
   for (int call = 0; call < 50; ++call) {
     small_.Start(1);
     ASSERT_FALSE(small_.waits());
     const size_t ahead = large_.out.size();
-    ASSERT_GE(ahead, 2u);
-    ASSERT_LE(ahead, call < 5 ? 16u : 2u) << call;
+    ASSERT_GE(ahead, 1u);
+    ASSERT_LE(ahead, call < 5 ? 16u : 1u) << call;
     for (size_t i = 0; i < ahead; ++i) {
-      reactor_.AdvanceBy(Duration::Millis(1));
+      reactor_.AdvanceBy(Duration::Millis(GetParam()));
       large_.EndOldest();
       large_.Start(1);
     }
@@ -137,10 +140,22 @@ TEST_F(PacingTest, ASmallCallFindsTwoLargeOnesAheadAndTheConnectionStaysBusy) {
 TEST_F(PacingTest, UnansweredCallsStopCounting) {
   small_.Start(1);
   large_.Start(16);
-  for (size_t out = 2; out <= 16; out += 2) {
+  for (size_t out = 1; out <= 12; ++out) {
     EXPECT_EQ(large_.out.size(), out);
     reactor_.AdvanceBy(Turns::kPacedFor);
   }
+}
+
+TEST_F(PacingTest, RelaxesWhenSmallCallsAreFastAgain) {
+  small_.Start(1);
+  large_.Start(16);
+  reactor_.AdvanceBy(Turns::kPacedFor - Duration::Millis(1));
+  small_.EndOldest();
+  reactor_.AdvanceBy(Turns::kPacedFor);
+  EXPECT_EQ(large_.out.size(), 1u);
+  small_.Start(1);
+  small_.EndOldest();
+  EXPECT_EQ(large_.out.size(), 2u);
 }
 
 TEST_F(PacingTest, EndsWhenTheSmallCallsDo) {
