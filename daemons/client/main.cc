@@ -45,7 +45,7 @@ ABSL_FLAG(
     std::string, socket, "",
     "unix socket, such as /run/storpool/client.sock, on which storpool_csi and other programs of "
     "this user or root look up a volume's device and whether it is blank; default: disabled");
-ABSL_FLAG(std::string, reactors, "1",
+ABSL_FLAG(std::string, reactors, "auto",
           "threads that carry data, 1..16; each volume is served by one. auto: one per two allowed "
           "cores, at most 4. Only one is used below feature level 4 or with --iscsi");
 ABSL_FLAG(std::string, encryption, "auto", storpool::embed::kEncryptionHelp);

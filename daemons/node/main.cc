@@ -35,7 +35,7 @@ ABSL_FLAG(std::string, disks, "",
 ABSL_FLAG(std::string, io, "auto",
           "I/O engine for files and block devices: libaio, io_uring, or auto, which uses io_uring "
           "for an SSD if a short trial shows that it costs less CPU");
-ABSL_FLAG(std::string, reactors, "1",
+ABSL_FLAG(std::string, reactors, "auto",
           "threads that serve the disks, 1..16; auto: one for every two drives, up to 8 and to "
           "half of the allowed cores. More than one needs feature level 4");
 ABSL_FLAG(std::string, disk_folder, "",
