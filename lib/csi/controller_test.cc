@@ -233,6 +233,67 @@ TEST_F(ControllerTest, ClassesSayTemplateLimitsAndClaim) {
   EXPECT_EQ(CreateVolume(inventory_, other).status().code(), Code::kResourceExhausted);
 }
 
+class SizesTest : public ControllerTest {
+ protected:
+  Volume Formatted(const std::string& name, int64_t size_bytes, const std::string& file_system) {
+    CreateVolumeRequest request = Creating(name, size_bytes);
+    request.mutable_volume_capabilities(0)->mutable_mount()->set_fs_type(file_system);
+    return CreateVolume(inventory_, request).value().volume();
+  }
+  // A snapshot reports the claim's size, and can be restored as raw block of that size.
+  void ExpectRestorable(const std::string& id, int64_t claimed_bytes, int64_t size_bytes) {
+    const std::string name = "n" + std::to_string(++names_);
+    CreateSnapshotRequest taking;
+    taking.set_name("of-" + name);
+    taking.set_source_volume_id(id);
+    const Snapshot snapshot = CreateSnapshot(inventory_, taking).value().snapshot();
+    EXPECT_EQ(snapshot.size_bytes(), claimed_bytes);
+    CreateVolumeRequest restoring = Creating(name, claimed_bytes - 8192);
+    restoring.mutable_volume_content_source()->mutable_snapshot()->set_snapshot_id(
+        snapshot.snapshot_id());
+    EXPECT_EQ(CreateVolume(inventory_, restoring).status().code(), Code::kOutOfRange);
+    restoring.mutable_capacity_range()->set_required_bytes(claimed_bytes);
+    EXPECT_EQ(CreateVolume(inventory_, restoring).value().volume().capacity_bytes(), size_bytes);
+    EXPECT_EQ(ClaimedBytes(*cluster.state().FindVolume(name)), claimed_bytes);
+  }
+
+  int names_ = 0;
+};
+
+TEST_F(SizesTest, ASnapshotFitsAClaimOfTheSameSizeAlsoAfterGrowth) {
+  const std::string id = Formatted("one", 256 << 20, "xfs").volume_id();
+  ExpectRestorable(id, 256 << 20, 300 << 20);
+  const std::pair<int64_t, int64_t> sizes[] = {
+      {1'000'000'000, 1'000'001'536}, {1'000'100'001, 1'000'103'936}, {1 << 30, 1 << 30}};
+  for (const auto& [claimed, size] : sizes) {
+    ControllerExpandVolumeRequest growing;
+    growing.set_volume_id(id);
+    growing.mutable_capacity_range()->set_required_bytes(claimed);
+    EXPECT_EQ(ExpandVolume(inventory_, growing).value().capacity_bytes(), size);
+    ExpectRestorable(id, claimed, size);
+  }
+  EXPECT_EQ(TagOf(*cluster.state().FindVolume("one"), kPaddingTag), "");
+}
+
+TEST_F(SizesTest, AnUntaggedVolumeOfAnOlderReleaseIsRestoredAtItsDecimalSize) {
+  const std::string id = Formatted("old", 1'000'001'536, "ext4").volume_id();
+  ASSERT_EQ(TagOf(*cluster.state().FindVolume("old"), kPaddingTag), "");
+  ExpectRestorable(id, 1'000'000'000, 1'000'001'536);
+}
+
+TEST_F(SizesTest, AVolumeIsLargeEnoughForItsFileSystem) {
+  EXPECT_EQ(Formatted("xfs", 1, "xfs").capacity_bytes(), 300 << 20);
+  EXPECT_EQ(Formatted("xfs", 1, "xfs").capacity_bytes(), 300 << 20) << "repeated";
+  EXPECT_EQ(Formatted("ext4", 1, "ext4").capacity_bytes(), 8 << 20);
+  EXPECT_EQ(Formatted("any", 1, "").capacity_bytes(), 8 << 20);
+  CreateVolumeRequest request = Creating("raw", 1);
+  EXPECT_EQ(CreateVolume(inventory_, request).value().volume().capacity_bytes(), 4096);
+  request.set_name("limited");
+  request.mutable_volume_capabilities(0)->mutable_mount()->set_fs_type("xfs");
+  request.mutable_capacity_range()->set_limit_bytes(256 << 20);
+  EXPECT_EQ(CreateVolume(inventory_, request).status().code(), Code::kOutOfRange);
+}
+
 TEST(CodesTest, WhatMayHaveBeenDoneIsNeverFinal) {
   ApiError error;
   error.set_name("busy");

@@ -3,9 +3,11 @@
 #include <algorithm>
 
 #include "absl/strings/escaping.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/base/digest.h"
+#include "lib/base/limits.h"
 #include "lib/csi/words.h"
 #include "lib/model/names.h"
 
@@ -23,6 +25,21 @@ void AddTag(google::protobuf::RepeatedPtrField<Tag>& tags, const std::string& na
   Tag& tag = *tags.Add();
   tag.set_name(name);
   tag.set_value(value);
+}
+
+uint64_t ClaimedBytes(const storpool::Volume& volume) {
+  const uint64_t size = volume.size_bytes();
+  uint64_t padding = 0;
+  if (absl::SimpleAtoi(TagOf(volume, kPaddingTag), &padding) && padding < size)
+    return size - padding;
+  // Older releases rounded up without a tag. Decimal sizes such as 1G can still be recognized.
+  padding = size % 1'000'000;
+  return padding < kBlockBytes && size % (1 << 20) != 0 ? size - padding : size;
+}
+
+std::string Padding(uint64_t size_bytes, uint64_t claimed_bytes) {
+  if (claimed_bytes == 0 || claimed_bytes >= size_bytes) return "";
+  return absl::StrCat(size_bytes - claimed_bytes);
 }
 
 std::string NameFor(const std::string& given) {

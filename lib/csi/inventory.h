@@ -20,11 +20,18 @@ inline constexpr char kFromVolumeTag[] = "csi-from-volume";  // of a clone, and 
 inline constexpr char kGroupTag[] = "csi-group";
 // The client whose read-write attachment serves only to replay the journal for readers.
 inline constexpr char kReplayerTag[] = "csi-replayer";
+// Bytes by which a volume, or the source of a snapshot, is larger than its claim requested.
+inline constexpr char kPaddingTag[] = "csi-padding";
 
 // Empty if it has none of that name.
 std::string TagOf(const storpool::Volume& volume, const std::string& name);
 void AddTag(google::protobuf::RepeatedPtrField<Tag>& tags, const std::string& name,
             const std::string& value);
+// The size that the claim requested. Kubernetes refuses to restore a snapshot into a claim smaller
+// than the snapshot's reported size, so snapshots report this one.
+uint64_t ClaimedBytes(const storpool::Volume& volume);
+// The value of kPaddingTag. Empty, which removes the tag, if there is no padding or no request.
+std::string Padding(uint64_t size_bytes, uint64_t claimed_bytes);
 // The name that Kubernetes has given, or one made of it where we cannot have that.
 std::string NameFor(const std::string& given);
 

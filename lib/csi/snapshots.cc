@@ -16,7 +16,7 @@ Snapshot SnapshotOf(const storpool::Volume& snapshot) {
   Snapshot shown;
   shown.set_snapshot_id(snapshot.global_id());
   shown.set_source_volume_id(TagOf(snapshot, kFromVolumeTag));
-  shown.set_size_bytes(static_cast<int64_t>(snapshot.size_bytes()));
+  shown.set_size_bytes(static_cast<int64_t>(ClaimedBytes(snapshot)));
   shown.mutable_creation_time()->set_seconds(snapshot.created_seconds());
   shown.set_ready_to_use(true);
   return shown;
@@ -24,12 +24,14 @@ Snapshot SnapshotOf(const storpool::Volume& snapshot) {
 
 absl::Status AddToGroup(const Inventory& inventory, const std::string& volume_id,
                         const std::string& name, SnapshotCreateRequest& create) {
-  SP_RETURN_IF_ERROR(inventory.Find(volume_id, Inventory::Kind::kVolume).status());
+  const auto volume = inventory.Find(volume_id, Inventory::Kind::kVolume);
+  if (!volume.ok()) return volume.status();
   SnapshotCreateRequest::One& one = *create.add_volumes();
   one.set_volume("~" + volume_id);
   one.set_name(name);
   AddTag(*one.mutable_tags(), kInstanceTag, inventory.instance());
   AddTag(*one.mutable_tags(), kFromVolumeTag, volume_id);
+  AddTag(*one.mutable_tags(), kPaddingTag, TagOf(*volume, kPaddingTag));
   return absl::OkStatus();
 }
 

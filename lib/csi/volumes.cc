@@ -52,38 +52,61 @@ absl::Status CheckIsAsAsked(const storpool::Volume& volume, const CreateVolumeRe
                              absl::StrCat("volume ", volume.name(), " exists with ", other));
 }
 
-// Returns the size of the source; 0 if there is none.
-absl::StatusOr<uint64_t> TakeSource(const Inventory& inventory, const VolumeContentSource& source,
-                                    VolumeCreateRequest& create) {
-  if (!source.has_snapshot() && !source.has_volume()) return 0;
+// Returns the source, which has size 0 if there is none.
+absl::StatusOr<storpool::Volume> TakeSource(const Inventory& inventory,
+                                            const VolumeContentSource& source,
+                                            VolumeCreateRequest& create) {
+  if (!source.has_snapshot() && !source.has_volume()) return storpool::Volume();
   const bool is_snapshot = source.has_snapshot();
   const std::string& id =
       is_snapshot ? source.snapshot().snapshot_id() : source.volume().volume_id();
-  const auto found =
+  auto found =
       inventory.Find(id, is_snapshot ? Inventory::Kind::kSnapshot : Inventory::Kind::kVolume);
   if (!found.ok()) return found.status();
   is_snapshot ? create.set_parent("~" + id) : create.set_base_on("~" + id);
   AddTag(*create.mutable_tags(), is_snapshot ? kFromSnapshotTag : kFromVolumeTag, id);
-  return found->size_bytes();
+  return found;
+}
+
+// mkfs.xfs refuses a smaller device, and mke2fs would omit the journal.
+uint64_t SmallestBytesFor(const VolumeCapability& capability) {
+  if (!capability.has_mount()) return 0;
+  return uint64_t{capability.mount().fs_type() == "xfs" ? 300u : 8u} << 20;
+}
+
+absl::StatusOr<uint64_t> SizeFor(const CreateVolumeRequest& request,
+                                 const storpool::Volume& source) {
+  const CapacityRange& range = request.capacity_range();
+  absl::StatusOr<uint64_t> asked =
+      SizeWithin(range, source.size_bytes() == 0 ? kUsualBytes : source.size_bytes());
+  if (!asked.ok()) return asked;
+  // A size below the source's claim stays as it is, and metadata refuses it.
+  if (*asked < ClaimedBytes(source)) return asked;
+  uint64_t size = std::max(*asked, source.size_bytes());
+  for (const VolumeCapability& one : request.volume_capabilities())
+    size = std::max(size, SmallestBytesFor(one));
+  if (range.limit_bytes() == 0 || size <= static_cast<uint64_t>(range.limit_bytes())) return size;
+  return absl::OutOfRangeError(absl::StrCat("the volume's file system or source needs ", size,
+                                            " bytes: raise the limit of ", range.limit_bytes()));
 }
 
 absl::Status Make(const Inventory& inventory, const CreateVolumeRequest& request,
                   const StorageClass& wanted) {
   VolumeCreateRequest create;
   create.set_name(NameFor(request.name()));
-  const absl::StatusOr<uint64_t> source_bytes =
-      TakeSource(inventory, request.volume_content_source(), create);
-  if (!source_bytes.ok()) return source_bytes.status();
-  if (*source_bytes == 0 || !wanted.template_name.empty()) {
+  const auto source = TakeSource(inventory, request.volume_content_source(), create);
+  if (!source.ok()) return source.status();
+  if (source->size_bytes() == 0 || !wanted.template_name.empty()) {
     const absl::StatusOr<TemplateInfo> chosen =
         TemplateFor(inventory.cluster(), wanted.template_name);
     if (!chosen.ok()) return chosen.status();
     create.set_template_name(chosen->template_().name());
   }
-  const absl::StatusOr<uint64_t> size =
-      SizeWithin(request.capacity_range(), *source_bytes == 0 ? kUsualBytes : *source_bytes);
+  const absl::StatusOr<uint64_t> size = SizeFor(request, *source);
   if (!size.ok()) return size.status();
   create.set_size_bytes(*size);
+  AddTag(*create.mutable_tags(), kPaddingTag,
+         Padding(*size, request.capacity_range().required_bytes()));
   *create.mutable_limits() = wanted.limits;
   AddTag(*create.mutable_tags(), kInstanceTag, inventory.instance());
   if (!wanted.claim.empty()) AddTag(*create.mutable_tags(), kClaimTag, wanted.claim);
@@ -161,6 +184,8 @@ absl::StatusOr<ControllerExpandVolumeResponse> ExpandVolume(
     VolumeUpdateRequest update;
     update.set_name("~" + request.volume_id());
     update.set_size_bytes(*size);
+    AddTag(*update.mutable_tags(), kPaddingTag,
+           Padding(*size, request.capacity_range().required_bytes()));
     SP_RETURN_IF_ERROR(inventory.cluster().Call(update).status());
   }
   ControllerExpandVolumeResponse response;
