@@ -13,6 +13,7 @@
 #include "lib/base/check.h"
 #include "lib/csi/driver.h"
 #include "lib/csi/linux/linux_host.h"
+#include "lib/csi/linux/probe.h"
 #include "lib/csi/linux/remote_cluster.h"
 #include "lib/csi/linux/thread_claims.h"
 #include "lib/csi/publishing.h"
@@ -25,6 +26,9 @@
 ABSL_FLAG(std::string, services, "", "CSI services to run: controller, node, or controller,node");
 ABSL_FLAG(std::string, endpoint, "",
           "the socket that Kubernetes connects to, unix:///PATH.sock; default: CSI_ENDPOINT");
+ABSL_FLAG(bool, probe, false,
+          "check that a driver answers at --endpoint within 10 seconds, then exit; for liveness "
+          "probes");
 ABSL_FLAG(std::string, metadata, std::string(storpool::embed::kMetadataAddress),
           "controller: address of the metadata daemon, HOST:PORT[,HOST:PORT...]: tried in turn");
 ABSL_FLAG(std::string, token_file, "",
@@ -139,6 +143,11 @@ int main(int argc, char** argv) {
   using storpool::embed::StartFailed;
   storpool::embed::Ending ending;
   storpool::embed::ParseFlags(kProgram, storpool::csi::kUsage, argc, argv);
+  if (absl::GetFlag(FLAGS_probe)) {
+    const absl::StatusOr<std::string> socket = storpool::csi::SocketOfFlags();
+    const absl::Status alive = socket.ok() ? storpool::csi::ProbeDriver(*socket) : socket.status();
+    return alive.ok() ? 0 : StartFailed(kProgram, alive);
+  }
   if (const std::string ids = absl::GetFlag(FLAGS_list_unclaimed); !ids.empty()) {
     const absl::Status listed = storpool::csi::PrintUnclaimed(ids);
     return listed.ok() ? 0 : StartFailed(kProgram, listed);

@@ -110,6 +110,17 @@ class ControllerTest(unittest.TestCase):
             self.cut_and_repeat(chance, "DeleteVolume", volume_id=volume)
             self.cut_and_repeat(chance, "DeleteSnapshot", snapshot_id=snapshot)
 
+    def test_the_probe_fails_only_if_the_driver_does_not_answer(self) -> None:
+        def probe(socket: str) -> tuple[int, str]:
+            done = subprocess.run([self.one.command[0], "--probe", f"--endpoint=unix://{socket}"],
+                                  stderr=subprocess.PIPE, text=True, check=False)
+            return done.returncode, done.stderr
+        self.assertEqual(probe(self.one.socket), (0, ""))
+        for socket in (self.one.socket + ".missing", f"/tmp/client-{os.getpid()}.sock"):
+            code, error = probe(socket)
+            self.assertEqual(code, 1)
+            self.assertIn(f"no driver answers at {socket}", error)
+
     def open(self, volume: str) -> Any:
         self.cluster.ctl("attach", "volume", f"~{volume}", "client", "1")
         handle = nbd.NBD()
