@@ -32,7 +32,8 @@ ABOUT = {
         "volumes of a libstorpool cluster for Kubernetes",
         "A Container Storage Interface (CSI) driver. The controller creates and attaches "
         "volumes; the node service mounts them through the local client daemon. "
-        "Manifests are in\n.IR /usr/share/storpool/kubernetes ."),
+        "The Helm chart is in\n.IR /usr/share/storpool/chart ,\nand manifests generated from it "
+        "are in\n.IR /usr/share/storpool/kubernetes ."),
 }
 FILES = """.SH FILES
 .TP

@@ -92,7 +92,7 @@ for daemon in metadata node client; do
 done
 file 755 daemons/csi/storpool_csi bin/storpool_csi
 file 644 docs/man/storpool_csi.8 share/man/man8/storpool_csi.8
-for manifest in daemons/csi/kubernetes/*.yaml; do
+for manifest in daemons/csi/{kubernetes/*.yaml,chart/*.*,chart/templates/*}; do
   file 644 "$manifest" "share/storpool/${manifest#daemons/csi/}"
 done
 naming_prefix daemons/system/storpool_node.service "$units/storpool_node@.service"

@@ -26,6 +26,8 @@ done
 for page in storpoolctl storpool storpool_{metadata,node,client,csi,confget,confshow}; do
   grep -q '^\.TH ' "$at/share/man/man8/$page.8" || fail "no manual page $page"
 done
+(cd "$at/share/storpool" && sha256sum --quiet --check) <"$OLDPWD/daemons/csi/manifests.sha256" ||
+  fail "the Helm chart or the manifests are incomplete"
 grep -q '^complete .* storpool$' "$at/share/bash-completion/completions/storpool" ||
   fail "no completion for bash"
 grep -q '^#compdef storpoolctl storpool$' "$at/share/zsh/site-functions/_storpoolctl" ||

@@ -70,7 +70,8 @@ def layer_of(files: dict[str, str]) -> bytes:
     return archive_of(contents, ("dev", "proc", "run", "sys", "tmp"))
 
 
-def image_of(layer: bytes, version: str) -> bytes:
+def image_of(layer: bytes, name: str, entrypoint: tuple[str, ...] = (PROGRAM,)) -> bytes:
+    """`name` is NAME:TAG. Kubelet finds the imported image as localhost/NAME:TAG."""
     files = {}
 
     def blob(content: bytes, kind: str) -> dict[str, object]:
@@ -85,17 +86,19 @@ def image_of(layer: bytes, version: str) -> bytes:
     rootfs = blob(layer, "layer.v1.tar")
     config = blob(json.dumps({
         "architecture": ARCHITECTURES.get(os.uname().machine, os.uname().machine), "os": "linux",
-        "config": {"Entrypoint": [PROGRAM], "Env": ["PATH=/usr/sbin:/usr/bin"]},
+        "config": {"Entrypoint": entrypoint, "Env": ["PATH=/usr/sbin:/usr/bin"]},
         "rootfs": {"type": "layers", "diff_ids": [rootfs["digest"]]}}).encode(), "config.v1+json")
     manifest = blob(json.dumps({
         "schemaVersion": 2, "mediaType": "application/vnd.oci.image.manifest.v1+json",
         "config": config, "layers": [rootfs]}).encode(), "manifest.v1+json")
-    name = f"storpool-csi:{version}"
-    manifest["annotations"] = {"org.opencontainers.image.ref.name": name}
+    # containerd stores a name as it is, but kubelet looks up only names with a host.
+    qualified = f"localhost/{name}"
+    manifest["annotations"] = {"org.opencontainers.image.ref.name": name,
+                               "io.containerd.image.name": qualified}
     for path, value in {
         "oci-layout": {"imageLayoutVersion": "1.0.0"},
         "index.json": {"schemaVersion": 2, "manifests": [manifest]},
-        "manifest.json": [{"Config": path_of(config), "RepoTags": [name],
+        "manifest.json": [{"Config": path_of(config), "RepoTags": [name, qualified],
                            "Layers": [path_of(rootfs)]}],
     }.items():
         files[path] = json.dumps(value).encode(), 0o644
@@ -116,10 +119,10 @@ def main() -> None:
             layer = layer_of(files | {path.removeprefix(folder): path for path in notices})
         version = said_by("dpkg-deb", "--field", options.package, "Version")
         with open(options.out, "wb") as out:
-            out.write(image_of(layer, version))
+            out.write(image_of(layer, f"storpool-csi:{version}"))
     except (OSError, subprocess.CalledProcessError) as error:
         sys.exit(f"image: {error}")
-    print(f"{options.out} has the image storpool-csi:{version}")
+    print(f"{options.out} has the image localhost/storpool-csi:{version}")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""The manifests and the image fit the program."""
+"""The manifests match the chart, and they and the image fit the program."""
 import glob
 import hashlib
 import io
@@ -11,10 +11,12 @@ import sys
 import tarfile
 import tempfile
 import unittest
+from pathlib import Path
 
 import yaml
 
 from daemons.csi.image import said_by
+from daemons.csi.manifests import CHECKSUMS, checksums
 
 PROGRAM = "daemons/csi/storpool_csi"
 VERSION = said_by(PROGRAM, "--version").split()[-1]
@@ -41,10 +43,26 @@ class ManifestsTest(unittest.TestCase):
                                        for one in pod["containers"]})
         for pod in (self.controller, self.node):
             driver = pod["containers"][0]
-            for word in driver["args"]:
+            for word in driver["args"] + driver["livenessProbe"]["exec"]["command"][1:]:
                 self.assertIn(word[2:].split("=")[0], known)
             for setting in driver.get("env", ()):
                 self.assertIn(setting["name"], known)
+
+    def test_the_manifests_were_generated_from_this_chart(self) -> None:
+        directory = Path("daemons/csi")
+        self.assertEqual((directory / CHECKSUMS).read_text(), checksums(directory),
+                         "change only the chart, then run daemons/csi/manifests.py")
+
+    def test_the_sidecars_have_the_versions_that_are_tested(self) -> None:
+        modules = Path("tests/kubernetes/sidecars/go.mod").read_text()
+        tested = set(re.findall(r"kubernetes-csi/external-(\w+)/v\d+ (v\S+)", modules))
+        tags = {one["name"]: one["newTag"] for one in objects("Kustomization")[0]["images"]}
+        self.assertEqual({(one["name"], tags[one["image"]])
+                          for one in self.controller["containers"][1:]}, tested)
+
+    def test_each_container_requests_resources(self) -> None:
+        for container in self.controller["containers"] + self.node["containers"]:
+            self.assertEqual(set(container["resources"]["requests"]), {"cpu", "memory"})
 
     def test_the_node_service_gets_no_key(self) -> None:
         self.assertFalse(self.node["automountServiceAccountToken"])
@@ -73,7 +91,11 @@ class ManifestsTest(unittest.TestCase):
             content = archive.extractfile("blobs/" + described["digest"].replace(":", "/")).read()
             self.assertEqual(f"sha256:{hashlib.sha256(content).hexdigest()}", described["digest"])
             return content
-        manifest = json.loads(blob(json.load(archive.extractfile("index.json"))["manifests"][0]))
+        (described,) = json.load(archive.extractfile("index.json"))["manifests"]
+        deployed = objects("Kustomization")[0]["images"][0]
+        self.assertEqual(described["annotations"]["io.containerd.image.name"],
+                         f"{deployed['newName']}:{deployed['newTag']}")
+        manifest = json.loads(blob(described))
         entry = json.loads(blob(manifest["config"]))["config"]["Entrypoint"][0]
         with tarfile.open(fileobj=io.BytesIO(blob(manifest["layers"][0]))) as layer:
             layer.extractall(f"{folder}/root")

@@ -1,27 +1,29 @@
-# To be changed: "t" is a template of your cluster.
+# Generated from the Helm chart by daemons/csi/manifests.py.
+# The parameter "template" must name a template of your storage cluster.
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata:
-  name: storpool
+  name: "storpool"
 provisioner: libstorpool.csi
 allowVolumeExpansion: true
 volumeBindingMode: WaitForFirstConsumer
+reclaimPolicy: Delete
 parameters:
-  template: t
   csi.storage.k8s.io/fstype: ext4
+  template: t
 ---
 apiVersion: storage.k8s.io/v1
 kind: VolumeAttributesClass
 metadata:
-  name: storpool-modest
+  name: "storpool-modest"
 driverName: libstorpool.csi
 parameters:
-  iops: "1000"
   bw: 100M
+  iops: "1000"
 ---
 apiVersion: snapshot.storage.k8s.io/v1
 kind: VolumeSnapshotClass
 metadata:
-  name: storpool
+  name: "storpool"
 driver: libstorpool.csi
 deletionPolicy: Delete

@@ -1,9 +1,11 @@
+# Generated from the Helm chart by daemons/csi/manifests.py.
 apiVersion: storage.k8s.io/v1
 kind: CSIDriver
 metadata:
   name: libstorpool.csi
 spec:
-  attachRequired: true  # Taking a volume from a node is what fences it.
+  attachRequired: true  # Detaching a volume is what fences a failed node.
   podInfoOnMount: false
   fsGroupPolicy: File
+  seLinuxMount: false
   volumeLifecycleModes: [Persistent]

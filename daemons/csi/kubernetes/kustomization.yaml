@@ -1,4 +1,5 @@
-# kubectl apply -k THIS-FOLDER; docs/integrations/kubernetes.md says what comes before.
+# Generated from the Helm chart by daemons/csi/manifests.py.
+# Deploy with kubectl apply -k DIRECTORY, after the steps in docs/integrations/kubernetes.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: storpool
@@ -7,12 +8,12 @@ resources:
   - roles.yaml
   - controller.yaml
   - node.yaml
-# Give each a newName: where your machines get it from. The sidecars are those of Kubernetes'
-# SIG Storage.
+# Give each image the newName under which your nodes find it. The csi-* images are the sidecars of
+# Kubernetes SIG Storage.
 images:
-  - {name: storpool-csi, newTag: 0.1.0}
-  - {name: csi-provisioner, newTag: v6.0.0}
-  - {name: csi-attacher, newTag: v4.10.0}
-  - {name: csi-resizer, newTag: v2.0.0}
-  - {name: csi-snapshotter, newTag: v8.4.0}
+  - {name: storpool-csi, newName: localhost/storpool-csi, newTag: 0.1.0}
   - {name: csi-node-driver-registrar, newTag: v2.15.0}
+  - {name: csi-provisioner, newTag: v6.3.0}
+  - {name: csi-attacher, newTag: v4.12.0}
+  - {name: csi-resizer, newTag: v2.2.0}
+  - {name: csi-snapshotter, newTag: v8.6.0}

@@ -1,4 +1,6 @@
-# On each machine that has a storpool_client. It gets no key of the cluster, and none of Kubernetes.
+# Generated from the Helm chart by daemons/csi/manifests.py.
+# The node service runs beside each storpool_client. It gets no credentials for the storage cluster
+# or for Kubernetes.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -12,11 +14,24 @@ spec:
     spec:
       automountServiceAccountToken: false
       priorityClassName: system-node-critical
+      nodeSelector:
+        kubernetes.io/os: linux
       tolerations:
         - operator: Exists
       containers:
         - name: driver
           image: storpool-csi
+          imagePullPolicy: IfNotPresent
+          livenessProbe:
+            exec:
+              command: [storpool_csi, --probe, "--endpoint=unix:///csi/csi.sock"]
+            initialDelaySeconds: 10
+            periodSeconds: 60
+            timeoutSeconds: 15
+          resources:
+            requests:
+              cpu: 10m
+              memory: 64Mi
           args:
             - --services=node
             - --endpoint=unix:///csi/csi.sock
@@ -30,6 +45,11 @@ spec:
             - {name: scratch, mountPath: /tmp}
         - name: registrar
           image: csi-node-driver-registrar
+          imagePullPolicy: IfNotPresent
+          resources:
+            requests:
+              cpu: 10m
+              memory: 32Mi
           args:
             - --csi-address=/csi/csi.sock
             - --kubelet-registration-path=/var/lib/kubelet/plugins/libstorpool.csi/csi.sock
@@ -45,9 +65,9 @@ spec:
           hostPath: {path: /var/lib/kubelet, type: Directory}
         - name: devices
           hostPath: {path: /dev, type: Directory}
-        # The folder, not the socket: that is made anew by each start of the client.
+        # The directory, because the client recreates its socket at each start.
         - name: client
           hostPath: {path: /run/storpool, type: Directory}
-        # A file there is as large as a volume, and sparse: memory has no limit to its length.
+        # Holds sparse files as large as a volume. tmpfs does not limit a file's length.
         - name: scratch
           emptyDir: {medium: Memory}

@@ -1,3 +1,4 @@
+# Generated from the Helm chart by daemons/csi/manifests.py.
 # What the sidecars of the controller may do. The driver itself never talks to Kubernetes.
 apiVersion: v1
 kind: ServiceAccount
@@ -58,7 +59,8 @@ metadata:
   name: storpool-csi
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: storpool-csi}
 subjects:
-  - {kind: ServiceAccount, name: storpool-csi}
+  - kind: ServiceAccount
+    name: storpool-csi
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
@@ -75,4 +77,5 @@ metadata:
   name: storpool-csi
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: storpool-csi}
 subjects:
-  - {kind: ServiceAccount, name: storpool-csi}
+  - kind: ServiceAccount
+    name: storpool-csi
