@@ -100,12 +100,11 @@ TEST_F(TemplateChainsTest, AnOutgrownTableIsReportedUntilItsVolumesHaveMoved) {
   EXPECT_FALSE(TooFewChains("template t"));  // 21 chains per disk
   AddNodesToGroup("default", 7, 7);
   // Some of 30 disks hold 7 of the 192 mirrors, so 64 * 10 / 7 GiB fit instead of 100 GiB.
-  const std::optional<Finding> finding = TooFewChains("template t");
-  ASSERT_TRUE(finding);
-  EXPECT_EQ(finding->text(),
+  const Finding finding = TooFewChains("template t").value_or(Finding());
+  ASSERT_EQ(finding.text(),
             "a table of template t has only 64 chains for 30 disks: at least 8.6 GiB (8%) of the "
             "space for volume data is unusable");
-  EXPECT_EQ(finding->remedies(0).commands(0),
+  EXPECT_EQ(finding.remedies(0).commands(0),
             "storpoolctl template NEW create replication 3 placeHead default placeAll default "
             "placeTail default");
   cluster.Run(Duration::Seconds(20));

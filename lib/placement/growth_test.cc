@@ -25,9 +25,10 @@ class GrowthTest : public testing::Test {
   void SetDisks(size_t count, size_t nodes) {
     disks.clear();
     Group group{"all", {}};
-    for (uint16_t id = 0; id < count; ++id) {
-      disks.push_back({DiskId(id), NodeId(static_cast<uint16_t>(id % nodes)), "", 1ull << 40});
-      group.disks.push_back(DiskId(id));
+    for (size_t i = 0; i < count; ++i) {
+      const DiskId id(static_cast<uint16_t>(i));
+      disks.push_back({id, NodeId(static_cast<uint16_t>(i % nodes)), "", 1ull << 40});
+      group.disks.push_back(id);
     }
     policy = {3, group, group, group};
   }
@@ -36,6 +37,7 @@ class GrowthTest : public testing::Test {
   }
   static std::vector<Chain> Serving(const std::vector<Row>& table) {
     std::vector<Chain> chains;
+    chains.reserve(table.size());
     for (const Row& row : table) chains.push_back({row, row, {}, {}});
     return chains;
   }

@@ -82,7 +82,7 @@ bool Planner::Stands(const Chain& chain) const {
 void Planner::Judge(const Chain& chain, const std::vector<DiskId>& members, Choice& c) const {
   Row kept;
   for (size_t i = 0; i < policy_.replication; ++i) {
-    if (c.at[i]) kept.push_back(*c.at[i]);
+    if (const std::optional<DiskId> disk = c.at[i]) kept.push_back(*disk);
   }
   for (DiskId d : kept) {
     c.serving += Has(chain.serving, d);
@@ -147,9 +147,10 @@ std::optional<Row> Planner::Best(const Chain& chain, bool strangers) const {
     std::array<Disk, kReplicationMax> unknown;
     std::vector<const Disk*> row(policy_.replication, nullptr);
     for (size_t i = 0; i < row.size(); ++i) {
-      if (!choice.at[i]) continue;
-      unknown[i].id = *choice.at[i];
-      row[i] = spread_.Find(*choice.at[i]);
+      const std::optional<DiskId> disk = choice.at[i];
+      if (!disk) continue;
+      unknown[i].id = *disk;
+      row[i] = spread_.Find(*disk);
       if (row[i] == nullptr) row[i] = &unknown[i];
     }
     if (!spread_.Complete(row, barred)) continue;
