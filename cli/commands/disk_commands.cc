@@ -12,7 +12,9 @@
 #include "absl/strings/str_join.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/keys.h"
+#include "cli/commands/policy.h"
 #include "cli/output/table.h"
+#include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/base/size.h"
 #include "lib/embed/cluster_file.h"
@@ -97,7 +99,12 @@ absl::StatusOr<Output> MakeDisk(Session& session, const Arguments& arguments) {
       .size_bytes = arguments.Number("size"),
       .sparse = arguments.Has("sparse"),
       .force = arguments.Has("force"),
-      .progress = ProgressTo(session.world, arguments.Text("PATH"), arguments.Number("size"))};
+      .progress = ProgressTo(session.world, arguments.Text("PATH"), arguments.Number("size")),
+      .journal = arguments.Text("journal"),
+      .journal_size_bytes = arguments.Number("journalSize")};
+  if (arguments.Has("journalSize") && !arguments.Has("journal")) {
+    return UsageError("journalSize needs journal FILE");
+  }
   const absl::StatusOr<embed::InitializedDisk> disk =
       embed::InitDisk(options, session.world.entropy);
   if (!disk.ok()) return disk.status();
@@ -110,19 +117,47 @@ absl::StatusOr<Output> MakeDisk(Session& session, const Arguments& arguments) {
                                   cluster->name, ", ", FormatSize(disk->size_bytes), "\n"));
 }
 
-std::vector<Parameter> InitParameters() {
+embed::JournalProgress JournalProgressTo(World& world) {
+  return [&world](uint64_t done_bytes, uint64_t all_bytes) {
+    ProgressTo(world, "copying the journal to the disk", all_bytes)(done_bytes);
+  };
+}
+
+absl::StatusOr<Output> SetJournal(Session& session, const Arguments& arguments) {
+  const embed::DiskInitOptions options = {.path = arguments.Text("PATH"),
+                                          .sparse = arguments.Has("sparse"),
+                                          .force = arguments.Has("force"),
+                                          .journal = arguments.Text("JOURNAL"),
+                                          .journal_size_bytes = arguments.Number("size")};
+  SP_RETURN_IF_ERROR(
+      embed::SetDiskJournal(options, session.world.entropy, JournalProgressTo(session.world)));
+  return LocalOutput(
+      {{"ok", true}, {"path", options.path}, {"journal", options.journal}},
+      absl::StrCat("OK\n", options.path, " has the journal ", options.journal, "\n"));
+}
+
+absl::StatusOr<Output> RemoveJournal(Session& session, const Arguments& arguments) {
+  const std::string path = arguments.Text("PATH");
+  const absl::StatusOr<std::string> journal =
+      embed::RemoveDiskJournal(path, JournalProgressTo(session.world));
+  if (!journal.ok()) return journal.status();
+  return LocalOutput({{"ok", true}, {"path", path}, {"removed", *journal}},
+                     journal->empty() ? absl::StrCat("OK\n", path, " has no journal\n")
+                                      : absl::StrCat("OK\n", *journal, " is no longer in use\n"));
+}
+
+constexpr char kJournalHelp[] =
+    "A partition, byte range or file on flash. Use a name that survives a reboot.";
+
+Parameter StoppedDisk() {
+  return {.word = "PATH",
+          .value = "PATH",
+          .kind = Kind::kPath,
+          .help = "The disk's device or file. Release it first with disk ID remove."};
+}
+
+std::vector<Parameter> NewDeviceParameters() {
   return {
-      {.word = "id",
-       .value = "ID",
-       .kind = Kind::kNumber,
-       .help = "0 to 4095, unique in the cluster; by convention the node id times 100 plus a "
-               "sequence number.",
-       .required = true,
-       .max = kDiskIdMax},
-      {.word = "cluster",
-       .value = "FILE",
-       .kind = Kind::kPath,
-       .help = "The cluster file; default: the one configured on this host."},
       {.word = "size",
        .value = "SIZE",
        .kind = Kind::kSize,
@@ -137,10 +172,26 @@ std::vector<Parameter> InitParameters() {
        .choices = {"yes"}}};
 }
 
-}  // namespace
+std::vector<Parameter> InitParameters() {
+  return {{.word = "id",
+           .value = "ID",
+           .kind = Kind::kNumber,
+           .help = "0 to 4095, unique in the cluster; by convention the node id times 100 plus a "
+                   "sequence number.",
+           .required = true,
+           .max = kDiskIdMax},
+          {.word = "cluster",
+           .value = "FILE",
+           .kind = Kind::kPath,
+           .help = "The cluster file; default: the one configured on this host."},
+          {.word = "journal", .value = "JOURNAL", .kind = Kind::kPath, .help = kJournalHelp},
+          {.word = "journalSize",
+           .value = "SIZE",
+           .kind = Kind::kSize,
+           .help = "Create the journal as a file of this size."}};
+}
 
-std::vector<Command> DiskCommands() {
-  const Parameter id = DiskIdParameter();
+std::vector<Command> OfflineDiskCommands() {
   return {
       {.pattern = "disk init PATH",
        .summary = "Format a file or block device as a disk of the cluster",
@@ -149,11 +200,34 @@ std::vector<Command> DiskCommands() {
                    .kind = Kind::kPath,
                    .help = "A block device, an existing or new file, or a byte range of a large "
                            "drive: PATH@OFFSET+SIZE, such as /dev/sdb@0+4T."}},
-       .parameters = InitParameters(),
+       .parameters = Joined({InitParameters(), NewDeviceParameters()}),
        .details = "Works offline, and refuses a device that holds data. Give the disk to its node "
                   "with --disks or disk add.",
        .example = "disk init /dev/nvme0n1 id 101",
        .run = MakeDisk},
+      {.pattern = "disk journal set PATH JOURNAL",
+       .summary = "Give a hard disk a flash journal, or replace its journal",
+       .values =
+           {StoppedDisk(),
+            {.word = "JOURNAL", .value = "JOURNAL", .kind = Kind::kPath, .help = kJournalHelp}},
+       .parameters = NewDeviceParameters(),
+       .details =
+           "Works offline. The former journal is copied to the disk first. If JOURNAL is the "
+           "present journal under another name, only that name is recorded. A disk is lost "
+           "with its journal.",
+       .example = "disk journal set /dev/sdb /dev/disk/by-partlabel/journal1",
+       .run = SetJournal},
+      {.pattern = "disk journal remove PATH",
+       .summary = "Copy a disk's flash journal to the disk, and stop using it",
+       .values = {StoppedDisk()},
+       .details = "Works offline.",
+       .run = RemoveJournal},
+  };
+}
+
+std::vector<Command> OnlineDiskCommands() {
+  const Parameter id = DiskIdParameter();
+  return {
       {.pattern = "disk ID softEject [WHAT]",
        .summary = "Drain a disk: move its data to other disks so that it can be removed",
        .values = {id,
@@ -207,6 +281,14 @@ std::vector<Command> DiskCommands() {
        .example = "disk 101 forget",
        .run = Forget},
   };
+}
+
+}  // namespace
+
+std::vector<Command> DiskCommands() {
+  std::vector<Command> commands = OfflineDiskCommands();
+  for (Command& command : OnlineDiskCommands()) commands.push_back(std::move(command));
+  return commands;
 }
 
 }  // namespace storpool::cli

@@ -114,6 +114,20 @@ absl::StatusOr<Output> ListAs(Session& session, std::vector<Table::Column> colum
   return Output{.data = data, .generation = disks->generation(), .table = table, .text = reasons};
 }
 
+// Its size is known only while the disk is up.
+Cell JournalCell(const DiskInfo& info) {
+  if (info.has_journal()) return SizeCell(info.journal().size_bytes());
+  return std::string(info.device().journal().empty() ? "" : "yes");
+}
+
+std::string JournalText(const DiskInfo& info) {
+  const DiskJournal& journal = info.journal();
+  if (!info.has_journal()) return info.device().journal();
+  return absl::StrCat(info.device().journal(), ", ", FormatSize(journal.size_bytes()), ": index ",
+                      FormatSize(journal.index_bytes()), ", to be copied ",
+                      FormatSize(journal.queued_bytes()));
+}
+
 absl::StatusOr<Output> ListDisks(Session& session, const Arguments&) {
   return ListAs(session,
                 {{"disk", Align::kRight},
@@ -125,7 +139,8 @@ absl::StatusOr<Output> ListDisks(Session& session, const Arguments&) {
                  {.title = "chains", .align = Align::kRight, .spare = 1},
                  {"status", Align::kLeft, true},
                  {"reason", Align::kLeft, false, Table::Shown::kPrograms},
-                 {"host"}},
+                 {"host"},
+                 {"journal", Align::kRight}},
                 [](const DiskInfo& info) -> std::vector<Cell> {
                   const Disk& disk = info.disk();
                   return {absl::StrCat(disk.id()),
@@ -137,7 +152,8 @@ absl::StatusOr<Output> ListDisks(Session& session, const Arguments&) {
                           absl::StrCat(info.chains()),
                           StateOf(info),
                           ReasonOf(info),
-                          info.host()};
+                          info.host(),
+                          JournalCell(info)};
                 });
 }
 
@@ -227,6 +243,7 @@ absl::StatusOr<Output> ShowDisk(Session& session, const Arguments& arguments) {
           {"entries", absl::StrCat(it->entries())},
           {"chains", absl::StrCat(it->chains())},
           {"path", it->device().path()},
+          {"journal", JournalText(*it)},
           {"model", it->device().model()},
           {"serial", it->device().serial()},
           {"health", HealthOf(*it)},

@@ -96,6 +96,11 @@ absl::Status CheckKnowsMinCopies(Session& session, const Arguments& arguments) {
                                     : absl::OkStatus();
 }
 
+// 0: automatic.
+uint32_t ChainsOf(const Arguments& arguments) {
+  return arguments.Text("chains") == "auto" ? 0 : arguments.Id("chains");
+}
+
 // An older release would ignore the number.
 absl::Status CheckKnowsChains(Session& session, const Arguments& arguments) {
   if (!arguments.Has("chains")) return absl::OkStatus();
@@ -115,7 +120,7 @@ absl::StatusOr<Output> MakeTemplate(Session& session, const Arguments& arguments
   request.set_place_head(arguments.Text("placeHead"));
   request.set_place_tail(arguments.Text("placeTail"));
   request.set_min_copies(arguments.Id("minCopies"));
-  request.set_chains(arguments.Id("chains"));
+  request.set_chains(ChainsOf(arguments));
   request.set_size_bytes(arguments.Number("size"));
   request.set_parent(ParentOf(arguments));
   if (const auto limits = GivenLimits(arguments)) {
@@ -135,6 +140,7 @@ TemplateUpdateRequest TemplateChangeOf(const Arguments& arguments) {
   if (arguments.Has("placeHead")) request.set_place_head(arguments.Text("placeHead"));
   if (arguments.Has("placeTail")) request.set_place_tail(arguments.Text("placeTail"));
   if (arguments.Has("minCopies")) request.set_min_copies(arguments.Id("minCopies"));
+  if (arguments.Has("chains")) request.set_chains(ChainsOf(arguments));
   if (arguments.Has("size")) request.set_size_bytes(arguments.Number("size"));
   if (const auto limits = GivenLimits(arguments)) *request.mutable_limits() = *limits;
   if (arguments.Has("parent")) request.set_parent(ParentOf(arguments));
@@ -144,6 +150,7 @@ TemplateUpdateRequest TemplateChangeOf(const Arguments& arguments) {
 
 absl::StatusOr<Output> ChangeTemplate(Session& session, const Arguments& arguments) {
   SP_RETURN_IF_ERROR(CheckKnowsMinCopies(session, arguments));
+  SP_RETURN_IF_ERROR(CheckKnowsChains(session, arguments));
   const TemplateUpdateRequest request = TemplateChangeOf(arguments);
   if (request.propagate() && arguments.Text("propagate") != "yes" &&
       !Confirmed(session, absl::StrCat("This changes all volumes and snapshots of template ",
@@ -159,12 +166,7 @@ absl::StatusOr<Output> MakeOrChangeTemplate(Session& session, const Arguments& a
   if (!all.ok()) return all.status();
   const std::string name = arguments.Text("NAME");
   for (const TemplateInfo& info : all->templates()) {
-    if (info.template_().name() != name) continue;
-    if (arguments.Has("chains") && arguments.Id("chains") != info.chains()) {
-      return UsageError(absl::StrCat("template ", name, " exists, and its number of chains cannot ",
-                                     "be changed; create another template and move the volumes"));
-    }
-    return ChangeTemplate(session, arguments);
+    if (info.template_().name() == name) return ChangeTemplate(session, arguments);
   }
   // With propagate too: a new one has nothing to propagate to.
   if (!arguments.Has("replication") || arguments.Has("rename")) {
@@ -192,6 +194,15 @@ std::vector<Parameter> TemplateParameters(const PlacementHelp& help, bool create
                            "immediately to all the template's volumes.",
                    .min = 1,
                    .max = kReplicationMax},
+                  {.word = "chains",
+                   .value = "N",
+                   .kind = Kind::kNumber,
+                   .help = "A fixed size of its chain table, a power of two from 64 to 32768, or "
+                           "auto (the default): it grows with the disks. A table is split online, "
+                           "and never shrinks.",
+                   .min = kChainsPerTableFirst,
+                   .max = kChainsPerTableMax,
+                   .choices = {"auto"}},
                   {.word = "size",
                    .value = "SIZE",
                    .kind = Kind::kSize,
@@ -202,17 +213,6 @@ std::vector<Parameter> TemplateParameters(const PlacementHelp& help, bool create
                    .help = create ? "New volumes are clones of it."
                                   : "New volumes are clones of it; - for none."}},
                  LimitParameters()});
-}
-
-std::vector<Parameter> OnlyNewTemplate() {
-  return {{.word = "chains",
-           .value = "N",
-           .kind = Kind::kNumber,
-           .help = "The size of a new template's chain table, a power of two from 64 to 32768; "
-                   "default: enough for today's disks. It cannot be changed, so allow 20 chains "
-                   "per future disk, divided by the replication.",
-           .min = kChainsPerTableFirst,
-           .max = kChainsPerTableMax}};
 }
 
 std::vector<Parameter> OnlyTemplateChange() {
@@ -241,7 +241,7 @@ std::vector<Command> TemplateCommands() {
        .run = ShowTemplates},
       {.pattern = "template NAME create",
        .summary = "Create a template: how many mirrors, and on which disks",
-       .parameters = Joined({TemplateParameters(kOfNewTemplate, true), OnlyNewTemplate()}),
+       .parameters = TemplateParameters(kOfNewTemplate, true),
        .example = "template hybrid create replication 3 placeAll hdd placeTail ssd",
        .run = MakeTemplate},
       {.pattern = "template NAME update",
@@ -255,8 +255,7 @@ std::vector<Command> TemplateCommands() {
        .run = ChangeTemplate},
       {.pattern = "template NAME",
        .summary = "Update a template, or create it if it does not exist",
-       .parameters =
-           Joined({TemplateParameters(kOfEither, false), OnlyNewTemplate(), OnlyTemplateChange()}),
+       .parameters = Joined({TemplateParameters(kOfEither, false), OnlyTemplateChange()}),
        .wants_parameter = true,
        .details = "StorPool's short form, with the defaults of create or update; propagate has no "
                   "effect on a new template. Prefer the explicit commands.",

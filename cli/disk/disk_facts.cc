@@ -36,6 +36,7 @@ DiskExit ShowOne(DiskSession& session, offline::OfflineDisk& disk) {
   add("openings", super.incarnation);
   add("size", super.size_bytes, true);
   add("segments", super.segments);
+  if (super.has_journal()) add("journal", super.journal.path());
   const absl::Status recovered = disk.Recover();
   if (recovered.ok()) {
     const chunkstore::StoreUsage usage = disk.store().usage();

@@ -20,8 +20,9 @@ constexpr std::array kKindNames = {"entry",       "adopt",          "void",     
                                    "committed",   "recovered",      "moved",          "page",
                                    "pending-at",  "segment-use",    "line",           "table",
                                    "run",         "segments",       "chunks",         "backlog",
-                                   "announced",   "handed-over",    "padding",        "uncertain"};
-static_assert(kKindNames.size() == static_cast<size_t>(RecordKind::kUncertain));
+                                   "announced",   "handed-over",    "padding",        "uncertain",
+                                   "split"};
+static_assert(kKindNames.size() == static_cast<size_t>(RecordKind::kSplit));
 constexpr std::array kStreamNames = {"log", "survivors", "old-survivors", "index"};
 
 std::string ChainText(uint64_t raw) {
@@ -96,6 +97,8 @@ Json FieldsOf(const Record& r) {
       return {{"segments", r.announced.count}};
     case RecordKind::kHandedOver:
       return {{"lineage", r.handed_over.lineage}, {"version", r.handed_over.line_version}};
+    case RecordKind::kSplit:
+      return {{"table", r.split.table}, {"chains", r.split.chains}};
     case RecordKind::kUncertain:
       return {{"lineage", r.uncertain.lineage},
               {"chunk", r.uncertain.chunk},

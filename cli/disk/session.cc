@@ -24,6 +24,15 @@ absl::StatusOr<offline::OfflineDisk*> DiskSession::Open(const std::string& path)
   auto disk =
       offline::OfflineDisk::Identify(loop_, *devices_.emplace_back(*std::move(device)), path);
   if (!disk.ok()) return disk.status();
+  if (const chunkstore::Superblock& superblock = (*disk)->superblock(); superblock.has_journal()) {
+    auto flash =
+        env::nvme::OpenAnyDevice(reactor_, superblock.journal.path(), {.is_only_read = true});
+    if (flash.ok()) {
+      (*disk)->UseJournal(devices_.emplace_back(*std::move(flash)).get());
+    } else {
+      (*disk)->UseJournal(flash.status());
+    }
+  }
   return disks_.emplace_back(*std::move(disk)).get();
 }
 

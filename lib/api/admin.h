@@ -210,6 +210,7 @@ class Admin final : public Commands {
   void AddLiveObstacles(const MaintenanceStatusRequest& request,
                         MaintenanceStatusAnswer& answer) const;
   void Change(metadata::Command command, Done<ChangeAnswer> done);
+  void Update(const VolumeUpdateRequest& request, Done<ChangeAnswer> done);
   // `snapshot`: only one, or only a volume.
   absl::StatusOr<Volume> Find(const std::string& name, std::optional<bool> snapshot) const;
   // The client of this name, if there is one, else the id that was given.

@@ -93,6 +93,7 @@ void Admin::Call(const DiskListRequest&, Done<DiskListAnswer> done) {
         info->set_grown_bytes(room->grown_bytes());
         if (room->has_scrub()) *info->mutable_scrub() = health::WithNames(room->scrub(), state());
         if (room->has_health()) *info->mutable_health() = room->health();
+        if (room->has_journal()) *info->mutable_journal() = room->journal();
       }
       info->set_usable_bytes(room->usable_bytes());
       info->set_stored_bytes(room->stored_bytes());

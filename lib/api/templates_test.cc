@@ -94,8 +94,8 @@ TEST_F(TemplateChainsTest, UpdatesKeepTheNumber) {
   EXPECT_EQ(ChainsOf("renamed"), 256u);
 }
 
-TEST_F(TemplateChainsTest, AnOutgrownTableIsReportedUntilItsVolumesHaveMoved) {
-  RaiseLevel(4);
+TEST_F(TemplateChainsTest, AnOutgrownTableIsReportedUntilItIsSplit) {
+  RaiseLevel(3);
   AddNodesToGroup("default", 4, 2);
   EXPECT_FALSE(TooFewChains("template t"));  // 21 chains per disk
   AddNodesToGroup("default", 7, 7);
@@ -104,22 +104,37 @@ TEST_F(TemplateChainsTest, AnOutgrownTableIsReportedUntilItsVolumesHaveMoved) {
   ASSERT_EQ(finding.text(),
             "a table of template t has only 64 chains for 30 disks: at least 8.6 GiB (8%) of the "
             "space for volume data is unusable");
-  EXPECT_EQ(finding.remedies(0).commands(0),
-            "storpoolctl template NEW create replication 3 placeHead default placeAll default "
-            "placeTail default");
+  EXPECT_EQ(finding.remedies(0).commands(0), "storpoolctl metadata level raise");
   cluster.Run(Duration::Seconds(20));
-  ASSERT_TRUE(Create("new", 0).ok());
-  cluster.Run(Duration::Seconds(1));
-  VolumeUpdateRequest move;
-  move.set_name("v");
-  move.set_template_name("new");
-  ASSERT_EQ(Call<ChangeAnswer>(move).status(), absl::OkStatus());
-  TemplateDeleteRequest remove;
-  remove.set_name("t");
-  ASSERT_TRUE(Call<ChangeAnswer>(remove).ok());
-  cluster.Run(Duration::Seconds(10));
-  const auto status = Call<StatusAnswer>(StatusRequest());
-  for (const Finding& left : status->findings()) EXPECT_NE(left.kind(), "too-few-chains");
+  EXPECT_EQ(ChainsOf("t"), 64u);
+  RaiseLevel(4);
+  cluster.Run(Duration::Seconds(20));
+  EXPECT_GE(ChainsOf("t"), 256u);
+  EXPECT_FALSE(TooFewChains("template t"));
+}
+
+TEST_F(TemplateChainsTest, ARequestedNumberHoldsUntilItIsChanged) {
+  RaiseLevel(4);
+  ASSERT_TRUE(Create("fixed", 64).ok());
+  AddNodesToGroup("default", 4, 9);
+  cluster.Run(Duration::Seconds(20));
+  const Finding finding = TooFewChains("template fixed").value_or(Finding());
+  ASSERT_EQ(finding.remedies_size(), 1);
+  EXPECT_EQ(finding.remedies(0).commands(0), "storpoolctl template fixed chains auto");
+
+  TemplateUpdateRequest update;
+  update.set_name("fixed");
+  update.set_chains(128);
+  ASSERT_EQ(Call<ChangeAnswer>(update).status(), absl::OkStatus());
+  cluster.Run(Duration::Seconds(20));
+  EXPECT_EQ(ChainsOf("fixed"), 128u);
+  update.set_chains(64);
+  EXPECT_NE(Call<ChangeAnswer>(update).status().message().find("cannot be merged"),
+            std::string::npos);
+  update.set_chains(0);
+  ASSERT_EQ(Call<ChangeAnswer>(update).status(), absl::OkStatus());
+  cluster.Run(Duration::Seconds(20));
+  EXPECT_FALSE(TooFewChains("template fixed"));
 }
 
 }  // namespace

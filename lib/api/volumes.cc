@@ -154,15 +154,6 @@ void Admin::Call(const VolumeCreateRequest& request, Done<VolumeCreateAnswer> do
   leader_.Propose(std::move(command), std::move(created));
 }
 
-void Admin::Call(const VolumeUpdateRequest& request, Done<ChangeAnswer> done) {
-  metadata::Command command;
-  VolumeUpdateRequest& update = *command.mutable_update_volume()->mutable_update();
-  update = request;
-  if (const absl::Status s = ResolveDeleteTime(update); !s.ok()) return done(s);
-  NameRequest(request.request_id(), request, command);
-  Change(std::move(command), std::move(done));
-}
-
 void Admin::Call(const VolumeDeleteRequest& request, Done<ChangeAnswer> done) {
   metadata::Command command;
   *command.mutable_delete_volume()->mutable_remove() = request;

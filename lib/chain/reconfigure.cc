@@ -229,7 +229,7 @@ void OnName(ReplicaState& s, const NamedConfig& name, Instant now, Effects& out)
   const ChainConfig& opened = name.named.opened ? name.named : name.last_opened;
   if (opened.epoch != Epoch()) LearnOpened(s, opened, out);
   ProbeSource(s, now, out);
-  if (name.named.opened || s.kept_aside) return;
+  if (name.named.opened || name.named.inherited || s.kept_aside) return;
   if (!s.ServesIn(name.named)) return GiveUpReads(s, name, out);  // waits until it is opened (R21)
   if (name.named.epoch == s.epoch) {
     if (s.role != Role::kServing) return;  // a former life adopted it: metadata names again (5.3b)
@@ -279,7 +279,8 @@ void LearnOpened(ReplicaState& s, const ChainConfig& opened, Effects& out) {
   if (opened.epoch < (s.refill ? s.refill->epoch : s.epoch)) return;
   const model::Member* me = Self(s, opened);
   if (me != nullptr && ProvesLoss(s, *me)) return KeepAside(s, me->excluded_at, out);
-  if (me != nullptr && me->role == model::Role::kSyncing) {
+  // The source of an inherited epoch would send the chunks of the other children too.
+  if (me != nullptr && me->role == model::Role::kSyncing && !opened.inherited) {
     if (s.role != Role::kSyncing || s.epoch != opened.epoch) JoinAsSyncing(s, opened, out);
     return;
   }

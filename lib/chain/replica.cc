@@ -337,6 +337,17 @@ void Replica::OnStoreFailed(Instant, Effects& out) {
   s.retry_at = Instant::Max();
 }
 
+// A tail that has not heard of the split must not read the parent under this member's lease while a
+// child opens without it. The child would list only its own id against the tail (R24).
+void Replica::OnSplit(Instant now, Effects& out) {
+  const ReplicaState& s = *state_;
+  for (const model::ChainConfig* config : {&s.config.named, &s.config.last_opened}) {
+    if (!s.ServesIn(*config) || config->tail().disk == s.self.disk) continue;
+    out.Add(NameAgainst{config->tail().disk, s.chain, Epoch(config->epoch.value() + 1)});
+  }
+  OnStoreFailed(now, out);
+}
+
 void Replica::OnLineKnown(const model::Line& line, Instant now, Effects& out) {
   chain::OnLineKnown(*state_, line, out);
   RefuseWrites(*state_, line, now, out);

@@ -127,6 +127,8 @@ class Replica {
   void OnStorePending(StorePendingResult&& result, Instant now, Effects& out);
   void OnRoom(const RoomAnswer& answer, Instant now, Effects& out);
   void OnStoreFailed(Instant now, Effects& out);
+  // The chain is being split (5.12). This is the last call: its children are loaded from the store.
+  void OnSplit(Instant now, Effects& out);
   // A scrub has found it: it is asked from the other mirrors and written anew, if the chain is open
   // and one has it. The store tells what has come of it.
   void OnFlaw(const ChunkKey& chunk, const DamagedBlock& block, Instant now, Effects& out);

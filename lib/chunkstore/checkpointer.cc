@@ -113,7 +113,8 @@ Task Checkpointer::Checkpoint() {
   core_.superblock.root = root;
   core_.superblock.format_version = copy_.is_extended() ? kFormatVersionMax : kFormatVersion;
   if (copy_.is_extended()) {
-    core_.superblock.extension = {.features = SuperblockExtension::kKnownFeatures, .copy = copy};
+    core_.superblock.extension.features |= SuperblockExtension::kCommonFeatures;
+    core_.superblock.extension.copy = copy;
   }
   SP_RETURN_CO(core_.FailIf(co_await core_.WriteSuperblocks()));
   segments.CheckpointDurable();

@@ -31,6 +31,7 @@
 #include "lib/env/device.h"
 #include "lib/env/log_sink.h"
 #include "lib/env/reactor.h"
+#include "lib/model/chain_config.h"
 #include "lib/model/line_view.h"
 
 namespace storpool::chunkstore {
@@ -64,8 +65,9 @@ struct IndexLimits {
 struct StoreIdentity {
   ClusterUuid cluster = {};
   DiskId disk;
-  StoreId store;            // random, made by Format
-  Incarnation incarnation;  // counts the opens; durable before anything else is written
+  StoreId store;             // random, made by Format
+  Incarnation incarnation;   // counts the opens; durable before anything else is written
+  std::string journal = {};  // the path of its flash journal; empty: it has none
 };
 
 struct FormatOptions {
@@ -99,6 +101,14 @@ struct StoreUsage {
   uint64_t to_clean_bytes = 0;  // until the cleaner rests; 0: it does
   // Holes, or pieces of them, that are not in the index yet: what they free still counts as stored.
   uint64_t trims_under_way = 0;
+};
+
+// Of a flash journal (design 4.21), in whole segments.
+struct JournalUsage {
+  uint64_t size_bytes = 0;     // 0: there is none
+  uint64_t queued_bytes = 0;   // yet to be copied to the disk
+  uint64_t index_bytes = 0;    // with the checkpoints
+  uint64_t spilled_bytes = 0;  // of the index, for which it has no space
 };
 
 // How much an opening does about damage (design 4.17 to 4.20).
@@ -281,6 +291,7 @@ class ChunkStore {
     Repair repair = Repair::kNone;
     // If set, it sizes the page cache in place of `budget_bytes`.
     std::shared_ptr<SharedBudget> shared_budget = nullptr;
+    env::Device* journal = nullptr;  // needed if StoreIdentity names one, else ignored
   };
 
   // Reads the superblocks only: whose disk is it? kNotFound: not one of ours.
@@ -307,6 +318,7 @@ class ChunkStore {
   virtual StoreUsage usage() const = 0;
   // The chain's data blocks in all layers, without those that are not in the index yet.
   virtual uint64_t DataBlocksOf(ChainId) const { return 0; }
+  virtual JournalUsage journal_usage() const { return {}; }
   virtual RepairReport repairs() const { return {}; }
   // The first ones, in key order.
   virtual std::vector<UncertainRange> Uncertain(size_t /*count_max*/) const { return {}; }
@@ -341,6 +353,12 @@ class ChunkStore {
   virtual uint64_t AppendEndSession(ChainId chain, const Session& session) = 0;
   // All content and state of the chain goes: base nothing (5.5g), or a former member (5.7).
   virtual uint64_t AppendDiscardChain(ChainId chain) = 0;
+  // Splits the chains of a table (5.12), to which nothing may be appended meanwhile. `done` gets
+  // all its chains once that is durable; never if the store fails or closes. Needs feature level 4.
+  using OnSplit = absl::AnyInvocable<void(std::map<ChainId, ChainRecord>)>;
+  virtual void Split(TableId, model::TableSplit, OnSplit /*done*/) {}  // NOLINT(*-value-param)
+  // The tables that were split.
+  virtual std::map<TableId, model::TableSplit> splits() const { return {}; }
   // Clears ChainRecord::damaged and keeps what is left of the chain (5.5e).
   virtual uint64_t AppendAcceptLoss(ChainId chain) = 0;
   // Forgets a lineage: all entries of all its layers are freed (volume delete, 4.8).

@@ -15,8 +15,9 @@ constexpr Duration kRest = Duration::Millis(100);
 
 }  // namespace
 
-ChunkStoreImpl::ChunkStoreImpl(const Options& options, const Superblock& superblock)
-    : core_(options, superblock, *this, *this),
+ChunkStoreImpl::ChunkStoreImpl(const Options& options, const Superblock& superblock,
+                               std::unique_ptr<Journal> journal)
+    : core_(options, superblock, *this, *this, std::move(journal)),
       reader_(core_),
       scanner_(core_),
       settler_(core_),
@@ -36,6 +37,7 @@ ChunkStoreImpl::ChunkStoreImpl(const Options& options, const Superblock& superbl
   std::ranges::copy(superblock.cluster, identity_.cluster.begin());
   identity_.disk = DiskId(superblock.disk);
   identity_.store = StoreId(superblock.store);
+  identity_.journal = superblock.journal.path();
 }
 
 ChunkStoreImpl::~ChunkStoreImpl() { core_.reactor.Unschedule(this); }
@@ -307,7 +309,8 @@ void ChunkStoreImpl::Close(absl::AnyInvocable<void(absl::Status)> done) {
 
 bool ChunkStoreImpl::PartsAreBusy() {
   return cleaner_.busy() || checkpointer_.busy() || reclaimer_.busy() || settler_.busy() ||
-         hand_over_.busy() || inspector_.busy() || summarizer_.busy() || lookups_.busy();
+         hand_over_.busy() || inspector_.busy() || summarizer_.busy() || lookups_.busy() ||
+         journal_mover_.busy();
 }
 
 Task ChunkStoreImpl::RunClose(absl::AnyInvocable<void(absl::Status)> done) {

@@ -21,6 +21,7 @@
 #include "lib/chunkstore/hand_over.h"
 #include "lib/chunkstore/index_lookups.h"
 #include "lib/chunkstore/inspector.h"
+#include "lib/chunkstore/journal_mover.h"
 #include "lib/chunkstore/overwrite_watch.h"
 #include "lib/chunkstore/reader.h"
 #include "lib/chunkstore/reclaimer.h"
@@ -34,9 +35,13 @@ namespace storpool::chunkstore {
 
 class Recovery;
 
+// Reads both copies; the newer valid one. kNotFound: none is ours.
+Task ReadSuperblocks(env::Device& device, BufferPool& pool, Superblock* superblock);
+
 class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseHook {
  public:
-  ChunkStoreImpl(const Options& options, const Superblock& superblock);
+  ChunkStoreImpl(const Options& options, const Superblock& superblock,
+                 std::unique_ptr<Journal> journal);
   ~ChunkStoreImpl() override;
 
   Task Open(uint32_t* percent);
@@ -48,6 +53,7 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   bool damaged() const override { return damaged_ || !damaged_chains_.empty(); }
   std::map<ChainId, ChainRecord> TakeChains() override { return std::move(recovered_chains_); }
   StoreUsage usage() const override;
+  JournalUsage journal_usage() const override { return journal_mover_.usage(); }
   RepairReport repairs() const override { return core_.repairs; }
   std::vector<UncertainRange> Uncertain(size_t count_max) const override;
   void UpgradeFormat() override;
@@ -69,6 +75,10 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
                         const RequestWindow& window) override;
   uint64_t AppendEndSession(ChainId chain, const Session& session) override;
   uint64_t AppendDiscardChain(ChainId chain) override;
+  void Split(TableId table, model::TableSplit to, OnSplit done) override {
+    Start(RunSplit(table, to, std::move(done)));
+  }
+  std::map<TableId, model::TableSplit> splits() const override { return core_.state.splits(); }
   uint64_t AppendAcceptLoss(ChainId chain) override;
   uint64_t AppendDropLineage(LineageId lineage) override;
   uint64_t AppendLine(const model::Line& line) override;
@@ -139,6 +149,8 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   LineAndForgotten CatchUpWith(const model::Line& line, const model::Line& stored);  // what to log
   void MarkRolledBack(LineageId lineage);
   void FailIfRolledBack(uint64_t durable);
+  // splitting.cc
+  Task RunSplit(TableId table, model::TableSplit to, OnSplit done);
   // The log (append.cc).
   Batch& OpenLog(uint32_t body_bytes, uint32_t blocks);
   uint64_t AddEntry(ChainId chain, Entry&& entry);
@@ -171,6 +183,7 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   IndexLookups lookups_{core_};
   Digester digester_{core_, checkpointer_};
   OverwriteWatch overwrite_watch_{core_};
+  JournalMover journal_mover_{core_};
   mutable Index::Hold counting_;  // pages that CountLayers waits for
 
   StoreIdentity identity_;

@@ -6,9 +6,7 @@
 #include "lib/chunkstore/chunk_store_impl.h"
 
 namespace storpool::chunkstore {
-namespace {
 
-// Reads both copies; the newer valid one. kNotFound: none is ours.
 Task ReadSuperblocks(env::Device& device, BufferPool& pool, Superblock* superblock) {
   const uint64_t size = device.info().size_bytes;
   if (size < 2 * kAreaBytes + 4096) co_return absl::NotFoundError("too small for a chunk store");
@@ -35,6 +33,8 @@ Task ReadSuperblocks(env::Device& device, BufferPool& pool, Superblock* superblo
   }
   co_return found ? absl::OkStatus() : problem;
 }
+
+namespace {
 
 Task RunFormat(env::Device& device, BufferPool& pool, FormatOptions options) {
   Superblock old;
@@ -82,6 +82,7 @@ Detached StartIdentify(env::Device& device, env::Reactor& reactor, BufferPool& p
   identity.disk = DiskId(s.disk);
   identity.store = StoreId(s.store);
   identity.incarnation = Incarnation(s.incarnation);
+  identity.journal = s.journal.path();
   done(identity);
 }
 
@@ -100,7 +101,15 @@ Task RunOpen(const ChunkStore::Options& options, const ClusterUuid& cluster,
         "a budget of " + std::to_string(options.budget_bytes) + " bytes of memory is too small " +
         "for a disk: give it at least " + std::to_string(kBudgetBytesMin >> 20) + " MiB");
   }
-  *store = std::make_unique<ChunkStoreImpl>(options, s);
+  std::unique_ptr<Journal> journal;
+  if (s.has_journal()) {
+    if (options.journal == nullptr) {
+      co_return JournalMissing(s.journal.path(), absl::NotFoundError("it was not opened"));
+    }
+    SP_RETURN_CO(
+        co_await Journal::Load(options.device, *options.journal, options.pool, s, &journal));
+  }
+  *store = std::make_unique<ChunkStoreImpl>(options, s, std::move(journal));
   const absl::Status opened = co_await (*store)->Open(options.opened_percent);
   if (opened.ok()) co_return opened;
   co_return co_await (*store)->Abandon(opened);

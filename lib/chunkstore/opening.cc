@@ -25,7 +25,7 @@ Task ChunkStoreImpl::Open(uint32_t* percent) {
   if (core_.is_extended() && !core_.is_only_read) Start(digester_.Run());
   Start(overwrite_watch_.Run());
   const uint64_t pages = core_.page_reader.pages_read() +
-                         (core_.device.info().rotational ? kPagesAtOpenRotational : kPagesAtOpen);
+                         (core_.index_is_rotational() ? kPagesAtOpenRotational : kPagesAtOpen);
   while (core_.ok() && settler_.busy() && core_.page_reader.pages_read() < pages &&
          usage().free_bytes < kNearlyFullFreeBytes) {
     co_await core_.Progress();
@@ -65,6 +65,7 @@ Task ChunkStoreImpl::Recover(uint32_t* percent) {
   LoadDamage();
   if (current) SP_RETURN_CO(co_await BeginIncarnation(recovery));
   SP_RETURN_CO(co_await Enlarge());
+  if (core_.journal != nullptr && !core_.is_only_read) Start(journal_mover_.Run());
   if (current) start_index();
   Start(reclaimer_.Run());
   co_return absl::OkStatus();

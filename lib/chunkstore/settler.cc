@@ -90,7 +90,7 @@ Task Settler::Run() {
 // The next keys; those that cannot be settled at once are added to `waiting`.
 void Settler::SettleSome(Index::Hold& hold, std::vector<PatchKey>* waiting) {
   const Index::Backlog& backlog = core_.index.backlog();
-  const size_t waiting_max = core_.device.info().rotational ? kWaitingMaxRotational : kKeysAtOnce;
+  const size_t waiting_max = core_.index_is_rotational() ? kWaitingMaxRotational : kKeysAtOnce;
   for (size_t i = 0; i < kKeysAtOnce && waiting->size() < waiting_max; ++i) {
     const Index::Waiting* row = backlog.At(backlog.LowerBound({next_}));
     if (row == nullptr) {

@@ -116,6 +116,14 @@ void AddLines(StateRecords& to, const StoreState& state) {
   if (state.lines().partial()) AddLine(to, *state.lines().partial(), false);
 }
 
+void AddSplits(StateRecords& to, const StoreState& state) {
+  for (const auto& [table, split] : state.splits()) {
+    Add(to, RecordKind::kSplit,
+        SplitRecord{table.value(), /*is_done=*/1, static_cast<uint16_t>(split.first_chains),
+                    static_cast<uint16_t>(split.chains)});
+  }
+}
+
 // After the bases of chunks, which would end them.
 void AddUncertain(StateRecords& to, const StoreState& state) {
   for (const auto& [key, range] : state.uncertain().all()) {
@@ -128,6 +136,7 @@ void AddUncertain(StateRecords& to, const StoreState& state) {
 }  // namespace
 
 StateRecords::StateRecords(const StoreState& state) {
+  AddSplits(*this, state);
   AddLines(*this, state);
   AddChains(*this, state);
   AddUncertain(*this, state);

@@ -22,8 +22,9 @@ IndexLimits LimitsOf(const ChunkStore::Options& options, const Superblock& super
 }  // namespace
 
 StoreCore::StoreCore(const ChunkStore::Options& options, const Superblock& read, StreamHost& host,
-                     env::PhaseHook& hook)
-    : device(options.device),
+                     env::PhaseHook& hook, std::unique_ptr<Journal> loaded_journal)
+    : journal(std::move(loaded_journal)),
+      device(journal != nullptr ? *journal : options.device),
       reactor(options.reactor),
       pool(options.pool),
       budget_bytes(options.budget_bytes),
@@ -76,7 +77,13 @@ uint64_t StoreCore::FixedMemoryBytes() const {
   return index.memory_bytes() + segments.memory_bytes() + merge_bytes + 4 * state_bytes;
 }
 
+// Disk and journal each record how far the other has come, so that an old copy of either is
+// refused.
 Task StoreCore::WriteSuperblocks() {
+  if (journal != nullptr) {
+    SP_RETURN_CO(co_await journal->writer().Write());
+    superblock.journal.generation = journal->writer().durable_generation();
+  }
   ++superblock.generation;
   Buffer block = pool.Allocate(kSuperblockBytes);
   EncodeSuperblock(superblock, block.span());
@@ -84,6 +91,8 @@ Task StoreCore::WriteSuperblocks() {
     SP_RETURN_CO(
         co_await WriteDevice(device, SuperblockOffset(superblock.size_bytes, copy), block.span()));
   }
+  if (journal != nullptr) journal->writer().table().header.disk_generation = superblock.generation;
+  may_split = (superblock.extension.features & SuperblockExtension::kSplits) != 0;
   co_return absl::OkStatus();
 }
 

@@ -14,6 +14,7 @@
 
 #include "absl/strings/string_view.h"
 #include "lib/chunkstore/chunk_store.h"
+#include "lib/chunkstore/journal.h"
 #include "lib/chunkstore/page_reader.h"
 #include "lib/chunkstore/room.h"
 #include "lib/chunkstore/state/store_state.h"
@@ -35,7 +36,7 @@ class StoreCore {
 
   // `hook` calls ResumeWaiters.
   StoreCore(const ChunkStore::Options& options, const Superblock& read, StreamHost& host,
-            env::PhaseHook& hook);
+            env::PhaseHook& hook, std::unique_ptr<Journal> loaded_journal = nullptr);
 
   StreamWriter& writer(StreamId stream) const { return *writers_[static_cast<size_t>(stream)]; }
   StreamWriter& log() const { return writer(StreamId::kLog); }
@@ -46,6 +47,7 @@ class StoreCore {
   // False while a disk of an older format is being opened.
   bool is_current() const { return superblock.format_version >= kFormatVersion; }
   bool is_extended() const { return superblock.format_version == kFormatVersionMax; }
+  bool index_is_rotational() const { return device.info().rotational && journal == nullptr; }
   void Fail(const absl::Status& status) { host_.OnDeviceFailed(status); }
   // The same, if it is an error; returns the store's status.
   absl::Status FailIf(const absl::Status& status);
@@ -79,7 +81,8 @@ class StoreCore {
   Waiter Pace(uint64_t steps = 0);
   uint64_t steps() const { return index.steps() + steps_; }
 
-  env::Device& device;
+  const std::unique_ptr<Journal> journal;  // may be null
+  env::Device& device;                     // the journal, if there is one
   env::Reactor& reactor;
   BufferPool& pool;
   const uint64_t budget_bytes;
@@ -97,6 +100,7 @@ class StoreCore {
   absl::Status failure;
   RepairReport repairs;
   bool writes_extended = is_extended();  // the next checkpoint is of format 3
+  bool may_split = false;                // both superblocks announce such records
   bool closing = false;
   bool log_waits = false;           // for a segment, a checkpoint or the backlog
   bool clients_write = false;       // the log has had payload a moment ago

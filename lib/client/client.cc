@@ -28,6 +28,13 @@ std::vector<ClientId> OtherWritersOf(const Attachment& attachment) {
   return writers;
 }
 
+// A volume that is paused for a move has no requests, so it can wait for the attachment's next
+// session (9.14).
+bool OutlivesSession(const Volume& volume, const Attachment& attachment) {
+  return volume.paused_for() != 0 && volume.first_generation() == attachment.first_generation() &&
+         (attachment.granted() || !attachment.detaching());
+}
+
 }  // namespace
 
 Client::Client(ClientOptions options, env::Reactor& reactor, env::Network& network,
@@ -131,6 +138,7 @@ void Client::TakeChanges(const directory::Changes& changes) {
   for (uint32_t client : changes.incomplete_attachments) {
     AskForWhole(absl::StrCat("attachments/", client));
   }
+  if (!changes.tables.empty()) EachVolume([](Volume& volume) { volume.OnTables(); });
   for (ChainId chain : changes.chains) {
     EachVolume([&](Volume& volume) { volume.OnChain(chain); });
   }
@@ -167,12 +175,17 @@ void Client::Reconcile() {
     if (attachment.detaching()) unsettled_.insert(attachment.volume());
     if (!attachment.granted()) continue;
     const auto it = volumes_.find(VolumeId(attachment.volume()));
+    const auto description = descriptions.find(attachment.volume());
     if (it != volumes_.end()) {
-      if (attachment.compares()) it->second.volume->set_compares();
-      if (attachment.seeks()) it->second.volume->set_seeks();
-      it->second.volume->SetMinCopies(attachment.min_copies());
-      it->second.volume->set_other_writers(OtherWritersOf(attachment));
-      it->second.write_lock = attachment.write_lock();
+      const bool is_current =
+          it->second.volume->session().generation.value() == attachment.generation() ||
+          (description != descriptions.end() &&
+           Continue(it->second, attachment, *description->second));
+      if (!is_current) {
+        unsettled_.insert(attachment.volume());
+        continue;
+      }
+      TakeSettings(it->second, attachment);
       if (attachment.detaching()) TakeDetach(it->second);
       continue;
     }
@@ -183,7 +196,6 @@ void Client::Reconcile() {
     // A session never begins twice: its numbers would (5.8).
     const auto over = over_.find(VolumeId(attachment.volume()));
     if (over != over_.end() && over->second >= Generation(attachment.generation())) continue;
-    const auto description = descriptions.find(attachment.volume());
     if (description != descriptions.end()) Open(attachment, *description->second);
     if (!volumes_.contains(VolumeId(attachment.volume()))) unsettled_.insert(attachment.volume());
   }
@@ -244,11 +256,14 @@ void Client::CloseEndedSessions(const AttachmentsSection& section) {
   };
   for (uint64_t volume : section.gone()) close_unless(volume, Generation());
   for (const Attachment& a : section.attachments()) {
+    const auto it = volumes_.find(VolumeId(a.volume()));
+    if (it != volumes_.end() && OutlivesSession(*it->second.volume, a)) continue;
     close_unless(a.volume(), Generation(a.granted() ? a.generation() : 0));
   }
 }
 
-void Client::Open(const Attachment& attachment, const storpool::Volume& description) {
+std::optional<VolumeIdentity> Client::IdentityOf(const Attachment& attachment,
+                                                 const storpool::Volume& description) {
   VolumeIdentity identity;
   identity.lineage = LineageId(description.lineage());
   if (attachment.snapshot()) {
@@ -256,7 +271,7 @@ void Client::Open(const Attachment& attachment, const storpool::Volume& descript
   } else {
     identity.layer = LayerId(attachment.layer());
   }
-  if (!FollowLines(identity.lineage, identity.snapshot)) return;
+  if (!FollowLines(identity.lineage, identity.snapshot)) return std::nullopt;
 
   identity.session = {VolumeId(attachment.volume()), options_.id,
                       Generation(attachment.generation())};
@@ -272,9 +287,41 @@ void Client::Open(const Attachment& attachment, const storpool::Volume& descript
       epoch = std::max(epoch, Epoch(floor.epoch()));
     }
   }
-  Attached& attached = volumes_[identity.session.volume];
+  return identity;
+}
+
+void Client::TakeSettings(Attached& attached, const Attachment& attachment) {
+  if (attachment.compares()) attached.volume->set_compares();
+  if (attachment.seeks()) attached.volume->set_seeks();
+  attached.volume->SetMinCopies(attachment.min_copies());
+  attached.volume->set_other_writers(OtherWritersOf(attachment));
+  attached.volume->SetMove(attachment.move());
+  attached.write_lock = attachment.write_lock();
+}
+
+bool Client::Continue(Attached& attached, const Attachment& attachment,
+                      const storpool::Volume& description) {
+  std::optional<VolumeIdentity> identity = IdentityOf(attachment, description);
+  if (!identity) return false;
+  Volume& volume = *attached.volume;
+  over_[volume.session().volume] = volume.session().generation;
+  volume.SetMinCopies(attachment.min_copies());
+  volume.ContinueAs(*std::move(identity));
+  log_.Log(
+      env::LogLevel::kInfo, "client",
+      absl::StrCat("volume ", volume.name(), " resumes, generation ", attachment.generation()));
+  HoldOpened(volume);
+  if (controller_ != nullptr) controller_->OnNewSession(attachment);
+  SendReady(attached, !attached.detached, absl::OkStatus());
+  return true;
+}
+
+void Client::Open(const Attachment& attachment, const storpool::Volume& description) {
+  std::optional<VolumeIdentity> identity = IdentityOf(attachment, description);
+  if (!identity) return;
+  Attached& attached = volumes_[identity->session.volume];
   attached.volume =
-      std::make_unique<Volume>(context_, std::move(identity), static_cast<VolumeEvents&>(*this));
+      std::make_unique<Volume>(context_, *std::move(identity), static_cast<VolumeEvents&>(*this));
   attached.limits =
       std::make_unique<block::LimitDevice>(reactor_, *attached.volume, LimitsOf(description));
   log_.Log(
@@ -283,11 +330,7 @@ void Client::Open(const Attachment& attachment, const storpool::Volume& descript
                    attachment.generation(),
                    options_.group ? absl::StrCat(", reactor ", +options_.group->reactor) : ""));
   HoldOpened(*attached.volume);
-  if (attachment.compares()) attached.volume->set_compares();
-  if (attachment.seeks()) attached.volume->set_seeks();
-  attached.volume->SetMinCopies(attachment.min_copies());
-  attached.volume->set_other_writers(OtherWritersOf(attachment));
-  attached.write_lock = attachment.write_lock();
+  TakeSettings(attached, attachment);
   attached.for_iscsi = attachment.for_iscsi() && controller_ != nullptr;
   if (controller_ != nullptr) controller_->OnAttached(attachment, *attached.limits);
   if (!attached.for_iscsi) events_.OnAttached(*attached.volume, *attached.limits);

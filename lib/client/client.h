@@ -231,7 +231,14 @@ class Client final : private control::MetadataLink::Handler,
   // Brings the unsettled volumes to what their attachments say.
   void Reconcile();
   void CloseEndedSessions(const AttachmentsSection& section);
+  // None while its lines or tables are unknown.
+  std::optional<VolumeIdentity> IdentityOf(const Attachment& attachment,
+                                           const storpool::Volume& description);
   void Open(const Attachment& attachment, const storpool::Volume& description);
+  // A paused volume goes on in the attachment's new session. False: not yet.
+  bool Continue(Attached& attached, const Attachment& attachment,
+                const storpool::Volume& description);
+  static void TakeSettings(Attached& attached, const Attachment& attachment);
   void TakeNames(const AttachmentsSection& section);
   void TakeGlobalIds(const AttachmentsSection& section);
   void TakeLimits(const AttachmentsSection& section);

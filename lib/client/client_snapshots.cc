@@ -114,6 +114,7 @@ void Client::OnSnapshotOver(uint64_t id) {
 void Client::RepeatSnapshots() {
   EachVolume([this](Volume& volume) {
     if (volume.held()) OnHeld(volume.session(), volume.held_for());
+    if (volume.paused_for() != 0) OnHeld(volume.session(), volume.paused_for());
   });
   for (const auto& [key, kept] : released_) {
     ToMetadata message;

@@ -22,6 +22,8 @@ class ControllerEvents {
   virtual void OnAttachments(const std::set<std::string>& global_ids) = 0;
   // `device` may be used until OnGone, which may come twice.
   virtual void OnAttached(const Attachment& attachment, block::BlockDevice& device) = 0;
+  // The same device is in another session now (9.14).
+  virtual void OnNewSession(const Attachment& attachment) = 0;
   virtual void OnGone(VolumeId volume) = 0;
   // Who is logged in to it, for the refusal of a detach; empty: nobody.
   virtual std::string HoldersOf(VolumeId volume) = 0;

@@ -52,6 +52,8 @@ absl::StatusOr<model::ChainConfig> ToModel(const ChainConfig& message) {
   if (recovery.epoch() > message.epoch()) return Bad("epoch of the recovery", recovery.epoch());
   config.recovery = {Epoch(recovery.epoch()), Epoch(recovery.parent_epoch()),
                      Version::FromRaw(recovery.kept_up_to()), LineageId(recovery.lost_below())};
+  config.split = {message.split().first_chains(), message.split().chains()};
+  config.inherited = message.inherited();
   if (message.members_size() > static_cast<int>(kChainMembersMax)) {
     return Bad("number of members", static_cast<uint64_t>(message.members_size()));
   }
@@ -159,6 +161,11 @@ ChainConfig ToMessage(const model::ChainConfig& config) {
   message.set_opened_at(config.opened_at.raw());
   if (config.recovery != model::Recovery())
     *message.mutable_recovery() = ToMessage(config.recovery);
+  if (config.split.chains != 0) {
+    message.mutable_split()->set_first_chains(config.split.first_chains);
+    message.mutable_split()->set_chains(config.split.chains);
+  }
+  message.set_inherited(config.inherited);
   for (const model::Member& m : config.members) {
     ChainMember* member = message.add_members();
     member->set_disk(m.disk.value());

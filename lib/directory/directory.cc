@@ -102,7 +102,27 @@ Changes Directory::Apply(const model::Line& line) {
   return changes;
 }
 
+void Directory::Split(TableId table, model::TableSplit to, Changes& changes) {
+  const uint32_t from = to.ChainsAt(std::exchange(splits_[table], to));
+  for (uint32_t index = 0; index < from; ++index) {
+    const ChainId id(table, static_cast<uint16_t>(index));
+    const auto known = chains_.find(id);
+    if (known == chains_.end()) continue;
+    const Chain parent = known->second;
+    for (const ChainId child : model::ChildrenOf(id, from, to.chains)) {
+      Chain& chain = chains_[child] = parent;
+      chain.named.Inherit(child, to);
+      chain.opened.Inherit(child, to);
+    }
+  }
+  tables_[table] = std::max(tables_[table], to.chains);
+  changes.tables.push_back(table);
+}
+
 void Directory::Merge(const model::ChainConfig& config, Changes& changes) {
+  const uint32_t known_chains = splits_[config.chain.table()].chains;
+  if (config.split.chains < known_chains) return;
+  if (config.split.chains > known_chains) Split(config.chain.table(), config.split, changes);
   Chain& chain = chains_[config.chain];
   bool changed = false;
   const auto take = [&](model::ChainConfig& kept, std::string_view what) {

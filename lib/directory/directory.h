@@ -5,7 +5,8 @@
 // Invariant: knowledge never goes back. Of each chain the newest named and the newest opened config
 // are kept, by epoch; of each line the newest version; of the disks the newest section. Equal
 // numbers with different content change nothing and are an alarm. A line that came in part is taken
-// over where it fits; who cannot take it is told to ask for the whole.
+// over where it fits; who cannot take it is told to ask for the whole. Any config of a table that
+// has been split splits all its chains here; configs from before are then ignored.
 #pragma once
 
 #include <cstdint>
@@ -80,6 +81,7 @@ class Directory {
   };
 
   void Merge(const model::ChainConfig& config, Changes& changes);
+  void Split(TableId table, model::TableSplit to, Changes& changes);
   void Merge(const model::Line& line, Changes& changes);
   absl::Status ApplyDisks(const DisksSection& section, bool newer, Changes& changes);
   absl::Status ApplyTable(const TableSection& section, Changes& changes);
@@ -89,6 +91,7 @@ class Directory {
   absl::btree_map<ChainId, Chain> chains_;
   absl::btree_map<LineageId, model::Line> lines_;
   absl::btree_map<TableId, uint32_t> tables_;
+  absl::btree_map<TableId, model::TableSplit> splits_;
   absl::btree_map<DiskId, std::string> addresses_;
   absl::btree_map<uint32_t, AttachmentsSection> attachments_;
   absl::btree_map<std::string, uint64_t> versions_;

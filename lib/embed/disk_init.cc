@@ -5,14 +5,17 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <filesystem>
 #include <memory>
 #include <optional>
 #include <utility>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/chunkstore/chunk_store.h"
+#include "lib/chunkstore/format/journal.h"
+#include "lib/chunkstore/journal_changes.h"
 #include "lib/embed/drive_contents.h"
 #include "lib/env/nvme/any_disk.h"
 #include "lib/env/posix/disk_place.h"
@@ -23,7 +26,9 @@ namespace {
 
 constexpr Duration kPatience = Duration::Seconds(600);  // for the device to answer
 
-std::string Named(const DiskInitOptions& options) { return absl::StrCat("disk ", options.path); }
+std::string Named(const DiskInitOptions& options) {
+  return absl::StrCat(options.path == options.journal ? "journal " : "disk ", options.path);
+}
 
 // Runs the reactor until `result` is there.
 template <class Result>
@@ -34,22 +39,28 @@ absl::StatusOr<Result> Await(env::PosixReactor& reactor, const DiskInitOptions& 
       absl::StrCat(Named(options), " does not answer; check the system log"));
 }
 
-// What is there already, if it is worth keeping.
-absl::Status CheckNotOurs(env::Device& device, env::PosixReactor& reactor,
-                          const DiskInitOptions& options) {
+absl::StatusOr<chunkstore::StoreIdentity> Identify(env::Device& device, env::PosixReactor& reactor,
+                                                   const DiskInitOptions& options) {
   using Answer = absl::StatusOr<chunkstore::StoreIdentity>;
   const auto found = std::make_shared<std::optional<Answer>>();
   chunkstore::ChunkStore::Identify(device, reactor, reactor.pool(),
                                    [found](Answer answer) { *found = std::move(answer); });
   absl::StatusOr<Answer> answer = Await(reactor, options, found);
-  if (!answer.ok()) return answer.status();
-  if (absl::IsNotFound(answer->status())) return absl::OkStatus();
-  if (!answer->ok()) {
-    return absl::Status(answer->status().code(),
-                        absl::StrCat(Named(options), ": ", answer->status().message(),
+  return answer.ok() ? *std::move(answer) : answer.status();
+}
+
+// What is there already, if it is worth keeping.
+absl::Status CheckNotOurs(env::Device& device, env::PosixReactor& reactor,
+                          const DiskInitOptions& options) {
+  const absl::StatusOr<chunkstore::StoreIdentity> answer = Identify(device, reactor, options);
+  if (absl::IsNotFound(answer.status())) return absl::OkStatus();
+  if (absl::IsDeadlineExceeded(answer.status())) return answer.status();
+  if (!answer.ok()) {
+    return absl::Status(answer.status().code(),
+                        absl::StrCat(Named(options), ": ", answer.status().message(),
                                      "; with \"force yes\" all its data is lost"));
   }
-  const chunkstore::StoreIdentity& identity = **answer;
+  const chunkstore::StoreIdentity& identity = *answer;
   return absl::AlreadyExistsError(
       absl::StrCat(Named(options), " is disk ", identity.disk.value(), " of ",
                    identity.cluster == options.cluster ? "this cluster" : "another cluster, ",
@@ -87,8 +98,10 @@ absl::StatusOr<bool> MakeFile(const DiskInitOptions& options, const env::DiskPla
       return absl::NotFoundError(absl::StrCat("there is no ", place.path, " to take a range of"));
     }
     if (options.size_bytes == 0) {
-      return absl::NotFoundError(absl::StrCat(
-          "there is no ", options.path, "; specify \"size\" to create a file, such as size 10G"));
+      return absl::NotFoundError(absl::StrCat("there is no ", options.path, "; specify ",
+                                              options.path == options.journal
+                                                  ? "the journal's size to create a file"
+                                                  : "\"size\" to create a file, such as size 10G"));
     }
     const absl::Status made =
         env::CreateDiskFile(options.path, options.size_bytes, options.sparse, options.progress);
@@ -108,6 +121,120 @@ absl::StatusOr<bool> MakeFile(const DiskInitOptions& options, const env::DiskPla
   return false;
 }
 
+// An open device. A file that was made for it is removed again, unless it is kept.
+class Target {
+ public:
+  explicit Target(DiskInitOptions options) : options_(std::move(options)) {}
+  Target(const Target&) = delete;
+  Target& operator=(const Target&) = delete;
+  ~Target() {
+    if (made_ && !is_kept_) unlink(options_.path.c_str());
+  }
+
+  absl::Status Open(env::PosixReactor& reactor) {
+    const absl::StatusOr<env::DiskPlace> place = env::ParseDiskPlace(options_.path);
+    if (!place.ok()) return place.status();
+    const absl::StatusOr<bool> made = MakeFile(options_, *place);
+    if (!made.ok()) return made.status();
+    made_ = *made;
+    // Before the open, because a PCI drive cannot be open as a whole and as a range at once.
+    if (checks()) existing_ = FindExistingData(*place);
+    auto device = env::nvme::OpenAnyDevice(reactor, options_.path);
+    if (device.ok()) device_ = *std::move(device);
+    return device.status();
+  }
+  absl::Status CheckUnused(env::PosixReactor& reactor) const {
+    if (!checks()) return absl::OkStatus();
+    SP_RETURN_IF_ERROR(CheckNotOurs(*device_, reactor, options_));
+    if (!existing_.ok() || existing_->empty()) return existing_.status();
+    return absl::AlreadyExistsError(
+        absl::StrCat(Named(options_), " ", *existing_,
+                     "; choose another one, or add \"force yes\" to destroy that data"));
+  }
+  void Keep() { is_kept_ = true; }
+  bool made() const { return made_; }
+  const std::string& path() const { return options_.path; }
+  env::Device& device() const { return *device_; }
+
+ private:
+  bool checks() const { return !made_ && !options_.force; }
+
+  const DiskInitOptions options_;
+  bool made_ = false, is_kept_ = false;
+  absl::StatusOr<std::string> existing_ = std::string();
+  std::unique_ptr<env::RealDevice> device_;
+};
+
+// The disk records the path, so it must hold in any directory. Links stay: they are the stable
+// names.
+DiskInitOptions OfJournal(const DiskInitOptions& disk) {
+  DiskInitOptions journal = disk;
+  const absl::StatusOr<env::DiskPlace> place = env::ParseDiskPlace(disk.journal);
+  std::error_code ignored;
+  journal.path = place.ok() && env::nvme::IsPciDrive(place->path)
+                     ? disk.journal
+                     : std::filesystem::absolute(disk.journal, ignored).lexically_normal().string();
+  journal.journal = journal.path;
+  journal.size_bytes = disk.journal_size_bytes;
+  journal.progress = {};
+  return journal;
+}
+
+// Runs one of the functions of journal_changes.h. Copying a journal may take hours.
+template <class Start>
+absl::Status ChangeJournal(env::PosixReactor& reactor, const Target& disk, const Target& flash,
+                           const Start& start) {
+  std::optional<absl::Status> result;
+  start(chunkstore::JournalChange{disk.device(), flash.device(), reactor.pool(),
+                                  [&result](absl::Status status) { result = std::move(status); }});
+  while (!result) reactor.Turn(Duration::Seconds(1));
+  if (result->ok()) return *result;
+  return absl::Status(result->code(), absl::StrCat("disk ", disk.path(), ": ", result->message()));
+}
+
+absl::Status AddJournal(env::PosixReactor& reactor, const Target& disk, const Target& flash,
+                        uint64_t id, bool only_check = false) {
+  return ChangeJournal(reactor, disk, flash, [&](chunkstore::JournalChange change) {
+    chunkstore::AddJournal(std::move(change), flash.path(), id, only_check);
+  });
+}
+
+absl::StatusOr<std::string> JournalOf(env::PosixReactor& reactor, const Target& disk) {
+  const auto identity = Identify(disk.device(), reactor, {.path = disk.path()});
+  if (identity.ok()) return identity->journal;
+  return absl::Status(identity.status().code(),
+                      absl::StrCat("disk ", disk.path(), ": ", identity.status().message()));
+}
+
+absl::Status OpenExistingDisk(env::PosixReactor& reactor, Target& disk) {
+  const absl::Status status = disk.Open(reactor);
+  if (absl::IsNotFound(status)) return absl::NotFoundError("there is no disk " + disk.path());
+  if (!env::IsInUse(status)) return status;
+  return absl::FailedPreconditionError(absl::StrCat(
+      disk.path(), " is in use: if a node has it, release it with 'storpoolctl disk ID remove'"));
+}
+
+absl::Status RemoveJournal(env::PosixReactor& reactor, const Target& disk, const std::string& path,
+                           const JournalProgress& progress) {
+  Target flash({.path = path, .force = true});
+  if (const absl::Status opened = flash.Open(reactor); !opened.ok()) {
+    const absl::Status why =
+        absl::IsNotFound(opened) ? absl::NotFoundError("no such file") : opened;
+    return absl::FailedPreconditionError(
+        absl::StrCat("disk ", disk.path(), ": ", chunkstore::JournalMissing(path, why).message()));
+  }
+  return ChangeJournal(reactor, disk, flash, [&](chunkstore::JournalChange change) {
+    chunkstore::RemoveJournal(std::move(change), progress);
+  });
+}
+
+// Before the disk is formatted.
+absl::Status CheckJournalFits(const Target& disk, const Target& flash) {
+  chunkstore::Superblock geometry;
+  if (!chunkstore::ChooseGeometry(disk.device().info(), &geometry).ok()) return absl::OkStatus();
+  return chunkstore::MakeJournalTable(geometry, flash.device().info(), 0).status();
+}
+
 }  // namespace
 
 absl::StatusOr<InitializedDisk> InitDisk(const DiskInitOptions& options, env::Entropy& entropy) {
@@ -115,32 +242,55 @@ absl::StatusOr<InitializedDisk> InitDisk(const DiskInitOptions& options, env::En
     return absl::InvalidArgumentError(
         absl::StrCat("disk id ", options.disk.value(), " is not in 0..", kDiskIdMax));
   }
-  const absl::StatusOr<env::DiskPlace> place = env::ParseDiskPlace(options.path);
-  if (!place.ok()) return place.status();
-  const absl::StatusOr<bool> made = MakeFile(options, *place);
-  if (!made.ok()) return made.status();
-  absl::Cleanup remove_again = [&options, made = *made] {
-    if (made) unlink(options.path.c_str());
-  };
-  const bool checks = !*made && !options.force;
-  // Before the open, because a PCI drive cannot be open as a whole and as a range at once.
-  const absl::StatusOr<std::string> existing = checks ? FindExistingData(*place) : std::string();
   env::PosixReactor reactor;
-  const auto device = env::nvme::OpenAnyDevice(reactor, options.path);
-  if (!device.ok()) return device.status();
-  if (checks) {
-    if (absl::Status s = CheckNotOurs(**device, reactor, options); !s.ok()) return s;
-    if (!existing.ok()) return existing.status();
-    if (!existing->empty()) {
-      return absl::AlreadyExistsError(
-          absl::StrCat(Named(options), " ", *existing,
-                       "; choose another one, or add \"force yes\" to destroy that data"));
-    }
+  Target disk(options), flash(OfJournal(options));
+  const bool has_journal = !options.journal.empty();
+  SP_RETURN_IF_ERROR(disk.Open(reactor));
+  SP_RETURN_IF_ERROR(disk.CheckUnused(reactor));
+  if (has_journal) {
+    SP_RETURN_IF_ERROR(flash.Open(reactor));
+    SP_RETURN_IF_ERROR(flash.CheckUnused(reactor));
+    SP_RETURN_IF_ERROR(CheckJournalFits(disk, flash));
   }
   const StoreId store(entropy.Next() | 1);  // never 0: that stands for none
-  if (absl::Status s = Format(**device, reactor, options, store); !s.ok()) return s;
-  std::move(remove_again).Cancel();
-  return InitializedDisk{store, (*device)->info().size_bytes, *made};
+  SP_RETURN_IF_ERROR(Format(disk.device(), reactor, options, store));
+  if (has_journal) SP_RETURN_IF_ERROR(AddJournal(reactor, disk, flash, entropy.Next()));
+  disk.Keep();
+  flash.Keep();
+  return InitializedDisk{store, disk.device().info().size_bytes, disk.made()};
+}
+
+absl::Status SetDiskJournal(const DiskInitOptions& options, env::Entropy& entropy,
+                            const JournalProgress& progress) {
+  env::PosixReactor reactor;
+  Target disk({.path = options.path, .force = true}), flash(OfJournal(options));
+  SP_RETURN_IF_ERROR(OpenExistingDisk(reactor, disk));
+  const absl::StatusOr<std::string> former = JournalOf(reactor, disk);
+  if (!former.ok()) return former.status();
+  SP_RETURN_IF_ERROR(flash.Open(reactor));
+  const auto rename = [&flash](chunkstore::JournalChange change) {
+    chunkstore::RenameJournal(std::move(change), flash.path());
+  };
+  if (!former->empty()) {
+    absl::Status renamed = ChangeJournal(reactor, disk, flash, rename);
+    if (!absl::IsFailedPrecondition(renamed) || *former == flash.path()) return renamed;
+  }
+  SP_RETURN_IF_ERROR(flash.CheckUnused(reactor));
+  SP_RETURN_IF_ERROR(AddJournal(reactor, disk, flash, 0, /*only_check=*/true));
+  if (!former->empty()) SP_RETURN_IF_ERROR(RemoveJournal(reactor, disk, *former, progress));
+  flash.Keep();
+  return AddJournal(reactor, disk, flash, entropy.Next());
+}
+
+absl::StatusOr<std::string> RemoveDiskJournal(const std::string& path,
+                                              const JournalProgress& progress) {
+  env::PosixReactor reactor;
+  Target disk({.path = path, .force = true});
+  SP_RETURN_IF_ERROR(OpenExistingDisk(reactor, disk));
+  absl::StatusOr<std::string> journal = JournalOf(reactor, disk);
+  if (!journal.ok() || journal->empty()) return journal;
+  SP_RETURN_IF_ERROR(RemoveJournal(reactor, disk, *journal, progress));
+  return journal;
 }
 
 }  // namespace storpool::embed

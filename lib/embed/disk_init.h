@@ -1,4 +1,5 @@
-// Makes a file or block device a disk of a cluster: `storpoolctl disk init`.
+// Makes a file or block device a disk of a cluster, and changes its flash journal: `storpoolctl
+// disk init` and `disk journal`.
 #pragma once
 
 #include <cstdint>
@@ -22,6 +23,9 @@ struct DiskInitOptions {
   bool force = false;       // overwrites what is there: a disk of ours, a file system
   // Told now and then how much of a new file is written.
   std::function<void(uint64_t done_bytes)> progress = {};
+  // Its flash journal, named like `path`; empty: none. `sparse` and `force` apply to it too.
+  std::string journal = {};
+  uint64_t journal_size_bytes = 0;  // of a file to be made
 };
 
 struct InitializedDisk {
@@ -34,5 +38,16 @@ struct InitializedDisk {
 // cluster, other data), what is too small or in use, and the way out. A file that was made is
 // removed again when the rest fails.
 absl::StatusOr<InitializedDisk> InitDisk(const DiskInitOptions& options, env::Entropy& entropy);
+
+using JournalProgress = std::function<void(uint64_t done_bytes, uint64_t all_bytes)>;
+
+// These block, and need a disk that no node has open. Interrupted, they can be repeated.
+// Gives the disk at `options.path` the journal `options.journal`, in place of any that it has. If
+// that is its present journal, only the path is recorded.
+absl::Status SetDiskJournal(const DiskInitOptions& options, env::Entropy& entropy,
+                            const JournalProgress& progress);
+// Returns the path of the journal that it had; empty if there was none.
+absl::StatusOr<std::string> RemoveDiskJournal(const std::string& path,
+                                              const JournalProgress& progress);
 
 }  // namespace storpool::embed

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstring>
 #include <filesystem>
 #include <functional>
 #include <optional>
@@ -14,6 +15,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/chunkstore/format/journal.h"
 #include "lib/chunkstore/format/superblock.h"
 #include "lib/env/nvme/any_disk.h"
 #include "lib/env/posix/descriptor.h"
@@ -35,16 +37,29 @@ struct Extent {
   uint64_t end = 0;
 };
 
+// A disk or a journal of ours.
+struct Occupant {
+  std::string name;
+  uint64_t size_bytes = 0;
+};
+
 // A bad sector in somebody else's range is no reason to refuse this one.
-std::optional<chunkstore::Superblock> SuperblockAt(const Drive& drive, uint64_t offset_bytes) {
+std::optional<Occupant> SuperblockAt(const Drive& drive, uint64_t offset_bytes) {
   const absl::StatusOr<std::string> block = drive.read(offset_bytes, chunkstore::kSuperblockBytes);
   if (!block.ok()) return std::nullopt;
+  chunkstore::JournalHeader journal;
+  std::memcpy(&journal, block->data(), sizeof journal);
+  if (journal.magic == chunkstore::JournalHeader::kMagic &&
+      journal.size_bytes() <= drive.info.size_bytes) {
+    return Occupant{absl::StrCat("the journal of disk ", journal.disk),
+                    chunkstore::RoundUp(journal.size_bytes(), kMib)};
+  }
   chunkstore::Superblock superblock;
   const absl::Status decoded = chunkstore::DecodeSuperblock(
       {reinterpret_cast<const uint8_t*>(block->data()), block->size()}, &superblock);
   const bool is_intact = decoded.ok() || absl::IsFailedPrecondition(decoded);  // a newer format
   if (!is_intact || superblock.size_bytes > drive.info.size_bytes) return std::nullopt;
-  return superblock;
+  return Occupant{absl::StrCat("disk ", superblock.disk), superblock.size_bytes};
 }
 
 // Where another disk may start or end. No table lists ranges, and reading every MiB of a large
@@ -62,9 +77,9 @@ std::set<uint64_t> LikelyBoundaries(uint64_t around, uint64_t drive_bytes) {
 }
 
 std::string FindOverlappingDisk(const Drive& drive, const std::string& path, Extent range) {
-  const auto describe = [&path](const chunkstore::Superblock& disk, uint64_t begin) {
-    return absl::StrCat("overlaps disk ", disk.disk, " at ", path, "@", begin / kMib, "M+",
-                        disk.size_bytes / kMib, "M");
+  const auto describe = [&path](const Occupant& other, uint64_t begin) {
+    return absl::StrCat("overlaps ", other.name, " at ", path, "@", begin / kMib, "M+",
+                        other.size_bytes / kMib, "M");
   };
   std::set<uint64_t> boundaries = LikelyBoundaries(range.begin, drive.info.size_bytes);
   while (!boundaries.empty()) {

@@ -5,7 +5,19 @@
 #include <optional>
 #include <set>
 
+#include "lib/metadata/state/find_by_name.h"
+#include "lib/metadata/state/placing.h"
+
 namespace storpool::health {
+namespace {
+
+// Not free_bytes, which leaves out the credits that chains hold for their next writes.
+uint64_t UnusedBytes(const DiskRoom& space) {
+  if (metadata::IsFull(space)) return 0;
+  return space.usable_bytes() - std::min(space.usable_bytes(), space.stored_bytes());
+}
+
+}  // namespace
 
 const DiskRoom* SpaceOfDisk(uint32_t disk, const metadata::State& state,
                             const metadata::LiveView& live) {
@@ -28,17 +40,33 @@ TableCapacity CapacityOfTable(uint32_t table, const metadata::State& state,
   for (const auto& [disk, count] : chains_on) {
     const DiskRoom* space = SpaceOfDisk(disk, state, live);
     if (space == nullptr) continue;
-    // Not free_bytes, which leaves out the credits that chains hold for their next writes.
-    const uint64_t unused =
-        metadata::IsFull(*space)
-            ? 0
-            : space->usable_bytes() - std::min(space->usable_bytes(), space->stored_bytes());
+    const uint64_t unused = UnusedBytes(*space);
     const TableCapacity limit = {space->usable_bytes() * chains / count, unused * chains / count};
     const TableCapacity before = least.value_or(limit);
     least = {std::min(before.capacity_bytes, limit.capacity_bytes),
              std::min(before.available_bytes, limit.available_bytes)};
   }
   return least.value_or(TableCapacity());
+}
+
+std::optional<uint64_t> AvailableForMove(const Table& place, const metadata::State& state,
+                                         const metadata::LiveView& live) {
+  if (place.id() != 0) {
+    const TableCapacity table = CapacityOfTable(place.id(), state, live);
+    return table.capacity_bytes == 0 ? std::nullopt : std::optional(table.available_bytes);
+  }
+  std::optional<uint64_t> least;
+  for (const auto& [name, copies] : metadata::CopiesByGroupOf(place)) {
+    const PlacementGroup* group = metadata::FindGroup(state.records(), name);
+    if (group == nullptr) continue;
+    std::optional<uint64_t> unused;
+    for (const uint32_t disk : group->disks()) {
+      const DiskRoom* space = SpaceOfDisk(disk, state, live);
+      if (space != nullptr) unused = unused.value_or(0) + UnusedBytes(*space);
+    }
+    if (unused) least = std::min(least.value_or(UINT64_MAX), *unused / copies);
+  }
+  return least;
 }
 
 }  // namespace storpool::health

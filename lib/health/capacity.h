@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "lib/metadata/leader/live_view.h"
 #include "lib/metadata/state/state.h"
@@ -19,6 +20,11 @@ struct TableCapacity {
 // While chains move, both their old and their new disks count. Disks that are out do not.
 TableCapacity CapacityOfTable(uint32_t table, const metadata::State& state,
                               const metadata::LiveView& live);
+
+// What a volume that moves to `place` can store there. A table with id 0 is yet to be made. None if
+// no disk there has reported its space.
+std::optional<uint64_t> AvailableForMove(const Table& place, const metadata::State& state,
+                                         const metadata::LiveView& live);
 
 // nullptr if the disk is not up or has not reported yet.
 const DiskRoom* SpaceOfDisk(uint32_t disk, const metadata::State& state,

@@ -74,6 +74,23 @@ void AddNewRoom(const Disk& disk, const DiskRoom& room, Findings& findings) {
               Subject("node", disk.node()));
 }
 
+void AddSmallJournal(const Disk& disk, const DiskJournal& journal, Findings& findings) {
+  if (journal.spilled_bytes() == 0) return;
+  const uint64_t enough_bytes = 2 * (journal.size_bytes() + journal.spilled_bytes());
+  findings
+      .Add(Finding::WARNING, "journal-too-small", Subject("disk", disk.id()),
+           absl::StrCat("the journal of disk ", disk.id(), " has no space for ",
+                        FormatSize(journal.spilled_bytes()),
+                        " of its index, which is read from the hard disk"))
+      .Because("the index grows with the data, the more so the smaller the writes are")
+      .Until("the index fits")
+      .Remedy(absl::StrCat("give the disk a larger journal, such as ", FormatSize(enough_bytes)),
+              {absl::StrCat("storpoolctl disk ", disk.id(), " remove"),
+               "storpoolctl disk journal set PATH JOURNAL",
+               absl::StrCat("storpoolctl disk add PATH node ", disk.node())},
+              Subject("node", disk.node()));
+}
+
 // The first of a disk's lost blocks stands for all. A mirror that is away may still have it.
 void AddLostBlocks(uint32_t disk, const DiskScrub& scrub, Findings& findings) {
   if (scrub.lost().empty()) return;
@@ -284,6 +301,7 @@ Findings OfDisks(const metadata::Leader& leader, Instant now, StatusAnswer& answ
       if (room == nullptr) continue;
       AddFullness(state, disk, *room, findings);
       AddNewRoom(disk, *room, findings);
+      AddSmallJournal(disk, room->journal(), findings);
       AddBackingFilling(record, room->backing(), findings);
       AddScrubFindings(disk, WithNames(room->scrub(), state), findings);
       AddSignsOfAge(disk, room->health(), findings);

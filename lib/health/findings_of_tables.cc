@@ -12,6 +12,7 @@
 #include "lib/metadata/state/command_level.h"
 #include "lib/metadata/state/placing.h"
 #include "lib/metadata/state/table_size.h"
+#include "lib/model/cluster_level.h"
 #include "lib/placement/even.h"
 
 namespace storpool::health {
@@ -66,15 +67,17 @@ std::string LostSpaceText(const metadata::State& state, const Table& table) {
                       "%) of the space for volume data is unusable");
 }
 
-std::vector<std::string> CommandsForNewTable(const metadata::State& state, const Table& table) {
+std::vector<std::string> CommandsForSplit(const metadata::State& state, const Table& table) {
   std::vector<std::string> commands;
-  if (state.cluster_level() < metadata::kManyDrivesLevel) {
-    commands.push_back("storpoolctl metadata level raise");
+  if (state.cluster_level() < model::kRecoveryLevel) {
+    commands.emplace_back("storpoolctl metadata level raise");
   }
-  commands.push_back(absl::StrCat(
-      "storpoolctl template NEW create replication ", table.replication(), " placeHead ",
-      table.place_head(), " placeAll ", table.place_all(), " placeTail ", table.place_tail()));
-  commands.push_back("storpoolctl volume VOLUME update template NEW");
+  if (state.cluster().relocator_off()) commands.emplace_back("storpoolctl relocator on");
+  const Template* owner = state.records().templates.Find(table.template_id());
+  if (table.requested_chains() != 0 && owner != nullptr) {
+    commands.push_back(absl::StrCat("storpoolctl template ", owner->name(), " chains auto"));
+  }
+  if (commands.empty()) commands.emplace_back("storpoolctl relocator status");
   return commands;
 }
 
@@ -97,13 +100,13 @@ Findings OfTables(const metadata::Leader& leader) {
         .Add(Finding::NOTE, "too-few-chains", subject,
              absl::StrCat("a table of ", subject, " has only ", table.chains(), " chains for ",
                           disks.size(), " disks", LostSpaceText(state, table)))
-        .Because(absl::StrCat("a table keeps its size when disks are added, and with fewer than ",
+        .Because(absl::StrCat("the table has not grown with its disks, and with fewer than ",
                               placement::kEvenFrom, " chains per disk, data and load are uneven"))
-        .Until("no template, volume or snapshot uses the table")
+        .Until("its chains are split")
         .Remedy(
-            "create a template with the same settings, which is sized for today's disks; then "
-            "detach each volume and move it there",
-            CommandsForNewTable(state, table));
+            "chains are split automatically from feature level 4, while the relocator is on, the "
+            "template has no fixed number of chains, and all its disks are up",
+            CommandsForSplit(state, table));
   }
   return findings;
 }

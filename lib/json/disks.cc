@@ -137,7 +137,7 @@ Json JsonOf(const DiskInfo& info) {
     json["noFlush"] = false;
     json["noTrim"] = false;
     json["isWbc"] = false;
-    json["journaled"] = false;
+    json["journaled"] = !info.device().journal().empty();
     json["device"] = info.device().path();
     AddRoom(info, json);
     json["wbc"] = nullptr;

@@ -1,10 +1,31 @@
 #include "lib/model/chain_config.h"
 
 #include <algorithm>
+#include <bit>
 
 #include "absl/strings/str_cat.h"
 
 namespace storpool::model {
+
+bool TableSplit::IsValid() const {
+  return std::has_single_bit(first_chains) && std::has_single_bit(chains) &&
+         first_chains < chains && chains <= kChainsPerTableMax;
+}
+
+std::vector<ChainId> ChildrenOf(ChainId parent, uint32_t from, uint32_t to) {
+  std::vector<ChainId> children;
+  for (uint32_t index = parent.index(); index < to; index += from) {
+    children.emplace_back(parent.table(), static_cast<uint16_t>(index));
+  }
+  return children;
+}
+
+void ChainConfig::Inherit(ChainId child, TableSplit to) {
+  if (epoch == Epoch()) return;
+  chain = child;
+  split = to;
+  inherited = true;
+}
 
 size_t ChainConfig::serving_count() const {
   size_t n = 0;
@@ -42,6 +63,9 @@ absl::Status ChainConfig::Validate() const {
   if (serving > kReplicationMax) return bad("has more than 3 serving members");
   if (members.size() > kChainMembersMax) return bad("has too many members");
   if (epoch.value() == 0 || epoch.value() > kEpochMax) return bad("epoch is out of range");
+  if ((inherited || split != TableSplit()) && (!split.IsValid() || chain.index() >= split.chains)) {
+    return bad("does not fit the size of its table");
+  }
   for (size_t i = 0; i < members.size(); ++i) {
     if (i >= serving && members[i].role == Role::kServing) {
       return bad("a serving member stands behind one that does not serve");

@@ -4,6 +4,7 @@
 // that are syncing or away. An opened config carries the T of its opening.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <vector>
 
@@ -38,6 +39,21 @@ struct Recovery {
   bool operator==(const Recovery&) const = default;
 };
 
+// The size of a chain table that has been split (design 5.12); all zero if it never was. Chain i of
+// a table of N chains becomes chains i, i + N, i + 2N ... of the larger one.
+struct TableSplit {
+  uint32_t first_chains = 0;  // before its first split
+  uint32_t chains = 0;
+
+  // How many chains somebody has whose last known split is `known`, an earlier one.
+  uint32_t ChainsAt(TableSplit known) const { return std::max(known.chains, first_chains); }
+  bool IsValid() const;
+  bool operator==(const TableSplit&) const = default;
+};
+
+// What `parent`, a chain of a table of `from` chains, becomes in one of `to`. It is the first.
+std::vector<ChainId> ChildrenOf(ChainId parent, uint32_t from, uint32_t to);
+
 struct ChainConfig {
   ChainId chain;
   Epoch epoch;
@@ -45,6 +61,8 @@ struct ChainConfig {
   Version opened_at;  // T; meaningful if opened
   absl::InlinedVector<Member, 4> members;
   Recovery recovery{};  // not sent in frames
+  TableSplit split{};
+  bool inherited = false;  // from the chain that was split: this epoch serves no more
 
   size_t serving_count() const;
   // There is always a head and a tail in a valid config; they may be the same.
@@ -55,6 +73,9 @@ struct ChainConfig {
   bool IsServing(DiskId disk) const;
   // The serving member behind `disk`, or nullptr for the tail and for others.
   const Member* Successor(DiskId disk) const;
+
+  // Makes this the config that `child` has inherited. Epoch 0 stays as it is.
+  void Inherit(ChainId child, TableSplit to);
 
   absl::Status Validate() const;
   bool operator==(const ChainConfig&) const = default;

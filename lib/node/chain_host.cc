@@ -80,6 +80,19 @@ void ChainHost::NoticeDeadline() {
   context_.chains.OnDeadline(at);
 }
 
+void ChainHost::Retire() {
+  Step([](chain::Replica& r, Instant now, chain::Effects& out) { r.OnSplit(now, out); });
+  Do(chain::ReturnRoom{room_bytes_});
+  retired_ = true;
+}
+
+void ChainHost::InheritOriginals(ChainId parent) {
+  const std::optional<std::string> note = disk_.store().Note(OriginalsNote(parent));
+  if (!note) return;
+  originals_ = OriginalVersions(*note);
+  SaveOriginals();
+}
+
 void ChainHost::OnTimer() {
   deadline_ = Instant::Max();
   Step([](chain::Replica& r, Instant now, chain::Effects& out) { r.OnTimer(now, out); });

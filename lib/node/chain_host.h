@@ -68,6 +68,7 @@ class ChainHost {
   // turn's beginning: a lease that ended in between covers no read (5.4).
   template <class F>
   void Step(F&& step) {
+    if (retired_) return;
     step(replica_, services_.reactor.clock().Now(), effects_);
     if (!running_) Run();
   }
@@ -86,6 +87,9 @@ class ChainHost {
   const OriginalVersions& originals() const { return originals_; }
   // Before a block from another mirror is appended in place of the local one.
   void OnRepair(Version version);
+  // The chain is being split. The replica hears nothing more, as if its process had ended.
+  void Retire();
+  void InheritOriginals(ChainId parent);
   // The deadline is over.
   void OnTimer();
   // Whether records wait to become durable; if not, it leaves its disk's list.
@@ -135,6 +139,7 @@ class ChainHost {
   OriginalVersions originals_;
   chain::Effects effects_;
   bool running_ = false;
+  bool retired_ = false;
   uint64_t room_bytes_ = 0;  // reserved in the store for this chain, not yet used
   RecordPositions records_;
   Stopwatches commits_;  // by version

@@ -44,14 +44,26 @@ void ChainTable::Add(ChainHost& host) {
   by_chain_[host.chain()].push_back(&host);
 }
 
+template <class F>
+void ChainTable::RemoveIf(F&& goes) {
+  std::erase_if(all_, [&](const ChainHost* host) {
+    if (!goes(*host)) return false;
+    auto& here = by_chain_.at(host->chain());
+    here.erase(std::find(here.begin(), here.end(), host));
+    if (here.empty()) by_chain_.erase(host->chain());
+    return true;
+  });
+}
+
 void ChainTable::Remove(const DiskHost& disk) {
   std::erase(disks_, &disk);
-  for (const auto& [chain, host] : disk.chains()) {
-    std::erase(all_, host.get());
-    auto& here = by_chain_.at(chain);
-    here.erase(std::find(here.begin(), here.end(), host.get()));
-    if (here.empty()) by_chain_.erase(chain);
-  }
+  RemoveIf([&](const ChainHost& host) { return &host.disk() == &disk; });
+}
+
+void ChainTable::Remove(const DiskHost& disk, TableId table) {
+  RemoveIf([&](const ChainHost& host) {
+    return &host.disk() == &disk && host.chain().table() == table;
+  });
 }
 
 DiskHost* ChainTable::DiskHere(DiskId disk) const {

@@ -27,6 +27,8 @@ class ChainTable {
   void Add(ChainHost& host);
   // With its replicas: nothing refers to them any more. Not from within a step.
   void Remove(const DiskHost& disk);
+  // Only its replicas of one table.
+  void Remove(const DiskHost& disk, TableId table);
   const std::vector<DiskHost*>& disks() const { return disks_; }
   // nullptr: not a disk of this node.
   DiskHost* DiskHere(DiskId disk) const;
@@ -59,6 +61,8 @@ class ChainTable {
   uint64_t ScanBytesOut() const;
 
  private:
+  template <class F>
+  void RemoveIf(F&& goes);
   void OnTimer();
   void DeliverQueued();
   template <class F>

@@ -152,21 +152,30 @@ void DiskHost::LoadChains() {
         absl::StrCat("disk ", own_.disk.value(), " (", name(),
                      ") had damage in its index or checkpoint, and rewrote them: check the drive");
   }
-  for (const auto& [chain, record] : found) {
-    std::optional<model::NamedConfig> config;
-    NamedConfig message;
-    if (!record.config.empty() && message.ParseFromString(record.config)) {
-      auto model = control::ToModel(message);
-      if (model.ok()) config = *std::move(model);
-    }
-    if (!config && record.epoch.value() > 0) {
-      // The replica waits for metadata's next name; it never guesses (R2).
-      services_.Log(env::LogLevel::kWarning,
-                    absl::StrCat("disk ", own_.disk.value(), ": chain ", ToString(chain),
-                                 " has no readable config; it waits for metadata"));
-    }
-    Make(record, std::move(config));
+  splits_ = store_->splits();
+  for (const auto& [chain, record] : found) Load(record);
+}
+
+ChainHost& DiskHost::Load(const ChainRecord& record) {
+  std::optional<model::NamedConfig> config;
+  NamedConfig message;
+  if (!record.config.empty() && message.ParseFromString(record.config)) {
+    auto model = control::ToModel(message);
+    if (model.ok()) config = *std::move(model);
   }
+  if (!config && record.epoch.value() > 0) {
+    // The replica waits for metadata's next name; it never guesses (R2).
+    services_.Log(env::LogLevel::kWarning,
+                  absl::StrCat("disk ", own_.disk.value(), ": chain ", ToString(record.chain),
+                               " has no readable config; it waits for metadata"));
+  }
+  // The store copies a parent's config without reading it.
+  if (const model::TableSplit split = SplitOf(record.chain.table());
+      config && config->named.split.chains < split.chains) {
+    config->named.Inherit(record.chain, split);
+    config->last_opened.Inherit(record.chain, split);
+  }
+  return Make(record, std::move(config));
 }
 
 ChainHost& DiskHost::Make(const ChainRecord& record, std::optional<model::NamedConfig> config) {

@@ -4,6 +4,7 @@
 // it, and metadata has been told.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -76,6 +77,14 @@ class DiskHost : private chunkstore::StoreEvents {
   ChainHost& FindOrMake(ChainId chain);
   const absl::btree_map<ChainId, std::unique_ptr<ChainHost>>& chains() const { return chains_; }
 
+  // Splits (design 5.12, disk_splits.cc). A replica may be given a config only if this is true: the
+  // disk divides the config's table into the same chains, or has no part in that table.
+  bool IsAtSizeOf(const model::ChainConfig& config) const;
+  // Otherwise: splits the table and calls `then`, unless the config is from before a split.
+  void GrowToSizeOf(const model::ChainConfig& config, absl::AnyInvocable<void()> then);
+  // Includes a split that is in progress.
+  model::TableSplit SplitOf(TableId table) const;
+
   // Effects of a replica.
   void Read(ChainHost& host, chain::StoreRead&& read);
   void Scan(ChainHost& host, const chain::StoreScan& scan);
@@ -104,6 +113,9 @@ class DiskHost : private chunkstore::StoreEvents {
   class ScanRun;
 
   ChainHost& Make(const ChainRecord& record, std::optional<model::NamedConfig> config);
+  ChainHost& Load(const ChainRecord& record);
+  void Split(TableId table, model::TableSplit to);
+  void OnSplit(TableId table, uint32_t from, const std::map<ChainId, ChainRecord>& chains);
   uint64_t BorrowedByResyncs() const;
   WatchedDevice::LastCopies CountLastCopies() const;
   void StartScan(ChainHost& host, const chain::StoreScan& scan);
@@ -130,6 +142,11 @@ class DiskHost : private chunkstore::StoreEvents {
   absl::btree_map<ChainId, std::unique_ptr<ChainHost>> chains_;
   absl::flat_hash_map<ChainId, ChainHost*> by_id_;  // the same, for each message
   std::vector<ChainHost*> awaiting_;                // have records that are not durable
+  std::map<TableId, model::TableSplit> splits_;
+  // Of each table that is being split: what waits for that.
+  std::map<TableId, std::vector<absl::AnyInvocable<void()>>> splitting_;
+  // The parents of splits, to which requests to the store may still refer.
+  std::vector<std::unique_ptr<ChainHost>> retired_;
   struct Waiter {
     uint64_t position;
     absl::AnyInvocable<void()> done;

@@ -155,7 +155,7 @@ void DriveChanges::Look() {
       continue;
     }
     host_.Drop(place);
-    bay_->Release(drives_.Vacate(place));
+    for (env::Device* device : drives_.Vacate(place)) bay_->Release(*device);
     for (const auto& [order, status] : leaving.answers) Answer(order, status);
     it = leaving_.erase(it);
   }

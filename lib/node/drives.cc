@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "lib/chunkstore/format/journal.h"
 #include "lib/model/backing_space.h"
 
 namespace storpool::node {
@@ -47,7 +49,9 @@ std::optional<size_t> Drives::PlaceOf(const std::string& name) const {
 }
 
 std::optional<size_t> Drives::PlaceOf(const env::Device& device) const {
-  return IndexOf(drives_, [&](const Drive& drive) { return drive.given.device == &device; });
+  return IndexOf(drives_, [&](const Drive& drive) {
+    return drive.given.device == &device || drive.given.journal == &device;
+  });
 }
 
 std::optional<size_t> Drives::PlaceOf(DiskId disk) const {
@@ -60,18 +64,20 @@ void Drives::Retire(size_t place, const absl::Status& why) {
   drive.given_up = false;
 }
 
-env::Device& Drives::Vacate(size_t place) {
+std::vector<env::Device*> Drives::Vacate(size_t place) {
   Drive& drive = drives_[place];
   drive.device = nullptr;
+  drive.journal = nullptr;
   drive.id.reset();
   if (options_.siblings != nullptr) options_.siblings->Release(drive.given.name);
-  drive.bad_ranges = {};
+  drive.bad_ranges = drive.journal_bad_ranges = {};
   drive.calm_for = kCalmFirst;
-  env::Device& device = *drive.given.device;
+  std::vector<env::Device*> devices = {drive.given.device};
+  if (drive.given.journal != nullptr) devices.push_back(drive.given.journal);
   drive.given = {.name = drive.given.name,
                  .device_class = "",
                  .missing = absl::CancelledError("it was removed")};
-  return device;
+  return devices;
 }
 
 void Drives::Open(size_t place, absl::AnyInvocable<void(Store)> done, Admit admit) {
@@ -81,6 +87,7 @@ void Drives::Open(size_t place, absl::AnyInvocable<void(Store)> done, Admit admi
   drive.opened = std::move(done);
   drive.given_up = false;
   drive.opened_percent = 0;
+  drive.journal = nullptr;
   drive.device = std::make_unique<WatchedDevice>(
       *disk.device, services_.reactor, drive.bad_ranges,
       [this, place](const absl::Status& why) { OnGivenUp(place, why); });
@@ -104,12 +111,34 @@ void Drives::OnIdentified(size_t place, const WatchedDevice* device,
   if (!identity.ok()) return End(place, device, identity.status());
   Drive& drive = drives_[place];
   if (identity->cluster == options_.cluster) {
+    if (!identity->journal.empty() && drive.given.journal == nullptr && options_.bay != nullptr) {
+      return OpenJournal(place, device, *identity);
+    }
     const absl::Status admitted = drive.admit ? drive.admit(*identity) : absl::OkStatus();
     if (!admitted.ok()) return End(place, device, admitted);
     if (options_.siblings != nullptr) return Claim(place, device, identity->disk);
     drive.id = identity->disk;
   }
   Recover(place, device);
+}
+
+// A journal that is missing is looked for again: its device may appear after that of the disk.
+void Drives::OpenJournal(size_t place, const WatchedDevice* device,
+                         const chunkstore::StoreIdentity& identity) {
+  auto on_opened = [this, place, device, identity,
+                    alive = std::weak_ptr<bool>(alive_)](const NodeDisk& journal) {
+    if (alive.expired()) return;
+    if (!IsAwaited(place, device)) {
+      if (journal.device != nullptr) options_.bay->Release(*journal.device);
+    } else if (journal.device == nullptr) {
+      drives_[place].device->GiveUp(chunkstore::JournalMissing(identity.journal, journal.missing),
+                                    Duration(), DriveProbe::Test::kNone);
+    } else {
+      drives_[place].given.journal = journal.device;
+      OnIdentified(place, device, identity);
+    }
+  };
+  options_.bay->Open(identity.journal, std::move(on_opened));
 }
 
 void Drives::Claim(size_t place, const WatchedDevice* device, DiskId disk) {
@@ -125,6 +154,14 @@ void Drives::Claim(size_t place, const WatchedDevice* device, DiskId disk) {
 
 void Drives::Recover(size_t place, const WatchedDevice* device) {
   Drive& drive = drives_[place];
+  if (drive.given.journal != nullptr) {
+    drive.journal = std::make_unique<WatchedDevice>(
+        *drive.given.journal, services_.reactor, drive.journal_bad_ranges,
+        [&drive](const absl::Status& why) {
+          const absl::Status named(why.code(), absl::StrCat("its journal: ", why.message()));
+          drive.device->GiveUp(named, Duration(), DriveProbe::Test::kNone);
+        });
+  }
   const chunkstore::ChunkStore::Options store = {
       .device = *drive.device,
       .reactor = services_.reactor,
@@ -132,7 +169,8 @@ void Drives::Recover(size_t place, const WatchedDevice* device) {
       .log = services_.log,
       .budget_bytes = options_.disk_budget_bytes,
       .opened_percent = &drive.opened_percent,
-      .repair = std::exchange(drive.repair, chunkstore::Repair::kNone)};
+      .repair = std::exchange(drive.repair, chunkstore::Repair::kNone),
+      .journal = drive.journal.get()};
   options_.open_store(store, options_.cluster,
                       [this, place, device, alive = std::weak_ptr<bool>(alive_)](Store s) {
                         if (!alive.expired()) End(place, device, std::move(s));
@@ -164,11 +202,13 @@ bool Drives::opening() const {
 bool Drives::hangs(size_t place) const {
   if (place >= drives_.size()) return false;
   const Drive& drive = drives_[place];
-  return drive.opened != nullptr || (drive.device != nullptr && drive.device->hangs());
+  return drive.opened != nullptr || (drive.device != nullptr && drive.device->hangs()) ||
+         (drive.journal != nullptr && drive.journal->hangs());
 }
 
 void Drives::OnGivenUp(size_t place, const absl::Status& why) {
   Drive& drive = drives_[place];
+  if (drive.journal != nullptr) drive.journal->GiveUp(why, Duration(), DriveProbe::Test::kNone);
   if (chunkstore::NeedsIndexRepair(why)) drive.repair = chunkstore::Repair::kIndex;
   if (drive.opened != nullptr) {
     drive.given_up = true;
@@ -187,7 +227,7 @@ void Drives::Look() {
     Drive& drive = drives_[place];
     if (!drive.given_up) continue;
     const bool lacks_space = drive.device->lacked_space() && !HasBackingSpace(drive.given);
-    if (lacks_space || drive.device->hangs() || !drive.device->passes()) drive.calm_since = now;
+    if (lacks_space || hangs(place) || !drive.device->passes()) drive.calm_since = now;
     if (now - drive.calm_since < drive.calm_for) {
       drive.device->Test();
       waits = true;

@@ -52,8 +52,8 @@ class Drives {
   bool may_return(size_t place) const { return drives_[place].given_up; }
   // Gives it up for good.
   void Retire(size_t place, const absl::Status& why);
-  // Of one that is retired and does not hang: its place has no device any more.
-  env::Device& Vacate(size_t place);
+  // Of one that is retired and does not hang: takes its devices from its place.
+  std::vector<env::Device*> Vacate(size_t place);
   // None is offered again.
   void Stop() {
     stopped_ = true;
@@ -80,6 +80,8 @@ class Drives {
     Admit admit;
     BadRanges bad_ranges;                    // kept from one opening to the next
     std::unique_ptr<WatchedDevice> device;   // of its last opening
+    BadRanges journal_bad_ranges;            // likewise, if it has a journal; the two are given
+    std::unique_ptr<WatchedDevice> journal;  // up together
     absl::AnyInvocable<void(Store)> opened;  // while it is opened
     std::optional<DiskId> id;                // as its superblock says, if it is of this cluster
     chunkstore::Repair repair = chunkstore::Repair::kNone;  // of its next opening
@@ -91,6 +93,8 @@ class Drives {
   bool IsAwaited(size_t place, const WatchedDevice* device) const;
   void OnIdentified(size_t place, const WatchedDevice* device,
                     const absl::StatusOr<chunkstore::StoreIdentity>& identity);
+  void OpenJournal(size_t place, const WatchedDevice* device,
+                   const chunkstore::StoreIdentity& identity);
   void Claim(size_t place, const WatchedDevice* device, DiskId disk);
   void Recover(size_t place, const WatchedDevice* device);
   void End(size_t place, const WatchedDevice* device, Store store);

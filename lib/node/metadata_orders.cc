@@ -19,6 +19,37 @@ namespace {
 
 constexpr char kDisksKey[] = "map/disks";
 
+// A name, or an opened config as both of its configs.
+void GiveConfig(DiskHost& disk, const model::NamedConfig& config) {
+  if (disk.failed()) return;
+  if (!disk.IsAtSizeOf(config.named)) {
+    return disk.GrowToSizeOf(config.named, [&disk, config] { GiveConfig(disk, config); });
+  }
+  // A name means a store, not a disk (5.5g).
+  const model::Member* member = config.named.Find(disk.id());
+  const bool means_us = member != nullptr && member->store == disk.own().store;
+  ChainHost* host = means_us ? &disk.FindOrMake(config.named.chain) : disk.Find(config.named.chain);
+  if (host == nullptr) return;
+  host->Step(
+      [&](chain::Replica& r, Instant now, chain::Effects& out) { r.OnName(config, now, out); });
+}
+
+// `config` is opened and lacks the disk. True if the disk has nothing of the chain.
+bool DropChain(DiskHost& disk, const model::ChainConfig& config, Reports& reports) {
+  if (disk.failed()) return false;
+  if (!disk.IsAtSizeOf(config)) {
+    disk.GrowToSizeOf(config, [&disk, config, &reports] {
+      if (DropChain(disk, config, reports)) reports.Discarded(disk.id(), {config.chain});
+    });
+    return false;
+  }
+  ChainHost* host = disk.Find(config.chain);
+  if (host == nullptr) return true;
+  host->Step(
+      [&](chain::Replica& r, Instant now, chain::Effects& out) { r.OnDiscard(config, now, out); });
+  return false;
+}
+
 }  // namespace
 
 void MetadataSession::OnNames(const Names& names) {
@@ -34,17 +65,7 @@ void MetadataSession::OnNames(const Names& names) {
 }
 
 void MetadataSession::OnName(const model::NamedConfig& config) {
-  const ChainId chain = config.named.chain;
-  for (DiskHost* disk : chains_.disks()) {
-    if (disk->failed()) continue;
-    // A name means a store, not a disk (5.5g).
-    const model::Member* member = config.named.Find(disk->id());
-    const bool means_us = member != nullptr && member->store == disk->own().store;
-    ChainHost* host = means_us ? &disk->FindOrMake(chain) : disk->Find(chain);
-    if (host == nullptr) continue;
-    host->Step(
-        [&](chain::Replica& r, Instant now, chain::Effects& out) { r.OnName(config, now, out); });
-  }
+  for (DiskHost* disk : chains_.disks()) GiveConfig(*disk, config);
 }
 
 void MetadataSession::OnOpened(const Opened& opened) {
@@ -54,16 +75,7 @@ void MetadataSession::OnOpened(const Opened& opened) {
       reports_.Alarm("metadata sent a bad opened config");
       continue;
     }
-    for (DiskHost* disk : chains_.disks()) {
-      if (disk->failed()) continue;
-      const model::Member* member = config->Find(disk->id());
-      const bool means_us = member != nullptr && member->store == disk->own().store;
-      ChainHost* host = means_us ? &disk->FindOrMake(config->chain) : disk->Find(config->chain);
-      if (host == nullptr) continue;
-      host->Step([&](chain::Replica& r, Instant now, chain::Effects& out) {
-        r.OnOpened(*config, now, out);
-      });
-    }
+    OnName({*config, *config, {}});
   }
 }
 
@@ -170,22 +182,15 @@ void MetadataSession::OnDrop(const DropOrder& order) {
 // A disk that has nothing of a chain has dropped it: it was made anew, or the answer was lost (R8).
 void MetadataSession::DropChains(const DropOrder& order) {
   std::map<DiskId, std::vector<ChainId>> without;
-  const auto drop = [&](const model::ChainConfig& config) {
-    for (DiskHost* disk : chains_.disks()) {
-      if (disk->failed() || config.Find(disk->id()) != nullptr) continue;
-      ChainHost* host = disk->Find(config.chain);
-      if (host == nullptr) {
-        without[disk->id()].push_back(config.chain);
-        continue;
-      }
-      host->Step([&](chain::Replica& r, Instant now, chain::Effects& out) {
-        r.OnDiscard(config, now, out);
-      });
+  const auto drop = [&](DiskHost& disk, const model::ChainConfig& config) {
+    if (config.Find(disk.id()) == nullptr && DropChain(disk, config, reports_)) {
+      without[disk.id()].push_back(config.chain);
     }
   };
   for (const ChainConfig& message : order.former_chains()) {
     const absl::StatusOr<model::ChainConfig> config = control::ToModel(message);
-    if (config.ok()) drop(*config);
+    if (!config.ok()) continue;
+    for (DiskHost* disk : chains_.disks()) drop(*disk, *config);
   }
   // Metadata deletes a table when it knows no volume there, but it may have forgotten some.
   gone_chains_.insert(order.gone_chains().begin(), order.gone_chains().end());
@@ -200,7 +205,10 @@ void MetadataSession::DropChains(const DropOrder& order) {
     nobody.chain = ChainId::FromRaw(raw);
     nobody.epoch = Epoch(kEpochMax);
     nobody.opened = true;
-    drop(nobody);
+    for (DiskHost* disk : chains_.disks()) {
+      nobody.split = disk->SplitOf(nobody.chain.table());
+      drop(*disk, nobody);
+    }
   }
   for (const auto& [disk, chains] : without) reports_.Discarded(disk, chains);
 }

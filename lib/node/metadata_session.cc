@@ -32,6 +32,15 @@ std::string Text(std::span<const uint8_t> bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
+void AddJournalUsage(const chunkstore::JournalUsage& usage, DiskRoom& room) {
+  if (usage.size_bytes == 0) return;
+  DiskJournal& journal = *room.mutable_journal();
+  journal.set_size_bytes(usage.size_bytes);
+  journal.set_queued_bytes(usage.queued_bytes);
+  journal.set_index_bytes(usage.index_bytes);
+  journal.set_spilled_bytes(usage.spilled_bytes);
+}
+
 DiskDevice DeviceOf(const NodeDisk& disk) {
   DiskDevice device;
   device.set_path(Legible(disk.name));
@@ -137,6 +146,7 @@ void MetadataSession::FillDisk(DiskHost& disk, storpool::DiskHere& message) cons
   message.set_size_bytes(disk.store().usage().usable_bytes);
   message.set_device_class(disk.given().device_class);
   *message.mutable_device() = DeviceOf(disk.given());
+  message.mutable_device()->set_journal(Legible(disk.store().identity().journal));
   message.set_damaged(disk.store().damaged());
   message.set_highest_lineage(lines_.highest_lineage());
   message.set_highest_volume(lines_.highest_volume());
@@ -147,6 +157,7 @@ void MetadataSession::FillDisk(DiskHost& disk, storpool::DiskHere& message) cons
     here.set_epoch(status.epoch.value());
     here.set_committed(status.committed.raw());
     here.set_durable(status.durable.raw());
+    here.set_table_chains(disk.SplitOf(chain.table()).chains);
     message.set_highest_client_fence(
         std::max(message.highest_client_fence(), host->replica().HighestClientFence().value()));
   }
@@ -300,6 +311,7 @@ void MetadataSession::Beat() {
     ReportStored(*disk, *room.mutable_stored());
     if (const auto health = disk->given().health()) *room.mutable_health() = *health;
     if (const auto space = disk->given().backing_space()) *room.mutable_backing() = *space;
+    AddJournalUsage(disk->store().journal_usage(), room);
   }
   changes_.Report(beat);
   meter_.AddActivity(beat);

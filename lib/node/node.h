@@ -47,6 +47,9 @@ struct NodeDisk {
   bool is_added = false;  // by an order of metadata, which is to remember its path
   // Of a file; asked with each heartbeat, and while the disk is out for lack of space.
   std::function<std::optional<BackingSpace>()> backing_space = [] { return std::nullopt; };
+  // The device of the disk's flash journal, with the rules of `device`. nullptr: if the disk has a
+  // journal, the bay opens it.
+  env::Device* journal = nullptr;
 };
 
 // Gives a running node further devices, and takes them back. Nobody is called from within a call.

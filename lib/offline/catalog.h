@@ -35,7 +35,8 @@ class Catalog {
   const Copies* CopiesOf(const model::Line& line, ChunkIndex chunk) const;
 
  private:
-  void AddChain(ChainId chain, std::vector<OfflineDisk*> disks);
+  using Holders = std::vector<std::pair<OfflineDisk*, const ChainRecord*>>;
+  void AddChain(ChainId chain, Holders holders);
 
   std::map<LineageId, model::Line> lines_;
   std::set<LineageId> without_line_;

@@ -19,7 +19,9 @@ OfflineDisk::~OfflineDisk() { DropStore(); }
 void OfflineDisk::DropStore() {
   if (overlay_ == nullptr) return;
   overlay_->Stop();
-  loop_.run_until([this] { return overlay_->idle(); });
+  if (flash_overlay_ != nullptr) flash_overlay_->Stop();
+  loop_.run_until(
+      [this] { return overlay_->idle() && (flash_overlay_ == nullptr || flash_overlay_->idle()); });
   store_ = nullptr;
 }
 
@@ -46,11 +48,37 @@ absl::StatusOr<std::unique_ptr<OfflineDisk>> OfflineDisk::Identify(const Loop& l
     return absl::Status(status.code(), absl::StrCat(disk->name_, ": ", status.message()));
   }
   disk->superblock_ = *newer;
+  if (newer->has_journal()) disk->UseJournal(absl::NotFoundError("it was not opened"));
   return disk;
 }
 
+void OfflineDisk::UseJournal(absl::StatusOr<env::Device*> flash) {
+  const absl::StatusOr<chunkstore::JournalTable> table =
+      flash.ok() ? ReadJournalTable(**flash)
+                 : chunkstore::JournalMissing(superblock_.journal.path(), flash.status());
+  journal_status_ = table.status();
+  if (!table.ok()) return;
+  flash_ = *flash;
+  for (uint32_t slot = 0; slot < table->header.slots; ++slot) {
+    if (table->segments[slot] == chunkstore::kNoSegment) continue;
+    journal_offsets_[table->segments[slot]] = table->header.OffsetOf(slot);
+  }
+}
+
+absl::StatusOr<chunkstore::JournalTable> OfflineDisk::ReadJournalTable(env::Device& flash) {
+  constexpr size_t kCopyBytes = chunkstore::kJournalCopyBytes;
+  std::vector<uint8_t> copies(2 * kCopyBytes);
+  for (size_t at = 0; at < copies.size() && flash.info().size_bytes >= copies.size();
+       at += kCopyBytes) {
+    const absl::StatusOr<Buffer> copy = ReadFrom(flash, at, kCopyBytes);
+    if (copy.ok()) std::ranges::copy(copy->span(), copies.data() + at);
+  }
+  return chunkstore::DecodeJournalTable(copies, superblock_, flash.info());
+}
+
 OfflineDisk::SuperblockCopy OfflineDisk::ReadCopy(uint64_t offset_bytes) {
-  const absl::StatusOr<Buffer> bytes = ReadBytes(offset_bytes, chunkstore::kSuperblockBytes);
+  const absl::StatusOr<Buffer> bytes =
+      ReadFrom(device_, offset_bytes, chunkstore::kSuperblockBytes);
   if (!bytes.ok()) return {offset_bytes, bytes.status()};
   Superblock superblock;
   const absl::Status decoded = chunkstore::DecodeSuperblock(bytes->span(), &superblock);
@@ -59,18 +87,30 @@ OfflineDisk::SuperblockCopy OfflineDisk::ReadCopy(uint64_t offset_bytes) {
 }
 
 absl::StatusOr<Buffer> OfflineDisk::ReadBytes(uint64_t offset_bytes, size_t size_bytes) {
+  SP_RETURN_IF_ERROR(journal_status_);
+  const uint64_t in_segments = offset_bytes - chunkstore::kAreaBytes;
+  const auto slot = journal_offsets_.find(in_segments / superblock_.segment_bytes);
+  if (slot == journal_offsets_.end()) return ReadFrom(device_, offset_bytes, size_bytes);
+  return ReadFrom(*flash_, slot->second + in_segments % superblock_.segment_bytes, size_bytes);
+}
+
+absl::StatusOr<Buffer> OfflineDisk::ReadFrom(env::Device& device, uint64_t offset_bytes,
+                                             size_t size_bytes) {
   Buffer bytes = loop_.pool.Allocate(size_bytes);
   const env::IoSlice slice{bytes.data(), bytes.size()};
   Awaited<env::DeviceIo> read;
   read.offset_bytes = offset_bytes;
   read.slices = {&slice, 1};
-  device_.Queue(&read);
+  device.Queue(&read);
   SP_RETURN_IF_ERROR(read.Wait(loop_));
   return bytes;
 }
 
 absl::Status OfflineDisk::Recover(chunkstore::Repair repair) {
+  SP_RETURN_IF_ERROR(journal_status_);
   auto overlay = std::make_unique<OverlayDevice>(device_, loop_.reactor);
+  auto flash =
+      flash_ == nullptr ? nullptr : std::make_unique<OverlayDevice>(*flash_, loop_.reactor);
   std::unique_ptr<chunkstore::ChunkStore> opened;
   chunkstore::ClusterUuid cluster;
   std::ranges::copy(superblock_.cluster, cluster.begin());
@@ -82,7 +122,8 @@ absl::Status OfflineDisk::Recover(chunkstore::Repair repair) {
                                 .log = *this,
                                 .budget_bytes = chunkstore::kBudgetBytesMin,
                                 .is_only_read = true,
-                                .repair = repair},
+                                .repair = repair,
+                                .journal = flash.get()},
                                cluster, [&](auto store) {
                                  has_ended = true;
                                  status = store.status();
@@ -92,6 +133,7 @@ absl::Status OfflineDisk::Recover(chunkstore::Repair repair) {
   SP_RETURN_IF_ERROR(status);
   DropStore();
   overlay_ = std::move(overlay);
+  flash_overlay_ = std::move(flash);
   store_ = std::move(opened);
   chains_ = store_->TakeChains();
   return status;

@@ -14,6 +14,7 @@
 
 #include "absl/status/statusor.h"
 #include "lib/chunkstore/chunk_store.h"
+#include "lib/chunkstore/format/journal.h"
 #include "lib/chunkstore/format/superblock.h"
 #include "lib/offline/overlay_device.h"
 
@@ -41,13 +42,17 @@ class OfflineDisk : private env::LogSink {
                                                                std::string name);
   ~OfflineDisk() override;
 
+  // If the superblock names a journal, this comes first; all below fails without it. `flash`
+  // outlives the disk.
+  void UseJournal(absl::StatusOr<env::Device*> flash);
+
   const std::string& name() const { return name_; }
   DiskId id() const { return DiskId(superblock_.disk); }
   // The newer one.
   const chunkstore::Superblock& superblock() const { return superblock_; }
   const std::array<SuperblockCopy, 2>& copies() const { return copies_; }
   const Loop& loop() const { return loop_; }
-  // What is on the device; whole sectors.
+  // What is on the device or in its journal; whole sectors of one segment.
   absl::StatusOr<Buffer> ReadBytes(uint64_t offset_bytes, size_t size_bytes);
 
   // Before all below. Calling it again replaces the store.
@@ -65,6 +70,8 @@ class OfflineDisk : private env::LogSink {
  private:
   OfflineDisk(const Loop& loop, env::Device& device, std::string name);
   void DropStore();
+  absl::StatusOr<Buffer> ReadFrom(env::Device& device, uint64_t offset_bytes, size_t size_bytes);
+  absl::StatusOr<chunkstore::JournalTable> ReadJournalTable(env::Device& flash);
   SuperblockCopy ReadCopy(uint64_t offset_bytes);
   bool Enabled(env::LogLevel level) const override { return level == env::LogLevel::kError; }
   void Log(env::LogLevel level, std::string_view, std::string_view text) override {
@@ -78,7 +85,10 @@ class OfflineDisk : private env::LogSink {
   chunkstore::Superblock superblock_;
   std::vector<std::string> complaints_;
   bool has_tried_repair_ = false;
-  std::unique_ptr<OverlayDevice> overlay_;
+  absl::Status journal_status_;
+  env::Device* flash_ = nullptr;
+  std::map<uint64_t, uint64_t> journal_offsets_;  // of the segments that it holds
+  std::unique_ptr<OverlayDevice> overlay_, flash_overlay_;
   std::unique_ptr<chunkstore::ChunkStore> store_;
   std::map<ChainId, ChainRecord> chains_;
 };

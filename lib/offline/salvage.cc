@@ -74,16 +74,19 @@ absl::StatusOr<Buffer> ReadAroundErrors(OfflineDisk& source, uint64_t at, size_t
 absl::Status CopyDisk(OfflineDisk& source, env::Device& target, bool is_zeroed,
                       const Progress& progress, SalvageReport& report) {
   const Loop& loop = source.loop();
-  const chunkstore::Superblock& super = source.superblock();
+  chunkstore::Superblock super = source.superblock();
+  super.extension.features &= ~chunkstore::SuperblockExtension::kJournal;  // The copy has it all.
   const uint64_t end = chunkstore::SegmentOffset(super, super.segments);
-  for (uint64_t at = chunkstore::kAreaBytes; at < end; at += kCopyPieceBytes) {
+  for (uint64_t at = chunkstore::kAreaBytes; at < end;) {
+    const uint64_t left = super.segment_bytes - (at - chunkstore::kAreaBytes) % super.segment_bytes;
     const absl::StatusOr<Buffer> bytes =
-        ReadAroundErrors(source, at, std::min(kCopyPieceBytes, end - at), report);
+        ReadAroundErrors(source, at, std::min(kCopyPieceBytes, left), report);
     SP_RETURN_IF_ERROR(bytes.status());
     if (!is_zeroed || !IsAllZero(*bytes)) {
       SP_RETURN_IF_ERROR(Transfer(loop, target, DeviceOp::kWrite, at, *bytes));
     }
-    progress(at + bytes->size(), end);
+    at += bytes->size();
+    progress(at, end);
   }
   SP_RETURN_IF_ERROR(Transfer(loop, target, DeviceOp::kFlush, 0, Buffer()));
   const Buffer block = loop.pool.Allocate(chunkstore::kSuperblockBytes);

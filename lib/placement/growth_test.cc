@@ -109,6 +109,22 @@ TEST_F(GrowthTest, FromThreeDisksStepByStep) {
   }
 }
 
+// As the relocator does it: a table is split to the size of a new one, and then planned.
+TEST_F(GrowthTest, FromThreeDisksWithSplits) {
+  SetDisks(3, 24);
+  rows = NewTable(ChainsForTable(disks, policy, {}));
+  ASSERT_EQ(rows.size(), 64u);
+  for (const size_t count : {6, 12, 24, 48, 120, 200}) {
+    SetDisks(count, 24);
+    const std::vector<Row> parents = rows;
+    while (rows.size() < ChainsForTable(disks, policy, {})) {
+      rows.insert(rows.end(), parents.begin(), parents.end());
+    }
+    Relocate();
+    ExpectAsGoodAsNew();
+  }
+}
+
 TEST_F(GrowthTest, FromThreeDisksAtOnce) {
   for (const size_t count : {6, 12, 24, 48, 120, 200}) {
     SetDisks(count, 24);

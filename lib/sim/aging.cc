@@ -57,12 +57,12 @@ class Aging {
   absl::Status SetReplication(uint32_t copies) {
     members_change_ = true;
     TemplateUpdateRequest update;
-    update.set_name("t");
     update.set_replication(copies);
     update.set_propagate(true);
-    SP_RETURN_IF_ERROR(RunCommand(cluster_, update));
-    update.set_name("u");
-    if (cluster_.clones() != nullptr) SP_RETURN_IF_ERROR(RunCommand(cluster_, update));
+    for (const std::string& name : cluster_.templates()) {
+      update.set_name(name);
+      SP_RETURN_IF_ERROR(RunCommand(cluster_, update));
+    }
     SP_RETURN_IF_ERROR(Write());
     return AwaitThat(cluster_, "the replication has changed",
                      [this, copies] { return cluster_.CheckServing(copies).ok(); });

@@ -58,6 +58,8 @@ void Watch::LookAtServing(ChainId chain, const chain::ReplicaStatus& status) {
 
 void Watch::Look() {
   ++looks_;
+  // A former member forgets its epoch with the chain (5.7).
+  for (const auto& [disk, chain] : cluster_.site().ledger.TakeDiscards()) seen_[disk].erase(chain);
   for (const auto& node : cluster_.nodes()) {
     for (const node::ChainHere& here : node->chains()) LookAt(*node, here);
   }
@@ -163,13 +165,19 @@ class StoreReader {
       : cluster_(cluster),
         reactor_(cluster.world().MakeReactor()),
         log_(cluster.site().log, "checker"),
-        device_(*reactor_, &disk.disk) {}
+        device_(*reactor_, &disk.disk) {
+    if (disk.journal) journal_ = std::make_unique<env::MemoryDevice>(*reactor_, &*disk.journal);
+  }
 
   // Of the chains that the disk serves. Lines that are newer than `newest` are put there.
   absl::StatusOr<Content> Read(const std::set<ChainId>& chains, Lines* newest) {
     std::optional<absl::Status> opened;
     chunkstore::ChunkStore::Open(
-        {.device = device_, .reactor = *reactor_, .pool = pool_, .log = log_},
+        {.device = device_,
+         .reactor = *reactor_,
+         .pool = pool_,
+         .log = log_,
+         .journal = journal_.get()},
         cluster_.site().cluster,
         [&](absl::StatusOr<std::unique_ptr<chunkstore::ChunkStore>> store) {
           opened = store.status();
@@ -255,6 +263,7 @@ class StoreReader {
   BufferPool pool_;
   ProcessLog log_;
   env::MemoryDevice device_;
+  std::unique_ptr<env::MemoryDevice> journal_;
   std::unique_ptr<chunkstore::ChunkStore> store_;
   Content content_;
 };

@@ -82,6 +82,13 @@ Cluster::Cluster(ClusterOptions options)
     nodes_.push_back(std::make_unique<SimNode>(
         site_, NodeId(static_cast<uint16_t>(n)), disks, disk,
         [this](DiskId id, const env::DeviceIo& io) { return DiskLatency(id, io); }));
+    for (SimNode::DiskHere& here : nodes_.back()->disks()) {
+      if (options_.journal_bytes == 0 || n == options_.nodes) break;
+      here.journal.emplace(env::DeviceInfo{.size_bytes = options_.journal_bytes})
+          .set_latency([this, id = JournalOf(here.id)](const env::DeviceIo& io) {
+            return DiskLatency(id, io);
+          });
+    }
   }
   for (const SimClient::UserOf& user_of : options_.more_clients) {
     const ClientId id(static_cast<uint16_t>(kFirstOfMoreClients + more_clients_.size()));
@@ -172,13 +179,18 @@ absl::Status Cluster::Configure() {
     }
   }
   SP_RETURN_IF_ERROR(metadata_.Do(group).status());
-  for (const char* name : {"t", "u"}) {
-    if (name == std::string("u") && !clones_) break;
+  for (const std::string& name : templates()) {
     metadata::Command tmpl;
+    tmpl.set_table_chains(options_.chains);
     tmpl.mutable_create_template()->set_name(name);
     tmpl.mutable_create_template()->set_replication(options_.replication);
     tmpl.mutable_create_template()->set_place_all("default");
     SP_RETURN_IF_ERROR(metadata_.Do(tmpl).status());
+    if (options_.chains == 0) continue;
+    metadata::Command fix;
+    fix.mutable_update_template()->mutable_update()->set_name(name);
+    fix.mutable_update_template()->mutable_update()->set_chains(options_.chains);
+    SP_RETURN_IF_ERROR(metadata_.Do(fix).status());
   }
   for (const char* name : {"v", "w"}) {
     if (name == std::string("w") && !other_load_) break;
@@ -190,6 +202,11 @@ absl::Status Cluster::Configure() {
     SP_RETURN_IF_ERROR(metadata_.Do(AttachCommand(name)).status());
   }
   return absl::OkStatus();
+}
+
+std::vector<std::string> Cluster::templates() const {
+  if (clones_ || options_.chains != 0) return {"t", "u"};
+  return {"t"};
 }
 
 metadata::Command Cluster::AttachCommand(const std::string& volume) const {

@@ -50,6 +50,9 @@ struct ClusterOptions {
   bool guests = false;
   // So small that the stores' indexes live on their devices, as those of large drives do.
   bool small_indexes = false;
+  uint64_t journal_bytes = 0;  // of each disk on all nodes but the last; 0: they have none
+  // Of templates "t" and "u", which keep this size until they are split; 0: as metadata chooses.
+  uint32_t chains = 0;
   bool scrubs = false;  // of each disk, every 10 s
   WorkloadOptions load{.volume_bytes = 5 * uint64_t{kChunkBytes}};
   bool verbose = false;
@@ -110,6 +113,9 @@ class Cluster {
   void Look();
   // The loads of snapshots and clones give no commands meanwhile; reads and writes go on.
   void PauseCommands(bool paused) { commands_paused_ = paused; }
+  bool commands_paused() const { return commands_paused_; }
+  // "t", and "u" if volumes move.
+  std::vector<std::string> templates() const;
   // Returns the previous one.
   std::function<void()> set_look(std::function<void()> look) {
     return std::exchange(look_, std::move(look));

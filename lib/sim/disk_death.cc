@@ -20,9 +20,7 @@ DiskDeath::DiskDeath(Cluster& cluster, Watch& watch, uint64_t seed)
       node_(*cluster.nodes()[random_.Below(cluster.nodes().size())]),
       spare_(SpareDrive(cluster, node_.disks().front(), StoreId(random_.Next()))),
       earliest_(cluster.world().now() +
-                Duration::Millis(static_cast<int64_t>(random_.Below(20000)))) {
-  for (const node::ChainHere& here : node_.chains()) chains_.push_back(here.chain);
-}
+                Duration::Millis(static_cast<int64_t>(random_.Below(20000)))) {}
 
 void DiskDeath::Look() {
   if (happened_ || node_.running() || cluster_.world().now() < earliest_) return;
@@ -32,7 +30,7 @@ void DiskDeath::Look() {
   disk.disk = std::move(spare_);
   watch_.Replaced(disk.id);
   // Its last reports may still lead to acknowledgements, which the new drive does not answer for.
-  for (const ChainId chain : chains_) cluster_.site().ledger.Discarded(disk.id, chain);
+  cluster_.site().ledger.DiscardedAll(disk.id);
   happened_ = true;
 }
 

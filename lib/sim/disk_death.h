@@ -5,7 +5,6 @@
 #pragma once
 
 #include <cstdint>
-#include <vector>
 
 #include "lib/base/random.h"
 #include "lib/sim/checkers.h"
@@ -31,7 +30,6 @@ class DiskDeath {
   SimNode& node_;
   env::MemoryDisk spare_;
   Instant earliest_;
-  std::vector<ChainId> chains_;
   bool happened_ = false;
 };
 

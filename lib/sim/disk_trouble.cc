@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
+#include "lib/chunkstore/format/journal.h"
 
 namespace storpool::sim {
 namespace {
@@ -59,20 +61,21 @@ void DiskTrouble::Strike() {
   SimNode& node = *cluster_.nodes()[random_.Below(cluster_.nodes().size())];
   SimNode::DiskHere& disk = node.disks()[random_.Below(node.disks().size())];
   const uint64_t dice = random_.Below(100);
-  if (dice < 15) return FailDisk(node, disk);
-  if (dice < 26) return Slow(disk.id);
-  if (dice < 30) return Silence(disk.id);
+  const DiskId drive = disk.journal && random_.OneIn(1, 2) ? JournalOf(disk.id) : disk.id;
+  if (dice < 15) return FailDisk(node, drive);
+  if (dice < 26) return Slow(drive);
+  if (dice < 30) return Silence(drive);
   if (dice < 75) return Rot();
   if (dice < 87) return StopNode(node);
   Detach();
 }
 
 // The disk is out until its node starts again (4.3).
-void DiskTrouble::FailDisk(SimNode& node, SimNode::DiskHere& disk) {
+void DiskTrouble::FailDisk(SimNode& node, DiskId disk) {
   if (!node.started()) return;
   ++counts_.failed_disks;
-  cluster_.site().log.Add("trouble", absl::StrCat("disk ", disk.id.value(), " fails"));
-  cluster_.site().disks[disk.id].fail_next = 1 + random_.Below(4);
+  cluster_.site().log.Add("trouble", absl::StrCat("disk ", disk.value(), " fails"));
+  cluster_.site().disks[disk].fail_next = 1 + random_.Below(4);
   Later(Span(), [&node] {
     if (!node.running()) return;
     node.Crash(false);
@@ -123,7 +126,8 @@ bool DiskTrouble::OthersServe() const {
 
 void DiskTrouble::Rot() {
   if (!OthersServe()) return;  // somebody else must have the block
-  const std::deque<BatchWritten>& written = cluster_.site().disks[rotten_disk_->id].written;
+  const DiskId drive = rotten_disk_->journal ? JournalOf(rotten_disk_->id) : rotten_disk_->id;
+  const std::deque<BatchWritten>& written = cluster_.site().disks[drive].written;
   std::vector<const BatchWritten*> known;
   // A mirror that serves may not have got a write yet, and the only copy may be committed later.
   const auto has_copy = [this](const std::pair<ChainId, Version>& entry) {
@@ -143,16 +147,17 @@ void DiskTrouble::Rot() {
   const int bit = static_cast<int>(random_.Below(8));
   cluster_.site().log.Add("trouble",
                           absl::StrCat("disk ", rotten_disk_->id.value(), " rots at ", at));
-  rotten_disk_->disk.FlipBit(at, bit);
-  flips_.push_back({at, bit, Around(at)});
-  if (bad_sectors_ && random_.OneIn(1, 2)) {
+  rotten_medium().FlipBit(at, bit);
+  flips_.push_back({at, bit, Around(rotten_medium(), at)});
+  // A journal would copy a bad sector as zeroes, which Unrot cannot take back.
+  if (bad_sectors_ && !rotten_disk_->journal && random_.OneIn(1, 2)) {
     cluster_.site().disks[rotten_disk_->id].bad_sectors.insert(at);
   }
 }
 
-DiskTrouble::Sector DiskTrouble::Around(uint64_t offset_bytes) const {
+DiskTrouble::Sector DiskTrouble::Around(const env::MemoryDisk& medium, uint64_t offset_bytes) {
   Sector sector;
-  rotten_disk_->disk.Read(offset_bytes / kSectorBytes * kSectorBytes, sector);
+  medium.Read(offset_bytes / kSectorBytes * kSectorBytes, sector);
   return sector;
 }
 
@@ -195,9 +200,20 @@ void DiskTrouble::End() {
 }
 
 void DiskTrouble::Unrot() {
+  env::MemoryDisk& disk = rotten_disk_->disk;
+  chunkstore::Superblock geometry;
+  SP_CHECK(chunkstore::ChooseGeometry(disk.info(), &geometry).ok());
   for (auto flip = flips_.rbegin(); flip != flips_.rend(); ++flip) {
-    if (Around(flip->offset_bytes) != flip->rotten) continue;  // written over since
-    rotten_disk_->disk.FlipBit(flip->offset_bytes, flip->bit);
+    const auto undo = [&](env::MemoryDisk& medium, uint64_t at) {  // unless written over since
+      if (Around(medium, at) == flip->rotten) medium.FlipBit(at, flip->bit);
+    };
+    undo(rotten_medium(), flip->offset_bytes);
+    if (!rotten_disk_->journal) continue;
+    // Its segment may have been copied to the disk.
+    const uint64_t in_slots = flip->offset_bytes - chunkstore::JournalHeader().OffsetOf(0);
+    for (uint32_t segment = 0; segment < geometry.segments; ++segment) {
+      undo(disk, SegmentOffset(geometry, segment) + in_slots % geometry.segment_bytes);
+    }
   }
   flips_.clear();
 }

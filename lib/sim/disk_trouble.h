@@ -44,7 +44,7 @@ class DiskTrouble {
 
  private:
   void Strike();
-  void FailDisk(SimNode& node, SimNode::DiskHere& disk);
+  void FailDisk(SimNode& node, DiskId disk);
   void Slow(DiskId disk);
   void Silence(DiskId disk);
   // In every chain in which the disk that rots serves, another disk does too.
@@ -62,7 +62,11 @@ class DiskTrouble {
     int bit;
     Sector rotten;  // what is around it since
   };
-  Sector Around(uint64_t offset_bytes) const;  // on the rotten disk
+  static Sector Around(const env::MemoryDisk& medium, uint64_t offset_bytes);
+  // Where the rotten disk writes its log.
+  env::MemoryDisk& rotten_medium() const {
+    return rotten_disk_->journal ? *rotten_disk_->journal : rotten_disk_->disk;
+  }
   Cluster& cluster_;
   Random random_;
   const bool bad_sectors_;

@@ -173,8 +173,13 @@ void Ledger::Committed(DiskId disk, ChainId chain, Version committed) {
 }
 
 void Ledger::Discarded(DiskId disk, ChainId chain) {
+  discards_.emplace_back(disk, chain);
   MemberOf(disk, chain) = Member();
   MemberOf(disk, chain).compared_in = Epoch(kEpochMax);
+}
+
+void Ledger::DiscardedAll(DiskId disk) {
+  for (const auto& [id, chain] : chains_) Discarded(disk, id);
 }
 
 void Ledger::Durable(DiskId disk, uint64_t position) {
@@ -186,6 +191,7 @@ void Ledger::Replaced(DiskId disk) {
   std::erase_if(members_, [disk](const auto& member) { return member.first.first == disk; });
   found_.clear();
   durable_.erase(disk);
+  splits_of_.erase(disk);
 }
 
 // ---- The wire -----------------------------------------------------------------------------------
@@ -203,21 +209,21 @@ void Ledger::Asked(const wire::WriteRequest& request) {
 void Ledger::Answered(const wire::WriteAnswer& answer) {
   if (answer.result != wire::Result::kOk) return;
   Chain& chain = chains_[answer.chain];
-  const auto request = chain.requests.find({answer.session, answer.number});
-  if (request == chain.requests.end()) {
+  const std::optional<Version> version = VersionOf(answer);
+  if (!version) {
     return Violated(absl::StrCat("I1: chain ", ToString(answer.chain), " acknowledges number ",
                                  answer.number, ", which no store was ever given"));
   }
-  Version& highest = chain.acknowledged[request->second.epoch()];
-  highest = std::max(highest, request->second);
+  Version& highest = chain.acknowledged[version->epoch()];
+  highest = std::max(highest, *version);
   if (chain.openings.empty()) {
     return Violated(absl::StrCat("5.2.5: chain ", ToString(answer.chain), " acknowledges number ",
                                  answer.number, ", and no epoch of it has opened"));
   }
   // Now, since the next opening may be without a member that lacks it; and again after the next
   // look, which may show that more members serve.
-  CheckAcknowledged(answer.chain, chain, request->second);
-  to_check_[answer.chain].push_back(request->second);
+  CheckAcknowledged(answer.chain, chain, *version);
+  to_check_[answer.chain].push_back(*version);
 }
 
 void Ledger::Alarmed(const std::string& text) {

@@ -38,6 +38,11 @@ class Ledger {
   void Voided(DiskId disk, ChainId chain, Version above, Epoch below, uint64_t position);
   void Committed(DiskId disk, ChainId chain, Version committed);
   void Discarded(DiskId disk, ChainId chain);
+  void DiscardedAll(DiskId disk);
+  // Those since the last call.
+  std::vector<std::pair<DiskId, ChainId>> TakeDiscards() { return std::exchange(discards_, {}); }
+  // After a split, and before Recovered (ledger_splits.cc).
+  void HasSplits(DiskId disk, const std::map<TableId, model::TableSplit>& splits);
   void Durable(DiskId disk, uint64_t position);
   // Somebody has put another disk in its place, or an older copy of it.
   void Replaced(DiskId disk);
@@ -103,6 +108,10 @@ class Ledger {
   };
 
   Member& MemberOf(DiskId disk, ChainId chain);
+  void SplitChains(TableId table, uint32_t from, uint32_t to);
+  void SplitMembers(DiskId disk, TableId table, uint32_t from, uint32_t to);
+  // With which version the chain, or one that it was split from, has last ordered the request.
+  std::optional<Version> VersionOf(const wire::WriteAnswer& answer);
   void Opened(const model::ChainConfig& config);
   // The epoch whose opening voided it, if one has.
   static std::optional<Epoch> VoidedBy(const Chain& chain, Version version);
@@ -121,6 +130,9 @@ class Ledger {
   std::map<ChainId, std::vector<Version>> to_check_;  // acknowledged since the last look
   std::map<DiskId, uint64_t> durable_;  // positions, of the life that runs or ran last
   std::map<std::tuple<ChainId, Session, uint64_t>, uint64_t> asked_;  // what a number stands for
+  std::map<TableId, model::TableSplit> splits_;                       // the newest on any disk
+  std::map<DiskId, std::map<TableId, model::TableSplit>> splits_of_;
+  std::vector<std::pair<DiskId, ChainId>> discards_;
   std::set<Erasure> erasures_;
   std::set<DiskId> rolled_back_;
   uint64_t voided_ = 0;

@@ -9,6 +9,7 @@
 #include "lib/base/check.h"
 #include "lib/base/crc32c.h"
 #include "lib/chunkstore/chunk_store.h"
+#include "lib/chunkstore/journal_changes.h"
 #include "lib/client/reactor_group.h"
 #include "lib/frontends/iscsi/controller/controller.h"
 #include "lib/sim/wire_tap.h"
@@ -82,6 +83,7 @@ std::unique_ptr<SimNode> SimNode::Clone(Random& random) const {
   for (DiskHere& disk : clone->disks_) {
     disk.id = DiskId(static_cast<uint16_t>(disk.id.value() + kClonedDiskOffset));
     disk.disk.PowerCut(random);
+    if (disk.journal) disk.journal->PowerCut(random);
   }
   return clone;
 }
@@ -93,6 +95,13 @@ void FormatDisk(Site& site, env::Reactor& reactor, SimNode::DiskHere& disk, Stor
   chunkstore::Format(device, reactor, pool,
                      {.cluster = site.cluster, .disk = disk.id, .store = store},
                      [&status](absl::Status s) { status = s; });
+  site.world.RunUntil(site.world.now() + kFormatTime, [&status] { return status.has_value(); });
+  SP_CHECK(status.has_value() && status->ok());
+  if (!disk.journal) return;
+  status.reset();
+  env::MemoryDevice flash(reactor, &*disk.journal);
+  chunkstore::AddJournal({device, flash, pool, [&status](absl::Status s) { status = s; }}, "flash",
+                         store.value());
   site.world.RunUntil(site.world.now() + kFormatTime, [&status] { return status.has_value(); });
   SP_CHECK(status.has_value() && status->ok());
 }
@@ -117,6 +126,11 @@ node::NodeOptions SimNode::OptionsOf(Thread& thread, const std::vector<DiskHere*
         std::make_unique<SimDevice>(site_, *thread.reactor, &disk->disk, disk->id));
     options.disks.push_back(
         {thread.devices.back().get(), absl::StrCat("disk", disk->id.value()), "ssd"});
+    thread.journals.push_back(disk->journal ? std::make_unique<SimDevice>(site_, *thread.reactor,
+                                                                          &*disk->journal,
+                                                                          JournalOf(disk->id))
+                                            : nullptr);
+    options.disks.back().journal = thread.journals.back().get();
   }
   if (!host_.ends_with(kCloneSuffix)) {
     options.open_store = OpenTapped(site_.ledger, site_.seams.wrap_store, site_.index_limits);
@@ -213,6 +227,7 @@ void SimNode::Crash(bool power_lost) {
       for (size_t i = 0; i < thread.devices.size(); ++i) {
         if (life_->started && !thread.node->hangs(i)) continue;
         thread.devices[i]->Die();
+        if (thread.journals[i] != nullptr) thread.journals[i]->Die();
         ends = true;
       }
       if (ends) thread.reactor->RunUntilIdle();
@@ -220,11 +235,15 @@ void SimNode::Crash(bool power_lost) {
     for (Thread& thread : life_->threads) thread.node.reset();
     life_.reset();
   }
+  const auto end = [&](DiskId id, env::MemoryDisk& medium) {
+    site_.disks[id].fail_next = 0;
+    site_.disks[id].written.clear();
+    if (power_lost) medium.PowerCut(site_.world.random());
+    medium.LandAbandoned();
+  };
   for (DiskHere& disk : disks_) {
-    site_.disks[disk.id].fail_next = 0;
-    site_.disks[disk.id].written.clear();
-    if (power_lost) disk.disk.PowerCut(site_.world.random());
-    disk.disk.LandAbandoned();
+    end(disk.id, disk.disk);
+    if (disk.journal) end(JournalOf(disk.id), *disk.journal);
   }
 }
 

@@ -60,13 +60,14 @@ class SimNode {
   struct DiskHere {
     DiskId id;
     env::MemoryDisk disk;
+    std::optional<env::MemoryDisk> journal = std::nullopt;
   };
   std::vector<DiskHere>& disks() { return disks_; }
 
  private:
   struct Thread {
     std::unique_ptr<env::ManualReactor> reactor;
-    std::vector<std::unique_ptr<SimDevice>> devices;
+    std::vector<std::unique_ptr<SimDevice>> devices, journals;  // by disk; a journal may be null
     std::unique_ptr<env::Network> network;
     std::unique_ptr<node::Node> node;
   };

@@ -69,6 +69,11 @@ ClusterOptions OptionsOf(const RunOptions& options) {
     cluster.node_reactors = 3;
   }
   if (options.reactors) cluster.client_reactors = std::max<size_t>(cluster.client_reactors, 2);
+  if (options.growth) {
+    cluster.level = model::kClusterLevelMax;
+    cluster.journal_bytes = uint64_t{26} << 20;  // the smallest
+    cluster.chains = Growth::kFirstChains;
+  }
   cluster.verbose = options.verbose;
   cluster.seams = options.seams;
   return cluster;
@@ -89,6 +94,7 @@ class OneRun {
       erasures_.Look();
       rollbacks_.Look();
       health_.Look();
+      if (options_.growth) growth_.Look();
       LookAtWaits();
     });
   }
@@ -112,6 +118,7 @@ class OneRun {
       SP_RETURN_IF_ERROR(Named("incident", RunIncident(cluster_, static_cast<Incident>(kind))));
       SP_RETURN_IF_ERROR(Named("after the incident", AwaitHealthyStatus(cluster_)));
     }
+    growth_.Run(true);
     if (options_.faults && ClonesMachine(options_.seed)) {
       SP_RETURN_IF_ERROR(cloned_.Start(options_.load_time));
     }
@@ -126,6 +133,7 @@ class OneRun {
     } else {
       cluster_.Await(options_.load_time, [] { return false; });
     }
+    growth_.Run(false);
     SP_RETURN_IF_ERROR(Verdicts());
     SP_RETURN_IF_ERROR(Named("I8, healing", cluster_.AwaitHealthy(kHealTime)));
     healthy_since_ = cluster_.world().now();
@@ -210,7 +218,19 @@ class OneRun {
     return snapshots->verdict();
   }
 
+  // One that was interrupted is finished or aborted; until then its volume is busy.
+  absl::Status AwaitMoves() {
+    const auto are_over = [this] {
+      return cluster_.metadata().ready() &&
+             std::ranges::none_of(cluster_.metadata().leader().state().operations(),
+                                  [](const auto& one) { return one.second.has_move(); });
+    };
+    if (!options_.growth || cluster_.Await(Duration::Seconds(10), are_over)) return {};
+    return absl::DeadlineExceededError("9.14: a move does not end");
+  }
+
   absl::Status AtRest() {
+    SP_RETURN_IF_ERROR(AwaitMoves());
     SP_RETURN_IF_ERROR(ReadClone());
     SP_RETURN_IF_ERROR(ReadSnapshots());
     if (!options_.fresh) {
@@ -289,6 +309,7 @@ class OneRun {
     counts.reactor_stalls = faults.reactor_stalls;
     counts.rollbacks = rollbacks_.counts();
     counts.health = health_.counts();
+    counts.growth = growth_.counts();
     if (trouble_) {
       const TroubleCounts& trouble = trouble_->counts();
       counts.failed_disks = trouble.failed_disks;
@@ -335,6 +356,7 @@ class OneRun {
   HealthChecker health_{cluster_};
   ErasureChecker erasures_{cluster_};
   Rollbacks rollbacks_{cluster_, watch_, erasures_, options_.seed};
+  Growth growth_{cluster_, options_.seed};
   std::optional<DiskTrouble> trouble_;
   std::optional<DiskDeath> disk_death_;
   std::optional<Instant> healthy_since_;  // after the last fault
@@ -386,6 +408,9 @@ std::string ToString(const RunCounts& r) {
              "resyncs %d",
              r.media_errors, r.health.old_requests, r.health.missing_copies,
              r.health.stalled_resyncs) +
+         (r.growth.splits + r.growth.moves == 0
+              ? ""
+              : absl::StrCat(", splits ", r.growth.splits, ", live moves ", r.growth.moves)) +
          (r.dead_disks == 0 ? "" : ", a disk died") +
          (r.reactor_stalls == 0 ? "" : absl::StrCat(", reactor stalls ", r.reactor_stalls)) +
          absl::StrFormat(", rollbacks: metadata %d, nodes %d, clients %d", r.rollbacks.metadata,

@@ -7,6 +7,7 @@
 
 #include "absl/status/status.h"
 #include "lib/sim/cluster.h"
+#include "lib/sim/growth.h"
 #include "lib/sim/health_checker.h"
 #include "lib/sim/rollbacks.h"
 
@@ -22,6 +23,7 @@ struct RunOptions {
   // commands. Seeds that were pinned without these need it to draw the same faults.
   bool fresh = false;
   bool reactors = false;  // nodes and clients have several, whatever the seed says
+  bool growth = false;    // disks have flash journals, tables are split, attached volumes move
   Seams seams;
 };
 
@@ -58,6 +60,7 @@ struct RunCounts {
   CloneCounts clones;        // only in runs that make some
   RollbackCounts rollbacks;
   HealthCounts health;
+  GrowthCounts growth;
   Duration longest_request;
   Duration virtual_time;
 };

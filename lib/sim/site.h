@@ -103,6 +103,12 @@ struct BatchWritten {
   std::vector<std::pair<ChainId, Version>> pending;  // its entries that arrived so
 };
 
+// Under this id the simulator keeps the state and the faults of a disk's journal device.
+constexpr DiskId JournalOf(DiskId disk) {
+  return DiskId(static_cast<uint16_t>(disk.value() + 1000));
+}
+constexpr bool IsJournal(DiskId id) { return id.value() / 1000 % 2 == 1; }
+
 struct DiskState {
   uint64_t fail_next = 0;            // so many requests end with an error
   int slowness = 1;                  // requests take so many times as long

@@ -12,6 +12,7 @@ void LedgerStore::SetEvents(chunkstore::StoreEvents* events) {
 
 std::map<ChainId, ChainRecord> LedgerStore::TakeChains() {
   std::map<ChainId, ChainRecord> chains = StoreTap::TakeChains();
+  ledger_.HasSplits(disk_, splits());
   ledger_.Recovered(disk_, damaged(), chains);
   return chains;
 }
@@ -48,6 +49,13 @@ uint64_t LedgerStore::AppendVoid(ChainId chain, Version above, Epoch below) {
 uint64_t LedgerStore::AppendDiscardChain(ChainId chain) {
   ledger_.Discarded(disk_, chain);
   return StoreTap::AppendDiscardChain(chain);
+}
+
+void LedgerStore::Split(TableId table, model::TableSplit to, OnSplit done) {
+  StoreTap::Split(table, to, [this, done = std::move(done)](auto chains) mutable {
+    ledger_.HasSplits(disk_, splits());
+    done(std::move(chains));
+  });
 }
 
 uint64_t LedgerStore::AppendDropLineage(LineageId lineage) {

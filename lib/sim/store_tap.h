@@ -23,6 +23,11 @@ class StoreTap : public chunkstore::ChunkStore {
   bool damaged() const override { return inner_->damaged(); }
   std::map<ChainId, ChainRecord> TakeChains() override { return inner_->TakeChains(); }
   chunkstore::StoreUsage usage() const override { return inner_->usage(); }
+  chunkstore::JournalUsage journal_usage() const override { return inner_->journal_usage(); }
+  void Split(TableId table, model::TableSplit to, OnSplit done) override {
+    inner_->Split(table, to, std::move(done));
+  }
+  std::map<TableId, model::TableSplit> splits() const override { return inner_->splits(); }
   bool Reserve(uint64_t bytes) override { return inner_->Reserve(bytes); }
   void Overdraw(uint64_t bytes) override { inner_->Overdraw(bytes); }
   void Unreserve(uint64_t bytes) override { inner_->Unreserve(bytes); }
@@ -139,6 +144,7 @@ class LedgerStore final : public StoreTap, private chunkstore::StoreEvents {
   uint64_t AppendAdopt(ChainId chain, Epoch epoch, std::string config) override;
   uint64_t AppendVoid(ChainId chain, Version above, Epoch below) override;
   uint64_t AppendDiscardChain(ChainId chain) override;
+  void Split(TableId table, model::TableSplit to, OnSplit done) override;
   uint64_t AppendDropLineage(LineageId lineage) override;
   uint64_t AppendLine(const model::Line& line) override;
   void SetCommitted(ChainId chain, Version committed) override;

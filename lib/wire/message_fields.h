@@ -198,8 +198,11 @@ void Fields(A& a, M& m) {
     a.Enum(member.role, model::Role::kServing, model::Role::kAway);
     a(member.excluded_at);
   }
+  bool is_split = c.split.chains != 0;  // from feature level 4
+  if constexpr (!A::kWriting) is_split = !a.AtEnd();
+  if (is_split) a(c.split.first_chains), a(c.split.chains), a(c.inherited);
   if constexpr (!A::kWriting) {
-    if (a.ok() && !c.Validate().ok()) a.Fail();
+    if (a.ok() && (!c.Validate().ok() || is_split != c.split.IsValid())) a.Fail();
   }
 }
 

@@ -1,14 +1,14 @@
 """Writes to the volume of a test's cluster, for as long as something else is done to it."""
 from tests.integration.fixture import VOLUME, in_background, wait_for_writes
-from tests.integration.stamps import StampWriter
+from tests.integration.stamps import BLOCK, StampWriter
 
 
 class Load:
     """with Load(cluster): writes all the time; at the end everything is there."""
 
-    def __init__(self, cluster, test):
+    def __init__(self, cluster, test, stride=BLOCK):
         self.cluster, self.test = cluster, test
-        self.writer = StampWriter(cluster.nbd_uri(VOLUME), blocks=2048, seed=1)
+        self.writer = StampWriter(cluster.nbd_uri(VOLUME), blocks=2048, seed=1, stride=stride)
 
     def __enter__(self):
         self.running = in_background(self.writer.run)

@@ -19,8 +19,8 @@ def content(place, number):
 
 
 class StampWriter:
-    def __init__(self, uri, blocks, seed, depth=16):
-        self.uri, self.blocks, self.depth = uri, blocks, depth
+    def __init__(self, uri, blocks, seed, depth=16, stride=BLOCK):
+        self.uri, self.blocks, self.depth, self.stride = uri, blocks, depth, stride
         self.random = random.Random(seed)
         self.acknowledged = [0] * blocks
         self.sent = [0] * blocks
@@ -72,7 +72,7 @@ class StampWriter:
                         busy.add(place)
                         data = nbd.Buffer.from_bytearray(bytearray(content(place, number)))
                         handle.aio_pwrite(
-                            data, place * BLOCK,
+                            data, place * self.stride,
                             completion=lambda e, p=place, n=number: finish(p, n, e))
                     handle.poll(1000)
                 handle.shutdown()
@@ -84,7 +84,7 @@ class StampWriter:
         handle = self.connect()
         wrong = list(self.errors)
         for place in range(self.blocks):
-            data = bytes(handle.pread(BLOCK, place * BLOCK))
+            data = bytes(handle.pread(BLOCK, place * self.stride))
             found_place, number = struct.unpack_from("<QQ", data)
             if self.sent[place] == 0:
                 fine = data == bytes(BLOCK)

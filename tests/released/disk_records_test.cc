@@ -261,6 +261,7 @@ std::optional<Sample> SampleOf(RecordKind kind) {
     case RecordKind::kPadding:
       return Of("padding");
     case RecordKind::kUncertain:  // in no release yet
+    case RecordKind::kSplit:
       break;
   }
   return std::nullopt;
@@ -353,6 +354,8 @@ std::string BodyOf(const Record& r) {
       return add(r.handed_over), body;
     case RecordKind::kUncertain:
       return add(r.uncertain), body;
+    case RecordKind::kSplit:
+      return add(r.split), body;
     case RecordKind::kPadding:
       return body;
   }

@@ -183,6 +183,39 @@ class CommitsAhead final : public StoreTap {
   }
 };
 
+// 4.21: the flash device's cache is never flushed.
+Seams NoFlushOfJournals() {
+  Seams seams;
+  seams.on_device = [](DiskId disk, env::DeviceIo& io) {
+    return IsJournal(disk) && NoFlush().on_device(disk, io);
+  };
+  return seams;
+}
+
+// 5.12: only the first child keeps the pending entries of its parent.
+class SplitsWithoutPending final : public StoreTap {
+ public:
+  using StoreTap::StoreTap;
+  void Split(TableId table, model::TableSplit to, OnSplit done) override {
+    auto spoil = [to, done = std::move(done)](std::map<ChainId, ChainRecord> chains) mutable {
+      for (auto& [id, chain] : chains) {
+        if (id.index() >= to.chains / 2) chain.pending.clear();
+      }
+      done(std::move(chains));
+    };
+    StoreTap::Split(table, to, std::move(spoil));
+  }
+};
+
+// 9.14: the source of a move goes before all of it is copied.
+Seams MovesEndEarly() {
+  Seams seams;
+  seams.to_metadata = [](const std::string&, ToMetadata& message) {
+    if (message.has_fill()) message.mutable_fill()->set_done(true);
+  };
+  return seams;
+}
+
 }  // namespace
 
 std::vector<Canary> Canaries() {
@@ -202,6 +235,9 @@ std::vector<Canary> Canaries() {
       {"ClonedHostSlot", "6.18", ClonedHostSlot()},
       {"RepeatsGoAstray", "I8", RepeatsGoAstray()},
       {"WritesTheSealedLayer", "9.3|I9|I4", WithStore<WritesTheSealedLayer>()},
+      {"NoFlushOfJournals", "I1|5.3a|5.5b|has forgotten epoch [0-9]+", NoFlushOfJournals(), true},
+      {"SplitsWithoutPending", "I.|5.12", WithStore<SplitsWithoutPending>(), true},
+      {"MovesEndEarly", "I4", MovesEndEarly(), true},
   };
 }
 

@@ -13,6 +13,7 @@ struct Canary {
   std::string name;
   std::string violated;  // the rules that its finding may name, a regular expression
   Seams seams;
+  bool growth = false;  // RunOptions::growth
 };
 
 std::vector<Canary> Canaries();

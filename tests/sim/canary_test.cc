@@ -16,12 +16,14 @@ class CanaryTest : public testing::TestWithParam<Canary> {};
 
 TEST_P(CanaryTest, IsFound) {
   for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
-    const ChildReport report = RunInChild({.seed = seed, .fresh = true, .seams = GetParam().seams});
+    const ChildReport report = RunInChild(
+        {.seed = seed, .fresh = true, .growth = GetParam().growth, .seams = GetParam().seams});
     // A scrub may come upon it first, but the checkers have to find it without one.
     if (report.ok || report.error.find("mirrors differ") != std::string::npos) continue;
     // Without flushes a disk may just not open any more: that is not yet the loss that must be
     // found.
-    if (GetParam().name == "NoFlush" && report.error.find("I8, healing") != std::string::npos)
+    if (GetParam().name.starts_with("NoFlush") &&
+        report.error.find("I8, healing") != std::string::npos)
       continue;
     std::printf("%s is found by seed %llu: %s\n", GetParam().name.c_str(),
                 static_cast<unsigned long long>(seed), report.error.c_str());

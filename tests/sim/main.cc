@@ -19,6 +19,7 @@ struct Arguments {
   bool faults = true;
   bool fresh = false;
   bool reactors = false;
+  bool growth = false;
   int64_t seconds = 40;
   int metadata_daemons = 0;
 };
@@ -27,9 +28,10 @@ struct Arguments {
   std::fprintf(
       stderr,
       "Usage: sim [--seed=N | --seeds=A..B] [--verbose] [--no-faults] [--seconds=S] "
-      "[--metadata=DAEMONS] [--fresh] [--reactors]\n"
+      "[--metadata=DAEMONS] [--fresh] [--reactors] [--growth]\n"
       "Runs a cluster in virtual time from each seed, with faults, and checks it.\n"
       "--reactors: nodes and clients have several reactors in every seed.\n"
+      "--growth: disks have flash journals, tables are split, and attached volumes move.\n"
       "--fresh: without aging and the faults of aged runs, as most of regressions.txt needs.\n");
   std::exit(2);
 }
@@ -55,6 +57,8 @@ Arguments Parse(int argc, char** argv) {
       a.fresh = true;
     } else if (arg == "--reactors") {
       a.reactors = true;
+    } else if (arg == "--growth") {
+      a.growth = true;
     } else if (arg == "--no-faults") {
       a.faults = false;
     } else {
@@ -73,6 +77,7 @@ bool RunOne(uint64_t seed, const Arguments& a) {
                            .metadata_daemons = a.metadata_daemons,
                            .fresh = a.fresh,
                            .reactors = a.reactors,
+                           .growth = a.growth,
                            .seams = {}};
   const ChildReport report = storpool::sim::RunInChild(options);
   const double took =

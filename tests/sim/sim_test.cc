@@ -29,7 +29,8 @@ TEST(SimTest, SeedsThatFoundSomethingPass) {
     RunOptions options{.seams = {}};
     std::string word;
     ASSERT_TRUE(std::istringstream(line) >> options.seed >> word) << line;
-    options.fresh = word != "aged:";
+    options.growth = word == "growth:";
+    options.fresh = word != "aged:" && !options.growth;
     const ChildReport report = RunInChild(options);
     EXPECT_TRUE(report.ok) << report.details << report.error
                            << "\nreplay it with: " << ReplayCommand(options);

@@ -1,6 +1,6 @@
-// Snapshots of a volume that two clients write (design 9.3), while one of them or metadata dies.
-// They write in turn, each number when the one before was acknowledged: a snapshot holds all
-// numbers up to one, and none behind it.
+// Snapshots and moves of a volume that two clients write (design 9.3, 9.14), while one of them or
+// metadata dies. They write in turn, each number when the one before was acknowledged: a snapshot
+// holds all numbers up to one, and none behind it.
 
 #include <gtest/gtest.h>
 
@@ -43,10 +43,10 @@ class TwoWriters {
  public:
   explicit TwoWriters(uint64_t seed) : seed_(seed), cluster_(OptionsOf(seed)) {}
 
-  void SetUp() {
+  void SetUp(uint32_t level = model::kContainersLevel) {
     ASSERT_EQ(cluster_.SetUp(), absl::OkStatus());
     metadata::Command raise, create;
-    raise.mutable_raise_cluster_level()->set_to(model::kContainersLevel);
+    raise.mutable_raise_cluster_level()->set_to(level);
     create.mutable_create_volume()->mutable_create()->set_name("shared");
     create.mutable_create_volume()->mutable_create()->set_template_name("t");
     create.mutable_create_volume()->mutable_create()->set_size_bytes(kChunks * kChunkBytes);
@@ -80,6 +80,22 @@ class TwoWriters {
     EXPECT_LE(static_cast<uint64_t>(first_missing - held.begin()), after);
     EXPECT_EQ(cluster_.site().ledger.verdict(), absl::OkStatus());
     return true;
+  }
+
+  // To a placement with so many copies. Returns whether it has moved.
+  bool Move(uint32_t replication, bool somebody_dies) {
+    VolumeUpdateRequest request;
+    request.set_name("shared");
+    request.set_replication(replication);
+    const uint64_t lineage = state().FindVolume("shared")->lineage();
+    const auto answer = AskApi(cluster_.metadata(), events_, request);
+    if (somebody_dies) Die();
+    EXPECT_TRUE(WriteUntil([&] { return answer->came || answer->IsLost(cluster_.metadata()); }));
+    EXPECT_TRUE(
+        WriteUntil([&] { return cluster_.metadata().ready() && state().operations().empty(); }));
+    const uint64_t after = written_;
+    EXPECT_TRUE(WriteUntil([&] { return written_ >= after + 4; })) << "the volume stands still";
+    return state().FindVolume("shared")->lineage() != lineage;
   }
 
  private:
@@ -161,6 +177,17 @@ TEST(TwoWritersTest, ASnapshotIsOfOneMoment) {
   }
   EXPECT_GT(made_in_trouble, 0);
   EXPECT_GT(refused, 0);
+}
+
+TEST(TwoWritersTest, AMoveLosesNoWriteOfEither) {
+  for (uint64_t seed = 1; seed <= 9 && !HasFailure(); ++seed) {
+    SCOPED_TRACE(seed);
+    TwoWriters story(seed);
+    ASSERT_NO_FATAL_FAILURE(story.SetUp(model::kRecoveryLevel));
+    EXPECT_TRUE(story.Move(2, false));
+    story.Move(3, true);
+    EXPECT_TRUE(story.TakeAndCheck("afterwards", false));
+  }
 }
 
 }  // namespace

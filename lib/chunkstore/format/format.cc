@@ -260,6 +260,10 @@ bool RecordReader::Decode(std::span<const uint8_t> body, Record* record) {
       return Take(&body, &record->uncertain) && IsVersion(record->uncertain.version) &&
              record->uncertain.block_count > 0 && record->uncertain.first_block < kBlocksPerChunk &&
              record->uncertain.block_count <= kBlocksPerChunk - record->uncertain.first_block;
+    case RecordKind::kSplit:
+      return Take(&body, &record->split) && std::has_single_bit(record->split.first_chains) &&
+             std::has_single_bit(record->split.chains) &&
+             record->split.first_chains < record->split.chains;
     case RecordKind::kPadding:
       return true;
   }

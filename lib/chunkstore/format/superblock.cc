@@ -37,7 +37,16 @@ uint32_t SuperblockCrc(Superblock superblock) {
 
 uint32_t ExtensionCrc(Superblock superblock) {
   superblock.extension.crc = 0;
-  return Crc32c(&superblock, sizeof superblock);
+  return Crc32c(&superblock, offsetof(Superblock, journal));
+}
+
+uint32_t LinkCrc(JournalLink link) {
+  link.crc = 0;
+  return Crc32c(&link, sizeof link);
+}
+
+bool IsIntact(const JournalLink& link) {
+  return link.crc == LinkCrc(link) && link.path_bytes <= JournalLink::kPathBytesMax;
 }
 
 uint64_t EndArea(uint64_t size_bytes) { return size_bytes / 4096 * 4096 - kAreaBytes; }
@@ -52,6 +61,11 @@ void EncodeSuperblock(Superblock superblock, std::span<uint8_t> block) {
   SP_CHECK(block.size() == kSuperblockBytes);
   superblock.crc = SuperblockCrc(superblock);
   superblock.extension.crc = ExtensionCrc(superblock);
+  if (superblock.has_journal()) {
+    superblock.journal.crc = LinkCrc(superblock.journal);
+  } else {
+    superblock.journal = {};
+  }
   const bool is_extended = superblock.format_version >= kFormatVersionMax;
   std::memset(block.data(), 0, block.size());
   std::memcpy(block.data(), &superblock,
@@ -66,7 +80,9 @@ absl::Status DecodeSuperblock(std::span<const uint8_t> block, Superblock* superb
   }
   const bool is_extended = superblock->format_version == kFormatVersionMax;
   if (!is_extended) superblock->extension = {};
+  if (!superblock->has_journal()) superblock->journal = {};
   if (superblock->crc != SuperblockCrc(*superblock) ||
+      (superblock->has_journal() && !IsIntact(superblock->journal)) ||
       (is_extended && superblock->extension.crc != ExtensionCrc(*superblock))) {
     return absl::DataLossError(
         "both superblocks are damaged: keep the drive unchanged until 'storpoolctl status' "

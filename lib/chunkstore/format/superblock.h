@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <span>
+#include <string>
 
 #include "absl/status/status.h"
 #include "lib/chunkstore/format/format.h"
@@ -64,13 +65,30 @@ struct SuperblockExtension {
   static constexpr uint64_t kCheckpointCopy = 1;
   static constexpr uint64_t kChunkDigests = 2;
   static constexpr uint64_t kUncertainRanges = 4;
-  static constexpr uint64_t kKnownFeatures = kCheckpointCopy | kChunkDigests | kUncertainRanges;
-  uint32_t crc = 0;  // of the whole superblock, this field zero
+  static constexpr uint64_t kSplits = 8;
+  static constexpr uint64_t kJournal = 16;  // only on a disk that has one
+  static constexpr uint64_t kCommonFeatures =
+      kCheckpointCopy | kChunkDigests | kUncertainRanges | kSplits;
+  static constexpr uint64_t kKnownFeatures = kCommonFeatures | kJournal;
+  uint32_t crc = 0;  // of the superblock up to its `journal`, this field zero
   uint32_t reserved = 0;
   uint64_t features = 0;  // what the disk may contain; an unknown flag refuses it
   ContentsPlace copy;
 };
 static_assert(sizeof(SuperblockExtension) == 80);
+
+// Which flash journal has the rest of the disk (design 4.21).
+struct JournalLink {
+  static constexpr uint32_t kPathBytesMax = 1000;
+  uint32_t crc = 0;  // of this struct, this field zero
+  uint32_t path_bytes = 0;
+  uint64_t id = 0;
+  uint64_t generation = 0;  // that the journal has reached: one with a lower one is stale
+  char path_text[kPathBytesMax] = {};
+
+  std::string path() const { return {path_text, path_bytes}; }
+};
+static_assert(sizeof(JournalLink) == 1024);
 
 struct Superblock {
   static constexpr uint64_t kMagic = 0x314b5349'444c5053u;  // "SPLDISK1"
@@ -90,10 +108,14 @@ struct Superblock {
   uint16_t flags = 0;
   CheckpointRoot root;
   SuperblockExtension extension;
+  JournalLink journal;  // if has_journal()
+
+  bool has_journal() const { return (extension.features & SuperblockExtension::kJournal) != 0; }
 };
 static_assert(offsetof(Superblock, extension) == 80 + sizeof(CheckpointRoot));
 static_assert(offsetof(Superblock, crc) == 8 && offsetof(Superblock, root) == 80);
-static_assert(sizeof(Superblock) <= 512, "one sector: a torn copy is old or new, or fails its crc");
+static_assert(offsetof(Superblock, journal.path_text) <= 512,
+              "all that changes is in one sector, so a torn copy is old or new");
 
 uint64_t SuperblockOffset(uint64_t size_bytes, int copy);
 inline uint64_t SegmentOffset(const Superblock& s, uint32_t segment) {

@@ -105,6 +105,24 @@ void ChunkTable::DropChain(ChainId chain) {
   for (const ChunkKey& key : Keys(Of(chain))) Drop(key);
 }
 
+void ChunkTable::Split(TableId table, uint32_t chains) {
+  std::vector<Keys> parents;
+  auto of = of_chain_.lower_bound(ChainId(table, 0));
+  for (; of != of_chain_.end() && of->first.table() == table; of = of_chain_.erase(of)) {
+    data_blocks_.erase(of->first);
+    parents.push_back(std::move(of->second));
+  }
+  for (const Keys& parent : parents) {
+    for (const ChunkKey& key : parent) {
+      Chunk& chunk = rows_.Change(rows_.LowerBound(key));
+      chunk.chain = ChainOf(key, table, chains);
+      Keys& keys = of_chain_[chunk.chain];
+      keys.insert(keys.end(), key);
+      data_blocks_[chunk.chain] += chunk.data_blocks;
+    }
+  }
+}
+
 bool ChunkTable::Restore(const ChunkRow& row, ChunkDigest digest) {
   const ChunkKey key{LineageId(row.lineage), ChunkIndex(row.chunk)};
   if (!rows_.empty() && key <= rows_.last()->name) return false;

@@ -15,6 +15,7 @@
 #include "lib/base/chain_record.h"
 #include "lib/chunkstore/format/patch.h"
 #include "lib/chunkstore/tree/sorted_rows.h"
+#include "lib/placement/locate.h"
 
 namespace storpool::chunkstore {
 
@@ -44,6 +45,10 @@ constexpr uint64_t SerialOf(uint64_t strip) { return strip / kStripsPerChunk; }
 constexpr PatchKey FirstKeyOfChunk(uint64_t serial) { return PatchKey::First(StripOf(serial, 0)); }
 constexpr PatchKey LastKeyOfChunk(uint64_t serial) {
   return PatchKey::Last(StripOf(serial, kBlocksPerChunk - 1));
+}
+
+inline ChainId ChainOf(const ChunkKey& key, TableId table, uint32_t chains) {
+  return ChainId(table, placement::Locate(key.lineage, key.chunk, chains));
 }
 
 // What it hands out is valid until the next change.
@@ -100,6 +105,8 @@ class ChunkTable {
   // Drops some doomed chunks. Returns the steps of that work; 0: none is left.
   uint64_t DropDoomed();
   void DropChain(ChainId chain);
+  // Gives each chunk of the table to its chain among so many.
+  void Split(TableId table, uint32_t chains);
 
   // From a checkpoint. False: they do not come in order.
   [[nodiscard]] bool Restore(const ChunkRow& row, ChunkDigest digest);

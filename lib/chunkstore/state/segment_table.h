@@ -110,6 +110,8 @@ class SegmentTable {
   // Empty segments that are not free yet.
   uint32_t emptied_count() const { return static_cast<uint32_t>(emptied_.size()); }
 
+  // All of the index stream that are not free.
+  const std::vector<uint32_t>& of_index() const { return of_index_; }
   // The emptiest closed segment of the index stream, if a third of all of those is dead.
   std::optional<uint32_t> SparseIndexSegment() const;
   // Cleaning has left live blocks in a segment. If it is the second time, the indexed ones cannot

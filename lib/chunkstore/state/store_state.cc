@@ -127,6 +127,8 @@ void StoreState::Apply(const Record& record, uint64_t location, uint64_t memory_
                                   LineVersion(record.handed_over.line_version));
     case RecordKind::kUncertain:
       return uncertain_.Restore(record.uncertain);
+    case RecordKind::kSplit:
+      return ApplySplit(record.split);
     case RecordKind::kPage:
       return index_.PutPage(record.page, record.entries);
     default:

@@ -20,6 +20,7 @@
 #include "lib/chunkstore/state/segment_table.h"
 #include "lib/chunkstore/state/store_lines.h"
 #include "lib/chunkstore/state/uncertain_ranges.h"
+#include "lib/model/chain_config.h"
 
 namespace storpool::chunkstore {
 
@@ -46,6 +47,7 @@ class StoreState {
   const std::map<ChainId, ChainState>& chains() const { return chains_; }
   ChainState* FindChain(ChainId chain);
   const std::map<std::string, std::string>& notes() const { return notes_; }
+  const std::map<TableId, model::TableSplit>& splits() const { return splits_; }
   UncertainRanges& uncertain() { return uncertain_; }
   const UncertainRanges& uncertain() const { return uncertain_; }
   StoreLines& lines() { return lines_; }
@@ -89,6 +91,9 @@ class StoreState {
   void CommitOne(ChainState& chain, const PendingEntry& pending);
   void DiscardChain(ChainId chain);
   void DropLineage(LineageId lineage);
+  // split.cc
+  void ApplySplit(const SplitRecord& record);
+  void MakeChild(const ChainState& parent, ChainId id, uint32_t chains);
 
   SegmentTable& segments_;
   BufferPool& pool_;
@@ -96,6 +101,7 @@ class StoreState {
   std::map<ChainId, ChainState> chains_;             // stable addresses
   absl::flat_hash_map<ChainId, ChainState*> by_id_;  // the same, for each write
   std::map<std::string, std::string> notes_;
+  std::map<TableId, model::TableSplit> splits_;
   StoreLines lines_;
   UncertainRanges uncertain_{index_.chunks()};
   std::string partial_note_;

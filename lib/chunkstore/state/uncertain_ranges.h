@@ -44,6 +44,11 @@ class UncertainRanges {
   // Both before the chunks are dropped.
   void DropChain(ChainId chain);
   void DropLineage(LineageId lineage);
+  void Split(TableId table, uint32_t chains) {
+    for (auto& [chunk, range] : ranges_) {
+      if (range.chain.table() == table) range.chain = ChainOf(chunk, table, chains);
+    }
+  }
 
  private:
   ChunkTable& chunks_;

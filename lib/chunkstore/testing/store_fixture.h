@@ -137,6 +137,7 @@ class StoreLife : public StoreEvents {
   ~StoreLife() override {
     dying_ = true;
     device_->Die();
+    if (flash_ != nullptr) flash_->Die();
     reactor_.RunUntilIdle();
     store_ = nullptr;
     reactor_.RunUntilIdle();
@@ -150,8 +151,8 @@ class StoreLife : public StoreEvents {
   absl::Status Open(std::optional<IndexLimits> limits = std::nullopt,
                     const ClusterUuid& cluster = {}) {
     const ChunkStore::Options options{
-        *device_, reactor_, pool_, log_,   checkpoint_log_bytes_, kBudgetBytesDefault,
-        nullptr,  limits,   false, repair_};
+        *device_, reactor_, pool_,   log_,    checkpoint_log_bytes_, kBudgetBytesDefault, nullptr,
+        limits,   false,    repair_, nullptr, flash_.get()};
     ChunkStore::Open(options, cluster, [this](absl::StatusOr<std::unique_ptr<ChunkStore>> s) {
       if (dying_) return;
       open_status_ = s.status();
@@ -164,6 +165,10 @@ class StoreLife : public StoreEvents {
   }
   // For Open.
   void set_repair(Repair repair) { repair_ = repair; }
+  CrashDevice& UseJournal(env::MemoryDisk* flash, bool ignore_durable = false) {
+    flash_ = std::make_unique<CrashDevice>(reactor_, flash, ignore_durable);
+    return *flash_;
+  }
   absl::Status Close() {
     store_->Close(TakeResult());
     Run();
@@ -200,7 +205,7 @@ class StoreLife : public StoreEvents {
   NullLog log_;
   Repair repair_ = Repair::kNone;
   env::ManualReactor reactor_;
-  std::unique_ptr<CrashDevice> device_;
+  std::unique_ptr<CrashDevice> device_, flash_;
   std::unique_ptr<ChunkStore> store_;
   absl::Status open_status_ = absl::UnavailableError("did not end");
   absl::Status result_;  // of Format or Close

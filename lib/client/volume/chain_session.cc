@@ -84,11 +84,54 @@ void ChainSession::End(Request* request) {
     writes_.End(request);
   }
   reserved_ -= request->reserved;
-  window_.Commit(request->order);
+  CountAsAnswered(request->order);
+  StartWaiting();
+}
+
+void ChainSession::CountAsAnswered(uint64_t number) {
+  window_.Commit(number);
   while (window_.Find(window_.mark()) == RequestWindow::State::kCommitted) {
     window_.RaiseMark(window_.mark() + 1);
   }
-  StartWaiting();
+}
+
+// Nothing is sent until every request and number is where it belongs.
+void ChainSession::Split(std::vector<ChainSession*> others,
+                         absl::FunctionRef<ChainSession&(const Request&)> child_of) {
+  std::vector<Request*> writes = writes_.TakeAllOut();
+  const std::vector<Request*> reads = reads_.TakeAllOut();
+  while (Request* write = parked_.PopFront()) writes.push_back(write);
+  List<Request> waiting;
+  std::swap(waiting, waiting_);
+  reserved_ = 0;
+  std::vector<ChainSession*> children = std::move(others);
+  for (ChainSession* child : children) {
+    child->window_ = window_;
+    child->next_number_ = next_number_;
+    child->next_read_ = next_read_;
+  }
+  children.push_back(this);
+  for (Request* write : writes) {
+    write->chain = &child_of(*write);
+    write->chain->reserved_ += write->reserved;
+    for (ChainSession* child : children) {
+      if (child != write->chain) child->CountAsAnswered(write->order);
+    }
+  }
+  while (Request* write = waiting.PopFront()) {
+    write->chain = &child_of(*write);
+    write->chain->waiting_.PushBack(write);
+  }
+  writes_.OnChain();
+  reads_.OnChain();
+  for (Request* write : writes) {
+    write->parked ? write->chain->parked_.PushBack(write) : write->chain->writes_.PutBack(write);
+  }
+  for (Request* read : reads) {
+    read->chain = &child_of(*read);
+    read->chain->reads_.PutBack(read);
+  }
+  for (ChainSession* child : children) child->StartWaiting();
 }
 
 void ChainSession::StartWaiting() {

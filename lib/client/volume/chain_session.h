@@ -7,6 +7,9 @@
 // the window has numbers for its fills too, so that the oldest write can always be completed (9.4).
 #pragma once
 
+#include <vector>
+
+#include "absl/functional/function_ref.h"
 #include "lib/base/request_window.h"
 #include "lib/client/volume/lane.h"
 #include "lib/client/volume/request.h"
@@ -39,6 +42,11 @@ class ChainSession {
   // A fill that a parked write waits for: it takes one of the numbers that were kept for it.
   void AddFill(Request* fill, Request* write);
 
+  // The chain has been split into this one and `others`, which are new. Each request goes to the
+  // child of its chunk with its number, which counts as answered in the other children (5.12).
+  void Split(std::vector<ChainSession*> others,
+             absl::FunctionRef<ChainSession&(const Request&)> child_of);
+
   // The write that is out under this number, or nullptr.
   Request* FindWrite(uint64_t number) const { return writes_.Find(number); }
   // A fill that has not ended; nullptr if there is none.
@@ -59,6 +67,7 @@ class ChainSession {
   bool HasNumbers(uint32_t more) const;
   void Start(Request* write);
   void StartWaiting();
+  void CountAsAnswered(uint64_t number);
 
   const ChainId chain_;
   Lane writes_;

@@ -6,6 +6,13 @@
 #include "lib/client/volume/times.h"
 
 namespace storpool::client {
+namespace {
+
+Epoch EpochOf(const model::ChainConfig& config) {
+  return config.inherited ? Epoch() : config.epoch;
+}
+
+}  // namespace
 
 Lane::Lane(Side side, ChainId chain, Epoch floor, const directory::Directory& directory,
            NodeConnections& connections, env::Reactor& reactor, LaneOwner& owner)
@@ -26,7 +33,7 @@ Lane::Lane(Side side, ChainId chain, Epoch floor, const directory::Directory& di
 
 const model::ChainConfig* Lane::Config() const {
   const model::ChainConfig* opened = directory_.NewestOpened(chain_);
-  if (opened != nullptr && opened->epoch >= min_epoch_) return opened;
+  if (opened != nullptr && opened->epoch >= min_epoch_ && !opened->inherited) return opened;
   const model::ChainConfig* named = directory_.NewestNamed(chain_);
   if (named != nullptr && named->epoch >= min_epoch_) return named;
   return nullptr;
@@ -39,7 +46,7 @@ void Lane::TakeAim() {
   const size_t serving = config->serving_count();
   if (side_ == Side::kHead && serving < owner_.min_copies()) return;
   const size_t primary = side_ == Side::kHead ? 0 : serving - 1;
-  aim_.epoch = config->epoch;
+  aim_.epoch = EpochOf(*config);
   aim_.primary = attempts_ % serving == 0;
   const DiskId disk = config->members[(primary + attempts_) % serving].disk;
   const std::string_view address = directory_.AddressOf(disk);
@@ -134,7 +141,7 @@ void Lane::Refused(Request* request) {
   }
   if (aim_.epoch <= refused) {
     const model::ChainConfig* config = Config();
-    if (config != nullptr && config->epoch > refused) return GoOn();
+    if (config != nullptr && EpochOf(*config) > refused) return GoOn();
     if (!pause_.active()) Pause();
     return;
   }
@@ -154,6 +161,13 @@ void Lane::RepeatAll() {
 void Lane::TakeOut(Request* request) {
   if (request->sent_to != nullptr) Unsend(request);
   unsent_.Remove(request);
+}
+
+std::vector<Request*> Lane::TakeAllOut() {
+  while (!sent_.empty()) Unsend(sent_.back());
+  std::vector<Request*> all;
+  while (Request* request = unsent_.PopFront()) all.push_back(request);
+  return all;
 }
 
 void Lane::PutBack(Request* request) {
@@ -184,7 +198,7 @@ void Lane::OnChain() {
     // What is out in an older epoch is repeated in this one: its answer may never come.
     for (Request* r = sent_.front(); r != nullptr;) {
       Request* next = List<Request>::After(r);
-      if (r->epoch < config->epoch) Unsend(r);
+      if (r->epoch < EpochOf(*config)) Unsend(r);
       r = next;
     }
   }

@@ -7,8 +7,11 @@
 //
 // Where to: the newest opened config that is known; once a member has refused its epoch, the newest
 // named one. When that member does not answer or does not serve, the others are asked one after the
-// other, with one request, for the sake of the config that they have adopted (6.6).
+// other, with one request, for the sake of the config that they have adopted (6.6). While only an
+// inherited config is known, requests carry epoch 0 and can only be refused (R25).
 #pragma once
+
+#include <vector>
 
 #include "lib/base/types.h"
 #include "lib/client/volume/node_connections.h"
@@ -56,6 +59,8 @@ class Lane {
   // Out of the lane for a while, keeping its order; and back.
   void TakeOut(Request* request);
   void PutBack(Request* request);
+  // All of them, in order.
+  std::vector<Request*> TakeAllOut();
 
   // News: each leads to sending again what must be.
   void OnChain();  // also: a disk has another address, a line has changed

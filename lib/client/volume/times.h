@@ -36,4 +36,7 @@ inline constexpr Duration kRegisterAgain = Duration::Millis(250);
 // A piece of a fill that has failed (a full disk, a damaged parent) is tried again.
 inline constexpr Duration kFillAgain = Duration::Millis(5000);
 
+// A volume whose requests have not ended by then resumes, and its move fails.
+inline constexpr Duration kDrainForMove = Duration::Seconds(2);
+
 }  // namespace storpool::client

@@ -15,7 +15,12 @@ Volume::Volume(VolumeContext& context, VolumeIdentity identity, VolumeEvents& ev
     : context_(context),
       identity_(std::move(identity)),
       events_(events),
-      hold_timer_(context.reactor, [this] { GoOn(false); }) {
+      hold_timer_(context.reactor, [this] { GoOn(false); }),
+      pause_timer_(context.reactor, [this] { Resume(); }) {
+  BeginSession();
+}
+
+void Volume::BeginSession() {
   TakeLines();
   SP_CHECK(lines_.complete());
   write_layer_ = identity_.layer != LayerId() ? identity_.layer : own().layer;
@@ -49,11 +54,14 @@ ChainSession& Volume::SessionOf(size_t level, ChunkIndex chunk) {
   const Ancestor& line = lines_.lines[level];
   auto table = tables_.begin();
   while (table->table != line.table) ++table;
-  const uint16_t index =
-      placement::Locate(line.lineage, chunk, static_cast<uint32_t>(table->chains.size()));
-  std::unique_ptr<ChainSession>& session = table->chains[index];
+  const auto chains = static_cast<uint32_t>(table->chains.size());
+  return SessionAt(*table, placement::Locate(line.lineage, chunk, chains));
+}
+
+ChainSession& Volume::SessionAt(TableChains& table, uint16_t index) {
+  std::unique_ptr<ChainSession>& session = table.chains[index];
   if (session == nullptr) {
-    const ChainId chain(line.table, index);
+    const ChainId chain(table.table, index);
     const auto floor = identity_.floors.find(chain);
     session = std::make_unique<ChainSession>(
         chain, floor == identity_.floors.end() ? Epoch() : floor->second, context_.directory,
@@ -61,6 +69,32 @@ ChainSession& Volume::SessionOf(size_t level, ChunkIndex chunk) {
     session->Hold(hold_id_ != 0);
   }
   return *session;
+}
+
+// Seeks end last: their callers may start requests, which must find every table split.
+void Volume::OnTables() {
+  bool has_split = false;
+  for (TableChains& table : tables_) {
+    const auto from = static_cast<uint32_t>(table.chains.size());
+    const uint32_t to = context_.directory.ChainsOf(table.table);
+    if (to <= from) continue;
+    has_split = true;
+    table.chains.resize(to);
+    for (Ancestor& line : lines_.lines) {
+      if (line.table == table.table) line.chains = to;
+    }
+    for (uint32_t index = 0; index < from; ++index) {
+      if (table.chains[index] == nullptr) continue;
+      std::vector<ChainSession*> others;
+      for (uint32_t child = index + from; child < to; child += from) {
+        others.push_back(&SessionAt(table, static_cast<uint16_t>(child)));
+      }
+      table.chains[index]->Split(std::move(others), [this](const Request& r) -> ChainSession& {
+        return r.kind == RequestKind::kSeek ? *r.chain : SessionOf(r.level, r.part.chunk);
+      });
+    }
+  }
+  if (has_split) CancelSeeks();
 }
 
 ChainSession* Volume::FindSession(ChainId chain) {
@@ -77,6 +111,7 @@ void Volume::End(const absl::Status& reason) {
   ended_ = reason;
   hold_timer_.Stop();
   hold_id_ = undrained_id_ = 0;
+  Resume();
   CancelSeeks();
   while (Call* call = context_.turns.TakeBack(*this)) {
     call->status = reason;
@@ -92,7 +127,9 @@ void Volume::End(const absl::Status& reason) {
   while (Call* call = now.PopFront()) Finish(call);
 }
 
-bool Volume::busy() const {
+bool Volume::busy() const { return !paused_calls_.empty() || HasRequests(); }
+
+bool Volume::HasRequests() const {
   if (!soon_.empty() || waits() || !parent_reads_.empty()) return true;
   for (const TableChains& table : tables_) {
     for (const auto& chain : table.chains) {
@@ -121,6 +158,7 @@ bool Volume::Reads(const std::vector<LineageId>& lineages) const {
 }
 
 void Volume::OnMap() {
+  if (paused_for() != 0) return;  // Its lineage may be gone, and it needs none until it resumes.
   CancelSeeks();
   const Ancestry before = lines_;
   TakeLines();
@@ -176,6 +214,7 @@ void Volume::OnConnectionLost(const NodeConnection& connection, bool was_ready) 
 }
 
 void Volume::OnTick() {
+  CheckPaused();
   if (!lines_.complete()) AskForLines();
   EachChain([](ChainSession& chain) {
     chain.writes().OnTick();

@@ -1,5 +1,5 @@
 // A volume as this client uses it: a block device whose requests go to the chains of its chunks
-// (design 9.1), in one session (5.8).
+// (design 9.1), in one session at a time (5.8).
 //
 // Invariant: a request ends by an answer of its chain, or with the session; never because time has
 // passed: it might land later, and an error makes a file system read-only. What a caller is told is
@@ -132,12 +132,21 @@ class Volume final : public block::BlockDevice,
   uint64_t held_for() const { return hold_id_; }
   bool held() const { return hold_id_ != 0 && hold_said_; }
 
+  // The move that metadata is making, or 0 (9.14). New requests wait; OnHeld tells when the others
+  // have ended. Safe to repeat.
+  void SetMove(uint64_t id);
+  // The move for which OnHeld was called, until it resumes; else 0.
+  uint64_t paused_for() const { return pause_state_ == PauseState::kPaused ? move_id_ : 0; }
+  // Resumes a paused volume in another session, and perhaps lineage, whose lines are known.
+  void ContinueAs(VolumeIdentity identity);
+
   // Ends the session here: all requests fail with `reason`, which is not OK.
   void End(const absl::Status& reason);
 
   // What the client gets and passes on.
   void OnWriteAnswer(const wire::WriteAnswer& answer);
   void OnReadAnswer(Request* request, const wire::ReadAnswer& answer);
+  void OnTables();  // first of all: some table may have been split
   void OnChain(ChainId chain);
   void OnMap();  // disks have other addresses, or the line has changed
   // Whether newer lines of these lineages, which are sorted, can concern it.
@@ -164,6 +173,7 @@ class Volume final : public block::BlockDevice,
 
   absl::Status Check(const block::BlockIo& io) const;
   ChainSession& SessionOf(size_t level, ChunkIndex chunk);
+  ChainSession& SessionAt(TableChains& table, uint16_t index);
   ChainSession* FindSession(ChainId chain);
   void EachChain(const auto& fn) {
     for (const TableChains& table : tables_) {
@@ -174,6 +184,9 @@ class Volume final : public block::BlockDevice,
   }
   const Ancestor& own() const { return lines_.lines.front(); }
   bool has_parents() const { return own().has_parent; }
+  bool HasRequests() const;
+  void BeginSession();
+  void Admit(Call* call);
   void TakeLines();
   void TakeWriteLayer();
   void AskForLines();
@@ -222,6 +235,11 @@ class Volume final : public block::BlockDevice,
   bool Drained() const;
   void GoOn(bool held);
 
+  // Moves (volume_move.cc).
+  enum class PauseState : uint8_t { kNone, kDraining, kPaused };
+  void CheckPaused();
+  void Resume();
+
   // Fills (volume_fill.cc).
   void FillBaseOf(Request* write);
   void StartBase(BaseFill* fill, bool ask_own);
@@ -234,7 +252,7 @@ class Volume final : public block::BlockDevice,
   absl::Status Failed(const Request& request, absl::StatusCode code, std::string_view why) const;
 
   VolumeContext& context_;
-  VolumeIdentity identity_;  // but for the name it stays as it is
+  VolumeIdentity identity_;
   VolumeEvents& events_;
   absl::Status ended_;
   bool compares_ = false;
@@ -253,6 +271,10 @@ class Volume final : public block::BlockDevice,
   Duration pause_;             // of the last hold
   uint64_t undrained_id_ = 0;  // the last snapshot that timed out, while older copies are out
   env::Timer hold_timer_;
+  uint64_t move_id_ = 0;
+  PauseState pause_state_ = PauseState::kNone;
+  List<Call> paused_calls_;
+  env::Timer pause_timer_;
   List<Call> soon_;  // to be completed without any chain
   List<ParentRead> parent_reads_;
   std::vector<uint64_t> nothing_here_;  // a bit for each chunk; empty without foreign parents

@@ -75,6 +75,11 @@ void Volume::Start(block::BlockIo* io) {
   Call* call = context_.calls.Take();
   call->io = io;
   call->began = context_.reactor.Now();
+  pause_state_ == PauseState::kNone ? Admit(call) : paused_calls_.PushBack(call);
+}
+
+void Volume::Admit(Call* call) {
+  const block::BlockIo* io = call->io;
   const absl::Status status = Check(*io);
   // A completed write is durable already: a flush has nothing left to do (design 9.2).
   if (!status.ok() || io->op == block::BlockOp::kFlush) return CompleteSoon(call, status);
@@ -383,6 +388,7 @@ void Volume::Finish(Call* call) {
   const absl::Status status = std::move(call->status);
   if (call->out) context_.turns.Done(*this, *call);
   context_.calls.Return(call);
+  CheckPaused();
   io->OnDone(status);
 }
 

@@ -162,7 +162,10 @@ void Volume::RestartParentReads() {
     Request* own = read->own;
     const bool again = read->own_answered;
     EndParents(own);
-    if (again) own->chain->Add(own);
+    if (again) {
+      own->chain = &SessionOf(0, own->part.chunk);  // Its former chain may have been split.
+      own->chain->Add(own);
+    }
     read = next;
   }
 }

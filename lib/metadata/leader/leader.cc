@@ -129,6 +129,7 @@ void Leader::Decide() {
   if (state_.cluster().restoring()) return;
   snapshots_.Decide();
   session_moves_.Decide();
+  volume_moves_.Decide();
   fills_.Decide();
   controllers_.Decide();
 }

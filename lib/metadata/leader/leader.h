@@ -56,6 +56,7 @@
 #include "lib/metadata/leader/snapshots.h"
 #include "lib/metadata/leader/space_questions.h"
 #include "lib/metadata/leader/trash_purger.h"
+#include "lib/metadata/leader/volume_moves.h"
 #include "lib/metadata/leader/waits.h"
 #include "lib/metadata/state/replica.h"
 #include "lib/metadata/state/state.h"
@@ -183,6 +184,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   LineOrders line_orders_{context_};
   Snapshots snapshots_{context_, line_orders_.progress()};
   SessionMoves session_moves_{context_};
+  VolumeMoves volume_moves_{context_};
   Fills fills_{context_};
   SpaceQuestions space_questions_{context_};
   ChangedBlockQueries changed_block_queries_{context_};

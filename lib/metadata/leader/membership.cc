@@ -95,7 +95,7 @@ void Membership::Decide() {
   }
   if (!state_.cluster().restoring()) AddNames(change);
   if (change.nodes_down().empty() && change.disks_out().empty() && change.desired().empty() &&
-      change.names().empty() && change.fence_down_chains().empty()) {
+      change.names().empty() && change.fence_down_chains().empty() && change.splits().empty()) {
     return;
   }
   change.set_now_seconds(context_.reactor.clock().WallSeconds());

@@ -97,6 +97,7 @@ void Leader::OnClientMessage(const PeerState& peer, const ToMetadata& message) {
     case ToMetadata::kSnapshotHeld: {
       const SnapshotHeld& held = message.snapshot_held();
       if (SessionMoves::IsMove(held.id())) return session_moves_.OnHeld(peer.id, held);
+      if (volume_moves_.OnPaused(peer.id, held)) return;
       return snapshots_.OnHeld(peer.id, held);
     }
     case ToMetadata::kSnapshotReleased: {

@@ -26,7 +26,9 @@ absl::Status CheckReadable(const std::string& command) {
 
 absl::StatusOr<std::string> Proposals::Prepare(Command& command) {
   command.set_proposal(next_++);
-  command.set_table_chains(TableChainsFor(context_.state.records(), command));
+  if (command.table_chains() == 0) {
+    command.set_table_chains(TableChainsFor(context_.state.records(), command));
+  }
   std::string bytes = command.SerializeAsString();
   SP_RETURN_IF_ERROR(CheckReadable(bytes));
   SP_RETURN_IF_ERROR(CheckLive(context_.state, context_.live, command));

@@ -1,10 +1,12 @@
 #include "lib/metadata/leader/relocator.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/leader/relocation.h"
 #include "lib/metadata/state/placing.h"
+#include "lib/metadata/state/table_size.h"
 
 namespace storpool::metadata {
 namespace {
@@ -50,12 +52,47 @@ bool Relocator::MustPlan(const std::set<uint32_t>& gone) {
 // One wanted row a chain; disks that are forgotten, or away for too long, are replaced.
 void Relocator::Decide(const std::set<uint32_t>& gone, const ChainWatch& watch, LiveMembers& live,
                        ChangeMembers& change) {
-  if (MustPlan(gone)) Plan(gone, live, change);
+  const bool must_plan = MustPlan(gone);
+  if (must_plan) FindSmallTables();
+  if (Split(watch, live, change)) {  // first, so that the children go to different disks
+    planned_for_ = {};
+  } else if (must_plan) {
+    Plan(gone, live, change);
+  }
   RelocationTurn turn =
       TakeTurns(state_, context_.live, live.present, watch.to_move(), watch.unopened().size());
   live.turns = std::move(turn.chains);
   const bool lacks = turn.blocked.empty() && !missing_.empty();
   context_.live.SetRelocationBlocked(lacks ? missing_.begin()->second : std::move(turn.blocked));
+}
+
+void Relocator::FindSmallTables() {
+  to_split_.clear();
+  for (const auto& [id, table] : state_.tables()) {
+    const uint32_t chains = NextChainCount(state_.records(), table);
+    if (chains > table.chains()) to_split_[table.id()] = chains;
+  }
+}
+
+// One table at a time, and only while its chains are open and all their members answer: a name with
+// a silent member would stall a chain (R21), and rebuilds come first.
+bool Relocator::Split(const ChainWatch& watch, const LiveMembers& live, ChangeMembers& change) {
+  const auto answers = [&](const ChainMember& m) {
+    return live.present.contains(m.disk()) && !live.lost.contains(m.disk());
+  };
+  for (const auto& [table, chains] : to_split_) {
+    const auto unopened = watch.unopened().lower_bound(table << 16);
+    if (unopened != watch.unopened().end() && *unopened >> 16 == table) continue;
+    const bool is_whole = std::ranges::all_of(state_.ChainsOfTable(table), [&](uint32_t chain) {
+      return std::ranges::all_of(state_.FindChain(chain)->config().named().members(), answers);
+    });
+    if (!is_whole) continue;
+    SplitTable& split = *change.add_splits();
+    split.set_table(table);
+    split.set_chains(chains);
+    return true;
+  }
+  return false;
 }
 
 void Relocator::Plan(const std::set<uint32_t>& gone, const LiveMembers& live,

@@ -32,6 +32,9 @@ class Relocator {
 
  private:
   bool MustPlan(const std::set<uint32_t>& gone);
+  void FindSmallTables();
+  // True if it has added a split to `change`.
+  bool Split(const ChainWatch& watch, const LiveMembers& live, ChangeMembers& change);
   void Plan(const std::set<uint32_t>& gone, const LiveMembers& live, ChangeMembers& change);
 
   const Context& context_;
@@ -48,6 +51,7 @@ class Relocator {
   uint64_t places_generation_ = 0;
   size_t tables_ = 0;  // after the last command
   Instant planned_at_;
+  std::map<uint32_t, uint32_t> to_split_;    // by table: its next size
   std::map<uint32_t, std::string> missing_;  // by table: what some chains lack; an alarm was raised
 };
 

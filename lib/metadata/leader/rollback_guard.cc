@@ -19,6 +19,10 @@ std::string EvidenceOnDisk(const State& state, const DiskHere& disk) {
     return "has a volume that metadata has not created";
   }
   for (const ChainHere& here : disk.chains()) {
+    const Table* table = state.FindTable(here.chain() >> 16);
+    if (table != nullptr && here.table_chains() > table->chains()) {
+      return absl::StrCat("has split table ", table->id(), ", which metadata has not");
+    }
     const ChainRecord* chain = state.FindChain(here.chain());
     const bool is_ahead =
         chain == nullptr

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/state/iscsi.h"
 #include "lib/metadata/state/maintenance.h"
+#include "lib/metadata/state/moves.h"
 #include "lib/metadata/state/volume_limits.h"
 #include "lib/model/cluster_level.h"
 
@@ -80,6 +81,9 @@ Attachment ForItsClient(const State& state, const AttachmentRecord& record) {
   Attachment shown = state.Shown(record);
   if (state.cluster_level() < model::kIscsiLevel) return shown;
   shown.set_compares(true);
+  if (const OperationRecord* move = MoveOf(state.records(), *state.FindVolume(shown.volume()))) {
+    shown.set_move(move->id());
+  }
   shown.set_seeks(state.cluster_level() >= model::kRecoveryLevel);
   shown.set_min_copies(MinCopiesOf(state, *state.FindVolume(shown.volume())));
   shown.set_scsi_name(ScsiNameOf(state, *state.FindVolume(shown.volume())));

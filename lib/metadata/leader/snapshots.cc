@@ -12,7 +12,9 @@ namespace storpool::metadata {
 
 void Snapshots::Decide() {
   const Instant now = context_.Now();
-  for (const auto& [id, operation] : state_.operations()) Step(operation, now);
+  for (const auto& [id, operation] : state_.operations()) {
+    if (!operation.has_move()) Step(operation, now);
+  }
 }
 
 void Snapshots::OnApplied(const Events& events) {
@@ -167,7 +169,7 @@ void Snapshots::MakeWay(const Reassign& move) {
     for (const auto& [id, operation] : state_.operations()) {
       const bool of_volume = std::ranges::any_of(
           operation.snapshots(), [&](const auto& one) { return one.volume() == volume->id(); });
-      if (!of_volume || holds_[id].closing) continue;
+      if ((!of_volume && operation.move().volume() != volume->id()) || holds_[id].closing) continue;
       Hold& hold = holds_[id];
       hold.doomed = absl::StrCat(Called(*volume), " was moved by force meanwhile");
       GiveUp(id, hold);

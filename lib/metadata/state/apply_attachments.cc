@@ -17,6 +17,7 @@
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/fences.h"
 #include "lib/metadata/state/iscsi.h"
+#include "lib/metadata/state/moves.h"
 #include "lib/metadata/state/sessions.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volume_parts.h"
@@ -43,7 +44,7 @@ absl::StatusOr<Rights> RightsFor(const Volume& volume, Rights wanted) {
 // An operation holds the writers that it knows.
 absl::Status CheckWriter(const Records& r, const Volume& volume, Rights rights) {
   if (rights != READ_WRITE || !r.operations_of.contains(volume.lineage())) return absl::OkStatus();
-  return BusyForNow(absl::StrCat("a snapshot of ", Called(volume), " is being created; try again"));
+  return BusyWithOperation(r, volume);
 }
 
 absl::Status CheckAttach(const Records& r, const Volume& volume, uint32_t client, Rights rights) {

@@ -15,6 +15,7 @@
 #include "lib/metadata/state/disks.h"
 #include "lib/metadata/state/line_changes.h"
 #include "lib/metadata/state/recovery.h"
+#include "lib/metadata/state/splits.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/model/cluster_level.h"
 
@@ -151,6 +152,7 @@ absl::Status Apply(Records& r, const ChangeMembers& c, Outcome& out) {
     DiskBecomes(r, disk.disk(), disk.state(), disk.reason(), c.now_seconds(), out,
                 known->disk().incarnation());
   }
+  for (const SplitTable& split : c.splits()) Apply(r, split, out);
   for (const ChainDesired& d : c.desired()) {
     const ChainRecord* known = r.chains.Find(d.chain());
     if (known == nullptr) continue;

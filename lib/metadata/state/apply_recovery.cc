@@ -53,6 +53,8 @@ ChainConfig RecoveredConfig(const Records& r, const ChainRecord& record,
   config.set_epoch(RecoveryEpoch(record));
   config.set_opened(true);
   config.set_opened_at(Version(Epoch(config.epoch()), 0).raw());
+  const ChainConfig& named = record.config().named();
+  if (named.has_split()) *config.mutable_split() = named.split();
   ChainRecovery& recovery = *config.mutable_recovery();
   recovery.set_epoch(config.epoch());
   recovery.set_parent_epoch(c.parent_epoch());

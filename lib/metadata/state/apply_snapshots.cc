@@ -30,6 +30,10 @@ namespace {
 void EndOperation(Records& r, const OperationRecord& record, Outcome& out) {
   r.operations.Erase(record.id());
   for (const auto& one : record.snapshots()) GrantHeldBack(r, one.volume(), out);
+  if (record.has_move()) {
+    GrantHeldBack(r, record.move().volume(), out);
+    TouchVolume(r, record.move().volume(), out);
+  }
   out.events.operations_over.push_back(record.id());
 }
 

@@ -110,6 +110,23 @@ absl::StatusOr<Template> Updated(const Records& r, const Template& known,
   return t;
 }
 
+// The leader splits the table up to that size (table_size.h).
+void RequestChains(Records& r, uint32_t id, uint32_t chains) {
+  Table table = *r.tables.Find(id);
+  table.set_requested_chains(chains);
+  r.tables.Put(id, table);
+}
+
+absl::Status CheckLargerChainCount(const Records& r, uint32_t table, const Table& place,
+                                   uint32_t chains) {
+  const uint32_t present = r.tables.Find(table)->chains();
+  if (chains == present) return absl::OkStatus();
+  SP_RETURN_IF_ERROR(CheckChainCount(r, place, chains));
+  if (chains > present) return absl::OkStatus();
+  return InvalidParam(absl::StrCat("it has ", present, " chains, and chains cannot be merged; for ",
+                                   "fewer, create another template and move the volumes"));
+}
+
 // The template's volumes and snapshots get its limits; its tables its policy.
 // The relocator does the rest: chains that are not where their table's policy wants them.
 void Propagate(Records& r, const Template& t, Outcome& out) {
@@ -120,6 +137,8 @@ void Propagate(Records& r, const Template& t, Outcome& out) {
     Table changed = policy;
     changed.set_id(table.id());
     changed.set_chains(table.chains());
+    changed.set_first_chains(table.first_chains());
+    changed.set_requested_chains(table.requested_chains());
     r.tables.Put(id, changed);
   }
   std::vector<Volume> volumes;
@@ -185,6 +204,7 @@ absl::Status Apply(Records& r, const CreateTemplate& c, Outcome& out) {
   const absl::StatusOr<uint32_t> table = MakeTable(r, PolicyOfTemplate(t), out);
   if (!table.ok()) return Of(c.name(), table.status());
   t.set_table(*table);
+  if (c.chains() != 0) RequestChains(r, *table, c.chains());
   ClusterRecord cluster = r.cluster;
   cluster.set_next_template(cluster.next_template() + 1);
   PutCluster(r, cluster);
@@ -205,12 +225,17 @@ absl::Status Apply(Records& r, const UpdateTemplate& c, Outcome& out) {
     if (absl::Status can = CheckPolicy(r, policy); !can.ok()) return Of(update.name(), can);
   }
   const uint32_t before = t->table();
+  if (update.chains() != 0) {
+    const absl::Status allowed = CheckLargerChainCount(r, before, policy, update.chains());
+    if (!allowed.ok()) return Of(update.name(), allowed);
+  }
   if (!update.propagate() && !SamePolicy(policy, *r.tables.Find(before))) {
     // New volumes lie elsewhere; those that are there stay.
     const absl::StatusOr<uint32_t> table = FindOrMakeTable(r, policy, out);
     if (!table.ok()) return Of(update.name(), table.status());
     t->set_table(*table);
   }
+  if (update.has_chains()) RequestChains(r, t->table(), update.chains());
   if (known->min_copies() != 0 || t->min_copies() != 0) TellMinCopies(r, t->id(), out);
   r.templates.Put(t->id(), *t);
   if (t->table() != before) EraseTableIfUnused(r, before, out);

@@ -1,6 +1,4 @@
-// Volumes and snapshots changed. A volume that moves to another template, or gets a placement of
-// its own (design 6.11), begins a new lineage there, whose foreign parent is the layer that it had,
-// filled in the background (9.4).
+// Volumes and snapshots changed: name, tags, limits, size. Their placement is in moves.h.
 #include <string>
 #include <utility>
 
@@ -9,17 +7,13 @@
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/metadata/state/attachments.h"
-#include "lib/metadata/state/chain_tables.h"
-#include "lib/metadata/state/chains.h"
 #include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/collecting.h"
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/find_by_name.h"
 #include "lib/metadata/state/line_changes.h"
 #include "lib/metadata/state/lines.h"
-#include "lib/metadata/state/new_volume.h"
-#include "lib/metadata/state/placing.h"
+#include "lib/metadata/state/moves.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volume_limits.h"
 #include "lib/metadata/state/volume_parts.h"
@@ -81,98 +75,7 @@ void Resize(Records& r, Volume& volume, uint64_t size_bytes, Outcome& out) {
   volume.set_size_bytes(size_bytes);
 }
 
-bool NamesPlacement(const VolumeUpdateRequest& update) {
-  return update.has_replication() || update.has_place_all() || update.has_place_head() ||
-         update.has_place_tail();
-}
-
-// What the request says replaces what the policy has.
-void Change(const VolumeUpdateRequest& update, Table& policy) {
-  const auto group = [&](const std::string& name) {
-    return name.empty() ? policy.place_all() : name;
-  };
-  if (update.has_replication()) policy.set_replication(update.replication());
-  if (update.has_place_all()) {
-    policy.set_place_all(update.place_all().empty() ? "default" : update.place_all());
-  }
-  if (update.has_place_head()) policy.set_place_head(group(update.place_head()));
-  if (update.has_place_tail()) policy.set_place_tail(group(update.place_tail()));
-}
-
-// Its id is 0 if no table is known to be the right one.
-absl::StatusOr<Table> PlaceWanted(const Records& r, const VolumeUpdateRequest& update,
-                                  const Volume& volume) {
-  Table wanted = *r.tables.Find(r.lines.Find(volume.lineage())->table());
-  const Template* t = r.templates.Find(volume.template_id());
-  if (!update.template_name().empty()) {
-    t = FindTemplate(r, update.template_name());
-    if (t == nullptr) return NoTemplate(update.template_name());
-    if (t->id() != volume.template_id()) {
-      wanted = PolicyOfTemplate(*t);
-      wanted.set_id(t->table());
-    }
-  }
-  const Table before = wanted;
-  Change(update, wanted);
-  if (SamePolicy(before, wanted)) return wanted;
-  const bool as_template = t != nullptr && SamePolicy(PolicyOfTemplate(*t), wanted);
-  wanted.set_template_id(as_template ? t->id() : 0);
-  wanted.set_id(as_template ? t->table() : FindTableFor(r, wanted));
-  return wanted;
-}
-
-absl::Status MoveTo(Records& r, const Table& place, Volume& volume, Outcome& out) {
-  SP_RETURN_IF_ERROR(CheckDetached(r, volume));
-  SP_RETURN_IF_ERROR(CheckRoomForLayer(r, volume));
-  const uint64_t before = volume.lineage();
-  if (!AllOpen(r, r.lines.Find(before)->table())) {  // what a former session sent could turn up
-    return BusyForNow(absl::StrCat("volume ", NameOf(volume), " has chains that are not open"));
-  }
-  NewVolume plan{volume, {}, place};
-  plan.policy.set_chains(0);
-  Volume held = volume;
-  held.set_layer(NewestLayer(r, before));
-  SP_RETURN_IF_ERROR(SetParent(r, plan.line, held));
-  SP_RETURN_IF_ERROR(ChooseTable(r, plan, out));
-  LayerRecord layer = *r.layers.Find({before, held.layer()});
-  layer.set_sealed(true);
-  layer.set_changed(BumpLine(r, before, out));
-  r.layers.Put({before, held.layer()}, layer);
-  BeginLine(r, std::move(plan.line), volume, out);
-  r.volumes.Put(volume.id(), volume);
-  r.fills.Erase(before);
-  StartFill(r, volume);
-  return absl::OkStatus();
-}
-
-// A snapshot lies where its volume did; only what is cloned from it follows another template.
-absl::Status ChangePlace(Records& r, const VolumeUpdateRequest& update, Volume& volume,
-                         Outcome& out) {
-  if (update.template_name().empty() && !NamesPlacement(update)) return absl::OkStatus();
-  const absl::StatusOr<Table> place = PlaceWanted(r, update, volume);
-  if (!place.ok()) return place.status();
-  const bool moves = place->id() != r.lines.Find(volume.lineage())->table();
-  if (volume.snapshot() && NamesPlacement(update) && moves) {
-    return InvalidParam(absl::StrCat("snapshot ", NameOf(volume),
-                                     " cannot be moved; clone it with another placement"));
-  }
-  if (moves && !volume.snapshot()) SP_RETURN_IF_ERROR(MoveTo(r, *place, volume, out));
-  if (const Template* t = FindTemplate(r, update.template_name())) {
-    volume.set_template_id(t->id());
-    volume.set_template_name(t->name());
-  }
-  return absl::OkStatus();
-}
-
 }  // namespace
-
-std::optional<Table> PlaceOf(const Records& r, const UpdateVolume& c) {
-  if (!NamesPlacement(c.update())) return std::nullopt;  // a template has its table
-  const absl::StatusOr<Volume> volume = FindVolume(r, c.update().name(), c.update().snapshot());
-  if (!volume.ok()) return std::nullopt;
-  const absl::StatusOr<Table> place = PlaceWanted(r, c.update(), *volume);
-  return place.ok() ? std::optional(*place) : std::nullopt;
-}
 
 absl::Status Apply(Records& r, const UpdateVolume& c, Outcome& out) {
   const VolumeUpdateRequest& update = c.update();

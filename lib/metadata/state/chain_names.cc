@@ -51,6 +51,7 @@ void NameMembers(Records& r, ChainRecord record, std::vector<ChainMember> member
   config.mutable_named()->set_chain(chain);
   config.mutable_named()->set_epoch(epoch);
   if (before.has_recovery()) *config.mutable_named()->mutable_recovery() = before.recovery();
+  if (before.has_split()) *config.mutable_named()->mutable_split() = before.split();
   record.clear_lives();
   std::vector<uint32_t> joined;
   for (ChainMember& m : members) {

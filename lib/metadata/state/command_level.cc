@@ -25,6 +25,7 @@ uint32_t LevelOfKind(const Command& command) {
     case Command::kChangeHost:
     case Command::kStopDaemons:
     case Command::kEndLease:
+    case Command::kAdvanceMove:
     case Command::kUndeleteVolume:
     case Command::kPurgeTrash:
     case Command::kConfirmTrash:
@@ -85,7 +86,10 @@ uint32_t LevelOfFields(const Command& command) {
       command.update_template().update().min_copies() != 0) {
     level = std::max(level, kMaintenanceLevel);
   }
-  if (command.create_template().chains() != 0) level = model::kRecoveryLevel;
+  if (command.create_template().chains() != 0 || command.update_template().update().has_chains() ||
+      !command.change_members().splits().empty()) {
+    level = model::kRecoveryLevel;
+  }
   if (!command.change_members().fence_down_chains().empty()) level = model::kRecoveryLevel;
   if (command.node_joined().host_slot() != 0 || command.client_joined().host_slot() != 0 ||
       !command.node_joined().host().empty() || !command.client_joined().host().empty() ||

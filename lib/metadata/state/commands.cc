@@ -39,6 +39,8 @@ absl::Status ApplyToVolumes(Records& r, const Command& command, Outcome& out) {
       return Apply(r, command.seal_snapshots(), out);
     case Command::kAbortSnapshots:
       return Apply(r, command.abort_snapshots(), out);
+    case Command::kAdvanceMove:
+      return Apply(r, command.advance_move(), out);
     case Command::kSessionMoved:
       return Apply(r, command.session_moved(), out);
     case Command::kRenewSession:

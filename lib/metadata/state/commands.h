@@ -23,6 +23,7 @@ std::optional<Table> PlaceOf(const Records& r, const UpdateTemplate& c);
 std::optional<Table> PlaceOf(const Records& r, const CreateVolume& c);
 std::optional<Table> PlaceOf(const Records& r, const UpdateVolume& c);
 std::optional<Table> PlaceOf(const Records& r, const SealSnapshots& c);
+std::optional<Table> PlaceOf(const Records& r, const AdvanceMove& c);
 
 // apply_cluster.cc
 absl::Status Apply(Records& r, const InitCluster& c, Outcome& out);
@@ -100,6 +101,7 @@ absl::Status Apply(Records& r, const FenceDone& c, Outcome& out);
 absl::Status Apply(Records& r, const CreateSnapshots& c, Outcome& out);
 absl::Status Apply(Records& r, const SealSnapshots& c, Outcome& out);
 absl::Status Apply(Records& r, const AbortSnapshots& c, Outcome& out);
+absl::Status Apply(Records& r, const AdvanceMove& c, Outcome& out);
 absl::Status Apply(Records& r, const SessionMoved& c, Outcome& out);
 absl::Status Apply(Records& r, const FreezeVolume& c, Outcome& out);
 absl::Status Apply(Records& r, const RetireLayers& c, Outcome& out);

@@ -12,6 +12,7 @@
 #include "lib/metadata/state/disks.h"
 #include "lib/metadata/state/find_by_name.h"
 #include "lib/metadata/state/jumps.h"
+#include "lib/metadata/state/splits.h"
 #include "lib/metadata/state/versions.h"
 
 namespace storpool::metadata {
@@ -76,9 +77,7 @@ void AddMissingGroups(Records& r, const Table& table) {
   }
 }
 
-}  // namespace
-
-void TakeFoundConfig(Records& r, const NamedConfig& config, Outcome& out) {
+void TakeConfigOfRightSize(Records& r, const NamedConfig& config, Outcome& out) {
   const uint32_t chain = config.named().chain();
   const ChainRecord* known = r.chains.Find(chain);
   const ChainRecord* before = known != nullptr ? known : r.found_chains.Find(chain);
@@ -95,15 +94,50 @@ void TakeFoundConfig(Records& r, const NamedConfig& config, Outcome& out) {
   PutFoundChain(r, std::move(record), out);
 }
 
+TableSplit SplitOfFoundChains(const Records& r, uint32_t table) {
+  const auto first = r.found_chains.all().lower_bound(table << 16);
+  const bool has_any = first != r.found_chains.all().end() && first->first >> 16 == table;
+  return has_any ? first->second.config().named().split() : TableSplit();
+}
+
+// A split cannot be undone on a disk, so the largest size that anybody knows counts (5.12).
+TableSplit TakeFoundSplit(Records& r, uint32_t id, const TableSplit& found, Outcome& out) {
+  const Table* table = r.tables.Find(id);
+  TableSplit known = table != nullptr ? SplitOf(*table) : SplitOfFoundChains(r, id);
+  if (found.chains() <= known.chains()) return known;
+  if (table == nullptr) {
+    SplitChainRecords(r.found_chains, id, found);
+    return found;
+  }
+  EnlargeTable(r, id, found);
+  for (const uint32_t chain : ChainsOfTable(r, id)) PutFoundChain(r, *r.chains.Find(chain), out);
+  return found;
+}
+
+}  // namespace
+
+void TakeFoundConfig(Records& r, const NamedConfig& config, Outcome& out) {
+  const ChainConfig& named = config.named();
+  const TableSplit split = TakeFoundSplit(r, named.chain() >> 16, named.split(), out);
+  for (const NamedConfig& one : InheritedConfigs(config, split)) TakeConfigOfRightSize(r, one, out);
+}
+
 void TakeFoundTable(Records& r, uint32_t id, Outcome& out) {
   if (r.tables.contains(id)) return;
+  const Table* copied = r.found_tables.Find(id);
+  const TableSplit split =
+      TakeFoundSplit(r, id, copied != nullptr ? SplitOf(*copied) : TableSplit(), out);
   std::vector<ChainRecord> chains;
   auto it = r.found_chains.all().lower_bound(id << 16);
   for (; it != r.found_chains.all().end() && it->first >> 16 == id; ++it) {
     if (it->first != (id << 16) + chains.size()) return;
     chains.push_back(it->second);
   }
-  Table table = r.found_tables.contains(id) ? *r.found_tables.Find(id) : InferTable(id, chains);
+  Table table = copied != nullptr ? *copied : InferTable(id, chains);
+  if (split.chains() != 0) {
+    table.set_first_chains(split.first_chains());
+    table.set_chains(split.chains());
+  }
   if (chains.empty() || chains.size() != table.chains()) return;
   if (!r.templates.contains(table.template_id())) table.clear_template_id();
   r.tables.Put(id, table);

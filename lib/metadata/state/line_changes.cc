@@ -11,6 +11,7 @@
 #include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/lines.h"
+#include "lib/metadata/state/moves.h"
 #include "lib/metadata/state/recovery.h"
 #include "lib/metadata/state/volume_parts.h"
 #include "lib/model/cluster_level.h"
@@ -99,8 +100,7 @@ void FillIfFarFromBase(Records& r, const Volume& volume) {
 absl::Status CheckRoomForLayer(const Records& r, const Volume& volume) {
   const uint64_t lineage = volume.lineage();
   if (r.operations_of.contains(lineage)) {
-    return BusyForNow(
-        absl::StrCat("a snapshot of volume ", NameOf(volume), " is being created; try again"));
+    return BusyWithOperation(r, volume);
   }
   const auto behind = r.behind.lower_bound({volume.id(), 0});
   if (behind != r.behind.end() && behind->first == volume.id()) {

@@ -10,6 +10,7 @@
 #include "lib/metadata/state/chains.h"
 #include "lib/metadata/state/keys.h"
 #include "lib/metadata/state/records.h"
+#include "lib/metadata/state/splits.h"
 
 namespace storpool::metadata {
 namespace {
@@ -36,14 +37,29 @@ struct Adopted {
   ChainConfig named;   // likewise, opened or not
 };
 
-std::map<uint32_t, Adopted> AdoptedOf(const DiskSummaries& disks) {
-  std::map<uint32_t, Adopted> chains;
+// The disks may have split a table after the metadata copy was written.
+void TakeSplits(const DiskSummaries& disks, Records& r) {
   for (const DiskSummaries::One& disk : disks.disks()) {
     for (const NamedConfig& config : disk.configs()) {
-      Adopted& chain = chains[config.named().chain()];
-      const ChainConfig& opened = config.named().opened() ? config.named() : config.last_opened();
-      if (opened.epoch() > chain.opened.epoch()) chain.opened = opened;
-      if (config.named().epoch() > chain.named.epoch()) chain.named = config.named();
+      const Table* table = r.tables.Find(config.named().chain() >> 16);
+      const TableSplit& split = config.named().split();
+      if (table != nullptr && split.chains() > table->chains()) EnlargeTable(r, table->id(), split);
+    }
+  }
+}
+
+std::map<uint32_t, Adopted> AdoptedOf(const DiskSummaries& disks, const Records& r) {
+  std::map<uint32_t, Adopted> chains;
+  for (const DiskSummaries::One& disk : disks.disks()) {
+    for (const NamedConfig& stored : disk.configs()) {
+      const Table* table = r.tables.Find(stored.named().chain() >> 16);
+      if (table == nullptr) continue;
+      for (const NamedConfig& config : InheritedConfigs(stored, SplitOf(*table))) {
+        Adopted& chain = chains[config.named().chain()];
+        const ChainConfig& opened = config.named().opened() ? config.named() : config.last_opened();
+        if (opened.epoch() > chain.opened.epoch()) chain.opened = opened;
+        if (config.named().epoch() > chain.named.epoch()) chain.named = config.named();
+      }
     }
   }
   return chains;
@@ -70,6 +86,8 @@ Adopted StandIn(uint32_t chain, const Records& r, const std::vector<uint32_t>& m
   Adopted adopted;
   adopted.named.set_chain(chain);
   adopted.named.set_epoch(1);
+  const TableSplit split = SplitOf(*r.tables.Find(chain >> 16));
+  if (split.chains() != 0) *adopted.named.mutable_split() = split;
   adopted.named.set_opened(!missing.empty());
   ChainMember& member = *adopted.named.add_members();
   member.set_disk(disk.id());
@@ -79,7 +97,8 @@ Adopted StandIn(uint32_t chain, const Records& r, const std::vector<uint32_t>& m
 }
 
 void AddChains(const DiskSummaries& disks, uint64_t version, Records& r, Rebuilt& rebuilt) {
-  const std::map<uint32_t, Adopted> adopted = AdoptedOf(disks);
+  TakeSplits(disks, r);
+  const std::map<uint32_t, Adopted> adopted = AdoptedOf(disks, r);
   for (const auto& [id, table] : r.tables.all()) {
     for (const uint32_t chain : ChainsOfTable(r, table.id())) {
       const auto found = adopted.find(chain);

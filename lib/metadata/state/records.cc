@@ -111,8 +111,10 @@ void IndexOperation(Records& r, uint64_t id, const OperationRecord* before,
       r.names.erase(one.snapshot().name());
     }
     r.names.erase(before->clone().create().name());
+    if (before->has_move()) r.operations_of.erase(before->move().lineage());
   }
   if (now == nullptr) return;
+  if (now->has_move()) r.operations_of[now->move().lineage()] = id;
   for (const auto& one : now->snapshots()) {
     r.operations_of[one.snapshot().lineage()] = id;
     if (!one.snapshot().name().empty()) r.names[one.snapshot().name()] = one.snapshot().id();

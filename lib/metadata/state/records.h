@@ -2,8 +2,8 @@
 //
 // Invariants: the indexes are functions of the records, and follow each Put and Erase by
 // themselves; only records.cc changes them. The store has the records and the versions of sections,
-// in the keys of keys.h: what is changed here goes into `batch`, too. A volume changes its lineage,
-// or is frozen, only while nobody has it attached.
+// in the keys of keys.h: what is changed here goes into `batch`, too. A volume changes its lineage
+// only while it has no session, and is frozen only while nobody has it attached.
 #pragma once
 
 #include <cstdint>

@@ -89,6 +89,7 @@ bool ChangesLines(Command::WhatCase what) {
     case Command::kCreateSnapshots:
     case Command::kSealSnapshots:
     case Command::kAbortSnapshots:
+    case Command::kAdvanceMove:
     case Command::kSessionMoved:
     case Command::kRenewSession:
     case Command::kFreezeVolume:

@@ -11,6 +11,7 @@
 #include "lib/metadata/state/fences.h"
 #include "lib/metadata/state/jumps.h"
 #include "lib/metadata/state/lines.h"
+#include "lib/metadata/state/moves.h"
 #include "lib/metadata/state/recovery.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/model/cluster_level.h"
@@ -118,14 +119,16 @@ void BeginSession(Records& r, AttachmentRecord record, Outcome& out) {
 
 // From now on, in the newest layer. While a snapshot of a group, or of several writers, is being
 // made a writer waits for its end: in the new layer it would be ahead of those that still write the
-// old ones (9.3).
+// old ones (9.3). Once a move has begun to fence, every attachment waits for its end (9.14).
 void GrantOrHoldBack(const Records& r, AttachmentRecord& record) {
   Attachment& a = *record.mutable_attachment();
   const Volume& volume = *r.volumes.Find(a.volume());
   const auto operation = r.operations_of.find(volume.lineage());
-  record.set_held_back(
+  const bool waits_for_snapshot =
       a.rights() == READ_WRITE && operation != r.operations_of.end() &&
-      (r.operations.Find(operation->second)->snapshots_size() > 1 || HasOtherWriter(r, a)));
+      (r.operations.Find(operation->second)->snapshots_size() > 1 || HasOtherWriter(r, a));
+  const OperationRecord* move = MoveOf(r, volume);
+  record.set_held_back(move != nullptr ? move->move().fenced() : waits_for_snapshot);
   a.set_granted(!record.held_back());
   a.set_layer(LayerFor(r, volume, a.rights()));
 }

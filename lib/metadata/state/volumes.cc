@@ -5,6 +5,7 @@
 #include "lib/metadata/state/attachments.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/iscsi.h"
+#include "lib/metadata/state/moves.h"
 #include "lib/metadata/state/volume_parts.h"
 #include "lib/model/names.h"
 
@@ -96,8 +97,7 @@ absl::Status CheckDeletable(const Records& r, const Volume& volume) {
   SP_RETURN_IF_ERROR(CheckNoTarget(r, volume));
   SP_RETURN_IF_ERROR(CheckDetached(r, volume));
   if (r.operations_of.contains(volume.lineage()) && !volume.snapshot()) {
-    return BusyForNow(
-        absl::StrCat("a snapshot of volume ", NameOf(volume), " is being created; try again"));
+    return BusyWithOperation(r, volume);
   }
   for (const auto& [id, t] : r.templates.all()) {
     if (t.parent() != volume.id()) continue;

@@ -45,6 +45,7 @@ class Controller final : public client::ControllerEvents {
   void OnRegistered() override;
   void OnAttachments(const std::set<std::string>& global_ids) override;
   void OnAttached(const Attachment& attachment, block::BlockDevice& device) override;
+  void OnNewSession(const Attachment& attachment) override { units_.OnNewSession(attachment); }
   void OnGone(VolumeId volume) override;
   std::string HoldersOf(VolumeId volume) override;
   void OnMessage(const ToController& message) override;

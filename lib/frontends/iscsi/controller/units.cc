@@ -39,9 +39,9 @@ void Units::Add(const Attachment& attachment, block::BlockDevice& device) {
   entry.attachment = attachment;
   entry.device = std::make_shared<block::SwitchDevice>(reactor_, device.pool());
   entry.device->SetBacking(&device);
-  entry.unit = std::make_shared<scsi::Unit>(
-      entry.device, ReservationsIn(attachment.reservations()),
-      std::bind_front(&Units::Keep, this, volume, attachment.generation()));
+  entry.unit =
+      std::make_shared<scsi::Unit>(entry.device, ReservationsIn(attachment.reservations()),
+                                   std::bind_front(&Units::Keep, this, volume, entry.device.get()));
   scsi::UnitName& name = entry.unit->identity().name;
   const bool is_told = attachment.scsi_name().size() == name.size();  // from level 3 on
   std::ranges::copy(
@@ -59,9 +59,22 @@ const Units::Entry* Units::Find(VolumeId volume) const {
   return it == entries_.end() ? nullptr : &it->second;
 }
 
-bool Units::Keep(VolumeId volume, uint32_t generation, const scsi::Reservations& next) {
+// A change that is unanswered may have been refused for its old generation, so it is sent again.
+void Units::OnNewSession(const Attachment& attachment) {
+  const auto it = entries_.find(VolumeId(attachment.volume()));
+  if (it == entries_.end()) return;
+  Entry& entry = it->second;
+  entry.attachment = attachment;
+  if (!entry.unanswered) return;
+  entry.unanswered->mutable_keep()->set_generation(attachment.generation());
+  send_(*entry.unanswered);
+}
+
+bool Units::Keep(VolumeId volume, const block::BlockDevice* device,
+                 const scsi::Reservations& next) {
   const auto it = entries_.find(volume);
-  if (it == entries_.end() || it->second.attachment.generation() != generation) return false;
+  if (it == entries_.end() || it->second.device.get() != device) return false;
+  const uint32_t generation = it->second.attachment.generation();
   FromController message;
   message.mutable_keep()->set_volume(volume.value());
   message.mutable_keep()->set_generation(generation);

@@ -39,6 +39,7 @@ class Units {
         send_(std::move(send)) {}
 
   void Add(const Attachment& attachment, block::BlockDevice& device);
+  void OnNewSession(const Attachment& attachment);
   void Remove(VolumeId volume);
   // nullptr: it is not here.
   const Entry* Find(VolumeId volume) const;
@@ -48,7 +49,8 @@ class Units {
   void OnKept(const ReservationsKept& kept);
 
  private:
-  bool Keep(VolumeId volume, uint32_t generation, const scsi::Reservations& next);
+  // `device` tells the unit from a former one of the same volume.
+  bool Keep(VolumeId volume, const block::BlockDevice* device, const scsi::Reservations& next);
 
   env::Reactor& reactor_;
   env::LogSink& log_;

@@ -1,0 +1,48 @@
+// Splits the chain tables of a cluster and moves its attached volumes between them, at random
+// moments and whatever else is going on (design 5.12, 9.14).
+//
+// Invariant: it draws from its own random numbers. Refusals are expected, and ignored.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "lib/sim/api_call.h"
+#include "lib/sim/cluster.h"
+
+namespace storpool::sim {
+
+struct GrowthCounts {
+  uint64_t splits = 0;
+  uint64_t moves = 0;  // of volumes that were attached
+};
+
+class Growth {
+ public:
+  // With so few, every chain holds several chunks of a small volume. See ClusterOptions::chains.
+  static constexpr uint32_t kFirstChains = 2;
+
+  Growth(Cluster& cluster, uint64_t seed) : cluster_(cluster), random_(seed ^ 0x9b0577a1) {}
+
+  void Run(bool runs) { runs_ = runs; }
+  // Every few milliseconds.
+  void Look();
+  const GrowthCounts& counts() const { return counts_; }
+
+ private:
+  void Count();
+  void Split();
+  void Move();
+
+  Cluster& cluster_;
+  Random random_;
+  bool runs_ = false;
+  Instant next_;
+  std::map<uint64_t, uint32_t> chains_;  // by table
+  std::shared_ptr<ApiAnswer> move_;
+  GrowthCounts counts_;
+};
+
+}  // namespace storpool::sim

@@ -1,0 +1,109 @@
+// Splits (design 5.12) and moves of attached volumes (9.14) as an operator sees them, and a few
+// seeds that have them and flash journals under all faults. More: sim --growth --seeds=A..B
+#include <gtest/gtest.h>
+
+#include "lib/model/cluster_level.h"
+#include "lib/sim/api_call.h"
+#include "lib/sim/cluster.h"
+#include "tests/sim/child_run.h"
+
+namespace storpool::sim {
+namespace {
+
+class GrowthTest : public testing::Test {
+ protected:
+  void Start(ClusterOptions options) {
+    options.seed = 1;
+    options.level = model::kRecoveryLevel;
+    options.chains = kChainsPerTableFirst;
+    cluster_ = std::make_unique<Cluster>(std::move(options));
+    ASSERT_EQ(cluster_->SetUp(), absl::OkStatus());
+    cluster_->load().Run(true);
+    cluster_->Await(Duration::Seconds(2), [] { return false; });
+  }
+  const metadata::State& state() { return cluster_->metadata().leader().state(); }
+  const Table& TableOfVolume() {
+    const uint64_t lineage = state().FindVolume("v")->lineage();
+    return state().tables().at(state().records().lines.Find(lineage)->table());
+  }
+  template <class Request>
+  absl::Status Ask(const Request& request) {
+    const auto answer = AskApi(cluster_->metadata(), cluster_->events(), request);
+    EXPECT_TRUE(cluster_->Await(Duration::Seconds(60), [&] { return answer->came; }));
+    return answer->status;
+  }
+  absl::Status SetChains(uint32_t chains) {
+    TemplateUpdateRequest request;
+    request.set_name("t");
+    request.set_chains(chains);
+    return Ask(request);
+  }
+  absl::Status MoveTo(const std::string& name) {
+    VolumeUpdateRequest request;
+    request.set_name("v");
+    request.set_template_name(name);
+    return Ask(request);
+  }
+  bool AwaitChains(uint32_t chains) {
+    return cluster_->Await(Duration::Seconds(30), [&] {
+      return TableOfVolume().chains() == chains && cluster_->CheckHealthy().ok();
+    });
+  }
+  void ExpectUndisturbedLoad() {
+    Workload& load = cluster_->load();
+    load.Run(false);
+    load.ReadEverything();
+    ASSERT_TRUE(cluster_->Await(Duration::Seconds(30), [&] { return load.idle(); }));
+    EXPECT_EQ(load.verdict(), absl::OkStatus());
+    EXPECT_EQ(cluster_->site().ledger.verdict(), absl::OkStatus());
+    EXPECT_EQ(load.counts().failed + load.counts().dropped, 0u);
+    EXPECT_EQ(load.counts().sessions, 1u);
+    EXPECT_LT(load.counts().longest, Duration::Seconds(1));
+  }
+
+  std::unique_ptr<Cluster> cluster_;
+};
+
+TEST_F(GrowthTest, ATemplateGetsTheRequestedChainsUnderLoad) {
+  ASSERT_NO_FATAL_FAILURE(Start({.disk_bytes = uint64_t{8} << 30, .seams = {}}));
+  ASSERT_EQ(SetChains(256), absl::OkStatus());
+  EXPECT_TRUE(AwaitChains(256));
+  EXPECT_FALSE(SetChains(128).ok()) << "chains are never merged";
+  ExpectUndisturbedLoad();
+}
+
+TEST_F(GrowthTest, ASmallTableIsSplitByItself) {
+  ASSERT_NO_FATAL_FAILURE(
+      Start({.disks_per_node = 2, .disk_bytes = uint64_t{16} << 30, .seams = {}}));
+  ASSERT_EQ(TableOfVolume().chains(), 64u) << "the requested number holds";
+  ASSERT_EQ(SetChains(0), absl::OkStatus());
+  EXPECT_TRUE(AwaitChains(128)) << TableOfVolume().chains();
+  ExpectUndisturbedLoad();
+}
+
+TEST_F(GrowthTest, AnAttachedVolumeMovesAndItsSourceIsFreed) {
+  ASSERT_NO_FATAL_FAILURE(Start({.seams = {}}));
+  for (const char* name : {"u", "t"}) {
+    const uint64_t source = state().FindVolume("v")->lineage();
+    const uint32_t table = TableOfVolume().id();
+    ASSERT_EQ(MoveTo(name), absl::OkStatus());
+    EXPECT_EQ(state().FindVolume("v")->template_name(), name);
+    EXPECT_NE(TableOfVolume().id(), table);
+    EXPECT_TRUE(cluster_->Await(Duration::Seconds(60),
+                                [&] { return state().records().lines.Find(source) == nullptr; }));
+  }
+  ExpectUndisturbedLoad();
+}
+
+TEST(GrowthSeedsTest, PassWithSplitsAndMoves) {
+  for (uint64_t seed = 1; seed <= 4; ++seed) {
+    const RunOptions options{.seed = seed, .growth = true, .seams = {}};
+    const ChildReport report = RunInChild(options);
+    EXPECT_TRUE(report.ok) << report.error << "\nreplay it with: " << ReplayCommand(options);
+    EXPECT_GT(report.counts.growth.splits, 0u);
+    EXPECT_GT(report.counts.growth.moves, 0u);
+  }
+}
+
+}  // namespace
+}  // namespace storpool::sim
