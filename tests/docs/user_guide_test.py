@@ -17,7 +17,8 @@ from tools.cluster import free_port
 # In the order in which they are run.
 PAGES = ("docs/operations/manual-setup.md",
          "docs/operations/volumes.md", "docs/operations/shutdown.md",
-         "docs/integrations/qemu.md", "docs/operations/placement.md", "docs/operations/disks.md",
+         "docs/integrations/qemu.md", "docs/operations/placement.md",
+         "docs/operations/journals.md", "docs/operations/disks.md",
          "docs/operations/disaster-recovery.md", "docs/operations/monitoring.md",
          "docs/operations/security.md", "docs/operations/upgrade.md")
 PROGRAMS = ("daemons/metadata/storpool_metadata", "daemons/node/storpool_node",
