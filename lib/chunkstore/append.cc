@@ -53,6 +53,8 @@ uint64_t ChunkStoreImpl::AppendHeal(ChainId chain, Entry entry) {
 }
 
 uint64_t ChunkStoreImpl::AddEntry(ChainId chain, Entry&& entry) {
+  // It must not register its chunk, which after a split may be another chain's (5.12).
+  if (entry.kind == EntryKind::kEmpty) entry.place.blocks = {};
   const BlockRange range = entry.place.blocks;
   const bool data = entry.kind == EntryKind::kData;
   SP_CHECK(range.first <= kBlocksPerChunk && range.count <= kBlocksPerChunk - range.first);

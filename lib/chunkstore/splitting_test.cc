@@ -78,6 +78,22 @@ TEST_F(SplittingTest, ChildrenHaveTheirChunksAndEmptyEntriesForTheOthers) {
   ExpectChains(life, Split(life, kSplit).value_or(Chains()), kSplit.chains);
 }
 
+// As a mirror that lacks the entry receives it in a level-out.
+TEST_F(SplittingTest, AnEmptyEntryDoesNotClaimItsChunk) {
+  StoreLife life(&disk_, pool_);
+  ASSERT_TRUE(life.Open().ok());
+  const ChunkKey key = Key(kChunks);
+  const ChainId sibling(TableId(2), 0), owner(TableId(2), 1);
+  life.store().AppendEntry(sibling,
+                           MakeEntry(pool_, EntryKind::kEmpty, key, LayerId(1), {0, 1}, V(1)));
+  ASSERT_TRUE(life.store().Reserve(kBlockBytes));
+  life.store().AppendEntry(owner, MakeEntry(pool_, EntryKind::kData, key, LayerId(1), {0, 1}, V(2),
+                                            Arrival::kCommitted));
+  life.Run();
+  EXPECT_EQ(life.store().ChunksAbove(owner, Version()).size(), 1u);
+  EXPECT_TRUE(life.store().ChunksAbove(sibling, Version()).empty());
+}
+
 TEST_F(SplittingTest, ASecondSplitFollowsACheckpointOfTheFirst) {
   for (const uint32_t chains : {4u, 8u}) {
     StoreLife life(&disk_, pool_);

@@ -72,6 +72,19 @@ TEST(CodecTest, FieldsOfTheHotPathArrive) {
   }
 }
 
+// As a store returns the pending entries of a dropped lineage, or of another child of a split.
+TEST(CodecTest, AnEmptyEntryWithoutBlocksCanBeSent) {
+  BufferPool pool;
+  Random random(3);
+  auto sent = std::get<Forward>(SampleMessage(7, random, pool));
+  sent.entry.kind = EntryKind::kEmpty;
+  sent.entry.place.blocks = {};
+  const auto received = DecodeBytes(FrameBytes(sent, pool), pool);
+  ASSERT_EQ(received.status(), absl::OkStatus());
+  EXPECT_EQ(std::get<Forward>(*received).entry.kind, EntryKind::kEmpty);
+  EXPECT_EQ(std::get<Forward>(*received).entry.version, sent.entry.version);
+}
+
 TEST(CodecTest, TypeNumbersFollowTheAlternatives) {
   BufferPool pool;
   Random random(3);

@@ -52,7 +52,10 @@ void CommonFields(A& a, M& m) {
 template <class A, class M>
 void EntryFields(A& a, M& m) {
   a(m.place.lineage), a(m.place.chunk), a(m.place.layer);
-  RangeFields(a, m.place.blocks);
+  BlockRange blocks = m.place.blocks;  // A store keeps none for an empty entry; frames need one.
+  if (m.kind == EntryKind::kEmpty && blocks.count == 0) blocks = {0, 1};
+  RangeFields(a, blocks);
+  if constexpr (!A::kWriting) m.place.blocks = blocks;
   a.Enum(m.kind, EntryKind::kData, EntryKind::kEmpty);
   a.Enum(m.arrival, Arrival::kPending, Arrival::kCommitted);
   SessionFields(a, m.session);
