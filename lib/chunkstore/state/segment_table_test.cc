@@ -28,8 +28,8 @@ class SegmentTableTest : public testing::Test {
     return taken;
   }
 
-  SegmentTable table_{
-      Superblock{.segment_bytes = 4 << 20, .segments = 6, .root = {}, .extension = {}}};
+  SegmentTable table_{Superblock{
+      .segment_bytes = 4 << 20, .segments = 6, .root = {}, .extension = {}, .journal = {}}};
 };
 
 TEST_F(SegmentTableTest, WhatIsAnnouncedNoMoreIsFreeForAllButTheLog) {
