@@ -30,6 +30,7 @@ _LIBRARIES = {
     "prometheus": ("prometheus-cpp-dev", ["prometheus-cpp-core"]),
     "protobuf": ("libprotobuf-dev", ["protobuf"]),
     "rocksdb": ("librocksdb-dev", ["rocksdb"]),
+    "zstd": ("libzstd-dev", ["libzstd"]),
 }
 
 _BUILD = """cc_library(name = "%s", linkopts = %r, visibility = ["//visibility:public"])\n"""

@@ -27,7 +27,7 @@ cluster=$folder/meta/cluster
 echo "disk init $folder/d id 1 cluster $folder/none size 64M" > "$folder/commands"
 expect 0 "volume NAME create" help
 expect 0 "storpoolctl $version" --version
-expect 2 "notSupported: there are no remote locations" location list
+expect 2 "notSupported: clusters are not connected" remoteBridge list
 expect 1 "cannot be read" -f "$folder/none"
 expect 3 "line 1: Error: objectDoesNotExist" -f "$folder/commands"
 expect 1 'did you mean "volume"' volme list

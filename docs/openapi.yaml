@@ -171,8 +171,9 @@ paths:
   /ExportsList:
     get:
       operationId: ExportsList
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {type: object, required: [exports], properties: {exports: {type: array, items: {type: object, required: [snapshot, location, globalId, backingUp]}}}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /FaultSetsList:
     get:
       operationId: FaultSetsList
@@ -230,28 +231,37 @@ paths:
   /LocationAdd:
     post:
       operationId: LocationAdd
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      requestBody: {content: {application/json: {schema: {type: object, required: [name], properties: {id: {type: string}, name: {type: string}}}}}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {$ref: "#/components/schemas/Change"}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /LocationRemove:
     post:
       operationId: LocationRemove
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      requestBody: {content: {application/json: {schema: {type: object, required: [location], properties: {location: {type: string}}}}}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {$ref: "#/components/schemas/Change"}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /LocationRename:
     post:
       operationId: LocationRename
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      requestBody: {content: {application/json: {schema: {type: object, required: [location, name], properties: {location: {type: string}, name: {type: string}}}}}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {$ref: "#/components/schemas/Change"}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /LocationUpdate:
     post:
       operationId: LocationUpdate
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      requestBody: {content: {application/json: {schema: {type: object, required: [location], properties: {location: {type: string}, sendBufferSize: {type: integer}, recvBufferSize: {type: integer}}}}}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {$ref: "#/components/schemas/Change"}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /LocationsList:
     get:
       operationId: LocationsList
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {type: object, required: [locations], properties: {locations: {type: array, items: {type: object, required: [id, name]}}}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /MaintenanceComplete:
     post:
       operationId: MaintenanceComplete
@@ -393,13 +403,17 @@ paths:
   /SnapshotExport:
     post:
       operationId: SnapshotExport
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      requestBody: {content: {application/json: {schema: {type: object, required: [snapshot, location], properties: {snapshot: {type: string}, location: {type: string}}}}}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {$ref: "#/components/schemas/Change"}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /SnapshotFromRemote:
     post:
       operationId: SnapshotFromRemote
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      requestBody: {content: {application/json: {schema: {type: object, required: [remoteLocation, remoteId], properties: {remoteLocation: {type: string}, remoteId: {type: string}, name: {type: string}, template: {type: string}, replication: {type: integer}, placeAll: {type: string}, placeHead: {type: string}, placeTail: {type: string}, export: {type: boolean}, tags: {type: object, additionalProperties: {type: string}}}}}}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {$ref: "#/components/schemas/Change"}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /SnapshotGetInfo/{snapshotName}:
     parameters:
       - {name: snapshotName, in: path, required: true, schema: {type: string}}
@@ -427,8 +441,10 @@ paths:
   /SnapshotUnexport:
     post:
       operationId: SnapshotUnexport
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      requestBody: {content: {application/json: {schema: {type: object, required: [snapshot], properties: {snapshot: {type: string}, location: {type: string}, all: {type: boolean}, force: {type: boolean}}}}}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {$ref: "#/components/schemas/Change"}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /SnapshotUpdate/{snapshotName}:
     parameters:
       - {name: snapshotName, in: path, required: true, schema: {type: string}}
@@ -454,13 +470,16 @@ paths:
   /SnapshotsRemoteList:
     get:
       operationId: SnapshotsRemoteList
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {type: object, required: [snapshots], properties: {snapshots: {type: array, items: {type: object, required: [name, location, creationTimestamp, size, remoteId]}}}}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /SnapshotsRemoteUnexport:
     post:
       operationId: SnapshotsRemoteUnexport
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      requestBody: {content: {application/json: {schema: {type: object, required: [remoteSnapshots], properties: {remoteSnapshots: {type: array, items: {type: object, required: [location, globalSnapshotId], properties: {location: {type: string}, globalSnapshotId: {type: string}, targetDeleteDate: {type: integer}, deleteAfter: {type: integer}}}}}}}}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {$ref: "#/components/schemas/Change"}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /SnapshotsSpace:
     get:
       operationId: SnapshotsSpace
@@ -511,8 +530,10 @@ paths:
   /VolumeBackup:
     post:
       operationId: VolumeBackup
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      requestBody: {content: {application/json: {schema: {type: object, required: [volume, location], properties: {volume: {type: string}, location: {type: string}, tags: {type: object, additionalProperties: {type: string}}}}}}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {allOf: [{$ref: "#/components/schemas/Change"}, {type: object, required: [remoteId], properties: {remoteId: {type: string}}}]}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /VolumeBalancerDisksList:
     get:
       operationId: VolumeBalancerDisksList
@@ -608,8 +629,10 @@ paths:
   /VolumeFromRemote:
     post:
       operationId: VolumeFromRemote
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      requestBody: {content: {application/json: {schema: {type: object, required: [remoteLocation, remoteId, name], properties: {remoteLocation: {type: string}, remoteId: {type: string}, name: {type: string}, template: {type: string}, replication: {type: integer}, placeAll: {type: string}, placeHead: {type: string}, placeTail: {type: string}, export: {type: boolean}, tags: {type: object, additionalProperties: {type: string}}}}}}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {$ref: "#/components/schemas/Change"}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /VolumeGetInfo/{volumeName}:
     parameters:
       - {name: volumeName, in: path, required: true, schema: {type: string}}
@@ -769,8 +792,10 @@ paths:
   /VolumesGroupBackup:
     post:
       operationId: VolumesGroupBackup
-      description: The feature does not exist here.
-      responses: {"501": {$ref: "#/components/responses/Error"}}
+      requestBody: {content: {application/json: {schema: {type: object, required: [volumes, location], properties: {volumes: {type: array, items: {type: string}}, location: {type: string}, tags: {type: object, additionalProperties: {type: string}}}}}}}
+      responses:
+        "200": {description: Done, content: {application/json: {schema: {type: object, required: [generation, data], properties: {generation: {type: integer}, data: {allOf: [{$ref: "#/components/schemas/Change"}, {type: object, required: [backups], properties: {backups: {type: object, additionalProperties: {type: object, required: [remoteId, snapshotGlobalId]}}}}]}}}}}}
+        default: {$ref: "#/components/responses/Error"}
   /VolumesGroupSnapshot:
     post:
       operationId: VolumesGroupSnapshot

@@ -8,10 +8,11 @@ usage() {
 Usage: bazel run //:install -- [--prefix=/usr/local] [--destdir=FOLDER] [--remove]
 
 Installs storpoolctl (also as storpool), storpool_confget (also as storpool_confshow),
-storpool_disk, the daemons storpool_metadata, storpool_node, storpool_client and storpool_csi, their
-manual pages, completion for bash and zsh, units for systemd, manifests for Kubernetes, and
-share/storpool/storpool.conf, to be copied to /etc; libstorpool.so and libstorpool_appliance.so with
-their C and C++ headers and files for CMake and pkg-config; and the .proto files of the API.
+storpool_disk, the daemons storpool_metadata, storpool_node, storpool_client, storpool_bridge and
+storpool_csi, their manual pages, completion for bash and zsh, units for systemd, manifests for
+Kubernetes, and share/storpool/storpool.conf, to be copied to /etc; libstorpool.so and
+libstorpool_appliance.so with their C and C++ headers and files for CMake and pkg-config; and the
+.proto files of the API.
 
   --prefix=FOLDER   below which bin/, sbin/, lib/, include/ and share/ lie
   --destdir=FOLDER  goes before all of that, for those who make packages
@@ -85,7 +86,7 @@ also share/man/man8/storpool_confget.8 storpool_confshow.8
 file 755 cli/disk/storpool_disk bin/storpool_disk
 file 644 docs/man/storpool_disk.8 share/man/man8/storpool_disk.8
 units=lib/systemd/system
-for daemon in metadata node client; do
+for daemon in metadata node client bridge; do
   file 755 "daemons/$daemon/storpool_$daemon" "bin/storpool_$daemon"
   file 644 "docs/man/storpool_$daemon.8" "share/man/man8/storpool_$daemon.8"
   naming_prefix "daemons/system/storpool_$daemon.service" "$units/storpool_$daemon.service"
@@ -132,5 +133,6 @@ if [[ -n $remove ]]; then
   echo "removed from $to"
 else
   echo "installed below $to: storpoolctl (also storpool), storpool_confget, storpool_confshow," \
-    "storpool_disk, storpool_metadata, storpool_node, storpool_client, storpool_csi, libstorpool"
+    "storpool_disk, storpool_metadata, storpool_node, storpool_client, storpool_bridge," \
+    "storpool_csi, libstorpool"
 fi

@@ -16,14 +16,14 @@ cd / || exit 1
 for program in storpoolctl storpool; do
   "$at/bin/$program" --help >/dev/null || fail "$program --help ends with $?"
 done
-for program in storpool_metadata storpool_node storpool_client storpool_csi; do
+for program in storpool_metadata storpool_node storpool_client storpool_bridge storpool_csi; do
   [[ $("$at/bin/$program" --version) == "$program $2" ]] || fail "$program is not release $2"
 done
 for program in {bin,sbin}/storpool_conf{get,show}; do
   [[ $("$at/$program" --help) == "Usage: ${program#*/} "* ]] || fail "$program is another program"
 done
 [[ $("$at/bin/storpool" --complete volu) == volume* ]] || fail "storpool completes nothing"
-for page in storpoolctl storpool storpool_{metadata,node,client,csi,confget,confshow}; do
+for page in storpoolctl storpool storpool_{metadata,node,client,bridge,csi,confget,confshow}; do
   grep -q '^\.TH ' "$at/share/man/man8/$page.8" || fail "no manual page $page"
 done
 (cd "$at/share/storpool" && sha256sum --quiet --check) <"$OLDPWD/daemons/csi/manifests.sha256" ||
@@ -67,7 +67,7 @@ done
 protoc -I"$folder/here/include" --descriptor_set_out="$folder/x" storpool/v1/service.proto ||
   fail "the .proto files do not find each other"
 SYSTEMD_UNIT_PATH=$folder/here/lib/systemd/system: systemd-analyze verify --man=no \
-  storpool_{metadata,node,node@2,client,drives@1}.service storpool_drives.socket ||
+  storpool_{metadata,node,node@2,client,bridge,drives@1}.service storpool_drives.socket ||
   fail "systemd does not like the units"
 
 "$1" --prefix=relative >/dev/null 2>&1

@@ -1,7 +1,8 @@
 #!/bin/bash
 # Fetches packages that Debian lacks into a folder that is kept between runs, each list into one of
 # its own: ruff, ready to run, for tools/tidy.py; those that tests/compat runs unchanged, as wheels;
-# and the modules of the Go program of tests/integration. The tests themselves use no network.
+# the modules of the Go program of tests/integration; and, if micromamba is installed, the MinIO
+# server of tests/backup. The tests themselves use no network.
 # Usage: tools/wheels.sh      Does nothing, within milliseconds, if they are there.
 set -euo pipefail
 here=$(dirname "$(realpath "$0")")
@@ -26,3 +27,11 @@ fi
 fetch "$here/linters.txt" "$folder/linters" install --upgrade --root-user-action ignore --target
 fetch "$lists/packages.txt" "$folder" download --dest
 fetch "$lists/openstack_packages.txt" "$folder/openstack" download --dest
+
+minio=minio-server=2025.01.20.14.49.07
+if [[ ! -e $folder/minio/$minio ]] && command -v micromamba >/dev/null; then
+  rm -rf "$folder/minio"
+  micromamba create --quiet --yes --prefix "$folder/minio" --override-channels \
+    --channel conda-forge "$minio" >/dev/null && touch "$folder/minio/$minio" ||
+    echo "wheels.sh: MinIO was not installed, so its tests will be skipped" >&2
+fi

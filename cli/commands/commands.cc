@@ -1,9 +1,11 @@
 #include "cli/commands/commands.h"
 
+#include <algorithm>
 #include <iterator>
 #include <utility>
 
 #include "absl/strings/cord.h"
+#include "cli/commands/backup_commands.h"
 #include "lib/json/changes.h"
 
 namespace storpool::cli {
@@ -32,6 +34,7 @@ std::vector<Command> AllCommands() {
     all.insert(all.end(), std::make_move_iterator(some.begin()),
                std::make_move_iterator(some.end()));
   }
+  std::ranges::move(BackupCommands(), std::back_inserter(all));
   return all;
 }
 

@@ -53,6 +53,11 @@ std::vector<Topic> DataTopics() {
       {{"clone"},
        "To clone, create a volume with parent SNAPSHOT or baseOn VOLUME.",
        {"volume NAME create", "volume NAME rebase [SNAPSHOT]"}},
+      {{"s3", "offsite"},
+       "storpool_bridge backs volumes up to a directory or an S3 bucket. A second cluster can "
+       "follow the same location and take over. See docs/operations/backup.md.",
+       {"location NAME add", "volume NAME backup LOCATION", "schedule NAME set",
+        "backup restore LOCATION BACKUP NEW", "site failOver LOCATION VOLUME..."}},
       {{"qos", "throttle", "iops"},
        "The parameters iops and bw set the QoS limits of a volume or template.",
        {"volume NAME update", "template NAME update"}},

@@ -1,5 +1,5 @@
 """Every option of the daemons has its line in storpool.conf, with its default, and no line there is
-of an option that does not exist. Arguments: the three daemons.
+of an option that does not exist. Arguments: the daemons.
 """
 import os
 import re

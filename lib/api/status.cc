@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/api/admin.h"
 #include "lib/health/findings.h"
+#include "lib/health/findings_of_backups.h"
 #include "lib/health/hosts.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
@@ -79,6 +80,7 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
   all.Append(health::OfHostRemovals(hosts));
   if (self_.listener_warnings) all.Append(OfListeners(state(), self_.listener_warnings()));
   all.Append(health::OfGuestCertificates(leader_));
+  all.Append(health::OfBackups(leader_, clock_.WallSeconds()));
   all.Append(health::OfRestoration(leader_));
   all.Append(health::OfFaultSets(leader_));
   all.Append(health::OfTables(leader_));

@@ -166,6 +166,13 @@ std::vector<std::string> Exports::List() {
   return names;
 }
 
+std::shared_ptr<block::BlockDevice> Exports::ChangesSince(std::string_view name,
+                                                          const std::string& since) {
+  const ClientServer::Device device = FindDevice(name);
+  if (device == nullptr || !device->info().read_only) return nullptr;  // It is no snapshot.
+  return changes_.Open(GlobalIdOf(name), device->info().size_bytes, since);
+}
+
 void Exports::OnRegistered() {
   registered_ = true;
   refusal_.clear();

@@ -16,6 +16,7 @@
 #include "lib/block/switch_device.h"
 #include "lib/client/client.h"
 #include "lib/embed/client_server.h"
+#include "lib/embed/snapshot_changes.h"
 #include "lib/embed/waiters.h"
 #include "lib/frontends/kernel/devices.h"
 #include "lib/frontends/nbd/server.h"
@@ -58,6 +59,8 @@ class Exports final : public client::ClientEvents, public nbd::ExportDirectory {
   // nbd::ExportDirectory
   absl::StatusOr<block::BlockDevice*> Find(std::string_view name) override;
   std::vector<std::string> List() override;
+  std::shared_ptr<block::BlockDevice> ChangesSince(std::string_view name,
+                                                   const std::string& since) override;
 
   // client::ClientEvents
   void OnRegistered() override;
@@ -91,6 +94,7 @@ class Exports final : public client::ClientEvents, public nbd::ExportDirectory {
   env::Reactor& reactor_;
   BufferPool& pool_;
   nbd::Server server_;
+  SnapshotChanges changes_{options_, reactor_, pool_};  // Its thread ends before the sessions do.
   Waiters waiters_;
   std::map<VolumeId, Exported> volumes_;
   std::optional<kernel::Devices> devices_;

@@ -49,7 +49,9 @@ MetadataListeners::MetadataListeners(const MetadataServerOptions& options, Clust
           {authenticator_, [&daemon] { return daemon.state().cluster().locked(); }, refusals_}),
       admin_(thread.reactor(), guarded_, authenticator_,
              std::bind_front(&api::GuardedCommands::Screen, &guarded_),
-             [&daemon] { return daemon.addresses(); }) {}
+             [&daemon] { return daemon.addresses(); }),
+      backups_(thread.reactor(), guarded_, authenticator_,
+               std::bind_front(&api::GuardedCommands::Screen, &guarded_)) {}
 
 absl::Status MetadataListeners::MakeCertificate(
     const std::optional<env::InterfaceAddress>& floating) {
@@ -79,7 +81,7 @@ bool MetadataListeners::IsLetIn(const metadata::Visitor& visitor) {
 absl::Status MetadataListeners::Open(const std::optional<env::InterfaceAddress>& floating) {
   auto server = GrpcServer::Start(
       {.address = options_.listen,
-       .services = {&control_, &admin_},
+       .services = {&control_, &admin_, &backups_},
        .certificate = certificate_,
        .authenticator = &authenticator_,
        .may_reflect = [this](const metadata::Visitor& visitor) { return IsLetIn(visitor); },

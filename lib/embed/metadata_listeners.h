@@ -14,6 +14,7 @@
 #include "lib/env/posix/sparing_log.h"
 #include "lib/http/json_api.h"
 #include "lib/rpc/admin_service.h"
+#include "lib/rpc/backup_service.h"
 #include "lib/rpc/control_service.h"
 #include "lib/server/audit/audit_file.h"
 #include "lib/server/listeners/grpc_server.h"
@@ -61,6 +62,7 @@ class MetadataListeners {
   rpc::Authenticator authenticator_;
   rpc::ControlService control_;
   rpc::AdminService admin_;
+  rpc::BackupService backups_;
   std::unique_ptr<GrpcServer> grpc_;
   std::unique_ptr<http::JsonApi> json_api_;
   std::unique_ptr<http::Server> http_, floating_http_, metrics_;

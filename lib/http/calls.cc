@@ -49,8 +49,9 @@ absl::StatusOr<uint32_t> IdOf(const std::string& text, std::string_view what, ui
 const std::vector<Call>& AllCalls() {
   static const std::vector<Call>* const all = [] {
     auto* calls = new std::vector<Call>;
-    for (auto some : {ClusterCalls, DiskCalls, PlacementCalls, VolumeCalls, SnapshotCalls,
-                      AttachmentCalls, WorkCalls, KeyValueCalls, IscsiCalls, AbsentCalls}) {
+    for (auto some :
+         {ClusterCalls, DiskCalls, PlacementCalls, VolumeCalls, SnapshotCalls, AttachmentCalls,
+          WorkCalls, KeyValueCalls, IscsiCalls, BackupCalls, AbsentCalls}) {
       std::ranges::move(some(), std::back_inserter(*calls));
     }
     std::ranges::sort(*calls, {}, &Call::name);

@@ -19,6 +19,7 @@ std::vector<Call> AttachmentCalls();
 std::vector<Call> WorkCalls();
 std::vector<Call> KeyValueCalls();
 std::vector<Call> IscsiCalls();
+std::vector<Call> BackupCalls();
 // Of features that StorPool has and this system has not: each says so.
 std::vector<Call> AbsentCalls();
 

@@ -311,9 +311,12 @@ TEST_F(JsonApiTest, ErrorsHaveStorPoolsNames) {
               R"({"name":"db1","size":1073741824,"template":"t"})");
   ExpectError("unknownCall", Method::kGet, "Nonsense");
   ExpectError("unknownCall", Method::kGet, "DisksList/more");
-  ExpectError("notSupported", Method::kPost, "VolumeBackup", R"({"volume":"db1"})");
+  ExpectError("notSupported", Method::kPost, "VolumeMoveToRemote/db1", R"({"cluster":"b"})");
+  ExpectError("invalidParam", Method::kPost, "VolumeBackup", R"({"volume":"db1"})");
+  ExpectError("objectDoesNotExist", Method::kPost, "VolumeBackup",
+              R"({"volume":"db1","location":"missing"})");
   EXPECT_EQ(Send(Method::kGet, "Volume/missing").status, 404u);
-  EXPECT_EQ(Send(Method::kGet, "LocationsList").status, 501u);
+  EXPECT_EQ(Send(Method::kGet, "ClustersList").status, 501u);
 }
 
 TEST_F(JsonApiTest, AVolumeIsNoSnapshotAndASnapshotIsNoVolume) {

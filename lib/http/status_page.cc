@@ -7,10 +7,13 @@
 #include <tuple>
 #include <utility>
 
+#include "lib/backup/admin/calls.h"
 #include "lib/http/call.h"
 #include "lib/http/monitoring.h"
+#include "lib/json/backups.h"
 #include "lib/json/dashboard.h"
 #include "lib/metrics/metrics.h"
+#include "lib/metrics/of_backups.h"
 
 namespace storpool::http {
 namespace {
@@ -39,23 +42,49 @@ constexpr std::array<PageFile, 3> kPageFiles = {{
     },
 }};
 
+// Continues with what `then` makes of the status of backups.
+Run WithBackups(const env::Clock& clock, Run (*then)(BackupStatusAnswer, int64_t now_seconds)) {
+  return [&clock, then](api::Commands& commands, Finish finish) {
+    metadata::Caller caller = finish.caller();
+    auto take = [&clock, &commands, then,
+                 finish = std::move(finish)](absl::StatusOr<BackupStatusAnswer> status) mutable {
+      if (!status.ok()) return finish(status.status());
+      then(*std::move(status), clock.WallSeconds())(commands, std::move(finish));
+    };
+    backup::Call(commands, BackupStatusRequest(), {std::move(take), std::move(caller)});
+  };
+}
+
+Run ShowBackups(BackupStatusAnswer status, int64_t now_seconds) {
+  constexpr size_t kVolumesShown = 10;
+  return [status = std::move(status), now_seconds](api::Commands&, Finish finish) {
+    finish(Render([=] { return json::JsonOf(status, now_seconds, kVolumesShown); }));
+  };
+}
+
+Run AskLeaderForMetrics(BackupStatusAnswer backups, int64_t now_seconds) {
+  return AskAll<StatusAnswer, ServiceListAnswer, DiskListAnswer, GovernorStatusAnswer,
+                MaintenanceListAnswer, TemplateListAnswer, HostListAnswer>(
+      std::tuple(StatusRequest(), ServiceListRequest(), DiskListRequest(), GovernorStatusRequest(),
+                 MaintenanceListRequest(), TemplateListRequest(), HostListRequest()),
+      [backups = std::move(backups), now_seconds](const auto&... answers) {
+        return metrics::TextOfLeader(answers...) + metrics::TextOfBackups(backups, now_seconds);
+      });
+}
+
 // The text travels as a string of JSON.
-Run AskForMetrics() {
-  return [](api::Commands& commands, Finish finish) {
+Run AskForMetrics(const env::Clock& clock) {
+  return [&clock](api::Commands& commands, Finish finish) {
     if (!commands.runs_here())
       return finish(Render([] { return Json(metrics::TextOfFollower()); }));
-    AskAll<StatusAnswer, ServiceListAnswer, DiskListAnswer, GovernorStatusAnswer,
-           MaintenanceListAnswer, TemplateListAnswer, HostListAnswer>(
-        std::tuple(StatusRequest(), ServiceListRequest(), DiskListRequest(),
-                   GovernorStatusRequest(), MaintenanceListRequest(), TemplateListRequest(),
-                   HostListRequest()),
-        metrics::TextOfLeader)(commands, std::move(finish));
+    WithBackups(clock, AskLeaderForMetrics)(commands, std::move(finish));
   };
 }
 
 // nullptr: the path needs nothing from metadata.
-Run AskFor(std::string_view path) {
-  if (path == "/metrics") return AskForMetrics();
+Run AskFor(std::string_view path, const env::Clock& clock) {
+  if (path == "/metrics") return AskForMetrics(clock);
+  if (path == "/backups") return WithBackups(clock, ShowBackups);
   if (path == "/space") return Ask<SpaceListAnswer>(SpaceListRequest(), json::DashboardSpace);
   if (path == "/volumes") {
     return AskAll<VolumeListAnswer, VolumeStatusAnswer, AttachListAnswer>(
@@ -93,7 +122,7 @@ Response ResponseOf(std::string_view path) {
 void ServeStatusPage(const Head& head, metadata::Caller caller, env::Reactor& reactor,
                      api::Commands& commands, Reply reply) {
   const std::string_view path = PathOf(head);
-  Run run = AskFor(path);
+  Run run = AskFor(path, reactor.clock());
   if (run == nullptr) {
     return reply([response = ResponseOf(path)] { return response; });
   }

@@ -11,7 +11,9 @@ inline constexpr std::string_view kNoBalancer =
     "and the relocator rebalances them (relocator status, VolumeRelocatorStatus)";
 inline constexpr std::string_view kNoSettings =
     "there is no such cluster setting; mgmtConfig list shows the settings";
-inline constexpr std::string_view kNoRemote = "there are no remote locations, bridges or backups";
+inline constexpr std::string_view kNoRemote =
+    "clusters are not connected to each other; they exchange backups through a directory or bucket "
+    "(location list, LocationsList)";
 inline constexpr std::string_view kNoDiskTest =
     "ejected disks are not tested on request; disk ID return puts a disk back into service";
 inline constexpr std::string_view kNoRecoverySetting =

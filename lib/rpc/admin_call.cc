@@ -20,7 +20,11 @@ std::string PathOf(const google::protobuf::Message& request) {
   constexpr std::string_view kEnd = "Request";
   const std::string& name = request.GetDescriptor()->name();
   SP_CHECK(name.ends_with(kEnd));
-  return "/storpool.Admin/" + name.substr(0, name.size() - kEnd.size());
+  // The requests of Admin are in files without a service.
+  const google::protobuf::FileDescriptor& file = *request.GetDescriptor()->file();
+  const std::string service =
+      file.service_count() == 0 ? "storpool.Admin" : file.service(0)->full_name();
+  return "/" + service + "/" + name.substr(0, name.size() - kEnd.size());
 }
 
 // Both do what the generated stub does: its classes would cost each build more than these lines.

@@ -33,6 +33,7 @@ holds storpool etc/storpool.conf usr/bin/storpool{,ctl,_confget,_disk,_metadata,
   $units/storpool_{metadata,node,node@,client}.service usr/share/man/man8/storpool.8.gz \
   usr/share/man/man8/storpool_node.8.gz usr/share/bash-completion/completions/storpool \
   usr/lib/{sysusers,tmpfiles}.d/storpool.conf usr/lib/udev/rules.d/61-storpool.rules \
+  usr/bin/storpool_bridge $units/storpool_bridge.service \
   usr/{bin,sbin}/storpool_conf{get,show} usr/share/man/man8/storpool_conf{get,show}.8.gz
 holds libstorpool0 usr/lib/libstorpool{,_appliance}.so.0
 holds libstorpool-dev usr/lib/libstorpool.so usr/lib/pkgconfig/libstorpool.pc \

@@ -13,6 +13,7 @@ Summary: Distributed, shared-nothing block storage
 License: Apache-2.0
 Requires(post): systemd
 Recommends: etcd
+Recommends: libcurl.so.4()(64bit)
 
 %description
 Pools the drives of ordinary servers into replicated volumes. This package has
@@ -58,6 +59,7 @@ fi
 
 %preun
 if [ "$1" = 0 ] && [ -d /run/systemd/system ]; then
+  systemctl stop storpool_bridge.service
   systemctl stop storpool_client.service 'storpool_node*.service' storpool_metadata.service
   systemctl stop storpool_drives.socket
 fi
@@ -66,6 +68,7 @@ fi
 if [ "$1" = 0 ]; then
   rm -f /usr/sbin/storpool_conf{get,show}
   rm -f /etc/systemd/system/multi-user.target.wants/storpool_{metadata,client,node,node@*}.service
+  rm -f /etc/systemd/system/multi-user.target.wants/storpool_bridge.service
 fi
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload

@@ -1,6 +1,7 @@
 // Which volumes a server exports, by name. The owner of the volumes implements it.
 #pragma once
 
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -18,6 +19,12 @@ class ExportDirectory {
   // they are.
   virtual absl::StatusOr<block::BlockDevice*> Find(std::string_view name) = 0;
   virtual std::vector<std::string> List() = 0;
+  // A device whose block status has holes where the export equals the snapshot `since`. nullptr if
+  // the export has no such dirty bitmap.
+  virtual std::shared_ptr<block::BlockDevice> ChangesSince(std::string_view /*name*/,
+                                                           const std::string& /*since*/) {
+    return nullptr;
+  }
 };
 
 }  // namespace storpool::nbd

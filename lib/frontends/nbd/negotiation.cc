@@ -12,6 +12,8 @@ namespace {
 
 // A client that lists exports asks of each what it is, with some options.
 constexpr uint32_t kOptionsPerExport = 8;
+constexpr std::string_view kBitmapPrefix = "qemu:dirty-bitmap:";
+constexpr size_t kBitmapsMax = 16;
 
 OptionReply ReplyFor(const absl::Status& status) {
   switch (status.code()) {
@@ -137,6 +139,7 @@ void Negotiation::OnTls() {
   structured_replies_ = false;
   extended_headers_ = false;
   allocation_chosen_ = false;
+  bitmaps_chosen_.clear();
 }
 
 void Negotiation::Agree(const std::string& name, block::BlockDevice* device) {
@@ -144,7 +147,12 @@ void Negotiation::Agree(const std::string& name, block::BlockDevice* device) {
   agreement_.device = device;
   agreement_.structured_replies = structured_replies_;
   agreement_.extended_headers = extended_headers_;
-  agreement_.allocation_context = allocation_chosen_ && allocation_export_ == name;
+  agreement_.allocation_context = allocation_chosen_ && contexts_export_ == name;
+  if (contexts_export_ != name) return;
+  for (const std::string& since : bitmaps_chosen_) {
+    // The name may have passed to another export since.
+    if (auto bitmap = exports_->ChangesSince(name, since)) agreement_.bitmaps.push_back(bitmap);
+  }
 }
 
 Negotiation::Next Negotiation::ExportName(std::span<const uint8_t> data, std::string* out) {
@@ -222,7 +230,10 @@ Negotiation::Next Negotiation::ExtendedHeaders(std::span<const uint8_t> data, st
 Negotiation::Next Negotiation::MetaContext(Option option, std::span<const uint8_t> data,
                                            std::string* out) {
   const bool set = option == Option::kSetMetaContext;
-  if (set) allocation_chosen_ = false;  // Whatever comes of it, the former choice is over.
+  if (set) {  // Whatever comes of it, the former choice is over.
+    allocation_chosen_ = false;
+    bitmaps_chosen_.clear();
+  }
   const std::optional<MetaContextOption> request = DecodeMetaContextOption(data);
   if (!request.has_value() || !structured_replies_) {
     *out += EncodeOptionReply(
@@ -239,13 +250,29 @@ Negotiation::Next Negotiation::MetaContext(Option option, std::span<const uint8_
     *out +=
         EncodeOptionReply(option, OptionReply::kMetaContext,
                           EncodeMetaContext(set ? kAllocationContextId : 0, kAllocationContext));
-    if (set) {
-      allocation_chosen_ = true;
-      allocation_export_ = request->export_name;
-    }
+    if (set) allocation_chosen_ = true;
   }
+  if (set) contexts_export_ = request->export_name;
+  AnswerBitmaps(option, *request, out);
   *out += EncodeOptionReply(option, OptionReply::kAck);
   return Next::kOption;
+}
+
+// Only metadata knows the snapshots, so a wrong name fails with the first request for its status.
+void Negotiation::AnswerBitmaps(Option option, const MetaContextOption& request, std::string* out) {
+  const bool set = option == Option::kSetMetaContext;
+  std::vector<std::string> chosen;
+  for (const std::string& query : request.queries) {
+    if (!query.starts_with(kBitmapPrefix) || query == kBitmapPrefix) continue;
+    const std::string since = query.substr(kBitmapPrefix.size());
+    if (chosen.size() == kBitmapsMax || std::ranges::count(chosen, since) > 0) continue;
+    if (exports_->ChangesSince(request.export_name, since) == nullptr) continue;
+    const auto id = static_cast<uint32_t>(kFirstBitmapContextId + chosen.size());
+    *out += EncodeOptionReply(option, OptionReply::kMetaContext,
+                              EncodeMetaContext(set ? id : 0, query));
+    chosen.push_back(since);
+  }
+  if (set) bitmaps_chosen_ = std::move(chosen);
 }
 
 }  // namespace storpool::nbd

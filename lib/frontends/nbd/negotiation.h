@@ -6,11 +6,13 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "lib/base/limits.h"
 #include "lib/frontends/nbd/constants.h"
@@ -26,9 +28,12 @@ struct Agreement {
   bool structured_replies = false;
   bool allocation_context = false;  // base:allocation, as kAllocationContextId
   bool extended_headers = false;    // then replies are structured, too
+  // The contexts qemu:dirty-bitmap:SNAPSHOT, from kFirstBitmapContextId on.
+  std::vector<std::shared_ptr<block::BlockDevice>> bitmaps = {};
 };
 
 inline constexpr uint32_t kAllocationContextId = 1;
+inline constexpr uint32_t kFirstBitmapContextId = 2;
 
 class Negotiation {
  public:
@@ -70,6 +75,7 @@ class Negotiation {
   Next StructuredReply(std::span<const uint8_t> data, std::string* out);
   Next ExtendedHeaders(std::span<const uint8_t> data, std::string* out);
   Next MetaContext(Option option, std::span<const uint8_t> data, std::string* out);
+  void AnswerBitmaps(Option option, const MetaContextOption& request, std::string* out);
   void Agree(const std::string& name, block::BlockDevice* device);
 
   ExportDirectory* exports_;
@@ -83,7 +89,8 @@ class Negotiation {
   bool extended_headers_ = false;
   // The last kSetMetaContext: it counts only for the export that it named.
   bool allocation_chosen_ = false;
-  std::string allocation_export_;
+  std::vector<std::string> bitmaps_chosen_;  // their snapshots
+  std::string contexts_export_;
   Agreement agreement_;
   std::string drop_reason_;
 };

@@ -77,6 +77,13 @@ void Session::Operation::StartOn(block::BlockDevice& device) {
   if (!StartNextPiece(device)) device.Start(this);
 }
 
+void Session::Operation::StartContext(uint32_t context, const Agreement& agreed) {
+  context_ = context;
+  extents_count = 0;
+  if (context == kAllocationContextId) return agreed.device->Start(this);
+  agreed.bitmaps[context - kFirstBitmapContextId]->Start(this);
+}
+
 bool Session::Operation::StartNextPiece(block::BlockDevice& device) {
   if (zeroes_left_bytes_ == 0) return false;
   offset_bytes += size_bytes;

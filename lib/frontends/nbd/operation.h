@@ -23,6 +23,10 @@ class Session::Operation final : public block::BlockIo {
   // Bytes of memory that the request takes here.
   static uint64_t CostBytes(const Request& request);
 
+  // Block status is asked for one context after the other.
+  void StartContext(uint32_t context, const Agreement& agreed);
+  uint32_t context() const { return context_; }
+
   const Request& request() const { return request_; }
   const Buffer& data() const { return memory_; }
 
@@ -32,6 +36,7 @@ class Session::Operation final : public block::BlockIo {
   // kRead: what was read. kBlockStatus: the extents. Zeroes without a hole: the zeroes.
   Buffer memory_;
   uint64_t zeroes_left_bytes_ = 0;
+  uint32_t context_ = 0;
 };
 
 }  // namespace storpool::nbd

@@ -13,6 +13,7 @@ namespace storpool::nbd {
 namespace {
 
 constexpr size_t kErrorTextBytesMax = 200;
+constexpr uint32_t kStateDirty = 1;  // in a dirty bitmap
 
 bool AllZero(const uint8_t* data, size_t size_bytes) {
   return data[0] == 0 && std::memcmp(data, data + 1, size_bytes - 1) == 0;
@@ -89,22 +90,24 @@ void ReplySender::SendReadChunk(const Request& request, const Buffer& data, size
   if (!hole) stream_.Send(data.Slice(begin, size_bytes));
 }
 
-void ReplySender::SendBlockStatus(const Request& request, std::span<const block::Extent> extents) {
+void ReplySender::SendBlockStatus(const Request& request, std::span<const block::Extent> extents,
+                                  uint32_t context, bool is_last) {
   SP_CHECK(structured_ && !extents.empty() && extents.size() <= kNbdExtentsMax);
   std::array<uint8_t, kChunkHeaderBytesMax + 8 + 16 * kNbdExtentsMax> out;
   const size_t body_bytes = extended_ ? 8 + 16 * extents.size() : 4 + 8 * extents.size();
   const Chunk type = extended_ ? Chunk::kBlockStatusExtended : Chunk::kBlockStatus;
-  const size_t head_bytes = StoreChunkHeader(out.data(), extended_, kChunkDone, type, request,
-                                             static_cast<uint32_t>(body_bytes));
+  const size_t head_bytes = StoreChunkHeader(out.data(), extended_, is_last ? kChunkDone : 0, type,
+                                             request, static_cast<uint32_t>(body_bytes));
   uint8_t* at = out.data() + head_bytes;
-  StoreBig(at, kAllocationContextId);
+  StoreBig(at, context);
   at += 4;
   if (extended_) {
     StoreBig(at, static_cast<uint32_t>(extents.size()));
     at += 4;
   }
   for (const block::Extent& extent : extents) {
-    const uint32_t state = extent.hole ? kStateHole | kStateZero : 0;
+    uint32_t state = extent.hole ? kStateHole | kStateZero : 0;
+    if (context != kAllocationContextId) state = extent.hole ? 0 : kStateDirty;
     if (extended_) {
       StoreBig(at, extent.size_bytes);
       StoreBig(at + 8, uint64_t{state});

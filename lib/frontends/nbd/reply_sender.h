@@ -1,7 +1,7 @@
 // Puts the answer to one request on a stream: simple, structured or extended, as was negotiated.
 //
-// Invariant: one answer a request, in one go; chunks of two answers never mix. Data is sent from
-// the buffer into which it was read; nothing is allocated.
+// Invariant: one answer a request, in one go; only block status has a chunk for each context. Data
+// is sent from the buffer into which it was read; nothing is allocated.
 #pragma once
 
 #include <span>
@@ -26,7 +26,8 @@ class ReplySender {
   // For all but read and block status.
   void SendDone(const Request& request);
   void SendRead(const Request& request, const Buffer& data);
-  void SendBlockStatus(const Request& request, std::span<const block::Extent> extents);
+  void SendBlockStatus(const Request& request, std::span<const block::Extent> extents,
+                       uint32_t context, bool is_last);
 
  private:
   void SendReadChunk(const Request& request, const Buffer& data, size_t begin, size_t end,

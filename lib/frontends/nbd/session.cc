@@ -206,7 +206,7 @@ void Session::OnRequest() {
   }
   const Agreement& agreed = negotiation_.agreement();
   const Refusal refusal = CheckRequest(request, agreed.device->info(), agreed.structured_replies,
-                                       agreed.allocation_context);
+                                       agreed.allocation_context || !agreed.bitmaps.empty());
   const bool has_payload = request.payload_bytes > 0;
   if (has_payload && refusal.error == Error::kNone) {
     StartReceiving();
@@ -217,6 +217,9 @@ void Session::OnRequest() {
     Refuse(request, refusal);
   } else if (request.command == Command::kCache) {
     replies_.SendDone(request);  // A hint. Others write too, so nothing may be kept here.
+  } else if (request.command == Command::kBlockStatus) {
+    TakeOperation(request)->StartContext(
+        agreed.allocation_context ? kAllocationContextId : kFirstBitmapContextId, agreed);
   } else {
     TakeOperation(request)->StartOn(*agreed.device);
   }
@@ -301,6 +304,13 @@ void Session::OnOperationDone(Operation* operation, const absl::Status& status) 
   if (connected && status.ok() && operation->StartNextPiece(*negotiation_.agreement().device)) {
     return;
   }
+  const Agreement& agreed = negotiation_.agreement();
+  if (connected && status.ok() && operation->op == block::BlockOp::kBlockStatus &&
+      operation->context() + 1 < kFirstBitmapContextId + agreed.bitmaps.size()) {
+    replies_.SendBlockStatus(operation->request(), {operation->extents, operation->extents_count},
+                             operation->context(), /*is_last=*/false);
+    return operation->StartContext(operation->context() + 1, agreed);
+  }
   if (connected && sends_again_ && (absl::IsAborted(status) || absl::IsCancelled(status))) {
     Abandon();
   } else if (connected) {
@@ -331,7 +341,8 @@ void Session::Answer(const Operation& operation, const absl::Status& status) {
       replies_.SendRead(request, operation.data());
       return;
     case Command::kBlockStatus:
-      replies_.SendBlockStatus(request, {operation.extents, operation.extents_count});
+      replies_.SendBlockStatus(request, {operation.extents, operation.extents_count},
+                               operation.context(), /*is_last=*/true);
       return;
     case Command::kWrite:
       counters.bytes_written += request.size_bytes;

@@ -133,3 +133,4 @@ async function poll() {
 
 setUpVolumes();
 poll();
+pollBackups();

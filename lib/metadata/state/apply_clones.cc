@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/metadata/state/attachments.h"
+#include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/collecting.h"
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/errors.h"
@@ -15,6 +16,7 @@
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volume_parts.h"
 #include "lib/metadata/state/volumes.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
 
@@ -26,8 +28,11 @@ absl::Status Apply(Records& r, const RevertVolume& c, Outcome& out) {
   if (!snapshot.ok()) return snapshot.status();
   SP_RETURN_IF_ERROR(CheckDetached(r, *found));
   SP_RETURN_IF_ERROR(CheckRoomForLayer(r, *found));
+  // A snapshot that was restored from a backup is related to no volume (lib/backup/state/tags.h).
+  const bool is_restored = ClusterLevel(r) >= model::kRecoveryLevel &&
+                           std::ranges::count(snapshot->tags(), "backup-id", &Tag::name) > 0;
   // Where a volume has moved to another template, its snapshots stayed behind.
-  if (snapshot->on_volume() != found->id() && !IsAncestor(r, *snapshot, *found)) {
+  if (snapshot->on_volume() != found->id() && !IsAncestor(r, *snapshot, *found) && !is_restored) {
     return InvalidParam(absl::StrCat("volume ", NameOf(*found), " does not descend from snapshot ",
                                      NameOf(*snapshot), "; clone the snapshot instead"));
   }

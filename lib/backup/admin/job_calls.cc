@@ -1,0 +1,207 @@
+// Creates, shows, changes and awaits jobs.
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "lib/backup/admin/calls.h"
+#include "lib/backup/admin/steps.h"
+#include "lib/backup/state/jobs.h"
+#include "lib/base/check.h"
+#include "lib/metadata/state/errors.h"
+#include "lib/model/names.h"
+
+namespace storpool::backup {
+namespace {
+
+using JobSteps = StepsTo<BackupJobAnswer>;
+
+// Long enough for a bridge to restart, or for another one to take over.
+constexpr uint32_t kSecondsWithoutBridge = 15;
+
+absl::Status NoSuchJob(uint64_t id) {
+  return metadata::ObjectDoesNotExist(
+      absl::StrCat("job ", id, " does not exist or was cancelled; 'backup status' shows all"));
+}
+
+absl::Status CheckJobRequest(const BackupJobCreateRequest& request) {
+  const auto require = [](bool holds, const char* what) {
+    return holds ? absl::OkStatus() : metadata::InvalidParam(what);
+  };
+  switch (request.kind()) {
+    case JobKind::BACKUP:
+      return require(request.volumes().empty() != request.snapshot().empty(),
+                     "a backup needs either volumes or a snapshot");
+    case JobKind::SEND_BACK:
+    case JobKind::FAIL_BACK:
+      return require(!request.volumes().empty() && request.snapshot().empty(), "name the volumes");
+    case JobKind::RESTORE:
+      SP_RETURN_IF_ERROR(require(!request.backup().empty(), "name the backup"));
+      if (!request.as_snapshot()) return model::ValidateVolumeName(request.target().name());
+      return request.target().name().empty() ? absl::OkStatus()
+                                             : model::ValidateSnapshotName(request.target().name());
+    case JobKind::DELETE:
+      return require(!request.backup().empty() && request.after_seconds() <= UINT32_MAX,
+                     "name the backup, and a delay of less than a century");
+    case JobKind::METADATA:
+    case JobKind::VERIFY:
+    case JobKind::REFRESH:
+    case JobKind::FAIL_OVER:
+      return absl::OkStatus();
+    default:
+      return metadata::InvalidParam("this kind of job cannot be requested");
+  }
+}
+
+void AnswerWithJob(const JobSteps& steps, const State& state, uint64_t id) {
+  if (!state.jobs.contains(id)) return steps.fail(NoSuchJob(id));
+  steps.Ask(ServiceListRequest(), [steps, state, id](const ServiceListAnswer& services) {
+    BackupJobAnswer answer;
+    *answer.mutable_job() = state.jobs.at(id);
+    answer.set_bridge_runs(BridgeRuns(state, services));
+    steps.answer(std::move(answer));
+  });
+}
+
+// A restore or export whose caller timed out and asks again.
+bool IsRepetition(const BackupJob& job, const BackupJob& of) {
+  const BackupJobCreateRequest& request = job.request();
+  if (!IsActive(of) || request.SerializeAsString() != of.request().SerializeAsString())
+    return false;
+  if (request.kind() == JobKind::RESTORE) return true;
+  return !request.snapshot().empty() && of.items_size() == 1 &&
+         of.items(0).backup() == job.items(0).backup();
+}
+
+void StoreJob(const JobSteps& steps, const BackupJob& job) {
+  const auto id = std::make_shared<uint64_t>();
+  const auto add = [job, id](State& state) {
+    if (!state.locations.contains(job.location_key())) {
+      return metadata::ObjectDoesNotExist("the location was removed meanwhile");
+    }
+    const auto same = std::ranges::find_if(
+        state.jobs, [&](const auto& known) { return IsRepetition(job, known.second); });
+    *id = same == state.jobs.end() ? AddJob(state, job).id() : same->first;
+    return absl::OkStatus();
+  };
+  steps.ChangeState(add, [steps, id](const State& state) { AnswerWithJob(steps, state, *id); });
+}
+
+void StoreExport(const JobSteps& steps, const BackupJob& job) {
+  VolumeInfoRequest request;
+  request.set_name(job.request().snapshot());
+  request.set_snapshot(true);
+  steps.Ask(request, [steps, job = job](const VolumeInfoAnswer& info) mutable {
+    const Volume& snapshot = info.volume();
+    const bool has_volume = snapshot.on_volume() != 0;
+    BackupJob::Item& item = *job.add_items();
+    item.set_volume(has_volume ? info.on_volume() : snapshot.name());
+    item.set_volume_id(has_volume ? snapshot.on_volume() : snapshot.id());
+    item.set_backup(snapshot.global_id());
+    StoreJob(steps, job);
+  });
+}
+
+void PrepareJob(const JobSteps& steps, BackupJob job) {
+  const BackupJobCreateRequest& request = job.request();
+  if (request.kind() == JobKind::BACKUP && !request.snapshot().empty()) {
+    return StoreExport(steps, job);
+  }
+  if (request.kind() != JobKind::BACKUP && request.kind() != JobKind::SEND_BACK) {
+    job.mutable_request()->clear_snapshot();
+    return StoreJob(steps, job);
+  }
+  // The snapshots are taken now, because the caller may delete the volumes next.
+  steps.Ask(SnapshotsFor(request, job.location_key()),
+            [steps, job](const SnapshotCreateAnswer& snapshots) mutable {
+              AddItems(snapshots, job);
+              StoreJob(steps, job);
+            });
+}
+
+void AwaitJob(const JobSteps& steps, const BackupJobAnswer& now, uint32_t seconds,
+              uint32_t without_bridge) {
+  const BackupJob& job = now.job();
+  absl::Status status;
+  if (HasOutcome(job)) status = OutcomeOf(job);
+  if (IsActive(job) && without_bridge >= kSecondsWithoutBridge) status = NoBridgeError(job);
+  if (!status.ok()) {
+    return steps.fail(absl::IsAborted(status) ? metadata::Busy(std::string(status.message()))
+                                              : status);
+  }
+  if (!IsActive(job) || seconds == 0 || steps.caller.gone()) return steps.answer(now);
+  // Changes of the key-value store wake nobody, so this waits a second for a rare kind of change.
+  ChangesRequest pause;
+  pause.add_kinds(ChangesRequest::ALARMS);
+  pause.set_wait_seconds(1);
+  BackupJobInfoRequest info;
+  info.set_id(job.id());
+  const auto look = [=](const absl::StatusOr<BackupJobAnswer>& next) {
+    if (!next.ok()) return steps.fail(next.status());
+    AwaitJob(steps, *next, seconds - 1, next->bridge_runs() ? 0 : without_bridge + 1);
+  };
+  steps.Ask(pause, [=](const ChangesAnswer&) { Call(steps.commands, info, {look, steps.caller}); });
+}
+
+absl::Status ChangeJob(const BackupJobChangeRequest& request, State& state) {
+  const auto it = state.jobs.find(request.id());
+  if (it == state.jobs.end()) return NoSuchJob(request.id());
+  BackupJob& job = it->second;
+  if (job.state() == BackupJob::DONE) {
+    return metadata::InvalidParam(absl::StrCat("job ", job.id(), " is done already"));
+  }
+  if (request.what() == BackupJobChangeRequest::CANCEL) {
+    state.jobs.erase(it);
+    return absl::OkStatus();
+  }
+  if (request.what() != BackupJobChangeRequest::RETRY) {
+    return metadata::InvalidParam("say whether to cancel or to retry the job");
+  }
+  if (job.error().empty()) return absl::OkStatus();
+  job.set_state(BackupJob::QUEUED);
+  job.clear_error();
+  job.clear_error_code();
+  job.clear_failures();
+  job.clear_not_before_seconds();
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+void Call(api::Commands& commands, const BackupJobCreateRequest& request,
+          api::Done<BackupJobAnswer> done) {
+  const JobSteps steps = Begin(commands, std::move(done));
+  if (const absl::Status status = CheckJobRequest(request); !status.ok()) return steps.fail(status);
+  steps.ReadState([steps, request](const State& state) {
+    const absl::StatusOr<BackupLocation> location = FindLocation(state, request.location());
+    if (!location.ok()) return steps.fail(location.status());
+    BackupJob job;
+    *job.mutable_request() = request;
+    job.set_location_key(location->key());
+    PrepareJob(steps, std::move(job));
+  });
+}
+
+void Call(api::Commands& commands, const BackupJobInfoRequest& request,
+          api::Done<BackupJobAnswer> done) {
+  const JobSteps steps = Begin(commands, std::move(done));
+  steps.ReadState(
+      [steps, id = request.id()](const State& state) { AnswerWithJob(steps, state, id); });
+}
+
+void Call(api::Commands& commands, const BackupJobChangeRequest& request,
+          api::Done<BackupChangeAnswer> done) {
+  const auto steps = Begin(commands, std::move(done));
+  steps.ChangeState([request](State& state) { return ChangeJob(request, state); },
+                    [steps](const State&) { steps.answer({}); });
+}
+
+void RunJob(api::Commands& commands, const BackupJobCreateRequest& request, uint32_t seconds,
+            api::Done<BackupJobAnswer> done) {
+  const JobSteps steps = Begin(commands, std::move(done));
+  const auto await = [steps, seconds](const absl::StatusOr<BackupJobAnswer>& created) {
+    created.ok() ? AwaitJob(steps, *created, seconds, 0) : steps.fail(created.status());
+  };
+  Call(commands, request, {await, steps.caller});
+}
+
+}  // namespace storpool::backup

@@ -1,0 +1,168 @@
+// Takes the snapshots and starts the backups that schedules ask for.
+#include <algorithm>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "lib/backup/bridge/upkeep.h"
+#include "lib/backup/state/jobs.h"
+#include "lib/backup/state/schedules.h"
+#include "lib/base/assign_or_return.h"
+#include "lib/base/check.h"
+
+namespace storpool::backup {
+namespace {
+
+using VolumeGroup = std::vector<const Volume*>;
+
+// For one location. Other volumes wait without a snapshot, and without a record in the state.
+constexpr int kScheduledJobsRunningMax = 4;
+constexpr int kScheduledJobsMax = 64;  // with those that wait after an error
+
+std::map<std::string, VolumeGroup> SelectedGroups(const BackupSchedule& schedule,
+                                                  const Inventory& inventory) {
+  std::map<std::string, VolumeGroup> groups;
+  for (const Volume& volume : inventory.volumes) {
+    if (Selects(schedule, volume)) groups[GroupKeyOf(volume)].push_back(&volume);
+  }
+  return groups;
+}
+
+absl::Status TakeLocalSnapshots(Cluster& cluster, const BackupSchedule& schedule,
+                                const Inventory& inventory, bool& took_snapshots) {
+  const std::string slot = absl::StrCat(SlotOf(schedule, cluster.now_seconds()));
+  std::set<uint64_t> done;
+  for (const Volume& snapshot : inventory.snapshots) {
+    if (TagValue(snapshot.tags(), kScheduleTag) == schedule.name() &&
+        TagValue(snapshot.tags(), kSlotTag) == slot) {
+      done.insert(snapshot.on_volume());
+    }
+  }
+  absl::Status status;
+  for (const auto& [key, group] : SelectedGroups(schedule, inventory)) {
+    if (std::ranges::any_of(group, [&](const Volume* one) { return done.contains(one->id()); })) {
+      continue;
+    }
+    SnapshotCreateRequest create;
+    for (const Volume* one : group) create.add_volumes()->set_volume(ByGlobalId(one->global_id()));
+    SetTag(*create.mutable_tags(), kScheduleTag, schedule.name());
+    SetTag(*create.mutable_tags(), kSlotTag, slot);
+    const absl::Status taken = cluster.Call(create).status();
+    took_snapshots = took_snapshots || taken.ok();
+    status.Update(taken);
+  }
+  return status;
+}
+
+// Starts the backups of one schedule in one interval.
+class BackupStarter {
+ public:
+  BackupStarter(Cluster& cluster, const Location& location, const BackupSchedule& schedule)
+      : cluster_(cluster),
+        location_(location),
+        schedule_(schedule),
+        slot_(SlotOf(schedule, cluster.now_seconds())) {
+    for (const auto& [id, job] : cluster.state().jobs) {
+      if (job.schedule() != schedule.name() || job.location_key() != location.key()) continue;
+      if (!IsActive(job) && job.slot_seconds() != slot_) continue;
+      if (job.request().kind() == JobKind::METADATA) served_.insert(0);
+      for (const BackupJob::Item& item : job.items()) served_.insert(item.volume_id());
+    }
+  }
+
+  absl::Status Run(const Inventory& inventory) {
+    // The longest unprotected first, so that none starves if an interval is too short for all.
+    std::multimap<int64_t, VolumeGroup> due;
+    if (schedule_.metadata()) AddIfDue({}, due);
+    for (const auto& [key, group] : SelectedGroups(schedule_, inventory)) AddIfDue(group, due);
+    absl::Status status;
+    for (const auto& [last_slot, group] : due) {
+      if (!HasSpace()) break;
+      status.Update(Start(group));
+    }
+    return status;
+  }
+
+ private:
+  // An empty group stands for metadata.
+  void AddIfDue(const VolumeGroup& group, std::multimap<int64_t, VolumeGroup>& due) const {
+    std::vector<uint64_t> ids(std::max<size_t>(group.size(), 1));
+    std::ranges::transform(group, ids.begin(), &Volume::id);
+    int64_t last_slot = 0;
+    for (const uint64_t id : ids) {
+      if (served_.contains(id)) return;
+      const auto series = location_.series().find(id == 0 ? MetadataSeriesOf(cluster_.uuid())
+                                                          : SeriesOf(cluster_.uuid(), id, false));
+      if (series == location_.series().end()) continue;
+      for (const BackupInfo& info : series->second.index.backups()) {
+        if (info.schedule() != schedule_.name() || !IsGood(info)) continue;
+        if (info.slot_seconds() == slot_) return;
+        last_slot = info.slot_seconds();
+      }
+    }
+    due.emplace(last_slot, group);
+  }
+
+  bool HasSpace() const {
+    int running = 0, active = 0;
+    for (const auto& [id, job] : cluster_.state().jobs) {
+      if (job.schedule().empty() || job.location_key() != location_.key() || !IsActive(job))
+        continue;
+      ++active;
+      running += job.error().empty() ? 1 : 0;
+    }
+    return running < kScheduledJobsRunningMax && active < kScheduledJobsMax;
+  }
+
+  absl::Status Start(const VolumeGroup& group) {
+    BackupJob job;
+    job.set_location_key(location_.key());
+    job.set_schedule(schedule_.name());
+    job.set_slot_seconds(slot_);
+    BackupJobCreateRequest& request = *job.mutable_request();
+    request.set_kind(group.empty() ? JobKind::METADATA : JobKind::BACKUP);
+    for (const Volume* volume : group) request.add_volumes(ByGlobalId(volume->global_id()));
+    if (!group.empty()) {
+      SP_ASSIGN_OR_RETURN(const SnapshotCreateAnswer snapshots,
+                          cluster_.Call(SnapshotsFor(request, location_.key())));
+      AddItems(snapshots, job);
+    }
+    return cluster_.Update([&](State& state) {
+      ForgetSuperseded(job, state);
+      AddJob(state, job);
+      return absl::OkStatus();
+    });
+  }
+
+  Cluster& cluster_;
+  const Location& location_;
+  const BackupSchedule& schedule_;
+  const int64_t slot_;
+  std::set<uint64_t> served_;  // volumes with a job that is active, or of this interval
+};
+
+}  // namespace
+
+absl::Status RunSchedules(Cluster& cluster, const Locations& locations, const Inventory& inventory,
+                          bool& took_snapshots) {
+  absl::Status first_error;
+  const std::map<std::string, BackupSchedule> schedules = cluster.state().schedules;
+  for (const auto& [name, schedule] : schedules) {
+    const auto location = locations.find(schedule.location());
+    absl::Status status;
+    if (schedule.location().empty()) {
+      status = TakeLocalSnapshots(cluster, schedule, inventory, took_snapshots);
+    } else if (location != locations.end() && location->second.is_readable() &&
+               !location->second.record().paused()) {
+      status = BackupStarter(cluster, location->second, schedule).Run(inventory);
+    }
+    first_error.Update(
+        absl::Status(status.code(), absl::StrCat("schedule ", name, ": ", status.message())));
+  }
+  return first_error;
+}
+
+}  // namespace storpool::backup

@@ -1,0 +1,45 @@
+// A job while the bridge works on it, a slice of some seconds at a time.
+//
+// Invariant: a task can be dropped at any point, and another made from the job as it was last
+// saved. The bridge does that after every error, so a retry and a restart take the same path.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include "lib/backup/bridge/location.h"
+
+namespace storpool::backup {
+
+// One turn of a task.
+struct Slice {
+  Cluster& cluster;
+  Location& location;
+  BackupJob& job;  // saved after the turn, unless that fails
+  Instant end;
+
+  bool IsOver() const { return cluster.host().clock().Now() >= end; }
+  // Counts transferred bytes, and waits for the bandwidth limit, at most until the end.
+  absl::Status Transferred(uint64_t stored_bytes) const;
+  bool HasItem() const { return job.item() < static_cast<uint32_t>(job.items_size()); }
+  const BackupJob::Item& item() const { return job.items(static_cast<int>(job.item())); }
+  // Returns whether that was the last one.
+  bool FinishItem() const;
+};
+
+class Task {
+ public:
+  virtual ~Task() = default;
+  // Returns whether the job is done.
+  virtual absl::StatusOr<bool> Run(const Slice& slice) = 0;
+};
+
+// nullptr for an unknown kind.
+std::unique_ptr<Task> MakeTask(JobKind::Kind kind);
+
+std::unique_ptr<Task> MakeUploadTask();
+std::unique_ptr<Task> MakeMetadataTask();
+std::unique_ptr<Task> MakeDownloadTask();
+std::unique_ptr<Task> MakeFailOverTask();
+
+}  // namespace storpool::backup

@@ -1,0 +1,28 @@
+// What the leading bridge does without being asked: it runs schedules, and deletes the snapshots
+// and volumes that it needs no longer.
+//
+// Invariant: every decision follows from what exists now, so it can be repeated, and a missed
+// interval is not made up for.
+#pragma once
+
+#include <vector>
+
+#include "lib/backup/bridge/copies.h"
+#include "lib/backup/bridge/location.h"
+
+namespace storpool::backup {
+
+// Listed before the state was last read, so that every job that needs one of them is known.
+struct Inventory {
+  std::vector<Volume> volumes;
+  std::vector<Volume> snapshots;
+  std::vector<Copy> copies;  // among the snapshots
+};
+
+// Both go on after an error, and return the first. RunSchedules sets `took_snapshots`.
+absl::Status RunSchedules(Cluster& cluster, const Locations& locations, const Inventory& inventory,
+                          bool& took_snapshots);
+absl::Status DeleteUnneeded(Cluster& cluster, const Locations& locations,
+                            const Inventory& inventory);
+
+}  // namespace storpool::backup

@@ -1,0 +1,67 @@
+#include "lib/backup/posix/files.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <system_error>
+
+#include "absl/strings/str_cat.h"
+#include "lib/env/posix/descriptor.h"
+
+namespace storpool::backup {
+
+absl::Status FileError(int error, const char* action, const std::string& path) {
+  const std::string text =
+      absl::StrCat("cannot ", action, " ", path, ": ", std::generic_category().message(error));
+  if (error == ENOSPC || error == EDQUOT || error == EFBIG) {
+    return absl::ResourceExhaustedError(text + "; the target is full");
+  }
+  if (error == EACCES || error == EPERM || error == EROFS) return absl::PermissionDeniedError(text);
+  if (error == ENOTDIR || error == EISDIR) return absl::InvalidArgumentError(text);
+  return absl::UnavailableError(text);
+}
+
+absl::StatusOr<std::string> ReadWhole(int fd, const std::string& path, size_t bytes_max) {
+  struct stat facts = {};
+  if (fstat(fd, &facts) != 0) return FileError(errno, "read", path);
+  if (static_cast<uint64_t>(facts.st_size) > bytes_max) {
+    return absl::DataLossError(absl::StrCat(path, " is larger than ", bytes_max, " bytes"));
+  }
+  std::string bytes(static_cast<size_t>(facts.st_size), '\0');
+  for (size_t done = 0; done < bytes.size();) {
+    const ssize_t got = read(fd, &bytes[done], bytes.size() - done);
+    if (got < 0 && errno != EINTR) return FileError(errno, "read", path);
+    if (got == 0) bytes.resize(done);
+    if (got > 0) done += static_cast<size_t>(got);
+  }
+  return bytes;
+}
+
+absl::Status WriteWhole(int fd, const std::string& path, uint64_t offset, std::string_view bytes) {
+  for (size_t done = 0; done < bytes.size();) {
+    const ssize_t written =
+        pwrite(fd, bytes.data() + done, bytes.size() - done, static_cast<off_t>(offset + done));
+    if (written < 0 && errno != EINTR) return FileError(errno, "write", path);
+    if (written > 0) done += static_cast<size_t>(written);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status PublishFile(int fd, const std::string& temporary, const std::string& path) {
+  if (fsync(fd) != 0) return FileError(errno, "write", path);
+  if (std::rename(temporary.c_str(), path.c_str()) != 0) return FileError(errno, "create", path);
+  return SyncName(path);
+}
+
+absl::Status SyncName(const std::string& path) {
+  const std::string parent = path.substr(0, path.rfind('/') + 1) + ".";
+  const env::Descriptor directory(open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  // Some network file systems cannot sync a directory, and need not.
+  const bool is_synced = directory.fd() >= 0 && (fsync(directory.fd()) == 0 || errno == EINVAL);
+  return is_synced ? absl::OkStatus() : FileError(errno, "create", path);
+}
+
+}  // namespace storpool::backup

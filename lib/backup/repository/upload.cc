@@ -1,0 +1,220 @@
+#include "lib/backup/repository/upload.h"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "lib/backup/repository/pack.h"
+#include "lib/base/assign_or_return.h"
+#include "lib/base/check.h"
+
+namespace storpool::backup {
+namespace {
+
+constexpr uint64_t kReadBytesMax = uint64_t{4} << 20;
+// Each delta costs a restore one request, and a new base costs an upload of the whole span.
+constexpr int kDeltasPerSpanMax = 128;
+constexpr int kAncestorsMax = 1024;
+
+uint64_t BytesIn(const std::vector<ByteRange>& ranges) {
+  uint64_t bytes = 0;
+  for (const ByteRange& range : ranges) bytes += range.end - range.begin;
+  return bytes;
+}
+
+// So that a restore reads at most twice the data of a span.
+bool NeedsBase(const Span& span, uint64_t changed_bytes) {
+  uint64_t base_bytes = 0, delta_bytes = changed_bytes;
+  int deltas = 0;
+  for (const PackRun& run : span.runs()) {
+    (run.base() ? base_bytes : delta_bytes) += run.data_bytes();
+    deltas += run.base() ? 0 : 1;
+  }
+  return delta_bytes > base_bytes || deltas >= kDeltasPerSpanMax;
+}
+
+class Uploader {
+ public:
+  Uploader(Repository& repository, const UploadOptions& options, Manifest& manifest)
+      : repository_(repository),
+        options_(options),
+        manifest_(manifest),
+        info_(*manifest.mutable_info()),
+        offset_(manifest.next_offset_bytes()),
+        all_data_(options.list_changes, options.origin),
+        changes_(options.list_changes, "~" + manifest.since()),
+        buffer_(std::min(options.pack_bytes, kReadBytesMax) / kBlockBytes * kBlockBytes, '\0') {
+    for (const Span& span : manifest.spans()) spans_[span.index()] = span;
+  }
+
+  absl::Status Run() {
+    while (offset_ < info_.size_bytes()) {
+      SP_RETURN_IF_ERROR(UploadSpan(offset_ / kSpanBytes));
+      if (offset_ % kSpanBytes != 0 || ShouldStop()) break;
+    }
+    info_.set_number(options_.number);
+    info_.set_unfinished(offset_ < info_.size_bytes());
+    manifest_.set_next_offset_bytes(info_.unfinished() ? offset_ : 0);
+    if (!info_.unfinished()) manifest_.clear_since();
+    manifest_.clear_spans();
+    for (auto& [index, span] : spans_) {
+      if (!span.runs().empty() || span.stale()) *manifest_.add_spans() = std::move(span);
+    }
+    return absl::OkStatus();
+  }
+
+  // Nothing refers to them, and their space may be needed to delete other backups.
+  void DeleteWrittenPacks() {
+    for (const std::string& name : written_) repository_.store().Delete(name).IgnoreError();
+  }
+
+ private:
+  bool ShouldStop() const { return options_.should_stop && options_.should_stop(); }
+
+  // The changes that a delta would hold; nothing if the span gets a new base.
+  absl::StatusOr<std::optional<std::vector<ByteRange>>> DeltaOf(const Span& span, ByteRange left) {
+    const bool is_begun = left.begin % kSpanBytes != 0;
+    if (manifest_.since().empty() || span.stale() || (is_begun && !HasOldBase(span))) {
+      return std::nullopt;
+    }
+    absl::StatusOr<std::vector<ByteRange>> changes = changes_.Within(left);
+    if (absl::IsInvalidArgument(changes.status()) || absl::IsNotFound(changes.status())) {
+      manifest_.clear_since();  // The parent's snapshot was deleted, or the volume has moved.
+      return std::nullopt;
+    }
+    if (!changes.ok()) return changes.status();
+    if (!is_begun && !changes->empty() && NeedsBase(span, BytesIn(*changes))) return std::nullopt;
+    return std::optional(*std::move(changes));
+  }
+
+  bool HasOldBase(const Span& span) const {
+    return !span.runs().empty() && !manifest_.ancestors().empty() &&
+           span.runs(0).number() <= *manifest_.ancestors().rbegin();
+  }
+
+  absl::Status UploadSpan(uint64_t index) {
+    Span& span = spans_[index];
+    span.set_index(index);
+    ByteRange left = {offset_, std::min(info_.size_bytes(), (index + 1) * kSpanBytes)};
+    SP_ASSIGN_OR_RETURN(std::optional<std::vector<ByteRange>> delta, DeltaOf(span, left));
+    run_ = PackRun();
+    run_.set_number(options_.number);
+    run_.set_base(!delta.has_value());
+    std::vector<ByteRange> ranges = std::move(delta).value_or(std::vector<ByteRange>());
+    if (run_.base()) {
+      if (span.stale() || HasOldBase(span)) left.begin = index * kSpanBytes;
+      if (left.begin % kSpanBytes == 0) span.clear_runs();
+      span.clear_stale();
+      SP_ASSIGN_OR_RETURN(ranges, all_data_.Within(left));
+    }
+    SP_ASSIGN_OR_RETURN(offset_, CopyRanges(index, ranges, left.end));
+    SP_RETURN_IF_ERROR(WritePack(index));
+    if (run_.packs() > 0) *span.add_runs() = run_;
+    if (span.runs().empty()) spans_.erase(index);
+    return absl::OkStatus();
+  }
+
+  // Returns where to continue: `end` unless it was told to stop.
+  absl::StatusOr<uint64_t> CopyRanges(uint64_t span, std::vector<ByteRange>& ranges, uint64_t end) {
+    for (size_t next = 0; next < ranges.size();) {
+      std::vector<Transfer> reads;
+      for (uint64_t used = 0; used < buffer_.size() && next < ranges.size();) {
+        ByteRange& range = ranges[next];
+        const uint64_t size = std::min<uint64_t>(range.end - range.begin, buffer_.size() - used);
+        reads.push_back({Transfer::Op::kRead, {range.begin, range.begin + size}, &buffer_[used]});
+        // Only the last block of a volume can be partial; it is padded.
+        std::fill_n(&buffer_[used + size], -size % kBlockBytes, '\0');
+        used += size + -size % kBlockBytes;
+        range.begin += size;
+        if (range.begin == range.end) ++next;
+      }
+      SP_RETURN_IF_ERROR(options_.snapshot(reads));
+      for (const Transfer& read : reads) AddBlocks(read);
+      if (pack_.data_bytes() >= options_.pack_bytes) SP_RETURN_IF_ERROR(WritePack(span));
+      if (next < ranges.size() && ShouldStop()) return ranges[next].begin;
+    }
+    return end;
+  }
+
+  void AddBlocks(const Transfer& read) {
+    // Nothing lies below a full base, so it need not record zeroes.
+    const bool records_zeroes = !run_.base() || !options_.origin.empty();
+    for (uint64_t at = read.range.begin; at < read.range.end; at += kBlockBytes) {
+      const std::string_view data(read.data + (at - read.range.begin), kBlockBytes);
+      const auto block = static_cast<uint32_t>(at % kSpanBytes / kBlockBytes);
+      if (!IsZeroBlock(data)) {
+        pack_.Add(block, data);
+      } else if (records_zeroes) {
+        pack_.Add(block, {});
+      }
+    }
+  }
+
+  absl::Status WritePack(uint64_t span) {
+    if (pack_.empty()) return absl::OkStatus();
+    written_.push_back(PackName(info_.series(), {options_.number, span}, run_.packs()));
+    SP_ASSIGN_OR_RETURN(const uint64_t stored_bytes,
+                        repository_.WriteLater(written_.back(), pack_.Finish()));
+    run_.set_packs(run_.packs() + 1);
+    run_.set_data_bytes(run_.data_bytes() + pack_.data_bytes());
+    run_.set_stored_bytes(run_.stored_bytes() + stored_bytes);
+    info_.set_uploaded_bytes(info_.uploaded_bytes() + stored_bytes);
+    pack_.Clear();
+    return options_.on_pack ? options_.on_pack(stored_bytes) : absl::OkStatus();
+  }
+
+  Repository& repository_;
+  const UploadOptions& options_;
+  Manifest& manifest_;
+  BackupInfo& info_;
+  uint64_t offset_;
+  ChangeCursor all_data_, changes_;
+  std::map<uint64_t, Span> spans_;
+  std::string buffer_;
+  PackBuilder pack_;
+  PackRun run_;  // of the current span
+  std::vector<std::string> written_;
+};
+
+}  // namespace
+
+Manifest BeginManifest(const BackupInfo& info) {
+  Manifest manifest;
+  *manifest.mutable_info() = info;
+  manifest.mutable_info()->set_unfinished(true);
+  return manifest;
+}
+
+Manifest BeginManifest(const BackupInfo& info, const Manifest& parent, const PackSurvey& survey) {
+  Manifest manifest = BeginManifest(info);
+  manifest.set_since(parent.info().id());
+  const int dropped = std::max(0, parent.ancestors_size() + 1 - kAncestorsMax);
+  manifest.mutable_ancestors()->Add(parent.ancestors().begin() + dropped, parent.ancestors().end());
+  manifest.add_ancestors(parent.info().number());
+  const bool has_shrunk = info.size_bytes() < parent.info().size_bytes();
+  for (const Span& span : parent.spans()) {
+    if (span.index() * kSpanBytes >= info.size_bytes()) break;
+    // What a shrink has cut off must not return when the volume grows again.
+    const bool is_cut = has_shrunk && (span.index() + 1) * kSpanBytes > info.size_bytes();
+    const bool is_damaged = std::ranges::any_of(span.runs(), [&](const PackRun& run) {
+      return !survey.FaultOf(span.index(), run).empty();
+    });
+    Span& kept = *manifest.add_spans() = span;
+    if (!is_cut && !is_damaged) continue;
+    kept.clear_runs();
+    kept.set_stale(true);
+  }
+  return manifest;
+}
+
+absl::Status Upload(Repository& repository, const UploadOptions& options, Manifest& manifest) {
+  Uploader uploader(repository, options, manifest);
+  absl::Status status = uploader.Run();
+  status.Update(repository.store().Flush());
+  if (absl::IsResourceExhausted(status)) uploader.DeleteWrittenPacks();
+  return status;
+}
+
+}  // namespace storpool::backup

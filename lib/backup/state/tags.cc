@@ -1,0 +1,54 @@
+#include "lib/backup/state/tags.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include "absl/strings/numbers.h"
+#include "lib/base/limits.h"
+
+namespace storpool::backup {
+
+std::string TagValue(const Tags& tags, const std::string& name) {
+  for (const Tag& tag : tags) {
+    if (tag.name() == name) return tag.value();
+  }
+  return "";
+}
+
+uint64_t TagNumber(const Tags& tags, const std::string& name) {
+  uint64_t number = 0;
+  return absl::SimpleAtoi(TagValue(tags, name), &number) ? number : 0;
+}
+
+void SetTag(Tags& tags, const std::string& name, const std::string& value) {
+  Tag& tag = *tags.Add();
+  tag.set_name(name);
+  tag.set_value(value);
+}
+
+void CopyUserTags(const Tags& from, Tags& to) {
+  constexpr int kUserTagsMax = kTagsPerVolumeMax - 16;
+  for (const Tag& tag : from) {
+    if (!tag.name().starts_with(kOwnTagPrefix) && to.size() < kUserTagsMax) *to.Add() = tag;
+  }
+}
+
+std::string SeriesAsTag(std::string series) {
+  std::ranges::replace(series, '/', ':');
+  return series;
+}
+
+std::string SeriesOfTag(std::string value) {
+  std::ranges::replace(value, ':', '/');
+  return value;
+}
+
+uint64_t NumberOfGlobalId(const std::string& global_id) {
+  const char* const end = global_id.data() + global_id.size();
+  uint64_t number = 0;
+  const auto result =
+      std::from_chars(global_id.data() + (global_id.rfind('.') + 1), end, number, 36);
+  return result.ptr == end ? number : 0;
+}
+
+}  // namespace storpool::backup

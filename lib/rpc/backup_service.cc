@@ -1,0 +1,52 @@
+#include "lib/rpc/backup_service.h"
+
+#include <type_traits>
+#include <utility>
+
+#include "lib/backup/admin/calls.h"
+#include "lib/rpc/command_error.h"
+
+namespace storpool::rpc {
+
+template <class Request>
+void BackupService::Run(UnaryCall& call) {
+  const metadata::Caller caller =
+      metadata::Caller(call.present()).As(authenticator_.Identify(call.context()));
+  Request request;
+  // Every call begins by reading the state, so a caller who may not gets nothing parsed.
+  const absl::Status screened = screen_(KeyValueReadRequest::default_instance(), caller);
+  const absl::StatusOr<CallBudget::Charge> charge =
+      screened.ok() ? budget_.Parse(call.request(), request) : screened;
+  auto end = [this, &call, charge](const absl::StatusOr<api::AnswerOf<Request>>& answer) {
+    authenticator_.ShowWay(answer.status(), call.context());
+    if (!answer.ok()) return call.Finish(ToGrpc(answer.status()));
+    call.Answer(*answer, budget_.Add(answer->ByteSizeLong()));
+  };
+  if (!charge.ok()) return end(charge.status());
+  if constexpr (std::is_same_v<Request, BackupScheduleChangeRequest>) {
+    request.mutable_schedule()->set_created_seconds(reactor_.clock().WallSeconds());
+  }
+  backup::Call(commands_, request, {std::move(end), caller});
+}
+
+template <class Request>
+void BackupService::Add(const char* path) {
+  AddUnary(path, [this](UnaryCall& call) { reactor_.Post([this, &call] { Run<Request>(call); }); });
+}
+
+BackupService::BackupService(env::Reactor& reactor, api::Commands& commands,
+                             const Authenticator& authenticator, AdminService::Screen screen)
+    : reactor_(reactor),
+      commands_(commands),
+      authenticator_(authenticator),
+      screen_(std::move(screen)) {
+  Add<BackupStatusRequest>("/storpool.Backups/BackupStatus");
+  Add<BackupListRequest>("/storpool.Backups/BackupList");
+  Add<BackupLocationChangeRequest>("/storpool.Backups/BackupLocationChange");
+  Add<BackupScheduleChangeRequest>("/storpool.Backups/BackupScheduleChange");
+  Add<BackupJobCreateRequest>("/storpool.Backups/BackupJobCreate");
+  Add<BackupJobInfoRequest>("/storpool.Backups/BackupJobInfo");
+  Add<BackupJobChangeRequest>("/storpool.Backups/BackupJobChange");
+}
+
+}  // namespace storpool::rpc
