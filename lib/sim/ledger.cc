@@ -16,7 +16,8 @@ uint64_t IdentityOf(const Entry& e) {
   uint64_t hash = Mix(static_cast<uint64_t>(e.kind), e.place.lineage.value());
   hash = Mix(hash, e.place.chunk.value());
   hash = Mix(hash, e.place.layer.value());
-  hash = Mix(hash, uint64_t{e.place.blocks.first} << 32 | e.place.blocks.count);
+  const BlockRange blocks = e.kind == EntryKind::kEmpty ? BlockRange() : e.place.blocks;
+  hash = Mix(hash, uint64_t{blocks.first} << 32 | blocks.count);
   hash = Mix(hash, e.number);
   for (const uint32_t checksum : e.checksums.span()) hash = Mix(hash, checksum);
   return hash;

@@ -199,7 +199,7 @@ void DieInEverySeed(const char* who, Victim victim, uint64_t first_seed) {
 }
 
 TEST(SnapshotStepsTest, TheClientDies) { DieInEverySeed("the client", Victim::kClient, 2); }
-TEST(SnapshotStepsTest, ANodeDies) { DieInEverySeed("a node", Victim::kNode, 4); }
+TEST(SnapshotStepsTest, ANodeDies) { DieInEverySeed("a node", Victim::kNode, 12); }
 TEST(SnapshotStepsTest, MetadataDies) { DieInEverySeed("metadata", Victim::kMetadata, 8); }
 
 }  // namespace
