@@ -275,6 +275,36 @@ TEST_F(JournalTest, TheIndexMovesToAJournalThatIsAddedLater) {
   }
 }
 
+TEST_F(JournalTest, AnIndexThatDoesNotFitSpillsOverToTheDisk) {
+  constexpr uint32_t kStrips = 128, kChunks = 4096;  // 40 bytes of index for each hole
+  Drives drives{.disk = env::MemoryDisk(uint64_t{1} << 30)};
+  ASSERT_TRUE(Life(drives, pool_).Format({.disk = DiskId(1), .store = StoreId(7)}).ok());
+  ASSERT_TRUE(Life(drives, pool_).Add().ok());
+  const auto key = [](uint32_t chunk) { return ChunkKey{LineageId(1), ChunkIndex(chunk)}; };
+  {
+    StoreLife life(&drives.disk, pool_);
+    life.UseJournal(&drives.flash);
+    ASSERT_TRUE(life.Open().ok());
+    for (uint32_t n = 0; n < kChunks * kStrips; ++n) {
+      life.store().AppendEntry(
+          kLargeChain,
+          MakeEntry(pool_, EntryKind::kHole, key(n / kStrips), LayerId(1), {n % kStrips * 64, 1},
+                    Version(Epoch(1), n + 1), Arrival::kCommitted));
+      if (n % 1024 == 0) life.Run();
+    }
+    ASSERT_TRUE(life.Close().ok());
+  }
+  Life life(drives, pool_);
+  ASSERT_TRUE(life.Open().ok());
+  life.WriteLarge(0, 2 * kLargePerSegment);
+  EXPECT_GT(life.store().journal_usage().spilled_bytes, 0u);
+  EXPECT_TRUE(life.HasLarge(2 * kLargePerSegment));
+  for (uint32_t chunk = 0; chunk < kChunks; chunk += 97) {
+    EXPECT_EQ(TestRead(life, key(chunk), {{LayerId(1)}}, {64, 1})[0].state,
+              BlockResult::State::kHole);
+  }
+}
+
 TEST_F(JournalTest, AMissingForeignOrOutdatedOneIsRefused) {
   WriteAndCrash(0, 1);
   const Drives older = drives_;

@@ -1,5 +1,5 @@
-// Splits (design 5.12) and moves of attached volumes (9.14) as an operator sees them, and a few
-// seeds that have them and flash journals under all faults. More: sim --growth --seeds=A..B
+// Splits (design 5.12), moves of attached volumes (9.14) and journals (4.21) as an operator sees
+// them, and a few seeds that have them under all faults. More: sim --growth --seeds=A..B
 #include <gtest/gtest.h>
 
 #include "lib/model/cluster_level.h"
@@ -93,6 +93,26 @@ TEST_F(GrowthTest, AnAttachedVolumeMovesAndItsSourceIsFreed) {
                                 [&] { return state().records().lines.Find(source) == nullptr; }));
   }
   ExpectUndisturbedLoad();
+}
+
+TEST_F(GrowthTest, StatusReportsAJournalThatIsTooSmall) {
+  Seams seams;
+  seams.to_metadata = [](const std::string& host, ToMetadata& message) {
+    if (host != "node2" || !message.has_heartbeat()) return;
+    for (DiskRoom& disk : *message.mutable_heartbeat()->mutable_disks()) {
+      if (disk.has_journal()) disk.mutable_journal()->set_spilled_bytes(4 << 20);
+    }
+  };
+  ASSERT_NO_FATAL_FAILURE(Start({.journal_bytes = 26 << 20, .seams = seams}));
+  std::vector<std::string> texts;
+  cluster_->metadata().admin().Call(StatusRequest(), [&](absl::StatusOr<StatusAnswer> status) {
+    for (const Finding& finding : status->findings()) {
+      if (finding.kind() == "journal-too-small") texts.push_back(finding.text());
+    }
+  });
+  ASSERT_TRUE(cluster_->Await(Duration::Seconds(5), [&] { return !texts.empty(); }));
+  ASSERT_EQ(texts.size(), 1u);
+  EXPECT_TRUE(texts[0].starts_with("the journal of disk 201 has no space for 4")) << texts[0];
 }
 
 TEST(GrowthSeedsTest, PassWithSplitsAndMoves) {
