@@ -103,7 +103,7 @@ Task Journal::Load(env::Device& disk, env::Device& flash, BufferPool& pool,
     SP_RETURN_CO(co_await ReadWhatIsLeft(flash, 0, copies.span()));
   }
   absl::StatusOr<JournalTable> table = DecodeJournalTable(copies.span(), superblock, flash.info());
-  if (table.ok()) *journal = std::make_unique<Journal>(disk, flash, pool, *std::move(table));
+  if (table.ok()) *journal = std::make_unique<Journal>(disk, flash, pool, std::move(*table));
   co_return table.status();
 }
 

@@ -22,7 +22,8 @@ constexpr uint32_t kBackupWaitSeconds = 5, kExportWaitSeconds = 30;
 // As Ask, for `start(commands, done)`.
 template <class Answer, class Start, class ToJson>
 Run AskBackups(Start start, ToJson to_json) {
-  return [start = std::move(start), to_json](api::Commands& commands, Finish finish) {
+  return [start = std::move(start), to_json = std::move(to_json)](api::Commands& commands,
+                                                                  Finish finish) {
     metadata::Caller caller = finish.caller();
     auto take = [to_json, finish = std::move(finish)](absl::StatusOr<Answer> answer) mutable {
       if (!answer.ok()) return finish(answer.status());
@@ -38,7 +39,7 @@ Run CallBackups(const Request& request, ToJson to_json) {
       [request](api::Commands& commands, auto done) {
         backup::Call(commands, request, std::move(done));
       },
-      to_json);
+      std::move(to_json));
 }
 
 Json RenderBackupChange(const BackupChangeAnswer& answer) {

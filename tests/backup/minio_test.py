@@ -31,7 +31,7 @@ class MinioTest(unittest.TestCase):
         files.mkdir()
         (files / "random").write_bytes(os.urandom(20 << 20))
         (files / "text").write_bytes(MARKER * 10000)
-        subprocess.run(["mke2fs", "-q", "-t", "ext4", "-d", files, image, "64M"], check=True)
+        subprocess.run(["/sbin/mke2fs", "-q", "-t", "ext4", "-d", files, image, "64M"], check=True)
         return image
 
     def test_an_ext4_volume_is_restored_after_its_cluster_is_deleted(self):
@@ -43,7 +43,7 @@ class MinioTest(unittest.TestCase):
             subprocess.run(["nbdcopy", image, cluster.nbd_uri("db1")], check=True)
             cluster.follow_manual("Back up")
             (self.folder / "more").write_bytes(os.urandom(300_000))
-            subprocess.run(["debugfs", "-w", "-R", f"write {self.folder}/more more", image],
+            subprocess.run(["/sbin/debugfs", "-w", "-R", f"write {self.folder}/more more", image],
                            check=True, capture_output=True)
             old, new = cluster.read("db1"), image.read_bytes()
             changed = [at for at in range(0, len(new), 1 << 19)
@@ -81,7 +81,7 @@ class MinioTest(unittest.TestCase):
         restored = self.folder / "db1.raw"
         self.assertTrue(restored.read_bytes() == expected)
         self.assertLess(restored.stat().st_blocks * 512, len(expected) / 2)
-        subprocess.run(["e2fsck", "-fn", restored], check=True, capture_output=True)
+        subprocess.run(["/sbin/e2fsck", "-fn", restored], check=True, capture_output=True)
 
     def restore_metadata(self, backup, cluster_file):
         done = offline("restore", f"{self.minio.url}/cluster1", backup, f"{self.folder}/copy",
