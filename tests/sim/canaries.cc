@@ -235,8 +235,8 @@ std::vector<Canary> Canaries() {
       {"ClonedHostSlot", "6.18", ClonedHostSlot()},
       {"RepeatsGoAstray", "I8", RepeatsGoAstray()},
       {"WritesTheSealedLayer", "9.3|I9|I4", WithStore<WritesTheSealedLayer>()},
-      {"NoFlushOfJournals", "I1|5.3a|5.5b|has forgotten epoch [0-9]+", NoFlushOfJournals(), true},
-      {"SplitsWithoutPending", "I.|5.12", WithStore<SplitsWithoutPending>(), true},
+      {"NoFlushOfJournals", "I1|5.3a|5.5b|the index is damaged [^:]*", NoFlushOfJournals(), true},
+      {"SplitsWithoutPending", "alarm|I.", WithStore<SplitsWithoutPending>(), true},
       {"MovesEndEarly", "I4", MovesEndEarly(), true},
   };
 }
