@@ -117,7 +117,7 @@ absl::Status sp_cluster::Start(int64_t timeout_ms) {
   if (!file.ok()) {
     return absl::InvalidArgumentError(std::string(file.status().message()));
   }
-  auto key = embed::MemberKey(*file, embed::ParseEncryption(encryption_).value(), authority_);
+  auto key = embed::MemberKey(*file, "", embed::ParseEncryption(encryption_).value(), authority_);
   if (!key.ok()) return key.status();
   embed::ClientServerOptions options;
   options.id = id_;

@@ -53,7 +53,7 @@ absl::StatusOr<std::map<std::string, std::string>> MachineSettings(const std::st
   if (const auto cluster = embed::LoadClusterFile(keys["cluster"]); cluster.ok()) {
     const std::vector<std::string> configured = embed::SplitAddresses(keys["metadata"]);
     const embed::AddressBook book(embed::StateFolder(settings["STORPOOL_STATE_FOLDER"]),
-                                  cluster->secret, configured);
+                                  embed::FormatUuid(cluster->uuid), configured);
     keys["metadata"] = absl::StrJoin(control::MergeAddresses(book.learned(), configured), ",");
   }
   std::erase_if(keys, [](const auto& entry) { return entry.second.empty(); });

@@ -5,11 +5,14 @@
 #include "absl/strings/str_cat.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/keys.h"
+#include "cli/commands/watch.h"
 #include "cli/words/values.h"
 #include "lib/base/check.h"
 #include "lib/embed/metadata_folder.h"
 #include "lib/env/tls/identity.h"
+#include "lib/server/config/address_book.h"
 #include "lib/server/config/private_file.h"
+#include "lib/server/listeners/host_keyring.h"
 
 namespace storpool::cli {
 namespace {
@@ -25,6 +28,33 @@ absl::StatusOr<Output> ShowAccess(Session& session, const Arguments&) {
       .generation = answer->generation(),
       .text = absl::StrCat(answer->locked() ? "locked" : "not locked", "; you are connected as ",
                            answer->who(), ", with the role ", role, "\n")};
+}
+
+absl::StatusOr<Output> ShowEncryption(Session& session, const Arguments&) {
+  const absl::StatusOr<SecurityStatusAnswer> answer = session.admin.Call(SecurityStatusRequest());
+  if (!answer.ok()) return answer.status();
+  const uint32_t unencrypted = answer->unencrypted_connections();
+  const bool is_reached = answer->encrypts()
+                              ? answer->wire() == WIRE_ENCRYPTION_REQUIRED && unencrypted == 0
+                              : answer->wire() == WIRE_ENCRYPTION_OFF;
+  const std::string line = absl::StrCat(
+      "encryption on the wire is ", is_reached ? "" : "being switched ",
+      answer->encrypts() ? "on" : "off", ": ", unencrypted, " unencrypted connections");
+  return Output{.data = {{"encrypt", answer->encrypts()},
+                         {"switching", !is_reached},
+                         {"unencryptedConnections", unencrypted}},
+                .generation = answer->generation(),
+                .text = line + "\n",
+                .work_goes_on = !is_reached,
+                .progress = line};
+}
+
+absl::StatusOr<Output> SetEncryption(Session& session, const Arguments& arguments) {
+  if (!arguments.Has("SETTING")) return ShowEncryption(session, arguments);
+  AccessEncryptRequest request;
+  request.set_on(arguments.Text("SETTING") == "on");
+  SP_RETURN_IF_ERROR(session.admin.Call(request).status());
+  return Await(session, [&] { return ShowEncryption(session, arguments); });
 }
 
 absl::StatusOr<Output> LockCluster(Session& session, const Arguments&) {
@@ -45,10 +75,17 @@ absl::StatusOr<Output> UnlockCluster(Session& session, const Arguments&) {
   return ChangeOutput(session.admin.Call(request));
 }
 
+// Both of a rotation, unless this host has retired the old one.
+std::string AuthoritiesOf(const embed::ClusterFile& cluster, const World& world) {
+  const embed::HostKeyring keyring(cluster,
+                                   {embed::StateFolder(world.Setting("STORPOOL_STATE_FOLDER"))});
+  return env::ListenerAuthorities(keyring.keys().accepted());
+}
+
 absl::StatusOr<Output> ShowAuthority(Session& session, const Arguments&) {
   const absl::StatusOr<embed::ClusterFile> cluster = ClusterFileOf(session.options, session.world);
   if (!cluster.ok()) return cluster.status();
-  const std::string authority = env::ListenerAuthority(SecretKey(cluster->secret));
+  const std::string authority = AuthoritiesOf(*cluster, session.world);
   return LocalOutput({{"authority", authority}}, authority);
 }
 
@@ -59,11 +96,12 @@ absl::StatusOr<Output> MakeCertificate(Session& session, const Arguments& argume
   const auto lifetime_seconds = static_cast<int64_t>(days * 24 * 3600);
   const int64_t now = session.world.now_seconds();
   const absl::StatusOr<env::Identity> made = env::MakeListenerIdentity(
-      SecretKey(cluster->secret), {arguments.Text("NAME"), {}, lifetime_seconds}, now);
+      KeysOf(*cluster).back().key, {arguments.Text("NAME"), {}, lifetime_seconds}, now);
   if (!made.ok()) return made.status();
   const std::string folder = arguments.Text("FOLDER");
   SP_RETURN_IF_ERROR(embed::MakeFolder(folder));
-  SP_RETURN_IF_ERROR(embed::WritePrivateFile(folder + "/ca-cert.pem", made->authority));
+  SP_RETURN_IF_ERROR(
+      embed::WritePrivateFile(folder + "/ca-cert.pem", AuthoritiesOf(*cluster, session.world)));
   SP_RETURN_IF_ERROR(embed::WritePrivateFile(folder + "/client-key.pem", made->key));
   SP_RETURN_IF_ERROR(embed::WritePrivateFile(folder + "/client-cert.pem", made->certificate));
   return LocalOutput({{"ok", true}, {"folder", folder}, {"until", now + lifetime_seconds}},
@@ -74,13 +112,17 @@ absl::StatusOr<Output> MakeCertificate(Session& session, const Arguments& argume
 absl::StatusOr<Output> ListTokens(Session& session, const Arguments&) {
   const absl::StatusOr<TokenListAnswer> answer = session.admin.Call(TokenListRequest());
   if (!answer.ok()) return answer.status();
-  Table table({{"name"}, {"role"}, {"created (UTC)"}});
+  Table table({{"name"}, {"role"}, {"created (UTC)"}, {"expires (UTC)"}});
   json::Json data = json::Json::array();
   for (const AccessToken& token : answer->tokens()) {
     const std::string role = api::NameOfRole(token.role());
     const int64_t created = token.created_seconds();
-    table.AddRow({token.name(), role, Cell(FormatMoment(created), absl::StrCat(created))});
+    const int64_t expires = token.expires_seconds();
+    table.AddRow(
+        {token.name(), role, Cell(FormatMoment(created), absl::StrCat(created)),
+         expires == 0 ? Cell("never", "") : Cell(FormatMoment(expires), absl::StrCat(expires))});
     data.push_back({{"name", token.name()}, {"role", role}, {"creationTimestamp", created}});
+    if (expires != 0) data.back()["expiryTimestamp"] = expires;
   }
   return Output{.data = data, .generation = answer->generation(), .table = table};
 }
@@ -90,6 +132,10 @@ absl::StatusOr<Output> MakeToken(Session& session, const Arguments& arguments) {
   request.set_name(arguments.Text("NAME"));
   for (const AccessRole role : {ACCESS_ROLE_READ, ACCESS_ROLE_OPERATE, ACCESS_ROLE_ADMIN}) {
     if (api::NameOfRole(role) == arguments.Text("role")) request.set_role(role);
+  }
+  request.set_lifetime_seconds(arguments.Number("valid"));
+  if (arguments.Has("valid") && request.lifetime_seconds() == 0) {
+    return UsageError("a token must be valid for at least a second");
   }
   const absl::StatusOr<TokenCreateAnswer> answer = session.admin.Call(request);
   if (!answer.ok()) return answer.status();
@@ -119,9 +165,21 @@ std::vector<Command> AccessCommands() {
       {.pattern = "access unlock",
        .summary = "Turn off authentication on metadata's port",
        .run = UnlockCluster},
+      {.pattern = "access encrypt [SETTING]",
+       .summary = "Show or switch the encryption of all connections to nodes",
+       .values =
+           {{.word = "SETTING",
+             .value = "SETTING",
+             .kind = Kind::kChoice,
+             .help = "on or off; without it, shows the setting and counts unencrypted connections.",
+             .choices = {"on", "off"}}},
+       .details = "Works online and needs feature level 4. Members reconnect with TLS; then nodes "
+                  "refuse all other connections. A host's STORPOOL_ENCRYPTION can only add to it.",
+       .run = SetEncryption},
       {.pattern = "access authority",
        .summary = "Print the certificate of the cluster's certificate authority (CA)",
-       .details = "Token users need it to verify the server. It is public and does not expire. "
+       .details = "Token users need it to verify the server. It is public and does not expire, but "
+                  "changes with the secret: during a rotation both are printed. "
                   "Works offline with the cluster file.",
        .run = ShowAuthority},
       {.pattern = "access certificate NAME FOLDER",
@@ -140,7 +198,15 @@ std::vector<Command> AccessCommands() {
        .details = "Works offline with the cluster file.",
        .example = "access certificate host7 /etc/pki/qemu",
        .run = MakeCertificate},
-      {.pattern = "token list", .summary = "List the tokens and their roles", .run = ListTokens},
+  };
+}
+
+std::vector<Command> TokenCommands() {
+  return {
+      {.pattern = "token list",
+       .summary = "List the tokens, their roles and their expiry",
+       .terms = {{"json-api:initial", "The token in the file token of the metadata directory."}},
+       .run = ListTokens},
       {.pattern = "token NAME create",
        .summary = "Create an authentication token for gRPC, the JSON API and storpoolctl; it is "
                   "shown only once",
@@ -150,7 +216,12 @@ std::vector<Command> AccessCommands() {
                        .help = "read is read-only; operate may change volumes, snapshots, "
                                "attachments, keys and alarms; admin has full access.",
                        .required = true,
-                       .choices = {"read", "operate", "admin"}}},
+                       .choices = {"read", "operate", "admin"}},
+                      {.word = "valid",
+                       .value = "TIME",
+                       .kind = Kind::kDuration,
+                       .help =
+                           "For how long, such as 90d; default: for ever. Needs feature level 4."}},
        .example = "token openstack create role operate",
        .run = MakeToken},
       {.pattern = "token NAME delete NAME",

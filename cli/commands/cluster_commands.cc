@@ -47,6 +47,10 @@ absl::StatusOr<Output> ShowCluster(Session& session, const Arguments& arguments)
   for (const std::string& warning : answer->warnings()) {
     absl::StrAppend(&text, "  warning: ", warning, "\n");
   }
+  if (answer->encrypts()) {
+    absl::StrAppend(&text, "  encryption is on: ", answer->unencrypted_connections(),
+                    " unencrypted connections\n");
+  }
   text += AlarmLines(*answer, session.world.now_seconds());
   return Output{.data = json::JsonOf(*answer),
                 .generation = answer->generation(),

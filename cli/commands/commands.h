@@ -1,6 +1,7 @@
 // Every command of storpoolctl, by the object that it is about.
 #pragma once
 
+#include <functional>
 #include <vector>
 
 #include "cli/commands/session.h"
@@ -19,6 +20,8 @@ std::vector<Command> RecoverCommands();
 std::vector<Command> SetupCommands();
 std::vector<Command> MachineCommands();
 std::vector<Command> AccessCommands();
+std::vector<Command> TokenCommands();
+std::vector<Command> SecretCommands();
 std::vector<Command> AuditCommands();
 std::vector<Command> IscsiListCommands();
 std::vector<Command> IscsiPortalCommands();
@@ -29,6 +32,7 @@ std::vector<Command> MetadataSharingCommands();
 std::vector<Command> MetadataStatusCommands();
 std::vector<Command> RollbackCommands();
 std::vector<Command> DiskCommands();
+std::vector<Command> DiskKeyCommands();
 std::vector<Command> DiskListCommands();
 std::vector<Command> DriveCommands();
 std::vector<Command> ScrubCommands();
@@ -60,6 +64,13 @@ absl::StatusOr<Output> ChangeOutput(const absl::StatusOr<ChangeAnswer>& answer);
 bool IsCurrent(const RaisedAlarm& alarm, int64_t now_seconds);
 // "ID" of "disk ID forget".
 Parameter DiskIdParameter();
+// "key SOURCE" of the commands for encrypted disks, and its value or the node's setting.
+Parameter DiskKeyParameter();
+std::string DiskKeyOf(const Session& session, const Arguments& arguments);
+// Shows "what:  45 %" on a terminal; takes the bytes done and all bytes.
+std::function<void(uint64_t, uint64_t)> PercentTo(World& world, const std::string& what);
+// With an absolute path, so that a daemon finds it.
+std::string AbsoluteKeySource(const std::string& source);
 // Of a command without a server: no generation.
 Output LocalOutput(json::Json data, std::string text);
 

@@ -101,7 +101,10 @@ absl::StatusOr<Output> MakeDisk(Session& session, const Arguments& arguments) {
       .force = arguments.Has("force"),
       .progress = ProgressTo(session.world, arguments.Text("PATH"), arguments.Number("size")),
       .journal = arguments.Text("journal"),
-      .journal_size_bytes = arguments.Number("journalSize")};
+      .journal_size_bytes = arguments.Number("journalSize"),
+      .key = DiskKeyOf(session, arguments),
+      .recovery_key = arguments.Text("recoveryKey"),
+      .erase_progress = PercentTo(session.world, "overwriting former data")};
   if (arguments.Has("journalSize") && !arguments.Has("journal")) {
     return UsageError("journalSize needs journal FILE");
   }
@@ -114,21 +117,23 @@ absl::StatusOr<Output> MakeDisk(Session& session, const Arguments& arguments) {
                       {"size", disk->size_bytes},
                       {"clusterName", cluster->name}},
                      absl::StrCat("OK\n", options.path, " is disk ", options.disk.value(), " of ",
-                                  cluster->name, ", ", FormatSize(disk->size_bytes), "\n"));
+                                  cluster->name, ", ", FormatSize(disk->size_bytes),
+                                  options.key.empty() ? "" : ", encrypted", "\n"));
 }
 
 embed::JournalProgress JournalProgressTo(World& world) {
-  return [&world](uint64_t done_bytes, uint64_t all_bytes) {
-    ProgressTo(world, "copying the journal to the disk", all_bytes)(done_bytes);
-  };
+  return PercentTo(world, "copying the journal to the disk");
 }
 
 absl::StatusOr<Output> SetJournal(Session& session, const Arguments& arguments) {
-  const embed::DiskInitOptions options = {.path = arguments.Text("PATH"),
-                                          .sparse = arguments.Has("sparse"),
-                                          .force = arguments.Has("force"),
-                                          .journal = arguments.Text("JOURNAL"),
-                                          .journal_size_bytes = arguments.Number("size")};
+  const embed::DiskInitOptions options = {
+      .path = arguments.Text("PATH"),
+      .sparse = arguments.Has("sparse"),
+      .force = arguments.Has("force"),
+      .journal = arguments.Text("JOURNAL"),
+      .journal_size_bytes = arguments.Number("size"),
+      .key = DiskKeyOf(session, arguments),
+      .erase_progress = PercentTo(session.world, "overwriting former data")};
   SP_RETURN_IF_ERROR(
       embed::SetDiskJournal(options, session.world.entropy, JournalProgressTo(session.world)));
   return LocalOutput(
@@ -138,8 +143,8 @@ absl::StatusOr<Output> SetJournal(Session& session, const Arguments& arguments) 
 
 absl::StatusOr<Output> RemoveJournal(Session& session, const Arguments& arguments) {
   const std::string path = arguments.Text("PATH");
-  const absl::StatusOr<std::string> journal =
-      embed::RemoveDiskJournal(path, JournalProgressTo(session.world));
+  const absl::StatusOr<std::string> journal = embed::RemoveDiskJournal(
+      path, JournalProgressTo(session.world), DiskKeyOf(session, arguments));
   if (!journal.ok()) return journal.status();
   return LocalOutput({{"ok", true}, {"path", path}, {"removed", *journal}},
                      journal->empty() ? absl::StrCat("OK\n", path, " has no journal\n")
@@ -188,7 +193,12 @@ std::vector<Parameter> InitParameters() {
           {.word = "journalSize",
            .value = "SIZE",
            .kind = Kind::kSize,
-           .help = "Create the journal as a file of this size."}};
+           .help = "Create the journal as a file of this size."},
+          DiskKeyParameter(),
+          {.word = "recoveryKey",
+           .value = "SOURCE",
+           .kind = Kind::kPath,
+           .help = "A second key that opens the disk. Keep it away from this host."}};
 }
 
 std::vector<Command> OfflineDiskCommands() {
@@ -201,8 +211,10 @@ std::vector<Command> OfflineDiskCommands() {
                    .help = "A block device, an existing or new file, or a byte range of a large "
                            "drive: PATH@OFFSET+SIZE, such as /dev/sdb@0+4T."}},
        .parameters = Joined({InitParameters(), NewDeviceParameters()}),
-       .details = "Works offline, and refuses a device that holds data. Give the disk to its node "
-                  "with --disks or disk add.",
+       .details =
+           "Works offline, and refuses a device that holds data. Give the disk to its node "
+           "with --disks or disk add. With a key, disk and journal are encrypted, and data that "
+           "force replaces is overwritten first, which may take hours on a hard disk.",
        .example = "disk init /dev/nvme0n1 id 101",
        .run = MakeDisk},
       {.pattern = "disk journal set PATH JOURNAL",
@@ -210,7 +222,7 @@ std::vector<Command> OfflineDiskCommands() {
        .values =
            {StoppedDisk(),
             {.word = "JOURNAL", .value = "JOURNAL", .kind = Kind::kPath, .help = kJournalHelp}},
-       .parameters = NewDeviceParameters(),
+       .parameters = Joined({NewDeviceParameters(), {DiskKeyParameter()}}),
        .details =
            "Works offline. The former journal is copied to the disk first. If JOURNAL is the "
            "present journal under another name, only that name is recorded. A disk is lost "
@@ -220,6 +232,7 @@ std::vector<Command> OfflineDiskCommands() {
       {.pattern = "disk journal remove PATH",
        .summary = "Copy a disk's flash journal to the disk, and stop using it",
        .values = {StoppedDisk()},
+       .parameters = {DiskKeyParameter()},
        .details = "Works offline.",
        .run = RemoveJournal},
   };
@@ -284,6 +297,12 @@ std::vector<Command> OnlineDiskCommands() {
 }
 
 }  // namespace
+
+std::function<void(uint64_t, uint64_t)> PercentTo(World& world, const std::string& what) {
+  return [&world, what](uint64_t done_bytes, uint64_t all_bytes) {
+    ProgressTo(world, what, all_bytes)(done_bytes);
+  };
+}
 
 std::vector<Command> DiskCommands() {
   std::vector<Command> commands = OfflineDiskCommands();

@@ -32,11 +32,12 @@ bool Syncing(const DiskInfo& info) {
   return info.disk().state() == Disk::UP && info.chains_syncing() > 0;
 }
 
-// "up", "syncing", "opening", "down", "ejected"; then "softEject" if its data is to go elsewhere.
+// "up", "syncing", "opening", "locked", "down", "ejected"; then "softEject" if it is drained.
 std::string StateOf(const DiskInfo& info) {
   std::string text =
       Syncing(info) ? "syncing" : absl::AsciiStrToLower(Disk::State_Name(info.disk().state()));
   if (info.has_opened_percent()) text = "opening";
+  if (info.locked()) text = "locked";
   switch (info.disk().soft_eject()) {
     case Disk::SOFT_EJECT_ON:
       return text + " softEject";
@@ -244,6 +245,7 @@ absl::StatusOr<Output> ShowDisk(Session& session, const Arguments& arguments) {
           {"chains", absl::StrCat(it->chains())},
           {"path", it->device().path()},
           {"journal", JournalText(*it)},
+          {"encrypted", it->device().encrypted() ? "yes" : ""},
           {"model", it->device().model()},
           {"serial", it->device().serial()},
           {"health", HealthOf(*it)},

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <memory>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "absl/strings/ascii.h"
@@ -48,7 +49,8 @@ absl::StatusOr<rpc::Key> KeyOfFile(const absl::StatusOr<embed::ClusterFile>& fil
   if (!file.ok()) return absl::InvalidArgumentError(file.status().message());
   const auto encryption = embed::ParseEncryption(world.Setting("STORPOOL_ENCRYPTION"));
   if (!encryption.ok()) return encryption.status();
-  return embed::MemberKey(*file, *encryption, world.Setting("STORPOOL_AUTHORITY"));
+  return embed::MemberKey(*file, embed::StateFolder(world.Setting("STORPOOL_STATE_FOLDER")),
+                          *encryption, world.Setting("STORPOOL_AUTHORITY"));
 }
 
 absl::StatusOr<rpc::Key> KeyOfToken(const std::string& token, const World& world) {
@@ -99,7 +101,8 @@ absl::StatusOr<rpc::Key> KeyThatFits(const AdminClient::Lock& lock, const World&
 std::shared_ptr<embed::AddressBook> AddressBookOf(const Options& options, const World& world) {
   std::string credential = options.cluster.empty() ? world.Setting("STORPOOL_TOKEN") : "";
   if (credential.empty()) {
-    if (const auto file = ClusterFileOf(options, world); file.ok()) credential = file->secret;
+    const auto file = ClusterFileOf(options, world);
+    if (file.ok()) credential = embed::FormatUuid(file->uuid);
   }
   const std::string folder =
       credential.empty() ? "" : embed::StateFolder(world.Setting("STORPOOL_STATE_FOLDER"));
@@ -129,6 +132,22 @@ AdminClient AdminOf(const Options& options, World& world) {
     return control::MergeAddresses(book->learned(), options.metadata);
   });
   return admin;
+}
+
+std::vector<std::string> ClusterFilePaths(const World& world) {
+  std::set<std::string> paths;
+  const auto add = [&paths](const std::string& path) {
+    std::error_code missing;
+    const std::string real = std::filesystem::canonical(path, missing);
+    if (!missing) paths.insert(real);
+  };
+  for (const char* key : {"STORPOOL_CLUSTER", "STORPOOL_NODE_CLUSTER", "STORPOOL_CLIENT_CLUSTER",
+                          "STORPOOL_BRIDGE_CLUSTER", "STORPOOL_METADATA_STANDBY"}) {
+    if (!world.Setting(key).empty()) add(world.Setting(key));
+  }
+  const std::string folder = world.Setting("STORPOOL_METADATA_FOLDER");
+  if (!folder.empty()) add(embed::ClusterFilePath(folder));
+  return {paths.begin(), paths.end()};
 }
 
 absl::StatusOr<embed::ClusterFile> ClusterFileOf(const Options& options, const World& world) {

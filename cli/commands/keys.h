@@ -5,6 +5,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "cli/commands/session.h"
@@ -14,6 +15,9 @@ namespace storpool::cli {
 
 // Calls the metadata of `options`. No file is read before the first call. Both outlive it.
 AdminClient AdminOf(const Options& options, World& world);
+
+// The paths of the cluster files that this machine's settings name, each once.
+std::vector<std::string> ClusterFilePaths(const World& world);
 
 // The file that was named, or that an earlier call has used, or that of this machine's daemons.
 absl::StatusOr<embed::ClusterFile> ClusterFileOf(const Options& options, const World& world);

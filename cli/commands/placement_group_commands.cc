@@ -15,19 +15,24 @@ absl::StatusOr<Output> ListGroups(Session& session, const Arguments& arguments) 
   const absl::StatusOr<PlacementGroupListAnswer> answer = session.admin.Call(request);
   if (!answer.ok()) return answer.status();
   Table table({{"name"}, {"disks", Table::Align::kLeft, true}});
+  std::string notes;
   for (const PlacementGroup& group : answer->groups()) {
+    if (group.encrypted_only())
+      absl::StrAppend(&notes, group.name(), " takes only encrypted disks\n");
     table.AddRow({group.name(), absl::StrJoin(group.disks(), " ")});
   }
   // As PlacementGroupDescribe has one, and PlacementGroupsList all.
   const bool one = arguments.Has("NAME") && answer->groups_size() == 1;
   json::Json data = one ? json::JsonOf(answer->groups(0)) : json::JsonOf(*answer);
-  return Output{.data = data, .generation = answer->generation(), .table = table};
+  return Output{.data = data, .generation = answer->generation(), .table = table, .text = notes};
 }
 
 PlacementGroupUpdateRequest GroupChangeOf(const Arguments& arguments) {
   PlacementGroupUpdateRequest request;
   request.set_name(arguments.Text("NAME"));
   request.set_rename(arguments.Text("rename"));
+  if (arguments.Has("encryptedOnly"))
+    request.set_encrypted_only(arguments.Text("encryptedOnly") == "on");
   for (const Arguments::Value& disk : arguments.All("addDisk")) {
     request.add_add_disks(static_cast<uint32_t>(disk.number));
   }
@@ -69,6 +74,11 @@ std::vector<Command> PlacementGroupCommands() {
                             .repeated = true,
                             .max = kDiskIdMax};
   const Parameter rename = {.word = "rename", .value = "NEW", .help = "The new name."};
+  const Parameter encrypted = {.word = "encryptedOnly",
+                               .value = "on|off",
+                               .kind = Kind::kChoice,
+                               .help = "Refuses unencrypted disks. Needs feature level 4.",
+                               .choices = {"on", "off"}};
   return {
       {.pattern = "placementGroup list",
        .summary = "List the placement groups and their disks",
@@ -78,12 +88,12 @@ std::vector<Command> PlacementGroupCommands() {
        .run = ListGroups},
       {.pattern = "placementGroup NAME create",
        .summary = "Create a placement group: a set of disks that templates place mirrors on",
-       .parameters = {add},
+       .parameters = {add, encrypted},
        .example = "placementGroup ssd create addDisk 101 addDisk 201 addDisk 301",
        .run = MakeGroup},
       {.pattern = "placementGroup NAME",
        .summary = "Add or remove disks of a placement group, or rename it",
-       .parameters = {add, remove, rename},
+       .parameters = {add, remove, rename, encrypted},
        .wants_parameter = true,
        .details = "The group is created if it does not exist, except with rename.",
        .example = "placementGroup ssd addDisk 102 rmDisk 101",

@@ -98,6 +98,9 @@ absl::StatusOr<Output> CreateOrJoin(Session& session, const Arguments& arguments
     options.disks.push_back({disk.text, arguments.Number("size")});
   }
   options.erase = arguments.Has("erase");
+  options.encrypts = arguments.Has("encrypt");
+  options.disk_key = AbsoluteKeySource(arguments.Text("diskKey"));
+  options.recovery_key = arguments.Text("recoveryKey");
   options.dry_run = session.options.dry_run;
   Output output = LocalOutput({{"dryRun", options.dry_run}},
                               "All checks passed, and nothing was changed. The plan:\n");
@@ -212,6 +215,17 @@ std::vector<Parameter> SetupParameters(bool creates) {
        .value = "HOSTNAME",
        .help = "The host's name in the cluster; default: the system's."},
       {.word = "erase", .kind = Kind::kFlag, .help = "Formats disks even if they hold data."},
+      {.word = "encrypt",
+       .kind = Kind::kFlag,
+       .help = "Encrypts the disks, with a new key in the file disk-key beside the cluster file."},
+      {.word = "diskKey",
+       .value = "SOURCE",
+       .kind = Kind::kPath,
+       .help = "Encrypts the disks with this key: a file, credential:NAME or command:PROGRAM."},
+      {.word = "recoveryKey",
+       .value = "SOURCE",
+       .kind = Kind::kPath,
+       .help = "A second key that opens the disks; see disk key generate."},
       {.word = "size",
        .value = "SIZE",
        .kind = Kind::kSize,

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 
@@ -45,6 +46,24 @@ absl::StatusOr<Output> Watch(const std::function<absl::StatusOr<Output>()>& run,
     }
     if (over || !world.out) return output;  // nobody sees any more of it
     world.sleep(kPollSeconds);
+  }
+}
+
+absl::StatusOr<Output> Await(Session& session, const std::function<absl::StatusOr<Output>()>& run) {
+  constexpr int kWaitSecondsMax = 120;
+  std::string shown;
+  for (int seconds = 0;; ++seconds) {
+    absl::StatusOr<Output> output = run();
+    if (output.ok() ? !output->work_goes_on : !absl::IsUnavailable(output.status())) return output;
+    if (seconds == kWaitSecondsMax) {
+      if (output.ok()) output->all_well = false;
+      if (output.ok()) output->code_tells = true;
+      return output;
+    }
+    const std::string progress =
+        output.ok() ? output->progress : absl::StrCat("waiting: ", output.status().message());
+    if (std::exchange(shown, progress) != progress) session.world.err << progress << std::endl;
+    session.world.sleep(1);
   }
 }
 

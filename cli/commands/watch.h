@@ -14,4 +14,8 @@ namespace storpool::cli {
 // whenever it changes. Returns the last. Ends at the first error.
 absl::StatusOr<Output> Watch(const std::function<absl::StatusOr<Output>()>& run, Session& session);
 
+// Repeats `run` while its work goes on or metadata is unavailable, for two minutes at most, with
+// progress on standard error. Returns the last; if the work goes on, its exit code says so.
+absl::StatusOr<Output> Await(Session& session, const std::function<absl::StatusOr<Output>()>& run);
+
 }  // namespace storpool::cli

@@ -37,6 +37,12 @@ DiskExit ShowOne(DiskSession& session, offline::OfflineDisk& disk) {
   add("size", super.size_bytes, true);
   add("segments", super.segments);
   if (super.has_journal()) add("journal", super.journal.path());
+  if (const auto& keys = session.unlocked()) {
+    chunkstore::KeyHeader header = keys->area.header();
+    add("cipher", "AES-256-XTS");
+    add("recoveryKey",
+        header.slot(chunkstore::KeySlot::kRecovery) != chunkstore::KeyHeader::SealedKey());
+  }
   const absl::Status recovered = disk.Recover();
   if (recovered.ok()) {
     const chunkstore::StoreUsage usage = disk.store().usage();
@@ -82,7 +88,7 @@ DiskExit ForEach(DiskSession& session, const std::vector<std::string>& paths,
                  DiskExit (*work)(DiskSession&, offline::OfflineDisk&)) {
   DiskExit worst = kAllWell;
   for (const std::string& path : paths) {
-    DiskSession alone(session.prints_json());  // So that memory is that of one disk.
+    DiskSession alone(session.prints_json(), session.key());  // So that memory is that of one disk.
     const absl::StatusOr<offline::OfflineDisk*> disk = alone.Open(path);
     const DiskExit failure = absl::IsDataLoss(disk.status()) ? kDamageFound : kFailed;
     if (&path != &paths.front() && work == ShowOne && !session.prints_json())
@@ -110,7 +116,9 @@ DiskExit IdentifyDisk(DiskSession& session, const std::vector<std::string>& word
   std::ifstream(words[0], std::ios::binary)
       .read(reinterpret_cast<char*>(block.data()), block.size());
   chunkstore::Superblock super;
-  if (!chunkstore::DecodeSuperblock(block, &super).ok()) return kFailed;
+  // A key header begins with a superblock that names the disk.
+  if (!chunkstore::DecodeSuperblock(block, &super).ok() && !chunkstore::DecodeKeyHeader(block).ok())
+    return kFailed;
   session.Print({{"disk", super.disk}, {"cluster", ClusterOf(super)}},
                 absl::StrCat("STORPOOL_DISK=", super.disk,
                              "\nSTORPOOL_DISK_CLUSTER=", ClusterOf(super), "\n"));

@@ -12,6 +12,7 @@
 #include "lib/env/nvme/binding.h"
 #include "lib/env/nvme/protocol.h"
 #include "lib/env/posix/drive_requests.h"
+#include "lib/server/config/settings.h"
 #include "lib/server/process/program.h"
 
 namespace storpool::cli {
@@ -45,6 +46,8 @@ For udev and systemd:
 
 DISK is a file, a device or nvme:ADDRESS; a range of one is DISK@OFFSET+SIZE.
 -j: JSON, one value per line.
+--key=SOURCE: the key of encrypted disks: a file, credential:NAME or
+  command:PROGRAM; default: STORPOOL_NODE_DISK_KEY.
 Exit code 0: success; 1: failure; 2: usage error; 3: damaged or incomplete.
 )";
 
@@ -92,7 +95,20 @@ DiskExit Misused(const std::string& why) {
   return kMisused;
 }
 
+std::string ConfiguredKey() {
+  auto files = embed::LoadSettings(embed::SettingsPath(), embed::HostName());
+  embed::Settings settings = files.ok() ? files->values : embed::Settings();
+  embed::AddEnvironment(environ, settings);
+  return settings["STORPOOL_NODE_DISK_KEY"];
+}
+
 DiskExit Run(std::vector<std::string> words) {
+  constexpr std::string_view kKeyOption = "--key=";
+  std::string key;
+  std::erase_if(words, [&](const std::string& word) {
+    if (word.starts_with(kKeyOption)) key += word.substr(kKeyOption.size()) + ",";
+    return word.starts_with(kKeyOption);
+  });
   const bool prints_json = std::erase(words, "-j") > 0;
   for (const std::string& word : words) {
     if (!word.starts_with('-')) continue;
@@ -114,7 +130,7 @@ DiskExit Run(std::vector<std::string> words) {
                                                      ? " needs more arguments"
                                                      : " takes fewer arguments"));
   }
-  DiskSession session(prints_json);
+  DiskSession session(prints_json, key.empty() ? ConfiguredKey() : key);
   const DiskExit code = command->run(session, words);
   return std::cout.flush() ? code : session.Complain(absl::UnknownError("cannot write the output"));
 }

@@ -13,6 +13,19 @@
 namespace storpool::cli {
 namespace {
 
+// The copy of an encrypted disk has the same keys.
+absl::StatusOr<offline::SalvageReport> CopyTo(DiskSession& session, offline::OfflineDisk& source,
+                                              env::Device& target, bool is_zeroed,
+                                              const offline::Progress& progress) {
+  const std::optional<embed::UnlockedDisk>& keys = session.unlocked();
+  if (!keys) return offline::Salvage(source, target, is_zeroed, progress);
+  env::EncryptedDevice encrypted(target, embed::CiphersOf(keys->key).disk, session.loop().pool);
+  auto report = offline::Salvage(source, encrypted, /*is_zeroed=*/false, progress, &target);
+  if (!report.ok()) return report;
+  SP_RETURN_IF_ERROR(embed::StoreKeyArea(session.reactor(), target, {}, keys->area.header()));
+  return report;
+}
+
 absl::StatusOr<offline::SalvageReport> SalvageTo(DiskSession& session, offline::OfflineDisk& source,
                                                  const std::string& path) {
   const bool exists = access(path.c_str(), F_OK) == 0;
@@ -22,11 +35,12 @@ absl::StatusOr<offline::SalvageReport> SalvageTo(DiskSession& session, offline::
         "the target cannot be a range: specify a whole device or a new file");
   }
   const bool is_new = !exists && !env::nvme::IsPciDrive(path) && !path.starts_with("/dev/");
-  if (is_new)
-    SP_RETURN_IF_ERROR(env::CreateDiskFile(path, source.superblock().size_bytes, /*sparse=*/true));
+  const uint64_t size_bytes =
+      source.superblock().size_bytes + (session.unlocked() ? env::kKeyAreaBytes : 0);
+  if (is_new) SP_RETURN_IF_ERROR(env::CreateDiskFile(path, size_bytes, /*sparse=*/true));
   const auto target = env::nvme::OpenAnyDevice(session.reactor(), path);
   absl::StatusOr<offline::SalvageReport> report =
-      target.ok() ? offline::Salvage(source, **target, is_new, session.ProgressOf(path))
+      target.ok() ? CopyTo(session, source, **target, is_new, session.ProgressOf(path))
                   : target.status();
   if (!report.ok() && is_new) unlink(path.c_str());
   return report;

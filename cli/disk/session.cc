@@ -12,23 +12,40 @@
 
 namespace storpool::cli {
 
-DiskSession::DiskSession(bool prints_json)
+DiskSession::DiskSession(bool prints_json, std::string key)
     : prints_json_(prints_json),
+      key_(std::move(key)),
       loop_{reactor_, pool_, [this](const std::function<bool()>& is_done) {
               while (!is_done()) reactor_.Turn(Duration::Seconds(1));
             }} {}
 
+env::Device& DiskSession::Decrypted(env::Device& raw, std::unique_ptr<env::SectorCipher> cipher) {
+  if (cipher == nullptr) return raw;
+  return *decrypted_.emplace_back(
+      std::make_unique<env::EncryptedDevice>(raw, std::move(cipher), pool_));
+}
+
 absl::StatusOr<offline::OfflineDisk*> DiskSession::Open(const std::string& path) {
   auto device = env::nvme::OpenAnyDevice(reactor_, path, {.is_only_read = true});
   if (!device.ok()) return device.status();
-  auto disk =
-      offline::OfflineDisk::Identify(loop_, *devices_.emplace_back(*std::move(device)), path);
+  env::Device& raw = *devices_.emplace_back(*std::move(device));
+  const auto unlocked = embed::UnlockDisk(reactor_, raw, key_);
+  if (!unlocked.ok()) {
+    const bool is_locked = absl::IsPermissionDenied(unlocked.status());
+    return absl::Status(unlocked.status().code(),
+                        absl::StrCat(path, ": ", unlocked.status().message(),
+                                     is_locked ? "; --key=SOURCE names a key" : ""));
+  }
+  unlocked_ = *unlocked;
+  env::DiskCiphers ciphers = unlocked_ ? embed::CiphersOf(unlocked_->key) : env::DiskCiphers();
+  auto disk = offline::OfflineDisk::Identify(loop_, Decrypted(raw, std::move(ciphers.disk)), path);
   if (!disk.ok()) return disk.status();
   if (const chunkstore::Superblock& superblock = (*disk)->superblock(); superblock.has_journal()) {
     auto flash =
         env::nvme::OpenAnyDevice(reactor_, superblock.journal.path(), {.is_only_read = true});
     if (flash.ok()) {
-      (*disk)->UseJournal(devices_.emplace_back(*std::move(flash)).get());
+      (*disk)->UseJournal(
+          &Decrypted(*devices_.emplace_back(*std::move(flash)), std::move(ciphers.journal)));
     } else {
       (*disk)->UseJournal(flash.status());
     }

@@ -110,8 +110,7 @@ int main(int argc, char** argv) {
   };
   const auto client = storpool::embed::ClientServer::Start(*options);
   if (!client.ok()) return StartFailed(kProgram, client.status());
-  const auto metrics =
-      storpool::embed::ServeMetrics(**client, absl::GetFlag(FLAGS_metrics), options->cluster, *log);
+  const auto metrics = storpool::embed::ServeMetrics(**client, absl::GetFlag(FLAGS_metrics), *log);
   if (!metrics.ok()) return StartFailed(kProgram, metrics.status());
   const auto local = storpool::embed::ServeLocally(**client, absl::GetFlag(FLAGS_socket));
   if (!local.ok()) return StartFailed(kProgram, local.status());

@@ -41,6 +41,10 @@ ABSL_FLAG(std::string, reactors, "auto",
 ABSL_FLAG(std::string, disk_folder, "",
           "directory to watch: each file or block device in it is used as a disk while it is "
           "present; udev maintains /dev/storpool-disks for this purpose");
+ABSL_FLAG(std::string, disk_key, "",
+          "key of encrypted disks: a file, credential:NAME for a systemd credential, or "
+          "command:PROGRAM for what a program prints; several, separated by commas, are tried in "
+          "turn");
 ABSL_FLAG(uint16_t, health_seconds, 600,
           "seconds between smartctl health checks of each drive; 0: disabled");
 ABSL_FLAG(std::string, disk_memory, "auto",
@@ -89,6 +93,7 @@ absl::StatusOr<storpool::embed::NodeServerOptions> Options() {
   options.listen = absl::GetFlag(FLAGS_listen);
   options.disks = storpool::embed::SplitPaths(absl::GetFlag(FLAGS_disks));
   options.disk_folder = absl::GetFlag(FLAGS_disk_folder);
+  options.disk_key = absl::GetFlag(FLAGS_disk_key);
   options.health_every = storpool::Duration::Seconds(absl::GetFlag(FLAGS_health_seconds));
   options.adapts_disk_memory = absl::GetFlag(FLAGS_disk_memory) == "auto";
   if (!options.adapts_disk_memory) {
@@ -121,6 +126,7 @@ int main(int argc, char** argv) {
   const auto log = storpool::env::FileLog::ToStderr(*level);
   auto options = Options();
   if (!options.ok()) return StartFailed(kProgram, options.status());
+  if (!options->disk_key.empty()) storpool::embed::ForbidCoreDumps();
   options->log = log.get();
   options->on_stop = storpool::embed::Ending::Stop;
   options->on_refused = [&](std::string_view reason) {
@@ -129,8 +135,7 @@ int main(int argc, char** argv) {
   };
   const auto node = storpool::embed::NodeServer::Start(*options);
   if (!node.ok()) return StartFailed(kProgram, node.status());
-  const auto metrics =
-      storpool::embed::ServeMetrics(**node, absl::GetFlag(FLAGS_metrics), options->cluster, *log);
+  const auto metrics = storpool::embed::ServeMetrics(**node, absl::GetFlag(FLAGS_metrics), *log);
   if (!metrics.ok()) return StartFailed(kProgram, metrics.status());
   log->Log(storpool::env::LogLevel::kInfo, kProgram,
            absl::StrCat("node ", options->id.value(), " listens at ", (*node)->address()));

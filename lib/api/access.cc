@@ -14,7 +14,8 @@ void Admin::Call(const AccessStatusRequest&, Done<AccessStatusAnswer> done) {
   answer.set_locked(state().cluster().locked());
   answer.set_generation(generation());
   if (const metadata::Visitor* visitor = done.caller().visitor()) {
-    const absl::StatusOr<Standing> standing = StandingOf(*visitor, state().records());
+    const absl::StatusOr<Standing> standing =
+        StandingOf(*visitor, state().records(), clock_.WallSeconds());
     if (!standing.ok()) return done(standing.status());
     answer.set_who(standing->who);
     answer.set_role(standing->role);
@@ -30,6 +31,13 @@ void Admin::Call(const AccessLockRequest& request, Done<ChangeAnswer> done) {
 
 void Admin::Call(const TokenListRequest&, Done<TokenListAnswer> done) {
   TokenListAnswer answer;
+  const auto created = self_.initial_token_seconds ? self_.initial_token_seconds() : std::nullopt;
+  if (created && !state().cluster().security().initial_token_revoked()) {
+    AccessToken& initial = *answer.add_tokens();
+    initial.set_name(kInitialTokenName);
+    initial.set_role(ACCESS_ROLE_ADMIN);
+    initial.set_created_seconds(*created);
+  }
   for (const auto& [key, record] : state().records().tokens.all()) {
     *answer.add_tokens() = record.token();
   }
@@ -42,6 +50,10 @@ void Admin::Call(const TokenCreateRequest& request, Done<TokenCreateAnswer> done
     return done(
         absl::InternalError("this metadata server has no random source to generate tokens"));
   }
+  constexpr uint64_t kLifetimeSecondsMax = uint64_t{100} * 365 * 24 * 3600;
+  if (request.lifetime_seconds() > kLifetimeSecondsMax) {
+    return done(metadata::InvalidParam("a token can be valid for 100 years at most"));
+  }
   const std::string& key = state().cluster().secret();
   TokenCreateAnswer answer;
   answer.set_token(
@@ -51,6 +63,10 @@ void Admin::Call(const TokenCreateRequest& request, Done<TokenCreateAnswer> done
   record.mutable_token()->set_name(request.name());
   record.mutable_token()->set_role(request.role());
   record.mutable_token()->set_created_seconds(clock_.WallSeconds());
+  if (request.lifetime_seconds() != 0) {
+    record.mutable_token()->set_expires_seconds(record.token().created_seconds() +
+                                                static_cast<int64_t>(request.lifetime_seconds()));
+  }
   record.set_digest(DigestOfToken(answer.token()));
   Change(std::move(command), [answer = std::move(answer), done = std::move(done)](
                                  const absl::StatusOr<ChangeAnswer>& made) mutable {
@@ -62,7 +78,12 @@ void Admin::Call(const TokenCreateRequest& request, Done<TokenCreateAnswer> done
 
 void Admin::Call(const TokenDeleteRequest& request, Done<ChangeAnswer> done) {
   metadata::Command command;
-  *command.mutable_delete_token() = request;
+  if (request.name() == kInitialTokenName &&
+      !state().cluster().security().initial_token_revoked()) {
+    command.mutable_change_security()->set_revoke_initial_token(true);
+  } else {
+    *command.mutable_delete_token() = request;
+  }
   Change(std::move(command), std::move(done));
 }
 

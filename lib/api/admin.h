@@ -20,6 +20,7 @@
 #include "absl/status/statusor.h"
 #include "lib/api/commands.h"
 #include "lib/api/done.h"
+#include "lib/base/cluster_keys.h"
 #include "lib/env/clock.h"
 #include "lib/env/entropy.h"
 #include "lib/metadata/state/change_history.h"
@@ -64,6 +65,9 @@ class Admin final : public Commands {
     std::string host = "";
     uint64_t process = 0;                 // as in MetadataStatusAnswer.Daemon
     JoinSupport* join_support = nullptr;  // outlives the Admin; nullptr: no host can join
+    std::function<ClusterKeys()> keys = nullptr;
+    // When the token in its directory was created; none if there is no such token.
+    std::function<std::optional<int64_t>()> initial_token_seconds = nullptr;
   };
 
   // `leader` and `clock` outlive the Admin.
@@ -171,6 +175,9 @@ class Admin final : public Commands {
   void Call(const TokenListRequest& request, Done<TokenListAnswer> done);
   void Call(const TokenCreateRequest& request, Done<TokenCreateAnswer> done);
   void Call(const TokenDeleteRequest& request, Done<ChangeAnswer> done);
+  void Call(const SecurityStatusRequest& request, Done<SecurityStatusAnswer> done);
+  void Call(const SecretRotateRequest& request, Done<ChangeAnswer> done);
+  void Call(const AccessEncryptRequest& request, Done<ChangeAnswer> done);
   // Always fails: the log belongs to the listeners, whose GuardedCommands answer this.
   void Call(const AuditListRequest& request, Done<AuditListAnswer> done);
 

@@ -28,6 +28,7 @@ class Audit {
   std::string Asked(const std::string& who, const metadata::Visitor& visitor,
                     const google::protobuf::Message& request);
   void Ended(const std::string& asked, const absl::Status& outcome);
+  int64_t now_seconds() const { return clock_.WallSeconds(); }
 
  private:
   void Say(const std::string& asked, std::string_view result, std::string_view error);

@@ -85,6 +85,7 @@ void Admin::Call(const DiskListRequest&, Done<DiskListAnswer> done) {
     }
     const DiskDevice* device = live().device(disk);
     *info->mutable_device() = device != nullptr ? *device : record.device();
+    info->set_locked(live().locked(record.disk()) != nullptr);
     if (const auto percent = live().opened_percent(record.disk())) {
       info->set_opened_percent(*percent);
     }
@@ -204,6 +205,7 @@ void Admin::Call(const PlacementGroupUpdateRequest& request, Done<ChangeAnswer> 
   *update.mutable_add_disks() = request.add_disks();
   *update.mutable_remove_disks() = request.remove_disks();
   update.set_only_create(request.only_create());
+  if (request.has_encrypted_only()) update.set_encrypted_only(request.encrypted_only());
   Change(std::move(command), std::move(done));
 }
 

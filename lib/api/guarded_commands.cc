@@ -13,7 +13,8 @@ absl::StatusOr<GuardedCommands::Leave> GuardedCommands::Enter(
     return absl::UnauthenticatedError("the front end did not identify the caller");
   }
   const metadata::Visitor& visitor = *caller.visitor();
-  const absl::StatusOr<Standing> standing = Permit(visitor, request, records_());
+  const absl::StatusOr<Standing> standing =
+      Permit(visitor, request, records_(), audit_.now_seconds());
   if (!runs_here() && (standing.ok() || visitor.key() == metadata::Visitor::TOKEN)) {
     return [](absl::Status outcome) { return outcome; };
   }
@@ -39,7 +40,8 @@ absl::StatusOr<GuardedCommands::Leave> GuardedCommands::Enter(
   }
   // A question may wait for long: who has lost his key meanwhile learns nothing more.
   return [this, caller = caller](const absl::Status& outcome) {
-    return outcome.ok() ? StandingOf(*caller.visitor(), records_()).status() : outcome;
+    return outcome.ok() ? StandingOf(*caller.visitor(), records_(), audit_.now_seconds()).status()
+                        : outcome;
   };
 }
 

@@ -44,7 +44,7 @@ void Admin::Call(const IscsiListRequest&, Done<IscsiListAnswer> done) {
   IscsiSettings& settings = *answer.mutable_settings();
   settings = leader_.controllers().Settings();
   if (const metadata::Visitor* visitor = done.caller().visitor()) {
-    const absl::StatusOr<Standing> standing = StandingOf(*visitor, state());
+    const absl::StatusOr<Standing> standing = StandingOf(*visitor, state(), clock_.WallSeconds());
     if (!standing.ok()) return done(standing.status());
     for (IscsiInitiator& initiator : *settings.mutable_initiators()) {
       if (standing->role < ACCESS_ROLE_OPERATE) HideSecrets(*initiator.mutable_chap());

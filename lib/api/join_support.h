@@ -14,6 +14,7 @@ class JoinSupport {
   struct Credentials {
     std::string cluster_file;   // its text
     std::string authority_key;  // as in JoinToken
+    std::string signing_key;    // of join tokens: that of the secret in use
   };
   using Probed = absl::AnyInvocable<void(std::vector<std::string> unreachable)>;
 

@@ -44,7 +44,7 @@ std::string DigestOfToken(std::string_view token) {
 }
 
 std::string MemberWord(std::span<const uint8_t> secret_key) {
-  return "spmember_" + Hex(KeyedDigest(secret_key, "a member at the door of metadata"));
+  return kMemberWordPrefix + Hex(KeyedDigest(secret_key, "a member at the door of metadata"));
 }
 
 bool IsSameKey(std::string_view one, std::string_view other) {

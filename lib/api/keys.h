@@ -20,6 +20,7 @@ bool IsTokenOf(std::span<const uint8_t> secret_key, std::string_view text);
 std::string DigestOfToken(std::string_view token);
 
 // What who has the cluster file says in place of a token.
+inline constexpr char kMemberWordPrefix[] = "spmember_";
 std::string MemberWord(std::span<const uint8_t> secret_key);
 
 // Takes the same time wherever they differ.

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/api/admin.h"
 #include "lib/api/metadata_group.h"
+#include "lib/control/security_report.h"
 #include "lib/health/metadata_health.h"
 #include "lib/metadata/leader/leader.h"
 
@@ -22,6 +23,7 @@ MetadataStatusAnswer StatusOfOnlyDaemon(const Admin::Self& self, uint64_t term) 
   daemon.set_leads(true);
   daemon.set_runs(true);
   if (self.measure_space) self.measure_space(daemon);
+  if (self.keys) *daemon.mutable_security() = control::ReportOf(self.keys());
   answer.set_outlook("no high availability: while this daemon is down, nothing can be changed");
   return answer;
 }

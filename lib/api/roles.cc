@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/api/admin_methods.h"
 #include "lib/metadata/state/records.h"
+#include "lib/metadata/state/security.h"
 
 namespace storpool::api {
 namespace {
@@ -24,13 +25,15 @@ constexpr std::string_view kToRead[] = {
     "VolumeInfo",        "VolumeList",         "VolumeStatus",
     "TrafficList",       "GovernorStatus",     "SettingsList",
     "MaintenanceStatus", "MaintenanceList",    "ForgottenList",
-    "RecoverStatus",     "HostList",           "TrashList"};
+    "RecoverStatus",     "HostList",           "TrashList",
+    "SecurityStatus"};
 constexpr std::string_view kToOperate[] = {
     "AlarmClear",     "Attach",       "AttachReconnect", "Detach",       "IscsiChange",
     "KeyValueChange", "Reassign",     "SnapshotCreate",  "VolumeCreate", "VolumeDelete",
     "VolumeFreeze",   "VolumeRebase", "VolumeRevert",    "VolumeUpdate", "AlarmAcknowledge",
     "VolumeUndelete", "TrashPurge"};
-constexpr std::string_view kToAdminister[] = {"AuditList",
+constexpr std::string_view kToAdminister[] = {"AccessEncrypt",
+                                              "AuditList",
                                               "ClusterLevelRaise",
                                               "DiskAdd",
                                               "DiskEject",
@@ -66,7 +69,8 @@ constexpr std::string_view kToAdminister[] = {"AuditList",
 // These want an admin's key while the cluster is not locked, too: so nobody locks himself out, and
 // no stranger makes a token for later.
 constexpr std::string_view kToKeepKeys[] = {"AccessLock",  "HostEnroll",  "JoinTokenCreate",
-                                            "TokenCreate", "TokenDelete", "TokenList"};
+                                            "TokenCreate", "TokenDelete", "TokenList",
+                                            "SecretRotate"};
 // It comes with a ticket that an admin has made, and only who has that can read the answer.
 constexpr std::string_view kByTicket = "MetadataJoin";
 
@@ -96,19 +100,29 @@ absl::Status WantsKey(const std::string& because) {
                    "token (STORPOOL_TOKEN); upgrade programs that do not support TLS"));
 }
 
-absl::StatusOr<Standing> StandingOfToken(const std::string& digest,
-                                         const metadata::Records& records) {
-  for (const auto& [key, record] : records.tokens.all()) {
-    if (record.digest() != digest) continue;
-    return Standing{"token " + record.token().name(), record.token().role()};
-  }
+absl::Status TokenDeleted() {
   return absl::UnauthenticatedError(
       "this token was deleted: an admin can create another with 'storpoolctl token NAME create'");
 }
 
+absl::StatusOr<Standing> StandingOfToken(const std::string& digest,
+                                         const metadata::Records& records, int64_t now_seconds) {
+  for (const auto& [key, record] : records.tokens.all()) {
+    if (record.digest() != digest) continue;
+    if (metadata::HasExpired(record.token(), now_seconds)) {
+      return absl::UnauthenticatedError(
+          absl::StrCat("token ", record.token().name(),
+                       " has expired: an admin can delete it and create another"));
+    }
+    return Standing{"token " + record.token().name(), record.token().role()};
+  }
+  return TokenDeleted();
+}
+
 }  // namespace
 
-absl::StatusOr<Standing> StandingOf(const Visitor& visitor, const metadata::Records& records) {
+absl::StatusOr<Standing> StandingOf(const Visitor& visitor, const metadata::Records& records,
+                                    int64_t now_seconds) {
   const std::string& cluster = records.cluster.name();
   switch (visitor.key()) {
     case Visitor::NONE:
@@ -116,8 +130,9 @@ absl::StatusOr<Standing> StandingOf(const Visitor& visitor, const metadata::Reco
         return WantsKey(absl::StrCat("cluster ", cluster, " is locked (authentication required)"));
       return Standing{"anybody", ACCESS_ROLE_ADMIN};
     case Visitor::TOKEN:
-      return StandingOfToken(visitor.token_digest(), records);
+      return StandingOfToken(visitor.token_digest(), records, now_seconds);
     case Visitor::TOKEN_FILE:
+      if (records.cluster.security().initial_token_revoked()) return TokenDeleted();
       return Standing{"the token of the folder", ACCESS_ROLE_ADMIN};
     case Visitor::SECRET:
       return Standing{"the cluster file", ACCESS_ROLE_ADMIN};
@@ -129,11 +144,11 @@ absl::StatusOr<Standing> StandingOf(const Visitor& visitor, const metadata::Reco
 }
 
 absl::StatusOr<Standing> Permit(const Visitor& visitor, const google::protobuf::Message& request,
-                                const metadata::Records& records) {
+                                const metadata::Records& records, int64_t now_seconds) {
   const std::string command = CommandOf(request);
   if (command == kByTicket) return Standing{"a ticket"};
   if (command == "JoinTokenRedeem") return Standing{"a join token"};  // which the command checks
-  absl::StatusOr<Standing> standing = StandingOf(visitor, records);
+  absl::StatusOr<Standing> standing = StandingOf(visitor, records, now_seconds);
   if (!standing.ok()) return standing;
   if (visitor.key() == Visitor::NONE && IsAmong(kToKeepKeys, command)) {
     return WantsKey(

@@ -86,17 +86,17 @@ void Admin::Call(const JoinTokenCreateRequest& request, Done<JoinTokenCreateAnsw
     if (daemon.address() != self_.address) token.add_addresses(daemon.address());
   }
   token.set_authority_key(credentials->authority_key);
-  *token.mutable_claim() = SignJoinClaim(state().cluster().secret(), answer.expires_seconds());
+  *token.mutable_claim() = SignJoinClaim(credentials->signing_key, answer.expires_seconds());
   answer.set_token(FormatJoinToken(token));
   done(std::move(answer));
 }
 
 void Admin::Call(const JoinTokenRedeemRequest& request, Done<JoinTokenRedeemAnswer> done) {
-  const absl::Status valid =
-      CheckJoinClaim(state().cluster().secret(), request, clock_.WallSeconds());
-  if (!valid.ok()) return done(valid);
   const auto credentials = CredentialsForJoin(self_.join_support, state());
   if (!credentials.ok()) return done(credentials.status());
+  const absl::Status valid =
+      CheckJoinClaim(credentials->signing_key, request, clock_.WallSeconds());
+  if (!valid.ok()) return done(valid);
   JoinTokenRedeemAnswer answer;
   answer.set_cluster_file(credentials->cluster_file);
   done(std::move(answer));

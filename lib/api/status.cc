@@ -9,6 +9,7 @@
 #include "lib/health/findings.h"
 #include "lib/health/findings_of_backups.h"
 #include "lib/health/hosts.h"
+#include "lib/health/security.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/model/cluster_level.h"
@@ -80,6 +81,7 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
   all.Append(health::OfHostRemovals(hosts));
   if (self_.listener_warnings) all.Append(OfListeners(state(), self_.listener_warnings()));
   all.Append(health::OfGuestCertificates(leader_));
+  all.Append(health::OfSecurity(view, answer));
   all.Append(health::OfBackups(leader_, clock_.WallSeconds()));
   all.Append(health::OfRestoration(leader_));
   all.Append(health::OfFaultSets(leader_));

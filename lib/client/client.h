@@ -52,6 +52,7 @@ struct ClientOptions {
   std::optional<GroupPlace> group = std::nullopt;
   // Adds the owner's own reports to each heartbeat; called on the client's reactor.
   std::function<void(Heartbeat&)> extend_heartbeat = nullptr;
+  const Keyring* keyring = nullptr;  // outlives the client; on connections it replaces `secret`
 };
 
 // What the owner of a client hears. Called on the reactor; may call the client and its volumes.

@@ -41,6 +41,8 @@ class Peer {
   virtual void Close() = 0;
   // The host that the connection comes from, for messages; empty if unknown.
   virtual std::string remote_host() const { return ""; }
+  // Whether its carrier has verified that it has a cluster secret that is accepted now.
+  virtual bool is_authenticated() const { return false; }
 };
 
 // What carries links gives connections and messages to this; metadata implements it. A Peer stays

@@ -13,6 +13,7 @@ class PeerRouter::RoutedPeer final : public Peer {
   uint64_t arrival() const { return arrival_; }
   void Send(const FromMetadata& message) override { link_.Send(message); }
   std::string remote_host() const override { return link_.remote_host(); }
+  bool is_authenticated() const override { return link_.is_authenticated(); }
   void Close() override {
     const auto self = router_.peers_.extract(&link_);  // ends with this function
     link_.Close();

@@ -16,6 +16,7 @@
 #include "lib/base/limits.h"
 #include "lib/chunkstore/chunk_store.h"
 #include "lib/chunkstore/usable_size.h"
+#include "lib/embed/disk_encryption.h"
 #include "lib/embed/drive_contents.h"
 #include "lib/env/nvme/any_disk.h"
 #include "lib/env/posix/descriptor.h"
@@ -105,6 +106,15 @@ absl::StatusOr<std::optional<chunkstore::StoreIdentity>> ReadDiskIdentity(const 
   });
   reactor.RunUntil([&answered] { return answered; }, kDiskTimeout);
   if (answer.ok()) return *answer;
+  if (answered) {
+    if (const auto area = AwaitKeyArea(reactor, **device); area.ok()) {
+      chunkstore::StoreIdentity identity;
+      identity.cluster = area->header().cluster;
+      identity.disk = DiskId(area->header().disk);
+      identity.store = StoreId(area->header().store);
+      return identity;
+    }
+  }
   if (absl::IsNotFound(answer.status())) return std::nullopt;
   return AboutDisk(path, answer.status());
 }

@@ -36,9 +36,10 @@ class ClientServer::Impl {
   absl::Status Start() {
     const absl::StatusOr<Encryption> encryption = ParseEncryption(options_.encryption);
     if (!encryption.ok()) return encryption.status();
+    keyring_ = MakeKeyring(options_.cluster, *encryption, options_.state_folder, *options_.log);
     absl::Status status;
     for (const auto& one : reactors_.all()) {
-      one->thread.Run([&] { status = OpenReactor(*one, *encryption); });
+      one->thread.Run([&] { status = OpenReactor(*one); });
       SP_RETURN_IF_ERROR(status);
     }
     first().thread.Run([&] { status = OpenShared(*encryption); });
@@ -52,19 +53,21 @@ class ClientServer::Impl {
         .version = std::string(kVersion),
         .leased = options_.leased,
         .extend_heartbeat = [this](Heartbeat& heartbeat) { ReportCertificates(heartbeat); },
+        .keyring = keyring_.get(),
     };
     reactors_.StartClients(options, *options_.log, *metadata_, iscsi_->controller());
     return absl::OkStatus();
   }
   const std::string& nbd_address() const { return nbd_address_; }
+  std::shared_ptr<const Keyring> keyring() const { return keyring_; }
   ClientReactors& reactors() { return reactors_; }
   ClientReactor& first() const { return reactors_.first(); }
 
  private:
-  absl::Status OpenReactor(ClientReactor& one, Encryption encryption) {
+  absl::Status OpenReactor(ClientReactor& one) {
     env::PosixReactor& reactor = one.thread.reactor();
     one.network = std::make_unique<env::PosixNetwork>(reactor, options_.log);
-    one.data_network = DataNetwork(*one.network, options_.cluster, encryption);
+    one.data_network = DataNetwork(*one.network, keyring_);
     const absl::StatusOr<kernel::Wish> devices = kernel::WishFor(options_.devices);
     if (!devices.ok()) return devices.status();
     if (*devices != kernel::Wish::kNone) SP_RETURN_IF_ERROR(OpenDriver(one, *devices));
@@ -81,7 +84,7 @@ class ClientServer::Impl {
 
   // What the process has only once, on its first reactor.
   absl::Status OpenShared(Encryption encryption) {
-    const auto key = MemberKey(options_.cluster, encryption, options_.authority);
+    const auto key = MemberKey(options_.cluster, keyring_, encryption, options_.authority);
     if (!key.ok()) return key.status();
     env::PosixReactor& reactor = first().thread.reactor();
     env::Network& plain = *first().network;
@@ -97,7 +100,7 @@ class ClientServer::Impl {
       SP_RETURN_IF_ERROR(server.Listen(secured ? *tls_network_ : plain, options_.nbd, secured));
       nbd_address_ = server.address();
     }
-    const absl::StatusOr<rpc::LinkOptions> link = LinkOptionsOf(options_);
+    const absl::StatusOr<rpc::LinkOptions> link = LinkOptionsOf(options_, keyring_);
     if (!link.ok()) return link.status();
     metadata_ =
         std::make_unique<rpc::ControlLink>(reactor, *options_.log, options_.metadata, *key, *link);
@@ -105,15 +108,14 @@ class ClientServer::Impl {
   }
 
   absl::StatusOr<env::CredentialsSource> CredentialsOfCluster() const {
-    const Digest key = SecretKey(options_.cluster.secret);
     const auto certificate = env::ServerCertificate::Make(
-        {.secret_key = key,
+        {.keyring = keyring_,
          .name = absl::StrCat("client ", options_.id.value(), " of ", options_.cluster.name),
          .log = options_.log});
     if (!certificate.ok()) return certificate.status();
-    return [made = env::TlsCredentials::Showing(*certificate, env::ListenerAuthority(key))] {
-      return made;
-    };
+    return env::CredentialsFor(keyring_, [shown = *certificate](const ClusterKeys& keys) {
+      return env::TlsCredentials::Showing(shown, env::ListenerAuthorities(keys.accepted()));
+    });
   }
 
   void ReportCertificates(Heartbeat& heartbeat) {
@@ -201,6 +203,7 @@ class ClientServer::Impl {
   }
 
   const ClientServerOptions options_;
+  std::shared_ptr<HostKeyring> keyring_;
   env::PeerCertificates guest_certificates_;
   std::string nbd_address_;
   ClientReactors reactors_;
@@ -274,6 +277,8 @@ LocalStatusAnswer ClientServer::LocalStatus() const {
   }
   return answer;
 }
+
+std::shared_ptr<const Keyring> ClientServer::keyring() const { return impl_->keyring(); }
 
 ClientId ClientServer::id() const { return impl_->first().exports->id(); }
 

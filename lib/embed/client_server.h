@@ -13,6 +13,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
+#include "lib/base/cluster_keys.h"
 #include "lib/base/types.h"
 #include "lib/block/block_device.h"
 #include "lib/embed/cluster_file.h"
@@ -93,6 +94,8 @@ class ClientServer {
   // What it has counted (figures.proto), and who may read that. Any thread but its own.
   ClientFigures Figures() const;
   std::optional<Readers> readers() const;
+  // The cluster secrets that it has now.
+  std::shared_ptr<const Keyring> keyring() const;
   // Its block devices (local.proto). Likewise.
   LocalStatusAnswer LocalStatus() const;
 

@@ -11,12 +11,15 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/chunkstore/chunk_store.h"
 #include "lib/chunkstore/format/journal.h"
 #include "lib/chunkstore/journal_changes.h"
+#include "lib/embed/disk_encryption.h"
 #include "lib/embed/drive_contents.h"
+#include "lib/env/encrypted_device.h"
 #include "lib/env/nvme/any_disk.h"
 #include "lib/env/posix/disk_place.h"
 #include "lib/env/posix/posix_reactor.h"
@@ -53,7 +56,11 @@ absl::StatusOr<chunkstore::StoreIdentity> Identify(env::Device& device, env::Pos
 absl::Status CheckNotOurs(env::Device& device, env::PosixReactor& reactor,
                           const DiskInitOptions& options) {
   const absl::StatusOr<chunkstore::StoreIdentity> answer = Identify(device, reactor, options);
-  if (absl::IsNotFound(answer.status())) return absl::OkStatus();
+  if (absl::IsNotFound(answer.status())) {
+    if (!AwaitKeyArea(reactor, device).ok()) return absl::OkStatus();
+    return absl::AlreadyExistsError(absl::StrCat(
+        Named(options), " is an encrypted disk; with \"force yes\" all its data is lost"));
+  }
   if (absl::IsDeadlineExceeded(answer.status())) return answer.status();
   if (!answer.ok()) {
     return absl::Status(answer.status().code(),
@@ -151,10 +158,26 @@ class Target {
         absl::StrCat(Named(options_), " ", *existing_,
                      "; choose another one, or add \"force yes\" to destroy that data"));
   }
+  // What follows goes through the cipher.
+  void Encrypt(env::PosixReactor& reactor, std::unique_ptr<env::SectorCipher> cipher) {
+    encrypted_ =
+        std::make_unique<env::EncryptedDevice>(*device_, std::move(cipher), reactor.pool());
+  }
+  // Former plaintext must not stay on an encrypted device, nor former keys on any.
+  absl::Status RemoveFormerContents(env::PosixReactor& reactor) const {
+    if (made_ || !options_.force) return absl::OkStatus();
+    if (encrypted_ == nullptr && !AwaitKeyArea(reactor, *device_).ok()) return absl::OkStatus();
+    return encrypted_ == nullptr ? Overwrite(reactor, *device_, env::kKeyAreaBytes)
+                                 : Overwrite(reactor, *device_, UINT64_MAX, /*may_discard=*/true,
+                                             options_.erase_progress);
+  }
   void Keep() { is_kept_ = true; }
   bool made() const { return made_; }
   const std::string& path() const { return options_.path; }
-  env::Device& device() const { return *device_; }
+  env::Device& device() const {
+    return encrypted_ ? static_cast<env::Device&>(*encrypted_) : *device_;
+  }
+  env::Device& raw() const { return *device_; }
 
  private:
   bool checks() const { return !made_ && !options_.force; }
@@ -163,6 +186,7 @@ class Target {
   bool made_ = false, is_kept_ = false;
   absl::StatusOr<std::string> existing_ = std::string();
   std::unique_ptr<env::RealDevice> device_;
+  std::unique_ptr<env::EncryptedDevice> encrypted_;
 };
 
 // The disk records the path, so it must hold in any directory. Links stay: they are the stable
@@ -206,26 +230,73 @@ absl::StatusOr<std::string> JournalOf(env::PosixReactor& reactor, const Target& 
                       absl::StrCat("disk ", disk.path(), ": ", identity.status().message()));
 }
 
-absl::Status OpenExistingDisk(env::PosixReactor& reactor, Target& disk) {
+using Unlocked = std::optional<UnlockedDisk>;  // none: it is not encrypted
+
+absl::StatusOr<Unlocked> OpenExistingDisk(env::PosixReactor& reactor, Target& disk,
+                                          const std::string& key) {
   const absl::Status status = disk.Open(reactor);
   if (absl::IsNotFound(status)) return absl::NotFoundError("there is no disk " + disk.path());
-  if (!env::IsInUse(status)) return status;
-  return absl::FailedPreconditionError(absl::StrCat(
-      disk.path(), " is in use: if a node has it, release it with 'storpoolctl disk ID remove'"));
+  if (env::IsInUse(status)) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        disk.path(), " is in use: if a node has it, release it with 'storpoolctl disk ID remove'"));
+  }
+  SP_RETURN_IF_ERROR(status);
+  const absl::StatusOr<Unlocked> unlocked = UnlockDisk(reactor, disk.raw(), key);
+  if (!unlocked.ok()) {
+    return absl::Status(unlocked.status().code(),
+                        absl::StrCat("disk ", disk.path(), ": ", unlocked.status().message()));
+  }
+  if (const Unlocked& keys = *unlocked) disk.Encrypt(reactor, CiphersOf(keys->key).disk);
+  return *unlocked;
+}
+
+absl::Status OpenJournalDevice(env::PosixReactor& reactor, Target& flash, const Unlocked& keys) {
+  SP_RETURN_IF_ERROR(flash.Open(reactor));
+  if (keys) flash.Encrypt(reactor, CiphersOf(keys->key).journal);
+  return absl::OkStatus();
+}
+
+absl::Status MarkIfEncrypted(env::PosixReactor& reactor, const Target& flash,
+                             const Unlocked& keys) {
+  return keys ? MarkAsJournal(reactor, flash.raw(), keys->area.header().disk) : absl::OkStatus();
+}
+
+// The keys of a new disk.
+absl::StatusOr<Unlocked> DrawKeys(const DiskInitOptions& options, StoreId store,
+                                  env::Entropy& entropy) {
+  if (options.key.empty() && options.recovery_key.empty()) return std::nullopt;
+  if (options.key.empty()) return absl::InvalidArgumentError("a recovery key needs a key");
+  UnlockedDisk keys;
+  entropy.Fill(keys.key);
+  chunkstore::KeyHeader header{options.cluster, options.disk.value(), store.value()};
+  const auto fill = [&](chunkstore::KeySlot slot, const std::string& source) -> absl::Status {
+    SP_ASSIGN_OR_RETURN(const Digest key, ReadDiskKey(source, header));
+    header.slot(slot) = SealDiskKey(keys.key, key, entropy);
+    keys.area.copies = {header, header};
+    if (UnsealDiskKey(keys.area, source).ok()) return absl::OkStatus();
+    return absl::InvalidArgumentError(source + " does not give the same key twice");
+  };
+  SP_RETURN_IF_ERROR(
+      fill(chunkstore::KeySlot::kNode, options.key.substr(0, options.key.find(','))));
+  if (!options.recovery_key.empty()) {
+    SP_RETURN_IF_ERROR(fill(chunkstore::KeySlot::kRecovery, options.recovery_key));
+  }
+  return keys;
 }
 
 absl::Status RemoveJournal(env::PosixReactor& reactor, const Target& disk, const std::string& path,
-                           const JournalProgress& progress) {
+                           const Unlocked& keys, const JournalProgress& progress) {
   Target flash({.path = path, .force = true});
-  if (const absl::Status opened = flash.Open(reactor); !opened.ok()) {
+  if (const absl::Status opened = OpenJournalDevice(reactor, flash, keys); !opened.ok()) {
     const absl::Status why =
         absl::IsNotFound(opened) ? absl::NotFoundError("no such file") : opened;
     return absl::FailedPreconditionError(
         absl::StrCat("disk ", disk.path(), ": ", chunkstore::JournalMissing(path, why).message()));
   }
-  return ChangeJournal(reactor, disk, flash, [&](chunkstore::JournalChange change) {
+  SP_RETURN_IF_ERROR(ChangeJournal(reactor, disk, flash, [&](chunkstore::JournalChange change) {
     chunkstore::RemoveJournal(std::move(change), progress);
-  });
+  }));
+  return keys ? Overwrite(reactor, flash.raw(), env::kKeyAreaBytes) : absl::OkStatus();
 }
 
 // Before the disk is formatted.
@@ -242,54 +313,73 @@ absl::StatusOr<InitializedDisk> InitDisk(const DiskInitOptions& options, env::En
     return absl::InvalidArgumentError(
         absl::StrCat("disk id ", options.disk.value(), " is not in 0..", kDiskIdMax));
   }
+  const StoreId store(entropy.Next() | 1);  // never 0: that stands for none
+  SP_ASSIGN_OR_RETURN(const Unlocked keys, DrawKeys(options, store, entropy));
   env::PosixReactor reactor;
   Target disk(options), flash(OfJournal(options));
   const bool has_journal = !options.journal.empty();
   SP_RETURN_IF_ERROR(disk.Open(reactor));
   SP_RETURN_IF_ERROR(disk.CheckUnused(reactor));
+  if (keys) disk.Encrypt(reactor, CiphersOf(keys->key).disk);
   if (has_journal) {
-    SP_RETURN_IF_ERROR(flash.Open(reactor));
+    SP_RETURN_IF_ERROR(OpenJournalDevice(reactor, flash, keys));
     SP_RETURN_IF_ERROR(flash.CheckUnused(reactor));
     SP_RETURN_IF_ERROR(CheckJournalFits(disk, flash));
   }
-  const StoreId store(entropy.Next() | 1);  // never 0: that stands for none
+  // Otherwise Format refuses it, and says why.
+  if (chunkstore::Superblock fits; chunkstore::ChooseGeometry(disk.device().info(), &fits).ok()) {
+    SP_RETURN_IF_ERROR(disk.RemoveFormerContents(reactor));
+  }
   SP_RETURN_IF_ERROR(Format(disk.device(), reactor, options, store));
-  if (has_journal) SP_RETURN_IF_ERROR(AddJournal(reactor, disk, flash, entropy.Next()));
+  if (has_journal) {
+    SP_RETURN_IF_ERROR(flash.RemoveFormerContents(reactor));
+    SP_RETURN_IF_ERROR(AddJournal(reactor, disk, flash, entropy.Next()));
+    SP_RETURN_IF_ERROR(MarkIfEncrypted(reactor, flash, keys));
+  }
+  if (keys) {  // Last, so that a disk with a header is complete.
+    chunkstore::KeyHeader header = keys->area.header();
+    header.size_bytes = disk.raw().info().size_bytes;
+    SP_RETURN_IF_ERROR(StoreKeyArea(reactor, disk.raw(), {}, header));
+  }
   disk.Keep();
   flash.Keep();
-  return InitializedDisk{store, disk.device().info().size_bytes, disk.made()};
+  return InitializedDisk{store, disk.raw().info().size_bytes, disk.made()};
 }
 
 absl::Status SetDiskJournal(const DiskInitOptions& options, env::Entropy& entropy,
                             const JournalProgress& progress) {
   env::PosixReactor reactor;
   Target disk({.path = options.path, .force = true}), flash(OfJournal(options));
-  SP_RETURN_IF_ERROR(OpenExistingDisk(reactor, disk));
+  SP_ASSIGN_OR_RETURN(const Unlocked keys, OpenExistingDisk(reactor, disk, options.key));
   const absl::StatusOr<std::string> former = JournalOf(reactor, disk);
   if (!former.ok()) return former.status();
-  SP_RETURN_IF_ERROR(flash.Open(reactor));
+  SP_RETURN_IF_ERROR(OpenJournalDevice(reactor, flash, keys));
   const auto rename = [&flash](chunkstore::JournalChange change) {
     chunkstore::RenameJournal(std::move(change), flash.path());
   };
   if (!former->empty()) {
     absl::Status renamed = ChangeJournal(reactor, disk, flash, rename);
+    if (renamed.ok()) return MarkIfEncrypted(reactor, flash, keys);
     if (!absl::IsFailedPrecondition(renamed) || *former == flash.path()) return renamed;
   }
   SP_RETURN_IF_ERROR(flash.CheckUnused(reactor));
   SP_RETURN_IF_ERROR(AddJournal(reactor, disk, flash, 0, /*only_check=*/true));
-  if (!former->empty()) SP_RETURN_IF_ERROR(RemoveJournal(reactor, disk, *former, progress));
+  if (!former->empty()) SP_RETURN_IF_ERROR(RemoveJournal(reactor, disk, *former, keys, progress));
   flash.Keep();
-  return AddJournal(reactor, disk, flash, entropy.Next());
+  SP_RETURN_IF_ERROR(flash.RemoveFormerContents(reactor));
+  SP_RETURN_IF_ERROR(AddJournal(reactor, disk, flash, entropy.Next()));
+  return MarkIfEncrypted(reactor, flash, keys);
 }
 
 absl::StatusOr<std::string> RemoveDiskJournal(const std::string& path,
-                                              const JournalProgress& progress) {
+                                              const JournalProgress& progress,
+                                              const std::string& key) {
   env::PosixReactor reactor;
   Target disk({.path = path, .force = true});
-  SP_RETURN_IF_ERROR(OpenExistingDisk(reactor, disk));
+  SP_ASSIGN_OR_RETURN(const Unlocked keys, OpenExistingDisk(reactor, disk, key));
   absl::StatusOr<std::string> journal = JournalOf(reactor, disk);
   if (!journal.ok() || journal->empty()) return journal;
-  SP_RETURN_IF_ERROR(RemoveJournal(reactor, disk, *journal, progress));
+  SP_RETURN_IF_ERROR(RemoveJournal(reactor, disk, *journal, keys, progress));
   return journal;
 }
 

@@ -26,6 +26,11 @@ struct DiskInitOptions {
   // Its flash journal, named like `path`; empty: none. `sparse` and `force` apply to it too.
   std::string journal = {};
   uint64_t journal_size_bytes = 0;  // of a file to be made
+  // Encrypts disk and journal, with the key from this source: a file, "credential:NAME" or
+  // "command:PROGRAM". Empty: no encryption. What `force` replaces is then overwritten first.
+  std::string key = {};
+  std::string recovery_key = {};  // the source of a second key that opens the disk
+  std::function<void(uint64_t done_bytes, uint64_t all_bytes)> erase_progress = {};
 };
 
 struct InitializedDisk {
@@ -41,13 +46,15 @@ absl::StatusOr<InitializedDisk> InitDisk(const DiskInitOptions& options, env::En
 
 using JournalProgress = std::function<void(uint64_t done_bytes, uint64_t all_bytes)>;
 
-// These block, and need a disk that no node has open. Interrupted, they can be repeated.
+// These block, and need a disk that no node has open. Interrupted, they can be repeated. An
+// encrypted disk needs its key: one source, or several separated by commas.
 // Gives the disk at `options.path` the journal `options.journal`, in place of any that it has. If
 // that is its present journal, only the path is recorded.
 absl::Status SetDiskJournal(const DiskInitOptions& options, env::Entropy& entropy,
                             const JournalProgress& progress);
 // Returns the path of the journal that it had; empty if there was none.
 absl::StatusOr<std::string> RemoveDiskJournal(const std::string& path,
-                                              const JournalProgress& progress);
+                                              const JournalProgress& progress,
+                                              const std::string& key = "");
 
 }  // namespace storpool::embed

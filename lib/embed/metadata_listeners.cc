@@ -29,10 +29,10 @@ absl::Status ReadAuditPage(const AuditFile& file, const AuditListRequest& reques
 
 }  // namespace
 
-MetadataListeners::MetadataListeners(const MetadataServerOptions& options, Cluster cluster,
+MetadataListeners::MetadataListeners(const MetadataServerOptions& options, const MetadataKeys& keys,
                                      ReactorThread& thread, metadata::Daemon& daemon)
     : options_(options),
-      cluster_(std::move(cluster)),
+      keys_(keys),
       thread_(thread),
       daemon_(daemon),
       refusals_(*options.log, thread.reactor().clock()),
@@ -43,7 +43,8 @@ MetadataListeners::MetadataListeners(const MetadataServerOptions& options, Clust
           api::Audit(thread.reactor().clock(),
                      [this](std::string_view line) { audit_.Write(line); }),
           std::bind_front(ReadAuditPage, std::cref(audit_)), refusals_),
-      authenticator_(cluster_.keys),
+      authenticator_({keys.keyring(), std::bind_front(&MetadataKeys::IsSealed, &keys), keys.uuid(),
+                      keys.path()}),
       control_(
           thread.reactor(), daemon.peer_router(),
           {authenticator_, [&daemon] { return daemon.state().cluster().locked(); }, refusals_}),
@@ -61,8 +62,8 @@ absl::Status MetadataListeners::MakeCertificate(
     const std::string host = env::HostOf(address);
     if (env::IsHost(host) && (hosts.empty() || hosts.back() != host)) hosts.push_back(host);
   }
-  auto made = env::ServerCertificate::Make({.secret_key = cluster_.keys.secret_key,
-                                            .name = "metadata of " + cluster_.name,
+  auto made = env::ServerCertificate::Make({.keyring = keys_.keyring(),
+                                            .name = "metadata of " + keys_.name(),
                                             .hosts = std::move(hosts),
                                             .certificate_path = options_.certificate,
                                             .key_path = options_.key,
@@ -74,7 +75,11 @@ absl::Status MetadataListeners::MakeCertificate(
 
 bool MetadataListeners::IsLetIn(const metadata::Visitor& visitor) {
   bool is = false;
-  thread_.Run([&] { is = api::StandingOf(visitor, daemon_.state().records()).ok(); });
+  thread_.Run([&] {
+    is =
+        api::StandingOf(visitor, daemon_.state().records(), thread_.reactor().clock().WallSeconds())
+            .ok();
+  });
   return is;
 }
 
@@ -89,14 +94,17 @@ absl::Status MetadataListeners::Open(const std::optional<env::InterfaceAddress>&
   if (!server.ok()) return server.status();
   grpc_ = *std::move(server);
   // The address may hold port 0: the daemon is told the real one when it is known.
-  thread_.Run([this] { daemon_.set_address(grpc_->address()); });
+  thread_.Run([this] {
+    daemon_.set_address(grpc_->address());
+    open_grpc_ = grpc_.get();
+  });
   SP_RETURN_IF_ERROR(OpenMetrics());
   return options_.http.empty() ? absl::OkStatus() : OpenHttp(floating);
 }
 
 metadata::Visitor MetadataListeners::VisitorWith(const std::string& token) const {
   metadata::Visitor visitor;
-  if (!api::IsTokenOf(cluster_.keys.secret_key, token)) return visitor;
+  if (!keys_.IsSealed(token)) return visitor;
   visitor.set_key(metadata::Visitor::TOKEN);
   visitor.set_token_digest(api::DigestOfToken(token));
   return visitor;
@@ -110,7 +118,7 @@ absl::Status MetadataListeners::OpenMetrics() {
                           thread_.reactor(), guarded_, std::move(reply));
   };
   auto server = StartListener(
-      {options_.metrics, cluster_.keys.secret_key, options_.log,
+      {options_.metrics, keys_.keyring(), options_.log,
        [this](const std::string& token) { return IsLetIn(VisitorWith(token)); }, handle});
   if (!server.ok()) return server.status();
   metrics_ = *std::move(server);
@@ -123,7 +131,8 @@ absl::Status MetadataListeners::OpenHttp(const std::optional<env::InterfaceAddre
   if (!token.ok()) return token.status();
   json_api_ = std::make_unique<http::JsonApi>(
       thread_.reactor(), guarded_,
-      http::JsonApi::Identity{*std::move(token), cluster_.name, cluster_.keys.secret_key});
+      http::JsonApi::Identity{*std::move(token), keys_.name(),
+                              std::bind_front(&MetadataKeys::IsSealed, &keys_)});
   http::ServerOptions options;
   options.listen = options_.http;
   options.listen_ahead = floating.has_value() && IsAt(options_.http, *floating);
@@ -154,7 +163,12 @@ absl::Status MetadataListeners::OpenHttp(const std::optional<env::InterfaceAddre
   return absl::OkStatus();
 }
 
+void MetadataListeners::CloseConnections() {
+  if (open_grpc_ != nullptr) open_grpc_->CloseConnections();
+}
+
 void MetadataListeners::Shut() {
+  thread_.Run([this] { open_grpc_ = nullptr; });
   metrics_.reset();
   floating_http_.reset();
   http_.reset();

@@ -10,6 +10,7 @@
 
 #include "absl/status/status.h"
 #include "lib/api/guarded_commands.h"
+#include "lib/embed/metadata_keys.h"
 #include "lib/embed/metadata_server.h"
 #include "lib/env/posix/sparing_log.h"
 #include "lib/http/json_api.h"
@@ -24,14 +25,9 @@ namespace storpool::embed {
 
 class MetadataListeners {
  public:
-  struct Cluster {
-    std::string name;
-    rpc::Authenticator::Cluster keys;
-  };
-
   // On the daemon's `thread`. The daemon ends after Shut, and before this; the others outlive it.
-  MetadataListeners(const MetadataServerOptions& options, Cluster cluster, ReactorThread& thread,
-                    metadata::Daemon& daemon);
+  MetadataListeners(const MetadataServerOptions& options, const MetadataKeys& keys,
+                    ReactorThread& thread, metadata::Daemon& daemon);
   // In the same turn of that thread, before anything else is called.
   absl::Status MakeCertificate(const std::optional<env::InterfaceAddress>& floating);
 
@@ -39,6 +35,8 @@ class MetadataListeners {
   absl::Status Open(const std::optional<env::InterfaceAddress>& floating);
   // No call comes any more; their last posts may be on their way.
   void Shut();
+  // Those of gRPC, which alone accepts the cluster secret. On the daemon's thread.
+  void CloseConnections();
 
   const std::string& address() const { return grpc_->address(); }
   std::string http_address() const { return http_ == nullptr ? "" : http_->address(); }
@@ -52,7 +50,7 @@ class MetadataListeners {
   bool IsLetIn(const metadata::Visitor& visitor);
 
   const MetadataServerOptions& options_;
-  const Cluster cluster_;
+  const MetadataKeys& keys_;
   ReactorThread& thread_;
   metadata::Daemon& daemon_;
   env::SparingLog refusals_;
@@ -64,6 +62,7 @@ class MetadataListeners {
   rpc::AdminService admin_;
   rpc::BackupService backups_;
   std::unique_ptr<GrpcServer> grpc_;
+  GrpcServer* open_grpc_ = nullptr;  // the same, for the daemon's thread
   std::unique_ptr<http::JsonApi> json_api_;
   std::unique_ptr<http::Server> http_, floating_http_, metrics_;
 };

@@ -1,7 +1,5 @@
 #include "lib/embed/metadata_server.h"
 
-#include <algorithm>
-#include <filesystem>
 #include <optional>
 #include <utility>
 
@@ -11,6 +9,7 @@
 #include "lib/embed/metadata_store.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/rpc/leader_commands.h"
+#include "lib/server/config/token_file.h"
 #include "lib/server/listeners/host_link.h"
 #include "lib/server/listeners/leader_address.h"
 #include "lib/server/membership/join_support.h"
@@ -78,22 +77,6 @@ class MetadataServer::Impl {
   }
 
  private:
-  absl::StatusOr<MetadataListeners::Cluster> ClusterOfDaemon() const {
-    std::error_code ignored;
-    const std::string path = std::filesystem::absolute(ClusterFilePath(options_.folder), ignored);
-    const metadata::ClusterRecord& record = daemon_->state().cluster();
-    Digest key;
-    if (record.secret().size() == key.size()) {
-      std::ranges::copy(record.secret(), key.begin());
-      return MetadataListeners::Cluster{record.name(), {key, record.uuid(), path}};
-    }
-    // It is yet to take the state of another daemon.
-    const absl::StatusOr<ClusterFile> file = LoadClusterFile(path);
-    if (!file.ok()) return file.status();
-    return MetadataListeners::Cluster{
-        file->name, {SecretKey(file->secret), {file->uuid.begin(), file->uuid.end()}, path}};
-  }
-
   void OnFailure(const absl::Status& why) {
     if (options_.on_failure) return options_.on_failure(why);
     options_.log->Log(env::LogLevel::kError, "metadata", why.ToString());
@@ -111,6 +94,7 @@ class MetadataServer::Impl {
   void Tick() {
     if (daemon_->IsOrderedToStop() && ++ticks_since_order_ == kTicksBeforeStop)
       return options_.on_stop("the cluster is shutting down");
+    if (keys_->Follow(daemon_->state().cluster())) listeners_->CloseConnections();
     daemon_->Tick();
     tick_->StartIn(kTickEvery);
   }
@@ -133,8 +117,10 @@ class MetadataServer::Impl {
     SP_RETURN_IF_ERROR(Identify(settings.self));
     settings.self.group = log_->group();
     settings.self.entropy = &entropy_;
-    join_support_ = MakeJoinSupport(options_.folder, reactor);
+    join_support_ = MakeJoinSupport(options_.folder, keys_->keyring(), reactor);
     settings.self.join_support = join_support_.get();
+    settings.self.keys = [this] { return keys_->keyring()->keys(); };
+    settings.self.initial_token_seconds = [this] { return TokenFileSeconds(options_.folder); };
     settings.self.listener_warnings = [this] { return listeners_->Warnings(); };
     settings.self.measure_space = [this](MetadataStatusAnswer::Daemon& daemon) {
       const FolderSpace space = SpaceOf(options_.folder);
@@ -143,10 +129,8 @@ class MetadataServer::Impl {
     };
     rpc::Key key;
     if (log_->group() != nullptr) {
-      const absl::StatusOr<ClusterFile> file = LoadClusterFile(ClusterFilePath(options_.folder));
-      if (!file.ok()) return file.status();
-      settings.cluster.assign(file->uuid.begin(), file->uuid.end());
-      key = rpc::Key::OfMember(SecretKey(file->secret));
+      settings.cluster = keys_->uuid();
+      key = rpc::Key::OfMember(keys_->keyring());
       key.says = "storpool_metadata";
     }
     settings.elsewhere = [&reactor, key](const std::string& address) {
@@ -155,10 +139,8 @@ class MetadataServer::Impl {
     daemon_ = std::make_unique<metadata::Daemon>(reactor, store_->state(), log_->log(),
                                                  *options_.log, std::move(settings));
     SP_RETURN_IF_ERROR(daemon_->Start());
-    absl::StatusOr<MetadataListeners::Cluster> cluster = ClusterOfDaemon();
-    if (!cluster.ok()) return cluster.status();
-    listeners_ =
-        std::make_unique<MetadataListeners>(options_, *std::move(cluster), thread_, *daemon_);
+    SP_RETURN_IF_ERROR(keys_->Start(daemon_->state().cluster()));
+    listeners_ = std::make_unique<MetadataListeners>(options_, *keys_, thread_, *daemon_);
     return listeners_->MakeCertificate(floating_address_);
   }
 
@@ -185,8 +167,9 @@ class MetadataServer::Impl {
           daemon_->LeadElsewhere(address);
         },
         [this](const absl::Status& why) { OnHalt(why); }};
+    keys_.emplace(options_.folder, *options_.log);
     auto log = MetadataLog::Open(options_.folder, *store_, options_.listen, reactor, *options_.log,
-                                 events);
+                                 keys_->keyring(), events);
     if (!log.ok()) return log.status();
     log_ = *std::move(log);
     SP_RETURN_IF_ERROR(MakeDaemon());
@@ -210,6 +193,7 @@ class MetadataServer::Impl {
   const MetadataServerOptions options_;
   std::optional<env::InterfaceAddress> floating_address_;
   env::PosixEntropy entropy_;
+  std::optional<MetadataKeys> keys_;
   ReactorThread thread_;
   // On the reactor.
   std::unique_ptr<MetadataStore> store_;

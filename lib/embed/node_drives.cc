@@ -19,6 +19,7 @@ constexpr Duration kOpenInTurn = Duration::Millis(200);
 constexpr Duration kOpenPatience = Duration::Seconds(5);
 // The kernel releases the disks of a killed process only when it has torn down its io_uring.
 constexpr Duration kBusyPatience = Duration::Seconds(3);
+constexpr Duration kUnlockPatience = Duration::Seconds(45);  // two key commands that time out
 constexpr int64_t kBusyRetryMs = 50;
 constexpr Duration kMeasureSparseFile = Duration::Seconds(1);
 constexpr Duration kMeasureOtherFile = Duration::Seconds(20);
@@ -184,16 +185,36 @@ void NodeDrives::Locate(env::Device& device, bool on, absl::AnyInvocable<void(ab
   look_.StartIn(kLookWhileAsking);
 }
 
+void NodeDrives::Unlock(const chunkstore::KeyArea& keys,
+                        absl::AnyInvocable<void(absl::StatusOr<env::DiskCiphers>)> done) {
+  const auto unseal = [keys, sources = options_.disk_key] { return UnsealDiskKey(keys, sources); };
+  unlockings_.push_back({env::BackgroundCall<absl::StatusOr<env::XtsKey>>(unseal),
+                         reactor_.Now() + kUnlockPatience, std::move(done)});
+  look_.StartIn(kLookWhileAsking);
+}
+
+void NodeDrives::LookAtUnlockings() {
+  unlockings_.remove_if([this](Unlocking& one) {
+    const bool has_ended = one.key.HasEnded();
+    if (!has_ended && reactor_.Now() < one.deadline) return false;
+    const absl::StatusOr<env::XtsKey> key =
+        has_ended ? one.key.Take() : absl::DeadlineExceededError("its key source does not answer");
+    one.done(key.ok() ? absl::StatusOr<env::DiskCiphers>(CiphersOf(*key)) : key.status());
+    return true;
+  });
+}
+
 void NodeDrives::Look() {
   for (auto& refuse : std::exchange(refusals_, {})) refuse();
   LookAtOpenings();
+  LookAtUnlockings();
   lamps_.remove_if([](auto& lamp) {
     if (!lamp.first.HasEnded()) return false;
     lamp.second(lamp.first.Take().status());
     return true;
   });
   Instant next = Instant::Max();
-  bool asks = !openings_.empty() || !lamps_.empty() || !refusals_.empty();
+  bool asks = !openings_.empty() || !unlockings_.empty() || !lamps_.empty() || !refusals_.empty();
   for (Drive& drive : drives_) {
     if (drive.kernel_name.empty() || options_.health_every == Duration()) continue;
     LookAtHealth(drive);

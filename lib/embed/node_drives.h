@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/embed/disk_key.h"
 #include "lib/embed/node_server.h"
 #include "lib/env/posix/background_call.h"
 #include "lib/env/posix/drive_requests.h"
@@ -43,6 +44,8 @@ class NodeDrives : public node::DriveBay {
   void Open(const std::string& path, absl::AnyInvocable<void(node::NodeDisk)> done) override;
   void Release(env::Device& device) override;
   void Locate(env::Device& device, bool on, absl::AnyInvocable<void(absl::Status)> done) override;
+  void Unlock(const chunkstore::KeyArea& keys,
+              absl::AnyInvocable<void(absl::StatusOr<env::DiskCiphers>)> done) override;
 
  private:
   using DiskOpening = env::BackgroundCall<absl::StatusOr<env::DeviceMaker>>;
@@ -64,6 +67,11 @@ class NodeDrives : public node::DriveBay {
     absl::AnyInvocable<void(node::NodeDisk)> done;
     std::optional<size_t> first_place = std::nullopt;  // until it is said to be missing
   };
+  struct Unlocking {
+    env::BackgroundCall<absl::StatusOr<env::XtsKey>> key;
+    Instant deadline;
+    absl::AnyInvocable<void(absl::StatusOr<env::DiskCiphers>)> done;
+  };
 
   // If the disk is in use, sets `was_busy` and tries again for `busy_patience`.
   DiskOpening Begin(const std::string& path, Duration busy_patience,
@@ -74,6 +82,7 @@ class NodeDrives : public node::DriveBay {
   bool IsHeld(const std::string& path) const;
   void Look();
   void LookAtOpenings();
+  void LookAtUnlockings();
   void LookAtHealth(Drive& drive);
 
   env::PosixReactor& reactor_;
@@ -82,6 +91,7 @@ class NodeDrives : public node::DriveBay {
   node::Node* node_ = nullptr;
   std::list<Drive> drives_;
   std::list<Opening> openings_;
+  std::list<Unlocking> unlockings_;
   std::list<std::pair<env::DriveRequest, absl::AnyInvocable<void(absl::Status)>>> lamps_;
   std::list<absl::AnyInvocable<void()>> refusals_;
   Instant missing_at_;

@@ -96,6 +96,7 @@ class NodeServer::Impl {
     return absl::OkStatus();
   }
   const std::string& address() const { return address_; }
+  std::shared_ptr<const Keyring> keyring() const { return keyring_; }
 
   NodeFigures Figures() {
     NodeFigures all;
@@ -130,11 +131,12 @@ class NodeServer::Impl {
   absl::Status MakeParts() {
     const absl::StatusOr<Encryption> encryption = ParseEncryption(options_.encryption);
     if (!encryption.ok()) return encryption.status();
-    const auto key = MemberKey(options_.cluster, *encryption, options_.authority);
+    keyring_ = MakeKeyring(options_.cluster, *encryption, options_.state_folder, *options_.log);
+    const auto key = MemberKey(options_.cluster, keyring_, *encryption, options_.authority);
     if (!key.ok()) return key.status();
     const absl::StatusOr<env::IoWish> io = env::ParseIoWish(options_.io);
     if (!io.ok()) return io.status();
-    const absl::StatusOr<rpc::LinkOptions> link = LinkOptionsOf(options_);
+    const absl::StatusOr<rpc::LinkOptions> link = LinkOptionsOf(options_, keyring_);
     if (!link.ok()) return link.status();
     const node::NodeOptions common = CommonOptions();
     first().thread.Run([&] {
@@ -145,7 +147,7 @@ class NodeServer::Impl {
       Part& part = parts_[i];
       part.thread.Run([&] {
         part.drives = std::make_unique<NodeDrives>(part.thread.reactor(), options_, *io);
-        part.network = DataNetwork(port_->network(i), options_.cluster, *encryption);
+        part.network = DataNetwork(port_->network(i), keyring_);
         node::NodeOptions options = common;
         options.disks = part.drives->OpenFirst(part.named, part.found);
         options.bay = part.drives.get();
@@ -172,6 +174,7 @@ class NodeServer::Impl {
         .on_refused = options_.on_refused,
         .disk_budget_bytes = options_.disk_memory_bytes,
         .scrub_every = options_.scrub_every,
+        .keyring = keyring_.get(),
     };
     if (options.clock_may_stand_still) {
       options_.log->Log(
@@ -237,6 +240,7 @@ class NodeServer::Impl {
   }
 
   const NodeServerOptions options_;
+  std::shared_ptr<HostKeyring> keyring_;
   std::string address_;
   std::optional<env::SharedPort> port_;
   // On the first reactor.
@@ -299,6 +303,8 @@ absl::StatusOr<std::unique_ptr<NodeServer>> NodeServer::Start(const NodeServerOp
 NodeFigures NodeServer::Figures() const { return impl_->Figures(); }
 
 std::optional<Readers> NodeServer::readers() const { return impl_->readers(); }
+
+std::shared_ptr<const Keyring> NodeServer::keyring() const { return impl_->keyring(); }
 
 const std::string& NodeServer::address() const { return impl_->address(); }
 

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "lib/base/cluster_keys.h"
 #include "lib/base/types.h"
 #include "lib/embed/cluster_file.h"
 #include "lib/env/log_sink.h"
@@ -65,6 +66,9 @@ struct NodeServerOptions {
   // Threads that serve the disks, at most 16; 0: as many as drives and allowed cores justify. With
   // more than one, `log` is called from all of them. Below feature level 4 only one gets disks.
   uint32_t reactors = 1;
+  // The key of encrypted disks: a file, "credential:NAME" or "command:PROGRAM"; or several of
+  // these, separated by commas. It is fetched anew for each attempt to unlock a disk.
+  std::string disk_key = "";
 };
 
 // kInvalidArgument: nobody could be told this address, since it is that of no one machine
@@ -89,6 +93,8 @@ class NodeServer {
   // What it has counted (figures.proto), and who may read that. Any thread but its own.
   NodeFigures Figures() const;
   std::optional<Readers> readers() const;
+  // The cluster secrets that it has now.
+  std::shared_ptr<const Keyring> keyring() const;
 
  private:
   class Impl;

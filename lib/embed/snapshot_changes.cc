@@ -20,11 +20,12 @@ struct SnapshotChanges::Connection {
   absl::Status Ask(const ClientServerOptions& options, const SnapshotChangesRequest& request,
                    rpc::Deadline deadline, SnapshotChangesAnswer& answer) {
     if (admin == nullptr) {
-      const auto key = MemberKey(options.cluster,
+      const auto key = MemberKey(options.cluster, options.state_folder,
                                  ParseEncryption(options.encryption).value_or(Encryption::kStrict),
                                  options.authority);
       if (!key.ok()) return key.status();
-      const AddressBook book(options.state_folder, options.cluster.secret, options.metadata);
+      const AddressBook book(options.state_folder, FormatUuid(options.cluster.uuid),
+                             options.metadata);
       admin = std::make_unique<rpc::AdminClient>(
           control::MergeAddresses(book.learned(), options.metadata), *key);
     }

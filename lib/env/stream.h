@@ -71,6 +71,7 @@ class Stream {
   virtual DetachedStream Detach() { return nullptr; }
   virtual void Close() = 0;
   virtual std::string peer_address() const = 0;
+  virtual bool is_encrypted() const { return false; }
 };
 
 class Listener {

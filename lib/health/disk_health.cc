@@ -29,6 +29,7 @@ std::string ReasonOf(const metadata::DiskRecord& record, const metadata::State& 
   if (const auto percent = live.opened_percent(disk)) {
     return absl::StrCat("opening, ", *percent, " %");
   }
+  if (const std::string* why = live.locked(disk)) return *why;
   const Node* node = state.FindNode(disk.node());
   // It went down with its node, which is back.
   if (disk.state() == Disk::DOWN && node != nullptr && node->up()) {

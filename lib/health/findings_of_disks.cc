@@ -247,6 +247,23 @@ bool AddIntactDiskOut(const metadata::Leader& leader, const metadata::DiskRecord
   return true;
 }
 
+void AddLockedDisk(const metadata::Leader& leader, const metadata::DiskRecord& record,
+                   const std::string& why, Instant now, Findings& findings) {
+  const Disk& disk = record.disk();
+  const std::string subject = Subject("disk", disk.id());
+  findings
+      .Add(Finding::DEGRADED, "disk-locked", subject, absl::StrCat(subject, " is locked: ", why))
+      .Because(why)
+      .Until("its node gets the key, which it tries every 30 s; " +
+             WhenRebuilt(leader, disk.id(), now))
+      .Since(record.down_since_seconds())
+      .Remedy("restore the key or key server that STORPOOL_NODE_DISK_KEY names", {},
+              Subject("node", disk.node()))
+      .Remedy("if the key is lost, stop the node and set a new one with the recovery key",
+              {"storpoolctl disk key change PATH NEW_KEY key RECOVERY_KEY"},
+              Subject("node", disk.node()));
+}
+
 void AddDiskOut(const metadata::Leader& leader, const metadata::DiskRecord& record, Instant now,
                 Findings& findings) {
   const Disk& disk = record.disk();
@@ -312,6 +329,8 @@ Findings OfDisks(const metadata::Leader& leader, Instant now, StatusAnswer& answ
           .Because("its node has started and is replaying the disk's log or upgrading its format")
           .Until("it is open")
           .Remedy("wait");
+    } else if (const std::string* why = live.locked(disk)) {
+      AddLockedDisk(leader, record, *why, now, findings);
     } else if (const Node* node = state.FindNode(disk.node()); node == nullptr || node->up()) {
       if (!AddIntactDiskOut(leader, record, now, findings))
         AddDiskOut(leader, record, now, findings);

@@ -39,7 +39,7 @@ std::shared_ptr<const metadata::Visitor> JsonApi::Identify(const Head& head) con
   visitor->set_key(metadata::Visitor::WRONG);
   if (!head.authorization.starts_with(kScheme)) return visitor;
   const std::string token = head.authorization.substr(kScheme.size());
-  if (api::IsTokenOf(identity_.secret_key, token)) {
+  if (identity_.is_sealed(token)) {
     visitor->set_key(metadata::Visitor::TOKEN);
     visitor->set_token_digest(api::DigestOfToken(token));
   } else if (api::IsSameKey(token, identity_.token)) {

@@ -4,9 +4,11 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "lib/api/commands.h"
 #include "lib/base/digest.h"
@@ -21,7 +23,8 @@ class JsonApi {
   struct Identity {
     std::string token;    // what clients prove themselves with: "Authorization: Storpool v1:TOKEN"
     std::string cluster;  // "location.cluster"
-    Digest secret_key = {};  // by which its other tokens are known (lib/api/keys.h)
+    // Whether another token has the cluster's seal (lib/api/keys.h).
+    std::function<bool(std::string_view token)> is_sealed = [](std::string_view) { return false; };
   };
 
   // Both outlive this.

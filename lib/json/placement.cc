@@ -50,7 +50,9 @@ uint64_t Objects(uint64_t bytes) { return (bytes + kChunkBytes - 1) / kChunkByte
 }  // namespace
 
 Json JsonOf(const PlacementGroup& group) {
-  return {{"id", group.id()}, {"name", group.name()}, {"disks", ArrayOf(group.disks())}};
+  Json json = {{"id", group.id()}, {"name", group.name()}, {"disks", ArrayOf(group.disks())}};
+  if (group.encrypted_only()) json["encryptedOnly"] = true;
+  return json;
 }
 
 Json JsonOf(const PlacementGroupListAnswer& answer) {

@@ -62,6 +62,7 @@ Json JsonOf(const StatusAnswer& status) {
                {"chainsDown", status.chains_down()}};
   json["alarms"] = AlarmsOf(status);
   json["warnings"] = ArrayOf(status.warnings());
+  json["unencryptedConnections"] = status.unencrypted_connections();
   return json;
 }
 

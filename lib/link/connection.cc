@@ -58,10 +58,31 @@ Connection::Connection(const Local& local, std::unique_ptr<env::Stream> stream, 
   tick_.StartIn(kTick);
 }
 
-Connection::~Connection() = default;
+Connection::~Connection() {
+  if (is_counted_) local_.keyring->CountUnencrypted(-1);
+}
+
+ClusterKeys Connection::keys() const {
+  return local_.keyring == nullptr ? ClusterKeys{{local_.secret_key}} : local_.keyring->keys();
+}
+
+// Every connection from before a retirement closes, whichever secret its peer proved: a holder of
+// the old one could be relaying it.
+absl::Status Connection::CheckKeyring() const {
+  if (local_.keyring == nullptr) return absl::OkStatus();
+  const ClusterKeys now = keys();
+  if (now.retirements != retirements_) {
+    return absl::UnavailableError("reconnecting, because a cluster secret was retired");
+  }
+  const bool complies = accepted_ ? stream_->is_encrypted() || now.wire != WireMode::kRequired
+                                  : stream_->is_encrypted() == (now.wire != WireMode::kOff);
+  if (complies) return absl::OkStatus();
+  return absl::UnavailableError("reconnecting, because encryption was switched");
+}
 
 void Connection::Close() {
   state_ = State::kClosed;
+  if (std::exchange(is_counted_, false)) local_.keyring->CountUnencrypted(-1);
   tick_.Stop();
   stream_->Close();
 }
@@ -133,7 +154,10 @@ absl::Status Connection::OnHello(const wire::Hello& hello) {
   if (accepted_ && hello.nonce != peer_.nonce) return absl::DataLossError("its nonce changed");
   peer_ = hello;
   // Nobody else's proof, and not our own sent back.
-  if (!EqualDigests(hello.proof, ProofOf(hello, !accepted_))) {
+  const auto is_proved = [&](const ClusterKey& key) {
+    return EqualDigests(hello.proof, ProofOf(key, hello, !accepted_));
+  };
+  if (std::ranges::none_of(keys().accepted(), is_proved)) {
     return absl::PermissionDeniedError("its cluster secret does not match");
   }
   if (!accepted_) SendHello(true);
@@ -145,10 +169,12 @@ void Connection::BecomeReady() {
   state_ = State::kReady;
   protocol_ = std::min(local_.self.protocol_max, peer_.protocol_max);
   reader_.set_payload_bytes_max(wire::kFramePayloadBytesMax);
+  is_counted_ = accepted_ && local_.keyring != nullptr && !stream_->is_encrypted();
+  if (is_counted_) local_.keyring->CountUnencrypted(1);
   handler_->OnReady(*this);
 }
 
-Digest Connection::ProofOf(const wire::Hello& who, bool by_acceptor) const {
+Digest Connection::ProofOf(const ClusterKey& key, const wire::Hello& who, bool by_acceptor) const {
   std::string text;
   const auto add = [&text](const auto& bytes) { text.append(bytes.begin(), bytes.end()); };
   const auto add_number = [&text](uint64_t value) {
@@ -161,14 +187,14 @@ Digest Connection::ProofOf(const wire::Hello& who, bool by_acceptor) const {
   add_number(who.is_client ? 1 : 0);
   add_number(who.is_client ? who.client.value() : who.node.value() | who.node_reactor() << 16);
   add_number(who.process.value());
-  return KeyedDigest(local_.secret_key, text);
+  return KeyedDigest(key.key, text);
 }
 
 void Connection::SendHello(bool with_proof) {
   wire::Hello hello = local_.self;
   hello.nonce = nonce_;
   hello.proof = {};
-  if (with_proof) hello.proof = ProofOf(hello, accepted_);
+  if (with_proof) hello.proof = ProofOf(keys().used, hello, accepted_);
   uint8_t head[wire::kFrameHeadBytesMax];
   wire::Payload payload;
   const size_t head_bytes = wire::Encode(hello, local_.pool, head, payload);
@@ -200,6 +226,7 @@ void Connection::OnTick() {
     return Fail(absl::DeadlineExceededError(what));
   }
   if (state_ == State::kReady) {
+    if (const absl::Status allowed = CheckKeyring(); !allowed.ok()) return Fail(allowed);
     const bool between_nodes = !local_.self.is_client && !peer_.is_client;
     // The first probe exposes a path that breaks only after the handshake, even while it is unused.
     if (ticks_ == 0 || (between_nodes && ticks_ % kTicksPerProbe == 0)) SendKeepAlives(kProbeBytes);

@@ -5,7 +5,8 @@
 // Contract: OnReady comes once, before any message; OnClosed at most once, as the last call, for
 // every end that Close() did not ask for. No call comes from within Send, Close or the constructor.
 // Not to be destroyed from within its own calls. Bad frames, a wrong secret, another cluster and
-// silence all close it, with a reason that says so. Reactor thread only.
+// silence all close it, with a reason that says so. So does a change of the keyring that it does
+// not comply with. Reactor thread only.
 #pragma once
 
 #include <array>
@@ -16,7 +17,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "lib/base/digest.h"
+#include "lib/base/cluster_keys.h"
 #include "lib/env/entropy.h"
 #include "lib/env/reactor.h"
 #include "lib/env/stream.h"
@@ -34,6 +35,7 @@ struct Local {
   Digest secret_key;  // SecretKey of the cluster's secret
   // Who we are: `nonce` and `proof` are ignored.
   wire::Hello self;
+  const Keyring* keyring = nullptr;  // if there is one, it replaces `secret_key`
 };
 
 class Connection : private env::StreamHandler, private wire::FrameReader::Sink {
@@ -103,7 +105,9 @@ class Connection : private env::StreamHandler, private wire::FrameReader::Sink {
   void SendKeepAlives(size_t size_bytes);
   absl::Status OnHello(const wire::Hello& hello);
   absl::Status CheckPeer(const wire::Hello& hello) const;
-  Digest ProofOf(const wire::Hello& who, bool by_acceptor) const;
+  ClusterKeys keys() const;
+  absl::Status CheckKeyring() const;
+  Digest ProofOf(const ClusterKey& key, const wire::Hello& who, bool by_acceptor) const;
   void BecomeReady();
   void OnTick();
   void Fail(const absl::Status& reason);
@@ -111,6 +115,8 @@ class Connection : private env::StreamHandler, private wire::FrameReader::Sink {
   const Local& local_;
   Handler* handler_;
   const bool accepted_;
+  const uint64_t retirements_ = keys().retirements;  // when it began
+  bool is_counted_ = false;                          // as unencrypted
   State state_;
   uint16_t protocol_ = wire::kProtocolMin;  // of the hello itself
   std::array<uint8_t, 16> nonce_ = {};

@@ -32,6 +32,13 @@ class Events : public Connection::Handler {
   absl::Status reason;
 };
 
+struct TestKeyring final : Keyring {
+  ClusterKeys keys() const override { return now; }
+  void CountUnencrypted(int change) const override { unencrypted += change; }
+  ClusterKeys now;
+  mutable int unencrypted = 0;
+};
+
 // Node 1 connects to node 2; each speaks the protocols that it is told.
 class ConnectionTest : public testing::Test {
  protected:
@@ -51,6 +58,12 @@ class ConnectionTest : public testing::Test {
     one = std::make_unique<Connection>(local1_, *network_, "n2:1", events1);
     reactor_.RunUntilIdle();
   }
+  void ConnectAgain() {
+    listener_ = nullptr;
+    Connect({1, 1}, {1, 1});
+  }
+
+  TestKeyring keys1, keys2;
 
  private:
   env::ManualReactor reactor_;
@@ -58,8 +71,8 @@ class ConnectionTest : public testing::Test {
   std::unique_ptr<env::Network> network_ = hub_.Attach(reactor_, "n2");
   BufferPool pool_;
   SeededEntropy entropy_;
-  Local local1_{reactor_, pool_, entropy_, {}, {}};
-  Local local2_{reactor_, pool_, entropy_, {}, {}};
+  Local local1_{reactor_, pool_, entropy_, {}, {}, &keys1};
+  Local local2_{reactor_, pool_, entropy_, {}, {}, &keys2};
   std::unique_ptr<env::Listener> listener_;
 
  protected:
@@ -69,6 +82,43 @@ class ConnectionTest : public testing::Test {
   Events events1, events2;
   std::unique_ptr<Connection> one, two;
 };
+
+TEST_F(ConnectionTest, MembersAtMostOnePhaseOfARotationApartConnect) {
+  const ClusterKey old{SecretKey("old"), 1}, next{SecretKey("next"), 2};
+  const ClusterKeys phases[] = {{old}, {old, next}, {next, old}, {next}};
+  for (int i = 0; i < 4; ++i) {
+    for (int j = 0; j < 4; ++j) {
+      keys1.now = phases[i];
+      keys2.now = phases[j];
+      ConnectAgain();
+      EXPECT_EQ(two->ready(), std::abs(i - j) <= 1) << i << " to " << j;
+    }
+  }
+}
+
+TEST_F(ConnectionTest, ARetirementClosesIt) {
+  ConnectAgain();
+  Pass(Duration::Seconds(2));
+  ASSERT_TRUE(two->ready());
+  ++keys2.now.retirements;
+  Pass(Duration::Seconds(1));
+  EXPECT_TRUE(one->closed());
+  ConnectAgain();
+  Pass(Duration::Seconds(2));
+  EXPECT_TRUE(one->ready());
+}
+
+TEST_F(ConnectionTest, AnUnencryptedOneIsCountedUntilEncryptionIsRequired) {
+  ConnectAgain();
+  keys2.now.wire = WireMode::kOutgoing;
+  Pass(Duration::Seconds(2));
+  EXPECT_EQ(keys1.unencrypted, 0);
+  EXPECT_EQ(keys2.unencrypted, 1);
+  keys2.now.wire = WireMode::kRequired;
+  Pass(Duration::Seconds(1));
+  EXPECT_TRUE(one->closed());
+  EXPECT_EQ(keys2.unencrypted, 0);
+}
 
 TEST_F(ConnectionTest, TheHighestProtocolThatBothSpeakIsAgreed) {
   Connect({1, 3}, {1, 2});

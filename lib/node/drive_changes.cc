@@ -86,6 +86,7 @@ void DriveChanges::OnDevice(uint64_t order, size_t place, NodeDisk disk) {
       return Answer(order, joined, id);
     }
     if (order == kNoOrder) Refuse(order, path, joined);
+    if (order == kNoOrder && drives_.locked(place) != nullptr) return;  // It is tried again.
     // Whoever hears why may initialise it at once, so it is let go first.
     Leave(place, "it did not open")
         .answers.emplace_back(

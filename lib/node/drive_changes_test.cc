@@ -41,6 +41,10 @@ class DriveChangesTest : public testing::Test, public DriveBay {
     is_lit = on;
     node.reactor->Post([done = std::move(done)]() mutable { done(absl::OkStatus()); });
   }
+  void Unlock(const chunkstore::KeyArea&,
+              absl::AnyInvocable<void(absl::StatusOr<env::DiskCiphers>)>) override {
+    ADD_FAILURE() << "no disk is encrypted";
+  }
 
   void Send(const std::function<void(DriveOrder&)>& fill, bool has_id = true) {
     FromMetadata message;

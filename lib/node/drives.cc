@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/chunkstore/format/journal.h"
 #include "lib/model/backing_space.h"
+#include "lib/node/reports.h"
 
 namespace storpool::node {
 namespace {
@@ -14,6 +15,7 @@ namespace {
 constexpr Duration kLook = Duration::Millis(500);
 constexpr Duration kCalmFirst = Duration::Seconds(5);
 constexpr Duration kCalmMax = Duration::Seconds(600);
+constexpr Duration kUnlockEveryMax = Duration::Seconds(30);
 
 template <class Range, class Test>
 std::optional<size_t> IndexOf(const Range& range, Test test) {
@@ -68,6 +70,10 @@ std::vector<env::Device*> Drives::Vacate(size_t place) {
   Drive& drive = drives_[place];
   drive.device = nullptr;
   drive.journal = nullptr;
+  drive.decrypted = nullptr;
+  drive.decrypted_journal = nullptr;
+  drive.journal_cipher = nullptr;
+  drive.locked.reset();
   drive.id.reset();
   if (options_.siblings != nullptr) options_.siblings->Release(drive.given.name);
   drive.bad_ranges = drive.journal_bad_ranges = {};
@@ -82,14 +88,18 @@ std::vector<env::Device*> Drives::Vacate(size_t place) {
 
 void Drives::Open(size_t place, absl::AnyInvocable<void(Store)> done, Admit admit) {
   Drive& drive = drives_[place];
-  const NodeDisk& disk = drive.given;
-  drive.admit = std::move(admit);
+  if (!drive.locked) drive.admit = std::move(admit);  // Else it is yet to be asked.
   drive.opened = std::move(done);
   drive.given_up = false;
   drive.opened_percent = 0;
+  Identify(place);
+}
+
+void Drives::Identify(size_t place) {
+  Drive& drive = drives_[place];
   drive.journal = nullptr;
   drive.device = std::make_unique<WatchedDevice>(
-      *disk.device, services_.reactor, drive.bad_ranges,
+      drive.decrypted ? *drive.decrypted : *drive.given.device, services_.reactor, drive.bad_ranges,
       [this, place](const absl::Status& why) { OnGivenUp(place, why); });
   // First who it is: metadata is told how far a disk is, and knows it by its id.
   chunkstore::ChunkStore::Identify(
@@ -108,7 +118,7 @@ bool Drives::IsAwaited(size_t place, const WatchedDevice* device) const {
 void Drives::OnIdentified(size_t place, const WatchedDevice* device,
                           const absl::StatusOr<chunkstore::StoreIdentity>& identity) {
   if (!IsAwaited(place, device)) return;
-  if (!identity.ok()) return End(place, device, identity.status());
+  if (!identity.ok()) return OnUnidentified(place, device, identity.status());
   Drive& drive = drives_[place];
   if (identity->cluster == options_.cluster) {
     if (!identity->journal.empty() && drive.given.journal == nullptr && options_.bay != nullptr) {
@@ -120,6 +130,68 @@ void Drives::OnIdentified(size_t place, const WatchedDevice* device,
     drive.id = identity->disk;
   }
   Recover(place, device);
+}
+
+void Drives::OnUnidentified(size_t place, const WatchedDevice* device, const absl::Status& why) {
+  const bool was_read =
+      absl::IsNotFound(why) || absl::IsDataLoss(why) || absl::IsFailedPrecondition(why);
+  if (!was_read || drives_[place].decrypted || options_.bay == nullptr)
+    return End(place, device, why);
+  auto on_read = [this, place, device, why,
+                  alive = std::weak_ptr<bool>(alive_)](absl::StatusOr<chunkstore::KeyArea> keys) {
+    if (alive.expired()) return;
+    // Not from a completion of the watch, which what follows may destroy.
+    services_.reactor.Post([this, place, device, why, keys = std::move(keys), alive] {
+      if (alive.expired() || !IsAwaited(place, device)) return;
+      if (keys.ok()) return Unlock(place, device, *keys);
+      End(place, device, absl::IsNotFound(keys.status()) ? why : keys.status());
+    });
+  };
+  chunkstore::ReadKeyArea(*drives_[place].device, services_.pool, std::move(on_read));
+}
+
+void Drives::Unlock(size_t place, const WatchedDevice* device, const chunkstore::KeyArea& keys) {
+  const chunkstore::KeyHeader header = keys.header();
+  if (header.cluster != options_.cluster) {
+    return End(place, device,
+               absl::FailedPreconditionError(absl::StrCat(
+                   "disk ", header.disk, " belongs to another cluster: return it there")));
+  }
+  if (keys.copies[0] != keys.copies[1]) {
+    services_.Log(env::LogLevel::kWarning,
+                  absl::StrCat("the two key headers of disk ", header.disk,
+                               " differ; 'storpoolctl disk key change' rewrites both"));
+  }
+  auto on_key = [this, place, device, disk = header.disk,
+                 alive = std::weak_ptr<bool>(alive_)](absl::StatusOr<env::DiskCiphers> ciphers) {
+    if (alive.expired() || !IsAwaited(place, device)) return;
+    Drive& drive = drives_[place];
+    if (!ciphers.ok()) {
+      const std::string why(ciphers.status().message());
+      LockedDisk& locked = drive.locked.emplace();
+      locked.set_disk(disk);
+      locked.set_reason(Legible(why));
+      drive.calm_for = std::min(drive.calm_for, kUnlockEveryMax);
+      return drive.device->GiveUp(absl::PermissionDeniedError("it is locked: " + why), Duration(),
+                                  DriveProbe::Test::kNone);
+    }
+    drive.locked.reset();
+    drive.bad_ranges = {};  // Offsets are now those above the encryption.
+    drive.decrypted = std::make_unique<env::EncryptedDevice>(
+        *drive.given.device, std::move(ciphers->disk), services_.pool);
+    drive.journal_cipher = std::move(ciphers->journal);
+    Identify(place);
+  };
+  options_.bay->Unlock(keys, std::move(on_key));
+}
+
+bool Drives::has_locked() const {
+  return std::ranges::any_of(drives_, [](const Drive& drive) { return drive.locked.has_value(); });
+}
+
+bool Drives::is_encrypted(DiskId disk) const {
+  return std::ranges::any_of(
+      drives_, [disk](const Drive& drive) { return drive.id == disk && drive.decrypted; });
 }
 
 // A journal that is missing is looked for again: its device may appear after that of the disk.
@@ -155,9 +227,13 @@ void Drives::Claim(size_t place, const WatchedDevice* device, DiskId disk) {
 void Drives::Recover(size_t place, const WatchedDevice* device) {
   Drive& drive = drives_[place];
   if (drive.given.journal != nullptr) {
+    if (drive.journal_cipher != nullptr) {
+      drive.decrypted_journal = std::make_unique<env::EncryptedDevice>(
+          *drive.given.journal, std::move(drive.journal_cipher), services_.pool);
+    }
     drive.journal = std::make_unique<WatchedDevice>(
-        *drive.given.journal, services_.reactor, drive.journal_bad_ranges,
-        [&drive](const absl::Status& why) {
+        drive.decrypted_journal ? *drive.decrypted_journal : *drive.given.journal,
+        services_.reactor, drive.journal_bad_ranges, [&drive](const absl::Status& why) {
           const absl::Status named(why.code(), absl::StrCat("its journal: ", why.message()));
           drive.device->GiveUp(named, Duration(), DriveProbe::Test::kNone);
         });

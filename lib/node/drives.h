@@ -1,6 +1,6 @@
 // The drives of a node, each behind a watch (watched_device.h): opened; given up when one falls
 // silent or is slow; and offered again when it has answered all that it was given, and passed its
-// test, for a while.
+// test, for a while. An encrypted one is unlocked first, and offered again while that fails.
 //
 // Invariants: a drive is opened once at a time, and never while an earlier request may still use
 // its memory or its place on the disk. Each return makes the next one wait twice as long.
@@ -15,6 +15,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "lib/chunkstore/chunk_store.h"
+#include "lib/env/encrypted_device.h"
 #include "lib/env/reactor.h"
 #include "lib/node/node.h"
 #include "lib/node/services.h"
@@ -66,6 +67,13 @@ class Drives {
     uint32_t percent = 0;
   };
   std::vector<Progress> progress() const;
+  // Why a drive cannot be unlocked; nullptr if it is not locked.
+  const LockedDisk* locked(size_t place) const {
+    const std::optional<LockedDisk>& locked = drives_[place].locked;
+    return locked ? &*locked : nullptr;
+  }
+  bool has_locked() const;
+  bool is_encrypted(DiskId disk) const;
   // Two of them have said that they are the same disk.
   bool has_twins() const;
   // Of one that was opened, until it is offered again.
@@ -78,6 +86,10 @@ class Drives {
   struct Drive {
     NodeDisk given;
     Admit admit;
+    std::optional<LockedDisk> locked;
+    // Between the given devices and their watches, once it is unlocked.
+    std::unique_ptr<env::EncryptedDevice> decrypted, decrypted_journal;
+    std::unique_ptr<env::SectorCipher> journal_cipher;  // until the journal is opened
     BadRanges bad_ranges;                    // kept from one opening to the next
     std::unique_ptr<WatchedDevice> device;   // of its last opening
     BadRanges journal_bad_ranges;            // likewise, if it has a journal; the two are given
@@ -93,6 +105,9 @@ class Drives {
   bool IsAwaited(size_t place, const WatchedDevice* device) const;
   void OnIdentified(size_t place, const WatchedDevice* device,
                     const absl::StatusOr<chunkstore::StoreIdentity>& identity);
+  void Identify(size_t place);
+  void Unlock(size_t place, const WatchedDevice* device, const chunkstore::KeyArea& keys);
+  void OnUnidentified(size_t place, const WatchedDevice* device, const absl::Status& why);
   void OpenJournal(size_t place, const WatchedDevice* device,
                    const chunkstore::StoreIdentity& identity);
   void Claim(size_t place, const WatchedDevice* device, DiskId disk);

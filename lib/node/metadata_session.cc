@@ -147,6 +147,7 @@ void MetadataSession::FillDisk(DiskHost& disk, storpool::DiskHere& message) cons
   message.set_device_class(disk.given().device_class);
   *message.mutable_device() = DeviceOf(disk.given());
   message.mutable_device()->set_journal(Legible(disk.store().identity().journal));
+  message.mutable_device()->set_encrypted(drives_.is_encrypted(disk.id()));
   message.set_damaged(disk.store().damaged());
   message.set_highest_lineage(lines_.highest_lineage());
   message.set_highest_volume(lines_.highest_volume());
@@ -315,6 +316,9 @@ void MetadataSession::Beat() {
   }
   changes_.Report(beat);
   meter_.AddActivity(beat);
+  for (size_t place = 0; place < drives_.places(); ++place) {
+    if (const LockedDisk* locked = drives_.locked(place)) *beat.add_locked() = *locked;
+  }
   for (const Drives::Progress& progress : drives_.progress()) {
     DiskOpening& opening = *beat.add_opening();
     opening.set_disk(progress.disk.value());

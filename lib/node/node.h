@@ -16,13 +16,16 @@
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
+#include "lib/base/cluster_keys.h"
 #include "lib/chain/replica.h"
 #include "lib/chunkstore/chunk_store.h"
+#include "lib/chunkstore/key_area.h"
 #include "lib/control/link.h"
 #include "lib/env/device.h"
 #include "lib/env/entropy.h"
 #include "lib/env/log_sink.h"
 #include "lib/env/reactor.h"
+#include "lib/env/sector_cipher.h"
 #include "lib/env/stream.h"
 
 namespace storpool::node {
@@ -62,6 +65,9 @@ class DriveBay {
   virtual void Release(env::Device& device) = 0;
   virtual void Locate(env::Device& device, bool on,
                       absl::AnyInvocable<void(absl::Status)> done) = 0;
+  // Gets the key of an encrypted disk. Answers within a minute.
+  virtual void Unlock(const chunkstore::KeyArea& keys,
+                      absl::AnyInvocable<void(absl::StatusOr<env::DiskCiphers>)> done) = 0;
 };
 
 // The other reactors of the same node (reactor_group.h). Nobody is called from within a call.
@@ -99,6 +105,7 @@ struct NodeOptions {
   Duration scrub_every = {};  // each disk; zero: only when metadata says so
   DriveBay* bay = nullptr;    // outlives the node; nullptr: its disks stay as they are
   Siblings* siblings = nullptr;  // outlives the node; nullptr: it has no other reactor
+  const Keyring* keyring = nullptr;  // outlives the node; on connections it replaces `secret`
 };
 
 // For tests, status and tools. `replica` is valid until the node's next turn.
@@ -120,8 +127,8 @@ class Node {
 
   // Opens the disks side by side, listens, then talks to metadata. Disks that take long join when
   // they are open, and metadata is told how far they are; `done` comes when the first one serves. A
-  // disk that does not open is left out, logged and told to metadata, unless none opens. An error
-  // names the disk or address and the way out; then the node does nothing.
+  // disk that does not open is left out, logged and told to metadata, unless none opens or is
+  // merely locked. An error names the disk or address and the way out; then the node does nothing.
   void Start(absl::AnyInvocable<void(absl::Status)> done);
   // After Start: what has become of one of options.disks that has no device yet. One that is
   // missing may be provided again, and then joins as a drive does that returns.

@@ -143,13 +143,13 @@ absl::Status RepairCopy(const OfflineDisk& source, env::Device& target, SalvageR
 }  // namespace
 
 absl::StatusOr<SalvageReport> Salvage(OfflineDisk& source, env::Device& target, bool is_zeroed,
-                                      const Progress& progress) {
+                                      const Progress& progress, env::Device* raw_target) {
   if (target.info().size_bytes < source.superblock().size_bytes) {
     return absl::FailedPreconditionError("the target is too small: it needs " +
                                          std::to_string(source.superblock().size_bytes) + " bytes");
   }
   SP_RETURN_IF_ERROR(chunkstore::CheckGeometry(source.superblock(), target.info()));
-  SP_RETURN_IF_ERROR(CheckBlank(source.loop(), target));
+  SP_RETURN_IF_ERROR(CheckBlank(source.loop(), raw_target != nullptr ? *raw_target : target));
   SalvageReport report;
   SP_RETURN_IF_ERROR(CopyDisk(source, target, is_zeroed, progress, report));
   SP_RETURN_IF_ERROR(RepairCopy(source, target, report));

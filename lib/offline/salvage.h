@@ -25,8 +25,9 @@ struct SalvageReport {
   uint64_t damaged_chains = 0;  // the log has a gap: any of their blocks may be stale
 };
 
-// `is_zeroed`: all of the target reads as zeroes, so none are written.
+// `is_zeroed`: all of the target reads as zeroes, so none are written. `raw_target` is the
+// device below an encrypted target.
 absl::StatusOr<SalvageReport> Salvage(OfflineDisk& source, env::Device& target, bool is_zeroed,
-                                      const Progress& progress);
+                                      const Progress& progress, env::Device* raw_target = nullptr);
 
 }  // namespace storpool::offline

@@ -2,12 +2,14 @@
 
 #include <grpcpp/server_context.h>
 
+#include <algorithm>
 #include <string_view>
 #include <utility>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "lib/api/keys.h"
 #include "lib/rpc/headers.h"
 
@@ -19,8 +21,7 @@ constexpr size_t kSaysBytesMax = 160;
 
 }  // namespace
 
-Authenticator::Authenticator(Cluster cluster)
-    : cluster_(std::move(cluster)), member_word_(api::MemberWord(cluster_.secret_key)) {}
+Authenticator::Authenticator(Cluster cluster) : cluster_(std::move(cluster)) {}
 
 void Authenticator::OnConnection(int fd, Connection connection) {
   const std::lock_guard lock(mutex_);
@@ -33,10 +34,20 @@ Authenticator::Connection Authenticator::ConnectionOf(const std::string& peer) c
   return found == connections_.end() ? Connection{peer} : found->second;
 }
 
+// During a rotation a member may send two words.
+bool Authenticator::IsMember(const std::string& words) const {
+  if (!words.starts_with(api::kMemberWordPrefix)) return false;
+  const std::pair<std::string, std::string> sent = absl::StrSplit(words, absl::MaxSplits(',', 1));
+  return std::ranges::any_of(cluster_.keyring->keys().accepted(), [&sent](const ClusterKey& key) {
+    const std::string word = api::MemberWord(key.key);
+    return api::IsSameKey(sent.first, word) || api::IsSameKey(sent.second, word);
+  });
+}
+
 bool Authenticator::IsToken(const std::string& word, const std::string& digest) const {
   const std::lock_guard lock(mutex_);
   if (api::IsSameKey(digest, sealed_digest_)) return true;
-  if (!api::IsTokenOf(cluster_.secret_key, word)) return false;
+  if (!cluster_.is_sealed(word)) return false;
   sealed_digest_ = digest;
   return true;
 }
@@ -52,7 +63,7 @@ std::shared_ptr<const metadata::Visitor> Authenticator::Identify(
   std::string word = HeaderOf(headers, "authorization");
   if (!connection.is_secured || word.empty()) return visitor;
   if (absl::StartsWithIgnoreCase(word, kBearer)) word.erase(0, sizeof kBearer - 1);
-  if (api::IsSameKey(word, member_word_)) {
+  if (IsMember(word)) {
     visitor->set_key(Visitor::SECRET);
     if (headers.contains(kVisitorHeader) &&
         !visitor->ParseFromString(HeaderOf(headers, kVisitorHeader))) {

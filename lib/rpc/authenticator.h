@@ -5,13 +5,15 @@
 // behalf of another caller.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
 #include <string>
+#include <string_view>
 
 #include "absl/status/status.h"
-#include "lib/base/digest.h"
+#include "lib/base/cluster_keys.h"
 #include "storpool/v1/metadata.pb.h"
 
 namespace grpc {
@@ -23,9 +25,11 @@ namespace storpool::rpc {
 class Authenticator {
  public:
   struct Cluster {
-    Digest secret_key;
-    std::string uuid;  // as bytes
-    std::string file;  // its path on this machine
+    std::shared_ptr<const Keyring> keyring = std::make_shared<FixedKeyring>(Digest());
+    // Whether a token has the cluster's seal.
+    std::function<bool(std::string_view token)> is_sealed = [](std::string_view) { return false; };
+    std::string uuid = "";  // as bytes
+    std::string file = "";  // its path on this machine
   };
   struct Connection {
     std::string from;
@@ -43,11 +47,11 @@ class Authenticator {
 
  private:
   Connection ConnectionOf(const std::string& peer) const;
+  bool IsMember(const std::string& words) const;
   // `digest` is that of `word`.
   bool IsToken(const std::string& word, const std::string& digest) const;
 
   const Cluster cluster_;
-  const std::string member_word_;
   mutable std::mutex mutex_;
   // By gRPC's name of the peer. Descriptors are used again, so this does not grow.
   std::map<std::string, Connection> connections_;

@@ -2,6 +2,7 @@
 
 #include <grpcpp/channel.h>
 #include <grpcpp/create_channel.h>
+#include <grpcpp/security/auth_context.h>
 #include <grpcpp/security/credentials.h>
 
 #include <chrono>
@@ -28,7 +29,7 @@ class Verifier final : public tls::ExternalCertificateVerifier {
               grpc::Status* result) override {
     const grpc::string_ref shown = request->peer_cert_full_chain();
     const absl::Status checked = env::CheckCertificate(
-        {shown.data(), shown.size()}, key_.authority,
+        {shown.data(), shown.size()}, key_.CurrentAuthority(),
         key_.host.empty() ? env::HostOf(address_) : key_.host, std::time(nullptr));
     Verdict::Found found{true, checked.ok() || (key_.is_member && absl::IsOutOfRange(checked)), ""};
     if (!checked.ok()) {
@@ -58,8 +59,35 @@ class Verifier final : public tls::ExternalCertificateVerifier {
   const std::shared_ptr<Verdict> verdict_;
 };
 
+// Chooses a member's word for each call, by the server that gets it.
+class MemberWordPlugin final : public grpc::MetadataCredentialsPlugin {
+ public:
+  explicit MemberWordPlugin(Key key) : key_(std::move(key)) {}
+
+  bool IsBlocking() const override { return false; }
+  grpc::Status GetMetadata(grpc::string_ref, grpc::string_ref, const grpc::AuthContext& server,
+                           std::multimap<std::string, std::string>* headers) override {
+    const std::vector<grpc::string_ref> shown = server.FindPropertyValues("x509_pem_cert");
+    const grpc::string_ref pem = shown.empty() ? "" : shown.front();
+    headers->emplace("authorization", "Bearer " + key_.WordFor({pem.data(), pem.size()}));
+    return grpc::Status::OK;
+  }
+
+ private:
+  const Key key_;
+};
+
+// A retirement closes all connections, so only a channel that reconnects outlives its word.
+std::shared_ptr<grpc::CallCredentials> CallCredentialsOf(const Key& key, bool is_lasting) {
+  if (key.keyring == nullptr || (!is_lasting && !key.keyring->keys().also_accepted)) {
+    return grpc::AccessTokenCredentials(key.WordFor(""));
+  }
+  return grpc::MetadataCredentialsFromPlugin(std::make_unique<MemberWordPlugin>(key));
+}
+
 std::shared_ptr<grpc::ChannelCredentials> CredentialsOf(const std::string& address, const Key& key,
-                                                        std::shared_ptr<Verdict> verdict) {
+                                                        std::shared_ptr<Verdict> verdict,
+                                                        bool is_lasting = false) {
   if (key.word.empty()) return grpc::InsecureChannelCredentials();
   tls::TlsChannelCredentialsOptions options;
   // Without any, gRPC would read all authorities of the system.
@@ -71,7 +99,7 @@ std::shared_ptr<grpc::ChannelCredentials> CredentialsOf(const std::string& addre
   options.set_certificate_verifier(
       tls::ExternalCertificateVerifier::Create<Verifier>(address, key, std::move(verdict)));
   return grpc::CompositeChannelCredentials(tls::TlsCredentials(options),
-                                           grpc::AccessTokenCredentials(key.word));
+                                           CallCredentialsOf(key, is_lasting));
 }
 
 grpc::ChannelArguments ArgumentsOf(Duration connect_limit, Duration retry, const Key& key) {
@@ -115,8 +143,9 @@ std::shared_ptr<grpc::Channel> MakeLastingChannel(const std::string& address, Du
                                                   const Key& key,
                                                   std::shared_ptr<Verdict> verdict) {
   constexpr Duration kConnectLimit = Duration::Seconds(10);
-  return grpc::CreateCustomChannel(address, CredentialsOf(address, key, std::move(verdict)),
-                                   ArgumentsOf(kConnectLimit, retry, key));
+  return grpc::CreateCustomChannel(
+      address, CredentialsOf(address, key, std::move(verdict), /*is_lasting=*/true),
+      ArgumentsOf(kConnectLimit, retry, key));
 }
 
 absl::StatusOr<std::shared_ptr<grpc::Channel>> Dial(const std::string& address,

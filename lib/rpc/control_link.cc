@@ -182,6 +182,11 @@ void ControlLink::Start(Handler* handler) {
 // Signs of life wake both ends: they are asked for only where there is somebody else to go to.
 void ControlLink::Send(const ToMetadata& message) {
   if (!up_) return;
+  if (message.has_heartbeat() && options_.security_report) {
+    ToMetadata beat = message;
+    *beat.mutable_heartbeat()->mutable_security() = options_.security_report();
+    return call_->Send(beat);
+  }
   if (!message.has_register_()) return call_->Send(message);
   ToMetadata hello = message;
   Register& who = *hello.mutable_register_();
@@ -189,6 +194,7 @@ void ControlLink::Send(const ToMetadata& message) {
   who.set_host(options_.host);
   who.set_takes_addresses(true);
   who.set_takes_stop_order(options_.on_stop != nullptr);
+  who.set_takes_security_orders(options_.on_security_order != nullptr);
   if (who.client().leased()) return call_->Send(hello);  // It has no id to keep over a restart.
   if (!host_slot_) {
     host_slot_.emplace(absl::StrCat(who.cluster(), "/", who.node().id(), "/", who.client().id()));
@@ -266,6 +272,9 @@ void ControlLink::OnMessage(uint64_t call, const FromMetadata& message) {
   }
   if (message.has_addresses()) return OnAddresses(message.addresses());
   if (message.has_stop()) return OnStop(message.stop());
+  if (message.has_security() && options_.on_security_order) {
+    return options_.on_security_order(message.security());
+  }
   if (!message.has_alive()) handler_->OnLinkMessage(message);
 }
 

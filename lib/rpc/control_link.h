@@ -31,6 +31,9 @@ struct LinkOptions {
   // Gets the leader's address, then those of the other daemons.
   std::function<void(const std::vector<std::string>& addresses)> on_learned = nullptr;
   std::function<void(std::string_view reason)> on_stop = nullptr;  // at most once
+  // Both or neither. The report goes with each heartbeat.
+  std::function<void(const SecurityOrder& order)> on_security_order = nullptr;
+  std::function<SecurityReport()> security_report = nullptr;
 };
 
 class ControlLink final : public control::MetadataLink {

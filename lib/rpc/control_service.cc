@@ -48,6 +48,7 @@ class PeerStream final : public grpc::ServerBidiReactor<grpc::ByteBuffer, FromMe
   }
 
   std::string remote_host() const override { return visitor_->from(); }
+  bool is_authenticated() const override { return is_member(); }
 
   void Close() override {
     closed_ = true;

@@ -178,4 +178,9 @@ absl::StatusOr<std::string> Gate::Listen(const std::string& address) {
 
 void Gate::Shut() { listeners_.clear(); }
 
+void Gate::CloseConnections() {
+  ended_.clear();
+  passages_.clear();
+}
+
 }  // namespace storpool::rpc

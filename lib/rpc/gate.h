@@ -39,6 +39,8 @@ class Gate {
   absl::StatusOr<std::string> Listen(const std::string& address);
   // Nobody comes in any more.
   void Shut();
+  // Callers have to connect and authenticate again.
+  void CloseConnections();
 
  private:
   class Passage;

@@ -1,17 +1,47 @@
 #include "lib/rpc/key.h"
 
+#include <ctime>
+#include <utility>
+
 #include "lib/api/keys.h"
+#include "lib/env/tls/certificate_check.h"
 #include "lib/env/tls/identity.h"
 
 namespace storpool::rpc {
 
 Key Key::OfMember(const Digest& secret_key, const std::string& authority) {
+  return OfMember(std::make_shared<FixedKeyring>(secret_key), authority);
+}
+
+Key Key::OfMember(std::shared_ptr<const Keyring> keyring, const std::string& authority) {
+  const Digest secret_key = keyring->keys().used.key;
   Key key;
   key.word = api::MemberWord(secret_key);
   key.authority = authority.empty() ? env::ListenerAuthority(secret_key) : authority;
   if (authority.empty()) key.host = kHostForMembers;
   key.is_member = true;
+  key.keyring = std::move(keyring);
   return key;
+}
+
+std::string Key::CurrentAuthority() const {
+  if (keyring == nullptr || host.empty()) return authority;
+  const ClusterKeys keys = keyring->keys();
+  const bool is_unchanged = !keys.also_accepted && api::MemberWord(keys.used.key) == word;
+  return is_unchanged ? authority : env::ListenerAuthorities(keys.accepted());
+}
+
+std::string Key::WordFor(std::string_view certificate) const {
+  if (keyring == nullptr) return word;
+  const std::vector<ClusterKey> keys = keyring->keys().accepted();
+  std::string words = api::MemberWord(keys.front().key);
+  if (keys.size() == 1) return words;
+  if (!host.empty()) {
+    const absl::Status is_new = env::CheckCertificate(
+        certificate, env::ListenerAuthority(keys.back().key), host, std::time(nullptr));
+    if (!is_new.ok() && !absl::IsOutOfRange(is_new)) return words;
+  }
+  return words + "," + api::MemberWord(keys.back().key);
 }
 
 }  // namespace storpool::rpc

@@ -3,9 +3,11 @@
 // Always holds: the key itself travels only over TLS, to who has shown the right certificate.
 #pragma once
 
+#include <memory>
 #include <string>
+#include <string_view>
 
-#include "lib/base/digest.h"
+#include "lib/base/cluster_keys.h"
 
 namespace storpool::rpc {
 
@@ -16,6 +18,13 @@ inline constexpr char kHostForMembers[] = "storpool-metadata.invalid";
 struct Key {
   // Of who has the cluster file. `authority`: as below; empty for the cluster's own.
   static Key OfMember(const Digest& secret_key, const std::string& authority = "");
+  static Key OfMember(std::shared_ptr<const Keyring> keyring, const std::string& authority = "");
+
+  // `authority`, as it is after any rotation.
+  std::string CurrentAuthority() const;
+  // `word` likewise, for a verified server that has shown this certificate. During a rotation the
+  // old CA may be in the wrong hands, so its servers never get the word of the new secret.
+  std::string WordFor(std::string_view certificate) const;
 
   std::string word;       // a token, or what members say
   std::string authority;  // that has signed metadata's certificate, in PEM form
@@ -25,6 +34,7 @@ struct Key {
   // Metadata may be of a release without TLS: then it is spoken to in the clear, without the key.
   bool takes_clear = false;
   std::string says;  // who he is, for the audit log
+  std::shared_ptr<const Keyring> keyring = nullptr;  // of a member
 };
 
 }  // namespace storpool::rpc

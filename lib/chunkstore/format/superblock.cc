@@ -94,6 +94,10 @@ absl::Status DecodeSuperblock(std::span<const uint8_t> block, Superblock* superb
         "disk format " + std::to_string(superblock->format_version) + ", this program knows " +
         std::to_string(kFormatVersionMax) + ": use the version that wrote it, or a newer one");
   }
+  if (superblock->extension.features == SuperblockExtension::kEncrypted) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("it is disk ", superblock->disk, ", and encrypted"));
+  }
   if (const uint64_t unknown =
           superblock->extension.features & ~SuperblockExtension::kKnownFeatures) {
     return absl::FailedPreconditionError(

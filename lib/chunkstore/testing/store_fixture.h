@@ -16,6 +16,7 @@
 #include "gtest/gtest.h"
 #include "lib/base/crc32c.h"
 #include "lib/chunkstore/chunk_store.h"
+#include "lib/env/encrypted_device.h"
 #include "lib/env/memory/manual_reactor.h"
 #include "lib/env/memory/memory_device.h"
 #include "lib/model/line_view.h"
@@ -144,15 +145,15 @@ class StoreLife : public StoreEvents {
   }
 
   absl::Status Format(const FormatOptions& options) {
-    chunkstore::Format(*device_, reactor_, pool_, options, TakeResult());
+    chunkstore::Format(top(), reactor_, pool_, options, TakeResult());
     Run();
     return result_;
   }
   absl::Status Open(std::optional<IndexLimits> limits = std::nullopt,
                     const ClusterUuid& cluster = {}) {
     const ChunkStore::Options options{
-        *device_, reactor_, pool_,   log_,    checkpoint_log_bytes_, kBudgetBytesDefault, nullptr,
-        limits,   false,    repair_, nullptr, flash_.get()};
+        top(),  reactor_, pool_,   log_,    checkpoint_log_bytes_, kBudgetBytesDefault, nullptr,
+        limits, false,    repair_, nullptr, flash_.get()};
     ChunkStore::Open(options, cluster, [this](absl::StatusOr<std::unique_ptr<ChunkStore>> s) {
       if (dying_) return;
       open_status_ = s.status();
@@ -162,6 +163,10 @@ class StoreLife : public StoreEvents {
     });
     Run();
     return open_status_;
+  }
+  // Before Format and Open.
+  void Encrypt(std::unique_ptr<env::SectorCipher> cipher) {
+    encrypted_ = std::make_unique<env::EncryptedDevice>(*device_, std::move(cipher), pool_);
   }
   // For Open.
   void set_repair(Repair repair) { repair_ = repair; }
@@ -194,6 +199,7 @@ class StoreLife : public StoreEvents {
   void OnRoom() override { ++rooms_; }
 
  private:
+  env::Device& top() { return encrypted_ ? *encrypted_ : *device_; }
   // What a power cut holds up ends only with this life, long after the call that asked.
   absl::AnyInvocable<void(absl::Status)> TakeResult() {
     result_ = absl::UnavailableError("did not end");
@@ -206,6 +212,7 @@ class StoreLife : public StoreEvents {
   Repair repair_ = Repair::kNone;
   env::ManualReactor reactor_;
   std::unique_ptr<CrashDevice> device_, flash_;
+  std::unique_ptr<env::Device> encrypted_;
   std::unique_ptr<ChunkStore> store_;
   absl::Status open_status_ = absl::UnavailableError("did not end");
   absl::Status result_;  // of Format or Close

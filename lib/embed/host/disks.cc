@@ -11,6 +11,7 @@
 #include "lib/base/check.h"
 #include "lib/base/size.h"
 #include "lib/chunkstore/usable_size.h"
+#include "lib/embed/disk_encryption.h"
 #include "lib/embed/disk_init.h"
 #include "lib/embed/drive_contents.h"
 #include "lib/env/nvme/any_disk.h"
@@ -167,8 +168,25 @@ absl::StatusOr<std::vector<HostDisk>> InspectHostDisks(const std::vector<Applian
   return disks;
 }
 
-absl::Status FormatHostDisk(const HostDisk& disk, uint32_t id, const ClusterUuid& cluster,
-                            const HostLayout& layout) {
+absl::Status CheckEncryptionOf(HostDisk& disk, const std::string& key, bool erase) {
+  if (disk.id == 0) return absl::OkStatus();
+  env::PosixReactor reactor;
+  const auto device = env::nvme::OpenAnyDevice(reactor, disk.path);
+  if (!device.ok()) return device.status();
+  const auto unlocked = UnlockDisk(reactor, **device, key);
+  if (unlocked.ok() && unlocked->has_value() == !key.empty()) return absl::OkStatus();
+  if (!erase) {
+    return BadDisk(disk.path, absl::StrCat(disk.contents,
+                                           unlocked.ok() ? ", but is not encrypted; omit 'encrypt'"
+                                                         : ", and is locked; add 'diskKey SOURCE'",
+                                           ", or add 'erase' to destroy its data"));
+  }
+  disk.id = 0;
+  return absl::OkStatus();
+}
+
+absl::Status FormatHostDisk(const HostDisk& disk, uint32_t id, const HostConfig& config,
+                            const std::string& recovery_key, const HostLayout& layout) {
   if (disk.create_bytes != 0) {
     SP_RETURN_IF_ERROR(MakeOpenDirectory(fs::path(disk.path).parent_path()));
     std::vector<std::string> created;
@@ -178,8 +196,10 @@ absl::Status FormatHostDisk(const HostDisk& disk, uint32_t id, const ClusterUuid
     env::PosixEntropy entropy;
     const DiskInitOptions options{.path = disk.path,
                                   .disk = DiskId(static_cast<uint16_t>(id)),
-                                  .cluster = cluster,
-                                  .force = !disk.contents.empty()};
+                                  .cluster = config.cluster.uuid,
+                                  .force = !disk.contents.empty(),
+                                  .key = config.disk_key,
+                                  .recovery_key = recovery_key};
     SP_RETURN_IF_ERROR(InitDisk(options, entropy).status());
   }
   std::error_code ignored;

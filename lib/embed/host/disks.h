@@ -28,8 +28,11 @@ absl::StatusOr<std::vector<HostDisk>> InspectHostDisks(const std::vector<Applian
                                                        const ClusterUuid& cluster,
                                                        const HostLayout& layout);
 
+// A disk of this cluster is kept only if `key` opens it, or if both are without encryption.
+absl::Status CheckEncryptionOf(HostDisk& disk, const std::string& key, bool erase);
+
 // Does nothing to a disk that has this id already, except to set the owner of a file.
-absl::Status FormatHostDisk(const HostDisk& disk, uint32_t id, const ClusterUuid& cluster,
-                            const HostLayout& layout);
+absl::Status FormatHostDisk(const HostDisk& disk, uint32_t id, const HostConfig& config,
+                            const std::string& recovery_key, const HostLayout& layout);
 
 }  // namespace storpool::embed

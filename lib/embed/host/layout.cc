@@ -86,6 +86,7 @@ absl::StatusOr<std::string> FormatHostConfig(const HostLayout& layout, const Hos
                  {"STORPOOL_NODE_DISKS", absl::StrJoin(config.disks, ",")},
                  {"STORPOOL_NODE_LISTEN", config.node_address}});
   }
+  if (!config.disk_key.empty()) more["STORPOOL_NODE_DISK_KEY"] = config.disk_key;
   std::string text = absl::StrCat("# This host's place in cluster ", config.cluster.name,
                                   ", written once by \"storpoolctl cluster\".\n");
   for (const auto& [key, value] : more) {
@@ -117,7 +118,8 @@ absl::StatusOr<HostConfig> LoadHostConfig(const HostLayout& layout) {
                     .address = values["STORPOOL_METADATA_LISTEN"],
                     .node_address = values["STORPOOL_NODE_LISTEN"],
                     .disks = SplitPaths(values["STORPOOL_NODE_DISKS"]),
-                    .metadata = SplitAddresses(values["STORPOOL_METADATA"])};
+                    .metadata = SplitAddresses(values["STORPOOL_METADATA"]),
+                    .disk_key = values["STORPOOL_NODE_DISK_KEY"]};
   if (!absl::SimpleAtoi(values["SP_OURID"], &config.id) || config.name.empty() ||
       config.metadata.empty()) {
     return absl::InvalidArgumentError(absl::StrCat(

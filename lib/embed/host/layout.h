@@ -33,6 +33,9 @@ struct HostLayout {
   std::string metadata() const { return state + "/metadata"; }
   std::string staging() const { return state + "/metadata.new"; }  // until a new cluster is whole
   std::string activated() const { return state + "/activated"; }   // exists once setup is complete
+  std::string disk_key() const {
+    return cluster_file.substr(0, cluster_file.rfind('/')) + "/disk-key";
+  }
   // "storpoolctl cluster WORDS", with the directory if there is one.
   std::string Command(const std::string& words) const;
   // Gives a file or a tree to `user`.
@@ -53,6 +56,7 @@ struct HostConfig {
   std::string node_address;
   std::vector<std::string> disks;  // none: it is a client only
   std::vector<std::string> metadata;
+  std::string disk_key = "";  // empty: its disks are not encrypted
 };
 
 // kInvalidArgument if a value cannot be written into a settings file.

@@ -8,6 +8,7 @@
 #include "lib/api/join_token.h"
 #include "lib/base/check.h"
 #include "lib/base/digest.h"
+#include "lib/embed/disk_key.h"
 #include "lib/embed/host/leave.h"
 #include "lib/embed/host/network.h"
 #include "lib/env/etcd/etcd_supervisor.h"
@@ -33,7 +34,9 @@ constexpr int kDashboardPortOffset = 10;
 constexpr int kUsualHttpPort = 81, kUsualNbdPort = 10809;
 
 bool IsTokenFor(const JoinToken& token, const ClusterFile& cluster) {
-  return token.authority_key() == env::ListenerAuthorityKey(SecretKey(cluster.secret));
+  return std::ranges::any_of(KeysOf(cluster), [&token](const ClusterKey& key) {
+    return token.authority_key() == env::ListenerAuthorityKey(key.key);
+  });
 }
 
 absl::StatusOr<ClusterFile> Redeem(const JoinToken& token,
@@ -95,6 +98,10 @@ class Planner {
       return InAnotherCluster(absl::StrCat(config_.cluster.name, ", as ", config_.name,
                                            ip.empty() ? "" : " at ", config_.address));
     }
+    if ((options_.encrypts || !options_.disk_key.empty()) && config_.disk_key.empty()) {
+      return absl::AlreadyExistsError(
+          "this host is already set up, without encryption; see 'storpoolctl help disk init'");
+    }
     for (const ApplianceDisk& disk : options_.disks) {
       if (config_.disks.empty()) return InAnotherCluster(config_.cluster.name + ", without disks");
       // A drive that has died must not keep the host from starting.
@@ -134,6 +141,7 @@ class Planner {
     auto disks = InspectHostDisks(options_.disks, config_.cluster.uuid, layout_);
     if (!disks.ok()) return disks.status();
     plan_.disks = *std::move(disks);
+    SP_RETURN_IF_ERROR(PlanEncryption());
     config_.name = options_.name.empty() ? HostName() : options_.name;
     plan_.enroll.set_name(config_.name);
     plan_.enroll.set_rack(options_.rack);
@@ -146,6 +154,24 @@ class Planner {
     if (!listeners.ok()) return listeners.status();
     SP_RETURN_IF_ERROR(token_ ? AskCluster() : NumberFirstHost());
     return FormatHostConfig(layout_, config_, plan_.front_ends).status();
+  }
+
+  absl::Status PlanEncryption() {
+    config_.disk_key =
+        options_.disk_key.empty() && options_.encrypts ? layout_.disk_key() : options_.disk_key;
+    if (config_.disk_key.empty() ? !options_.recovery_key.empty() : plan_.disks.empty()) {
+      return absl::InvalidArgumentError(plan_.disks.empty() ? "there are no disks to encrypt"
+                                                            : "a recovery key needs 'encrypt'");
+    }
+    for (const std::string& source : {options_.disk_key, options_.recovery_key}) {
+      // What a program gives may depend on the disk's id, which is not known yet.
+      if (source.empty() || source.starts_with("command:")) continue;
+      SP_RETURN_IF_ERROR(ReadDiskKey(source, {}).status());
+    }
+    for (HostDisk& disk : plan_.disks) {
+      SP_RETURN_IF_ERROR(CheckEncryptionOf(disk, config_.disk_key, options_.erase));
+    }
+    return absl::OkStatus();
   }
 
   absl::Status CheckUnused(const FileSettings& settings) const {

@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/embed/disk_key.h"
 #include "lib/embed/host/activation.h"
 #include "lib/embed/host/plan.h"
 #include "lib/env/posix/posix_entropy.h"
@@ -72,14 +73,22 @@ class Setup {
         return ConnectAsHost(layout_, config)->Ask(request).status();
       }));
     }
+    if (config.disk_key == layout_.disk_key()) {
+      SP_RETURN_IF_ERROR(Step("Keep the key of the disks in " + config.disk_key, [&] {
+        env::PosixEntropy entropy;
+        SP_RETURN_IF_ERROR(CreateKeyFileIfMissing(config.disk_key, entropy));
+        return layout_.Give(config.disk_key);
+      }));
+    }
     for (size_t i = 0; i < plan_.disks.size(); ++i) {
       const HostDisk& disk = plan_.disks[i];
       const uint32_t id = plan_.disk_ids[i];
       const bool erases = disk.id != id && !disk.contents.empty();
       SP_RETURN_IF_ERROR(
-          Step(absl::StrCat(disk.id == id ? "Keep " : "Format ", disk.path, " as disk ", id,
+          Step(absl::StrCat(disk.id == id ? "Keep " : "Format ", disk.path,
+                            config.disk_key.empty() ? " as disk " : " as encrypted disk ", id,
                             erases ? ", although it " + disk.contents : ""),
-               [&] { return FormatHostDisk(disk, id, config.cluster.uuid, layout_); }));
+               [&] { return FormatHostDisk(disk, id, config, options_.recovery_key, layout_); }));
     }
     return Step(absl::StrCat("Write ", layout_.cluster_file, " and ", layout_.own_settings),
                 [this] { return WriteFiles(); });

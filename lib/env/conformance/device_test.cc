@@ -1,4 +1,5 @@
 // The contract of lib/env/device.h.
+#include <algorithm>
 #include <cstring>
 
 #include "lib/base/buffer.h"
@@ -73,6 +74,16 @@ TEST_P(DeviceTest, ReadsBackWhatWasWrittenInOneAndInManySlices) {
   EXPECT_EQ(second[16383], 4);
 }
 
+TEST_P(DeviceTest, ALargeWriteLeavesItsMemoryUnchanged) {
+  TestIo write(DeviceIo::Op::kWrite, 4096, {Filled(4096, 1), Filled(2 << 20, 2), Filled(4096, 3)});
+  Run(write);
+  EXPECT_EQ(std::ranges::count(write.buffers[1].span(), 2), 2 << 20);
+  const std::vector<uint8_t> all = ReadAll();
+  EXPECT_EQ(std::ranges::count(all, 2), 2 << 20);
+  EXPECT_EQ(all[8191], 1);
+  EXPECT_EQ(all[8192 + (2 << 20)], 3);
+}
+
 TEST_P(DeviceTest, CallsBackLaterAndOnce) {
   TestIo write(DeviceIo::Op::kWrite, 0, {Filled(4096, 1)}, true);
   device->Queue(&write);
@@ -107,7 +118,7 @@ TEST_P(DeviceTest, DiscardTouchesItsRangeOnlyAndItCanBeWrittenAgain) {
   const std::vector<uint8_t> now = ReadAll();
   for (size_t i = 0; i < 64 << 10; ++i) {
     const bool outside = i < 16 << 10 || i >= 48 << 10;
-    ASSERT_TRUE(now[i] == 7 || (!outside && now[i] == 0)) << i;
+    ASSERT_TRUE(now[i] == 7 || (!outside && (now[i] == 0 || GetParam().name == "Encrypted"))) << i;
   }
   TestIo again(DeviceIo::Op::kWrite, 16 << 10, {Filled(32 << 10, 9)}, true);
   Run(again);

@@ -38,8 +38,8 @@ struct WorldKind {
 
 // Memory; posix with TCP and a file; posix with unix sockets; posix flushing by fdatasync.
 std::vector<WorldKind> AllWorlds();
-// Those, and others that differ in their device only: io_uring, NVMe. If the variable
-// OVERWRITE_DISK names a disk of kDiskBytes, that alone; it is overwritten.
+// Those, and others that differ in their device only: io_uring, NVMe, encryption. If the
+// variable OVERWRITE_DISK names a disk of kDiskBytes, that alone; it is overwritten.
 std::vector<WorldKind> AllDeviceWorlds();
 
 class WorldTest : public testing::TestWithParam<WorldKind> {

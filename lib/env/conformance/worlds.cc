@@ -2,11 +2,13 @@
 
 #include <cstdlib>
 #include <iostream>
+#include <numeric>
 
 #include "lib/base/check.h"
 #include "lib/env/checked_device.h"
 #include "lib/env/checked_stream.h"
 #include "lib/env/conformance/world.h"
+#include "lib/env/encrypted_device.h"
 #include "lib/env/memory/manual_reactor.h"
 #include "lib/env/memory/memory_device.h"
 #include "lib/env/memory/memory_network.h"
@@ -18,6 +20,7 @@
 #include "lib/env/posix/posix_device.h"
 #include "lib/env/posix/posix_network.h"
 #include "lib/env/posix/posix_reactor.h"
+#include "lib/env/tls/xts_cipher.h"
 
 namespace storpool::env {
 namespace {
@@ -77,9 +80,10 @@ class PosixWorld : public World {
   void RunFor(Duration time) override {
     reactor_.RunUntil([] { return false; }, time);
   }
-  std::unique_ptr<Device> OpenDevice() override {
+  std::unique_ptr<Device> OpenDevice() override { return OpenFile(kDiskBytes); }
+  std::unique_ptr<Device> OpenFile(uint64_t size_bytes) {
     if (access(disk_path().c_str(), F_OK) != 0) {
-      SP_CHECK(CreateDiskFile(disk_path(), kDiskBytes, /*sparse=*/false).ok());
+      SP_CHECK(CreateDiskFile(disk_path(), size_bytes, /*sparse=*/false).ok());
     }
     auto device = PosixDevice::Open(reactor_, disk_path(), device_options_);
     SP_CHECK(device.ok());
@@ -127,6 +131,26 @@ class NvmeWorld : public PosixWorld {
   nvme::FakeDrive drive_ = {std::vector<uint8_t>(kDiskBytes)};
 };
 
+class EncryptedWorld : public PosixWorld {
+ public:
+  EncryptedWorld() : PosixWorld(false, PosixDevice::FlushBy::kDsyncWrite) {
+    nvme::OneIo zeroes(DeviceIo::Op::kWrite, 0, kDiskBytes);
+    SP_CHECK(zeroes.Run(reactor_, *Open()).ok());
+  }
+  std::unique_ptr<Device> OpenDevice() override { return std::make_unique<CheckedDevice>(Open()); }
+
+ private:
+  std::unique_ptr<Device> Open() {
+    file_ = nullptr;
+    file_ = OpenFile(kKeyAreaBytes + kDiskBytes);
+    XtsKey key;
+    std::iota(key.begin(), key.end(), 0);
+    return std::make_unique<EncryptedDevice>(*file_, MakeXtsCipher(key), reactor_.pool());
+  }
+
+  std::unique_ptr<Device> file_;
+};
+
 }  // namespace
 
 std::vector<WorldKind> AllDeviceWorlds() {
@@ -136,6 +160,7 @@ std::vector<WorldKind> AllDeviceWorlds() {
   using FlushBy = PosixDevice::FlushBy;
   std::vector<WorldKind> worlds = AllWorlds();
   worlds.push_back({"Nvme", [] { return std::make_unique<NvmeWorld>(""); }});
+  worlds.push_back({"Encrypted", [] { return std::make_unique<EncryptedWorld>(); }});
   if (const absl::Status ring = IoRing::Open(1).status(); !ring.ok()) {
     std::cerr << "The worlds of io_uring are left out: " << ring << "\n";
     return worlds;

@@ -271,6 +271,19 @@ void EtcdSupervisor::Run() {
   started_at_ = reactor_.Now();
 }
 
+// A clean stop would wait seconds for open streams, and block the reactor meanwhile.
+absl::Status EtcdSupervisor::Restart() {
+  std::vector<std::string> addresses;
+  addresses.reserve(asked_.size());
+  for (const EtcdMember& member : asked_) addresses.push_back(member.address);
+  SP_RETURN_IF_ERROR(AskAt(std::move(addresses)));
+  upkeep_ = std::make_unique<EtcdUpkeep>(reactor_, asked_.front(), *options_.log);
+  if (!view_.runs) return absl::OkStatus();
+  child_->Kill();
+  Run();
+  return absl::OkStatus();
+}
+
 void EtcdSupervisor::Remove(const std::string& name, const std::string& host,
                             absl::AnyInvocable<void(absl::Status)> done) {
   const EtcdMember member = NextAsked();

@@ -62,6 +62,9 @@ class EtcdSupervisor {
   void Remove(const std::string& name, const std::string& host,
               absl::AnyInvocable<void(absl::Status)> done);
 
+  // After its certificate files have changed: etcd reads its CA only when it starts.
+  absl::Status Restart();
+
   // Why the member does not run or cannot join; empty if nothing is known to be wrong.
   const std::string& error() const { return error_; }
 

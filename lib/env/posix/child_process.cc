@@ -10,6 +10,7 @@
 #include <chrono>
 #include <cstdlib>
 #include <thread>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
@@ -38,7 +39,7 @@ constexpr int kCannotRun = 127;
   // What some library has left open would keep ports and files from the next life of the parent.
   close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC);
   dup2(options.output, STDOUT_FILENO);
-  dup2(options.output, STDERR_FILENO);
+  if (!options.keeps_stderr) dup2(options.output, STDERR_FILENO);
   execve(words[0], words, environment);
   _exit(kCannotRun);
 }
@@ -92,8 +93,13 @@ ChildProcess::~ChildProcess() {
     if (!Running()) return;
     std::this_thread::sleep_for(milliseconds(kLookEveryMs));
   }
+  Kill();
+}
+
+void ChildProcess::Kill() {
+  if (pid_ == 0) return;
   kill(pid_, SIGKILL);
-  waitpid(pid_, nullptr, 0);
+  waitpid(std::exchange(pid_, 0), nullptr, 0);
 }
 
 bool ChildProcess::Running() {

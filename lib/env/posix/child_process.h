@@ -39,11 +39,14 @@ class ChildProcess {
     std::function<bool()> prepare;
     Duration patience = kPatience;
     int output = STDERR_FILENO;
+    bool keeps_stderr = false;  // `output` gets only its standard output
   };
   static absl::StatusOr<std::unique_ptr<ChildProcess>> Start(const std::vector<std::string>& words,
                                                              const Options& options);
 
   bool Running();
+  // Without asking it to end.
+  void Kill();
   // In words, once it does not run.
   const std::string& how_it_ended() const { return how_it_ended_; }
   // Whether SIGKILL or SIGTERM ended it, rather than a failure of its own.

@@ -224,6 +224,12 @@ std::string ListenerAuthority(std::span<const uint8_t> secret) {
   return Pem(*SignerOfListeners(secret).certificate);
 }
 
+std::string ListenerAuthorities(const std::vector<ClusterKey>& keys) {
+  std::string all;
+  for (const ClusterKey& key : keys) all += ListenerAuthority(key.key);
+  return all;
+}
+
 bool IsHost(const std::string& host) {
   const auto fits = [](char c) { return absl::ascii_isalnum(c) || c == '-' || c == '.'; };
   return IsIpAddress(host) || (!host.empty() && std::ranges::all_of(host, fits));

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "lib/base/cluster_keys.h"
 
 namespace storpool::env {
 
@@ -38,6 +39,8 @@ absl::StatusOr<Identity> MakeListenerIdentity(std::span<const uint8_t> secret,
                                               const ListenerSubject& subject, int64_t now_seconds);
 // The certificate of the listeners' authority, in PEM form. It is no secret, and has no end.
 std::string ListenerAuthority(std::span<const uint8_t> secret);
+// Those of all accepted secrets, the oldest first.
+std::string ListenerAuthorities(const std::vector<ClusterKey>& keys);
 // Its public key, which is short enough for a join token.
 std::string ListenerAuthorityKey(std::span<const uint8_t> secret);
 // A trust anchor in PEM form that accepts only what that key has signed.

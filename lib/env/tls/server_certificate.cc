@@ -65,14 +65,17 @@ absl::StatusOr<std::shared_ptr<ServerCertificate>> ServerCertificate::Make(Optio
 absl::Status ServerCertificate::Renew() {
   const int64_t now = std::time(nullptr);
   const bool had_one = of_cluster_ != nullptr;
-  if (had_one && now > made_seconds_ - kDaySeconds && now < made_seconds_ + kLifetimeSeconds / 3) {
+  const ClusterKey key = options_.keyring->keys().used;
+  if (had_one && key == made_of_ && now > made_seconds_ - kDaySeconds &&
+      now < made_seconds_ + kLifetimeSeconds / 3) {
     return absl::OkStatus();
   }
-  const absl::StatusOr<Identity> made = MakeListenerIdentity(
-      options_.secret_key, {options_.name, AllHosts(options_), kLifetimeSeconds}, now);
+  const absl::StatusOr<Identity> made =
+      MakeListenerIdentity(key.key, {options_.name, AllHosts(options_), kLifetimeSeconds}, now);
   if (!made.ok()) return made.status();
   of_cluster_ = std::make_unique<Pair>(made->certificate, made->key);
   made_seconds_ = now;
+  made_of_ = key;
   if (had_one) {
     options_.log->Log(LogLevel::kInfo, "tls",
                       "renewed its certificate, until " + DateOf(of_cluster_->until_seconds()));

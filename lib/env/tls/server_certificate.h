@@ -1,8 +1,9 @@
 // The certificate that a listener shows: one of the cluster's authority, or the operator's own.
 //
-// Always holds: the former is made anew, when somebody comes, once a third of its life is over or
-// the clock was set back; the latter is read anew when its files have changed, and the last good
-// one stays while they cannot be used. Connections that stand notice neither. Any thread.
+// Always holds: the former is made anew, when somebody comes, once a third of its life is over, the
+// clock was set back or another secret is in use; the latter is read anew when its files have
+// changed, and the last good one stays while they cannot be used. Connections that stand notice
+// neither. Any thread.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +13,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "lib/base/digest.h"
+#include "lib/base/cluster_keys.h"
 #include "lib/env/log_sink.h"
 
 struct ssl_ctx_st;
@@ -23,7 +24,7 @@ namespace storpool::env {
 class ServerCertificate {
  public:
   struct Options {
-    Digest secret_key = {};               // of the cluster
+    std::shared_ptr<const Keyring> keyring;
     std::string name;                     // for people
     std::vector<std::string> hosts = {};  // beside the name and the addresses of this machine
     // The operator's own, in PEM form; both or neither.
@@ -59,6 +60,7 @@ class ServerCertificate {
   std::mutex mutex_;  // guards what follows
   std::unique_ptr<Pair> of_cluster_;
   int64_t made_seconds_ = 0;
+  ClusterKey made_of_;
   std::unique_ptr<Pair> own_;
   std::string own_text_;    // of both files, as they were read last
   absl::Status own_fault_;  // of that text

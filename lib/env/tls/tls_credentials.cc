@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
+#include <mutex>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -17,7 +18,9 @@
 namespace storpool::env {
 namespace {
 
-constexpr char kMemberName[] = "storpool member";
+std::string NameOfKey(const ClusterKey& key) {
+  return key.number == 1 ? "storpool member" : absl::StrCat("storpool member ", key.number);
+}
 
 int ChooseHttp2(SSL*, const uint8_t** chosen, uint8_t* chosen_bytes, const uint8_t* offered,
                 unsigned offered_bytes, void*) {
@@ -80,16 +83,21 @@ std::shared_ptr<const TlsCredentials> TlsCredentials::Showing(
   SSL_CTX_set_alpn_select_cb(made->context_, ChooseHttp2, nullptr);
   if (authority.empty()) return made;
   const Certificates signers = ReadCertificates(authority);
-  X509* const signer = sk_X509_value(signers.get(), 0);
-  SP_CHECK(X509_STORE_add_cert(SSL_CTX_get_cert_store(made->context_), signer) == 1 &&
-           SSL_CTX_add_client_CA(made->context_, signer) == 1);
+  for (int i = 0; i < sk_X509_num(signers.get()); ++i) {
+    X509* const signer = sk_X509_value(signers.get(), i);
+    SP_CHECK(X509_STORE_add_cert(SSL_CTX_get_cert_store(made->context_), signer) == 1 &&
+             SSL_CTX_add_client_CA(made->context_, signer) == 1);
+  }
   SSL_CTX_set_verify(made->context_, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
   return made;
 }
 
-std::shared_ptr<const TlsCredentials> TlsCredentials::OfMembers(const Digest& secret_key) {
+std::shared_ptr<const TlsCredentials> TlsCredentials::OfMembers(const ClusterKeys& keys) {
   const std::shared_ptr<TlsCredentials> made(new TlsCredentials(false));
-  made->keys_[kMemberName] = AsText(KeyedDigest(secret_key, "the key of the data path"));
+  for (const ClusterKey& key : keys.accepted()) {
+    made->keys_[NameOfKey(key)] = AsText(KeyedDigest(key.key, "the key of the data path"));
+  }
+  made->offered_ = NameOfKey(keys.used);
   SSL_CTX_set_min_proto_version(made->context_, TLS1_3_VERSION);
   SP_CHECK(SSL_CTX_set_ciphersuites(made->context_, "TLS_AES_128_GCM_SHA256") == 1);
   SSL_CTX_set_psk_server_callback(made->context_, &TlsCredentials::FindKey);
@@ -157,9 +165,29 @@ unsigned TlsCredentials::FindKey(SSL* ssl, const char* name, unsigned char* key,
 unsigned TlsCredentials::OfferKey(SSL* ssl, const char* /*hint*/, char* name,
                                   unsigned name_bytes_max, unsigned char* key,
                                   unsigned key_bytes_max) {
-  if (name_bytes_max < sizeof kMemberName) return 0;
-  std::ranges::copy(kMemberName, name);
+  const auto* self = static_cast<const TlsCredentials*>(SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl)));
+  if (name_bytes_max <= self->offered_.size()) return 0;
+  *std::ranges::copy(self->offered_, name).out = '\0';
   return FindKey(ssl, name, key, key_bytes_max);
+}
+
+CredentialsSource CredentialsFor(
+    std::shared_ptr<const Keyring> keyring,
+    std::function<std::shared_ptr<const TlsCredentials>(const ClusterKeys&)> make) {
+  struct Cache {
+    std::mutex mutex;
+    ClusterKeys keys;
+    std::shared_ptr<const TlsCredentials> credentials;
+  };
+  return [keyring = std::move(keyring), make = std::move(make), cache = std::make_shared<Cache>()] {
+    const ClusterKeys keys = keyring->keys();
+    const std::lock_guard lock(cache->mutex);
+    if (cache->credentials == nullptr || !keys.HasSecretsOf(cache->keys)) {
+      cache->keys = keys;
+      cache->credentials = make(keys);
+    }
+    return cache->credentials;
+  };
 }
 
 absl::StatusOr<CredentialsSource> CredentialsAt(const std::string& path) {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "lib/base/digest.h"
+#include "lib/base/cluster_keys.h"
 #include "lib/env/tls/server_certificate.h"
 
 struct ssl_ctx_st;
@@ -25,12 +25,12 @@ class TlsCredentials {
   // gone, if only for a moment, is an error.
   static absl::StatusOr<std::shared_ptr<const TlsCredentials>> Load(const std::string& path,
                                                                     bool verifies_peers = false);
-  // A server that shows `certificate`, and agrees to HTTP/2. Peers need one that `authority`, in
-  // PEM form, has signed, unless that is empty.
+  // A server that shows `certificate`, and agrees to HTTP/2. Peers need one signed by a CA in
+  // `authority`, in PEM form, unless that is empty.
   static std::shared_ptr<const TlsCredentials> Showing(
       std::shared_ptr<ServerCertificate> certificate, const std::string& authority);
   // Either end of a connection between two that have the cluster's secret. Knows no dates.
-  static std::shared_ptr<const TlsCredentials> OfMembers(const Digest& secret_key);
+  static std::shared_ptr<const TlsCredentials> OfMembers(const ClusterKeys& keys);
   TlsCredentials(const TlsCredentials&) = delete;
   TlsCredentials& operator=(const TlsCredentials&) = delete;
   ~TlsCredentials();
@@ -51,10 +51,16 @@ class TlsCredentials {
   ssl_ctx_st* context_;
   bool verifies_peers_;                      // by their certificates
   std::map<std::string, std::string> keys_;  // by name
+  std::string offered_;                      // the name of the key that a client uses
 };
 
 // Asked for each connection, so that what has been renewed counts at once.
 using CredentialsSource = std::function<absl::StatusOr<std::shared_ptr<const TlsCredentials>>()>;
+
+// Calls `make` at first, and again whenever the secrets of `keyring` have changed. Any thread.
+CredentialsSource CredentialsFor(
+    std::shared_ptr<const Keyring> keyring,
+    std::function<std::shared_ptr<const TlsCredentials>(const ClusterKeys&)> make);
 
 // Of a path as TlsCredentials::Load takes it. Says at once what is wrong with it.
 absl::StatusOr<CredentialsSource> CredentialsAt(const std::string& path);

@@ -7,8 +7,9 @@ absl::StatusOr<std::unique_ptr<Listener>> TlsNetwork::Listen(std::string_view ad
   return inner_.Listen(
       address,
       [acceptor = std::move(acceptor), credentials = credentials_,
-       begins = accepted_](std::unique_ptr<Stream> stream) mutable -> StreamHandler* {
-        auto secured = std::make_unique<TlsStream>(std::move(stream), credentials, begins);
+       policy = policy_](std::unique_ptr<Stream> stream) mutable -> StreamHandler* {
+        auto secured =
+            std::make_unique<TlsStream>(std::move(stream), credentials, policy().accepted);
         TlsStream* const handler = secured.get();
         StreamHandler* const taken = acceptor(std::move(secured));
         if (taken == nullptr) return nullptr;
@@ -18,7 +19,7 @@ absl::StatusOr<std::unique_ptr<Listener>> TlsNetwork::Listen(std::string_view ad
 }
 
 std::unique_ptr<Stream> TlsNetwork::Connect(std::string_view address, StreamHandler* handler) {
-  if (!secures_own_) return inner_.Connect(address, handler);
+  if (!policy_().secures_own) return inner_.Connect(address, handler);
   return std::make_unique<TlsStream>(inner_, address, credentials_, handler);
 }
 

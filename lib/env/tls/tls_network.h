@@ -1,6 +1,7 @@
 // A network whose streams are secured by TLS, or can be.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string_view>
 #include <utility>
@@ -12,14 +13,19 @@ namespace storpool::env {
 
 class TlsNetwork final : public Network {
  public:
-  // `inner` outlives it and its streams. `secures_own`: those that begin here; else they are the
-  // streams of `inner` themselves.
+  struct Policy {
+    TlsStream::Begins accepted = TlsStream::Begins::kWhenTold;
+    bool secures_own = false;  // those that begin here; else they are streams of `inner` itself
+  };
+
+  // `inner` outlives it and its streams. `policy` is asked for each stream.
+  TlsNetwork(Network& inner, CredentialsSource credentials, std::function<Policy()> policy)
+      : inner_(inner), credentials_(std::move(credentials)), policy_(std::move(policy)) {}
   TlsNetwork(Network& inner, CredentialsSource credentials, TlsStream::Begins accepted,
              bool secures_own = false)
-      : inner_(inner),
-        credentials_(std::move(credentials)),
-        accepted_(accepted),
-        secures_own_(secures_own) {}
+      : TlsNetwork(inner, std::move(credentials), [=] {
+          return Policy{accepted, secures_own};
+        }) {}
 
   absl::StatusOr<std::unique_ptr<Listener>> Listen(std::string_view address,
                                                    Acceptor acceptor) override;
@@ -28,8 +34,7 @@ class TlsNetwork final : public Network {
  private:
   Network& inner_;
   const CredentialsSource credentials_;
-  const TlsStream::Begins accepted_;
-  const bool secures_own_;
+  const std::function<Policy()> policy_;
 };
 
 }  // namespace storpool::env

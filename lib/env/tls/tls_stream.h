@@ -56,6 +56,7 @@ class TlsStream final : public Stream, public StreamHandler {
   DetachedStream Detach() override;
   void Close() override;
   std::string peer_address() const override { return inner_->peer_address(); }
+  bool is_encrypted() const override { return has_begun(); }
 
   void OnConnected() override;
   void OnBytes(std::span<const uint8_t> bytes) override;

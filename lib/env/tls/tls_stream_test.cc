@@ -248,7 +248,7 @@ class MembersTest : public TlsStreamTest {
     return accepted.heard;
   }
 
-  const Credentials ours_ = TlsCredentials::OfMembers(SecretKey("ours"));
+  const Credentials ours_ = TlsCredentials::OfMembers({{SecretKey("ours")}});
 };
 
 TEST_F(MembersTest, OnlyThoseOfOneSecretMeet) {
@@ -256,9 +256,9 @@ TEST_F(MembersTest, OnlyThoseOfOneSecretMeet) {
   EXPECT_EQ(Meet(ours_, kAtOnce, ours_), "a secret text");
   EXPECT_EQ(Meet(ours_, kIfPeerDoes, nullptr), "a secret text");
   EXPECT_EQ(Meet(ours_, kAtOnce, nullptr), "");
-  EXPECT_EQ(Meet(ours_, kIfPeerDoes, TlsCredentials::OfMembers(SecretKey("theirs"))), "");
-  const auto certificate =
-      ServerCertificate::Make({.secret_key = SecretKey("theirs"), .name = "x"});
+  EXPECT_EQ(Meet(ours_, kIfPeerDoes, TlsCredentials::OfMembers({{SecretKey("theirs")}})), "");
+  const auto certificate = ServerCertificate::Make(
+      {.keyring = std::make_shared<FixedKeyring>(SecretKey("theirs")), .name = "x"});
   ASSERT_TRUE(certificate.ok());
   EXPECT_EQ(Meet(TlsCredentials::Showing(*certificate, ""), kAtOnce, ours_), "");
 }

@@ -8,7 +8,6 @@
 #include "lib/base/check.h"
 #include "lib/metadata/leader/chain_orders.h"
 #include "lib/metadata/leader/drop_orders.h"
-#include "lib/metadata/leader/reader_orders.h"
 #include "lib/metadata/state/errors.h"
 
 namespace storpool::metadata {
@@ -58,7 +57,8 @@ void Leader::OnApplied(const Command& command, const Outcome& outcome, uint64_t 
   if (outcome.status.ok()) expiry_.OnApplied(command, outcome.result);
   if (outcome.status.ok()) controllers_.OnApplied(command);
   if (outcome.status.ok()) disk_losses_.NoteMaintenance(command);
-  if (outcome.status.ok()) SendReadersIfChanged(context_, command);
+  if (outcome.status.ok()) reader_orders_.OnApplied(command);
+  if (outcome.status.ok()) security_orders_.OnApplied(command);
   if (outcome.status.ok()) host_orders_.OnApplied(command);
   rollback_guard_.OnApplied(command, outcome);
   if (command.has_begin_restore()) restoration_.Start(reactor_.Now());
@@ -146,6 +146,8 @@ void Leader::Tick() {
   membership_.Tick(now);
   automatic_recovery_.Tick(now);
   policy_steps_.Tick(now);
+  security_orders_.Tick(now);
+  reader_orders_.Tick();
   slow_orders_.Tick(now);
   restoration_.Tick(now);
   expiry_.Tick(now);

@@ -47,10 +47,12 @@
 #include "lib/metadata/leader/peers.h"
 #include "lib/metadata/leader/policy_steps.h"
 #include "lib/metadata/leader/proposals.h"
+#include "lib/metadata/leader/reader_orders.h"
 #include "lib/metadata/leader/registration.h"
 #include "lib/metadata/leader/relocator.h"
 #include "lib/metadata/leader/restoration.h"
 #include "lib/metadata/leader/rollback_guard.h"
+#include "lib/metadata/leader/security_orders.h"
 #include "lib/metadata/leader/session_moves.h"
 #include "lib/metadata/leader/slow_orders.h"
 #include "lib/metadata/leader/snapshots.h"
@@ -166,6 +168,8 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   Restoration restoration_{context_};
   MapNews map_news_{context_};
   HostOrders host_orders_{context_};
+  SecurityOrders security_orders_{context_};
+  ReaderOrders reader_orders_{context_};
   // Chains.
   Ejection ejection_{context_};
   DiskLosses disk_losses_{context_};

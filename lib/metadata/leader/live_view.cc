@@ -27,7 +27,14 @@ std::optional<uint32_t> LiveView::opened_percent(const Disk& disk) const {
   return *percent;
 }
 
+const std::string* LiveView::locked(const Disk& disk) const {
+  const std::string* reason = Find(locked_, std::pair(disk.node(), disk.id()));
+  return reason == nullptr || disk.state() == Disk::UP || !node(disk.node()).up ? nullptr : reason;
+}
+
 void LiveView::SetOpening(uint32_t node, const Heartbeat& beat) {
+  locked_.erase(locked_.lower_bound({node, 0}), locked_.upper_bound({node, UINT32_MAX}));
+  for (const LockedDisk& disk : beat.locked()) locked_[{node, disk.disk()}] = disk.reason();
   opened_percents_.erase(opened_percents_.lower_bound({node, 0}),
                          opened_percents_.upper_bound({node, UINT32_MAX}));
   for (const DiskOpening& opening : beat.opening()) {

@@ -40,6 +40,7 @@ struct PeerFacts {
   uint64_t generation = 0;
   uint64_t change = 0;                                  // the number of its last coming or going
   std::vector<GuestCertificate> expiring_certificates;  // of a client
+  SecurityReport security;                              // of its last heartbeat
 };
 
 // From a client's registration or last heartbeat.
@@ -75,6 +76,8 @@ class LiveView {
   const DiskDevice* device(uint32_t disk) const { return Find(devices_, disk); }
   // How far its node is with opening it; none if that does not say so.
   std::optional<uint32_t> opened_percent(const Disk& disk) const;
+  // Why its node cannot unlock it; nullptr if that does not say so.
+  const std::string* locked(const Disk& disk) const;
   const MemberBase* base(uint32_t chain, uint32_t disk) const {
     return Find(bases_, std::pair(chain, disk));
   }
@@ -121,7 +124,7 @@ class LiveView {
   void SetRequests(uint32_t client, RequestReport report) { requests_[client] = std::move(report); }
   void SetRoom(const DiskRoom& room) { rooms_[room.disk()] = room; }
   void SetHere(const DiskHere& disk) { devices_[disk.id()] = disk.device(); }
-  // What the heartbeat does not name is not being opened there.
+  // What the heartbeat does not name is neither being opened there nor locked.
   void SetOpening(uint32_t node, const Heartbeat& beat);
   MemberBase& BaseOf(uint32_t chain, uint32_t disk) { return bases_[{chain, disk}]; }
   void ForgetBasesOfDisks(const std::set<uint32_t>& disks);
@@ -165,6 +168,7 @@ class LiveView {
   std::map<uint32_t, DiskRoom> rooms_;
   std::map<uint32_t, DiskDevice> devices_;
   std::map<std::pair<uint32_t, uint32_t>, uint32_t> opened_percents_;  // node, disk
+  std::map<std::pair<uint32_t, uint32_t>, std::string> locked_;        // node, disk
   std::map<std::pair<uint32_t, uint32_t>, MemberBase> bases_;          // chain, disk
   std::map<std::pair<uint32_t, uint32_t>, ResyncLeft> resyncs_;        // chain, target
   std::map<uint64_t, Duration> pauses_;                                // of the newest snapshots

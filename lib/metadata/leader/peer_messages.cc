@@ -7,7 +7,6 @@
 #include "lib/metadata/leader/chain_orders.h"
 #include "lib/metadata/leader/drop_orders.h"
 #include "lib/metadata/leader/leader.h"
-#include "lib/metadata/leader/reader_orders.h"
 
 namespace storpool::metadata {
 
@@ -126,6 +125,8 @@ void Leader::OnHeartbeat(const PeerState& peer, const Heartbeat& message) {
     slow_orders_.Heard(peer.id, room);
   }
   pace_orders_.OnHeartbeat(peer, message);
+  (peer.kind == PeerKind::kNode ? live_.FactsOfNode(peer.id) : live_.FactsOfClient(peer.id))
+      .security = message.security();
   if (peer.kind == PeerKind::kNode) live_.SetOpening(peer.id, message);
   if (peer.kind == PeerKind::kNode) drive_orders_.OnHeartbeat(peer.id, message);
   if (peer.kind == PeerKind::kClient) {
@@ -138,7 +139,8 @@ void Leader::OnHeartbeat(const PeerState& peer, const Heartbeat& message) {
 
 void Leader::OnJoined(const PeerState& peer) {
   live_.activities().Forget(peer.kind, peer.id);
-  SendReaders(context_, peer);
+  reader_orders_.OnJoined(peer);
+  security_orders_.OnJoined(peer);
   host_orders_.OnJoined(peer);
   if (peer.kind == PeerKind::kNode) {
     WelcomeNode(peer);

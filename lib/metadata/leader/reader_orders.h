@@ -5,8 +5,19 @@
 
 namespace storpool::metadata {
 
-void SendReaders(const Context& context, const PeerState& peer);
-// After every command.
-void SendReadersIfChanged(const Context& context, const Command& command);
+class ReaderOrders {
+ public:
+  explicit ReaderOrders(const Context& context) : context_(context) {}
+
+  void OnJoined(const PeerState& peer) const;
+  void OnApplied(const Command& command);
+  void Tick();  // Tokens expire.
+
+ private:
+  void SendToAll() const;
+
+  const Context& context_;
+  int expired_ = 0;  // tokens, when all were last told
+};
 
 }  // namespace storpool::metadata

@@ -23,7 +23,7 @@ std::span<const uint8_t> Bytes(const std::string& text) {
 
 }  // namespace
 
-absl::Status Registration::CheckRegister(const Register& message) const {
+absl::Status Registration::CheckRegister(const PeerState& peer, const Register& message) const {
   if (!state_.initialized()) {
     return absl::FailedPreconditionError(
         "there is no cluster yet; create one with 'storpoolctl metadata init'");
@@ -35,7 +35,10 @@ absl::Status Registration::CheckRegister(const Register& message) const {
                      "; correct the metadata addresses in its configuration"));
   }
   const Digest proof = ProofOf(Bytes(cluster.secret()), message.nonce());
-  if (message.nonce().empty() || !EqualDigests(proof, Bytes(message.proof()))) {
+  // The state has only the first secret, which proves nothing once a rotation has begun.
+  const bool is_proved = !cluster.security().order().has_rotation() && !message.nonce().empty() &&
+                         EqualDigests(proof, Bytes(message.proof()));
+  if (!is_proved && !peer.link->is_authenticated()) {
     return absl::PermissionDeniedError(
         absl::StrCat("it does not know the secret of cluster ", cluster.name(),
                      "; copy the cluster file of this cluster to it"));
@@ -54,7 +57,7 @@ absl::Status Registration::CheckRegister(const Register& message) const {
 }
 
 void Registration::OnRegister(const std::shared_ptr<PeerState>& peer, const Register& message) {
-  if (const absl::Status ok = CheckRegister(message); !ok.ok()) {
+  if (const absl::Status ok = CheckRegister(*peer, message); !ok.ok()) {
     Refuse(*peer, ok);
     return;
   }

@@ -35,7 +35,7 @@ class Registration {
   const IdGuard& id_guard() const { return id_guard_; }
 
  private:
-  absl::Status CheckRegister(const Register& message) const;
+  absl::Status CheckRegister(const PeerState& peer, const Register& message) const;
   void Refuse(PeerState& peer, const absl::Status& why);
   void Refuse(PeerState& peer, const Refused& refused);
   void JoinWithLease(const std::shared_ptr<PeerState>& peer);

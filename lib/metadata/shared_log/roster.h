@@ -28,6 +28,7 @@ class Roster {
     uint64_t free_bytes = 0;
     std::string host = {};
     uint64_t process = 0;
+    std::string security = {};  // serialized
     bool operator==(const Condition&) const = default;
   };
   struct Daemon {

@@ -16,6 +16,7 @@
 #include "lib/metadata/state/hosts.h"
 #include "lib/metadata/state/records.h"
 #include "lib/metadata/state/restoring.h"
+#include "lib/metadata/state/security.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volume_parts.h"
 #include "lib/model/cluster_level.h"
@@ -117,6 +118,11 @@ void TakeDisk(Records& r, const NodeJoined& c, const DiskHere& here, Outcome& ou
   }
   record.set_damaged(here.damaged());
   if (here.has_device()) *record.mutable_device() = here.device();
+  if (const absl::Status allowed = CheckDiskEncryption(r, record); !allowed.ok()) {
+    disk->set_state(Disk::EJECTED);
+    disk->set_state_reason(std::string(allowed.message()));
+    if (record.down_since_seconds() == 0) record.set_down_since_seconds(c.now_seconds());
+  }
   r.disks.Put(here.id(), record);
   if (known == nullptr && !r.cluster.restoring()) ForgetContent(r, here, out);
 }

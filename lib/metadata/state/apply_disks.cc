@@ -8,6 +8,7 @@
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/disks.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/security.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/model/names.h"
 
@@ -57,6 +58,7 @@ absl::Status Apply(Records& r, const EjectDisk& c, Outcome& out) {
   }
   const Node* node = r.nodes.Find(record.disk().node());
   const bool up = node != nullptr && node->up();
+  SP_RETURN_IF_ERROR(CheckDiskEncryption(r, record));
   if (!record.ejected_by_operator()) {
     if (record.disk().state() == Disk::UP) return absl::OkStatus();
     if (record.disk().state() == Disk::DOWN) {

@@ -50,6 +50,17 @@ absl::Status CheckDisks(const Records& r, const UpdateGroup& c) {
           absl::StrCat("placement group ", c.name(), " does not have disk ", id));
     }
   }
+  const bool demands = group != nullptr && group->encrypted_only();
+  if (!(c.has_encrypted_only() ? c.encrypted_only() : demands)) return absl::OkStatus();
+  std::set<uint32_t> disks(c.add_disks().begin(), c.add_disks().end());
+  if (group != nullptr && !demands) disks.insert(group->disks().begin(), group->disks().end());
+  for (uint32_t id : c.remove_disks()) disks.erase(id);
+  for (uint32_t id : disks) {
+    const DiskRecord* disk = r.disks.Find(id);
+    if (disk != nullptr && disk->device().encrypted()) continue;
+    return InvalidParam(absl::StrCat("disk ", id, " is not encrypted, so placement group ",
+                                     c.name(), " cannot both have it and be encryptedOnly"));
+  }
   return absl::OkStatus();
 }
 
@@ -108,6 +119,7 @@ absl::Status Apply(Records& r, const UpdateGroup& c, Outcome& out) {
   disks.insert(c.add_disks().begin(), c.add_disks().end());
   for (uint32_t id : c.remove_disks()) disks.erase(id);
   group.set_name(c.rename().empty() ? c.name() : c.rename());
+  if (c.has_encrypted_only()) group.set_encrypted_only(c.encrypted_only());
   group.clear_disks();
   for (uint32_t id : disks) group.add_disks(id);
   const std::map<uint64_t, Template> templates = r.templates.all();

@@ -26,6 +26,7 @@ uint32_t LevelOfKind(const Command& command) {
     case Command::kStopDaemons:
     case Command::kEndLease:
     case Command::kAdvanceMove:
+    case Command::kChangeSecurity:
     case Command::kUndeleteVolume:
     case Command::kPurgeTrash:
     case Command::kConfirmTrash:
@@ -90,7 +91,11 @@ uint32_t LevelOfFields(const Command& command) {
       !command.change_members().splits().empty()) {
     level = model::kRecoveryLevel;
   }
-  if (!command.change_members().fence_down_chains().empty()) level = model::kRecoveryLevel;
+  if (!command.change_members().fence_down_chains().empty() ||
+      command.create_token().token().expires_seconds() != 0 ||
+      command.update_group().has_encrypted_only()) {
+    level = model::kRecoveryLevel;
+  }
   if (command.node_joined().host_slot() != 0 || command.client_joined().host_slot() != 0 ||
       !command.node_joined().host().empty() || !command.client_joined().host().empty() ||
       command.update_settings().has_rebuild_deadline_seconds() ||

@@ -151,6 +151,8 @@ absl::Status ApplyOne(Records& r, const Command& command, Outcome& out) {
       return Apply(r, command.create_token(), out);
     case Command::kDeleteToken:
       return Apply(r, command.delete_token(), out);
+    case Command::kChangeSecurity:
+      return Apply(r, command.change_security(), out);
     case Command::kUpdateSettings:
       return Apply(r, command.update_settings(), out);
     default:

@@ -42,6 +42,7 @@ absl::Status Apply(Records& r, const StopDaemons& c, Outcome& out);
 absl::Status Apply(Records& r, const AccessLockRequest& c, Outcome& out);
 absl::Status Apply(Records& r, const TokenRecord& c, Outcome& out);
 absl::Status Apply(Records& r, const TokenDeleteRequest& c, Outcome& out);
+absl::Status Apply(Records& r, const ChangeSecurity& c, Outcome& out);
 
 // apply_disks.cc
 absl::Status Apply(Records& r, const EjectDisk& c, Outcome& out);

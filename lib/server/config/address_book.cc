@@ -40,8 +40,9 @@ bool IsAddress(const std::string& text) {
          });
 }
 
-// Readable by all: root's commands and the daemons share it.
-absl::Status ReplaceFile(const std::string& path, const std::string& text) {
+}  // namespace
+
+absl::Status ReplaceStateFile(const std::string& path, const std::string& text) {
   std::error_code ignored;  // the next call reports it
   std::filesystem::create_directories(std::filesystem::path(path).parent_path(), ignored);
   std::string temporary = path + "." + std::string(6, 'X');
@@ -57,8 +58,6 @@ absl::Status ReplaceFile(const std::string& path, const std::string& text) {
   unlink(temporary.c_str());
   return absl::ErrnoToStatus(error, "cannot write " + path);
 }
-
-}  // namespace
 
 std::string StateFolder(const std::string& configured) {
   if (!configured.empty()) return configured;
@@ -115,7 +114,7 @@ void AddressBook::Keep(std::vector<std::string> addresses) {
   written_ = std::async(
       [this, text = absl::StrJoin(learned_, "\n") + "\n", earlier = std::move(written_)]() mutable {
         if (earlier.valid()) earlier.get();
-        const absl::Status status = ReplaceFile(path_, text);
+        const absl::Status status = ReplaceStateFile(path_, text);
         if (!status.ok() && on_error_) on_error_(status);
       });
 }

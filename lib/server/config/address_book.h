@@ -19,6 +19,9 @@ namespace storpool::embed {
 // directory of the user; else empty.
 std::string StateFolder(const std::string& configured);
 
+// Atomic and durable. The file is readable by all: root's commands and the daemons share it.
+absl::Status ReplaceStateFile(const std::string& path, const std::string& text);
+
 // Reads addresses separated by white space. None if any is malformed, or if there are too many.
 std::vector<std::string> ParseAddressList(std::string_view text);
 
@@ -27,7 +30,7 @@ class AddressBook {
  public:
   using OnError = std::function<void(const absl::Status& error)>;  // called on another thread
 
-  // `credential` is the cluster's secret or a token. An empty `folder` keeps nothing.
+  // `credential` is the cluster's UUID or a token. An empty `folder` keeps nothing.
   AddressBook(const std::string& folder, const std::string& credential,
               std::vector<std::string> configured, OnError on_error = nullptr);
   AddressBook(const AddressBook&) = delete;

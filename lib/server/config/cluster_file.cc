@@ -7,10 +7,12 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <vector>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/escaping.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "lib/base/hex.h"
@@ -23,12 +25,30 @@ namespace {
 
 constexpr size_t kSecretBytes = 32;
 constexpr size_t kFileBytesMax = 4096;
+constexpr uint32_t kSecretNumberMax = 1'000'000;
 // Versions of RFC 9562: 4 is random, 8 is for a meaning of one's own.
 constexpr uint8_t kUuidRandom = 0x40, kUuidOfLocked = 0x80;
 
 bool FromHex(std::string hex, size_t bytes, std::string& out) {
   out = ParseHex(hex).value_or("");
   return out.size() == bytes;
+}
+
+// "HEX" or "HEX NUMBER". Of two with the same number the later one counts.
+bool AddSecret(const std::string& value, ClusterFile& file) {
+  const std::pair<std::string, std::string> words = absl::StrSplit(value, absl::MaxSplits(' ', 1));
+  uint32_t number = 1;
+  if (!words.second.empty() && !absl::SimpleAtoi(words.second, &number)) return false;
+  if (number == 0 || number > kSecretNumberMax) return false;
+  if (file.secret.empty()) file.secret_number = number;
+  if (number == file.secret_number) return FromHex(words.first, kSecretBytes, file.secret);
+  return number == file.secret_number + 1 && FromHex(words.first, kSecretBytes, file.next_secret);
+}
+
+std::string SecretLine(const std::string& secret, uint32_t number) {
+  if (secret.empty()) return "";
+  return absl::StrCat("secret ", absl::BytesToHexString(secret),
+                      number == 1 ? "" : absl::StrCat(" ", number), "\n");
 }
 
 absl::Status Failed(const std::string& path, const char* what, int error) {
@@ -58,8 +78,34 @@ std::string FormatUuid(const ClusterUuid& uuid) {
 }
 
 std::string FormatClusterFile(const ClusterFile& file) {
-  return absl::StrCat("cluster ", FormatUuid(file.uuid), "\nname ", file.name, "\nsecret ",
-                      absl::BytesToHexString(file.secret), "\n");
+  return absl::StrCat("cluster ", FormatUuid(file.uuid), "\nname ", file.name, "\n",
+                      SecretLine(file.secret, file.secret_number),
+                      SecretLine(file.next_secret, file.secret_number + 1));
+}
+
+std::vector<ClusterKey> KeysOf(const ClusterFile& file) {
+  std::vector<ClusterKey> keys = {{SecretKey(file.secret), file.secret_number}};
+  if (!file.next_secret.empty()) {
+    keys.push_back({SecretKey(file.next_secret), file.secret_number + 1});
+  }
+  return keys;
+}
+
+std::optional<ClusterFile> WithOnlySecret(ClusterFile file, uint64_t fingerprint) {
+  for (const ClusterKey& key : KeysOf(file)) {
+    if (key.fingerprint() != fingerprint) continue;
+    if (key.number != file.secret_number) file.secret = file.next_secret;
+    file.secret_number = key.number;
+    file.next_secret.clear();
+    return file;
+  }
+  return std::nullopt;
+}
+
+std::string DrawSecret(env::Entropy& entropy) {
+  std::string secret(kSecretBytes, '\0');
+  entropy.Fill({reinterpret_cast<uint8_t*>(secret.data()), secret.size()});
+  return secret;
 }
 
 absl::StatusOr<ClusterFile> ParseClusterFile(std::string_view text, const std::string& path) {
@@ -84,7 +130,7 @@ absl::StatusOr<ClusterFile> ParseClusterFile(std::string_view text, const std::s
       file.name = value;
       good = model::ValidateClusterName(value).ok();
     } else if (key == "secret") {
-      good = FromHex(value, kSecretBytes, file.secret);
+      good = AddSecret(value, file);
     }
     if (!good) {
       return absl::InvalidArgumentError(
@@ -125,16 +171,19 @@ absl::StatusOr<ClusterFile> LoadClusterFile(const std::string& path) {
   const ssize_t size = read(fd, text.data(), text.size());
   if (size < 0) return Failed(path, "read", errno);
   text.resize(static_cast<size_t>(size));
-  return ParseClusterFile(text, path);
+  absl::StatusOr<ClusterFile> file = ParseClusterFile(text, path);
+  std::error_code ignored;
+  if (file.ok()) file->path = std::filesystem::absolute(path, ignored);
+  return file;
 }
 
 ClusterFile DrawClusterFile(const std::string& name, env::Entropy& entropy, Doors doors) {
-  ClusterFile file{.name = name, .secret = std::string(kSecretBytes, '\0')};
+  ClusterFile file{.name = name, .secret = ""};
   entropy.Fill(file.uuid);
   const uint8_t version = doors == Doors::kLocked ? kUuidOfLocked : kUuidRandom;
   file.uuid[6] = static_cast<uint8_t>((file.uuid[6] & 0x0f) | version);
   file.uuid[8] = static_cast<uint8_t>((file.uuid[8] & 0x3f) | 0x80);
-  entropy.Fill({reinterpret_cast<uint8_t*>(file.secret.data()), file.secret.size()});
+  file.secret = DrawSecret(entropy);
   return file;
 }
 

@@ -4,14 +4,19 @@
 //   cluster 01234567-89ab-cdef-0123-456789abcdef
 //   name location.cluster
 //   secret 64 hexadecimal digits
+//
+// The secret of a rotation is followed by its number. During a rotation there are two such lines.
 #pragma once
 
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/statusor.h"
+#include "lib/base/cluster_keys.h"
 #include "lib/env/entropy.h"
 
 namespace storpool::embed {
@@ -22,7 +27,16 @@ struct ClusterFile {
   ClusterUuid uuid = {};
   std::string name;    // "location.cluster"
   std::string secret;  // as bytes; SecretKey (lib/base/digest.h) makes the key of proofs from it
+  uint32_t secret_number = 1;
+  std::string next_secret = "";  // has the next number; empty unless the secret is being rotated
+  std::string path = "";         // from which it was loaded: daemons follow changes of that file
 };
+
+// The keys of its secrets, the oldest first.
+std::vector<ClusterKey> KeysOf(const ClusterFile& file);
+// The file with only this secret; none if it does not have it.
+std::optional<ClusterFile> WithOnlySecret(ClusterFile file, uint64_t fingerprint);
+std::string DrawSecret(env::Entropy& entropy);
 
 // How a cluster begins (docs/operations/security.md). One that is unlocked takes programs of all
 // releases.

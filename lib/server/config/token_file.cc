@@ -57,6 +57,12 @@ absl::Status Write(const std::string& token, const std::string& path) {
 
 std::string TokenFilePath(const std::string& folder) { return folder + "/token"; }
 
+std::optional<int64_t> TokenFileSeconds(const std::string& folder) {
+  struct stat facts = {};
+  if (stat(TokenFilePath(folder).c_str(), &facts) != 0) return std::nullopt;
+  return facts.st_mtime;
+}
+
 absl::StatusOr<std::string> TakeToken(const std::string& folder, env::Entropy& entropy) {
   const std::string path = TokenFilePath(folder);
   const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);

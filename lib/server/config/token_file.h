@@ -3,6 +3,8 @@
 // cluster.
 #pragma once
 
+#include <cstdint>
+#include <optional>
 #include <string>
 
 #include "absl/status/statusor.h"
@@ -11,6 +13,9 @@
 namespace storpool::embed {
 
 std::string TokenFilePath(const std::string& folder);
+
+// When the file was written, since 1970; none if there is no such file.
+std::optional<int64_t> TokenFileSeconds(const std::string& folder);
 
 // The token of that folder; a new one, durable when it returns, if there is none. Refuses a file
 // that others may read or that holds no token.

@@ -1,5 +1,7 @@
 #include "lib/server/listeners/encryption.h"
 
+#include <utility>
+
 #include "absl/strings/str_cat.h"
 #include "lib/env/tls/certificate_check.h"
 #include "lib/env/tls/tls_network.h"
@@ -15,27 +17,45 @@ absl::StatusOr<Encryption> ParseEncryption(std::string_view text) {
       "encryption \"", std::string(text), "\" is not understood: auto, control, data or strict"));
 }
 
-absl::StatusOr<rpc::Key> MemberKey(const ClusterFile& cluster, Encryption encryption,
+std::shared_ptr<HostKeyring> MakeKeyring(const ClusterFile& cluster, Encryption encryption,
+                                         const std::string& state_folder, env::LogSink& log) {
+  const WireMode wire = encryption == Encryption::kStrict ? WireMode::kRequired
+                        : encryption == Encryption::kData ? WireMode::kOutgoing
+                                                          : WireMode::kOff;
+  return std::make_shared<HostKeyring>(
+      cluster, HostKeyring::Options{state_folder, wire, /*may_block=*/false, &log});
+}
+
+absl::StatusOr<rpc::Key> MemberKey(const ClusterFile& cluster,
+                                   std::shared_ptr<const Keyring> keyring, Encryption encryption,
                                    const std::string& authority_path) {
   absl::StatusOr<std::string> authority = std::string();
   if (!authority_path.empty()) authority = env::LoadAuthorities(authority_path);
   if (!authority.ok()) return authority.status();
-  rpc::Key key = rpc::Key::OfMember(SecretKey(cluster.secret), *authority);
-  key.takes_clear =
-      encryption == Encryption::kAuto && authority_path.empty() && !WasMadeLocked(cluster);
+  // Only a cluster that requires authentication can have rotated its secret.
+  const bool was_locked = WasMadeLocked(cluster) || KeysOf(cluster).back().number > 1;
+  rpc::Key key = rpc::Key::OfMember(std::move(keyring), *authority);
+  key.takes_clear = encryption == Encryption::kAuto && authority_path.empty() && !was_locked;
   return key;
 }
 
-std::unique_ptr<env::Network> DataNetwork(env::Network& inner, const ClusterFile& cluster,
-                                          Encryption encryption) {
+absl::StatusOr<rpc::Key> MemberKey(const ClusterFile& cluster, const std::string& state_folder,
+                                   Encryption encryption, const std::string& authority_path) {
+  return MemberKey(cluster,
+                   std::make_shared<HostKeyring>(cluster, HostKeyring::Options{state_folder}),
+                   encryption, authority_path);
+}
+
+std::unique_ptr<env::Network> DataNetwork(env::Network& inner,
+                                          const std::shared_ptr<const Keyring>& keyring) {
   using Begins = env::TlsStream::Begins;
   return std::make_unique<env::TlsNetwork>(
-      inner,
-      [credentials = env::TlsCredentials::OfMembers(SecretKey(cluster.secret))] {
-        return credentials;
-      },
-      encryption == Encryption::kStrict ? Begins::kAtOnce : Begins::kIfPeerDoes,
-      /*secures_own=*/encryption >= Encryption::kData);
+      inner, env::CredentialsFor(keyring, env::TlsCredentials::OfMembers), [keyring] {
+        const WireMode wire = keyring->keys().wire;
+        return env::TlsNetwork::Policy{
+            wire == WireMode::kRequired ? Begins::kAtOnce : Begins::kIfPeerDoes,
+            wire != WireMode::kOff};
+      });
 }
 
 }  // namespace storpool::embed

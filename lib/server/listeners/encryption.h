@@ -13,6 +13,7 @@
 #include "lib/env/stream.h"
 #include "lib/rpc/key.h"
 #include "lib/server/config/cluster_file.h"
+#include "lib/server/listeners/host_keyring.h"
 
 namespace storpool::embed {
 
@@ -28,7 +29,7 @@ enum class Encryption {
 inline constexpr char kEncryptionHelp[] =
     "auto: encrypt connections to metadata unless its release has no TLS; control: always encrypt "
     "them; data: also encrypt connections to nodes; strict: like data, and a node rejects "
-    "unencrypted connections";
+    "unencrypted connections. 'storpoolctl access encrypt on' does that for the whole cluster";
 inline constexpr char kAuthorityHelp[] =
     "PEM file of the certificate authority (CA) that signed metadata's certificate; default: the "
     "cluster's built-in CA";
@@ -36,12 +37,20 @@ inline constexpr char kAuthorityHelp[] =
 // "auto" or nothing, "control", "data", "strict".
 absl::StatusOr<Encryption> ParseEncryption(std::string_view text);
 
-// `authority_path`: empty for the cluster's own.
-absl::StatusOr<rpc::Key> MemberKey(const ClusterFile& cluster, Encryption encryption,
+// For a node or client.
+std::shared_ptr<HostKeyring> MakeKeyring(const ClusterFile& cluster, Encryption encryption,
+                                         const std::string& state_folder, env::LogSink& log);
+
+// `authority_path`: empty for the cluster's own CA.
+absl::StatusOr<rpc::Key> MemberKey(const ClusterFile& cluster,
+                                   std::shared_ptr<const Keyring> keyring, Encryption encryption,
                                    const std::string& authority_path);
+// For callers that may wait for files. They learn of rotations from the host's state directory.
+absl::StatusOr<rpc::Key> MemberKey(const ClusterFile& cluster, const std::string& state_folder,
+                                   Encryption encryption, const std::string& authority_path);
 
 // For the data path, over `inner`, which outlives it. It takes encrypted connections in any case.
-std::unique_ptr<env::Network> DataNetwork(env::Network& inner, const ClusterFile& cluster,
-                                          Encryption encryption);
+std::unique_ptr<env::Network> DataNetwork(env::Network& inner,
+                                          const std::shared_ptr<const Keyring>& keyring);
 
 }  // namespace storpool::embed

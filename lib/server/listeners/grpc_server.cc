@@ -105,6 +105,10 @@ absl::StatusOr<std::unique_ptr<GrpcServer>> GrpcServer::Start(const Options& opt
 
 GrpcServer::GrpcServer(std::unique_ptr<grpc::Server> server) : server_(std::move(server)) {}
 
+void GrpcServer::CloseConnections() {
+  thread_.reactor().Post([this] { gate_->CloseConnections(); });
+}
+
 GrpcServer::~GrpcServer() {
   thread_.Run([this] { gate_->Shut(); });
   server_->Shutdown(std::chrono::system_clock::now() + kGrace);

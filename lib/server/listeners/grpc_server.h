@@ -38,6 +38,8 @@ class GrpcServer {
 
   // With the port that was taken.
   const std::string& address() const { return address_; }
+  // Does not wait.
+  void CloseConnections();
 
  private:
   explicit GrpcServer(std::unique_ptr<grpc::Server> server);

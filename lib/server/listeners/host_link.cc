@@ -16,11 +16,11 @@ absl::StatusOr<std::string> NameOfHost(const std::string& configured) {
   return configured;
 }
 
-void KeepAddresses(const std::string& folder, const std::string& secret,
+void KeepAddresses(const std::string& folder, const ClusterUuid& cluster,
                    const std::vector<std::string>& configured, env::LogSink& log,
                    rpc::LinkOptions& link) {
-  const auto book =
-      std::make_shared<AddressBook>(folder, secret, configured, [&log](const absl::Status& error) {
+  const auto book = std::make_shared<AddressBook>(
+      folder, FormatUuid(cluster), configured, [&log](const absl::Status& error) {
         log.Log(env::LogLevel::kWarning, "metadata link",
                 absl::StrCat("the next start may not find metadata: ", error.message(),
                              "; set STORPOOL_STATE_FOLDER to a writable directory"));

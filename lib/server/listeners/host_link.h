@@ -2,12 +2,14 @@
 // addresses of metadata.
 #pragma once
 
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "lib/env/log_sink.h"
 #include "lib/rpc/control_link.h"
+#include "lib/server/listeners/host_keyring.h"
 
 namespace storpool::embed {
 
@@ -15,17 +17,20 @@ namespace storpool::embed {
 absl::StatusOr<std::string> NameOfHost(const std::string& configured);
 
 // Lets `link` use and update the address book in `folder`. `log` outlives the link.
-void KeepAddresses(const std::string& folder, const std::string& secret,
+void KeepAddresses(const std::string& folder, const ClusterUuid& cluster,
                    const std::vector<std::string>& configured, env::LogSink& log,
                    rpc::LinkOptions& link);
 
 // From NodeServerOptions or ClientServerOptions.
 template <class Options>
-absl::StatusOr<rpc::LinkOptions> LinkOptionsOf(const Options& options) {
+absl::StatusOr<rpc::LinkOptions> LinkOptionsOf(const Options& options,
+                                               const std::shared_ptr<HostKeyring>& keyring) {
   const absl::StatusOr<std::string> host = NameOfHost(options.host);
   if (!host.ok()) return host.status();
   rpc::LinkOptions link{.host = *host, .on_stop = options.on_stop};
-  KeepAddresses(options.state_folder, options.cluster.secret, options.metadata, *options.log, link);
+  KeepAddresses(options.state_folder, options.cluster.uuid, options.metadata, *options.log, link);
+  link.on_security_order = [keyring](const SecurityOrder& order) { keyring->Follow(order); };
+  link.security_report = [keyring] { return keyring->Report(); };
   return link;
 }
 

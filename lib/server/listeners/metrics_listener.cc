@@ -38,7 +38,7 @@ absl::StatusOr<std::unique_ptr<http::Server>> StartListener(MetricsListener list
   options.connections_max = kMetricsConnectionsMax;
   options.log = &refusals->log;
   if (is_secured) {
-    auto certificate = env::ServerCertificate::Make({.secret_key = listener.secret_key,
+    auto certificate = env::ServerCertificate::Make({.keyring = listener.keyring,
                                                      .name = "metrics",
                                                      .hosts = {env::HostOf(options.listen)},
                                                      .log = listener.log});
@@ -67,11 +67,11 @@ absl::StatusOr<std::unique_ptr<http::Server>> StartListener(MetricsListener list
   return server;
 }
 
-bool MayRead(const std::optional<Readers>& readers, const Digest& secret_key,
+bool MayRead(const std::optional<Readers>& readers, const Keyring& keyring,
              const std::string& token) {
-  if (readers && readers->anybody()) return true;
-  if (!api::IsTokenOf(secret_key, token)) return false;
-  return !readers || std::ranges::count(readers->token_digests(), api::DigestOfToken(token)) > 0;
+  if (!readers) return api::IsTokenOf(keyring.keys().used.key, token);
+  return readers->anybody() ||
+         std::ranges::count(readers->token_digests(), api::DigestOfToken(token)) > 0;
 }
 
 http::Response MetricsOrNotFound(const http::Head& head, const std::function<std::string()>& text) {

@@ -1,7 +1,7 @@
 // The HTTP listener for a daemon's metrics. It runs on its own thread.
 //
 // Invariant: if the cluster requires authentication, every request needs a token. Until a node or
-// client has received the list of valid tokens, it accepts any token that the cluster has issued.
+// client has received the list of valid tokens, it accepts any token sealed by the secret in use.
 #pragma once
 
 #include <functional>
@@ -10,11 +10,10 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "lib/base/digest.h"
+#include "lib/base/cluster_keys.h"
 #include "lib/env/log_sink.h"
 #include "lib/http/server.h"
 #include "lib/metrics/metrics.h"
-#include "lib/server/config/cluster_file.h"
 #include "storpool/v1/control.pb.h"
 
 namespace storpool::embed {
@@ -25,7 +24,7 @@ inline constexpr char kMetricsHelp[] =
 
 struct MetricsListener {
   std::string address;  // as --metrics
-  Digest secret_key = {};
+  std::shared_ptr<const Keyring> keyring;
   env::LogSink* log = nullptr;  // outlives the server
   // Both on the listener's thread. The token may be empty.
   std::function<bool(const std::string& token)> admits;
@@ -35,7 +34,7 @@ struct MetricsListener {
 // nullptr without an address. Errors name the address and the way out.
 absl::StatusOr<std::unique_ptr<http::Server>> StartListener(MetricsListener listener);
 
-bool MayRead(const std::optional<Readers>& readers, const Digest& secret_key,
+bool MayRead(const std::optional<Readers>& readers, const Keyring& keyring,
              const std::string& token);
 http::Response MetricsOrNotFound(const http::Head& head, const std::function<std::string()>& text);
 
@@ -43,12 +42,12 @@ http::Response MetricsOrNotFound(const http::Head& head, const std::function<std
 template <class Member>
 absl::StatusOr<std::unique_ptr<http::Server>> ServeMetrics(Member& member,
                                                            const std::string& address,
-                                                           const ClusterFile& cluster,
                                                            env::LogSink& log) {
-  const Digest key = SecretKey(cluster.secret);
   return StartListener(
-      {address, key, &log,
-       [&member, key](const std::string& token) { return MayRead(member.readers(), key, token); },
+      {address, member.keyring(), &log,
+       [&member](const std::string& token) {
+         return MayRead(member.readers(), *member.keyring(), token);
+       },
        [&member](const http::Request& request, http::Reply reply) {
          reply([&member, head = request.head] {
            return MetricsOrNotFound(head, [&member] { return metrics::TextOf(member.Figures()); });

@@ -4,10 +4,12 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "lib/base/digest.h"
 #include "lib/env/posix/background_call.h"
 #include "lib/env/tls/identity.h"
 #include "lib/server/config/cluster_file.h"
+#include "lib/server/listeners/host_keyring.h"
 #include "lib/server/membership/port_probe.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
@@ -16,14 +18,23 @@ namespace {
 
 class DaemonJoinSupport final : public api::JoinSupport {
  public:
-  DaemonJoinSupport(std::string folder, env::Reactor& reactor)
-      : folder_(std::move(folder)), poll_(reactor, [this] { Poll(); }) {}
+  DaemonJoinSupport(std::string folder, std::shared_ptr<const Keyring> keyring,
+                    env::Reactor& reactor)
+      : folder_(std::move(folder)),
+        keyring_(std::move(keyring)),
+        poll_(reactor, [this] { Poll(); }) {}
 
   absl::StatusOr<Credentials> LoadCredentials() override {
-    const absl::StatusOr<ClusterFile> file = LoadClusterFile(ClusterFilePath(folder_));
+    if (keyring_ == nullptr) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          "metadata started without ", ClusterFilePath(folder_), "; copy it there and restart"));
+    }
+    const absl::StatusOr<ClusterFile> file =
+        LoadClusterFileToShare(ClusterFilePath(folder_), *keyring_);
     if (!file.ok()) return file.status();
-    return Credentials{FormatClusterFile(*file),
-                       env::ListenerAuthorityKey(SecretKey(file->secret))};
+    const Digest key = SecretKey(file->secret);
+    return Credentials{FormatClusterFile(*file), env::ListenerAuthorityKey(key),
+                       std::string(AsText(key))};
   }
 
   void Probe(std::vector<std::string> addresses, Probed done) override {
@@ -46,6 +57,7 @@ class DaemonJoinSupport final : public api::JoinSupport {
   }
 
   const std::string folder_;
+  const std::shared_ptr<const Keyring> keyring_;
   std::deque<std::pair<Call, Probed>> probes_;
   env::Timer poll_;
 };
@@ -53,8 +65,9 @@ class DaemonJoinSupport final : public api::JoinSupport {
 }  // namespace
 
 std::unique_ptr<api::JoinSupport> MakeJoinSupport(const std::string& folder,
+                                                  std::shared_ptr<const Keyring> keyring,
                                                   env::Reactor& reactor) {
-  return std::make_unique<DaemonJoinSupport>(folder, reactor);
+  return std::make_unique<DaemonJoinSupport>(folder, std::move(keyring), reactor);
 }
 
 }  // namespace storpool::embed

@@ -7,11 +7,14 @@
 #include <string>
 
 #include "lib/api/join_support.h"
+#include "lib/base/cluster_keys.h"
 #include "lib/env/reactor.h"
 
 namespace storpool::embed {
 
 // `folder` is the daemon's directory. `reactor` outlives the result.
-std::unique_ptr<api::JoinSupport> MakeJoinSupport(const std::string& folder, env::Reactor& reactor);
+std::unique_ptr<api::JoinSupport> MakeJoinSupport(const std::string& folder,
+                                                  std::shared_ptr<const Keyring> keyring,
+                                                  env::Reactor& reactor);
 
 }  // namespace storpool::embed

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "lib/control/security_report.h"
 #include "lib/env/etcd/host_checks.h"
 #include "lib/env/posix/host.h"
 #include "lib/server/membership/fault_tolerance.h"
@@ -17,8 +18,12 @@ constexpr Duration kTryFor = Duration::Seconds(8);
 
 shared_log::Roster::Condition EtcdMetadataGroup::OwnCondition() const {
   const FolderSpace space = SpaceOf(folder_);
-  return {supervisor_ == nullptr ? "" : supervisor_->error(), space.file_system_bytes,
-          space.free_bytes, host_, process_};
+  return {supervisor_ == nullptr ? "" : supervisor_->error(),
+          space.file_system_bytes,
+          space.free_bytes,
+          host_,
+          process_,
+          control::ReportOf(keys_).SerializeAsString()};
 }
 
 MetadataStatusAnswer EtcdMetadataGroup::Status() const {
@@ -46,6 +51,7 @@ MetadataStatusAnswer EtcdMetadataGroup::Status() const {
     one.set_free_bytes(condition.free_bytes);
     one.set_host(condition.host);
     one.set_process(condition.process);
+    if (!one.mutable_security()->ParseFromString(condition.security)) one.clear_security();
   }
   for (const env::EtcdMemberHealth& member : etcd_->members()) {
     MetadataStatusAnswer::EtcdMember& one = *answer.add_etcd();
@@ -94,6 +100,13 @@ void EtcdMetadataGroup::OnStep(const absl::Status& status) {
   std::exchange(removal_.done, nullptr)(status);
 }
 
+// A ticket that was made with a retired secret must not yield the new one.
+Tickets& EtcdMetadataGroup::ValidTickets() {
+  const uint64_t retirements = keyring_.keys().retirements;
+  if (std::exchange(retirements_, retirements) != retirements) tickets_ = {};
+  return tickets_;
+}
+
 absl::StatusOr<std::string> EtcdMetadataGroup::MakeTicket() {
   metadata::MetadataTicket ticket;
   ticket.set_etcd_is_own(supervisor_ != nullptr);
@@ -109,13 +122,13 @@ absl::StatusOr<std::string> EtcdMetadataGroup::MakeTicket() {
     if (member.answers && (is_older || ticket.etcd_version().empty()))
       ticket.set_etcd_version(member.version);
   }
-  return tickets_.Make(reactor_.Now(), std::move(ticket), entropy_);
+  return ValidTickets().Make(reactor_.Now(), std::move(ticket), entropy_);
 }
 
 absl::StatusOr<std::string> EtcdMetadataGroup::TakeTicket(const std::string& id) {
   const absl::StatusOr<metadata::MetadataWelcome> welcome = welcome_();
   if (!welcome.ok()) return welcome.status();
-  return tickets_.Take(reactor_.Now(), id, *welcome, entropy_);
+  return ValidTickets().Take(reactor_.Now(), id, *welcome, entropy_);
 }
 
 }  // namespace storpool::embed

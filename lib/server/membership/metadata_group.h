@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "lib/api/metadata_group.h"
+#include "lib/base/cluster_keys.h"
 #include "lib/env/entropy.h"
 #include "lib/env/etcd/etcd_health.h"
 #include "lib/env/etcd/etcd_supervisor.h"
@@ -23,10 +24,11 @@ class EtcdMetadataGroup final : public api::MetadataGroup {
 
   // All outlive it.
   EtcdMetadataGroup(env::Reactor& reactor, env::Entropy& entropy, shared_log::SharedLog& log,
-                    std::string folder, Welcome welcome)
+                    const Keyring& keyring, std::string folder, Welcome welcome)
       : reactor_(reactor),
         entropy_(entropy),
         log_(log),
+        keyring_(keyring),
         folder_(std::move(folder)),
         welcome_(std::move(welcome)),
         again_(reactor, [this] { Continue(); }) {}
@@ -39,6 +41,9 @@ class EtcdMetadataGroup final : public api::MetadataGroup {
   // The daemons run the members of etcd themselves: who is removed takes his along. `supervisor`
   // outlives the group.
   void set_supervisor(env::EtcdSupervisor* supervisor) { supervisor_ = supervisor; }
+  // What the daemon reports: the keys that its etcd member has, which may lag behind the keyring.
+  void set_keys(const ClusterKeys& keys) { keys_ = keys; }
+  const ClusterKeys& keys() const { return keys_; }
 
   shared_log::Roster::Condition OwnCondition() const;
 
@@ -57,19 +62,23 @@ class EtcdMetadataGroup final : public api::MetadataGroup {
     Instant until;
     bool member_is_gone = false;
   };
+  Tickets& ValidTickets();
   void Continue();
   void OnStep(const absl::Status& status);
 
   env::Reactor& reactor_;
   env::Entropy& entropy_;
   shared_log::SharedLog& log_;
+  const Keyring& keyring_;
   const std::string folder_;
   const Welcome welcome_;
   std::string host_;
   uint64_t process_ = 0;
   std::unique_ptr<env::EtcdHealth> etcd_;
   env::EtcdSupervisor* supervisor_ = nullptr;
+  ClusterKeys keys_;
   Tickets tickets_;
+  uint64_t retirements_ = 0;  // of the keyring, when `tickets_` was last used
   Removal removal_;  // the one that is under way; without `done`: none is
   env::Timer again_;
 };

@@ -15,9 +15,11 @@
 #include "lib/metadata/state/keys.h"
 #include "lib/metadata/state/state.h"
 #include "lib/server/config/token_file.h"
+#include "lib/server/listeners/host_keyring.h"
 #include "lib/server/membership/etcd_place.h"
 #include "lib/server/membership/metadata_group.h"
 #include "lib/server/membership/own_member.h"
+#include "lib/server/metadata_store/metadata_folder.h"
 #include "lib/server/metadata_store/metadata_log_file.h"
 #include "storpool/v1/metadata.pb.h"
 
@@ -25,6 +27,11 @@ namespace storpool::embed {
 namespace {
 
 constexpr Duration kBeginAgain = Duration::Millis(500);
+constexpr Duration kCheckKeysEvery = Duration::Seconds(1);
+// All daemons see a new phase together. They restart their etcd members this far apart, and only
+// while all members answer, or when that has not happened for long.
+constexpr Duration kRestartsApart = Duration::Seconds(4);
+constexpr Duration kRestartPatience = Duration::Seconds(30);
 
 bool IsLoopback(const std::string& address) {
   return absl::StartsWith(address, "127.") || absl::StartsWith(address, "localhost:") ||
@@ -102,6 +109,8 @@ class SharedMetadataLog final : public MetadataLog {
     MetadataLogFile file;
     ClusterFile cluster;
     std::string address;
+    std::shared_ptr<const Keyring> keyring;
+    ClusterKeys keys;  // with which its etcd member starts
   };
 
   // `etcd` is as this daemon reaches it.
@@ -117,9 +126,13 @@ class SharedMetadataLog final : public MetadataLog {
         events_(std::move(events)),
         log_(reactor, *shared_, entropy_, SharedLogOptions(place_.cluster, file_, place_.address),
              LogEvents()),
-        group_(reactor, entropy_, log_, AbsoluteFolder(place_.folder),
+        group_(reactor, entropy_, log_, *place_.keyring, AbsoluteFolder(place_.folder),
                [this] { return Welcome(); }),
-        begin_(reactor, [this] { Begin(); }) {}
+        begin_(reactor, [this] { Begin(); }),
+        check_keys_(reactor, [this] { CheckKeys(); }) {
+    group_.set_keys(place_.keys);
+    check_keys_.StartIn(kCheckKeysEvery);
+  }
 
   absl::Status FollowHealth() {
     auto health = FollowEtcdHealth(etcd_, reactor_);
@@ -145,6 +158,7 @@ class SharedMetadataLog final : public MetadataLog {
          }});
     if (!supervisor.ok()) return supervisor.status();
     supervisor_ = *std::move(supervisor);
+    sink_ = &sink;
     group_.set_supervisor(supervisor_.get());
     return absl::OkStatus();
   }
@@ -193,12 +207,38 @@ class SharedMetadataLog final : public MetadataLog {
     if (std::exchange(file_.etcd.members, members) != members) SaveFile();
   }
 
+  void CheckKeys() {
+    check_keys_.StartIn(kCheckKeysEvery);
+    const ClusterKeys keys = place_.keyring->keys();
+    if (keys.HasSecretsOf(group_.keys())) return keys_changed_at_.reset();
+    if (supervisor_ == nullptr) return group_.set_keys(keys);
+    if (!keys_changed_at_) keys_changed_at_ = reactor_.Now();
+    if (!MayRestartMember(reactor_.Now() - *keys_changed_at_)) return;
+    keys_changed_at_.reset();
+    absl::Status status = PrepareOwnMember(place_.folder, file_, keys).status();
+    if (status.ok()) status = supervisor_->Restart();
+    if (!status.ok()) return sink_->Log(env::LogLevel::kError, "metadata", status.ToString());
+    sink_->Log(env::LogLevel::kInfo, "metadata", "restarted its etcd member with new certificates");
+    UseMembers(etcd_.members);
+    group_.set_keys(keys);
+  }
+
+  bool MayRestartMember(Duration waited) const {
+    const auto rank = std::ranges::count_if(
+        log_.daemons(), [this](const auto& daemon) { return daemon.name < file_.daemon; });
+    const bool all_answer =
+        std::ranges::all_of(group_.Status().etcd(), [](const auto& one) { return one.answers(); });
+    return waited >= kRestartsApart * rank + (all_answer ? Duration() : kRestartPatience);
+  }
+
   // For a further daemon.
   absl::StatusOr<metadata::MetadataWelcome> Welcome() {
+    const auto cluster = LoadClusterFileToShare(ClusterFilePath(place_.folder), *place_.keyring);
+    if (!cluster.ok()) return cluster.status();
     const absl::StatusOr<std::string> token = TakeToken(place_.folder, entropy_);
     if (!token.ok()) return token.status();
     metadata::MetadataWelcome welcome;
-    welcome.set_cluster_file(FormatClusterFile(place_.cluster));
+    welcome.set_cluster_file(FormatClusterFile(*cluster));
     welcome.set_token(*token);
     for (const std::string& member : etcd_.members) welcome.add_etcd(member);
     return welcome;
@@ -217,15 +257,17 @@ class SharedMetadataLog final : public MetadataLog {
   shared_log::SharedLog log_;
   EtcdMetadataGroup group_;
   env::Timer begin_;
+  env::LogSink* sink_ = nullptr;  // if there is a supervisor
+  std::optional<Instant> keys_changed_at_;
+  env::Timer check_keys_;
 };
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<MetadataLog>> MetadataLog::Open(const std::string& folder,
-                                                               MetadataStore& store,
-                                                               const std::string& address,
-                                                               env::Reactor& reactor,
-                                                               env::LogSink& sink, Events events) {
+absl::StatusOr<std::unique_ptr<MetadataLog>> MetadataLog::Open(
+    const std::string& folder, MetadataStore& store, const std::string& address,
+    env::Reactor& reactor, env::LogSink& sink, std::shared_ptr<const Keyring> keyring,
+    Events events) {
   absl::StatusOr<std::optional<MetadataLogFile>> file = LoadMetadataLogFile(folder);
   if (!file.ok()) return file.status();
   if (!file->has_value()) return std::make_unique<EmbeddedLog>(store, std::move(events));
@@ -239,12 +281,13 @@ absl::StatusOr<std::unique_ptr<MetadataLog>> MetadataLog::Open(const std::string
   const absl::StatusOr<ClusterFile> cluster = LoadClusterFile(ClusterFilePath(folder));
   if (!cluster.ok()) return cluster.status();
   SP_RETURN_IF_ERROR(CheckCluster(store, *cluster, folder));
+  if (keyring == nullptr) return absl::AbortedError("the cluster file has just changed");
+  const ClusterKeys keys = keyring->keys();
   EtcdPlace etcd = (*file)->etcd;
   env::EtcdMemberConfig kept;
   if (etcd.own) {
     SP_RETURN_IF_ERROR(CheckNotMoved(AbsoluteFolder(folder), **file, *etcd.own));
-    const absl::StatusOr<env::EtcdMemberConfig> prepared =
-        PrepareOwnMember(folder, **file, *cluster);
+    const absl::StatusOr<env::EtcdMemberConfig> prepared = PrepareOwnMember(folder, **file, keys);
     if (!prepared.ok()) return prepared.status();
     kept = *prepared;
     etcd = PlaceWithOwnMember(kept, etcd.members);
@@ -252,8 +295,9 @@ absl::StatusOr<std::unique_ptr<MetadataLog>> MetadataLog::Open(const std::string
   auto shared = ConnectEtcd(etcd, reactor);
   if (!shared.ok()) return shared.status();
   auto log = std::make_unique<SharedMetadataLog>(
-      SharedMetadataLog::Place{folder, **std::move(file), *cluster, address}, store, etcd,
-      *std::move(shared), reactor, std::move(events));
+      SharedMetadataLog::Place{folder, **std::move(file), *cluster, address, std::move(keyring),
+                               keys},
+      store, etcd, *std::move(shared), reactor, std::move(events));
   SP_RETURN_IF_ERROR(log->FollowHealth());
   if (etcd.own) SP_RETURN_IF_ERROR(log->Keep(kept, sink));
   return log;

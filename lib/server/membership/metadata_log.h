@@ -9,6 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "lib/api/metadata_group.h"
+#include "lib/base/cluster_keys.h"
 #include "lib/env/log_sink.h"
 #include "lib/env/reactor.h"
 #include "lib/env/replicated_log.h"
@@ -27,13 +28,12 @@ class MetadataLog {
     std::function<void(const absl::Status& why)> on_halt;
   };
 
-  // `address` is where others find this daemon. `store`, `reactor` and `sink` outlive the log;
-  // reactor thread only.
-  static absl::StatusOr<std::unique_ptr<MetadataLog>> Open(const std::string& folder,
-                                                           MetadataStore& store,
-                                                           const std::string& address,
-                                                           env::Reactor& reactor,
-                                                           env::LogSink& sink, Events events);
+  // `address` is where others find this daemon. `store`, `reactor` and `sink` outlive the log.
+  // Only a shared log needs `keyring`. Reactor thread only.
+  static absl::StatusOr<std::unique_ptr<MetadataLog>> Open(
+      const std::string& folder, MetadataStore& store, const std::string& address,
+      env::Reactor& reactor, env::LogSink& sink, std::shared_ptr<const Keyring> keyring,
+      Events events);
   virtual ~MetadataLog() = default;
 
   virtual env::ReplicatedLog& log() = 0;

@@ -24,7 +24,9 @@ class MetadataLogTest : public testing::Test {
   absl::Status Open(const std::string& address) {
     const auto store = OpenMetadataStore(folder_, reactor_);
     if (!store.ok()) return store.status();
-    return MetadataLog::Open(folder_, **store, address, reactor_, *log_, {}).status();
+    return MetadataLog::Open(folder_, **store, address, reactor_, *log_,
+                             std::make_shared<FixedKeyring>(Digest()), {})
+        .status();
   }
 
   const std::string folder_ = testing::TempDir() + "/metadata_log";

@@ -64,7 +64,8 @@ class LastDaemon {
   absl::Status Connect(const ClusterFile& cluster) {
     EtcdPlace place = file_.etcd;
     if (place.own) {
-      const absl::StatusOr<env::EtcdMemberConfig> kept = PrepareOwnMember(folder_, file_, cluster);
+      const absl::StatusOr<env::EtcdMemberConfig> kept =
+          PrepareOwnMember(folder_, file_, ClusterKeys{KeysOf(cluster).back()});
       if (!kept.ok()) return kept.status();
       place = PlaceWithOwnMember(*kept, place.members);
       auto supervisor = env::EtcdSupervisor::Start(

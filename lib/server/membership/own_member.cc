@@ -28,7 +28,7 @@ std::string OwnMemberFolder(const std::string& folder) { return folder + "/etcd"
 
 absl::StatusOr<env::EtcdMemberConfig> PrepareOwnMember(const std::string& folder,
                                                        const MetadataLogFile& file,
-                                                       const ClusterFile& cluster) {
+                                                       const ClusterKeys& keys) {
   SP_CHECK(file.etcd.own.has_value());
   const std::string own_folder = OwnMemberFolder(folder);
   SP_RETURN_IF_ERROR(MakeFolder(own_folder));
@@ -44,9 +44,12 @@ absl::StatusOr<env::EtcdMemberConfig> PrepareOwnMember(const std::string& folder
   std::vector<std::string> hosts = env::AddressesHere();
   const std::string host = env::HostOf(kept.client_address);
   if (std::ranges::find(hosts, host) == hosts.end()) hosts.push_back(host);
-  const absl::StatusOr<env::Identity> identity = env::MakeIdentity(
-      SecretKey(cluster.secret), absl::StrCat("storpool_metadata ", file.daemon), hosts);
+  const std::string name = absl::StrCat("storpool_metadata ", file.daemon);
+  absl::StatusOr<env::Identity> identity = env::MakeIdentity(keys.used.key, name, hosts);
   if (!identity.ok()) return identity.status();
+  if (keys.also_accepted) {
+    identity->authority += env::MakeIdentity(keys.also_accepted->key, name, hosts)->authority;
+  }
   SP_RETURN_IF_ERROR(WritePrivateFile(kept.authority_path, identity->authority));
   SP_RETURN_IF_ERROR(WritePrivateFile(kept.certificate_path, identity->certificate));
   SP_RETURN_IF_ERROR(WritePrivateFile(kept.key_path, identity->key));

@@ -1,8 +1,8 @@
 // The member of etcd that a metadata daemon runs beside itself: FOLDER/etcd has its data, and the
 // files by which it and this daemon prove themselves to all others of the cluster.
 //
-// Always holds: these files are made of the cluster's secret, anew at each start, so nobody has to
-// renew or copy a certificate; and whoever has no cluster file is refused.
+// Always holds: these files are made of the cluster's secret, anew at each start and phase of a
+// rotation, so nobody has to renew or copy a certificate; whoever has no cluster file is refused.
 #pragma once
 
 #include <string>
@@ -24,7 +24,7 @@ std::string OwnMemberFolder(const std::string& folder);
 // Writes the files. `file.etcd.own` is there.
 absl::StatusOr<env::EtcdMemberConfig> PrepareOwnMember(const std::string& folder,
                                                        const MetadataLogFile& file,
-                                                       const ClusterFile& cluster);
+                                                       const ClusterKeys& keys);
 
 // As this daemon reaches etcd: its own member first, then the others.
 EtcdPlace PlaceWithOwnMember(const env::EtcdMemberConfig& kept,

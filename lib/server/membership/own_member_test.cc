@@ -24,7 +24,7 @@ TEST(OwnMemberTest, ItsKeyIsNobodyElses) {
   MetadataLogFile file;
   file.daemon = "a";
   file.etcd.own = *OwnMemberAt("host1");
-  const auto kept = PrepareOwnMember(folder, file, {{}, "sofia.one", "secret"});
+  const auto kept = PrepareOwnMember(folder, file, {{SecretKey("secret")}});
   ASSERT_TRUE(kept.ok()) << kept.status();
   struct stat key = {};
   ASSERT_EQ(stat(kept->key_path.c_str(), &key), 0);

@@ -14,6 +14,7 @@
 #include "lib/server/config/address_book.h"
 #include "lib/server/config/private_file.h"
 #include "lib/server/config/token_file.h"
+#include "lib/server/listeners/host_keyring.h"
 #include "lib/server/membership/metadata_sharing.h"
 #include "lib/server/membership/own_member.h"
 #include "lib/server/membership/ticket.h"
@@ -39,13 +40,15 @@ absl::Status TakeRole(const StandbyOptions& options, EtcdPlace etcd, rpc::AdminC
   if (!joined.ok()) return joined.status();
   const absl::StatusOr<metadata::MetadataWelcome> welcome = OpenWelcome(*ticket, joined->sealed());
   if (!welcome.ok()) return welcome.status();
+  const auto cluster = ParseClusterFile(welcome->cluster_file(), "of the metadata leader");
+  if (!cluster.ok()) return cluster.status();
   const absl::StatusOr<std::string> backup = admin.Backup(kStandbyBackupMs);
   if (!backup.ok()) return backup.status();
   etcd.members = {welcome->etcd().begin(), welcome->etcd().end()};
   SP_RETURN_IF_ERROR(MakeFolder(options.folder));
   SP_RETURN_IF_ERROR(WritePrivateFile(TokenFilePath(options.folder), welcome->token() + "\n"));
   env::PosixEntropy entropy;
-  return JoinMetadata(options.folder, options.cluster, *backup, etcd, entropy);
+  return JoinMetadata(options.folder, *cluster, *backup, etcd, entropy);
 }
 
 // Returns how long to wait before the next offer. A host that cannot run etcd makes none.
@@ -53,7 +56,8 @@ absl::StatusOr<Duration> Offer(const StandbyOptions& options, const OwnMember& m
   SP_RETURN_IF_ERROR(env::FindEtcd().status());
   SP_RETURN_IF_ERROR(env::CheckCanListen(member.client_address));
   SP_RETURN_IF_ERROR(env::CheckCanListen(member.peer_address));
-  const auto admin = ConnectAsMember(options.cluster, options.metadata, options.state_folder);
+  const ClusterFile cluster = LoadClusterFile(options.cluster.path).value_or(options.cluster);
+  const auto admin = ConnectAsMember(cluster, options.metadata, options.state_folder);
   StandbyStatusRequest request;
   request.set_host(options.host.empty() ? env::NameHere() : options.host);
   const auto answer = admin->Ask(request, kStandbyCallMs);
@@ -71,9 +75,10 @@ absl::StatusOr<Duration> Offer(const StandbyOptions& options, const OwnMember& m
 std::unique_ptr<rpc::AdminClient> ConnectAsMember(const ClusterFile& cluster,
                                                   const std::vector<std::string>& metadata,
                                                   const std::string& state_folder) {
-  rpc::Key key = rpc::Key::OfMember(SecretKey(cluster.secret));
+  rpc::Key key = rpc::Key::OfMember(
+      std::make_shared<HostKeyring>(cluster, HostKeyring::Options{state_folder}));
   key.says = "host setup";
-  const AddressBook book(state_folder, cluster.secret, metadata);
+  const AddressBook book(state_folder, FormatUuid(cluster.uuid), metadata);
   return std::make_unique<rpc::AdminClient>(control::MergeAddresses(book.learned(), metadata), key);
 }
 

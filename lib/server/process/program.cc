@@ -1,6 +1,7 @@
 #include "lib/server/process/program.h"
 
 #include <signal.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -237,5 +238,7 @@ int StartFailed(std::string_view program, const absl::Status& why) {
                text.c_str());
   return 1;
 }
+
+void ForbidCoreDumps() { prctl(PR_SET_DUMPABLE, 0, 0, 0, 0); }
 
 }  // namespace storpool::embed

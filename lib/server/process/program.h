@@ -60,4 +60,7 @@ int StartFailed(std::string_view program, const absl::Status& why);
 extern const std::string_view kVersion;  // "0.1.0"
 inline constexpr std::string_view kMetadataAddress = "127.0.0.1:7480";
 
+// For a process that holds disk keys.
+void ForbidCoreDumps();
+
 }  // namespace storpool::embed

@@ -1,0 +1,242 @@
+// secret ...: the rotation of the cluster secret.
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "cli/commands/commands.h"
+#include "cli/commands/keys.h"
+#include "cli/commands/watch.h"
+#include "lib/base/assign_or_return.h"
+#include "lib/base/check.h"
+#include "lib/server/config/private_file.h"
+
+namespace storpool::cli {
+namespace {
+
+using Phase = SecretRotation::Phase;
+
+// By phase.
+constexpr const char* kPhaseNames[] = {"none", "add", "switch", "retire"};
+constexpr const char* kPhaseTasks[] = {"", "install the new cluster file", "use the new secret",
+                                       "refuse the old secret"};
+
+std::string RotationSummary(const SecurityStatusAnswer& status) {
+  const Phase phase = status.rotation().phase();
+  const std::string rotating =
+      absl::StrCat("rotating to secret ", status.rotation().number(), ": ");
+  if (!status.pending().empty()) {
+    return absl::StrCat(rotating, status.pending_size(), " daemons have yet to ",
+                        kPhaseTasks[phase]);
+  }
+  if (phase == SecretRotation::ADD) {
+    return rotating + "all daemons accept it; next: storpoolctl secret rotate switch";
+  }
+  if (phase == SecretRotation::SWITCH) {
+    return rotating + "all daemons use it; next: storpoolctl secret rotate retire";
+  }
+  return absl::StrCat("secret ", status.secret_number(), " is in use, and no other is accepted");
+}
+
+// `awaits_down`: whether daemons that are down count as work that goes on.
+absl::StatusOr<Output> RotationOutput(Session& session, bool awaits_down) {
+  SP_ASSIGN_OR_RETURN(const SecurityStatusAnswer status,
+                      session.admin.Call(SecurityStatusRequest()));
+  if (!SecretRotation::Phase_IsValid(status.rotation().phase())) {
+    return absl::UnimplementedError("the rotation is in a phase of a newer release");
+  }
+  const std::string summary = RotationSummary(status);
+  Output output{.data = {{"phase", kPhaseNames[status.rotation().phase()]},
+                         {"secret", status.secret_number()},
+                         {"pending", json::Json::array()}},
+                .generation = status.generation(),
+                .text = summary + "\n",
+                .progress = summary};
+  Table table({{"host"}, {"daemon"}, {"status"}});
+  for (const SecurityStatusAnswer::Pending& one : status.pending()) {
+    table.AddRow({one.host(), one.member(), one.up() ? "up" : "down"});
+    output.data["pending"].push_back(
+        {{"host", one.host()}, {"daemon", one.member()}, {"up", one.up()}});
+    output.work_goes_on = output.work_goes_on || one.up() || awaits_down;
+  }
+  if (!status.pending().empty()) output.table = table;
+  return output;
+}
+
+absl::StatusOr<Output> ShowRotation(Session& session, const Arguments&) {
+  return RotationOutput(session, /*awaits_down=*/true);
+}
+
+// An existing file is used again, so that an interrupted start can be repeated.
+absl::StatusOr<embed::ClusterFile> WriteRotatingFile(Session& session, const std::string& path,
+                                                     const SecurityStatusAnswer& status) {
+  SP_ASSIGN_OR_RETURN(const embed::ClusterFile own, ClusterFileOf(session.options, session.world));
+  std::optional<embed::ClusterFile> file = embed::WithOnlySecret(own, status.secret_fingerprint());
+  if (!file) return absl::InvalidArgumentError(own.path + " does not have the secret in use");
+  if (access(path.c_str(), F_OK) != 0) {
+    file->next_secret = embed::DrawSecret(session.world.entropy);
+    SP_RETURN_IF_ERROR(embed::WritePrivateFile(path, embed::FormatClusterFile(*file)));
+    return *file;
+  }
+  const absl::StatusOr<embed::ClusterFile> there = embed::LoadClusterFile(path);
+  if (there.ok() && there->secret == file->secret && !there->next_secret.empty()) return *there;
+  return absl::AlreadyExistsError(path + " exists; name a new file");
+}
+
+absl::StatusOr<Output> StartRotation(Session& session, const Arguments& arguments) {
+  SP_ASSIGN_OR_RETURN(const SecurityStatusAnswer status,
+                      session.admin.Call(SecurityStatusRequest()));
+  const std::string path = arguments.Text("FILE");
+  SP_ASSIGN_OR_RETURN(const embed::ClusterFile file, WriteRotatingFile(session, path, status));
+  const ClusterKey key = KeysOf(file).back();
+  SecretRotateRequest request;
+  request.mutable_rotation()->set_phase(SecretRotation::ADD);
+  request.mutable_rotation()->set_number(key.number);
+  request.mutable_rotation()->set_fingerprint(key.fingerprint());
+  SP_ASSIGN_OR_RETURN(const ChangeAnswer answer, session.admin.Call(request));
+  return Output{
+      .data = {{"ok", true}, {"path", path}, {"secret", key.number}},
+      .generation = answer.generation(),
+      .text = absl::StrCat(
+          path, " has the old and the new secret. Next:\n",
+          "1. Copy it to every host, and run there: storpoolctl secret install FILE\n",
+          "2. Give token users both CAs, from 'storpoolctl access authority', and NBD clients\n",
+          "   new certificates, from 'storpoolctl access certificate'.\n",
+          "3. storpoolctl secret rotate switch\n")};
+}
+
+// Keeps the owner: the daemons must still read it.
+absl::Status ReplaceClusterFile(const std::string& path, const embed::ClusterFile& file) {
+  struct stat facts = {};
+  if (stat(path.c_str(), &facts) != 0) return absl::ErrnoToStatus(errno, path);
+  const std::string staged = path + ".new";
+  SP_RETURN_IF_ERROR(embed::WritePrivateFile(staged, embed::FormatClusterFile(file)));
+  if (lchown(staged.c_str(), facts.st_uid, facts.st_gid) == 0 &&
+      rename(staged.c_str(), path.c_str()) == 0) {
+    return embed::SyncFolderOf(path);
+  }
+  const absl::Status error = absl::ErrnoToStatus(errno, "cannot replace " + path);
+  unlink(staged.c_str());
+  return error;
+}
+
+absl::StatusOr<embed::ClusterFile> ReadGivenClusterFile(World& world, const std::string& path) {
+  if (path != "-") return embed::LoadClusterFile(path);
+  std::string text(4096, '\0');
+  world.in.read(text.data(), std::ssize(text));
+  text.resize(static_cast<size_t>(world.in.gcount()));
+  return embed::ParseClusterFile(text, "on standard input");
+}
+
+absl::StatusOr<Output> InstallSecret(Session& session, const Arguments& arguments) {
+  SP_ASSIGN_OR_RETURN(const embed::ClusterFile file,
+                      ReadGivenClusterFile(session.world, arguments.Text("FILE")));
+  std::vector<std::string> paths = ClusterFilePaths(session.world), replaced;
+  if (!session.options.cluster.empty()) {
+    std::error_code ignored;
+    paths = {std::filesystem::weakly_canonical(session.options.cluster, ignored)};
+  }
+  for (const std::string& path : paths) {
+    SP_ASSIGN_OR_RETURN(const embed::ClusterFile present, embed::LoadClusterFile(path));
+    if (present.uuid != file.uuid) continue;
+    if (KeysOf(present).back().number > KeysOf(file).back().number) {
+      return absl::InvalidArgumentError(path + " has a newer secret than the given file");
+    }
+    SP_RETURN_IF_ERROR(ReplaceClusterFile(path, file));
+    replaced.push_back(path);
+  }
+  if (replaced.empty()) {
+    return absl::InvalidArgumentError(absl::StrCat("this host's settings name no file of cluster ",
+                                                   file.name, "; name one with --cluster=FILE"));
+  }
+  return LocalOutput({{"ok", true}, {"replaced", replaced}},
+                     absl::StrCat("OK\nreplaced ", absl::StrJoin(replaced, ", "), "\n"));
+}
+
+absl::StatusOr<Output> BeginPhase(Session& session, Phase phase, bool force) {
+  if (force &&
+      !Confirmed(session, "Daemons without the new secret will be cut off until they get it.")) {
+    return Declined();
+  }
+  SecretRotateRequest request;
+  request.mutable_rotation()->set_phase(phase);
+  request.set_force(force);
+  SP_RETURN_IF_ERROR(
+      Await(session, [&] { return ChangeOutput(session.admin.Call(request)); }).status());
+  if (force) return RotationOutput(session, /*awaits_down=*/false);
+  return Await(session, [&] { return RotationOutput(session, /*awaits_down=*/false); });
+}
+
+absl::StatusOr<Output> SwitchSecret(Session& session, const Arguments& arguments) {
+  return BeginPhase(session, SecretRotation::SWITCH, arguments.Has("force"));
+}
+
+// Whoever had the old secret may have made tokens.
+absl::StatusOr<Output> WithTokens(Session& session, Output output) {
+  SP_ASSIGN_OR_RETURN(const TokenListAnswer tokens, session.admin.Call(TokenListRequest()));
+  std::vector<std::string> names;
+  for (const AccessToken& token : tokens.tokens()) names.push_back(token.name());
+  output.data["tokens"] = names;
+  output.work_goes_on = false;
+  if (names.empty()) return output;
+  absl::StrAppend(&output.text, "These tokens stay valid; after a leak, delete those that you ",
+                  "cannot vouch for:\n  ", absl::StrJoin(names, " "), "\n");
+  return output;
+}
+
+absl::StatusOr<Output> RetireSecret(Session& session, const Arguments& arguments) {
+  SP_ASSIGN_OR_RETURN(const Output output,
+                      BeginPhase(session, SecretRotation::RETIRE, arguments.Has("force")));
+  return Await(session, [&] { return WithTokens(session, output); });
+}
+
+}  // namespace
+
+std::vector<Command> SecretCommands() {
+  const Parameter file = {.word = "FILE", .value = "FILE", .kind = Kind::kPath};
+  const Parameter force = {.word = "force",
+                           .value = "yes",
+                           .kind = Kind::kChoice,
+                           .help =
+                               "Waits only for the metadata daemons that run. Others are "
+                               "refused until they have the new cluster file.",
+                           .choices = {"yes"}};
+  return {
+      {.pattern = "secret rotate start FILE",
+       .summary = "Begin to replace the cluster secret: write a cluster file that adds a new one",
+       .values = {file},
+       .details = "Needs feature level 4 and a locked cluster. I/O continues through all phases, "
+                  "and each command can be repeated. No host can join until the rotation ends.",
+       .example = "secret rotate start cluster.new",
+       .run = StartRotation},
+      {.pattern = "secret install FILE",
+       .summary = "Replace this host's cluster files with the one of a rotation",
+       .values = {file},
+       .details = "Works offline; - reads FILE from standard input. It replaces the file of "
+                  "--cluster, or else all that the settings name. Daemons follow within seconds.",
+       .run = InstallSecret},
+      {.pattern = "secret rotate status",
+       .summary = "Show the phase of a rotation, and the hosts that have not completed it",
+       .may_watch = true,
+       .run = ShowRotation},
+      {.pattern = "secret rotate switch",
+       .summary = "Use the new secret and its CAs, once all daemons accept it",
+       .parameters = {force},
+       .details = "Token users need the new CA from then on. Waits up to two minutes.",
+       .run = SwitchSecret},
+      {.pattern = "secret rotate retire",
+       .summary = "Refuse the old secret, once all daemons use the new one",
+       .parameters = {force},
+       .details = "All connections between daemons are made anew. Tokens stay valid, and are "
+                  "listed for review. Waits up to two minutes.",
+       .run = RetireSecret},
+  };
+}
+
+}  // namespace storpool::cli

@@ -1,0 +1,70 @@
+// Commands for the rotation of the cluster secret and for encryption on the wire.
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "lib/api/admin.h"
+#include "lib/health/security.h"
+#include "lib/metadata/leader/leader.h"
+
+namespace storpool::api {
+namespace {
+
+absl::Status CheckMayBegin(const SecretRotation& wanted, const SecurityStatusAnswer& status,
+                           bool is_locked) {
+  if (!is_locked) {
+    return metadata::Busy(
+        "this cluster serves callers without any secret; run 'storpoolctl access lock' first");
+  }
+  const bool is_repeated = wanted.fingerprint() == status.rotation().fingerprint();
+  if (is_repeated || wanted.number() == status.secret_number() + 1) return absl::OkStatus();
+  return metadata::InvalidParam(absl::StrCat(
+      "the new secret must have number ", status.secret_number() + 1, ", not ", wanted.number()));
+}
+
+// Metadata daemons that run are never left behind: nobody could reach them afterwards.
+absl::Status CheckPhaseIsComplete(SecurityStatusAnswer status, bool force) {
+  std::vector<SecurityStatusAnswer::Pending> pending;
+  for (const SecurityStatusAnswer::Pending& one : status.pending()) {
+    if (!force || (one.is_metadata() && one.up())) pending.push_back(one);
+  }
+  if (pending.empty()) return absl::OkStatus();
+  status.mutable_pending()->Assign(pending.begin(), pending.end());
+  return metadata::BusyForNow(health::DescribeRotation(status));
+}
+
+}  // namespace
+
+void Admin::Call(const SecurityStatusRequest&, Done<SecurityStatusAnswer> done) {
+  SecurityStatusAnswer answer = health::SecurityStatusOf(ViewOfHosts());
+  answer.set_generation(generation());
+  done(std::move(answer));
+}
+
+void Admin::Call(const SecretRotateRequest& request, Done<ChangeAnswer> done) {
+  const SecurityStatusAnswer status = health::SecurityStatusOf(ViewOfHosts());
+  const SecretRotation::Phase phase = request.rotation().phase();
+  metadata::Command command;
+  SecretRotation& wanted = *command.mutable_change_security()->mutable_rotation();
+  wanted = phase == SecretRotation::ADD ? request.rotation() : status.rotation();
+  wanted.set_phase(phase);
+  absl::Status allowed;
+  if (phase == SecretRotation::NONE || !SecretRotation::Phase_IsValid(phase)) {
+    allowed = metadata::InvalidParam("the phase must be ADD, SWITCH or RETIRE");
+  } else if (phase == SecretRotation::ADD) {
+    allowed = CheckMayBegin(wanted, status, state().cluster().locked());
+  } else if (phase == status.rotation().phase() + 1) {
+    allowed = CheckPhaseIsComplete(status, request.force());
+  }
+  if (!allowed.ok()) return done(allowed);
+  Change(std::move(command), std::move(done));
+}
+
+void Admin::Call(const AccessEncryptRequest& request, Done<ChangeAnswer> done) {
+  metadata::Command command;
+  command.mutable_change_security()->set_encrypts(request.on());
+  Change(std::move(command), std::move(done));
+}
+
+}  // namespace storpool::api

@@ -1,0 +1,25 @@
+// What a member tells metadata about its secrets.
+#pragma once
+
+#include "lib/base/cluster_keys.h"
+#include "storpool/v1/security.pb.h"
+
+namespace storpool::control {
+
+inline SecurityReport ReportOf(const ClusterKeys& keys) {
+  SecurityReport report;
+  report.set_secret_number(keys.used.number);
+  report.set_used(keys.used.fingerprint());
+  if (keys.also_accepted) report.set_also_accepted(keys.also_accepted->fingerprint());
+  return report;
+}
+
+// The last phase of `rotation` that the member has completed.
+inline SecretRotation::Phase CompletedPhase(const SecurityReport& report,
+                                            const SecretRotation& rotation) {
+  if (report.also_accepted() == rotation.fingerprint()) return SecretRotation::ADD;
+  if (report.used() != rotation.fingerprint()) return SecretRotation::NONE;
+  return report.also_accepted() == 0 ? SecretRotation::RETIRE : SecretRotation::SWITCH;
+}
+
+}  // namespace storpool::control

@@ -1,0 +1,123 @@
+#include "lib/health/security.h"
+
+#include <set>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/control/security_report.h"
+#include "lib/metadata/leader/host_orders.h"
+
+namespace storpool::health {
+namespace {
+
+constexpr size_t kNamedHostsMax = 8;
+
+// A report stays true while its member is down. After the last phase nobody is waited for who is
+// down or has not reported yet: only the new secret lets it return.
+bool IsPending(const SecurityReport& report, bool is_up, const SecretRotation& rotation) {
+  if (rotation.phase() == SecretRotation::RETIRE && (!is_up || report.used() == 0)) return false;
+  return control::CompletedPhase(report, rotation) < rotation.phase();
+}
+
+void AddRotationFinding(const SecurityStatusAnswer& status, Findings& findings) {
+  const SecretRotation::Phase phase = status.rotation().phase();
+  const bool is_complete = status.pending().empty();
+  if (phase == SecretRotation::NONE || (phase == SecretRotation::RETIRE && is_complete)) return;
+  const std::string next = phase == SecretRotation::ADD ? "storpoolctl secret rotate switch"
+                                                        : "storpoolctl secret rotate retire";
+  FindingDraft draft = findings.Add(
+      Finding::WARNING, "secret-rotation", "cluster",
+      absl::StrCat("the cluster secret is being rotated: ",
+                   is_complete ? "continue with '" + next + "'" : DescribeRotation(status)));
+  draft.Because("the old secret still gives full access").Until("all daemons refuse it");
+  if (is_complete) {
+    draft.Remedy("begin the next phase", {next});
+  } else if (phase == SecretRotation::ADD) {
+    draft.Remedy("install the new cluster file on these hosts",
+                 {"storpoolctl secret install FILE"});
+  } else {
+    draft.Remedy("wait, and start the daemons that are down",
+                 {"storpoolctl secret rotate status --watch"});
+  }
+}
+
+}  // namespace
+
+SecurityStatusAnswer SecurityStatusOf(const HostsView& view) {
+  const metadata::State& state = view.leader.state();
+  const metadata::LiveView& live = view.leader.live();
+  const metadata::SecurityRecord& security = state.cluster().security();
+  SecurityStatusAnswer status;
+  *status.mutable_rotation() = security.order().rotation();
+  status.set_encrypts(security.encrypts());
+  status.set_wire(security.order().wire());
+  const auto add = [&status](const std::string& member, const std::string& host, bool is_up) {
+    SecurityStatusAnswer::Pending* pending = status.add_pending();
+    pending->set_member(member);
+    pending->set_host(host);
+    pending->set_up(is_up);
+    return pending;
+  };
+  for (const MetadataStatusAnswer::Daemon& daemon : view.metadata.daemons()) {
+    if (daemon.leads()) {
+      status.set_secret_number(daemon.security().secret_number());
+      status.set_secret_fingerprint(daemon.security().used());
+    }
+    if (!IsPending(daemon.security(), daemon.runs(), status.rotation())) continue;
+    add("metadata " + daemon.address(), HostOfDaemon(view, daemon), daemon.runs())
+        ->set_is_metadata(true);
+  }
+  uint32_t unencrypted = 0;
+  for (const auto& [id, node] : state.nodes()) {
+    const metadata::PeerFacts facts = live.node(node.id());
+    if (facts.up) unencrypted += facts.security.unencrypted_connections();
+    if (!IsPending(facts.security, facts.up, status.rotation())) continue;
+    add(Subject("node", id), metadata::HostOfNode(state, live, node.id()), facts.up);
+  }
+  status.set_unencrypted_connections(unencrypted);
+  if (status.rotation().phase() == SecretRotation::NONE) return status;
+  for (const auto& [id, client] : state.clients()) {
+    const metadata::PeerFacts facts = live.client(client.id());
+    if (client.lease() != 0 && !facts.up) continue;
+    if (!IsPending(facts.security, facts.up, status.rotation())) continue;
+    add(Subject("client", id), client.host().empty() ? facts.host : client.host(), facts.up);
+  }
+  return status;
+}
+
+std::string DescribeRotation(const SecurityStatusAnswer& status) {
+  std::set<std::string> places;
+  for (const SecurityStatusAnswer::Pending& one : status.pending()) {
+    places.insert(one.host().empty() ? one.member() : "host " + one.host());
+  }
+  std::vector<std::string> named(places.begin(), places.end());
+  if (named.size() > kNamedHostsMax) {
+    named.resize(kNamedHostsMax);
+    named.push_back(absl::StrCat("and ", places.size() - kNamedHostsMax, " more"));
+  }
+  const SecretRotation::Phase phase = status.rotation().phase();
+  return absl::StrCat(phase == SecretRotation::ADD      ? "the new secret is not yet accepted on "
+                      : phase == SecretRotation::SWITCH ? "the new secret is not yet used on "
+                                                        : "the old secret is still accepted on ",
+                      absl::StrJoin(named, ", "));
+}
+
+Findings OfSecurity(const HostsView& view, StatusAnswer& answer) {
+  const SecurityStatusAnswer status = SecurityStatusOf(view);
+  answer.set_encrypts(status.encrypts());
+  answer.set_unencrypted_connections(status.unencrypted_connections());
+  Findings findings;
+  AddRotationFinding(status, findings);
+  if (status.encrypts() && status.wire() != WIRE_ENCRYPTION_REQUIRED) {
+    findings
+        .Add(Finding::WARNING, "encryption-pending", "cluster",
+             "nodes still accept unencrypted connections")
+        .Because("encryption was switched on, and not all nodes and clients have followed")
+        .Until("all of them that are up encrypt")
+        .Remedy("wait a few seconds", {"storpoolctl access encrypt"});
+  }
+  return findings;
+}
+
+}  // namespace storpool::health

@@ -1,0 +1,18 @@
+// How far the rotation of the cluster secret and encryption on the wire are.
+#pragma once
+
+#include <string>
+
+#include "lib/health/findings.h"
+#include "lib/health/hosts.h"
+
+namespace storpool::health {
+
+// All but the generation.
+SecurityStatusAnswer SecurityStatusOf(const HostsView& view);
+// "the new secret is not yet installed on host a, host b". Some member must be pending.
+std::string DescribeRotation(const SecurityStatusAnswer& status);
+// Also counts unencrypted connections into `answer`.
+Findings OfSecurity(const HostsView& view, StatusAnswer& answer);
+
+}  // namespace storpool::health

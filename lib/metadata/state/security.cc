@@ -1,0 +1,73 @@
+#include "lib/metadata/state/security.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
+#include "lib/metadata/state/commands.h"
+#include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/versions.h"
+
+namespace storpool::metadata {
+namespace {
+
+absl::Status AdvanceRotation(const SecretRotation& wanted, SecretRotation& rotation) {
+  if (wanted.phase() == SecretRotation::ADD) {
+    if (wanted.fingerprint() == 0) return InvalidParam("the new secret needs a fingerprint");
+    if (wanted.fingerprint() == rotation.fingerprint()) return absl::OkStatus();
+    if (rotation.phase() == SecretRotation::SWITCH || wanted.number() < rotation.number() ||
+        (rotation.phase() == SecretRotation::RETIRE && wanted.number() == rotation.number())) {
+      return Busy("finish the present rotation first; see 'storpoolctl secret rotate status'");
+    }
+    rotation = wanted;
+    return absl::OkStatus();
+  }
+  if (rotation.phase() == SecretRotation::NONE || wanted.fingerprint() != rotation.fingerprint()) {
+    return Busy("no such rotation has begun; see 'storpoolctl secret rotate status'");
+  }
+  if (wanted.phase() > rotation.phase() + 1) {
+    return Busy("the old secret is still in use; run 'storpoolctl secret rotate switch' first");
+  }
+  rotation.set_phase(std::max(rotation.phase(), wanted.phase()));
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+WireEncryption NextWireStep(const SecurityRecord& security) {
+  const int next = security.order().wire() + (security.encrypts() ? 1 : -1);
+  return WireEncryption_IsValid(next) ? static_cast<WireEncryption>(next) : security.order().wire();
+}
+
+absl::Status CheckDiskEncryption(const Records& r, const DiskRecord& disk) {
+  if (disk.device().encrypted()) return absl::OkStatus();
+  for (const auto& [id, group] : r.groups.all()) {
+    if (group.encrypted_only() && std::ranges::count(group.disks(), disk.disk().id()) > 0) {
+      return InvalidParam(absl::StrCat("it is not encrypted, which placement group ", group.name(),
+                                       " demands; format it with a key"));
+    }
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Apply(Records& r, const ChangeSecurity& c, Outcome& out) {
+  ClusterRecord cluster = r.cluster;
+  SecurityRecord& security = *cluster.mutable_security();
+  if (c.has_rotation()) {
+    SP_RETURN_IF_ERROR(
+        AdvanceRotation(c.rotation(), *security.mutable_order()->mutable_rotation()));
+  }
+  if (c.has_encrypts()) security.set_encrypts(c.encrypts());
+  if (c.has_wire() && c.wire() == NextWireStep(security)) {
+    security.mutable_order()->set_wire(c.wire());
+  }
+  if (c.revoke_initial_token()) security.set_initial_token_revoked(true);
+  if (security.SerializeAsString() == r.cluster.security().SerializeAsString()) {
+    return absl::OkStatus();
+  }
+  PutCluster(r, cluster);
+  BumpGeneration(r, out);
+  return absl::OkStatus();
+}
+
+}  // namespace storpool::metadata

@@ -1,0 +1,21 @@
+// Rules of tokens and encryption that the state shares with the leader.
+#pragma once
+
+#include <cstdint>
+
+#include "absl/status/status.h"
+#include "lib/metadata/state/records.h"
+
+namespace storpool::metadata {
+
+inline bool HasExpired(const AccessToken& token, int64_t now_seconds) {
+  return token.expires_seconds() != 0 && now_seconds >= token.expires_seconds();
+}
+
+// The step of encryption on the wire that follows; the present one if the setting is reached.
+WireEncryption NextWireStep(const SecurityRecord& security);
+
+// Fails if the disk is not encrypted, and one of its placement groups demands that.
+absl::Status CheckDiskEncryption(const Records& r, const DiskRecord& disk);
+
+}  // namespace storpool::metadata

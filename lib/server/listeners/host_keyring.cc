@@ -1,0 +1,201 @@
+#include "lib/server/listeners/host_keyring.h"
+
+#include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <fstream>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "lib/control/security_report.h"
+#include "lib/env/posix/background_call.h"
+#include "lib/server/config/address_book.h"
+
+namespace storpool::embed {
+namespace {
+
+constexpr std::chrono::seconds kReloadEvery(2);
+
+// What metadata has ordered so far. The numbers are those of secrets, and only rise.
+struct SecurityNote {
+  uint32_t used = 1;
+  uint32_t oldest_accepted = 1;
+  uint32_t wire = WIRE_ENCRYPTION_OFF;
+  bool operator==(const SecurityNote&) const = default;
+};
+
+// A missing or damaged note says nothing: metadata repeats its order at each registration.
+SecurityNote ReadNote(const std::string& path) {
+  SecurityNote note;
+  std::ifstream file(path);
+  file >> note.used >> note.oldest_accepted >> note.wire;
+  return file && note.wire <= WireEncryption_MAX ? note : SecurityNote();
+}
+
+SecurityNote WithOrder(SecurityNote note, const SecurityOrder& order) {
+  const SecretRotation& rotation = order.rotation();
+  const auto from = [&rotation](SecretRotation::Phase phase) {
+    return rotation.phase() >= phase ? rotation.number() : std::max(rotation.number(), 1u) - 1;
+  };
+  note.used = std::max(note.used, from(SecretRotation::SWITCH));
+  note.oldest_accepted = std::max(note.oldest_accepted, from(SecretRotation::RETIRE));
+  if (WireEncryption_IsValid(order.wire())) note.wire = order.wire();
+  return note;
+}
+
+ClusterKeys ChooseKeys(const std::vector<ClusterKey>& secrets, const SecurityNote& note) {
+  const ClusterKey &oldest = secrets.front(), &newest = secrets.back();
+  if (oldest == newest || oldest.number < note.oldest_accepted) return {newest};
+  return newest.number <= note.used ? ClusterKeys{newest, oldest} : ClusterKeys{oldest, newest};
+}
+
+}  // namespace
+
+struct HostKeyring::State {
+  State(const ClusterFile& file, Options given)
+      : options(std::move(given)),
+        uuid(file.uuid),
+        file_path(file.path),
+        note_path(options.state_folder.empty()
+                      ? ""
+                      : absl::StrCat(options.state_folder, "/security-", FormatUuid(uuid))),
+        secrets(KeysOf(file)),
+        note(ReadNote(note_path)),
+        keys(ChooseKeys(secrets, note)) {
+    Publish(note, "");
+  }
+
+  std::string ReloadFile() {
+    if (file_path.empty()) return "";
+    const absl::StatusOr<ClusterFile> file = LoadClusterFile(file_path);
+    if (!file.ok()) return absl::IsNotFound(file.status()) ? "" : file.status().ToString();
+    const std::vector<ClusterKey> found = KeysOf(*file);
+    if (file->uuid == uuid && found == secrets) return "";
+    if (file->uuid != uuid || found.back().number < note.used) {
+      return absl::StrCat(file_path, " is of another cluster, or lacks the secret in use; ignored");
+    }
+    secrets = found;
+    return "";
+  }
+
+  // Only one runs at a time, and only it changes `secrets` and `note`.
+  void Reload() {
+    std::string warning = ReloadFile();
+    std::unique_lock lock(mutex);
+    const std::optional<SecurityOrder> ordered = std::exchange(order, std::nullopt);
+    lock.unlock();
+    const SecurityNote stored = ReadNote(note_path);  // The host's daemons share it.
+    SecurityNote next = {std::max(note.used, stored.used),
+                         std::max(note.oldest_accepted, stored.oldest_accepted), note.wire};
+    if (ordered) next = WithOrder(next, *ordered);
+    if (ordered && next != stored && !note_path.empty()) {
+      const absl::Status written = ReplaceStateFile(
+          note_path, absl::StrCat(next.used, " ", next.oldest_accepted, " ", next.wire, "\n"));
+      if (!written.ok()) {
+        warning = absl::StrCat(written.message(),
+                               "; set STORPOOL_STATE_FOLDER to a writable "
+                               "directory, or a restart forgets this order");
+      }
+    }
+    Publish(next, warning);
+  }
+
+  void Publish(const SecurityNote& next, const std::string& warning) {
+    const std::lock_guard lock(mutex);
+    note = next;
+    const ClusterKeys before = std::exchange(keys, ChooseKeys(secrets, note));
+    const bool has_retired = std::ranges::any_of(before.accepted(), [this](const ClusterKey& key) {
+      return key != keys.used && key != keys.also_accepted;
+    });
+    keys.retirements = before.retirements + (has_retired ? 1 : 0);
+    keys.wire = std::max(options.wire_min, static_cast<WireMode>(note.wire));
+    if (!keys.HasSecretsOf(before)) {
+      messages.emplace_back(
+          env::LogLevel::kInfo,
+          absl::StrCat("uses cluster secret ", keys.used.number, ", and accepts ",
+                       keys.also_accepted ? absl::StrCat("secret ", keys.also_accepted->number)
+                                          : "no other"));
+    }
+    if (std::exchange(warned, warning) != warning && !warning.empty()) {
+      messages.emplace_back(env::LogLevel::kWarning, warning);
+    }
+    is_reloading = false;
+    reload_at = std::chrono::steady_clock::now() + kReloadEvery;
+  }
+
+  const Options options;
+  const ClusterUuid uuid;
+  const std::string file_path, note_path;
+  std::vector<ClusterKey> secrets;
+  std::atomic<int> unencrypted = 0;
+  std::mutex mutex;  // guards what follows
+  SecurityNote note;
+  ClusterKeys keys;
+  std::optional<SecurityOrder> order;  // not followed yet
+  bool is_reloading = false;
+  std::chrono::steady_clock::time_point reload_at;
+  std::vector<std::pair<env::LogLevel, std::string>> messages;  // not logged yet
+  std::string warned;
+};
+
+HostKeyring::HostKeyring(const ClusterFile& file, Options options)
+    : state_(std::make_shared<State>(file, std::move(options))) {}
+
+ClusterKeys HostKeyring::keys() const {
+  State& state = *state_;
+  std::unique_lock lock(state.mutex);
+  const bool is_due = state.order || std::chrono::steady_clock::now() >= state.reload_at;
+  if (is_due && !std::exchange(state.is_reloading, true)) {
+    lock.unlock();
+    if (state.options.may_block) {
+      state.Reload();
+    } else {
+      const env::BackgroundCall<void> reload([shared = state_] { shared->Reload(); });
+    }
+    lock.lock();
+  }
+  const ClusterKeys keys = state.keys;
+  const auto messages = std::exchange(state.messages, {});
+  lock.unlock();
+  for (const auto& [level, text] : messages) {
+    if (state.options.log != nullptr) state.options.log->Log(level, "keys", text);
+  }
+  return keys;
+}
+
+void HostKeyring::CountUnencrypted(int change) const { state_->unencrypted += change; }
+
+void HostKeyring::Follow(const SecurityOrder& order) {
+  {
+    const std::lock_guard lock(state_->mutex);
+    if (WithOrder(state_->note, order) == state_->note && !state_->is_reloading) {
+      return state_->order.reset();
+    }
+    state_->order = order;
+  }
+  keys();
+}
+
+SecurityReport HostKeyring::Report() const {
+  SecurityReport report = control::ReportOf(keys());
+  report.set_unencrypted_connections(static_cast<uint32_t>(state_->unencrypted.load()));
+  const std::lock_guard lock(state_->mutex);
+  report.set_wire(static_cast<WireEncryption>(state_->note.wire));
+  return report;
+}
+
+absl::StatusOr<ClusterFile> LoadClusterFileToShare(const std::string& path,
+                                                   const Keyring& keyring) {
+  absl::StatusOr<ClusterFile> file = LoadClusterFile(path);
+  if (!file.ok()) return file;
+  const ClusterKeys keys = keyring.keys();
+  const std::optional<ClusterFile> current = WithOnlySecret(*file, keys.used.fingerprint());
+  if (current && !keys.also_accepted) return *current;
+  return absl::FailedPreconditionError(
+      "nothing can join while the cluster secret is being rotated; see 'storpoolctl secret rotate "
+      "status'");
+}
+
+}  // namespace storpool::embed
