@@ -279,7 +279,8 @@ std::vector<Command> SetupCommands() {
                        .value = "TIME",
                        .kind = Kind::kDuration,
                        .help = "For how long; default: 1h, at most 7d."}},
-       .details = "Any number of hosts can use the token until it expires. It cannot be revoked.",
+       .details =
+           "Any number of hosts can use the token until it expires, or the secret is rotated.",
        .run = IssueJoinToken},
       {.pattern = "cluster run",
        .summary = "Run this host's daemons in the foreground, where there is no systemd",

@@ -15,7 +15,9 @@ TEST(OnlyAsks, HoldsForAllButChanges) {
   if (!OnlyAsks(Request::default_instance())) changes.insert(#name);
 #include "storpool/v1/admin_methods.inc"
 #undef SP_ADMIN_METHOD
-  EXPECT_EQ(changes, (std::set<std::string>{"AccessLock",
+  EXPECT_EQ(changes, (std::set<std::string>{"AccessEncrypt",
+                                            "SecretRotate",
+                                            "AccessLock",
                                             "AlarmAcknowledge",
                                             "AlarmClear",
                                             "Attach",

@@ -125,7 +125,9 @@ TEST_F(KeyAreaTest, TwoDamagedCopiesAreNoBlankDisk) {
 }
 
 TEST_F(KeyAreaTest, AGuestsHeaderDoesNotLockAnUnencryptedDiskWithADamagedSuperblock) {
-  ASSERT_TRUE(StoreLife(&disk, pool).Format({.disk = DiskId(1), .overwrite = true}).ok());
+  ASSERT_TRUE(StoreLife(&disk, pool)
+                  .Format({.disk = DiskId(1), .store = StoreId(7), .overwrite = true})
+                  .ok());
   disk.Write(0, std::vector<uint8_t>(kSuperblockBytes));
   EXPECT_TRUE(absl::IsNotFound(Read(disk).status()));
 }

@@ -14,6 +14,7 @@ namespace storpool::embed {
 // prove the level. The error says why not, and the remedy. Blocks for a few seconds at most.
 absl::Status CheckLevelForReactors(const ClusterFile& cluster,
                                    const std::vector<std::string>& metadata, const rpc::Key& key,
-                                   const std::vector<std::string>& disks);
+                                   const std::vector<std::string>& disks,
+                                   const std::string& disk_key);
 
 }  // namespace storpool::embed

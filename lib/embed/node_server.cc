@@ -202,7 +202,8 @@ class NodeServer::Impl {
     std::vector<std::string> all = options_.disks;
     all.insert(all.end(), found.begin(), found.end());
     if (assignment_.Spreads(all.size())) {
-      const absl::Status allowed = CheckLevelForReactors(options_.cluster, metadata, key, all);
+      const absl::Status allowed =
+          CheckLevelForReactors(options_.cluster, metadata, key, all, options_.disk_key);
       has_level_at_start_ = allowed.ok();
       if (!allowed.ok()) {
         options_.log->Log(env::LogLevel::kWarning, "node",

@@ -57,7 +57,9 @@ std::optional<size_t> Drives::PlaceOf(const env::Device& device) const {
 }
 
 std::optional<size_t> Drives::PlaceOf(DiskId disk) const {
-  return IndexOf(drives_, [&](const Drive& drive) { return drive.id == disk; });
+  return IndexOf(drives_, [&](const Drive& drive) {
+    return drive.id == disk || (drive.locked && drive.locked->disk() == disk.value());
+  });
 }
 
 void Drives::Retire(size_t place, const absl::Status& why) {

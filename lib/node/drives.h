@@ -42,7 +42,7 @@ class Drives {
   size_t AddPlace();
   std::optional<size_t> PlaceOf(const std::string& name) const;
   std::optional<size_t> PlaceOf(const env::Device& device) const;
-  // Where this disk is open, failed, or being opened.
+  // Where this disk is open, failed, locked, or being opened.
   std::optional<size_t> PlaceOf(DiskId disk) const;
 
   // `done` comes once, not from within the call, also if the drive does not answer. `admit` may

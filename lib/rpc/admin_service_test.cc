@@ -238,8 +238,8 @@ TEST_F(AdminServiceTest, ServesEachMethodByTheNameOfItsRequest) {
       if (!method.server_streaming()) return CallAdmin(*channel_, context, *request, *answer);
       return ReadBackup(*channel_, context, [](const std::string&) { return true; });
     });
-    // These two are served, and say that this fixture has no audit log and no cluster file.
-    if (method.name() == "AuditList" || method.name() == "JoinTokenCreate") {
+    // These are served, and say that this fixture has no audit log and no cluster file.
+    if (method.name() == "AuditList" || method.name().starts_with("JoinToken")) {
       EXPECT_FALSE(status.error_details().empty()) << method.full_name();
     } else {
       EXPECT_NE(status.error_code(), grpc::StatusCode::UNIMPLEMENTED) << method.full_name();

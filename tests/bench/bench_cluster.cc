@@ -116,10 +116,18 @@ absl::Status BenchCluster::MakeDisks() {
   metadata_address_ = absl::StrCat("127.0.0.1:", *port);
   const auto made = Control({"metadata", "init", options_.folder + "/metadata"});
   if (!made.ok()) return made.status();
+  const std::string key = options_.folder + "/disk-key";
+  if (options_.encrypts_disks) {
+    const auto generated = Control({"disk", "key", "generate", key});
+    if (!generated.ok()) return generated.status();
+    options_.node_environment.push_back("STORPOOL_NODE_DISK_KEY=" + key);
+  }
+  const std::string size = absl::StrCat(options_.disk_bytes >> 20, "M");
   for (const int id : AllDisks()) {
-    const auto disk =
-        Control({"disk", "init", DiskPath(id), "id", absl::StrCat(id), "size",
-                 absl::StrCat(options_.disk_bytes >> 20, "M"), "cluster", ClusterFile()});
+    std::vector<std::string> words = {"disk", "init", DiskPath(id), "id",         absl::StrCat(id),
+                                      "size", size,   "cluster",    ClusterFile()};
+    if (options_.encrypts_disks) words.insert(words.end(), {"key", key});
+    const auto disk = Control(words);
     if (!disk.ok()) return disk.status();
     if (options_.preallocate) {
       const absl::Status taken = TakeSpace(DiskPath(id), options_.disk_bytes);

@@ -33,6 +33,7 @@ struct ClusterOptions {
   int nodes = 3;
   int disks_per_node = 1;
   std::string encryption = "auto";  // of the client in this process
+  bool encrypts_disks = false;
 };
 
 class BenchCluster {
@@ -91,7 +92,7 @@ class BenchCluster {
   static absl::Status TakeSpace(const std::string& path, uint64_t bytes);
   std::string ClusterFile() const { return options_.folder + "/metadata/cluster"; }
 
-  const ClusterOptions options_;
+  ClusterOptions options_;
   std::unique_ptr<ScratchFolder> folder_;  // outlives what uses it
   std::string storpoolctl_;
   std::string metadata_address_;

@@ -55,7 +55,7 @@ class ClusterBench(unittest.TestCase):
         self.assertEqual(flushed["client"]["submits"], 0)
 
     def test_a_round_on_small_disks_says_what_the_nodes_have_written(self):
-        said = start("--case=write-1m-qd1-r3-ext4").communicate()[1]
+        said = start("--case=write-1m-qd1-r3-ext4", "--seconds=2").communicate()[1]
         written = re.search(r"the nodes read [0-9.]+ and wrote ([0-9.]+)", said)
         self.assertTrue(written, said)
         self.assertGreater(float(written[1]), 0.5)

@@ -20,6 +20,7 @@ struct Setup {
   Data data = Data::kFresh;
   bool has_leases = false;  // also in a virtual machine
   bool has_tls = false;
+  bool encrypts_disks = false;
   int reactors = 0;  // 0: the default; otherwise each node also has four disks
   bool is_other_build = false;
 

@@ -20,7 +20,8 @@ PAGES = ("docs/operations/manual-setup.md",
          "docs/integrations/qemu.md", "docs/operations/placement.md",
          "docs/operations/journals.md", "docs/operations/disks.md",
          "docs/operations/disaster-recovery.md", "docs/operations/monitoring.md",
-         "docs/operations/security.md", "docs/operations/upgrade.md")
+         "docs/operations/security.md", "docs/operations/disk-encryption.md",
+         "docs/operations/secret-rotation.md", "docs/operations/upgrade.md")
 PROGRAMS = ("daemons/metadata/storpool_metadata", "daemons/node/storpool_node",
             "daemons/client/storpool_client", "cli/storpoolctl", "cli/disk/storpool_disk")
 LIMIT_S = 600

@@ -132,6 +132,34 @@ class DiskEncryptionTest(unittest.TestCase):
         cluster.wait_healthy()
         self.assertTrue(cluster.disk_row(3)["encrypted"])
 
+    def test_an_added_disk_is_remembered_while_it_is_locked(self):
+        cluster, node = self.cluster, self.cluster.nodes[1]
+        disk, key = cluster.path("added"), cluster.path("other-key")
+        node.stop()
+        node.set_flags(disk_key=f"{cluster.keys[1]},{key}")
+        node.start()
+        cluster.wait_healthy()
+        cluster.ctl("disk", "key", "generate", key + ".away")
+        cluster.ctl("disk", "init", disk, "id", "102", "size", "128M", "sparse", "cluster",
+                    cluster.cluster_file, "key", key + ".away")
+        self.refuses("locked", "disk", "add", disk, "server", "1")
+        os.rename(key + ".away", key)
+        cluster.ctl("disk", "add", disk, "server", "1")
+        node.stop()
+        os.rename(key, key + ".away")
+        node.start()
+        cluster.wait("it is locked", lambda: cluster.ctl_json("disk", "list")["102"].get("locked"))
+        os.rename(key + ".away", key)
+        cluster.wait_healthy()
+        node.stop()
+        os.rename(key, key + ".away")
+        node.start()
+        cluster.wait("it is locked", lambda: cluster.ctl_json("disk", "list")["102"].get("locked"))
+        cluster.ctl("disk", "102", "remove")
+        cluster.ctl("disk", "key", "change", disk, cluster.keys[1], "key", key + ".away")
+        cluster.ctl("disk", "add", disk, "server", "1")
+        cluster.wait_healthy()
+
     def test_a_lost_key_is_replaced_with_the_recovery_key(self):
         cluster, node, new = self.cluster, self.cluster.nodes[1], self.cluster.path("new")
         cluster.ctl("disk", "key", "generate", new)
