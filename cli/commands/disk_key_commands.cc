@@ -43,6 +43,11 @@ absl::StatusOr<Output> ReplaceDiskKey(Session& session, const Arguments& argumen
 
 absl::Status CheckIsForgotten(Session& session, const embed::DiskToErase& found) {
   constexpr char kOtherwise[] = "; with \"force yes\" it is erased anyway";
+  const absl::StatusOr<StatusAnswer> status = session.admin.Call(StatusRequest());
+  if (!status.ok()) return WithNote(status.status(), kOtherwise);
+  if (found.store != 0 && found.cluster != status->cluster()) {
+    return BusyError(absl::StrCat("it is disk ", found.disk, " of another cluster", kOtherwise));
+  }
   const absl::StatusOr<DiskListAnswer> disks = session.admin.Call(DiskListRequest());
   if (!disks.ok()) return WithNote(disks.status(), kOtherwise);
   for (const DiskInfo& info : disks->disks()) {

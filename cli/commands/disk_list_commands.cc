@@ -245,7 +245,7 @@ absl::StatusOr<Output> ShowDisk(Session& session, const Arguments& arguments) {
           {"chains", absl::StrCat(it->chains())},
           {"path", it->device().path()},
           {"journal", JournalText(*it)},
-          {"encrypted", it->device().encrypted() ? "yes" : ""},
+          {"encrypted", it->device().encrypted() ? "yes" : "no"},
           {"model", it->device().model()},
           {"serial", it->device().serial()},
           {"health", HealthOf(*it)},

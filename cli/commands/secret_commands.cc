@@ -24,7 +24,7 @@ using Phase = SecretRotation::Phase;
 
 // By phase.
 constexpr const char* kPhaseNames[] = {"none", "add", "switch", "retire"};
-constexpr const char* kPhaseTasks[] = {"", "install the new cluster file", "use the new secret",
+constexpr const char* kPhaseTasks[] = {"", "get the new cluster file", "use the new secret",
                                        "refuse the old secret"};
 
 std::string RotationSummary(const SecurityStatusAnswer& status) {
@@ -105,7 +105,7 @@ absl::StatusOr<Output> StartRotation(Session& session, const Arguments& argument
       .generation = answer.generation(),
       .text = absl::StrCat(
           path, " has the old and the new secret. Next:\n",
-          "1. Copy it to every host, and run there: storpoolctl secret install FILE\n",
+          "1. Copy it to every host, and run there: storpoolctl secret apply FILE\n",
           "2. Give token users both CAs, from 'storpoolctl access authority', and NBD clients\n",
           "   new certificates, from 'storpoolctl access certificate'.\n",
           "3. storpoolctl secret rotate switch\n")};
@@ -134,7 +134,7 @@ absl::StatusOr<embed::ClusterFile> ReadGivenClusterFile(World& world, const std:
   return embed::ParseClusterFile(text, "on standard input");
 }
 
-absl::StatusOr<Output> InstallSecret(Session& session, const Arguments& arguments) {
+absl::StatusOr<Output> ApplySecret(Session& session, const Arguments& arguments) {
   SP_ASSIGN_OR_RETURN(const embed::ClusterFile file,
                       ReadGivenClusterFile(session.world, arguments.Text("FILE")));
   std::vector<std::string> paths = ClusterFilePaths(session.world), replaced;
@@ -215,12 +215,12 @@ std::vector<Command> SecretCommands() {
                   "and each command can be repeated. No host can join until the rotation ends.",
        .example = "secret rotate start cluster.new",
        .run = StartRotation},
-      {.pattern = "secret install FILE",
+      {.pattern = "secret apply FILE",
        .summary = "Replace this host's cluster files with the one of a rotation",
        .values = {file},
        .details = "Works offline; - reads FILE from standard input. It replaces the file of "
                   "--cluster, or else all that the settings name. Daemons follow within seconds.",
-       .run = InstallSecret},
+       .run = ApplySecret},
       {.pattern = "secret rotate status",
        .summary = "Show the phase of a rotation, and the hosts that have not completed it",
        .may_watch = true,

@@ -85,6 +85,10 @@ std::vector<Topic> ClusterTopics() {
       {{"authentication", "auth", "security", "tls"},
        "A locked cluster requires TLS and either a token or the cluster file.",
        {"access status", "access lock", "token NAME create", "access authority"}},
+      {{"encryption", "luks"},
+       "Disks are encrypted when they are formatted with a key. Connections are encrypted by one "
+       "setting.",
+       {"disk key generate FILE", "disk init PATH", "access encrypt [SETTING]"}},
       {{"requirements", "firewall", "ports"},
        "Run doctor on each machine to check its settings and that it can reach the nodes' ports.",
        {"doctor", "service list"}},

@@ -31,15 +31,15 @@ void Admin::Call(const AccessLockRequest& request, Done<ChangeAnswer> done) {
 
 void Admin::Call(const TokenListRequest&, Done<TokenListAnswer> done) {
   TokenListAnswer answer;
+  for (const auto& [key, record] : state().records().tokens.all()) {
+    *answer.add_tokens() = record.token();
+  }
   const auto created = self_.initial_token_seconds ? self_.initial_token_seconds() : std::nullopt;
   if (created && !state().cluster().security().initial_token_revoked()) {
     AccessToken& initial = *answer.add_tokens();
     initial.set_name(kInitialTokenName);
     initial.set_role(ACCESS_ROLE_ADMIN);
     initial.set_created_seconds(*created);
-  }
-  for (const auto& [key, record] : state().records().tokens.all()) {
-    *answer.add_tokens() = record.token();
   }
   answer.set_generation(generation());
   done(std::move(answer));

@@ -58,7 +58,11 @@ absl::StatusOr<std::unique_ptr<env::RealDevice>> OpenStoppedDisk(env::PosixReact
 
 absl::StatusOr<DiskToErase> IdentifyToErase(env::PosixReactor& reactor, env::Device& device) {
   const absl::StatusOr<chunkstore::KeyArea> area = AwaitKeyArea(reactor, device);
-  if (area.ok()) return DiskToErase{area->header().disk, area->header().store, true};
+  if (area.ok()) {
+    const chunkstore::KeyHeader header = area->header();
+    return DiskToErase{
+        header.disk, header.store, true, {header.cluster.begin(), header.cluster.end()}};
+  }
   const absl::Status foreign = absl::NotFoundError("it holds neither a disk nor a journal");
   if (device.info().size_bytes < env::kKeyAreaBytes) return foreign;
   const Buffer block = reactor.pool().Allocate(chunkstore::kSuperblockBytes);
@@ -77,7 +81,10 @@ absl::StatusOr<DiskToErase> IdentifyToErase(env::PosixReactor& reactor, env::Dev
           absl::StrCat("disk ", superblock.disk, " fills only ", superblock.size_bytes >> 20,
                        " MiB of it; name that range, as PATH@OFFSET+SIZE"));
     }
-    return DiskToErase{superblock.disk, decoded.ok() ? superblock.store : 0};
+    return DiskToErase{superblock.disk,
+                       decoded.ok() ? superblock.store : 0,
+                       false,
+                       {std::begin(superblock.cluster), std::end(superblock.cluster)}};
   }
   return foreign;
 }

@@ -46,6 +46,7 @@ struct DiskToErase {
   uint16_t disk = 0;
   uint64_t store = 0;  // 0: it is the journal of that disk, or too damaged to say
   bool is_encrypted = false;
+  std::string cluster = "";  // its UUID as bytes, if `store` is known
 };
 // Destroys the key headers of an encrypted disk; overwrites all of another disk, or of a journal.
 // Nothing is written unless `allow` agrees, or to a device that holds neither.

@@ -34,8 +34,7 @@ void AddRotationFinding(const SecurityStatusAnswer& status, Findings& findings) 
   if (is_complete) {
     draft.Remedy("begin the next phase", {next});
   } else if (phase == SecretRotation::ADD) {
-    draft.Remedy("install the new cluster file on these hosts",
-                 {"storpoolctl secret install FILE"});
+    draft.Remedy("apply the new cluster file on these hosts", {"storpoolctl secret apply FILE"});
   } else {
     draft.Remedy("wait, and start the daemons that are down",
                  {"storpoolctl secret rotate status --watch"});

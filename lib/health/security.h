@@ -10,7 +10,7 @@ namespace storpool::health {
 
 // All but the generation.
 SecurityStatusAnswer SecurityStatusOf(const HostsView& view);
-// "the new secret is not yet installed on host a, host b". Some member must be pending.
+// "the new secret is not yet accepted on host a, host b". Some member must be pending.
 std::string DescribeRotation(const SecurityStatusAnswer& status);
 // Also counts unencrypted connections into `answer`.
 Findings OfSecurity(const HostsView& view, StatusAnswer& answer);

@@ -23,7 +23,7 @@ ROLES = {
         RelocatorStatus ServiceList SnapshotList SpaceList Status TaskList TemplateList
         VolumeDescribe VolumeInfo VolumeList VolumeStatus Watch TrafficList GovernorStatus
         SettingsList MaintenanceStatus MaintenanceList RecoverStatus SnapshotChanges
-        HostList ForgottenList TrashList""",
+        HostList ForgottenList TrashList SecurityStatus""",
     "operate": """AlarmClear Attach AttachReconnect Detach IscsiChange KeyValueChange Reassign
         SnapshotCreate VolumeCreate VolumeDelete VolumeFreeze VolumeRebase VolumeRevert
         VolumeUpdate AlarmAcknowledge VolumeUndelete TrashPurge""",
@@ -32,7 +32,8 @@ ROLES = {
         ServiceForget TemplateCreate TemplateDelete TemplateUpdate TokenCreate TokenDelete
         TokenList DiskScrub DiskAdd DiskRemove DiskLocate SettingsUpdate MaintenanceSet TrashConfirm
         HostUpdate HostRemove HostForget ClusterShutdown HostEnroll JoinTokenCreate StandbyStatus
-        MaintenanceComplete ForgottenAdopt RollbackConfirm MetadataRescan Recover RecoverDiscard""",
+        MaintenanceComplete ForgottenAdopt RollbackConfirm MetadataRescan Recover RecoverDiscard
+        SecretRotate AccessEncrypt""",
 }
 BY_TICKET = {"MetadataJoin", "JoinTokenRedeem"}
 CODE = grpc.StatusCode
@@ -204,7 +205,7 @@ class AccessTest(unittest.TestCase):
         self.assertEqual({name for name, code in self.codes(self.clear_channel()).items()
                           if code in (CODE.UNAUTHENTICATED, CODE.PERMISSION_DENIED)},
                          {"AccessLock", "TokenCreate", "TokenDelete", "TokenList",
-                          "HostEnroll", "JoinTokenCreate"})
+                          "HostEnroll", "JoinTokenCreate", "SecretRotate"})
 
 
 if __name__ == "__main__":

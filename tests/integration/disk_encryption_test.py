@@ -211,6 +211,10 @@ class DiskEncryptionTest(unittest.TestCase):
         cluster.ctl("disk", "erase", cluster.path("plain"))
         self.assertFalse(pathlib.Path(cluster.path("plain")).read_bytes().strip(b"\0"))
         self.refuses("neither a disk nor a journal", "disk", "erase", cluster.path("plain"))
+        cluster.ctl("metadata", "init", cluster.path("other"))
+        cluster.ctl("disk", "init", cluster.path("plain"), "id", "9", "cluster",
+                    cluster.path("other/cluster"))
+        self.refuses("another cluster", "disk", "erase", cluster.path("plain"))
 
     def test_released_programs_refuse_it(self):
         cluster = self.cluster

@@ -152,16 +152,16 @@ class RotationTest(unittest.TestCase):
         with self.assertRaisesRegex(CommandFailed, "switch' first"):
             self.ctl("secret", "rotate", "retire")
         for host in self.hosts[:2]:
-            self.ctl("secret", "install", new, on=host)
+            self.ctl("secret", "apply", new, on=host)
         self.kill_leader()
         until(lambda: self.pending_hosts() == {"host3"})
         self.assertIn("not yet accepted on host host3", self.ctl("status"))
-        self.ctl("secret", "install", new, on=self.hosts[2])
+        self.ctl("secret", "apply", new, on=self.hosts[2])
         pathlib.Path(authority).write_text(self.ctl("access", "authority"))
         self.assertIn("all daemons use it", self.begin_phase_and_kill_leader("switch"))
         with self.assertRaisesRegex(CommandFailed, "being rotated"):
             self.ctl("cluster", "token")
-        self.assertRegex(self.begin_phase_and_kill_leader("retire"), "json-api:initial kept")
+        self.assertRegex(self.begin_phase_and_kill_leader("retire"), "kept json-api:initial")
         until(lambda: not self.pending_hosts())
         writes = writer.writes
         until(lambda: writer.writes > writes + 200)
@@ -195,7 +195,7 @@ class RotationTest(unittest.TestCase):
         for number in (2, 3):
             new = self.path(f"secret{number}")
             self.ctl("secret", "rotate", "start", new)
-            self.ctl("secret", "install", new)
+            self.ctl("secret", "apply", new)
             for word in ("switch", "retire"):
                 until(lambda: self.pending_hosts() <= {"host2"})
                 self.ctl("secret", "rotate", word, "force", "yes")
@@ -206,17 +206,17 @@ class RotationTest(unittest.TestCase):
         self.first.start("run", "directory", self.first.directory)
         until(lambda: self.data("status")["clientsUp"] == 1)
         self.assertEqual((writer.errors, writer.verify()), ([], []))
-        self.ctl("secret", "install", new, on=late)
+        self.ctl("secret", "apply", new, on=late)
         until(lambda: self.data("status")["clientsUp"] == 2)
         with self.assertRaisesRegex(CommandFailed, "newer secret"):
-            self.ctl("secret", "install", self.path("secret2"))
+            self.ctl("secret", "apply", self.path("secret2"))
 
     def test_tokens_expire_and_the_initial_one_is_listed_and_revoked(self):
         token = self.ctl("token", "short", "create", "role", "read", "valid", "5s").strip()
         initial = pathlib.Path(self.first.directory, "metadata/token").read_text().strip()
         self.assertEqual([self.json_status(token), self.json_status(initial)], [200, 200])
         listed = {one["name"]: one for one in self.data("token", "list")}
-        self.assertEqual(list(listed), ["json-api:initial", "short"])
+        self.assertEqual(list(listed), ["short", "json-api:initial"])
         self.ctl("token", "json-api:initial", "delete", "json-api:initial")
         self.assertEqual(self.json_status(initial), 401)
         until(lambda: self.json_status(token) == 401)

@@ -84,7 +84,10 @@ class StoredTest(unittest.TestCase):
 
     def assert_whole(self, cluster, stored):
         for words, answer in stored["lists"].items():
-            self.assertEqual(missing(answer, cluster.ctl_json(*words.split())), [],
+            now = cluster.ctl_json(*words.split())
+            if words == "token list":  # Releases had this token, but did not list it.
+                now = [token for token in now if token["name"] != "json-api:initial"]
+            self.assertEqual(missing(answer, now), [],
                              f"a release has stored this; '{words}' says it no more")
         self.assertEqual(cluster.ctl_json("metadata", "level")["level"], stored.get("level", 1))
         self.assert_usable(cluster, stored)

@@ -168,6 +168,12 @@ absl::StatusOr<std::vector<HostDisk>> InspectHostDisks(const std::vector<Applian
   return disks;
 }
 
+absl::Status CheckNodeCanReadKey(const std::string& path, const HostLayout& layout) {
+  if (!layout.user || Permits(*layout.user, path, S_IROTH)) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("the node cannot read the key file ", path, "; chown storpool ", path));
+}
+
 absl::Status CheckEncryptionOf(HostDisk& disk, const std::string& key, bool erase) {
   if (disk.id == 0) return absl::OkStatus();
   env::PosixReactor reactor;

@@ -28,6 +28,7 @@ absl::StatusOr<std::vector<HostDisk>> InspectHostDisks(const std::vector<Applian
                                                        const ClusterUuid& cluster,
                                                        const HostLayout& layout);
 
+absl::Status CheckNodeCanReadKey(const std::string& path, const HostLayout& layout);
 // A disk of this cluster is kept only if `key` opens it, or if both are without encryption.
 absl::Status CheckEncryptionOf(HostDisk& disk, const std::string& key, bool erase);
 

@@ -168,6 +168,7 @@ class Planner {
       if (source.empty() || source.starts_with("command:")) continue;
       SP_RETURN_IF_ERROR(ReadDiskKey(source, {}).status());
     }
+    SP_RETURN_IF_ERROR(CheckNodeCanReadKey(options_.disk_key, layout_));
     for (HostDisk& disk : plan_.disks) {
       SP_RETURN_IF_ERROR(CheckEncryptionOf(disk, config_.disk_key, options_.erase));
     }
