@@ -19,7 +19,8 @@ struct KeyArea {
   std::array<std::optional<KeyHeader>, 2> copies;  // none: damaged
 
   size_t newer_copy() const {
-    return !copies[0] || (copies[1] && copies[1]->generation > copies[0]->generation) ? 1 : 0;
+    const std::optional<KeyHeader> first = copies[0], second = copies[1];
+    return !first || (second && second->generation > first->generation) ? 1 : 0;
   }
   // An area that was read has at least one copy.
   KeyHeader header() const { return copies[newer_copy()].value_or(KeyHeader()); }

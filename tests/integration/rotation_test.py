@@ -199,7 +199,8 @@ class RotationTest(unittest.TestCase):
             for word in ("switch", "retire"):
                 until(lambda: self.pending_hosts() <= {"host2"})
                 self.ctl("secret", "rotate", word, "force", "yes")
-            until(lambda: self.ctl("secret", "rotate", "status").startswith(f"secret {number} is"))
+            until(lambda: not self.pending_hosts())
+            self.assertIn(f"secret {number} is in use", self.ctl("secret", "rotate", "status"))
         writer.stop = True
         writing.result()
         self.first.kill()
