@@ -200,7 +200,7 @@ gcc=(--config=fast)
 unit=(--test_tag_filters=-cluster,-slow --build_tag_filters=-cluster,-slow)
 cluster=(--config=cluster --test_env=RELEASED_PROGRAMS)
 sanitized=("${sanitized_always[@]}")
-unsanitized=-nosan,-fuzz,-slow
+unsanitized=-nosan,-fuzz,-slow,-slow_san
 canaries=()
 tidy="tools/tidy.py --unreleased"
 if [[ $tier == all ]]; then

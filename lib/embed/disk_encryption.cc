@@ -18,8 +18,7 @@ namespace {
 constexpr uint64_t kDiscardPieceBytes = 1u << 30;
 
 // A request cannot be taken back from a drive, so this waits for as long as it takes.
-template <class Result>
-Result RunUntilSet(env::PosixReactor& reactor, const std::optional<Result>& result) {
+absl::Status RunUntilSet(env::PosixReactor& reactor, const std::optional<absl::Status>& result) {
   while (!result) reactor.Turn(Duration::Seconds(1));
   return *result;
 }
@@ -92,9 +91,14 @@ absl::StatusOr<DiskToErase> IdentifyToErase(env::PosixReactor& reactor, env::Dev
 }  // namespace
 
 absl::StatusOr<chunkstore::KeyArea> AwaitKeyArea(env::PosixReactor& reactor, env::Device& device) {
-  std::optional<absl::StatusOr<chunkstore::KeyArea>> area;
-  chunkstore::ReadKeyArea(device, reactor.pool(), [&area](auto read) { area = std::move(read); });
-  return RunUntilSet(reactor, area);
+  absl::StatusOr<chunkstore::KeyArea> area;
+  std::optional<absl::Status> result;
+  chunkstore::ReadKeyArea(device, reactor.pool(), [&](absl::StatusOr<chunkstore::KeyArea> read) {
+    result = read.status();
+    area = std::move(read);
+  });
+  SP_RETURN_IF_ERROR(RunUntilSet(reactor, result));
+  return area;
 }
 
 absl::Status StoreKeyArea(env::PosixReactor& reactor, env::Device& device,

@@ -110,6 +110,11 @@ def main() -> None:
         for pid in (cluster.bridge.pid, minio.process.pid):
             for thread in os.listdir(f"/proc/{pid}/task"):
                 os.setpriority(os.PRIO_PROCESS, int(thread), 10)
+            # Where Linux shares the CPU between sessions first, only this counts.
+            autogroup = Path(f"/proc/{pid}/autogroup")
+            if os.getsid(pid) == pid and autogroup.exists():
+                autogroup.write_text("10", encoding="ascii")
+                time.sleep(0.1)  # the kernel limits the rate of this
         cluster.write_location("offsite", f"{minio.url}/ours", **CREDENTIALS)
         cluster.ctl("location", "offsite", "add")
         image = Path(folder, "image")
