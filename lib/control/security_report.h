@@ -17,6 +17,8 @@ inline SecurityReport ReportOf(const ClusterKeys& keys) {
 // The last phase of `rotation` that the member has completed.
 inline SecretRotation::Phase CompletedPhase(const SecurityReport& report,
                                             const SecretRotation& rotation) {
+  // Metadata was restored from before a later rotation.
+  if (report.secret_number() > rotation.number()) return SecretRotation::RETIRE;
   if (report.also_accepted() == rotation.fingerprint()) return SecretRotation::ADD;
   if (report.used() != rotation.fingerprint()) return SecretRotation::NONE;
   return report.also_accepted() == 0 ? SecretRotation::RETIRE : SecretRotation::SWITCH;

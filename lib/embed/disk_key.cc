@@ -18,6 +18,7 @@
 #include "absl/strings/strip.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/base/saved_text.h"
 #include "lib/env/posix/child_process.h"
 #include "lib/env/posix/descriptor.h"
 #include "lib/env/posix/posix_clock.h"
@@ -99,6 +100,13 @@ absl::StatusOr<std::string> RunKeyCommand(const std::string& program,
   return text;
 }
 
+// Part of the disk format. A printable key still fits after an editor has saved it.
+std::string KeyOfText(const std::string& text) {
+  const std::string plain(StripBlanks(PlainText(text)));
+  const auto is_printable = [](unsigned char c) { return absl::ascii_isprint(c) || c == '\n'; };
+  return std::ranges::all_of(plain, is_printable) ? plain : text;
+}
+
 absl::StatusOr<env::XtsKey> UnsealWith(const chunkstore::KeyArea& area, const std::string& source) {
   SP_ASSIGN_OR_RETURN(const Digest key, ReadDiskKey(source, area.header()));
   for (const std::optional<chunkstore::KeyHeader>& copy : area.copies) {
@@ -124,13 +132,12 @@ absl::StatusOr<Digest> ReadDiskKey(const std::string& source, const chunkstore::
                                               : absl::ConsumePrefix(&name, "credential:")
                                                   ? ReadCredential(std::string(name))
                                                   : ReadKeyFile(source));
-  if (text.size() < kKeyTextBytesMin || text.size() > kKeyTextBytesMax) {
+  const std::string key = KeyOfText(text);
+  if (key.size() < kKeyTextBytesMin || text.size() > kKeyTextBytesMax) {
     return absl::InvalidArgumentError(absl::StrCat(
         "the key of ", source, " must have ", kKeyTextBytesMin, " to ", kKeyTextBytesMax,
         " random bytes; 'storpoolctl disk key generate FILE' makes one"));
   }
-  // Part of the disk format. A key that was copied through an editor still fits.
-  const absl::string_view key = absl::StripAsciiWhitespace(absl::StripPrefix(text, "\xef\xbb\xbf"));
   return KeyedDigest({reinterpret_cast<const uint8_t*>(key.data()), key.size()},
                      "libstorpool key-encryption key");
 }

@@ -165,19 +165,19 @@ class StoreReader {
       : cluster_(cluster),
         reactor_(cluster.world().MakeReactor()),
         log_(cluster.site().log, "checker"),
-        device_(*reactor_, &disk.disk) {
-    if (disk.journal) journal_ = std::make_unique<env::MemoryDevice>(*reactor_, &*disk.journal);
+        device_(*reactor_, pool_, disk.disk, disk.is_encrypted) {
+    if (disk.journal) journal_.emplace(*reactor_, pool_, *disk.journal, disk.is_encrypted);
   }
 
   // Of the chains that the disk serves. Lines that are newer than `newest` are put there.
   absl::StatusOr<Content> Read(const std::set<ChainId>& chains, Lines* newest) {
     std::optional<absl::Status> opened;
     chunkstore::ChunkStore::Open(
-        {.device = device_,
+        {.device = device_.get(),
          .reactor = *reactor_,
          .pool = pool_,
          .log = log_,
-         .journal = journal_.get()},
+         .journal = journal_ ? &journal_->get() : nullptr},
         cluster_.site().cluster,
         [&](absl::StatusOr<std::unique_ptr<chunkstore::ChunkStore>> store) {
           opened = store.status();
@@ -262,8 +262,8 @@ class StoreReader {
   std::unique_ptr<env::ManualReactor> reactor_;
   BufferPool pool_;
   ProcessLog log_;
-  env::MemoryDevice device_;
-  std::unique_ptr<env::MemoryDevice> journal_;
+  UnlockedDevice device_;
+  std::optional<UnlockedDevice> journal_;
   std::unique_ptr<chunkstore::ChunkStore> store_;
   Content content_;
 };

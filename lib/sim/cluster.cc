@@ -83,8 +83,10 @@ Cluster::Cluster(ClusterOptions options)
         site_, NodeId(static_cast<uint16_t>(n)), disks, disk,
         [this](DiskId id, const env::DeviceIo& io) { return DiskLatency(id, io); }));
     for (SimNode::DiskHere& here : nodes_.back()->disks()) {
-      if (options_.journal_bytes == 0 || n == options_.nodes) break;
-      here.journal.emplace(env::DeviceInfo{.size_bytes = options_.journal_bytes})
+      here.is_encrypted = options_.keys && n > 1;
+      if (options_.journal_bytes == 0 || n == options_.nodes) continue;
+      const uint64_t key_bytes = here.is_encrypted ? env::kKeyAreaBytes : 0;
+      here.journal.emplace(env::DeviceInfo{.size_bytes = options_.journal_bytes + key_bytes})
           .set_latency([this, id = JournalOf(here.id)](const env::DeviceIo& io) {
             return DiskLatency(id, io);
           });
@@ -133,7 +135,16 @@ Duration Cluster::DiskLatency(DiskId disk, const env::DeviceIo& io) {
   return MicrosBetween(delays_, 50, delays_.OneIn(1, 100) ? 20000 : 500) * slowness;
 }
 
+void Cluster::MakeKeyrings() {
+  const ClusterKey first{SecretKey(site_.secret)};
+  for (const std::string& host : hosts()) site_.keyrings.emplace(host, first);
+  const SimKeyring& own = site_.keyrings.emplace(ControlNetwork::kMetadata, first).first->second;
+  control_.set_authenticator(
+      [this, &own](const std::string& host) { return own.Accepts(*site_.KeyringOf(host)); });
+}
+
 absl::Status Cluster::SetUp() {
+  if (options_.keys) MakeKeyrings();
   for (auto& node : nodes_) node->Format();
   metadata_.Start();
   metadata::Command init;
@@ -144,6 +155,9 @@ absl::Status Cluster::SetUp() {
   metadata::Command raise;
   raise.mutable_raise_cluster_level()->set_to(options_.level);
   if (options_.level != 0) SP_RETURN_IF_ERROR(metadata_.Do(raise).status());
+  metadata::Command lock;
+  lock.mutable_lock();
+  if (options_.keys) SP_RETURN_IF_ERROR(metadata_.Do(lock).status());
   for (auto& node : nodes_) node->Start();
   client_.Start();
   if (reader_) reader_->Start();
@@ -270,6 +284,7 @@ void Cluster::Heal() {
     for (const std::string& b : hosts()) network_.Break(a, b, false);
   }
   metadata_.CutOff(false);
+  site_.key_server_is_up = true;
   metadata_.SetStoreLatency(Duration());
   metadata_.Start();
   for (auto& node : nodes_) {

@@ -54,6 +54,9 @@ struct ClusterOptions {
   // Of templates "t" and "u", which keep this size until they are split; 0: as metadata chooses.
   uint32_t chains = 0;
   bool scrubs = false;  // of each disk, every 10 s
+  // The disks of all nodes but the first are encrypted, and the secret can be rotated. Needs
+  // level 4.
+  bool keys = false;
   WorkloadOptions load{.volume_bytes = 5 * uint64_t{kChunkBytes}};
   bool verbose = false;
   Seams seams;
@@ -125,6 +128,7 @@ class Cluster {
 
  private:
   Duration LinkDelay(const std::string& from, const std::string& to, size_t size_bytes);
+  void MakeKeyrings();
   absl::Status Configure();
 
   const ClusterOptions options_;

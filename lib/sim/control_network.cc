@@ -62,6 +62,7 @@ class ControlNetwork::PeerEnd final : public control::Peer {
 
   void Send(const FromMetadata& message) override;
   void Close() override;
+  bool is_authenticated() const override;
 
   void OnMessage(std::string bytes);
   void LinkGone();  // its process has ended
@@ -188,6 +189,10 @@ void ControlNetwork::PeerEnd::Send(const FromMetadata& message) {
   if (link_ == nullptr) return;
   link_->to_link_->Push(
       [link = link_, bytes = message.SerializeAsString()] { link->Receive(bytes); });
+}
+
+bool ControlNetwork::PeerEnd::is_authenticated() const {
+  return link_ != nullptr && network_.is_member_ && network_.is_member_(link_->host_);
 }
 
 void ControlNetwork::PeerEnd::Close() {

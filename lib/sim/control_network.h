@@ -38,6 +38,12 @@ class ControlNetwork {
   // From now on, nodes and clients register with the names of their hosts.
   void ReportHosts() { reports_hosts_ = true; }
 
+  // Whether metadata's listener takes the process of a host for a member. Without this, only its
+  // registration proves that.
+  void set_authenticator(std::function<bool(const std::string& host)> is_member) {
+    is_member_ = std::move(is_member);
+  }
+
   // Metadata is there, on its reactor; both must live until MetadataDown.
   void MetadataUp(env::Reactor& reactor, control::PeerHandler& handler,
                   const std::string& host = kMetadata);
@@ -80,6 +86,7 @@ class ControlNetwork {
   uint64_t next_peer_ = 1;
   uint64_t messages_ = 0;
   bool reports_hosts_ = false;
+  std::function<bool(const std::string& host)> is_member_;
 };
 
 }  // namespace storpool::sim

@@ -8,6 +8,7 @@ namespace storpool::sim {
 
 env::MemoryDisk SpareDrive(Cluster& cluster, const SimNode::DiskHere& replaces, StoreId store) {
   SimNode::DiskHere spare{replaces.id, env::MemoryDisk(replaces.disk.info())};
+  spare.is_encrypted = replaces.is_encrypted;
   spare.disk.set_latency([](const env::DeviceIo&) { return Duration::Micros(200); });
   FormatDisk(cluster.site(), *cluster.world().MakeReactor(), spare, store);
   return std::move(spare.disk);

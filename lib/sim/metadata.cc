@@ -73,6 +73,9 @@ class SimMetadata::Daemon {
     life_ = std::make_unique<Life>(site, host_);
     metadata::Daemon::Settings settings;
     settings.self = {.address = host_, .version = "sim"};
+    if (const SimKeyring* keyring = site.KeyringOf(ControlNetwork::kMetadata)) {
+      settings.self.keys = [keyring] { return keyring->keys(); };
+    }
     settings.elsewhere = [this](const std::string&) {
       return std::make_unique<AtLeader>(metadata_);
     };

@@ -1,5 +1,6 @@
 #include "lib/sim/processes.h"
 
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <optional>
@@ -11,6 +12,7 @@
 #include "lib/chunkstore/chunk_store.h"
 #include "lib/chunkstore/journal_changes.h"
 #include "lib/client/reactor_group.h"
+#include "lib/control/security_report.h"
 #include "lib/frontends/iscsi/controller/controller.h"
 #include "lib/sim/wire_tap.h"
 
@@ -31,15 +33,24 @@ class SimLink final : public control::MetadataLink, private control::MetadataLin
     inner_->Start(this);
   }
   void Send(const ToMetadata& message) override {
-    if (message.has_alarm() && !site_.rot) site_.ledger.Alarmed(message.alarm().text());
+    const std::string& alarm = message.alarm().text();
+    if (message.has_alarm() && !site_.rot && !alarm.ends_with(kKeyServerIsDown)) {
+      site_.ledger.Alarmed(alarm);
+    }
     for (const DiskRoom& room : message.heartbeat().disks()) {
       if (room.scrub().differences().empty()) continue;
       site_.ledger.Alarmed("mirrors differ: " + room.scrub().differences(0).ShortDebugString());
     }
-    if (!site_.seams.to_metadata && !message.has_register_()) return inner_->Send(message);
+    if (!site_.seams.to_metadata && !message.has_register_() && keyring_ == nullptr) {
+      return inner_->Send(message);
+    }
     ToMetadata changed = message;
+    if (keyring_ != nullptr && message.has_heartbeat()) {
+      *changed.mutable_heartbeat()->mutable_security() = control::ReportOf(keyring_->keys());
+    }
     if (message.has_register_()) {
       changed.mutable_register_()->set_host_slot(Crc32c(host_.data(), host_.size()));
+      changed.mutable_register_()->set_takes_security_orders(keyring_ != nullptr);
     }
     if (site_.seams.to_metadata) site_.seams.to_metadata(host_, changed);
     inner_->Send(changed);
@@ -49,12 +60,14 @@ class SimLink final : public control::MetadataLink, private control::MetadataLin
   void OnLinkUp() override { handler_->OnLinkUp(); }
   void OnLinkMessage(const FromMetadata& message) override {
     if (site_.seams.from_metadata) site_.seams.from_metadata(host_, message);
+    if (message.has_security()) return keyring_->Follow(message.security());
     handler_->OnLinkMessage(message);
   }
   void OnLinkDown(const absl::Status& reason) override { handler_->OnLinkDown(reason); }
 
   Site& site_;
   const std::string host_;
+  SimKeyring* const keyring_ = site_.KeyringOf(host_);
   control::MetadataLink::Handler* handler_ = nullptr;
   const std::unique_ptr<control::MetadataLink> inner_;
 };
@@ -90,20 +103,26 @@ std::unique_ptr<SimNode> SimNode::Clone(Random& random) const {
 
 void FormatDisk(Site& site, env::Reactor& reactor, SimNode::DiskHere& disk, StoreId store) {
   BufferPool pool;
-  env::MemoryDevice device(reactor, &disk.disk);
   std::optional<absl::Status> status;
-  chunkstore::Format(device, reactor, pool,
-                     {.cluster = site.cluster, .disk = disk.id, .store = store},
-                     [&status](absl::Status s) { status = s; });
-  site.world.RunUntil(site.world.now() + kFormatTime, [&status] { return status.has_value(); });
-  SP_CHECK(status.has_value() && status->ok());
+  const auto done = [&status](absl::Status s) { status = std::move(s); };
+  const auto await = [&] {
+    site.world.RunUntil(site.world.now() + kFormatTime, [&status] { return status.has_value(); });
+    SP_CHECK(std::exchange(status, std::nullopt) == absl::OkStatus());
+  };
+  UnlockedDevice device(reactor, pool, disk.disk, disk.is_encrypted);
+  if (disk.is_encrypted) {
+    const chunkstore::KeyHeader header{site.cluster, disk.id.value(), store.value(),
+                                       disk.disk.info().size_bytes};
+    chunkstore::WriteKeyArea(device.raw(), pool, {}, header, done);
+    await();
+  }
+  chunkstore::Format(device.get(), reactor, pool,
+                     {.cluster = site.cluster, .disk = disk.id, .store = store}, done);
+  await();
   if (!disk.journal) return;
-  status.reset();
-  env::MemoryDevice flash(reactor, &*disk.journal);
-  chunkstore::AddJournal({device, flash, pool, [&status](absl::Status s) { status = s; }}, "flash",
-                         store.value());
-  site.world.RunUntil(site.world.now() + kFormatTime, [&status] { return status.has_value(); });
-  SP_CHECK(status.has_value() && status->ok());
+  UnlockedDevice flash(reactor, pool, *disk.journal, disk.is_encrypted);
+  chunkstore::AddJournal({device.get(), flash.get(), pool, done}, "flash", store.value());
+  await();
 }
 
 void SimNode::Format() {
@@ -118,6 +137,7 @@ node::NodeOptions SimNode::OptionsOf(Thread& thread, const std::vector<DiskHere*
   options.id = id_;
   options.cluster = site_.cluster;
   options.secret = site_.secret;
+  options.keyring = site_.KeyringOf(host_);
   options.version = "sim";
   options.listen_address = absl::StrCat(host_, ":3761");
   for (DiskHere* disk : disks) {
@@ -131,6 +151,10 @@ node::NodeOptions SimNode::OptionsOf(Thread& thread, const std::vector<DiskHere*
                                                                           JournalOf(disk->id))
                                             : nullptr);
     options.disks.back().journal = thread.journals.back().get();
+  }
+  if (std::ranges::any_of(disks_, &DiskHere::is_encrypted)) {
+    thread.bay = std::make_unique<KeyServerBay>(site_, *thread.reactor);
+    options.bay = thread.bay.get();
   }
   if (!host_.ends_with(kCloneSuffix)) {
     options.open_store = OpenTapped(site_.ledger, site_.seams.wrap_store, site_.index_limits);
@@ -320,7 +344,8 @@ struct SimClient::Life {
                                         .secret = site.secret,
                                         .nbd_address = "",
                                         .version = "",
-                                        .leased = id.value() > kClientIdMax};
+                                        .leased = id.value() > kClientIdMax,
+                                        .keyring = site.KeyringOf(host)};
     for (size_t i = 0; i < parts.size(); ++i) {
       Part& part = parts[i];
       clients.emplace_back(group ? group->OptionsOf(i, options) : options, *part.reactor,

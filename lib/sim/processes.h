@@ -16,6 +16,7 @@
 #include "lib/env/memory/memory_device.h"
 #include "lib/node/node.h"
 #include "lib/node/reactor_group.h"
+#include "lib/sim/encrypted_disks.h"
 #include "lib/sim/sim_device.h"
 #include "lib/sim/site.h"
 
@@ -61,6 +62,7 @@ class SimNode {
     DiskId id;
     env::MemoryDisk disk;
     std::optional<env::MemoryDisk> journal = std::nullopt;
+    bool is_encrypted = false;
   };
   std::vector<DiskHere>& disks() { return disks_; }
 
@@ -69,6 +71,7 @@ class SimNode {
     std::unique_ptr<env::ManualReactor> reactor;
     std::vector<std::unique_ptr<SimDevice>> devices, journals;  // by disk; a journal may be null
     std::unique_ptr<env::Network> network;
+    std::unique_ptr<KeyServerBay> bay;  // only with encrypted disks
     std::unique_ptr<node::Node> node;
   };
   struct Life {

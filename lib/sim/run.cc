@@ -14,6 +14,7 @@
 #include "lib/sim/disk_death.h"
 #include "lib/sim/disk_trouble.h"
 #include "lib/sim/incident.h"
+#include "lib/sim/key_changes.h"
 #include "lib/sim/nemesis.h"
 
 namespace storpool::sim {
@@ -74,6 +75,8 @@ ClusterOptions OptionsOf(const RunOptions& options) {
     cluster.journal_bytes = uint64_t{26} << 20;  // the smallest
     cluster.chains = Growth::kFirstChains;
   }
+  cluster.keys = options.keys;
+  if (options.keys) cluster.level = model::kClusterLevelMax;
   cluster.verbose = options.verbose;
   cluster.seams = options.seams;
   return cluster;
@@ -95,6 +98,7 @@ class OneRun {
       rollbacks_.Look();
       health_.Look();
       if (options_.growth) growth_.Look();
+      if (options_.keys) keys_.Look();
       LookAtWaits();
     });
   }
@@ -119,6 +123,8 @@ class OneRun {
       SP_RETURN_IF_ERROR(Named("after the incident", AwaitHealthyStatus(cluster_)));
     }
     growth_.Run(true);
+    // An image of metadata from within a rotation needs an operator who does more than repeat it.
+    if (!HasRollbacks(options_.seed)) keys_.Start();
     if (options_.faults && ClonesMachine(options_.seed)) {
       SP_RETURN_IF_ERROR(cloned_.Start(options_.load_time));
     }
@@ -134,6 +140,7 @@ class OneRun {
       cluster_.Await(options_.load_time, [] { return false; });
     }
     growth_.Run(false);
+    if (options_.keys) SP_RETURN_IF_ERROR(keys_.Finish());
     SP_RETURN_IF_ERROR(Verdicts());
     SP_RETURN_IF_ERROR(Named("I8, healing", cluster_.AwaitHealthy(kHealTime)));
     healthy_since_ = cluster_.world().now();
@@ -266,6 +273,7 @@ class OneRun {
 
   absl::Status Verdicts() {
     // First what is nearest to the cause.
+    SP_RETURN_IF_ERROR(keys_.verdict());
     SP_RETURN_IF_ERROR(cloned_.verdict());
     SP_RETURN_IF_ERROR(cluster_.site().ledger.verdict());
     SP_RETURN_IF_ERROR(erasures_.verdict());
@@ -310,6 +318,9 @@ class OneRun {
     counts.rollbacks = rollbacks_.counts();
     counts.health = health_.counts();
     counts.growth = growth_.counts();
+    counts.rotations = keys_.rotations();
+    counts.keys_given = cluster_.site().traffic.keys_given;
+    counts.keys_refused = cluster_.site().traffic.keys_refused;
     if (trouble_) {
       const TroubleCounts& trouble = trouble_->counts();
       counts.failed_disks = trouble.failed_disks;
@@ -357,6 +368,7 @@ class OneRun {
   ErasureChecker erasures_{cluster_};
   Rollbacks rollbacks_{cluster_, watch_, erasures_, options_.seed};
   Growth growth_{cluster_, options_.seed};
+  KeyChanges keys_{cluster_, options_.seed};
   std::optional<DiskTrouble> trouble_;
   std::optional<DiskDeath> disk_death_;
   std::optional<Instant> healthy_since_;  // after the last fault
@@ -411,6 +423,10 @@ std::string ToString(const RunCounts& r) {
          (r.growth.splits + r.growth.moves == 0
               ? ""
               : absl::StrCat(", splits ", r.growth.splits, ", live moves ", r.growth.moves)) +
+         (r.keys_given + r.rotations == 0
+              ? ""
+              : absl::StrCat(", rotations ", r.rotations, ", disks unlocked ", r.keys_given,
+                             ", locked ", r.keys_refused)) +
          (r.dead_disks == 0 ? "" : ", a disk died") +
          (r.reactor_stalls == 0 ? "" : absl::StrCat(", reactor stalls ", r.reactor_stalls)) +
          absl::StrFormat(", rollbacks: metadata %d, nodes %d, clients %d", r.rollbacks.metadata,

@@ -24,6 +24,7 @@ struct RunOptions {
   bool fresh = false;
   bool reactors = false;  // nodes and clients have several, whatever the seed says
   bool growth = false;    // disks have flash journals, tables are split, attached volumes move
+  bool keys = false;      // disks are encrypted, their key server fails, the secret is rotated
   Seams seams;
 };
 
@@ -61,6 +62,9 @@ struct RunCounts {
   RollbackCounts rollbacks;
   HealthCounts health;
   GrowthCounts growth;
+  uint64_t rotations = 0;
+  uint64_t keys_given = 0;
+  uint64_t keys_refused = 0;
   Duration longest_request;
   Duration virtual_time;
 };

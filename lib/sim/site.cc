@@ -25,6 +25,10 @@ void ProcessLog::Log(env::LogLevel level, std::string_view component, std::strin
   book_.Add(process_, line);
 }
 
+SimKeyring* Site::KeyringOf(const std::string& host) {
+  return keyrings.empty() ? nullptr : &keyrings.at(host.substr(0, host.find('-')));
+}
+
 void Site::PauseMachine(std::string_view host, env::ManualReactor& reactor, bool still) {
   log.Add(host, still ? "is paused" : "goes on");
   world.StandStill(reactor, still);

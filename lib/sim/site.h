@@ -18,6 +18,7 @@
 #include "lib/env/memory/memory_device.h"
 #include "lib/env/memory/memory_network.h"
 #include "lib/sim/control_network.h"
+#include "lib/sim/keyring.h"
 #include "lib/sim/ledger.h"
 #include "lib/sim/portal_lan.h"
 #include "lib/sim/seeded_entropy.h"
@@ -92,6 +93,8 @@ struct Traffic {
   uint64_t confirmations = 0;  // reads that a lease did not cover
   uint64_t repairs = 0;        // damaged blocks that another mirror has brought
   uint64_t media_errors = 0;   // reads that met a bad sector
+  uint64_t keys_given = 0;     // by the key server
+  uint64_t keys_refused = 0;
 };
 
 // A batch of a store's log, as it was written.
@@ -137,6 +140,12 @@ struct Site {
   Duration scrub_every = {};
   size_t client_reactors = 1;  // of clients that start from now on
   size_t node_reactors = 1;    // at most, in nodes that start from now on
+  bool key_server_is_up = true;
+  // By host; all metadata daemons share one. Empty: the secret never changes.
+  std::map<std::string, SimKeyring> keyrings = {};
+
+  // nullptr if there are none. A cloned machine has that of its original.
+  SimKeyring* KeyringOf(const std::string& host);
 
   // The machine of a process stands still, and its clock with it; or it goes on.
   void PauseMachine(std::string_view host, env::ManualReactor& reactor, bool still);

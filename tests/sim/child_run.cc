@@ -85,8 +85,8 @@ std::string ReplayCommand(const RunOptions& options) {
       options.metadata_daemons == 0 ? std::string()
                                     : absl::StrCat(" --metadata=", options.metadata_daemons),
       options.fresh ? " --fresh" : "", options.reactors ? " --reactors" : "",
-      options.growth ? " --growth" : "", " --seconds=", options.load_time.millis() / 1000,
-      " --verbose");
+      options.growth ? " --growth" : "", options.keys ? " --keys" : "",
+      " --seconds=", options.load_time.millis() / 1000, " --verbose");
 }
 
 }  // namespace storpool::sim

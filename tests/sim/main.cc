@@ -20,6 +20,7 @@ struct Arguments {
   bool fresh = false;
   bool reactors = false;
   bool growth = false;
+  bool keys = false;
   int64_t seconds = 40;
   int metadata_daemons = 0;
 };
@@ -28,10 +29,11 @@ struct Arguments {
   std::fprintf(
       stderr,
       "Usage: sim [--seed=N | --seeds=A..B] [--verbose] [--no-faults] [--seconds=S] "
-      "[--metadata=DAEMONS] [--fresh] [--reactors] [--growth]\n"
+      "[--metadata=DAEMONS] [--fresh] [--reactors] [--growth] [--keys]\n"
       "Runs a cluster in virtual time from each seed, with faults, and checks it.\n"
       "--reactors: nodes and clients have several reactors in every seed.\n"
       "--growth: disks have flash journals, tables are split, and attached volumes move.\n"
+      "--keys: disks are encrypted, their key server fails, and the secret is rotated.\n"
       "--fresh: without aging and the faults of aged runs, as most of regressions.txt needs.\n");
   std::exit(2);
 }
@@ -59,6 +61,8 @@ Arguments Parse(int argc, char** argv) {
       a.reactors = true;
     } else if (arg == "--growth") {
       a.growth = true;
+    } else if (arg == "--keys") {
+      a.keys = true;
     } else if (arg == "--no-faults") {
       a.faults = false;
     } else {
@@ -78,6 +82,7 @@ bool RunOne(uint64_t seed, const Arguments& a) {
                            .fresh = a.fresh,
                            .reactors = a.reactors,
                            .growth = a.growth,
+                           .keys = a.keys,
                            .seams = {}};
   const ChildReport report = storpool::sim::RunInChild(options);
   const double took =

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/control/key_choice.h"
 #include "lib/control/security_report.h"
 #include "lib/env/posix/background_call.h"
 #include "lib/server/config/address_book.h"
@@ -16,15 +17,9 @@
 namespace storpool::embed {
 namespace {
 
-constexpr std::chrono::seconds kReloadEvery(2);
+using control::SecurityNote;
 
-// What metadata has ordered so far. The numbers are those of secrets, and only rise.
-struct SecurityNote {
-  uint32_t used = 1;
-  uint32_t oldest_accepted = 1;
-  uint32_t wire = WIRE_ENCRYPTION_OFF;
-  bool operator==(const SecurityNote&) const = default;
-};
+constexpr std::chrono::seconds kReloadEvery(2);
 
 // A missing or damaged note says nothing: metadata repeats its order at each registration.
 SecurityNote ReadNote(const std::string& path) {
@@ -32,23 +27,6 @@ SecurityNote ReadNote(const std::string& path) {
   std::ifstream file(path);
   file >> note.used >> note.oldest_accepted >> note.wire;
   return file && note.wire <= WireEncryption_MAX ? note : SecurityNote();
-}
-
-SecurityNote WithOrder(SecurityNote note, const SecurityOrder& order) {
-  const SecretRotation& rotation = order.rotation();
-  const auto from = [&rotation](SecretRotation::Phase phase) {
-    return rotation.phase() >= phase ? rotation.number() : std::max(rotation.number(), 1u) - 1;
-  };
-  note.used = std::max(note.used, from(SecretRotation::SWITCH));
-  note.oldest_accepted = std::max(note.oldest_accepted, from(SecretRotation::RETIRE));
-  if (WireEncryption_IsValid(order.wire())) note.wire = order.wire();
-  return note;
-}
-
-ClusterKeys ChooseKeys(const std::vector<ClusterKey>& secrets, const SecurityNote& note) {
-  const ClusterKey &oldest = secrets.front(), &newest = secrets.back();
-  if (oldest == newest || oldest.number < note.oldest_accepted) return {newest};
-  return newest.number <= note.used ? ClusterKeys{newest, oldest} : ClusterKeys{oldest, newest};
 }
 
 }  // namespace
@@ -63,7 +41,7 @@ struct HostKeyring::State {
                       : absl::StrCat(options.state_folder, "/security-", FormatUuid(uuid))),
         secrets(KeysOf(file)),
         note(ReadNote(note_path)),
-        keys(ChooseKeys(secrets, note)) {
+        keys(control::ChooseKeys(secrets, note)) {
     Publish(note, "");
   }
 
@@ -89,7 +67,7 @@ struct HostKeyring::State {
     const SecurityNote stored = ReadNote(note_path);  // The host's daemons share it.
     SecurityNote next = {std::max(note.used, stored.used),
                          std::max(note.oldest_accepted, stored.oldest_accepted), note.wire};
-    if (ordered) next = WithOrder(next, *ordered);
+    if (ordered) next = control::WithOrder(next, *ordered);
     if (ordered && next != stored && !note_path.empty()) {
       const absl::Status written = ReplaceStateFile(
           note_path, absl::StrCat(next.used, " ", next.oldest_accepted, " ", next.wire, "\n"));
@@ -105,11 +83,7 @@ struct HostKeyring::State {
   void Publish(const SecurityNote& next, const std::string& warning) {
     const std::lock_guard lock(mutex);
     note = next;
-    const ClusterKeys before = std::exchange(keys, ChooseKeys(secrets, note));
-    const bool has_retired = std::ranges::any_of(before.accepted(), [this](const ClusterKey& key) {
-      return key != keys.used && key != keys.also_accepted;
-    });
-    keys.retirements = before.retirements + (has_retired ? 1 : 0);
+    const ClusterKeys before = std::exchange(keys, control::ChooseKeys(secrets, note, keys));
     keys.wire = std::max(options.wire_min, static_cast<WireMode>(note.wire));
     if (!keys.HasSecretsOf(before)) {
       messages.emplace_back(
@@ -170,7 +144,7 @@ void HostKeyring::CountUnencrypted(int change) const { state_->unencrypted += ch
 void HostKeyring::Follow(const SecurityOrder& order) {
   {
     const std::lock_guard lock(state_->mutex);
-    if (WithOrder(state_->note, order) == state_->note && !state_->is_reloading) {
+    if (control::WithOrder(state_->note, order) == state_->note && !state_->is_reloading) {
       return state_->order.reset();
     }
     state_->order = order;

@@ -1,0 +1,58 @@
+#include "lib/sim/encrypted_disks.h"
+
+#include <cstring>
+#include <utility>
+
+namespace storpool::sim {
+namespace {
+
+constexpr uint64_t kKeyMillisMax = 500;
+
+class Scrambler final : public env::SectorCipher {
+ public:
+  void Encrypt(uint64_t first_unit, std::span<const uint8_t> from, uint8_t* to) override {
+    for (size_t at = 0; at < from.size(); at += sizeof(uint64_t)) {
+      uint64_t word = 0;
+      std::memcpy(&word, from.data() + at, sizeof word);
+      word ^= (first_unit + at / kUnitBytes + 1) * 0x9e3779b97f4a7c15;
+      std::memcpy(to + at, &word, sizeof word);
+    }
+  }
+  void Decrypt(uint64_t first_unit, std::span<const uint8_t> from, uint8_t* to) override {
+    Encrypt(first_unit, from, to);
+  }
+};
+
+}  // namespace
+
+UnlockedDevice::UnlockedDevice(env::Reactor& reactor, BufferPool& pool, env::MemoryDisk& medium,
+                               bool is_encrypted)
+    : raw_(reactor, &medium) {
+  if (is_encrypted) decrypted_.emplace(raw_, std::make_unique<Scrambler>(), pool);
+}
+
+void KeyServerBay::Open(const std::string& path, absl::AnyInvocable<void(node::NodeDisk)> done) {
+  reactor_.Post([path, done = std::move(done)]() mutable {
+    done({.name = path, .device_class = "", .missing = absl::NotFoundError("no such drive")});
+  });
+}
+
+void KeyServerBay::Locate(env::Device&, bool, absl::AnyInvocable<void(absl::Status)> done) {
+  reactor_.Post([done = std::move(done)]() mutable { done(absl::UnimplementedError("no light")); });
+}
+
+void KeyServerBay::Unlock(const chunkstore::KeyArea&,
+                          absl::AnyInvocable<void(absl::StatusOr<env::DiskCiphers>)> done) {
+  auto answer = [&site = site_, done = std::move(done)]() mutable {
+    if (site.key_server_is_up) {
+      ++site.traffic.keys_given;
+      return done(env::DiskCiphers{std::make_unique<Scrambler>(), std::make_unique<Scrambler>()});
+    }
+    ++site.traffic.keys_refused;
+    done(absl::UnavailableError(kKeyServerIsDown));
+  };
+  answers_.emplace_back(reactor_, std::move(answer))
+      .StartIn(Duration::Millis(static_cast<int64_t>(site_.world.random().Below(kKeyMillisMax))));
+}
+
+}  // namespace storpool::sim

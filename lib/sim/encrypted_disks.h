@@ -1,0 +1,49 @@
+// Encrypted disks in the virtual world, and the key server that unlocks them.
+//
+// The cipher only scrambles, which is enough to make a disk unreadable without it.
+#pragma once
+
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "lib/env/encrypted_device.h"
+#include "lib/node/node.h"
+#include "lib/sim/site.h"
+
+namespace storpool::sim {
+
+inline constexpr char kKeyServerIsDown[] = "the key server is down";
+
+// A disk or journal as its store sees it, for those who format or check it.
+class UnlockedDevice {
+ public:
+  UnlockedDevice(env::Reactor& reactor, BufferPool& pool, env::MemoryDisk& medium,
+                 bool is_encrypted);
+  env::Device& raw() { return raw_; }
+  env::Device& get() { return decrypted_ ? *decrypted_ : raw(); }
+
+ private:
+  env::MemoryDevice raw_;
+  std::optional<env::EncryptedDevice> decrypted_;
+};
+
+// Gives keys while Site::key_server_is_up. It has no further drives.
+class KeyServerBay final : public node::DriveBay {
+ public:
+  KeyServerBay(Site& site, env::Reactor& reactor) : site_(site), reactor_(reactor) {}
+
+  void Open(const std::string& path, absl::AnyInvocable<void(node::NodeDisk)> done) override;
+  void Release(env::Device&) override {}
+  void Locate(env::Device& device, bool on, absl::AnyInvocable<void(absl::Status)> done) override;
+  void Unlock(const chunkstore::KeyArea& keys,
+              absl::AnyInvocable<void(absl::StatusOr<env::DiskCiphers>)> done) override;
+
+ private:
+  Site& site_;
+  env::Reactor& reactor_;
+  std::deque<env::Timer> answers_;
+};
+
+}  // namespace storpool::sim

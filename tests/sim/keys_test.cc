@@ -1,0 +1,92 @@
+// Locked disks and the rotation of the secret, and a few seeds that have them under all faults.
+// More: sim --keys --seeds=A..B
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <string>
+
+#include "lib/model/cluster_level.h"
+#include "lib/sim/admin_commands.h"
+#include "lib/sim/aging.h"
+#include "lib/sim/key_changes.h"
+#include "tests/sim/child_run.h"
+
+namespace storpool::sim {
+namespace {
+
+class KeysTest : public testing::Test {
+ protected:
+  void SetUp() override { ASSERT_EQ(SetUpAged(cluster_), absl::OkStatus()); }
+  bool HasFinding(const std::string& kind) {
+    return std::ranges::count(StatusOf(cluster_).findings(), kind, &Finding::kind) > 0;
+  }
+
+  Cluster cluster_{{.seed = 1, .level = model::kClusterLevelMax, .keys = true, .seams = {}}};
+};
+
+TEST_F(KeysTest, ALockedDiskReturnsWithTheKeyServer) {
+  cluster_.load().Run(true);
+  cluster_.site().key_server_is_up = false;
+  SimNode& node = *cluster_.nodes().back();
+  node.Crash(/*power_lost=*/true);
+  node.Start();
+  cluster_.Await(Duration::Seconds(10), [] { return false; });
+  EXPECT_TRUE(HasFinding("disk-locked"));
+  cluster_.load().Run(false);
+  cluster_.Await(Duration::Seconds(200), [] { return false; });
+  cluster_.site().key_server_is_up = true;
+  EXPECT_TRUE(cluster_.Await(Duration::Seconds(32), [&] { return !node.chains().empty(); }));
+  EXPECT_EQ(AwaitHealthyStatus(cluster_), absl::OkStatus());
+  EXPECT_TRUE(StatusOf(cluster_).findings().empty()) << StatusOf(cluster_).DebugString();
+  EXPECT_EQ(cluster_.load().verdict(), absl::OkStatus());
+}
+
+TEST_F(KeysTest, MetadataFromBeforeARotationReportsNoHostAsPending) {
+  KeyChanges changes(cluster_, 1);
+  cluster_.set_look([&changes] { changes.Look(); });
+  const auto rotate = [&](uint64_t times) {
+    changes.Start();
+    cluster_.Await(Duration::Seconds(10), [&] { return changes.rotations() == times; });
+    return changes.Finish();
+  };
+  ASSERT_EQ(rotate(1), absl::OkStatus());
+  cluster_.metadata().TakeImage();
+  ASSERT_EQ(rotate(2), absl::OkStatus());
+  cluster_.set_look(nullptr);
+  cluster_.metadata().RollBackAll();
+  cluster_.Heal();
+  cluster_.Await(Duration::Seconds(10), [] { return false; });
+  EXPECT_TRUE(cluster_.metadata().leader().live().node(1).up);
+  EXPECT_FALSE(HasFinding("secret-rotation"));
+}
+
+TEST(KeysSeedsTest, PassWithRotationsAndLockedDisks) {
+  uint64_t locked = 0;
+  for (uint64_t seed = 1; seed <= 3; ++seed) {
+    const RunOptions options{.seed = seed, .keys = true, .seams = {}};
+    const ChildReport report = RunInChild(options);
+    EXPECT_TRUE(report.ok) << report.error << "\nreplay it with: " << ReplayCommand(options);
+    EXPECT_GT(report.counts.rotations, 0u);
+    locked += report.counts.keys_refused;
+  }
+  EXPECT_GT(locked, 0u);
+}
+
+TEST(KeysSeedsTest, FindAHostThatReportsASecretThatItLacks) {
+  Seams seams;
+  seams.to_metadata = [first = SecurityReport()](const std::string& host,
+                                                 ToMetadata& message) mutable {
+    if (!message.has_heartbeat()) return;
+    if (host == "node1") first = message.heartbeat().security();
+    *message.mutable_heartbeat()->mutable_security() = first;
+  };
+  for (uint64_t seed = 1; seed <= 20; ++seed) {
+    const ChildReport report =
+        RunInChild({.seed = seed, .fresh = true, .keys = true, .seams = seams});
+    if (report.error.find("refuses secret") != std::string::npos) return;
+  }
+  FAIL() << "no seed finds it";
+}
+
+}  // namespace
+}  // namespace storpool::sim
