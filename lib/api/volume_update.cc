@@ -1,6 +1,10 @@
-// Changes to a volume. A move is refused if its destination lacks the space for the volume's data.
+// Changes to a volume. A move is refused if its destination lacks the space for the volume's data,
+// besides the data that is still to be copied there.
 #include <algorithm>
+#include <map>
 #include <optional>
+#include <set>
+#include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -10,10 +14,48 @@
 #include "lib/health/capacity.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/find_by_name.h"
 #include "lib/metadata/state/moves.h"
+#include "lib/metadata/state/placing.h"
 #include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::api {
+
+namespace {
+
+std::set<uint32_t> DisksOf(const metadata::State& state, const Table& table) {
+  std::set<uint32_t> disks;
+  for (const auto& [name, copies] : metadata::CopiesByGroupOf(table)) {
+    const PlacementGroup* group = metadata::FindGroup(state.records(), name);
+    if (group != nullptr) disks.insert(group->disks().begin(), group->disks().end());
+  }
+  return disks;
+}
+
+// Volumes that a move or promotion is copying to disks of `place`, with their replication.
+std::map<std::string, uint32_t> CopiedTo(const metadata::State& state, const Table& place) {
+  const std::set<uint32_t> disks = DisksOf(state, place);
+  std::map<std::string, uint32_t> by_global_id;
+  for (const auto& [lineage, fill] : state.fills()) {
+    const Volume* volume = state.FindVolume(fill.volume());
+    if (fill.done() || volume == nullptr) continue;
+    const Table& table = *state.FindTable(state.FindLine(lineage)->table());
+    const auto is_shared = [&disks](uint32_t disk) { return disks.contains(disk); };
+    if (std::ranges::any_of(DisksOf(state, table), is_shared) &&
+        state.FindVolume("~" + volume->global_id(), /*snapshot=*/false).ok()) {
+      by_global_id[volume->global_id()] = table.replication();
+    }
+  }
+  return by_global_id;
+}
+
+// What its parents have, less what it has itself.
+uint64_t BytesToCopy(const SpaceListAnswer::One& one) {
+  const uint64_t all = std::min(one.size_bytes(), one.space_used_bytes() - one.stored_bytes());
+  return all - std::min(all, one.stored_bytes());
+}
+
+}  // namespace
 
 void Admin::Call(const VolumeUpdateRequest& request, Done<ChangeAnswer> done) {
   const absl::StatusOr<Volume> volume = state().FindVolume(request.name(), request.snapshot());
@@ -21,21 +63,32 @@ void Admin::Call(const VolumeUpdateRequest& request, Done<ChangeAnswer> done) {
       volume.ok() ? metadata::DestinationOf(state().records(), request, *volume) : std::nullopt;
   const std::optional<uint64_t> available =
       place ? health::AvailableForMove(*place, state(), live()) : std::nullopt;
-  if (!available || *available >= volume->size_bytes()) return Update(request, std::move(done));
+  if (!place || !available) return Update(request, std::move(done));
+  std::map<std::string, uint32_t> others = CopiedTo(state(), *place);
+  others.erase(volume->global_id());
+  if (others.empty() && *available >= volume->size_bytes()) return Update(request, std::move(done));
   SpaceListRequest ask;
   ask.add_names("~" + volume->global_id());
+  for (const auto& [id, replication] : others) ask.add_names("~" + id);
   metadata::Caller caller = done.caller();
-  auto counted = [this, request, available = *available,
+  auto counted = [this, request, others, copies = std::max(place->replication(), 1u),
+                  available = *available,
                   done = std::move(done)](const absl::StatusOr<SpaceListAnswer>& space) mutable {
     if (!space.ok()) return done(space.status());
+    uint64_t needed = 0, reserved = 0;
     for (const SpaceListAnswer::One& one : space->all()) {
-      const uint64_t needed = std::min(one.size_bytes(), one.space_used_bytes());
-      if (needed <= available) continue;
-      return done(metadata::InsufficientResources(absl::StrCat(
-          "volume ", one.name(), " holds up to ", FormatSize(needed), ", and its destination has ",
-          FormatSize(available), " available; free space there, or add disks")));
+      if (others.contains(one.global_id())) {
+        reserved += BytesToCopy(one) * others.at(one.global_id()) / copies;
+      } else {
+        needed = std::min(one.size_bytes(), one.space_used_bytes());
+      }
     }
-    Update(request, std::move(done));
+    if (needed == 0 || needed + reserved <= available) return Update(request, std::move(done));
+    done(metadata::InsufficientResources(absl::StrCat(
+        "volume ", request.name(), " holds up to ", FormatSize(needed),
+        ", and its destination has ", FormatSize(available), " available",
+        reserved == 0 ? "" : ", of which copies in progress need " + FormatSize(reserved),
+        "; free space there, or add disks")));
   };
   Call(ask, Done<SpaceListAnswer>(std::move(counted), std::move(caller)));
 }

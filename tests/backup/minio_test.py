@@ -6,7 +6,7 @@ import unittest
 from pathlib import Path
 
 from tests.backup.fixture import KEY, MANUAL, Site, offline, scratch, write_private
-from tests.backup.servers import CREDENTIALS, KEY_ID, SECRET, Minio
+from tests.backup.servers import CREDENTIALS, KEY_ID, SECRET, Minio, proxy
 from tests.docs.manual import blocks
 
 MARKER = b"plain text that must not reach the bucket"
@@ -91,6 +91,34 @@ class MinioTest(unittest.TestCase):
         write_private(self.folder / "metadata/cluster", cluster_file)
         subprocess.run(["cli/storpoolctl", "metadata", "restore", self.folder / "copy",
                         self.folder / "metadata"], check=True)
+
+
+class HttpsTest(unittest.TestCase):
+    def test_a_backup_goes_through_a_proxy_to_a_server_with_its_own_ca(self):
+        folder = self.enterContext(scratch())
+        minio = self.enterContext(Minio(f"{folder}/minio", tls=True))
+        address = self.enterContext(proxy(folder, "right-password"))
+        cluster = self.enterContext(Site())
+        settings = {"CA_FILE": minio.ca_file, "PROXY": f"http://backup:right-password@{address}"}
+        cluster.write_location("offsite", minio.url, **CREDENTIALS, **settings)
+        cluster.ctl("location", "offsite", "add")
+        cluster.create_volume("db1", "8M")
+        data = cluster.write("db1", 0, os.urandom(8 << 20))
+        cluster.back_up("db1")
+        location = f"{cluster.locations}/offsite.conf"
+        done = offline("restore", location, cluster.backups("db1")[0]["id"], f"{folder}/db1.raw")
+        self.assertEqual(done.returncode, 0, done)
+        self.assertTrue(Path(folder, "db1.raw").read_bytes() == data)
+
+        for change, message in (
+                ({"CA_FILE": ""}, "certificate is not trusted"),
+                ({"CA_FILE": location}, "check CA_FILE"),
+                ({"PROXY": f"http://backup:wrong-password@{address}"}, "proxy refuses.*PROXY")):
+            cluster.write_location("offsite", minio.url, **CREDENTIALS, **settings | change)
+            done = offline("list", location)
+            self.assertEqual(done.returncode, 1, done)
+            self.assertRegex(done.stderr, message)
+            self.assertNotIn("-password", done.stderr + cluster.logs())
 
 
 if __name__ == "__main__":

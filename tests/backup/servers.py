@@ -1,16 +1,20 @@
-"""S3 servers on loopback: MinIO, and a small one that fails on request."""
+"""Servers on loopback: MinIO, an HTTP proxy, and a small S3 server that fails on request."""
+import contextlib
 import hashlib
 import hmac
 import http.client
 import http.server
 import os
 import secrets
+import socket
+import ssl
 import subprocess
 import threading
 import time
 import unittest
 from urllib.parse import parse_qs, urlsplit
 
+from tests.integration.own_authority import make_authority
 from tools.cluster import free_port
 
 MINIO = os.path.join(os.environ.get("STORPOOL_WHEELS", "/var/tmp/storpool-wheels"),
@@ -21,12 +25,22 @@ CREDENTIALS = {"AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET}
 
 
 class Minio:
-    """with Minio(folder) as minio: it has the bucket "backups"."""
+    """with Minio(folder) as minio: it has the bucket "backups". With `tls`, its CA is `ca_file`."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, tls=False):
         self.folder, self.address = folder, f"127.0.0.1:{free_port()}"
-        self.url = f"http://{self.address}/backups"
+        self.url = f"http{'s' * tls}://{self.address}/backups"
         self.connection = http.client.HTTPConnection(self.address, timeout=30)
+        if not tls:
+            return
+        certificates = f"{folder}/.minio/certs"
+        os.makedirs(os.path.dirname(certificates))
+        make_authority(certificates)
+        os.rename(f"{certificates}/server-cert.pem", f"{certificates}/public.crt")
+        os.rename(f"{certificates}/server-key.pem", f"{certificates}/private.key")
+        self.ca_file = f"{certificates}/ca-cert.pem"
+        self.connection = http.client.HTTPSConnection(
+            self.address, timeout=30, context=ssl.create_default_context(cafile=self.ca_file))
 
     def __enter__(self):
         if not os.path.exists(MINIO):
@@ -69,6 +83,24 @@ class Minio:
         with self.connection.getresponse() as response:
             response.read()
             return response.status
+
+
+@contextlib.contextmanager
+def proxy(folder, password):
+    """Tinyproxy, for the user "backup". Gives its address."""
+    port = free_port()
+    with open(f"{folder}/proxy.conf", "w", encoding="ascii") as file:
+        file.write(f"Listen 127.0.0.1\nPort {port}\nBasicAuth backup {password}\nLogLevel Error\n")
+    with subprocess.Popen(["tinyproxy", "-d", "-c", file.name]) as process:
+        try:
+            for _ in range(600):
+                with socket.socket() as probe:
+                    if probe.connect_ex(("127.0.0.1", port)) == 0:
+                        break
+                time.sleep(0.1)
+            yield f"127.0.0.1:{port}"
+        finally:
+            process.kill()
 
 
 class FaultyHandler(http.server.BaseHTTPRequestHandler):

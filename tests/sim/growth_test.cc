@@ -2,7 +2,9 @@
 // them, and a few seeds that have them under all faults. More: sim --growth --seeds=A..B
 #include <gtest/gtest.h>
 
+#include "absl/strings/match.h"
 #include "lib/model/cluster_level.h"
+#include "lib/sim/admin_commands.h"
 #include "lib/sim/api_call.h"
 #include "lib/sim/cluster.h"
 #include "tests/sim/child_run.h"
@@ -38,9 +40,9 @@ class GrowthTest : public testing::Test {
     request.set_chains(chains);
     return Ask(request);
   }
-  absl::Status MoveTo(const std::string& name) {
+  absl::Status MoveTo(const std::string& name, const std::string& volume = "v") {
     VolumeUpdateRequest request;
-    request.set_name("v");
+    request.set_name(volume);
     request.set_template_name(name);
     return Ask(request);
   }
@@ -93,6 +95,45 @@ TEST_F(GrowthTest, AnAttachedVolumeMovesAndItsSourceIsFreed) {
                                 [&] { return state().records().lines.Find(source) == nullptr; }));
   }
   ExpectUndisturbedLoad();
+}
+
+TEST_F(GrowthTest, AMoveIsRefusedIfItDoesNotFitBesidesThoseInProgress) {
+  uint64_t free_bytes = 1 << 30;  // of each disk
+  Seams seams;
+  seams.to_metadata = [&free_bytes](const std::string&, ToMetadata& message) {
+    if (!message.has_heartbeat()) return;
+    for (DiskRoom& disk : *message.mutable_heartbeat()->mutable_disks()) {
+      disk.set_stored_bytes(disk.usable_bytes() - std::min(free_bytes, disk.usable_bytes()));
+    }
+  };
+  ASSERT_NO_FATAL_FAILURE(Start({.seams = seams}));
+  cluster_->load().Run(false);
+  ASSERT_EQ(CreateSnapshot(*cluster_, "v", "base"), absl::OkStatus());
+  VolumeCreateRequest clone;
+  clone.set_name("twin");
+  clone.set_parent("base");
+  ASSERT_EQ(Ask(clone), absl::OkStatus());
+  DetachRequest detach;
+  detach.set_volume("v");
+  detach.set_all(true);
+  ASSERT_EQ(Ask(detach), absl::OkStatus());
+  cluster_->client().Crash();  // so that nothing is copied
+  uint64_t data_bytes = 0;
+  cluster_->metadata().admin().Call(SpaceListRequest(), [&](absl::StatusOr<SpaceListAnswer> space) {
+    data_bytes = space->all(0).space_used_bytes();
+  });
+  ASSERT_TRUE(cluster_->Await(Duration::Seconds(5), [&] { return data_bytes != 0; }));
+  const auto move_with = [&](uint64_t free, const char* volume) {
+    free_bytes = free;
+    cluster_->Await(Duration::Seconds(3), [] { return false; });
+    return MoveTo("u", volume);
+  };
+  EXPECT_TRUE(absl::IsResourceExhausted(move_with(data_bytes / 2, "v")));
+  EXPECT_EQ(move_with(data_bytes * 3 / 2, "v"), absl::OkStatus());
+  const absl::Status second = move_with(data_bytes * 3 / 2, "twin");
+  EXPECT_TRUE(absl::StrContains(second.message(), "copies in progress need")) << second;
+  EXPECT_EQ(move_with(data_bytes * 5 / 2, "twin"), absl::OkStatus());
+  cluster_.reset();
 }
 
 TEST_F(GrowthTest, StatusReportsAJournalThatIsTooSmall) {

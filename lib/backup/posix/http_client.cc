@@ -11,6 +11,7 @@ namespace storpool::backup {
 namespace {
 
 constexpr long kConnectSeconds = 10, kStalledSeconds = 60, kTransferBufferBytes = 256L << 10;
+constexpr long kProxyAuthenticationRequired = 407;
 
 struct Curl {
   decltype(&curl_global_init) global_init = nullptr;
@@ -73,6 +74,13 @@ absl::Status StatusOfCurl(const Curl& curl, CURLcode code) {
   }
 }
 
+// `status`: its answer to CONNECT, or to a request without TLS.
+absl::Status StatusOfProxy(long status) {
+  const std::string text = absl::StrCat(" (HTTP ", status, "); check PROXY and the proxy's rules");
+  return status < 500 ? absl::InvalidArgumentError("the proxy refuses the connection" + text)
+                      : absl::UnavailableError("the proxy does not reach the server" + text);
+}
+
 }  // namespace
 
 absl::StatusOr<HttpAnswer> HttpClient::Send(const HttpRequest& request) {
@@ -110,11 +118,17 @@ absl::StatusOr<HttpAnswer> HttpClient::Send(const HttpRequest& request) {
     curl->set(handle, CURLOPT_POSTFIELDS, request.body->data());
   }
   const CURLcode code = curl->perform(handle);
-  long status = 0;
+  long status = 0, tunnel_status = 0;
+  curl->get(handle, CURLINFO_HTTP_CONNECTCODE, &tunnel_status);
   curl->get(handle, CURLINFO_RESPONSE_CODE, &status);
   answer.status = static_cast<int>(status);
   curl->reset(handle);
   curl->free_list(headers);
+  if (tunnel_status >= 300) return StatusOfProxy(tunnel_status);
+  if (status == kProxyAuthenticationRequired) return StatusOfProxy(status);
+  if (code == CURLE_COULDNT_CONNECT && !proxy_.empty()) {
+    return absl::UnavailableError("cannot connect to the proxy; check PROXY");
+  }
   // A server that refuses an upload may close the connection before the upload has ended.
   if (code != CURLE_OK && (status < 400 || answer.body.empty())) return StatusOfCurl(*curl, code);
   const std::lock_guard lock(mutex_);
