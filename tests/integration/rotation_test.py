@@ -14,7 +14,10 @@ import unittest
 import urllib.error
 import urllib.request
 
-from tests.integration.fixture import in_background, programs
+import nbd
+
+from tests.integration.fixture import VOLUME, RunningCluster, in_background, programs, restart
+from tests.integration.own_authority import make_authority
 from tests.integration.stamps import StampWriter
 from tools.cluster import CommandFailed
 from tools.local_hosts import LocalHost, free_ports
@@ -223,6 +226,58 @@ class RotationTest(unittest.TestCase):
         until(lambda: self.json_status(token) == 401)
         self.assertGreaterEqual(time.time(), listed["short"]["expiryTimestamp"])
         self.assertEqual([one["name"] for one in self.data("token", "list")], ["short"])
+
+
+class CertificatesTest(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(RunningCluster(size_mib=16, replication=1, nodes=1))
+
+    def issue(self, name):
+        folder = os.path.join(self.cluster.folder, name)
+        self.cluster.ctl(f"--cluster={self.cluster.cluster_file}", "access", "certificate", "guest",
+                         folder)
+        return folder
+
+    def connect(self, certificates):
+        guest = nbd.NBD()
+        guest.set_tls(nbd.TLS_REQUIRE)
+        guest.set_tls_certificates(certificates)
+        guest.set_export_name(VOLUME)
+        guest.connect_tcp(*self.cluster.nbd_address.split(":"))
+        guest.pwrite(b"g" * 512, 0)
+        return guest
+
+    def begin(self, *words):
+        self.cluster.ctl(f"--cluster={self.cluster.cluster_file}", "secret", *words)
+        until(lambda: words[1] == "start" or
+              not self.cluster.ctl_json("secret", "rotate", "status")["pending"])
+
+    def test_guests_and_the_operators_own_ca(self):
+        cluster, new = self.cluster, os.path.join(self.cluster.folder, "new")
+        own = os.path.join(cluster.folder, "own")
+        make_authority(own)
+        restart(cluster, cluster.metadata, certificate=f"{own}/server-cert.pem",
+                key=f"{own}/server-key.pem")
+        restart(cluster, cluster.nodes[1], authority=f"{own}/ca-cert.pem")
+        restart(cluster, cluster.client, nbd_tls="cluster")
+        before = self.issue("before")
+        until(lambda: cluster.ctl_json("attach", "list")[0]["ready"])
+        connected = self.connect(before)
+
+        self.begin("rotate", "start", new)
+        self.begin("apply", new)
+        after = self.issue("after")
+        for phase in ("switch", "retire"):
+            self.connect(after).shutdown()
+            self.begin("rotate", phase)
+        self.connect(after).shutdown()
+        with self.assertRaises(nbd.Error):
+            self.connect(before)
+        self.assertEqual(connected.pread(512, 0), b"g" * 512)
+        cluster.ctl("attach", "reconnect", "volume", VOLUME)
+        with self.assertRaises(nbd.Error):
+            connected.pread(512, 0)
+        restart(cluster, cluster.nodes[1])
 
 
 if __name__ == "__main__":
