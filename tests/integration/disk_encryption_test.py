@@ -8,7 +8,7 @@ import nbd
 
 from tests.integration.fixture import MIB, VOLUME, RunningCluster, programs
 from tests.integration.load import Load
-from tests.released.releases import released_programs
+from tests.released.releases import BELOW_LEVEL_4, programs_of
 from tools.cluster import Cluster, CommandFailed
 
 DISK_TOOL = os.path.abspath("cli/disk/storpool_disk")
@@ -220,7 +220,8 @@ class DiskEncryptionTest(unittest.TestCase):
         cluster = self.cluster
         cluster.stop()
         before = pathlib.Path(cluster.disk(2)).read_bytes()
-        for release, old in released_programs().items():
+        for release in BELOW_LEVEL_4:
+            old = programs_of(release)
             for words in ([old["storpool_node"], "--id=2", f"--cluster={cluster.cluster_file}",
                            f"--metadata={cluster.metadata_address}", f"--disks={cluster.disk(2)}"],
                           [old["storpoolctl"], "disk", "init", cluster.disk(2), "id", "9",

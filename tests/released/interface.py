@@ -3,7 +3,7 @@ how storpoolctl answers."""
 import re
 import subprocess
 
-DAEMONS = ("storpool_metadata", "storpool_node", "storpool_client")
+DAEMONS = ("storpool_metadata", "storpool_node", "storpool_client", "storpool_bridge")
 OPENAPI = "docs/openapi.yaml"
 
 
@@ -22,6 +22,16 @@ def options(programs):
     section = printed(programs["storpoolctl"], "--man").split(".SH OPTIONS")[1].split("\n.SH")[0]
     names = re.findall(r"(?m)^\.B ([\\\-\w]+)", section)
     return ["storpoolctl " + name.replace("\\", "") for name in names]
+
+
+def subcommands(programs):
+    """"storpool_disk verify": of the bridge and the disk tool, with the latter's options."""
+    bridge, disk = (printed(programs[tool], "--help")
+                    for tool in ("storpool_bridge", "storpool_disk"))
+    return (re.findall(r"(?m)^  (storpool_bridge \w+)", bridge) +
+            [f"storpool_disk {word}" for word in (
+                *re.findall(r"(?m)^  storpool_disk (?:\[-j\] )?([\w-]+)", disk),
+                *re.findall(r"(?m)^--?\w+", disk))])
 
 
 def commands(programs):

@@ -25,7 +25,9 @@ class InterfaceTest(unittest.TestCase):
                              f"released with {release}, and not accepted any more")
 
     def test_flags(self):
-        self.assert_kept("flags.txt", interface.flags(programs()) + interface.options(programs()))
+        now = releases.current_programs()
+        self.assert_kept("flags.txt",
+                         interface.flags(now) + interface.options(now) + interface.subcommands(now))
 
     def test_commands_and_their_parameters(self):
         commands = interface.commands(programs())
@@ -51,7 +53,8 @@ class InterfaceTest(unittest.TestCase):
                                     f"{line} is a JSON call of release {release}")
 
     def test_answers_of_storpoolctl(self):
-        for release, lines in releases.lines("answers.txt").items():
+        for release in releases.REPEATED:  # each has the commands of those before it
+            lines = releases.lines("answers.txt")[release]
             with RunningCluster(size_mib=64, disk_size="256M") as cluster:
                 cluster.wait_healthy()
                 now = interface.answers_again(programs()["storpoolctl"], cluster, lines)

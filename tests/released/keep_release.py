@@ -2,8 +2,8 @@
 
     /usr/bin/python3 -B -m tests.released.keep_release PROGRAMS COMMIT
 
-PROGRAMS is a folder with storpool_metadata, storpool_node, storpool_client and storpoolctl as they
-were built from COMMIT, which is checked out. All goes to tests/released/COMMIT."""
+PROGRAMS is a folder with the programs of releases.PROGRAMS as they were built from COMMIT, which is
+checked out. All goes to tests/released/COMMIT."""
 import os
 import sys
 
@@ -33,7 +33,8 @@ def main(programs, commit):
     programs, target = releases.programs_in(programs), os.path.join(releases.FOLDER, commit)
     os.makedirs(target, exist_ok=True)
     for name, lines in {
-            "flags.txt": interface.flags(programs) + interface.options(programs),
+            "flags.txt": (interface.flags(programs) + interface.options(programs) +
+                          interface.subcommands(programs)),
             "commands.txt": interface.commands(programs),
             "calls.txt": interface.calls(),
             "answers.txt": answers(programs),

@@ -7,13 +7,14 @@ here."""
 import os
 import subprocess
 import unittest
+from pathlib import Path
 
 import nbd
 
-from tests.integration.fixture import MIB, RunningCluster, programs, wait_for_writes
+from tests.integration.fixture import MIB, VOLUME, RunningCluster, programs, wait_for_writes
 from tests.integration.load import Load
 from tests.released import interface, releases
-from tools.cluster import Cluster, CommandFailed
+from tools.cluster import Cluster, CommandFailed, Process
 
 BLOCK = 4096
 
@@ -85,21 +86,14 @@ def snapshot_and_clone(cluster):
 
 
 class MixedTest(unittest.TestCase):
-    @classmethod
-    def setUpClass(cls):
-        cls.releases = releases.released_programs()
-
-    def release_of(self, cluster):
-        return next(name for name, its_programs in self.releases.items()
-                    if its_programs == cluster.released_programs)
-
-    def with_each_release(self, scenario, released, **more):
-        """scenario(cluster), where the daemons named in `released` are of the release."""
-        for release, its_programs in self.releases.items():
-            with (self.subTest(release=release),
-                  MixedCluster(its_programs, released, **more) as cluster):
+    def with_each_release(self, scenario, released, chosen=releases.REPEATED, **more):
+        """scenario(cluster), where the daemons named in `released` are of cluster.release."""
+        def run(release, its_programs):
+            with MixedCluster(its_programs, released, **more) as cluster:
+                cluster.release = release
                 cluster.wait_healthy()
                 scenario(cluster)
+        releases.for_each(self, chosen, run)
 
     def lose_a_node(self, cluster):
         with Load(cluster, self) as load:
@@ -126,7 +120,8 @@ class MixedTest(unittest.TestCase):
             cluster.wait_healthy()
 
     def test_mirrors_of_two_releases(self):
-        self.with_each_release(self.resync_both_ways, {"node1"}, nodes=2, replication=2)
+        self.with_each_release(self.resync_both_ways, {"node1"}, releases.ALL, nodes=2,
+                               replication=2)
 
     def test_mirrors_of_two_releases_with_released_metadata_and_client(self):
         self.with_each_release(self.resync_both_ways, {"node1", "metadata", "client1"}, nodes=2,
@@ -144,14 +139,10 @@ class MixedTest(unittest.TestCase):
             self.assertTrue(cluster.status()["healthy"])
 
     def test_a_released_node_is_asked_nothing_new(self):
-        if releases.FIRST not in self.releases:
-            self.skipTest(f"needs the programs of {releases.FIRST}")
-        with MixedCluster(self.releases[releases.FIRST], {"node1"}) as cluster:
-            cluster.wait_healthy()
-            self.scrub_and_change_drives(cluster)
+        self.with_each_release(self.scrub_and_change_drives, {"node1"}, [releases.FIRST])
 
     def upgrade(self, cluster):
-        from_first = self.release_of(cluster) == releases.FIRST
+        from_first = cluster.release == releases.FIRST
         with Load(cluster, self) as load:
             for process in (*cluster.nodes.values(), cluster.metadata, cluster.client):
                 cluster.upgrade(process)
@@ -201,7 +192,8 @@ class MixedTest(unittest.TestCase):
             self.assertRegex(done.stderr, "is locked.*(upgrade programs|install the release)")
 
     def test_upgrade_and_lock_under_writes(self):
-        self.with_each_release(self.upgrade, {"node1", "node2", "node3", "metadata", "client1"})
+        self.with_each_release(self.upgrade, {"node1", "node2", "node3", "metadata", "client1"},
+                               releases.ALL)
 
     def answers_of_released_storpoolctl(self, cluster):
         self.assert_answers(cluster, cluster.released_programs["storpoolctl"])
@@ -209,13 +201,13 @@ class MixedTest(unittest.TestCase):
     def answers_of_released_metadata(self, cluster):
         with_file = f"--cluster={cluster.cluster_file}"
         self.assertIn("healthy", cluster.ctl(with_file, "status"))
-        if self.release_of(cluster) == releases.FIRST:
+        if cluster.release == releases.FIRST:
             with self.assertRaisesRegex(CommandFailed, "no connection with TLS"):
                 cluster.ctl(with_file, "status", settings={"STORPOOL_ENCRYPTION": "control"})
         self.assert_answers(cluster, cluster.programs["storpoolctl"])
 
     def assert_answers(self, cluster, storpoolctl):
-        release = self.release_of(cluster)
+        release = cluster.release
         lines = releases.lines("answers.txt")[release]
         if release == releases.FIRST:
             lines.remove("2 notSupported maintenance list")  # It has come.
@@ -228,6 +220,41 @@ class MixedTest(unittest.TestCase):
 
     def test_storpoolctl_with_released_metadata(self):
         self.with_each_release(self.answers_of_released_metadata, {"metadata"}, disk_size="256M")
+
+    def back_up_through_an_upgrade(self, cluster):
+        """Both bridges back up; the released one restores, and its disk tool reads the disk."""
+        old, folder = cluster.released_programs, Path(cluster.folder)
+        (folder / "repository").mkdir()
+        (folder / "offsite.conf").touch(0o600)
+        (folder / "offsite.conf").write_text(f"URL={folder}/repository\n", encoding="ascii")
+        cluster.ctl("location", "offsite", "add")
+        device = nbd.NBD()
+        device.connect_uri(cluster.nbd_uri(VOLUME))
+        for number, its_programs in enumerate((old, releases.current_programs())):
+            bridge = Process("bridge", number, [
+                its_programs["storpool_bridge"], f"--cluster={cluster.cluster_file}",
+                f"--metadata={cluster.metadata_address}", f"--locations={folder}"],
+                str(folder / "bridge.log"))
+            bridge.start()
+            self.addCleanup(bridge.kill)
+            cluster.wait("the bridge runs",
+                         lambda: cluster.ctl_json("backup", "status")["bridgeRuns"])
+            device.pwrite(b"%d" % number * BLOCK, number * BLOCK)
+            job = cluster.ctl_json("volume", VOLUME, "backup", "offsite", "wait")["job"]
+            bridge.stop()
+        device.shutdown()
+        cluster.stop()
+        for image, *command in (
+                ("restored", old["storpool_bridge"], "restore", folder / "repository",
+                 job["backups"][0]["id"], "restored"),
+                ("exported", old["storpool_disk"], "export", "1", "exported", "disk101")):
+            subprocess.run(command, cwd=folder, check=True)
+            self.assertEqual((folder / image).read_bytes().rstrip(b"\0"),
+                             b"0" * BLOCK + b"1" * BLOCK, image)
+
+    def test_released_bridge_and_disk_tool(self):
+        self.with_each_release(self.back_up_through_an_upgrade, set(), releases.FROM_LEVEL_4,
+                               nodes=1, replication=1)
 
 
 if __name__ == "__main__":

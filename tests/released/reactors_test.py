@@ -1,12 +1,11 @@
-"""A rolling upgrade from 90b4f6d, under writes, that ends with several reactors in every node."""
+"""A rolling upgrade from a release, under writes, that ends with several reactors in every node."""
+import os
 import re
 import unittest
 
-from tests.integration.fixture import wait_for_writes
+from tests.integration.fixture import restart, wait_for_writes
 from tests.integration.load import Load
 from tests.released import mixed_test, releases
-
-RELEASE = "90b4f6d"
 
 
 class TwoDisksPerNode(mixed_test.MixedCluster):
@@ -21,39 +20,50 @@ def log_of(process):
 
 
 class ReactorsTest(unittest.TestCase):
-    def restart(self, cluster, process, load):
-        if process.role == "node":
+    def restart(self, cluster, process, load, check=True):
+        if process.role == "node" and check:
             cluster.ctl("--watch", "maintenance", "check", "node", str(process.number))
         if process.role != "metadata":
             process.set_flags(reactors=2)
         cluster.upgrade(process)
         wait_for_writes(cluster, load.writer)
 
-    def test_rolling_upgrade(self):
-        programs = releases.released_programs().get(RELEASE)
-        if programs is None:
-            self.skipTest(f"needs the programs of {RELEASE}")
+    def raise_level(self, cluster, load):
+        nodes = list(cluster.nodes.values())
+        for node in nodes:
+            self.assertNotIn("on reactor 1", log_of(node))
+        remedy = re.search("one reactor serves all disks: .* run 'storpoolctl (.*)', then "
+                           "restart this node", log_of(nodes[0]))
+        cluster.ctl(*remedy.group(1).split())
+        for node in nodes:
+            self.restart(cluster, node, load)
+
+    def upgrade(self, release, programs):
         released = {"node1", "node2", "node3", "metadata", "client1"}
         with TwoDisksPerNode(programs, released) as cluster, Load(cluster, self) as load:
             cluster.wait_healthy()
             first, *others = nodes = list(cluster.nodes.values())
+            if release in releases.FROM_LEVEL_4:  # one released node has several reactors, too
+                restart(cluster, nodes[-1], reactors=2)
+                self.assertIn("on reactor 1", log_of(nodes[-1]))
+                os.truncate(nodes[-1].log, 0)
             # One node goes ahead of metadata, and so works with each kind of released daemon.
-            for process in (first, cluster.metadata, *others, cluster.client):
+            self.restart(cluster, first, load, check=release != releases.FIRST)
+            for process in (cluster.metadata, *others, cluster.client):
                 self.restart(cluster, process, load)
-            for node in nodes:
-                self.assertNotIn("on reactor 1", log_of(node))
-            remedy = re.search("one reactor serves all disks: .* run 'storpoolctl (.*)', then "
-                               "restart this node", log_of(first))
             reconnects = load.writer.reconnects
-            cluster.ctl(*remedy.group(1).split())
+            if release in releases.BELOW_LEVEL_4:
+                self.raise_level(cluster, load)
             for node in nodes:
-                self.restart(cluster, node, load)
                 self.assertIn("on reactor 1", log_of(node))
             mixed_test.snapshot_and_clone(cluster)
             load.kill_and_bring_back(2)
             self.assertEqual(load.writer.reconnects, reconnects)
             servers = [s for s in cluster.ctl_json("service", "list") if s["kind"] == "server"]
             self.assertEqual(len(servers), len(nodes))
+
+    def test_rolling_upgrade(self):
+        releases.for_each(self, releases.REPEATED, self.upgrade)
 
 
 if __name__ == "__main__":

@@ -24,10 +24,10 @@ class ReleasedCluster(MixedCluster):
 
 class SharedMetadataTest(unittest.TestCase):
     def test_from_one_of_a_release_to_three(self):
-        for release, its_programs in releases.released_programs().items():
-            with (self.subTest(release=release),
-                  ReleasedCluster(its_programs, EVERYBODY) as cluster):
+        def run(_release, its_programs):
+            with ReleasedCluster(its_programs, EVERYBODY) as cluster:
                 self.share_and_lose_the_leader(cluster)
+        releases.for_each(self, releases.REPEATED, run)
 
     def share_and_lose_the_leader(self, cluster):
         writer = StampWriter(cluster.nbd_uri(VOLUME), blocks=2048, seed=7)

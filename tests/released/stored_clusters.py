@@ -1,18 +1,23 @@
 """Makes the stored data of a release with its own programs, on loopback: one cluster that is
 stopped in order, one that loses a node under writes and then all of its processes at once, and
-two with tokens and iSCSI settings, of which one keeps its metadata log in etcd.
+two with tokens and iSCSI settings, of which one keeps its metadata log in etcd, and one with the
+features of level 4.
 Their disks are sparse, and as small as may be."""
+import glob
 import json
 import os
+import secrets
 import shutil
 import subprocess
 import tempfile
+from pathlib import Path
 
 import nbd
 
 from tests.integration import iscsi
 from tests.integration.stubs import make_token
-from tests.released.content import PLAIN_SEEDS, SECTOR, Content
+from tests.released.content import PLAIN_SEEDS, SECTOR, Content, pattern
+from tests.released.level_4_cluster import DESTINATION, HERE, SOURCE, Level4Cluster
 from tools.cluster import Cluster
 
 MIB = 1 << 20
@@ -24,8 +29,9 @@ SETTINGS = ("token list", "mgmtConfig list", "iscsi basename", "iscsi portalGrou
             "iscsi portal list", "iscsi initiator list", "iscsi target list", "iscsi export list")
 ETCD_PORT = 9470  # stored with the metadata; free_port() never returns it
 # fields of the answers that are of that moment only
-PASSING = ("stored", "device", "ready", "currentControllerId")
-KEPT = ("metadata", "backup", "disk101", "disk201", "disk301")  # not the daemons' logs
+PASSING = ("stored", "device", "ready", "currentControllerId", "secondsLeft", "storedSize")
+# not the daemons' logs
+KEPT = ("metadata", "backup", "disk*", "journal*", "*key", "old-cluster", "locations", "repository")
 # RocksDB's diary names folders and machines, and nobody reads it again.
 DIARY = "metadata/store/LOG*"
 
@@ -42,8 +48,8 @@ def lasting(answer):
 class Store:
     """A running cluster, and what its volumes and snapshots must hold."""
 
-    def __init__(self, folder, programs):
-        self.cluster = Cluster(folder, programs, disk_size=DISK_SIZE, sparse=True)
+    def __init__(self, cluster):
+        self.cluster = cluster
         self.contents, self.open, self.tokens = {}, {}, {}
 
     def start(self):
@@ -225,8 +231,125 @@ def metadata_in_etcd(store):
     return lists
 
 
+def split_table(store):
+    """Returns the sectors written in the volume "wide": in both halves of two chains, before and
+    after the split. The volume is too large for a Content."""
+    cluster = store.cluster
+    store.ctl("template split create replication 2 chains 64")
+    store.ctl("volume wide create size 4G template split")
+    store.attach("wide")
+    before = [chunk * 32 * SECTORS_PER_MIB for chunk in (0, 1, 64, 65)]
+    after = [sector + 8 for sector in before]
+    for sector in before:
+        store.open["wide"].pwrite(pattern(1, sector), sector * SECTOR)
+    store.ctl("template split update chains 128")
+    cluster.wait("the table is split", lambda: cluster.status()["chainsOpen"] == 128)
+    for sector in after:
+        store.open["wide"].pwrite(pattern(1, sector), sector * SECTOR)
+    return before + after
+
+
+def backed_up(store):
+    """Returns {backup: contents} of a full backup, and of an incremental one by a schedule."""
+    cluster = store.cluster
+    for name in ("locations", "repository"):
+        os.mkdir(cluster.path(name))
+    for name, text in (("key", secrets.token_hex(32)),
+                       ("conf", f"URL={HERE}/repository\nKEY_FILE=offsite.key")):
+        path = Path(cluster.path(f"locations/offsite.{name}"))
+        path.touch(0o600)
+        path.write_text(text + "\n", encoding="ascii")
+    cluster.start_bridge()
+    store.ctl("location offsite add")
+    store.create("saved", 2, "template split tag vc-policy=nightly")
+    store.write("saved", 0, 200, 1)
+    contents = [store.volumes()["saved"]]
+    store.ctl("volume saved backup offsite wait")
+    store.write("saved", 20, 10, 2)
+    store.trim("saved", 64, 16)
+    contents.append(store.volumes()["saved"])
+    store.ctl("schedule nightly set every 1d location offsite keepLast 10 keepWeekly 4 metadata")
+    store.ctl("schedule hourly set every 1h keepHourly 24 tag env=production")
+    cluster.wait("the schedule has run", lambda: len(cluster.ctl_json("backup", "list")) == 3)
+    store.write("saved", 0, 8, 3)
+    cluster.bridge.stop()
+    backups = sorted(cluster.ctl_json("backup", "list", "volume", "saved"),
+                     key=lambda backup: backup["schedule"])
+    return {backup["id"]: content for backup, content in zip(backups, contents, strict=True)}
+
+
+def rotate_secret(store):
+    cluster = store.cluster
+    shutil.copy(cluster.cluster_file, cluster.path("old-cluster"))
+    cluster.ctl("secret", "rotate", "start", cluster.path("new-cluster"))
+    cluster.ctl(f"--cluster={cluster.cluster_file}", "secret", "apply", cluster.path("new-cluster"))
+    store.ctl("secret rotate switch")
+    store.ctl("secret rotate retire")
+
+
+def create_on_disk(store, name, disk, size_mib):
+    """A volume with one copy, and a group and a template of the same name."""
+    store.ctl(f"placementGroup {name} create addDisk {disk}")
+    store.ctl(f"template {name} create replication 1 placeAll {name}")
+    store.create(name, size_mib, f"template {name}")
+
+
+def killed_during_a_move(store):
+    cluster = store.cluster
+
+    def allocated():
+        return os.stat(cluster.path(f"disk{DESTINATION}")).st_blocks * 512
+
+    before = allocated()
+    store.ctl("volume moving update template destination")
+    store.write("moving", 63 * SECTORS_PER_MIB, 20, 2)  # only the destination has this
+    cluster.wait("the copy has begun", lambda: allocated() > before + 8 * MIB, poll_s=0.001)
+    cluster.kill_all()
+
+
+def level_4(folder, programs):
+    """A split table, backups, the trash, a rotated secret, encrypted disks and journals."""
+    cluster = Level4Cluster(folder, programs)
+    store = Store(cluster)
+    try:
+        cluster.create()
+        # Ciphertext does not compress, so the encrypted disks join as late as possible.
+        cluster.disks_per_node = 1
+        cluster.start()
+        store.ctl("placementGroup default create addDisk 101 addDisk 201 addDisk 301")
+        stored = {"wide": split_table(store), "backups": backed_up(store)}
+        store.ctl("mgmtConfig trashRetention 365d")
+        store.create("deleted", 2, "template split")
+        store.write("deleted", 5, 100, 4)
+        stored["trash"] = {"deleted": store.volumes()["deleted"]}
+        store.delete("deleted")
+        rotate_secret(store)
+        store.ctl(f"placementGroup destination create addDisk {DESTINATION}")
+        store.ctl("template destination create replication 1 placeAll destination")
+        create_on_disk(store, "moving", SOURCE, 64)
+        store.write("moving", 0, 64 * SECTORS_PER_MIB, PLAIN_SEEDS)
+        for mib in range(64):
+            store.write("moving", mib * SECTORS_PER_MIB, 1, 1)
+        for name in list(store.open):
+            store.detach(name)
+        cluster.stop()
+        cluster.disks_per_node = 2
+        cluster.start()
+        for disk in (302, 202, 102):
+            create_on_disk(store, f"on{disk}", disk, 1)
+            store.write(f"on{disk}", 0, 64, disk)
+        store.attach("moving")
+        stored["lists"] = {words: lasting(cluster.ctl_json(*words.split())) for words in (
+            "placementGroup list", "mgmtConfig list", "location list", "schedule list",
+            "backup list", "trash list")}
+        killed_during_a_move(store)
+    finally:
+        cluster.kill_all()
+    return {**stored, "volumes": store.volumes()}
+
+
 def made(make, folder, programs):
-    store = Store(folder, programs)
+    store = Store(Cluster(folder, programs, disk_size=DISK_SIZE, sparse=True))
     try:
         store.start()
         level = store.cluster.ctl_json("metadata", "level")["level"]
@@ -236,11 +359,11 @@ def made(make, folder, programs):
     return {"volumes": store.volumes(), "lists": lists, "level": level, "tokens": store.tokens}
 
 
-def pack(folder, clusters, archive):
+def pack(folder, archive):
+    kept = [path for name in KEPT for path in glob.glob(f"*/{name}", root_dir=folder)]
     subprocess.run(["tar", "--create", f"--file={archive}", "--sparse", "--sort=name",
                     "--owner=0", "--group=0", "--numeric-owner", f"--exclude={DIARY}",
-                    f"--directory={folder}",
-                    *(f"{cluster}/{name}" for cluster in clusters for name in KEPT)], check=True)
+                    f"--directory={folder}", *sorted(kept)], check=True)
     subprocess.run(["xz", "-9e", "--force", archive], check=True)
 
 
@@ -250,7 +373,8 @@ def keep(programs, target):
         clusters = {make.__name__: made(make, os.path.join(folder, make.__name__), programs)
                     for make in (stopped_in_order, killed_under_writes, locked_with_iscsi,
                                  metadata_in_etcd)}
-        pack(folder, clusters, os.path.join(os.path.abspath(target), "stored.tar"))
+        clusters["level_4"] = level_4(os.path.join(folder, "level_4"), programs)
+        pack(folder, os.path.join(os.path.abspath(target), "stored.tar"))
     with open(os.path.join(target, "stored.json"), "w", encoding="utf-8") as f:
         json.dump(clusters, f, indent=1)
         f.write("\n")

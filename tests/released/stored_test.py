@@ -1,42 +1,37 @@
 """What the programs of a release have stored opens whole with those of today: the disks of a
 cluster that was stopped, of one that was killed under writes, a backup of metadata, tokens, iSCSI
-settings and a log in etcd. Each is read again after the feature level is raised."""
+settings and a log in etcd. Each is read again after the feature level is raised. From level 4 on,
+a further cluster has that level's features."""
 import contextlib
-import glob
 import json
 import os
 import shutil
 import subprocess
 import tempfile
 import unittest
+from pathlib import Path
 
 import nbd
 
 from tests.integration import iscsi
-from tests.integration.fixture import programs
 from tests.integration.libiscsi import Session
 from tests.integration.stubs import save_authority
 from tests.released import releases
-from tests.released.content import SECTOR, Content
+from tests.released.content import SECTOR, Content, pattern
+from tests.released.level_4_cluster import DESTINATION, ENCRYPTED, JOURNALED, SOURCE, Level4Cluster
 from tools.cluster import Cluster, CommandFailed
-
-RELEASES = sorted(glob.glob("tests/released/*/stored.json"))
-NODES = 3
 
 
 @contextlib.contextmanager
-def running(release, name, restored=False):
-    """Today's daemons on the folder of a stored cluster; its metadata from the backup if wanted."""
+def unpacked(release, name, layout=Cluster):
+    """A stored cluster with today's programs, not yet started, and what it must hold."""
+    stored = json.loads(Path(releases.FOLDER, release, "stored.json").read_bytes())[name]
     folder = tempfile.mkdtemp(prefix="stored-", dir=os.environ.get("TEST_TMPDIR"))
-    cluster = Cluster(os.path.join(folder, name), programs(), nodes=NODES)
+    cluster = layout(os.path.join(folder, name), releases.current_programs())
     try:
-        subprocess.run(["tar", "--extract", f"--file={release}/stored.tar.xz", "--no-same-owner",
-                        f"--directory={folder}", name], check=True)
-        if restored:
-            restore(cluster)
-        cluster.start()
-        cluster.wait_healthy()
-        yield cluster
+        subprocess.run(["tar", "--extract", f"--file={releases.FOLDER}/{release}/stored.tar.xz",
+                        "--no-same-owner", f"--directory={folder}", name], check=True)
+        yield cluster, stored
     except BaseException:
         for process in cluster.processes():
             print(f"--- {process.role} {process.number}\n{process.log_tail(30)}", flush=True)
@@ -63,6 +58,17 @@ def missing(stored, now, path=""):
     return [] if stored == now else [f"{path} was {stored!r} and is {now!r}"]
 
 
+def written(path):
+    """The bytes of a sparse file that are not zero."""
+    found, end = b"", 0
+    with open(path, "rb", buffering=0) as file, contextlib.suppress(OSError):  # after the last data
+        while True:
+            start = file.seek(end, os.SEEK_DATA)
+            end = file.seek(start, os.SEEK_HOLE)
+            found += os.pread(file.fileno(), end - start, start).replace(b"\0", b"")
+    return found
+
+
 class StoredTest(unittest.TestCase):
     def assert_holds(self, cluster, name, stored, is_snapshot):
         kind, mode = ("snapshot", "ro") if is_snapshot else ("volume", "rw")
@@ -82,13 +88,17 @@ class StoredTest(unittest.TestCase):
                           f"not {wanted[sector:sector + 32]}")
         device.shutdown()
 
-    def assert_whole(self, cluster, stored):
+    def assert_lists(self, cluster, stored):
         for words, answer in stored["lists"].items():
             now = cluster.ctl_json(*words.split())
-            if words == "token list":  # Releases had this token, but did not list it.
+            # Releases before 8d6c3c7 had this token, but did not list it.
+            if words == "token list" and "json-api:initial" not in str(answer):
                 now = [token for token in now if token["name"] != "json-api:initial"]
             self.assertEqual(missing(answer, now), [],
                              f"a release has stored this; '{words}' says it no more")
+
+    def assert_whole(self, cluster, stored):
+        self.assert_lists(cluster, stored)
         self.assertEqual(cluster.ctl_json("metadata", "level")["level"], stored.get("level", 1))
         self.assert_usable(cluster, stored)
         cluster.ctl("metadata", "level", "raise")
@@ -134,15 +144,15 @@ class StoredTest(unittest.TestCase):
             return False
         cluster.wait("the target accepts a login", reads)
 
-    def each_release(self, name, restored=False, without=None):
-        self.assertTrue(RELEASES, "the stored data of releases are not there")
-        for manifest in RELEASES:
-            release = os.path.dirname(manifest)
-            if os.path.basename(release) == without:
+    def each_release(self, name, restored=False, without=None, chosen=releases.ALL):
+        for release in chosen:
+            if release == without:
                 continue
-            with open(manifest, encoding="utf-8") as f:
-                stored = json.load(f)[name]
-            with self.subTest(release=release), running(release, name, restored) as cluster:
+            with self.subTest(release=release), unpacked(release, name) as (cluster, stored):
+                if restored:
+                    restore(cluster)
+                cluster.start()
+                cluster.wait_healthy()
                 self.assert_whole(cluster, stored)
 
     def test_disks_of_a_cluster_that_was_stopped(self):
@@ -152,7 +162,7 @@ class StoredTest(unittest.TestCase):
         self.each_release("killed_under_writes")
 
     def test_backup_of_metadata(self):
-        self.each_release("stopped_in_order", restored=True)
+        self.each_release("stopped_in_order", restored=True, chosen=releases.REPEATED)
 
     def test_tokens_and_iscsi_settings(self):
         self.each_release("locked_with_iscsi", without=releases.FIRST)
@@ -162,6 +172,82 @@ class StoredTest(unittest.TestCase):
 
     def test_metadata_in_etcd(self):
         self.each_release("metadata_in_etcd", without=releases.FIRST)
+
+    def assert_encryption_and_journals(self, cluster):
+        """Before the nodes start. Each of these disks has the only copy of a volume."""
+        for disk in {*ENCRYPTED, *JOURNALED}:
+            [info] = cluster.disk_tool("info", f"disk{disk}")
+            self.assertEqual((info["format"], info["stored"], "cipher" in info, "journal" in info),
+                             (3, 64 * SECTOR, disk in ENCRYPTED, disk in JOURNALED))
+            data = written(cluster.path(f"disk{disk}"))
+            if disk in JOURNALED:
+                self.assertLess(len(data), info["stored"], "the data has left the journal")
+                data += written(cluster.path(f"journal{disk}"))
+            self.assertGreater(len(data), info["stored"])
+            self.assertEqual(pattern(disk, 0) in data, disk not in ENCRYPTED)
+            cluster.disk_tool("verify", f"disk{disk}", key="recovery-key")
+
+    def assert_move_is_unfinished(self, cluster, size):
+        """Before the nodes start, which would finish it."""
+        source, destination = cluster.disk_tool("info", f"disk{SOURCE}", f"disk{DESTINATION}")
+        self.assertGreaterEqual(source["stored"], size)
+        self.assertTrue(size / 16 < destination["stored"] < size / 2, destination)
+        with cluster.metadata_alone():
+            self.assertEqual([(task["kind"], task["name"])
+                              for task in cluster.ctl_json("task", "list")], [("fill", "moving")])
+
+    def assert_move_finishes(self, cluster, size):
+        def stored_on(disk):
+            return cluster.ctl_json("disk", str(disk), "info")["storedSize"]
+
+        cluster.wait("the move has finished and freed its source", lambda: (
+            not cluster.ctl_json("task", "list") and
+            stored_on(SOURCE) < size / 16 and stored_on(DESTINATION) >= size), timeout_s=180)
+
+    def assert_split(self, cluster, sectors):
+        self.assertEqual(len(cluster.ctl_json("volume", "wide", "describe")["targetDiskSets"]), 128)
+        cluster.ctl("attach", "volume", "wide", "client", str(cluster.client_id))
+        device = nbd.NBD()
+        device.connect_uri(cluster.nbd_uri("wide"))
+        for sector in sectors:
+            self.assertEqual(device.pread(2 * SECTOR, sector * SECTOR),
+                             pattern(1, sector) + bytes(SECTOR))
+        device.shutdown()
+
+    def assert_rotated(self, cluster):
+        status = cluster.ctl_json("secret", "rotate", "status")
+        self.assertEqual((status["secret"], status["phase"]), (2, "retire"))
+        cluster.ctl(f"--cluster={cluster.cluster_file}", "status")
+        with self.assertRaisesRegex(CommandFailed, "secret"):
+            cluster.ctl(f"--cluster={cluster.path('old-cluster')}", "status")
+
+    def assert_restores(self, cluster, backups):
+        self.assertEqual((len(backups), len(cluster.ctl_json("schedule", "list"))), (2, 2))
+        cluster.start_bridge()
+        for number, (backup, volume) in enumerate(backups.items()):
+            cluster.ctl("backup", "restore", "offsite", backup, f"restored{number}", "template",
+                        "split")
+            self.assert_holds(cluster, f"restored{number}", volume, is_snapshot=False)
+        cluster.ctl("backup", "verify", "offsite", "data")
+
+    def test_features_of_level_4(self):
+        for release in releases.FROM_LEVEL_4:
+            with (self.subTest(release=release),
+                  unpacked(release, "level_4", Level4Cluster) as (cluster, stored)):
+                moving = stored["volumes"]["moving"]["size_bytes"]
+                self.assert_encryption_and_journals(cluster)
+                self.assert_move_is_unfinished(cluster, moving)
+                cluster.start()
+                cluster.wait_healthy()
+                self.assertEqual(cluster.ctl_json("metadata", "level")["level"], 4)
+                self.assert_lists(cluster, stored)
+                self.assert_move_finishes(cluster, moving)
+                cluster.ctl("volume", "deleted", "undelete")
+                for name, volume in {**stored["volumes"], **stored["trash"]}.items():
+                    self.assert_holds(cluster, name, volume, is_snapshot=False)
+                self.assert_split(cluster, stored["wide"])
+                self.assert_rotated(cluster)
+                self.assert_restores(cluster, stored["backups"])
 
 
 if __name__ == "__main__":
