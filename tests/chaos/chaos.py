@@ -1,9 +1,10 @@
 """Real daemons under faults, drawn from a seed: nothing may be lost or wrong, no request may wait
 for long while a good copy can be reached, and after each fault all must become well without help.
-Snapshots are taken and verified throughout, and "healthy" must be true whenever status says it.
+"healthy" must be true whenever status says it.
 
-Each seed ages a cluster and plays every kind of fault on it once, in an order of its own; then the
-next seed has its turn. Ends at the first promise that is broken: says which, and keeps the logs.
+Each seed draws the features of its cluster, and plays every kind of fault on it once, in an order
+of its own, while these features are at work; then the next seed has its turn. Ends at the first
+promise that is broken: says which and how to replay it, and keeps the logs.
 """
 import argparse
 import collections
@@ -16,14 +17,15 @@ import subprocess
 import sys
 import tempfile
 import time
+import traceback
 
 from tests.chaos import faults, lasting_faults, network
 from tests.chaos.faults import ANSWER_S, Scene, Wrong
+from tests.chaos.feature import FeatureCluster
+from tests.chaos.features import FEATURES, draw
 from tests.chaos.health import HealthWatch
-from tests.chaos.hosted_cluster import HOSTS, HostedCluster, loads, running
+from tests.chaos.hosted_cluster import HOSTS, loads, running
 from tests.chaos.load import Load
-from tests.chaos.snapshots import Snapshots
-from tests.integration.aging import age
 from tests.integration.fixture import end_in_order, programs
 from tools.cluster import CommandFailed
 
@@ -40,16 +42,29 @@ def say(text):
     print(text, flush=True)
 
 
-def kinds_of(text):
-    """What --faults takes."""
+def names_of(what, known, text):
+    """What --faults and --features take."""
     if text == "all":
-        return list(KINDS)
-    kinds = text.split(",")
-    for kind in kinds:
-        if kind not in KINDS:
-            raise argparse.ArgumentTypeError(f"there is no fault '{kind}'; there are: all, "
-                                             f"{', '.join(KINDS)}")
-    return kinds
+        return list(known)
+    names = text.split(",")
+    for name in names:
+        if name not in known:
+            raise argparse.ArgumentTypeError(f"there is no {what} '{name}'; there are: all, "
+                                             f"{', '.join(known)}")
+    return names
+
+
+def kinds_of(text):
+    return names_of("fault", KINDS, text)
+
+
+def features_of(text):
+    return [] if text == "none" else names_of("feature", FEATURES, text)
+
+
+def listed(names, known):
+    """The reverse of these."""
+    return "all" if names == list(known) else ",".join(names) or "none"
 
 
 def minutes_of(text):
@@ -64,6 +79,7 @@ def parse():
     parser = argparse.ArgumentParser(
         prog="chaos", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter,
         epilog="kinds of faults:\n" + "".join(f"  {kind}\n" for kind in KINDS) +
+        "\nfeatures:\n" + "".join(f"  {name}\n" for name in FEATURES) +
         "\nexit code: 0 all held, 1 something did not, 2 the words were not understood")
     parser.add_argument("--seed", type=int,
                         help="the first seed (default: drawn anew, and printed)")
@@ -71,8 +87,8 @@ def parse():
                         help="for how long (default: 60)")
     parser.add_argument("--faults", type=kinds_of, metavar="KIND[,KIND...]",
                         default=list(KINDS), help="all, or some of those below (default: all)")
-    parser.add_argument("--reactors", type=int, choices=range(1, 17), metavar="N",
-                        help="reactors of each node and client (default: the daemons choose)")
+    parser.add_argument("--features", type=features_of, metavar="NAME[,NAME...]",
+                        help="all, none, or some of those below (default: each seed draws its own)")
     return parser.parse_args()
 
 
@@ -129,7 +145,7 @@ def play(cluster, net, seed, kinds, end, make_load):
     dice = random.Random(seed)
     hits = collections.Counter()
     with loads(cluster, dice, make_load) as works, HealthWatch(cluster, works) as health:
-        snapshots = Snapshots(cluster, works, random.Random(f"{seed} snapshots"))
+        cluster.loads = works
         cluster.wait("the volumes are in use", lambda: all(load.answered > 50 for load in works))
         for kind in dice.sample(kinds, len(kinds)):
             scene = Scene(cluster, works, net, random.Random(f"{seed} {kind}"), hits, health)
@@ -138,10 +154,11 @@ def play(cluster, net, seed, kinds, end, make_load):
                 load.longest_wait_s = 0.0
             wrong = []
             try:
-                with snapshots.taken_meanwhile():
+                with cluster.features_acting():
                     KINDS[kind](scene)
                 healthy_s = check(cluster, works)
-                wrong += snapshots.check()
+                for feature in cluster.features.values():
+                    feature.check()
             except (Wrong, CommandFailed, RuntimeError, TimeoutError,
                     subprocess.TimeoutExpired) as failed:
                 wrong.append(str(failed))
@@ -157,7 +174,7 @@ def play(cluster, net, seed, kinds, end, make_load):
             if time.monotonic() > end:
                 break
         checks = ", ".join(f"{kind} {count}" for kind, count in sorted(health.checks.items()))
-        say(f"snapshots verified: {snapshots.verified}; health checks: {checks or 'none'}")
+        say(f"health checks: {checks or 'none'}")
 
 
 def keep_logs(folder, seed):
@@ -168,22 +185,27 @@ def keep_logs(folder, seed):
     return kept
 
 
-def run(seed, kinds, net, end, make_load=Load, aged=True, reactors=None):
+def run(seed, kinds, features, net, end, make_load=Load):
     """Returns whether all held."""
-    say(f"seed {seed}")
+    say(f"seed {seed}, features: {', '.join(features) or 'none'}")
+    chosen = {name: feature for name, feature in FEATURES.items() if name in features}
     with tempfile.TemporaryDirectory(prefix="chaos-", dir=os.environ.get("TEST_TMPDIR")) as folder:
-        cluster = HostedCluster(folder, programs(), net, DEVICE_FAULT, reactors)
+        cluster = FeatureCluster(folder, programs(), net, DEVICE_FAULT, chosen, seed)
         try:
             with running(cluster):
-                if aged:
-                    age(cluster, "three")
+                for feature in cluster.features.values():
+                    feature.prepare()
                 play(cluster, net, seed, kinds, end, make_load)
-        except Wrong as wrong:
-            say(f"FAILED with seed {seed}: {wrong}\n"
+        except Exception as failed:  # Whatever it is, the logs and the command are needed.
+            say(f"FAILED with seed {seed}: "
+                f"{failed if isinstance(failed, Wrong) else traceback.format_exc()}\n"
                 f"logs: {keep_logs(folder, seed)}\n"
-                f"again: bazel run //tests/chaos -- --seed={seed} --faults={','.join(kinds)}" +
-                (f" --reactors={reactors}" if reactors else ""))
+                f"seed {seed} FAILED; replay it with: bazel run //tests/chaos -- --seed={seed} "
+                f"--faults={listed(kinds, KINDS)} --features={listed(features, FEATURES)}")
             return False
+        finally:
+            for name, feature in cluster.features.items():
+                say(f"  {name:16}{feature.count:5} {feature.counted}")
     return True
 
 
@@ -203,7 +225,8 @@ def main():
     seed = random.SystemRandom().randrange(1 << 32) if options.seed is None else options.seed
     with network.Network(HOSTS) if not why_not else contextlib.nullcontext() as net:
         while time.monotonic() < end:
-            if not run(seed, kinds, net, end, reactors=options.reactors):
+            features = draw(seed) if options.features is None else options.features
+            if not run(seed, kinds, features, net, end):
                 return 1
             seed += 1
     say("all held")

@@ -1,6 +1,7 @@
 """The checkers must find what they are for: defects planted into the clients of the test."""
 import contextlib
 import io
+import itertools
 import re
 import shutil
 import time
@@ -9,6 +10,7 @@ import unittest.mock
 
 from tests.chaos import chaos
 from tests.chaos.faults import stopped
+from tests.chaos.features import FEATURES, draw
 from tests.chaos.health import HealthWatch
 from tests.chaos.ledger import ZEROES, Ledger, content
 from tests.chaos.load import Load, longest_stretch_s
@@ -87,6 +89,17 @@ class PatienceTest(unittest.TestCase):
         self.assertEqual(longest_stretch_s(10, 25, [[9, 26]]), 0)
 
 
+class DrawTest(unittest.TestCase):
+    def test_any_two_features_occur_together_alone_and_not_at_all(self):
+        drawn = [draw(seed) for seed in range(50)]
+        for one, other in itertools.combinations(FEATURES, 2):
+            self.assertEqual(len({(one in names, other in names) for names in drawn}), 4)
+
+    def test_the_replay_command_selects_what_was_drawn(self):
+        for names in ([], list(FEATURES), draw(1)):
+            self.assertEqual(chaos.features_of(chaos.listed(names, FEATURES)), names)
+
+
 class Forgetful(Load):
     """Takes one write for acknowledged that it never sent."""
     forgotten = None
@@ -115,10 +128,12 @@ class PlantedTest(unittest.TestCase):
         """Returns what is printed about a fault of this kind."""
         printed = io.StringIO()
         with contextlib.redirect_stdout(printed):
-            held = chaos.run(7, [kind], None, time.monotonic() + 60, make_load, aged=False)
+            held = chaos.run(7, [kind], ["snapshots"], None, time.monotonic() + 60, make_load)
         print(printed.getvalue())
         self.assertFalse(held)
         self.assertRegex(printed.getvalue(), f"FAILED with seed 7: {kind}: ")
+        self.assertIn("seed 7 FAILED; replay it with: bazel run //tests/chaos -- --seed=7 "
+                      f"--faults={kind} --features=snapshots\n", printed.getvalue())
         logs = re.search("^logs: (.*)$", printed.getvalue(), re.MULTILINE)[1]
         self.addCleanup(shutil.rmtree, logs)
         with open(f"{logs}/node1.log", encoding="utf-8") as log:

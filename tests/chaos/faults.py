@@ -2,6 +2,7 @@
 last, ends it, and returns; whatever is not well afterwards must become so by itself."""
 import contextlib
 import glob
+import itertools
 import os
 import resource
 import signal
@@ -9,11 +10,13 @@ import subprocess
 import time
 
 from tests.chaos.hosted_cluster import VOLUMES
+from tests.chaos.late_link import late_link
 from tests.chaos.load import PATIENCE_S
 from tests.integration.fixture import pause
 from tools.cluster import CommandFailed
 
 ANSWER_S = 10
+JOURNAL_SUFFIX = ".journal"
 
 
 class Wrong(Exception):
@@ -45,6 +48,14 @@ class Scene:
     def disk(self, node):
         return self.dice.choice(self.cluster.disks_of(node.number))
 
+    def device(self, node):
+        """A disk's file or that of its journal, its name, and whether each write waits for it."""
+        path, disk = self.disk(node)
+        files = files_of(path)
+        file = self.dice.choice(files)
+        name = f"disk {disk}" if file == path else f"the journal of disk {disk}"
+        return file, f"{name} of node {node.number}", file == files[-1]
+
     def client(self):
         """One of them, and the loads on its volumes."""
         number = self.cluster.attached[self.dice.choice(self.loads).volume]
@@ -71,6 +82,11 @@ class Scene:
         finally:
             for link in links:
                 self.network.connect(*link)
+
+
+def files_of(path):
+    """A disk's file, then that of its journal if it has one."""
+    return [file for file in (path, path + JOURNAL_SUFFIX) if os.path.exists(file)]
 
 
 def both_ways(one, other):
@@ -233,6 +249,16 @@ def part_client(scene):
         pause(length_s)
 
 
+def delay_link(scene):
+    links = [(one, other) for one, other in itertools.permutations(scene.network.hosts, 2)
+             if not (one.startswith("client") and other.startswith("client"))]
+    sender, receiver = scene.dice.choice(links)
+    delay_s, length_s = scene.length_s(0.1, 3), scene.length_s(9, 15)
+    scene.say(f"{receiver} hears {sender} {delay_s} s late for {length_s} s")
+    with late_link(scene.network.hosts[sender], scene.network.hosts[receiver], delay_s):
+        pause(length_s)
+
+
 # ---- disks ------------------------------------------------------------------------------------
 
 def empty_disk(scene):
@@ -255,15 +281,16 @@ def old_disk(scene):
     times, length_s = scene.dice.randint(1, 3), scene.length_s(2, 6)
     scene.say(f"disk {disk} of node {node.number} is put back to what it was {times} starts of the "
               f"node and {length_s} s before")
-    older = path + ".older"
     node.kill()
-    subprocess.run(["cp", "--sparse=always", path, older], check=True)
+    for file in files_of(path):
+        subprocess.run(["cp", "--sparse=always", file, file + ".older"], check=True)
     for _ in range(times):
         node.start()
         scene.cluster.wait_services()
         pause(length_s / times)
         node.kill()
-    os.replace(older, path)
+    for file in files_of(path):
+        os.replace(file + ".older", file)
     node.start()
 
 
@@ -291,20 +318,20 @@ def missing_device(scene):
 
 def silent_device(scene):
     node, length_s = scene.node(), scene.length_s(9, 15)
-    path, disk = scene.disk(node)
-    scene.say(f"disk {disk} of node {node.number} takes requests and answers none of them for "
-              f"{length_s} s")
+    path, name, takes_writes = scene.device(node)
+    scene.say(f"{name} takes requests and answers none of them for {length_s} s")
     fault = scene.cluster.device_faults[node.number]
     fault.begin(path)
-    with scene.copy_missing(node, PATIENCE_S):
+    # Behind a journal, a disk may get no request in that time, and its copies stay current.
+    with scene.copy_missing(node, PATIENCE_S) if takes_writes else contextlib.nullcontext():
         pause(length_s)
     fault.end()
 
 
 def slow_device(scene):
     node, delay_ms = scene.node(), scene.dice.randint(20, 300)
-    path, disk = scene.disk(node)
-    scene.say(f"disk {disk} of node {node.number} answers {delay_ms} ms late for 10 s")
+    path, name, _ = scene.device(node)
+    scene.say(f"{name} answers {delay_ms} ms late for 10 s")
     fault = scene.cluster.device_faults[node.number]
     fault.begin(path, delay_ms)
     pause(10)
@@ -378,6 +405,7 @@ KINDS = {
     "part-one-way": part_one_way,
     "flap-link": flap_link,
     "part-client": part_client,
+    "late-link": delay_link,
     "empty-disk": empty_disk,
     "old-disk": old_disk,
     "missing-device": missing_device,
@@ -386,4 +414,5 @@ KINDS = {
     "fail-metadata-log": fail_metadata_log,
     "fill-metadata-disk": fill_metadata_disk,
 }
-NEED_NETWORK = {"isolate-node", "part-nodes", "part-one-way", "flap-link", "part-client"}
+NEED_NETWORK = {"isolate-node", "part-nodes", "part-one-way", "flap-link", "part-client",
+                "late-link"}

@@ -39,10 +39,9 @@ class DeviceFault:
 
 
 class HostedCluster(Cluster):
-    def __init__(self, folder, programs, network, device_fault_library, reactors=None):
+    def __init__(self, folder, programs, network, device_fault_library):
         super().__init__(folder, programs, nodes=NODES, disks_per_node=DISKS_PER_NODE,
                          disk_size="1G", sparse=True)
-        self.reactors = reactors
         self.hosts = network.hosts if network else {}
         self.library = os.path.abspath(device_fault_library)
         self.device_faults = {}  # by node
@@ -62,8 +61,6 @@ class HostedCluster(Cluster):
         return self._at(f"node{node}", 7480) if self.hosts else super()._node_address(node)
 
     def _process(self, role, number, command, disks=()):
-        if self.reactors and role != "metadata":
-            command = [*command, f"--reactors={self.reactors}"]
         if role == "node":
             fault = self.device_faults[number] = DeviceFault(
                 os.path.join(self.folder, f"node{number}.fault"))

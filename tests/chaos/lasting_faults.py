@@ -3,7 +3,7 @@ long enough for a stalled request to make `status` unhealthy. The rules of fault
 import contextlib
 import os
 
-from tests.chaos.faults import Wrong, excused
+from tests.chaos.faults import Wrong, excused, files_of
 from tests.chaos.health import NOTICE_S, OLD_REQUEST_S
 from tests.chaos.load import PATIENCE_S
 from tests.chaos.network import NETWORK, OWN_NUMBER
@@ -65,7 +65,7 @@ def hang_drive(scene):
     path, disk = scene.disk(node)
     scene.say(f"disk {disk} of node {node.number} hangs with a full queue")
     fault = scene.cluster.device_faults[node.number]
-    fault.begin(path, kind=fault.FULL_QUEUE)
+    fault.begin(files_of(path)[-1], kind=fault.FULL_QUEUE)
     with scene.copy_missing(node, after_s=PATIENCE_S):
         pause(LENGTH_S)
     disks = scene.cluster.ctl_json("disk", "list")
@@ -80,7 +80,7 @@ def bad_sector(scene):
     path, disk = scene.disk(node)
     scene.say(f"disk {disk} of node {node.number} takes {MEDIA_ERROR_MS} ms to report a bad sector")
     fault = scene.cluster.device_faults[node.number]
-    fault.begin(path, MEDIA_ERROR_MS, fault.BAD_SECTOR)
+    fault.begin(files_of(path)[-1], MEDIA_ERROR_MS, fault.BAD_SECTOR)
     scene.cluster.wait("a read has met the sector", fault.has_bad_sector)
     pause(LENGTH_S)
     fault.end()

@@ -71,7 +71,8 @@ class Network:
     def _new_host(self, number):
         holder = subprocess.Popen(dies_with_us(["unshare", "--net", "sh", "-c",
                                                 "echo; exec sleep infinity"]),
-                                  stdin=subprocess.DEVNULL, stdout=subprocess.PIPE)
+                                  stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                                  start_new_session=True)  # Cleaning up after Ctrl-C needs it.
         holder.stdout.readline()  # it has its namespace now
         host = Host(number, holder)
         ip(f"link add port{number} type veth peer name lan address {host.hardware_address} "
