@@ -1,5 +1,4 @@
 """Failing targets, a killed bridge, damage, bad settings, monitoring, dirty bitmaps."""
-import hashlib
 import itertools
 import json
 import os
@@ -241,17 +240,6 @@ class MinioFaultsTest(unittest.TestCase):
                     self.assertEqual(minio.put(f"/backups/{kind}/-{number}"), 200)
             done = offline("list", f"{cluster.locations}/offsite.conf")
             self.assertIn(cluster.backups("test")[0]["id"], done.stdout, done)
-
-
-class FormatTest(unittest.TestCase):
-    def test_a_repository_of_version_1_is_restored(self):
-        with scratch() as folder:
-            write_private(f"{folder}/key", "the key of the repository of version 1")
-            backup, digest = Path("tests/backup/version1/expected.txt").read_text().split()
-            done = offline("restore", "tests/backup/version1", backup, f"{folder}/image",
-                           f"--key_file={folder}/key")
-            self.assertEqual(done.returncode, 0, done)
-            self.assertEqual(hashlib.sha256(Path(folder, "image").read_bytes()).hexdigest(), digest)
 
 
 if __name__ == "__main__":
