@@ -10,20 +10,23 @@ Usage: ./test.sh [--changed [BASE] | --quick | --all] [--help]
 
 Installs missing Debian packages and runs the tests. Without options it runs these phases:
   lint      the project's rules for the source tree
-  unit      unit tests and short simulations
-  cluster   each feature against real daemons, several tests at a time
+  unit      unit tests, short simulations, and a few bugs planted in the simulator
+  cluster   tests with real daemons, several at a time
   tidy      clang-tidy, ruff and mypy on new files and on changes since the latest release
   embed     a program in another Bazel workspace that uses this one
   san       address and undefined-behaviour sanitizers on the code that handles data
-  canary    each checker must find a defect planted for it
+  tsan      the thread sanitizer on a node and a client with several reactors each
+  canary    the sanitizers, compiler warnings and linters must each report a planted defect
 
   --changed [BASE]  lint, and the unit and cluster tests that depend on files changed since BASE
                     (default: main), committed or not. Tests beside the changed files run first;
                     the run ends after the first phase of tests that fails.
   --quick           lint, unit and cluster only
-  --all             also long simulations, more rounds, sanitizers on all of lib/, and:
+  --all             fully optimized; also the tests tagged slow, long simulations, all of the
+                    simulator's planted bugs, more rounds, backups to MinIO (skipped without
+                    micromamba), the benchmarks' build, sanitizers on all of lib/, the thread
+                    sanitizer on all code that has threads, and:
     timed   limits on elapsed time, one test at a time; needs an otherwise idle machine
-    tsan    the thread sanitizer on the code that has threads
     fuzz    every fuzz test for a few seconds
     apart   every source file compiled by itself
 
@@ -201,6 +204,7 @@ unit=(--test_tag_filters=-cluster,-slow --build_tag_filters=-cluster,-slow)
 cluster=(--config=cluster --test_env=RELEASED_PROGRAMS)
 sanitized=("${sanitized_always[@]}")
 unsanitized=-nosan,-fuzz,-slow,-slow_san
+tsan=(--config=tsan_fast //tests/threads/...)
 canaries=()
 tidy="tools/tidy.py --unreleased"
 if [[ $tier == all ]]; then
@@ -210,6 +214,8 @@ if [[ $tier == all ]]; then
   cluster+=(--test_tag_filters=cluster)
   sanitized=(//lib/... //tests/sim/...)
   unsanitized=-nosan,-fuzz
+  mapfile -t threaded < <(threaded_targets)
+  tsan=(--config=tsan //tests/threads/... "${threaded[@]}")
   canaries=(--all)
   tidy=tools/tidy.py
 fi
@@ -235,15 +241,17 @@ compile_apart() {
 }
 
 run_full() {
-  local second_bazel san threaded
+  local second_bazel build san
   run_unit
   # A Bazel server runs one command at a time, so the sanitizers use another output base.
   second_bazel=(--batch --output_base="$(bazel info output_base 2>/dev/null)/sanitized")
   san=(--config=san --symlink_prefix=/ --build_tests_only --test_tag_filters="$unsanitized"
     -- "${sanitized[@]}")
-  # tidy needs the generated headers in .bazel/bin. The phase "san" reports what fails to build.
-  begin tidy bash -c "$tidy"'; status=$?; "$@" &>/dev/null; exit $status' - \
-    bazel "${second_bazel[@]}" build --keep_going "${san[@]}"
+  tsan=(--symlink_prefix=/ --build_tests_only --test_tag_filters=-nosan "${tsan[@]}")
+  build="bazel ${second_bazel[*]@Q} build --keep_going"
+  # tidy needs the generated headers in .bazel/bin. The later phases report what fails to build.
+  begin tidy bash -c "$tidy; status=\$?
+    { $build ${san[*]@Q}; $build ${tsan[*]@Q}; } &>/dev/null; exit \$status"
   run_cluster
   if [[ $tier == all ]]; then
     checks embed tests/workspace/build.sh --whole
@@ -253,12 +261,11 @@ run_full() {
   finish tidy  # before .bazel/bin points to another compiler's output
   startup=("${second_bazel[@]}")
   phase san "${san[@]}"
+  phase tsan "${tsan[@]}"
   startup=()
   if [[ $tier == all ]]; then
     phase timed "${gcc[@]}" --config=timed //...
     checks apart compile_apart
-    mapfile -t threaded < <(threaded_targets)
-    phase tsan --config=tsan --build_tests_only --test_tag_filters=-nosan "${threaded[@]}"
     phase fuzz --config=fuzz --build_tests_only --test_tag_filters=fuzz //lib/...
   fi
   CANARY_FLAGS=$canary_flags checks canary tests/canary/run.sh "${canaries[@]}"
