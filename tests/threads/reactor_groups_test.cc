@@ -52,7 +52,7 @@ class ThreadedNode {
                const std::array<env::MemoryDisk*, kReactors>& disks)
       : metadata_(metadata) {
     port_.emplace(ReactorsOf<env::PosixReactor>(parts_), &log);
-    link_.emplace(metadata, parts_[0].thread.reactor());
+    link_ = std::make_unique<ScriptedMetadata::Link>(metadata, parts_[0].thread.reactor());
     group_.emplace(ReactorsOf<env::Reactor>(parts_), *link_, nullptr);
     for (size_t i = 0; i < kReactors; ++i) {
       Part& part = parts_[i];
@@ -99,7 +99,7 @@ class ThreadedNode {
 
   ScriptedMetadata& metadata_;
   std::optional<env::SharedPort> port_;
-  std::optional<ScriptedMetadata::Link> link_;
+  std::unique_ptr<ScriptedMetadata::Link> link_;
   std::optional<node::ReactorGroup> group_;
   std::array<Part, kReactors> parts_;  // The first thread ends last: the others post to it.
 };
@@ -151,7 +151,7 @@ class Load final : public client::ClientEvents, private block::BlockIo {
 class ThreadedClient {
  public:
   ThreadedClient(ScriptedMetadata& metadata, env::LogSink& log) : metadata_(metadata) {
-    link_.emplace(metadata, parts_[0].thread.reactor());
+    link_ = std::make_unique<ScriptedMetadata::Link>(metadata, parts_[0].thread.reactor());
     group_.emplace(ReactorsOf<env::Reactor>(parts_), *link_, Incarnation(1));
     client::ClientOptions options;
     options.id = ClientId(1);
@@ -162,7 +162,7 @@ class ThreadedClient {
       part.thread.Run([&] {
         env::PosixReactor& reactor = part.thread.reactor();
         part.network.emplace(reactor);
-        part.load.emplace();
+        part.load = std::make_unique<Load>();
         part.client.emplace(group_->OptionsOf(i, options), reactor, *part.network, part.entropy,
                             log, reactor.pool(), group_->LinkOf(i), *part.load);
         part.client->Start();
@@ -190,13 +190,13 @@ class ThreadedClient {
   struct Part {
     env::PosixEntropy entropy;
     std::optional<env::PosixNetwork> network;
-    std::optional<Load> load;
+    std::unique_ptr<Load> load;
     std::optional<client::Client> client;
     embed::ReactorThread thread;
   };
 
   ScriptedMetadata& metadata_;
-  std::optional<ScriptedMetadata::Link> link_;
+  std::unique_ptr<ScriptedMetadata::Link> link_;
   std::optional<client::ReactorGroup> group_;
   std::array<Part, kReactors> parts_;
 };
