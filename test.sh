@@ -170,6 +170,13 @@ threaded_targets() {
 sanitized_always=(//lib/base/... //lib/block/... //lib/chain/... //lib/chunkstore/...
   //lib/client/... //lib/env/... //lib/frontends/... //lib/offline/... //lib/node/...
   //lib/wire/... -//lib/env/address/... -//lib/env/etcd/...)
+# Not the tests of fakes, bookkeeping and facts about the host: each costs a second compilation.
+sanitized_always+=(-//lib/env/memory/... -//lib/base:{latencies,random}_test
+  -//lib/block:{memory_block_device,misbehaving_devices}_test
+  -//lib/env/posix:{child_process,disk_place,drive_facts,file_log}_test
+  -//lib/env/posix:{host,host_slot,io_choice,posix_clock}_test
+  -//lib/frontends/kernel:names_test -//lib/frontends/kernel/linux:links_test
+  -//lib/node:{disk_owners,metadata_session,notice_batcher,report_merger,throttle}_test)
 
 # Processes that a test of this workspace has left behind; prints their ids.
 leftovers() {

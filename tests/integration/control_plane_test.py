@@ -11,7 +11,7 @@ import unittest
 
 import grpc
 
-from tests.integration.fixture import VOLUME
+from tests.integration.fixture import LONG, VOLUME
 from tests.integration.shared_metadata import SharedMetadataCluster
 from tests.integration.stubs import (
     generate_stubs,
@@ -21,7 +21,7 @@ from tests.integration.stubs import (
     secure_channel,
 )
 
-VOLUMES = 10000
+VOLUMES = 10000 if LONG else 2100
 AT_ONCE = 64
 SEEN = 60  # volumes made while others follow
 GIB = 1 << 30

@@ -5,9 +5,11 @@ import unittest
 
 import nbd
 
-from tests.integration.fixture import (VOLUME, RunningCluster, in_background, pause,
+from tests.integration.fixture import (LONG, VOLUME, RunningCluster, in_background, pause,
                                        wait_for_writes)
 from tests.integration.stamps import StampWriter
+
+CLIENT_KILLS = 3 if LONG else 1
 
 
 class RestartTest(unittest.TestCase):
@@ -15,7 +17,7 @@ class RestartTest(unittest.TestCase):
         with RunningCluster(size_mib=64) as cluster:
             writer = StampWriter(cluster.nbd_uri(VOLUME), blocks=2048, seed=2, depth=32)
             running = in_background(writer.run)
-            for _ in range(3):
+            for _ in range(CLIENT_KILLS):
                 wait_for_writes(cluster, writer)
                 cluster.client.kill()
                 cluster.client.start()
@@ -25,7 +27,7 @@ class RestartTest(unittest.TestCase):
             writer.stop = True
             running.result()
             print(f"{writer.writes} writes, {writer.reconnects} reconnects")
-            self.assertGreaterEqual(writer.reconnects, 3)
+            self.assertGreaterEqual(writer.reconnects, CLIENT_KILLS)
             self.assertEqual(writer.verify(), [])
 
     def test_client_returns_to_a_volume_of_many_snapshots(self):
@@ -46,7 +48,7 @@ class RestartTest(unittest.TestCase):
         with RunningCluster(size_mib=64) as cluster:
             writer = StampWriter(cluster.nbd_uri(VOLUME), blocks=2048, seed=3)
             running = in_background(writer.run)
-            for _ in range(2):
+            for _ in range(2 if LONG else 1):
                 wait_for_writes(cluster, writer)
                 cluster.kill_all()
                 for process in cluster.processes():

@@ -13,13 +13,14 @@ from selenium import webdriver
 from selenium.webdriver.chrome.service import Service
 
 from tests.chaos.time_limits import report_time
-from tests.integration.fixture import VOLUME, restart
+from tests.integration.fixture import LONG, VOLUME, restart
 from tests.integration.load import Load
 from tests.integration.offline import qemu_io
 from tests.monitoring.monitored import MonitoredCluster
 from tests.monitoring.prometheus import make_token
 
 WORKSPACE = os.environ.get("BUILD_WORKSPACE_DIRECTORY")
+VOLUMES = 10000 if LONG else 600
 MARKUP = "<img src=x onerror=alert(1)> & <b>ü</b>"
 
 
@@ -104,10 +105,11 @@ class PageTest(unittest.TestCase):
             cluster.wait("the page says that it is old",
                          lambda: self.texts(".stale #verdict") == ["Metadata does not answer"])
 
-    def test_ten_thousand_volumes(self):
+    def test_many_volumes(self):
         with MonitoredCluster() as cluster, browser(cluster.folder) as self.driver:
             with ThreadPoolExecutor(8) as pool:
-                list(pool.map(lambda n: create_volume(cluster, f"vm{n}", n << 20), range(1, 10000)))
+                list(pool.map(lambda n: create_volume(cluster, f"vm{n}", n << 20),
+                              range(1, VOLUMES)))
             cluster.ctl("volume vm77 update tag owner=sales")
             cluster.ctl("volume vm500 snapshot")
             qemu_io(cluster, VOLUME, "write 0 3M")
@@ -116,12 +118,13 @@ class PageTest(unittest.TestCase):
             cluster.wait_healthy()
             self.resize(1200, 900)
             self.log_in(cluster)
-            cluster.wait("all are listed", lambda: self.texts("#range")[0].endswith("25 of 10000"))
+            cluster.wait("all are listed",
+                         lambda: self.texts("#range")[0].endswith(f"25 of {VOLUMES}"))
             cluster.wait("space is measured", lambda: "measured at" in self.texts("#measured")[0])
             self.assertEqual(self.texts("#disks h3, h3 + article :is(h4, strong)"),
                              ["Rack rack2", "host3", f"{MARKUP} (node 3)"])
-            for button, first in (("size", "vm9999"), ("Next", "vm9974"), ("size", "vm1"),
-                                  ("snapshots", "vm500"), ("used", VOLUME)):
+            for button, first in (("size", f"vm{VOLUMES - 1}"), ("Next", f"vm{VOLUMES - 26}"),
+                                  ("size", "vm1"), ("snapshots", "vm500"), ("used", VOLUME)):
                 self.click(button)
                 self.assertEqual(self.texts("#volumes td")[0], first, button)
             self.assertEqual(self.texts("#volumes td")[3], "3 MiB")
