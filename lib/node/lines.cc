@@ -77,6 +77,22 @@ void Lines::Learn(const model::Line& line) {
   OnChanged(changes);
 }
 
+// Without the record of the line, a store that has freed the lineage would answer "no entry" (4.7).
+// No later version exists, so neither a client's hint nor restored metadata can undo it.
+uint64_t Lines::Drop(LineageId lineage, DiskHost& disk) {
+  model::Line gone;
+  gone.lineage = lineage;
+  gone.version = LineVersion(UINT32_MAX);
+  gone.dropped = true;
+  if (const model::Line* known = Find(lineage)) {
+    gone.volume = known->volume;
+    gone.table = known->table;
+  }
+  Learn(gone);
+  disk.store().AppendLine(gone);  // The disk may have been away when the node learned it.
+  return disk.store().AppendDropLineage(lineage);
+}
+
 void Lines::OnChanged(const directory::Changes& changes) {
   for (LineageId lineage : changes.incomplete) {
     wanted_.insert(lineage);

@@ -45,6 +45,9 @@ class Lines {
   void Await(ChainHost& host, LineageId lineage, LineVersion version);
   // A client's, or metadata's.
   void Learn(const model::Line& line);
+  // Frees the lineage on the disk, which answers "gone" from then on. Returns the position in its
+  // log.
+  uint64_t Drop(LineageId lineage, DiskHost& disk);
   // After the directory took over something newer, or could not, since too little of it came.
   void OnChanged(const directory::Changes& changes);
 

@@ -97,6 +97,49 @@ TEST_F(LinesTest, AreThereAfterARestartWithoutMetadata) {
   ASSERT_TRUE(Applied(4));
 }
 
+// The order to drop a lineage may be all that a node hears of its end.
+class DroppedLineageTest : public LinesTest {
+ protected:
+  void Drop() {
+    FromMetadata order;
+    order.mutable_drop()->add_lineages(cluster.line().lineage.value());
+    cluster.Broadcast(order);
+    cluster.RunFor(Duration::Millis(100));
+  }
+  // Of a new client, which teaches the node the line as it was before the drop.
+  wire::Result ReadAt(uint16_t node) {
+    TestClient late(cluster, 2);
+    late.Connect(node);
+    return late.Read(node, {0, 1}).result;
+  }
+};
+
+TEST_F(DroppedLineageTest, IsGoneAndNeverEmpty) {
+  ASSERT_EQ(client->Write(1, 0, Bytes(1)), wire::Result::kOk);
+  Drop();
+  EXPECT_EQ(client->Read(2, {0, 1}).result, wire::Result::kGone);
+  EXPECT_EQ(client->Write(1, 0, Bytes(2)), wire::Result::kGone);
+}
+
+TEST_F(DroppedLineageTest, IsGoneAfterARestart) {
+  ASSERT_EQ(client->Write(1, 0, Bytes(1)), wire::Result::kOk);
+  Drop();
+  client->Disconnect(2);
+  cluster.node(2).Crash();
+  ASSERT_TRUE(cluster.node(2).Start().ok());
+  cluster.RunFor(Duration::Millis(100));
+  ASSERT_TRUE(cluster.NameAndOpen({1, 2}));
+  EXPECT_EQ(ReadAt(2), wire::Result::kGone);
+}
+
+TEST_F(DroppedLineageTest, IsNotRevivedByANewerLine) {
+  ASSERT_EQ(client->Write(1, 0, Bytes(1)), wire::Result::kOk);
+  Drop();
+  cluster.ChangeLine(AddLayer);  // as by metadata that was restored from before the deletion
+  cluster.RunFor(Duration::Millis(100));
+  EXPECT_EQ(ReadAt(2), wire::Result::kGone);
+}
+
 // What was ordered and is done is not looked after any more: not with each heartbeat, and after a
 // registration metadata orders again what it waits for.
 TEST_F(LinesTest, WhatIsDoneIsNotSaidAgain) {

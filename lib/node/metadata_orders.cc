@@ -218,7 +218,7 @@ void MetadataSession::DropLineages(const DropOrder& order) {
     if (disk->failed()) continue;
     uint64_t position = 0;
     for (uint64_t lineage : order.lineages()) {
-      position = disk->store().AppendDropLineage(LineageId(lineage));
+      position = lines_.Drop(LineageId(lineage), *disk);
     }
     disk->WhenDurable(position, [this, id = disk->id(), lineages = order.lineages()] {
       ToMetadata message;
