@@ -59,6 +59,9 @@ class ChainSession {
   Request* Any() const;
 
   ChainId chain() const { return chain_; }
+  // Volume::chain_changes_ at the last change of its config, or later.
+  uint64_t changed() const { return changed_; }
+  void set_changed(uint64_t changed) { changed_ = changed; }
   // Every write with a lower number has been answered: what requests carry.
   uint64_t answered_below() const { return window_.mark(); }
 
@@ -80,6 +83,7 @@ class ChainSession {
   bool held_ = false;
   bool starved_ = false;  // the first of waiting_ that may go lacks numbers: nobody overtakes it
   uint64_t next_read_ = 1;
+  uint64_t changed_ = 0;
 };
 
 }  // namespace storpool::client

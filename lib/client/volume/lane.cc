@@ -223,9 +223,14 @@ void Lane::OnConnectionLost(const NodeConnection& connection, bool was_ready) {
 void Lane::OnTick() {
   if (empty() || pause_.active()) return;
   AskAgain();
-  if (reactor_.Now() - progress_ < kPatience) return;
+  // The answer to a read that was taken back counts for nothing. With a fixed patience, a link that
+  // is later than that would never complete one.
+  const bool is_read = side_ == Side::kTail && !sent_.empty();
+  const int doublings = is_read ? std::min(sent_.front()->timeouts, kPatienceDoublingsMax) : 0;
+  if (reactor_.Now() - progress_ < kPatience * (1 << doublings)) return;
   progress_ = reactor_.Now();
   if (!sent_.empty()) {
+    ++sent_.front()->timeouts;
     sent_.front()->sent_to->Suspect();
     Unsend(sent_.front());
   }

@@ -18,6 +18,7 @@ struct ParentStep {
   uint32_t first = 0;          // of the read's blocks, where this one's range begins
   uint32_t count = 0;          // 0: the ancestor ends before all that is looked for
   wire::ReadAnswer answer;
+  uint64_t chain_changed = 0;  // ChainSession::changed() when it answered
 };
 
 struct ParentRead : ListNode<ParentRead> {

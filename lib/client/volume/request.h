@@ -78,6 +78,9 @@ struct Request : ListNode<Request> {
   Epoch epoch;           // of the last try
   Instant sent_at;       // of the last try
   uint32_t tries = 0;
+  int timeouts = 0;  // after which it was taken back
+  // Of a read: Volume::chain_changes_ when it, or a read of a parent for it, was first sent.
+  uint64_t first_sent = UINT64_MAX;
   LineVersion taught;     // the last line that a member was taught for it
   LayerId oldest_layer;   // of a write: the oldest that a copy was sent to
   bool parked = false;    // ChainSession::Park
@@ -114,6 +117,8 @@ struct Request : ListNode<Request> {
     reserved = 0;
     epoch = Epoch();
     tries = 0;
+    timeouts = 0;
+    first_sent = UINT64_MAX;
     taught = LineVersion();
     oldest_layer = LayerId();
     sent_to = nullptr;

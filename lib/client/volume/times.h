@@ -22,6 +22,7 @@ inline constexpr Duration kConnectTime = Duration::Millis(1000);
 // nothing at all for kNodeSilence with requests out is connected to anew.
 inline constexpr Duration kTick = Duration::Millis(250);
 inline constexpr Duration kPatience = Duration::Millis(1000);
+inline constexpr int kPatienceDoublingsMax = 3;  // for a read, once with each timeout
 inline constexpr Duration kNodeSilence = Duration::Millis(3000);
 
 // A request without an answer is sent again after this, whatever its chain answers to others: with

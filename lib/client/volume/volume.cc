@@ -29,9 +29,13 @@ void Volume::BeginSession() {
 
 Volume::~Volume() { context_.reactor.Unschedule(this); }
 
+Ancestry Volume::KnownAncestry() const {
+  return AncestryOf(context_.directory, identity_.lineage, identity_.snapshot,
+                    identity_.parents_max);
+}
+
 void Volume::TakeLines() {
-  lines_ =
-      AncestryOf(context_.directory, identity_.lineage, identity_.snapshot, identity_.parents_max);
+  lines_ = KnownAncestry();
   if (lines_.lines.empty()) return;
   for (const Ancestor& line : lines_.lines) {
     const bool known = std::any_of(tables_.begin(), tables_.end(),
@@ -67,6 +71,7 @@ ChainSession& Volume::SessionAt(TableChains& table, uint16_t index) {
         chain, floor == identity_.floors.end() ? Epoch() : floor->second, context_.directory,
         context_.connections, context_.reactor, static_cast<LaneOwner&>(*this));
     session->Hold(hold_id_ != 0);
+    session->set_changed(chain_changes_);
   }
   return *session;
 }
@@ -140,8 +145,11 @@ bool Volume::HasRequests() const {
 }
 
 void Volume::OnChain(ChainId chain) {
+  ++chain_changes_;
   ChainSession* session = FindSession(chain);
   if (session == nullptr) return;
+  session->set_changed(chain_changes_);
+  if (has_parents()) CancelSeeks();  // R26
   session->writes().OnChain();
   session->reads().OnChain();
 }
@@ -161,6 +169,8 @@ void Volume::OnMap() {
   if (paused_for() != 0) return;  // Its lineage may be gone, and it needs none until it resumes.
   CancelSeeks();
   const Ancestry before = lines_;
+  // Requests to parents name them by their place in `lines_`, and ending one may send the next.
+  if (!parent_reads_.empty() && KnownAncestry() != before) DropAllSteps();
   TakeLines();
   if (lines_.lines.empty() && lines_.gone != LineageId()) {
     lines_.lines = before.lines;

@@ -187,6 +187,7 @@ class Volume final : public block::BlockDevice,
   bool HasRequests() const;
   void BeginSession();
   void Admit(Call* call);
+  Ancestry KnownAncestry() const;
   void TakeLines();
   void TakeWriteLayer();
   void AskForLines();
@@ -227,7 +228,9 @@ class Volume final : public block::BlockDevice,
   void UseParents(ParentRead& read);
   bool UseParent(ParentRead& read, const ParentStep& step, size_t level);
   void DropSteps(ParentRead& read);
+  void DropAllSteps();
   void EndParents(Request* own);
+  void RestartParentRead(ParentRead* read);
   void RestartParentReads();
 
   // Snapshots (volume_hold.cc).
@@ -277,6 +280,7 @@ class Volume final : public block::BlockDevice,
   env::Timer pause_timer_;
   List<Call> soon_;  // to be completed without any chain
   List<ParentRead> parent_reads_;
+  uint64_t chain_changes_ = 0;          // counts the new configs of all chains
   std::vector<uint64_t> nothing_here_;  // a bit for each chunk; empty without foreign parents
 };
 

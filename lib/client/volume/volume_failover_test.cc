@@ -1,4 +1,6 @@
 // What a volume does when chains change, nodes fail and answers are lost or wrong.
+#include <map>
+
 #include "lib/client/volume/oldest_request.h"
 #include "lib/client/volume/testing/volume_fixture.h"
 
@@ -184,6 +186,29 @@ TEST_F(VolumeFailoverTest, ASlowAnswerToAReadCountsThoughItWasAskedForAgain) {
   nodes.Deliver("n3", Filled(nodes.Take<wire::ReadRequest>("n3"), 9));  // means nothing any more
   Run();
   EXPECT_EQ(slow->bytes[100], 8);
+}
+
+TEST_F(VolumeFailoverTest, ALoneReadEndsThoughEveryAnswerIsLate) {
+  constexpr int kLateTicks = 7;
+  std::multimap<int, wire::ReadAnswer> late;  // by the tick at which it arrives
+  int tick = 0;
+  nodes.set_script([&](ScriptedNodes::Node& node, const wire::Message& message) {
+    wire::ReadAnswer answer = Filled(std::get<wire::ReadRequest>(message), 7);
+    if (node.address == "n3") return void(late.emplace(tick + kLateTicks, answer));
+    answer.result = wire::Result::kNotServing;
+    nodes.Deliver(node, answer);
+  });
+  block::TestIo* io = Read(0, 4096);
+  for (; io->done == 0 && tick < 2 * kLateTicks; ++tick) {
+    Pass(250);
+    for (auto it = late.lower_bound(tick); it != late.upper_bound(tick); ++it) {
+      nodes.Deliver("n3", it->second);
+    }
+    Run();
+    volume->OnTick();
+  }
+  ASSERT_EQ(io->done, 1);
+  EXPECT_EQ(io->bytes[100], 7);
 }
 
 TEST_F(VolumeFailoverTest, NothingGoesToAChainBelowItsFloorS2) {

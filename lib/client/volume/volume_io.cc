@@ -160,6 +160,9 @@ void Volume::Transmit(Request& request) {
     if (request.kind == RequestKind::kCompare) return SendCompare(request, std::move(m));
     return request.sent_to->Send(m);
   }
+  Request& read = request.parents != nullptr ? *request.parents->own : request;
+  read.first_sent = std::min(read.first_sent, chain_changes_);
+  SP_CHECK(request.level < lines_.lines.size());
   const Ancestor& line = lines_.lines[request.level];
   wire::ReadRequest m;
   m.chain = request.chain->chain();

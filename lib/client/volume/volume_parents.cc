@@ -86,6 +86,7 @@ void Volume::OnParentAnswer(Request* request, const wire::ReadAnswer& answer) {
   ParentStep& step = read.steps[request->level - 1u];
   step.request = nullptr;
   step.answer = answer;
+  step.chain_changed = request->chain->changed();
   context_.requests.Return(request);
   UseParents(read);
 }
@@ -96,6 +97,10 @@ void Volume::UseParents(ParentRead& read) {
   if (!read.own_answered) return;
   while (true) {
     while (read.used < read.steps.size() && read.steps[read.used].request == nullptr) {
+      // A member that joined meanwhile may have got nothing of a parent that was dropped (R26).
+      if (read.steps[read.used].chain_changed > read.own->first_sent) {
+        return RestartParentRead(&read);
+      }
       const size_t level = ++read.used;
       if (!UseParent(read, read.steps[level - 1], level)) {
         return FinishPart(read.own, absl::OkStatus());
@@ -148,6 +153,13 @@ void Volume::DropSteps(ParentRead& read) {
   read.used = 0;
 }
 
+void Volume::DropAllSteps() {
+  for (ParentRead* read = parent_reads_.front(); read != nullptr;
+       read = List<ParentRead>::After(read)) {
+    DropSteps(*read);
+  }
+}
+
 void Volume::EndParents(Request* own) {
   ParentRead* read = std::exchange(own->parents, nullptr);
   DropSteps(*read);
@@ -155,17 +167,21 @@ void Volume::EndParents(Request* own) {
   context_.parent_reads.Return(read);
 }
 
+void Volume::RestartParentRead(ParentRead* read) {
+  Request* own = read->own;
+  const bool again = read->own_answered;
+  EndParents(own);
+  if (!again) return;
+  own->first_sent = UINT64_MAX;
+  own->chain = &SessionOf(0, own->part.chunk);  // Its former chain may have been split.
+  own->chain->Add(own);
+}
+
 // Some line has changed: what was asked may be gone, or lie elsewhere.
 void Volume::RestartParentReads() {
   for (ParentRead* read = parent_reads_.front(); read != nullptr;) {
     ParentRead* next = List<ParentRead>::After(read);
-    Request* own = read->own;
-    const bool again = read->own_answered;
-    EndParents(own);
-    if (again) {
-      own->chain = &SessionOf(0, own->part.chunk);  // Its former chain may have been split.
-      own->chain->Add(own);
-    }
+    RestartParentRead(read);
     read = next;
   }
 }

@@ -2,6 +2,7 @@
 #include "lib/client/volume/fill_session.h"
 #include "lib/client/volume/oldest_request.h"
 #include "lib/client/volume/testing/store_fixture.h"
+#include "lib/client/volume/times.h"
 
 namespace storpool::client {
 namespace {
@@ -140,6 +141,11 @@ TEST_F(SeekTest, ANewMapOrTheEndOfTheSessionLeavesOnlyTheWindow) {
   EXPECT_EQ(FirstHoleBytes([&] { volume->End(absl::AbortedError("detached")); }), kWindow);
 }
 
+TEST_F(SeekTest, ANewEpochLeavesOnlyTheWindow) {
+  volume->set_seeks();
+  EXPECT_EQ(FirstHoleBytes([this] { LearnOpened(3, {1, 3, 2}); }), kWindow);
+}
+
 TEST_F(VolumeParentsTest, BlockStatusKnowsTheParents) {
   MakeClone();
   PutBlock(kParent, kParentLayer, 4096, 7);
@@ -254,6 +260,42 @@ TEST_F(VolumeParentsTest, NoEntryCountsOnlyForTheParentThatTheLineHadThen) {
   const model::ForeignParent older{kGrandparent, kGrandparentLayer, kSize};
   EXPECT_EQ(read_late(0, 7, LineOf(kLineage, 3, {1}, older)), Bytes(4096, 7));
   EXPECT_EQ(read_late(4096, 8, LineOf(kLineage, 4, {1})), Bytes(4096, 8));
+}
+
+// R26. The client does not hear that the copy has ended; a new member has nothing of the parent.
+TEST_F(VolumeParentsTest, AParentsAnswerFromANewEpochNeedsANewNoEntry) {
+  MakeClone();
+  bool has_changed = false;
+  nodes.set_script([&](ScriptedNodes::Node& node, const wire::Message& message) {
+    const auto* read = std::get_if<wire::ReadRequest>(&message);
+    if (read == nullptr || read->lineage == kLineage || std::exchange(has_changed, true)) {
+      return Serve(node, message);
+    }
+    PutBlock(kLineage, LayerId(1), 0, 7);
+    Learn(Config(read->chain.index(), 3, {1, 3, 2}, true));
+  });
+  EXPECT_EQ(BytesRead(0, 4096), Bytes(4096, 7));
+  EXPECT_EQ(ReadsTaken(), (std::vector<LineageId>{kLineage, kParent, kLineage}));
+}
+
+TEST_F(VolumeParentsTest, AParentIsCutWhileReadsOfItWaitToBeSent) {
+  MakeClone();
+  nodes.set_script([this](ScriptedNodes::Node& node, const wire::Message& message) {
+    const auto* read = std::get_if<wire::ReadRequest>(&message);
+    if (read == nullptr || read->lineage == kLineage) Serve(node, message);
+  });
+  block::TestIo* first = Read(0, 4096);
+  Pass(kPatience.millis());
+  // Another member is asked, and further reads of the parent wait for its answer.
+  volume->OnTick();
+  Run();
+  block::TestIo* second = Read(4096, 4096);
+  Run();
+  for (const uint64_t at : {0, 4096}) PutBlock(kLineage, LayerId(1), at, 7);
+  SetLine(LineOf(kLineage, 3, {1}));
+  Run();
+  EXPECT_EQ(first->bytes, Bytes(4096, 7));
+  EXPECT_EQ(second->bytes, Bytes(4096, 7));
 }
 
 TEST_F(VolumeParentsTest, AnAncestorWhoseLineIsNotKnownIsWaitedForNeverZeroes) {
