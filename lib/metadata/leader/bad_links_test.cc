@@ -129,6 +129,42 @@ TEST_F(PartedTest, TheFirstComplaintLeavesNoChainToTheFaultyNodeAlone) {
   EXPECT_EQ(cluster.Open(), 64u);
 }
 
+class TwoNodesPartedTest : public PartedTest {
+ protected:
+  void SetUp() override {
+    cluster.Standard(/*nodes=*/2, /*replication=*/2);
+    ASSERT_TRUE(cluster.CreateVolume("v").ok());
+    cluster.AddClient(1);
+    cluster.Run(Duration::Millis(200));
+    Command command;
+    command.mutable_attach()->set_volume("v");
+    command.mutable_attach()->set_client(1);
+    ASSERT_TRUE(cluster.Do(command).ok());
+    cluster.Run(Duration::Seconds(2));
+    Complain(cluster.node(1), 2);
+  }
+};
+
+TEST_F(TwoNodesPartedTest, ALateComplaintOfAClientDecidesWhichStays) {
+  cluster.Run(Duration::Millis(2200));
+  EXPECT_EQ(cluster.FullyServing(2), 64u);
+  Complain(cluster.client(1), 1);
+  cluster.Run(Duration::Millis(200));
+  EXPECT_EQ(Serves(10), std::pair(0, 0));
+  EXPECT_EQ(Serves(20), std::pair(64, 0));
+}
+
+TEST_F(TwoNodesPartedTest, WithoutOtherComplaintsTheLowerIdStays) {
+  cluster.Run(Duration::Millis(2900));
+  EXPECT_EQ(Serves(10), std::pair(64, 0));
+  EXPECT_EQ(Serves(20), std::pair(0, 0));
+}
+
+TEST(ChainCompanyTest, TheClientsOfOneTableDecideForAllTables) {
+  const ChainCompany company({{1, 2}}, {{/*table=*/7, {1}}});
+  EXPECT_EQ(company.WhoLeaves(/*table=*/8, {1, 2}), std::set<uint32_t>{1});
+}
+
 TEST_F(PartedTest, ANodeThatIsStartingOrSilentIsNotOneWithABadLink) {
   cluster.Standard();
   Complain(cluster.node(1), 2, /*silent=*/false);

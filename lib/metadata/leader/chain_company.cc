@@ -32,7 +32,9 @@ std::set<uint32_t> ChainCompany::WhoLeaves(uint32_t table, const std::set<uint32
     const auto here = std::ranges::count_if(stay, [&](uint32_t o) { return Apart(node, o); });
     const auto all = std::ranges::count_if(
         apart_, [&](const NodePair& pair) { return pair.first == node || pair.second == node; });
-    return std::tuple(here, all, IsUnheard(table, node), node);
+    const auto tables = std::ranges::count_if(
+        unheard_, [&](const auto& of_table) { return of_table.second.contains(node); });
+    return std::tuple(here, all, IsUnheard(table, node), tables, node);
   };
   while (stay.size() > 1) {
     const uint32_t worst = *std::ranges::max_element(stay, {}, complaints);
