@@ -2,6 +2,7 @@
 // (5.2.3, 5.2.4).
 #include <algorithm>
 
+#include "lib/base/check.h"
 #include "lib/chain/steps.h"
 
 namespace storpool::chain {
@@ -35,7 +36,9 @@ void AdvanceDurable(ReplicaState& s, Instant now, Effects& out) {
   }
   // From adopting an epoch until it opens D is frozen, whatever becomes durable (5.1, R14).
   if (s.pending_durable == before || !s.opened()) return;
-  s.durable = s.pending[s.pending_durable - 1].version;
+  const Version durable = s.pending[s.pending_durable - 1].version;
+  SP_CHECK(durable > s.durable && durable.epoch() == s.epoch);  // 5.3b
+  s.durable = durable;
   if (s.is_tail()) return CommitByReports(s, now, out);
   const DiskId tail = s.named().tail().disk;
   out.Add(Send{tail, wire::Progress{s.CommonTo(tail)}});
@@ -62,6 +65,8 @@ void LearnCommitted(ReplicaState& s, Version committed, Effects& out) {
 
 void CommitUpTo(ReplicaState& s, Version committed, bool answering, Effects& out) {
   if (committed <= s.committed) return;
+  SP_CHECK(!s.opened() || committed <= s.durable);      // I6
+  SP_CHECK(!answering || (s.opened() && s.is_tail()));  // I2
   s.committed = committed;
   out.Add(SetCommitted{committed});
   while (!s.pending.empty() && s.pending.front().version <= committed) {
@@ -102,6 +107,7 @@ void OnRelayAnswer(ReplicaState& s, const wire::RelayAnswer& relay, Effects& out
 }
 
 void DropPendingAbove(ReplicaState& s, Version level) {
+  SP_CHECK(level >= s.committed);  // I7
   while (!s.pending.empty() && s.pending.back().version > level) s.pending.pop_back();
   s.pending_durable = std::min(s.pending_durable, s.pending.size());
 }

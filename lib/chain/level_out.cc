@@ -144,7 +144,7 @@ void OnLevel(ReplicaState& s, Version level, Effects& out) {
     return;
   }
   const bool former = s.ServesIn(s.config.last_opened);
-  if (former && (level > s.durable || level < s.committed)) {
+  if (level.epoch() >= s.epoch || (former && (level > s.durable || level < s.committed))) {
     out.Add(Alarm{"chain " + ToString(s.chain) + ": level " + ToString(level) +
                   " does not lie between W " + ToString(s.committed) + " and D " +
                   ToString(s.durable)});

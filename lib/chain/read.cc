@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "lib/base/check.h"
 #include "lib/chain/steps.h"
 #include "lib/model/line_view.h"
 
@@ -256,6 +257,8 @@ void FinishRead(ReplicaState& s, uint64_t id, Result result, Effects& out) {
   if (result != Result::kOk) {
     Refuse(s, read.client, read.request.number, result, out);
   } else {
+    SP_CHECK(s.opened() && s.is_tail() && !s.released);  // I2, R18
+    SP_CHECK(read.request.epoch == s.epoch);
     wire::ReadAnswer answer;
     answer.chain = s.chain;
     answer.number = read.request.number;

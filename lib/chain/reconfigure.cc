@@ -76,6 +76,7 @@ void ForgetMembership(ReplicaState& s) {
 
 // 5.5f: on this evidence, and only on it, the pending entries go, and the base is what W was.
 void BecomeSyncing(ReplicaState& s, const ChainConfig& opened, Effects& out) {
+  SP_CHECK(opened.epoch >= s.epoch);  // 5.5b
   if (s.role == Role::kSyncing) BreakSync(s, out);
   EndEpoch(s, out);
   if (s.damaged) {
@@ -132,6 +133,7 @@ void BringPromoted(ReplicaState& s, const NamedConfig& name, Effects& out) {
 }
 
 void Adopt(ReplicaState& s, const NamedConfig& name, Effects& out) {
+  SP_CHECK(name.named.epoch > s.epoch);  // 5.5b
   // A chain that was never opened holds nothing that this store could have lost.
   if (s.damaged && name.last_opened.epoch == Epoch()) Discard(s, out);
   if (IsSurvivor(s, name.last_opened) && s.epoch < name.last_opened.epoch) {

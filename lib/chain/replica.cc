@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <type_traits>
 
+#include "lib/base/check.h"
 #include "lib/chain/state.h"
 #include "lib/chain/steps.h"
 
@@ -259,6 +260,7 @@ void Replica::OnPromise(Instant now, Effects& out) {
 void Replica::OnDurable(uint64_t record_number, Instant now, Effects& out) {
   ReplicaState& s = *state_;
   if (s.store_failed) return;
+  SP_CHECK(record_number <= s.last_record);  // 5.3a
   s.durable_record = std::max(s.durable_record, record_number);
   if (!s.change.adopted && s.change.adopt_record != 0 &&
       s.change.adopt_record <= s.durable_record) {

@@ -48,9 +48,9 @@ Result CheckLayer(const ReplicaState& s, const WriteRequest& r, const model::Lin
   const model::Layer* layer = line.Find(r.layer);
   if (layer == nullptr) return Result::kGone;
   if (layer->sealed) return Result::kStaleLine;
-  if (r.layer != line.newest().id && (layer + 1 != &line.newest() || HasNewerLayer(s, r))) {
-    return Result::kStaleLine;
-  }
+  if (r.layer != line.newest().id && layer + 1 != &line.newest()) return Result::kStaleLine;
+  // Also for the newest layer: an earlier head may have known a newer line than this one does.
+  if (HasNewerLayer(s, r)) return Result::kStaleLine;
   const uint64_t end =
       uint64_t{r.chunk.value()} * kChunkBytes + uint64_t{r.first_sector + r.sectors} * kSectorBytes;
   // A fill is of whole blocks, also where the last one is not whole.
@@ -156,6 +156,7 @@ void Order(ReplicaState& s, Entry&& entry, Effects& out) {
   SP_CHECK(s.opened() && s.is_head() && s.sequence < UINT32_MAX);
   const uint32_t left = UINT32_MAX - s.sequence;
   if (left <= kVersionsLate && left % kVersionsAsked == 0) out.Add(EpochEnds{s.epoch});
+  SP_CHECK(entry.place.layer >= s.newest_layer[entry.place.lineage]);  // I9
   entry.version = s.NextVersion();
   entry.arrival = Arrival::kPending;
   if (entry.kind == EntryKind::kData) s.spent_bytes += entry.payload.size();
@@ -163,6 +164,7 @@ void Order(ReplicaState& s, Entry&& entry, Effects& out) {
 }
 
 void Accept(ReplicaState& s, Entry&& entry, Effects& out) {
+  SP_CHECK(s.opened() && entry.version == s.NextVersion());  // 5.3c
   s.sequence = entry.version.sequence();
   if (entry.kind == EntryKind::kData) s.used_bytes += entry.payload.size();
   // Forwarded at once, appended at the same time (5.2.2).
@@ -177,6 +179,7 @@ void Accept(ReplicaState& s, Entry&& entry, Effects& out) {
 void AddPending(ReplicaState& s, const Entry& entry, uint64_t record) {
   LayerId& newest = s.newest_layer[entry.place.lineage];
   newest = std::max(newest, entry.place.layer);
+  SP_CHECK(s.pending.empty() || s.pending.back().version < entry.version);  // 5.3c
   if (entry.number != 0) {
     SessionState& session = FindSession(s, entry.session);
     session.highest_seen = std::max(session.highest_seen, entry.number);

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
 #include "lib/control/convert.h"
 #include "lib/node/chain_host.h"
 #include "lib/node/chain_table.h"
@@ -49,6 +50,7 @@ struct Appender {
 }  // namespace
 
 void ChainHost::Do(chain::Persist&& e) {
+  SP_CHECK(!retired_);  // 5.12: its table is being split
   const bool discard = std::holds_alternative<chain::AppendDiscardChain>(e.record);
   bool is_of_client = false;
   if (const auto* append = std::get_if<chain::AppendEntry>(&e.record)) {
@@ -172,6 +174,7 @@ void ChainHost::Do(chain::AnswerWrite&& e) {
 
 void ChainHost::Do(chain::AnswerRead&& e) {
   if (e.answer.result == wire::Result::kOk) {
+    SP_CHECK(!retired_);  // R24
     services_.throttle.OnClient(services_.reactor.Now());
     ++disk_.counters().reads;
     if (!e.states_only) disk_.counters().read_bytes += uint64_t{e.answer.blocks} * kBlockBytes;

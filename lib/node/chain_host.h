@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "lib/base/chain_record.h"
+#include "lib/base/check.h"
 #include "lib/chain/effects.h"
 #include "lib/chain/replica.h"
 #include "lib/node/chain_events.h"
@@ -39,6 +40,7 @@ struct ChainContext {
 class RecordPositions {
  public:
   void Push(uint64_t position) {
+    SP_CHECK(empty() || positions_.back() <= position);  // 5.3c: they become durable in order
     if (head_ == positions_.size()) positions_.clear(), head_ = 0;
     if (head_ > 64 && head_ * 2 > positions_.size()) {
       positions_.erase(positions_.begin(), positions_.begin() + static_cast<ptrdiff_t>(head_));

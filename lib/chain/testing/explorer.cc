@@ -31,7 +31,7 @@ bool SameBlocks(const StoreContent& a, const StoreContent& b) {
 
 Explorer::Explorer(const ExplorerOptions& options)
     : options_(options), world_(options.disks), invariants_(world_), random_(options.seed) {
-  world_.tamper = options.tamper;
+  if (options.is_checked) world_.tamper = options.tamper;
   world_.leases = !options.guests || options.trust_clocks;
   for (uint16_t i = 1; i <= 2; ++i) {
     clients_.push_back({Session{VolumeId(5), ClientId(i), Generation(1)}, 1, {}, 0, {}});
@@ -44,6 +44,15 @@ Explored Explorer::Run() {
   world_.Settle();
   world_.Open();
   for (DiskId d : world_.disks()) world_.TellOpened(d);
+  if (!options_.is_checked) {
+    world_.watcher = nullptr;
+    world_.tamper = options_.tamper;  // Only now: the walk needs an opened chain.
+    for (int i = 0; i < options_.steps; ++i) {
+      Step();
+      TakeAnswers();
+    }
+    return result_;
+  }
   for (int i = 0; i < options_.steps && invariants_.violations().empty() && violations_.empty();
        ++i) {
     Step();

@@ -22,6 +22,7 @@ struct ExplorerOptions {
   bool guests = false;          // virtual machines: they stand still, and so do their clocks
   bool trust_clocks = false;    // a planted bug: tails rely on promises also there
   bool reuse_sessions = false;  // a planted bug of the client: its next life is the same session
+  bool is_checked = true;       // false: the walk goes on after a violation, and never heals
   Tamper tamper = {};           // a planted bug of the members
 };
 

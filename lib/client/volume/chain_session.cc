@@ -1,5 +1,7 @@
 #include "lib/client/volume/chain_session.h"
 
+#include "lib/base/check.h"
+
 namespace storpool::client {
 namespace {
 
@@ -23,6 +25,7 @@ bool ChainSession::MayStart(const Request& write) const {
 
 void ChainSession::Start(Request* write) {
   reserved_ += write->reserved;
+  SP_CHECK(next_number_ - window_.mark() < kWindowNumbers);  // S1
   write->order = next_number_++;
   writes_.Add(write);
 }
@@ -83,6 +86,7 @@ void ChainSession::End(Request* request) {
   } else {
     writes_.End(request);
   }
+  SP_CHECK(reserved_ >= request->reserved);
   reserved_ -= request->reserved;
   CountAsAnswered(request->order);
   StartWaiting();

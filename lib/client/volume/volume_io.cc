@@ -137,7 +137,10 @@ void Volume::AddParts(Call* call, RequestKind kind, uint64_t size_bytes) {
 
 void Volume::Transmit(Request& request) {
   const Part& part = request.part;
+  SP_CHECK(pause_state_ != PauseState::kPaused);  // 9.14: the session may be fenced by now
   if (request.is_write()) {
+    SP_CHECK(request.order >= request.chain->answered_below());  // 5.8
+    SP_CHECK(request.oldest_layer <= write_layer_);              // I9
     if (request.oldest_layer == LayerId()) request.oldest_layer = write_layer_;
     wire::WriteRequest m;
     m.chain = request.chain->chain();
