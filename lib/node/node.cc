@@ -397,6 +397,7 @@ BufferPool& Node::pool() { return impl_->pool_; }
 
 std::vector<ChainHere> Node::chains() const {
   std::vector<ChainHere> result;
+  result.reserve(impl_->chains_.all().size());
   for (const DiskHost* disk : impl_->chains_.disks()) {
     for (const auto& [chain, host] : disk->chains()) {
       result.push_back({disk->id(), chain, host->replica().status(), &host->replica()});

@@ -7,8 +7,15 @@
 #include "lib/base/check.h"
 
 namespace storpool::sim {
+namespace {
 
-std::vector<SectorHistory::Candidate>& SectorHistory::At(uint64_t sector) {
+void EraseIf(auto& list, auto predicate) {
+  list.erase(std::remove_if(list.begin(), list.end(), predicate), list.end());
+}
+
+}  // namespace
+
+SectorHistory::Few<SectorHistory::Candidate>& SectorHistory::At(uint64_t sector) {
   const auto [it, is_new] = sectors_.try_emplace(sector);
   if (is_new) it->second.push_back({.stamp = 0, .began = 0, .ended = 0});
   return it->second;
@@ -35,12 +42,12 @@ void SectorHistory::WriteEnded(OpId id, bool ok) {
   writes_.erase(it);
   const Order now = order_++;
   for (uint64_t s = write.first; s < write.first + write.count; ++s) {
-    std::vector<Candidate>& candidates = At(s);
+    Few<Candidate>& candidates = At(s);
     for (Candidate& c : candidates) {
       if (c.began == write.began) c.ended = now;
     }
     // It has happened, so what had ended before it began is gone. One that failed may have.
-    if (ok) std::erase_if(candidates, [&](const Candidate& c) { return c.ended < write.began; });
+    if (ok) EraseIf(candidates, [&](const Candidate& c) { return c.ended < write.began; });
   }
 }
 
@@ -54,20 +61,20 @@ SectorHistory::OpId SectorHistory::ReadBegan(uint64_t first_sector, uint64_t cou
   Read& read = reads_[id];
   read.first = first_sector;
   read.began = id;
+  read.allowed.reserve(count);
   for (uint64_t s = first_sector; s < first_sector + count; ++s) {
-    std::vector<Allowed>& allowed = read.allowed.emplace_back();
+    Few<Allowed>& allowed = read.allowed.emplace_back();
     for (const Candidate& c : At(s)) allowed.push_back({c.stamp, c.began});
   }
   return id;
 }
 
-void SectorHistory::Narrow(std::vector<Candidate>& candidates, const Read& read, Stamp seen,
+void SectorHistory::Narrow(Few<Candidate>& candidates, const Read& read, Stamp seen,
                            Order seen_began) {
   // The write that was seen was the content at some moment of the read: whatever had ended before
   // the read began, or before that write began, came before it.
   const Order before = std::max(read.began, seen_began);
-  std::erase_if(candidates,
-                [&](const Candidate& c) { return c.stamp != seen && c.ended < before; });
+  EraseIf(candidates, [&](const Candidate& c) { return c.stamp != seen && c.ended < before; });
   SP_CHECK(!candidates.empty());
 }
 
@@ -79,7 +86,7 @@ absl::Status SectorHistory::ReadEnded(OpId id, const std::vector<Stamp>& stamps)
   SP_CHECK(stamps.size() == read.allowed.size());
   for (size_t i = 0; i < stamps.size(); ++i) {
     // In the order in which they began: the first one is the earliest that may have been seen.
-    const std::vector<Allowed>& allowed = read.allowed[i];
+    const Few<Allowed>& allowed = read.allowed[i];
     const auto seen = std::ranges::find(allowed, stamps[i], &Allowed::stamp);
     if (seen == allowed.end()) {
       const auto append_stamp = [](std::string* out, const Allowed& a) {

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "absl/container/inlined_vector.h"
 #include "absl/status/status.h"
 
 namespace storpool::sim {
@@ -37,6 +38,9 @@ class SectorHistory {
   using Order = uint64_t;  // of events: operations begin and end
   static constexpr Order kOpen = UINT64_MAX;
 
+  template <class T>
+  using Few = absl::InlinedVector<T, 2>;
+
   // A write that a sector may hold.
   struct Candidate {
     Stamp stamp;
@@ -56,13 +60,13 @@ class SectorHistory {
   struct Read {
     uint64_t first;
     Order began;
-    std::vector<std::vector<Allowed>> allowed;  // of each sector, since the read began
+    std::vector<Few<Allowed>> allowed;  // of each sector, since the read began
   };
-  std::vector<Candidate>& At(uint64_t sector);
+  Few<Candidate>& At(uint64_t sector);
   // `seen_began`: when the write that was seen began, or the first of those it may be.
-  void Narrow(std::vector<Candidate>& candidates, const Read& read, Stamp seen, Order seen_began);
+  void Narrow(Few<Candidate>& candidates, const Read& read, Stamp seen, Order seen_began);
 
-  absl::flat_hash_map<uint64_t, std::vector<Candidate>> sectors_;
+  absl::flat_hash_map<uint64_t, Few<Candidate>> sectors_;
   std::map<OpId, Write> writes_;
   std::map<OpId, Read> reads_;
   Order order_ = 1;

@@ -28,9 +28,12 @@ void WriteLog::Seen(uint64_t first_sector, const std::vector<Stamp>& stamps) {
   const EventOrder now = Now();
   for (size_t i = 0; i < stamps.size(); ++i) {
     if (stamps[i] == 0) continue;  // which zeroes is not to be told
-    for (Here& here : sectors_[first_sector + i]) {
-      if (writes_[here.write].stamp == stamps[i]) here.seen = std::min(here.seen, now);
-    }
+    // A stamp is used once, and what is read is nearly always among the last writes.
+    std::vector<Here>& writes = sectors_[first_sector + i];
+    const auto here = std::find_if(writes.rbegin(), writes.rend(), [&](const Here& one) {
+      return writes_[one.write].stamp == stamps[i];
+    });
+    if (here != writes.rend()) here->seen = std::min(here->seen, now);
   }
 }
 

@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/container/flat_hash_map.h"
 #include "absl/status/status.h"
 
 namespace storpool::sim {
@@ -71,7 +72,7 @@ class WriteLog {
   EventOrder& clock_;
   std::vector<Write> writes_;
   std::set<WriteId> open_;  // neither acknowledged nor of an ended session
-  std::map<uint64_t, std::vector<Here>> sectors_;
+  absl::flat_hash_map<uint64_t, std::vector<Here>> sectors_;
 };
 
 }  // namespace storpool::sim

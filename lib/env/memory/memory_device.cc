@@ -17,6 +17,9 @@ uint64_t MemoryDisk::Begin(const DeviceIo& io) {
   const uint64_t number = ++operations_;
   UnderWay op{io.offset_bytes, {}, 0, order_};
   if (io.op == DeviceIo::Op::kWrite) {
+    size_t size_bytes = 0;
+    for (const IoSlice& s : io.slices) size_bytes += s.size_bytes;
+    op.bytes.reserve(size_bytes);
     for (const IoSlice& s : io.slices)
       op.bytes.insert(op.bytes.end(), s.data, s.data + s.size_bytes);
   } else if (io.op == DeviceIo::Op::kDiscard) {
@@ -44,10 +47,18 @@ absl::Status MemoryDisk::End(uint64_t number, const DeviceIo& io) {
       break;
     }
     case DeviceIo::Op::kWrite: {
-      AddVersions(op);
-      if (info_.volatile_cache && !io.durable) break;
-      for (uint64_t at = 0; at < op.bytes.size(); at += kSector) {
-        Settle((op.offset_bytes + at) / kSector, order_);
+      if (info_.volatile_cache && !io.durable) {
+        AddVersions(op);
+        break;
+      }
+      // Durable at once, so no older version can come back.
+      unflushed_.erase(unflushed_.lower_bound(op.offset_bytes / kSector),
+                       unflushed_.lower_bound((op.offset_bytes + op.bytes.size()) / kSector));
+      for (uint64_t at = 0; at < op.bytes.size();) {
+        const uint64_t to = op.offset_bytes + at;
+        const size_t part = std::min(op.bytes.size() - at, kPage - to % kPage);
+        std::memcpy(pages_[to / kPage].data() + to % kPage, op.bytes.data() + at, part);
+        at += part;
       }
       break;
     }
