@@ -44,7 +44,7 @@ absl::Status CreateAttachedVolume(Cluster& cluster, const std::string& name,
   create.set_name(name);
   create.set_template_name("t");
   create.set_parent(parent);
-  create.set_size_bytes(cluster.options().load.volume_bytes);
+  if (parent.empty()) create.set_size_bytes(cluster.options().load.volume_bytes);
   SP_RETURN_IF_ERROR(RunCommand(cluster, create));
   AttachRequest attach;
   attach.set_volume(name);

@@ -81,9 +81,12 @@ uint64_t Watch::epochs_opened() const {
 
 namespace {
 
-// A disk that has left a chain may still have an empty replica of it.
+// A disk that has left a chain may still have an empty replica of it. After a rollback it may have
+// its old copy, which nobody orders it to discard again (5.7).
 bool IsDroppedMember(Cluster& cluster, const node::ChainHere& here) {
-  if (here.status.epoch != Epoch() || !cluster.metadata().ready()) return false;
+  const bool is_left_over =
+      cluster.site().work[Feature::kRollbacks] > 0 && here.status.role != Role::kServing;
+  if ((here.status.epoch != Epoch() && !is_left_over) || !cluster.metadata().ready()) return false;
   const metadata::ChainRecord* record =
       cluster.metadata().leader().state().FindChain(here.chain.raw());
   return record != nullptr &&

@@ -96,7 +96,8 @@ void CloneLoad::FollowOrder() {
   if (refused) {
     ++counts_.refused;
     // Snapshots come and go: what is gone does not come back.
-    if (--o.tries <= 0 || absl::IsNotFound(o.answer->status)) {
+    // But a client may hear of its detach later than metadata is done with it.
+    if (--o.tries <= 0 || (absl::IsNotFound(o.answer->status) && step_ != Step::kDetach)) {
       site_.log.Add("clones", absl::StrCat(name_, ": ", o.answer->status.ToString()));
       return Enter(o.if_refused);
     }
@@ -233,6 +234,28 @@ void CloneLoad::Delete() {
   Begin(Step::kDelete, request, reached, Step::kForget, Step::kForget, kUntilDone);
 }
 
+void CloneLoad::Trash() {
+  VolumeDeleteRequest request;
+  request.set_name(name_);
+  site_.log.Add("clones", absl::StrCat("moves ", name_, " to the trash"));
+  const auto reached = [this] { return FindClone() == nullptr; };
+  Begin(Step::kTrash, request, reached, Step::kUndelete, Step::kAttach, kTries);
+}
+
+void CloneLoad::Undelete() {
+  VolumeUndeleteRequest request;
+  request.set_name(name_);
+  const auto reached = [this] {
+    const bool is_back = FindClone() != nullptr;
+    site_.work[Feature::kTrash] += is_back;
+    return is_back;
+  };
+  // Only a full disk may purge it early.
+  const Step if_purged = options_.may_lack_room ? Step::kForget : Step::kLost;
+  Begin(Step::kUndelete, request, reached, Step::kAttach, if_purged, kUntilDone);
+  order_.next = site_.world.now() + MillisBetween(random_, 0, 2000);
+}
+
 // It is one of the snapshots of the next clone, which is made of it.
 void CloneLoad::Freeze() {
   VolumeFreezeRequest request;
@@ -285,6 +308,11 @@ void CloneLoad::Enter(Step step) {
       return Next();
     case Step::kForget:
       return Forget();
+    case Step::kUndelete:
+      return Undelete();
+    case Step::kLost:
+      Fail(absl::DataLossError(absl::StrCat("trash: ", name_, " is gone before its time")));
+      return Enter(Step::kNone);
     default:
       return;
   }
@@ -292,6 +320,7 @@ void CloneLoad::Enter(Step step) {
 
 // Nobody has it.
 void CloneLoad::Next() {
+  if (uses_trash_ && random_.OneIn(1, 2)) return Trash();
   const uint64_t dice = random_.Below(10);
   if (--rounds_ <= 0) {
     if (dice < 4 && load_->has_whole()) return Freeze();

@@ -51,6 +51,8 @@ class CloneLoad {
   ClientUser* UserOf(const std::string& volume);
   // New clones are made only while it runs. What is there then is read whole once more, and stays.
   void Run(bool run) { running_ = run; }
+  // From now on some clones are deleted and undeleted. The trash must be on.
+  void UseTrash() { uses_trash_ = true; }
   // To be called between turns, every few milliseconds.
   void Act();
   // It does not run, and the last one was read whole.
@@ -75,6 +77,9 @@ class CloneLoad {
     kForget,  // its snapshots are deleted
     kDelete,
     kFreeze,  // it becomes a snapshot
+    kTrash,
+    kUndelete,
+    kLost,  // it cannot be undeleted
   };
   // A command is repeated until its effect is seen, or given up after so many refusals.
   struct Order {
@@ -105,6 +110,8 @@ class CloneLoad {
   void Forget();
   void Delete();
   void Freeze();
+  void Trash();
+  void Undelete();
   void Promote();
   void NewWorkload(const WriteLog::Picture& picture);
   const Volume* FindClone() const;
@@ -120,6 +127,7 @@ class CloneLoad {
   EventOrder& clock_;
   Random random_;
   bool running_ = false;
+  bool uses_trash_ = false;
   Step step_ = Step::kNone;
   Instant next_;
   Instant work_until_;

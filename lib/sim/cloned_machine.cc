@@ -49,6 +49,7 @@ void ClonedMachine::Look() {
 }
 
 void ClonedMachine::Boot() {
+  ++cluster_.site().work[Feature::kClonedMachine];
   PowerOff();
   if (role_ == Role::kNode) {
     node_ = cluster_.nodes()[original_]->Clone(random_);

@@ -57,6 +57,7 @@ Cluster::Cluster(ClusterOptions options)
       }) {
   site_.client_reactors = options_.client_reactors;
   site_.node_reactors = options_.node_reactors;
+  site_.disks_fill_up = options_.disks_fill_up;
   if (options_.scrubs) site_.scrub_every = Duration::Seconds(10);
   if (options_.small_indexes) {
     site_.index_limits = {.memory_table_bytes = 8192,
@@ -83,7 +84,7 @@ Cluster::Cluster(ClusterOptions options)
         site_, NodeId(static_cast<uint16_t>(n)), disks, disk,
         [this](DiskId id, const env::DeviceIo& io) { return DiskLatency(id, io); }));
     for (SimNode::DiskHere& here : nodes_.back()->disks()) {
-      here.is_encrypted = options_.keys && n > 1;
+      here.is_encrypted = options_.encrypted && n > 1;
       if (options_.journal_bytes == 0 || n == options_.nodes) continue;
       const uint64_t key_bytes = here.is_encrypted ? env::kKeyAreaBytes : 0;
       here.journal.emplace(env::DeviceInfo{.size_bytes = options_.journal_bytes + key_bytes})
@@ -125,8 +126,10 @@ Duration Cluster::LinkDelay(const std::string& from, const std::string& to, size
   const int factor = slow == slowness_.end() ? 1 : slow->second;
   // 20 to 200 us and a gigabyte a second; now and then much later.
   const int64_t high = delays_.OneIn(1, 50) ? 5000 : 200;
-  return (MicrosBetween(delays_, 20, high) + Duration::Nanos(static_cast<int64_t>(size_bytes))) *
-         factor;
+  const Duration delay =
+      MicrosBetween(delays_, 20, high) + Duration::Nanos(static_cast<int64_t>(size_bytes));
+  const auto late = lateness_.find({from, to});
+  return delay * factor + (late == lateness_.end() ? Duration() : late->second);
 }
 
 Duration Cluster::DiskLatency(DiskId disk, const env::DeviceIo& io) {
@@ -144,7 +147,7 @@ void Cluster::MakeKeyrings() {
 }
 
 absl::Status Cluster::SetUp() {
-  if (options_.keys) MakeKeyrings();
+  if (options_.keyrings) MakeKeyrings();
   for (auto& node : nodes_) node->Format();
   metadata_.Start();
   metadata::Command init;
@@ -157,7 +160,7 @@ absl::Status Cluster::SetUp() {
   if (options_.level != 0) SP_RETURN_IF_ERROR(metadata_.Do(raise).status());
   metadata::Command lock;
   lock.mutable_lock();
-  if (options_.keys) SP_RETURN_IF_ERROR(metadata_.Do(lock).status());
+  if (options_.keyrings) SP_RETURN_IF_ERROR(metadata_.Do(lock).status());
   for (auto& node : nodes_) node->Start();
   client_.Start();
   if (reader_) reader_->Start();
@@ -271,10 +274,20 @@ void Cluster::SetSlowness(const std::string& a, const std::string& b, int factor
   slowness_[{b, a}] = factor;
 }
 
+void Cluster::SetLateness(const std::string& from, const std::string& to, Duration lateness) {
+  log_.Add("network", absl::StrCat(from, " to ", to, " is late by ", lateness.millis(), " ms"));
+  control_.SetLateness(from, to, lateness);
+  lateness_[{from, to}] = lateness;
+}
+
 void Cluster::Heal() {
   client_.EndStalls();
   for (auto& node : nodes_) node->EndStalls();
   slowness_.clear();
+  lateness_.clear();
+  control_.EndLateness();
+  world_.SetWallClockError(0);
+  for (auto& [id, disk] : site_.disks) disk.is_full = false;
   network_.ClearFaults();
   metadata_.StandStill(false);
   for (auto& node : nodes_) node->StandStill(false);

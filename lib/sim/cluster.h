@@ -53,10 +53,10 @@ struct ClusterOptions {
   uint64_t journal_bytes = 0;  // of each disk on all nodes but the last; 0: they have none
   // Of templates "t" and "u", which keep this size until they are split; 0: as metadata chooses.
   uint32_t chains = 0;
-  bool scrubs = false;  // of each disk, every 10 s
-  // The disks of all nodes but the first are encrypted, and the secret can be rotated. Needs
-  // level 4.
-  bool keys = false;
+  bool scrubs = false;         // of each disk, every 10 s
+  bool encrypted = false;      // the disks of all nodes but the first; needs level 4
+  bool keyrings = false;       // the secret can be rotated; needs level 4
+  bool disks_fill_up = false;  // DiskState::is_full has an effect
   WorkloadOptions load{.volume_bytes = 5 * uint64_t{kChunkBytes}};
   bool verbose = false;
   Seams seams;
@@ -103,6 +103,9 @@ class Cluster {
   void FailLink(const std::string& a, const std::string& b, env::LinkFault fault);
   // Data between two hosts takes so many times as long, until it is 1 again.
   void SetSlowness(const std::string& a, const std::string& b, int factor);
+  // What is sent from now on takes so much longer, in this direction only, until it is 0 again. One
+  // end may be ControlNetwork::kMetadata.
+  void SetLateness(const std::string& from, const std::string& to, Duration lateness);
   Duration DiskLatency(DiskId disk, const env::DeviceIo& io);
 
   // Everything that is down starts, every link is good.
@@ -139,6 +142,7 @@ class Cluster {
   LogBook log_;
   Site site_;
   std::map<std::pair<std::string, std::string>, int> slowness_;
+  std::map<std::pair<std::string, std::string>, Duration> lateness_;
   EventOrder events_ = 0;
   Workload load_;
   std::optional<Workload> other_load_;

@@ -22,9 +22,9 @@ class ControlNetwork::Pipe {
   Pipe(env::Reactor& destination, const Delay& delay)
       : clock_(destination.clock()), delay_(delay), timer_(destination, [this] { Deliver(); }) {}
 
-  void Push(absl::AnyInvocable<void()> event) {
+  void Push(absl::AnyInvocable<void()> event, Duration lateness = {}) {
     const Instant last = queue_.empty() ? clock_.Now() : queue_.back().at;
-    queue_.push_back({std::max(last, clock_.Now() + delay_()), std::move(event)});
+    queue_.push_back({std::max(last, clock_.Now() + delay_() + lateness), std::move(event)});
     Arm();
   }
   void Pause(bool paused) {
@@ -188,7 +188,8 @@ ControlNetwork::PeerEnd::PeerEnd(ControlNetwork& network, Link& link, std::strin
 void ControlNetwork::PeerEnd::Send(const FromMetadata& message) {
   if (link_ == nullptr) return;
   link_->to_link_->Push(
-      [link = link_, bytes = message.SerializeAsString()] { link->Receive(bytes); });
+      [link = link_, bytes = message.SerializeAsString()] { link->Receive(bytes); },
+      network_.LatenessOf(kMetadata, link_->host_));
 }
 
 bool ControlNetwork::PeerEnd::is_authenticated() const {
@@ -202,13 +203,14 @@ void ControlNetwork::PeerEnd::Close() {
 }
 
 void ControlNetwork::PeerEnd::OnMessage(std::string bytes) {
-  to_metadata_->Push([this, bytes = std::move(bytes)] {
+  auto arrive = [this, bytes = std::move(bytes)] {
     ToMetadata message;
     SP_CHECK(message.ParseFromString(bytes));
     network_.world_.trace().Add(bytes);
     ++network_.messages_;
     place_.handler->OnPeerMessage(this, message);
-  });
+  };
+  to_metadata_->Push(std::move(arrive), network_.LatenessOf(link_->host_, kMetadata));
 }
 
 void ControlNetwork::PeerEnd::LinkGone() { Gone(/*refused=*/true); }
@@ -253,6 +255,13 @@ void ControlNetwork::MetadataDown(const std::string& host) {
 std::unique_ptr<control::MetadataLink> ControlNetwork::MakeLink(env::Reactor& reactor,
                                                                 std::string host) {
   return std::make_unique<Link>(*this, next_link_++, reactor, std::move(host));
+}
+
+Duration ControlNetwork::LatenessOf(const std::string& from, const std::string& to) {
+  const auto it = lateness_.find({from, to});
+  if (it == lateness_.end() || it->second == Duration()) return {};
+  if (to == kMetadata) late_until_ = std::max(late_until_, world_.now() + it->second);
+  return it->second;
 }
 
 void ControlNetwork::CutOff(const std::string& host, bool cut) {

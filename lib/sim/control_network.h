@@ -58,6 +58,15 @@ class ControlNetwork {
   // nobody is told.
   void CutOff(const std::string& host, bool cut);
 
+  // Messages that are sent from now on take so much longer, in this direction only. One end is
+  // kMetadata, which stands for every daemon.
+  void SetLateness(const std::string& from, const std::string& to, Duration lateness) {
+    lateness_[{from, to}] = lateness;
+  }
+  void EndLateness() { lateness_.clear(); }
+  // When the last late message to metadata arrives, or has arrived.
+  Instant late_until() const { return late_until_; }
+
   uint64_t messages() const { return messages_; }
 
  private:
@@ -74,12 +83,15 @@ class ControlNetwork {
   bool IsCut(const std::string& host, const std::string& metadata_host) const {
     return cut_.contains(host) || cut_.contains(metadata_host);
   }
+  Duration LatenessOf(const std::string& from, const std::string& to);
 
   World& world_;
   const Delay delay_;
   std::vector<std::string> metadata_hosts_ = {kMetadata};
   std::map<std::string, Place> metadata_;  // by host, those that run
   std::set<std::string> cut_;
+  std::map<std::pair<std::string, std::string>, Duration> lateness_;
+  Instant late_until_;
   std::map<uint64_t, Link*> links_;     // by age
   std::map<uint64_t, PeerEnd*> peers_;  // by age
   uint64_t next_link_ = 1;

@@ -33,6 +33,7 @@ void DiskDeath::Look() {
   // Its last reports may still lead to acknowledgements, which the new drive does not answer for.
   cluster_.site().ledger.DiscardedAll(disk.id);
   happened_ = true;
+  ++cluster_.site().work[Feature::kDiskDeath];
 }
 
 }  // namespace storpool::sim

@@ -21,7 +21,6 @@ class DiskDeath {
 
   // Called every few milliseconds while there are faults.
   void Look();
-  bool happened() const { return happened_; }
 
  private:
   Cluster& cluster_;

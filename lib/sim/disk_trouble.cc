@@ -1,6 +1,7 @@
 #include "lib/sim/disk_trouble.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -26,8 +27,8 @@ bool IsWitnessed(const std::deque<BatchWritten>& written, const BatchWritten& ba
 
 }  // namespace
 
-DiskTrouble::DiskTrouble(Cluster& cluster, uint64_t seed, bool bad_sectors)
-    : cluster_(cluster), random_(seed), bad_sectors_(bad_sectors) {
+DiskTrouble::DiskTrouble(Cluster& cluster, Features features, uint64_t seed)
+    : cluster_(cluster), random_(seed), features_(features) {
   strike_ = cluster.world().now() + Span();
   SimNode& node = *cluster.nodes()[random_.Below(cluster.nodes().size())];
   rotten_disk_ = &node.disks()[random_.Below(node.disks().size())];
@@ -60,20 +61,26 @@ void DiskTrouble::Act() {
 void DiskTrouble::Strike() {
   SimNode& node = *cluster_.nodes()[random_.Below(cluster_.nodes().size())];
   SimNode::DiskHere& disk = node.disks()[random_.Below(node.disks().size())];
-  const uint64_t dice = random_.Below(100);
+  const std::optional<Feature> fault = ChooseByWeight(random_, features_,
+                                                      {{Feature::kFailingDisks, 15},
+                                                       {Feature::kSlowDisks, 11},
+                                                       {Feature::kHungDisks, 4},
+                                                       {Feature::kBitRot, 45},
+                                                       {Feature::kStops, 12},
+                                                       {Feature::kDetaches, 13}});
   const DiskId drive = disk.journal && random_.OneIn(1, 2) ? JournalOf(disk.id) : disk.id;
-  if (dice < 15) return FailDisk(node, drive);
-  if (dice < 26) return Slow(drive);
-  if (dice < 30) return Silence(drive);
-  if (dice < 75) return Rot();
-  if (dice < 87) return StopNode(node);
-  Detach();
+  if (fault == Feature::kFailingDisks) FailDisk(node, drive);
+  if (fault == Feature::kSlowDisks) Slow(drive);
+  if (fault == Feature::kHungDisks) Silence(drive);
+  if (fault == Feature::kBitRot) Rot();
+  if (fault == Feature::kStops) StopNode(node);
+  if (fault == Feature::kDetaches) Detach();
 }
 
 // The disk is out until its node starts again (4.3).
 void DiskTrouble::FailDisk(SimNode& node, DiskId disk) {
   if (!node.started()) return;
-  ++counts_.failed_disks;
+  Count(Feature::kFailingDisks);
   cluster_.site().log.Add("trouble", absl::StrCat("disk ", disk.value(), " fails"));
   cluster_.site().disks[disk].fail_next = 1 + random_.Below(4);
   Later(Span(), [&node] {
@@ -84,7 +91,7 @@ void DiskTrouble::FailDisk(SimNode& node, DiskId disk) {
 }
 
 void DiskTrouble::Slow(DiskId disk) {
-  ++counts_.slow_disks;
+  Count(Feature::kSlowDisks);
   DiskState& state = cluster_.site().disks[disk];
   // Never so slow that a disk is given up, perhaps after the last fault.
   state.slowness = static_cast<int>(5 + random_.Below(200));
@@ -95,7 +102,7 @@ void DiskTrouble::Slow(DiskId disk) {
 
 // It takes requests and answers none, often long enough to be given up.
 void DiskTrouble::Silence(DiskId disk) {
-  ++counts_.silent_disks;
+  Count(Feature::kHungDisks);
   DiskState& state = cluster_.site().disks[disk];
   state.silent = true;
   cluster_.site().log.Add("trouble", absl::StrCat("disk ", disk.value(), " falls silent"));
@@ -140,7 +147,7 @@ void DiskTrouble::Rot() {
     }
   }
   if (known.empty()) return;
-  ++counts_.rotten_blocks;
+  Count(Feature::kBitRot);
   const BatchWritten& batch = *known[random_.Below(known.size())];
   const uint64_t at =
       batch.payload_at_bytes + random_.Below(uint64_t{batch.payload_blocks} * kBlockBytes);
@@ -150,7 +157,8 @@ void DiskTrouble::Rot() {
   rotten_medium().FlipBit(at, bit);
   flips_.push_back({at, bit, Around(rotten_medium(), at)});
   // A journal would copy a bad sector as zeroes, which Unrot cannot take back.
-  if (bad_sectors_ && !rotten_disk_->journal && random_.OneIn(1, 2)) {
+  if (features_.Has(Feature::kBadSectors) && !rotten_disk_->journal && random_.OneIn(1, 2)) {
+    Count(Feature::kBadSectors);
     cluster_.site().disks[rotten_disk_->id].bad_sectors.insert(at);
   }
 }
@@ -163,7 +171,7 @@ DiskTrouble::Sector DiskTrouble::Around(const env::MemoryDisk& medium, uint64_t 
 
 void DiskTrouble::StopNode(SimNode& node) {
   if (!node.started()) return;
-  ++counts_.stops;
+  Count(Feature::kStops);
   node.Stop();
   Later(Span(), [&node] {
     if (node.running()) node.Crash(false);  // an operator's patience ends
@@ -173,7 +181,7 @@ void DiskTrouble::StopNode(SimNode& node) {
 
 void DiskTrouble::Detach() {
   if (!cluster_.metadata().running() || !cluster_.load().attached()) return;
-  ++counts_.detaches;
+  Count(Feature::kDetaches);
   cluster_.site().log.Add("trouble", "detaches the volume");
   metadata::Command detach;
   detach.mutable_detach()->set_volume("v");

@@ -19,19 +19,9 @@
 
 namespace storpool::sim {
 
-struct TroubleCounts {
-  uint64_t failed_disks = 0;
-  uint64_t slow_disks = 0;
-  uint64_t silent_disks = 0;
-  uint64_t rotten_blocks = 0;
-  uint64_t stops = 0;
-  uint64_t detaches = 0;
-};
-
 class DiskTrouble {
  public:
-  // `bad_sectors`: some of the sectors that rot become unreadable.
-  DiskTrouble(Cluster& cluster, uint64_t seed, bool bad_sectors = false);
+  DiskTrouble(Cluster& cluster, Features features, uint64_t seed);
 
   // When there is something to do, and doing it.
   Instant next() const;
@@ -40,7 +30,6 @@ class DiskTrouble {
   void End();
   // What has rotted and was not healed is made good again, so that mirrors can be compared.
   void Unrot();
-  const TroubleCounts& counts() const { return counts_; }
 
  private:
   void Strike();
@@ -55,6 +44,7 @@ class DiskTrouble {
   void Attach();
   void Later(Duration delay, std::function<void()> fn);
   Duration Span();
+  void Count(Feature feature) { ++cluster_.site().work[feature]; }
 
   using Sector = std::array<uint8_t, kSectorBytes>;
   struct Flip {
@@ -69,12 +59,11 @@ class DiskTrouble {
   }
   Cluster& cluster_;
   Random random_;
-  const bool bad_sectors_;
+  const Features features_;
   Instant strike_;
   std::multimap<Instant, std::function<void()>> plans_;
   SimNode::DiskHere* rotten_disk_ = nullptr;
   std::vector<Flip> flips_;
-  TroubleCounts counts_;
 };
 
 }  // namespace storpool::sim

@@ -45,10 +45,10 @@ void KeyServerBay::Unlock(const chunkstore::KeyArea&,
                           absl::AnyInvocable<void(absl::StatusOr<env::DiskCiphers>)> done) {
   auto answer = [&site = site_, done = std::move(done)]() mutable {
     if (site.key_server_is_up) {
-      ++site.traffic.keys_given;
+      ++site.work[Feature::kEncryption];
       return done(env::DiskCiphers{std::make_unique<Scrambler>(), std::make_unique<Scrambler>()});
     }
-    ++site.traffic.keys_refused;
+    ++site.work[Feature::kKeyServerOutages];
     done(absl::UnavailableError(kKeyServerIsDown));
   };
   answers_.emplace_back(reactor_, std::move(answer))

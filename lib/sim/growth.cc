@@ -7,21 +7,23 @@
 namespace storpool::sim {
 
 void Growth::Look() {
-  if (!cluster_.metadata().ready()) return;
+  if (!features_.HasAny({Feature::kSplits, Feature::kMoves}) || !cluster_.metadata().ready())
+    return;
   Count();
   const Instant now = cluster_.world().now();
   if (!runs_ || cluster_.commands_paused() || now < next_) return;
   next_ = now + Duration::Millis(static_cast<int64_t>(random_.Below(4000)));
-  random_.OneIn(2, 5) ? Split() : Move();
+  random_.OneIn(2, 5) && features_.Has(Feature::kSplits) ? Split() : Move();
 }
 
 void Growth::Count() {
+  Work& work = cluster_.site().work;
   for (const auto& [id, table] : cluster_.metadata().leader().state().tables()) {
     uint32_t& chains = chains_.try_emplace(id, table.chains()).first->second;
-    counts_.splits += std::exchange(chains, table.chains()) < table.chains();
+    work[Feature::kSplits] += std::exchange(chains, table.chains()) < table.chains();
   }
   if (move_ == nullptr || !move_->came) return;
-  counts_.moves += move_->status.ok();
+  work[Feature::kMoves] += move_->status.ok();
   move_ = nullptr;
 }
 
@@ -43,6 +45,7 @@ void Growth::Split() {
 }
 
 void Growth::Move() {
+  if (!features_.Has(Feature::kMoves)) return;
   if (move_ != nullptr && !move_->IsLost(cluster_.metadata())) return;
   const size_t index = random_.Below(cluster_.loads().size());
   const absl::StatusOr<Volume> volume =

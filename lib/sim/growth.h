@@ -14,22 +14,17 @@
 
 namespace storpool::sim {
 
-struct GrowthCounts {
-  uint64_t splits = 0;
-  uint64_t moves = 0;  // of volumes that were attached
-};
-
 class Growth {
  public:
   // With so few, every chain holds several chunks of a small volume. See ClusterOptions::chains.
   static constexpr uint32_t kFirstChains = 2;
 
-  Growth(Cluster& cluster, uint64_t seed) : cluster_(cluster), random_(seed ^ 0x9b0577a1) {}
+  Growth(Cluster& cluster, Features features, uint64_t seed)
+      : cluster_(cluster), features_(features), random_(seed ^ 0x9b0577a1) {}
 
   void Run(bool runs) { runs_ = runs; }
   // Every few milliseconds.
   void Look();
-  const GrowthCounts& counts() const { return counts_; }
 
  private:
   void Count();
@@ -37,12 +32,12 @@ class Growth {
   void Move();
 
   Cluster& cluster_;
+  const Features features_;
   Random random_;
   bool runs_ = false;
   Instant next_;
   std::map<uint64_t, uint32_t> chains_;  // by table
   std::shared_ptr<ApiAnswer> move_;
-  GrowthCounts counts_;
 };
 
 }  // namespace storpool::sim

@@ -20,7 +20,8 @@ constexpr Duration kNoticeTime = Duration::Millis(kEjectionMs + 2 * kHeartbeatMs
 
 void HealthChecker::Look() {
   const Instant now = cluster_.world().now();
-  if (cluster_.metadata().paused()) paused_at_ = now;
+  // Metadata cannot know of a symptom before the messages that were sent earlier have reached it.
+  if (cluster_.metadata().paused() || now < cluster_.site().control.late_until()) paused_at_ = now;
   if (now < next_look_ || !verdict_.ok()) return;
   next_look_ = now + kHealthInterval;
   const Chains chains = ReadChains();

@@ -15,6 +15,8 @@ constexpr Duration kIncidentTime = Duration::Seconds(17);  // enough for a reque
 constexpr Duration kStallMax = Duration::Seconds(8);
 constexpr Duration kReattachTime = Duration::Seconds(5);
 constexpr Duration kSlowStoreLatency = Duration::Millis(350);
+constexpr Duration kLongOutageTime = Duration::Seconds(65);
+constexpr Duration kOutageLoadTime = Duration::Seconds(4);  // at each end
 constexpr int kIdleVolumes = 30;
 
 absl::Status RestartClientWithManyVolumes(Cluster& cluster) {
@@ -47,7 +49,41 @@ absl::Status LetIncidentLast(Cluster& cluster, bool has_good_copy) {
   return absl::DeadlineExceededError("a request has waited for 8 s although a good copy is there");
 }
 
+void StartLongOutage(Cluster& cluster, Random& random) {
+  const uint64_t dice = random.Below(4);
+  const bool is_frozen = random.OneIn(2, 3);
+  if (dice == 0) {
+    return is_frozen ? cluster.metadata().StandStill(true) : cluster.metadata().Crash(false);
+  }
+  if (dice == 1) {
+    for (size_t i = 0; i < cluster.options().client_reactors; ++i) {
+      cluster.client().Stall(i, kLongOutageTime);
+    }
+    return;
+  }
+  SimNode& node = *cluster.nodes()[random.Below(cluster.nodes().size())];
+  if (!is_frozen) return node.Crash(/*power_lost=*/true);
+  for (size_t i = 0; i < node.reactors(); ++i) node.Stall(i, kLongOutageTime);
+}
+
 }  // namespace
+
+void RunLongOutage(Cluster& cluster) {
+  Random random = cluster.world().random().Fork();
+  const auto pass = [&cluster](Duration time, bool has_load) {
+    for (Workload* load : cluster.loads()) load->Run(has_load);
+    cluster.PauseCommands(!has_load);
+    cluster.Await(time, [] { return false; });
+  };
+  pass(Duration::Millis(static_cast<int64_t>(random.Below(4000))), true);
+  cluster.site().log.Add("outage", "begins");
+  StartLongOutage(cluster, random);
+  pass(kOutageLoadTime, true);
+  pass(kLongOutageTime - kOutageLoadTime * 2, false);  // More load would add only run time.
+  pass(kOutageLoadTime, true);
+  cluster.site().log.Add("outage", "has ended");
+  cluster.Heal();
+}
 
 absl::Status RunIncident(Cluster& cluster, Incident incident) {
   if (incident == Incident::kClientRestarts) return RestartClientWithManyVolumes(cluster);

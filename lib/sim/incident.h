@@ -22,4 +22,8 @@ enum class Incident {
 // while a good copy could be reached.
 absl::Status RunIncident(Cluster& cluster, Incident incident);
 
+// A node, the client or a metadata daemon is frozen or down for longer than every timeout and
+// lease. Heals the cluster afterwards.
+void RunLongOutage(Cluster& cluster);
+
 }  // namespace storpool::sim

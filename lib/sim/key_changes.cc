@@ -19,21 +19,26 @@ Duration MillisBelow(Random& random, uint64_t limit) {
 KeyChanges::KeyChanges(Cluster& cluster, uint64_t seed)
     : cluster_(cluster), random_(seed ^ 0x6b657973), secrets_{{SecretKey(cluster.site().secret)}} {}
 
-absl::Status KeyChanges::Finish() {
-  runs_ = false;
+void KeyChanges::RunOutages(bool has_outages) {
+  has_outages_ = has_outages;
   cluster_.site().key_server_is_up = true;
+}
+
+absl::Status KeyChanges::FinishRotations() {
+  rotates_ = false;
   SP_RETURN_IF_ERROR(verdict_);
   return AwaitThat(cluster_, "the rotation is over", [this] { return IsRotationOver(); });
 }
 
 void KeyChanges::Look() {
   const Instant now = cluster_.world().now();
-  if (runs_ && now >= next_outage_) {
+  if (has_outages_ && now >= next_outage_) {
     next_outage_ = now + MillisBelow(random_, kOutageMillisMax);
     bool& is_up = cluster_.site().key_server_is_up;
     is_up = !is_up;
     cluster_.site().log.Add("key server", is_up ? "is up" : "is down");
   }
+  if (!cluster_.options().keyrings) return;
   CheckAllCanConnect();
   if (!cluster_.metadata().ready()) return;
   cluster_.site()
@@ -67,7 +72,7 @@ bool KeyChanges::IsRotationOver() {
 
 void KeyChanges::TakeStep() {
   if (IsRotationOver() && without_file_.empty()) {
-    if (!runs_) return;
+    if (!rotates_) return;
     const uint32_t number = secrets_.back().number + 1;
     secrets_ = {secrets_.back(), {SecretKey(absl::StrCat("secret ", number)), number}};
     for (const auto& [host, keyring] : cluster_.site().keyrings) without_file_.push_back(host);

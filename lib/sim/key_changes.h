@@ -19,9 +19,12 @@ class KeyChanges {
  public:
   KeyChanges(Cluster& cluster, uint64_t seed);
 
-  void Start() { runs_ = true; }
-  // The key server stays up, and the rotation under way is the last. An error if it does not end.
-  absl::Status Finish();
+  // The cluster needs ClusterOptions::keyrings.
+  void StartRotations() { rotates_ = true; }
+  // The rotation in progress is the last. An error if it does not end.
+  absl::Status FinishRotations();
+  // Afterwards the key server stays up.
+  void RunOutages(bool has_outages);
   // Every few milliseconds.
   void Look();
   // An error once two hosts, running or not, could not have authenticated each other.
@@ -36,7 +39,7 @@ class KeyChanges {
 
   Cluster& cluster_;
   Random random_;
-  bool runs_ = false;
+  bool rotates_ = false, has_outages_ = false;
   Instant next_step_, next_outage_;
   std::vector<ClusterKey> secrets_;        // of the newest cluster file
   std::vector<std::string> without_file_;  // hosts

@@ -74,7 +74,21 @@ bool Ledger::IsDurable(DiskId disk, const Held& held) const {
 
 // ---- A store ------------------------------------------------------------------------------------
 
+// A crash may take back a discard that was not yet durable.
+void Ledger::UndoLostDiscards(DiskId disk, const std::map<ChainId, ChainRecord>& chains) {
+  for (auto& [chain, discard] : std::exchange(before_discards_[disk], {})) {
+    const auto record = chains.find(chain);
+    if (discard.first <= durable_[disk] || record == chains.end()) continue;
+    Member& member = MemberOf(disk, chain);
+    const bool has_old_entries = member.held.empty() && !record->second.pending.empty();
+    if (record->second.committed > member.store_committed || has_old_entries) {
+      member = std::move(discard.second);
+    }
+  }
+}
+
 void Ledger::Recovered(DiskId disk, bool damaged, const std::map<ChainId, ChainRecord>& chains) {
+  UndoLostDiscards(disk, chains);
   for (const auto& [chain, record] : chains) {
     if (!rolled_back_.contains(disk) || members_.contains({disk, chain})) continue;
     // Checked before the image was taken. If the chain has been idle since, the copy is current.
@@ -173,14 +187,22 @@ void Ledger::Committed(DiskId disk, ChainId chain, Version committed) {
   known = std::max(known, committed);
 }
 
-void Ledger::Discarded(DiskId disk, ChainId chain) {
+void Ledger::Discarded(DiskId disk, ChainId chain, uint64_t position) {
+  auto& [discarded_at, before] = before_discards_[disk][chain];
+  if (discarded_at <= durable_[disk]) before = MemberOf(disk, chain);  // Else it is a repetition.
+  discarded_at = position;
   discards_.emplace_back(disk, chain);
   MemberOf(disk, chain) = Member();
   MemberOf(disk, chain).compared_in = Epoch(kEpochMax);
 }
 
 void Ledger::DiscardedAll(DiskId disk) {
-  for (const auto& [id, chain] : chains_) Discarded(disk, id);
+  for (const auto& [id, chain] : chains_) Discarded(disk, id, /*position=*/0);
+}
+
+void Ledger::DroppedWithoutRecord(DiskId disk, LineageId lineage) {
+  Violated(absl::StrCat("4.7: disk ", disk.value(), " frees lineage ", lineage.value(),
+                        " without recording that it is gone"));
 }
 
 void Ledger::Durable(DiskId disk, uint64_t position) {
@@ -193,6 +215,7 @@ void Ledger::Replaced(DiskId disk) {
   found_.clear();
   durable_.erase(disk);
   splits_of_.erase(disk);
+  before_discards_.erase(disk);
 }
 
 // ---- The wire -----------------------------------------------------------------------------------

@@ -37,13 +37,14 @@ class Ledger {
   void Adopted(ChainId chain, const model::NamedConfig& config);
   void Voided(DiskId disk, ChainId chain, Version above, Epoch below, uint64_t position);
   void Committed(DiskId disk, ChainId chain, Version committed);
-  void Discarded(DiskId disk, ChainId chain);
+  void Discarded(DiskId disk, ChainId chain, uint64_t position);
   void DiscardedAll(DiskId disk);
   // Those since the last call.
   std::vector<std::pair<DiskId, ChainId>> TakeDiscards() { return std::exchange(discards_, {}); }
   // After a split, and before Recovered (ledger_splits.cc).
   void HasSplits(DiskId disk, const std::map<TableId, model::TableSplit>& splits);
   void Durable(DiskId disk, uint64_t position);
+  void Scrubbed() { ++scrub_steps_; }
   // Somebody has put another disk in its place, or an older copy of it.
   void Replaced(DiskId disk);
 
@@ -57,6 +58,8 @@ class Ledger {
   };
   void Erased(const Erasure& erasure) { erasures_.insert(erasure); }
   std::set<Erasure> TakeErasures() { return std::exchange(erasures_, {}); }
+  // A store was told to free a lineage whose line it still has as alive.
+  void DroppedWithoutRecord(DiskId disk, LineageId lineage);
   // Alarms that this disk has lost something are expected from now on.
   void RolledBack(DiskId disk) { rolled_back_.insert(disk); }
 
@@ -75,6 +78,7 @@ class Ledger {
   bool NeverServesAlone(DiskId disk) const;
   const absl::Status& verdict() const { return verdict_; }
   uint64_t voided() const { return voided_; }
+  uint64_t scrub_steps() const { return scrub_steps_; }
 
  private:
   struct Held {
@@ -108,6 +112,7 @@ class Ledger {
   };
 
   Member& MemberOf(DiskId disk, ChainId chain);
+  void UndoLostDiscards(DiskId disk, const std::map<ChainId, ChainRecord>& chains);
   void SplitChains(TableId table, uint32_t from, uint32_t to);
   void SplitMembers(DiskId disk, TableId table, uint32_t from, uint32_t to);
   // With which version the chain, or one that it was split from, has last ordered the request.
@@ -133,9 +138,12 @@ class Ledger {
   std::map<TableId, model::TableSplit> splits_;                       // the newest on any disk
   std::map<DiskId, std::map<TableId, model::TableSplit>> splits_of_;
   std::vector<std::pair<DiskId, ChainId>> discards_;
+  // By disk, in this life: the position of a discard, and the member before it.
+  std::map<DiskId, std::map<ChainId, std::pair<uint64_t, Member>>> before_discards_;
   std::set<Erasure> erasures_;
   std::set<DiskId> rolled_back_;
   uint64_t voided_ = 0;
+  uint64_t scrub_steps_ = 0;
   absl::Status verdict_;
 };
 

@@ -1,6 +1,7 @@
 #include "lib/sim/nemesis.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -12,9 +13,9 @@ constexpr Duration kLookAtFaults = Duration::Millis(10);
 
 }  // namespace
 
-Nemesis::Nemesis(Cluster& cluster, bool more_kinds)
+Nemesis::Nemesis(Cluster& cluster, Features features)
     : cluster_(cluster),
-      more_kinds_(more_kinds),
+      features_(features),
       random_(cluster.world().random().Fork()),
       calm_ms_(static_cast<int>(500 + random_.Below(3000))) {}
 
@@ -48,8 +49,8 @@ void Nemesis::RunFor(Duration time, DiskTrouble* trouble, const std::function<vo
     look();
     Instant next = std::min({end, strike, world.now() + kLookAtFaults});
     if (!plans_.empty()) next = std::min(next, plans_.begin()->first);
-    if (trouble != nullptr) next = std::min(next, std::max(trouble->next(), world.now()));
-    world.RunFor(next - world.now());
+    if (trouble != nullptr) next = std::min(next, trouble->next());
+    world.RunFor(std::max(next, world.now()) - world.now());  // A burst takes time.
     if (trouble != nullptr && trouble->next() <= world.now()) trouble->Act();
     while (!plans_.empty() && plans_.begin()->first <= world.now()) {
       const std::function<void()> plan = std::move(plans_.begin()->second);
@@ -63,35 +64,60 @@ void Nemesis::RunFor(Duration time, DiskTrouble* trouble, const std::function<vo
   }
 }
 
+// A feature that is off takes no random number, so adding one changes no run without it.
+bool Nemesis::Draws(Feature feature, uint64_t one_in) {
+  return features_.Has(feature) && random_.OneIn(1, one_in);
+}
+
+// Under a steady load few requests are in flight at any moment, and most faults would hit none.
+void Nemesis::Burst() {
+  Count(Feature::kBursts);
+  for (Workload* load : cluster_.loads()) load->Burst();
+  cluster_.world().RunFor(Duration::Micros(static_cast<int64_t>(200 + random_.Below(1000))));
+}
+
 void Nemesis::Strike() {
-  if (more_kinds_ && random_.OneIn(1, 10)) return FailLinksOfHost();
-  if (more_kinds_ && cluster_.options().metadata_daemons > 1 && random_.OneIn(1, 6)) SlowStore();
+  if (features_.Has(Feature::kBursts)) Burst();
+  if (Draws(Feature::kLateMessages, 2)) DelayMessages();
+  if (Draws(Feature::kFullDisks, 4)) FillDisk();
+  if (Draws(Feature::kClockJumps, 5)) ShiftClocks();
+  if (Draws(Feature::kLinkFaults, 10)) return FailLinksOfHost();
+  if (Draws(Feature::kSlowEtcd, 6)) SlowStore();
   if (cluster_.options().client_reactors > 1 && random_.OneIn(1, 6)) StallClientReactor();
   if (cluster_.options().node_reactors > 1 && random_.OneIn(1, 5)) return StallNodeReactor();
   if (cluster_.options().guests && random_.OneIn(1, 4)) return PauseMachine();
   if (!cluster_.more_clients().empty() && random_.OneIn(1, 3)) return TroubleMoreClients();
   if (cluster_.options().metadata_daemons > 1 && random_.OneIn(1, 5)) return TroubleDaemon();
-  const uint64_t dice = random_.Below(100);
-  if (dice < 16) return KillNode(false);
-  if (dice < 34) return KillNode(true);
-  if (dice < 42) return KillMetadata();
-  if (dice < 52) return KillClient();
-  if (dice < 57) return SitePower();
-  if (dice < 72) return Partition();
-  if (dice < 80) return CutOffMetadata();
-  if (dice < 90) return Drop();
-  SlowLink();
+  StrikeBasic();
+}
+
+void Nemesis::StrikeBasic() {
+  const std::optional<Feature> fault = ChooseByWeight(random_, features_,
+                                                      {{Feature::kNodeCrashes, 16},
+                                                       {Feature::kPowerLosses, 18},
+                                                       {Feature::kMetadataCrashes, 8},
+                                                       {Feature::kClientCrashes, 10},
+                                                       {Feature::kSitePowerLosses, 5},
+                                                       {Feature::kPartitions, 15},
+                                                       {Feature::kMetadataPartitions, 8},
+                                                       {Feature::kDroppedConnections, 10},
+                                                       {Feature::kSlowLinks, 10}});
+  if (fault == Feature::kNodeCrashes) KillNode(false);
+  if (fault == Feature::kPowerLosses) KillNode(true);
+  if (fault == Feature::kMetadataCrashes) KillMetadata();
+  if (fault == Feature::kClientCrashes) KillClient();
+  if (fault == Feature::kSitePowerLosses) SitePower();
+  if (fault == Feature::kPartitions) Partition();
+  if (fault == Feature::kMetadataPartitions) CutOffMetadata();
+  if (fault == Feature::kDroppedConnections) Drop();
+  if (fault == Feature::kSlowLinks) SlowLink();
 }
 
 void Nemesis::NodeDown(size_t n, bool power, Duration downtime) {
   SimNode& node = *cluster_.nodes()[n];
   if (!node.running()) return;
-  if (power) {
-    ++counts_.power_losses;
-    cluster_.Silence(node.host(), true);
-  } else {
-    ++counts_.crashes;
-  }
+  Count(power ? Feature::kPowerLosses : Feature::kNodeCrashes);
+  if (power) cluster_.Silence(node.host(), true);
   node.Crash(power);
   Later(downtime, [this, &node, power] {
     if (power) cluster_.Silence(node.host(), false);
@@ -105,7 +131,7 @@ void Nemesis::KillNode(bool power) {
 
 void Nemesis::KillMetadata() {
   if (!cluster_.metadata().running()) return;
-  ++counts_.metadata_crashes;
+  Count(Feature::kMetadataCrashes);
   cluster_.metadata().Crash(random_.OneIn(1, 2));
   Later(Span(), [this] { cluster_.metadata().Start(); });
 }
@@ -114,7 +140,7 @@ void Nemesis::KillClient() {
   const bool second = cluster_.snapshots() != nullptr && random_.OneIn(1, 3);
   SimClient& client = second ? cluster_.reader() : cluster_.client();
   if (!client.running()) return;
-  ++counts_.client_crashes;
+  Count(Feature::kClientCrashes);
   client.Crash();
   Later(Between(5, 2000), [&client] {
     if (!client.running()) client.Start();
@@ -123,21 +149,22 @@ void Nemesis::KillClient() {
 
 void Nemesis::StallClientReactor() {
   const size_t reactor = random_.Below(cluster_.options().client_reactors);
+  if (cluster_.client().running()) Count(Feature::kClientReactors);
   cluster_.client().Stall(reactor, Between(5, 3000));
 }
 
 void Nemesis::StallNodeReactor() {
   SimNode& node = *cluster_.nodes()[random_.Below(cluster_.nodes().size())];
   if (!node.running()) return;
-  ++counts_.reactor_stalls;
+  if (node.reactors() > 1) Count(Feature::kNodeReactors);
   const size_t reactor = random_.Below(node.reactors());
   node.Stall(reactor, Span());
 }
 
 void Nemesis::SitePower() {
+  Count(Feature::kSitePowerLosses);
   for (size_t n = 0; n < cluster_.nodes().size(); ++n) NodeDown(n, true, Between(100, 4000));
   if (cluster_.metadata().running()) {
-    ++counts_.metadata_crashes;
     cluster_.metadata().CrashAll(true);
     Later(Between(100, 4000), [this] { cluster_.metadata().Start(); });
   }
@@ -147,7 +174,7 @@ void Nemesis::SitePower() {
 template <class Process>
 void Nemesis::Pause(Process& process) {
   if (!process.running()) return;
-  ++counts_.pauses;
+  Count(Feature::kPausedMachines);
   process.StandStill(true);
   Later(Span(), [&process] { process.StandStill(false); });
 }
@@ -167,7 +194,7 @@ std::pair<std::string, std::string> Nemesis::Pair() {
 }
 
 void Nemesis::Partition() {
-  ++counts_.partitions;
+  Count(Feature::kPartitions);
   const auto [a, b] = Pair();
   env::MemoryNetwork& network = cluster_.site().network;
   const uint64_t kind = random_.Below(3);
@@ -187,7 +214,7 @@ void Nemesis::Partition() {
 }
 
 void Nemesis::CutOffMetadata() {
-  ++counts_.partitions;
+  Count(Feature::kMetadataPartitions);
   const std::string host = Pair().first;
   cluster_.site().log.Add("nemesis", absl::StrCat(host, " is cut off from metadata"));
   cluster_.site().control.CutOff(host, true);
@@ -202,7 +229,6 @@ void Nemesis::TroubleDaemon() {
   const uint64_t dice = random_.Below(3);
   if (dice == 0) return KillMetadata();
   if (dice == 1) return Pause(cluster_.metadata());
-  ++counts_.partitions;
   cluster_.metadata().CutOff(true);
   Later(Span(), [this] { cluster_.metadata().CutOff(false); });
 }
@@ -213,7 +239,6 @@ void Nemesis::TroubleMoreClients() {
   if (dice == 0) return Pause(client);
   const bool silent = dice != 1, dies = dice != 2;
   if (!client.running()) return;
-  ++(dies ? counts_.client_crashes : counts_.partitions);
   if (silent) cluster_.Silence(client.host(), true);
   if (dies) client.Crash();
   Later(Span(), [this, &client] {
@@ -223,13 +248,14 @@ void Nemesis::TroubleMoreClients() {
 }
 
 void Nemesis::Drop() {
-  ++counts_.drops;
+  Count(Feature::kDroppedConnections);
   const auto [a, b] = Pair();
   cluster_.site().log.Add("nemesis", absl::StrCat("drops connections of ", a, " and ", b));
   cluster_.site().network.DropConnections(a, b);
 }
 
 void Nemesis::SlowStore() {
+  Count(Feature::kSlowEtcd);
   const Duration latency = Between(100, 1000);
   cluster_.site().log.Add("nemesis", absl::StrCat("slows etcd by ", latency.millis(), " ms"));
   cluster_.metadata().SetStoreLatency(latency);
@@ -238,7 +264,7 @@ void Nemesis::SlowStore() {
 
 // One link of a host, or all of them.
 void Nemesis::FailLinksOfHost() {
-  ++counts_.partitions;
+  Count(Feature::kLinkFaults);
   const auto set = [this, pair = Pair(), all = random_.OneIn(1, 3)](env::LinkFault fault) {
     for (const std::string& other : cluster_.hosts()) {
       if (all ? other != pair.first : other == pair.second) {
@@ -251,12 +277,43 @@ void Nemesis::FailLinksOfHost() {
 }
 
 void Nemesis::SlowLink() {
-  ++counts_.slow_links;
+  Count(Feature::kSlowLinks);
   const auto [a, b] = Pair();
   const int factor = static_cast<int>(5 + random_.Below(200));
   cluster_.site().log.Add("nemesis", absl::StrCat("slows ", a, " and ", b, " by ", factor));
   cluster_.SetSlowness(a, b, factor);
   Later(Span(), [this, a = a, b = b] { cluster_.SetSlowness(a, b, 1); });
+}
+
+// Unlike a stall, it keeps the link alive, so nobody times out while others move on.
+void Nemesis::DelayMessages() {
+  Count(Feature::kLateMessages);
+  auto [from, to] = Pair();
+  if (random_.OneIn(1, 2)) to = cluster_.client().host();
+  if (from == to || random_.OneIn(1, 3)) from = ControlNetwork::kMetadata;
+  if (random_.OneIn(1, 3)) std::swap(from, to);
+  cluster_.SetLateness(from, to, random_.OneIn(1, 2) ? Between(50, 1000) : Between(1000, 3000));
+  Later(Span() * 2, [this, from = from, to = to] { cluster_.SetLateness(from, to, Duration()); });
+}
+
+void Nemesis::FillDisk() {
+  auto& disks = cluster_.nodes()[random_.Below(cluster_.nodes().size())]->disks();
+  const DiskId disk = disks[random_.Below(disks.size())].id;
+  cluster_.site().log.Add("nemesis", absl::StrCat("fills disk ", disk.value()));
+  cluster_.site().disks[disk].is_full = true;
+  Later(Span(), [this, disk] {
+    cluster_.site().log.Add("nemesis", absl::StrCat("frees space on disk ", disk.value()));
+    cluster_.site().disks[disk].is_full = false;
+  });
+}
+
+void Nemesis::ShiftClocks() {
+  Count(Feature::kClockJumps);
+  const int64_t hours =
+      (1 + static_cast<int64_t>(random_.Below(48))) * (random_.OneIn(1, 3) ? -1 : 1);
+  cluster_.site().log.Add("nemesis", absl::StrCat("shifts the time of day by ", hours, " hours"));
+  cluster_.world().SetWallClockError(hours * 3600);
+  Later(Span(), [this] { cluster_.world().SetWallClockError(0); });
 }
 
 }  // namespace storpool::sim

@@ -12,35 +12,26 @@
 #include "lib/base/random.h"
 #include "lib/sim/cluster.h"
 #include "lib/sim/disk_trouble.h"
+#include "lib/sim/features.h"
 
 namespace storpool::sim {
 
-struct FaultCounts {
-  uint64_t power_losses = 0;  // of hosts
-  uint64_t crashes = 0;       // of nodes, their power losses not counted
-  uint64_t client_crashes = 0;
-  uint64_t metadata_crashes = 0;
-  uint64_t partitions = 0;
-  uint64_t drops = 0;
-  uint64_t slow_links = 0;
-  uint64_t pauses = 0;  // of virtual machines
-  uint64_t reactor_stalls = 0;  // in nodes
-};
-
 class Nemesis {
  public:
-  // `more_kinds`: also a slow etcd, and the faults of env::LinkFault.
-  explicit Nemesis(Cluster& cluster, bool more_kinds = false);
+  // Reactors, virtual machines and further metadata daemons get their faults if the cluster has
+  // them.
+  explicit Nemesis(Cluster& cluster, Features features = kBasicFaults);
 
   // Runs the world for so long, with faults; `look` is called every few milliseconds.
   // `trouble`, if any, strikes meanwhile.
   void RunFor(Duration time, DiskTrouble* trouble, const std::function<void()>& look);
   // No more faults and no more ends of faults; the cluster is to be healed.
   void End() { plans_.clear(); }
-  const FaultCounts& counts() const { return counts_; }
 
  private:
+  void Burst();
   void Strike();
+  void StrikeBasic();
   void KillNode(bool power);
   void KillMetadata();
   void KillClient();
@@ -53,10 +44,15 @@ class Nemesis {
   void TroubleMoreClients();
   void Drop();
   void SlowLink();
+  void DelayMessages();
+  void FillDisk();
+  void ShiftClocks();
   void SlowStore();
   void FailLinksOfHost();
   void PauseMachine();
 
+  bool Draws(Feature feature, uint64_t one_in);
+  void Count(Feature feature) { ++cluster_.site().work[feature]; }
   void NodeDown(size_t n, bool power, Duration downtime);
   template <class Process>
   void Pause(Process& process);
@@ -66,11 +62,10 @@ class Nemesis {
   std::pair<std::string, std::string> Pair();
 
   Cluster& cluster_;
-  const bool more_kinds_;
+  const Features features_;
   Random random_;
   int calm_ms_;  // between two faults, on average
   std::multimap<Instant, std::function<void()>> plans_;
-  FaultCounts counts_;
 };
 
 }  // namespace storpool::sim

@@ -4,6 +4,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -14,12 +15,14 @@
 #include "lib/client/reactor_group.h"
 #include "lib/control/security_report.h"
 #include "lib/frontends/iscsi/controller/controller.h"
+#include "lib/sim/full_disk.h"
 #include "lib/sim/wire_tap.h"
 
 namespace storpool::sim {
 namespace {
 
 constexpr Duration kFormatTime = Duration::Seconds(20);
+constexpr char kResyncLacksSpace[] = "is too full to be resynced";
 constexpr char kCloneSuffix[] = "-clone";
 constexpr uint16_t kClonedDiskOffset = 2000;  // keeps the faults of the original away
 
@@ -34,9 +37,9 @@ class SimLink final : public control::MetadataLink, private control::MetadataLin
   }
   void Send(const ToMetadata& message) override {
     const std::string& alarm = message.alarm().text();
-    if (message.has_alarm() && !site_.rot && !alarm.ends_with(kKeyServerIsDown)) {
-      site_.ledger.Alarmed(alarm);
-    }
+    const bool is_expected = site_.rot || alarm.ends_with(kKeyServerIsDown) ||
+                             (site_.disks_fill_up && alarm.ends_with(kResyncLacksSpace));
+    if (message.has_alarm() && !is_expected) site_.ledger.Alarmed(alarm);
     for (const DiskRoom& room : message.heartbeat().disks()) {
       if (room.scrub().differences().empty()) continue;
       site_.ledger.Alarmed("mirrors differ: " + room.scrub().differences(0).ShortDebugString());
@@ -158,6 +161,7 @@ node::NodeOptions SimNode::OptionsOf(Thread& thread, const std::vector<DiskHere*
   }
   if (!host_.ends_with(kCloneSuffix)) {
     options.open_store = OpenTapped(site_.ledger, site_.seams.wrap_store, site_.index_limits);
+    if (site_.disks_fill_up) options.open_store = OpenSometimesFull(site_, options.open_store);
   }
   options.clock_may_stand_still = site_.guests;
   options.scrub_every = site_.scrub_every;
@@ -235,10 +239,16 @@ std::vector<node::ChainHere> SimNode::chains() const {
 
 bool SimNode::has_failed_disk() const {
   if (life_ == nullptr || !life_->started) return false;
+  std::set<DiskId> open;
   for (const node::ChainHere& here : chains()) {
     if (here.replica->state().store_failed) return true;
+    open.insert(here.disk);
   }
-  return false;
+  // An error while a disk is being opened leaves no replica that could show it.
+  return std::ranges::any_of(disks_, [&](const DiskHere& disk) {
+    return !open.contains(disk.id) &&
+           (site_.disks[disk.id].has_failed || site_.disks[JournalOf(disk.id)].has_failed);
+  });
 }
 
 void SimNode::Crash(bool power_lost) {
@@ -261,6 +271,7 @@ void SimNode::Crash(bool power_lost) {
   }
   const auto end = [&](DiskId id, env::MemoryDisk& medium) {
     site_.disks[id].fail_next = 0;
+    site_.disks[id].has_failed = false;
     site_.disks[id].written.clear();
     if (power_lost) medium.PowerCut(site_.world.random());
     medium.LandAbandoned();

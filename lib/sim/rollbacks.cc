@@ -53,8 +53,9 @@ void Rollbacks::TakeImages() {
 
 absl::Status Rollbacks::Strike() {
   const uint64_t dice = random_.Below(10);
+  ++cluster_.site().work[Feature::kRollbacks];
   // With bit rot the node may have the only good copy of a block.
-  if (dice < 4 && !cluster_.site().rot) return RollBackNode();
+  if (dice < 4 && !cluster_.site().rot && cluster_.options().replication > 1) return RollBackNode();
   if (dice != 4) return RollBackMetadata();
   RollBackClient();
   return absl::OkStatus();
@@ -62,7 +63,7 @@ absl::Status Rollbacks::Strike() {
 
 absl::Status Rollbacks::RollBackMetadata() {
   SimMetadata& metadata = cluster_.metadata();
-  ++counts_.metadata;
+  ++metadata_rollbacks_;
   if (cluster_.options().metadata_daemons > 1 && random_.OneIn(1, 2)) {
     cluster_.site().log.Add("rollbacks", "rolls one metadata daemon back");
     metadata.RollBackOne();
@@ -71,7 +72,7 @@ absl::Status Rollbacks::RollBackMetadata() {
   }
   cluster_.PauseCommands(true);
   metadata::Command change;  // So that the image is older even if nothing else has happened.
-  change.mutable_update_group()->set_name("after-image-" + std::to_string(counts_.metadata));
+  change.mutable_update_group()->set_name("after-image-" + std::to_string(metadata_rollbacks_));
   cluster_.Await(kRollbackPatience, [&] { return metadata.Do(change).ok(); });
   SP_RETURN_IF_ERROR(AwaitWitnesses());
   erasures_.RememberVolumes();
@@ -94,7 +95,6 @@ absl::Status Rollbacks::RollBackMetadata() {
 
 absl::Status Rollbacks::RollBackNode() {
   SP_RETURN_IF_ERROR(AwaitWitnesses());
-  ++counts_.nodes;
   cluster_.site().log.Add("rollbacks", "rolls " + node_.host() + " back");
   cluster_.Silence(node_.host(), true);
   node_.Crash(/*power_lost=*/true);
@@ -112,7 +112,6 @@ absl::Status Rollbacks::RollBackNode() {
 
 // A client stores nothing: it vanishes without closing a connection, and boots again.
 void Rollbacks::RollBackClient() {
-  ++counts_.clients;
   cluster_.site().log.Add("rollbacks", "rolls the client back");
   cluster_.Silence(cluster_.client().host(), true);
   cluster_.client().Crash();

@@ -18,12 +18,6 @@
 
 namespace storpool::sim {
 
-struct RollbackCounts {
-  uint64_t metadata = 0;
-  uint64_t nodes = 0;
-  uint64_t clients = 0;
-};
-
 class Rollbacks {
  public:
   struct OtherFaults {
@@ -37,7 +31,6 @@ class Rollbacks {
   absl::Status RunFor(Duration time, const OtherFaults& faults);
   // Between turns.
   void Look();
-  const RollbackCounts& counts() const { return counts_; }
 
  private:
   void TakeImages();
@@ -55,7 +48,7 @@ class Rollbacks {
   SimNode& node_;
   std::vector<SimNode::DiskHere> node_image_;
   std::optional<RollbackOperator> operator_;
-  RollbackCounts counts_;
+  uint64_t metadata_rollbacks_ = 0;
 };
 
 }  // namespace storpool::sim

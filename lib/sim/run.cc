@@ -8,17 +8,22 @@
 #include "absl/strings/str_format.h"
 #include "lib/model/cluster_level.h"
 #include "lib/sim/admin_commands.h"
+#include "lib/sim/admin_load.h"
 #include "lib/sim/aging.h"
 #include "lib/sim/checkers.h"
 #include "lib/sim/cloned_machine.h"
 #include "lib/sim/disk_death.h"
 #include "lib/sim/disk_trouble.h"
+#include "lib/sim/growth.h"
 #include "lib/sim/incident.h"
 #include "lib/sim/key_changes.h"
 #include "lib/sim/nemesis.h"
+#include "lib/sim/rollbacks.h"
 
 namespace storpool::sim {
 namespace {
+
+using enum Feature;
 
 // After the last fault (I8): names back off to half a minute, then come scan and promotion.
 constexpr Duration kHealTime = Duration::Seconds(150);
@@ -35,48 +40,39 @@ constexpr Duration kCalmTime = Duration::Seconds(3);
 constexpr Duration kCalmTimeMax = Duration::Seconds(120);
 constexpr int kAttachTries = 60;
 constexpr uint64_t kOperationsMin = 2000;
+constexpr uint32_t kTrashSeconds = 3600;  // longer than a run, and no longer than a jump of a clock
 
 ClusterOptions OptionsOf(const RunOptions& options) {
+  const Features on = options.features;
   ClusterOptions cluster;
   cluster.seed = options.seed;
   Random random(options.seed ^ 0x51ed270b);
   cluster.load.requests_under_way = static_cast<int>(4 + random.Below(12));
   cluster.load.pause_max = Duration::Millis(static_cast<int64_t>(20 + random.Below(60)));
+  if (on.Has(kBursts)) cluster.load.pause_factor = 5;
   cluster.volatile_cache = !random.OneIn(1, 8);
   cluster.nodes = random.OneIn(1, 5) ? 2 : 3;
   cluster.replication = static_cast<uint32_t>(cluster.nodes);
-  if (options.faults && HasTrouble(options.seed)) {
-    Random more(options.seed ^ 0x2545f491);
-    cluster.disks_per_node = more.OneIn(1, 2) ? 2 : 1;
-    cluster.load.may_lose_reads = true;
-    // No more copies than nodes; with fewer a chain does not lie on every node.
-    if (cluster.nodes == 3) cluster.replication = static_cast<uint32_t>(1 + more.Below(3));
-  }
-  cluster.snapshots = TakesSnapshots(options.seed);
-  cluster.group = cluster.snapshots && options.seed % 2 == 0;
-  cluster.apart = cluster.group && options.seed % 4 == 0;
-  cluster.clones = MakesClones(options.seed);
-  if (!options.fresh) cluster.client_reactors = ClientReactors(options.seed);
-  cluster.guests = HasGuests(options.seed);
-  cluster.scrubs = HasScrubs(options.seed);
-  cluster.small_indexes = HasSmallIndexes(options.seed);
-  cluster.metadata_daemons =
-      options.metadata_daemons != 0 ? options.metadata_daemons : MetadataDaemons(options.seed);
-  if (HasRollbacks(options.seed)) cluster.level = model::kRecoveryLevel;
-  if (!options.fresh && HasNewestLevel(options.seed)) cluster.level = model::kClusterLevelMax;
-  if (options.reactors || (!options.fresh && HasNodeReactors(options.seed))) {
-    cluster.level = model::kClusterLevelMax;
-    cluster.disks_per_node = 2;
-    cluster.node_reactors = 3;
-  }
-  if (options.reactors) cluster.client_reactors = std::max<size_t>(cluster.client_reactors, 2);
-  if (options.growth) {
-    cluster.level = model::kClusterLevelMax;
-    cluster.journal_bytes = uint64_t{26} << 20;  // the smallest
-    cluster.chains = Growth::kFirstChains;
-  }
-  cluster.keys = options.keys;
-  if (options.keys) cluster.level = model::kClusterLevelMax;
+  if (on.Has(kTwoCopies)) cluster.replication = 2;
+  if (on.Has(kOneCopy)) cluster.replication = 1;
+  if (on.Has(kTwoDisks)) cluster.disks_per_node = 2;
+  if (!on.Has(kOldLevel)) cluster.level = model::kClusterLevelMax;
+  if (on.Has(kMetadataQuorum)) cluster.metadata_daemons = 3;
+  if (on.Has(kNodeReactors)) cluster.node_reactors = 3;
+  if (on.Has(kClientReactors)) cluster.client_reactors = options.seed % 29 % 3 == 2 ? 3 : 2;
+  if (on.Has(kJournals)) cluster.journal_bytes = uint64_t{26} << 20;  // the smallest
+  if (on.HasAny({kSplits, kMoves})) cluster.chains = Growth::kFirstChains;
+  cluster.snapshots = on.Has(kSnapshots);
+  cluster.group = on.Has(kGroups);
+  cluster.apart = on.Has(kGroupsAcrossClients);
+  cluster.clones = on.Has(kClones);
+  cluster.guests = on.Has(kPausedMachines);
+  cluster.scrubs = on.Has(kScrubs);
+  cluster.small_indexes = on.Has(kSmallIndexes);
+  cluster.encrypted = on.Has(kEncryption);
+  cluster.keyrings = on.Has(kRotation);
+  cluster.disks_fill_up = cluster.load.may_lack_room = on.Has(kFullDisks);
+  cluster.load.may_lose_reads = on.HasAny({kFailingDisks, kHungDisks, kBitRot});
   cluster.verbose = options.verbose;
   cluster.seams = options.seams;
   return cluster;
@@ -88,7 +84,7 @@ class OneRun {
       : options_(options),
         report_(report),
         cluster_(OptionsOf(options)),
-        nemesis_(cluster_, /*more_kinds=*/!options.fresh),
+        nemesis_(cluster_, options.features),
         watch_(cluster_) {
     cluster_.set_look([this] {
       cloned_.Look();
@@ -97,8 +93,9 @@ class OneRun {
       erasures_.Look();
       rollbacks_.Look();
       health_.Look();
-      if (options_.growth) growth_.Look();
-      if (options_.keys) keys_.Look();
+      growth_.Look();
+      keys_.Look();
+      admin_.Look();
       LookAtWaits();
     });
   }
@@ -110,48 +107,64 @@ class OneRun {
   }
 
  private:
+  bool Has(Feature feature) const { return options_.features.Has(feature); }
+
   absl::Status Steps() {
-    SP_RETURN_IF_ERROR(Named("set up", options_.fresh ? cluster_.SetUp() : SetUpAged(cluster_)));
+    SP_RETURN_IF_ERROR(Named("set up", Has(kAged) ? SetUpAged(cluster_) : cluster_.SetUp()));
     cluster_.site().traffic = {};  // The counts are of the faults that follow.
+    cluster_.site().work = {};
+    first_leader_ = cluster_.metadata().life();
+    if (Has(kTrash)) {
+      SP_RETURN_IF_ERROR(SetTrashRetention(kTrashSeconds));
+      cluster_.clones()->UseTrash();
+    }
     for (Workload* load : cluster_.loads()) load->Run(true);
     if (SnapshotLoad* snapshots = cluster_.snapshots()) snapshots->Run(true);
     if (CloneLoad* clones = cluster_.clones()) clones->Run(true);
-    if (options_.faults && !options_.fresh && HasIncident(options_.seed)) {
+    if (Has(kIncident)) {
       const uint64_t kind =
           cluster_.world().random().Below(static_cast<uint64_t>(Incident::kCount));
       SP_RETURN_IF_ERROR(Named("incident", RunIncident(cluster_, static_cast<Incident>(kind))));
       SP_RETURN_IF_ERROR(Named("after the incident", AwaitHealthyStatus(cluster_)));
     }
     growth_.Run(true);
-    // An image of metadata from within a rotation needs an operator who does more than repeat it.
-    if (!HasRollbacks(options_.seed)) keys_.Start();
-    if (options_.faults && ClonesMachine(options_.seed)) {
-      SP_RETURN_IF_ERROR(cloned_.Start(options_.load_time));
+    if (Has(kRotation)) keys_.StartRotations();
+    if (Has(kKeyServerOutages)) keys_.RunOutages(true);
+    if (Has(kClonedMachine)) SP_RETURN_IF_ERROR(cloned_.Start(options_.load_time));
+    if (options_.features.HasAny(kDiskTrouble)) {
+      trouble_.emplace(cluster_, options_.features, options_.seed);
     }
-    if (options_.faults) {
-      if (HasTrouble(options_.seed)) {
-        trouble_.emplace(cluster_, options_.seed, /*bad_sectors=*/!options_.fresh);
-      }
-      if (LosesDisk(options_.seed)) SP_RETURN_IF_ERROR(PlanDiskDeath());
-      const absl::Status ended = RunFaults();
-      SP_RETURN_IF_ERROR(Verdicts());
-      SP_RETURN_IF_ERROR(ended);
-    } else {
-      cluster_.Await(options_.load_time, [] { return false; });
-    }
-    growth_.Run(false);
-    if (options_.keys) SP_RETURN_IF_ERROR(keys_.Finish());
+    if (Has(kDiskDeath)) SP_RETURN_IF_ERROR(PlanDiskDeath());
+    admin_.Start();
+    if (Has(kLongOutage)) RunLongOutage(cluster_);
+    const absl::Status ended = RunFaults();
     SP_RETURN_IF_ERROR(Verdicts());
+    SP_RETURN_IF_ERROR(ended);
+    return Recover();
+  }
+
+  absl::Status Recover() {
+    growth_.Run(false);
+    keys_.RunOutages(false);
+    if (Has(kRotation)) SP_RETURN_IF_ERROR(keys_.FinishRotations());
+    SP_RETURN_IF_ERROR(Verdicts());
+    SP_RETURN_IF_ERROR(Named("I8, draining", admin_.Finish()));
     SP_RETURN_IF_ERROR(Named("I8, healing", cluster_.AwaitHealthy(kHealTime)));
     healthy_since_ = cluster_.world().now();
     news_until_ = *healthy_since_ + kNewsTime;
     if (trouble_) AttachAgain();
+    cluster_.load().SetPauseFactor(1);
     const Instant calm = cluster_.world().now() + kCalmTime;
     cluster_.Await(kCalmTimeMax, [this, calm] {
-      return cluster_.world().now() >= calm &&
-             (!options_.faults || cluster_.load().counts().ended >= kOperationsMin);
+      return cluster_.world().now() >= calm && cluster_.load().counts().ended >= kOperationsMin;
     });
     return AtRest();
+  }
+
+  absl::Status SetTrashRetention(uint32_t seconds) {
+    SettingsUpdateRequest request;
+    request.mutable_settings()->set_trash_retention_seconds(seconds);
+    return RunCommand(cluster_, request);
   }
 
   absl::Status PlanDiskDeath() {
@@ -167,15 +180,22 @@ class OneRun {
     };
     const auto heal = [this] {
       nemesis_.End();
-      report_.counts.dead_disks = disk_death_ && disk_death_->happened();
       disk_death_.reset();
       if (trouble_) trouble_->End();
       cluster_.Heal();
     };
-    if (HasRollbacks(options_.seed)) return rollbacks_.RunFor(options_.load_time, {run_for, heal});
-    run_for(options_.load_time);
-    heal();
-    return absl::OkStatus();
+    if (!Has(kRollbacks)) {
+      run_for(options_.load_time);
+      heal();
+      return absl::OkStatus();
+    }
+    // An image of metadata from within a rotation needs an operator who does more than repeat it.
+    if (Has(kRotation)) {
+      run_for(options_.load_time / 4);
+      heal();
+      SP_RETURN_IF_ERROR(keys_.FinishRotations());
+    }
+    return rollbacks_.RunFor(options_.load_time, {run_for, heal});
   }
 
   void LookAtWaits() {
@@ -232,7 +252,7 @@ class OneRun {
              std::ranges::none_of(cluster_.metadata().leader().state().operations(),
                                   [](const auto& one) { return one.second.has_move(); });
     };
-    if (!options_.growth || cluster_.Await(Duration::Seconds(10), are_over)) return {};
+    if (!Has(kMoves) || cluster_.Await(Duration::Seconds(10), are_over)) return {};
     return absl::DeadlineExceededError("9.14: a move does not end");
   }
 
@@ -240,7 +260,8 @@ class OneRun {
     SP_RETURN_IF_ERROR(AwaitMoves());
     SP_RETURN_IF_ERROR(ReadClone());
     SP_RETURN_IF_ERROR(ReadSnapshots());
-    if (!options_.fresh) {
+    if (Has(kTrash)) SP_RETURN_IF_ERROR(SetTrashRetention(0));
+    if (Has(kAged)) {
       SP_RETURN_IF_ERROR(Verdicts());
       SP_RETURN_IF_ERROR(Named("I8, admin commands", CheckAdminCommands(cluster_)));
     }
@@ -294,48 +315,42 @@ class OneRun {
   }
 
   void Count() {
-    const FaultCounts& faults = nemesis_.counts();
     const WorkloadCounts& load = cluster_.load().counts();
+    const Site& site = cluster_.site();
     RunCounts& counts = report_.counts;
     counts.trace_hash = cluster_.world().trace().hash();
     counts.operations = load.ended;
-    counts.entries_voided = cluster_.site().ledger.voided();
+    counts.entries_voided = site.ledger.voided();
     counts.longest_request = load.longest;
     counts.epochs_opened = watch_.epochs_opened();
     counts.lease_waits = watch_.lease_waits();
-    counts.resync_bytes = cluster_.site().traffic.resync_bytes;
-    counts.confirmations = cluster_.site().traffic.confirmations;
-    counts.power_losses = faults.power_losses;
-    counts.crashes = faults.crashes;
-    counts.client_crashes = faults.client_crashes;
-    counts.metadata_crashes = faults.metadata_crashes;
-    counts.metadata_lives = cluster_.metadata().life();
-    counts.partitions = faults.partitions;
-    counts.drops = faults.drops;
-    counts.slow_links = faults.slow_links;
-    counts.pauses = faults.pauses;
-    counts.reactor_stalls = faults.reactor_stalls;
-    counts.rollbacks = rollbacks_.counts();
+    counts.resync_bytes = site.traffic.resync_bytes;
+    counts.confirmations = site.traffic.confirmations;
+    counts.media_errors = site.traffic.media_errors;
+    counts.repairs = site.traffic.repairs;
     counts.health = health_.counts();
-    counts.growth = growth_.counts();
-    counts.rotations = keys_.rotations();
-    counts.keys_given = cluster_.site().traffic.keys_given;
-    counts.keys_refused = cluster_.site().traffic.keys_refused;
-    if (trouble_) {
-      const TroubleCounts& trouble = trouble_->counts();
-      counts.failed_disks = trouble.failed_disks;
-      counts.slow_disks = trouble.slow_disks;
-      counts.silent_disks = trouble.silent_disks;
-      counts.rotten_blocks = trouble.rotten_blocks;
-      counts.media_errors = cluster_.site().traffic.media_errors;
-      counts.repairs = cluster_.site().traffic.repairs;
-      counts.stops = trouble.stops;
-      counts.detaches = trouble.detaches;
-    }
     if (const SnapshotLoad* snapshots = cluster_.snapshots())
       counts.snapshots = snapshots->counts();
     if (const CloneLoad* clones = cluster_.clones()) counts.clones = clones->counts();
     counts.virtual_time = cluster_.world().now() - Instant();
+    CountWork(counts);
+  }
+
+  // Completes what the parts of the run have counted in Site::work.
+  void CountWork(RunCounts& counts) {
+    Work& work = counts.work = cluster_.site().work;
+    for (const Feature once : {kAged, kOldLevel, kIncident, kLongOutage}) work[once] = 1;
+    work[kOneCopy] = work[kTwoCopies] = work[kTwoDisks] = cluster_.load().counts().written;
+    work[kMetadataQuorum] = std::max(cluster_.metadata().life(), first_leader_) - first_leader_;
+    work[kSmallIndexes] = cluster_.site().traffic.device_reads;
+    work[kScrubs] = cluster_.site().ledger.scrub_steps();
+    work[kSnapshots] = counts.snapshots.checked;
+    work[kGroups] = work[kGroupsAcrossClients] = counts.snapshots.made;
+    work[kClones] = counts.clones.read_whole;
+    work[kRotation] = keys_.rotations();
+    for (const Feature feature : kAllFeatures) {
+      if (!Has(feature)) work[feature] = 0;
+    }
   }
 
   void Describe() {
@@ -367,12 +382,14 @@ class OneRun {
   HealthChecker health_{cluster_};
   ErasureChecker erasures_{cluster_};
   Rollbacks rollbacks_{cluster_, watch_, erasures_, options_.seed};
-  Growth growth_{cluster_, options_.seed};
+  Growth growth_{cluster_, options_.features, options_.seed};
+  AdminLoad admin_{cluster_, options_.features, options_.seed};
   KeyChanges keys_{cluster_, options_.seed};
   std::optional<DiskTrouble> trouble_;
   std::optional<DiskDeath> disk_death_;
   std::optional<Instant> healthy_since_;  // after the last fault
   Instant news_until_;
+  uint64_t first_leader_ = 0;  // SimMetadata::life before the faults
   absl::Status waited_;
 };
 
@@ -401,38 +418,21 @@ std::string ToString(const CloneCounts& c) {
 }
 
 std::string ToString(const RunCounts& r) {
-  return absl::StrFormat(
-             "operations %d, epochs %d, voided %d, resynced %d KiB, lease waits %d, confirmations "
-             "%d, "
-             "power losses %d, crashes %d, client %d, metadata %d (lives %d), partitions %d, drops "
-             "%d, slow "
-             "%d, pauses %d, "
-             "failed disks %d, slow disks %d, silent disks %d, rotten %d, repairs %d, stops %d, "
-             "detaches %d, "
-             "longest %d ms, virtual %d s, trace %016x",
-             r.operations, r.epochs_opened, r.entries_voided, r.resync_bytes >> 10, r.lease_waits,
-             r.confirmations, r.power_losses, r.crashes, r.client_crashes, r.metadata_crashes,
-             r.metadata_lives, r.partitions, r.drops, r.slow_links, r.pauses, r.failed_disks,
-             r.slow_disks, r.silent_disks, r.rotten_blocks, r.repairs, r.stops, r.detaches,
-             r.longest_request.millis(), r.virtual_time.millis() / 1000, r.trace_hash) +
-         absl::StrFormat(
-             ", media errors %d, health checks: old requests %d, missing copies %d, stalled "
-             "resyncs %d",
-             r.media_errors, r.health.old_requests, r.health.missing_copies,
-             r.health.stalled_resyncs) +
-         (r.growth.splits + r.growth.moves == 0
-              ? ""
-              : absl::StrCat(", splits ", r.growth.splits, ", live moves ", r.growth.moves)) +
-         (r.keys_given + r.rotations == 0
-              ? ""
-              : absl::StrCat(", rotations ", r.rotations, ", disks unlocked ", r.keys_given,
-                             ", locked ", r.keys_refused)) +
-         (r.dead_disks == 0 ? "" : ", a disk died") +
-         (r.reactor_stalls == 0 ? "" : absl::StrCat(", reactor stalls ", r.reactor_stalls)) +
-         absl::StrFormat(", rollbacks: metadata %d, nodes %d, clients %d", r.rollbacks.metadata,
-                         r.rollbacks.nodes, r.rollbacks.clients) +
-         (r.snapshots.asked == 0 ? "" : ToString(r.snapshots)) +
-         (r.clones.made == 0 ? "" : ToString(r.clones));
+  std::string text = absl::StrFormat(
+      "operations %d, epochs %d, voided %d, resynced %d KiB, lease waits %d, confirmations %d, "
+      "repairs %d, media errors %d, longest %d ms, virtual %d s, trace %016x, health checks: old "
+      "requests %d, missing copies %d, stalled resyncs %d",
+      r.operations, r.epochs_opened, r.entries_voided, r.resync_bytes >> 10, r.lease_waits,
+      r.confirmations, r.repairs, r.media_errors, r.longest_request.millis(),
+      r.virtual_time.millis() / 1000, r.trace_hash, r.health.old_requests, r.health.missing_copies,
+      r.health.stalled_resyncs);
+  if (r.snapshots.asked != 0) text += ToString(r.snapshots);
+  if (r.clones.made != 0) text += ToString(r.clones);
+  text += ", work:";
+  for (const Feature feature : kAllFeatures) {
+    if (r.work[feature] != 0) absl::StrAppend(&text, " ", NameOf(feature), " ", r.work[feature]);
+  }
+  return text;
 }
 
 }  // namespace storpool::sim

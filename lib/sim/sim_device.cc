@@ -58,12 +58,15 @@ void SimDevice::Queue(env::DeviceIo* io) {
       site_.traffic.device_bytes += slice.size_bytes;
     }
     ++site_.traffic.device_writes;
+    site_.work[Feature::kJournals] += IsJournal(id_);
     site_.world.trace().Add(io->offset_bytes << 1 | (io->durable ? 1 : 0));
     site_.world.trace().Add(uint64_t{crc});
   }
+  site_.traffic.device_reads += io->op == env::DeviceIo::Op::kRead;
   DiskState& state = site_.disks[id_];
   if (state.fail_next > 0) {
     --state.fail_next;
+    state.has_failed = true;
     return reactor_.Post([io] { io->OnDone(absl::DataLossError("input/output error")); });
   }
   if (io->op == env::DeviceIo::Op::kWrite) Note(*io);

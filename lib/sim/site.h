@@ -18,6 +18,7 @@
 #include "lib/env/memory/memory_device.h"
 #include "lib/env/memory/memory_network.h"
 #include "lib/sim/control_network.h"
+#include "lib/sim/features.h"
 #include "lib/sim/keyring.h"
 #include "lib/sim/ledger.h"
 #include "lib/sim/portal_lan.h"
@@ -93,8 +94,7 @@ struct Traffic {
   uint64_t confirmations = 0;  // reads that a lease did not cover
   uint64_t repairs = 0;        // damaged blocks that another mirror has brought
   uint64_t media_errors = 0;   // reads that met a bad sector
-  uint64_t keys_given = 0;     // by the key server
-  uint64_t keys_refused = 0;
+  uint64_t device_reads = 0;
 };
 
 // A batch of a store's log, as it was written.
@@ -114,8 +114,10 @@ constexpr bool IsJournal(DiskId id) { return id.value() / 1000 % 2 == 1; }
 
 struct DiskState {
   uint64_t fail_next = 0;            // so many requests end with an error
+  bool has_failed = false;           // one has, in this life of its node
   int slowness = 1;                  // requests take so many times as long
   bool silent = false;               // requests are taken, and answered when this is over
+  bool is_full = false;              // full_disk.h
   std::deque<BatchWritten> written;  // of this life, the newest last
   // Offsets in bytes. A read that covers one fails after seconds of retries; a write repairs it.
   std::set<uint64_t> bad_sectors;
@@ -143,6 +145,8 @@ struct Site {
   bool key_server_is_up = true;
   // By host; all metadata daemons share one. Empty: the secret never changes.
   std::map<std::string, SimKeyring> keyrings = {};
+  bool disks_fill_up = false;  // ClusterOptions::disks_fill_up
+  Work work = {};
 
   // nullptr if there are none. A cloned machine has that of its original.
   SimKeyring* KeyringOf(const std::string& host);

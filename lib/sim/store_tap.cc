@@ -47,8 +47,9 @@ uint64_t LedgerStore::AppendVoid(ChainId chain, Version above, Epoch below) {
 }
 
 uint64_t LedgerStore::AppendDiscardChain(ChainId chain) {
-  ledger_.Discarded(disk_, chain);
-  return StoreTap::AppendDiscardChain(chain);
+  const uint64_t position = StoreTap::AppendDiscardChain(chain);
+  ledger_.Discarded(disk_, chain, position);
+  return position;
 }
 
 void LedgerStore::Split(TableId table, model::TableSplit to, OnSplit done) {
@@ -59,12 +60,18 @@ void LedgerStore::Split(TableId table, model::TableSplit to, OnSplit done) {
 }
 
 uint64_t LedgerStore::AppendDropLineage(LineageId lineage) {
+  const auto kept = lines().find(lineage);
+  const bool is_gone = gone_.contains(lineage) || (kept != lines().end() && kept->second.dropped);
+  if (!is_gone) ledger_.DroppedWithoutRecord(disk_, lineage);
   ledger_.Erased({disk_, lineage});
   return StoreTap::AppendDropLineage(lineage);
 }
 
 uint64_t LedgerStore::AppendLine(const model::Line& line) {
-  if (line.dropped) ledger_.Erased({disk_, line.lineage});
+  if (line.dropped) {
+    gone_.insert(line.lineage);
+    ledger_.Erased({disk_, line.lineage});
+  }
   for (const model::RemovedLayer& removed : line.removed) {
     ledger_.Erased({disk_, line.lineage, removed.layer, removed.into != LayerId()});
   }
@@ -74,6 +81,11 @@ uint64_t LedgerStore::AppendLine(const model::Line& line) {
 void LedgerStore::SetCommitted(ChainId chain, Version committed) {
   ledger_.Committed(disk_, chain, committed);
   StoreTap::SetCommitted(chain, committed);
+}
+
+void LedgerStore::Inspect(chunkstore::InspectOp* op) {
+  ledger_.Scrubbed();
+  StoreTap::Inspect(op);
 }
 
 void LedgerStore::OnDurable(uint64_t position) {

@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -148,6 +149,7 @@ class LedgerStore final : public StoreTap, private chunkstore::StoreEvents {
   uint64_t AppendDropLineage(LineageId lineage) override;
   uint64_t AppendLine(const model::Line& line) override;
   void SetCommitted(ChainId chain, Version committed) override;
+  void Inspect(chunkstore::InspectOp* op) override;
 
  private:
   void OnDurable(uint64_t position) override;
@@ -158,6 +160,7 @@ class LedgerStore final : public StoreTap, private chunkstore::StoreEvents {
   Ledger& ledger_;
   const DiskId disk_;
   chunkstore::StoreEvents* events_ = nullptr;
+  std::set<LineageId> gone_;  // their dropped lines were appended in this life
 };
 
 using WrapStore =

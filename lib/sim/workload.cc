@@ -67,6 +67,13 @@ Workload::~Workload() { SP_CHECK(volume_ == nullptr); }
 
 void Workload::Run(bool run) { running_ = run; }
 
+void Workload::Burst() {
+  for (const auto& lane : lanes_) {
+    if (!lane->pause.active()) continue;
+    lane->pause.StartIn(Duration::Micros(static_cast<int64_t>(random_.Below(500))));
+  }
+}
+
 void Workload::BeginWith(const WriteLog::Picture& held, uint64_t first_stamp) {
   SP_CHECK(counts_.begun == 0);
   next_stamp_ = first_stamp;
@@ -218,7 +225,7 @@ void Workload::OnEnd(Op* op, const absl::Status& status) {
                                    " failed: ", std::string(status.message()))));
   }
   const uint64_t pause = random_.Below(static_cast<uint64_t>(options_.pause_max.nanos()) + 1);
-  op->lane.pause.StartIn(Duration::Nanos(static_cast<int64_t>(pause)));
+  op->lane.pause.StartIn(Duration::Nanos(static_cast<int64_t>(pause)) * options_.pause_factor);
 }
 
 void Workload::Check(const Op& op) {

@@ -29,6 +29,7 @@ struct WorkloadOptions {
   bool may_lack_room = false;   // disks may be full: a write may be refused
   bool trims = true;            // and writes of zeroes
   Duration pause_max = Duration::Millis(60);  // of each of them, between two requests
+  int pause_factor = 1;
 };
 
 struct WorkloadCounts {
@@ -54,6 +55,10 @@ class Workload final : public ClientUser {
   void BeginWith(const WriteLog::Picture& held, uint64_t first_stamp);
   // New requests are made only while it runs.
   void Run(bool run);
+  // The pauses between requests are so many times as long.
+  void SetPauseFactor(int factor) { options_.pause_factor = factor; }
+  // Ends all pauses, so that many requests are in flight at once.
+  void Burst();
   // Also while it does not run, as soon as the volume is there: reads every place that was written.
   void ReadEverything();
   // What the last ReadEverything saw. Not all of it, if a read failed or its session ended.
@@ -95,7 +100,7 @@ class Workload final : public ClientUser {
   void Fail(const absl::Status& status);
 
   World& world_;
-  const WorkloadOptions options_;
+  WorkloadOptions options_;
   Random random_;
   SectorHistory history_;
   WriteLog log_;

@@ -18,6 +18,17 @@ void Trace::Add(std::string_view text) {
   Add(word ^ (uint64_t{text.size()} << 56));
 }
 
+class World::MachineClock final : public env::VirtualClock {
+ public:
+  explicit MachineClock(const World& world) : world_(world) {}
+  int64_t WallSeconds() const override {
+    return VirtualClock::WallSeconds() + world_.wall_clock_error_;
+  }
+
+ private:
+  const World& world_;
+};
+
 // Leaves the world with its process.
 class World::WorldReactor final : public env::ManualReactor {
  public:
@@ -45,7 +56,7 @@ class World::WorldReactor final : public env::ManualReactor {
 };
 
 std::unique_ptr<env::ManualReactor> World::MakeReactor() {
-  auto clock = std::make_unique<env::VirtualClock>();
+  auto clock = std::make_unique<MachineClock>(*this);
   clock->AdvanceTo(now());
   return std::make_unique<WorldReactor>(*this, std::move(clock));
 }

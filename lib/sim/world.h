@@ -53,6 +53,9 @@ class World {
   // The reactor gets no turn for `time`, while its clock runs on. Replaces an earlier stall.
   void Stall(env::ManualReactor& reactor, Duration time);
 
+  // The time of day on all machines is wrong by so much, until it is 0 again.
+  void SetWallClockError(int64_t seconds) { wall_clock_error_ = seconds; }
+
   // Runs until `limit` or until `done` says so, which is asked after every turn. True if it did.
   bool RunUntil(Instant limit, const std::function<bool()>& done);
   void RunFor(Duration time) {
@@ -60,12 +63,14 @@ class World {
   }
 
  private:
+  class MachineClock;
   class WorldReactor;
   // One turn of some reactor, or a jump in time to no later than `limit`; false at the limit.
   bool Step(Instant limit);
   void AdvanceTo(Instant at);
 
   env::VirtualClock clock_;
+  int64_t wall_clock_error_ = 0;
   Random random_;
   Trace trace_;
   std::vector<WorldReactor*> reactors_;     // in the order of their making

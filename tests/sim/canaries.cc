@@ -216,9 +216,31 @@ Seams MovesEndEarly() {
   return seams;
 }
 
+// A host says that it has the new secret of a rotation, and lacks it.
+Seams SecretIsOnlyClaimed() {
+  Seams seams;
+  seams.to_metadata = [first = SecurityReport()](const std::string& host,
+                                                 ToMetadata& message) mutable {
+    if (!message.has_heartbeat()) return;
+    if (host == "node1") first = message.heartbeat().security();
+    *message.mutable_heartbeat()->mutable_security() = first;
+  };
+  return seams;
+}
+
+// 4.7: a store frees a lineage, and keeps its line as alive.
+class FreesWithoutRecord final : public StoreTap {
+ public:
+  using StoreTap::StoreTap;
+  uint64_t AppendLine(const model::Line& line) override {
+    return line.dropped ? StoreTap::AppendNote("canary", "") : StoreTap::AppendLine(line);
+  }
+};
+
 }  // namespace
 
 std::vector<Canary> Canaries() {
+  using enum Feature;
   return {
       {"NoFlush", "I1|5.3a|5.5b|has forgotten epoch [0-9]+", NoFlush()},
       {"CommitWithoutOneReport", "I1", CommitWithoutOneReport()},
@@ -226,18 +248,29 @@ std::vector<Canary> Canaries() {
       {"NoVoid", "I3|I5", WithStore<KeepsVoided>()},
       {"WLeads", "5.3d", WithStore<CommitsAhead>()},
       {"WrongBase", "I3|I4", WrongBase()},
-      {"StaleBatchAccepted", "I.|5.3d|9.3", StaleBatchAccepted()},
+      {"StaleBatchAccepted", "I.|5.3d|9.3", StaleBatchAccepted(), {kSnapshots}},
       {"SessionUsedAgain", "5.8", SessionUsedAgain()},
-      {"ReadsTheNextLayer", "9.3", ReadsTheNextLayer()},
-      {"FillsOverWrites", "I4|5.8", FillsOverWrites()},
-      {"ReadsThroughHoles", "I4", ReadsThroughHoles()},
-      {"ForgottenSnapshotsAreMerged", "6.15", ForgottenSnapshotsAreMerged()},
-      {"ClonedHostSlot", "6.18", ClonedHostSlot()},
+      {"ReadsTheNextLayer", "9.3", ReadsTheNextLayer(), {kSnapshots}},
+      {"FillsOverWrites", "I4|5.8", FillsOverWrites(), {kClones}},
+      {"ReadsThroughHoles", "I4", ReadsThroughHoles(), {kClones}},
+      {"ForgottenSnapshotsAreMerged",
+       "6.15",
+       ForgottenSnapshotsAreMerged(),
+       {kSnapshots, kRollbacks}},
+      {"ClonedHostSlot", "6.18", ClonedHostSlot(), {kClonedMachine}},
       {"RepeatsGoAstray", "I8", RepeatsGoAstray()},
-      {"WritesTheSealedLayer", "9.3|I9|I4", WithStore<WritesTheSealedLayer>()},
-      {"NoFlushOfJournals", "I1|5.3a|5.5b|the index is damaged [^:]*", NoFlushOfJournals(), true},
-      {"SplitsWithoutPending", "alarm|I.", WithStore<SplitsWithoutPending>(), true},
-      {"MovesEndEarly", "I4", MovesEndEarly(), true},
+      {"WritesTheSealedLayer", "9.3|I9|I4", WithStore<WritesTheSealedLayer>(), {kSnapshots}},
+      {"NoFlushOfJournals",
+       "I1|5.3a|5.5b|the index is damaged [^:]*",
+       NoFlushOfJournals(),
+       {kJournals}},
+      {"SplitsWithoutPending",
+       "alarm: disk .* but [0-9.]+ was committed",
+       WithStore<SplitsWithoutPending>(),
+       {kSplits}},
+      {"MovesEndEarly", "I4", MovesEndEarly(), {kMoves}},
+      {"FreesWithoutRecord", "4.7", WithStore<FreesWithoutRecord>(), {kMoves}},
+      {"SecretIsOnlyClaimed", "rotation", SecretIsOnlyClaimed(), {kRotation}},
   };
 }
 

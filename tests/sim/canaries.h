@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/sim/features.h"
 #include "lib/sim/site.h"
 
 namespace storpool::sim {
@@ -13,7 +14,7 @@ struct Canary {
   std::string name;
   std::string violated;  // the rules that its finding may name, a regular expression
   Seams seams;
-  bool growth = false;  // RunOptions::growth
+  Features features = {};  // that it needs besides the basic faults
 };
 
 std::vector<Canary> Canaries();

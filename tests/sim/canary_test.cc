@@ -16,10 +16,10 @@ class CanaryTest : public testing::TestWithParam<Canary> {};
 
 TEST_P(CanaryTest, IsFound) {
   for (uint64_t seed = 1; seed <= kSeeds; ++seed) {
-    const ChildReport report = RunInChild(
-        {.seed = seed, .fresh = true, .growth = GetParam().growth, .seams = GetParam().seams});
-    // A scrub may come upon it first, but the checkers have to find it without one.
-    if (report.ok || report.error.find("mirrors differ") != std::string::npos) continue;
+    const ChildReport report = RunInChild({.seed = seed,
+                                           .features = kBasicFaults.With(GetParam().features),
+                                           .seams = GetParam().seams});
+    if (report.ok) continue;
     // Without flushes a disk may just not open any more: that is not yet the loss that must be
     // found.
     if (GetParam().name.starts_with("NoFlush") &&

@@ -1,11 +1,14 @@
 #include "tests/sim/child_run.h"
 
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <array>
 #include <cstdio>
 #include <cstring>
+#include <map>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
@@ -13,61 +16,46 @@
 namespace storpool::sim {
 namespace {
 
-void WriteAll(int fd, const void* data, size_t size) {
-  const char* at = static_cast<const char*>(data);
-  while (size > 0) {
-    const ssize_t n = ::write(fd, at, size);
-    if (n <= 0) ::_exit(3);
-    at += n;
-    size -= static_cast<size_t>(n);
-  }
-}
+// An endless loop in the product is a failure like any other.
+constexpr rlim_t kCpuSecondsMax = 600;
 
-[[noreturn]] void RunAndTell(const RunOptions& options, int fd, int error_fd) {
-  ::dup2(error_fd, STDERR_FILENO);
-  const RunReport report = Run(options);
-  WriteAll(fd, &report.counts, sizeof report.counts);
-  const char ok = report.status.ok() ? 1 : 0;
-  WriteAll(fd, &ok, 1);
+struct Child {
+  RunOptions options;
+  std::FILE* result = std::tmpfile();
+  std::FILE* said = std::tmpfile();  // what it prints as it is stopped
+};
+
+[[noreturn]] void RunAndTell(const Child& child) {
+  const rlimit cpu = {kCpuSecondsMax, kCpuSecondsMax + 1};
+  ::setrlimit(RLIMIT_CPU, &cpu);
+  if (!child.options.verbose) ::dup2(::fileno(child.said), STDERR_FILENO);
+  const RunReport report = Run(child.options);
+  std::fwrite(&report.counts, sizeof report.counts, 1, child.result);
+  std::fputc(report.status.ok() ? 1 : 0, child.result);
   const std::string error = report.status.ToString() + "\n" + report.details;
-  WriteAll(fd, error.data(), error.size());
-  ::_exit(0);
+  std::fwrite(error.data(), 1, error.size(), child.result);
+  ::_exit(std::fflush(child.result) == 0 ? 0 : 3);
 }
 
-std::string ReadAll(int fd) {
+std::string ReadAndClose(std::FILE* file) {
+  std::rewind(file);
   std::string all;
   std::array<char, 65536> piece;
-  for (ssize_t n; (n = ::read(fd, piece.data(), piece.size())) > 0;) {
-    all.append(piece.data(), static_cast<size_t>(n));
+  for (size_t n; (n = std::fread(piece.data(), 1, piece.size(), file)) > 0;) {
+    all.append(piece.data(), n);
   }
+  std::fclose(file);
   return all;
 }
 
-}  // namespace
-
-ChildReport RunInChild(const RunOptions& options) {
-  int out[2];
-  SP_CHECK(::pipe(out) == 0);
-  std::FILE* said = std::tmpfile();  // what it prints as it is stopped
-  SP_CHECK(said != nullptr);
-  std::fflush(nullptr);
-  const pid_t child = ::fork();
-  SP_CHECK(child >= 0);
-  if (child == 0) {
-    ::close(out[0]);
-    RunAndTell(options, out[1], options.verbose ? STDERR_FILENO : ::fileno(said));
-  }
-  ::close(out[1]);
-  const std::string result = ReadAll(out[0]);
-  ::close(out[0]);
-  int status = 0;
-  SP_CHECK(::waitpid(child, &status, 0) == child);
-  std::rewind(said);
-  const std::string text = ReadAll(::fileno(said));
-  std::fclose(said);
+ChildReport ReportOf(const Child& child, int status) {
+  const std::string result = ReadAndClose(child.result);
+  const std::string text = ReadAndClose(child.said);
   ChildReport report;
   if (!WIFEXITED(status) || WEXITSTATUS(status) != 0 || result.size() <= sizeof report.counts) {
-    report.error = absl::StrCat("the process was stopped: ", text);
+    report.error =
+        absl::StrCat("the process was stopped (",
+                     WIFEXITED(status) ? "exit" : ::strsignal(WTERMSIG(status)), "): ", text);
     return report;
   }
   std::memcpy(&report.counts, result.data(), sizeof report.counts);
@@ -79,14 +67,49 @@ ChildReport RunInChild(const RunOptions& options) {
   return report;
 }
 
+}  // namespace
+
+void RunInChildren(size_t jobs, const std::function<std::optional<RunOptions>()>& next,
+                   const std::function<void(const RunOptions&, const ChildReport&)>& report) {
+  std::map<pid_t, Child> children;
+  while (true) {
+    while (children.size() < jobs) {
+      std::optional<RunOptions> options = next();
+      if (!options) break;
+      Child child{*std::move(options)};
+      SP_CHECK(child.result != nullptr && child.said != nullptr);
+      std::fflush(nullptr);
+      const pid_t pid = ::fork();
+      SP_CHECK(pid >= 0);
+      if (pid == 0) RunAndTell(child);
+      children.emplace(pid, std::move(child));
+    }
+    if (children.empty()) return;
+    int status = 0;
+    const auto ended = children.extract(::wait(&status));
+    SP_CHECK(!ended.empty());
+    report(ended.mapped().options, ReportOf(ended.mapped(), status));
+  }
+}
+
+ChildReport RunInChild(const RunOptions& options) {
+  std::optional<RunOptions> left = options;
+  ChildReport result;
+  RunInChildren(
+      1, [&left] { return std::exchange(left, std::nullopt); },
+      [&result](const RunOptions&, const ChildReport& report) { result = report; });
+  return result;
+}
+
 std::string ReplayCommand(const RunOptions& options) {
-  return absl::StrCat(
-      "bazel run //tests/sim -- --seed=", options.seed, options.faults ? "" : " --no-faults",
-      options.metadata_daemons == 0 ? std::string()
-                                    : absl::StrCat(" --metadata=", options.metadata_daemons),
-      options.fresh ? " --fresh" : "", options.reactors ? " --reactors" : "",
-      options.growth ? " --growth" : "", options.keys ? " --keys" : "",
-      " --seconds=", options.load_time.millis() / 1000, " --verbose");
+  std::string command = absl::StrCat("bazel run //tests/sim -- --seed=", options.seed);
+  if (options.features != Features::Draw(options.seed)) {
+    absl::StrAppend(&command, " --features=", options.features.ToString());
+  }
+  if (options.load_time != RunOptions().load_time) {
+    absl::StrAppend(&command, " --seconds=", options.load_time.millis() / 1000);
+  }
+  return command + " --verbose";
 }
 
 }  // namespace storpool::sim

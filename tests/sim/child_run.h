@@ -2,6 +2,9 @@
 // result like any other.
 #pragma once
 
+#include <cstddef>
+#include <functional>
+#include <optional>
 #include <string>
 
 #include "lib/sim/run.h"
@@ -16,6 +19,10 @@ struct ChildReport {
 };
 
 ChildReport RunInChild(const RunOptions& options);
+
+// Up to `jobs` runs at a time, until `next` has no more. They are reported as they end.
+void RunInChildren(size_t jobs, const std::function<std::optional<RunOptions>()>& next,
+                   const std::function<void(const RunOptions&, const ChildReport&)>& report);
 
 // "bazel run //tests/sim -- --seed=7 --verbose"
 std::string ReplayCommand(const RunOptions& options);

@@ -1,5 +1,5 @@
 // Splits (design 5.12), moves of attached volumes (9.14) and journals (4.21) as an operator sees
-// them, and a few seeds that have them under all faults. More: sim --growth --seeds=A..B
+// them.
 #include <gtest/gtest.h>
 
 #include "absl/strings/match.h"
@@ -7,7 +7,6 @@
 #include "lib/sim/admin_commands.h"
 #include "lib/sim/api_call.h"
 #include "lib/sim/cluster.h"
-#include "tests/sim/child_run.h"
 
 namespace storpool::sim {
 namespace {
@@ -154,16 +153,6 @@ TEST_F(GrowthTest, StatusReportsAJournalThatIsTooSmall) {
   ASSERT_TRUE(cluster_->Await(Duration::Seconds(5), [&] { return !texts.empty(); }));
   ASSERT_EQ(texts.size(), 1u);
   EXPECT_TRUE(texts[0].starts_with("the journal of disk 201 has no space for 4")) << texts[0];
-}
-
-TEST(GrowthSeedsTest, PassWithSplitsAndMoves) {
-  for (uint64_t seed = 1; seed <= 4; ++seed) {
-    const RunOptions options{.seed = seed, .growth = true, .seams = {}};
-    const ChildReport report = RunInChild(options);
-    EXPECT_TRUE(report.ok) << report.error << "\nreplay it with: " << ReplayCommand(options);
-    EXPECT_GT(report.counts.growth.splits, 0u);
-    EXPECT_GT(report.counts.growth.moves, 0u);
-  }
 }
 
 }  // namespace

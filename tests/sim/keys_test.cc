@@ -1,5 +1,4 @@
-// Locked disks and the rotation of the secret, and a few seeds that have them under all faults.
-// More: sim --keys --seeds=A..B
+// Locked disks and the rotation of the secret.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -9,7 +8,6 @@
 #include "lib/sim/admin_commands.h"
 #include "lib/sim/aging.h"
 #include "lib/sim/key_changes.h"
-#include "tests/sim/child_run.h"
 
 namespace storpool::sim {
 namespace {
@@ -21,7 +19,11 @@ class KeysTest : public testing::Test {
     return std::ranges::count(StatusOf(cluster_).findings(), kind, &Finding::kind) > 0;
   }
 
-  Cluster cluster_{{.seed = 1, .level = model::kClusterLevelMax, .keys = true, .seams = {}}};
+  Cluster cluster_{{.seed = 1,
+                    .level = model::kClusterLevelMax,
+                    .encrypted = true,
+                    .keyrings = true,
+                    .seams = {}}};
 };
 
 TEST_F(KeysTest, ALockedDiskReturnsWithTheKeyServer) {
@@ -45,9 +47,9 @@ TEST_F(KeysTest, MetadataFromBeforeARotationReportsNoHostAsPending) {
   KeyChanges changes(cluster_, 1);
   cluster_.set_look([&changes] { changes.Look(); });
   const auto rotate = [&](uint64_t times) {
-    changes.Start();
+    changes.StartRotations();
     cluster_.Await(Duration::Seconds(10), [&] { return changes.rotations() == times; });
-    return changes.Finish();
+    return changes.FinishRotations();
   };
   ASSERT_EQ(rotate(1), absl::OkStatus());
   cluster_.metadata().TakeImage();
@@ -58,34 +60,6 @@ TEST_F(KeysTest, MetadataFromBeforeARotationReportsNoHostAsPending) {
   cluster_.Await(Duration::Seconds(10), [] { return false; });
   EXPECT_TRUE(cluster_.metadata().leader().live().node(1).up);
   EXPECT_FALSE(HasFinding("secret-rotation"));
-}
-
-TEST(KeysSeedsTest, PassWithRotationsAndLockedDisks) {
-  uint64_t locked = 0;
-  for (uint64_t seed = 1; seed <= 3; ++seed) {
-    const RunOptions options{.seed = seed, .keys = true, .seams = {}};
-    const ChildReport report = RunInChild(options);
-    EXPECT_TRUE(report.ok) << report.error << "\nreplay it with: " << ReplayCommand(options);
-    EXPECT_GT(report.counts.rotations, 0u);
-    locked += report.counts.keys_refused;
-  }
-  EXPECT_GT(locked, 0u);
-}
-
-TEST(KeysSeedsTest, FindAHostThatReportsASecretThatItLacks) {
-  Seams seams;
-  seams.to_metadata = [first = SecurityReport()](const std::string& host,
-                                                 ToMetadata& message) mutable {
-    if (!message.has_heartbeat()) return;
-    if (host == "node1") first = message.heartbeat().security();
-    *message.mutable_heartbeat()->mutable_security() = first;
-  };
-  for (uint64_t seed = 1; seed <= 20; ++seed) {
-    const ChildReport report =
-        RunInChild({.seed = seed, .fresh = true, .keys = true, .seams = seams});
-    if (report.error.find("refuses secret") != std::string::npos) return;
-  }
-  FAIL() << "no seed finds it";
 }
 
 }  // namespace

@@ -12,7 +12,7 @@ namespace {
 
 TEST(SimTest, NothingGoesWrongWithoutFaults) {
   const RunOptions options{
-      .seed = 1, .faults = false, .load_time = Duration::Seconds(5), .fresh = true, .seams = {}};
+      .seed = 1, .features = {}, .load_time = Duration::Seconds(5), .seams = {}};
   const ChildReport report = RunInChild(options);
   EXPECT_TRUE(report.ok) << report.details << report.error;
   EXPECT_GT(report.counts.operations, 1000u);
@@ -27,10 +27,9 @@ TEST(SimTest, SeedsThatFoundSomethingPass) {
   for (std::string line; std::getline(file, line);) {
     if (line.empty() || line[0] == '#') continue;
     RunOptions options{.seams = {}};
-    std::string word;
-    ASSERT_TRUE(std::istringstream(line) >> options.seed >> word) << line;
-    options.growth = word == "growth:";
-    options.fresh = word != "aged:" && !options.growth;
+    std::string names;
+    ASSERT_TRUE(std::istringstream(line) >> options.seed >> names) << line;
+    options.features = Features().With(Features::Parse(names).value());
     const ChildReport report = RunInChild(options);
     EXPECT_TRUE(report.ok) << report.details << report.error
                            << "\nreplay it with: " << ReplayCommand(options);
