@@ -14,7 +14,7 @@ void DiskLosses::OnFailed(const PeerState& peer, const DiskFailed& message) {
   const bool in = record->disk().state() == Disk::UP;
   // One that an operator has taken out must not come back in this life.
   if (!in && (known || !record->ejected_by_operator())) return;
-  failed_[message.disk()] = message.reason();
+  failed_[message.disk()] = {record->disk().incarnation(), message.reason()};
   if (!message.removed()) {
     context_.AddAlarm(NameOf(peer),
                       absl::StrCat("disk ", message.disk(), " failed: ", message.reason(),
@@ -41,8 +41,17 @@ std::vector<uint32_t> DiskLosses::Tick(Instant now) {
   return lost;
 }
 
-void DiskLosses::ForgetUnknown() {
-  std::erase_if(failed_, [&](const auto& f) { return state_.FindDisk(f.first) == nullptr; });
+std::map<uint32_t, std::string> DiskLosses::FailedNow(const IdGuard& ids) {
+  std::erase_if(failed_, [&](const auto& f) {
+    const DiskRecord* record = state_.FindDisk(f.first);
+    return record == nullptr || record->disk().incarnation() != f.second.incarnation;
+  });
+  std::map<uint32_t, std::string> failed;
+  for (const auto& [disk, failure] : failed_) {
+    const uint32_t node = state_.FindDisk(disk)->disk().node();
+    if (!ids.IsJoining({PeerKind::kNode, node})) failed[disk] = failure.reason;
+  }
+  return failed;
 }
 
 void DiskLosses::OnOut(const std::map<uint32_t, std::string>& disks) {

@@ -14,6 +14,7 @@
 
 #include "lib/base/types.h"
 #include "lib/metadata/leader/context.h"
+#include "lib/metadata/leader/id_guard.h"
 #include "lib/metadata/state/state.h"
 #include "storpool/v1/control.pb.h"
 
@@ -29,9 +30,9 @@ class DiskLosses {
   // Returns those that have gone out since the last tick.
   std::vector<uint32_t> Tick(Instant now);
 
-  // With the reason of each.
-  const std::map<uint32_t, std::string>& failed() const { return failed_; }
-  void ForgetUnknown();
+  // Those that the next command takes out, with the reason of each. Not those of a node that is
+  // joining: the command would be applied after the join, to the disk's next life.
+  std::map<uint32_t, std::string> FailedNow(const IdGuard& ids);
   // The log has that these are out.
   void OnOut(const std::map<uint32_t, std::string>& disks);
   // Those that are not waited for any more.
@@ -46,9 +47,14 @@ class DiskLosses {
   Duration MaintenanceLeft(uint32_t node, Instant now) const;
 
  private:
+  struct Failure {
+    uint64_t incarnation = 0;
+    std::string reason;
+  };
+
   const Context& context_;
   const State& state_;
-  std::map<uint32_t, std::string> failed_;  // that are to go out, and why
+  std::map<uint32_t, Failure> failed_;      // that are to go out
   std::map<uint32_t, Instant> down_since_;  // disks, as this leader saw it
   std::map<uint32_t, Instant> maintenance_ends_;  // by node
 };

@@ -127,6 +127,10 @@ void IdGuard::OnJoinEnded(const Claimant& claimant, bool has_joined) {
   refused_.erase(claimant);
 }
 
+bool IdGuard::IsJoining(Id id) const {
+  return std::ranges::count(joining_, id, &Claimant::first) > 0;
+}
+
 std::vector<Duplicate> IdGuard::Duplicates() const {
   std::map<Claimant, Duplicate> all;
   const bool is_new_leader = context_.Now() - started_ < kForgetAfter;

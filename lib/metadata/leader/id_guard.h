@@ -36,6 +36,7 @@ class IdGuard {
   // OnJoinEnded.
   std::optional<Refused> Claim(const PeerState& peer);
   void OnJoinEnded(const Claimant& claimant, bool has_joined);
+  bool IsJoining(Id id) const;
   void Tick(Instant now);
   // Includes those that earlier leaders have logged.
   std::vector<Duplicate> Duplicates() const;

@@ -177,7 +177,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   DriveOrders drive_orders_{context_};
   Relocator relocator_{context_};
   Fences fences_{context_};
-  Membership membership_{context_, {ejection_, disk_losses_, relocator_, fences_}};
+  Membership membership_{context_, {ejection_, disk_losses_, relocator_, fences_, id_guard()}};
   Openings openings_{context_};
   AutomaticRecovery automatic_recovery_{context_, disk_losses_};
   PolicySteps policy_steps_{context_};

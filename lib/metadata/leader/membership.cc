@@ -86,8 +86,8 @@ void Membership::Decide() {
   Command command;
   ChangeMembers& change = *command.mutable_change_members();
   for (uint32_t node : from_.ejection.ejected()) change.add_nodes_down(node);
-  from_.disk_losses.ForgetUnknown();
-  for (const auto& [disk, reason] : from_.disk_losses.failed()) {
+  const std::map<uint32_t, std::string> failed = from_.disk_losses.FailedNow(from_.ids);
+  for (const auto& [disk, reason] : failed) {
     ChangeMembers::DiskOut& out = *change.add_disks_out();
     out.set_disk(disk);
     out.set_state(Disk::EJECTED);
@@ -101,7 +101,6 @@ void Membership::Decide() {
   change.set_now_seconds(context_.reactor.clock().WallSeconds());
   deciding_ = true;
   const std::set<uint32_t> ejected = from_.ejection.ejected();
-  const std::map<uint32_t, std::string> failed = from_.disk_losses.failed();
   context_.propose(std::move(command),
                    [this, ejected, failed](absl::StatusOr<CommandResult> result) {
                      deciding_ = false;

@@ -30,6 +30,7 @@ class Membership {
     DiskLosses& disk_losses;
     Relocator& relocator;
     Fences& fences;
+    const IdGuard& ids;
   };
   Membership(const Context& context, const Sources& sources)
       : context_(context),
