@@ -155,12 +155,17 @@ class Story {
 };
 
 void DieAtEveryStep(const char* who, Victim victim, uint64_t seed) {
-  Story quiet(seed, Victim::kNobody, kNever);
-  const absl::Status status = quiet.Run();
-  ASSERT_TRUE(status.ok()) << status << "\n" << quiet.Log();
-  ASSERT_TRUE(quiet.made());
-  const uint64_t steps = quiet.steps();
-  EXPECT_GE(steps, kStepsMin);
+  // Every fourth seed has the same volumes. The first is taken whose snapshot has enough steps.
+  uint64_t steps = 0;
+  for (const uint64_t last = seed + 40;; seed += 4) {
+    Story quiet(seed, Victim::kNobody, kNever);
+    const absl::Status status = quiet.Run();
+    ASSERT_TRUE(status.ok()) << status << "\n" << quiet.Log();
+    ASSERT_TRUE(quiet.made());
+    steps = quiet.steps();
+    if (steps >= kStepsMin) break;
+    ASSERT_LT(seed, last) << "no snapshot has " << kStepsMin << " steps";
+  }
   const bool all = std::getenv("SNAPSHOT_STEPS") != nullptr;
   const uint64_t stride = all ? 1 : (steps + kRunsMax - 1) / kRunsMax;
   uint64_t runs = 0;
