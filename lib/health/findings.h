@@ -102,6 +102,8 @@ Findings OfLostRanges(const metadata::Leader& leader);
 
 // findings_of_resyncs.cc
 Findings OfStalledResyncs(const metadata::Leader& leader, Instant now);
+// Why a disk may not serve yet even if it is in sync; empty if it may.
+std::string WhyNotReadmitted(const metadata::Leader& leader, uint32_t disk, Instant now);
 
 // findings_of_work.cc
 Findings OfMoves(const metadata::Leader& leader);

@@ -197,6 +197,10 @@ void AddDangers(const TableCase& c, uint32_t min_copies, Findings& findings) {
 
 // Of all resyncs and rebuilds together, since they share the disks. Empty if it is not known.
 std::string TimeToRedundancy(const TableCase& c) {
+  for (const uint32_t disk : c.leader.state().DisksOfTable(c.table.id())) {
+    const std::string why = WhyNotReadmitted(c.leader, disk, c.now);
+    if (!why.empty()) return "; " + why;
+  }
   const metadata::LiveView& live = c.leader.live();
   const auto schedule = live.transfers().ScheduleFor(Duration(), c.now);
   const uint64_t rate = live.activities().copied_bytes_per_second();

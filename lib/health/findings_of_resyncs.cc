@@ -32,7 +32,8 @@ const RaisedAlarm* AlarmAbout(const std::vector<metadata::Transfer>& transfers,
 }
 
 void ExplainStall(const metadata::Leader& leader, const Disk& target,
-                  const std::vector<metadata::Transfer>& transfers, FindingDraft draft) {
+                  const std::vector<metadata::Transfer>& transfers, Instant now,
+                  FindingDraft draft) {
   const DiskRoom* room = leader.live().room(target.id());
   if (room != nullptr && room->usable_bytes() > 0 && room->free_bytes() < kCreditPieceBytesMax) {
     draft.Because("the disk has no free space for the new blocks that it must receive")
@@ -52,6 +53,12 @@ void ExplainStall(const metadata::Leader& leader, const Disk& target,
                 Subject("node", source->disk().node()));
     return;
   }
+  if (const std::string why = WhyNotReadmitted(leader, target.id(), now); !why.empty()) {
+    draft.Because(why).Remedy(
+        "wait, since another restart prolongs this; the alarms say why it went out",
+        {"storpoolctl alarm list"});
+    return;
+  }
   std::string cause =
       absl::StrCat("the copy from disks ", absl::StrJoin(sources, ", "),
                    " is stuck or keeps restarting, because of a drive, a link or a damaged block");
@@ -69,6 +76,14 @@ void ExplainStall(const metadata::Leader& leader, const Disk& target,
 
 }  // namespace
 
+std::string WhyNotReadmitted(const metadata::Leader& leader, uint32_t disk, Instant now) {
+  const Duration left = leader.naming().ReadmissionIn(disk, now);
+  if (left == Duration()) return "";
+  return absl::StrCat("disk ", disk, " has gone out repeatedly, so it serves again in ",
+                      FormatSeconds(static_cast<uint64_t>(left.millis() + 999) / 1000),
+                      " at the earliest");
+}
+
 Findings OfStalledResyncs(const metadata::Leader& leader, Instant now) {
   std::map<uint32_t, std::vector<metadata::Transfer>> by_target;
   for (const metadata::Transfer& transfer : leader.live().transfers().Stalled(now)) {
@@ -83,7 +98,7 @@ Findings OfStalledResyncs(const metadata::Leader& leader, Instant now) {
         absl::StrCat("the resync of ", transfers.size(), " chains to disk ", id,
                      " has made no progress for at least ",
                      FormatSeconds(metadata::TransferWatch::kStalledAfter.millis() / 1000)));
-    ExplainStall(leader, target->disk(), transfers, draft.Until("the resync continues"));
+    ExplainStall(leader, target->disk(), transfers, now, draft.Until("the resync continues"));
   }
   return findings;
 }

@@ -103,6 +103,22 @@ TEST(ResyncTest, AResyncWithoutProgressIsAFindingWhateverTheCause) {
   EXPECT_EQ(scene.cluster().CheckHealthy(), absl::OkStatus());
 }
 
+TEST(ResyncTest, FindingsSayWhenADiskThatKeepsGoingOutServesAgain) {
+  RecoveryScene scene({});
+  for (int restart = 0; restart < 8; ++restart) {
+    scene.Stop({2});
+    scene.Start({2});
+  }
+  scene.Run(25);
+  const std::string why = "disk 201 has gone out repeatedly, so it serves again in ";
+  const Finding stalled = scene.FindingOf("resync-stalled").value_or(Finding());
+  EXPECT_TRUE(stalled.cause().starts_with(why)) << stalled.cause();
+  const Finding syncing = scene.FindingOf("chains-syncing").value_or(Finding());
+  EXPECT_NE(syncing.DebugString().find(why), std::string::npos) << syncing.DebugString();
+  scene.Run(30);
+  EXPECT_EQ(scene.cluster().CheckHealthy(), absl::OkStatus());
+}
+
 // One of four disks is lost. Drives serve one request at a time, at 25 MB/s.
 class RebuildScene : public RecoveryScene {
  public:

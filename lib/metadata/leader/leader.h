@@ -121,6 +121,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   const FenceProgress& fences() const { return fences_.progress(); }
   const Controllers& controllers() const { return controllers_; }
   const DiskLosses& disk_losses() const { return disk_losses_; }
+  const NamingMemory& naming() const { return membership_.naming(); }
   const SlowDisks& slow_disks() const { return slow_orders_.slow_disks(); }
   const RollbackGuard& rollback_guard() const { return rollback_guard_; }
   const Proposals& proposals() const { return proposals_; }

@@ -45,6 +45,7 @@ class Membership {
   void OnPromotable(const PeerState& peer, const Promotable& message);
   void Tick(Instant now);
   void Decide();
+  const NamingMemory& naming() const { return naming_; }
 
  private:
   void AddNames(ChangeMembers& change);

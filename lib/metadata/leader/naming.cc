@@ -145,11 +145,15 @@ bool NamingMemory::MayPromote(const ChainView& view, const Chain& chain,
       p.incarnation() != disk.disk().incarnation()) {
     return false;
   }
-  const auto flaps = flaps_.find(member.disk());
-  if (flaps == flaps_.end() || flaps->second.score <= kFlapsFree) return true;
+  return ReadmissionIn(member.disk(), view.live.now) == Duration();
+}
+
+Duration NamingMemory::ReadmissionIn(uint32_t disk, Instant now) const {
+  const auto flaps = flaps_.find(disk);
+  if (flaps == flaps_.end() || flaps->second.score <= kFlapsFree) return {};
   const uint32_t doublings = std::min<uint32_t>(flaps->second.score - kFlapsFree, 6);
   const Duration delay = std::min(Duration::Seconds(int64_t{1} << doublings), kReadmissionMax);
-  return view.live.now - flaps->second.last >= delay;
+  return std::max(delay - (now - flaps->second.last), Duration());
 }
 
 bool NamingMemory::MayJoin(const ChainView& view, uint32_t disk) {

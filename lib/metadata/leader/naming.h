@@ -37,6 +37,8 @@ class NamingMemory {
   void OnLevelFailed(const LevelFailed& message);
   // A disk came back or went: one that does so again and again is readmitted later and later.
   void OnDiskLost(uint32_t disk, Instant now);
+  // Until such a disk may serve again; zero: it may.
+  Duration ReadmissionIn(uint32_t disk, Instant now) const;
 
   // Of these chains; at most `count` names.
   std::vector<NameChain> Plan(const State& state, const LiveMembers& live,

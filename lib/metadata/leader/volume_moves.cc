@@ -53,7 +53,8 @@ std::string VolumeMoves::WhyNotPaused(const VolumeMove& move, const Progress& pr
     const PeerFacts client = context_.live.client(a.client());
     const Duration silence = context_.Now() - std::max(progress.since, client.last_heard);
     if (!client.up && silence >= context_.options.ejection) continue;
-    return absl::StrCat("client ", a.client(), " did not pause its requests in time; see status");
+    return absl::StrCat("the requests of client ", a.client(),
+                        " did not end in time, because of that client or a node; see status");
   }
   return "";
 }
