@@ -278,7 +278,6 @@ TEST(NodeTest, AResyncOfMoreThanFitsEndsAndTheDiskGoesOn) {
   });
   ASSERT_NE(beat, nullptr);
   EXPECT_LE(beat->heartbeat().disks(0).stored_bytes(), beat->heartbeat().disks(0).usable_bytes());
-
   FromMetadata order;
   order.mutable_drop()->add_lineages(cluster.line().lineage.value());
   cluster.Broadcast(order);
@@ -287,6 +286,8 @@ TEST(NodeTest, AResyncOfMoreThanFitsEndsAndTheDiskGoesOn) {
              return m.dropped().disk() == 3 && m.dropped().lineages_size() > 0;
            }) != nullptr;
   })) << "its log stands still";
+  cluster.ChangeLine([](model::Line& line) { line.lineage = LineageId(6); });
+  for (uint16_t id : {1, 2, 3}) client.Connect(id);
   ASSERT_EQ(client.Write(1, 7, Bytes(99)), wire::Result::kOk);
   ASSERT_TRUE(
       cluster.RunUntil(Duration::Seconds(10), [&] { return cluster.promotable.has_value(); }));
