@@ -98,8 +98,11 @@ absl::Status AdminLoad::Finish() {
   constexpr Duration kRelocatorRest = Duration::Seconds(5);
   Instant busy_at = cluster_.world().now();
   return AwaitThat(cluster_, "the relocator has finished", [&] {
-    const Disk* draining = Draining();
-    if (IsRelocating() || (draining != nullptr && !IsEmpty(draining->id()))) {
+    // With a slow log, a second drain may have begun, and then the chains may have no other place.
+    const auto drains =
+        std::ranges::count(cluster_.metadata().leader().state().disks(), Disk::SOFT_EJECT_ON,
+                           [](const auto& one) { return one.second.disk().soft_eject(); });
+    if (IsRelocating() || (drains == 1 && !IsEmpty(Draining()->id()))) {
       busy_at = cluster_.world().now();
     }
     return cluster_.world().now() - busy_at > kRelocatorRest;
