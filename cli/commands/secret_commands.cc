@@ -169,8 +169,12 @@ absl::StatusOr<Output> BeginPhase(Session& session, Phase phase, bool force) {
   request.set_force(force);
   SP_RETURN_IF_ERROR(
       Await(session, [&] { return ChangeOutput(session.admin.Call(request)); }).status());
-  if (force) return RotationOutput(session, /*awaits_down=*/false);
-  return Await(session, [&] { return RotationOutput(session, /*awaits_down=*/false); });
+  // Also with force: metadata makes its connections anew, and may refuse one meanwhile.
+  return Await(session, [&] {
+    absl::StatusOr<Output> output = RotationOutput(session, /*awaits_down=*/false);
+    if (output.ok() && force) output->work_goes_on = false;
+    return output;
+  });
 }
 
 absl::StatusOr<Output> SwitchSecret(Session& session, const Arguments& arguments) {
