@@ -18,10 +18,11 @@ std::string Complaint(const char* kind, uint32_t id, uint32_t about, const std::
   return absl::StrCat(kind, " ", id, " cannot reach node ", about, shows_error ? ": " + error : "");
 }
 
+// Links that were due by `due` become good.
 template <class Links>
-void Forget(Links& links, Instant now) {
+void Forget(Links& links, Instant due, Instant now) {
   for (auto& [ends, link] : links) {
-    if (now - link.last_complaint >= link.lasts) link.bad = false;
+    if (due - link.last_complaint >= link.lasts) link.bad = false;
   }
   std::erase_if(links, [now](const auto& e) { return now - e.second.last_complaint > kForgotten; });
 }
@@ -49,8 +50,15 @@ bool BadLinks::ClientComplains(uint32_t client, uint32_t about, Instant now,
 }
 
 void BadLinks::ForgetOld(Instant now) {
-  Forget(nodes_, now);
-  Forget(clients_, now);
+  Forget(nodes_, now, now);
+  // A mirror that clients do not reach stays while they reach no other, so forgetting one link can
+  // make a mirror leave for another. That one must first be confirmed, or be due as well.
+  Instant confirmed = now;
+  for (const auto& [ends, link] : clients_) {
+    if (now - link.last_complaint < link.lasts)
+      confirmed = std::min(confirmed, link.last_complaint);
+  }
+  Forget(clients_, confirmed, now);
 }
 
 bool BadLinks::AreApart(uint32_t node, uint32_t other) const {

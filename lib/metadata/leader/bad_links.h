@@ -4,7 +4,7 @@
 // Invariants: a complaint counts only while metadata itself hears whom it is about; else that one
 // is silent, which is for detection.h. A link is bad until nobody has complained for a while, and
 // for twice as long each time that it goes bad again soon: one that comes and goes would otherwise
-// let requests wait each time.
+// let requests wait each time. Links of clients that were repaired together become good together.
 #pragma once
 
 #include <cstddef>

@@ -160,6 +160,35 @@ TEST_F(TwoNodesPartedTest, WithoutOtherComplaintsTheLowerIdStays) {
   EXPECT_EQ(Serves(20), std::pair(0, 0));
 }
 
+TEST(BadLinks, OneThatIsRepairedDoesNotWaitForOneThatIsNot) {
+  BadLinks links;
+  Instant now = Instant() + Duration::Seconds(100);
+  links.ClientComplains(1, 1, now);
+  for (int second = 0; second < 8; ++second) {
+    links.ClientComplains(1, 2, now);
+    now = now + Duration::Seconds(1);
+    links.ForgetOld(now);
+  }
+  EXPECT_EQ(links.clients().at(1), Nodes{2});
+}
+
+TEST(BadLinks, ThoseOfClientsThatAreRepairedTogetherEndTogether) {
+  for (const uint32_t other_client : {1, 2}) {
+    BadLinks links;
+    Instant now = Instant() + Duration::Seconds(100);
+    links.ClientComplains(other_client, 2, now);  // Its next time lasts twice as long.
+    now = now + Duration::Seconds(30);
+    links.ForgetOld(now);
+    links.ClientComplains(1, 1, now);
+    links.ClientComplains(other_client, 2, now + Duration::Millis(900));
+    for (int second = 1; second <= 13; ++second) {
+      links.ForgetOld(now + Duration::Seconds(second));
+      EXPECT_EQ(links.CountOf(1), second < 13) << second;
+      EXPECT_EQ(links.CountOf(2), second < 13) << second;
+    }
+  }
+}
+
 TEST(ChainCompanyTest, TheClientsOfOneTableDecideForAllTables) {
   const ChainCompany company({{1, 2}}, {{/*table=*/7, {1}}});
   EXPECT_EQ(company.WhoLeaves(/*table=*/8, {1, 2}), std::set<uint32_t>{1});
