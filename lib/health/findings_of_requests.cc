@@ -1,7 +1,8 @@
-// Findings from a symptom: requests that do not complete, whatever the cause.
+// Findings from a symptom: requests that are slow or do not complete, whatever the cause.
 
 #include <algorithm>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -66,6 +67,32 @@ bool MayExplain(const Finding& cause, const metadata::State& state, const OpenRe
   });
 }
 
+void AddRemedies(const metadata::State& state, const std::string& client,
+                 const OpenRequest& request, const Findings& causes, FindingDraft draft) {
+  for (const Finding& cause : causes.all()) {
+    if (!cause.remedies().empty() && MayExplain(cause, state, request))
+      draft.Remedy(cause.remedies(0));
+  }
+  draft.Remedy(
+      "look for an overloaded disk, a recent failure or a network fault",
+      {"storpoolctl disk list performance", "storpoolctl alarm list", "storpoolctl doctor"},
+      client);
+}
+
+void AddSlowRequests(const metadata::State& state, const std::string& client,
+                     const metadata::SlowRequests& slow, const Findings& causes,
+                     Findings& findings) {
+  const OpenRequest& request = slow.last.oldest;
+  const auto seconds = static_cast<uint64_t>((slow.last.at - slow.since).millis() / 1000);
+  FindingDraft draft =
+      findings.Add(Finding::WARNING, "requests-slow", client,
+                   absl::StrCat("I/O is slow at ", client, ": for ", FormatSeconds(seconds),
+                                ", requests have taken more than a second"));
+  draft.Because("the last of them waited for " + DescribeWait(state, request))
+      .Until("no request has been that slow for 3 s");
+  AddRemedies(state, client, request, causes, draft);
+}
+
 void AddStalledRequest(const metadata::State& state, const std::string& client,
                        const OpenRequest& request, uint64_t age_ms, const Findings& causes,
                        Findings& findings) {
@@ -77,14 +104,7 @@ void AddStalledRequest(const metadata::State& state, const std::string& client,
                    " has waited for ", FormatSeconds(age_ms / 1000)));
   draft.Because("it waits for " + DescribeWait(state, request))
       .Until("the client has no request older than " + FormatSeconds(kRequestStalledMs / 1000));
-  for (const Finding& cause : causes.all()) {
-    if (!cause.remedies().empty() && MayExplain(cause, state, request))
-      draft.Remedy(cause.remedies(0));
-  }
-  draft.Remedy(
-      "look for an overloaded disk, a recent failure or a network fault",
-      {"storpoolctl disk list performance", "storpoolctl alarm list", "storpoolctl doctor"},
-      client);
+  AddRemedies(state, client, request, causes, draft);
 }
 
 void AddSilentClient(const std::string& client, uint64_t silent_ms, Findings& findings) {
@@ -96,6 +116,13 @@ void AddSilentClient(const std::string& client, uint64_t silent_ms, Findings& fi
       .Until("it sends heartbeats again, or has no volumes attached")
       .Remedy("check its host and network; if the process hangs, restart it",
               {"systemctl restart storpool_client"}, client);
+}
+
+// A stall is no such case: it has its own finding, which ends with it.
+bool KeepsBeingSlow(const metadata::SlowRequests& slow, Instant now) {
+  return now - slow.last.at <= metadata::SlowRequests::kGapMax &&
+         slow.last.oldest.age_ms() < kRequestStalledMs &&
+         std::cmp_greater_equal((slow.last.at - slow.since).millis(), kRequestStalledMs);
 }
 
 bool HasAttachments(const metadata::State& state, uint32_t client) {
@@ -120,6 +147,9 @@ Findings OfRequests(const metadata::Leader& leader, const Findings& causes, Inst
     } else if (age_ms >= kRequestStalledMs) {
       AddStalledRequest(leader.state(), Subject("client", id), report.oldest, age_ms, causes,
                         findings);
+    } else if (const auto slow = leader.live().slow_requests(client.id());
+               KeepsBeingSlow(slow, now)) {
+      AddSlowRequests(leader.state(), Subject("client", id), slow, causes, findings);
     }
   }
   return findings;

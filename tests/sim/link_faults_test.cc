@@ -116,6 +116,46 @@ TEST(LinkFaults, ARestartIsNoBadLink) {
   }
 }
 
+TEST(LinkFaults, ALateLinkBetweenNodesIsReportedAndNotBlamedOnTheClient) {
+  for (const int64_t late_ms : {700, 1000, 1400}) {
+    LinkScene scene(2);
+    const auto set_lateness = [&](Duration lateness) {
+      scene.cluster.SetLateness(scene.node(1), scene.node(2), lateness);
+      scene.cluster.SetLateness(scene.node(2), scene.node(1), lateness);
+    };
+    set_lateness(Duration::Millis(late_ms));
+    int reported_seconds = 0;
+    for (int second = 0; second < 40; ++second) {
+      scene.Pass(1);
+      const std::string link = scene.Find("link-bad").subject();
+      ASSERT_FALSE(link.starts_with("client")) << late_ms;
+      reported_seconds += !link.empty() || !scene.Find("requests-slow").kind().empty() ||
+                          !scene.Find("requests-stalled").kind().empty();
+    }
+    EXPECT_GE(reported_seconds, 20) << late_ms;
+    set_lateness(Duration());
+    scene.Repair();
+  }
+}
+
+TEST(LinkFaults, NoMirrorLeavesAfterTheLinksOfAClientAreRepaired) {
+  LinkScene scene(2);
+  for (const size_t id : {2, 1, 3}) {
+    scene.Fail(scene.cluster.client().host(), scene.node(id), LinkFault::kRefused);
+    if (id != 2) continue;
+    scene.Pass(4);  // This link has been bad before, and is remembered for longer.
+    scene.Repair();
+    scene.Fail(scene.cluster.client().host(), scene.node(id), LinkFault::kRefused);
+  }
+  scene.Pass(15);
+  scene.cluster.site().network.ClearFaults();
+  for (int second = 0; second < 20; ++second) {
+    ASSERT_EQ(scene.Find("last-copy").text(), "") << second;
+    scene.Pass(1);
+  }
+  scene.Repair();
+}
+
 TEST(LinkFaults, AStalledResyncNamesItsLink) {
   LinkScene scene(3);
   scene.cluster.nodes()[2]->Crash(false);

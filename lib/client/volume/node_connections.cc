@@ -83,7 +83,9 @@ void NodeConnection::Lost(const absl::Status& reason) {
 
 void NodeConnection::Suspect() {
   if (ready() && local_.reactor.Now() - last_message_ > kNodeSilence) {
-    Drop(absl::DeadlineExceededError(absl::StrCat("node at ", address_, " does not answer")));
+    // Not a timeout of the link, which still brings keep-alives: the node may be waiting for
+    // another mirror. If the link is at fault, the next attempt to connect shows it.
+    Drop(absl::UnavailableError(absl::StrCat("node at ", address_, " does not answer")));
   }
 }
 

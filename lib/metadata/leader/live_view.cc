@@ -42,6 +42,17 @@ void LiveView::SetOpening(uint32_t node, const Heartbeat& beat) {
   }
 }
 
+void LiveView::SetRequests(uint32_t client, RequestReport report) {
+  if (std::cmp_greater_equal(report.oldest.age_ms(), SlowRequests::kSlow.millis())) {
+    const auto [slow, is_first] = slow_requests_.try_emplace(client);
+    if (is_first || report.at - slow->second.last.at > SlowRequests::kGapMax) {
+      slow->second.since = report.at;
+    }
+    slow->second.last = report;
+  }
+  requests_[client] = std::move(report);
+}
+
 void LiveView::ForgetBasesOfDisks(const std::set<uint32_t>& disks) {
   std::erase_if(bases_, [&](const auto& entry) { return disks.contains(entry.first.second); });
 }

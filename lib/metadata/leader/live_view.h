@@ -49,6 +49,14 @@ struct RequestReport {
   Instant at;
 };
 
+// The reports of a client that show a slow request, each soon after the one before.
+struct SlowRequests {
+  static constexpr Duration kSlow = Duration::Seconds(1);
+  static constexpr Duration kGapMax = Duration::Seconds(3);
+  Instant since;
+  RequestReport last;
+};
+
 inline bool IsScrubbing(const DiskScrub& scrub) {
   return scrub.began_seconds() != 0 && scrub.paused_seconds() == 0;
 }
@@ -70,6 +78,7 @@ class LiveView {
   PeerFacts node(uint32_t id) const { return Get(nodes_, id); }
   PeerFacts client(uint32_t id) const { return Get(clients_, id); }
   RequestReport requests(uint32_t client) const { return Get(requests_, client); }
+  SlowRequests slow_requests(uint32_t client) const { return Get(slow_requests_, client); }
   // nullptr if none was reported since this leader began.
   const DiskRoom* room(uint32_t disk) const { return Find(rooms_, disk); }
   // As its node registered it; nullptr if that was before this leader began.
@@ -121,7 +130,7 @@ class LiveView {
   }
   PeerFacts& FactsOfNode(uint32_t id) { return nodes_[id]; }
   PeerFacts& FactsOfClient(uint32_t id) { return clients_[id]; }
-  void SetRequests(uint32_t client, RequestReport report) { requests_[client] = std::move(report); }
+  void SetRequests(uint32_t client, RequestReport report);
   void SetRoom(const DiskRoom& room) { rooms_[room.disk()] = room; }
   void SetHere(const DiskHere& disk) { devices_[disk.id()] = disk.device(); }
   // What the heartbeat does not name is neither being opened there nor locked.
@@ -165,6 +174,7 @@ class LiveView {
   std::map<uint32_t, PeerFacts> nodes_;
   std::map<uint32_t, PeerFacts> clients_;
   std::map<uint32_t, RequestReport> requests_;  // by client
+  std::map<uint32_t, SlowRequests> slow_requests_;  // by client
   std::map<uint32_t, DiskRoom> rooms_;
   std::map<uint32_t, DiskDevice> devices_;
   std::map<std::pair<uint32_t, uint32_t>, uint32_t> opened_percents_;  // node, disk
