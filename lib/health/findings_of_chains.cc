@@ -197,7 +197,7 @@ void AddDangers(const TableCase& c, uint32_t min_copies, Findings& findings) {
 
 // Of all resyncs and rebuilds together, since they share the disks. Empty if it is not known.
 std::string TimeToRedundancy(const TableCase& c) {
-  for (const uint32_t disk : c.leader.state().DisksOfTable(c.table.id())) {
+  for (const uint32_t disk : c.health.missing_disks) {
     const std::string why = WhyNotReadmitted(c.leader, disk, c.now);
     if (!why.empty()) return "; " + why;
   }

@@ -170,10 +170,12 @@ void AddSignsOfAge(const Disk& disk, const DriveHealth& health, Findings& findin
 }
 
 void AddSpaceRemedy(const metadata::DiskRecord& record, FindingDraft draft) {
-  draft.Remedy(
-      absl::StrCat("free space in the file system or pool that holds ", record.device().path(),
-                   ", or enlarge it; deleting volumes does not shrink a disk's file"),
-      {}, Subject("node", record.disk().node()));
+  const bool is_journal = record.disk().state() != Disk::UP &&
+                          absl::StrContains(record.disk().state_reason(), model::kJournalReason);
+  draft.Remedy(absl::StrCat("free space in the file system or pool that holds ",
+                            is_journal ? record.device().journal() : record.device().path(),
+                            ", or enlarge it; deleting volumes does not shrink a disk's file"),
+               {}, Subject("node", record.disk().node()));
 }
 
 void AddBackingFilling(const metadata::DiskRecord& record, const BackingSpace& space,

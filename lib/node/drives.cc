@@ -236,7 +236,7 @@ void Drives::Recover(size_t place, const WatchedDevice* device) {
     drive.journal = std::make_unique<WatchedDevice>(
         drive.decrypted_journal ? *drive.decrypted_journal : *drive.given.journal,
         services_.reactor, drive.journal_bad_ranges, [&drive](const absl::Status& why) {
-          const absl::Status named(why.code(), absl::StrCat("its journal: ", why.message()));
+          const absl::Status named(why.code(), absl::StrCat(model::kJournalReason, why.message()));
           drive.device->GiveUp(named, Duration(), DriveProbe::Test::kNone);
         });
   }

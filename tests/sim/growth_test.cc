@@ -2,7 +2,11 @@
 // them.
 #include <gtest/gtest.h>
 
+#include <utility>
+
 #include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "lib/model/backing_space.h"
 #include "lib/model/cluster_level.h"
 #include "lib/sim/admin_commands.h"
 #include "lib/sim/api_call.h"
@@ -153,6 +157,28 @@ TEST_F(GrowthTest, StatusReportsAJournalThatIsTooSmall) {
   ASSERT_TRUE(cluster_->Await(Duration::Seconds(5), [&] { return !texts.empty(); }));
   ASSERT_EQ(texts.size(), 1u);
   EXPECT_TRUE(texts[0].starts_with("the journal of disk 201 has no space for 4")) << texts[0];
+}
+
+TEST_F(GrowthTest, TheRemedyForAJournalWithoutSpaceNamesTheJournal) {
+  bool is_full = false;
+  Seams seams;
+  seams.to_metadata = [&](const std::string& host, ToMetadata& message) {
+    if (host != "node2" || !message.has_heartbeat() || !std::exchange(is_full, false)) return;
+    message.mutable_disk_failed()->set_disk(201);
+    message.mutable_disk_failed()->set_reason(
+        absl::StrCat("disk 201 failed: ", model::kJournalReason, model::kBackingFullReason));
+  };
+  ASSERT_NO_FATAL_FAILURE(Start({.journal_bytes = 26 << 20, .seams = seams}));
+  is_full = true;
+  ASSERT_TRUE(cluster_->Await(Duration::Seconds(5),
+                              [&] { return state().FindDisk(201)->disk().state() != Disk::UP; }));
+  std::string told;
+  cluster_->metadata().admin().Call(
+      StatusRequest(), [&](absl::StatusOr<StatusAnswer> status) { told = status->DebugString(); });
+  ASSERT_TRUE(cluster_->Await(Duration::Seconds(5), [&] { return !told.empty(); }));
+  EXPECT_TRUE(absl::StrContains(told, "pool that holds flash,")) << told;
+  EXPECT_FALSE(absl::StrContains(told, "failed: disk 201 failed")) << told;
+  cluster_.reset();
 }
 
 }  // namespace

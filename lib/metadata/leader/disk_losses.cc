@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "lib/metadata/state/maintenance.h"
 
 namespace storpool::metadata {
@@ -16,8 +17,9 @@ void DiskLosses::OnFailed(const PeerState& peer, const DiskFailed& message) {
   if (!in && (known || !record->ejected_by_operator())) return;
   failed_[message.disk()] = {record->disk().incarnation(), message.reason()};
   if (!message.removed()) {
+    const std::string failed = absl::StrCat("disk ", message.disk(), " failed: ");
     context_.AddAlarm(NameOf(peer),
-                      absl::StrCat("disk ", message.disk(), " failed: ", message.reason(),
+                      absl::StrCat(failed, absl::StripPrefix(message.reason(), failed),
                                    in ? "; it leaves its chains" : "; it is out already"));
   }
   context_.changed();
