@@ -75,6 +75,8 @@ void Client::SayFilled(const Fill& fill) {
   report.set_done(fill.session->done());
   const absl::Status& ended = fill.session->volume().ended();
   report.set_error(ended.ok() ? fill.session->error() : std::string(ended.message()));
+  if (absl::IsAborted(ended))
+    report.set_error("a forced detach or a new attachment interrupted it");
   metadata_.Send(message);
 }
 

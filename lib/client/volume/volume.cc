@@ -174,7 +174,8 @@ void Volume::OnMap() {
   TakeLines();
   if (lines_.lines.empty() && lines_.gone != LineageId()) {
     lines_.lines = before.lines;
-    return End(absl::NotFoundError(absl::StrCat("volume ", name(), " was deleted")));
+    return End(absl::AbortedError(absl::StrCat(
+        "volume ", name(), " was taken from this client: it was deleted, moved or reverted")));
   }
   TakeWriteLayer();
   if (lines_ != before) {
