@@ -71,15 +71,28 @@ class Peers::Peer : public link::Connection::Handler {
     timer_.Stop();
     if (connection_ != nullptr) connection_->Close();
   }
-  // Those of its hello that it has, as far as is known, and that are not connected through it yet.
-  void TakeDisks() {
+  // Connects again if it turns out to have a disk that is not connected through it. Messages of
+  // that disk were passed over meanwhile, and its members repeat them only on a new connection.
+  void ReviewDisks() {
     if (connection_ == nullptr || !connection_->ready()) return;
+    if (std::ranges::any_of(connection_->peer().disks, [&](const auto& d) { return Gains(d); })) {
+      Drop(absl::UnavailableError("one of its disks had been taken for another node's"));
+    }
+  }
+
+ private:
+  // Whether it has this disk of its hello, as far as is known, and is not its connection yet.
+  bool Gains(const wire::DiskHere& disk) {
+    if (disk.disk.value() > kDiskIdMax || peers_.chains_.DiskHere(disk.disk) != nullptr)
+      return false;
+    const link::Connection* const now = peers_.links_.Find(disk.disk);
+    return now != connection_.get() && peers_.owners_.Claims(id_, disk, now != nullptr);
+  }
+
+  void TakeDisks() {
     for (const wire::DiskHere& disk : connection_->peer().disks) {
-      if (disk.disk.value() > kDiskIdMax || peers_.chains_.DiskHere(disk.disk) != nullptr) continue;
-      const link::Connection* const now = peers_.links_.Find(disk.disk);
-      if (now == connection_.get()) continue;
-      if (!peers_.owners_.Claims(id_, disk, now != nullptr)) continue;
-      if (std::ranges::count(disks_, disk.disk) == 0) disks_.push_back(disk.disk);
+      if (!Gains(disk)) continue;
+      disks_.push_back(disk.disk);
       peers_.links_.Add(disk.disk, *connection_, *batcher_);
       peers_.chains_.StepAll([&](chain::Replica& r, Instant at, chain::Effects& out) {
         r.OnMemberConnected(disk, at, out);
@@ -87,7 +100,6 @@ class Peers::Peer : public link::Connection::Handler {
     }
   }
 
- private:
   bool connects() const { return peers_.services_.id() < id_; }
 
   void Connect() {
@@ -152,7 +164,7 @@ class Peers::Peer : public link::Connection::Handler {
     batcher_.reset();  // only now: no disk refers to it any more
     if (disks.empty()) return;
     // If this was a clone, the disks' real owner may have stayed connected all along.
-    for (auto& [id, peer] : peers_.peers_) peer->TakeDisks();
+    for (auto& [id, peer] : peers_.peers_) peer->ReviewDisks();
   }
 
   void Retry() {
@@ -220,7 +232,7 @@ void Peers::OnDisks(const DisksSection& section) {
     if (!is_listed || (id.index != 0 && !addresses.contains(id))) peer->SetAddress("");
   }
   for (const auto& [id, address] : addresses) FindOrMake(id).SetAddress(address);
-  for (auto& [id, peer] : peers_) peer->TakeDisks();
+  for (auto& [id, peer] : peers_) peer->ReviewDisks();
 }
 
 void Peers::Adopt(std::unique_ptr<link::Connection> connection) {
