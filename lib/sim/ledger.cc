@@ -252,7 +252,10 @@ void Ledger::Answered(const wire::WriteAnswer& answer) {
 
 void Ledger::Alarmed(const std::string& text) {
   for (const DiskId disk : rolled_back_) {
-    if (text.find(absl::StrCat("disk ", disk.value(), " has ")) != std::string::npos) return;
+    const std::string name = absl::StrCat("disk ", disk.value());
+    if (text.find(name + " has ") != std::string::npos) return;
+    if (text.starts_with(name + " (") && text.find(") has lost durable") != std::string::npos)
+      return;
   }
   Violated(absl::StrCat("alarm: ", text));
 }

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/metadata/state/chains.h"
 #include "lib/metadata/state/recovery.h"
 
 namespace storpool::metadata {
@@ -73,6 +74,29 @@ void SendDrops(const Context& context, const std::set<uint32_t>& disks) {
       peer->link->Send(message);
     }
   }
+}
+
+void DropDamagedStrays(const Context& context, const PeerState& peer, const DiskRoom& room) {
+  const State& state = context.state;
+  if (state.cluster().restoring() || state.cluster().has_rollback()) return;
+  FromMetadata message;
+  for (const ChainCopy& copy : room.copies()) {
+    const ChainRecord* chain = copy.damaged() ? state.FindChain(copy.chain()) : nullptr;
+    if (chain == nullptr || copy.proves_loss()) continue;
+    // Only beside all copies, so that no recovery can want this one.
+    const ChainConfig& config = chain->config().named();
+    const auto serves = [&](uint32_t disk) {
+      const ChainMember* member = FindMember(config, disk);
+      return member != nullptr && member->role() == CHAIN_ROLE_SERVING;
+    };
+    if (!config.opened() || HasDisk(config, room.disk())) continue;
+    if (!std::ranges::all_of(chain->desired(), serves)) continue;
+    if (state.formers().contains({room.disk(), copy.chain()})) continue;
+    if (KeptByNode(state).contains({peer.id, copy.chain()})) continue;
+    *message.mutable_drop()->add_former_chains() = config;
+    if (message.drop().former_chains_size() == kDropsPerMessage) break;
+  }
+  if (message.has_drop()) peer.link->Send(message);
 }
 
 void OnDropped(const Context& context, const PeerState& peer, const Dropped& message) {
