@@ -83,7 +83,7 @@ constexpr auto kFeatureRows = [] {
       // The disk that dies may hold the only good copy of a rotten block.
       {kDiskDeath, "disk-death", 45, "a disk is replaced by an empty one; once", {},
        {kOneCopy, kBitRot}},
-      {kClonedMachine, "cloned-machine", 15, "a copy of a machine runs beside it; boots"},
+      {kClonedMachine, "cloned-machine", 18, "a copy of a machine runs beside it; boots"},
       // An image would bring back the dead disk, or predate the record of the clone.
       {kRollbacks, "rollbacks", 35, "a machine returns to an older image; rollbacks", {},
        {kOldLevel, kDiskDeath, kClonedMachine}},
