@@ -21,7 +21,7 @@ KeyChanges::KeyChanges(Cluster& cluster, uint64_t seed)
 
 void KeyChanges::RunOutages(bool has_outages) {
   has_outages_ = has_outages;
-  cluster_.site().key_server_is_up = true;
+  if (!has_outages) cluster_.site().key_server_is_up = true;
 }
 
 absl::Status KeyChanges::FinishRotations() {

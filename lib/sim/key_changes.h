@@ -23,7 +23,7 @@ class KeyChanges {
   void StartRotations() { rotates_ = true; }
   // The rotation in progress is the last. An error if it does not end.
   absl::Status FinishRotations();
-  // Afterwards the key server stays up.
+  // With false, the key server is up and stays so.
   void RunOutages(bool has_outages);
   // Every few milliseconds.
   void Look();

@@ -49,6 +49,10 @@ std::optional<metadata::Command> RollbackOperator::NextCommand() {
   for (const auto& [id, wanted] : volumes_) {
     const absl::StatusOr<Volume> found = state.FindVolume(wanted.name());
     if (found.ok() && found->id() == id && found->lineage() == wanted.lineage()) continue;
+    if (const Volume* known = state.FindVolume(id); known != nullptr && known->has_trash()) {
+      command.mutable_undelete_volume()->mutable_undelete()->set_name("~" + known->global_id());
+      return command;
+    }
     waits_for_ = metadata::Called(wanted) + ", which has not come back";
     return std::nullopt;
   }

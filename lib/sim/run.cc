@@ -145,7 +145,6 @@ class OneRun {
 
   absl::Status Recover() {
     growth_.Run(false);
-    keys_.RunOutages(false);
     if (Has(kRotation)) SP_RETURN_IF_ERROR(keys_.FinishRotations());
     SP_RETURN_IF_ERROR(Verdicts());
     SP_RETURN_IF_ERROR(Named("I8, draining", admin_.Finish()));
@@ -176,10 +175,12 @@ class OneRun {
 
   absl::Status RunFaults() {
     const auto run_for = [this](Duration time) {
+      keys_.RunOutages(Has(kKeyServerOutages));
       nemesis_.RunFor(time, trouble_ ? &*trouble_ : nullptr, [this] { cluster_.Look(); });
     };
     const auto heal = [this] {
       nemesis_.End();
+      keys_.RunOutages(false);
       disk_death_.reset();
       if (trouble_) trouble_->End();
       cluster_.Heal();
@@ -280,7 +281,8 @@ class OneRun {
     }
     SP_RETURN_IF_ERROR(Verdicts());
     absl::Status settled;
-    cluster_.Await(kDrainTime, [this, &settled] {
+    // A healthy chain may still be moving to a disk that is readmitted only after a minute (6.8).
+    cluster_.Await(kHealTime, [this, &settled] {
       settled = CheckSettled(cluster_);
       return settled.ok();
     });
