@@ -1,4 +1,4 @@
-"""Libraries whose sources the compiler reads several at a time.
+"""Libraries and tests whose sources the compiler reads several at a time.
 
 Our files are small, and most of what one costs is the same templates made once more: a dozen files
 take a third of the time as one. So a name that is private to a file must be unique in its library.
@@ -10,26 +10,59 @@ Messages and debuggers name the files and lines as they are in the tree.
 # More would leave processors idle, and make the change of one file too dear.
 _FILES_MAX = 15
 
-def joined_library(name, srcs, copts = [], **kwargs):
-    """A cc_library, with the same arguments."""
-    sources = [src for src in srcs if src.endswith(".cc")]
+def _join(name, sources, suffix, print_file):
+    """Returns what to compile. `print_file` is a command that prints $file."""
     count = (len(sources) + _FILES_MAX - 1) // _FILES_MAX
-    joined = ["%s.joined%d.cc" % (name, i) for i in range(count)]
+    joined = ["%s.joined%d%s" % (name, i, suffix) for i in range(count)]
     for i, out in enumerate(joined):
         native.genrule(
             name = "%s_joined%d" % (name, i),
             srcs = sources[i * len(sources) // count:(i + 1) * len(sources) // count],
             outs = [out],
-            cmd = "for file in $(SRCS); do echo \"#line 1 \\\"$$file\\\"\"; cat $$file; done > $@",
+            cmd = "for file in $(SRCS); do echo \"#line 1 \\\"$$file\\\"\"; %s; done > $@" % print_file,
             visibility = ["//visibility:private"],
         )
+    return select({"//bazel:apart": sources, "//conditions:default": joined})
+
+# gcc takes joined files for headers, whose classes could hold no private type.
+_COPTS = ["-Wno-subobject-linkage"]
+
+def joined_library(name, srcs, copts = [], **kwargs):
+    """A cc_library, with the same arguments."""
+    sources = [src for src in srcs if src.endswith(".cc")]
     native.cc_library(
         name = name,
-        srcs = [src for src in srcs if src not in sources] + select({
-            "//bazel:apart": sources,
-            "//conditions:default": joined,
-        }),
-        # gcc takes joined files for headers, whose classes could hold no private type.
-        copts = copts + ["-Wno-subobject-linkage"],
+        srcs = [src for src in srcs if src not in sources] + _join(name, sources, ".cc", "cat $$file"),
+        copts = copts + _COPTS,
         **kwargs
     )
+
+def joined_tests(name, tests, deps, srcs = []):
+    """GoogleTest programs that share their object files; each runs the tests of its own files.
+
+    Each file's unnamed namespace gets a name, so only the names of fixtures must be unique. A test
+    that replaces a function of the program, such as operator new, needs a cc_test of its own.
+
+    Args:
+      name: of the library with all tests.
+      tests: the attributes of each cc_test, by its name. Defaults: srcs NAME.cc, size small.
+      deps: of all tests.
+      srcs: helpers of the tests.
+    """
+    files = {test: attributes.get("srcs", [test + ".cc"]) for test, attributes in tests.items()}
+    sources = {file: None for of_test in files.values() for file in of_test}.keys()
+    print_file = "sed \"s/^namespace {$$/namespace of_$$(basename $$file .cc) {/\" $$file"
+    native.cc_library(
+        name = name,
+        testonly = True,
+        srcs = srcs + _join(name, sources, "_test.cc", print_file),
+        copts = _COPTS,
+        deps = deps + ["//bazel:joined_main"],
+        alwayslink = True,
+        visibility = ["//visibility:private"],
+    )
+    for test, attributes in tests.items():
+        given = dict({"size": "small"}, **attributes)
+        given.pop("srcs", None)
+        given["env"] = dict(given.get("env", {}), JOINED_TEST_FILES = " ".join(files[test]))
+        native.cc_test(name = test, deps = [name], **given)
