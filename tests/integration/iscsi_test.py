@@ -5,7 +5,14 @@ import subprocess
 import unittest
 
 from tests.integration.aging import AgedCluster
-from tests.integration.fixture import MIB, VOLUME, RunningCluster, in_background, wait_for_line
+from tests.integration.fixture import (
+    LONG,
+    MIB,
+    VOLUME,
+    RunningCluster,
+    in_background,
+    wait_for_line,
+)
 from tests.integration.iscsi import (
     SECRET,
     TARGET_SECRET,
@@ -85,18 +92,21 @@ class IscsiTest(unittest.TestCase):
                 if name.startswith("iSCSITMF.") and verdict == "skipped":
                     verdicts |= judge(name, urls[0])
             return verdicts | judge("MultipathIO", *urls)
-        calm = all_runs()
-        print(list(calm.values()).count("passed"), "passed")
-        self.assertGreaterEqual(len(calm), 230)  # libiscsi 1.19; later ones have more
-        self.assertEqual({name: verdict for name, verdict in calm.items()
-                          if verdict != documented(name)}, {})
+
+        def assert_documented(verdicts):
+            print(list(verdicts.values()).count("passed"), "passed")
+            self.assertGreaterEqual(len(verdicts), 230)  # libiscsi 1.19; later ones have more
+            self.assertEqual({name: verdict for name, verdict in verdicts.items()
+                              if verdict != documented(name)}, {})
+        if LONG:
+            assert_documented(all_runs())
         used_s = cluster.nodes[2].cpu_seconds()
         judging = in_background(all_runs)
         cluster.wait("it works", lambda: cluster.nodes[2].cpu_seconds() > used_s + .2)
         cluster.kill(cluster.nodes[2])
         self.addCleanup(cluster.nodes[2].start)
         self.assertTrue(judging.running())
-        self.assertEqual(judging.result(), calm)
+        assert_documented(judging.result())
 
     def test_an_export_is_for_its_initiator_from_his_networks_by_its_group(self):
         cluster, (portal, other_portal) = self.cluster, self.floating

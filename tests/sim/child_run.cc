@@ -6,6 +6,7 @@
 
 #include <array>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <map>
 #include <utility>
@@ -100,6 +101,8 @@ ChildReport RunInChild(const RunOptions& options) {
       [&result](const RunOptions&, const ChildReport& report) { result = report; });
   return result;
 }
+
+bool IsLongTest() { return std::getenv("STORPOOL_TEST_LONG") != nullptr; }
 
 std::string ReplayCommand(const RunOptions& options) {
   std::string command = absl::StrCat("bazel run //tests/sim -- --seed=", options.seed);

@@ -24,6 +24,9 @@ ChildReport RunInChild(const RunOptions& options);
 void RunInChildren(size_t jobs, const std::function<std::optional<RunOptions>()>& next,
                    const std::function<void(const RunOptions&, const ChildReport&)>& report);
 
+// Under ./test.sh --all, tests repeat more.
+bool IsLongTest();
+
 // "bazel run //tests/sim -- --seed=7 --verbose"
 std::string ReplayCommand(const RunOptions& options);
 

@@ -23,7 +23,8 @@ TEST_P(DeterminismTest, ASeedGivesOneTrace) {
   EXPECT_NE(here.counts.trace_hash, 0u);
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, DeterminismTest, testing::Range<uint64_t>(1, 21));
+INSTANTIATE_TEST_SUITE_P(Seeds, DeterminismTest,
+                         testing::Range<uint64_t>(1, IsLongTest() ? 21 : 9));
 
 TEST(DeterminismTest, TwoSeedsGiveTwoTraces) {
   EXPECT_NE(sim::Run(Short(1)).counts.trace_hash, sim::Run(Short(2)).counts.trace_hash);

@@ -1,7 +1,7 @@
 // A quiet run, and the seeds that once found something (regressions.txt).
 #include <gtest/gtest.h>
 
-#include <cstdlib>
+#include <deque>
 #include <fstream>
 #include <sstream>
 
@@ -9,6 +9,8 @@
 
 namespace storpool::sim {
 namespace {
+
+constexpr size_t kNewestSeeds = 10;
 
 TEST(SimTest, NothingGoesWrongWithoutFaults) {
   const RunOptions options{
@@ -23,9 +25,13 @@ TEST(SimTest, NothingGoesWrongWithoutFaults) {
 TEST(SimTest, SeedsThatFoundSomethingPass) {
   std::ifstream file("tests/sim/regressions.txt");
   ASSERT_TRUE(file.is_open());
-  int seeds = 0;
+  std::deque<std::string> lines;
   for (std::string line; std::getline(file, line);) {
-    if (line.empty() || line[0] == '#') continue;
+    if (!line.empty() && line[0] != '#') lines.push_back(line);
+    if (lines.size() > kNewestSeeds && !IsLongTest()) lines.pop_front();
+  }
+  ASSERT_GE(lines.size(), kNewestSeeds);
+  for (const std::string& line : lines) {
     RunOptions options{.seams = {}};
     std::string names;
     ASSERT_TRUE(std::istringstream(line) >> options.seed >> names) << line;
@@ -33,9 +39,7 @@ TEST(SimTest, SeedsThatFoundSomethingPass) {
     const ChildReport report = RunInChild(options);
     EXPECT_TRUE(report.ok) << report.details << report.error
                            << "\nreplay it with: " << ReplayCommand(options);
-    ++seeds;
   }
-  EXPECT_GT(seeds, 0);
 }
 
 }  // namespace

@@ -15,13 +15,13 @@
 #include "lib/sim/aging.h"
 #include "lib/sim/checkers.h"
 #include "lib/sim/cluster.h"
+#include "tests/sim/child_run.h"
 
 namespace storpool::sim {
 namespace {
 
 enum class Victim { kNobody, kClient, kNode, kMetadata };
 
-constexpr uint64_t kRunsMax = 30;   // of one victim and seed, unless all are wanted
 constexpr uint64_t kStepsMin = 30;  // of a snapshot: fewer would mean that little is under way
 constexpr uint64_t kNever = UINT64_MAX;
 
@@ -167,7 +167,8 @@ void DieAtEveryStep(const char* who, Victim victim, uint64_t seed) {
     ASSERT_LT(seed, last) << "no snapshot has " << kStepsMin << " steps";
   }
   const bool all = std::getenv("SNAPSHOT_STEPS") != nullptr;
-  const uint64_t stride = all ? 1 : (steps + kRunsMax - 1) / kRunsMax;
+  const uint64_t runs_max = IsLongTest() ? 30 : 12;
+  const uint64_t stride = all ? 1 : (steps + runs_max - 1) / runs_max;
   uint64_t runs = 0;
   SnapshotCounts sum;
   for (uint64_t at = 1; at <= steps; at += stride) {
@@ -192,7 +193,7 @@ void DieAtEveryStep(const char* who, Victim victim, uint64_t seed) {
       static_cast<unsigned long long>(steps), static_cast<unsigned long long>(sum.made),
       static_cast<unsigned long long>(sum.refused), static_cast<unsigned long long>(sum.unknown),
       static_cast<unsigned long long>(sum.checked), static_cast<unsigned long long>(sum.repeated));
-  EXPECT_GE(runs, kStepsMin / 2);
+  EXPECT_GE(runs, runs_max / 2);
 }
 
 void DieInEverySeed(const char* who, Victim victim, uint64_t first_seed) {
