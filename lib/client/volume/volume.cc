@@ -10,6 +10,17 @@
 #include "lib/placement/locate.h"
 
 namespace storpool::client {
+namespace {
+
+bool HasLaterSession(const directory::Directory& directory, const Session& session) {
+  const AttachmentsSection* all = directory.AttachmentsOf(session.client);
+  return all != nullptr && std::ranges::any_of(all->attachments(), [&](const Attachment& a) {
+           return VolumeId(a.volume()) == session.volume &&
+                  Generation(a.generation()) > session.generation;
+         });
+}
+
+}  // namespace
 
 Volume::Volume(VolumeContext& context, VolumeIdentity identity, VolumeEvents& events)
     : context_(context),
@@ -174,8 +185,11 @@ void Volume::OnMap() {
   TakeLines();
   if (lines_.lines.empty() && lines_.gone != LineageId()) {
     lines_.lines = before.lines;
-    return End(absl::AbortedError(absl::StrCat(
-        "volume ", name(), " was taken from this client: it was deleted, moved or reverted")));
+    if (HasLaterSession(context_.directory, identity_.session)) {
+      return End(absl::AbortedError(
+          absl::StrCat("volume ", name(), " was moved or reverted without this client")));
+    }
+    return End(absl::NotFoundError(absl::StrCat("volume ", name(), " was deleted")));
   }
   TakeWriteLayer();
   if (lines_ != before) {
