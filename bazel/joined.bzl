@@ -13,13 +13,14 @@ _FILES_MAX = 15
 def _join(name, sources, suffix, print_file):
     """Returns what to compile. `print_file` is a command that prints $file."""
     count = (len(sources) + _FILES_MAX - 1) // _FILES_MAX
+    command = "for file in $(SRCS); do echo \"#line 1 \\\"$$file\\\"\"; %s; done > $@"
     joined = ["%s.joined%d%s" % (name, i, suffix) for i in range(count)]
     for i, out in enumerate(joined):
         native.genrule(
             name = "%s_joined%d" % (name, i),
             srcs = sources[i * len(sources) // count:(i + 1) * len(sources) // count],
             outs = [out],
-            cmd = "for file in $(SRCS); do echo \"#line 1 \\\"$$file\\\"\"; %s; done > $@" % print_file,
+            cmd = command % print_file,
             visibility = ["//visibility:private"],
         )
     return select({"//bazel:apart": sources, "//conditions:default": joined})
@@ -30,9 +31,10 @@ _COPTS = ["-Wno-subobject-linkage"]
 def joined_library(name, srcs, copts = [], **kwargs):
     """A cc_library, with the same arguments."""
     sources = [src for src in srcs if src.endswith(".cc")]
+    headers = [src for src in srcs if src not in sources]
     native.cc_library(
         name = name,
-        srcs = [src for src in srcs if src not in sources] + _join(name, sources, ".cc", "cat $$file"),
+        srcs = headers + _join(name, sources, ".cc", "cat $$file"),
         copts = copts + _COPTS,
         **kwargs
     )
