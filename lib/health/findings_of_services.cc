@@ -246,7 +246,8 @@ Findings OfRestoration(const metadata::Leader& leader) {
           "registered")
       .Until("every known node has registered, or is forgotten");
   if (absent == nodes.end()) {
-    draft.Remedy("wait some seconds");
+    draft.Remedy(
+        "wait until their disks are open; unlock a locked disk, or restart its node without it");
     return findings;
   }
   const std::string node = Subject("node", *absent);

@@ -263,7 +263,7 @@ void MetadataSession::OnRegistered(const Registered& registered) {
 
 // With that metadata takes this node for heard (R22): a disk that is not open yet may know more.
 void MetadataSession::SayLinesIfDue() {
-  if (drives_.opening() || !registered_.restoring()) return;
+  if (drives_.opening() || drives_.has_locked() || !registered_.restoring()) return;
   registered_.clear_restoring();
   if (registered_.has_copy_above_version()) {
     ReportChainConfigs(chains_, reports_);

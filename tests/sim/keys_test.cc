@@ -43,6 +43,24 @@ TEST_F(KeysTest, ALockedDiskReturnsWithTheKeyServer) {
   EXPECT_EQ(cluster_.load().verdict(), absl::OkStatus());
 }
 
+// The locked disk may be the only one that knows the newest members of a chain.
+TEST_F(KeysTest, ARestoreWaitsForALockedDisk) {
+  cluster_.metadata().TakeImage();
+  SimNode& node = *cluster_.nodes().back();
+  cluster_.site().key_server_is_up = false;
+  node.Crash(/*power_lost=*/true);
+  node.Start();
+  cluster_.Await(Duration::Seconds(10), [] { return false; });
+  cluster_.metadata().RollBackAll();
+  cluster_.metadata().Start();
+  cluster_.Await(Duration::Seconds(30), [] { return false; });
+  EXPECT_TRUE(HasFinding("restoring"));
+  cluster_.site().key_server_is_up = true;
+  EXPECT_TRUE(cluster_.Await(Duration::Seconds(40), [&] {
+    return !cluster_.metadata().leader().state().cluster().restoring();
+  }));
+}
+
 TEST_F(KeysTest, MetadataFromBeforeARotationReportsNoHostAsPending) {
   KeyChanges changes(cluster_, 1);
   cluster_.set_look([&changes] { changes.Look(); });
