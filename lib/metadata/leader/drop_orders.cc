@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "lib/metadata/state/chains.h"
+#include "lib/metadata/state/jumps.h"
 #include "lib/metadata/state/recovery.h"
 
 namespace storpool::metadata {
@@ -28,6 +29,13 @@ std::set<std::pair<uint32_t, uint32_t>> KeptByNode(const State& state) {
     if (disk != nullptr) kept.emplace(disk->disk().node(), former.chain());
   }
   return kept;
+}
+
+// False for a copy from before a recovery or a restore of metadata: it may have writes of a history
+// that metadata does not know.
+bool IsEarlierState(const ChainCopy& copy, const ChainConfig& opened) {
+  return copy.recovery().epoch() == opened.recovery().epoch() && copy.epoch() < opened.epoch() &&
+         opened.epoch() - copy.epoch() < kEpochJump / 2 && copy.committed() <= opened.opened_at();
 }
 
 }  // namespace
@@ -76,12 +84,12 @@ void SendDrops(const Context& context, const std::set<uint32_t>& disks) {
   }
 }
 
-void DropDamagedStrays(const Context& context, const PeerState& peer, const DiskRoom& room) {
+void DropStrayCopies(const Context& context, const PeerState& peer, const DiskRoom& room) {
   const State& state = context.state;
   if (state.cluster().restoring() || state.cluster().has_rollback()) return;
   FromMetadata message;
   for (const ChainCopy& copy : room.copies()) {
-    const ChainRecord* chain = copy.damaged() ? state.FindChain(copy.chain()) : nullptr;
+    const ChainRecord* chain = state.FindChain(copy.chain());
     if (chain == nullptr || copy.proves_loss()) continue;
     // Only beside all copies, so that no recovery can want this one.
     const ChainConfig& config = chain->config().named();
@@ -91,6 +99,7 @@ void DropDamagedStrays(const Context& context, const PeerState& peer, const Disk
     };
     if (!config.opened() || HasDisk(config, room.disk())) continue;
     if (!std::ranges::all_of(chain->desired(), serves)) continue;
+    if (!copy.damaged() && !IsEarlierState(copy, config)) continue;
     if (state.formers().contains({room.disk(), copy.chain()})) continue;
     if (KeptByNode(state).contains({peer.id, copy.chain()})) continue;
     *message.mutable_drop()->add_former_chains() = config;

@@ -12,9 +12,9 @@
 namespace storpool::metadata {
 
 void SendDrops(const Context& context, const std::set<uint32_t>& disks);
-// A disk that was rolled back may have chains that it had left. Their copies are damaged, nobody
-// resyncs them, and the disk would count as damaged for ever.
-void DropDamagedStrays(const Context& context, const PeerState& peer, const DiskRoom& room);
+// A disk that was rolled back may have chains that it had left. Nobody resyncs their copies, which
+// would keep the disk damaged, and layers from being removed, for ever.
+void DropStrayCopies(const Context& context, const PeerState& peer, const DiskRoom& room);
 void OnDropped(const Context& context, const PeerState& peer, const Dropped& message);
 
 }  // namespace storpool::metadata

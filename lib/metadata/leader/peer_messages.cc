@@ -122,7 +122,7 @@ void Leader::OnHeartbeat(const PeerState& peer, const Heartbeat& message) {
     if (before != nullptr && before->scrub_order() != room.scrub_order()) Changed();
     live_.SetRoom(room);
     automatic_recovery_.OnReport(room);
-    DropDamagedStrays(context_, peer, room);
+    DropStrayCopies(context_, peer, room);
     slow_orders_.Heard(peer.id, room);
   }
   pace_orders_.OnHeartbeat(peer, message);
