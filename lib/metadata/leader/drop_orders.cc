@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/metadata/leader/mirror_state.h"
 #include "lib/metadata/state/chains.h"
 #include "lib/metadata/state/jumps.h"
 #include "lib/metadata/state/recovery.h"
@@ -36,6 +37,19 @@ std::set<std::pair<uint32_t, uint32_t>> KeptByNode(const State& state) {
 bool IsEarlierState(const ChainCopy& copy, const ChainConfig& opened) {
   return copy.recovery().epoch() == opened.recovery().epoch() && copy.epoch() < opened.epoch() &&
          opened.epoch() - copy.epoch() < kEpochJump / 2 && copy.committed() <= opened.opened_at();
+}
+
+// The order reaches every disk of the node that is no member, so each of their copies must allow
+// it.
+bool NodeMayDrop(const Context& context, uint32_t node, const ChainConfig& opened) {
+  return std::ranges::all_of(context.state.disks(), [&](const auto& entry) {
+    const Disk& disk = entry.second.disk();
+    if (disk.node() != node || HasDisk(opened, disk.id())) return true;
+    if (disk.state() == Disk::UP && !HasReportedCopies(context.live, disk)) return false;
+    const ChainCopy* copy = ReportedCopy(context.live, disk, opened.chain());
+    return copy == nullptr ||
+           (!copy->proves_loss() && (copy->damaged() || IsEarlierState(*copy, opened)));
+  });
 }
 
 }  // namespace
@@ -100,6 +114,7 @@ void DropStrayCopies(const Context& context, const PeerState& peer, const DiskRo
     if (!config.opened() || HasDisk(config, room.disk())) continue;
     if (!std::ranges::all_of(chain->desired(), serves)) continue;
     if (!copy.damaged() && !IsEarlierState(copy, config)) continue;
+    if (!NodeMayDrop(context, peer.id, config)) continue;
     if (state.formers().contains({room.disk(), copy.chain()})) continue;
     if (KeptByNode(state).contains({peer.id, copy.chain()})) continue;
     *message.mutable_drop()->add_former_chains() = config;
