@@ -356,5 +356,37 @@ TEST_F(RollbackTest, AfterARestoreAVolumeFollowsItsLastRevert) {
   EXPECT_THAT(Forgotten(), ElementsAre("c"));
 }
 
+// Disk 40 reports a copy of a chain that it has left; `change` makes one that must stay.
+TEST(StrayCopiesTest, OnlyAnEarlierStateOfTheChainIsDropped) {
+  FakeCluster cluster;
+  cluster.Standard();
+  FakeNode& node = cluster.AddNode(4, {40, 41});
+  cluster.Run(Duration::Seconds(2));
+  const ChainConfig config = cluster.state().chains().begin()->second.config().named();
+  const auto is_dropped = [&](uint32_t changed_disk, auto change) {
+    ToMetadata message;
+    for (const uint32_t disk : {41, 40}) {
+      DiskRoom& room = *message.mutable_heartbeat()->add_disks();
+      room.set_disk(disk);
+      room.set_incarnation(cluster.state().FindDisk(disk)->disk().incarnation());
+      if (disk != 40 && disk != changed_disk) continue;
+      room.add_copies()->set_chain(config.chain());
+      if (disk == changed_disk) change(*room.mutable_copies(0));
+    }
+    node.former_chains.clear();
+    node.Say(message);
+    cluster.Run(Duration::Millis(100));
+    return node.former_chains.contains(config.chain());
+  };
+  for (const uint32_t disk : {40, 41}) {
+    SCOPED_TRACE(disk);
+    EXPECT_FALSE(is_dropped(disk, [](ChainCopy& c) { c.set_proves_loss(true); }));
+    EXPECT_FALSE(is_dropped(disk, [](ChainCopy& c) { c.mutable_recovery()->set_epoch(1); }));
+    EXPECT_FALSE(is_dropped(disk, [&](ChainCopy& c) { c.set_epoch(config.epoch()); }));
+    EXPECT_FALSE(is_dropped(disk, [&](ChainCopy& c) { c.set_committed(config.opened_at() + 1); }));
+  }
+  EXPECT_TRUE(is_dropped(40, [](ChainCopy&) {}));
+}
+
 }  // namespace
 }  // namespace storpool::metadata
