@@ -9,6 +9,7 @@
 #include "lib/base/crc32c.h"
 #include "lib/chain/state.h"
 #include "lib/chunkstore/chunk_store.h"
+#include "lib/metadata/state/jumps.h"
 
 namespace storpool::sim {
 
@@ -81,16 +82,21 @@ uint64_t Watch::epochs_opened() const {
 
 namespace {
 
-// A disk that has left a chain may still have an empty replica of it. After a rollback it may have
-// its old copy, which nobody orders it to discard again (5.7).
+// A disk that has left a chain may still have an empty replica of it. A rollback brings its old
+// copy back, which must be dropped again unless it is from before a recovery or a restore of
+// metadata (5.7).
 bool IsDroppedMember(Cluster& cluster, const node::ChainHere& here) {
-  const bool is_left_over =
-      cluster.site().work[Feature::kRollbacks] > 0 && here.status.role != Role::kServing;
-  if ((here.status.epoch != Epoch() && !is_left_over) || !cluster.metadata().ready()) return false;
+  if (!cluster.metadata().ready()) return false;
   const metadata::ChainRecord* record =
       cluster.metadata().leader().state().FindChain(here.chain.raw());
-  return record != nullptr &&
-         std::ranges::count(record->desired(), uint32_t{here.disk.value()}) == 0;
+  if (record == nullptr || std::ranges::count(record->desired(), uint32_t{here.disk.value()})) {
+    return false;
+  }
+  if (here.status.epoch == Epoch()) return true;
+  const auto& config = record->config().named();
+  return cluster.site().work[Feature::kRollbacks] > 0 && here.status.role != Role::kServing &&
+         (config.recovery().epoch() != 0 ||
+          config.epoch() >= here.status.epoch.value() + metadata::kEpochJump / 2);
 }
 
 }  // namespace
