@@ -66,5 +66,6 @@ def joined_tests(name, tests, deps, srcs = []):
     for test, attributes in tests.items():
         given = dict({"size": "small"}, **attributes)
         given.pop("srcs", None)
-        given["env"] = dict(given.get("env", {}), JOINED_TEST_FILES = " ".join(files[test]))
+        names = [file.split("/")[-1] for file in files[test]]
+        given["env"] = dict(given.get("env", {}), JOINED_TEST_FILES = " ".join(names))
         native.cc_test(name = test, deps = [name], **given)

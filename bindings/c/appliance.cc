@@ -18,7 +18,7 @@
 #include "bindings/c/storpool_admin.h"
 #include "bindings/c/storpool_appliance.h"
 #include "lib/base/check.h"
-#include "lib/embed/host/embedded_host.h"
+#include "lib/host/embedded_host.h"
 #include "lib/server/process/headroom.h"
 
 struct sp_appliance {

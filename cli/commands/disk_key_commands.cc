@@ -8,7 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "cli/commands/commands.h"
 #include "lib/base/check.h"
-#include "lib/embed/disk_encryption.h"
+#include "lib/embed/disks/disk_encryption.h"
 
 namespace storpool::cli {
 namespace {

@@ -9,9 +9,9 @@
 #include "cli/commands/commands.h"
 #include "cli/commands/execute.h"
 #include "lib/base/check.h"
-#include "lib/embed/host/leave.h"
-#include "lib/embed/host/setup.h"
-#include "lib/embed/host/supervisor.h"
+#include "lib/host/leave.h"
+#include "lib/host/setup.h"
+#include "lib/host/supervisor.h"
 
 namespace storpool::cli {
 namespace {

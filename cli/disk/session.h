@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/embed/disk_encryption.h"
+#include "lib/embed/disks/disk_encryption.h"
 #include "lib/env/encrypted_device.h"
 #include "lib/env/posix/real_device.h"
 #include "lib/json/json.h"

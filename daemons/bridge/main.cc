@@ -5,9 +5,9 @@
 
 #include "absl/flags/flag.h"
 #include "absl/strings/str_cat.h"
-#include "lib/backup/posix/bridge_server.h"
 #include "lib/backup/posix/offline.h"
 #include "lib/base/check.h"
+#include "lib/embed/bridge/bridge_server.h"
 #include "lib/env/posix/file_log.h"
 #include "lib/server/config/address_book.h"
 #include "lib/server/listeners/encryption.h"

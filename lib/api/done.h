@@ -12,7 +12,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "lib/base/types.h"
-#include "lib/metadata/leader/caller.h"
+#include "lib/metadata/leader/core/caller.h"
 
 namespace storpool::api {
 

@@ -7,7 +7,7 @@
 #include "lib/api/admin.h"
 #include "lib/health/chain_health.h"
 #include "lib/metadata/leader/leader.h"
-#include "lib/metadata/leader/relocation.h"
+#include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::api {

@@ -1,7 +1,7 @@
 // Nodes and clients as callers see them.
 #pragma once
 
-#include "lib/metadata/leader/live_view.h"
+#include "lib/metadata/leader/live/live_view.h"
 #include "lib/metadata/state/state.h"
 #include "storpool/v1/admin.pb.h"
 

@@ -5,7 +5,7 @@
 #include "lib/api/admin.h"
 #include "lib/health/capacity.h"
 #include "lib/metadata/leader/leader.h"
-#include "lib/metadata/leader/relocation.h"
+#include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/volume_parts.h"
 

@@ -11,7 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
-#include "lib/embed/disk_init.h"
+#include "lib/embed/disks/disk_init.h"
 #include "lib/embed/metadata_store.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/server/config/private_file.h"

@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "lib/embed/appliance_disks.h"
 #include "lib/embed/client_server.h"
+#include "lib/embed/disks/appliance_disks.h"
 #include "lib/embed/metadata_server.h"
 #include "lib/embed/node_server.h"
 #include "lib/env/posix/descriptor.h"

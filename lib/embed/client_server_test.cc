@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "lib/embed/client_reactors.h"
-#include "lib/embed/disk_init.h"
+#include "lib/embed/disks/disk_init.h"
 #include "lib/embed/metadata_server.h"
 #include "lib/embed/metadata_store.h"
 #include "lib/embed/node_server.h"

@@ -13,7 +13,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/chunkstore/format/superblock.h"
-#include "lib/embed/disk_key.h"
+#include "lib/embed/disks/disk_key.h"
 #include "lib/env/encrypted_device.h"
 #include "lib/env/posix/background_call.h"
 #include "lib/env/posix/descriptor.h"

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/embed/disk_key.h"
+#include "lib/embed/disks/disk_key.h"
 #include "lib/embed/node_server.h"
 #include "lib/env/posix/background_call.h"
 #include "lib/env/posix/drive_requests.h"

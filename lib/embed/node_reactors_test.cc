@@ -14,7 +14,7 @@
 #include "lib/base/limits.h"
 #include "lib/base/reactor_address.h"
 #include "lib/embed/client_server.h"
-#include "lib/embed/disk_init.h"
+#include "lib/embed/disks/disk_init.h"
 #include "lib/embed/drive_assignment.h"
 #include "lib/embed/metadata_server.h"
 #include "lib/embed/metadata_store.h"

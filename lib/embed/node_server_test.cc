@@ -11,7 +11,7 @@
 #include <thread>
 
 #include "lib/chunkstore/chunk_store.h"
-#include "lib/embed/disk_init.h"
+#include "lib/embed/disks/disk_init.h"
 #include "lib/env/posix/disk_file.h"
 #include "lib/env/posix/posix_clock.h"
 #include "lib/env/posix/posix_entropy.h"

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "lib/metadata/leader/live_view.h"
+#include "lib/metadata/leader/live/live_view.h"
 #include "lib/metadata/state/state.h"
 
 namespace storpool::health {

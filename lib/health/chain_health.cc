@@ -4,8 +4,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "lib/metadata/leader/mirror_state.h"
-#include "lib/metadata/leader/relocation.h"
+#include "lib/metadata/leader/live/mirror_state.h"
+#include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/recovery.h"
 
 namespace storpool::health {

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "lib/metadata/leader/live_view.h"
+#include "lib/metadata/leader/live/live_view.h"
 #include "lib/metadata/state/state.h"
 
 namespace storpool::health {

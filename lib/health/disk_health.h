@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/metadata/leader/live_view.h"
+#include "lib/metadata/leader/live/live_view.h"
 #include "lib/metadata/state/state.h"
 #include "storpool/v1/control.pb.h"
 

@@ -8,7 +8,7 @@
 #include "absl/strings/str_join.h"
 #include "lib/base/size.h"
 #include "lib/health/findings.h"
-#include "lib/metadata/leader/relocation.h"
+#include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/maintenance.h"
 #include "lib/metadata/state/placing.h"
 

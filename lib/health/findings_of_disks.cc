@@ -9,7 +9,7 @@
 #include "lib/base/size.h"
 #include "lib/health/disk_health.h"
 #include "lib/health/findings.h"
-#include "lib/metadata/leader/slow_disks.h"
+#include "lib/metadata/leader/disks/slow_disks.h"
 #include "lib/model/backing_space.h"
 
 namespace storpool::health {

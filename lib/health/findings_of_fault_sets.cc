@@ -9,7 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "lib/health/disk_health.h"
 #include "lib/health/findings.h"
-#include "lib/metadata/leader/relocation.h"
+#include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/placing.h"
 
 namespace storpool::health {

@@ -6,7 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/health/disk_health.h"
 #include "lib/health/findings.h"
-#include "lib/metadata/leader/relocation.h"
+#include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::health {

@@ -9,8 +9,8 @@
 #include "absl/strings/str_cat.h"
 #include "lib/health/hosts.h"
 #include "lib/health/metadata_health.h"
-#include "lib/metadata/leader/mirror_state.h"
-#include "lib/metadata/leader/relocation.h"
+#include "lib/metadata/leader/live/mirror_state.h"
+#include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/hosts.h"
 #include "lib/metadata/state/placing.h"
 

@@ -6,7 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/control/security_report.h"
-#include "lib/metadata/leader/host_orders.h"
+#include "lib/metadata/leader/peers/host_orders.h"
 
 namespace storpool::health {
 namespace {

@@ -6,7 +6,7 @@
 #include "lib/api/commands.h"
 #include "lib/env/reactor.h"
 #include "lib/http/message.h"
-#include "lib/metadata/leader/caller.h"
+#include "lib/metadata/leader/core/caller.h"
 
 namespace storpool::http {
 

@@ -18,7 +18,7 @@
 #include "lib/chunkstore/chunk_store.h"
 #include "lib/directory/directory.h"
 #include "lib/node/chain_host.h"
-#include "lib/node/node.h"
+#include "lib/node/node_options.h"
 #include "lib/node/scan_queue.h"
 #include "lib/node/scrubber.h"
 #include "lib/node/services.h"

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "lib/node/drives.h"
-#include "lib/node/node.h"
+#include "lib/node/node_options.h"
 #include "lib/node/reports.h"
 #include "lib/node/services.h"
 

@@ -17,7 +17,7 @@
 #include "lib/chunkstore/chunk_store.h"
 #include "lib/env/encrypted_device.h"
 #include "lib/env/reactor.h"
-#include "lib/node/node.h"
+#include "lib/node/node_options.h"
 #include "lib/node/services.h"
 #include "lib/node/watched_device.h"
 

@@ -14,7 +14,7 @@
 #include "absl/status/statusor.h"
 #include "lib/api/commands.h"
 #include "lib/env/reactor.h"
-#include "lib/metadata/leader/caller.h"
+#include "lib/metadata/leader/core/caller.h"
 #include "lib/rpc/call_budget.h"
 
 namespace storpool::rpc {

@@ -6,8 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
-#include "lib/metadata/leader/chain_orders.h"
-#include "lib/metadata/leader/drop_orders.h"
+#include "lib/metadata/leader/chains/chain_orders.h"
+#include "lib/metadata/leader/chains/drop_orders.h"
 #include "lib/metadata/state/errors.h"
 
 namespace storpool::metadata {

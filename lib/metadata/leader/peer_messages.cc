@@ -3,10 +3,10 @@
 #include <memory>
 #include <set>
 
-#include "lib/metadata/leader/attachment_reports.h"
-#include "lib/metadata/leader/chain_orders.h"
-#include "lib/metadata/leader/drop_orders.h"
+#include "lib/metadata/leader/chains/chain_orders.h"
+#include "lib/metadata/leader/chains/drop_orders.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/metadata/leader/volumes/attachment_reports.h"
 
 namespace storpool::metadata {
 

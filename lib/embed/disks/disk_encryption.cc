@@ -1,0 +1,191 @@
+#include "lib/embed/disks/disk_encryption.h"
+
+#include <algorithm>
+#include <cstring>
+#include <memory>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "lib/base/assign_or_return.h"
+#include "lib/base/check.h"
+#include "lib/chunkstore/format/journal.h"
+#include "lib/env/encrypted_device.h"
+#include "lib/env/nvme/any_disk.h"
+
+namespace storpool::embed {
+namespace {
+
+constexpr uint64_t kDiscardPieceBytes = 1u << 30;
+
+// A request cannot be taken back from a drive, so this waits for as long as it takes.
+absl::Status RunUntilSet(env::PosixReactor& reactor, const std::optional<absl::Status>& result) {
+  while (!result) reactor.Turn(Duration::Seconds(1));
+  return *result;
+}
+
+absl::Status RunRequest(env::PosixReactor& reactor, env::Device& device, env::DeviceIo::Op op,
+                        uint64_t offset_bytes, std::span<uint8_t> memory,
+                        uint64_t discard_bytes = 0) {
+  struct Request final : env::DeviceIo {
+    void OnDone(const absl::Status& status) override { result = status; }
+    std::optional<absl::Status> result;
+  } request;
+  const env::IoSlice slice{memory.data(), memory.size()};
+  request.op = op;
+  request.offset_bytes = offset_bytes;
+  request.discard_bytes = discard_bytes;
+  if (!memory.empty()) request.slices = {&slice, 1};
+  device.Queue(&request);
+  return RunUntilSet(reactor, request.result);
+}
+
+absl::Status FlushDrive(env::PosixReactor& reactor, env::Device& device) {
+  return RunRequest(reactor, device, env::DeviceIo::Op::kFlush, 0, {});
+}
+
+absl::Status AboutPath(const std::string& path, const absl::Status& status) {
+  return {status.code(), absl::StrCat("disk ", path, ": ", status.message())};
+}
+
+absl::StatusOr<std::unique_ptr<env::RealDevice>> OpenStoppedDisk(env::PosixReactor& reactor,
+                                                                 const std::string& path) {
+  auto device = env::nvme::OpenAnyDevice(reactor, path);
+  if (!env::IsInUse(device.status())) return device;
+  return absl::FailedPreconditionError(absl::StrCat(
+      path, " is in use: stop its node, or release it with 'storpoolctl disk ID remove'"));
+}
+
+absl::StatusOr<DiskToErase> IdentifyToErase(env::PosixReactor& reactor, env::Device& device) {
+  const absl::StatusOr<chunkstore::KeyArea> area = AwaitKeyArea(reactor, device);
+  if (area.ok()) {
+    const chunkstore::KeyHeader header = area->header();
+    return DiskToErase{
+        header.disk, header.store, true, {header.cluster.begin(), header.cluster.end()}};
+  }
+  const absl::Status foreign = absl::NotFoundError("it holds neither a disk nor a journal");
+  if (device.info().size_bytes < env::kKeyAreaBytes) return foreign;
+  const Buffer block = reactor.pool().Allocate(chunkstore::kSuperblockBytes);
+  for (const int copy : {0, 1}) {
+    const uint64_t offset = chunkstore::SuperblockOffset(device.info().size_bytes, copy);
+    if (!RunRequest(reactor, device, env::DeviceIo::Op::kRead, offset, block.span()).ok()) continue;
+    chunkstore::JournalHeader journal;
+    std::memcpy(&journal, block.data(), sizeof journal);
+    if (journal.magic == chunkstore::JournalHeader::kMagic) return DiskToErase{journal.disk};
+    chunkstore::Superblock superblock;
+    const absl::Status decoded = chunkstore::DecodeSuperblock(block.span(), &superblock);
+    if (absl::IsNotFound(decoded)) continue;
+    // A drive that is divided into ranges also begins or ends with a superblock.
+    if (decoded.ok() && device.info().size_bytes > superblock.size_bytes) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("disk ", superblock.disk, " fills only ", superblock.size_bytes >> 20,
+                       " MiB of it; name that range, as PATH@OFFSET+SIZE"));
+    }
+    return DiskToErase{superblock.disk,
+                       decoded.ok() ? superblock.store : 0,
+                       false,
+                       {std::begin(superblock.cluster), std::end(superblock.cluster)}};
+  }
+  return foreign;
+}
+
+}  // namespace
+
+absl::StatusOr<chunkstore::KeyArea> AwaitKeyArea(env::PosixReactor& reactor, env::Device& device) {
+  absl::StatusOr<chunkstore::KeyArea> area;
+  std::optional<absl::Status> result;
+  chunkstore::ReadKeyArea(device, reactor.pool(), [&](absl::StatusOr<chunkstore::KeyArea> read) {
+    result = read.status();
+    area = std::move(read);
+  });
+  SP_RETURN_IF_ERROR(RunUntilSet(reactor, result));
+  return area;
+}
+
+absl::Status StoreKeyArea(env::PosixReactor& reactor, env::Device& device,
+                          const chunkstore::KeyArea& former, const chunkstore::KeyHeader& header) {
+  std::optional<absl::Status> result;
+  chunkstore::WriteKeyArea(device, reactor.pool(), former, header,
+                           [&result](absl::Status status) { result = std::move(status); });
+  return RunUntilSet(reactor, result);
+}
+
+absl::StatusOr<std::optional<UnlockedDisk>> UnlockDisk(env::PosixReactor& reactor,
+                                                       env::Device& device,
+                                                       const std::string& sources) {
+  const absl::StatusOr<chunkstore::KeyArea> area = AwaitKeyArea(reactor, device);
+  if (absl::IsNotFound(area.status())) return std::nullopt;
+  if (!area.ok()) return area.status();
+  const absl::StatusOr<env::XtsKey> key = UnsealDiskKey(*area, sources);
+  if (key.ok()) return UnlockedDisk{*area, *key};
+  return absl::PermissionDeniedError(absl::StrCat("it is locked: ", key.status().message()));
+}
+
+absl::Status MarkAsJournal(env::PosixReactor& reactor, env::Device& flash, uint16_t disk) {
+  constexpr uint32_t kSlotBytes = 1 << 20;  // only to state the size
+  const chunkstore::JournalHeader marker{
+      .slots = static_cast<uint32_t>(flash.info().size_bytes / kSlotBytes - 1),
+      .segment_bytes = kSlotBytes,
+      .disk = disk};
+  const Buffer block = reactor.pool().AllocateZeroed(chunkstore::kSuperblockBytes);
+  std::memcpy(block.data(), &marker, sizeof marker);
+  SP_RETURN_IF_ERROR(RunRequest(reactor, flash, env::DeviceIo::Op::kWrite, 0, block.span()));
+  return FlushDrive(reactor, flash);
+}
+
+absl::Status Overwrite(env::PosixReactor& reactor, env::Device& device, uint64_t size_bytes,
+                       bool may_discard, const EraseProgress& progress) {
+  using Op = env::DeviceIo::Op;
+  const uint64_t sector_bytes = device.info().logical_sector_bytes;
+  const uint64_t all = std::min(size_bytes, device.info().size_bytes) / sector_bytes * sector_bytes;
+  const Buffer zeroes = reactor.pool().AllocateZeroed(env::kKeyAreaBytes);
+  for (uint64_t end = all; end > 0;) {
+    const bool discards = may_discard && device.info().can_discard && end > env::kKeyAreaBytes;
+    const uint64_t piece = discards ? kDiscardPieceBytes : env::kKeyAreaBytes;
+    const uint64_t at = std::max((end - 1) / piece * piece, discards ? env::kKeyAreaBytes : 0);
+    if (at == 0) SP_RETURN_IF_ERROR(FlushDrive(reactor, device));
+    SP_RETURN_IF_ERROR(
+        discards ? RunRequest(reactor, device, Op::kDiscard, at, {}, end - at)
+                 : RunRequest(reactor, device, Op::kWrite, at, zeroes.span().first(end - at)));
+    end = at;
+    if (progress) progress(all - end, all);
+  }
+  return FlushDrive(reactor, device);
+}
+
+absl::Status ChangeDiskKey(const std::string& path, const std::string& sources,
+                           const std::string& new_source, chunkstore::KeySlot slot,
+                           env::Entropy& entropy) {
+  env::PosixReactor reactor;
+  SP_ASSIGN_OR_RETURN(const auto device, OpenStoppedDisk(reactor, path));
+  const absl::StatusOr<chunkstore::KeyArea> area = AwaitKeyArea(reactor, *device);
+  if (!area.ok()) return AboutPath(path, area.status());
+  chunkstore::KeyHeader header = area->header();
+  SP_ASSIGN_OR_RETURN(const Digest new_key, ReadDiskKey(new_source, header));
+  // The new key also lets a change be repeated.
+  absl::StatusOr<env::XtsKey> disk_key = UnsealDiskKey(*area, new_source);
+  if (!disk_key.ok()) disk_key = UnsealDiskKey(*area, sources);
+  if (!disk_key.ok()) return AboutPath(path, disk_key.status());
+  header.slot(slot) = SealDiskKey(*disk_key, new_key, entropy);
+  ++header.generation;
+  const chunkstore::KeyArea changed{{header, header}};
+  if (!UnsealDiskKey(changed, new_source).ok()) {
+    return absl::InvalidArgumentError(new_source + " does not give the same key twice");
+  }
+  return AboutPath(path, StoreKeyArea(reactor, *device, *area, header));
+}
+
+absl::StatusOr<DiskToErase> EraseDisk(const std::string& path,
+                                      const std::function<absl::Status(const DiskToErase&)>& allow,
+                                      const EraseProgress& progress) {
+  env::PosixReactor reactor;
+  SP_ASSIGN_OR_RETURN(const auto device, OpenStoppedDisk(reactor, path));
+  absl::StatusOr<DiskToErase> found = IdentifyToErase(reactor, *device);
+  if (!found.ok()) return AboutPath(path, found.status());
+  SP_RETURN_IF_ERROR(allow(*found));
+  const uint64_t size_bytes = found->is_encrypted ? env::kKeyAreaBytes : UINT64_MAX;
+  SP_RETURN_IF_ERROR(
+      AboutPath(path, Overwrite(reactor, *device, size_bytes, /*may_discard=*/false, progress)));
+  return found;
+}
+
+}  // namespace storpool::embed

@@ -1,0 +1,57 @@
+// What tools do to encrypted disks that no node has open. Calls block, and run the reactor.
+//
+// Invariant: an interrupted change can be repeated, and until then the old or the new key fits.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "lib/embed/disks/disk_key.h"
+#include "lib/env/posix/posix_reactor.h"
+
+namespace storpool::embed {
+
+using EraseProgress = std::function<void(uint64_t done_bytes, uint64_t all_bytes)>;
+
+// As in lib/chunkstore/key_area.h.
+absl::StatusOr<chunkstore::KeyArea> AwaitKeyArea(env::PosixReactor& reactor, env::Device& device);
+absl::Status StoreKeyArea(env::PosixReactor& reactor, env::Device& device,
+                          const chunkstore::KeyArea& former, const chunkstore::KeyHeader& header);
+
+struct UnlockedDisk {
+  chunkstore::KeyArea area;
+  env::XtsKey key;
+};
+// None if it is not encrypted. kPermissionDenied: none of `sources` has its key.
+absl::StatusOr<std::optional<UnlockedDisk>> UnlockDisk(env::PosixReactor& reactor,
+                                                       env::Device& device,
+                                                       const std::string& sources);
+
+// Marks the key area of an encrypted journal, so that the device is not taken for blank.
+absl::Status MarkAsJournal(env::PosixReactor& reactor, env::Device& flash, uint16_t disk);
+// Durably zeroes the first `size_bytes`, from the end, so that a disk is recognized until the last
+// write. With `may_discard` a drive that can is only asked to forget all but the key area.
+absl::Status Overwrite(env::PosixReactor& reactor, env::Device& device, uint64_t size_bytes,
+                       bool may_discard = false, const EraseProgress& progress = nullptr);
+
+// Puts the key of `new_source` into a slot. Any key of the disk among `sources` authorizes that.
+absl::Status ChangeDiskKey(const std::string& path, const std::string& sources,
+                           const std::string& new_source, chunkstore::KeySlot slot,
+                           env::Entropy& entropy);
+
+struct DiskToErase {
+  uint16_t disk = 0;
+  uint64_t store = 0;  // 0: it is the journal of that disk, or too damaged to say
+  bool is_encrypted = false;
+  std::string cluster = "";  // its UUID as bytes, if `store` is known
+};
+// Destroys the key headers of an encrypted disk; overwrites all of another disk, or of a journal.
+// Nothing is written unless `allow` agrees, or to a device that holds neither.
+absl::StatusOr<DiskToErase> EraseDisk(const std::string& path,
+                                      const std::function<absl::Status(const DiskToErase&)>& allow,
+                                      const EraseProgress& progress);
+
+}  // namespace storpool::embed

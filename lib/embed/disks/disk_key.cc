@@ -1,0 +1,181 @@
+#include "lib/embed/disks/disk_key.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdlib>
+#include <vector>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
+#include "lib/base/assign_or_return.h"
+#include "lib/base/check.h"
+#include "lib/base/saved_text.h"
+#include "lib/env/posix/child_process.h"
+#include "lib/env/posix/descriptor.h"
+#include "lib/env/posix/posix_clock.h"
+#include "lib/env/tls/sealing.h"
+#include "lib/server/config/cluster_file.h"
+#include "lib/server/config/private_file.h"
+
+namespace storpool::embed {
+namespace {
+
+// Keys are not stretched, so a passphrase is not good enough.
+constexpr size_t kKeyTextBytesMin = 32, kKeyTextBytesMax = 4096;
+constexpr Duration kKeyCommandPatience = Duration::Seconds(20);
+
+absl::StatusOr<std::string> ReadKeyFile(const std::string& path) {
+  const env::Descriptor file(open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+  struct stat facts = {};
+  if (file.fd() < 0 || fstat(file.fd(), &facts) != 0) {
+    return absl::ErrnoToStatus(errno, "cannot read the key file " + path);
+  }
+  if (!S_ISREG(facts.st_mode)) return absl::InvalidArgumentError(path + " is not a regular file");
+  if ((facts.st_mode & S_IRWXO) != 0) {
+    return absl::PermissionDeniedError(
+        absl::StrCat("the key file ", path, " is open to other users; chmod o= ", path));
+  }
+  std::string text(kKeyTextBytesMax + 1, '\0');
+  const ssize_t size = read(file.fd(), text.data(), text.size());
+  if (size < 0) return absl::ErrnoToStatus(errno, "cannot read the key file " + path);
+  text.resize(static_cast<size_t>(size));
+  return text;
+}
+
+// Outside the node's unit, tools look where systemd would.
+absl::StatusOr<std::string> ReadCredential(const std::string& name) {
+  const char* given = std::getenv("CREDENTIALS_DIRECTORY");
+  if (given != nullptr) return ReadKeyFile(absl::StrCat(given, "/", name));
+  for (const char* folder : {"/run/credentials/storpool_node.service/", "/etc/credstore/"}) {
+    if (access((folder + name).c_str(), F_OK) == 0) return ReadKeyFile(folder + name);
+  }
+  return absl::NotFoundError(
+      absl::StrCat("there is no credential ", name,
+                   "; a unit needs LoadCredential= or LoadCredentialEncrypted=, and so does a "
+                   "tool, through systemd-run"));
+}
+
+absl::StatusOr<std::string> RunKeyCommand(const std::string& program,
+                                          const chunkstore::KeyHeader& disk) {
+  if (access(program.c_str(), X_OK) != 0)
+    return absl::ErrnoToStatus(errno, "cannot run " + program);
+  std::array<int, 2> ends = {};
+  if (pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK) != 0) return absl::ErrnoToStatus(errno, program);
+  const env::Descriptor output(ends[0]), input(ends[1]);
+  env::ChildProcess::Options options;
+  options.environment = {absl::StrCat("STORPOOL_DISK=", disk.disk),
+                         "STORPOOL_DISK_CLUSTER=" + FormatUuid(disk.cluster)};
+  for (const char* name : {"PATH", "HOME", "CREDENTIALS_DIRECTORY"}) {
+    if (const char* value = std::getenv(name))
+      options.environment.push_back(absl::StrCat(name, "=", value));
+  }
+  options.patience = Duration();
+  options.output = input.fd();
+  options.keeps_stderr = true;
+  SP_ASSIGN_OR_RETURN(const auto child, env::ChildProcess::Start({program}, options));
+  const env::PosixClock clock;
+  // A key is smaller than the pipe, so the program need not be read while it runs.
+  for (const Instant deadline = clock.Now() + kKeyCommandPatience; child->Running();) {
+    if (clock.Now() > deadline) {
+      return absl::DeadlineExceededError(
+          absl::StrCat(program, " gave no key within ", kKeyCommandPatience.millis() / 1000, " s"));
+    }
+    poll(nullptr, 0, /*timeout=*/5);
+  }
+  if (!child->succeeded()) {
+    return absl::UnavailableError(absl::StrCat(program, " gave no key: ", child->how_it_ended()));
+  }
+  std::string text(kKeyTextBytesMax + 1, '\0');
+  text.resize(
+      static_cast<size_t>(std::max<ssize_t>(read(output.fd(), text.data(), text.size()), 0)));
+  return text;
+}
+
+// Part of the disk format. A printable key still fits after an editor has saved it.
+std::string KeyOfText(const std::string& text) {
+  const std::string plain(StripBlanks(PlainText(text)));
+  const auto is_printable = [](unsigned char c) { return absl::ascii_isprint(c) || c == '\n'; };
+  return std::ranges::all_of(plain, is_printable) ? plain : text;
+}
+
+absl::StatusOr<env::XtsKey> UnsealWith(const chunkstore::KeyArea& area, const std::string& source) {
+  SP_ASSIGN_OR_RETURN(const Digest key, ReadDiskKey(source, area.header()));
+  for (const std::optional<chunkstore::KeyHeader>& copy : area.copies) {
+    if (!copy) continue;
+    for (const chunkstore::KeyHeader::SealedKey& slot : copy->slots) {
+      const absl::StatusOr<std::string> opened =
+          env::Unseal(key, {reinterpret_cast<const char*>(slot.data()), slot.size()});
+      if (!opened.ok()) continue;
+      env::XtsKey disk_key;
+      std::ranges::copy(*opened, disk_key.begin());
+      return disk_key;
+    }
+  }
+  return absl::PermissionDeniedError(absl::StrCat("the key of ", source, " does not fit"));
+}
+
+}  // namespace
+
+absl::StatusOr<Digest> ReadDiskKey(const std::string& source, const chunkstore::KeyHeader& disk) {
+  absl::string_view name = source;
+  SP_ASSIGN_OR_RETURN(const std::string text, absl::ConsumePrefix(&name, "command:")
+                                                  ? RunKeyCommand(std::string(name), disk)
+                                              : absl::ConsumePrefix(&name, "credential:")
+                                                  ? ReadCredential(std::string(name))
+                                                  : ReadKeyFile(source));
+  const std::string key = KeyOfText(text);
+  if (key.size() < kKeyTextBytesMin || text.size() > kKeyTextBytesMax) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        "the key of ", source, " must have ", kKeyTextBytesMin, " to ", kKeyTextBytesMax,
+        " random bytes; 'storpoolctl disk key generate FILE' makes one"));
+  }
+  return KeyedDigest({reinterpret_cast<const uint8_t*>(key.data()), key.size()},
+                     "libstorpool key-encryption key");
+}
+
+absl::Status CreateKeyFileIfMissing(const std::string& path, env::Entropy& entropy) {
+  if (access(path.c_str(), F_OK) == 0) return absl::OkStatus();
+  return WritePrivateFile(path, absl::BytesToHexString(DrawSecret(entropy)) + "\n");
+}
+
+chunkstore::KeyHeader::SealedKey SealDiskKey(const env::XtsKey& disk_key, const Digest& with,
+                                             env::Entropy& entropy) {
+  const std::string sealed =
+      env::Seal(with, {reinterpret_cast<const char*>(disk_key.data()), disk_key.size()}, entropy);
+  chunkstore::KeyHeader::SealedKey slot;
+  SP_CHECK(sealed.size() == slot.size());
+  std::ranges::copy(sealed, slot.begin());
+  return slot;
+}
+
+absl::StatusOr<env::XtsKey> UnsealDiskKey(const chunkstore::KeyArea& area,
+                                          const std::string& sources) {
+  std::vector<std::string> faults;
+  for (const absl::string_view source : absl::StrSplit(sources, ',', absl::SkipWhitespace())) {
+    absl::StatusOr<env::XtsKey> key =
+        UnsealWith(area, std::string(absl::StripAsciiWhitespace(source)));
+    if (key.ok()) return key;
+    faults.emplace_back(key.status().message());
+  }
+  if (faults.empty()) faults.emplace_back("no key is given; set STORPOOL_NODE_DISK_KEY");
+  return absl::PermissionDeniedError(absl::StrJoin(faults, "; "));
+}
+
+// The journal has no header of its own, so a key change never has to visit it.
+env::DiskCiphers CiphersOf(const env::XtsKey& disk_key) {
+  env::XtsKey journal_key;
+  const auto half = std::ranges::copy(KeyedDigest(disk_key, "journal 1"), journal_key.begin()).out;
+  std::ranges::copy(KeyedDigest(disk_key, "journal 2"), half);
+  return {env::MakeXtsCipher(disk_key), env::MakeXtsCipher(journal_key)};
+}
+
+}  // namespace storpool::embed

@@ -1,0 +1,104 @@
+#include "lib/host/activation.h"
+
+#include <algorithm>
+#include <chrono>
+#include <set>
+#include <thread>
+
+#include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
+#include "lib/base/limits.h"
+
+namespace storpool::embed {
+namespace {
+
+constexpr char kDefaultGroup[] = "default";
+constexpr int64_t kActivationStepMs = 120'000;
+constexpr int64_t kActivationCallMs = 5000;
+constexpr std::chrono::milliseconds kActivationPoll{250};
+
+}  // namespace
+
+std::map<std::string, std::vector<uint32_t>> GroupsForNode(const DiskListAnswer& list,
+                                                           uint32_t node) {
+  std::map<std::string, std::vector<uint32_t>> groups;
+  std::vector<uint32_t> flash, hard;
+  std::set<uint32_t> other_nodes;
+  bool others_use_flash = false;
+  for (const DiskInfo& info : list.disks()) {
+    const Disk& disk = info.disk();
+    const bool is_flash = disk.device_class() != "hdd";
+    if (disk.node() == node && disk.state() == Disk::UP) {
+      if (!disk.device_class().empty()) groups[disk.device_class()].push_back(disk.id());
+      (is_flash ? flash : hard).push_back(disk.id());
+    } else if (std::count(info.placement_groups().begin(), info.placement_groups().end(),
+                          kDefaultGroup) != 0) {
+      other_nodes.insert(disk.node());
+      others_use_flash = others_use_flash || is_flash;
+    }
+  }
+  const bool wants_flash = others_use_flash || other_nodes.empty();
+  std::vector<uint32_t> chosen = wants_flash ? flash : hard;
+  if (chosen.empty() && other_nodes.size() < kReplicationMax) chosen = wants_flash ? hard : flash;
+  if (!chosen.empty()) groups[kDefaultGroup] = chosen;
+  return groups;
+}
+
+template <class Request>
+absl::StatusOr<api::AnswerOf<Request>> Activation::Await(
+    const std::string& what, const std::function<bool(const api::AnswerOf<Request>&)>& condition) {
+  const rpc::Deadline deadline = rpc::DeadlineIn(kActivationStepMs);
+  for (;;) {
+    auto answer = admin_->Ask(Request(), kActivationCallMs);
+    SP_RETURN_IF_ERROR(daemons_.Check());
+    if (answer.ok() && condition(*answer)) return answer;
+    if (rpc::LeftUntil(deadline) == Duration()) {
+      return absl::DeadlineExceededError(absl::StrCat(
+          "timed out waiting for ", what, ": ",
+          answer.ok() ? "'storpoolctl explain' shows why" : answer.status().message()));
+    }
+    std::this_thread::sleep_for(kActivationPoll);
+  }
+}
+
+absl::Status Activation::AwaitDaemons() {
+  const auto runs_here = [this](const Service& service) {
+    return service.kind() != "metadata" && service.id() == config_.id && service.up();
+  };
+  const auto all_run = [&](const ServiceListAnswer& list) {
+    return std::ranges::count_if(list.services(), runs_here) >= (config_.disks.empty() ? 1 : 2);
+  };
+  return Await<ServiceListRequest>("this host's daemons", all_run).status();
+}
+
+absl::Status Activation::SetRack(const std::string& rack) {
+  HostUpdateRequest request;
+  request.set_name(config_.name);
+  request.set_rack(rack);
+  return admin_->Ask(request).status();
+}
+
+absl::Status Activation::PlaceDisks() {
+  const auto serves_here = [this](const DiskInfo& info) {
+    return info.disk().node() == config_.id && info.disk().state() == Disk::UP;
+  };
+  const auto list = Await<DiskListRequest>("this host's disks", [&](const DiskListAnswer& answer) {
+    return std::ranges::count_if(answer.disks(), serves_here) >= std::ssize(config_.disks);
+  });
+  if (!list.ok()) return list.status();
+  for (const auto& [name, disks] : GroupsForNode(*list, config_.id)) {
+    PlacementGroupUpdateRequest request;
+    request.set_name(name);
+    request.mutable_add_disks()->Add(disks.begin(), disks.end());
+    SP_RETURN_IF_ERROR(admin_->Ask(request).status());
+  }
+  const auto is_settled = [](const StandbyStatusAnswer& answer) { return !answer.placing(); };
+  return Await<StandbyStatusRequest>("the default template", is_settled).status();
+}
+
+absl::Status Activation::AwaitMetadata() {
+  const auto is_settled = [](const StandbyStatusAnswer& answer) { return !answer.growing(); };
+  return Await<StandbyStatusRequest>("metadata to run on three hosts", is_settled).status();
+}
+
+}  // namespace storpool::embed

@@ -1,0 +1,45 @@
+// The steps of setup that need the host's running daemons. Each blocks, for two minutes at most.
+//
+// Invariant: a disk that is in a placement group stays there.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "lib/host/daemons.h"
+
+namespace storpool::embed {
+
+// The groups for the disks of `node`: that of their class, and "default". To keep reads evenly
+// fast, "default" holds either flash or hard disks, unless it needs this node to span three.
+std::map<std::string, std::vector<uint32_t>> GroupsForNode(const DiskListAnswer& list,
+                                                           uint32_t node);
+
+class Activation {
+ public:
+  // `config` and `daemons` outlive it.
+  Activation(const HostLayout& layout, const HostConfig& config, HostDaemons& daemons)
+      : config_(config), daemons_(daemons), admin_(ConnectAsHost(layout, config)) {}
+
+  absl::Status AwaitDaemons();
+  absl::Status SetRack(const std::string& rack);
+  absl::Status PlaceDisks();
+  absl::Status AwaitMetadata();
+
+ private:
+  // Repeats the request until its answer meets the condition.
+  template <class Request>
+  absl::StatusOr<api::AnswerOf<Request>> Await(
+      const std::string& what, const std::function<bool(const api::AnswerOf<Request>&)>& condition);
+
+  const HostConfig& config_;
+  HostDaemons& daemons_;
+  const std::unique_ptr<rpc::AdminClient> admin_;
+};
+
+}  // namespace storpool::embed

@@ -1,0 +1,216 @@
+#include "lib/host/disks.h"
+
+#include <sys/stat.h>
+
+#include <filesystem>
+#include <map>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
+#include "lib/base/size.h"
+#include "lib/chunkstore/usable_size.h"
+#include "lib/embed/disks/disk_encryption.h"
+#include "lib/embed/disks/disk_init.h"
+#include "lib/embed/disks/drive_contents.h"
+#include "lib/env/nvme/any_disk.h"
+#include "lib/env/posix/posix_entropy.h"
+#include "lib/server/metadata_store/metadata_folder.h"
+
+namespace storpool::embed {
+namespace {
+
+namespace fs = std::filesystem;
+
+absl::Status BadDisk(const std::string& path, const std::string& why) {
+  return absl::InvalidArgumentError(absl::StrCat("disk ", path, " ", why));
+}
+
+env::DiskPlace PlaceOf(const std::string& path) {
+  return env::ParseDiskPlace(path).value_or(env::DiskPlace{path});
+}
+
+// Kernel names such as /dev/sdb can change at every boot; a link that the operator gave is kept.
+std::string StableDiskPath(const std::string& path) {
+  const std::string device = PlaceOf(path).path, range = path.substr(device.size());
+  std::error_code error, ignored;
+  if (!fs::is_block_file(device, error)) return ResolvedDiskPath(path);
+  if (fs::is_symlink(device, error)) return fs::absolute(path, error);
+  std::set<std::string> links;
+  for (fs::directory_iterator it("/dev/disk/by-id", error), end; !error && it != end;
+       it.increment(error)) {
+    // LVM's links go away with the signature that formatting overwrites.
+    if (fs::canonical(it->path(), ignored) == ResolvedDiskPath(device) &&
+        !it->path().filename().string().starts_with("lvm-") &&
+        it->path().string().find(',') == std::string::npos) {
+      links.insert(it->path());
+    }
+  }
+  return links.empty() ? ResolvedDiskPath(path) : *links.begin() + range;
+}
+
+bool Permits(const ServiceUser& user, const fs::path& path, mode_t wanted) {
+  struct stat facts = {};
+  if (stat(path.c_str(), &facts) != 0) return true;  // other checks report that
+  const bool in_group = facts.st_gid == user.gid || facts.st_gid == user.disk_gid;
+  const int shift = facts.st_uid == user.uid ? 6 : in_group ? 3 : 0;
+  return (facts.st_mode >> shift & wanted) == wanted;
+}
+
+// The node runs unprivileged, and its unit hides or write-protects some directories.
+absl::Status CheckNodeCanOpen(const std::string& path, const ServiceUser& user) {
+  std::error_code ignored;
+  if (fs::is_block_file(path, ignored)) {
+    if (Permits(user, path, S_IROTH | S_IWOTH)) return absl::OkStatus();
+    return BadDisk(path, "is closed to the node; give it the group disk and mode 660");
+  }
+  const std::set<fs::path> closed = {"/boot", "/etc", "/home", "/root", "/tmp", "/usr", "/var/tmp"};
+  for (fs::path above = fs::path(path).parent_path(); above.has_relative_path();
+       above = above.parent_path()) {
+    if (!closed.contains(above) && Permits(user, above, S_IXOTH)) continue;
+    return BadDisk(path, absl::StrCat("is in ", above.string(),
+                                      ", which is closed to the node; put the file in /srv"));
+  }
+  return absl::OkStatus();
+}
+
+// `planned` has the bytes that earlier files will take, by file system.
+absl::Status CheckCanCreate(const HostDisk& disk, std::map<dev_t, uint64_t>& planned) {
+  if (disk.path.starts_with("/dev/") && !disk.path.starts_with("/dev/shm/")) {
+    return BadDisk(disk.path, "does not exist; 'lsblk' lists the drives");
+  }
+  if (disk.create_bytes == 0 || PlaceOf(disk.path).is_range()) {
+    return BadDisk(disk.path, "does not exist; add 'size SIZE' to create a file");
+  }
+  const auto usable = chunkstore::UsableSize(disk.create_bytes);
+  if (!usable.ok())
+    return BadDisk(disk.path, absl::StrCat("cannot be used: ", usable.status().message()));
+  struct stat facts = {};
+  std::string existing = fs::path(disk.path).parent_path();
+  while (stat(existing.c_str(), &facts) != 0) existing = fs::path(existing).parent_path();
+  if (!S_ISDIR(facts.st_mode) || access(existing.c_str(), W_OK | X_OK) != 0) {
+    return BadDisk(disk.path,
+                   absl::StrCat("cannot be created in ", existing, "; choose another path"));
+  }
+  const uint64_t free_bytes = SpaceOf(existing).free_bytes;
+  planned[facts.st_dev] += disk.create_bytes;
+  if (planned[facts.st_dev] <= free_bytes) return absl::OkStatus();
+  return BadDisk(disk.path, absl::StrCat("does not fit: ", existing, " has ",
+                                         FormatSize(free_bytes), " free; choose a smaller size"));
+}
+
+absl::Status ReadContents(HostDisk& disk, const ClusterUuid& cluster) {
+  const auto identity = ReadDiskIdentity(disk.path);
+  if (absl::IsDataLoss(identity.status()) || absl::IsUnimplemented(identity.status())) {
+    disk.contents = "holds a damaged disk, or one of a newer release";
+    return absl::OkStatus();
+  }
+  if (!identity.ok()) return identity.status();
+  if (const auto& store = *identity) {
+    if (store->cluster == cluster) disk.id = store->disk.value();
+    disk.contents = store->cluster == cluster
+                        ? absl::StrCat("was disk ", disk.id, " of this cluster")
+                        : "belongs to another cluster, " + FormatUuid(store->cluster);
+    return absl::OkStatus();
+  }
+  const absl::StatusOr<std::string> contents = FindExistingData(PlaceOf(disk.path));
+  disk.contents = contents.value_or("");
+  return contents.status();
+}
+
+bool Overlap(const std::string& one, const std::string& other) {
+  const env::DiskPlace a = PlaceOf(ResolvedDiskPath(one)), b = PlaceOf(ResolvedDiskPath(other));
+  const auto ends_before = [](const env::DiskPlace& first, const env::DiskPlace& second) {
+    return first.is_range() && first.offset_bytes + first.size_bytes <= second.offset_bytes;
+  };
+  return a.path == b.path && !ends_before(a, b) && !ends_before(b, a);
+}
+
+}  // namespace
+
+std::string ResolvedDiskPath(const std::string& path) {
+  const std::string device = PlaceOf(path).path;
+  if (env::nvme::IsPciDrive(device)) return path;
+  std::error_code error;
+  const std::string absolute = fs::absolute(device, error);
+  const std::string resolved = fs::weakly_canonical(absolute, error);
+  return (error ? absolute : resolved) + path.substr(device.size());
+}
+
+absl::StatusOr<std::vector<HostDisk>> InspectHostDisks(const std::vector<ApplianceDisk>& given,
+                                                       const ClusterUuid& cluster,
+                                                       const HostLayout& layout) {
+  std::vector<HostDisk> disks;
+  std::map<dev_t, uint64_t> planned;
+  for (const auto& [path, create_bytes] : given) {
+    SP_RETURN_IF_ERROR(env::ParseDiskPlace(path).status());
+    HostDisk disk{StableDiskPath(path)};
+    if (disk.path.empty() || disk.path.find(',') != std::string::npos) {
+      return BadDisk(path, "is not a valid path; separate disks with spaces, not commas");
+    }
+    for (const HostDisk& other : disks) {
+      if (Overlap(path, other.path))
+        return BadDisk(path, "overlaps " + other.path + "; name it once");
+    }
+    const std::string device = PlaceOf(disk.path).path;
+    if (layout.user) SP_RETURN_IF_ERROR(CheckNodeCanOpen(device, *layout.user));
+    std::error_code ignored;
+    const bool is_missing = !PathExists(device) && !env::nvme::IsPciDrive(device);
+    if (is_missing || (create_bytes != 0 && fs::file_size(device, ignored) == 0)) {
+      disk.create_bytes = create_bytes;
+      SP_RETURN_IF_ERROR(CheckCanCreate(disk, planned));
+    } else {
+      SP_RETURN_IF_ERROR(ReadContents(disk, cluster));
+    }
+    disks.push_back(std::move(disk));
+  }
+  return disks;
+}
+
+absl::Status CheckNodeCanReadKey(const std::string& path, const HostLayout& layout) {
+  if (!layout.user || Permits(*layout.user, path, S_IROTH)) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("the node cannot read the key file ", path, "; chown storpool ", path));
+}
+
+absl::Status CheckEncryptionOf(HostDisk& disk, const std::string& key, bool erase) {
+  if (disk.id == 0) return absl::OkStatus();
+  env::PosixReactor reactor;
+  const auto device = env::nvme::OpenAnyDevice(reactor, disk.path);
+  if (!device.ok()) return device.status();
+  const auto unlocked = UnlockDisk(reactor, **device, key);
+  if (unlocked.ok() && unlocked->has_value() == !key.empty()) return absl::OkStatus();
+  if (!erase) {
+    return BadDisk(disk.path, absl::StrCat(disk.contents,
+                                           unlocked.ok() ? ", but is not encrypted; omit 'encrypt'"
+                                                         : ", and is locked; add 'diskKey SOURCE'",
+                                           ", or add 'erase' to destroy its data"));
+  }
+  disk.id = 0;
+  return absl::OkStatus();
+}
+
+absl::Status FormatHostDisk(const HostDisk& disk, uint32_t id, const HostConfig& config,
+                            const std::string& recovery_key, const HostLayout& layout) {
+  if (disk.create_bytes != 0) {
+    SP_RETURN_IF_ERROR(MakeOpenDirectory(fs::path(disk.path).parent_path()));
+    std::vector<std::string> created;
+    SP_RETURN_IF_ERROR(CreateDiskFiles({{disk.path, disk.create_bytes}}, created));
+  }
+  if (disk.id != id) {
+    env::PosixEntropy entropy;
+    const DiskInitOptions options{.path = disk.path,
+                                  .disk = DiskId(static_cast<uint16_t>(id)),
+                                  .cluster = config.cluster.uuid,
+                                  .force = !disk.contents.empty(),
+                                  .key = config.disk_key,
+                                  .recovery_key = recovery_key};
+    SP_RETURN_IF_ERROR(InitDisk(options, entropy).status());
+  }
+  std::error_code ignored;
+  const std::string file = PlaceOf(disk.path).path;
+  return fs::is_regular_file(file, ignored) ? layout.Give(file) : absl::OkStatus();
+}
+
+}  // namespace storpool::embed

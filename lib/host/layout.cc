@@ -1,0 +1,152 @@
+#include "lib/host/layout.h"
+
+#include <fcntl.h>
+#include <grp.h>
+#include <pwd.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <filesystem>
+#include <utility>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/base/check.h"
+#include "lib/server/config/private_file.h"
+#include "lib/server/config/settings.h"
+#include "lib/server/membership/standby.h"
+#include "lib/server/process/program.h"
+
+namespace storpool::embed {
+
+absl::StatusOr<HostLayout> HostLayout::Of(const std::string& directory) {
+  if (!directory.empty()) {
+    std::error_code error;
+    const std::string path =
+        (std::filesystem::absolute(directory, error) / "").lexically_normal().parent_path();
+    if (error) return absl::ErrnoToStatus(error.value(), "cannot use " + directory);
+    const std::string file = path + "/storpool.conf";
+    return HostLayout{file, file, path + "/cluster", path, std::nullopt};
+  }
+  constexpr char kOtherwise[] = ", or add 'directory DIR' to keep everything in one directory";
+  if (geteuid() != 0) {
+    return absl::PermissionDeniedError(absl::StrCat("run this command as root", kOtherwise));
+  }
+  const passwd* account = getpwnam("storpool");
+  if (account == nullptr) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "the user storpool does not exist; install the package or run systemd-sysusers",
+        kOtherwise));
+  }
+  const group* disk = getgrnam("disk");
+  const std::string file(kSettingsPath);
+  return HostLayout{
+      file, file + ".d/00-host.conf", "/etc/storpool/cluster", "/var/lib/storpool",
+      ServiceUser{account->pw_uid, account->pw_gid, disk ? disk->gr_gid : account->pw_gid}};
+}
+
+std::string HostLayout::Command(const std::string& words) const {
+  const std::string quote = state.find(' ') == std::string::npos ? "" : "\"";
+  return "storpoolctl cluster " + words + (user ? "" : " directory " + quote + state + quote);
+}
+
+absl::Status HostLayout::Give(const std::string& path) const {
+  if (!user) return absl::OkStatus();
+  std::vector<std::string> paths;
+  std::error_code error;
+  for (std::filesystem::recursive_directory_iterator it(path, error), end; !error && it != end;
+       it.increment(error)) {
+    paths.push_back(it->path());
+  }
+  paths.push_back(path);
+  for (const std::string& one : paths) {
+    const env::Descriptor file(open(one.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC));
+    if (file.fd() < 0 || fchown(file.fd(), user->uid, user->gid) != 0 || fsync(file.fd()) != 0) {
+      return absl::ErrnoToStatus(errno, absl::StrCat("cannot give ", one, " to the user storpool"));
+    }
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::string> FormatHostConfig(const HostLayout& layout, const HostConfig& config,
+                                             Settings more) {
+  more.insert({{"SP_OURID", absl::StrCat(config.id)},
+               {"STORPOOL_HOST", config.name},
+               {"STORPOOL_METADATA", absl::StrJoin(config.metadata, ",")},
+               {"STORPOOL_STATE_FOLDER", layout.state},
+               {"STORPOOL_CLIENT_CLUSTER", layout.cluster_file}});
+  if (!config.disks.empty()) {
+    more.insert({{"STORPOOL_METADATA_FOLDER", layout.metadata()},
+                 {"STORPOOL_METADATA_LISTEN", config.address},
+                 {"STORPOOL_METADATA_STANDBY", layout.cluster_file},
+                 {"STORPOOL_NODE_CLUSTER", layout.cluster_file},
+                 {"STORPOOL_NODE_DISKS", absl::StrJoin(config.disks, ",")},
+                 {"STORPOOL_NODE_LISTEN", config.node_address}});
+  }
+  if (!config.disk_key.empty()) more["STORPOOL_NODE_DISK_KEY"] = config.disk_key;
+  std::string text = absl::StrCat("# This host's place in cluster ", config.cluster.name,
+                                  ", written once by \"storpoolctl cluster\".\n");
+  for (const auto& [key, value] : more) {
+    const char* quote = value.find_first_of(" #") == std::string::npos ? "" : "\"";
+    const std::string line = absl::StrCat(key, "=", quote, value, quote, "\n");
+    FileSettings read;
+    if (!AddSettings(line, "", "", read).ok() || read.values[key] != value) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          value, " cannot be written into a settings file; use a name without special characters"));
+    }
+    text += line;
+  }
+  return text;
+}
+
+absl::StatusOr<HostConfig> LoadHostConfig(const HostLayout& layout) {
+  if (!PathExists(layout.own_settings)) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("this host is in no cluster: there is no ", layout.own_settings,
+                     "; run 'storpoolctl cluster create' or 'storpoolctl cluster join' first"));
+  }
+  absl::StatusOr<FileSettings> files = LoadSettings(layout.settings, HostName());
+  if (!files.ok()) return files.status();
+  absl::StatusOr<ClusterFile> cluster = LoadClusterFile(layout.cluster_file);
+  if (!cluster.ok()) return cluster.status();
+  Settings& values = files->values;
+  HostConfig config{.cluster = *std::move(cluster),
+                    .name = values["STORPOOL_HOST"],
+                    .address = values["STORPOOL_METADATA_LISTEN"],
+                    .node_address = values["STORPOOL_NODE_LISTEN"],
+                    .disks = SplitPaths(values["STORPOOL_NODE_DISKS"]),
+                    .metadata = SplitAddresses(values["STORPOOL_METADATA"]),
+                    .disk_key = values["STORPOOL_NODE_DISK_KEY"]};
+  if (!absl::SimpleAtoi(values["SP_OURID"], &config.id) || config.name.empty() ||
+      config.metadata.empty()) {
+    return absl::InvalidArgumentError(absl::StrCat(
+        layout.own_settings, " must set SP_OURID, STORPOOL_HOST and STORPOOL_METADATA"));
+  }
+  return config;
+}
+
+std::unique_ptr<rpc::AdminClient> ConnectAsHost(const HostLayout& layout,
+                                                const HostConfig& config) {
+  return ConnectAsMember(config.cluster, config.metadata, layout.state);
+}
+
+bool PathExists(const std::string& path) { return access(path.c_str(), F_OK) == 0; }
+
+absl::Status MakeOpenDirectory(const std::string& path) {
+  if (path.empty() || PathExists(path)) return absl::OkStatus();
+  SP_RETURN_IF_ERROR(MakeOpenDirectory(std::filesystem::path(path).parent_path()));
+  if (mkdir(path.c_str(), 0755) == 0 && chmod(path.c_str(), 0755) == 0) return SyncFolderOf(path);
+  return absl::ErrnoToStatus(errno, "cannot create the directory " + path);
+}
+
+absl::StatusOr<std::unique_ptr<env::Descriptor>> TryLock(const std::string& path) {
+  auto file = std::make_unique<env::Descriptor>(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (file->fd() >= 0 && flock(file->fd(), LOCK_EX | LOCK_NB) == 0) return file;
+  if (errno == EWOULDBLOCK) return nullptr;
+  return absl::ErrnoToStatus(errno, "cannot lock " + path);
+}
+
+}  // namespace storpool::embed

@@ -1,0 +1,324 @@
+#include "lib/host/plan.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "lib/api/join_token.h"
+#include "lib/base/check.h"
+#include "lib/base/digest.h"
+#include "lib/embed/disks/disk_key.h"
+#include "lib/env/etcd/etcd_supervisor.h"
+#include "lib/env/etcd/host_checks.h"
+#include "lib/env/posix/host.h"
+#include "lib/env/posix/posix_entropy.h"
+#include "lib/env/tls/identity.h"
+#include "lib/host/leave.h"
+#include "lib/host/network.h"
+#include "lib/metadata/state/enrollment.h"
+#include "lib/model/names.h"
+#include "lib/rpc/channel.h"
+#include "lib/server/config/settings.h"
+#include "lib/server/membership/port_probe.h"
+#include "lib/server/membership/standby.h"
+#include "lib/server/metadata_store/metadata_folder.h"
+
+namespace storpool::embed {
+namespace {
+
+constexpr char kDefaultClusterName[] = "local.one";
+// From the host's first port. NBD and the JSON API keep their usual ports unless that is moved.
+constexpr int kNodePortOffset = 1, kHttpPortOffset = 2, kNbdPortOffset = 3;
+constexpr int kDashboardPortOffset = 10;
+constexpr int kUsualHttpPort = 81, kUsualNbdPort = 10809;
+
+bool IsTokenFor(const JoinToken& token, const ClusterFile& cluster) {
+  return std::ranges::any_of(KeysOf(cluster), [&token](const ClusterKey& key) {
+    return token.authority_key() == env::ListenerAuthorityKey(key.key);
+  });
+}
+
+absl::StatusOr<ClusterFile> Redeem(const JoinToken& token,
+                                   const std::vector<std::string>& addresses) {
+  const absl::StatusOr<std::string> authority = env::PinnedAuthority(token.authority_key());
+  if (!authority.ok()) return authority.status();
+  rpc::Key key;
+  key.word = "join";  // any word selects TLS
+  key.authority = *authority;
+  key.host = rpc::kHostForMembers;
+  key.is_member = true;  // a new host's clock is often wrong
+  if (absl::IsUnauthenticated(rpc::Dial(addresses.front(), Duration::Seconds(10), key).status())) {
+    return absl::UnauthenticatedError(
+        absl::StrCat("the server at ", addresses.front(),
+                     " is not of the cluster that issued the token; run 'storpoolctl cluster "
+                     "token' on a host of the cluster to join"));
+  }
+  const auto answer = rpc::AdminClient(addresses, key).Ask(token.claim());
+  if (!answer.ok()) return answer.status();
+  return ParseClusterFile(answer->cluster_file(), "the received cluster file");
+}
+
+class Planner {
+ public:
+  Planner(const HostLayout& layout, const HostSetupOptions& options)
+      : layout_(layout), options_(options), port_(options.port == 0 ? kHostPort : options.port) {}
+
+  absl::StatusOr<HostPlan> Run() {
+    if (options_.token) {
+      absl::StatusOr<JoinToken> token = api::ParseJoinToken(*options_.token);
+      if (!token.ok()) return token.status();
+      token_ = *std::move(token);
+    }
+    plan_.is_member = PathExists(layout_.own_settings);
+    SP_RETURN_IF_ERROR(plan_.is_member ? CheckMember() : PlanNewcomer());
+    return plan_;
+  }
+
+ private:
+  absl::Status InAnotherCluster(const std::string& evidence) const {
+    return absl::AlreadyExistsError(absl::StrCat("this host is already in a cluster (", evidence,
+                                                 "); take it out with '", layout_.Command("leave"),
+                                                 "' first"));
+  }
+
+  absl::Status CheckMember() {
+    absl::StatusOr<HostConfig> loaded = LoadHostConfig(layout_);
+    if (!loaded.ok()) return loaded.status();
+    config_ = *std::move(loaded);
+    const auto differs = [](const std::string& given, const std::string& set) {
+      return !given.empty() && !set.empty() && given != set;
+    };
+    const std::string ip = env::HostOf(config_.address);
+    const bool has_created = config_.id == 1;
+    if (!(token_ ? IsTokenFor(*token_, config_.cluster) : has_created) ||
+        differs(options_.cluster_name, config_.cluster.name) ||
+        differs(options_.name, config_.name) || differs(options_.address, ip) ||
+        (options_.port != 0 && differs(Endpoint(ip, port_), config_.address))) {
+      return InAnotherCluster(absl::StrCat(config_.cluster.name, ", as ", config_.name,
+                                           ip.empty() ? "" : " at ", config_.address));
+    }
+    if ((options_.encrypts || !options_.disk_key.empty()) && config_.disk_key.empty()) {
+      return absl::AlreadyExistsError(
+          "this host is already set up, without encryption; see 'storpoolctl help disk init'");
+    }
+    for (const ApplianceDisk& disk : options_.disks) {
+      if (config_.disks.empty()) return InAnotherCluster(config_.cluster.name + ", without disks");
+      // A drive that has died must not keep the host from starting.
+      const bool is_gone =
+          !PathExists(disk.path) && !std::ranges::all_of(config_.disks, PathExists);
+      if (is_gone ||
+          std::ranges::count(config_.disks, ResolvedDiskPath(disk.path), ResolvedDiskPath) != 0)
+        continue;
+      return absl::AlreadyExistsError(
+          absl::StrCat("this host is already set up, without ", disk.path,
+                       "; add a disk with 'storpoolctl disk init' and 'storpoolctl disk add'"));
+    }
+    if (IsStillMember(layout_, config_, /*timeout_ms=*/1000).value_or(true))
+      return absl::OkStatus();
+    return absl::FailedPreconditionError(absl::StrCat("this host was removed from cluster ",
+                                                      config_.cluster.name, "; run '",
+                                                      layout_.Command("leave"), "' first"));
+  }
+
+  absl::Status PlanNewcomer() {
+    if (!token_ && options_.disks.empty()) {
+      return absl::InvalidArgumentError("the first host of a cluster needs at least one disk");
+    }
+    if (port_ < 1 || port_ > kHostPortMax) {
+      return absl::InvalidArgumentError(absl::StrCat("the port must be in 1..", kHostPortMax));
+    }
+    const absl::StatusOr<FileSettings> settings = LoadSettings(layout_.settings, HostName());
+    if (!settings.ok()) return settings.status();
+    SP_RETURN_IF_ERROR(CheckUnused(*settings));
+    if (!options_.disks.empty()) {
+      SP_RETURN_IF_ERROR(env::FindEtcd().status());
+      SP_RETURN_IF_ERROR(
+          env::CheckSpaceForEtcd(PathExists(layout_.state) ? layout_.metadata() : layout_.state));
+    }
+    SP_RETURN_IF_ERROR(token_ ? FindCluster(*token_) : DrawCluster());
+    SP_RETURN_IF_ERROR(ChooseAddresses(settings->values));
+    auto disks = InspectHostDisks(options_.disks, config_.cluster.uuid, layout_);
+    if (!disks.ok()) return disks.status();
+    plan_.disks = *std::move(disks);
+    SP_RETURN_IF_ERROR(PlanEncryption());
+    config_.name = options_.name.empty() ? HostName() : options_.name;
+    plan_.enroll.set_name(config_.name);
+    plan_.enroll.set_rack(options_.rack);
+    plan_.enroll.set_address(config_.address);
+    for (const HostDisk& disk : plan_.disks) {
+      config_.disks.push_back(disk.path);
+      plan_.enroll.add_disks(token_ ? disk.id : 0);
+    }
+    const auto listeners = OccupyPorts(listen_at_);
+    if (!listeners.ok()) return listeners.status();
+    SP_RETURN_IF_ERROR(token_ ? AskCluster() : NumberFirstHost());
+    return FormatHostConfig(layout_, config_, plan_.front_ends).status();
+  }
+
+  absl::Status PlanEncryption() {
+    config_.disk_key =
+        options_.disk_key.empty() && options_.encrypts ? layout_.disk_key() : options_.disk_key;
+    if (config_.disk_key.empty() ? !options_.recovery_key.empty() : plan_.disks.empty()) {
+      return absl::InvalidArgumentError(plan_.disks.empty() ? "there are no disks to encrypt"
+                                                            : "a recovery key needs 'encrypt'");
+    }
+    for (const std::string& source : {options_.disk_key, options_.recovery_key}) {
+      // What a program gives may depend on the disk's id, which is not known yet.
+      if (source.empty() || source.starts_with("command:")) continue;
+      SP_RETURN_IF_ERROR(ReadDiskKey(source, {}).status());
+    }
+    SP_RETURN_IF_ERROR(CheckNodeCanReadKey(options_.disk_key, layout_));
+    for (HostDisk& disk : plan_.disks) {
+      SP_RETURN_IF_ERROR(CheckEncryptionOf(disk, config_.disk_key, options_.erase));
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status CheckUnused(const FileSettings& settings) const {
+    for (const char* key : {"SP_OURID", "STORPOOL_CLIENT_ID", "STORPOOL_NODE_ID",
+                            "STORPOOL_METADATA", "STORPOOL_HOST", "STORPOOL_METADATA_LISTEN",
+                            "STORPOOL_NODE_LISTEN", "STORPOOL_NODE_DISKS"}) {
+      if (!settings.places.contains(key)) continue;
+      return absl::AlreadyExistsError(
+          absl::StrCat("this host is already configured for a cluster: ", settings.places.at(key),
+                       " sets ", key, "; stop its daemons and remove that configuration first"));
+    }
+    if (PathExists(StorePath(layout_.metadata())) ||
+        PathExists(ClusterFilePath(layout_.metadata()))) {
+      return InAnotherCluster("it has " + layout_.metadata());
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status DrawCluster() {
+    const std::string name =
+        options_.cluster_name.empty() ? kDefaultClusterName : options_.cluster_name;
+    SP_RETURN_IF_ERROR(model::ValidateClusterName(name));
+    env::PosixEntropy entropy;
+    config_.cluster = LoadClusterFile(ClusterFilePath(layout_.staging()))
+                          .value_or(DrawClusterFile(name, entropy, Doors::kLocked));
+    config_.cluster.name = name;
+    const absl::StatusOr<ClusterFile> there = LoadClusterFile(layout_.cluster_file);
+    if (!PathExists(layout_.cluster_file) || (there.ok() && there->uuid == config_.cluster.uuid)) {
+      return absl::OkStatus();
+    }
+    return InAnotherCluster("it has " + layout_.cluster_file);
+  }
+
+  absl::Status FindCluster(const JoinToken& token) {
+    absl::StatusOr<ClusterFile> cluster = LoadClusterFile(layout_.cluster_file);
+    if (PathExists(layout_.cluster_file) && !(cluster.ok() && IsTokenFor(token, *cluster))) {
+      return InAnotherCluster("it has " + layout_.cluster_file);
+    }
+    config_.metadata = {token.addresses().begin(), token.addresses().end()};
+    const std::vector<std::string> blocked = FindUnreachable(config_.metadata);
+    for (const std::string& address : blocked) std::erase(config_.metadata, address);
+    if (config_.metadata.empty()) {
+      return absl::UnavailableError(absl::StrCat(
+          BlockedError(blocked).message(),
+          "; if metadata has moved, get a new token with 'storpoolctl cluster token'"));
+    }
+    if (!cluster.ok()) cluster = Redeem(token, config_.metadata);
+    if (cluster.ok()) config_.cluster = *cluster;
+    return cluster.status();
+  }
+
+  absl::Status ChooseAddresses(const Settings& settings) {
+    const absl::StatusOr<std::string> ip =
+        ChooseAddress(options_.address, token_ ? config_.metadata.front() : "");
+    if (!ip.ok()) return ip.status();
+    plan_.ip = *ip;
+    const auto at = [&](int offset) { return Endpoint(*ip, port_ + offset); };
+    config_.address = at(0);
+    config_.node_address = at(kNodePortOffset);
+    plan_.etcd = {at(kEtcdPortOffset), at(kEtcdPortOffset + 1)};
+    const auto add_front_end = [&](const std::string& key, const std::string& address) {
+      if (!options_.front_ends || settings.contains(key)) return;
+      plan_.front_ends[key] = address;
+      listen_at_.push_back(address);
+    };
+    const std::string local = IsLoopbackIp(*ip) ? *ip : "127.0.0.1";
+    const bool is_usual = port_ == kHostPort;
+    add_front_end("STORPOOL_CLIENT_NBD",
+                  Endpoint(local, is_usual ? kUsualNbdPort : port_ + kNbdPortOffset));
+    if (options_.disks.empty()) return absl::OkStatus();
+    add_front_end(
+        "STORPOOL_METADATA_HTTP",
+        Endpoint(local, is_usual && layout_.user ? kUsualHttpPort : port_ + kHttpPortOffset));
+    add_front_end("STORPOOL_METADATA_METRICS", Endpoint(local, port_ + kDashboardPortOffset));
+    for (const int offset : {0, kNodePortOffset, kEtcdPortOffset, kEtcdPortOffset + 1}) {
+      listen_at_.push_back(at(offset));
+      cluster_ports_.push_back(port_ + offset);
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status NumberFirstHost() {
+    config_.metadata = {config_.address};
+    const absl::StatusOr<Host> host = metadata::PlanEnrollment(metadata::Records(), plan_.enroll);
+    if (!host.ok()) return host.status();
+    return TakeEnrollment(host->enrollment(), options_.erase, plan_);
+  }
+
+  absl::Status AskCluster() {
+    const auto admin = ConnectAsHost(layout_, config_);
+    const auto services = admin->Ask(ServiceListRequest());
+    if (!services.ok()) return services.status();
+    const auto metadata = admin->Ask(MetadataStatusRequest());
+    if (!metadata.ok()) return metadata.status();
+    const bool needs_etcd = metadata->etcd_is_own() && !config_.disks.empty();
+    std::optional<std::string> oldest;
+    for (const MetadataStatusAnswer::EtcdMember& member : metadata->etcd()) {
+      if (!needs_etcd || !member.answers()) continue;
+      oldest = std::ranges::min(oldest.value_or(member.version()), member.version(), {},
+                                env::ParseEtcdVersion);
+    }
+    if (oldest) SP_RETURN_IF_ERROR(env::CheckEtcdCanJoin(*oldest));
+    for (const MetadataStatusAnswer::Daemon& daemon : metadata->daemons()) {
+      if (daemon.address() == config_.address) plan_.lost_daemon = daemon.name();
+      if (std::ranges::count(config_.metadata, daemon.address()) == 0)
+        config_.metadata.push_back(daemon.address());
+    }
+    SP_RETURN_IF_ERROR(CheckReachesCluster(*services, *metadata, needs_etcd));
+    HostEnrollRequest trial = plan_.enroll;
+    trial.set_dry_run(true);
+    trial.mutable_ports()->Add(cluster_ports_.begin(), cluster_ports_.end());
+    const auto answer = admin->Ask(trial);
+    if (!answer.ok()) return answer.status();
+    return TakeEnrollment(answer->enrollment(), options_.erase, plan_);
+  }
+
+  const HostLayout& layout_;
+  const HostSetupOptions& options_;
+  const int port_;
+  std::optional<JoinToken> token_;
+  HostPlan plan_;
+  HostConfig& config_ = plan_.config;
+  std::vector<std::string> listen_at_;
+  std::vector<uint32_t> cluster_ports_;  // that other hosts connect to
+};
+
+}  // namespace
+
+absl::StatusOr<HostPlan> PlanHost(const HostLayout& layout, const HostSetupOptions& options) {
+  return Planner(layout, options).Run();
+}
+
+absl::Status TakeEnrollment(const Host::Enrollment& enrollment, bool erase, HostPlan& plan) {
+  plan.config.id = enrollment.id();
+  plan.disk_ids = {enrollment.disks().begin(), enrollment.disks().end()};
+  if (plan.disk_ids.size() != plan.disks.size()) {
+    return absl::InternalError("metadata has answered for another list of disks");
+  }
+  for (size_t i = 0; i < plan.disks.size(); ++i) {
+    const HostDisk& disk = plan.disks[i];
+    if (erase || disk.contents.empty() || disk.id == plan.disk_ids[i]) continue;
+    return absl::AlreadyExistsError(
+        absl::StrCat("disk ", disk.path, " ", disk.contents,
+                     "; choose another one, or add 'erase' to destroy that data"));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace storpool::embed

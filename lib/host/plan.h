@@ -1,0 +1,34 @@
+// Checks a host, and the cluster that it is to join, and decides what setup will do.
+//
+// Invariant: planning changes nothing. Each error names the cause and the remedy.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "lib/host/disks.h"
+#include "lib/host/setup.h"
+#include "lib/server/metadata_store/metadata_log_file.h"
+
+namespace storpool::embed {
+
+struct HostPlan {
+  HostConfig config;
+  bool is_member = false;  // already; the rest is then empty
+  std::string ip;
+  OwnMember etcd;
+  Settings front_ends;
+  std::vector<HostDisk> disks;
+  std::vector<uint32_t> disk_ids;  // that they are to have
+  HostEnrollRequest enroll;
+  std::string lost_daemon;  // the metadata daemon that this host had before it was reinstalled
+};
+
+absl::StatusOr<HostPlan> PlanHost(const HostLayout& layout, const HostSetupOptions& options);
+
+// Puts the ids into the plan. Fails if a disk would lose data without `erase`.
+absl::Status TakeEnrollment(const Host::Enrollment& enrollment, bool erase, HostPlan& plan);
+
+}  // namespace storpool::embed

@@ -1,0 +1,204 @@
+#include "lib/host/setup.h"
+
+#include <sys/stat.h>
+
+#include <cerrno>
+#include <filesystem>
+#include <memory>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
+#include "lib/embed/disks/disk_key.h"
+#include "lib/env/posix/posix_entropy.h"
+#include "lib/host/activation.h"
+#include "lib/host/plan.h"
+#include "lib/server/config/private_file.h"
+#include "lib/server/membership/metadata_sharing.h"
+#include "lib/server/metadata_store/metadata_store.h"
+#include "storpool/v1/metadata.pb.h"
+
+namespace storpool::embed {
+namespace {
+
+constexpr uint64_t kTrashRetentionSeconds = 24 * 3600;
+
+class Setup {
+ public:
+  Setup(const HostLayout& layout, const HostSetupOptions& options, HostDaemons& daemons)
+      : layout_(layout), options_(options), daemons_(daemons) {}
+
+  absl::StatusOr<HostConfig> Run() {
+    if (PathExists(layout_.state)) SP_RETURN_IF_ERROR(Lock());
+    absl::StatusOr<HostPlan> plan = PlanHost(layout_, options_);
+    if (!plan.ok()) return plan.status();
+    plan_ = *std::move(plan);
+    SP_RETURN_IF_ERROR(daemons_.CheckInstalled());
+    absl::Status status = plan_.is_member ? absl::OkStatus() : Install();
+    if (status.ok()) status = Activate();
+    if (status.ok()) return plan_.config;
+    return absl::Status(status.code(),
+                        absl::StrCat(status.message(), "; repeat the command to continue"));
+  }
+
+ private:
+  absl::Status Step(const std::string& text, const std::function<absl::Status()>& action) {
+    options_.on_step(text);
+    return options_.dry_run ? absl::OkStatus() : action();
+  }
+
+  absl::Status Lock() {
+    auto lock = TryLock(layout_.state);
+    if (!lock.ok()) return lock.status();
+    lock_ = *std::move(lock);
+    if (lock_ != nullptr) return absl::OkStatus();
+    return absl::FailedPreconditionError(
+        absl::StrCat("another command is using ", layout_.state, "; wait until it has finished"));
+  }
+
+  absl::Status Install() {
+    const HostConfig& config = plan_.config;
+    const std::string who = absl::StrCat(
+        config.name, " (", plan_.ip, options_.rack.empty() ? "" : ", rack ", options_.rack, ")");
+    SP_RETURN_IF_ERROR(Step(absl::StrCat(options_.token ? "Join" : "Create", " cluster ",
+                                         config.cluster.name, " as host ", who),
+                            [this] {
+                              SP_RETURN_IF_ERROR(MakeDirectories());
+                              return options_.token ? Enroll() : StageMetadata();
+                            }));
+    if (!plan_.lost_daemon.empty()) {
+      SP_RETURN_IF_ERROR(Step("Remove the metadata daemon of this host's former installation", [&] {
+        MetadataRemoveRequest request;
+        request.set_daemon(plan_.lost_daemon);
+        return ConnectAsHost(layout_, config)->Ask(request).status();
+      }));
+    }
+    if (config.disk_key == layout_.disk_key()) {
+      SP_RETURN_IF_ERROR(Step("Keep the key of the disks in " + config.disk_key, [&] {
+        env::PosixEntropy entropy;
+        SP_RETURN_IF_ERROR(CreateKeyFileIfMissing(config.disk_key, entropy));
+        return layout_.Give(config.disk_key);
+      }));
+    }
+    for (size_t i = 0; i < plan_.disks.size(); ++i) {
+      const HostDisk& disk = plan_.disks[i];
+      const uint32_t id = plan_.disk_ids[i];
+      const bool erases = disk.id != id && !disk.contents.empty();
+      SP_RETURN_IF_ERROR(
+          Step(absl::StrCat(disk.id == id ? "Keep " : "Format ", disk.path,
+                            config.disk_key.empty() ? " as disk " : " as encrypted disk ", id,
+                            erases ? ", although it " + disk.contents : ""),
+               [&] { return FormatHostDisk(disk, id, config, options_.recovery_key, layout_); }));
+    }
+    return Step(absl::StrCat("Write ", layout_.cluster_file, " and ", layout_.own_settings),
+                [this] { return WriteFiles(); });
+  }
+
+  absl::Status MakeDirectories() {
+    if (lock_ == nullptr) {
+      SP_RETURN_IF_ERROR(MakeFolder(layout_.state));
+      SP_RETURN_IF_ERROR(Lock());
+    }
+    if (layout_.user && fchown(lock_->fd(), layout_.user->uid, layout_.user->gid) != 0) {
+      return absl::ErrnoToStatus(errno, "cannot change the owner of " + layout_.state);
+    }
+    SP_RETURN_IF_ERROR(
+        MakeOpenDirectory(std::filesystem::path(layout_.cluster_file).parent_path()));
+    return MakeOpenDirectory(std::filesystem::path(layout_.own_settings).parent_path());
+  }
+
+  // With the cluster file in place, a repeated join no longer depends on the token's expiry.
+  absl::Status Enroll() {
+    SP_RETURN_IF_ERROR(WriteClusterFile());
+    const auto answer = ConnectAsHost(layout_, plan_.config)->Ask(plan_.enroll);
+    if (!answer.ok()) return answer.status();
+    return TakeEnrollment(answer->enrollment(), options_.erase, plan_);
+  }
+
+  // No daemon has used the staged store, so it can be made again. Only its cluster file must last:
+  // disks may have been formatted for it.
+  absl::Status StageMetadata() {
+    const std::string staging = layout_.staging();
+    const ClusterFile& cluster = plan_.config.cluster;
+    SP_RETURN_IF_ERROR(MakeFolder(staging));
+    SP_RETURN_IF_ERROR(WritePrivateFile(ClusterFilePath(staging), FormatClusterFile(cluster)));
+    std::error_code ignored;  // what remains makes the next calls fail
+    std::filesystem::remove_all(StorePath(staging), ignored);
+    RemoveMetadataLogFile(staging).IgnoreError();
+    std::vector<metadata::Command> commands(3);
+    commands[0].mutable_advance_policy();
+    commands[1].mutable_update_settings()->set_trash_retention_seconds(kTrashRetentionSeconds);
+    *commands[2].mutable_enroll_host() = plan_.enroll;
+    SP_RETURN_IF_ERROR(InitMetadataStore(staging, cluster, Doors::kLocked, commands));
+    EtcdPlace etcd;
+    etcd.own = plan_.etcd;
+    env::PosixEntropy entropy;
+    SP_RETURN_IF_ERROR(ShareMetadata(staging, etcd, entropy));
+    return layout_.Give(staging);
+  }
+
+  absl::Status WriteClusterFile() {
+    SP_RETURN_IF_ERROR(
+        WritePrivateFile(layout_.cluster_file, FormatClusterFile(plan_.config.cluster)));
+    return layout_.Give(layout_.cluster_file);
+  }
+
+  absl::Status WriteFiles() {
+    SP_RETURN_IF_ERROR(WriteClusterFile());
+    const absl::StatusOr<std::string> text =
+        FormatHostConfig(layout_, plan_.config, plan_.front_ends);
+    if (!text.ok()) return text.status();
+    const std::string unfinished = layout_.own_settings + ".new";
+    SP_RETURN_IF_ERROR(WritePrivateFile(unfinished, *text));
+    if (chmod(unfinished.c_str(), 0644) != 0) return absl::ErrnoToStatus(errno, unfinished);
+    return Rename(unfinished, layout_.own_settings);
+  }
+
+  static absl::Status Rename(const std::string& from, const std::string& to) {
+    std::error_code error;
+    std::filesystem::rename(from, to, error);
+    return error ? absl::ErrnoToStatus(error.value(), "cannot create " + to) : SyncFolderOf(to);
+  }
+
+  absl::Status Activate() {
+    const HostConfig& config = plan_.config;
+    const bool is_new = !plan_.is_member || !PathExists(layout_.activated());
+    Activation activation(layout_, config, daemons_);
+    const std::string daemons =
+        config.disks.empty() ? "" : absl::StrCat("the metadata daemon, node ", config.id, " and ");
+    SP_RETURN_IF_ERROR(Step(absl::StrCat("Start ", daemons, "client ", config.id), [&] {
+      if (is_new && !options_.token && PathExists(layout_.staging())) {
+        SP_RETURN_IF_ERROR(Rename(layout_.staging(), layout_.metadata()));
+      }
+      SP_RETURN_IF_ERROR(daemons_.Start(config));
+      return activation.AwaitDaemons();
+    }));
+    if (plan_.is_member && !options_.rack.empty()) {
+      SP_RETURN_IF_ERROR(Step("Set the rack to " + options_.rack,
+                              [&] { return activation.SetRack(options_.rack); }));
+    }
+    if (!is_new || config.disks.empty()) return absl::OkStatus();
+    SP_RETURN_IF_ERROR(Step("Add the disks to placement groups and the default template",
+                            [&] { return activation.PlaceDisks(); }));
+    if (options_.token) {
+      SP_RETURN_IF_ERROR(Step("Put metadata on three hosts, if there are three",
+                              [&] { return activation.AwaitMetadata(); }));
+    }
+    return options_.dry_run ? absl::OkStatus() : WritePrivateFile(layout_.activated(), "");
+  }
+
+  const HostLayout& layout_;
+  const HostSetupOptions& options_;
+  HostDaemons& daemons_;
+  std::unique_ptr<env::Descriptor> lock_;
+  HostPlan plan_;
+};
+
+}  // namespace
+
+absl::StatusOr<HostConfig> SetUpHost(const HostLayout& layout, const HostSetupOptions& options,
+                                     HostDaemons& daemons) {
+  return Setup(layout, options, daemons).Run();
+}
+
+}  // namespace storpool::embed

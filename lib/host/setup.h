@@ -1,0 +1,43 @@
+// Makes this host the first of a new cluster, or a member of an existing one. Blocks.
+//
+// Invariants: nothing is changed, here or in the cluster, until every check has passed. Each later
+// step can be repeated, so the same call finishes one that was interrupted, and on a member it only
+// starts the daemons.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "lib/embed/disks/appliance_disks.h"
+#include "lib/host/daemons.h"
+#include "lib/host/layout.h"
+
+namespace storpool::embed {
+
+inline constexpr int kHostPort = 7480;
+inline constexpr int kHostPortMax = 65525;  // a host uses some of the ten ports after its first
+
+// What is empty or 0 is chosen.
+struct HostSetupOptions {
+  std::optional<std::string> token;  // none: create a cluster
+  std::string cluster_name;
+  std::string name, rack, address;
+  int port = 0;
+  std::vector<ApplianceDisk> disks;
+  bool erase = false;      // format disks even if they hold data
+  bool front_ends = true;  // also reserve ports for NBD, the JSON API and the dashboard
+  bool dry_run = false;
+  bool encrypts = false;  // the disks; without `disk_key` by a new key file beside the cluster file
+  std::string disk_key, recovery_key;  // sources, as in DiskInitOptions
+  // Told before each step, or instead of it in a dry run.
+  std::function<void(const std::string& step)> on_step;
+};
+
+absl::StatusOr<HostConfig> SetUpHost(const HostLayout& layout, const HostSetupOptions& options,
+                                     HostDaemons& daemons);
+
+}  // namespace storpool::embed

@@ -1,0 +1,190 @@
+#include "lib/host/supervisor.h"
+
+#include <fcntl.h>
+#include <linux/capability.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <array>
+#include <atomic>
+#include <cerrno>
+#include <csignal>
+#include <filesystem>
+#include <fstream>
+#include <string_view>
+#include <thread>
+
+#include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
+#include "lib/server/metadata_store/metadata_folder.h"
+
+namespace storpool::embed {
+namespace {
+
+constexpr char kMetadataProgram[] = "storpool_metadata";
+constexpr char kNodeProgram[] = "storpool_node";
+constexpr char kClientProgram[] = "storpool_client";
+// These four as in daemons/system/*.service.
+constexpr uint32_t kMetadataCapabilities =
+    1u << CAP_NET_BIND_SERVICE | 1u << CAP_NET_ADMIN | 1u << CAP_NET_RAW;
+constexpr uint32_t kClientCapabilities = 1u << CAP_SYS_ADMIN | 1u << CAP_SYS_RESOURCE |
+                                         1u << CAP_DAC_OVERRIDE | 1u << CAP_NET_ADMIN |
+                                         1u << CAP_NET_RAW;
+constexpr std::chrono::seconds kRestartDelay{3};
+constexpr Duration kStopTimeout = Duration::Seconds(60);
+
+std::atomic<bool> is_signalled = false;
+
+absl::StatusOr<std::string> FindDaemon(const std::string& program) {
+  std::error_code error;
+  std::string beside =
+      std::filesystem::read_symlink("/proc/self/exe", error).replace_filename(program);
+  if (!error && access(beside.c_str(), X_OK) == 0) return beside;
+  absl::StatusOr<std::string> found = env::FindProgram(program);
+  if (found.ok()) return found;
+  return absl::FailedPreconditionError(
+      program + " is neither beside this program nor in PATH; install it there");
+}
+
+// As under systemd, the daemons take their settings from the files alone.
+std::vector<std::string> DaemonEnvironment() {
+  std::vector<std::string> kept;
+  for (char** entry = environ; *entry != nullptr; ++entry) {
+    const std::string_view variable = *entry;
+    if (!variable.starts_with("SP_") && !variable.starts_with("STORPOOL_") &&
+        !variable.starts_with("NOTIFY_SOCKET=")) {
+      kept.emplace_back(variable);
+    }
+  }
+  return kept;
+}
+
+// Between fork and exec, so system calls only. A container may lack some of the capabilities.
+bool BecomeUser(const ServiceUser& user, gid_t group, uint32_t capabilities) {
+  __user_cap_header_struct header = {_LINUX_CAPABILITY_VERSION_3, 0};
+  std::array<__user_cap_data_struct, 2> sets = {};
+  if (prctl(PR_SET_KEEPCAPS, 1) != 0 || syscall(SYS_setgroups, 1, &group) != 0 ||
+      setgid(user.gid) != 0 || setuid(user.uid) != 0 ||
+      syscall(SYS_capget, &header, sets.data()) != 0) {
+    return false;
+  }
+  const uint32_t kept = capabilities & sets[0].permitted;
+  sets = {{{kept, kept, kept}, {}}};
+  if (syscall(SYS_capset, &header, sets.data()) != 0) return false;
+  for (int bit = 0; bit < 32; ++bit) {
+    if ((kept >> bit & 1) != 0) prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, bit, 0, 0);
+  }
+  return true;
+}
+
+std::string LastLineOf(const std::string& path) {
+  std::ifstream file(path);
+  std::string last;
+  for (std::string line; std::getline(file, line);) last = line;
+  return last;
+}
+
+}  // namespace
+
+Supervisor::~Supervisor() {
+  while (!children_.empty()) children_.pop_back();
+}
+
+absl::Status Supervisor::CheckInstalled() {
+  for (const char* program : {kMetadataProgram, kNodeProgram, kClientProgram}) {
+    SP_RETURN_IF_ERROR(FindDaemon(program).status());
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Supervisor::Start(const HostConfig& config) {
+  auto lock = TryLock(layout_.cluster_file);
+  if (!lock.ok() || *lock == nullptr) return lock.status();
+  lock_ = *std::move(lock);
+  if (constexpr char kRun[] = "/run/storpool"; layout_.user && !PathExists(kRun)) {
+    SP_RETURN_IF_ERROR(MakeOpenDirectory(kRun));
+    SP_RETURN_IF_ERROR(layout_.Give(kRun));
+  }
+  for (const int number : {SIGINT, SIGTERM}) std::signal(number, [](int) { is_signalled = true; });
+  std::signal(SIGPIPE, SIG_IGN);  // the daemons outlive the reader of this program's output
+  if (!config.disks.empty()) {
+    children_.push_back({kMetadataProgram, kMetadataCapabilities});
+    children_.push_back({kNodeProgram});
+  }
+  children_.push_back({kClientProgram, kClientCapabilities});
+  for (Child& child : children_) SP_RETURN_IF_ERROR(Spawn(child));
+  return absl::OkStatus();
+}
+
+std::string Supervisor::LogOf(const Child& child) const {
+  return absl::StrCat(layout_.state, "/", child.program, ".log");
+}
+
+absl::Status Supervisor::Spawn(Child& child) {
+  const absl::StatusOr<std::string> path = FindDaemon(child.program);
+  if (!path.ok()) return path.status();
+  const env::Descriptor log(
+      options_.logs_to_files
+          ? open(LogOf(child).c_str(), O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_CLOEXEC, 0600)
+          : fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0));
+  if (log.fd() < 0) return absl::ErrnoToStatus(errno, "cannot write " + LogOf(child));
+  const auto prepare = [&, &user = layout_.user, is_node = child.program == kNodeProgram] {
+    setsid();  // Ctrl-C must not stop all three at once
+    umask(0077);
+    return !user || BecomeUser(*user, is_node ? user->disk_gid : user->gid, child.capabilities);
+  };
+  auto process = env::ChildProcess::Start({*path, "--config=" + layout_.settings},
+                                          {DaemonEnvironment(), prepare, kStopTimeout, log.fd()});
+  if (!process.ok()) return process.status();
+  child.process = *std::move(process);
+  return absl::OkStatus();
+}
+
+void Supervisor::Poll(Child& child) {
+  const auto now = std::chrono::steady_clock::now();
+  if (child.has_ended || now < child.start_at) return;
+  if (child.process != nullptr && child.process->Running()) return;
+  const std::unique_ptr<env::ChildProcess> ended = std::move(child.process);
+  if (ended != nullptr && ended->succeeded()) {
+    child.has_ended = true;
+    return options_.report(child.program + " has stopped");
+  }
+  const std::string failure = ended ? ended->how_it_ended() : std::string(Spawn(child).message());
+  if (failure.empty()) return;
+  ++child.failures;
+  child.start_at = now + kRestartDelay;
+  child.has_ended = has_failed_ = !options_.restarts;
+  options_.report(absl::StrCat(child.program, " failed: ", failure,
+                               options_.restarts ? "; restarting it" : ""));
+}
+
+absl::Status Supervisor::Check() {
+  if (is_signalled) return absl::CancelledError("interrupted");
+  for (Child& child : children_) {
+    Poll(child);
+    // The first start may meet the dying daemons of an interrupted command.
+    if (!child.has_ended && child.failures < 2) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        child.program, " does not run: ", LastLineOf(LogOf(child)), " (see ", LogOf(child), ")"));
+  }
+  return absl::OkStatus();
+}
+
+bool Supervisor::Run() {
+  for (bool is_needed = true; is_needed && !is_signalled;) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(200));
+    is_needed = false;
+    for (Child& child : children_) {
+      Poll(child);
+      // A standby hears of no shutdown.
+      const bool stands_by =
+          child.program == kMetadataProgram && CheckNoStore(layout_.metadata()).ok();
+      is_needed = is_needed || (!child.has_ended && !stands_by);
+    }
+  }
+  return !has_failed_;
+}
+
+}  // namespace storpool::embed

@@ -1,0 +1,107 @@
+#include "lib/metadata/leader/live/live_view.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "lib/base/limits.h"
+
+namespace storpool::metadata {
+
+// A head asks for room in pieces of this size at most: with less, some writes are refused (4.11).
+bool IsFull(const DiskRoom& room) {
+  return room.usable_bytes() > 0 && room.free_bytes() < kCreditPieceBytesMax;
+}
+
+uint32_t UsedPercent(const DiskRoom& room) {
+  const uint64_t usable = room.usable_bytes();
+  if (usable == 0) return 0;
+  if (IsFull(room)) return 100;
+  const uint64_t used = usable - std::min(room.free_bytes(), usable);
+  return static_cast<uint32_t>(static_cast<double>(used) * 100 / static_cast<double>(usable));
+}
+
+std::optional<uint32_t> LiveView::opened_percent(const Disk& disk) const {
+  const uint32_t* percent = Find(opened_percents_, std::pair(disk.node(), disk.id()));
+  if (percent == nullptr || disk.state() == Disk::UP || !node(disk.node()).up) return std::nullopt;
+  return *percent;
+}
+
+const std::string* LiveView::locked(const Disk& disk) const {
+  const std::string* reason = Find(locked_, std::pair(disk.node(), disk.id()));
+  return reason == nullptr || disk.state() == Disk::UP || !node(disk.node()).up ? nullptr : reason;
+}
+
+void LiveView::SetOpening(uint32_t node, const Heartbeat& beat) {
+  locked_.erase(locked_.lower_bound({node, 0}), locked_.upper_bound({node, UINT32_MAX}));
+  for (const LockedDisk& disk : beat.locked()) locked_[{node, disk.disk()}] = disk.reason();
+  opened_percents_.erase(opened_percents_.lower_bound({node, 0}),
+                         opened_percents_.upper_bound({node, UINT32_MAX}));
+  for (const DiskOpening& opening : beat.opening()) {
+    opened_percents_[{node, opening.disk()}] = std::min(opening.percent(), 100u);
+  }
+}
+
+void LiveView::SetRequests(uint32_t client, RequestReport report) {
+  if (std::cmp_greater_equal(report.oldest.age_ms(), SlowRequests::kSlow.millis())) {
+    const auto [slow, is_first] = slow_requests_.try_emplace(client);
+    if (is_first || report.at - slow->second.last.at > SlowRequests::kGapMax) {
+      slow->second.since = report.at;
+    }
+    slow->second.last = report;
+  }
+  requests_[client] = std::move(report);
+}
+
+void LiveView::ForgetBasesOfDisks(const std::set<uint32_t>& disks) {
+  std::erase_if(bases_, [&](const auto& entry) { return disks.contains(entry.first.second); });
+}
+
+void LiveView::BeginEpoch(uint32_t chain, const std::set<uint32_t>& members) {
+  auto base = bases_.lower_bound({chain, 0});
+  while (base != bases_.end() && base->first.first == chain) {
+    base = members.contains(base->first.second) ? std::next(base) : bases_.erase(base);
+  }
+  resyncs_.erase(resyncs_.lower_bound({chain, 0}), resyncs_.upper_bound({chain, UINT32_MAX}));
+}
+
+void LiveView::SetLocalPaths(uint64_t volume, uint32_t client, const LocalPaths& paths) {
+  if (paths.block_device.empty() && paths.vhost_socket.empty()) {
+    local_paths_.erase({volume, client});
+  } else {
+    local_paths_[{volume, client}] = paths;
+  }
+}
+
+void LiveView::AddAlarm(int64_t at_seconds, const std::string& from, const std::string& text) {
+  RaisedAlarm& alarm = alarms_.emplace_back();
+  alarm.set_number(++alarms_raised_);
+  alarm.set_at_seconds(at_seconds);
+  alarm.set_from(from);
+  alarm.set_text(text);
+  if (alarms_.size() > kAlarmsMax) alarms_.pop_front();
+}
+
+bool LiveView::Acknowledge(uint64_t alarm) {
+  bool found = alarm == 0;
+  for (RaisedAlarm& raised : alarms_) {
+    if (alarm != 0 && raised.number() != alarm) continue;
+    raised.set_acknowledged(true);
+    found = true;
+  }
+  return found;
+}
+
+void LiveView::AddPause(uint64_t snapshot, Duration pause) {
+  pauses_[snapshot] = pause;
+  if (pauses_.size() > kOperationsMax) pauses_.erase(pauses_.begin());
+}
+
+void LiveView::AddFailedOperation(uint64_t operation, std::string why) {
+  failed_operations_[operation] = std::move(why);
+  if (failed_operations_.size() > kOperationsMax) {
+    failed_operations_.erase(failed_operations_.begin());
+  }
+}
+
+}  // namespace storpool::metadata

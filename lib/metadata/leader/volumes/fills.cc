@@ -1,0 +1,144 @@
+#include "lib/metadata/leader/volumes/fills.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/volume_parts.h"
+
+namespace storpool::metadata {
+namespace {
+
+constexpr uint32_t kFillStep = 64;  // chunks between two notes in the log
+// After an error, before another session tries again: the client waits as long by itself.
+constexpr Duration kFillRest = Duration::Seconds(5);
+
+}  // namespace
+
+// The connected client with the fewest fills; 0 if there is none. Programs with leased ids come and
+// go, so they copy only if no other client is up.
+uint32_t Fills::LeastBusyClient() const {
+  std::map<uint32_t, uint32_t> fills;
+  for (const auto& [id, client] : state_.clients()) {
+    if (client.lease() != 0 && !fills.empty()) break;
+    if (context_.live.client(client.id()).up && !client.lease_ended()) fills[client.id()] = 0;
+  }
+  for (const auto& [lineage, fill] : state_.fills()) {
+    if (const auto it = fills.find(fill.client()); it != fills.end()) ++it->second;
+  }
+  const auto least = std::min_element(
+      fills.begin(), fills.end(), [](const auto& a, const auto& b) { return a.second < b.second; });
+  return least == fills.end() ? 0 : least->first;
+}
+
+void Fills::Decide() {
+  for (const auto& [lineage, fill] : state_.fills()) {
+    if (fill.done()) continue;
+    const std::pair<uint32_t, uint32_t> session(fill.client(), fill.generation());
+    if (fill.client() == 0) {
+      const auto failed = failed_.find(lineage);
+      if (failed != failed_.end() && context_.Now() < failed->second.rests_until) continue;
+      const uint32_t client = LeastBusyClient();
+      if (client != 0) Change(fill, client, 0, 0, false);
+    } else if (!context_.live.client(fill.client()).up) {
+      if (context_.Now() - context_.live.client(fill.client()).last_heard >=
+          context_.options.ejection) {
+        Change(fill, 0, 0, 0, false);
+      }
+    } else if (orders_[lineage] != session) {
+      orders_[lineage] = session;
+      SendOrder(fill);
+    }
+  }
+  const auto is_over = [&](uint64_t lineage) {
+    const auto it = state_.fills().find(lineage);
+    return it == state_.fills().end() || it->second.done();
+  };
+  std::erase_if(failed_, [&](const auto& failed) { return is_over(failed.first); });
+  std::erase_if(orders_, [&](const auto& order) {
+    const bool over = is_over(order.first);
+    if (over) SendStop(order.first, order.second.first, order.second.second);
+    return over;
+  });
+}
+
+std::string Fills::ErrorOf(uint64_t lineage) const {
+  const auto failed = failed_.find(lineage);
+  return failed == failed_.end() ? "" : failed->second.error;
+}
+
+void Fills::OnClientHere(uint32_t client) {
+  std::erase_if(orders_, [&](const auto& order) { return order.second.first == client; });
+}
+
+void Fills::Change(const FillRecord& fill, uint32_t client, uint32_t generation, uint32_t next,
+                   bool done) {
+  if (!changing_.insert(fill.lineage()).second) return;
+  Command command;
+  FillChanged& change = *command.mutable_fill_changed();
+  change.set_volume(fill.volume());
+  change.set_client(client);
+  change.set_generation(generation);
+  change.set_next(next);
+  change.set_done(done);
+  context_.propose(std::move(command),
+                   [this, lineage = fill.lineage()](absl::StatusOr<CommandResult>) {
+                     changing_.erase(lineage);
+                     const auto late = late_reports_.extract(lineage);
+                     if (!late.empty()) OnReport(late.mapped().first, late.mapped().second);
+                     context_.changed();
+                   });
+}
+
+void Fills::SendOrder(const FillRecord& fill) {
+  FromMetadata message;
+  FillOrder& order = *message.mutable_fill();
+  order.set_volume(fill.volume());
+  order.set_generation(fill.generation());
+  *order.mutable_line() = state_.WholeLine(fill.lineage());
+  for (uint64_t parent : state_.Ancestors(fill.lineage())) {
+    *order.add_parents() = state_.WholeLine(parent);
+  }
+  order.set_first(fill.next());
+  order.set_end(fill.end());
+  context_.peers.Send(PeerKind::kClient, fill.client(), message);
+}
+
+void Fills::SendStop(uint64_t lineage, uint32_t client, uint32_t generation) {
+  const Line* line = state_.FindLine(lineage);
+  FromMetadata message;
+  if (line != nullptr) message.mutable_fill()->set_volume(line->volume());
+  message.mutable_fill()->mutable_line()->set_lineage(lineage);
+  message.mutable_fill()->set_generation(generation);
+  message.mutable_fill()->set_stop(true);
+  context_.peers.Send(PeerKind::kClient, client, message);
+}
+
+void Fills::OnReport(uint32_t client, const FillReport& message) {
+  for (const auto& [lineage, fill] : state_.fills()) {
+    if (fill.volume() != message.volume() || fill.client() != client) continue;
+    if (fill.generation() != message.generation() || fill.done()) continue;
+    if (changing_.contains(lineage)) {  // the newest one counts, once that is known
+      late_reports_.insert_or_assign(lineage, std::pair(client, message));
+      return;
+    }
+    if (!message.error().empty()) {
+      Failed& failed = failed_[lineage];
+      const Volume* volume = state_.FindVolume(fill.volume());
+      if (failed.error != message.error() && volume != nullptr) {
+        context_.AddAlarm(
+            absl::StrCat("client ", client),
+            absl::StrCat("the copying for ", Called(*volume), " stopped: ", message.error(),
+                         "; retrying in ", kFillRest.millis() / 1000, " s"));
+      }
+      failed = {message.error(), context_.Now() + kFillRest};
+      return Change(fill, 0, 0, 0, false);
+    }
+    if (!message.done() && message.next() < fill.next() + kFillStep) return;
+    failed_.erase(lineage);
+    return Change(fill, fill.client(), fill.generation(), message.next(), message.done());
+  }
+}
+
+}  // namespace storpool::metadata

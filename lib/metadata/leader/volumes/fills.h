@@ -1,0 +1,52 @@
+// Who copies what a clone lacks from its foreign parents (design 9.4): one connected client for
+// each fill, of those that have the fewest.
+//
+// Invariants: the log has how far a fill is; whoever takes over begins there. One change of a fill
+// is under way at a time, and what its client says meanwhile is looked at after it.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "lib/base/types.h"
+#include "lib/metadata/leader/core/context.h"
+#include "lib/metadata/state/state.h"
+#include "storpool/v1/control.pb.h"
+
+namespace storpool::metadata {
+
+class Fills {
+ public:
+  explicit Fills(const Context& context) : context_(context), state_(context.state) {}
+
+  void Decide();
+  // A client has registered: a new process has no fill, so it is told again.
+  void OnClientHere(uint32_t client);
+  // Why the last session of this lineage has stopped; empty: none has, or it goes on since.
+  std::string ErrorOf(uint64_t lineage) const;
+  void OnReport(uint32_t client, const FillReport& message);
+
+ private:
+  uint32_t LeastBusyClient() const;
+  void Change(const FillRecord& fill, uint32_t client, uint32_t generation, uint32_t next,
+              bool done);
+  void SendOrder(const FillRecord& fill);
+  void SendStop(uint64_t lineage, uint32_t client, uint32_t generation);
+
+  const Context& context_;
+  const State& state_;
+  std::map<uint64_t, std::pair<uint32_t, uint32_t>> orders_;  // lineage: client, generation
+  std::set<uint64_t> changing_;                               // lineages with a change in the log
+  // What came while the fill was being changed, and from which client.
+  std::map<uint64_t, std::pair<uint32_t, FillReport>> late_reports_;
+  struct Failed {
+    std::string error;  // an alarm was raised
+    Instant rests_until;
+  };
+  std::map<uint64_t, Failed> failed_;  // by lineage
+};
+
+}  // namespace storpool::metadata

@@ -1,0 +1,93 @@
+#include "lib/metadata/leader/volumes/volume_moves.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "lib/metadata/state/moves.h"
+
+namespace storpool::metadata {
+
+void VolumeMoves::Decide() {
+  std::erase_if(moves_,
+                [this](const auto& one) { return !state_.operations().contains(one.first); });
+  for (const auto& [id, operation] : state_.operations()) {
+    if (operation.has_move()) Step(operation);
+  }
+}
+
+VolumeMoves::Progress& VolumeMoves::ProgressOf(uint64_t operation) {
+  const auto [it, is_new] = moves_.try_emplace(operation);
+  if (is_new) it->second.since = context_.Now();
+  return it->second;
+}
+
+bool VolumeMoves::OnPaused(uint32_t client, const SnapshotHeld& message) {
+  const auto operation = state_.operations().find(message.id());
+  if (operation == state_.operations().end() || !operation->second.has_move()) return false;
+  ProgressOf(message.id()).paused.insert({client, message.generation()});
+  context_.changed();
+  return true;
+}
+
+void VolumeMoves::Step(const OperationRecord& operation) {
+  const Progress& progress = ProgressOf(operation.id());
+  if (progress.is_proposing) return;
+  const VolumeMove& move = operation.move();
+  std::string why;
+  if (!move.fenced()) {
+    why = WhyNotPaused(move, progress);
+  } else if (!IsReadyToFinish(state_.records(), move)) {
+    why = "some of its disks did not answer in time; see status";
+  }
+  if (why.empty()) return Advance(operation.id(), /*finish=*/move.fenced());
+  // Long enough for a failover.
+  if (context_.Now() - progress.since >= context_.options.hold_time * 2) Abort(operation.id(), why);
+}
+
+std::string VolumeMoves::WhyNotPaused(const VolumeMove& move, const Progress& progress) const {
+  auto it = state_.attachments().lower_bound({move.volume(), 0});
+  for (; it != state_.attachments().end() && it->first.first == move.volume(); ++it) {
+    const Attachment& a = it->second.attachment();
+    if (!a.granted() || progress.paused.contains({a.client(), a.generation()})) continue;
+    // Not for a link that is down for a moment, as all are under a new leader.
+    const PeerFacts client = context_.live.client(a.client());
+    const Duration silence = context_.Now() - std::max(progress.since, client.last_heard);
+    if (!client.up && silence >= context_.options.ejection) continue;
+    return absl::StrCat("the requests of client ", a.client(),
+                        " did not end in time, because of that client or a node; see status");
+  }
+  return "";
+}
+
+void VolumeMoves::Advance(uint64_t operation, bool finish) {
+  Command command;
+  command.mutable_advance_move()->set_operation(operation);
+  command.mutable_advance_move()->set_finish(finish);
+  ProgressOf(operation).is_proposing = true;
+  context_.propose(std::move(command), [this, operation](absl::StatusOr<CommandResult> result) {
+    const auto known = state_.operations().find(operation);
+    if (known == state_.operations().end()) return;
+    Progress& progress = ProgressOf(operation);
+    progress.is_proposing = false;
+    if (result.ok()) {
+      progress.since = context_.Now();
+      return context_.changed();
+    }
+    // If it was only overtaken by a failover or a restart, the next tick tries again.
+    if (IsReadyToFinish(state_.records(), known->second.move())) {
+      Abort(operation, std::string(result.status().message()));
+    }
+  });
+}
+
+void VolumeMoves::Abort(uint64_t operation, const std::string& why) {
+  context_.live.AddFailedOperation(operation, why);
+  Command command;
+  command.mutable_abort_snapshots()->set_operation(operation);
+  ProgressOf(operation).is_proposing = true;
+  context_.propose(std::move(command), [this, operation](absl::StatusOr<CommandResult>) {
+    ProgressOf(operation).is_proposing = false;
+  });
+}
+
+}  // namespace storpool::metadata
