@@ -9,9 +9,9 @@
 #include "cli/words/values.h"
 #include "lib/base/check.h"
 #include "lib/embed/metadata_folder.h"
+#include "lib/env/posix/durable_file.h"
 #include "lib/env/tls/identity.h"
 #include "lib/server/config/address_book.h"
-#include "lib/server/config/private_file.h"
 #include "lib/server/listeners/host_keyring.h"
 
 namespace storpool::cli {
@@ -101,9 +101,9 @@ absl::StatusOr<Output> MakeCertificate(Session& session, const Arguments& argume
   const std::string folder = arguments.Text("FOLDER");
   SP_RETURN_IF_ERROR(embed::MakeFolder(folder));
   SP_RETURN_IF_ERROR(
-      embed::WritePrivateFile(folder + "/ca-cert.pem", AuthoritiesOf(*cluster, session.world)));
-  SP_RETURN_IF_ERROR(embed::WritePrivateFile(folder + "/client-key.pem", made->key));
-  SP_RETURN_IF_ERROR(embed::WritePrivateFile(folder + "/client-cert.pem", made->certificate));
+      env::WriteFileDurably(folder + "/ca-cert.pem", AuthoritiesOf(*cluster, session.world)));
+  SP_RETURN_IF_ERROR(env::WriteFileDurably(folder + "/client-key.pem", made->key));
+  SP_RETURN_IF_ERROR(env::WriteFileDurably(folder + "/client-cert.pem", made->certificate));
   return LocalOutput({{"ok", true}, {"folder", folder}, {"until", now + lifetime_seconds}},
                      absl::StrCat("OK\n", folder, ": valid until ",
                                   FormatMoment(now + lifetime_seconds), " UTC\n"));

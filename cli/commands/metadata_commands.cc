@@ -10,7 +10,7 @@
 #include "cli/commands/commands.h"
 #include "lib/base/size.h"
 #include "lib/embed/metadata_store.h"
-#include "lib/server/config/private_file.h"
+#include "lib/env/posix/durable_file.h"
 
 namespace storpool::cli {
 namespace {
@@ -27,12 +27,12 @@ absl::StatusOr<Output> Backup(Session& session, const Arguments& arguments) {
     return absl::AlreadyExistsError(
         absl::StrCat(path, " exists; remove it, or specify another file"));
   }
-  const absl::StatusOr<std::unique_ptr<embed::PrivateFile>> file = embed::PrivateFile::Begin(path);
+  const auto file = env::DurableFile::Begin(path);
   if (!file.ok()) return file.status();
   uint64_t size = 0;
   absl::Status status = session.admin.Backup([&](const std::string& piece) {
     size += piece.size();
-    return (*file)->Write(piece);
+    return (*file)->Append(piece);
   });
   if (status.ok()) status = (*file)->Finish();
   if (!status.ok()) return status;

@@ -8,8 +8,8 @@
 #include "lib/embed/metadata_folder.h"
 #include "lib/env/etcd/etcd_supervisor.h"
 #include "lib/env/etcd/host_checks.h"
+#include "lib/env/posix/durable_file.h"
 #include "lib/env/posix/file_log.h"
-#include "lib/server/config/private_file.h"
 #include "lib/server/config/token_file.h"
 #include "lib/server/membership/etcd_place.h"
 #include "lib/server/membership/metadata_sharing.h"
@@ -152,8 +152,7 @@ absl::StatusOr<Output> Join(Session& session, const Arguments& arguments) {
                         rpc::Key::OfMember(SecretKey(cluster->secret)));
   const absl::StatusOr<std::string> backup = BackupFrom(as_member);
   if (!backup.ok()) return backup.status();
-  SP_RETURN_IF_ERROR(
-      embed::WritePrivateFile(embed::TokenFilePath(*folder), welcome->token() + "\n"));
+  SP_RETURN_IF_ERROR(env::WriteFileDurably(embed::TokenFilePath(*folder), welcome->token() + "\n"));
   SP_RETURN_IF_ERROR(
       embed::JoinMetadata(*folder, *cluster, *backup, *place, session.world.entropy));
   return LocalOutput({{"ok", true}, {"folder", *folder}},

@@ -15,7 +15,7 @@
 #include "cli/commands/watch.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
-#include "lib/server/config/private_file.h"
+#include "lib/env/posix/durable_file.h"
 
 namespace storpool::cli {
 namespace {
@@ -81,7 +81,7 @@ absl::StatusOr<embed::ClusterFile> WriteRotatingFile(Session& session, const std
   if (!file) return absl::InvalidArgumentError(own.path + " does not have the secret in use");
   if (access(path.c_str(), F_OK) != 0) {
     file->next_secret = embed::DrawSecret(session.world.entropy);
-    SP_RETURN_IF_ERROR(embed::WritePrivateFile(path, embed::FormatClusterFile(*file)));
+    SP_RETURN_IF_ERROR(env::WriteFileDurably(path, embed::FormatClusterFile(*file)));
     return *file;
   }
   const absl::StatusOr<embed::ClusterFile> there = embed::LoadClusterFile(path);
@@ -115,15 +115,8 @@ absl::StatusOr<Output> StartRotation(Session& session, const Arguments& argument
 absl::Status ReplaceClusterFile(const std::string& path, const embed::ClusterFile& file) {
   struct stat facts = {};
   if (stat(path.c_str(), &facts) != 0) return absl::ErrnoToStatus(errno, path);
-  const std::string staged = path + ".new";
-  SP_RETURN_IF_ERROR(embed::WritePrivateFile(staged, embed::FormatClusterFile(file)));
-  if (lchown(staged.c_str(), facts.st_uid, facts.st_gid) == 0 &&
-      rename(staged.c_str(), path.c_str()) == 0) {
-    return embed::SyncFolderOf(path);
-  }
-  const absl::Status error = absl::ErrnoToStatus(errno, "cannot replace " + path);
-  unlink(staged.c_str());
-  return error;
+  return env::WriteFileDurably(path, embed::FormatClusterFile(file),
+                               {.owner = std::pair(facts.st_uid, facts.st_gid)});
 }
 
 absl::StatusOr<embed::ClusterFile> ReadGivenClusterFile(World& world, const std::string& path) {

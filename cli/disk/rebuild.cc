@@ -11,9 +11,9 @@
 #include "lib/base/check.h"
 #include "lib/base/digest.h"
 #include "lib/embed/metadata_store.h"
+#include "lib/env/posix/durable_file.h"
 #include "lib/metadata/state/metadata_copy.h"
 #include "lib/offline/summary.h"
-#include "lib/server/config/private_file.h"
 
 namespace storpool::cli {
 namespace {
@@ -56,12 +56,9 @@ absl::StatusOr<metadata::DiskSummaries> Summarize(DiskSession& session,
 }
 
 absl::Status WriteSummary(const std::string& path, const metadata::DiskSummaries& disks) {
-  const auto file = embed::PrivateFile::Begin(path);
-  if (!file.ok()) return file.status();
   const std::string bytes = disks.SerializeAsString();
-  SP_RETURN_IF_ERROR(
-      (*file)->Write(absl::StrCat(std::string(kSummaryMagic), DigestOf(bytes), bytes)));
-  return (*file)->Finish();
+  return env::WriteFileDurably(path,
+                               absl::StrCat(std::string(kSummaryMagic), DigestOf(bytes), bytes));
 }
 
 }  // namespace

@@ -7,7 +7,7 @@
 #include "absl/time/time.h"
 #include "cli/disk/session.h"
 #include "lib/chunkstore/saved_blocks.h"
-#include "lib/server/config/private_file.h"
+#include "lib/env/posix/durable_file.h"
 #include "storpool/v1/control.pb.h"
 
 namespace storpool::cli {
@@ -30,7 +30,7 @@ DiskExit ShowSavedBlocks(DiskSession& session, const std::vector<std::string>& w
                     absl::FormatTime(absl::FromUnixSeconds(saved.seconds())));
     if (words.size() > 1) {
       const std::string path = absl::StrCat(words[1], "/block-", saved.number());
-      const absl::Status written = embed::WritePrivateFile(path, saved.data());
+      const absl::Status written = env::WriteFileDurably(path, saved.data());
       if (!written.ok()) return session.Complain(written);
       blocks.back()["file"] = path;
       absl::StrAppend(&text, ": ", path);

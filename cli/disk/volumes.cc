@@ -13,6 +13,7 @@
 #include "lib/base/check.h"
 #include "lib/base/size.h"
 #include "lib/env/posix/descriptor.h"
+#include "lib/env/posix/durable_file.h"
 #include "lib/offline/export.h"
 
 namespace storpool::cli {
@@ -59,18 +60,6 @@ absl::StatusOr<Image> FindImage(const offline::Catalog& catalog, const std::stri
                                           name, "; storpool_disk list shows what they have"));
 }
 
-absl::Status WriteAll(int fd, const std::string& path, uint64_t offset,
-                      std::span<const uint8_t> bytes) {
-  while (!bytes.empty()) {
-    const ssize_t written = pwrite(fd, bytes.data(), bytes.size(), static_cast<off_t>(offset));
-    if (written <= 0)
-      return absl::ErrnoToStatus(written < 0 ? errno : ENOSPC, "cannot write " + path);
-    bytes = bytes.subspan(static_cast<size_t>(written));
-    offset += static_cast<uint64_t>(written);
-  }
-  return absl::OkStatus();
-}
-
 absl::StatusOr<std::vector<offline::Gap>> WriteImage(DiskSession& session,
                                                      const offline::Catalog& catalog,
                                                      const Image& image, const std::string& path) {
@@ -82,7 +71,8 @@ absl::StatusOr<std::vector<offline::Gap>> WriteImage(DiskSession& session,
   auto gaps = offline::Export(
       session.loop(), catalog, *image.line, image.layer,
       [&](uint64_t offset, std::span<const uint8_t> bytes) {
-        return WriteAll(file.fd(), path, offset, bytes);
+        return env::WriteAt(file.fd(), path, offset,
+                            {reinterpret_cast<const char*>(bytes.data()), bytes.size()});
       },
       session.ProgressOf(path));
   if (gaps.ok() && fsync(file.fd()) != 0) return absl::ErrnoToStatus(errno, "cannot write " + path);
@@ -145,9 +135,8 @@ DiskExit ExportVolume(DiskSession& session, const std::vector<std::string>& word
   if (!image.ok()) return session.Complain(image.status());
   const auto gaps = WriteImage(session, *catalog, *image, partial);
   if (!gaps.ok()) return session.Complain(gaps.status());
-  if (gaps->empty() && std::rename(partial.c_str(), path.c_str()) != 0) {
-    return session.Complain(absl::ErrnoToStatus(errno, "cannot rename " + partial));
-  }
+  const absl::Status named = gaps->empty() ? env::RenameDurably(partial, path) : absl::OkStatus();
+  if (!named.ok()) return session.Complain(named);
   const uint64_t size_bytes = image->line->Find(image->layer)->size_bytes;
   json::Json data = {{"file", gaps->empty() ? path : partial},
                      {"size", size_bytes},

@@ -15,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
+#include "lib/env/posix/durable_file.h"
 
 namespace storpool::cli {
 namespace {
@@ -129,16 +130,9 @@ absl::Status ImageFile::Resize(uint64_t size_bytes) {
 
 absl::Status ImageFile::Publish() {
   if (fsync(file_.fd()) != 0) return FileError("write", path_);
-  const char *from = partial_path_.c_str(), *to = path_.c_str();
-  if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) != 0) {
-    // NFS lacks that flag. The kernel has checked that the name is free.
-    if (errno != EINVAL || rename(from, to) != 0) return FileError("create", path_);
-  }
+  SP_RETURN_IF_ERROR(env::RenameDurably(partial_path_, path_, {.replaces = false}));
   partial_path_.clear();
-  const std::string parent = std::filesystem::path(location()).parent_path();
-  const env::Descriptor directory(open(parent.c_str(), O_RDONLY | O_CLOEXEC));
-  return directory.fd() < 0 || fsync(directory.fd()) == 0 ? absl::OkStatus()
-                                                          : FileError("write", parent);
+  return absl::OkStatus();
 }
 
 uint64_t ImageFile::size_bytes() const { return RoundUpToSector(file_bytes_); }

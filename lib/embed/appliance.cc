@@ -13,8 +13,8 @@
 #include "lib/base/check.h"
 #include "lib/embed/disks/disk_init.h"
 #include "lib/embed/metadata_store.h"
+#include "lib/env/posix/durable_file.h"
 #include "lib/env/posix/posix_entropy.h"
-#include "lib/server/config/private_file.h"
 #include "lib/server/process/headroom.h"
 
 namespace storpool::embed {
@@ -108,14 +108,12 @@ absl::Status Appliance::LoadOrCreateCluster() {
     std::filesystem::remove_all(unfinished, error);
     env::PosixEntropy entropy;
     absl::Status made = InitMetadata(unfinished, kClusterName, entropy).status();
-    if (made.ok() && std::rename(unfinished.c_str(), path.c_str()) != 0) {
-      made = absl::ErrnoToStatus(errno, "cannot create " + path);
-    }
+    if (made.ok()) made = env::RenameDurably(unfinished, path);
     std::filesystem::remove_all(unfinished, error);
     SP_RETURN_IF_ERROR(made);
     provisional_.push_back(path);
   }
-  SP_RETURN_IF_ERROR(SyncFolderOf(path));
+  SP_RETURN_IF_ERROR(env::SyncDirectoryOf(path));
   absl::StatusOr<ClusterFile> file = LoadClusterFile(cluster_file());
   if (!file.ok()) return file.status();
   cluster_ = *std::move(file);

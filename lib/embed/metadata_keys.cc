@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/keys.h"
-#include "lib/server/config/private_file.h"
+#include "lib/env/posix/durable_file.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
 namespace storpool::embed {
@@ -79,7 +79,7 @@ void MetadataKeys::RemoveRetiredSecret(const ClusterKeys& keys) {
     return;
   const std::optional<ClusterFile> current = WithOnlySecret(*file, keys.used.fingerprint());
   if (!current) return;
-  const absl::Status written = WritePrivateFile(path_, FormatClusterFile(*current));
+  const absl::Status written = env::WriteFileDurably(path_, FormatClusterFile(*current));
   if (!written.ok()) log_.Log(env::LogLevel::kWarning, "keys", std::string(written.message()));
 }
 

@@ -15,7 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/base/check.h"
-#include "lib/server/config/private_file.h"
+#include "lib/env/posix/durable_file.h"
 #include "lib/server/config/settings.h"
 #include "lib/server/membership/standby.h"
 #include "lib/server/process/program.h"
@@ -138,7 +138,8 @@ bool PathExists(const std::string& path) { return access(path.c_str(), F_OK) == 
 absl::Status MakeOpenDirectory(const std::string& path) {
   if (path.empty() || PathExists(path)) return absl::OkStatus();
   SP_RETURN_IF_ERROR(MakeOpenDirectory(std::filesystem::path(path).parent_path()));
-  if (mkdir(path.c_str(), 0755) == 0 && chmod(path.c_str(), 0755) == 0) return SyncFolderOf(path);
+  if (mkdir(path.c_str(), 0755) == 0 && chmod(path.c_str(), 0755) == 0)
+    return env::SyncDirectoryOf(path);
   return absl::ErrnoToStatus(errno, "cannot create the directory " + path);
 }
 

@@ -6,8 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/env/posix/durable_file.h"
 #include "lib/host/daemons.h"
-#include "lib/server/config/private_file.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
 namespace storpool::embed {
@@ -34,7 +34,7 @@ absl::Status MoveInto(const std::string& directory, const std::filesystem::path&
   if (error == std::errc::cross_device_link && std::filesystem::copy_file(path, target, error)) {
     std::filesystem::remove(path, error);
   }
-  if (!error) return SyncFolderOf(path);
+  if (!error) return env::SyncDirectoryOf(path);
   return absl::ErrnoToStatus(error.value(), "cannot move " + path.string());
 }
 

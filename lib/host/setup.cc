@@ -10,10 +10,10 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/embed/disks/disk_key.h"
+#include "lib/env/posix/durable_file.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/host/activation.h"
 #include "lib/host/plan.h"
-#include "lib/server/config/private_file.h"
 #include "lib/server/membership/metadata_sharing.h"
 #include "lib/server/metadata_store/metadata_store.h"
 #include "storpool/v1/metadata.pb.h"
@@ -121,7 +121,7 @@ class Setup {
     const std::string staging = layout_.staging();
     const ClusterFile& cluster = plan_.config.cluster;
     SP_RETURN_IF_ERROR(MakeFolder(staging));
-    SP_RETURN_IF_ERROR(WritePrivateFile(ClusterFilePath(staging), FormatClusterFile(cluster)));
+    SP_RETURN_IF_ERROR(env::WriteFileDurably(ClusterFilePath(staging), FormatClusterFile(cluster)));
     std::error_code ignored;  // what remains makes the next calls fail
     std::filesystem::remove_all(StorePath(staging), ignored);
     RemoveMetadataLogFile(staging).IgnoreError();
@@ -139,7 +139,7 @@ class Setup {
 
   absl::Status WriteClusterFile() {
     SP_RETURN_IF_ERROR(
-        WritePrivateFile(layout_.cluster_file, FormatClusterFile(plan_.config.cluster)));
+        env::WriteFileDurably(layout_.cluster_file, FormatClusterFile(plan_.config.cluster)));
     return layout_.Give(layout_.cluster_file);
   }
 
@@ -148,16 +148,8 @@ class Setup {
     const absl::StatusOr<std::string> text =
         FormatHostConfig(layout_, plan_.config, plan_.front_ends);
     if (!text.ok()) return text.status();
-    const std::string unfinished = layout_.own_settings + ".new";
-    SP_RETURN_IF_ERROR(WritePrivateFile(unfinished, *text));
-    if (chmod(unfinished.c_str(), 0644) != 0) return absl::ErrnoToStatus(errno, unfinished);
-    return Rename(unfinished, layout_.own_settings);
-  }
-
-  static absl::Status Rename(const std::string& from, const std::string& to) {
-    std::error_code error;
-    std::filesystem::rename(from, to, error);
-    return error ? absl::ErrnoToStatus(error.value(), "cannot create " + to) : SyncFolderOf(to);
+    return env::WriteFileDurably(layout_.own_settings, *text,
+                                 {.access = env::FileOptions::Access::kEveryone});
   }
 
   absl::Status Activate() {
@@ -168,7 +160,7 @@ class Setup {
         config.disks.empty() ? "" : absl::StrCat("the metadata daemon, node ", config.id, " and ");
     SP_RETURN_IF_ERROR(Step(absl::StrCat("Start ", daemons, "client ", config.id), [&] {
       if (is_new && !options_.token && PathExists(layout_.staging())) {
-        SP_RETURN_IF_ERROR(Rename(layout_.staging(), layout_.metadata()));
+        SP_RETURN_IF_ERROR(env::RenameDurably(layout_.staging(), layout_.metadata()));
       }
       SP_RETURN_IF_ERROR(daemons_.Start(config));
       return activation.AwaitDaemons();
@@ -184,7 +176,7 @@ class Setup {
       SP_RETURN_IF_ERROR(Step("Put metadata on three hosts, if there are three",
                               [&] { return activation.AwaitMetadata(); }));
     }
-    return options_.dry_run ? absl::OkStatus() : WritePrivateFile(layout_.activated(), "");
+    return options_.dry_run ? absl::OkStatus() : env::WriteFileDurably(layout_.activated(), "");
   }
 
   const HostLayout& layout_;

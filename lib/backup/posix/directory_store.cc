@@ -12,6 +12,7 @@
 #include "lib/backup/posix/stores.h"
 #include "lib/base/check.h"
 #include "lib/env/posix/descriptor.h"
+#include "lib/env/posix/durable_file.h"
 
 namespace storpool::backup {
 namespace {
@@ -23,15 +24,14 @@ class DirectoryStore final : public ObjectStore {
 
   absl::Status Put(const std::string& name, const std::string& bytes) override {
     SP_RETURN_IF_ERROR(MakeParents(name));
-    const std::string path = root_ + name, temporary = path + ".partial";
-    const env::Descriptor file(
-        open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0660));
-    if (file.fd() < 0) return FileError(errno, "create", path);
-    absl::Status status = WriteWhole(file.fd(), path, 0, bytes);
-    if (status.ok()) status = PublishFile(file.fd(), temporary, path);
-    if (!status.ok()) unlink(temporary.c_str());
-    posix_fadvise(file.fd(), 0, 0, POSIX_FADV_DONTNEED);
-    return status;
+    const auto file = env::DurableFile::Begin(
+        root_ + name,
+        {.access = env::FileOptions::Access::kGroup, .suffix = ".partial", .error = FileError});
+    if (!file.ok()) return file.status();
+    SP_RETURN_IF_ERROR((*file)->Append(bytes));
+    SP_RETURN_IF_ERROR((*file)->Finish());
+    posix_fadvise((*file)->fd(), 0, 0, POSIX_FADV_DONTNEED);
+    return absl::OkStatus();
   }
 
   absl::StatusOr<std::string> Get(const std::string& name) override {
@@ -82,7 +82,7 @@ class DirectoryStore final : public ObjectStore {
     for (size_t end = name.find('/'); end != std::string::npos; end = name.find('/', end + 1)) {
       const std::string path = root_ + name.substr(0, end);
       if (mkdir(path.c_str(), 0770) == 0) {
-        SP_RETURN_IF_ERROR(SyncName(path));
+        SP_RETURN_IF_ERROR(env::SyncDirectoryOf(path, {.error = FileError}));
       } else if (errno != EEXIST) {
         SP_RETURN_IF_ERROR(CheckOnlyMissing(errno, "create", path));
       }

@@ -1,15 +1,12 @@
 #include "lib/backup/posix/files.h"
 
-#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
-#include <cstdio>
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
-#include "lib/env/posix/descriptor.h"
 
 namespace storpool::backup {
 
@@ -38,30 +35,6 @@ absl::StatusOr<std::string> ReadWhole(int fd, const std::string& path, size_t by
     if (got > 0) done += static_cast<size_t>(got);
   }
   return bytes;
-}
-
-absl::Status WriteWhole(int fd, const std::string& path, uint64_t offset, std::string_view bytes) {
-  for (size_t done = 0; done < bytes.size();) {
-    const ssize_t written =
-        pwrite(fd, bytes.data() + done, bytes.size() - done, static_cast<off_t>(offset + done));
-    if (written < 0 && errno != EINTR) return FileError(errno, "write", path);
-    if (written > 0) done += static_cast<size_t>(written);
-  }
-  return absl::OkStatus();
-}
-
-absl::Status PublishFile(int fd, const std::string& temporary, const std::string& path) {
-  if (fsync(fd) != 0) return FileError(errno, "write", path);
-  if (std::rename(temporary.c_str(), path.c_str()) != 0) return FileError(errno, "create", path);
-  return SyncName(path);
-}
-
-absl::Status SyncName(const std::string& path) {
-  const std::string parent = path.substr(0, path.rfind('/') + 1) + ".";
-  const env::Descriptor directory(open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  // Some network file systems cannot sync a directory, and need not.
-  const bool is_synced = directory.fd() >= 0 && (fsync(directory.fd()) == 0 || errno == EINVAL);
-  return is_synced ? absl::OkStatus() : FileError(errno, "create", path);
 }
 
 }  // namespace storpool::backup

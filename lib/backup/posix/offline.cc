@@ -20,7 +20,7 @@
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/size.h"
-#include "lib/env/posix/descriptor.h"
+#include "lib/env/posix/durable_file.h"
 #include "lib/env/posix/posix_entropy.h"
 
 namespace storpool::backup {
@@ -85,8 +85,9 @@ absl::Status DownloadToFile(Repository& repository, const Manifest& manifest, in
   // A download into a target of zeroes only writes.
   const auto write = [&](const std::vector<Transfer>& writes) {
     for (const Transfer& one : writes) {
-      SP_RETURN_IF_ERROR(
-          WriteWhole(fd, path, one.range.begin, {one.data, one.range.end - one.range.begin}));
+      SP_RETURN_IF_ERROR(env::WriteAt(fd, path, one.range.begin,
+                                      {one.data, one.range.end - one.range.begin},
+                                      {.error = FileError}));
     }
     sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);  // The disk works during the next download.
     return absl::OkStatus();
@@ -104,13 +105,10 @@ absl::Status RestoreToFile(Repository& repository, const BackupInfo& info,
   }
   SP_ASSIGN_OR_RETURN(const Manifest manifest,
                       repository.ReadManifest(info.series(), info.number()));
-  std::string temporary = path + ".partial-XXXXXX";
-  const env::Descriptor file(mkostemp(temporary.data(), O_CLOEXEC));
-  if (file.fd() < 0) return FileError(errno, "create", path);
-  absl::Status status = DownloadToFile(repository, manifest, file.fd(), path);
-  if (status.ok()) status = PublishFile(file.fd(), temporary, path);
-  if (!status.ok()) unlink(temporary.c_str());
-  return status;
+  const env::FileOptions options = {.suffix = ".partial-XXXXXX", .error = FileError};
+  SP_ASSIGN_OR_RETURN(const auto file, env::DurableFile::Begin(path, options));
+  SP_RETURN_IF_ERROR(DownloadToFile(repository, manifest, file->fd(), path));
+  return file->Finish();
 }
 
 absl::Status RunCommand(const std::vector<std::string>& words, const std::string& key_file,

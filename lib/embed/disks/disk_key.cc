@@ -21,10 +21,10 @@
 #include "lib/base/saved_text.h"
 #include "lib/env/posix/child_process.h"
 #include "lib/env/posix/descriptor.h"
+#include "lib/env/posix/durable_file.h"
 #include "lib/env/posix/posix_clock.h"
 #include "lib/env/tls/sealing.h"
 #include "lib/server/config/cluster_file.h"
-#include "lib/server/config/private_file.h"
 
 namespace storpool::embed {
 namespace {
@@ -144,7 +144,7 @@ absl::StatusOr<Digest> ReadDiskKey(const std::string& source, const chunkstore::
 
 absl::Status CreateKeyFileIfMissing(const std::string& path, env::Entropy& entropy) {
   if (access(path.c_str(), F_OK) == 0) return absl::OkStatus();
-  return WritePrivateFile(path, absl::BytesToHexString(DrawSecret(entropy)) + "\n");
+  return env::WriteFileDurably(path, absl::BytesToHexString(DrawSecret(entropy)) + "\n");
 }
 
 chunkstore::KeyHeader::SealedKey SealDiskKey(const env::XtsKey& disk_key, const Digest& with,

@@ -4,14 +4,14 @@
 
 #include <string>
 
-#include "lib/server/config/private_file.h"
+#include "lib/env/posix/durable_file.h"
 
 namespace storpool::embed {
 namespace {
 
 absl::StatusOr<Digest> KeyOfFile(const std::string& content) {
   const std::string path = testing::TempDir() + "/key";
-  EXPECT_EQ(WritePrivateFile(path, content), absl::OkStatus());
+  EXPECT_EQ(env::WriteFileDurably(path, content), absl::OkStatus());
   return ReadDiskKey(path, {});
 }
 

@@ -24,6 +24,7 @@
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/env/posix/disk_place.h"
+#include "lib/env/posix/durable_file.h"
 
 namespace storpool::env {
 namespace {
@@ -242,15 +243,7 @@ absl::Status Fill(int fd, const std::string& path, uint64_t size_bytes,
 
 absl::Status SyncWithFolder(int fd, const std::string& path) {
   if (fsync(fd) != 0) return absl::ErrnoToStatus(errno, absl::StrCat(path, ": fsync"));
-  const size_t slash = path.rfind('/');
-  const std::string folder = slash == std::string::npos ? "."
-                             : slash == 0               ? "/"
-                                                        : path.substr(0, slash);
-  const Fd folder_fd(open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (folder_fd.get() < 0 || fsync(folder_fd.get()) != 0) {
-    return absl::ErrnoToStatus(errno, absl::StrCat(folder, ": fsync"));
-  }
-  return absl::OkStatus();
+  return SyncDirectoryOf(path);
 }
 
 }  // namespace

@@ -1,12 +1,8 @@
 #include "lib/server/config/address_book.h"
 
-#include <fcntl.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
-#include <cstdio>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -19,7 +15,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "lib/base/digest.h"
-#include "lib/server/config/private_file.h"
+#include "lib/env/posix/durable_file.h"
 
 namespace storpool::embed {
 namespace {
@@ -45,18 +41,8 @@ bool IsAddress(const std::string& text) {
 absl::Status ReplaceStateFile(const std::string& path, const std::string& text) {
   std::error_code ignored;  // the next call reports it
   std::filesystem::create_directories(std::filesystem::path(path).parent_path(), ignored);
-  std::string temporary = path + "." + std::string(6, 'X');
-  const int fd = mkostemp(temporary.data(), O_CLOEXEC);
-  if (fd < 0) return absl::ErrnoToStatus(errno, "cannot write " + path);
-  errno = ENOSPC;  // for a short write
-  const bool is_done = write(fd, text.data(), text.size()) == std::ssize(text) &&
-                       fchmod(fd, 0644) == 0 && fsync(fd) == 0 &&
-                       std::rename(temporary.c_str(), path.c_str()) == 0;
-  const int error = errno;
-  close(fd);
-  if (is_done) return SyncFolderOf(path);
-  unlink(temporary.c_str());
-  return absl::ErrnoToStatus(error, "cannot write " + path);
+  return env::WriteFileDurably(
+      path, text, {.access = env::FileOptions::Access::kEveryone, .suffix = ".XXXXXX"});
 }
 
 std::string StateFolder(const std::string& configured) {

@@ -17,8 +17,8 @@
 #include "absl/strings/str_split.h"
 #include "lib/base/hex.h"
 #include "lib/base/saved_text.h"
+#include "lib/env/posix/durable_file.h"
 #include "lib/model/names.h"
-#include "lib/server/config/private_file.h"
 
 namespace storpool::embed {
 namespace {
@@ -51,19 +51,8 @@ std::string SecretLine(const std::string& secret, uint32_t number) {
                       number == 1 ? "" : absl::StrCat(" ", number), "\n");
 }
 
-absl::Status Failed(const std::string& path, const char* what, int error) {
+absl::Status Failed(int error, const char* what, const std::string& path) {
   return absl::ErrnoToStatus(error, absl::StrCat("cluster file ", path, ": cannot ", what));
-}
-
-absl::Status WriteDurably(int fd, const std::string& text, const std::string& path) {
-  size_t done = 0;
-  while (done < text.size()) {
-    const ssize_t n = write(fd, text.data() + done, text.size() - done);
-    if (n < 0 && errno != EINTR) return Failed(path, "write", errno);
-    if (n > 0) done += static_cast<size_t>(n);
-  }
-  if (fsync(fd) != 0) return Failed(path, "write", errno);
-  return SyncFolderOf(path);
 }
 
 }  // namespace
@@ -154,10 +143,10 @@ absl::StatusOr<ClusterFile> LoadClusterFile(const std::string& path) {
         "there is no cluster file ", path,
         "; storpoolctl metadata init creates it; copy it from the metadata directory"));
   }
-  if (fd < 0) return Failed(path, "open", errno);
+  if (fd < 0) return Failed(errno, "open", path);
   const absl::Cleanup close_file = [fd] { close(fd); };
   struct stat stat;
-  if (fstat(fd, &stat) != 0) return Failed(path, "stat", errno);
+  if (fstat(fd, &stat) != 0) return Failed(errno, "stat", path);
   if (!S_ISREG(stat.st_mode)) {
     return absl::InvalidArgumentError(
         absl::StrCat("cluster file ", path, " is not a regular file"));
@@ -169,7 +158,7 @@ absl::StatusOr<ClusterFile> LoadClusterFile(const std::string& path) {
   }
   std::string text(kFileBytesMax, '\0');
   const ssize_t size = read(fd, text.data(), text.size());
-  if (size < 0) return Failed(path, "read", errno);
+  if (size < 0) return Failed(errno, "read", path);
   text.resize(static_cast<size_t>(size));
   absl::StatusOr<ClusterFile> file = ParseClusterFile(text, path);
   std::error_code ignored;
@@ -191,16 +180,12 @@ absl::StatusOr<ClusterFile> CreateClusterFile(const std::string& path, const std
                                               env::Entropy& entropy, Doors doors) {
   if (absl::Status status = model::ValidateClusterName(name); !status.ok()) return status;
   ClusterFile file = DrawClusterFile(name, entropy, doors);
-  const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-  if (fd < 0 && errno == EEXIST) {
+  const absl::Status status =
+      env::WriteFileDurably(path, FormatClusterFile(file), {.replaces = false, .error = Failed});
+  if (absl::IsAlreadyExists(status)) {
     return absl::AlreadyExistsError(absl::StrCat("there is a cluster file ", path, " already"));
   }
-  if (fd < 0) return Failed(path, "make", errno);
-  const absl::Cleanup close_file = [fd] { close(fd); };
-  if (absl::Status status = WriteDurably(fd, FormatClusterFile(file), path); !status.ok()) {
-    unlink(path.c_str());
-    return status;
-  }
+  if (!status.ok()) return status;
   return file;
 }
 

@@ -12,7 +12,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "lib/server/config/private_file.h"
+#include "lib/env/posix/durable_file.h"
 
 namespace storpool::embed {
 namespace {
@@ -45,12 +45,10 @@ absl::StatusOr<std::string> Read(int fd, const std::string& path) {
 }
 
 absl::Status Write(const std::string& token, const std::string& path) {
-  const absl::StatusOr<std::unique_ptr<PrivateFile>> file = PrivateFile::Begin(path);
-  absl::Status status = file.status();
-  if (status.ok()) status = (*file)->Write(token + "\n");
-  if (status.ok()) status = (*file)->Finish();
-  if (status.ok()) return status;
-  return absl::Status(status.code(), absl::StrCat("token file ", status.message()));
+  const auto error = [](int number, const char* what, const std::string& file) {
+    return absl::ErrnoToStatus(number, absl::StrCat("token file ", file, ": cannot ", what));
+  };
+  return env::WriteFileDurably(path, token + "\n", {.error = error});
 }
 
 }  // namespace

@@ -4,10 +4,10 @@
 
 #include "gtest/gtest.h"
 #include "lib/api/keys.h"
+#include "lib/env/posix/durable_file.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/env/tls/identity.h"
 #include "lib/rpc/key.h"
-#include "lib/server/config/private_file.h"
 
 namespace storpool::embed {
 namespace {
@@ -21,7 +21,7 @@ class HostKeyringTest : public testing::Test {
     Install(both);
   }
   void Install(const ClusterFile& file) {
-    ASSERT_TRUE(WritePrivateFile(path, FormatClusterFile(file)).ok());
+    ASSERT_TRUE(env::WriteFileDurably(path, FormatClusterFile(file)).ok());
   }
   std::shared_ptr<HostKeyring> Start() {
     return std::make_shared<HostKeyring>(LoadClusterFile(path).value(),

@@ -196,8 +196,13 @@ class SharedMetadataLog final : public MetadataLog {
     file_.begins = false;
     SaveFile();
   }
-  // What it has done is over. If that cannot be said, the next start does it again, to no harm.
-  void SaveFile() { SaveMetadataLogFile(place_.folder, file_).IgnoreError(); }
+  // If this fails, the next start repeats the finished step, which is harmless.
+  void SaveFile() {
+    const absl::Status saved = SaveMetadataLogFile(place_.folder, file_);
+    if (!saved.ok() && sink_ != nullptr) {
+      sink_->Log(env::LogLevel::kWarning, "metadata", std::string(saved.message()));
+    }
+  }
 
   void UseMembers(const std::vector<std::string>& members) {
     etcd_.members = members;

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/env/posix/durable_file.h"
 #include "lib/env/posix/file_log.h"
 #include "lib/env/posix/posix_reactor.h"
 #include "lib/env/rocksdb/rocks_database.h"
@@ -14,7 +15,6 @@
 #include "lib/metadata/state/keys.h"
 #include "lib/metadata/state/replica.h"
 #include "lib/model/cluster_level.h"
-#include "lib/server/config/private_file.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 #include "lib/server/metadata_store/metadata_store.h"
 
@@ -97,10 +97,7 @@ absl::Status JoinMetadata(const std::string& folder, const ClusterFile& cluster,
     const uint32_t level = std::max(loaded.cluster_level(), kFirstLevelWithSharedLogs);
     SP_RETURN_IF_ERROR((*database)->RequireLevel(level));
   }
-  auto file = PrivateFile::Begin(ClusterFilePath(folder));
-  if (!file.ok()) return file.status();
-  SP_RETURN_IF_ERROR((*file)->Write(FormatClusterFile(cluster)));
-  SP_RETURN_IF_ERROR((*file)->Finish());
+  SP_RETURN_IF_ERROR(env::WriteFileDurably(ClusterFilePath(folder), FormatClusterFile(cluster)));
   // Before the store: with one and without this file the daemon would lead alone.
   SP_RETURN_IF_ERROR(SaveMetadataLogFile(folder, NewLogFile(etcd, entropy)));
   return FinishStore(folder);

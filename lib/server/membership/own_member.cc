@@ -6,9 +6,9 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/base/digest.h"
+#include "lib/env/posix/durable_file.h"
 #include "lib/env/posix/host.h"
 #include "lib/env/tls/identity.h"
-#include "lib/server/config/private_file.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
 namespace storpool::embed {
@@ -50,9 +50,9 @@ absl::StatusOr<env::EtcdMemberConfig> PrepareOwnMember(const std::string& folder
   if (keys.also_accepted) {
     identity->authority += env::MakeIdentity(keys.also_accepted->key, name, hosts)->authority;
   }
-  SP_RETURN_IF_ERROR(WritePrivateFile(kept.authority_path, identity->authority));
-  SP_RETURN_IF_ERROR(WritePrivateFile(kept.certificate_path, identity->certificate));
-  SP_RETURN_IF_ERROR(WritePrivateFile(kept.key_path, identity->key));
+  SP_RETURN_IF_ERROR(env::WriteFileDurably(kept.authority_path, identity->authority));
+  SP_RETURN_IF_ERROR(env::WriteFileDurably(kept.certificate_path, identity->certificate));
+  SP_RETURN_IF_ERROR(env::WriteFileDurably(kept.key_path, identity->key));
   return kept;
 }
 

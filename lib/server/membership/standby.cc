@@ -8,11 +8,11 @@
 #include "lib/control/leader_search.h"
 #include "lib/env/etcd/etcd_supervisor.h"
 #include "lib/env/etcd/host_checks.h"
+#include "lib/env/posix/durable_file.h"
 #include "lib/env/posix/host.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/rpc/admin_client.h"
 #include "lib/server/config/address_book.h"
-#include "lib/server/config/private_file.h"
 #include "lib/server/config/token_file.h"
 #include "lib/server/listeners/host_keyring.h"
 #include "lib/server/membership/metadata_sharing.h"
@@ -46,7 +46,7 @@ absl::Status TakeRole(const StandbyOptions& options, EtcdPlace etcd, rpc::AdminC
   if (!backup.ok()) return backup.status();
   etcd.members = {welcome->etcd().begin(), welcome->etcd().end()};
   SP_RETURN_IF_ERROR(MakeFolder(options.folder));
-  SP_RETURN_IF_ERROR(WritePrivateFile(TokenFilePath(options.folder), welcome->token() + "\n"));
+  SP_RETURN_IF_ERROR(env::WriteFileDurably(TokenFilePath(options.folder), welcome->token() + "\n"));
   env::PosixEntropy entropy;
   return JoinMetadata(options.folder, *cluster, *backup, etcd, entropy);
 }

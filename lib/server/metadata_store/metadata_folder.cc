@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
-#include "lib/server/config/private_file.h"
+#include "lib/env/posix/durable_file.h"
 
 namespace storpool::embed {
 namespace {
@@ -27,7 +27,7 @@ absl::Status CreateFolders(const std::string& folder) {
   if (error) {
     return absl::ErrnoToStatus(error.value(), absl::StrCat("cannot create the directory ", folder));
   }
-  for (const fs::path& path : made) SP_RETURN_IF_ERROR(SyncFolderOf(path));
+  for (const fs::path& path : made) SP_RETURN_IF_ERROR(env::SyncDirectoryOf(path));
   return absl::OkStatus();
 }
 
@@ -93,10 +93,7 @@ absl::StatusOr<std::string> BeginStore(const std::string& folder) {
 }
 
 absl::Status FinishStore(const std::string& folder) {
-  std::error_code error;
-  std::filesystem::rename(UnfinishedPath(folder), StorePath(folder), error);
-  if (!error) return SyncFolderOf(StorePath(folder));
-  return absl::ErrnoToStatus(error.value(), absl::StrCat("cannot write to ", folder));
+  return env::RenameDurably(UnfinishedPath(folder), StorePath(folder));
 }
 
 }  // namespace storpool::embed

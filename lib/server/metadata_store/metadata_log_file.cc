@@ -11,7 +11,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "lib/base/check.h"
-#include "lib/server/config/private_file.h"
+#include "lib/env/posix/durable_file.h"
 
 namespace storpool::embed {
 namespace {
@@ -140,10 +140,7 @@ absl::StatusOr<std::optional<MetadataLogFile>> LoadMetadataLogFile(const std::st
 }
 
 absl::Status SaveMetadataLogFile(const std::string& folder, const MetadataLogFile& file) {
-  auto stream = PrivateFile::Begin(PathOf(folder));
-  if (!stream.ok()) return stream.status();
-  SP_RETURN_IF_ERROR((*stream)->Write(FormatMetadataLogFile(file)));
-  return (*stream)->Finish();
+  return env::WriteFileDurably(PathOf(folder), FormatMetadataLogFile(file));
 }
 
 absl::Status RemoveMetadataLogFile(const std::string& folder) {
@@ -151,7 +148,7 @@ absl::Status RemoveMetadataLogFile(const std::string& folder) {
   if (unlink(path.c_str()) != 0 && errno != ENOENT) {
     return absl::ErrnoToStatus(errno, absl::StrCat("cannot remove ", path));
   }
-  return SyncFolderOf(path);
+  return env::SyncDirectoryOf(path);
 }
 
 }  // namespace storpool::embed

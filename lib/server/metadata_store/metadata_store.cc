@@ -17,6 +17,7 @@
 #include "lib/base/check.h"
 #include "lib/base/digest.h"
 #include "lib/env/memory/memory_key_value.h"
+#include "lib/env/posix/durable_file.h"
 #include "lib/env/posix/file_log.h"
 #include "lib/env/posix/posix_clock.h"
 #include "lib/env/posix/posix_reactor.h"
@@ -26,7 +27,6 @@
 #include "lib/metadata/state/keys.h"
 #include "lib/metadata/state/metadata_copy.h"
 #include "lib/model/cluster_level.h"
-#include "lib/server/config/private_file.h"
 #include "lib/server/config/token_file.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 #include "lib/server/metadata_store/metadata_log_file.h"
@@ -159,7 +159,7 @@ absl::StatusOr<std::string> ReadBackup(const std::string& path) {
 absl::Status CopyIfMissing(const std::string& from, const std::string& to) {
   std::ifstream file(from, std::ios::binary);
   if (!file || std::ifstream(to).good()) return absl::OkStatus();
-  return WritePrivateFile(to, std::string(std::istreambuf_iterator<char>(file), {}));
+  return env::WriteFileDurably(to, std::string(std::istreambuf_iterator<char>(file), {}));
 }
 
 // The database, if all of the state can be read.

@@ -146,7 +146,6 @@ Line LineFor(const State& state, uint64_t lineage, uint32_t known) {
   return state.WholeLine(lineage, layers <= kWholeLineLayers ? 0 : known);
 }
 
-std::string TableSectionName(uint32_t table) { return absl::StrCat("table/", table); }
 std::string LineSectionName(uint64_t lineage) { return absl::StrCat("line/", lineage); }
 std::string AttachmentsSectionName(uint32_t client) { return absl::StrCat("attachments/", client); }
 

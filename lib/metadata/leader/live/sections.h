@@ -26,7 +26,6 @@ inline constexpr int kConfigsPerPage = 256;
 inline constexpr size_t kSubscriptionsMax = 65536;
 inline constexpr size_t kNodeSubscriptionsMax = 1 << 24;  // a node follows every line it has
 
-std::string TableSectionName(uint32_t table);
 std::string LineSectionName(uint64_t lineage);
 bool IsSection(const std::string& name);
 // 0 unless it is the section of a line.
