@@ -1,33 +1,15 @@
 #include "cli/image/qemu_img.h"
 
-#include <sys/mman.h>
-#include <unistd.h>
-
-#include <array>
-#include <cerrno>
-#include <chrono>
 #include <cstdlib>
-#include <thread>
 #include <vector>
 
 #include "lib/base/check.h"
 #include "lib/env/posix/child_process.h"
-#include "lib/env/posix/descriptor.h"
+#include "lib/env/posix/run_program.h"
 #include "lib/json/json.h"
 
 namespace storpool::cli {
 namespace {
-
-constexpr size_t kQemuOutputBytesMax = 1 << 20;
-
-void AppendNewOutput(int fd, std::string& output) {
-  std::array<char, 4096> piece;
-  while (output.size() < kQemuOutputBytesMax) {
-    const ssize_t size = pread(fd, piece.data(), piece.size(), std::ssize(output));
-    if (size <= 0) return;
-    output.append(piece.data(), static_cast<size_t>(size));
-  }
-}
 
 // Returns what it has printed.
 absl::StatusOr<std::string> RunQemuImg(std::vector<std::string> words,
@@ -38,23 +20,19 @@ absl::StatusOr<std::string> RunQemuImg(std::vector<std::string> words,
         "formats other than raw need qemu-img: install the package qemu-utils");
   }
   words.insert(words.begin(), *program);
-  const env::Descriptor printed(memfd_create("qemu-img", MFD_CLOEXEC));
-  if (printed.fd() < 0) return absl::ErrnoToStatus(errno, "cannot run qemu-img");
-  const auto child = env::ChildProcess::Start(words, printed.fd());
-  if (!child.ok()) return child.status();
-  std::string output;
-  for (bool running = true; running;) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(20));
-    running = (*child)->Running();
-    AppendNewOutput(printed.fd(), output);
+  const auto watch = [&progress](const std::string& output) {
     const size_t last = output.rfind("    (");  // "    (12.34/100%)\r"
     const double percent = last == std::string::npos ? 0 : std::strtod(&output[last + 5], nullptr);
-    if (progress) SP_RETURN_IF_ERROR(progress(percent / 100));
-  }
-  if ((*child)->succeeded()) return output;
+    return progress ? progress(percent / 100) : absl::OkStatus();
+  };
+  const auto result = env::RunProgram(
+      words, {.environment = std::vector<std::string>(), .is_confined = true, .watch = watch});
+  if (!result.ok()) return result.status();
+  const std::string& output = result->output;
+  if (result->exit_code == 0) return output;
   const size_t error = output.find("qemu-img: ");
   if (error == std::string::npos)
-    return absl::InternalError("qemu-img failed: " + (*child)->how_it_ended());
+    return absl::InternalError("qemu-img failed: " + result->how_it_ended);
   return absl::InvalidArgumentError(output.substr(error, output.find('\n', error) - error));
 }
 

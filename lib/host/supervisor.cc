@@ -147,7 +147,7 @@ void Supervisor::Poll(Child& child) {
   if (child.has_ended || now < child.start_at) return;
   if (child.process != nullptr && child.process->Running()) return;
   const std::unique_ptr<env::ChildProcess> ended = std::move(child.process);
-  if (ended != nullptr && ended->succeeded()) {
+  if (ended != nullptr && ended->exit_code() == 0) {
     child.has_ended = true;
     return options_.report(child.program + " has stopped");
   }

@@ -1,13 +1,14 @@
 // A host's daemons as systemd units.
-#include <cerrno>
-#include <cstdio>
 #include <string>
 #include <vector>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/env/posix/run_program.h"
 #include "lib/host/daemons.h"
 
 namespace storpool::embed {
@@ -16,20 +17,17 @@ namespace {
 constexpr char kAllUnits[] = "storpool_client storpool_node storpool_metadata";
 
 // `command` consists of constants only. Returns what it printed.
-absl::StatusOr<std::string> RunShell(const std::string& command) {
-  FILE* const pipe = popen((command + " 2>&1").c_str(), "re");
-  if (pipe == nullptr) return absl::ErrnoToStatus(errno, "cannot run " + command);
-  std::string output;
-  for (int c = std::fgetc(pipe); c != EOF; c = std::fgetc(pipe)) output += static_cast<char>(c);
-  absl::StripAsciiWhitespace(&output);
-  if (pclose(pipe) == 0) return output;
-  return absl::FailedPreconditionError(absl::StrCat("'", command, "' failed: ", output));
+absl::StatusOr<std::string> RunTool(const std::string& command) {
+  SP_ASSIGN_OR_RETURN(env::ProgramResult result, env::RunProgram(absl::StrSplit(command, ' ')));
+  absl::StripAsciiWhitespace(&result.output);
+  if (result.exit_code == 0) return result.output;
+  return absl::FailedPreconditionError(absl::StrCat("'", command, "' failed: ", result.output));
 }
 
 class SystemdDaemons final : public HostDaemons {
  public:
   absl::Status CheckInstalled() override {
-    if (RunShell(absl::StrCat("systemctl cat ", kAllUnits)).ok()) return absl::OkStatus();
+    if (RunTool(absl::StrCat("systemctl cat ", kAllUnits)).ok()) return absl::OkStatus();
     return absl::FailedPreconditionError(
         "systemd does not know storpool's units; install the package, or run 'systemctl "
         "daemon-reload'");
@@ -40,17 +38,17 @@ class SystemdDaemons final : public HostDaemons {
     units_.emplace_back("storpool_client");
     const std::string units = absl::StrJoin(units_, " ");
     // systemctl does not make its links durable.
-    SP_RETURN_IF_ERROR(RunShell("systemctl enable " + units).status());
-    SP_RETURN_IF_ERROR(RunShell("sync /etc/systemd/system/multi-user.target.wants").status());
-    const absl::Status started = RunShell("systemctl start " + units).status();
+    SP_RETURN_IF_ERROR(RunTool("systemctl enable " + units).status());
+    SP_RETURN_IF_ERROR(RunTool("sync /etc/systemd/system/multi-user.target.wants").status());
+    const absl::Status started = RunTool("systemctl start " + units).status();
     SP_RETURN_IF_ERROR(Check());
     return started;
   }
 
   absl::Status Check() override {
     for (const std::string& unit : units_) {
-      if (RunShell("systemctl is-active " + unit).ok()) continue;
-      const auto last = RunShell("journalctl --quiet --output=cat --lines=1 --identifier=" + unit);
+      if (RunTool("systemctl is-active " + unit).ok()) continue;
+      const auto last = RunTool("journalctl --quiet --output=cat --lines=1 --identifier=" + unit);
       return absl::FailedPreconditionError(absl::StrCat(unit, " does not run: ", last.value_or(""),
                                                         " (see 'journalctl -u ", unit, "')"));
     }
@@ -70,7 +68,7 @@ bool UsesSystemd(const HostLayout& layout) {
 std::unique_ptr<HostDaemons> MakeSystemdDaemons() { return std::make_unique<SystemdDaemons>(); }
 
 absl::Status DisableSystemdDaemons() {
-  return RunShell(absl::StrCat("systemctl disable --now ", kAllUnits)).status();
+  return RunTool(absl::StrCat("systemctl disable --now ", kAllUnits)).status();
 }
 
 }  // namespace storpool::embed

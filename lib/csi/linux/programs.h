@@ -1,6 +1,4 @@
-// Programs that are run to their end, such as mkfs. Any thread.
-//
-// Always holds: words reach them as they are, by no shell, and they read nothing.
+// Runs programs such as mkfs, with errors in the codes of CSI. Any thread.
 #pragma once
 
 #include <string>

@@ -1,7 +1,6 @@
 #include "lib/embed/disks/disk_key.h"
 
 #include <fcntl.h>
-#include <poll.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -19,10 +18,9 @@
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/saved_text.h"
-#include "lib/env/posix/child_process.h"
 #include "lib/env/posix/descriptor.h"
 #include "lib/env/posix/durable_file.h"
-#include "lib/env/posix/posix_clock.h"
+#include "lib/env/posix/run_program.h"
 #include "lib/env/tls/sealing.h"
 #include "lib/server/config/cluster_file.h"
 
@@ -68,36 +66,25 @@ absl::StatusOr<std::string> RunKeyCommand(const std::string& program,
                                           const chunkstore::KeyHeader& disk) {
   if (access(program.c_str(), X_OK) != 0)
     return absl::ErrnoToStatus(errno, "cannot run " + program);
-  std::array<int, 2> ends = {};
-  if (pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK) != 0) return absl::ErrnoToStatus(errno, program);
-  const env::Descriptor output(ends[0]), input(ends[1]);
-  env::ChildProcess::Options options;
-  options.environment = {absl::StrCat("STORPOOL_DISK=", disk.disk),
-                         "STORPOOL_DISK_CLUSTER=" + FormatUuid(disk.cluster)};
+  std::vector<std::string> environment = {absl::StrCat("STORPOOL_DISK=", disk.disk),
+                                          "STORPOOL_DISK_CLUSTER=" + FormatUuid(disk.cluster)};
   for (const char* name : {"PATH", "HOME", "CREDENTIALS_DIRECTORY"}) {
     if (const char* value = std::getenv(name))
-      options.environment.push_back(absl::StrCat(name, "=", value));
+      environment.push_back(absl::StrCat(name, "=", value));
   }
-  options.patience = Duration();
-  options.output = input.fd();
-  options.keeps_stderr = true;
-  SP_ASSIGN_OR_RETURN(const auto child, env::ChildProcess::Start({program}, options));
-  const env::PosixClock clock;
-  // A key is smaller than the pipe, so the program need not be read while it runs.
-  for (const Instant deadline = clock.Now() + kKeyCommandPatience; child->Running();) {
-    if (clock.Now() > deadline) {
-      return absl::DeadlineExceededError(
-          absl::StrCat(program, " gave no key within ", kKeyCommandPatience.millis() / 1000, " s"));
-    }
-    poll(nullptr, 0, /*timeout=*/5);
+  absl::StatusOr<env::ProgramResult> result =
+      env::RunProgram({program}, {.environment = environment,
+                                  .is_confined = true,
+                                  .keeps_stderr = true,
+                                  .output_bytes_max = kKeyTextBytesMax + 1,
+                                  .time_limit = kKeyCommandPatience});
+  if (absl::IsDeadlineExceeded(result.status())) {
+    return absl::DeadlineExceededError(
+        absl::StrCat(program, " gave no key within ", kKeyCommandPatience.millis() / 1000, " s"));
   }
-  if (!child->succeeded()) {
-    return absl::UnavailableError(absl::StrCat(program, " gave no key: ", child->how_it_ended()));
-  }
-  std::string text(kKeyTextBytesMax + 1, '\0');
-  text.resize(
-      static_cast<size_t>(std::max<ssize_t>(read(output.fd(), text.data(), text.size()), 0)));
-  return text;
+  if (!result.ok()) return result.status();
+  if (result->exit_code == 0) return std::move(result->output);
+  return absl::UnavailableError(absl::StrCat(program, " gave no key: ", result->how_it_ended));
 }
 
 // Part of the disk format. A printable key still fits after an editor has saved it.

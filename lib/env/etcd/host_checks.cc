@@ -5,7 +5,6 @@
 
 #include <cerrno>
 #include <cstdint>
-#include <cstdio>
 #include <filesystem>
 #include <vector>
 
@@ -17,6 +16,7 @@
 #include "lib/base/size.h"
 #include "lib/env/etcd/member_steps.h"
 #include "lib/env/posix/host.h"
+#include "lib/env/posix/run_program.h"
 #include "lib/env/posix/socket_address.h"
 
 namespace storpool::env {
@@ -25,12 +25,9 @@ namespace {
 constexpr uint64_t kWalBytes = 128'000'000;  // etcd preallocates two segments
 
 std::string InstalledVersion() {
-  FILE* const output = popen("etcd --version 2>/dev/null", "re");
-  if (output == nullptr) return "";
-  std::array<char, 128> buffer = {};
-  const char* const line = std::fgets(buffer.data(), buffer.size(), output);
-  pclose(output);
-  if (line == nullptr) return "";
+  const std::string output =
+      RunProgram({"etcd", "--version"}, {.keeps_stderr = true}).value_or(ProgramResult()).output;
+  const std::string line = output.substr(0, output.find('\n'));
   return std::string(absl::StripAsciiWhitespace(absl::StripPrefix(line, "etcd Version:")));
 }
 

@@ -1,7 +1,9 @@
 #include "lib/env/posix/child_process.h"
 
+#include <fcntl.h>
 #include <linux/close_range.h>
 #include <signal.h>
+#include <spawn.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -44,6 +46,28 @@ constexpr int kCannotRun = 127;
   _exit(kCannotRun);
 }
 
+// Returns 0 or an errno.
+int SpawnUnconfined(char* const* words, char* const* environment,
+                    const ChildProcess::Options& options, pid_t& pid) {
+  posix_spawn_file_actions_t files;
+  posix_spawn_file_actions_init(&files);
+  posix_spawn_file_actions_adddup2(&files, options.output, STDOUT_FILENO);
+  if (!options.keeps_stderr)
+    posix_spawn_file_actions_adddup2(&files, options.output, STDERR_FILENO);
+  posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+  posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
+  posix_spawnattr_t attributes;
+  posix_spawnattr_init(&attributes);
+  sigset_t none;
+  sigemptyset(&none);
+  posix_spawnattr_setsigmask(&attributes, &none);
+  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+  const int error = posix_spawnp(&pid, words[0], &files, &attributes, words, environment);
+  posix_spawnattr_destroy(&attributes);
+  posix_spawn_file_actions_destroy(&files);
+  return error;
+}
+
 std::vector<char*> ExecList(const std::vector<std::string>& words) {
   std::vector<char*> arguments;
   arguments.reserve(words.size() + 1);
@@ -77,10 +101,16 @@ absl::StatusOr<std::unique_ptr<ChildProcess>> ChildProcess::Start(
     const std::vector<std::string>& words, const Options& options) {
   SP_CHECK(!words.empty());
   const std::vector<char*> arguments = ExecList(words), environment = ExecList(options.environment);
-  const pid_t parent = getpid();
-  const pid_t pid = fork();
-  if (pid < 0) return absl::ErrnoToStatus(errno, absl::StrCat("cannot start ", words[0]));
-  if (pid == 0) Become(arguments.data(), environment.data(), options, parent);
+  pid_t pid = 0;
+  if (options.is_confined) {
+    const pid_t parent = getpid();
+    pid = fork();
+    if (pid < 0) return absl::ErrnoToStatus(errno, absl::StrCat("cannot start ", words[0]));
+    if (pid == 0) Become(arguments.data(), environment.data(), options, parent);
+  } else if (const int error =
+                 SpawnUnconfined(arguments.data(), environment.data(), options, pid)) {
+    return absl::ErrnoToStatus(error, "cannot run " + words[0]);
+  }
   return std::unique_ptr<ChildProcess>(new ChildProcess(pid, options.patience));
 }
 
@@ -109,7 +139,7 @@ bool ChildProcess::Running() {
   if (ended == 0) return true;
   pid_ = 0;
   was_killed_ = WIFSIGNALED(status) && (WTERMSIG(status) == SIGKILL || WTERMSIG(status) == SIGTERM);
-  succeeded_ = ended > 0 && status == 0;
+  if (ended > 0 && WIFEXITED(status)) exit_code_ = WEXITSTATUS(status);
   how_it_ended_ = ended < 0 ? "its exit status is unknown" : Describe(status);
   return false;
 }

@@ -1,8 +1,8 @@
 // A program that runs beside this process, as its child.
 //
-// Always holds: it does not outlive the thread that started it, however that ends: the kernel kills
-// it. What it prints goes where this process prints, and nothing of its environment is passed on:
-// the arguments of Start say all. One thread.
+// Invariants: it gets only the environment that Start is given. A confined child has no more
+// privileges than its user, and the kernel kills it when the thread that started it ends.
+// One thread.
 #pragma once
 
 #include <sys/types.h>
@@ -40,6 +40,9 @@ class ChildProcess {
     Duration patience = kPatience;
     int output = STDERR_FILENO;
     bool keeps_stderr = false;  // `output` gets only its standard output
+    // False: it keeps this process's privileges, reads nothing, and is looked for in PATH.
+    // `prepare` is not run, and starting it does not copy this process's page tables.
+    bool is_confined = true;
   };
   static absl::StatusOr<std::unique_ptr<ChildProcess>> Start(const std::vector<std::string>& words,
                                                              const Options& options);
@@ -51,7 +54,7 @@ class ChildProcess {
   const std::string& how_it_ended() const { return how_it_ended_; }
   // Whether SIGKILL or SIGTERM ended it, rather than a failure of its own.
   bool was_killed() const { return was_killed_; }
-  bool succeeded() const { return succeeded_; }  // it exited with 0
+  int exit_code() const { return exit_code_; }  // negative unless it has exited
 
  private:
   ChildProcess(pid_t pid, Duration patience) : pid_(pid), patience_(patience) {}
@@ -59,7 +62,7 @@ class ChildProcess {
   const Duration patience_;
   std::string how_it_ended_;
   bool was_killed_ = false;
-  bool succeeded_ = false;
+  int exit_code_ = -1;
 };
 
 }  // namespace storpool::env

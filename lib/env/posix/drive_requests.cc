@@ -3,17 +3,14 @@
 #include <fcntl.h>
 #include <glob.h>
 #include <poll.h>
-#include <spawn.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
 #include <chrono>
-#include <csignal>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -24,6 +21,7 @@
 #include "absl/strings/str_split.h"
 #include "lib/env/posix/child_process.h"
 #include "lib/env/posix/descriptor.h"
+#include "lib/env/posix/run_program.h"
 
 namespace storpool::env {
 namespace {
@@ -50,32 +48,16 @@ absl::StatusOr<std::string> ReadToEnd(int fd, size_t bytes_max, int silence_ms) 
 absl::StatusOr<std::string> RunSmartctl(const std::string& drive) {
   const absl::StatusOr<std::string> program = FindProgram("smartctl");
   if (!program.ok()) return program.status();
-  std::vector<std::string> words = {*program,      "--json=c",     "--info",
-                                    "--health",    "--attributes", "--nocheck=standby",
-                                    "--log=error", "/dev/" + drive};
-  std::vector<char*> arguments(words.size() + 1, nullptr);
-  std::ranges::transform(words, arguments.begin(), [](std::string& word) { return word.data(); });
-  std::array<int, 2> ends;
-  if (pipe2(ends.data(), O_CLOEXEC) != 0) return absl::ErrnoToStatus(errno, "pipe");
-  const Descriptor from_child(ends[0]);
-  Descriptor to_parent(ends[1]);
-  posix_spawn_file_actions_t actions;
-  posix_spawn_file_actions_init(&actions);
-  posix_spawn_file_actions_adddup2(&actions, to_parent.fd(), STDOUT_FILENO);
-  posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
-  pid_t pid = 0;
-  std::array<char*, 1> environment = {nullptr};
-  // No fork: copying the tables of a node's memory would hold its reactor up.
-  const int error =
-      posix_spawn(&pid, program->c_str(), &actions, nullptr, arguments.data(), environment.data());
-  posix_spawn_file_actions_destroy(&actions);
-  if (error != 0) return absl::ErrnoToStatus(error, "cannot run " + *program);
-  to_parent.Close();
-  absl::StatusOr<std::string> printed =
-      ReadToEnd(from_child.fd(), kDriveAnswerBytesMax, kToolPatienceMs);
-  if (!printed.ok()) kill(pid, SIGKILL);
-  waitpid(pid, nullptr, 0);
-  return printed;
+  // Not confined: a fork would stall the node's reactor while its page tables are copied.
+  absl::StatusOr<ProgramResult> result =
+      RunProgram({*program, "--json=c", "--info", "--health", "--attributes", "--nocheck=standby",
+                  "--log=error", "/dev/" + drive},
+                 {.environment = std::vector<std::string>(),
+                  .keeps_stderr = true,
+                  .output_bytes_max = kDriveAnswerBytesMax,
+                  .time_limit = Duration::Millis(kToolPatienceMs)});
+  if (!result.ok()) return result.status();
+  return std::move(result->output);
 }
 
 // Where SCSI enclosures have it, and where the ports of NVMe drives do.
