@@ -4,7 +4,7 @@
 are several of these; the compiler finds the one of the highest rank among those that a target
 depends on. Each library of third_party brings the lowest; a target that uses none names
 //third_party:precompiled itself. What a file uses it includes itself all the same: clang and
-optimized builds get an empty header, and so does who builds this workspace with flags of his own.
+optimized builds get an empty header, and so do builds of this workspace with other flags.
 """
 
 load("@bazel_tools//tools/build_defs/cc:action_names.bzl", "ACTION_NAMES")

@@ -1,8 +1,8 @@
 // The audit log: who has asked for which change, from where, and how it ended. One object of JSON a
 // line (docs/operations/security.md).
 //
-// Always holds: a change has its line before it is carried out; no line has a key; whatever a
-// visitor says stays within its field, and is bounded.
+// Invariants: a change is logged before it is carried out. No line contains a secret. Text from the
+// caller is bounded, and cannot leave its field.
 #pragma once
 
 #include <cstdint>
@@ -24,7 +24,7 @@ class Audit {
   // `clock` outlives it.
   Audit(const env::Clock& clock, Write write) : clock_(clock), write_(std::move(write)) {}
 
-  // Returns what Ended wants.
+  // Returns the first argument of Ended.
   std::string Asked(const std::string& who, const metadata::Visitor& visitor,
                     const google::protobuf::Message& request);
   void Ended(const std::string& asked, const absl::Status& outcome);

@@ -25,7 +25,7 @@ absl::StatusOr<GuardedCommands::Leave> GuardedCommands::Enter(
     return standing.status();
   }
   if (standing->role == ACCESS_ROLE_UNSPECIFIED) {
-    // Only its outcome shows that a ticket was one, and strangers may not fill the log.
+    // Only the outcome shows whether the ticket was valid, and strangers must not fill the log.
     std::shared_ptr<const google::protobuf::Message> kind(request.New());
     return [this, who = standing->who, caller = caller, kind](absl::Status outcome) {
       if (outcome.ok()) audit_.Ended(audit_.Asked(who, *caller.visitor(), *kind), outcome);
@@ -38,7 +38,7 @@ absl::StatusOr<GuardedCommands::Leave> GuardedCommands::Enter(
       return outcome;
     };
   }
-  // A question may wait for long: who has lost his key meanwhile learns nothing more.
+  // A query may wait for long. A caller whose token was revoked meanwhile gets no answer.
   return [this, caller = caller](const absl::Status& outcome) {
     return outcome.ok() ? StandingOf(*caller.visitor(), records_(), audit_.now_seconds()).status()
                         : outcome;
@@ -76,7 +76,7 @@ void GuardedCommands::ListAudit(const AuditListRequest& request,
   inner_.Call(AccessStatusRequest(), {std::move(read), std::move(caller)});
 }
 
-// It changes nothing, but holds the cluster's key.
+// A backup changes nothing, but is audited because it contains the cluster's key.
 void GuardedCommands::Backup(Done<BackupPieces> done) {
   metadata::Caller caller = done.caller();
   absl::StatusOr<Leave> leave = Enter(MetadataBackupRequest(), caller, /*is_audited=*/true);

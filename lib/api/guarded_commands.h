@@ -1,9 +1,8 @@
-// The commands as front ends get them: only what the visitor may do is done, and changes are
-// written into the audit log.
+// Authorizes every admin command, and writes changes to the audit log. Front ends call this.
 //
-// What always holds: the daemon that leads decides, by its state of that moment, so a token holds
-// and ends at once at every daemon; others turn away only who has no key of the cluster. A caller
-// of whom nobody has said who he is has none.
+// Invariants: the leader authorizes from its current state, so a new or deleted token takes effect
+// at once at every daemon. Followers reject only callers without credentials of this cluster. A
+// caller that no front end has identified is rejected.
 #pragma once
 
 #include <functional>
@@ -21,7 +20,7 @@ class GuardedCommands final : public Commands {
   using RecordsNow = std::function<const metadata::Records&()>;
   using ReadAudit = std::function<absl::Status(const AuditListRequest&, AuditListAnswer&)>;
 
-  // `inner` answers nothing after the end of this. `refusals` hears of each, and outlives this.
+  // `inner` must not answer after this is destroyed. `refusals` logs refusals, and outlives this.
   GuardedCommands(Commands& inner, RecordsNow records, Audit audit, ReadAudit read_audit,
                   env::LogSink& refusals)
       : inner_(inner),
@@ -44,7 +43,7 @@ class GuardedCommands final : public Commands {
   bool runs_here() const override { return inner_.runs_here(); }
 
  private:
-  // Hears how a command has ended, and says what its caller is told.
+  // Takes a command's outcome, and returns the status for its caller.
   using Leave = absl::AnyInvocable<absl::Status(absl::Status outcome)>;
   absl::StatusOr<Leave> Enter(const google::protobuf::Message& request,
                               const metadata::Caller& caller, bool is_audited);

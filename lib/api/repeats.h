@@ -13,7 +13,7 @@ class Command;
 
 namespace storpool::api {
 
-// With the id that its caller gave the request, if he did: the command is done once.
+// Records the request's ID, if it has one, in the command, which is then applied once.
 void NameRequest(const std::string& id, const google::protobuf::Message& request,
                  metadata::Command& command);
 

@@ -66,8 +66,8 @@ constexpr std::string_view kToAdminister[] = {"AccessEncrypt",
                                               "TemplateDelete",
                                               "TemplateUpdate",
                                               "TrashConfirm"};
-// These want an admin's key while the cluster is not locked, too: so nobody locks himself out, and
-// no stranger makes a token for later.
+// These need an admin's credentials even in an unlocked cluster, so that operators cannot lock
+// themselves out and strangers cannot create tokens for later.
 constexpr std::string_view kToKeepKeys[] = {"AccessLock",  "HostEnroll",  "JoinTokenCreate",
                                             "TokenCreate", "TokenDelete", "TokenList",
                                             "SecretRotate"};
@@ -85,7 +85,7 @@ AccessRole RoleFor(std::string_view command) {
   return ACCESS_ROLE_UNSPECIFIED;
 }
 
-// These put addresses on machines, which is more than giving volumes to hosts.
+// Portal commands add IP addresses to hosts, so they need more than the role operate.
 bool ChangesPortals(const google::protobuf::Message& request) {
   const auto* change = dynamic_cast<const IscsiChangeRequest*>(&request);
   return change != nullptr && std::ranges::any_of(change->commands(), [](const IscsiCommand& one) {

@@ -1,6 +1,6 @@
-// Who may do what (docs/operations/security.md).
+// Authorizes admin commands by the caller's role (docs/operations/security.md).
 //
-// Always holds: a command without a line in the table of roles.cc is refused to everybody.
+// Invariant: a command without a role is refused to all callers.
 #pragma once
 
 #include <cstdint>
@@ -19,17 +19,17 @@ namespace storpool::api {
 // Of the token in metadata's directory. No other token can have such a name.
 inline constexpr char kInitialTokenName[] = "json-api:initial";
 
-// What a visitor is to the cluster.
+// An authenticated caller's name and role.
 struct Standing {
   std::string who;  // "token backup", "the cluster file"
   AccessRole role = ACCESS_ROLE_UNSPECIFIED;
 };
 
-// kUnauthenticated, with the way out: he is nothing to it.
+// kUnauthenticated, with a remedy: the caller has no valid credentials.
 absl::StatusOr<Standing> StandingOf(const metadata::Visitor& visitor,
                                     const metadata::Records& records, int64_t now_seconds);
 
-// The same, for one request. kPermissionDenied: his role is not enough for it.
+// The same, for one request. kPermissionDenied: the caller's role is too low.
 absl::StatusOr<Standing> Permit(const metadata::Visitor& visitor,
                                 const google::protobuf::Message& request,
                                 const metadata::Records& records, int64_t now_seconds);

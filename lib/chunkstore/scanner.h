@@ -1,7 +1,7 @@
 // Hands out entries with their payload: scans for a resync, and what is pending (design 5.6).
 //
-// Always holds: every block is verified, and one that fails is named, never handed out; nobody is
-// called back from within his call.
+// Always holds: every block is verified, and one that fails is named, never handed out; callbacks
+// never run from within the call.
 #pragma once
 
 #include <cstdint>

@@ -1,7 +1,7 @@
 // Sums up what the index has of a chunk, for the comparison of mirrors (design 4.15).
 //
 // Always holds: each part of a summary is of one instant, and all are by one line; it reads no
-// payload; nobody is called back from within his call.
+// payload; callbacks never run from within the call.
 #pragma once
 
 #include <cstdint>

@@ -22,7 +22,7 @@ class Addresses {
   struct Wish {
     std::string ip;
     uint32_t prefix_bits = 0;
-    bool is_taken_over = false;  // who still answers for it has lost it; else it is left to him
+    bool is_taken_over = false;  // take it even if another host still answers for it
   };
   struct Place {
     bool moves = false;  // else it is this machine's own, and stays whatever becomes of the claim

@@ -1,4 +1,4 @@
-// The gRPC headers that our programs use for authentication.
+// The gRPC headers that our programs exchange.
 #pragma once
 
 #include <grpcpp/support/string_ref.h>
@@ -8,11 +8,11 @@
 
 namespace storpool::rpc {
 
-// Seconds since 1970, both ways, when a node or client connects. Who says it knows TLS.
+// Seconds since 1970, both ways, when a node or client connects. It also shows support for TLS.
 inline constexpr char kTimeHeader[] = "storpool-time";
-// A metadata::Visitor, from the daemon that passes on his command.
+// A metadata::Visitor, from the daemon that forwards a command.
 inline constexpr char kVisitorHeader[] = "storpool-visitor-bin";
-// To who came without a key: the cluster's uuid, and where this daemon has the cluster file.
+// For a caller without credentials: the cluster's uuid, and where this daemon has the cluster file.
 inline constexpr char kClusterHeader[] = "storpool-cluster-bin";
 inline constexpr char kClusterFileHeader[] = "storpool-cluster-file-bin";
 // After an answer of one of several metadata daemons: all their addresses, separated by spaces.
@@ -25,7 +25,7 @@ std::string HeaderOf(const Headers& headers, const char* name);
 
 // The value of kTimeHeader.
 std::string TimeHere();
-// A sentence, if the clock of `who`, by his headers, is an hour or more from this machine's.
+// A warning if the time in the headers of `who` is an hour or more from this machine's.
 std::string ClockWarning(const std::string& who, const Headers& headers);
 
 }  // namespace storpool::rpc

@@ -1,6 +1,6 @@
 // A caller's credentials for metadata, and the CA by which the caller verifies metadata.
 //
-// Always holds: the key itself travels only over TLS, to who has shown the right certificate.
+// Invariant: credentials are sent only over TLS, to a server with a valid certificate.
 #pragma once
 
 #include <memory>
@@ -14,9 +14,9 @@ namespace storpool::rpc {
 // Members ask for this name, so whatever address leads them to metadata will do.
 inline constexpr char kHostForMembers[] = "storpool-metadata.invalid";
 
-// An empty one is none: who has it speaks in the clear.
+// An empty key means no credentials and no TLS.
 struct Key {
-  // Of who has the cluster file. `authority`: as below; empty for the cluster's own.
+  // For a holder of the cluster file. `authority`: as below; empty for the cluster's own.
   static Key OfMember(const Digest& secret_key, const std::string& authority = "");
   static Key OfMember(std::shared_ptr<const Keyring> keyring, const std::string& authority = "");
 
@@ -26,14 +26,14 @@ struct Key {
   // old CA may be in the wrong hands, so its servers never get the word of the new secret.
   std::string WordFor(std::string_view certificate) const;
 
-  std::string word;       // a token, or what members say
+  std::string word;       // a token, or a member's credential
   std::string authority;  // that has signed metadata's certificate, in PEM form
   std::string host;       // that the certificate is for; empty: that of the address
-  // Dates of certificates do not keep a member out: volumes would stand still for a wrong clock.
+  // Members accept expired certificates, so that a wrong clock cannot stop I/O.
   bool is_member = false;
-  // Metadata may be of a release without TLS: then it is spoken to in the clear, without the key.
+  // Metadata may be of a release without TLS: then the connection is plain, without the key.
   bool takes_clear = false;
-  std::string says;  // who he is, for the audit log
+  std::string says;                                  // the caller's name, for the audit log
   std::shared_ptr<const Keyring> keyring = nullptr;  // of a member
 };
 

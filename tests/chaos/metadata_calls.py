@@ -98,7 +98,7 @@ class Calls:
         self.tokens, self.seed = tokens, seed
         self.api = Api(tokens, random.Random(seed))
         self.stories, self.done_at = [], [time.monotonic()]
-        self.under_way = [0.0] * CALLERS  # when each caller began; inf: he rests
+        self.under_way = [0.0] * CALLERS  # when each caller began; inf: it is idle
         self.ending = False
 
     def __enter__(self):

@@ -1,5 +1,5 @@
 // Two clients count one sector up by compare and write, under all faults (design 9.8): each number
-// has one winner, who is told that he has lost has written nothing, and nobody sees the past.
+// has one winner, a writer that is told it has lost has written nothing, and no read is stale.
 #include <gtest/gtest.h>
 
 #include <array>

@@ -1,7 +1,7 @@
 // Certificates for the machines of one cluster, from an authority that nobody has to run: its key
 // is made of a secret that all of them have.
 //
-// Always holds: whoever has the secret can prove himself to all others that have it, and nobody
+// Always holds: holders of the secret can authenticate to each other, and nobody
 // else can. There are two authorities. That of etcd's members signs for nobody else, so its
 // certificates have no end. That of the listeners (gRPC, the JSON API, NBD) signs for guests, too:
 // theirs end, and open no etcd.

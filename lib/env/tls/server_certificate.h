@@ -45,7 +45,7 @@ class ServerCertificate {
 
   // "for host1, 10.0.0.1, good until 2026-03-01 12:00 UTC".
   std::string Describe();
-  // What the operator has to do about his own; empty: nothing.
+  // What the operator must do about a certificate that was configured; empty: nothing.
   std::string Warning();
 
  private:

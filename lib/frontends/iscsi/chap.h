@@ -1,7 +1,7 @@
 // CHAP with MD5, one-way and mutual (RFC 7143, 12.1.3), and the accounts that it knows. Pure.
 //
-// Always holds: the target proves itself only to who has proved himself, never for its own
-// challenge, and never by a secret that lets an initiator in.
+// Invariant: the target authenticates itself only to an initiator that has authenticated, never for
+// its own challenge, and never with a secret that admits an initiator.
 #pragma once
 
 #include <array>
@@ -18,7 +18,7 @@ namespace storpool::iscsi {
 
 struct Account {
   std::string user, secret;
-  std::string target_user, target_secret;  // empty: the target cannot prove itself to him
+  std::string target_user, target_secret;  // empty: no mutual authentication
 };
 
 // "USER SECRET [TARGET_USER TARGET_SECRET]" a line. Errors name the line, and never a secret.

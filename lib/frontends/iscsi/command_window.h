@@ -36,7 +36,7 @@ class CommandWindow {
 
   // So many commands are not answered yet.
   void set_held(size_t held) { held_ = static_cast<uint32_t>(held); }
-  // The initiator was told last that he may send nothing, and now he may.
+  // The window was last announced as closed, and is open now.
   bool has_news() const { return room_ == 0 && held_ < kSize; }
   // ExpCmdSN: all before it have come.
   uint32_t expected() const { return expected_; }
@@ -48,7 +48,7 @@ class CommandWindow {
 
  private:
   uint32_t expected_ = 0;
-  uint32_t room_ = 0;  // numbers from there on that he was told he may use
+  uint32_t room_ = 0;  // how many numbers from there on were announced
   uint32_t held_ = 0;
   std::bitset<kSize> early_;  // of these, those that have come
 };

@@ -136,7 +136,7 @@ void Connection::Join(const Connection& sibling) {
   BeginToServe(sibling.handle_, terms);
 }
 
-// Only for now: when he loses the connection he comes back here, to learn of the next one.
+// A temporary redirect: after losing the connection, the initiator asks here for the next portal.
 void Connection::SendOn(const std::string& address) {
   held_ = login_.Refuse(LoginStatus::kMovedForNow, "");
   AddKey(held_.text, "TargetAddress", address);

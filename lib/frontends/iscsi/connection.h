@@ -1,7 +1,7 @@
 // One connection of a session: its login, then what each message is for.
 //
 // Always holds: it is over only when the device has nothing of it; pings are answered whatever the
-// device does; who breaks the protocol loses his session, and nobody else anything. Reactor
+// device does; a protocol error ends only the session that made it. Reactor
 // thread only.
 #pragma once
 
@@ -35,7 +35,7 @@ class Connection final : public env::StreamHandler, private PduReader::Sink {
  public:
   class Host : public TaskSet::Host {
    public:
-    // He has proved who he is, and waits for Begin, Join, SendOn or Refuse.
+    // The initiator has authenticated, and waits for Begin, Join, SendOn or Refuse.
     virtual void OnProved(Connection& connection) = 0;
     // It may be over, and go, though not from within this call.
     virtual void OnLeft() = 0;
@@ -59,7 +59,7 @@ class Connection final : public env::StreamHandler, private PduReader::Sink {
   void Join(const Connection& sibling);
   void SendOn(const std::string& address);
   void Refuse(LoginStatus status, std::string why);
-  // Tells him that it ends, and that he may come again at once.
+  // Tells the initiator that the connection ends, and that it may reconnect at once.
   void Dismiss();
   // At error recovery level 0 its session ends with it.
   void Close();

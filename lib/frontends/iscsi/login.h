@@ -1,7 +1,7 @@
 // The login of one connection, from request to answer (RFC 7143, 6.3). Pure.
 //
 // Always holds: it is complete only when CHAP is content. It knows no targets, so a stranger learns
-// of none; who he says he is counts as in his first request.
+// of none; the initiator's name is taken from the first request.
 #pragma once
 
 #include <cstdint>
@@ -66,7 +66,7 @@ class Login {
 
   const SessionName& name() const { return name_; }
   const Terms& terms() const { return terms_; }
-  // Of the session that he wants to join; 0: a new one.
+  // Of the session that the initiator wants to join; 0: a new one.
   uint16_t session_handle() const { return LoadBig<uint16_t>(&request_.bytes[14]); }
   uint16_t connection_id() const { return LoadBig<uint16_t>(&request_.bytes[20]); }
 

@@ -7,7 +7,7 @@
 namespace storpool::iscsi {
 namespace {
 
-// Less is copied: it would hold a whole buffer for who does not read his answers.
+// Less is copied: it would hold a whole buffer for an initiator that does not read its responses.
 constexpr size_t kByReferenceBytesMin = 4096;
 
 // Others show the next number, and do not use it up.

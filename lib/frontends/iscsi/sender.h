@@ -24,7 +24,7 @@ class Sender {
   // It is a connection of the same session from now on.
   void Join(const Sender& other) { window_ = other.window_; }
   const std::shared_ptr<CommandWindow>& window() const { return window_; }
-  // If the initiator was told last that he may send nothing, and now he may, tells him.
+  // Announces the command window if it was last announced as closed, and is open now.
   void OpenWindow();
 
   void Send(const Header& header, const Buffer& data) { Queue(header, data.span(), &data); }

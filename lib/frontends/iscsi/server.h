@@ -1,7 +1,7 @@
 // Listens for iSCSI initiators and keeps their sessions.
 //
 // Always holds: a session begins only when the device has nothing of the ended sessions that its
-// initiator had there; only who has proved himself ends one; logins that never end push out each
+// initiator had there; only an authenticated login ends one; logins that never end push out each
 // other, those of the same machine first. Reactor thread only.
 #pragma once
 
@@ -32,8 +32,8 @@ class Server final : private Connection::Host, private env::PhaseHook {
   // Also dismisses who has come in there.
   void StopListening(const std::string& address);
 
-  // The directory says something else now. Who would not be let in to the disk that he has is
-  // dismissed, and what he has under way not answered; who waits for one may have it.
+  // The directory has changed. Sessions that it no longer admits are closed, without responses to
+  // their commands in flight. Logins that wait for a disk may get it.
   void Review();
   void DismissFrom(const scsi::Unit& unit);
   // Dismisses all. `done` comes later, when the devices have nothing of them.

@@ -267,7 +267,7 @@ TEST_F(IscsiTest, AConnectionLogsOutAloneAndBreaksWithItsSession) {
 }
 
 TEST(Chap, IsLeftToThePortalThatHasTheTargetAndHidesWhichThereAre) {
-  TestTarget target({{"user", "his secret", "", ""}});
+  TestTarget target({{"user", "own secret", "", ""}});
   for (const auto& [name, status] : {std::pair{"away", 0x0101}, {"disk", 0}, {"none", 0}}) {
     TestInitiator initiator(target);
     initiator.SendLogin(kSecure, std::string("InitiatorName=a AuthMethod=CHAP TargetName=") + name);
@@ -276,7 +276,7 @@ TEST(Chap, IsLeftToThePortalThatHasTheTargetAndHidesWhichThereAre) {
 }
 
 TEST(Chap, CannotBeSkippedOrMirrored) {
-  TestTarget target({{"user", "his secret", "target", "its secret"}});
+  TestTarget target({{"user", "own secret", "target", "its secret"}});
   const std::string challenge(16, 'c'), names = "InitiatorName=a TargetName=disk ";
   const auto answer_to = [&](uint8_t flags, const std::string& keys) {
     TestInitiator initiator(target);
@@ -285,7 +285,7 @@ TEST(Chap, CannotBeSkippedOrMirrored) {
     initiator.SendLogin(flags, keys);
     return initiator.heard.back();
   };
-  const std::string right = "CHAP_N=user CHAP_R=" + ChapResponse('c', "his secret", challenge);
+  const std::string right = "CHAP_N=user CHAP_R=" + ChapResponse('c', "own secret", challenge);
   EXPECT_EQ(answer_to(kSecure, right).header.bytes[1], kSecure);
   EXPECT_THAT(answer_to(kSecure, right + " CHAP_I=1 CHAP_C=0bYWJj").data,
               HasSubstr(ChapResponse(1, "its secret", "abc")));

@@ -56,7 +56,7 @@ class SharedDiskTest : public IscsiTest {
     }
     return all;
   }
-  // One has the key 1 and the disk for himself, the other has the key 2.
+  // One has the key 1 and an exclusive reservation, the other has the key 2.
   void Reserve() {
     Ask(other_, kRegister, 0, 2);
     ASSERT_EQ(Keep(other_), "00");
@@ -124,15 +124,15 @@ TEST_F(SharedDiskTest, ACopyOverItselfMovesWhatWasThere) {
 
 TEST_F(SharedDiskTest, ACopyReachesOnlyWhatItsInitiatorMayWriteHimself) {
   Write(one_, 5, 'a');
-  TestInitiator his(target_), another(target_);
+  TestInitiator same(target_), another(target_);
   another.LogIn("other", "", "second");
   EXPECT_EQ(Copy(1, 0, 2, 0, 4096), "020a0d02");
-  his.LogIn("one", "", "second");
+  same.LogIn("one", "", "second");
   EXPECT_EQ(Do(another, "16"), "00");
   EXPECT_EQ(Copy(1, 0, 2, 0, 4096), "18");
   EXPECT_EQ(Do(another, "17"), "00");
   EXPECT_EQ(Copy(1, 0, 2, 0, 4096), "00");
-  EXPECT_EQ(Read(his, 4, 3), ".a.");
+  EXPECT_EQ(Read(same, 4, 3), ".a.");
   EXPECT_EQ(target_.second.stored_bytes(), 1u << 20) << "a MiB of zeroes stays a hole";
 }
 

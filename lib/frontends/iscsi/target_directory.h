@@ -26,27 +26,27 @@ inline std::string IpOf(const std::string& address) {
 }
 
 struct Visitor {
-  std::string initiator;  // by his own word; in lower case, as all names
+  std::string initiator;  // as it calls itself; in lower case, as all names
   std::string machine;    // "10.0.0.7", "fd00::7"
   Portal portal;
 };
 
 struct Target {
-  std::shared_ptr<scsi::Unit> unit;  // nullptr: he is sent on,
+  std::shared_ptr<scsi::Unit> unit;  // nullptr: the initiator is redirected
   std::string elsewhere = "";        // to this portal
 };
 
 struct ListedTarget {
   std::string name;
-  std::vector<Portal> portals;  // none: he is to stay at the address that he has used
+  std::vector<Portal> portals;  // none: the address that the initiator has used
 };
 
 class TargetDirectory {
  public:
   virtual ~TargetDirectory() = default;
-  // He has to prove one of these; none: nothing. An error keeps him out, and is for the log.
+  // The initiator must authenticate as one of these, if any. An error refuses it, and is logged.
   virtual absl::StatusOr<std::vector<Account>> AccountsOf(const Visitor& visitor) = 0;
-  // Until he has, he is told nothing of it but where he is sent on. kUnavailable: it may come;
+  // Before authentication, only a redirect is revealed. kUnavailable: the target may come later;
   // after any other error initiators give up.
   virtual absl::StatusOr<Target> FindTarget(const Visitor& visitor, const std::string& name) = 0;
   virtual std::vector<ListedTarget> ListTargets(const Visitor& visitor) = 0;

@@ -184,7 +184,7 @@ uint8_t TaskSet::Manage(const Header& request) {
         transfer->Cancel();
         return kComplete;
       }
-      // One that he has numbered and not sent counts as come, and is not served if it does.
+      // A command that was numbered but not sent counts as received, and is dropped if it comes.
       const uint32_t number = request.Get(Word::kRefCmdSn);
       const bool is_earlier = IsBefore(number, request.Get(Word::kCmdSn));
       return is_earlier && window_->Admit(number) ? kComplete : kNoSuchTask;
@@ -214,7 +214,7 @@ absl::Status TaskSet::OnManagement(Sender& sender, const Header& request) {
   answer.bytes[2] = Manage(request);
   spared_from_.reset();
   const int function = request.bytes[1] & 0x7f;
-  // The abort may have overtaken commands in his own queue: they are meant, too.
+  // The abort may have overtaken commands in the initiator's queue; it covers them too.
   if (function != kAbortTask && answer.bytes[2] == kComplete)
     window_->SkipTo(request.Get(Word::kCmdSn));
   owed_.emplace_back(&sender, answer);

@@ -80,7 +80,7 @@ class TaskSet final : private Transfer::Owner {
   uint32_t commands_ = 0;
   bool keeps_order_ = false;             // some live one is ordered, or has come before its turn
   bool is_awaited_ = false;              // by a connection that has left
-  std::optional<uint32_t> spared_from_;  // during an abort of his own: what he has sent after it
+  std::optional<uint32_t> spared_from_;  // during its own abort: commands sent after it
 };
 
 }  // namespace storpool::iscsi

@@ -44,7 +44,7 @@ void Transfer::Begin(Sender& sender, const Header& command, Buffer room, uint32_
   }
   received_bytes_ = command.data_bytes();
   burst_end_bytes_ = std::min(OfferedBy(command), sender_->terms().first_burst_bytes);
-  // What he sends unasked is waited for, also if the command is refused: it is on its way.
+  // Unsolicited data is awaited even if the command is refused, because it is already in flight.
   if (command.Has(kFinal) || sender_->terms().waits_for_ready ||
       received_bytes_ == burst_end_bytes_)
     AskForMore();
@@ -135,7 +135,7 @@ void Transfer::SendData(const Buffer& data, uint32_t asked_bytes) {
       header.bytes[1] |= kHasStatus;
       SetResidual(header, asked_bytes);
     }
-    // A small part of a large answer must not keep all of that until he reads it.
+    // A small part of a large answer must not hold the whole buffer until it is sent.
     const Buffer part = data.Slice(at, bytes);
     all < asked_bytes ? sender_->Send(header, part.span()) : sender_->Send(header, part);
     at += bytes;

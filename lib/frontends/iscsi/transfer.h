@@ -71,7 +71,7 @@ class Transfer final : private scsi::Task {
   Buffer room_;
   uint32_t needed_bytes_ = 0;
   uint32_t received_bytes_ = 0;
-  uint32_t burst_end_bytes_ = 0;  // he may send up to here
+  uint32_t burst_end_bytes_ = 0;  // the initiator may send up to here
   uint32_t transfer_tag_ = 0;
   uint32_t asked_times_ = 0;  // 0: what comes is unsolicited
   uint32_t data_sn_ = 0;      // within the burst

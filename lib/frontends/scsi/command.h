@@ -70,7 +70,7 @@ struct Command {
   uint64_t offset_bytes = 0;  // on the device
   uint64_t size_bytes = 0;
   uint32_t out_bytes = 0;     // that it takes from the initiator
-  uint32_t in_bytes_max = 0;  // that it may give to him
+  uint32_t in_bytes_max = 0;  // that it may return to the initiator
 };
 
 Command Decode(const Cdb& cdb, const block::BlockDeviceInfo& device);

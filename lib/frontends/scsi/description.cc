@@ -77,7 +77,7 @@ Result ReportOperations(const Cdb& cdb, const View& view, Page& answer) {
   enum Option { kAll = 0, kByCode = 1, kByServiceAction = 2, kByEither = 3 };
   const int option = cdb[2] & 7;
   Result wrong_option = kWrongField;
-  wrong_option.wrong_byte = 2;  // Else he would take the command itself for unknown.
+  wrong_option.wrong_byte = 2;  // Else the initiator takes the command for unknown.
   if (option > kByEither) return wrong_option;
   const bool with_times = (cdb[2] & 0x80) != 0;
   const Page times =

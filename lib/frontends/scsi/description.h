@@ -28,7 +28,7 @@ struct View {
   const Identity& identity;
   block::BlockDeviceInfo device;
   uint16_t port = 1;
-  bool is_there = true;  // false: he has asked for a LUN that there is not
+  bool is_there = true;  // false: the LUN does not exist
 };
 
 // For kInquiry and the actions behind it: the whole answer, however little of it is wanted.

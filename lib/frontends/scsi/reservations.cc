@@ -21,10 +21,10 @@ class ReservationChange {
   ReservationChange(Verdict& verdict, const NexusName& by)
       : verdict_(verdict), next_(verdict.next), by_(by) {}
 
-  // nullptr: he is not registered.
+  // nullptr: the initiator is not registered.
   Registration* own() { return AtPort(by_.port); }
 
-  // Through the port that he uses, and also through `ports`. Unless `old_key` is empty, his
+  // Through the port in use and through `ports`. Unless `old_key` is empty, the initiator's
   // registrations there must have that key, or the new one.
   Result Register(std::optional<uint64_t> old_key, uint64_t key, std::set<uint16_t> ports) {
     ++next_.generation;

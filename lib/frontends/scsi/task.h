@@ -65,7 +65,7 @@ class Task : private block::BlockIo, private Petition {
   bool is_there_ = true;
   bool is_aborted_ = false;
   Buffer data_;    // from the initiator
-  Buffer answer_;  // to him
+  Buffer answer_;  // to the initiator
   size_t next_range_ = 0;
   Buffer held_;            // by the device, as far as is known
   size_t done_bytes_ = 0;  // of an ORWRITE

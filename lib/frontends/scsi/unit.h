@@ -23,7 +23,7 @@ class Unit;
 
 // A disk, and who somebody is to it.
 struct Reach {
-  std::shared_ptr<Unit> unit;  // nullptr: he reaches none
+  std::shared_ptr<Unit> unit;  // nullptr: the initiator reaches no disk
   NexusName as;
 };
 
@@ -78,7 +78,7 @@ class Unit {
   // While space is low, each session gets one soft threshold warning, even if it begins later.
   void SetSpaceLow(bool is_low);
 
-  // What he has to hear before anything else; kGood if there is nothing.
+  // The unit attention that the initiator must get first; kGood if there is nothing.
   Result TakeAttention(Nexus& nexus) const;
   bool Allows(const NexusName& nexus, Access access) const {
     return holder_ != nullptr ? holder_->name() == nexus : reservations_.Allow(nexus, access);

@@ -24,7 +24,7 @@ class Patience {
     beat_since_ = now;
   }
   void OnStoreSilent() { answering_since_ = Instant::Max(); }
-  // Somebody else leads from now on: he has all the time.
+  // Another daemon leads from now on, and gets the full time.
   void Begin(Instant now) {
     seen_ = false;
     beat_since_ = now;

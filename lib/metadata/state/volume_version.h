@@ -1,5 +1,5 @@
-// The version of a volume or snapshot, for those who change only what they have seen: it is another
-// one as soon as somebody has changed the volume, and the same again if he has changed it back.
+// The version of a volume or snapshot, for conditional updates. It changes with the volume, and
+// returns to an earlier value if the volume is changed back.
 #pragma once
 
 #include <string>

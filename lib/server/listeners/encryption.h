@@ -1,8 +1,8 @@
 // How much of what a node, a client or storpoolctl says is encrypted (docs/operations/security.md),
 // and the key and the network that follow from it.
 //
-// Always holds: who has the file of a cluster that was made locked never speaks to metadata in the
-// clear, whatever his setting, so nobody can pose as metadata of an older release.
+// Invariant: with the file of a cluster that was created locked, metadata is always reached over
+// TLS, whatever the setting, so that nobody can pose as metadata of an older release.
 #pragma once
 
 #include <memory>

@@ -38,7 +38,7 @@ class EtcdMetadataGroup final : public api::MetadataGroup {
     process_ = process;
   }
   void set_health(std::unique_ptr<env::EtcdHealth> health) { etcd_ = std::move(health); }
-  // The daemons run the members of etcd themselves: who is removed takes his along. `supervisor`
+  // Each daemon runs a member of etcd, which is removed together with the daemon. `supervisor`
   // outlives the group.
   void set_supervisor(env::EtcdSupervisor* supervisor) { supervisor_ = supervisor; }
   // What the daemon reports: the keys that its etcd member has, which may lag behind the keyring.

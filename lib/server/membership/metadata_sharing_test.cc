@@ -86,7 +86,7 @@ TEST_F(MetadataSharingTest, ASharedFolderKnowsAllAndIsRefusedByOldPrograms) {
   EXPECT_TRUE(absl::IsFailedPrecondition(old)) << old;
 }
 
-// Whoever has changed his mind.
+// For an operator who decides against it.
 TEST_F(MetadataSharingTest, OneWhoseDaemonHasNotRunSinceStaysAsItWas) {
   const auto log = env::FileLog::ToStderr(env::LogLevel::kWarning);
   EXPECT_TRUE(absl::IsFailedPrecondition(UnshareMetadata(first_, entropy_, *log)));

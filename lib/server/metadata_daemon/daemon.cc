@@ -52,7 +52,7 @@ Daemon::Daemon(env::Reactor& reactor, env::KeyValueStore& state, env::Replicated
       ask_(reactor, [this] { AskForState(); }),
       log_stall_(reactor, [this] { LogStall(); }) {}
 
-// Whoever answers commands ends before what he answers to.
+// The objects that answer commands are destroyed before the one that forwards to them.
 Daemon::~Daemon() {
   led_.reset();
   elsewhere_.reset();

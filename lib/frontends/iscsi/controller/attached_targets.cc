@@ -32,7 +32,7 @@ absl::StatusOr<iscsi::Target> AttachedTargets::FindTarget(const iscsi::Visitor&,
                                           ": attach its volume to this client"));
 }
 
-// Only the portal that he has used is told: each that he cannot reach would cost him half a minute.
+// Lists only the portal in use: each unreachable one would cost the initiator half a minute.
 std::vector<iscsi::ListedTarget> AttachedTargets::ListTargets(const iscsi::Visitor& visitor) {
   const std::string& address = visitor.portal.address;
   std::vector<iscsi::Portal> portals;

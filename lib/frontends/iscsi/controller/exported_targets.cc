@@ -95,8 +95,8 @@ absl::StatusOr<iscsi::Target> ExportedTargets::FindTarget(const iscsi::Visitor& 
   return iscsi::Target{entry->unit};
 }
 
-// Only the floating address of his network is told: each that he cannot reach would cost him half a
-// minute.
+// Lists only the floating address of the initiator's network: each unreachable one would cost the
+// initiator half a minute.
 std::vector<iscsi::ListedTarget> ExportedTargets::ListTargets(const iscsi::Visitor& visitor) {
   std::vector<iscsi::Portal> portals;
   for (const IscsiAddress* one : NeighboursOf(visitor.portal)) {

@@ -1,7 +1,7 @@
 // The targets of the cluster as its settings give them to initiators (design 9.9).
 //
-// Always holds: an initiator learns only of what is exported to him by the group that he has come
-// to; he is sent on within that network, to a portal that does not send him on again.
+// Invariants: an initiator sees only the targets that the portal group it has reached exports to
+// it. It is redirected within that network, to a portal that does not redirect it again.
 #pragma once
 
 #include <map>

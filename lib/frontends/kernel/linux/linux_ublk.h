@@ -41,8 +41,8 @@ class LinuxUblk {
   absl::Status Resize(uint32_t number, const DeviceOrder& order);
   absl::Status Rename(uint32_t number, const DeviceOrder& order);
   // Ends a device whose queue is open or was never recovered. kFailedPrecondition: it is mounted,
-  // or somebody else has taken it for himself, and `force` is not given. Who merely reads or writes
-  // it is not seen.
+  // or another process has opened it exclusively, and `force` is not given. Processes that merely
+  // read or write it are not detected.
   absl::Status Stop(uint32_t number, const std::string& global_id, bool force);
   // Its queue is closed.
   absl::Status Remove(uint32_t number);
