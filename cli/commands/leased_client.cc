@@ -21,7 +21,7 @@ absl::StatusOr<std::unique_ptr<LeasedClient>> LeasedClient::Start(Session& sessi
                                                                   bool serves_nbd) {
   const absl::StatusOr<ClusterLevelAnswer> level = session.admin.Call(ClusterLevelRequest());
   if (!level.ok()) return level.status();
-  if (level->level() < model::kRecoveryLevel) {
+  if (level->level() < model::kLeasedIdsLevel) {
     return absl::UnimplementedError(
         "this command needs feature level 4; 'metadata level' shows how to raise it");
   }

@@ -43,7 +43,7 @@ bool HasAllReports(const health::HostsView& view) {
 
 absl::Status CheckRemovable(const health::HostsView& view, const Host& host) {
   // Below the level the log refuses the command, and says how to raise it.
-  if (view.leader.state().cluster_level() < model::kRecoveryLevel) return absl::OkStatus();
+  if (view.leader.state().cluster_level() < model::kHostsLevel) return absl::OkStatus();
   if (host.state() == Host::REMOVING) return absl::OkStatus();
   if (!HasAllReports(view)) {
     return metadata::BusyForNow("not all daemons have reported to the metadata leader: try again");

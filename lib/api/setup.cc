@@ -28,9 +28,9 @@ constexpr Duration kInvitationTime = Duration::Seconds(60);
 absl::StatusOr<JoinSupport::Credentials> CredentialsForJoin(JoinSupport* support,
                                                             const metadata::State& state) {
   if (support == nullptr) return absl::UnimplementedError("no host can join this metadata server");
-  if (state.cluster_level() >= model::kRecoveryLevel) return support->LoadCredentials();
+  if (state.cluster_level() >= model::kHostsLevel) return support->LoadCredentials();
   return metadata::Busy(absl::StrCat("joining with a token needs feature level ",
-                                     model::kRecoveryLevel, "; see 'storpoolctl help upgrade'"));
+                                     model::kHostsLevel, "; see 'storpoolctl help upgrade'"));
 }
 
 // The hosts that should take up the metadata role.

@@ -16,8 +16,8 @@ constexpr Duration kStopWithin = Duration::Seconds(60);
 
 absl::Status CheckCanShutDown(metadata::Leader& leader, const MetadataStatusAnswer& daemons) {
   const std::string by_hand = "stop all clients, then all metadata daemons, then all nodes";
-  if (leader.state().cluster_level() < model::kRecoveryLevel) {
-    return metadata::Busy(absl::StrCat("this needs feature level ", model::kRecoveryLevel,
+  if (leader.state().cluster_level() < model::kHostsLevel) {
+    return metadata::Busy(absl::StrCat("this needs feature level ", model::kHostsLevel,
                                        ": see 'metadata level', or ", by_hand));
   }
   if (leader.host_orders().is_shutting_down())

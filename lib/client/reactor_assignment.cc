@@ -34,7 +34,7 @@ void ReactorAssignment::ApplyAttachments(uint64_t version, const AttachmentsSect
   for (const Attachment& attachment : news.attachments()) {
     if (!is_new(attachment)) continue;
     size_t home = 0;
-    if (level_ >= model::kRecoveryLevel && (is_first || !left_.contains(attachment.global_id()))) {
+    if (level_ >= model::kReactorsLevel && (is_first || !left_.contains(attachment.global_id()))) {
       // The first reactor has other work too, so it loses ties.
       for (size_t reactor = 1; reactor < reactors_; ++reactor) {
         if (counts[reactor] <= counts[home]) home = reactor;

@@ -145,7 +145,7 @@ absl::StatusOr<ControllerPublishVolumeResponse> Publish(
     const absl::StatusOr<ClusterLevelAnswer> level =
         inventory.cluster().Call(ClusterLevelRequest());
     if (!level.ok()) return level.status();
-    attach.set_write_lock(level->level() >= model::kRecoveryLevel);
+    attach.set_write_lock(level->level() >= model::kWriteLocksLevel);
   }
   const absl::StatusOr<AttachAnswer> attached = inventory.cluster().Call(attach);
   if (!attached.ok()) return attached.status();

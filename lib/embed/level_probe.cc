@@ -92,9 +92,9 @@ absl::Status CheckLevelForReactors(const ClusterFile& cluster,
         "the feature level is unknown, because metadata does not answer; restart this node when "
         "it does");
   }
-  if (*level >= model::kRecoveryLevel) return absl::OkStatus();
+  if (*level >= model::kReactorsLevel) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
-      "several need feature level ", model::kRecoveryLevel, ", and the cluster is at level ",
+      "several need feature level ", model::kReactorsLevel, ", and the cluster is at level ",
       *level, "; run 'storpoolctl metadata level raise', then restart this node"));
 }
 

@@ -69,7 +69,7 @@ std::string LostSpaceText(const metadata::State& state, const Table& table) {
 
 std::vector<std::string> CommandsForSplit(const metadata::State& state, const Table& table) {
   std::vector<std::string> commands;
-  if (state.cluster_level() < model::kRecoveryLevel) {
+  if (state.cluster_level() < model::kSplitsLevel) {
     commands.emplace_back("storpoolctl metadata level raise");
   }
   if (state.cluster().relocator_off()) commands.emplace_back("storpoolctl relocator on");

@@ -11,12 +11,34 @@ namespace storpool::model {
 inline constexpr uint32_t kClusterLevelMin = 1;
 // The highest that this program knows. What each brings: lib/metadata/state/command_level.cc.
 inline constexpr uint32_t kClusterLevelMax = 4;
+// The field `request_id` of volume and snapshot changes.
+inline constexpr uint32_t kRequestIdFieldLevel = 2;
 // From here on every node compares and writes, and metadata keeps what iSCSI needs.
 inline constexpr uint32_t kIscsiLevel = 3;
 // What lib/csi needs: exclusive attachments, their first generations, snapshots of several writers,
 // changed blocks, clones that free themselves.
 inline constexpr uint32_t kContainersLevel = 3;
-// Disaster recovery: its log commands and frames, and disk format 3.
+// Disaster recovery: rollbacks, restores, `recover`, and repair by majority. Released files also
+// use it for the other features of this level.
 inline constexpr uint32_t kRecoveryLevel = 4;
+// Stored hosts: joining by token, removal, shutdown, and detection of cloned machines.
+inline constexpr uint32_t kHostsLevel = 4;
+// One fence for all volumes of a client, and fences on chains that are down.
+inline constexpr uint32_t kClientFencesLevel = 4;
+inline constexpr uint32_t kLeasedIdsLevel = 4;
+inline constexpr uint32_t kWriteLocksLevel = 4;
+// Clients are told whether a volume has other writers.
+inline constexpr uint32_t kOtherWritersLevel = 4;
+inline constexpr uint32_t kTrashLevel = 4;
+// Snapshot lifetimes that survive a failover.
+inline constexpr uint32_t kLifetimesLevel = 4;
+inline constexpr uint32_t kReactorsLevel = 4;
+inline constexpr uint32_t kSplitsLevel = 4;
+inline constexpr uint32_t kLiveMovesLevel = 4;
+inline constexpr uint32_t kRebuildDeadlineLevel = 4;
+// Rotation of the secret, `access encrypt`, token expiry, and groups of encrypted disks.
+inline constexpr uint32_t kKeysLevel = 4;
+// IPv6 portals and networks, and `_` in initiator names.
+inline constexpr uint32_t kIscsiIpv6Level = 4;
 
 }  // namespace storpool::model

@@ -14,7 +14,7 @@ constexpr uint64_t kCloneUptimeMsMax = 12000;
 absl::Status ClonedMachine::Start(Duration time) {
   SimMetadata& metadata = cluster_.metadata();
   metadata::Command raise;
-  raise.mutable_raise_cluster_level()->set_to(model::kRecoveryLevel);
+  raise.mutable_raise_cluster_level()->set_to(model::kHostsLevel);
   SP_RETURN_IF_ERROR(metadata.Do(raise).status());
   cluster_.Await(Duration::Seconds(1), [] { return false; });
   const auto daemons = static_cast<size_t>(cluster_.options().metadata_daemons);

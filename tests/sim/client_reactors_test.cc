@@ -15,7 +15,7 @@ constexpr Duration kLongEnough = Duration::Seconds(120);
 
 class ClientReactorsTest : public testing::Test {
  protected:
-  void Begin(uint32_t level = model::kRecoveryLevel) {
+  void Begin(uint32_t level = model::kReactorsLevel) {
     ClusterOptions options;
     options.seed = 1;
     options.snapshots = options.group = true;
@@ -25,7 +25,7 @@ class ClientReactorsTest : public testing::Test {
     ASSERT_EQ(SetUpAged(*cluster_), absl::OkStatus());
     for (Workload* load : cluster_->loads()) load->Run(true);
     ASSERT_TRUE(BothWrite());
-    ASSERT_EQ(AreApart(), level >= model::kRecoveryLevel);
+    ASSERT_EQ(AreApart(), level >= model::kReactorsLevel);
   }
   void TearDown() override {
     for (Workload* load : cluster_->loads()) EXPECT_EQ(load->verdict(), absl::OkStatus());
@@ -117,7 +117,7 @@ TEST_F(ClientReactorsTest, NoWriteIsRepeatedAfterRestartsWithOtherCounts) {
 TEST_F(ClientReactorsTest, VolumesSpreadOnlyFromFeatureLevelFour) {
   ASSERT_NO_FATAL_FAILURE(Begin(3));
   metadata::Command raise, create;
-  raise.mutable_raise_cluster_level()->set_to(model::kRecoveryLevel);
+  raise.mutable_raise_cluster_level()->set_to(model::kReactorsLevel);
   VolumeCreateRequest& volume = *create.mutable_create_volume()->mutable_create();
   volume.set_name("late");
   volume.set_template_name("t");

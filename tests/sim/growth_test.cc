@@ -19,7 +19,7 @@ class GrowthTest : public testing::Test {
  protected:
   void Start(ClusterOptions options) {
     options.seed = 1;
-    options.level = model::kRecoveryLevel;
+    options.level = model::kSplitsLevel;
     options.chains = kChainsPerTableFirst;
     cluster_ = std::make_unique<Cluster>(std::move(options));
     ASSERT_EQ(cluster_->SetUp(), absl::OkStatus());

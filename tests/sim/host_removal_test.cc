@@ -15,7 +15,7 @@ TEST_P(HostRemovalTest, EndsDespitePowerCutsAndLosesNothing) {
   const Duration limit = Duration::Seconds(120);
   Cluster cluster({.seed = GetParam(),
                    .nodes = 4,
-                   .level = model::kRecoveryLevel,
+                   .level = model::kHostsLevel,
                    .metadata_daemons = 3,
                    .seams = {}});
   Watch watch(cluster);

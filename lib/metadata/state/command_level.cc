@@ -10,7 +10,6 @@ namespace storpool::metadata {
 namespace {
 
 constexpr int kLastOfLevel1 = Command::kSetRelocator;  // free numbers below it are reserved
-constexpr uint32_t kRepeatsLevel = 2;
 constexpr uint32_t kVersionsLevel = 2;
 constexpr uint32_t kAccessLevel = 2;
 constexpr uint32_t kMaintenanceLevel = 3;
@@ -24,15 +23,20 @@ uint32_t LevelOfKind(const Command& command) {
     case Command::kSetDuplicates:
     case Command::kChangeHost:
     case Command::kStopDaemons:
+    case Command::kEnrollHost:
+    case Command::kAdvancePolicy:
+      return model::kHostsLevel;
     case Command::kEndLease:
+      return model::kLeasedIdsLevel;
     case Command::kAdvanceMove:
+      return model::kLiveMovesLevel;
     case Command::kChangeSecurity:
+      return model::kKeysLevel;
     case Command::kUndeleteVolume:
     case Command::kPurgeTrash:
     case Command::kConfirmTrash:
     case Command::kExpireTrash:
-    case Command::kEnrollHost:
-    case Command::kAdvancePolicy:
+      return model::kTrashLevel;
     case Command::kBeginRestore:
     case Command::kRecordsFound:
     case Command::kAdoptForgotten:
@@ -75,48 +79,43 @@ uint32_t LevelOf(const SnapshotCreateRequest& create) {
 
 // Of fields that older programs would pass over.
 uint32_t LevelOfFields(const Command& command) {
-  uint32_t level = command.has_request() ? kRepeatsLevel : model::kClusterLevelMin;
-  if (command.reassign().for_iscsi()) level = model::kIscsiLevel;
-  if (command.attach().exclusive()) level = model::kContainersLevel;
+  uint32_t level = model::kClusterLevelMin;
+  const auto needs = [&level](uint32_t its_level, bool is_used) {
+    if (is_used) level = std::max(level, its_level);
+  };
   const auto has_device = [](const DiskHere& disk) { return disk.has_device(); };
-  if (command.table_chains() != 0 ||
-      std::ranges::any_of(command.node_joined().node().disks(), has_device)) {
-    level = std::max(level, kManyDrivesLevel);
-  }
-  if (command.create_template().min_copies() != 0 ||
-      command.update_template().update().min_copies() != 0) {
-    level = std::max(level, kMaintenanceLevel);
-  }
-  if (command.create_template().chains() != 0 || command.update_template().update().has_chains() ||
-      !command.change_members().splits().empty()) {
-    level = model::kRecoveryLevel;
-  }
-  if (!command.change_members().fence_down_chains().empty() ||
-      command.create_token().token().expires_seconds() != 0 ||
-      command.update_group().has_encrypted_only()) {
-    level = model::kRecoveryLevel;
-  }
-  if (command.node_joined().host_slot() != 0 || command.client_joined().host_slot() != 0 ||
-      !command.node_joined().host().empty() || !command.client_joined().host().empty() ||
-      command.update_settings().has_rebuild_deadline_seconds() ||
-      command.update_settings().has_trash_retention_seconds() ||
-      command.delete_volume().has_trash() ||
-      command.create_snapshots().lifetime_end_seconds() != 0 ||
-      command.update_volume().lifetime_end_seconds() != 0 ||
-      command.freeze_volume().lifetime_end_seconds() != 0 ||
-      command.delete_expired().lifetime_clock_seconds() != 0) {
-    level = std::max(level, model::kRecoveryLevel);
-  }
-  if (command.client_joined().client().leased() || command.attach().write_lock() ||
-      command.attach().reported() || command.attach().lease() != 0 ||
-      command.detach().lease() != 0) {
-    level = std::max(level, model::kRecoveryLevel);
-  }
+  const TemplateUpdateRequest& template_update = command.update_template().update();
   const VolumeUpdateRequest& update = command.update_volume().update();
-  if (!update.run_if_version_is().empty() ||
-      !command.delete_volume().remove().run_if_version_is().empty()) {
-    level = std::max(level, kVersionsLevel);
-  }
+  const Attach& attach = command.attach();
+  needs(model::kRequestIdFieldLevel, command.has_request());
+  needs(kVersionsLevel, !update.run_if_version_is().empty() ||
+                            !command.delete_volume().remove().run_if_version_is().empty());
+  needs(model::kIscsiLevel, command.reassign().for_iscsi());
+  needs(model::kContainersLevel, attach.exclusive());
+  needs(kManyDrivesLevel,
+        command.table_chains() != 0 ||
+            std::ranges::any_of(command.node_joined().node().disks(), has_device));
+  needs(kMaintenanceLevel,
+        command.create_template().min_copies() != 0 || template_update.min_copies() != 0);
+  needs(model::kSplitsLevel, command.create_template().chains() != 0 ||
+                                 template_update.has_chains() ||
+                                 !command.change_members().splits().empty());
+  needs(model::kClientFencesLevel, !command.change_members().fence_down_chains().empty());
+  needs(model::kKeysLevel, command.create_token().token().expires_seconds() != 0 ||
+                               command.update_group().has_encrypted_only());
+  needs(model::kHostsLevel,
+        command.node_joined().host_slot() != 0 || command.client_joined().host_slot() != 0 ||
+            !command.node_joined().host().empty() || !command.client_joined().host().empty());
+  needs(model::kRebuildDeadlineLevel, command.update_settings().has_rebuild_deadline_seconds());
+  needs(model::kTrashLevel, command.update_settings().has_trash_retention_seconds() ||
+                                command.delete_volume().has_trash());
+  needs(model::kLifetimesLevel, command.create_snapshots().lifetime_end_seconds() != 0 ||
+                                    command.update_volume().lifetime_end_seconds() != 0 ||
+                                    command.freeze_volume().lifetime_end_seconds() != 0 ||
+                                    command.delete_expired().lifetime_clock_seconds() != 0);
+  needs(model::kLeasedIdsLevel, command.client_joined().client().leased() || attach.lease() != 0 ||
+                                    command.detach().lease() != 0);
+  needs(model::kWriteLocksLevel, attach.write_lock() || attach.reported());
   return std::max({level, LevelOf(update.tags()), LevelOf(command.create_volume().create().tags()),
                    LevelOf(command.create_snapshots().create())});
 }

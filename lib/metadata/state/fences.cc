@@ -138,7 +138,7 @@ void StartFence(Records& r, uint64_t volume_id, uint32_t client, FenceRecord::Pu
 void FenceClient(Records& r, uint32_t client, Outcome& out) {
   const std::vector<uint64_t> volumes = AttachedVolumes(r, client);
   if (volumes.empty()) return;
-  if (ClusterLevel(r) < model::kRecoveryLevel) {
+  if (ClusterLevel(r) < model::kClientFencesLevel) {
     for (uint64_t volume : volumes) {
       if (r.attachments.Find({volume, client})->waits()) continue;
       StartFence(r, volume, client, FenceRecord::GRANT, out);

@@ -25,9 +25,9 @@ absl::Status CheckIqn(const std::string& name, size_t bytes_max, bool allows_und
 
 IscsiDraft::IscsiDraft(const Records& records) : records_(records), settings_(IscsiOf(records)) {}
 
-absl::Status IscsiDraft::CheckLevel4(const std::string& what) const {
-  if (ClusterLevel(records_) >= model::kRecoveryLevel) return absl::OkStatus();
-  return Busy(absl::StrCat(what, " needs feature level ", model::kRecoveryLevel,
+absl::Status IscsiDraft::CheckIpv6Level(const std::string& what) const {
+  if (ClusterLevel(records_) >= model::kIscsiIpv6Level) return absl::OkStatus();
+  return Busy(absl::StrCat(what, " needs feature level ", model::kIscsiIpv6Level,
                            " of the cluster, which is at level ", ClusterLevel(records_),
                            "; 'metadata level' shows how to raise it"));
 }

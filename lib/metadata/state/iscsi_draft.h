@@ -65,7 +65,7 @@ class IscsiDraft {
 
   // For settings that earlier releases reject. It is checked when a command is applied, because
   // their logs may hold the rejected command, which must fail again in replay.
-  absl::Status CheckLevel4(const std::string& what) const;
+  absl::Status CheckIpv6Level(const std::string& what) const;
 
   // iscsi_portals.cc
   absl::StatusOr<IscsiPortalGroup*> Group(const std::string& name);

@@ -32,7 +32,7 @@ absl::Status IscsiDraft::CreateInitiator(const IscsiCommand::Account& account) {
   // The standard has no underscore, but Windows and ESXi copy it from the host's name.
   SP_RETURN_IF_ERROR(CheckIqn(name, kIqnBytesMax, /*allows_underscore=*/true));
   if (name.find('_') != std::string::npos)
-    SP_RETURN_IF_ERROR(CheckLevel4("an initiator name with _"));
+    SP_RETURN_IF_ERROR(CheckIpv6Level("an initiator name with _"));
   SP_RETURN_IF_ERROR(Add(*settings_.mutable_initiators(), "initiator", name, kInitiatorsMax));
   return SetChap(account);
 }
@@ -80,7 +80,7 @@ absl::Status IscsiDraft::SetInitiatorNetwork(const IscsiCommand::Network& networ
     return InvalidParam(absl::StrCat(
         network.net(), " is not a network, such as 10.0.0.0/24, 10.0.0.7/32 or fd00::/64"));
   }
-  if (model::IsIpv6(parsed->ip)) SP_RETURN_IF_ERROR(CheckLevel4("IPv6"));
+  if (model::IsIpv6(parsed->ip)) SP_RETURN_IF_ERROR(CheckIpv6Level("IPv6"));
   const std::string net = parsed->ToString();
   const bool had =
       EraseFirst(*(*initiator)->mutable_nets(), [&](const auto& one) { return one == net; });

@@ -91,7 +91,7 @@ absl::Status IscsiDraft::AddGroupNetwork(const IscsiCommand::Network& network) {
                                      " is not an address with a prefix of 8 to 30 (IPv6: 126), "
                                      "such as 10.0.0.9/24 or fd00::9/64"));
   }
-  if (model::IsIpv6(net->ip)) SP_RETURN_IF_ERROR(CheckLevel4("IPv6"));
+  if (model::IsIpv6(net->ip)) SP_RETURN_IF_ERROR(CheckIpv6Level("IPv6"));
   SP_RETURN_IF_ERROR(CheckNewAddress(net->ip));
   for (const IscsiAddress& other : (*group)->addresses()) {
     if (!net->Has(other.ip()) && !NetworkOf(other).Has(net->ip)) continue;

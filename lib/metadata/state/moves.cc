@@ -190,7 +190,7 @@ absl::Status ChangePlace(Records& r, const VolumeUpdateRequest& update, Volume& 
   }
   if (moves && !volume.snapshot()) {
     const absl::Status detached = CheckDetached(r, volume);
-    if (ClusterLevel(r) < model::kRecoveryLevel) SP_RETURN_IF_ERROR(detached);
+    if (ClusterLevel(r) < model::kLiveMovesLevel) SP_RETURN_IF_ERROR(detached);
     SP_RETURN_IF_ERROR(CheckRoomForLayer(r, volume));
     if (!detached.ok()) return BeginMove(r, update, *place, volume, out);
     SP_RETURN_IF_ERROR(MoveTo(r, *place, volume, out));

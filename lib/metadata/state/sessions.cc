@@ -32,7 +32,7 @@ bool HasOtherWriter(const Records& r, const Attachment& a) {
 
 // The writers of a volume are told when one of them comes or goes (9.13).
 void TouchWriters(Records& r, const Attachment& changed, Outcome& out) {
-  if (ClusterLevel(r) < model::kRecoveryLevel || changed.rights() != READ_WRITE) return;
+  if (ClusterLevel(r) < model::kOtherWritersLevel || changed.rights() != READ_WRITE) return;
   for (uint32_t writer : WritingClients(r, changed.volume())) {
     if (writer != changed.client()) TouchAttachment(r, changed.volume(), writer, out);
   }
@@ -45,7 +45,7 @@ void TouchWriters(Records& r, const Attachment& changed, Outcome& out) {
 uint32_t NextGeneration(const Records& r, uint64_t volume) {
   const uint32_t next =
       std::max(r.volumes.Find(volume)->next_generation(), r.cluster.min_generation());
-  if (ClusterLevel(r) < model::kRecoveryLevel) return next;
+  if (ClusterLevel(r) < model::kClientFencesLevel) return next;
   return std::max(next, static_cast<uint32_t>(JumpsBefore(VersionNow(r))) * kGenerationJump + 1);
 }
 

@@ -66,7 +66,7 @@ uint32_t MostChains(const Records& r, const Table& place,
 
 // What a template keeps when an update gives it a new table.
 uint32_t InheritedChains(const Records& r, const Command& command, const Table& place) {
-  if (!command.has_update_template() || ClusterLevel(r) < model::kRecoveryLevel) return 0;
+  if (!command.has_update_template() || ClusterLevel(r) < model::kSplitsLevel) return 0;
   const Table& before = *r.tables.Find(r.templates.Find(place.template_id())->table());
   return std::min(before.chains(), MostChains(r, place));
 }
@@ -106,7 +106,7 @@ uint64_t LargestSplitFactor(const Records& r, const Table& table) {
 }  // namespace
 
 uint32_t NextChainCount(const Records& r, const Table& table) {
-  if (ClusterLevel(r) < model::kRecoveryLevel) return table.chains();
+  if (ClusterLevel(r) < model::kSplitsLevel) return table.chains();
   const uint32_t wanted =
       table.requested_chains() != 0 ? table.requested_chains() : ChainsForItsGroups(r, table);
   if (wanted <= table.chains()) return table.chains();

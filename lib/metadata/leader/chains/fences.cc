@@ -92,7 +92,7 @@ void Fences::NameLate(const std::set<uint32_t>& chains, const LiveMembers& live,
     // A large table would not fit one command; the others are named when it is late again.
     const int count = change.names_size() + change.fence_down_chains_size();
     if (count >= context_.options.chains_per_command) break;
-    if (state_.cluster_level() >= model::kRecoveryLevel &&
+    if (state_.cluster_level() >= model::kClientFencesLevel &&
         IsDown(state_, context_.live, *state_.FindChain(raw))) {
       change.add_fence_down_chains(raw);  // whoever reopens it adopts the raise first (S2)
     } else {

@@ -62,7 +62,7 @@ void HostOrders::OnJoined(const PeerState& peer) {
 
 // Of the peers that registered below the feature level of hosts.
 void HostOrders::RecordHosts() {
-  if (context_.state.cluster_level() < model::kRecoveryLevel) return;
+  if (context_.state.cluster_level() < model::kHostsLevel) return;
   Command command;
   ChangeHost& change = *command.mutable_change_host();
   const auto record = [&](const std::string& host) {

@@ -152,7 +152,7 @@ std::vector<Duplicate> IdGuard::Duplicates() const {
 void IdGuard::Tick(Instant now) {
   NoteStall(now);
   std::erase_if(refused_, [now](const auto& one) { return now - one.second.last >= kForgetAfter; });
-  if (is_logging_ || context_.state.cluster_level() < model::kRecoveryLevel) return;
+  if (is_logging_ || context_.state.cluster_level() < model::kHostsLevel) return;
   const std::vector<Duplicate> current = Duplicates();
   const auto& logged = context_.state.cluster().duplicates();
   if (std::ranges::equal(current, logged, {}, KeyOfDuplicate, KeyOfDuplicate)) return;

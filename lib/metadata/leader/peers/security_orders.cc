@@ -9,7 +9,7 @@ namespace storpool::metadata {
 
 void SecurityOrders::OnJoined(const PeerState& peer) const {
   if (!peer.registered || !peer.hello.takes_security_orders() ||
-      context_.state.cluster_level() < model::kRecoveryLevel) {
+      context_.state.cluster_level() < model::kKeysLevel) {
     return;
   }
   FromMetadata message;

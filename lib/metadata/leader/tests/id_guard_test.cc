@@ -13,7 +13,7 @@ class IdGuardTest : public testing::TestWithParam<PeerKind> {
     cluster.Standard();
     cluster.AddClient(1);
     Command raise;
-    raise.mutable_raise_cluster_level()->set_to(model::kRecoveryLevel);
+    raise.mutable_raise_cluster_level()->set_to(model::kHostsLevel);
     ASSERT_TRUE(cluster.Do(raise).ok());
     original().host_slot = 1;
     clone().host_slot = 2;

@@ -29,7 +29,7 @@ void AttachAgain(const Context& context, uint32_t client, const AttachmentReady&
   attach.set_snapshot(volume->snapshot());
   attach.set_client(client);
   attach.set_rights(ready.rights());
-  if (context.state.cluster_level() >= model::kRecoveryLevel) {
+  if (context.state.cluster_level() >= model::kWriteLocksLevel) {
     attach.set_reported(true);
     attach.set_write_lock(ready.write_lock());
   }

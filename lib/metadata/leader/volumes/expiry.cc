@@ -29,7 +29,7 @@ absl::Status Expiry::Start(Instant now) {
   return lifetimes_.Load(now);
 }
 
-bool Expiry::LogsLifetimes() const { return state_.cluster_level() >= model::kRecoveryLevel; }
+bool Expiry::LogsLifetimes() const { return state_.cluster_level() >= model::kLifetimesLevel; }
 
 int64_t Expiry::LifetimeClock(Instant now) const {
   return clock_base_seconds_ + (now - clock_base_at_).millis() / 1000;
@@ -71,7 +71,7 @@ void Expiry::OnApplied(const Command& command, const CommandResult& result) {
   const auto begin = [&](const auto& request, uint64_t snapshot) {
     const auto seconds = static_cast<int64_t>(request.delete_after_seconds());
     if (seconds <= 0) return;
-    if (LevelOf(command) >= model::kRecoveryLevel) return lifetimes_.Forget(snapshot);
+    if (LevelOf(command) >= model::kLifetimesLevel) return lifetimes_.Forget(snapshot);
     lifetimes_.Begin(snapshot, request.delete_at_seconds(), seconds, context_.Now());
   };
   if (command.has_update_volume()) begin(command.update_volume().update(), result.id());
