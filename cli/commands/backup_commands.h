@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "cli/commands/commands.h"
-#include "lib/backup/state/methods.h"
+#include "storpool/v1/backups.pb.h"
 
 namespace storpool::cli {
 

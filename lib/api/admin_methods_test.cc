@@ -1,77 +1,43 @@
-// Which requests change something, over all there are.
+// Rules that hold for every row of the table of methods.
 #include "lib/api/admin_methods.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
-
-#include <set>
-#include <string>
 
 namespace storpool::api {
 namespace {
 
-TEST(OnlyAsks, HoldsForAllButChanges) {
-  std::set<std::string> changes;
-#define SP_ADMIN_METHOD(name, Request, Answer) \
-  if (!OnlyAsks(Request::default_instance())) changes.insert(#name);
-#include "storpool/v1/admin_methods.inc"
-#undef SP_ADMIN_METHOD
-  EXPECT_EQ(changes, (std::set<std::string>{"AccessEncrypt",
-                                            "SecretRotate",
-                                            "AccessLock",
-                                            "AlarmAcknowledge",
-                                            "AlarmClear",
-                                            "Attach",
-                                            "AttachReconnect",
-                                            "ClusterLevelRaise",
-                                            "Detach",
-                                            "DiskEject",
-                                            "DiskForget",
-                                            "DiskUpdate",
-                                            "IscsiChange",
-                                            "HostEnroll",
-                                            "JoinTokenCreate",
-                                            "JoinTokenRedeem",
-                                            "KeyValueChange",
-                                            "MaintenanceComplete",
-                                            "MaintenanceSet",
-                                            "MetadataAdd",
-                                            "MetadataJoin",
-                                            "MetadataRemove",
-                                            "MetadataRescan",
-                                            "ForgottenAdopt",
-                                            "HostForget",
-                                            "HostRemove",
-                                            "HostUpdate",
-                                            "ClusterShutdown",
-                                            "RollbackConfirm",
-                                            "Reassign",
-                                            "Recover",
-                                            "RecoverDiscard",
-                                            "PlacementGroupDelete",
-                                            "PlacementGroupUpdate",
-                                            "RelocatorSet",
-                                            "ServiceForget",
-                                            "SettingsUpdate",
-                                            "SnapshotCreate",
-                                            "TemplateCreate",
-                                            "TemplateDelete",
-                                            "TemplateUpdate",
-                                            "TokenCreate",
-                                            "TokenDelete",
-                                            "TrashConfirm",
-                                            "TrashPurge",
-                                            "VolumeUndelete",
-                                            "VolumeCreate",
-                                            "VolumeDelete",
-                                            "VolumeFreeze",
-                                            "VolumeRebase",
-                                            "VolumeRevert",
-                                            "VolumeUpdate",
-                                            "DiskScrub",
-                                            "DiskAdd",
-                                            "DiskRemove",
-                                            "DiskLocate"}));
-  EXPECT_TRUE(OnlyAsks(MetadataBackupRequest()));
+using Access = AdminMethod::Access;
+
+TEST(AdminMethods, ExactlyTheMethodsNamedAsQueriesAreQueries) {
+  const auto is_named_as_query = testing::Matches(testing::ContainsRegex(
+      "(Backup|Buckets|Changes|Describe|Disks|Info|Level|List|Read|Status)$"));
+  for (const AdminMethod& method : AllAdminMethods()) {
+    SCOPED_TRACE(method.name);
+    // The Go client relies on the names.
+    EXPECT_EQ(method.is_query(), is_named_as_query(std::string(method.name)));
+    EXPECT_NE(method.access, Access::kNobody);
+    if (method.is_query()) {
+      EXPECT_EQ(method.resend, AdminMethod::Resend::kAlways);
+    } else {
+      EXPECT_NE(method.access, Access::kRead);
+    }
+  }
+}
+
+TEST(AdminMethods, AChangeThatNeedsItsIdRecordsItInTheLog) {
+  for (const AdminMethod& method : AllAdminMethods()) {
+    if (method.resend != AdminMethod::Resend::kWithId) continue;
+    EXPECT_NE(method.effect, AdminMethod::Effect::kDirect) << method.name;
+  }
+}
+
+TEST(AdminMethods, AnUnknownRequestGetsTheSafeDefaults) {
+  EXPECT_EQ(MethodOf(VolumeListRequest()).name, "VolumeList");
+  const AdminMethod unknown = MethodOf(ChangeAnswer());
+  EXPECT_EQ(unknown.access, Access::kNobody);
+  EXPECT_EQ(unknown.resend, AdminMethod::Resend::kNever);
+  EXPECT_FALSE(unknown.is_query());
 }
 
 }  // namespace

@@ -48,7 +48,7 @@ absl::StatusOr<GuardedCommands::Leave> GuardedCommands::Enter(
 void GuardedCommands::Run(const google::protobuf::Message& request,
                           std::shared_ptr<google::protobuf::Message> answer,
                           metadata::Caller caller, Ended ended) {
-  absl::StatusOr<Leave> leave = Enter(request, caller, !OnlyAsks(request));
+  absl::StatusOr<Leave> leave = Enter(request, caller, !MethodOf(request).is_query());
   if (!leave.ok()) return ended(leave.status());
   if (const auto* list = dynamic_cast<const AuditListRequest*>(&request)) {
     return ListAudit(*list, std::static_pointer_cast<AuditListAnswer>(answer), std::move(caller),

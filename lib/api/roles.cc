@@ -1,8 +1,6 @@
 #include "lib/api/roles.h"
 
 #include <algorithm>
-#include <span>
-#include <string_view>
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/admin_methods.h"
@@ -14,75 +12,12 @@ namespace {
 
 using metadata::Visitor;
 
-constexpr std::string_view kToRead[] = {
-    "AccessStatus",      "AttachList",         "Changes",
-    "ClientStatus",      "ClusterLevel",       "DiskList",
-    "IscsiList",         "KeyValueBuckets",    "KeyValueRead",
-    "MetadataStatus",    "PlacementGroupList", "RelocatorDisks",
-    "RelocatorStatus",   "ServiceList",        "SnapshotChanges",
-    "SnapshotList",      "SpaceList",          "Status",
-    "TaskList",          "TemplateList",       "VolumeDescribe",
-    "VolumeInfo",        "VolumeList",         "VolumeStatus",
-    "TrafficList",       "GovernorStatus",     "SettingsList",
-    "MaintenanceStatus", "MaintenanceList",    "ForgottenList",
-    "RecoverStatus",     "HostList",           "TrashList",
-    "SecurityStatus"};
-constexpr std::string_view kToOperate[] = {
-    "AlarmClear",     "Attach",       "AttachReconnect", "Detach",       "IscsiChange",
-    "KeyValueChange", "Reassign",     "SnapshotCreate",  "VolumeCreate", "VolumeDelete",
-    "VolumeFreeze",   "VolumeRebase", "VolumeRevert",    "VolumeUpdate", "AlarmAcknowledge",
-    "VolumeUndelete", "TrashPurge"};
-constexpr std::string_view kToAdminister[] = {"AccessEncrypt",
-                                              "AuditList",
-                                              "ClusterLevelRaise",
-                                              "DiskAdd",
-                                              "DiskEject",
-                                              "DiskForget",
-                                              "DiskLocate",
-                                              "DiskRemove",
-                                              "DiskScrub",
-                                              "DiskUpdate",
-                                              "ForgottenAdopt",
-                                              "HostForget",
-                                              "HostRemove",
-                                              "HostUpdate",
-                                              "ClusterShutdown",
-                                              "MaintenanceComplete",
-                                              "MaintenanceSet",
-                                              "MetadataAdd",
-                                              "MetadataBackup",
-                                              "MetadataRemove",
-                                              "MetadataRescan",
-                                              "PlacementGroupDelete",
-                                              "PlacementGroupUpdate",
-                                              "Recover",
-                                              "RecoverDiscard",
-                                              "RelocatorSet",
-                                              "RollbackConfirm",
-                                              "ServiceForget",
-                                              "SettingsUpdate",
-                                              "StandbyStatus",
-                                              "TemplateCreate",
-                                              "TemplateDelete",
-                                              "TemplateUpdate",
-                                              "TrashConfirm"};
-// These need an admin's credentials even in an unlocked cluster, so that operators cannot lock
-// themselves out and strangers cannot create tokens for later.
-constexpr std::string_view kToKeepKeys[] = {"AccessLock",  "HostEnroll",  "JoinTokenCreate",
-                                            "TokenCreate", "TokenDelete", "TokenList",
-                                            "SecretRotate"};
-// It comes with a ticket that an admin has made, and only who has that can read the answer.
-constexpr std::string_view kByTicket = "MetadataJoin";
+using Access = AdminMethod::Access;
 
-bool IsAmong(std::span<const std::string_view> commands, std::string_view command) {
-  return std::ranges::find(commands, command) != commands.end();
-}
-
-AccessRole RoleFor(std::string_view command) {
-  if (IsAmong(kToRead, command)) return ACCESS_ROLE_READ;
-  if (IsAmong(kToOperate, command)) return ACCESS_ROLE_OPERATE;
-  if (IsAmong(kToAdminister, command) || IsAmong(kToKeepKeys, command)) return ACCESS_ROLE_ADMIN;
-  return ACCESS_ROLE_UNSPECIFIED;
+AccessRole RoleFor(Access access) {
+  if (access == Access::kRead) return ACCESS_ROLE_READ;
+  if (access == Access::kOperate) return ACCESS_ROLE_OPERATE;
+  return access == Access::kNobody ? ACCESS_ROLE_UNSPECIFIED : ACCESS_ROLE_ADMIN;
 }
 
 // Portal commands add IP addresses to hosts, so they need more than the role operate.
@@ -146,15 +81,16 @@ absl::StatusOr<Standing> StandingOf(const Visitor& visitor, const metadata::Reco
 absl::StatusOr<Standing> Permit(const Visitor& visitor, const google::protobuf::Message& request,
                                 const metadata::Records& records, int64_t now_seconds) {
   const std::string command = CommandOf(request);
-  if (command == kByTicket) return Standing{"a ticket"};
-  if (command == "JoinTokenRedeem") return Standing{"a join token"};  // which the command checks
+  const Access access = MethodOf(request).access;
+  if (access == Access::kTicket) return Standing{"a ticket"};
+  if (access == Access::kJoinToken) return Standing{"a join token"};
   absl::StatusOr<Standing> standing = StandingOf(visitor, records, now_seconds);
   if (!standing.ok()) return standing;
-  if (visitor.key() == Visitor::NONE && IsAmong(kToKeepKeys, command)) {
+  if (visitor.key() == Visitor::NONE && access == Access::kCredentials) {
     return WantsKey(
         absl::StrCat(command, " needs credentials for cluster ", records.cluster.name()));
   }
-  const AccessRole needed = ChangesPortals(request) ? ACCESS_ROLE_ADMIN : RoleFor(command);
+  const AccessRole needed = ChangesPortals(request) ? ACCESS_ROLE_ADMIN : RoleFor(access);
   if (needed == ACCESS_ROLE_UNSPECIFIED) {
     return absl::PermissionDeniedError(absl::StrCat("no role may do ", command));
   }
@@ -165,8 +101,7 @@ absl::StatusOr<Standing> Permit(const Visitor& visitor, const google::protobuf::
 }
 
 std::string CommandOf(const google::protobuf::Message& request) {
-  const std::string& name = request.GetDescriptor()->name();
-  return name.substr(0, name.rfind("Request"));
+  return std::string(MethodOf(request).name);
 }
 
 }  // namespace storpool::api

@@ -1,6 +1,6 @@
 // Authorizes admin commands by the caller's role (docs/operations/security.md).
 //
-// Invariant: a command without a role is refused to all callers.
+// Invariant: a command without a row in admin_methods.cc is refused to all callers.
 #pragma once
 
 #include <cstdint>

@@ -19,7 +19,7 @@ absl::Status NoLeader() {
 }
 
 absl::Status LeaderLost(const google::protobuf::Message& request) {
-  if (OnlyAsks(request)) return NoLeader();
+  if (MethodOf(request).is_query()) return NoLeader();
   return MarkUnanswered(absl::UnknownError(absl::StrCat(
       "metadata's leader was lost before it answered ", request.GetDescriptor()->name(),
       ": check whether it took effect before you retry")));

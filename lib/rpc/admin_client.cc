@@ -117,7 +117,7 @@ absl::Status AdminClient::Send(const std::string& what, const Message& request, 
 }
 
 absl::Status AdminClient::Call(Message& request, Message& answer, Deadline deadline) {
-  bool is_repeatable = api::OnlyAsks(request);
+  bool is_repeatable = api::MethodOf(request).is_query();
   if (const auto* id = request.GetDescriptor()->FindFieldByName("request_id")) {
     const absl::StatusOr<bool> takes_ids = HasLevel(kRequestIdLevel, deadline);
     if (!takes_ids.ok()) return takes_ids.status();

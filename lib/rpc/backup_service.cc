@@ -13,8 +13,7 @@ void BackupService::Run(UnaryCall& call) {
   const metadata::Caller caller =
       metadata::Caller(call.present()).As(authenticator_.Identify(call.context()));
   Request request;
-  // Every call begins by reading the state, so a caller who may not gets nothing parsed.
-  const absl::Status screened = screen_(KeyValueReadRequest::default_instance(), caller);
+  const absl::Status screened = screen_(request, caller);
   const absl::StatusOr<CallBudget::Charge> charge =
       screened.ok() ? budget_.Parse(call.request(), request) : screened;
   auto end = [this, &call, charge](const absl::StatusOr<api::AnswerOf<Request>>& answer) {
@@ -40,13 +39,9 @@ BackupService::BackupService(env::Reactor& reactor, api::Commands& commands,
       commands_(commands),
       authenticator_(authenticator),
       screen_(std::move(screen)) {
-  Add<BackupStatusRequest>("/storpool.Backups/BackupStatus");
-  Add<BackupListRequest>("/storpool.Backups/BackupList");
-  Add<BackupLocationChangeRequest>("/storpool.Backups/BackupLocationChange");
-  Add<BackupScheduleChangeRequest>("/storpool.Backups/BackupScheduleChange");
-  Add<BackupJobCreateRequest>("/storpool.Backups/BackupJobCreate");
-  Add<BackupJobInfoRequest>("/storpool.Backups/BackupJobInfo");
-  Add<BackupJobChangeRequest>("/storpool.Backups/BackupJobChange");
+#define SP_ADMIN_METHOD(name, Request, Answer) Add<Request>("/storpool.Backups/" #name);
+#include "storpool/v1/backup_methods.inc"
+#undef SP_ADMIN_METHOD
 }
 
 }  // namespace storpool::rpc

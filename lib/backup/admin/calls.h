@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "lib/api/commands.h"
-#include "lib/backup/state/methods.h"
+#include "storpool/v1/backups.pb.h"
 
 namespace storpool::backup {
 

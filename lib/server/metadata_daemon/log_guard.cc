@@ -12,18 +12,7 @@ namespace {
 
 constexpr Duration kCheckEvery = Duration::Seconds(1);
 
-// Removing a daemon works even in a full etcd, and alarms are not in the log.
-bool NeedsLog(const google::protobuf::Message& request) {
-  const auto* const type = request.GetDescriptor();
-  return !api::OnlyAsks(request) && type != MetadataRemoveRequest::descriptor() &&
-         !type->name().starts_with("Alarm");
-}
-
-// Attaching, deleting and repairing stay possible: guests and operators need them in an incident.
-bool CanWaitForSpace(const std::string& request) {
-  return request.ends_with("CreateRequest") || request.ends_with("UpdateRequest") ||
-         request.ends_with("ChangeRequest");
-}
+using Log = api::AdminMethod::Log;
 
 }  // namespace
 
@@ -36,12 +25,13 @@ LogGuard::LogGuard(env::Reactor& reactor, api::Commands& commands, const std::st
 
 void LogGuard::Run(const google::protobuf::Message& request,
                    std::shared_ptr<google::protobuf::Message> answer, Caller caller, Ended ended) {
+  const api::AdminMethod method = api::MethodOf(request);
   if (!runs_here()) {
     ended = [this, tell = std::move(ended)](const absl::Status& outcome) mutable {
       tell(WithCause(outcome));
     };
-  } else if (NeedsLog(request)) {
-    if (absl::Status s = Admit(request.GetDescriptor()->name()); !s.ok()) return ended(s);
+  } else if (!method.is_query() && method.log != Log::kUnused) {
+    if (absl::Status s = Admit(method); !s.ok()) return ended(s);
     changes_.emplace(next_, std::move(ended));
     ended = [this, number = next_++](absl::Status outcome) {
       if (auto change = changes_.extract(number)) change.mapped()(std::move(outcome));
@@ -53,11 +43,11 @@ void LogGuard::Run(const google::protobuf::Message& request,
 
 void LogGuard::Backup(api::Done<BackupPieces> done) { commands_.Backup(std::move(done)); }
 
-absl::Status LogGuard::Admit(const std::string& request) const {
+absl::Status LogGuard::Admit(const api::AdminMethod& method) const {
   const MetadataStatusAnswer status = status_();
   // Marked so that the caller tries other daemons: this one may be the only one that is cut off.
   if (health::IsStalled(status)) return api::MarkUnanswered(BusyForNow(Explain(status)));
-  const std::string why = CanWaitForSpace(request) ? health::WhySpaceIsReserved(status) : "";
+  const std::string why = method.log == Log::kSpace ? health::WhySpaceIsReserved(status) : "";
   if (why.empty()) return absl::OkStatus();
   return InsufficientResources(
       why + "; the rest is reserved for failovers, and 'explain' shows how to free space");

@@ -29,7 +29,7 @@ class LogGuard final : public api::Commands {
   bool runs_here() const override { return commands_.runs_here(); }
 
  private:
-  absl::Status Admit(const std::string& request) const;
+  absl::Status Admit(const api::AdminMethod& method) const;
   absl::Status WithCause(const absl::Status& outcome) const;
   std::string Explain(const MetadataStatusAnswer& status) const;
   void EndStalledChanges();
