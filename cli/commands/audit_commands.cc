@@ -83,7 +83,12 @@ Table AuditTable(const std::vector<json::Json>& entries) {
                {"result"},
                {.title = "error", .shown = Table::Shown::kPrograms},
                {.title = "metadata", .shown = Table::Shown::kPrograms}});
-  for (const json::Json& entry : entries) {
+  std::set<std::string> seen;
+  for (json::Json entry : entries) {
+    const std::string id = AuditText(entry, "id");
+    if (!id.empty() && !seen.insert(id + AuditText(entry, "request")).second) {
+      entry["result"] = AuditText(entry, "result") + " (resent)";
+    }
     const std::string time = AuditText(entry, "time");
     std::vector<Cell> cells = {Cell(absl::StrReplaceAll(time, {{"T", " "}, {"Z", ""}}), time)};
     for (const char* field :

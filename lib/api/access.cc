@@ -2,6 +2,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "lib/api/admin.h"
 #include "lib/api/keys.h"
 #include "lib/api/roles.h"
@@ -54,10 +55,13 @@ void Admin::Call(const TokenCreateRequest& request, Done<TokenCreateAnswer> done
   if (request.lifetime_seconds() > kLifetimeSecondsMax) {
     return done(metadata::InvalidParam("a token can be valid for 100 years at most"));
   }
-  const std::string& key = state().cluster().secret();
-  TokenCreateAnswer answer;
-  answer.set_token(
-      MakeToken({reinterpret_cast<const uint8_t*>(key.data()), key.size()}, *self_.entropy));
+  // Only the token's digest is stored, so a resent request derives the same token from its ID.
+  std::string seed = done.caller().request_id();
+  if (seed.empty()) seed = absl::StrCat(self_.entropy->Next(), "-", self_.entropy->Next());
+  const auto text_of = [key = state().cluster().secret(), seed](const AccessToken& token) {
+    return MakeToken({reinterpret_cast<const uint8_t*>(key.data()), key.size()},
+                     absl::StrCat(seed, " ", token.created_seconds()));
+  };
   metadata::Command command;
   metadata::TokenRecord& record = *command.mutable_create_token();
   record.mutable_token()->set_name(request.name());
@@ -67,13 +71,19 @@ void Admin::Call(const TokenCreateRequest& request, Done<TokenCreateAnswer> done
     record.mutable_token()->set_expires_seconds(record.token().created_seconds() +
                                                 static_cast<int64_t>(request.lifetime_seconds()));
   }
-  record.set_digest(DigestOfToken(answer.token()));
-  Change(std::move(command), [answer = std::move(answer), done = std::move(done)](
-                                 const absl::StatusOr<ChangeAnswer>& made) mutable {
-    if (!made.ok()) return done(made.status());
-    answer.set_generation(made->generation());
-    done(std::move(answer));
-  });
+  record.set_digest(DigestOfToken(text_of(record.token())));
+  NameRequest(done.caller(), command);
+  Change(std::move(command),
+         [this, text_of, done = std::move(done)](const absl::StatusOr<ChangeAnswer>& made) mutable {
+           if (!made.ok()) return done(made.status());
+           TokenCreateAnswer answer;
+           answer.set_generation(made->generation());
+           for (const auto& [key, known] : state().records().tokens.all()) {
+             answer.set_token(text_of(known.token()));
+             if (DigestOfToken(answer.token()) == known.digest()) return done(std::move(answer));
+           }
+           done(metadata::ObjectDoesNotExist("the token was created, and has been deleted since"));
+         });
 }
 
 void Admin::Call(const TokenDeleteRequest& request, Done<ChangeAnswer> done) {

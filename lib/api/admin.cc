@@ -19,15 +19,20 @@ absl::StatusOr<Volume> Admin::Find(const std::string& name, std::optional<bool> 
   return snapshot.has_value() ? state().FindVolume(name, *snapshot) : state().FindVolume(name);
 }
 
+ChangeAnswer Admin::AnswerFrom(const metadata::CommandResult& result) const {
+  ChangeAnswer answer;
+  // A recorded result has no generation.
+  answer.set_generation(result.generation() != 0 ? result.generation() : generation());
+  if (!result.changed()) answer.set_info("nothing changed: already in that state");
+  return answer;
+}
+
 void Admin::Change(metadata::Command command, Done<ChangeAnswer> done) {
-  leader_.Propose(std::move(command),
-                  [done = std::move(done)](absl::StatusOr<metadata::CommandResult> r) mutable {
-                    if (!r.ok()) return done(r.status());
-                    ChangeAnswer answer;
-                    answer.set_generation(r->generation());
-                    if (!r->changed()) answer.set_info("nothing changed: already in that state");
-                    done(std::move(answer));
-                  });
+  NameRequest(done.caller(), command);
+  leader_.Propose(std::move(command), [this, done = std::move(done)](
+                                          absl::StatusOr<metadata::CommandResult> r) mutable {
+    r.ok() ? done(AnswerFrom(*r)) : done(r.status());
+  });
 }
 
 void Admin::Backup(Done<BackupPieces> done) {

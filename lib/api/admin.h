@@ -20,6 +20,7 @@
 #include "absl/status/statusor.h"
 #include "lib/api/commands.h"
 #include "lib/api/done.h"
+#include "lib/api/repeats.h"
 #include "lib/base/cluster_keys.h"
 #include "lib/env/clock.h"
 #include "lib/env/entropy.h"
@@ -33,6 +34,7 @@ class Volume;
 }  // namespace storpool
 namespace storpool::metadata {
 class Command;
+class CommandResult;
 class Leader;
 class LiveView;
 class State;
@@ -216,6 +218,11 @@ class Admin final : public Commands {
   // What the state cannot know: who is silent just now, and where metadata runs.
   void AddLiveObstacles(const MaintenanceStatusRequest& request,
                         MaintenanceStatusAnswer& answer) const;
+  // One attempt at a change whose caller has given a request ID.
+  void RunAttempt(const google::protobuf::Message& request,
+                  std::shared_ptr<google::protobuf::Message> answer, metadata::Caller caller,
+                  Ended ended);
+  ChangeAnswer AnswerFrom(const metadata::CommandResult& result) const;
   void Change(metadata::Command command, Done<ChangeAnswer> done);
   void Update(const VolumeUpdateRequest& request, Done<ChangeAnswer> done);
   // `snapshot`: only one, or only a volume.
@@ -247,6 +254,7 @@ class Admin final : public Commands {
   metadata::Leader& leader_;
   const env::Clock& clock_;
   Self self_;
+  Attempts attempts_;
   std::string invited_host_;  // to take up the metadata role
   Instant invited_until_;
   std::map<std::pair<std::string, std::string>, int64_t> onsets_;  // by kind and subject

@@ -55,6 +55,7 @@ void Admin::Call(const AttachRequest& asked, Done<AttachAnswer> done) {
   attach.set_exclusive(request.exclusive());
   attach.set_write_lock(request.write_lock());
   attach.set_lease(request.lease());
+  NameRequest(done.caller(), command);
   const Key key(volume->id(), request.client());
   auto wait = [this, key, request,
                done = std::move(done)](absl::StatusOr<metadata::CommandResult> r) mutable {
@@ -104,6 +105,7 @@ void Admin::Call(const DetachRequest& asked, Done<ChangeAnswer> done) {
   detach.set_force(request.force());
   detach.set_lease(request.lease());
   detach.set_snapshot(request.snapshot());
+  NameRequest(done.caller(), command);
   auto wait = [this, id = volume->id(), request,
                done = std::move(done)](absl::StatusOr<metadata::CommandResult> r) mutable {
     if (!r.ok()) return done(r.status());

@@ -44,11 +44,12 @@ std::string WithoutSecrets(const google::protobuf::Message& request) {
 }  // namespace
 
 std::string Audit::Asked(const std::string& who, const metadata::Visitor& visitor,
-                         const google::protobuf::Message& request) {
+                         const google::protobuf::Message& request, const std::string& id) {
   std::string asked =
       absl::StrCat(AuditField("who", who), AuditField("from", visitor.from()),
                    AuditField("says", visitor.says()), AuditField("command", CommandOf(request)),
                    AuditField("request", WithoutSecrets(request)));
+  if (!id.empty()) asked += AuditField("id", id);
   Say(asked, "asked", "");
   return asked;
 }

@@ -24,9 +24,9 @@ class Audit {
   // `clock` outlives it.
   Audit(const env::Clock& clock, Write write) : clock_(clock), write_(std::move(write)) {}
 
-  // Returns the first argument of Ended.
+  // Returns the first argument of Ended. `id` is the same for all attempts at one request.
   std::string Asked(const std::string& who, const metadata::Visitor& visitor,
-                    const google::protobuf::Message& request);
+                    const google::protobuf::Message& request, const std::string& id = "");
   void Ended(const std::string& asked, const absl::Status& outcome);
   int64_t now_seconds() const { return clock_.WallSeconds(); }
 

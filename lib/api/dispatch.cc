@@ -1,10 +1,13 @@
-// Commands that come as messages: finds the one that a request asks for.
+// Finds the handler of a request that comes as a message, and recognizes resent requests.
 #include <map>
 #include <memory>
 #include <utility>
 
 #include "lib/api/admin.h"
 #include "lib/base/check.h"
+#include "lib/metadata/state/requests.h"
+#include "lib/metadata/state/state.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::api {
 namespace {
@@ -37,13 +40,46 @@ const Methods& AllMethods() {
   return *all;
 }
 
+void Dispatch(Admin& admin, const Message& request, std::shared_ptr<Message> answer,
+              metadata::Caller caller, Commands::Ended ended) {
+  const auto method = AllMethods().find(request.GetDescriptor());
+  SP_CHECK(method != AllMethods().end());
+  method->second(admin, request, std::move(answer), std::move(caller), std::move(ended));
+}
+
 }  // namespace
 
 void Admin::Run(const Message& request, std::shared_ptr<Message> answer, metadata::Caller caller,
                 Ended ended) {
-  const auto method = AllMethods().find(request.GetDescriptor());
-  SP_CHECK(method != AllMethods().end());
-  method->second(*this, request, std::move(answer), std::move(caller), std::move(ended));
+  if (caller.request_id().empty() || MethodOf(request).is_query()) {
+    return Dispatch(*this, request, std::move(answer), std::move(caller), std::move(ended));
+  }
+  const std::string fingerprint = FingerprintOf(caller.request_id(), request);
+  std::unique_ptr<Message> copy(request.New());
+  copy->CopyFrom(request);
+  auto run = [this, copy = std::move(copy), answer, caller = caller.WithRequestId(fingerprint)](
+                 Ended done) { RunAttempt(*copy, answer, caller, std::move(done)); };
+  attempts_.Run(fingerprint, {std::move(run), std::move(answer), std::move(ended)});
+}
+
+void Admin::RunAttempt(const Message& request, std::shared_ptr<Message> answer,
+                       metadata::Caller caller, Ended ended) {
+  const AdminMethod::Effect effect = MethodOf(request).effect;
+  const bool is_raise = request.GetDescriptor() == ClusterLevelRaiseRequest::descriptor();
+  if (effect == AdminMethod::Effect::kDirect) {
+    // It runs to its end even if the connection breaks, so that a resent request gets its answer.
+    caller = caller.Staying().WithRequestId("");
+  } else if (state().cluster_level() < model::kRequestIdsLevel && !is_raise) {
+    caller = caller.WithRequestId("");
+  } else if (effect == AdminMethod::Effect::kLogged) {
+    // The handler is skipped, because the change itself may make its checks fail.
+    const auto done = metadata::FindDone(state().records(), RequestKeyOf(caller));
+    if (done.ok() && *done != nullptr) {
+      answer->CopyFrom(AnswerFrom((*done)->result()));
+      return ended(absl::OkStatus());
+    }
+  }
+  Dispatch(*this, request, std::move(answer), std::move(caller), std::move(ended));
 }
 
 }  // namespace storpool::api

@@ -3,6 +3,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "lib/api/repeats.h"
 #include "storpool/v1/metadata.pb.h"
 
 namespace storpool::api {
@@ -33,7 +34,8 @@ absl::StatusOr<GuardedCommands::Leave> GuardedCommands::Enter(
     };
   }
   if (is_audited) {
-    return [this, asked = audit_.Asked(standing->who, visitor, request)](absl::Status outcome) {
+    const std::string id = caller.request_id().empty() ? "" : RequestKeyOf(caller).id();
+    return [this, asked = audit_.Asked(standing->who, visitor, request, id)](absl::Status outcome) {
       audit_.Ended(asked, outcome);
       return outcome;
     };

@@ -64,6 +64,7 @@ void Admin::Call(const IscsiListRequest&, Done<IscsiListAnswer> done) {
 void Admin::Call(const IscsiChangeRequest& request, Done<ChangeAnswer> done) {
   metadata::Command command;
   *command.mutable_change_iscsi() = request;
+  NameRequest(done.caller(), command);
   auto is_in_force = [this, volumes = VolumesIn(request, state())](const metadata::State& now,
                                                                    const metadata::LiveView&) {
     return leader_.controllers().AllFollow() &&

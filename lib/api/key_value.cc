@@ -39,6 +39,7 @@ void Admin::Call(const KeyValueReadRequest& request, Done<KeyValueReadAnswer> do
 void Admin::Call(const KeyValueChangeRequest& request, Done<KeyValueChangeAnswer> done) {
   metadata::Command command;
   *command.mutable_key_value() = request;
+  NameRequest(done.caller(), command);
   leader_.Propose(std::move(command),
                   [done = std::move(done)](absl::StatusOr<metadata::CommandResult> r) mutable {
                     if (!r.ok()) return done(r.status());

@@ -1,7 +1,5 @@
 #include "lib/api/keys.h"
 
-#include <array>
-
 #include "absl/strings/escaping.h"
 #include "lib/base/digest.h"
 
@@ -27,10 +25,9 @@ std::span<const uint8_t> BytesOf(std::string_view text) {
 
 }  // namespace
 
-std::string MakeToken(std::span<const uint8_t> secret_key, env::Entropy& entropy) {
-  std::array<uint8_t, kDrawnBytes> drawn;
-  entropy.Fill(drawn);
-  return Sealed(secret_key, std::string(kBeginning) + Hex(drawn));
+std::string MakeToken(std::span<const uint8_t> secret_key, std::string_view seed) {
+  const Digest drawn = KeyedDigest(KeyedDigest(secret_key, "the text of tokens"), seed);
+  return Sealed(secret_key, std::string(kBeginning) + Hex(std::span(drawn).first(kDrawnBytes)));
 }
 
 bool IsTokenOf(std::span<const uint8_t> secret_key, std::string_view text) {

@@ -10,11 +10,10 @@
 #include <string>
 #include <string_view>
 
-#include "lib/env/entropy.h"
-
 namespace storpool::api {
 
-std::string MakeToken(std::span<const uint8_t> secret_key, env::Entropy& entropy);
+// `seed` must be secret and unpredictable.
+std::string MakeToken(std::span<const uint8_t> secret_key, std::string_view seed);
 bool IsTokenOf(std::span<const uint8_t> secret_key, std::string_view text);
 // What is kept of it. A token is 128 random bits: nothing is gained by a hash that is slow.
 std::string DigestOfToken(std::string_view token);

@@ -112,6 +112,7 @@ Progress ProgressOf(const ReassignRequest& request, WaitFor what, const metadata
 void Admin::Call(const ReassignRequest& request, Done<ChangeAnswer> done) {
   metadata::Command command;
   *command.mutable_reassign()->mutable_entries() = request.entries();
+  NameRequest(done.caller(), command);
   auto wait = [this, request,
                done = std::move(done)](absl::StatusOr<metadata::CommandResult> r) mutable {
     if (!r.ok()) return done(r.status());

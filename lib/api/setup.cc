@@ -113,6 +113,7 @@ void Admin::Call(const HostEnrollRequest& request, Done<HostEnrollAnswer> done) 
   if (!request.dry_run()) {
     metadata::Command command;
     *command.mutable_enroll_host() = request;
+    NameRequest(done.caller(), command);
     return Change(std::move(command), [this, answer, name = request.name(), done = std::move(done)](
                                           const absl::StatusOr<ChangeAnswer>& changed) mutable {
       if (!changed.ok()) return done(changed.status());

@@ -19,7 +19,7 @@ void Admin::Call(const SnapshotCreateRequest& request, Done<SnapshotCreateAnswer
   *create.mutable_create() = request;
   create.set_now_seconds(clock_.WallSeconds());
   if (const absl::Status s = ResolveDeleteTime(*create.mutable_create()); !s.ok()) return done(s);
-  NameRequest(request.request_id(), request, command);
+  NameRequest(request.request_id(), request, done.caller(), command);
   auto created = [this, done = std::move(done)](absl::StatusOr<metadata::CommandResult> r) mutable {
     if (!r.ok()) return done(r.status());
     metadata::Caller caller = done.caller();

@@ -98,7 +98,7 @@ void Admin::Update(const VolumeUpdateRequest& request, Done<ChangeAnswer> done) 
   VolumeUpdateRequest& update = *command.mutable_update_volume()->mutable_update();
   update = request;
   if (const absl::Status s = ResolveDeleteTime(update); !s.ok()) return done(s);
-  NameRequest(request.request_id(), request, command);
+  NameRequest(request.request_id(), request, done.caller(), command);
   auto updated = [this, request, done = std::move(done)](
                      const absl::StatusOr<metadata::CommandResult>& result) mutable {
     if (!result.ok()) return done(result.status());

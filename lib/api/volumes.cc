@@ -132,7 +132,7 @@ void Admin::Call(const VolumeCreateRequest& request, Done<VolumeCreateAnswer> do
   metadata::Command command;
   *command.mutable_create_volume()->mutable_create() = request;
   command.mutable_create_volume()->set_now_seconds(clock_.WallSeconds());
-  NameRequest(request.request_id(), request, command);
+  NameRequest(request.request_id(), request, done.caller(), command);
   auto created = [this, done = std::move(done)](absl::StatusOr<metadata::CommandResult> r) mutable {
     if (!r.ok()) return done(r.status());
     metadata::Caller caller = done.caller();
@@ -157,7 +157,7 @@ void Admin::Call(const VolumeCreateRequest& request, Done<VolumeCreateAnswer> do
 void Admin::Call(const VolumeDeleteRequest& request, Done<ChangeAnswer> done) {
   metadata::Command command;
   *command.mutable_delete_volume()->mutable_remove() = request;
-  NameRequest(request.request_id(), request, command);
+  NameRequest(request.request_id(), request, done.caller(), command);
   auto deleted = [this, done = std::move(done)](
                      const absl::StatusOr<metadata::CommandResult>& result) mutable {
     if (!result.ok()) return done(result.status());

@@ -10,7 +10,7 @@ namespace storpool::model {
 // Where a cluster begins. A program that names no level knows this one.
 inline constexpr uint32_t kClusterLevelMin = 1;
 // The highest that this program knows. What each brings: lib/metadata/state/command_level.cc.
-inline constexpr uint32_t kClusterLevelMax = 4;
+inline constexpr uint32_t kClusterLevelMax = 5;
 // The field `request_id` of volume and snapshot changes.
 inline constexpr uint32_t kRequestIdFieldLevel = 2;
 // From here on every node compares and writes, and metadata keeps what iSCSI needs.
@@ -40,5 +40,7 @@ inline constexpr uint32_t kRebuildDeadlineLevel = 4;
 inline constexpr uint32_t kKeysLevel = 4;
 // IPv6 portals and networks, and `_` in initiator names.
 inline constexpr uint32_t kIscsiIpv6Level = 4;
+// Every admin change takes a request ID, in a header.
+inline constexpr uint32_t kRequestIdsLevel = 5;
 
 }  // namespace storpool::model

@@ -4,14 +4,17 @@
 #include <grpcpp/impl/codegen/server_callback_handlers.h>
 #include <grpcpp/impl/rpc_service_method.h>
 
+#include <algorithm>
 #include <functional>
 #include <memory>
 #include <string>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_join.h"
 #include "lib/api/unanswered.h"
 #include "lib/base/check.h"
+#include "lib/metadata/state/requests.h"
 #include "lib/rpc/command_error.h"
 #include "lib/rpc/forwarding.h"
 #include "lib/rpc/headers.h"
@@ -65,6 +68,16 @@ std::unique_ptr<grpc::internal::RpcServiceMethod> StreamMethod(
 
 }  // namespace
 
+metadata::Caller CallerOf(const UnaryCall& call, const Authenticator& authenticator) {
+  std::string id = HeaderOf(call.context().client_metadata(), kRequestIdHeader);
+  // gRPC aborts the process that forwards a header with other characters.
+  std::erase_if(id, [](unsigned char c) { return !absl::ascii_isgraph(c); });
+  id.resize(std::min(id.size(), metadata::kRequestIdBytesMax));
+  return metadata::Caller(call.present())
+      .As(authenticator.Identify(call.context()))
+      .WithRequestId(std::move(id));
+}
+
 AdminService::AdminService(env::Reactor& reactor, api::Commands& commands,
                            const Authenticator& authenticator, Screen screen, Addresses addresses)
     : reactor_(reactor),
@@ -105,8 +118,7 @@ absl::StatusOr<CallBudget::Charge> AdminService::Parse(const grpc::ByteBuffer& b
 void AdminService::Run(UnaryCall& call, Message& request, const std::shared_ptr<Message>& answer) {
   const bool passed = IsForwarded(call.context());
   if (passed && !commands_.runs_here()) return call.Finish(ToGrpc(api::NoLeader()));
-  const metadata::Caller caller =
-      metadata::Caller(call.present()).As(authenticator_.Identify(call.context()));
+  const metadata::Caller caller = CallerOf(call, authenticator_);
   absl::StatusOr<CallBudget::Charge> charge = Parse(call.request(), caller, request);
   auto ended = [this, &call, answer, passed, charge](const absl::Status& status) {
     if (passed && !absl::IsUnauthenticated(status)) {

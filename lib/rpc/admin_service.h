@@ -15,6 +15,8 @@
 
 namespace storpool::rpc {
 
+metadata::Caller CallerOf(const UnaryCall& call, const Authenticator& authenticator);
+
 // Serves every method of storpool.Admin in service.proto. Commands that come from another daemon
 // are answered here or refused, never passed on: so none goes in a circle.
 class AdminService final : public UnaryService {

@@ -3,6 +3,8 @@
 #include <type_traits>
 #include <utility>
 
+#include "absl/strings/escaping.h"
+#include "lib/api/repeats.h"
 #include "lib/backup/admin/calls.h"
 #include "lib/rpc/command_error.h"
 
@@ -10,8 +12,7 @@ namespace storpool::rpc {
 
 template <class Request>
 void BackupService::Run(UnaryCall& call) {
-  const metadata::Caller caller =
-      metadata::Caller(call.present()).As(authenticator_.Identify(call.context()));
+  metadata::Caller caller = CallerOf(call, authenticator_);
   Request request;
   const absl::Status screened = screen_(request, caller);
   const absl::StatusOr<CallBudget::Charge> charge =
@@ -22,6 +23,10 @@ void BackupService::Run(UnaryCall& call) {
     call.Answer(*answer, budget_.Add(answer->ByteSizeLong()));
   };
   if (!charge.ok()) return end(charge.status());
+  if (!caller.request_id().empty()) {
+    const std::string fingerprint = api::FingerprintOf(caller.request_id(), request);
+    caller = caller.WithRequestId(absl::BytesToHexString(fingerprint.substr(0, 12)));
+  }
   if constexpr (std::is_same_v<Request, BackupScheduleChangeRequest>) {
     request.mutable_schedule()->set_created_seconds(reactor_.clock().WallSeconds());
   }

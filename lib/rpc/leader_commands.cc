@@ -147,6 +147,9 @@ void LeaderCommands::Pass(std::shared_ptr<ForwardedCall> call) {
     if (const metadata::Visitor* visitor = call->caller.visitor()) {
       call->context.AddMetadata(kVisitorHeader, visitor->SerializeAsString());
     }
+    if (const std::string& id = call->caller.request_id(); !id.empty()) {
+      call->context.AddMetadata(kRequestIdHeader, id);
+    }
     Send(call, PathOf(*call->request), [this, call](const grpc::Status& status) {
       generation_ = GenerationOf(call->context).value_or(generation_);
       call->ended(OutcomeOf(status, *call->request));

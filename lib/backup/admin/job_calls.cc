@@ -74,16 +74,20 @@ bool IsRepetition(const BackupJob& job, const BackupJob& of) {
 
 void StoreJob(const JobSteps& steps, const BackupJob& job) {
   const auto id = std::make_shared<uint64_t>();
-  const auto add = [job, id](State& state) {
+  const std::string request = steps.caller.request_id();
+  const auto add = [job, id, request](State& state) {
     if (!state.locations.contains(job.location_key())) {
       return metadata::ObjectDoesNotExist("the location was removed meanwhile");
     }
     const auto same = std::ranges::find_if(
         state.jobs, [&](const auto& known) { return IsRepetition(job, known.second); });
     *id = same == state.jobs.end() ? AddJob(state, job).id() : same->first;
+    if (!request.empty()) state.requests[request].set_job(*id);
     return absl::OkStatus();
   };
-  steps.ChangeState(add, [steps, id](const State& state) { AnswerWithJob(steps, state, *id); });
+  steps.ChangeState(add, [steps, id, request](const State& state) {
+    AnswerWithJob(steps, state, request.empty() ? *id : state.requests.at(request).job());
+  });
 }
 
 void StoreExport(const JobSteps& steps, const BackupJob& job) {

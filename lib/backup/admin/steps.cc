@@ -1,10 +1,23 @@
 #include "lib/backup/admin/steps.h"
 
+#include <algorithm>
 #include <optional>
 
 #include "lib/metadata/state/errors.h"
 
 namespace storpool::backup {
+namespace {
+
+void RecordRequest(const std::string& id, State& state) {
+  constexpr size_t kRequestsKept = 256;
+  const auto version_of = [](const auto& entry) { return entry.second.version(); };
+  if (state.requests.size() >= kRequestsKept) {
+    state.requests.erase(std::ranges::min_element(state.requests, {}, version_of));
+  }
+  state.requests[id].set_version(state.version.value_or(0) + 1);
+}
+
+}  // namespace
 
 void Steps::ReadBucket(const std::string& bucket,
                        std::function<void(const KeyValueReadAnswer&)> then) const {
@@ -27,7 +40,10 @@ void Steps::ChangeState(std::function<absl::Status(State&)> change,
                         std::function<void(const State&)> then) const {
   ReadState(
       [steps = *this, change = std::move(change), then = std::move(then)](const State& before) {
+        const std::string& id = steps.caller.request_id();
+        if (!id.empty() && before.requests.contains(id)) return then(before);
         State after = before;
+        if (!id.empty()) RecordRequest(id, after);
         if (const absl::Status status = change(after); !status.ok()) return steps.fail(status);
         steps.Try(ChangeBetween(before, after), [=](const auto& answer) {
           if (answer.ok()) return then(after);

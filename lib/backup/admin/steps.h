@@ -34,7 +34,8 @@ struct Steps {
   void ReadBucket(const std::string& bucket,
                   std::function<void(const KeyValueReadAnswer&)> then) const;
   void ReadState(std::function<void(const State&)> then) const;
-  // Repeats `change` on the newest state until no other writer comes between.
+  // Repeats `change` on the newest state until no other writer comes between. Skips it if the
+  // caller's request ID is recorded already, so a call with an ID may use this only once.
   void ChangeState(std::function<absl::Status(State&)> change,
                    std::function<void(const State&)> then) const;
 };

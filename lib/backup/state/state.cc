@@ -50,6 +50,8 @@ void DecodeStateValue(const Tag& value, State& state) {
     state.locations[location.key()] = location;
   } else if (BackupSchedule schedule; ParseStateText(value, "schedule/", schedule)) {
     if (ValidateSchedule(schedule).ok()) state.schedules[schedule.name()] = schedule;
+  } else if (BackupRequestRecord request; ParseStateText(value, "request/", request)) {
+    state.requests[value.name().substr(value.name().find('/') + 1)] = request;
   } else if (BackupBridge bridge; ParseStateText(value, "bridge", bridge)) {
     state.bridge = bridge;
   } else if (uint64_t id = 0; value.name() == "last-job" && absl::SimpleAtoi(value.value(), &id)) {
@@ -94,6 +96,7 @@ KeyValueChangeRequest ChangeBetween(const State& before, const State& after) {
   AddDifferences("location/", before.locations, after.locations, set);
   AddDifferences("schedule/", before.schedules, after.schedules, set);
   AddDifferences("job/", before.jobs, after.jobs, set);
+  AddDifferences("request/", before.requests, after.requests, set);
   return change;
 }
 

@@ -30,6 +30,7 @@ struct State {
   std::map<std::string, BackupLocation> locations;  // by key
   std::map<std::string, BackupSchedule> schedules;  // by name; their `location` is a key
   std::map<uint64_t, BackupJob> jobs;
+  std::map<std::string, BackupRequestRecord> requests;  // the latest changes, by request ID
 };
 
 State DecodeState(const Tags& values, std::optional<uint64_t> version);

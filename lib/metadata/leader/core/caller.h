@@ -3,6 +3,7 @@
 #pragma once
 
 #include <memory>
+#include <string>
 #include <utility>
 
 namespace storpool::metadata {
@@ -18,6 +19,12 @@ class Caller {
       : may_go_(true), present_(std::move(present)) {}
 
   bool gone() const { return may_go_ && present_.expired(); }
+  // The same one, but it never goes.
+  Caller Staying() const {
+    Caller staying = *this;
+    staying.may_go_ = false;
+    return staying;
+  }
 
   // The same one, known to be `visitor`.
   Caller As(std::shared_ptr<const Visitor> visitor) const {
@@ -28,10 +35,19 @@ class Caller {
   // nullptr: nobody has said who it is.
   const Visitor* visitor() const { return visitor_.get(); }
 
+  // The same caller, with the ID that it gives every attempt at one change (lib/api/repeats.h).
+  Caller WithRequestId(std::string id) const {
+    Caller named = *this;
+    named.request_id_ = std::move(id);
+    return named;
+  }
+  const std::string& request_id() const { return request_id_; }  // empty: none
+
  private:
   bool may_go_ = false;
   std::weak_ptr<const void> present_;
   std::shared_ptr<const Visitor> visitor_;
+  std::string request_id_;
 };
 
 }  // namespace storpool::metadata
