@@ -6,8 +6,6 @@
 
 namespace storpool::capi {
 
-// Both commands may be resent: an attachment that exists by then, or is gone, is what was wanted.
-
 absl::Status Attachments::Attach(const std::string& volume, Access access,
                                  Deadline deadline) const {
   if (access == Access::kExclusive) {  // older metadata would ignore the field
@@ -27,8 +25,7 @@ absl::Status Attachments::Attach(const std::string& volume, Access access,
   request.set_write_lock(access == Access::kExclusive);
   request.set_no_wait(true);
   AttachAnswer answer;
-  const absl::Status status = admin_.Send("attach " + volume, request, answer, deadline,
-                                          AdminClient::Resend::kIfUnanswered);
+  const absl::Status status = admin_.Call(request, answer, deadline, "attach " + volume);
   // Attached in the other mode: the C API calls that busy.
   return absl::IsAlreadyExists(status) ? absl::FailedPreconditionError(status.message()) : status;
 }
@@ -39,8 +36,7 @@ absl::Status Attachments::Detach(const std::string& volume, Deadline deadline) c
   request.set_client(client_.value());
   request.set_lease(lease_);
   ChangeAnswer answer;
-  return admin_.Send("detach " + volume, request, answer, deadline,
-                     AdminClient::Resend::kIfUnanswered);
+  return admin_.Call(request, answer, deadline, "detach " + volume);
 }
 
 }  // namespace storpool::capi

@@ -1,8 +1,7 @@
-// Calls metadata's Admin service: the addresses in turn until one answers. Errors keep StorPool's
-// name on their way (ApiErrorOf).
+// rpc::AdminClient with the time limits, credentials and wording of the command line. Errors keep
+// StorPool's name on their way (ApiErrorOf).
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -13,13 +12,8 @@
 #include "absl/status/statusor.h"
 #include "lib/api/admin_methods.h"
 #include "lib/base/types.h"
+#include "lib/rpc/admin_client.h"
 #include "lib/rpc/key.h"
-
-namespace grpc {
-class Channel;
-class ClientContext;
-class Status;
-}  // namespace grpc
 
 namespace storpool::cli {
 
@@ -29,28 +23,6 @@ ApiError ApiErrorOf(const absl::Status& status);
 absl::Status WithNote(const absl::Status& status, const std::string& note);
 // A `busy` that is not transient.
 absl::Status BusyError(const std::string& text);
-
-// Requests that are no longer the same when they come again: their answer lost, they are not sent
-// once more, for the change may have been made. What is made or taken away by its name is one of
-// them: it would be called an error, or another of that name would go.
-template <class Request>
-bool OnlyOnce(const Request& request) {
-  const std::string& name = request.GetDescriptor()->name();
-  return name.ends_with("CreateRequest") || name.ends_with("DeleteRequest") ||
-         name.ends_with("DetachRequest");
-}
-inline bool OnlyOnce(const VolumeUpdateRequest& request) { return request.size_add_bytes() > 0; }
-// A revert that comes late takes away what was written since the first.
-inline bool OnlyOnce(const VolumeRevertRequest&) { return true; }
-inline bool OnlyOnce(const VolumeUndeleteRequest&) { return true; }
-inline bool OnlyOnce(const TrashPurgeRequest&) { return true; }
-inline bool OnlyOnce(const MetadataRemoveRequest&) { return true; }
-inline bool OnlyOnce(const MetadataJoinRequest&) { return true; }
-inline bool OnlyOnce(const ClusterShutdownRequest&) { return true; }
-// One with a name is made once, and with it all others of the request.
-inline bool OnlyOnce(const SnapshotCreateRequest& request) {
-  return std::ranges::all_of(request.volumes(), [](const auto& one) { return one.name().empty(); });
-}
 
 class AdminClient {
  public:
@@ -67,28 +39,25 @@ class AdminClient {
   static constexpr int64_t kTimeoutSeconds = 60;
   static constexpr int64_t kForEver = 0;
 
-  AdminClient(std::vector<std::string> addresses, Connect connect, FindKey find_key)
-      : addresses_(std::move(addresses)),
-        connect_(std::move(connect)),
-        find_key_(std::move(find_key)) {}
+  // `hooks` has the optional members of its type.
+  AdminClient(std::vector<std::string> addresses, Connect connect, FindKey find_key,
+              rpc::AdminClient::Options hooks = {});
   AdminClient(std::vector<std::string> addresses, Connect connect, rpc::Key key = {})
       : AdminClient(std::move(addresses), std::move(connect),
                     [key = std::move(key)](const Lock*) { return key; }) {}
 
+  absl::Status Ask(const google::protobuf::Message& request, google::protobuf::Message& answer,
+                   int64_t timeout_seconds = kTimeoutSeconds);
   template <class Request>
   absl::StatusOr<api::AnswerOf<Request>> Call(const Request& request,
                                               int64_t timeout_seconds = kTimeoutSeconds) {
     api::AnswerOf<Request> answer;
-    const absl::Status status = Ask(request, OnlyOnce(request), timeout_seconds, answer);
+    const absl::Status status = Ask(request, answer, timeout_seconds);
     if (!status.ok()) return status;
     return answer;
   }
 
-  // Gets the address that has answered, then those of all metadata daemons, separated by spaces.
-  // Returns the addresses for later calls.
-  using OnAddresses = std::function<std::vector<std::string>(const std::string& addresses)>;
-  void LearnAddresses(OnAddresses on_addresses) { on_addresses_ = std::move(on_addresses); }
-  const std::vector<std::string>& addresses() const { return addresses_; }
+  std::vector<std::string> addresses() const { return client_->addresses(); }
   // Calls only this daemon, with the same credentials.
   AdminClient At(const std::string& address) const { return {{address}, connect_, find_key_}; }
 
@@ -96,29 +65,14 @@ class AdminClient {
   absl::Status Backup(const std::function<absl::Status(const std::string& piece)>& on_piece);
 
  private:
-  struct Sending {
-    std::string request;  // its name
-    int64_t timeout_seconds;
-    bool only_once = false;
-  };
-  struct Attempt {
-    enum class Result { kFinal, kNoLeader, kUnreachable, kTimedOut };
-    Result result;
-    absl::Status status;
-  };
-  using Send = std::function<grpc::Status(grpc::Channel&, grpc::ClientContext&)>;
+  // Sends it once more if metadata wants a key, and one is found.
+  absl::Status WithKey(const std::string& request, int64_t timeout_seconds,
+                       const std::function<rpc::CallOutcome()>& send);
 
-  absl::Status Ask(const google::protobuf::Message& request, bool only_once,
-                   int64_t timeout_seconds, google::protobuf::Message& answer);
-  absl::Status Try(const Sending& sending, const Send& send);
-  absl::Status TryWith(const rpc::Key& key, const Sending& sending, const Send& send, Lock& lock);
-  Attempt TryAt(const std::string& address, Duration limit, const rpc::Key& key,
-                const Sending& sending, const Send& send, Lock& lock);
-
-  std::vector<std::string> addresses_;
-  OnAddresses on_addresses_;
   const Connect connect_;
   const FindKey find_key_;
+  const std::shared_ptr<rpc::Key> key_ = std::make_shared<rpc::Key>();  // for the next connection
+  std::shared_ptr<rpc::AdminClient> client_;
 };
 
 }  // namespace storpool::cli

@@ -123,15 +123,18 @@ AdminClient AdminOf(const Options& options, World& world) {
     key->says = "storpoolctl " + world.user;
     return known = *std::move(key);
   };
-  if (options.names_metadata) return {options.metadata, world.connect, find};  // exactly these
+  rpc::AdminClient::Options hooks;
+  hooks.on_resend = [&world](const rpc::CallOutcome& lost) {
+    if (!world.err_is_terminal) return;
+    world.err << "The reply from " << lost.address << " was lost; asking for the outcome...\n";
+  };
+  if (options.names_metadata) return {options.metadata, world.connect, find, hooks};  // only these
   const std::shared_ptr<embed::AddressBook> book = AddressBookOf(options, world);
-  AdminClient admin(control::MergeAddresses(book->learned(), options.metadata), world.connect,
-                    find);
-  admin.LearnAddresses([book, &options](const std::string& addresses) {
-    book->Keep(embed::ParseAddressList(addresses));
+  hooks.learn = [book, &options](const std::string& answered, const std::string& all) {
+    book->Keep(embed::ParseAddressList(absl::StrCat(answered, " ", all)));
     return control::MergeAddresses(book->learned(), options.metadata);
-  });
-  return admin;
+  };
+  return {control::MergeAddresses(book->learned(), options.metadata), world.connect, find, hooks};
 }
 
 std::vector<std::string> ClusterFilePaths(const World& world) {

@@ -223,9 +223,11 @@ TEST_F(Transcript, ABackupIsForItsOwnerOnly) {
   EXPECT_FALSE(std::filesystem::exists(path + ".unfinished"));
 }
 
+// The cluster is at feature level 1, where no change has a request ID.
 TEST_F(Transcript, ALostAnswerIsNotAskedForAgainIfTheChangeWouldBeMadeTwice) {
-  for (const char* words : {"volume db1 update sizeAdd 1G", "volume db1 snapshot",
-                            "volume groupSnapshot db1 db2", "volume db1 revert db1-monday"}) {
+  for (const char* words :
+       {"volume db1 update sizeAdd 1G", "volume db1 snapshot", "volume groupSnapshot db1 db2",
+        "volume db1 revert db1-monday", "volume db1 update rename db2", "volume db1 freeze"}) {
     admin_.TakeRequests();
     admin_.unreachable_times = 1;
     EXPECT_EQ(RunArguments({"-jB", "--metadata=a:1,b:2", words}), kFailed) << words;
@@ -234,8 +236,7 @@ TEST_F(Transcript, ALostAnswerIsNotAskedForAgainIfTheChangeWouldBeMadeTwice) {
     EXPECT_NE(out_.str().find("\"transient\":false"), std::string::npos) << out_.str();
     EXPECT_TRUE(slept_.empty()) << words;
   }
-  for (const char* words : {"volume db1 update size 1G", "volume db1 snapshot monday",
-                            "volume groupSnapshot db1=x db2", "volume db1 freeze"}) {
+  for (const char* words : {"relocator off", "disk 101 eject", "attach volume db1 client 1"}) {
     admin_.unreachable_times = 1;
     EXPECT_EQ(RunArguments({"-B", words}), kOk) << words << err_.str();
   }

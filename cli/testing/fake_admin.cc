@@ -8,6 +8,7 @@
 
 #include "cli/testing/fake_health.h"
 #include "cli/testing/fake_objects.h"
+#include "lib/api/admin_methods.h"
 #include "lib/rpc/api_error.h"
 
 namespace storpool::cli {
@@ -207,14 +208,22 @@ void Fill(FakeAdmin& fake, const RelocatorStatusRequest&, RelocatorStatusAnswer&
 
 }  // namespace
 
-std::vector<std::string> FakeAdmin::TakeRequests() { return std::exchange(requests_, {}); }
+std::vector<std::string> FakeAdmin::TakeRequests() {
+  asked_level_ = false;
+  return std::exchange(requests_, {});
+}
 
 grpc::Status FakeAdmin::Asked(const char* method, const google::protobuf::Message& request,
                               const std::string& named) {
+  // The level is asked before most changes, which would say nothing in a transcript.
+  if (api::MethodOf(request).resend == api::AdminMethod::Resend::kWithId && asked_level_) {
+    requests_.pop_back();
+  }
+  asked_level_ = request.GetDescriptor() == ClusterLevelRequest::descriptor();
   const std::string text = request.ShortDebugString();
   requests_.push_back(std::string(method) + (text.empty() ? "" : " " + text));
   if (older_release) return {grpc::StatusCode::UNIMPLEMENTED, ""};
-  if (unreachable_times > 0) {
+  if (unreachable_times > 0 && !asked_level_) {
     --unreachable_times;
     return {grpc::StatusCode::UNAVAILABLE, "connection reset"};
   }

@@ -20,7 +20,7 @@ class FakeAdmin final : public rpc::UnaryService {
   std::vector<std::string> TakeRequests();
 
   bool healthy = true;
-  int unreachable_times = 0;   // how many calls from now on end as if the link broke
+  int unreachable_times = 0;   // so many calls, except ClusterLevel, end as if the link broke
   bool older_release = false;  // knows no call
   bool leaderless = false;     // nobody can be asked through it
   bool metadata_is_alone = false;
@@ -42,6 +42,7 @@ class FakeAdmin final : public rpc::UnaryService {
                      const std::string& named = "");
 
   std::vector<std::string> requests_;
+  bool asked_level_ = false;  // by the last of them
 };
 
 }  // namespace storpool::cli

@@ -1,8 +1,6 @@
 #include "lib/embed/level_probe.h"
 
 #include <fcntl.h>
-#include <grpcpp/channel.h>
-#include <grpcpp/client_context.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -19,9 +17,7 @@
 #include "lib/env/posix/descriptor.h"
 #include "lib/env/posix/disk_place.h"
 #include "lib/model/cluster_level.h"
-#include "lib/rpc/admin_call.h"
-#include "lib/rpc/channel.h"
-#include "storpool/v1/admin.pb.h"
+#include "lib/rpc/admin_client.h"
 
 namespace storpool::embed {
 namespace {
@@ -33,17 +29,11 @@ constexpr Duration kSuperblockTimeout = Duration::Millis(200);
 constexpr uint32_t kFirstFormatOfLevel = 3;
 
 std::optional<uint32_t> AskLevel(const std::vector<std::string>& addresses, const rpc::Key& key) {
-  for (const std::string& address : addresses) {
-    const auto channel = rpc::Dial(address, Duration::Millis(kAskMs), key);
-    if (!channel.ok()) continue;
-    grpc::ClientContext context;
-    context.set_deadline(std::chrono::system_clock::now() + std::chrono::milliseconds(kAskMs));
-    ClusterLevelAnswer answer;
-    const grpc::Status status = rpc::CallAdmin(**channel, context, ClusterLevelRequest(), answer);
-    if (status.ok()) return answer.level();
-    if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) return model::kClusterLevelMin;
-  }
-  return std::nullopt;
+  const Duration limit = Duration::Millis(kAskMs);
+  rpc::AdminClient admin(addresses, {rpc::AdminClient::ConnectWith(key), {limit}});
+  uint32_t level = 0;
+  if (!admin.LearnLevel(model::kReactorsLevel, {.answer = limit}, level).ok()) return std::nullopt;
+  return level;
 }
 
 // Takes no lock, so a read that hangs does not keep the node from opening the disk later.

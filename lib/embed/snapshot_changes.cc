@@ -29,8 +29,7 @@ struct SnapshotChanges::Connection {
       admin = std::make_unique<rpc::AdminClient>(
           control::MergeAddresses(book.learned(), options.metadata), *key);
     }
-    return admin->Send("listing changes", request, answer, deadline,
-                       rpc::AdminClient::Resend::kIfUnanswered);
+    return admin->Call(request, answer, deadline, "listing changes");
   }
 
   std::unique_ptr<rpc::AdminClient> admin;

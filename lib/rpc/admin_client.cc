@@ -13,6 +13,7 @@
 #include "lib/base/check.h"
 #include "lib/control/leader_search.h"
 #include "lib/env/posix/posix_entropy.h"
+#include "lib/model/cluster_level.h"
 #include "lib/rpc/admin_call.h"
 #include "lib/rpc/api_error.h"
 #include "lib/rpc/channel.h"
@@ -22,33 +23,64 @@ namespace storpool::rpc {
 namespace {
 
 using std::chrono::milliseconds;
+using std::chrono::steady_clock;
 
-constexpr uint32_t kRequestIdLevel = 2;
 constexpr milliseconds kBetweenRounds{100};
-// In the first round, so that a machine that is gone costs little; a slow one has more in the next.
-constexpr Duration kConnectLimitFirst = Duration::Millis(300);
 constexpr Duration kConnectLimitMin = Duration::Millis(100);
-constexpr Duration kConnectLimitMax = Duration::Seconds(20);
+// After a lost reply, for a caller that would wait for an answer for ever.
+constexpr Duration kResendTime = Duration::Seconds(60);
 
-absl::Status FromMetadata(const grpc::Status& status) {
-  const ApiError error = ErrorOf(status);
-  // "busy" travels as kUnavailable, which is for metadata that cannot be reached here.
-  const auto code = error.name() == "busy" ? absl::StatusCode::kFailedPrecondition
-                                           : static_cast<absl::StatusCode>(status.error_code());
-  return absl::Status(code, error.descr());
+std::string NewRequestId() {
+  env::PosixEntropy entropy;
+  return absl::StrCat(absl::Hex(entropy.Next()), "-", absl::Hex(entropy.Next()));
 }
 
-// Whether metadata itself has said something, not only a connection or a daemon without a leader.
-bool IsAnswer(const grpc::Status& status) {
-  if (!status.error_details().empty()) return !ErrorOf(status).unanswered();
-  return status.error_code() != grpc::StatusCode::UNAVAILABLE &&
-         status.error_code() != grpc::StatusCode::DEADLINE_EXCEEDED;
+CallOutcome OutcomeOfCall(const grpc::Status& status, const grpc::ClientContext& context) {
+  CallOutcome outcome = {static_cast<absl::StatusCode>(status.error_code())};
+  if (!status.ok()) outcome.error = ErrorOf(status);
+  outcome.was_sent = true;
+  outcome.is_from_metadata = !status.error_details().empty();
+  outcome.is_answer = outcome.is_from_metadata
+                          ? !outcome.error.unanswered()
+                          : outcome.code != absl::StatusCode::kUnavailable &&
+                                outcome.code != absl::StatusCode::kDeadlineExceeded;
+  outcome.cluster = HeaderOf(context.GetServerTrailingMetadata(), kClusterHeader);
+  outcome.cluster_file = HeaderOf(context.GetServerTrailingMetadata(), kClusterFileHeader);
+  return outcome;
 }
 
-// A daemon that knows no leader says that it did nothing.
-bool WasNotExecuted(const grpc::Status& status) {
-  const ApiError error = ErrorOf(status);
-  return error.unanswered() && error.transient();
+// Of the failures at several addresses, the one that tells most is reported.
+int RankOf(const CallOutcome& failure) {
+  if (failure.may_be_done) return 3;
+  if (failure.code == absl::StatusCode::kUnauthenticated) return 2;  // a wrong certificate
+  return failure.is_from_metadata ? 1 : 0;
+}
+
+// The answer to a resent change. A refusal may be the effect of the first attempt, unless it came
+// after the search for the request's ID.
+CallOutcome AfterLostReply(CallOutcome answer, bool is_recorded) {
+  using enum absl::StatusCode;
+  const bool is_about_state = answer.code == kNotFound || answer.code == kAlreadyExists ||
+                              answer.code == kInvalidArgument || answer.code == kFailedPrecondition;
+  if (answer.ok() || (is_recorded && is_about_state)) return answer;
+  answer.may_be_done = true;
+  answer.error.set_transient(false);  // A new request could make the change twice.
+  absl::StrAppend(answer.error.mutable_descr(),
+                  "; the reply to an earlier attempt was lost: check whether it took effect before "
+                  "you retry");
+  return answer;
+}
+
+AdminClient::Options LibraryOptions(const std::vector<std::string>& configured, const Key& key) {
+  AdminClient::Options options = {AdminClient::ConnectWith(key), {Duration::Millis(300)}};
+  while (options.connect_limits.back() < Duration::Seconds(20)) {
+    options.connect_limits.push_back(
+        std::min(options.connect_limits.back() * 2, Duration::Seconds(20)));
+  }
+  options.learn = [configured](const std::string&, const std::string& all) {
+    return control::MergeAddresses(absl::StrSplit(all, ' '), configured);
+  };
+  return options;
 }
 
 }  // namespace
@@ -66,95 +98,203 @@ Duration LeftUntil(Deadline deadline) {
   return Duration::Nanos(std::max<int64_t>(0, std::chrono::nanoseconds(left).count()));
 }
 
-std::vector<std::string> AdminClient::Addresses() {
+AdminClient::AdminClient(std::vector<std::string> metadata, Options options)
+    : options_(std::move(options)), addresses_(std::move(metadata)) {}
+
+AdminClient::AdminClient(const std::vector<std::string>& metadata, const Key& key)
+    : AdminClient(metadata, LibraryOptions(metadata, key)) {}
+
+AdminClient::Connect AdminClient::ConnectWith(Key key) {
+  return [key = std::move(key)](const std::string& address, Duration limit) {
+    auto channel = Dial(address, limit, key);
+    if (channel.ok() && !IsConnected(**channel, limit))
+      channel = absl::UnavailableError("no connection");
+    return channel;
+  };
+}
+
+std::vector<std::string> AdminClient::addresses() const {
   const std::lock_guard lock(mutex_);
   return addresses_;
 }
 
-void AdminClient::Learn(const std::string& answered, const std::string& all) {
-  const std::lock_guard lock(mutex_);
-  if (!all.empty()) addresses_ = control::MergeAddresses(absl::StrSplit(all, ' '), configured_);
-  addresses_ = control::MergeAddresses({answered}, addresses_);
+CallOutcome AdminClient::Send(const Message& request, Message& answer, TimeLimit limit) {
+  const api::AdminMethod method = api::MethodOf(request);
+  std::unique_ptr<Message> with_id;
+  Sending sending = {[&](grpc::Channel& channel, grpc::ClientContext& context) {
+    answer.Clear();
+    return CallAdmin(channel, context, with_id != nullptr ? *with_id : request, answer);
+  }};
+  if (method.is_query()) return Deliver(sending, limit);
+  const auto* field = request.GetDescriptor()->FindFieldByName("request_id");
+  const uint32_t wanted = field != nullptr ? model::kRequestIdFieldLevel : model::kRequestIdsLevel;
+  uint32_t level = level_;
+  const bool needs_id = method.resend == api::AdminMethod::Resend::kWithId;
+  if (needs_id) {
+    // A refusal is left to the change itself, whose error says more.
+    if (CallOutcome asked = LearnLevel(wanted, limit, level); !asked.is_answer) return asked;
+  }
+  sending.is_change = true;
+  sending.is_recorded = needs_id && level >= wanted;
+  sending.may_resend = sending.is_recorded || method.resend == api::AdminMethod::Resend::kAlways;
+  if (!needs_id || level >= model::kRequestIdsLevel) {
+    sending.request_id = NewRequestId();
+  } else if (level >= wanted && !request.GetReflection()->HasField(request, field)) {
+    with_id.reset(request.New());
+    with_id->CopyFrom(request);
+    with_id->GetReflection()->SetString(with_id.get(), field, NewRequestId());
+  }
+  return Deliver(sending, limit);
 }
 
-absl::Status AdminClient::Send(const std::string& what, const Message& request, Message& answer,
-                               Deadline deadline, Resend resend) {
-  std::string last = "no answer";
-  const std::vector<std::string> addresses = Addresses();
-  for (Duration connect_limit = kConnectLimitFirst;;
-       connect_limit = std::min(connect_limit * 2, kConnectLimitMax)) {
-    for (const std::string& address : addresses) {
-      grpc::ClientContext context;
-      Duration limit = connect_limit;
-      if (deadline != Deadline::max()) {
-        context.set_deadline(std::chrono::system_clock::now() +
-                             std::chrono::nanoseconds(LeftUntil(deadline).nanos()));
-        limit = std::clamp(LeftUntil(deadline), kConnectLimitMin, connect_limit);
+CallOutcome AdminClient::SendBackup(const OnPiece& on_piece, TimeLimit limit) {
+  const auto read = [&on_piece](grpc::Channel& channel, grpc::ClientContext& context) {
+    bool has_begun = false;
+    grpc::Status status = ReadBackup(channel, context, [&](const std::string& piece) {
+      has_begun = true;
+      return on_piece(piece);
+    });
+    if (status.ok() || !has_begun) return status;
+    // Another daemon would begin again with the first piece.
+    return grpc::Status(grpc::StatusCode::ABORTED,
+                        "the backup was interrupted (" + status.error_message() + "); try again");
+  };
+  return Deliver({read}, limit);
+}
+
+CallOutcome AdminClient::LearnLevel(uint32_t wanted, TimeLimit limit, uint32_t& level) {
+  CallOutcome outcome = {.is_answer = true};
+  if (level_ < wanted) {
+    ClusterLevelAnswer answer;
+    outcome = Send(ClusterLevelRequest(), answer, limit);
+    if (outcome.code == absl::StatusCode::kUnimplemented) outcome = {.is_answer = true};  // 87384fa
+    if (outcome.ok()) level_ = std::max(answer.level(), model::kClusterLevelMin);
+  }
+  level = level_;
+  return outcome;
+}
+
+CallOutcome AdminClient::Deliver(const Sending& sending, TimeLimit limit) {
+  const Deadline began = steady_clock::now();
+  std::vector<std::string> round = addresses();
+  const std::vector<Duration> connect_limits =
+      round.size() == 1 && options_.connect_limit_of_only != Duration()
+          ? std::vector{options_.connect_limit_of_only}
+          : options_.connect_limits;
+  std::optional<Deadline> give_up = limit.deadline;  // none: only slow addresses are tried again
+  CallOutcome failure;
+  bool has_lost_reply = false;
+  for (size_t step = 0;; ++step) {
+    const Duration connect_limit = connect_limits[std::min(step, connect_limits.size() - 1)];
+    bool has_election = false;
+    for (const std::string& address : std::exchange(round, {})) {
+      const Deadline slow_at = DeadlineIn(connect_limit.millis() / 2);
+      CallOutcome outcome = TryAt(address, sending, connect_limit, limit);
+      if (outcome.is_answer) {
+        return has_lost_reply ? AfterLostReply(outcome, sending.is_recorded) : outcome;
       }
-      const auto channel = Dial(address, limit, key_);
-      if (!channel.ok() || !IsConnected(**channel, limit)) {
-        last = channel.ok() ? "no connection" : std::string(channel.status().message());
-        continue;
+      const bool has_timed_out = outcome.code == absl::StatusCode::kDeadlineExceeded;
+      if (has_timed_out || (outcome.may_be_done && !sending.may_resend)) {
+        outcome.may_be_done = outcome.may_be_done || has_lost_reply;
+        return outcome;
       }
-      const grpc::Status status = CallAdmin(**channel, context, request, answer);
-      if (IsAnswer(status)) {
-        Learn(address, HeaderOf(context.GetServerTrailingMetadata(), kAddressesHeader));
-        return status.ok() ? absl::OkStatus() : FromMetadata(status);
+      if (outcome.may_be_done) {
+        if (!std::exchange(has_lost_reply, true) && options_.on_resend) options_.on_resend(outcome);
+        if (!limit.deadline && limit.answer != Duration()) {
+          limit.deadline = began + milliseconds(limit.answer.millis());
+        }
+        give_up = limit.deadline.value_or(DeadlineIn(kResendTime.millis()));
       }
-      last = status.error_message();
-      if (resend == Resend::kNever && !WasNotExecuted(status)) {
-        return absl::DeadlineExceededError(
-            absl::StrCat(what, ": metadata at ", address, " has not answered: ", last,
-                         "; check whether the change was made before repeating it"));
-      }
+      if (!outcome.was_sent && steady_clock::now() > slow_at) round.push_back(address);
+      has_election = has_election || outcome.is_from_metadata;
+      if (RankOf(outcome) >= RankOf(failure)) failure = std::move(outcome);
     }
-    if (LeftUntil(deadline) == Duration()) {
-      return absl::DeadlineExceededError(absl::StrCat(
-          what, ": metadata at ", absl::StrJoin(addresses, ", "), " has not answered: ", last));
+    if (!give_up) {
+      // A daemon without a leader says more than the silent ones will.
+      const bool is_last =
+          step + 1 == connect_limits.size() || (failure.is_from_metadata && step > 0);
+      if (round.empty() || is_last) return failure;
+      continue;
     }
+    if (LeftUntil(*give_up) == Duration()) return failure;
+    // A dead host must not delay the question to the next leader.
+    if (has_lost_reply && has_election) step = 0;
     std::this_thread::sleep_for(kBetweenRounds);
+    round = addresses();
   }
 }
 
-absl::Status AdminClient::Call(Message& request, Message& answer, Deadline deadline) {
-  bool is_repeatable = api::MethodOf(request).is_query();
-  if (const auto* id = request.GetDescriptor()->FindFieldByName("request_id")) {
-    const absl::StatusOr<bool> takes_ids = HasLevel(kRequestIdLevel, deadline);
-    if (!takes_ids.ok()) return takes_ids.status();
-    is_repeatable = *takes_ids;
-    if (*takes_ids && !request.GetReflection()->HasField(request, id)) {
-      env::PosixEntropy entropy;
-      request.GetReflection()->SetString(
-          &request, id, absl::StrCat(absl::Hex(entropy.Next()), "-", absl::Hex(entropy.Next())));
-    }
+CallOutcome AdminClient::TryAt(const std::string& address, const Sending& sending,
+                               Duration connect_limit, TimeLimit limit) {
+  const bool has_end = limit.deadline && *limit.deadline != Deadline::max();
+  if (has_end)
+    connect_limit = std::clamp(LeftUntil(*limit.deadline), kConnectLimitMin, connect_limit);
+  const auto channel = options_.connect(address, connect_limit);
+  if (!channel.ok()) {
+    const bool is_untrusted = absl::IsUnauthenticated(channel.status());
+    CallOutcome outcome = {is_untrusted ? channel.status().code() : absl::StatusCode::kUnavailable};
+    outcome.error.set_descr(std::string(channel.status().message()));
+    outcome.error.set_transient(!is_untrusted);
+    outcome.address = address;
+    return outcome;
   }
-  return Send(request.GetDescriptor()->name(), request, answer, deadline,
-              is_repeatable ? Resend::kIfUnanswered : Resend::kNever);
+  grpc::ClientContext context;
+  if (has_end || limit.answer != Duration()) {
+    const Duration left = has_end ? LeftUntil(*limit.deadline) : limit.answer;
+    context.set_deadline(std::chrono::system_clock::now() + std::chrono::nanoseconds(left.nanos()));
+  }
+  if (!sending.request_id.empty()) context.AddMetadata(kRequestIdHeader, sending.request_id);
+  CallOutcome outcome = OutcomeOfCall(sending.send(**channel, context), context);
+  outcome.address = address;
+  // A daemon that knows no leader says that it did nothing.
+  const bool was_refused = outcome.is_from_metadata && outcome.error.transient();
+  outcome.may_be_done = sending.is_change && !outcome.is_answer && !was_refused;
+  if (outcome.may_be_done) outcome.error.set_transient(false);
+  const std::string all = HeaderOf(context.GetServerTrailingMetadata(), kAddressesHeader);
+  const std::lock_guard lock(mutex_);
+  if (!all.empty() && options_.learn) addresses_ = options_.learn(address, all);
+  if (outcome.is_answer) {
+    addresses_ = control::MergeAddresses({address}, addresses_);
+  } else if (!outcome.is_from_metadata) {
+    std::ranges::stable_partition(addresses_, [&](const auto& one) { return one != address; });
+  }
+  return outcome;
+}
+
+absl::Status AdminClient::InWords(const CallOutcome& outcome, const std::string& what) const {
+  if (outcome.ok()) return absl::OkStatus();
+  if (outcome.is_answer) {
+    // "busy" travels as kUnavailable, which is for metadata that cannot be reached here.
+    const bool is_busy = outcome.error.name() == "busy";
+    return {is_busy ? absl::StatusCode::kFailedPrecondition : outcome.code, outcome.error.descr()};
+  }
+  return absl::DeadlineExceededError(absl::StrCat(
+      what, ": metadata at ",
+      outcome.may_be_done ? outcome.address : absl::StrJoin(addresses(), ", "),
+      " has not answered: ", outcome.error.descr(),
+      outcome.may_be_done ? "; check whether the change was made before repeating it" : ""));
+}
+
+absl::Status AdminClient::Call(const Message& request, Message& answer, Deadline deadline,
+                               const std::string& what) {
+  return InWords(Send(request, answer, {deadline}),
+                 what.empty() ? request.GetDescriptor()->name() : what);
 }
 
 absl::StatusOr<std::string> AdminClient::Backup(int64_t timeout_ms) {
-  const auto channel = Dial(Addresses().front(), kConnectLimitMax, key_);
-  if (!channel.ok()) return channel.status();
-  grpc::ClientContext context;
-  context.set_deadline(std::chrono::system_clock::now() + milliseconds(timeout_ms));
   std::string backup;
-  const grpc::Status status = ReadBackup(**channel, context, [&backup](const std::string& piece) {
+  const auto append = [&backup](const std::string& piece) {
     backup += piece;
     return true;
-  });
-  if (!status.ok()) return FromMetadata(status);
+  };
+  SP_RETURN_IF_ERROR(InWords(SendBackup(append, {DeadlineIn(timeout_ms)}), "backing up metadata"));
   return backup;
 }
 
 absl::StatusOr<bool> AdminClient::HasLevel(uint32_t level, Deadline deadline) {
-  if (level_ >= level) return true;
-  ClusterLevelAnswer answer;
-  const absl::Status status = Send("reading the feature level", ClusterLevelRequest(), answer,
-                                   deadline, Resend::kIfUnanswered);
-  if (absl::IsUnimplemented(status)) return false;  // the first release
-  SP_RETURN_IF_ERROR(status);
-  level_ = answer.level();
-  return answer.level() >= level;
+  uint32_t now = 0;
+  SP_RETURN_IF_ERROR(InWords(LearnLevel(level, {deadline}, now), "reading the feature level"));
+  return now >= level;
 }
 
 }  // namespace storpool::rpc

@@ -1,61 +1,55 @@
 #include "lib/csi/linux/remote_cluster.h"
 
-#include <grpcpp/channel.h>
-#include <grpcpp/client_context.h>
-
-#include <atomic>
-#include <chrono>
+#include <map>
 #include <mutex>
 
 #include "absl/strings/str_cat.h"
-#include "lib/rpc/admin_call.h"
-#include "lib/rpc/api_error.h"
+#include "lib/rpc/admin_client.h"
 #include "lib/rpc/channel.h"
 
 namespace storpool::csi {
 namespace {
 
 constexpr Duration kConnectLimit = Duration::Seconds(2);
-constexpr std::chrono::seconds kAnswerLimit(30);
+constexpr Duration kAnswerLimit = Duration::Seconds(30);
+
+// The controller keeps a connection to each daemon.
+rpc::AdminClient::Connect LastingConnections(const std::vector<std::string>& addresses,
+                                             const rpc::Key& key) {
+  struct Daemon {
+    std::shared_ptr<rpc::Verdict> verdict = std::make_shared<rpc::Verdict>();
+    std::shared_ptr<grpc::Channel> channel;
+  };
+  std::map<std::string, Daemon> daemons;
+  for (const std::string& address : addresses) {
+    Daemon& daemon = daemons[address];
+    daemon.channel = rpc::MakeLastingChannel(address, kConnectLimit, key, daemon.verdict);
+  }
+  return [daemons](const std::string& address,
+                   Duration limit) -> absl::StatusOr<std::shared_ptr<grpc::Channel>> {
+    const Daemon& daemon = daemons.at(address);
+    if (rpc::IsConnected(*daemon.channel, limit)) return daemon.channel;
+    const std::string fault = daemon.verdict->Get().fault;
+    return absl::UnavailableError(
+        !fault.empty() ? fault : absl::StrCat("metadata at ", address, " cannot be reached"));
+  };
+}
 
 class RemoteCluster final : public Cluster {
  public:
-  RemoteCluster(const std::vector<std::string>& addresses, const rpc::Key& key) {
-    for (const std::string& address : addresses) {
-      const auto verdict = std::make_shared<rpc::Verdict>();
-      daemons_.push_back(
-          {address, verdict, rpc::MakeLastingChannel(address, kConnectLimit, key, verdict)});
-    }
-  }
+  RemoteCluster(const std::vector<std::string>& addresses, const rpc::Key& key)
+      : admin_(addresses, {LastingConnections(addresses, key), {kConnectLimit}}) {}
 
   absl::Status Ask(const google::protobuf::Message& request,
                    google::protobuf::Message& answer) override {
-    absl::Status failure;
-    const size_t first = next_;
-    for (size_t i = 0; i < daemons_.size(); ++i) {
-      const size_t place = (first + i) % daemons_.size();
-      const Daemon& daemon = daemons_[place];
-      if (!rpc::IsConnected(*daemon.channel, kConnectLimit)) {
-        const std::string fault = daemon.verdict->Get().fault;
-        failure = absl::UnavailableError(
-            !fault.empty() ? fault
-                           : absl::StrCat("metadata at ", daemon.address, " cannot be reached"));
-        continue;
-      }
-      grpc::ClientContext context;
-      context.set_deadline(std::chrono::system_clock::now() + kAnswerLimit);
-      const grpc::Status status = rpc::CallAdmin(*daemon.channel, context, request, answer);
-      const bool has_answered = status.ok() || !status.error_details().empty();
-      next_ = has_answered ? place : place + 1;
-      if (status.ok()) return absl::OkStatus();
-      ApiError error = rpc::ErrorOf(status);
-      if (!has_answered)
-        error.set_descr(
-            absl::StrCat("metadata at ", daemon.address, " has not answered: ", error.descr()));
-      failure = StatusForCsi(error);
-      if (!error.unanswered() || !error.transient()) break;
+    rpc::CallOutcome outcome = admin_.Send(request, answer, {.answer = kAnswerLimit});
+    if (outcome.ok()) return absl::OkStatus();
+    if (outcome.was_sent && !outcome.is_from_metadata) {
+      outcome.error.set_descr(absl::StrCat("metadata at ", outcome.address,
+                                           " has not answered: ", outcome.error.descr()));
     }
-    return failure;
+    if (outcome.may_be_done) outcome.error.set_unanswered(true);
+    return StatusForCsi(outcome.error);
   }
 
   absl::StatusOr<std::string> Name() override {
@@ -66,14 +60,7 @@ class RemoteCluster final : public Cluster {
   }
 
  private:
-  struct Daemon {
-    std::string address;
-    std::shared_ptr<rpc::Verdict> verdict;
-    std::shared_ptr<grpc::Channel> channel;
-  };
-
-  std::vector<Daemon> daemons_;
-  std::atomic<size_t> next_ = 0;  // is asked first
+  rpc::AdminClient admin_;
   std::mutex mutex_;
   std::string name_;  // guarded by mutex_
 };

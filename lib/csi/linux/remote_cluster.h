@@ -1,6 +1,4 @@
 // Metadata over gRPC, for the controller. Any thread.
-//
-// Always holds: a command goes to another daemon only if the former one surely has not got it.
 #pragma once
 
 #include <memory>

@@ -30,12 +30,12 @@ std::chrono::nanoseconds AsChrono(Duration time) { return std::chrono::nanosecon
 
 class RealHost final : public Host, public BridgeServer {
  public:
-  RealHost(const embed::ClientServerOptions& options, std::vector<std::string> metadata,
-           rpc::Key key, std::unique_ptr<embed::ClientServer> client, std::string locations)
+  RealHost(const embed::ClientServerOptions& options, const std::vector<std::string>& metadata,
+           const rpc::Key& key, std::unique_ptr<embed::ClientServer> client, std::string locations)
       : locations_(std::move(locations)),
         log_(*options.log),
         identity_{.name = options.name, .cluster = embed::FormatUuid(options.cluster.uuid)},
-        admin_(std::move(metadata), std::move(key)),
+        admin_(metadata, key),
         client_(std::move(client)),
         running_(std::async(std::launch::async, [this] { Run(); })) {}
   ~RealHost() override {
@@ -56,9 +56,7 @@ class RealHost final : public Host, public BridgeServer {
   absl::Status Ask(const google::protobuf::Message& request,
                    google::protobuf::Message& answer) override {
     SP_RETURN_IF_ERROR(CheckRunning());
-    const std::unique_ptr<google::protobuf::Message> with_id(request.New());
-    with_id->CopyFrom(request);
-    return admin_.Call(*with_id, answer, rpc::DeadlineIn(kCommandMillis));
+    return admin_.Call(request, answer, rpc::DeadlineIn(kCommandMillis));
   }
 
   absl::StatusOr<std::string> CopyOfMetadata() override { return admin_.Backup(kCommandMillis); }
@@ -141,8 +139,8 @@ absl::StatusOr<std::unique_ptr<BridgeServer>> BridgeServer::Start(embed::ClientS
   SP_ASSIGN_OR_RETURN(std::unique_ptr<embed::ClientServer> server,
                       embed::ClientServer::Start(client));
   return std::make_unique<RealHost>(client,
-                                    control::MergeAddresses(book.learned(), client.metadata),
-                                    std::move(key), std::move(server), locations);
+                                    control::MergeAddresses(book.learned(), client.metadata), key,
+                                    std::move(server), locations);
 }
 
 }  // namespace storpool::backup
