@@ -1,17 +1,20 @@
 """Control planes in Python and Go, over gRPC, with stubs that protoc makes of the .proto files.
 They read many volumes in pages, repeat themselves safely, and go on when metadata's leader is lost.
 """
+import contextlib
 import os
 import shutil
+import socket
 import subprocess
 import tempfile
 import threading
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 
-from tests.integration.fixture import LONG, VOLUME
+from tests.integration.fixture import LONG, VOLUME, in_background
 from tests.integration.shared_metadata import SharedMetadataCluster
 from tests.integration.stubs import (
     generate_stubs,
@@ -59,6 +62,23 @@ class Follower(threading.Thread):
                         (self.went if change.gone else self.came).add(change.volume.volume.name)
         except grpc.RpcError as error:
             self.error = error
+
+
+def proxy_that_cuts(listener, address, cuts):
+    """Forwards connections. Before it passes on what the server sent, cuts() may end one."""
+    def copy(source, target, ends):
+        with contextlib.suppress(OSError):
+            while (data := source.recv(1 << 16)) and not ends():
+                target.sendall(data)
+        with contextlib.suppress(OSError):
+            target.shutdown(socket.SHUT_RDWR)
+
+    host, port = address.rsplit(":", 1)
+    while True:
+        caller, _ = listener.accept()
+        server = socket.create_connection((host, int(port)))
+        in_background(lambda ends=(caller, server): copy(*ends, lambda: False))
+        in_background(lambda ends=(server, caller): copy(*ends, cuts))
 
 
 class ControlPlaneTest(unittest.TestCase):
@@ -155,11 +175,12 @@ class ControlPlaneTest(unittest.TestCase):
             made = set()
             for number in range(SEEN):
                 if number == SEEN // 3:
-                    leader.kill()
+                    freezing = self.freeze_and_kill(cluster, stub, leader, follower)
                 name = f"seen{number}"
                 cluster.wait(f"{name} is made", lambda name=name: self.made(stub, name),
                              poll_s=0.05)
                 made.add(name)
+            self.assertEqual(freezing.result(), "OK\n")
             stub.VolumeDelete(self.volumes.VolumeDeleteRequest(name="seen0"))
             cluster.wait("the watch has seen all", lambda: made <= watch.came | watch.went
                          and "seen0" in watch.went)
@@ -168,6 +189,24 @@ class ControlPlaneTest(unittest.TestCase):
             self.assertEqual(in_go.communicate(timeout=30)[0], f"{SEEN}\n")
             self.assertEqual(in_go.returncode, 0)
             self.passed_on_as_who_asks(cluster, stub, watch)
+
+    def freeze_and_kill(self, cluster, stub, leader, follower):
+        """The leader dies when it has frozen a volume, and storpoolctl loses the reply. Returns the
+        future output of storpoolctl."""
+        def kills():
+            if not leader.running():
+                return False
+            if stub.SnapshotList(self.volumes.SnapshotListRequest()).volumes:
+                leader.kill()
+            return not leader.running()
+
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        in_background(lambda: proxy_that_cuts(listener, cluster.addresses[follower.number], kills))
+        freezing = self.enterContext(ThreadPoolExecutor()).submit(
+            cluster.ctl, f"--metadata=127.0.0.1:{listener.getsockname()[1]}", "volume", "once",
+            "freeze")
+        cluster.wait("the leader is killed", lambda: not leader.running(), poll_s=0.01)
+        return freezing
 
     def passed_on_as_who_asks(self, cluster, stub, watch):
         """One of the two that are left follows, and does not lend its own key to a guest."""

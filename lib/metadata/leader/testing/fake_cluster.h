@@ -40,10 +40,12 @@ class FakePeer : public control::Peer {
     inbox_.push_back(message);
   }
   void Close() override;
+  bool is_authenticated() const override { return uses_tls; }
   virtual void Pump();
 
   bool mute = false;  // hears, but says nothing
   bool knows_alive = false;
+  bool uses_tls = false;
   std::string host;         // empty: it is of a release without hosts
   std::string stop_reason;  // of the last order to stop
   uint64_t host_slot = 0;
@@ -107,6 +109,8 @@ class FakeNode : public FakePeer {
   std::optional<DiskScrub> scrub;  // of each of its disks; none: it is of a release without
   bool follows_scrub_orders = true;
   ScrubOrder scrub_order;  // the last that it has followed
+  bool takes_drive_orders = false;
+  std::vector<DriveOrder> drive_orders;  // It answers that each is done, and does nothing.
   std::vector<DiskOpening> opening;
   std::vector<SlowDisk> slow_orders;
   PaceOrder pace;  // the last

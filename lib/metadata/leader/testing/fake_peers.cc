@@ -133,6 +133,7 @@ void FakePeer::Pump() {
 }
 
 void FakeNode::FillBeat(storpool::Heartbeat& beat) {
+  for (const DriveOrder& order : drive_orders) beat.add_drive_answers()->set_id(order.id());
   for (const DiskHere& disk : disks) {
     DiskRoom& room = *beat.add_disks();
     room.set_disk(disk.id());
@@ -154,6 +155,7 @@ bool FakeNode::HasDisk(uint32_t disk) const {
 
 Register FakeNode::Hello() {
   Register hello;
+  hello.set_takes_drive_orders(takes_drive_orders);
   hello.mutable_node()->set_id(id_);
   hello.mutable_node()->set_name(absl::StrCat("node", id_));
   hello.mutable_node()->set_address(absl::StrCat("host", id_, ":1"));
@@ -177,6 +179,7 @@ void FakeNode::NewLife() {
 }
 
 void FakeNode::Take(const FromMetadata& message) {
+  if (message.has_drive()) drive_orders.push_back(message.drive());
   if (message.has_pace()) pace = message.pace();
   if (message.has_ark()) {
     std::string& note = message.ark().of_changes() ? ark_changes : ark_base;
