@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "lib/sim/admin_commands.h"
@@ -31,6 +32,7 @@ void AdminLoad::Look() {
   next_ = now + Duration::Millis(static_cast<int64_t>(random_.Below(kCommandPauseMillisMax)));
   if (features_.Has(Feature::kResizes) && random_.OneIn(1, 2)) Resize();
   if (features_.Has(Feature::kDrains) && random_.OneIn(1, 2)) Drain();
+  if (features_.Has(Feature::kLostReplies)) Resend();
   const bool is_raised = cluster_.site().work[Feature::kUpgrade] > 0;
   if (features_.Has(Feature::kUpgrade) && !is_raised && random_.OneIn(1, 3)) {
     cluster_.site().log.Add("operator", "raises the feature level");
@@ -54,6 +56,25 @@ void AdminLoad::Resize() {
   request.set_size_add_bytes((1 + random_.Below(16)) << 20);
   cluster_.site().log.Add("operator", "grows " + request.name());
   resize_ = AskApi(cluster_.metadata(), cluster_.events(), request);
+}
+
+// Creates a placement group, which fails if it is done twice. The first reply counts as lost.
+void AdminLoad::Resend() {
+  SimMetadata& metadata = cluster_.metadata();
+  PlacementGroupUpdateRequest request;
+  request.set_name(absl::StrCat("resent-", resent_number_));
+  request.set_only_create(true);
+  const bool has_answer = resent_ != nullptr && resent_->came;
+  if (has_answer && absl::IsAlreadyExists(resent_->status)) {
+    verdict_ = absl::InternalError("a resent change was made twice: " + request.name());
+  }
+  if (has_answer && resent_->status.ok() && std::exchange(has_reply_, true)) {
+    ++cluster_.site().work[Feature::kLostReplies];
+    has_reply_ = false;
+    request.set_name(absl::StrCat("resent-", ++resent_number_));
+  }
+  cluster_.site().log.Add("operator", "creates " + request.name());
+  resent_ = AskApi(metadata, cluster_.events(), request, /*request_id=*/request.name());
 }
 
 // One disk at a time. A drain usually runs to its end, and is sometimes taken back before.
@@ -93,7 +114,7 @@ bool AdminLoad::IsRelocating() const {
 
 absl::Status AdminLoad::Finish() {
   runs_ = false;
-  if (!features_.Has(Feature::kDrains)) return absl::OkStatus();
+  if (!verdict_.ok() || !features_.Has(Feature::kDrains)) return verdict_;
   // The relocator starts a while after the last command, and moves a few chains at a time.
   constexpr Duration kRelocatorRest = Duration::Seconds(5);
   Instant busy_at = cluster_.world().now();

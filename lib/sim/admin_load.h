@@ -1,5 +1,5 @@
 // Commands that an operator gives at random moments, whatever else is going on: growing an attached
-// volume, draining a disk and using it again, raising the feature level.
+// volume, draining a disk and using it again, raising the feature level, resending a change.
 //
 // Invariant: it draws from its own random numbers. Refusals are expected, and ignored.
 #pragma once
@@ -28,6 +28,7 @@ class AdminLoad {
   void Count();
   void Resize();
   void Drain();
+  void Resend();
   // The disk that is being drained, or nullptr.
   const Disk* Draining() const;
   bool IsEmpty(uint32_t disk) const;
@@ -38,7 +39,10 @@ class AdminLoad {
   Random random_;
   bool runs_ = false;
   Instant next_;
-  std::shared_ptr<ApiAnswer> resize_, raise_;
+  std::shared_ptr<ApiAnswer> resize_, raise_, resent_;
+  int resent_number_ = 0;   // of the change that is being resent
+  bool has_reply_ = false;  // to it, which was then taken for lost
+  absl::Status verdict_;
   uint32_t emptied_ = 0;  // the last disk that was counted
 };
 

@@ -4,6 +4,8 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "lib/sim/metadata.h"
@@ -25,15 +27,17 @@ struct ApiAnswer {
 
 // Metadata must run. `clock` outlives the answer.
 template <class Request>
-std::shared_ptr<ApiAnswer> AskApi(SimMetadata& metadata, EventOrder& clock,
-                                  const Request& request) {
+std::shared_ptr<ApiAnswer> AskApi(SimMetadata& metadata, EventOrder& clock, const Request& request,
+                                  const std::string& request_id = "") {
   auto answer = std::make_shared<ApiAnswer>();
   answer->life = metadata.life();
-  metadata.admin().Call(request, [answer, &clock](const auto& result) {
+  auto take = [answer, &clock](const auto& result) {
     answer->came = true;
     answer->status = result.status();
     answer->at = ++clock;
-  });
+  };
+  api::Commands& commands = metadata.admin();
+  commands.Call(request, {std::move(take), metadata::Caller().WithRequestId(request_id)});
   return answer;
 }
 

@@ -71,6 +71,8 @@ constexpr auto kFeatureRows = [] {
       {kSlowEtcd, "slow-etcd", 60, "etcd answers late; periods", {kMetadataQuorum}},
       {kPausedMachines, "paused-machines", 25, "virtual machines and their clocks pause; pauses"},
       {kLongOutage, "long-outage", 15, "a process is frozen or down for over a minute; once"},
+      {kLostReplies, "lost-replies", 35, "admin changes are resent with their ID; changes", {},
+       kNewest},
       {kClockJumps, "clock-jumps", 30, "the time of day is hours off, then corrected; jumps"},
       {kKeyServerOutages, "key-server-outages", 80, "the key server stops; keys refused",
        {kEncryption}},

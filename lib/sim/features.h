@@ -66,6 +66,7 @@ enum class Feature : uint8_t {
   kSlowEtcd,
   kPausedMachines,
   kLongOutage,
+  kLostReplies,
   kClockJumps,
   kKeyServerOutages,
   kFailingDisks,

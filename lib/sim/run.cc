@@ -147,7 +147,7 @@ class OneRun {
     growth_.Run(false);
     if (Has(kRotation)) SP_RETURN_IF_ERROR(keys_.FinishRotations());
     SP_RETURN_IF_ERROR(Verdicts());
-    SP_RETURN_IF_ERROR(Named("I8, draining", admin_.Finish()));
+    SP_RETURN_IF_ERROR(Named("I8, the operator's commands", admin_.Finish()));
     SP_RETURN_IF_ERROR(Named("I8, healing", cluster_.AwaitHealthy(kHealTime)));
     healthy_since_ = cluster_.world().now();
     news_until_ = *healthy_since_ + kNewsTime;
