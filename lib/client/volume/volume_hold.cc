@@ -12,12 +12,14 @@ void Volume::Hold(uint64_t id, LayerId layer, Duration timeout) {
     if (hold_said_) events_.OnHeld(identity_.session, id);
     return;
   }
+  // Metadata has given the earlier hold up. It ends first, because that may change the layer, and
+  // its later end would replace this one as the hold that waits for the drain.
+  if (hold_id_ != 0 && layer > write_layer_) GoOn(false);
   if (layer <= write_layer_) {  // it has gone on already; who asks last hears when it is drained
     const bool drained = Drained();
     undrained_id_ = drained ? 0 : id;
     return events_.OnReleased(identity_.session, id, {.drained = drained});
   }
-  if (hold_id_ != 0) GoOn(false);  // metadata has given it up
   hold_id_ = id;
   hold_said_ = false;
   hold_layer_ = layer;

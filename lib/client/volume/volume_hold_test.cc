@@ -136,6 +136,17 @@ TEST_F(VolumeHoldTest, WhoAsksAfterATimeOutHearsWhenNothingIsOutToTheOldLayer) {
   EXPECT_EQ(released.back(), (Released{8, {.drained = true, .pause = Duration::Millis(50)}}));
 }
 
+TEST_F(VolumeHoldTest, TheLastOfSeveralHoldsForOneLayerHearsOfTheDrain) {
+  KeepWrites();
+  Write(0, 4096, 1);
+  Run();
+  for (const uint64_t id : {7, 8, 9}) Hold(id, 50);
+  Pass(60);
+  store.SetLine(WithLayer2());
+  ServeKept();
+  EXPECT_EQ(released.back(), (Released{9, {.drained = true}}));
+}
+
 TEST_F(VolumeHoldTest, ASmallWriteUnderWayIsFilledAndEndsBeforeItIsHeld) {
   MakeClone();
   PutBlock(kParent, kParentLayer, 0, 7);
