@@ -83,10 +83,14 @@ std::optional<Refused> IdGuard::Claim(const PeerState& peer) {
       return Refuse(peer, taken + "; stop that one, or give this one another --id",
                     /*may_be_final=*/true);
     }
-    // Without slots, a link that this leader saw end or an unchanged address has to do.
-    const bool is_restart = slot != 0 && owner.host_slot != 0
-                                ? slot == owner.host_slot
-                                : owner.facts.change != 0 || owner.has_same_address;
+    // Without slots, a link that this leader saw end or an unchanged address has to do. An owner
+    // that has not registered since the level was raised has a slot, which only the log lacks.
+    const bool is_known_duplicate =
+        context_.state.cluster_level() >= model::kHostsLevel && IsDuplicate(claimant);
+    const bool is_restart =
+        slot != 0 && owner.host_slot != 0
+            ? slot == owner.host_slot
+            : !is_known_duplicate && (owner.facts.change != 0 || owner.has_same_address);
     if (!is_restart && IsDuplicate(claimant)) {
       return Refuse(
           peer,
