@@ -139,7 +139,8 @@ void CloneLoad::Attach() {
   request.set_client(client_.value());
   request.set_rights(READ_WRITE);
   request.set_no_wait(true);
-  const auto reached = [this] { return load_->attached(); };
+  // After a rollback, the client may still have an attachment that the operator has ended.
+  const auto reached = [this] { return load_->attached() && IsAttached(); };
   Begin(Step::kAttach, request, reached, Step::kWork, Step::kNone, kUntilDone);
 }
 
