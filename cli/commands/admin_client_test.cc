@@ -62,6 +62,22 @@ TEST_F(AdminClientTest, AChangeWhoseAnswerIsLostIsNotSentToTheNext) {
   EXPECT_EQ(second_.admin.TakeRequests().size(), 1u);
 }
 
+TEST_F(AdminClientTest, AfterALostReplyANewLeaderGetsTimeToSettle) {
+  first_.admin.unreachable_times = 1;
+  first_.admin.busy_times = 2;
+  EXPECT_EQ(ClientOf({first_.address()}).Call(DiskAddRequest()).status(), absl::OkStatus());
+  EXPECT_EQ(first_.admin.TakeRequests().size(), 4u);
+  first_.admin.busy_times = 1;
+  EXPECT_TRUE(ApiErrorOf(ClientOf({first_.address()}).Call(DiskAddRequest()).status()).transient());
+}
+
+TEST_F(AdminClientTest, ResendsSlowDownAndEndWithTheCause) {
+  first_.admin.unreachable_times = 1000;
+  const absl::Status status = ClientOf({first_.address()}).Call(DiskAddRequest(), 3).status();
+  EXPECT_NE(status.message().find("was lost (connection reset)"), std::string::npos) << status;
+  EXPECT_LE(first_.admin.TakeRequests().size(), 6u);
+}
+
 TEST_F(AdminClientTest, ADaemonWithoutALeaderSendsToTheNext) {
   first_.admin.leaderless = true;
   EXPECT_TRUE(ClientOf({first_.address(), second_.address()}).Call(NewVolume()).ok());

@@ -125,8 +125,8 @@ AdminClient AdminOf(const Options& options, World& world) {
   };
   rpc::AdminClient::Options hooks;
   hooks.on_resend = [&world](const rpc::CallOutcome& lost) {
-    if (!world.err_is_terminal) return;
-    world.err << "The reply from " << lost.address << " was lost; asking for the outcome...\n";
+    world.err << "Warning: no reply from " << lost.address
+              << "; the change may have been made. Asking again..." << std::endl;
   };
   if (options.names_metadata) return {options.metadata, world.connect, find, hooks};  // only these
   const std::shared_ptr<embed::AddressBook> book = AddressBookOf(options, world);

@@ -227,6 +227,10 @@ grpc::Status FakeAdmin::Asked(const char* method, const google::protobuf::Messag
     --unreachable_times;
     return {grpc::StatusCode::UNAVAILABLE, "connection reset"};
   }
+  if (busy_times > 0) {
+    --busy_times;
+    return Error(grpc::StatusCode::UNAVAILABLE, "busy", "node 1 does not answer", true);
+  }
   if (leaderless) {
     ApiError error;
     error.set_name("busy");

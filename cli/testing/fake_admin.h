@@ -23,6 +23,7 @@ class FakeAdmin final : public rpc::UnaryService {
   int unreachable_times = 0;   // so many calls, except ClusterLevel, end as if the link broke
   bool older_release = false;  // knows no call
   bool leaderless = false;     // nobody can be asked through it
+  int busy_times = 0;          // how many calls after the lost ones are refused for now
   bool metadata_is_alone = false;
   // How many more calls of a status find work under way; then that it is over: well, or not.
   int work_times = 0;

@@ -26,9 +26,12 @@ using std::chrono::milliseconds;
 using std::chrono::steady_clock;
 
 constexpr milliseconds kBetweenRounds{100};
+constexpr milliseconds kBetweenResendsMax{1000};  // Each resend is audited.
 constexpr Duration kConnectLimitMin = Duration::Millis(100);
-// After a lost reply, for a caller that would wait for an answer for ever.
-constexpr Duration kResendTime = Duration::Seconds(60);
+// For how long a caller without a deadline resends: longer than a failover takes.
+constexpr std::chrono::seconds kResendTime{20};
+// A new leader refuses some commands until nodes and clients have reported to it.
+constexpr std::chrono::seconds kSettleTime{5};
 
 std::string NewRequestId() {
   env::PosixEntropy entropy;
@@ -51,9 +54,8 @@ CallOutcome OutcomeOfCall(const grpc::Status& status, const grpc::ClientContext&
 
 // Of the failures at several addresses, the one that tells most is reported.
 int RankOf(const CallOutcome& failure) {
-  if (failure.may_be_done) return 3;
-  if (failure.code == absl::StatusCode::kUnauthenticated) return 2;  // a wrong certificate
-  return failure.is_from_metadata ? 1 : 0;
+  const bool has_wrong_certificate = failure.code == absl::StatusCode::kUnauthenticated;
+  return (failure.may_be_done ? 4 : 0) + (has_wrong_certificate ? 2 : 0) + failure.is_from_metadata;
 }
 
 // The answer to a resent change. A refusal may be the effect of the first attempt, unless it came
@@ -174,52 +176,76 @@ CallOutcome AdminClient::LearnLevel(uint32_t wanted, TimeLimit limit, uint32_t& 
   return outcome;
 }
 
-CallOutcome AdminClient::Deliver(const Sending& sending, TimeLimit limit) {
+// What the attempts of one call have shown, and for how long to go on.
+struct AdminClient::Progress {
+  const Sending& sending;
+  TimeLimit limit;
   const Deadline began = steady_clock::now();
+  std::optional<Deadline> give_up = limit.deadline;  // none: only slow addresses are tried again
+  bool is_patient = limit.deadline.has_value();
+  bool has_lost_reply = false;
+  std::optional<Deadline> settled = std::nullopt;
+  CallOutcome result = {};
+
+  // Returns whether the call is over. `tried` is when the attempt began.
+  bool Add(CallOutcome outcome, Deadline tried) {
+    const Deadline now = steady_clock::now();
+    if (outcome.is_answer) {
+      result = has_lost_reply ? AfterLostReply(outcome, sending.is_recorded) : outcome;
+      if (!has_lost_reply || !outcome.error.transient()) return true;
+      if (!settled) settled = tried + kSettleTime;
+      return now > *settled;
+    }
+    const bool has_timed_out = outcome.code == absl::StatusCode::kDeadlineExceeded;
+    if (has_timed_out && has_lost_reply && result.is_from_metadata) return true;
+    const bool is_over = has_timed_out || (outcome.may_be_done && !sending.may_resend);
+    if (!is_over && outcome.may_be_done) NoteLostReply(/*was_long=*/now - tried > kSettleTime);
+    if (is_over || RankOf(outcome) >= RankOf(result)) result = std::move(outcome);
+    return is_over;
+  }
+
+  void NoteLostReply(bool was_long) {
+    if ((std::exchange(has_lost_reply, true) && !was_long) || is_patient) return;
+    if (limit.answer != Duration()) limit.deadline = began + milliseconds(limit.answer.millis());
+    give_up = std::min(steady_clock::now() + kResendTime, limit.deadline.value_or(Deadline::max()));
+  }
+};
+
+CallOutcome AdminClient::Deliver(const Sending& sending, TimeLimit limit) {
+  Progress progress = {sending, limit};
   std::vector<std::string> round = addresses();
   const std::vector<Duration> connect_limits =
       round.size() == 1 && options_.connect_limit_of_only != Duration()
           ? std::vector{options_.connect_limit_of_only}
           : options_.connect_limits;
-  std::optional<Deadline> give_up = limit.deadline;  // none: only slow addresses are tried again
-  CallOutcome failure;
-  bool has_lost_reply = false;
+  milliseconds pause = kBetweenRounds;
   for (size_t step = 0;; ++step) {
     const Duration connect_limit = connect_limits[std::min(step, connect_limits.size() - 1)];
-    bool has_election = false;
+    bool has_reached_daemon = false;
     for (const std::string& address : std::exchange(round, {})) {
-      const Deadline slow_at = DeadlineIn(connect_limit.millis() / 2);
-      CallOutcome outcome = TryAt(address, sending, connect_limit, limit);
-      if (outcome.is_answer) {
-        return has_lost_reply ? AfterLostReply(outcome, sending.is_recorded) : outcome;
-      }
-      const bool has_timed_out = outcome.code == absl::StatusCode::kDeadlineExceeded;
-      if (has_timed_out || (outcome.may_be_done && !sending.may_resend)) {
-        outcome.may_be_done = outcome.may_be_done || has_lost_reply;
-        return outcome;
-      }
-      if (outcome.may_be_done) {
-        if (!std::exchange(has_lost_reply, true) && options_.on_resend) options_.on_resend(outcome);
-        if (!limit.deadline && limit.answer != Duration()) {
-          limit.deadline = began + milliseconds(limit.answer.millis());
-        }
-        give_up = limit.deadline.value_or(DeadlineIn(kResendTime.millis()));
-      }
-      if (!outcome.was_sent && steady_clock::now() > slow_at) round.push_back(address);
-      has_election = has_election || outcome.is_from_metadata;
-      if (RankOf(outcome) >= RankOf(failure)) failure = std::move(outcome);
+      const Deadline tried = steady_clock::now();
+      const CallOutcome outcome = TryAt(address, sending, connect_limit, progress.limit);
+      const bool had_lost_reply = progress.has_lost_reply;
+      if (progress.Add(outcome, tried)) return progress.result;
+      if (progress.has_lost_reply != had_lost_reply && options_.on_resend)
+        options_.on_resend(outcome);
+      has_reached_daemon = has_reached_daemon || outcome.is_from_metadata;
+      const bool is_slow = steady_clock::now() - tried > milliseconds(connect_limit.millis() / 2);
+      if (is_slow && !outcome.was_sent) round.push_back(address);
     }
-    if (!give_up) {
+    if (!progress.give_up) {
       // A daemon without a leader says more than the silent ones will.
       const bool is_last =
-          step + 1 == connect_limits.size() || (failure.is_from_metadata && step > 0);
-      if (round.empty() || is_last) return failure;
+          step + 1 == connect_limits.size() || (progress.result.is_from_metadata && step > 0);
+      if (round.empty() || is_last) return progress.result;
       continue;
     }
-    if (LeftUntil(*give_up) == Duration()) return failure;
+    const Deadline next = steady_clock::now() + pause;
+    std::this_thread::sleep_until(std::min(next, *progress.give_up));
+    if (next >= *progress.give_up) return progress.result;
+    if (progress.has_lost_reply) pause = std::min(pause * 2, kBetweenResendsMax);
     // A dead host must not delay the question to the next leader.
-    if (has_lost_reply && has_election) step = 0;
-    std::this_thread::sleep_for(kBetweenRounds);
+    if (progress.has_lost_reply && has_reached_daemon) step = 0;
     round = addresses();
   }
 }

@@ -37,8 +37,8 @@ Deadline DeadlineIn(int64_t timeout_ms);
 Duration LeftUntil(Deadline deadline);
 
 struct TimeLimit {
-  // Keeps trying all addresses until then. None: gives up once no address has a leader, unless the
-  // reply to a change was lost.
+  // Keeps trying all addresses until then. None: gives up once no address has a leader, or 20 s
+  // after the reply to a change was lost.
   std::optional<Deadline> deadline = std::nullopt;
   // Without a deadline: how long a daemon may take to answer; zero for ever.
   Duration answer = {};
@@ -116,6 +116,8 @@ class AdminClient {
     bool may_resend = true;
     bool is_recorded = false;  // in the log, so a refusal of a resent request shows it was not done
   };
+
+  struct Progress;
 
   CallOutcome Deliver(const Sending& sending, TimeLimit limit);
   CallOutcome TryAt(const std::string& address, const Sending& sending, Duration connect_limit,
