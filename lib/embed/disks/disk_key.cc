@@ -62,6 +62,12 @@ absl::StatusOr<std::string> ReadCredential(const std::string& name) {
                    "tool, through systemd-run"));
 }
 
+absl::Status WrongKeySize(const std::string& source) {
+  return absl::InvalidArgumentError(
+      absl::StrCat("the key of ", source, " must have ", kKeyTextBytesMin, " to ", kKeyTextBytesMax,
+                   " random bytes; 'storpoolctl disk key generate FILE' makes one"));
+}
+
 absl::StatusOr<std::string> RunKeyCommand(const std::string& program,
                                           const chunkstore::KeyHeader& disk) {
   if (access(program.c_str(), X_OK) != 0)
@@ -72,12 +78,16 @@ absl::StatusOr<std::string> RunKeyCommand(const std::string& program,
     if (const char* value = std::getenv(name))
       environment.push_back(absl::StrCat(name, "=", value));
   }
+  const auto check_size = [&program](const std::string& output) {
+    return output.size() > kKeyTextBytesMax ? WrongKeySize("command:" + program) : absl::OkStatus();
+  };
   absl::StatusOr<env::ProgramResult> result =
       env::RunProgram({program}, {.environment = environment,
                                   .is_confined = true,
                                   .keeps_stderr = true,
                                   .output_bytes_max = kKeyTextBytesMax + 1,
-                                  .time_limit = kKeyCommandPatience});
+                                  .time_limit = kKeyCommandPatience,
+                                  .watch = check_size});
   if (absl::IsDeadlineExceeded(result.status())) {
     return absl::DeadlineExceededError(
         absl::StrCat(program, " gave no key within ", kKeyCommandPatience.millis() / 1000, " s"));
@@ -120,11 +130,7 @@ absl::StatusOr<Digest> ReadDiskKey(const std::string& source, const chunkstore::
                                                   ? ReadCredential(std::string(name))
                                                   : ReadKeyFile(source));
   const std::string key = KeyOfText(text);
-  if (key.size() < kKeyTextBytesMin || text.size() > kKeyTextBytesMax) {
-    return absl::InvalidArgumentError(absl::StrCat(
-        "the key of ", source, " must have ", kKeyTextBytesMin, " to ", kKeyTextBytesMax,
-        " random bytes; 'storpoolctl disk key generate FILE' makes one"));
-  }
+  if (key.size() < kKeyTextBytesMin || text.size() > kKeyTextBytesMax) return WrongKeySize(source);
   return KeyedDigest({reinterpret_cast<const uint8_t*>(key.data()), key.size()},
                      "libstorpool key-encryption key");
 }

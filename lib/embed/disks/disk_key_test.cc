@@ -42,5 +42,9 @@ TEST(DiskKeyTest, BlanksDoNotCountTowardsTheLength) {
   }
 }
 
+TEST(DiskKeyCommandTest, AProgramThatPrintsWithoutEndIsRefusedForItsSize) {
+  EXPECT_TRUE(absl::IsInvalidArgument(ReadDiskKey("command:/usr/bin/yes", {}).status()));
+}
+
 }  // namespace
 }  // namespace storpool::embed
