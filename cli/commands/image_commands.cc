@@ -125,6 +125,7 @@ absl::StatusOr<LocalImage> OpenImportSource(const Arguments& arguments) {
                                                    ", which would be copied into the volume too; "
                                                    "if you trust the image, add 'externalFiles'"));
   }
+  SP_RETURN_IF_ERROR(CheckImage(image.ForQemu()));
   image.size_bytes = facts->size_bytes;
   return image;
 }

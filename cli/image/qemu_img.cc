@@ -1,8 +1,10 @@
 #include "cli/image/qemu_img.h"
 
 #include <cstdlib>
+#include <set>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "lib/base/check.h"
 #include "lib/env/posix/child_process.h"
 #include "lib/env/posix/run_program.h"
@@ -12,8 +14,8 @@ namespace storpool::cli {
 namespace {
 
 // Returns what it has printed.
-absl::StatusOr<std::string> RunQemuImg(std::vector<std::string> words,
-                                       const CopyProgress& progress) {
+absl::StatusOr<std::string> RunQemuImg(std::vector<std::string> words, const CopyProgress& progress,
+                                       const std::set<int>& good_codes = {0}) {
   const absl::StatusOr<std::string> program = env::FindProgram("qemu-img");
   if (!program.ok()) {
     return absl::UnimplementedError(
@@ -29,7 +31,7 @@ absl::StatusOr<std::string> RunQemuImg(std::vector<std::string> words,
       words, {.environment = std::vector<std::string>(), .is_confined = true, .watch = watch});
   if (!result.ok()) return result.status();
   const std::string& output = result->output;
-  if (result->exit_code == 0) return output;
+  if (good_codes.contains(result->exit_code)) return output;
   const size_t error = output.find("qemu-img: ");
   if (error == std::string::npos)
     return absl::InternalError("qemu-img failed: " + result->how_it_ended);
@@ -56,6 +58,15 @@ absl::StatusOr<ImageFacts> InspectImage(const QemuImage& image) {
     }
   }
   return facts;
+}
+
+absl::Status CheckImage(const QemuImage& image) {
+  // 3: only space is wasted. 63: the format has no check.
+  const absl::Status status =
+      RunQemuImg({"check", "-q", "-f", image.format, image.location}, {}, {0, 3, 63}).status();
+  if (status.ok() || absl::StrContains(status.message(), "Could not open")) return status;
+  return absl::InvalidArgumentError(
+      image.location + " is incomplete or damaged: copy it again, or see 'qemu-img check'");
 }
 
 absl::Status ConvertImage(const QemuImage& source, const QemuImage& target,

@@ -22,6 +22,8 @@ struct ImageFacts {
 };
 
 absl::StatusOr<ImageFacts> InspectImage(const QemuImage& image);
+// A conversion would read the missing parts of a truncated image as zeros. Opens its other files.
+absl::Status CheckImage(const QemuImage& image);
 
 // A raw target exists and reads as zeros. Any other is created.
 absl::Status ConvertImage(const QemuImage& source, const QemuImage& target,

@@ -125,6 +125,12 @@ class ImagesTest(unittest.TestCase):
         for name, reason in (("missing", "No such file"), (".", "regular file"), ("empty", "empty"),
                              ("a.gz", "decompress"), ("a.qcow2", "not in qcow2 format")):
             self.refuses(f"volume new import {name} template t", reason)
+        for form in ("qcow2", "vmdk"):
+            with open("full.img", "wb") as file:
+                file.write(b"x" * (4 * MIB))
+            qemu_img("convert", "-O", form, "full.img", f"cut.{form}")
+            os.truncate(f"cut.{form}", 2 * MIB)
+            self.refuses(f"volume new import cut.{form} template t", "incomplete or damaged")
         self.refuses("volume new import in.img template missing", "template list")
         self.refuses("volume missing export out", "volume list")
         self.refuses(f"volume {VOLUME} export in.img", "in.img exists")
