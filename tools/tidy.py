@@ -4,7 +4,8 @@
 Usage: tools/tidy.py [--unreleased | FILE...]
 
 Without FILE it checks all that tests/lint/released_files.txt does not name. --unreleased leaves out
-C and C++ files that are unchanged since the latest release, which passed the same checks.
+C and C++ files that the latest release, which passed the same checks, has too: unchanged, moved, or
+with other includes.
 
 Installs what is missing. Prints the findings, and one line "ok ..." or "FAIL ..." for each C++
 source, for ruff and for mypy; exits 1 if any failed. C++ needs the headers that a build generates.
@@ -53,8 +54,10 @@ def is_test(path: str) -> bool:
 
 def unreleased(paths: list[str]) -> list[str]:
     """Drops unchanged C and C++ files, unless the checks changed or git lacks the release."""
-    known, changed = run("git", "diff", "--name-only", LATEST_RELEASE, "--")
-    names = {*changed.split(), *run("git", "ls-files", "--others", "--exclude-standard")[1].split()}
+    known, diff = run("git", "diff", "-M", "-l0", "-U0", "-I^#include", "--no-prefix",
+                      LATEST_RELEASE, "--")
+    names = {*re.findall(r"(?m)^\+\+\+ (\S+)", diff),
+             *run("git", "ls-files", "--others", "--exclude-standard")[1].split()}
     if not known or ".clang-tidy" in names:
         return paths
     return [path for path in paths if path in names or path.endswith(".py")]
