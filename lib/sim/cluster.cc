@@ -320,10 +320,11 @@ absl::Status Cluster::CheckServing(uint32_t copies) {
     const ChainConfig& named = record.config().named();
     uint32_t serving = 0;
     for (const ChainMember& m : named.members()) {
-      // The last member of a chain is named as serving also while its disk is out.
+      // The last member of a chain is named as serving also while its disk is out, and a member
+      // whose disk was replaced stays so until the next name.
       const metadata::DiskRecord* disk = state.FindDisk(m.disk());
-      serving +=
-          m.role() == CHAIN_ROLE_SERVING && disk != nullptr && disk->disk().state() == Disk::UP;
+      serving += m.role() == CHAIN_ROLE_SERVING && disk != nullptr &&
+                 disk->disk().state() == Disk::UP && disk->disk().store() == m.store();
     }
     if (named.opened() && serving == copies) continue;
     std::string text =
