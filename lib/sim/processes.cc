@@ -256,15 +256,18 @@ void SimNode::Crash(bool power_lost) {
     site_.log.Add(host_, power_lost ? "loses power" : "is killed");
     life_->group->Close();
     for (Thread& thread : life_->threads) {
-      // What opens a store holds on to itself until it has its answers.
-      bool ends = false;
-      for (size_t i = 0; i < thread.devices.size(); ++i) {
-        if (life_->started && !thread.node->hangs(i)) continue;
-        thread.devices[i]->Die();
-        if (thread.journals[i] != nullptr) thread.journals[i]->Die();
-        ends = true;
+      // What opens a store holds on to itself until it has its answers. Meanwhile a timer that was
+      // due may begin to open another.
+      std::vector<bool> is_dead(thread.devices.size());
+      for (bool ends = true; std::exchange(ends, false);) {
+        for (size_t i = 0; i < thread.devices.size(); ++i) {
+          if (is_dead[i] || (life_->started && !thread.node->hangs(i))) continue;
+          thread.devices[i]->Die();
+          if (thread.journals[i] != nullptr) thread.journals[i]->Die();
+          is_dead[i] = ends = true;
+        }
+        if (ends) thread.reactor->RunUntilIdle();
       }
-      if (ends) thread.reactor->RunUntilIdle();
     }
     for (Thread& thread : life_->threads) thread.node.reset();
     life_.reset();
