@@ -22,6 +22,7 @@ struct LocationSettings {
   std::string key = "";  // of the repository; empty: no encryption
   std::string access_key_id = "";
   std::string secret_access_key = "";
+  std::string session_token = "";
   std::string region = "";
   std::string ca_file = "";
   std::string proxy = "";

@@ -3,8 +3,10 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <chrono>
 #include <ctime>
+#include <mutex>
 #include <set>
 #include <thread>
 #include <utility>
@@ -24,6 +26,7 @@ namespace {
 constexpr int kRequestAttemptsMax = 6;
 constexpr std::chrono::seconds kRetryTimeMax(10);
 constexpr std::chrono::milliseconds kFirstRetryPause(50);
+constexpr int kRedirectsMax = 4;
 
 absl::Status StatusOfAnswer(const HttpAnswer& answer) {
   const int status = answer.status;
@@ -41,7 +44,10 @@ absl::Status StatusOfAnswer(const HttpAnswer& answer) {
   if (code == "InvalidObjectState") {
     return absl::PermissionDeniedError(text + "; retrieve the object from its archive class");
   }
-  if (status == 401 || status == 403) {
+  if (code == "ExpiredToken" || code == "TokenRefreshRequired") {
+    return absl::FailedPreconditionError(text + "; renew the credentials and AWS_SESSION_TOKEN");
+  }
+  if (status == 401 || status == 403 || code == "InvalidToken") {
     return absl::PermissionDeniedError(text + "; check the credentials and their permissions");
   }
   const bool was_cut = code == "RequestTimeout" || code == "IncompleteBody" || code == "BadDigest";
@@ -71,15 +77,15 @@ class BucketStore final : public ObjectStore {
  public:
   BucketStore(BucketUrl url, const LocationSettings& settings)
       : url_(std::move(url)),
-        credentials_{settings.access_key_id, settings.secret_access_key,
-                     settings.region.empty() ? "us-east-1" : settings.region},
+        settings_(settings),
+        place_{url_.authority, settings.region.empty() ? "us-east-1" : settings.region},
         http_(settings.ca_file, settings.proxy) {}
 
   absl::Status Put(const std::string& name, const std::string& bytes) override {
     S3Request request = {"PUT", PathOf(name)};
     request.headers["content-type"] = "application/octet-stream";
     if (std::string md5 = Md5Of(bytes); !md5.empty()) request.headers["content-md5"] = md5;
-    return Send("write", std::move(request), &bytes).status();
+    return Send("write", request, &bytes).status();
   }
 
   absl::StatusOr<std::string> Get(const std::string& name) override {
@@ -91,9 +97,34 @@ class BucketStore final : public ObjectStore {
     return absl::IsNotFound(status) ? absl::OkStatus() : status;
   }
 
+  // Only a listing differs between a bucket that the path names and one that the host names. The
+  // first one finds out which it is.
   absl::Status List(const std::string& prefix, const OnObject& on_object) override {
-    S3Request request = {"GET", "/" + url_.bucket};
-    request.query = {{"list-type", "2"}, {"prefix", url_.prefix + prefix}};
+    if (const size_t known = root_bytes_; known != 0) return ListIn(known, prefix, on_object);
+    absl::Status first_error;
+    for (const size_t root_bytes : {url_.path.find('/', 1) + 1, size_t{1}}) {
+      if (root_bytes == 0) continue;
+      const absl::Status status = ListIn(root_bytes, prefix, on_object);
+      if (status.ok()) root_bytes_ = root_bytes;
+      if (status.ok()) return status;
+      first_error.Update(status);
+      if (absl::IsUnavailable(status)) break;
+    }
+    return first_error;
+  }
+
+ private:
+  // What redirects have taught.
+  struct Place {
+    std::string authority;
+    std::string region;
+  };
+
+  // The first `root_bytes` of the URL's path lead to the bucket.
+  absl::Status ListIn(size_t root_bytes, const std::string& prefix, const OnObject& on_object) {
+    const std::string own = url_.path.substr(root_bytes);
+    S3Request request = {"GET", url_.path.substr(0, std::max<size_t>(root_bytes - 1, 1))};
+    request.query = {{"list-type", "2"}, {"prefix", own + prefix}};
     for (std::set<std::string> tokens;;) {
       const absl::StatusOr<std::string> xml = Send("list", request);
       if (absl::IsNotFound(xml.status()) || absl::IsDataLoss(xml.status())) {
@@ -101,10 +132,12 @@ class BucketStore final : public ObjectStore {
       }
       if (!xml.ok()) return xml.status();
       const absl::StatusOr<ListingPage> page = ParseListing(*xml);
+      if (!page.ok() && xml->find("</ListAllMyBucketsResult>") != std::string::npos) {
+        return Explained("list", request, absl::InvalidArgumentError("the URL names no bucket"));
+      }
       if (!page.ok()) return Explained("list", request, page.status());
       for (const auto& [key, size_bytes] : page->objects) {
-        if (!key.starts_with(url_.prefix + prefix)) continue;
-        on_object(key.substr(url_.prefix.size()), size_bytes);
+        if (key.starts_with(own + prefix)) on_object(key.substr(own.size()), size_bytes);
       }
       if (page->next_token.empty()) return absl::OkStatus();
       if (!tokens.insert(page->next_token).second) {
@@ -114,10 +147,7 @@ class BucketStore final : public ObjectStore {
     }
   }
 
- private:
-  std::string PathOf(const std::string& name) const {
-    return absl::StrCat("/", url_.bucket, "/", url_.prefix, name);
-  }
+  std::string PathOf(const std::string& name) const { return url_.path + name; }
 
   absl::Status Explained(const char* action, const S3Request& request,
                          const absl::Status& why) const {
@@ -125,21 +155,74 @@ class BucketStore final : public ObjectStore {
                                      request.path, ": ", why.message())};
   }
 
-  absl::StatusOr<std::string> Send(const char* action, S3Request request,
-                                   const std::string* body = nullptr) {
-    request.headers["host"] = url_.authority;
+  absl::StatusOr<HttpAnswer> SendTo(const std::string& scheme, const Place& place,
+                                    S3Request request, const std::string* body) {
+    request.headers["host"] = place.authority;
     request.headers["x-amz-content-sha256"] = "UNSIGNED-PAYLOAD";  // Content-MD5 is signed.
+    request.headers["x-amz-date"] = TimeOfRequest();
+    if (!settings_.session_token.empty()) {
+      request.headers["x-amz-security-token"] = settings_.session_token;
+    }
+    const S3Credentials credentials = {settings_.access_key_id, settings_.secret_access_key,
+                                       place.region};
+    HttpRequest http = {request.method,
+                        scheme + place.authority + TargetOf(request),
+                        {"authorization: " + AuthorizationOf(request, credentials)},
+                        body};
+    for (const auto& [name, value] : request.headers) {
+      http.headers.push_back(absl::StrCat(name, ": ", value));
+    }
+    return http_.Send(http);
+  }
+
+  // A signature covers host, path and region, so each redirect needs a new one.
+  absl::StatusOr<HttpAnswer> SendAndFollow(S3Request request, const std::string* body) {
+    std::string scheme = url_.scheme;
+    std::unique_lock lock(mutex_);
+    Place place = place_;
+    lock.unlock();
+    bool is_lasting = true;
+    for (int redirects = 0; redirects <= kRedirectsMax; ++redirects) {
+      SP_ASSIGN_OR_RETURN(HttpAnswer answer, SendTo(scheme, place, request, body));
+      if (answer.status < 300 && redirects > 0) {
+        lock.lock();
+        place_ = {is_lasting ? place.authority : place_.authority, place.region};
+      }
+      if (answer.status < 300 || answer.status > 400) return answer;
+      const Place before = place;
+      const std::string region = RegionOf(answer.body, answer.bucket_region);
+      if (!region.empty()) place.region = region;
+      if (answer.redirect_url.empty()) {
+        if (answer.status != 400) place.authority = EndpointFor(answer.body, place.authority);
+        if (place.authority == before.authority && place.region == before.region) return answer;
+        continue;
+      }
+      const absl::StatusOr<BucketUrl> to =
+          ParseBucketUrl(answer.redirect_url.substr(0, answer.redirect_url.find('?')));
+      if (!to.ok() || (scheme == "https://" && to->scheme != scheme)) {
+        return absl::InvalidArgumentError("the server redirects to an invalid or unencrypted URL");
+      }
+      is_lasting = false;
+      scheme = to->scheme;
+      place.authority = to->authority;
+      request.path = to->path.substr(0, std::max<size_t>(to->path.size() - 1, 1));
+    }
+    return absl::InvalidArgumentError("the server redirects too often; check URL");
+  }
+
+  // Amazon's answer names the bucket in the host, also if our path does.
+  std::string EndpointFor(const std::string& error, const std::string& authority) const {
+    const std::string endpoint = EndpointOf(error);
+    const std::string label = url_.path.substr(1, url_.path.find('/', 1) - 1) + ".";
+    const bool has_label = endpoint.starts_with(label) && !authority.starts_with(label);
+    return endpoint.empty() ? authority : endpoint.substr(has_label ? label.size() : 0);
+  }
+
+  absl::StatusOr<std::string> Send(const char* action, const S3Request& request,
+                                   const std::string* body = nullptr) {
     const auto give_up = std::chrono::steady_clock::now() + kRetryTimeMax;
     for (int attempt = 1;; ++attempt) {
-      request.headers["x-amz-date"] = TimeOfRequest();
-      HttpRequest http = {request.method,
-                          url_.scheme + url_.authority + TargetOf(request),
-                          {"authorization: " + AuthorizationOf(request, credentials_)},
-                          body};
-      for (const auto& [name, value] : request.headers) {
-        http.headers.push_back(absl::StrCat(name, ": ", value));
-      }
-      absl::StatusOr<HttpAnswer> answer = http_.Send(http);
+      absl::StatusOr<HttpAnswer> answer = SendAndFollow(request, body);
       const absl::Status status = answer.ok() ? StatusOfAnswer(*answer) : answer.status();
       if (status.ok()) return std::move(answer->body);
       if (!absl::IsUnavailable(status) || attempt == kRequestAttemptsMax ||
@@ -151,7 +234,10 @@ class BucketStore final : public ObjectStore {
   }
 
   const BucketUrl url_;
-  const S3Credentials credentials_;
+  const LocationSettings settings_;
+  std::atomic<size_t> root_bytes_ = 0;  // 0: not known yet
+  std::mutex mutex_;
+  Place place_;  // guarded by mutex_
   HttpClient http_;
 };
 
@@ -163,9 +249,10 @@ absl::StatusOr<std::unique_ptr<ObjectStore>> OpenBucket(const LocationSettings& 
     return absl::InvalidArgumentError(
         "a bucket needs credentials: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
   }
-  if (!std::ranges::all_of(settings.access_key_id + settings.region, absl::ascii_isgraph)) {
+  if (!std::ranges::all_of(settings.access_key_id + settings.session_token + settings.region,
+                           absl::ascii_isgraph)) {
     return absl::InvalidArgumentError(
-        "the access key id or region has spaces or invalid characters");
+        "the access key id, session token or region has spaces or invalid characters");
   }
   return std::make_unique<BucketStore>(std::move(url), settings);
 }

@@ -85,8 +85,7 @@ void FuzzNames(const std::string& text) {
     SP_CHECK(parsed->series.find("..") == std::string::npos);
   }
   if (const absl::StatusOr<BucketUrl> url = ParseBucketUrl(text); url.ok()) {
-    SP_CHECK((url->authority + url->bucket + url->prefix).find_first_of("@?# \r\n") ==
-             std::string::npos);
+    SP_CHECK((url->authority + url->path).find_first_of("@?# \r\n") == std::string::npos);
   }
 }
 
@@ -110,6 +109,8 @@ void Fuzz(char parser, const std::string& bytes) {
   if (parser == 'x') {
     ParseListing(bytes).IgnoreError();
     SP_CHECK(ErrorCodeOf(bytes).size() <= 64);
+    SP_CHECK((RegionOf(bytes, "") + EndpointOf(bytes)).find_first_of("@/ \r\n") ==
+             std::string::npos);
   }
 }
 

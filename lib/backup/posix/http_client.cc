@@ -3,6 +3,7 @@
 #include <curl/curl.h>
 #include <dlfcn.h>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "lib/backup/repository/object_store.h"
 #include "lib/base/check.h"
@@ -52,6 +53,15 @@ size_t AppendToBody(char* data, size_t, size_t size, void* body) {
   std::string& text = *static_cast<std::string*>(body);
   if (text.size() + size > kStoredBytesMax) return 0;
   text.append(data, size);
+  return size;
+}
+
+size_t TakeHeader(char* data, size_t, size_t size, void* answer) {
+  const std::string prefix = "x-amz-bucket-region:", line = absl::AsciiStrToLower({data, size});
+  if (line.starts_with(prefix)) {
+    static_cast<HttpAnswer*>(answer)->bucket_region =
+        std::string(absl::StripAsciiWhitespace(line.substr(prefix.size())));
+  }
   return size;
 }
 
@@ -112,6 +122,8 @@ absl::StatusOr<HttpAnswer> HttpClient::Send(const HttpRequest& request) {
   curl->set(handle, CURLOPT_MAXFILESIZE_LARGE, static_cast<curl_off_t>(kStoredBytesMax));
   curl->set(handle, CURLOPT_WRITEFUNCTION, AppendToBody);
   curl->set(handle, CURLOPT_WRITEDATA, &answer.body);
+  curl->set(handle, CURLOPT_HEADERFUNCTION, TakeHeader);
+  curl->set(handle, CURLOPT_HEADERDATA, &answer);
   if (!ca_file_.empty()) curl->set(handle, CURLOPT_CAINFO, ca_file_.c_str());
   if (request.body != nullptr) {
     curl->set(handle, CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request.body->size()));
@@ -122,6 +134,9 @@ absl::StatusOr<HttpAnswer> HttpClient::Send(const HttpRequest& request) {
   curl->get(handle, CURLINFO_HTTP_CONNECTCODE, &tunnel_status);
   curl->get(handle, CURLINFO_RESPONSE_CODE, &status);
   answer.status = static_cast<int>(status);
+  const char* redirect_url = nullptr;
+  curl->get(handle, CURLINFO_REDIRECT_URL, &redirect_url);
+  if (redirect_url != nullptr) answer.redirect_url = redirect_url;
   curl->reset(handle);
   curl->free_list(headers);
   if (tunnel_status >= 300) return StatusOfProxy(tunnel_status);
@@ -130,7 +145,8 @@ absl::StatusOr<HttpAnswer> HttpClient::Send(const HttpRequest& request) {
     return absl::UnavailableError("cannot connect to the proxy; check PROXY");
   }
   // A server that refuses an upload may close the connection before the upload has ended.
-  if (code != CURLE_OK && (status < 400 || answer.body.empty())) return StatusOfCurl(*curl, code);
+  const bool was_refused = status >= 300 && (!answer.body.empty() || !answer.redirect_url.empty());
+  if (code != CURLE_OK && !was_refused) return StatusOfCurl(*curl, code);
   const std::lock_guard lock(mutex_);
   idle_.push_back(std::move(owner));
   return answer;

@@ -24,6 +24,8 @@ struct HttpRequest {
 struct HttpAnswer {
   int status = 0;
   std::string body;
+  std::string redirect_url;
+  std::string bucket_region;  // the header x-amz-bucket-region
 };
 
 class HttpClient {

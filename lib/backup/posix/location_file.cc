@@ -76,6 +76,7 @@ absl::StatusOr<LocationSettings> LoadLocationFile(const std::string& path) {
       {"URL", &settings.url},
       {"AWS_ACCESS_KEY_ID", &settings.access_key_id},
       {"AWS_SECRET_ACCESS_KEY", &settings.secret_access_key},
+      {"AWS_SESSION_TOKEN", &settings.session_token},
       {"AWS_REGION", &settings.region},
       {"CA_FILE", &settings.ca_file},
       {"PROXY", &settings.proxy},

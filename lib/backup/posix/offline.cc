@@ -36,6 +36,7 @@ absl::StatusOr<LocationSettings> SettingsOfSource(const std::string& source) {
     return LocationSettings{.url = source,
                             .access_key_id = Variable("AWS_ACCESS_KEY_ID"),
                             .secret_access_key = Variable("AWS_SECRET_ACCESS_KEY"),
+                            .session_token = Variable("AWS_SESSION_TOKEN"),
                             .region = Variable("AWS_REGION"),
                             .ca_file = Variable("AWS_CA_BUNDLE")};
   }

@@ -80,15 +80,14 @@ absl::StatusOr<BucketUrl> ParseBucketUrl(const std::string& url) {
   if (url.find('@') != std::string::npos) return invalid("must not contain credentials");
   const std::vector<std::string> parts =
       absl::StrSplit(url.substr(parsed.scheme.size()), '/', absl::SkipEmpty());
-  if (parts.size() < 2) return invalid("names no bucket");
-  if (!ConsistsOf(parts[0], "-_.:[]")) return invalid("has an invalid host");
+  if (parts.empty() || !ConsistsOf(parts[0], "-_.:[]")) return invalid("has an invalid host");
   parsed.authority = parts[0];
-  parsed.bucket = parts[1];
+  parsed.path = "/";
   for (size_t i = 1; i < parts.size(); ++i) {
     if (!ConsistsOf(parts[i], "-_.") || parts[i] == "." || parts[i] == "..") {
       return invalid("may have only letters, digits and -_. in its bucket and prefix");
     }
-    if (i > 1) parsed.prefix += parts[i] + "/";
+    parsed.path += parts[i] + "/";
   }
   return parsed;
 }
@@ -139,6 +138,16 @@ absl::StatusOr<ListingPage> ParseListing(std::string_view xml) {
 std::string ErrorCodeOf(std::string_view xml) {
   const std::string code = TextOf(xml, "Code");
   return code.size() <= 64 && ConsistsOf(code, "") ? code : "";
+}
+
+std::string RegionOf(std::string_view xml, const std::string& header) {
+  const std::string region = header.empty() ? TextOf(xml, "Region") : header;
+  return region.size() <= 64 && ConsistsOf(region, "-_") ? region : "";
+}
+
+std::string EndpointOf(std::string_view xml) {
+  const std::string endpoint = TextOf(xml, "Endpoint");
+  return endpoint.size() <= 260 && ConsistsOf(endpoint, "-_.:") ? endpoint : "";
 }
 
 }  // namespace storpool::backup

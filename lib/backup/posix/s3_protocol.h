@@ -17,10 +17,9 @@ namespace storpool::backup {
 struct BucketUrl {
   std::string scheme;     // "https://"
   std::string authority;  // "host:port"
-  std::string bucket;
-  std::string prefix;  // empty, or ends with a slash
+  std::string path;       // "/" or "/BUCKET/PREFIX/"; the host may name the bucket instead
 };
-// "http[s]://HOST[:PORT]/BUCKET[/PREFIX]". There is no default host.
+// "http[s]://HOST[:PORT][/PATH]". There is no default host.
 absl::StatusOr<BucketUrl> ParseBucketUrl(const std::string& url);
 
 struct S3Credentials {
@@ -49,5 +48,8 @@ absl::StatusOr<ListingPage> ParseListing(std::string_view xml);
 
 // The letters and digits of an error's Code. The rest of an error may repeat credentials.
 std::string ErrorCodeOf(std::string_view xml);
+// Where an error says that the bucket is; empty if it names nothing valid.
+std::string RegionOf(std::string_view xml, const std::string& header);
+std::string EndpointOf(std::string_view xml);
 
 }  // namespace storpool::backup
