@@ -24,15 +24,16 @@ uint64_t BytesIn(const std::vector<ByteRange>& ranges) {
   return bytes;
 }
 
-// So that a restore reads at most twice the data of a span.
-bool NeedsBase(const Span& span, uint64_t changed_bytes) {
-  uint64_t base_bytes = 0, delta_bytes = changed_bytes;
+// The data from which on a further delta is not made, so that a restore reads at most twice the
+// data of a span.
+uint64_t DeltaLimitOf(const Span& span) {
+  uint64_t base_bytes = 0, delta_bytes = 0;
   int deltas = 0;
   for (const PackRun& run : span.runs()) {
     (run.base() ? base_bytes : delta_bytes) += run.data_bytes();
     deltas += run.base() ? 0 : 1;
   }
-  return delta_bytes > base_bytes || deltas >= kDeltasPerSpanMax;
+  return deltas >= kDeltasPerSpanMax ? 0 : base_bytes - std::min(base_bytes, delta_bytes);
 }
 
 class Uploader {
@@ -85,8 +86,44 @@ class Uploader {
       return std::nullopt;
     }
     if (!changes.ok()) return changes.status();
-    if (!is_begun && !changes->empty() && NeedsBase(span, BytesIn(*changes))) return std::nullopt;
+    if (!is_begun && !changes->empty()) {
+      SP_ASSIGN_OR_RETURN(const bool is_too_large, HoldData(*changes, DeltaLimitOf(span)));
+      if (is_too_large) return std::nullopt;
+    }
     return std::optional(*std::move(changes));
+  }
+
+  // Whether they hold at least so much. Trimmed blocks are changes too, and only reading tells.
+  absl::StatusOr<bool> HoldData(std::vector<ByteRange> ranges, uint64_t bytes) {
+    uint64_t found = 0, unread = BytesIn(ranges);
+    for (size_t next = 0; found < bytes && found + unread >= bytes;) {
+      SP_ASSIGN_OR_RETURN(const std::vector<Transfer> reads, ReadNext(ranges, next));
+      for (const Transfer& read : reads) {
+        const uint64_t size = read.range.end - read.range.begin;
+        unread -= size;
+        for (uint64_t at = 0; at < size; at += kBlockBytes) {
+          if (!IsZeroBlock({read.data + at, kBlockBytes})) found += kBlockBytes;
+        }
+      }
+    }
+    return found >= bytes;
+  }
+
+  // Fills the buffer from `ranges[next]` on, and advances both.
+  absl::StatusOr<std::vector<Transfer>> ReadNext(std::vector<ByteRange>& ranges, size_t& next) {
+    std::vector<Transfer> reads;
+    for (uint64_t used = 0; used < buffer_.size() && next < ranges.size();) {
+      ByteRange& range = ranges[next];
+      const uint64_t size = std::min<uint64_t>(range.end - range.begin, buffer_.size() - used);
+      reads.push_back({Transfer::Op::kRead, {range.begin, range.begin + size}, &buffer_[used]});
+      // Only the last block of a volume can be partial; it is padded.
+      std::fill_n(&buffer_[used + size], -size % kBlockBytes, '\0');
+      used += size + -size % kBlockBytes;
+      range.begin += size;
+      if (range.begin == range.end) ++next;
+    }
+    SP_RETURN_IF_ERROR(options_.snapshot(reads));
+    return reads;
   }
 
   bool HasOldBase(const Span& span) const {
@@ -119,18 +156,7 @@ class Uploader {
   // Returns where to continue: `end` unless it was told to stop.
   absl::StatusOr<uint64_t> CopyRanges(uint64_t span, std::vector<ByteRange>& ranges, uint64_t end) {
     for (size_t next = 0; next < ranges.size();) {
-      std::vector<Transfer> reads;
-      for (uint64_t used = 0; used < buffer_.size() && next < ranges.size();) {
-        ByteRange& range = ranges[next];
-        const uint64_t size = std::min<uint64_t>(range.end - range.begin, buffer_.size() - used);
-        reads.push_back({Transfer::Op::kRead, {range.begin, range.begin + size}, &buffer_[used]});
-        // Only the last block of a volume can be partial; it is padded.
-        std::fill_n(&buffer_[used + size], -size % kBlockBytes, '\0');
-        used += size + -size % kBlockBytes;
-        range.begin += size;
-        if (range.begin == range.end) ++next;
-      }
-      SP_RETURN_IF_ERROR(options_.snapshot(reads));
+      SP_ASSIGN_OR_RETURN(const std::vector<Transfer> reads, ReadNext(ranges, next));
       for (const Transfer& read : reads) AddBlocks(read);
       if (pack_.data_bytes() >= options_.pack_bytes) SP_RETURN_IF_ERROR(WritePack(span));
       if (next < ranges.size() && ShouldStop()) return ranges[next].begin;
