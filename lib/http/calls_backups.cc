@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_join.h"
 #include "lib/backup/admin/calls.h"
+#include "lib/backup/state/ids.h"
 #include "lib/http/calls.h"
 #include "lib/json/backups.h"
 #include "lib/json/fields.h"
@@ -118,7 +119,7 @@ absl::StatusOr<Run> BackUpGroup(const Input& input) {
     Json data = RenderJob(answer);
     for (const BackupJob::Item& item : answer.job().items()) {
       data["backups"][item.volume()] = {{"remoteId", item.backup()},
-                                        {"snapshotGlobalId", item.backup()}};
+                                        {"snapshotGlobalId", backup::SnapshotIdOf(item.backup())}};
     }
     return data;
   });

@@ -36,6 +36,7 @@ Json JsonOf(const BackupLocation& location) {
           {"follow", location.follow()},
           {"templateName", location.template_name()},
           {"paused", location.paused()},
+          {"damaged", location.damaged()},
           {"error", location.error()}};
 }
 
@@ -51,7 +52,8 @@ Json JsonOf(const BackupSchedule& schedule) {
           {"keepMonthly", keep.monthly()},
           {"templates", ArrayOf(schedule.templates())},
           {"tags", ObjectOfTags(schedule.tags())},
-          {"metadata", schedule.metadata()}};
+          {"metadata", schedule.metadata()},
+          {"paused", schedule.paused()}};
 }
 
 Json JsonOf(const BackupJob& job) {
@@ -59,6 +61,10 @@ Json JsonOf(const BackupJob& job) {
   for (const BackupJob::Item& item : job.items()) {
     if (!item.backup().empty())
       backups.push_back({{"id", item.backup()}, {"volume", item.volume()}});
+  }
+  Json missing = Json::array();
+  for (const auto& range : job.missing()) {
+    missing.push_back({{"offset", range.offset_bytes()}, {"size", range.size_bytes()}});
   }
   return {{"id", job.id()},
           {"kind", backup::KindText(job)},
@@ -70,6 +76,7 @@ Json JsonOf(const BackupJob& job) {
           {"transferredBytes", job.transferred_bytes()},
           {"backups", std::move(backups)},
           {"results", ArrayOf(job.results())},
+          {"missing", std::move(missing)},
           {"error", job.error()}};
 }
 
@@ -85,6 +92,7 @@ Json JsonOf(const BackupInfo& backup) {
           {"schedule", backup.schedule()},
           {"group", backup.group()},
           {"localSnapshot", backup.local_snapshot()},
+          {"neededBy", backup.needed_by()},
           {"tags", ObjectOfTags(backup.tags())}};
 }
 

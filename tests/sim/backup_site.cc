@@ -5,9 +5,11 @@
 #include <cstdio>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "lib/backup/bridge/batch.h"
 #include "lib/backup/repository/download.h"
 #include "lib/backup/state/jobs.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/model/cluster_level.h"
 
@@ -32,6 +34,20 @@ void Note(const Transfer& transfer, Content& content) {
 
 }  // namespace
 
+absl::StatusOr<Content> RestoreContent(backup::Repository& repository, const BackupInfo& info) {
+  Content content = {info.size_bytes()};
+  const auto write = [&](const std::vector<Transfer>& transfers) {
+    for (const Transfer& one : transfers) Note(one, content);
+    return absl::OkStatus();
+  };
+  SP_ASSIGN_OR_RETURN(const backup::Manifest manifest,
+                      repository.ReadManifest(info.series(), info.number()));
+  SP_ASSIGN_OR_RETURN(const auto download,
+                      backup::Download::Begin(repository, manifest, {}, write, 0));
+  while (!download->done()) SP_RETURN_IF_ERROR(download->Step().status());
+  return content;
+}
+
 BridgeHost::BridgeHost(Cluster& cluster, const std::string& uuid, Objects& objects, uint16_t number)
     : cluster_(cluster),
       objects_(objects),
@@ -55,6 +71,7 @@ void BridgeHost::Kill() { client_.Crash(); }
 
 absl::Status BridgeHost::Step() {
   if (before_step && client_.running()) before_step();
+  if (seams != nullptr && seams->before_step) seams->before_step();
   return client_.running() ? absl::OkStatus() : absl::CancelledError("killed");
 }
 
@@ -74,6 +91,7 @@ absl::Status BridgeHost::Ask(const google::protobuf::Message& request,
   });
   SP_CHECK(Await([&] { return has_ended; }));
   answer.CopyFrom(*filled);
+  if (status.ok() && seams != nullptr && seams->on_answer) seams->on_answer(request, answer);
   // As rpc::AdminClient does.
   return metadata::ErrorName(status) == "busy" ? absl::FailedPreconditionError(status.message())
                                                : status;
@@ -108,12 +126,13 @@ absl::StatusOr<backup::LocationSettings> BridgeHost::ReadSettings(const std::str
 
 absl::StatusOr<std::shared_ptr<backup::ObjectStore>> BridgeHost::OpenStore(
     const backup::LocationSettings&) {
-  return std::shared_ptr<ObjectStore>(this, [](ObjectStore*) {});
+  const std::shared_ptr<ObjectStore> plain(this, [](ObjectStore*) {});
+  return seams != nullptr && seams->wrap_store ? seams->wrap_store(plain) : plain;
 }
 
 absl::Status BridgeHost::Put(const std::string& name, const std::string& bytes) {
   SP_RETURN_IF_ERROR(Step());
-  EXPECT_TRUE(objects_.emplace(name, bytes).second) << name << " is written twice";
+  EXPECT_TRUE(objects_.emplace(name, bytes).second || bytes.empty()) << name << " is written twice";
   return absl::OkStatus();
 }
 
@@ -139,7 +158,7 @@ absl::Status BridgeHost::Delete(const std::string& name) {
 
 BackupSite::BackupSite(uint64_t seed, std::string uuid, Objects& objects)
     : uuid_(std::move(uuid)),
-      objects_(objects),
+      objects_(&objects),
       cluster_({.seed = seed,
                 .nodes = 1,
                 .disks_per_node = 2,
@@ -174,12 +193,13 @@ BackupSite::~BackupSite() {
 }
 
 std::unique_ptr<BridgeHost> BackupSite::NewHost() {
-  return std::make_unique<BridgeHost>(cluster_, uuid_, objects_, kClientIdMax + ++hosts_);
+  return std::make_unique<BridgeHost>(cluster_, uuid_, *objects_, kClientIdMax + ++hosts_);
 }
 
 std::unique_ptr<BackupSite::Process> BackupSite::StartBridge() {
   auto process = std::make_unique<Process>();
   process->host = NewHost();
+  process->host->seams = &seams_;
   // The shortest slice: a job saves its progress after each piece of work.
   process->bridge = std::make_unique<backup::Bridge>(*process->host, Duration());
   return process;
@@ -202,6 +222,72 @@ BackupJob BackupSite::JobNow(const BackupJob& job) {
   BackupJobInfoRequest request;
   request.set_id(job.id());
   return Call(request).job();
+}
+
+BackupJob BackupSite::Run(BackupJobCreateRequest request) {
+  request.set_location(kLocation);
+  const BackupJob job = Call(request).job();
+  Work();
+  return JobNow(job);
+}
+
+void BackupSite::ResumeLocation() {
+  BackupLocationChangeRequest resume;
+  resume.set_what(BackupLocationChangeRequest::RESUME);
+  resume.set_name(kLocation);
+  Call(resume);
+}
+
+Volume BackupSite::Create(const std::string& name, uint64_t size_bytes,
+                          const std::map<std::string, std::string>& tags) {
+  VolumeCreateRequest create;
+  create.set_name(name);
+  create.set_template_name("t");
+  create.set_size_bytes(size_bytes);
+  for (const auto& [tag, value] : tags) backup::SetTag(*create.mutable_tags(), tag, value);
+  EXPECT_EQ(admin_->Call(create).status(), absl::OkStatus());
+  return admin_->Find(name).value().volume();
+}
+
+void BackupSite::RestartBridge() {
+  bridge_->host->Kill();
+  bridge_ = StartBridge();
+}
+
+void BackupSite::BecomeCopy(Objects& objects) {
+  objects_ = &objects;
+  random().Next();  // Its processes get other random numbers.
+  RestartBridge();
+}
+
+void BackupSite::RollBack() {
+  SimMetadata& metadata = cluster_.metadata();
+  metadata.RollBackAll();
+  metadata.Start();
+  cluster_.world().RunFor(Duration::Seconds(8));
+  EXPECT_TRUE(cluster_.Await(Duration::Seconds(60), [&] {
+    return metadata.ready() && !metadata.leader().state().cluster().restoring();
+  }));
+  // A process ends if metadata has forgotten its lease.
+  const auto is_known = [&](const BridgeHost& host) {
+    const auto* client = metadata.leader().state().FindClient(host.identity().client);
+    return client != nullptr && client->name() == host.identity().name &&
+           metadata.leader().live().client(client->id()).up;
+  };
+  if (!is_known(*bridge_->host)) RestartBridge();
+  if (!is_known(*operator_)) {
+    operator_->Kill();
+    operator_ = NewHost();
+    admin_ = std::make_unique<backup::Cluster>(*operator_);
+  }
+  const ForgottenListAnswer forgotten = admin_->Call(ForgottenListRequest()).value();
+  for (const ForgottenListAnswer::One& one : forgotten.volumes()) {
+    ForgottenAdoptRequest adopt;
+    adopt.set_name(backup::ByGlobalId(one.volume().global_id()));
+    if (!one.obstacle().empty()) adopt.set_rename(absl::StrCat("adopted-", one.volume().id()));
+    EXPECT_EQ(admin_->Call(adopt).status(), absl::OkStatus()) << one.obstacle();
+  }
+  EXPECT_EQ(admin_->Call(RollbackConfirmRequest()).status(), absl::OkStatus());
 }
 
 bool BackupSite::Leads(const Process& process) {
@@ -294,16 +380,9 @@ std::map<std::string, Content> BackupSite::RestoreAll() {
     EXPECT_FALSE(series.rebuilt) << name;
     for (const BackupInfo& info : series.index.backups()) {
       if (!backup::IsGood(info) || backup::IsMetadata(info) || !name.starts_with(uuid_)) continue;
-      Content& content = restored[info.id()] = {info.size_bytes()};
-      const auto write = [&](const std::vector<Transfer>& transfers) {
-        for (const Transfer& one : transfers) Note(one, content);
-        return absl::OkStatus();
-      };
-      const backup::Manifest manifest = repository.ReadManifest(name, info.number()).value();
-      const auto download = backup::Download::Begin(repository, manifest, {}, write, 0).value();
-      absl::Status status;
-      while (status.ok() && !download->done()) status = download->Step().status();
-      EXPECT_EQ(status, absl::OkStatus());
+      const absl::StatusOr<Content> content = RestoreContent(repository, info);
+      EXPECT_EQ(content.status(), absl::OkStatus());
+      restored[info.id()] = content.value_or(Content());
     }
   }
   return restored;

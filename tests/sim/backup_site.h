@@ -24,6 +24,16 @@ namespace storpool::sim {
 
 using Objects = std::map<std::string, std::string>;
 
+// What stands between a site's bridges and the world. All optional.
+struct BridgeSeams {
+  using Store = std::shared_ptr<backup::ObjectStore>;
+  std::function<Store(Store)> wrap_store = nullptr;
+  // May change the answer to a command that has succeeded.
+  std::function<void(const google::protobuf::Message& request, google::protobuf::Message& answer)>
+      on_answer = nullptr;
+  std::function<void()> before_step = nullptr;
+};
+
 // A process with a leased client, as storpool_bridge is.
 class BridgeHost final : public backup::Host, public backup::ObjectStore {
  public:
@@ -32,7 +42,9 @@ class BridgeHost final : public backup::Host, public backup::ObjectStore {
 
   void Kill();
   void CutOff(bool cut) { cluster_.site().control.CutOff(client_.host(), cut); }
+  bool is_running() const { return client_.running(); }
   std::function<void()> before_step;
+  const BridgeSeams* seams = nullptr;
 
   const Identity& identity() const override { return identity_; }
   const env::Clock& clock() const override { return cluster_.world().clock(); }
@@ -78,6 +90,9 @@ struct Content {
   bool operator==(const Content&) const = default;
 };
 
+// What a restore of a backup gives.
+absl::StatusOr<Content> RestoreContent(backup::Repository& repository, const BackupInfo& info);
+
 enum class BridgeFault {
   kKill,    // another bridge starts
   kPause,   // another one takes over and does all work; then the first goes on where it was
@@ -95,6 +110,8 @@ class BackupSite {
 
   Cluster& cluster() { return cluster_; }
   backup::Cluster& admin() { return *admin_; }
+  const std::string& uuid() const { return uuid_; }
+  BridgeSeams& seams() { return seams_; }  // `wrap_store` counts from the next bridge on
   std::vector<Volume> Snapshots() { return admin_->Snapshots().value(); }
   Random& random() { return cluster_.world().random(); }
 
@@ -109,6 +126,20 @@ class BackupSite {
   BackupJob Submit(BackupJobCreateRequest::Kind kind, const std::vector<std::string>& volumes,
                    const std::string& backup = "", const std::string& target = "");
   BackupJob JobNow(const BackupJob& job);
+  // Submits it and works until it has ended.
+  BackupJob Run(BackupJobCreateRequest request);
+  void ResumeLocation();
+  // On the template "t".
+  Volume Create(const std::string& name, uint64_t size_bytes,
+                const std::map<std::string, std::string>& tags = {});
+
+  // One piece of the bridge's work.
+  void Step() { bridge_->bridge->Step().IgnoreError(); }
+  void RestartBridge();
+  // For a site that has had the same seed and history as another: it becomes a copy of that one.
+  void BecomeCopy(Objects& objects);
+  // Metadata returns to `cluster().metadata().TakeImage()`, and forgotten volumes are adopted.
+  void RollBack();
 
   // Runs the bridge until it has nothing left to do.
   void Work() { WorkAs(*bridge_); }
@@ -135,7 +166,8 @@ class BackupSite {
   void WorkAs(Process& process, const std::function<bool()>& is_replaced = nullptr);
 
   const std::string uuid_;
-  Objects& objects_;
+  Objects* objects_;
+  BridgeSeams seams_;
   Cluster cluster_;
   uint16_t hosts_ = 0;
   std::unique_ptr<BridgeHost> operator_;

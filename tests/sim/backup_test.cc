@@ -30,14 +30,7 @@ class BackupTest : public testing::TestWithParam<BridgeFault> {
  protected:
   BackupTest() { Create("a"); }
 
-  void Create(const std::string& name) {
-    VolumeCreateRequest create;
-    create.set_name(name);
-    create.set_template_name("t");
-    create.set_size_bytes(kFullSize);
-    backup::SetTag(*create.mutable_tags(), "nvm", "7");
-    EXPECT_EQ(site_.admin().Call(create).status(), absl::OkStatus());
-  }
+  void Create(const std::string& name) { site_.Create(name, kFullSize, {{"nvm", "7"}}); }
 
   // Repeats it while earlier work, such as a merge, makes the volume busy.
   template <class Request>
@@ -149,7 +142,7 @@ TEST_P(BackupTest, EachListedBackupEqualsItsSnapshot) {
   site_.Work();
   for (const auto& [id, content] : expected_) site_.Submit(JobKind::DELETE, {}, id);
   site_.Work();
-  EXPECT_EQ(objects_.size(), 1u) << "only an empty index stays";
+  EXPECT_EQ(objects_.size(), 2u) << "only an empty index and a claim stay";
   for (const Volume& snapshot : site_.Snapshots()) {
     EXPECT_EQ(backup::TagValue(snapshot.tags(), backup::kUploadTag), "") << snapshot.name();
   }
@@ -241,7 +234,7 @@ TEST_F(BackupTest, TheNextBackupDoesNotDependOnDamagedObjects) {
       EXPECT_EQ(site_.RestoreAll()[next], content_);
       for (const std::string& id : {first, next}) site_.Submit(JobKind::DELETE, {}, id);
       site_.Work();
-      EXPECT_EQ(objects_.size(), 1u);
+      EXPECT_EQ(objects_.size(), 2u);
     }
   }
 }
@@ -321,10 +314,7 @@ TEST_F(BackupTest, MetadataThatHasForgottenBackupsChangesNothingUntilResumed) {
   EXPECT_THAT(site_.JobNow(job).error(), HasSubstr("is paused"));
   EXPECT_EQ(objects_, before);
   EXPECT_THAT(site_.FindingKinds(), ElementsAre("backup-paused"));
-  BackupLocationChangeRequest resume;
-  resume.set_what(BackupLocationChangeRequest::RESUME);
-  resume.set_name(BackupSite::kLocation);
-  site_.Call(resume);
+  site_.ResumeLocation();
   SubmitBackup();
   site_.Work();
   EXPECT_EQ(site_.RestoreAll(), expected_);

@@ -32,7 +32,7 @@ absl::StatusOr<bool> CancelUploads(const UnexportRequest& request, const std::st
   const size_t cancelled = std::erase_if(state.jobs, [&](const auto& entry) {
     const BackupJob& job = entry.second;
     return IsActive(job) && !job.request().snapshot().empty() && job.items_size() == 1 &&
-           job.items(0).backup() == id &&
+           SnapshotIdOf(job.items(0).backup()) == id &&
            (request.location.empty() ||
             request.location == NameOfLocation(state, job.location_key()));
   });
@@ -50,7 +50,7 @@ void DeleteExports(const ChangeSteps& steps, const UnexportRequest& request, con
     for (const BackupInfo& info : all->backups()) {
       const bool is_meant =
           id.empty() ? info.snapshot() == request.snapshot || "~" + info.id() == request.snapshot
-                     : info.order() == NumberOfGlobalId(id);
+                     : SnapshotNumberOf(info.order()) == NumberOfGlobalId(id);
       if (!is_meant || !info.exported() || ClusterOf(info.series()) != all->cluster()) continue;
       deletions.emplace_back().set_location(info.location());
       deletions.back().set_backup(info.id());

@@ -33,10 +33,13 @@ absl::Status CheckJobRequest(const BackupJobCreateRequest& request) {
                      "a backup needs either volumes or a snapshot");
     case JobKind::SEND_BACK:
     case JobKind::FAIL_BACK:
+    case JobKind::PLAN_FAIL_BACK:
       return require(!request.volumes().empty() && request.snapshot().empty(), "name the volumes");
     case JobKind::RESTORE:
       SP_RETURN_IF_ERROR(require(!request.backup().empty(), "name the backup"));
       if (!request.as_snapshot()) return model::ValidateVolumeName(request.target().name());
+      SP_RETURN_IF_ERROR(require(!request.partial() && !request.with_settings(),
+                                 "only a volume can be restored in part, or with its settings"));
       return request.target().name().empty() ? absl::OkStatus()
                                              : model::ValidateSnapshotName(request.target().name());
     case JobKind::DELETE:
@@ -46,6 +49,7 @@ absl::Status CheckJobRequest(const BackupJobCreateRequest& request) {
     case JobKind::VERIFY:
     case JobKind::REFRESH:
     case JobKind::FAIL_OVER:
+    case JobKind::PLAN_FAIL_OVER:
       return absl::OkStatus();
     default:
       return metadata::InvalidParam("this kind of job cannot be requested");
@@ -90,34 +94,46 @@ void StoreJob(const JobSteps& steps, const BackupJob& job) {
   });
 }
 
-void StoreExport(const JobSteps& steps, const BackupJob& job) {
+void StoreExport(const JobSteps& steps, const BackupJob& job, uint32_t branch) {
   VolumeInfoRequest request;
   request.set_name(job.request().snapshot());
   request.set_snapshot(true);
-  steps.Ask(request, [steps, job = job](const VolumeInfoAnswer& info) mutable {
+  steps.Ask(request, [steps, job = job, branch](const VolumeInfoAnswer& info) mutable {
     const Volume& snapshot = info.volume();
     const bool has_volume = snapshot.on_volume() != 0;
     BackupJob::Item& item = *job.add_items();
     item.set_volume(has_volume ? info.on_volume() : snapshot.name());
     item.set_volume_id(has_volume ? snapshot.on_volume() : snapshot.id());
-    item.set_backup(snapshot.global_id());
+    item.set_backup(BackupIdOf(snapshot.global_id(), branch));
     StoreJob(steps, job);
   });
 }
 
-void PrepareJob(const JobSteps& steps, BackupJob job) {
+// The names may mean other volumes by the time that the bridge runs the job.
+void StoreFailBack(const JobSteps& steps, const BackupJob& job) {
+  if (job.targets_size() == job.request().volumes_size()) return StoreJob(steps, job);
+  VolumeInfoRequest request;
+  request.set_name(job.request().volumes(job.targets_size()));
+  steps.Try(request, [steps, job = job](const absl::StatusOr<VolumeInfoAnswer>& info) mutable {
+    if (!info.ok() && !absl::IsNotFound(info.status())) return steps.fail(info.status());
+    AddTarget(info.ok() ? info->volume() : Volume(), job);
+    StoreFailBack(steps, job);
+  });
+}
+
+void PrepareJob(const JobSteps& steps, BackupJob job, uint32_t branch) {
   const BackupJobCreateRequest& request = job.request();
   if (request.kind() == JobKind::BACKUP && !request.snapshot().empty()) {
-    return StoreExport(steps, job);
+    return StoreExport(steps, job, branch);
   }
   if (request.kind() != JobKind::BACKUP && request.kind() != JobKind::SEND_BACK) {
     job.mutable_request()->clear_snapshot();
-    return StoreJob(steps, job);
+    return request.kind() == JobKind::FAIL_BACK ? StoreFailBack(steps, job) : StoreJob(steps, job);
   }
   // The snapshots are taken now, because the caller may delete the volumes next.
   steps.Ask(SnapshotsFor(request, job.location_key()),
-            [steps, job](const SnapshotCreateAnswer& snapshots) mutable {
-              AddItems(snapshots, job);
+            [steps, job, branch](const SnapshotCreateAnswer& snapshots) mutable {
+              AddItems(snapshots, branch, job);
               StoreJob(steps, job);
             });
 }
@@ -178,10 +194,13 @@ void Call(api::Commands& commands, const BackupJobCreateRequest& request,
   steps.ReadState([steps, request](const State& state) {
     const absl::StatusOr<BackupLocation> location = FindLocation(state, request.location());
     if (!location.ok()) return steps.fail(location.status());
+    if (const absl::Status known = CheckBridgeKnows(request, state.bridge); !known.ok()) {
+      return steps.fail(known);
+    }
     BackupJob job;
     *job.mutable_request() = request;
     job.set_location_key(location->key());
-    PrepareJob(steps, std::move(job));
+    PrepareJob(steps, std::move(job), location->branch());
   });
 }
 

@@ -42,6 +42,21 @@ struct Listing {
   std::vector<BackupInfo> backups = {};
 };
 
+// Times only put one cluster's backups of a volume before another's.
+void SortForListing(std::vector<BackupInfo>& backups) {
+  const auto key_of = [](const BackupInfo& info) {
+    return std::pair(info.volume(), ClusterOf(info.series()));
+  };
+  std::map<std::pair<std::string, std::string>, int64_t> last_times;
+  for (const BackupInfo& info : backups) {
+    last_times[key_of(info)] = std::max(last_times[key_of(info)], info.created_seconds());
+  }
+  std::ranges::sort(backups, {}, [&](const BackupInfo& info) {
+    const auto key = key_of(info);
+    return std::tuple(info.location(), key.first, last_times.at(key), key.second, info.order());
+  });
+}
+
 void FinishListing(Listing& listing, const VolumeListAnswer& snapshots) {
   std::map<std::pair<std::string, std::string>, std::string> copies;
   for (const VolumeInfoAnswer& info : snapshots.volumes()) {
@@ -51,10 +66,7 @@ void FinishListing(Listing& listing, const VolumeListAnswer& snapshots) {
   }
   std::map<std::pair<std::string, std::string>, int> uses;
   for (const BackupInfo& info : listing.backups) ++uses[{info.location(), info.id()}];
-  std::ranges::sort(listing.backups, {}, [](const BackupInfo& info) {
-    return std::tuple<const std::string&, const std::string&, int64_t, uint64_t>(
-        info.location(), info.volume(), info.created_seconds(), info.order());
-  });
+  SortForListing(listing.backups);
   const BackupListRequest& request = listing.request;
   BackupListAnswer answer;
   answer.set_cluster(listing.state.bridge.cluster());
@@ -82,6 +94,8 @@ void ReadCatalog(const std::shared_ptr<Listing>& listing) {
       BackupInfo info;
       if (!DecodeRecord(value.value(), info)) continue;
       if (!listing->state.locations.contains(info.location())) continue;
+      const bool is_own = ClusterOf(info.series()) == listing->state.bridge.cluster();
+      if (is_own && IsAbandoned(listing->state, info.location(), info)) continue;
       info.set_location(NameOfLocation(listing->state, info.location()));
       if (wanted.empty() || info.location() == wanted) listing->backups.push_back(std::move(info));
     }

@@ -71,7 +71,8 @@ absl::Status ChangeLocation(const LocationChange& request, State& state) {
                                                    : FindLocation(state, request.name()));
   if (request.what() == LocationChange::REMOVE) return RemoveLocation(state, location);
   if (request.what() == LocationChange::RESUME && location.paused()) {
-    location.set_paused(false);
+    location.clear_paused();
+    location.clear_restored();
     location.set_adopts_numbers(true);
   }
   if (request.has_rename() && request.rename() != location.name()) {
@@ -87,10 +88,15 @@ absl::Status ChangeLocation(const LocationChange& request, State& state) {
 
 absl::Status ChangeSchedule(const BackupScheduleChangeRequest& request, State& state) {
   BackupSchedule schedule = request.schedule();
-  if (request.remove()) {
-    if (state.schedules.erase(schedule.name()) > 0) return absl::OkStatus();
-    return metadata::ObjectDoesNotExist(
-        absl::StrCat("schedule '", schedule.name(), "' does not exist; 'schedule list' shows all"));
+  const auto known = state.schedules.find(schedule.name());
+  if (request.remove() || request.resume()) {
+    if (known == state.schedules.end()) {
+      return metadata::ObjectDoesNotExist(absl::StrCat(
+          "schedule '", schedule.name(), "' does not exist; 'schedule list' shows all"));
+    }
+    known->second.clear_paused();
+    if (request.remove()) state.schedules.erase(known);
+    return absl::OkStatus();
   }
   SP_RETURN_IF_ERROR(ValidateSchedule(schedule));
   for (const Tag& tag : schedule.tags()) {
@@ -99,6 +105,11 @@ absl::Status ChangeSchedule(const BackupScheduleChangeRequest& request, State& s
   if (!schedule.location().empty()) {
     SP_ASSIGN_OR_RETURN(const BackupLocation location, FindLocation(state, schedule.location()));
     schedule.set_location(location.key());
+  }
+  schedule.clear_paused();
+  // What is overdue stays so, unless the backups go elsewhere now.
+  if (known != state.schedules.end() && known->second.location() == schedule.location()) {
+    schedule.set_created_seconds(known->second.created_seconds());
   }
   state.schedules[schedule.name()] = schedule;
   return absl::OkStatus();

@@ -20,8 +20,11 @@ constexpr Duration kPollMin = Duration::Millis(50), kPollMax = Duration::Seconds
 constexpr int64_t kRetrySecondsMax = 300;
 
 bool IsRetried(const BackupJob& job, const absl::Status& error) {
+  if (IsPlan(job.request())) return false;
   // Nobody is there to ask again, so these wait until the operator has fixed the cause.
-  if (IsAutomatic(job)) return !absl::IsNotFound(error) && !absl::IsDataLoss(error);
+  if (IsAutomatic(job)) {
+    return !absl::IsNotFound(error) && !absl::IsDataLoss(error) && !absl::IsAlreadyExists(error);
+  }
   return absl::IsUnavailable(error) || absl::IsDeadlineExceeded(error) ||
          absl::IsFailedPrecondition(error);
 }
@@ -96,7 +99,9 @@ absl::StatusOr<bool> Bridge::Step() {
 absl::Status Bridge::FollowState() {
   SP_RETURN_IF_ERROR(cluster_.Reload());
   if (!cluster_.leads()) {
-    if (std::exchange(led_, false)) cluster_.Log(env::LogLevel::kInfo, "another bridge leads now");
+    if (std::exchange(led_, false)) {
+      cluster_.Log(env::LogLevel::kInfo, "another bridge leads now, or metadata was restored");
+    }
     tasks_.clear();
     locations_.clear();
     upkeep_signature_.clear();
@@ -125,7 +130,8 @@ std::string Bridge::UpkeepSignature() const {
   }
   for (const auto& [key, location] : locations_) {
     const BackupLocation& record = location.record();
-    absl::StrAppend(&signature, key, location.is_readable(), record.follow(), record.paused());
+    absl::StrAppend(&signature, key, location.is_readable(), record.follow(), record.paused(),
+                    record.adopts_numbers(), " ", location.holds().size());
     for (const auto& [name, series] : location.series()) {
       const auto& backups = series.index.backups();
       absl::StrAppend(&signature, " ", backups.size());
@@ -135,8 +141,9 @@ std::string Bridge::UpkeepSignature() const {
     }
   }
   for (const auto& [id, job] : cluster_.state().jobs) {
-    if (job.state() == BackupJob::RUNNING)
+    if (job.state() == BackupJob::RUNNING || job.state() == BackupJob::FAILED) {
       absl::StrAppend(&signature, " ", id, job.error().empty());
+    }
   }
   return signature;
 }
@@ -158,17 +165,36 @@ absl::Status Bridge::KeepUp() {
     SP_ASSIGN_OR_RETURN(inventory.snapshots, cluster_.Snapshots());
     inventory.copies = CopiesAmong(inventory.snapshots);
   }
-  SP_RETURN_IF_ERROR(cluster_.Reload());
+  const bool may_delete = cluster_.ReloadIfCurrent().ok();
+  absl::Status status;
+  for (auto& [key, location] : locations_) {
+    if (!may_delete || !location.is_readable()) continue;
+    status.Update(KeepHolds(cluster_, location, inventory));
+    if (!location.record().paused()) status.Update(TidyRepository(cluster_, location, inventory));
+  }
+  const absl::Status published = catalog_.Publish(locations_, inventory.volumes);
   if (!cluster_.leads()) return absl::OkStatus();
-  absl::Status status = catalog_.Publish(locations_, inventory.volumes);
+  status.Update(published);
   if (tasks_.empty()) status.Update(DetachUnused());
-  status.Update(DeleteUnneeded(cluster_, locations_, inventory));
+  if (may_delete) status.Update(DeleteUnneeded(cluster_, locations_, inventory));
   bool took_snapshots = false;
   status.Update(RunSchedules(cluster_, locations_, inventory, took_snapshots));
   if (took_snapshots) upkeep_signature_.clear();  // Older ones have expired.
+  status.Update(Follow(inventory.copies));
+  return status;
+}
+
+absl::Status Bridge::Follow(const std::vector<Copy>& copies) {
+  SP_RETURN_IF_ERROR(catalog_.RememberCopies(locations_, copies));
+  absl::Status status;
   for (const auto& [key, location] : locations_) {
-    if (!location.record().follow() || !location.is_readable()) continue;
-    status.Update(StartFollowing(cluster_, location, inventory.copies, nullptr));
+    const BackupLocation& record = location.record();
+    if (!record.follow() || record.paused() || !location.is_readable()) continue;
+    if (IsFailingOver(cluster_.state(), key)) continue;
+    const auto copied = [this, &key = key](const std::string& series) {
+      return catalog_.CopiedUpTo(key, series);
+    };
+    status.Update(StartFollowing(cluster_, location, copied));
   }
   return status;
 }
@@ -198,18 +224,26 @@ std::optional<BackupJob> Bridge::NextJob() const {
   return next == nullptr ? std::nullopt : std::optional(*next);
 }
 
+absl::StatusOr<bool> Bridge::RunTask(const Slice& slice) {
+  const JobKind::Kind kind = slice.job.request().kind();
+  std::unique_ptr<Task>& task = tasks_[slice.job.id()];
+  if (task != nullptr) return task->Run(slice);
+  if (IsDownload(slice.job) || kind == JobKind::FAIL_OVER || kind == JobKind::DELETE) {
+    SP_RETURN_IF_ERROR(cluster_.ReloadIfCurrent());
+  }
+  task = MakeTask(kind);
+  if (task == nullptr) return absl::UnimplementedError("upgrade storpool_bridge for this job");
+  return task->Run(slice);
+}
+
 absl::Status Bridge::RunSlice(BackupJob job) {
   last_turns_[job.id()] = ++turns_;
-  std::unique_ptr<Task>& task = tasks_[job.id()];
-  if (task == nullptr) task = MakeTask(job.request().kind());
   job.set_state(BackupJob::RUNNING);
   job.clear_not_before_seconds();
   if (job.started_seconds() == 0) job.set_started_seconds(cluster_.now_seconds());
   const Slice slice = {cluster_, locations_.at(job.location_key()), job,
                        cluster_.host().clock().Now() + slice_};
-  const absl::StatusOr<bool> done =
-      task == nullptr ? absl::UnimplementedError("upgrade storpool_bridge for this kind of job")
-                      : task->Run(slice);
+  const absl::StatusOr<bool> done = RunTask(slice);
   if (done.ok()) {
     job.clear_error();
     job.clear_error_code();

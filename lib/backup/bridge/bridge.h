@@ -10,6 +10,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "lib/backup/bridge/catalog.h"
 #include "lib/backup/bridge/task.h"
@@ -30,9 +31,11 @@ class Bridge {
  private:
   absl::Status FollowState();
   absl::Status KeepUp();
+  absl::Status Follow(const std::vector<Copy>& copies);
   absl::Status DetachUnused();
   std::string UpkeepSignature() const;
   std::optional<BackupJob> NextJob() const;
+  absl::StatusOr<bool> RunTask(const Slice& slice);
   absl::Status RunSlice(BackupJob job);
   absl::Status Finish(BackupJob& job, const absl::Status& outcome);
   void LogProblem(const absl::Status& status);

@@ -1,7 +1,9 @@
 #include "lib/backup/bridge/catalog.h"
 
+#include <algorithm>
 #include <utility>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "lib/backup/state/jobs.h"
 #include "lib/base/assign_or_return.h"
@@ -15,10 +17,16 @@ namespace {
 constexpr uint32_t kCatalogBuckets = 32;
 constexpr size_t kListedBytesMax = 4096;
 
-std::string CatalogValue(const std::string& location, BackupInfo info) {
-  info.set_location(location);
+constexpr char kCopiedBucket[] = "storpool.backup.copied";
+
+std::string CatalogValue(const Location& location, BackupInfo info) {
+  info.set_location(location.key());
+  info.set_needed_by(location.NeedOf(info));
   info.clear_number();
   info.clear_volume_tags();
+  info.clear_volume_limits();
+  info.clear_group_volumes();
+  info.clear_after();
   if (info.ByteSizeLong() > kListedBytesMax) info.clear_tags();
   return EncodeRecord(info);
 }
@@ -26,7 +34,7 @@ std::string CatalogValue(const std::string& location, BackupInfo info) {
 BackupNewest NewestOf(const Series& series) {
   BackupNewest newest;
   for (const BackupInfo& info : series.index.backups()) {
-    if (IsGood(info)) newest.set_created_seconds(info.created_seconds());
+    if (IsGood(info) && !info.foreign()) newest.set_created_seconds(info.created_seconds());
     if (!info.unfinished()) newest.set_backups(newest.backups() + 1);
     if (info.damaged()) newest.set_damaged(newest.damaged() + 1);
   }
@@ -39,7 +47,9 @@ absl::Status Catalog::ReadChanged() {
   SP_ASSIGN_OR_RETURN(const KeyValueBucketsAnswer all, cluster_.Call(KeyValueBucketsRequest()));
   std::map<std::string, Bucket> known = std::exchange(buckets_, {});
   for (const auto& one : all.buckets()) {
-    if (one.bucket() != kNewestBucket && !one.bucket().starts_with(kCatalogBucketPrefix)) continue;
+    const bool is_ours = one.bucket() == kNewestBucket || one.bucket() == kCopiedBucket ||
+                         one.bucket().starts_with(kCatalogBucketPrefix);
+    if (!is_ours) continue;
     Bucket& bucket = known[one.bucket()];
     if (bucket.version != one.version()) {
       KeyValueReadRequest request;
@@ -84,6 +94,7 @@ absl::Status Catalog::Publish(const Locations& locations, const std::vector<Volu
   if (!cluster_.leads()) return absl::CancelledError("another bridge has taken over");
   std::map<std::string, Values> wanted;
   for (const auto& [name, bucket] : buckets_) wanted[name];
+  wanted.erase(kCopiedBucket);
   std::map<std::string, std::pair<uint64_t, std::string>> own = {
       {MetadataSeriesOf(cluster_.uuid()), {0, "(metadata)"}}};
   for (const Volume& volume : volumes) {
@@ -95,7 +106,8 @@ absl::Status Catalog::Publish(const Locations& locations, const std::vector<Volu
       const uint32_t shard = Crc32c(prefix.data(), prefix.size()) % kCatalogBuckets;
       Values& values = wanted[absl::StrCat(kCatalogBucketPrefix, shard)];
       for (const BackupInfo& info : series.index.backups()) {
-        values[prefix + info.id()] = CatalogValue(key, info);
+        if (info.unfinished() && series.Find(info.id()) != &info) continue;
+        values[prefix + info.id()] = CatalogValue(location, info);
       }
       BackupNewest newest = NewestOf(series);
       const auto volume = own.find(name);
@@ -109,6 +121,28 @@ absl::Status Catalog::Publish(const Locations& locations, const std::vector<Volu
   absl::Status status;
   for (const auto& [name, values] : wanted) status.Update(Write(name, values, locations));
   return status;
+}
+
+uint64_t Catalog::CopiedUpTo(const std::string& location, const std::string& series) const {
+  const auto bucket = buckets_.find(kCopiedBucket);
+  if (bucket == buckets_.end()) return 0;
+  const auto value = bucket->second.values.find(absl::StrCat(location, "/", series));
+  uint64_t order = 0;
+  return value != bucket->second.values.end() && absl::SimpleAtoi(value->second, &order) ? order
+                                                                                         : 0;
+}
+
+absl::Status Catalog::RememberCopies(const Locations& locations, const std::vector<Copy>& copies) {
+  std::map<std::pair<std::string, std::string>, uint64_t> newest;
+  for (const Copy& copy : copies) newest[{copy.followed, copy.of.series()}] = copy.of.order();
+  Values wanted;
+  for (const auto& [key, location] : locations) {
+    for (const auto& [name, series] : location.series()) {
+      const uint64_t order = std::max(CopiedUpTo(key, name), newest[{key, name}]);
+      if (order != 0) wanted[absl::StrCat(key, "/", name)] = absl::StrCat(order);
+    }
+  }
+  return Write(kCopiedBucket, wanted, locations);
 }
 
 }  // namespace storpool::backup

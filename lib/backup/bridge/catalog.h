@@ -1,5 +1,5 @@
 // Publishes what the bridge has read from the locations in metadata's key-value store, where
-// listings, findings and metrics read it. No job depends on it, and it can be rebuilt at any time.
+// listings, findings and metrics read it, and what a second site has copied. No job depends on it.
 #pragma once
 
 #include <cstdint>
@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/backup/bridge/location.h"
+#include "lib/backup/bridge/copies.h"
 
 namespace storpool::backup {
 
@@ -18,6 +18,11 @@ class Catalog {
   // Reloads the state, and writes only differences. The records of a location that was not read yet
   // stay.
   absl::Status Publish(const Locations& locations, const std::vector<Volume>& volumes);
+
+  // After Publish. Adds these to what was ever copied.
+  absl::Status RememberCopies(const Locations& locations, const std::vector<Copy>& copies);
+  // The order of the newest such backup; 0 if there is none.
+  uint64_t CopiedUpTo(const std::string& location, const std::string& series) const;
 
  private:
   using Values = std::map<std::string, std::string>;

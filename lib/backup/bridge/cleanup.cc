@@ -27,9 +27,14 @@ bool IsSuperseded(const Volume& snapshot, const Location& location, const std::s
        (has_volume ? it->first == own : ClusterOf(it->first) == cluster);
        ++it) {
     for (const BackupInfo& info : it->second.index.backups()) {
+      if (!location.IsOfThisBranch(info.order())) continue;
+      const uint64_t number = SnapshotNumberOf(info.order());
+      // With it, a failback and the next backup transfer only changes.
+      if (has_volume && number == snapshot.id() && location.IsOrigin(info)) return false;
       if (!IsGood(info)) continue;
-      if (has_volume && info.order() > snapshot.id() && !info.exported()) return true;
-      if (!has_volume && info.id() == snapshot.global_id()) return true;
+      if (has_volume ? number > snapshot.id() && !info.exported() : number == snapshot.id()) {
+        return true;
+      }
     }
   }
   return false;
@@ -40,11 +45,12 @@ void AddUploaded(const Cluster& cluster, const Locations& locations, const Inven
   std::set<std::string> in_jobs;
   for (const auto& [id, job] : cluster.state().jobs) {
     if (job.state() == BackupJob::DONE || !IsUpload(job)) continue;
-    for (const BackupJob::Item& item : job.items()) in_jobs.insert(item.backup());
+    for (const BackupJob::Item& item : job.items()) in_jobs.insert(SnapshotIdOf(item.backup()));
   }
   for (const Volume& snapshot : inventory.snapshots) {
     const auto location = locations.find(TagValue(snapshot.tags(), kUploadTag));
     if (location == locations.end() || in_jobs.contains(snapshot.global_id())) continue;
+    if (location->second.record().paused() || !location->second.is_readable()) continue;
     if (IsSuperseded(snapshot, location->second, cluster.uuid())) unneeded.push_back(&snapshot);
   }
 }
@@ -55,6 +61,7 @@ void AddExpired(const State& state, const Inventory& inventory, Unneeded& unneed
   for (const Volume& snapshot : inventory.snapshots) {
     const std::string schedule = TagValue(snapshot.tags(), kScheduleTag);
     if (snapshot.on_volume() == 0 || !state.schedules.contains(schedule)) continue;
+    if (state.schedules.at(schedule).paused()) continue;
     lines[{schedule, snapshot.on_volume()}][snapshot.id()] = &snapshot;
   }
   for (const auto& [key, line] : lines) {
@@ -71,41 +78,34 @@ void AddExpired(const State& state, const Inventory& inventory, Unneeded& unneed
   }
 }
 
-// Keeps the newest few, the newest whole group, and what a failback will need.
+// Keeps the newest few, the newest of a whole group, and what a failback will need.
 void AddOldCopies(const State& state, const Inventory& inventory, Unneeded& unneeded) {
-  std::set<std::string> origins;
-  for (const Volume& volume : inventory.volumes)
-    origins.insert(TagValue(volume.tags(), kOriginTag));
+  const std::set<std::string> origins = OriginsOf(inventory.volumes);
   for (const auto& [key, location] : state.locations) {
+    if (location.paused() || IsFailingOver(state, key)) continue;
     const Groups groups = GroupsOf(inventory.copies, key);
     std::map<std::string, size_t> newer;
-    std::map<std::string, std::string> newest_whole;  // the group, by series
-    std::vector<const Copy*> old;
+    std::set<std::string> has_whole;
     for (auto copy = inventory.copies.rbegin(); copy != inventory.copies.rend(); ++copy) {
       if (copy->followed != key) continue;
-      if (groups.IsWhole(copy->of))
-        newest_whole.emplace(copy->of.series(), Groups::KeyOf(copy->of));
-      if (newer[copy->of.series()]++ >= kCopiesKept) old.push_back(&*copy);
-    }
-    std::set<std::string> kept_groups;
-    for (const auto& [series, group] : newest_whole) kept_groups.insert(group);
-    for (const Copy* copy : old) {
-      if (kept_groups.contains(Groups::KeyOf(copy->of))) continue;
+      const std::string& series = copy->of.series();
+      const bool is_newest_whole = groups.IsWhole(copy->of) && has_whole.insert(series).second;
+      if (newer[series]++ < kCopiesKept || is_newest_whole) continue;
       if (!origins.contains(copy->snapshot.global_id())) unneeded.push_back(&copy->snapshot);
     }
   }
 }
 
-void AddAbandoned(const State& state, const std::vector<Volume>& all, Unneeded& unneeded) {
+void AddAbandoned(const Cluster& cluster, const std::vector<Volume>& all, Unneeded& unneeded) {
+  const State& state = cluster.state();
   for (const Volume& volume : all) {
-    const uint64_t id = TagNumber(volume.tags(), kWorkTag);
-    // The name, too, so that a user's volume with a copied tag is safe.
-    if (id == 0 || !volume.name().starts_with("restoring-")) continue;
-    const auto job = state.jobs.find(id);
-    if (job == state.jobs.end() || !IsActive(job->second) ||
-        job->second.work().name() != volume.name()) {
-      unneeded.push_back(&volume);
-    }
+    // One from before a restore of metadata may have been finished, and be in use.
+    if (!IsWorkVolume(volume) || RestoresBefore(volume.id()) < cluster.restores()) continue;
+    const auto job = state.jobs.find(TagNumber(volume.tags(), kWorkTag));
+    const auto has_it = [&](const auto& owner) { return owner.work().name() == volume.name(); };
+    const bool is_used = job != state.jobs.end() && IsActive(job->second) &&
+                         (has_it(job->second) || std::ranges::any_of(job->second.items(), has_it));
+    if (!is_used) unneeded.push_back(&volume);
   }
 }
 
@@ -117,8 +117,8 @@ absl::Status DeleteUnneeded(Cluster& cluster, const Locations& locations,
   AddUploaded(cluster, locations, inventory, unneeded);
   AddExpired(cluster.state(), inventory, unneeded);
   AddOldCopies(cluster.state(), inventory, unneeded);
-  AddAbandoned(cluster.state(), inventory.volumes, unneeded);
-  AddAbandoned(cluster.state(), inventory.snapshots, unneeded);
+  AddAbandoned(cluster, inventory.volumes, unneeded);
+  AddAbandoned(cluster, inventory.snapshots, unneeded);
   // The successor of a replaced bridge may have begun to use one of them.
   if (!cluster.leads()) return absl::OkStatus();
   absl::Status first_error;

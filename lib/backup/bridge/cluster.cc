@@ -1,8 +1,10 @@
 #include "lib/backup/bridge/cluster.h"
 
-#include <optional>
+#include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "lib/backup/state/jobs.h"
+#include "lib/backup/state/restores.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 
@@ -35,31 +37,45 @@ absl::Status Cluster::Reload() {
   KeyValueReadRequest request;
   request.set_bucket(kStateBucket);
   const absl::StatusOr<KeyValueReadAnswer> bucket = Call(request);
-  if (absl::IsNotFound(bucket.status())) {
-    state_ = State();
+  if (!bucket.ok() && !absl::IsNotFound(bucket.status())) return bucket.status();
+  SP_ASSIGN_OR_RETURN(const ChangesAnswer changes, Call(ChangesRequest()));
+  const uint64_t version = changes.position().version();
+  if (bucket.ok() && stored_.version == bucket->version() &&
+      restores() == RestoresBefore(version)) {
     return absl::OkStatus();
   }
-  if (bucket.ok() && state_.version != bucket->version()) {
-    state_ = DecodeState(bucket->values(), bucket->version());
-  }
-  return bucket.status();
+  stored_ = bucket.ok() ? DecodeState(bucket->values(), bucket->version()) : State();
+  state_ = AfterRestores(stored_, version);
+  return absl::OkStatus();
+}
+
+absl::Status Cluster::ReloadIfCurrent() {
+  SP_ASSIGN_OR_RETURN(const ServiceListAnswer all, Call(ServiceListRequest()));
+  SP_RETURN_IF_ERROR(Reload());
+  if (!leads()) return absl::CancelledError("another bridge has taken over");
+  const auto is_node = [](const Service& one) { return one.kind() == "server" && one.up(); };
+  if (std::ranges::any_of(all.services(), is_node)) return absl::OkStatus();
+  return absl::UnavailableError("no node is up; 'status' shows why");
 }
 
 absl::Status Cluster::Write(State changed) {
-  SP_ASSIGN_OR_RETURN(const KeyValueChangeAnswer answer, Call(ChangeBetween(state_, changed)));
+  SP_ASSIGN_OR_RETURN(const KeyValueChangeAnswer answer, Call(ChangeBetween(stored_, changed)));
+  changed.version = answer.version();
+  stored_ = changed;
   state_ = std::move(changed);
-  state_.version = answer.version();
   return absl::OkStatus();
 }
 
 absl::Status Cluster::TryToLead() {
   SP_ASSIGN_OR_RETURN(const ServiceListAnswer services, Call(ServiceListRequest()));
-  if (BridgeRuns(state_, services)) return absl::OkStatus();
+  if (!is_named() && BridgeRuns(state_, services)) return absl::OkStatus();
   State changed = state_;
   changed.bridge.set_name(host_.identity().name);
   changed.bridge.set_client(host_.identity().client);
   changed.bridge.set_cluster(uuid());
+  changed.bridge.set_level(kBridgeLevel);
   const absl::Status status = Write(std::move(changed));
+  if (status.ok()) led_after_restores_ = restores();
   return IsConflict(status) ? absl::OkStatus() : status;
 }
 
@@ -77,13 +93,15 @@ absl::Status Cluster::Update(const std::function<absl::Status(State&)>& change) 
   return absl::UnavailableError(status.message());
 }
 
+absl::Status PutJob(const BackupJob& job, State& state) {
+  const auto it = state.jobs.find(job.id());
+  if (it == state.jobs.end()) return absl::CancelledError("the job was cancelled");
+  it->second = job;
+  return absl::OkStatus();
+}
+
 absl::Status Cluster::Save(const BackupJob& job) {
-  return Update([&](State& state) {
-    const auto it = state.jobs.find(job.id());
-    if (it == state.jobs.end()) return absl::CancelledError("the job was cancelled");
-    it->second = job;
-    return absl::OkStatus();
-  });
+  return Update([&](State& state) { return PutJob(job, state); });
 }
 
 absl::StatusOr<VolumeInfoAnswer> Cluster::Find(const std::string& name) {

@@ -1,7 +1,8 @@
 // The cluster as the bridge uses it.
 //
 // Invariant: every change of the state is a compare-and-set that requires this bridge to lead, so a
-// bridge that was paused and replaced changes nothing there. It gets kCancelled instead.
+// bridge that was paused and replaced changes nothing there. It gets kCancelled instead. A restore
+// of metadata ends its lead too, so that it drops all that it was doing.
 #pragma once
 
 #include <functional>
@@ -37,8 +38,11 @@ class Cluster {
   // As last read or written. Reload and Update invalidate references into it.
   const State& state() const { return state_; }
   absl::Status Reload();
-  bool leads() const { return state_.bridge.name() == host_.identity().name; }
-  // Takes over unless the leading bridge is connected to metadata.
+  // The same, but kUnavailable until a node is up: only then has metadata noticed a rollback.
+  absl::Status ReloadIfCurrent();
+  uint64_t restores() const { return state_.restores.value_or(0); }
+  bool leads() const { return is_named() && led_after_restores_ == restores(); }
+  // Takes over unless another leading bridge is connected to metadata.
   absl::Status TryToLead();
   // `change` may run several times. It always writes, so success proves that this bridge leads.
   absl::Status Update(const std::function<absl::Status(State&)>& change);
@@ -60,11 +64,16 @@ class Cluster {
   absl::Status Detach(const std::string& global_id);
 
  private:
+  bool is_named() const { return state_.bridge.name() == host_.identity().name; }
   absl::Status Write(State changed);
 
   Host& host_;
-  State state_;
+  State stored_, state_;  // before and after AfterRestores
+  uint64_t led_after_restores_ = 0;
 };
+
+// kCancelled if the job was cancelled.
+absl::Status PutJob(const BackupJob& job, State& state);
 
 // A volume or snapshot that is attached to the bridge as long as this exists.
 class AttachedImage {

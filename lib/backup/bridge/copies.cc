@@ -1,11 +1,11 @@
 #include "lib/backup/bridge/copies.h"
 
 #include <algorithm>
-#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "lib/backup/state/jobs.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 
 namespace storpool::backup {
@@ -17,15 +17,10 @@ constexpr int kFollowJobsMax = 4;  // that run without errors, for one location
 const BackupInfo* WantedOf(const Series& series, const Groups& groups) {
   const BackupInfo* wanted = nullptr;
   for (const BackupInfo& info : series.index.backups()) {
-    if (!IsGood(info) || IsMetadata(info) || !info.origin_id().empty()) continue;
+    if (!IsGood(info) || info.foreign()) continue;
     if (wanted == nullptr || groups.IsWhole(info) || !groups.IsWhole(*wanted)) wanted = &info;
   }
   return wanted;
-}
-
-bool IsFollowJob(const BackupJob& job, const std::string& key) {
-  return job.request().kind() == JobKind::FOLLOW && job.location_key() == key &&
-         job.state() != BackupJob::DONE;
 }
 
 // Adds a job for those that have none. A job that fails gives way to one for a newer backup.
@@ -75,6 +70,7 @@ std::vector<Copy> CopiesAmong(const std::vector<Volume>& snapshots) {
     if (TagValue(tags, kCopyIdTag).empty() || !TagValue(tags, kWorkTag).empty()) continue;
     BackupInfo of;
     of.set_id(TagValue(tags, kCopyIdTag));
+    of.set_order(NumberOfGlobalId(of.id()));
     of.set_series(SeriesOfTag(TagValue(tags, kCopySeriesTag)));
     of.set_number(TagNumber(tags, kCopyNumberTag));
     of.set_created_seconds(static_cast<int64_t>(TagNumber(tags, kCopyTimeTag)));
@@ -83,10 +79,30 @@ std::vector<Copy> CopiesAmong(const std::vector<Volume>& snapshots) {
     of.set_group_size(static_cast<uint32_t>(TagNumber(tags, kCopyGroupSizeTag)));
     copies.push_back({snapshot, TagValue(tags, kFollowedTag), of});
   }
-  std::ranges::sort(copies, {}, [](const Copy& copy) {
-    return std::pair(copy.of.created_seconds(), copy.of.number());
-  });
+  std::ranges::stable_sort(copies, {}, [](const Copy& copy) { return copy.of.order(); });
   return copies;
+}
+
+const Copy* FindCopy(const std::vector<Copy>& copies, const std::string& followed,
+                     const BackupInfo& of) {
+  const uint64_t order = NumberOfGlobalId(of.id());
+  auto it =
+      std::ranges::lower_bound(copies, order, {}, [](const Copy& one) { return one.of.order(); });
+  for (; it != copies.end() && it->of.order() == order; ++it) {
+    if (it->followed == followed && it->of.series() == of.series()) return &*it;
+  }
+  return nullptr;
+}
+
+absl::StatusOr<std::vector<Copy>> ListCopies(Cluster& cluster) {
+  SP_ASSIGN_OR_RETURN(const std::vector<Volume> snapshots, cluster.Snapshots());
+  return CopiesAmong(snapshots);
+}
+
+std::set<std::string> OriginsOf(const std::vector<Volume>& volumes) {
+  std::set<std::string> origins;
+  for (const Volume& volume : volumes) origins.insert(TagValue(volume.tags(), kOriginTag));
+  return origins;
 }
 
 std::string Groups::KeyOf(const BackupInfo& info) {
@@ -118,44 +134,53 @@ Groups GroupsOf(const std::vector<Copy>& copies, const std::string& followed) {
   return groups;
 }
 
-absl::Status StartFollowing(Cluster& cluster, const Location& location,
-                            const std::vector<Copy>& copies,
-                            const std::function<bool(const std::string& volume)>& volumes) {
-  std::map<std::string, std::set<std::string>> copied;  // ids by series
-  std::map<std::string, int64_t> copied_up_to;
-  for (const Copy& copy : copies) {
-    if (copy.followed != location.key()) continue;
-    copied[copy.of.series()].insert(copy.of.id());
-    copied_up_to[copy.of.series()] = copy.of.created_seconds();
-  }
-  const Groups groups = GroupsOf(location.series());
-  std::map<std::string, std::vector<const BackupInfo*>> missing;  // by group
-  std::set<std::pair<int64_t, std::string>> by_lag;
-  for (const auto& [name, series] : location.series()) {
-    const BackupInfo* wanted = WantedOf(series, groups);
-    if (wanted == nullptr || ClusterOf(name) == cluster.uuid()) continue;
-    if (!volumes || volumes(wanted->volume())) {
-      by_lag.emplace(copied_up_to[name], Groups::KeyOf(*wanted));
-    }
-    // A copy that is older than the newest would be pruned, and made again.
-    if (copied[name].contains(wanted->id()) || wanted->created_seconds() < copied_up_to[name]) {
-      continue;
-    }
-    missing[Groups::KeyOf(*wanted)].push_back(wanted);
-  }
+bool CanBeFollowed(const Location& location, const std::string& series) {
+  BackupInfo any;
+  any.set_series(series);
+  return !location.IsOwn(series) && !IsMetadata(any) && !IsSentBack(any);
+}
+
+bool IsFailingOver(const State& state, const std::string& key) {
+  return std::ranges::any_of(state.jobs, [&](const auto& entry) {
+    const BackupJob& job = entry.second;
+    return job.request().kind() == JobKind::FAIL_OVER && job.location_key() == key && IsActive(job);
+  });
+}
+
+bool IsFollowJob(const BackupJob& job, const std::string& key) {
+  return job.request().kind() == JobKind::FOLLOW && job.location_key() == key &&
+         job.state() != BackupJob::DONE;
+}
+
+absl::Status StartCopying(Cluster& cluster, const std::string& key, const BackupGroups& groups) {
   const auto add_jobs = [&](State& state) {
     const auto runs = [&](const auto& job) {
-      return IsFollowJob(job.second, location.key()) && job.second.error().empty();
+      return IsFollowJob(job.second, key) && job.second.error().empty();
     };
-    for (const auto& [time, group] : by_lag) {
-      if (!volumes && std::ranges::count_if(state.jobs, runs) >= kFollowJobsMax) break;
-      AddFollowJob(location.key(), missing[group], state);
+    for (const auto& group : groups) {
+      if (std::ranges::count_if(state.jobs, runs) >= kFollowJobsMax) break;
+      AddFollowJob(key, group, state);
     }
     return absl::OkStatus();
   };
   State trial = cluster.state();
   SP_RETURN_IF_ERROR(add_jobs(trial));
   return trial.last_job == cluster.state().last_job ? absl::OkStatus() : cluster.Update(add_jobs);
+}
+
+absl::Status StartFollowing(Cluster& cluster, const Location& location,
+                            const std::function<uint64_t(const std::string& series)>& copied) {
+  const Groups groups = GroupsOf(location.series());
+  std::map<std::string, std::vector<const BackupInfo*>> missing;  // by group
+  for (const auto& [name, series] : location.series()) {
+    const BackupInfo* wanted = CanBeFollowed(location, name) ? WantedOf(series, groups) : nullptr;
+    if (wanted == nullptr || wanted->order() <= copied(name)) continue;
+    missing[Groups::KeyOf(*wanted)].push_back(wanted);
+  }
+  BackupGroups due;
+  for (auto& [key, group] : missing) due.push_back(std::move(group));
+  std::ranges::stable_sort(due, {}, [&](const auto& group) { return copied(group[0]->series()); });
+  return StartCopying(cluster, location.key(), due);
 }
 
 }  // namespace storpool::backup

@@ -1,11 +1,13 @@
 // Restores, follows and fails back: each downloads into a work volume, and only a complete one gets
-// its final name.
+// its final name. A failback downloads for all its volumes before it changes the first.
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "lib/backup/bridge/copies.h"
+#include "lib/backup/bridge/failback.h"
 #include "lib/backup/bridge/task.h"
 #include "lib/backup/bridge/work_volume.h"
 #include "lib/backup/repository/download.h"
@@ -15,26 +17,6 @@
 
 namespace storpool::backup {
 namespace {
-
-bool HasCopy(const std::vector<Copy>& copies, const std::string& followed,
-             const std::string& series, const std::string& id) {
-  return std::ranges::any_of(copies, [&](const Copy& copy) {
-    return copy.followed == followed && copy.of.series() == series && copy.of.id() == id;
-  });
-}
-
-absl::StatusOr<std::vector<Copy>> ListCopies(Cluster& cluster) {
-  SP_ASSIGN_OR_RETURN(const std::vector<Volume> snapshots, cluster.Snapshots());
-  return CopiesAmong(snapshots);
-}
-
-BackupJob::Item ItemOf(const BackupInfo& info) {
-  BackupJob::Item item;
-  item.set_volume(info.volume());
-  item.set_backup(info.id());
-  item.set_series(info.series());
-  return item;
-}
 
 absl::Status ResolveRestore(const Slice& slice) {
   const BackupJobCreateRequest& request = slice.job.request();
@@ -48,94 +30,44 @@ absl::Status ResolveRestore(const Slice& slice) {
     SP_RETURN_IF_ERROR(slice.location.Refresh(/*thorough=*/true));
   }
   SP_ASSIGN_OR_RETURN(const BackupInfo info, FindBackup(slice.location.series(), request.backup()));
-  *slice.job.add_items() = ItemOf(info);
+  BackupJob::Item& item = *slice.job.add_items();
+  item.set_volume(info.volume());
+  item.set_backup(info.id());
+  item.set_series(info.series());
   return absl::OkStatus();
 }
 
-// Checks all volumes before any is changed.
-absl::Status ResolveFailBack(const Slice& slice) {
-  SP_RETURN_IF_ERROR(slice.location.Refresh());
-  SP_ASSIGN_OR_RETURN(const std::vector<Copy> copies, ListCopies(slice.cluster));
-  const Groups groups = GroupsOf(slice.location.series());
-  google::protobuf::RepeatedPtrField<BackupJob::Item> items;
-  for (const std::string& name : slice.job.request().volumes()) {
-    SP_ASSIGN_OR_RETURN(const VolumeInfoAnswer found, slice.cluster.Find(name));
-    const Volume& volume = found.volume();
-    const std::string origin = SeriesOf(slice.cluster.uuid(), volume.id(), /*changes_only=*/false);
-    const BackupInfo* newest = nullptr;
-    for (const auto& [series_name, series] : slice.location.series()) {
-      for (const BackupInfo& info : series.index.backups()) {
-        if (info.origin_series() != origin) continue;
-        if (newest == nullptr || info.created_seconds() >= newest->created_seconds())
-          newest = &info;
-      }
-    }
-    if (newest == nullptr) {
-      return absl::NotFoundError(absl::StrCat("no changes of volume ", name,
-                                              " were sent back; run 'site sendBack' at the other "
-                                              "site first"));
-    }
-    if (HasCopy(copies, "", newest->series(), newest->id())) {
-      return absl::AlreadyExistsError(
-          absl::StrCat("volume ", name, " has failed back to backup ", newest->id(), " already"));
-    }
-    if (!newest->damaged() && !groups.IsWhole(*newest)) {
-      return absl::UnavailableError(
-          absl::StrCat("the changes of volume ", name, " or its group are still being uploaded"));
-    }
-    SP_RETURN_IF_ERROR(slice.cluster.CheckDetached(volume));
-    BackupJob::Item& item = *items.Add() = ItemOf(*newest);
-    item.set_volume(ByGlobalId(volume.global_id()));
-    item.set_volume_id(volume.id());
-  }
-  *slice.job.mutable_items() = items;
-  return absl::OkStatus();
-}
-
-// Keeps what the stale volume holds in a snapshot, then gives it the downloaded content.
-absl::Status RevertStaleVolume(const Slice& slice) {
-  Cluster& cluster = slice.cluster;
-  SP_ASSIGN_OR_RETURN(const VolumeInfoAnswer stale, cluster.Find(slice.item().volume()));
-  SP_RETURN_IF_ERROR(cluster.CheckDetached(stale.volume()));
-  SnapshotCreateRequest keep;
-  keep.add_volumes()->set_volume(slice.item().volume());
-  SetTag(*keep.mutable_tags(), "before-failback", slice.item().backup());
-  SP_ASSIGN_OR_RETURN(const SnapshotCreateAnswer kept, cluster.Call(keep));
-  VolumeRevertRequest revert;
-  revert.set_name(slice.item().volume());
-  revert.set_to_snapshot(slice.job.work().name());
-  revert.set_revert_size(true);
-  if (const absl::Status status = cluster.Call(revert).status(); !status.ok()) {
-    // It must not wait for a detach, and then happen when nobody expects it.
-    return absl::IsFailedPrecondition(status) ? absl::AbortedError(status.message()) : status;
-  }
-  AddResult(slice.job, absl::StrCat("volume ", stale.volume().name(),
-                                    " has failed back; its former content is snapshot ",
-                                    kept.snapshots(0).snapshot()));
-  return absl::OkStatus();
-}
-
-absl::Status PublishWork(const Slice& slice, const Volume& work) {
+absl::Status PublishRestore(const Slice& slice, const Volume& work, const BackupInfo& info) {
   const BackupJobCreateRequest& request = slice.job.request();
-  const bool fails_back = request.kind() == JobKind::FAIL_BACK;
-  if (!work.snapshot()) SP_RETURN_IF_ERROR(slice.cluster.DetachByForce(work.name()));
-  if (!work.snapshot() && (fails_back || request.as_snapshot())) {
-    VolumeFreezeRequest freeze;
-    freeze.set_name(work.name());
-    SP_RETURN_IF_ERROR(slice.cluster.Call(freeze).status());
-  }
-  VolumeUpdateRequest update;
-  update.set_name(work.name());
-  update.set_snapshot(fails_back || request.as_snapshot());
-  update.set_rename(fails_back ? absl::StrCat("failback@", work.id()) : request.target().name());
-  SetTag(*update.mutable_tags(), kWorkTag, "");
-  if (fails_back) SP_RETURN_IF_ERROR(RevertStaleVolume(slice));
+  VolumeUpdateRequest update = Publication(work.name(), request.target().name());
+  update.set_snapshot(request.as_snapshot());
+  if (request.with_settings()) AddSettings(info, request.target(), update);
   SP_RETURN_IF_ERROR(slice.cluster.Call(update).status());
-  if (fails_back) return absl::OkStatus();
   AddResult(slice.job,
             absl::StrCat(request.as_snapshot() ? "snapshot " : "volume ", update.rename(),
                          update.rename().empty() ? "" : " ", "is ~", work.global_id()));
+  for (const std::string& line : LinesOfMissing(slice.job.missing())) AddResult(slice.job, line);
   return absl::OkStatus();
+}
+
+// So that it is a finding, and no new backup depends on it.
+absl::Status RecordDamage(const Slice& slice, const std::string& object,
+                          const absl::Status& error) {
+  Location& location = slice.location;
+  const std::optional<ParsedName> pack = ParseName(object);
+  const std::string& name = pack.has_value() ? pack->series : slice.item().series();
+  const auto mark = [&](Series& series) {
+    if (pack.has_value() && !IsMissing(error)) MarkDamaged(pack->run, series.index);
+  };
+  if (location.IsOwn(name)) {
+    SP_ASSIGN_OR_RETURN(Location::Change change, location.BeginChange(name));
+    mark(change.series);
+    return location.Commit(change, /*job=*/nullptr);
+  }
+  SP_ASSIGN_OR_RETURN(Series series, location.repository()->ReadSeries(name));
+  mark(series);
+  SP_RETURN_IF_ERROR(Audit::Run(*location.repository(), series).status());
+  return location.ReportDamage(series);
 }
 
 class DownloadTask final : public Task {
@@ -145,13 +77,13 @@ class DownloadTask final : public Task {
       const bool restores = slice.job.request().kind() == JobKind::RESTORE;
       SP_RETURN_IF_ERROR(restores ? ResolveRestore(slice) : ResolveFailBack(slice));
     }
-    if (!slice.HasItem()) return true;
+    if (!slice.HasItem()) return FailsBack(slice) ? ApplyFailBack(slice) : true;
     if (download_ == nullptr) {
       SP_ASSIGN_OR_RETURN(const bool is_needed, Begin(slice));
-      if (!is_needed) return slice.FinishItem();
+      if (!is_needed) return FinishItem(slice);
     }
     while (download_ != nullptr && !download_->done()) {
-      SP_ASSIGN_OR_RETURN(const uint64_t stored_bytes, download_->Step());
+      SP_ASSIGN_OR_RETURN(const uint64_t stored_bytes, Step(slice));
       SP_RETURN_IF_ERROR(slice.Transferred(stored_bytes));
       slice.job.set_offset_bytes(download_->position());
       if (slice.IsOver() && !download_->done()) return false;
@@ -160,21 +92,56 @@ class DownloadTask final : public Task {
     target_.reset();
     slice.job.set_offset_bytes(slice.job.size_bytes());
     SP_RETURN_IF_ERROR(slice.cluster.Save(slice.job));
-    SP_RETURN_IF_ERROR(Follows(slice) ? TakeCopy(slice) : PublishWork(slice, work_));
-    return slice.FinishItem();
+    SP_RETURN_IF_ERROR(Follows(slice) ? TakeCopy(slice) : CompleteWork(slice));
+    return FinishItem(slice);
   }
 
  private:
+  static bool FailsBack(const Slice& slice) {
+    return slice.job.request().kind() == JobKind::FAIL_BACK;
+  }
+  static bool FinishItem(const Slice& slice) { return slice.FinishItem() && !FailsBack(slice); }
+
+  absl::Status CompleteWork(const Slice& slice) const {
+    if (!work_.snapshot()) SP_RETURN_IF_ERROR(slice.cluster.DetachByForce(work_.name()));
+    if (!work_.snapshot() && MakesSnapshot(slice)) {
+      VolumeFreezeRequest freeze;
+      freeze.set_name(work_.name());
+      SP_RETURN_IF_ERROR(slice.cluster.Call(freeze).status());
+    }
+    if (!FailsBack(slice)) return PublishRestore(slice, work_, info_);
+    *slice.job.mutable_items(static_cast<int>(slice.job.item()))->mutable_work() = slice.job.work();
+    return absl::OkStatus();
+  }
+
   static bool Follows(const Slice& slice) { return slice.job.request().kind() == JobKind::FOLLOW; }
+
+  absl::StatusOr<uint64_t> Step(const Slice& slice) {
+    const BackupJobCreateRequest& request = slice.job.request();
+    absl::StatusOr<uint64_t> read =
+        download_->Step(request.partial() ? slice.job.mutable_missing() : nullptr);
+    if (!download_->damage().ok()) {  // The job's own outcome matters more.
+      RecordDamage(slice, download_->last_pack(), download_->damage()).IgnoreError();
+    }
+    const bool can_be_partial = request.kind() == JobKind::RESTORE && !request.as_snapshot();
+    if (read.ok() || download_->damage().ok()) return read;
+    const char* remedy = can_be_partial ? "; add 'partial' to restore the rest" : "";
+    if (FailsBack(slice)) remedy = "; run 'site sendBack' at the other site again";
+    if (Follows(slice)) remedy = "; back the volume up again at the first site";
+    return absl::DataLossError(absl::StrCat(read.status().message(), remedy));
+  }
 
   // Returns false if an earlier attempt has completed the item. Leaves `download_` empty if only
   // the last steps are left.
   absl::StatusOr<bool> Begin(const Slice& slice) {
     BackupJob& job = slice.job;
+    if (slice.item().has_work()) return false;
     const absl::StatusOr<VolumeInfoAnswer> known =
         slice.cluster.Find(ByGlobalId(job.work().global_id()));
     if (!known.ok() && !absl::IsNotFound(known.status())) return known.status();
-    const bool is_usable = known.ok() && known->volume().name() == job.work().name();
+    const bool is_usable =
+        known.ok() && known->volume().name() == job.work().name() &&
+        (Follows(slice) || RestoresBefore(known->volume().id()) >= slice.cluster.restores());
     if (known.ok() && !is_usable && !Follows(slice)) {
       if (TagValue(known->volume().tags(), kWorkTag).empty()) return false;
     }
@@ -182,15 +149,15 @@ class DownloadTask final : public Task {
     if (job.request().kind() != JobKind::FAIL_BACK) {
       SP_ASSIGN_OR_RETURN(copies, ListCopies(slice.cluster));
     }
-    const BackupJob::Item& item = slice.item();
-    if (Follows(slice) && HasCopy(copies, slice.location.key(), item.series(), item.backup())) {
-      return false;
-    }
+    info_.set_series(slice.item().series());
+    info_.set_id(slice.item().backup());
+    if (Follows(slice) && FindCopy(copies, slice.location.key(), info_) != nullptr) return false;
     SP_ASSIGN_OR_RETURN(const Manifest manifest, ReadManifest(slice));
     info_ = manifest.info();
     if (!is_usable) {
       job.clear_work();
       job.clear_offset_bytes();
+      job.clear_missing();
       job.set_size_bytes(info_.size_bytes());
       SP_ASSIGN_OR_RETURN(const BackupJob::Work work, PrepareWork(slice, manifest, copies));
       *job.mutable_work() = work;
@@ -219,7 +186,14 @@ class DownloadTask final : public Task {
       return absl::InvalidArgumentError(
           subject + " is of metadata; restore it to a file with 'storpool_bridge restore'");
     }
-    return repository_->ReadManifest(series.name, info->number());
+    if (!slice.location.IsOwn(series.name)) {
+      if (slice.location.Find(series.name, info->id()) == nullptr) slice.location.Remember(series);
+      // It works without, as with credentials that may only read. The upkeep reports that.
+      slice.location.AddHold(slice.location.HoldOn(*info, /*is_origin=*/false)).IgnoreError();
+    }
+    absl::StatusOr<Manifest> manifest = repository_->ReadManifest(series.name, info->number());
+    if (IsDamage(manifest.status())) RecordDamage(slice, "", manifest.status()).IgnoreError();
+    return manifest;
   }
 
   absl::Status OpenDownload(const Slice& slice, const Manifest& manifest) {

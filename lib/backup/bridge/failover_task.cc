@@ -1,13 +1,15 @@
-// Fails over: fetches the newest backups, then clones their copies under the volumes' names.
+// Fails over: plans, fetches the backups of the plan, then clones their copies under the volumes'
+// names.
 #include <algorithm>
-#include <map>
+#include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "absl/time/civil_time.h"
 #include "lib/backup/bridge/copies.h"
+#include "lib/backup/bridge/failover_plan.h"
 #include "lib/backup/bridge/task.h"
 #include "lib/backup/state/jobs.h"
 #include "lib/base/assign_or_return.h"
@@ -16,71 +18,38 @@
 namespace storpool::backup {
 namespace {
 
-using CopiesByVolume = std::map<std::string, const Copy*>;
-
-bool IsRequested(const BackupJob& job, const std::string& volume) {
-  const auto& volumes = job.request().volumes();
-  return volumes.empty() || std::ranges::count(volumes, volume) > 0;
+// A copy is good whatever has become of its backup.
+AllSeries WithCopies(AllSeries all, const std::vector<Copy>& copies, const std::string& key) {
+  for (const Copy& copy : copies) {
+    if (copy.followed != key) continue;
+    // As when a directory is not mounted.
+    const Series unlisted = {.name = copy.of.series(), .error = "the location lists none at all"};
+    Series& series = all.try_emplace(unlisted.name, unlisted).first->second;
+    auto& backups = *series.index.mutable_backups();
+    const auto listed = std::ranges::find(backups, copy.of.id(), &BackupInfo::id);
+    BackupInfo& info = listed == backups.end() ? *backups.Add() = copy.of : *listed;
+    info.clear_damaged();
+    info.clear_unfinished();
+  }
+  for (auto& [name, series] : all) SortBackups(series.index);
+  return all;
 }
 
-// The newest copy of each requested volume whose group is whole; with force, else the newest.
-absl::StatusOr<CopiesByVolume> NewestCopies(const Slice& slice, const std::vector<Copy>& copies) {
-  const Groups groups = GroupsOf(copies, slice.location.key());
-  CopiesByVolume newest;
-  for (const Copy& copy : copies) {
-    if (copy.followed != slice.location.key() || !IsRequested(slice.job, copy.of.volume()))
-      continue;
-    const Copy*& chosen = newest[copy.of.volume()];
-    if (chosen != nullptr && ClusterOf(chosen->of.series()) != ClusterOf(copy.of.series())) {
-      return absl::InvalidArgumentError(
-          absl::StrCat("two clusters have a volume ", copy.of.volume(), "; clone snapshot ",
-                       chosen->snapshot.name(), " or ", copy.snapshot.name(), " instead"));
-    }
-    if (chosen == nullptr || groups.IsWhole(copy.of) || !groups.IsWhole(chosen->of)) chosen = &copy;
-  }
-  for (const std::string& name : slice.job.request().volumes()) {
-    if (newest.contains(name)) continue;
-    return absl::NotFoundError(absl::StrCat("there is no copy of another cluster's volume ", name));
-  }
-  if (newest.empty())
-    return absl::NotFoundError("there are no copies of another cluster's volumes");
-  for (const auto& [name, copy] : newest) {
-    if (groups.IsWhole(copy->of) || slice.job.request().force()) continue;
-    return absl::AbortedError(absl::StrCat("the group of volume ", name,
-                                           " is incomplete; add 'force' to fail over without "
-                                           "its other members"));
-  }
-  return newest;
-}
-
-// Adds the other members of their groups. A group wins over a single copy and over an older group.
-CopiesByVolume WithGroups(const Slice& slice, const std::vector<Copy>& copies,
-                          const CopiesByVolume& newest) {
-  std::set<std::string> groups;
-  for (const auto& [name, copy] : newest) {
-    if (copy->of.group_size() > 1) groups.insert(Groups::KeyOf(copy->of));
-  }
-  CopiesByVolume chosen = newest;
-  for (const Copy& copy : copies) {
-    if (copy.followed != slice.location.key()) continue;
-    if (groups.contains(Groups::KeyOf(copy.of))) chosen[copy.of.volume()] = &copy;
-  }
-  return chosen;
+bool IsCloneOf(const Volume& volume, const Copy* copy) {
+  return copy != nullptr && TagValue(volume.tags(), kOriginTag) == copy->snapshot.global_id();
 }
 
 // What is in the way of a clone of `copy`: nothing, that clone, or one from an earlier failover.
 absl::StatusOr<const Volume*> FindOccupant(Cluster& cluster, const std::vector<Volume>& volumes,
-                                           const Copy& copy) {
-  const auto is_clone = [&](const Volume& volume) {
-    return TagValue(volume.tags(), kOriginTag) == copy.snapshot.global_id();
-  };
+                                           const std::string& name, const Copy* copy) {
   // A volume without a name at the first site has none here.
-  const auto it = copy.of.volume().starts_with('~')
-                      ? std::ranges::find_if(volumes, is_clone)
-                      : std::ranges::find(volumes, copy.of.volume(), &Volume::name);
+  const auto it =
+      name.starts_with('~')
+          ? std::ranges::find_if(volumes, [&](auto& one) { return IsCloneOf(one, copy); })
+          : std::ranges::find(volumes, name, &Volume::name);
   if (it == volumes.end()) return nullptr;
-  if (is_clone(*it)) return &*it;
-  if (SeriesOfTag(TagValue(it->tags(), kCopySeriesTag)) != copy.of.series()) {
+  if (IsCloneOf(*it, copy)) return &*it;
+  if (TagValue(it->tags(), kOriginTag).empty()) {
     return absl::AlreadyExistsError(
         absl::StrCat("another volume is named ", it->name(), "; rename it first"));
   }
@@ -88,16 +57,17 @@ absl::StatusOr<const Volume*> FindOccupant(Cluster& cluster, const std::vector<V
   return &*it;
 }
 
-absl::Status CloneCopy(const Slice& slice, const Copy& copy, const Volume* occupant) {
-  const std::string& name = copy.of.volume();
-  if (occupant != nullptr && TagValue(occupant->tags(), kOriginTag) == copy.snapshot.global_id()) {
-    AddResult(slice.job, absl::StrCat("volume ", name, " has failed over already"));
+absl::Status CloneCopy(const Slice& slice, const std::string& name, const Copy& copy,
+                       const Volume* occupant) {
+  if (occupant != nullptr && IsCloneOf(*occupant, &copy)) {
+    AddResult(slice.job, absl::StrCat("volume ", name, " has failed over already, to ",
+                                      slice.Describe(copy.of)));
     return absl::OkStatus();
   }
   if (occupant != nullptr) {
     VolumeUpdateRequest aside;
     aside.set_name(ByGlobalId(occupant->global_id()));
-    aside.set_rename(absl::StrCat(name.substr(0, 150), ".before-failover-", slice.job.id()));
+    aside.set_rename(absl::StrCat(name.substr(0, 150), ".before-failover-", occupant->id()));
     SP_RETURN_IF_ERROR(slice.cluster.Call(aside).status());
     AddResult(slice.job, absl::StrCat("the former volume ", name, " is now ", aside.rename()));
   }
@@ -108,91 +78,187 @@ absl::Status CloneCopy(const Slice& slice, const Copy& copy, const Volume* occup
   SetTag(*create.mutable_tags(), kOriginTag, copy.snapshot.global_id());
   SetTag(*create.mutable_tags(), kCopySeriesTag, SeriesAsTag(copy.of.series()));
   SP_ASSIGN_OR_RETURN(const VolumeCreateAnswer made, slice.cluster.Call(create));
-  const absl::CivilSecond time = absl::CivilSecond(1970) + copy.of.created_seconds();
-  AddResult(slice.job, absl::StrCat("volume ", made.name(), " holds backup ", copy.of.id(), " of ",
-                                    absl::FormatCivilTime(time), "Z"));
+  AddResult(slice.job, absl::StrCat("volume ", made.name(), " holds ", slice.Describe(copy.of)));
+  return absl::OkStatus();
+}
+
+// Once a volume may have been cloned, the job's items say which copies were chosen.
+absl::Status CloneItems(const Slice& slice, const std::vector<Copy>& copies) {
+  SP_ASSIGN_OR_RETURN(const std::vector<Volume> volumes, slice.cluster.Volumes());
+  bool can_hold = slice.location.is_readable();
+  for (const BackupJob::Item& item : slice.job.items()) {
+    const auto copy = std::ranges::find(copies, item.volume_id(),
+                                        [](const Copy& one) { return one.snapshot.id(); });
+    if (copy == copies.end()) return absl::NotFoundError("a copy was deleted; fail over again");
+    const std::string& name = item.volume().empty() ? copy->of.volume() : item.volume();
+    SP_ASSIGN_OR_RETURN(const Volume* occupant, FindOccupant(slice.cluster, volumes, name, &*copy));
+    SP_RETURN_IF_ERROR(CloneCopy(slice, name, *copy, occupant));
+    // The upkeep repeats this. Without a hold, more may have to be sent back.
+    const BackupInfo* origin = slice.location.Find(copy->of.series(), copy->of.id());
+    if (origin == nullptr || !can_hold) continue;
+    can_hold = slice.location.AddHold(slice.location.HoldOn(*origin, /*is_origin=*/true)).ok();
+  }
+  slice.job.clear_items();
   return absl::OkStatus();
 }
 
 class FailOverTask final : public Task {
  public:
   absl::StatusOr<bool> Run(const Slice& slice) override {
-    SP_ASSIGN_OR_RETURN(const std::vector<Volume> snapshots, slice.cluster.Snapshots());
-    const std::vector<Copy> copies = CopiesAmong(snapshots);
-    // Once a volume may have been cloned, the choice of copies stands.
+    SP_ASSIGN_OR_RETURN(const std::vector<Copy> copies, ListCopies(slice.cluster));
     if (slice.job.items().empty()) {
-      SP_ASSIGN_OR_RETURN(const bool is_current, CatchUp(slice, copies));
-      if (!is_current) return false;
+      SP_ASSIGN_OR_RETURN(const FailOverPlan plan, Plan(slice, copies));
+      if (slice.job.request().kind() == JobKind::PLAN_FAIL_OVER) {
+        SP_RETURN_IF_ERROR(Show(slice, plan, copies));
+        return true;
+      }
+      SP_RETURN_IF_ERROR(CheckDoubts(slice.job, plan.doubts));
+      SP_ASSIGN_OR_RETURN(const bool has_all, Fetch(slice, plan, copies));
+      if (!has_all) return false;
+      SP_RETURN_IF_ERROR(Decide(slice, plan, copies));
     }
-    SP_ASSIGN_OR_RETURN(const CopiesByVolume chosen, Choose(slice, copies));
-    SP_ASSIGN_OR_RETURN(const std::vector<Volume> volumes, slice.cluster.Volumes());
-    std::vector<std::pair<const Copy*, const Volume*>> plan;
-    for (const auto& [name, copy] : chosen) {
-      SP_ASSIGN_OR_RETURN(const Volume* occupant, FindOccupant(slice.cluster, volumes, *copy));
-      plan.emplace_back(copy, occupant);
-    }
-    slice.job.clear_items();
-    for (const auto& [copy, occupant] : plan)
-      slice.job.add_items()->set_volume_id(copy->snapshot.id());
-    SP_RETURN_IF_ERROR(slice.cluster.Save(slice.job));
-    for (const auto& [copy, occupant] : plan) SP_RETURN_IF_ERROR(CloneCopy(slice, *copy, occupant));
-    slice.job.clear_items();
+    SP_RETURN_IF_ERROR(CloneItems(slice, copies));
     return true;
   }
 
  private:
-  static absl::StatusOr<CopiesByVolume> Choose(const Slice& slice,
-                                               const std::vector<Copy>& copies) {
-    if (slice.job.items().empty()) {
-      SP_ASSIGN_OR_RETURN(const CopiesByVolume newest, NewestCopies(slice, copies));
-      return WithGroups(slice, copies, newest);
-    }
-    CopiesByVolume chosen;
-    for (const BackupJob::Item& item : slice.job.items()) {
-      const auto copy = std::ranges::find(copies, item.volume_id(),
-                                          [](const Copy& one) { return one.snapshot.id(); });
-      if (copy == copies.end()) return absl::NotFoundError("a copy was deleted; fail over again");
-      chosen[copy->of.volume()] = &*copy;
-    }
-    return chosen;
+  // Later backups do not count, or a first site that goes on would keep it from ending.
+  absl::Status ReadLocation(const Slice& slice) {
+    const absl::Status status = slice.location.Refresh();
+    if (absl::IsCancelled(status)) return status;
+    if (!status.ok()) GiveUpFetching(std::string(status.message()));
+    listed_ = slice.location.series();
+    std::erase_if(*listed_, [&](auto& one) { return !CanBeFollowed(slice.location, one.first); });
+    if (slice.job.request().kind() == JobKind::PLAN_FAIL_OVER) return absl::OkStatus();
+    return ForgetFailedCopying(slice);  // It gets another attempt.
   }
 
-  // Returns false while newer backups are being downloaded.
-  absl::StatusOr<bool> CatchUp(const Slice& slice, const std::vector<Copy>& copies) {
-    if (!has_refreshed_) {
-      const absl::Status status = slice.location.Refresh();
-      if (absl::IsCancelled(status)) return status;
-      if (!status.ok()) return Outdated(slice, std::string(status.message()));
-      has_refreshed_ = true;
+  void GiveUpFetching(const std::string& why) {
+    can_fetch_ = false;
+    failures_.push_back("cannot fetch the newest backups: " + why);
+  }
+
+  static absl::Status ForgetFailedCopying(const Slice& slice) {
+    return slice.cluster.Update([&](State& state) {
+      std::erase_if(state.jobs, [&](const auto& job) {
+        return IsFollowJob(job.second, slice.location.key()) && !job.second.error().empty();
+      });
+      return absl::OkStatus();
+    });
+  }
+
+  absl::StatusOr<FailOverPlan> Plan(const Slice& slice, const std::vector<Copy>& copies) {
+    if (!listed_.has_value()) SP_RETURN_IF_ERROR(ReadLocation(slice));
+    const std::string& key = slice.location.key();
+    const auto at_hand = [&](const BackupInfo& info) {
+      return FindCopy(copies, key, info) != nullptr ||
+             (can_fetch_ && !unreadable_.contains({info.series(), info.id()}));
+    };
+    absl::StatusOr<FailOverPlan> plan =
+        PlanFailOver(WithCopies(*listed_, copies, key), at_hand, slice.job.request());
+    if (!plan.ok() && !failures_.empty()) {
+      return absl::Status(plan.status().code(),
+                          absl::StrCat(plan.status().message(), "; ", failures_.front()));
     }
-    const auto is_requested = [&](const std::string& name) { return IsRequested(slice.job, name); };
-    SP_RETURN_IF_ERROR(StartFollowing(slice.cluster, slice.location, copies, is_requested));
-    std::string failure;
+    if (!plan.ok()) return plan;
+    plan->doubts.insert(plan->doubts.begin(), failures_.begin(), failures_.end());
+    return plan;
+  }
+
+  static absl::Status Show(const Slice& slice, const FailOverPlan& plan,
+                           const std::vector<Copy>& copies) {
+    for (const std::string& doubt : plan.doubts) AddResult(slice.job, "needs force: " + doubt);
+    for (const std::string& note : plan.notes) AddResult(slice.job, note);
+    SP_ASSIGN_OR_RETURN(const std::vector<Volume> volumes, slice.cluster.Volumes());
+    for (const BackupInfo& info : plan.backups) {
+      const Copy* copy = FindCopy(copies, slice.location.key(), info);
+      const auto occupant = FindOccupant(slice.cluster, volumes, info.volume(), copy);
+      if (!occupant.ok()) {
+        AddResult(slice.job, absl::StrCat("would be refused: ", occupant.status().message()));
+      } else if (*occupant != nullptr) {
+        const bool stays = IsCloneOf(**occupant, copy);
+        AddResult(slice.job,
+                  absl::StrCat("the present volume ", info.volume(),
+                               stays ? " has failed over to this backup already, and stays"
+                                     : " would be renamed"));
+      }
+      AddResult(slice.job,
+                absl::StrCat("volume ", info.volume(), " would get ", slice.Describe(info),
+                             copy != nullptr ? "" : ", which must be downloaded first"));
+    }
+    return absl::OkStatus();
+  }
+
+  static absl::Status CheckNames(const Slice& slice, const FailOverPlan& plan,
+                                 const std::vector<Copy>& copies) {
+    SP_ASSIGN_OR_RETURN(const std::vector<Volume> volumes, slice.cluster.Volumes());
+    for (const BackupInfo& info : plan.backups) {
+      const Copy* copy = FindCopy(copies, slice.location.key(), info);
+      SP_RETURN_IF_ERROR(FindOccupant(slice.cluster, volumes, info.volume(), copy).status());
+    }
+    return absl::OkStatus();
+  }
+
+  // Returns false while backups of the plan are being downloaded.
+  absl::StatusOr<bool> Fetch(const Slice& slice, const FailOverPlan& plan,
+                             const std::vector<Copy>& copies) {
+    BackupGroups missing;
+    for (const BackupInfo& info : plan.backups) {
+      if (FindCopy(copies, slice.location.key(), info) == nullptr) missing.push_back({&info});
+    }
+    if (missing.empty() || !std::exchange(has_checked_names_, true)) {
+      SP_RETURN_IF_ERROR(CheckNames(slice, plan, copies));
+    }
+    if (missing.empty()) return true;
+    bool has_failures = false;
     for (const auto& [id, job] : slice.cluster.state().jobs) {
-      if (job.request().kind() != JobKind::FOLLOW || job.location_key() != slice.location.key() ||
-          job.state() == BackupJob::DONE ||
-          std::ranges::none_of(job.items(), is_requested, &BackupJob::Item::volume)) {
-        continue;
-      }
-      if (!HasOutcome(job)) {
-        slice.job.set_not_before_seconds(slice.cluster.now_seconds() + 1);
-        return false;
-      }
-      failure = job.error();
+      if (!IsFollowJob(job, slice.location.key()) || !HasOutcome(job)) continue;
+      has_failures = true;
+      NoteFailure(job, missing);
     }
-    return failure.empty() ? true : Outdated(slice, failure);
+    SP_RETURN_IF_ERROR(has_failures ? ForgetFailedCopying(slice)
+                                    : StartCopying(slice.cluster, slice.location.key(), missing));
+    slice.job.set_not_before_seconds(slice.cluster.now_seconds() + 1);
+    return false;
   }
 
-  static absl::StatusOr<bool> Outdated(const Slice& slice, const std::string& why) {
-    if (!slice.job.request().force()) {
-      return absl::AbortedError(absl::StrCat("cannot fetch the newest backups: ", why,
-                                             "; add 'force' to use the copies that are here"));
+  void NoteFailure(const BackupJob& job, const BackupGroups& missing) {
+    if (job.item() >= static_cast<uint32_t>(job.items_size())) return;
+    const BackupJob::Item& item = job.items(static_cast<int>(job.item()));
+    const auto is_item = [&](const auto& group) {
+      return group[0]->series() == item.series() && group[0]->id() == item.backup();
+    };
+    if (std::ranges::none_of(missing, is_item)) return;
+    const absl::Status outcome = OutcomeOf(job);
+    if (absl::IsNotFound(outcome)) {
+      listed_.reset();  // The first site has deleted it.
+    } else if (IsDamage(outcome)) {
+      listed_.reset();  // It has marks now.
+      unreadable_.emplace(item.series(), item.backup());
+      failures_.push_back(absl::StrCat("cannot fetch backup ", item.backup(), ": ", job.error()));
+    } else {
+      GiveUpFetching(job.error());
     }
-    AddResult(slice.job, "newer backups may exist: " + why);
-    return true;
   }
 
-  bool has_refreshed_ = false;
+  static absl::Status Decide(const Slice& slice, const FailOverPlan& plan,
+                             const std::vector<Copy>& copies) {
+    slice.job.clear_results();
+    for (const std::string& doubt : plan.doubts) AddResult(slice.job, "forced: " + doubt);
+    for (const std::string& note : plan.notes) AddResult(slice.job, note);
+    for (const BackupInfo& info : plan.backups) {
+      const Copy& copy = *FindCopy(copies, slice.location.key(), info);
+      BackupJob::Item& item = *slice.job.add_items();
+      item.set_volume_id(copy.snapshot.id());
+      if (info.volume() != copy.of.volume()) item.set_volume(info.volume());  // It was renamed.
+    }
+    return slice.cluster.Save(slice.job);
+  }
+
+  std::optional<AllSeries> listed_;
+  bool can_fetch_ = true, has_checked_names_ = false;
+  std::set<std::pair<std::string, std::string>> unreadable_;  // series and id
+  std::vector<std::string> failures_;
 };
 
 }  // namespace

@@ -1,45 +1,77 @@
+// What the bridge knows of a location, and reports of it.
 #include "lib/backup/bridge/location.h"
 
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "lib/backup/repository/audit.h"
 #include "lib/backup/state/jobs.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 
 namespace storpool::backup {
-namespace {
-
-absl::Status ChangeRecord(Cluster& cluster, const std::string& key,
-                          const std::function<absl::Status(BackupLocation&)>& change) {
-  return cluster.Update([&](State& state) {
-    const auto it = state.locations.find(key);
-    if (it == state.locations.end()) return absl::CancelledError("the location was removed");
-    return change(it->second);
-  });
-}
-
-}  // namespace
 
 const BackupLocation& Location::record() const {
   const auto it = cluster_.state().locations.find(key_);
   return it == cluster_.state().locations.end() ? BackupLocation::default_instance() : it->second;
 }
 
-absl::Status Location::Read(bool thorough) {
+absl::Status Location::ChangeRecord(const std::function<absl::Status(BackupLocation&)>& change) {
+  return cluster_.Update([&](State& state) {
+    const auto it = state.locations.find(key_);
+    if (it == state.locations.end()) return absl::CancelledError("the location was removed");
+    return change(it->second);
+  });
+}
+
+absl::Status Location::Open(const LocationSettings& settings) {
   Host& host = cluster_.host();
-  SP_ASSIGN_OR_RETURN(const LocationSettings settings, host.ReadSettings(key_));
-  if (repository_ == nullptr || settings != settings_) {
-    SP_ASSIGN_OR_RETURN(std::shared_ptr<ObjectStore> store, host.OpenStore(settings));
-    repository_ = std::make_shared<Repository>(std::move(store), settings.key, host.entropy());
-    settings_ = settings;
-    series_.clear();
-    was_read_ = false;
+  SP_ASSIGN_OR_RETURN(std::shared_ptr<ObjectStore> store, host.OpenStore(settings));
+  const bool is_same = settings.url == settings_.url && settings.key == settings_.key;
+  settings_ = settings;
+  if (repository_ != nullptr && is_same) {
+    repository_->set_store(std::move(store));  // So that running jobs get renewed credentials.
+    return absl::OkStatus();
   }
+  repository_ = std::make_shared<Repository>(std::move(store), settings.key, host.entropy());
+  repository_->set_is_deleted([this](const std::string& series, uint64_t number) {
+    return IsOwn(series) && std::ranges::count(record().deleted(), number) > 0;
+  });
+  series_.clear();
+  was_read_ = false;
+  return absl::OkStatus();
+}
+
+absl::Status Location::Read(bool thorough) {
+  SP_ASSIGN_OR_RETURN(const LocationSettings settings, cluster_.host().ReadSettings(key_));
+  if (repository_ == nullptr || settings != settings_) SP_RETURN_IF_ERROR(Open(settings));
   SP_RETURN_IF_ERROR(repository_->Scan(thorough || !was_read_, series_));
+  SP_ASSIGN_OR_RETURN(claims_, ListClaims(repository_->store(), cluster_.uuid()));
+  SP_RETURN_IF_ERROR(ReadHolds(""));
+  senders_.clear();
+  for (const auto& [name, series] : series_) {
+    for (const BackupInfo& info : series.index.backups()) {
+      if (info.origin_id().empty()) continue;
+      senders_[{info.origin_series(), info.origin_id()}] = ClusterOf(name);
+    }
+  }
   was_read_ = true;
   return absl::OkStatus();
+}
+
+absl::Status Location::ReadHolds(const std::string& series) {
+  SP_ASSIGN_OR_RETURN(Holds holds, ListHolds(repository_->store(), series));
+  std::erase_if(holds_, [&](const Hold& hold) { return series.empty() || hold.series == series; });
+  holds_.merge(holds);
+  return absl::OkStatus();
+}
+
+uint32_t Location::CountDamaged() const {
+  uint32_t damaged = 0;
+  for (const auto& [name, series] : series_) {
+    if (!IsOwn(name) && !record().follow()) continue;
+    damaged += std::ranges::count_if(series.index.backups(), &BackupInfo::damaged);
+  }
+  return damaged;
 }
 
 void Location::Report(BackupLocation& record) const {
@@ -47,13 +79,8 @@ void Location::Report(BackupLocation& record) const {
   record.set_encrypted(!settings_.key.empty());
   record.set_error(std::string(status_.message()));
   if (!status_.ok()) return;
-  uint64_t highest = 0;
-  for (const auto& [name, series] : series_) {
-    if (ClusterOf(name) == cluster_.uuid()) highest = std::max(highest, series.number);
-  }
-  if (record.adopts_numbers()) record.set_last_number(std::max(record.last_number(), highest));
-  record.clear_adopts_numbers();
-  if (highest > record.last_number()) record.set_paused(true);
+  record.set_damaged(CountDamaged());
+  ReportWriters(record);
 }
 
 absl::Status Location::Refresh(bool thorough) {
@@ -69,7 +96,7 @@ absl::Status Location::Refresh(bool thorough) {
   BackupLocation reported = record();
   Report(reported);
   if (reported.SerializeAsString() == record().SerializeAsString()) return status;
-  SP_RETURN_IF_ERROR(ChangeRecord(cluster_, key_, [this](BackupLocation& record) {
+  SP_RETURN_IF_ERROR(ChangeRecord([this](BackupLocation& record) {
     Report(record);
     return absl::OkStatus();
   }));
@@ -80,74 +107,61 @@ absl::Status Location::RefreshIfNeeded() {
   return is_readable() && !record().adopts_numbers() ? absl::OkStatus() : Refresh();
 }
 
-absl::Status Location::PausedError() const {
-  return absl::AbortedError(
-      absl::StrCat("location ", record().name(),
-                   " is paused: it has newer backups of this cluster than "
-                   "metadata knows; unless a copy of this cluster writes there, run 'location ",
-                   record().name(), " resume'"));
+bool Location::is_due() const {
+  return cluster_.host().clock().Now() >= next_refresh_ ||
+         (is_readable() && record().adopts_numbers());
 }
 
-absl::StatusOr<Location::Change> Location::BeginChange(const std::string& series) {
-  uint64_t issued_before = 0;
-  Change change;
-  SP_RETURN_IF_ERROR(ChangeRecord(cluster_, key_, [&](BackupLocation& record) {
-    if (record.paused()) return PausedError();
-    if (record.adopts_numbers()) return absl::UnavailableError("the location must be read first");
-    issued_before = record.last_number();
-    // The clock only keeps metadata that was restored from issuing old numbers again.
-    change.number =
-        std::max(issued_before + 1, static_cast<uint64_t>(cluster_.now_seconds()) * 1000);
-    record.set_last_number(change.number);
-    return absl::OkStatus();
-  }));
-  SP_ASSIGN_OR_RETURN(change.series, repository_->ReadSeries(series));
-  if (change.series.number <= issued_before) return change;
-  SP_RETURN_IF_ERROR(ChangeRecord(cluster_, key_, [](BackupLocation& record) {
-    record.set_paused(true);
-    return absl::OkStatus();
-  }));
-  return PausedError();
+const BackupInfo* Location::Find(const std::string& series, const std::string& id) const {
+  const auto it = series_.find(series);
+  return it == series_.end() ? nullptr : it->second.Find(id);
 }
 
-absl::Status Location::Accept(Change& change, const BackupJob& job) {
-  Series& series = change.series;
-  std::sort(series.index.mutable_backups()->pointer_begin(),
-            series.index.mutable_backups()->pointer_end(),
-            [](const BackupInfo* a, const BackupInfo* b) { return a->order() < b->order(); });
-  SP_RETURN_IF_ERROR(
-      repository_->Write(ObjectName(kIndexes, series.name, change.number), series.index));
-  series.number = change.number;
-  series.rebuilt = false;
-  SP_RETURN_IF_ERROR(cluster_.Save(job));
+std::string Location::NeedOf(const BackupInfo& info) const {
+  if (const Hold* hold = FindHold(holds_, info.series(), info.number())) {
+    return absl::StrCat(hold->is_origin ? "a volume that has failed over to" : "a download by",
+                        " cluster ", hold->cluster.substr(0, 8));
+  }
+  const auto sender = senders_.find({info.series(), info.id()});
+  return sender == senders_.end() ? ""
+                                  : "changes sent back by cluster " + sender->second.substr(0, 8);
+}
+
+bool Location::IsOrigin(const BackupInfo& info) const {
+  const auto hold = holds_.lower_bound({info.series(), info.number(), /*is_origin=*/true, ""});
+  return senders_.contains({info.series(), info.id()}) ||
+         (hold != holds_.end() && hold->series == info.series() && hold->number == info.number());
+}
+
+Hold Location::HoldOn(const BackupInfo& info, bool is_origin) const {
+  return {info.series(), info.number(), is_origin, cluster_.uuid()};
+}
+
+absl::Status Location::AddHold(const Hold& hold) {
+  if (holds_.contains(hold)) return absl::OkStatus();
+  SP_RETURN_IF_ERROR(repository_->store().Put(HoldName(hold), ""));
+  holds_.insert(hold);
+  return absl::OkStatus();
+}
+
+absl::Status Location::DeleteHold(const Hold& hold) {
+  SP_RETURN_IF_ERROR(repository_->store().Delete(HoldName(hold)));
+  holds_.erase(hold);
+  return absl::OkStatus();
+}
+
+absl::Status Location::ReportDamage(const Series& series) {
   Remember(series);
-  return absl::OkStatus();
-}
-
-absl::Status Location::Checkpoint(Change& change, const BackupJob& job) {
-  SP_RETURN_IF_ERROR(Accept(change, job));
-  DeleteOldRecords(repository_->store(), change.series).IgnoreError();  // Commit reports it.
-  return absl::OkStatus();
-}
-
-absl::Status Location::Commit(Change& change, BackupJob& job,
-                              const std::function<void(Index&)>& prune) {
-  Index& index = change.series.index;
-  SP_ASSIGN_OR_RETURN(Audit audit, Audit::Run(*repository_, change.series));
-  const int audited = index.backups_size();
-  if (prune) prune(index);
-  if (index.backups_size() != audited) {
-    SP_ASSIGN_OR_RETURN(audit, Audit::Run(*repository_, change.series));
+  std::set<RunKey> healed = series.reports;
+  for (const Index::DamagedRun& mark : series.index.damaged()) {
+    const RunKey run = {mark.number(), mark.span()};
+    if (healed.erase(run) > 0) continue;
+    SP_RETURN_IF_ERROR(repository_->store().Put(ReportName(series.name, run), ""));
   }
-  SP_RETURN_IF_ERROR(Accept(change, job));
-  absl::Status collected = DeleteOldRecords(repository_->store(), change.series);
-  if (collected.ok()) collected = audit.DeleteUnneededPacks(repository_->store(), change.number);
-  if (!collected.ok() && !absl::IsCancelled(collected)) {
-    // The change itself is complete, and the next one collects the same garbage.
-    AddResult(job, absl::StrCat("unneeded objects were not deleted: ", collected.message()));
-    return absl::OkStatus();
+  for (const RunKey& run : healed) {
+    SP_RETURN_IF_ERROR(repository_->store().Delete(ReportName(series.name, run)));
   }
-  return collected;
+  return absl::OkStatus();
 }
 
 void Location::Charge(uint64_t stored_bytes) {

@@ -1,7 +1,6 @@
 // Takes the snapshots and starts the backups that schedules ask for.
 #include <algorithm>
 #include <map>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -34,16 +33,16 @@ std::map<std::string, VolumeGroup> SelectedGroups(const BackupSchedule& schedule
 absl::Status TakeLocalSnapshots(Cluster& cluster, const BackupSchedule& schedule,
                                 const Inventory& inventory, bool& took_snapshots) {
   const std::string slot = absl::StrCat(SlotOf(schedule, cluster.now_seconds()));
-  std::set<uint64_t> done;
+  // Only the newest counts, because a clock that was set back repeats intervals.
+  std::map<uint64_t, std::pair<uint64_t, bool>> newest;  // by volume: its id, and if it is of now
   for (const Volume& snapshot : inventory.snapshots) {
-    if (TagValue(snapshot.tags(), kScheduleTag) == schedule.name() &&
-        TagValue(snapshot.tags(), kSlotTag) == slot) {
-      done.insert(snapshot.on_volume());
-    }
+    if (TagValue(snapshot.tags(), kScheduleTag) != schedule.name()) continue;
+    auto& known = newest[snapshot.on_volume()];
+    known = std::max(known, {snapshot.id(), TagValue(snapshot.tags(), kSlotTag) == slot});
   }
   absl::Status status;
   for (const auto& [key, group] : SelectedGroups(schedule, inventory)) {
-    if (std::ranges::any_of(group, [&](const Volume* one) { return done.contains(one->id()); })) {
+    if (std::ranges::any_of(group, [&](const Volume* one) { return newest[one->id()].second; })) {
       continue;
     }
     SnapshotCreateRequest create;
@@ -67,19 +66,19 @@ class BackupStarter {
         slot_(SlotOf(schedule, cluster.now_seconds())) {
     for (const auto& [id, job] : cluster.state().jobs) {
       if (job.schedule() != schedule.name() || job.location_key() != location.key()) continue;
-      if (!IsActive(job) && job.slot_seconds() != slot_) continue;
-      if (job.request().kind() == JobKind::METADATA) served_.insert(0);
-      for (const BackupJob::Item& item : job.items()) served_.insert(item.volume_id());
+      const bool serves = IsActive(job) || job.slot_seconds() == slot_;
+      if (job.request().kind() == JobKind::METADATA) is_served_[0] = serves;
+      for (const BackupJob::Item& item : job.items()) is_served_[item.volume_id()] = serves;
     }
   }
 
   absl::Status Run(const Inventory& inventory) {
     // The longest unprotected first, so that none starves if an interval is too short for all.
-    std::multimap<int64_t, VolumeGroup> due;
+    std::multimap<uint64_t, VolumeGroup> due;
     if (schedule_.metadata()) AddIfDue({}, due);
     for (const auto& [key, group] : SelectedGroups(schedule_, inventory)) AddIfDue(group, due);
     absl::Status status;
-    for (const auto& [last_slot, group] : due) {
+    for (const auto& [last_number, group] : due) {
       if (!HasSpace()) break;
       status.Update(Start(group));
     }
@@ -88,22 +87,26 @@ class BackupStarter {
 
  private:
   // An empty group stands for metadata.
-  void AddIfDue(const VolumeGroup& group, std::multimap<int64_t, VolumeGroup>& due) const {
+  void AddIfDue(const VolumeGroup& group, std::multimap<uint64_t, VolumeGroup>& due) {
     std::vector<uint64_t> ids(std::max<size_t>(group.size(), 1));
     std::ranges::transform(group, ids.begin(), &Volume::id);
-    int64_t last_slot = 0;
+    uint64_t last_number = 0;
     for (const uint64_t id : ids) {
-      if (served_.contains(id)) return;
+      if (is_served_[id]) return;
       const auto series = location_.series().find(id == 0 ? MetadataSeriesOf(cluster_.uuid())
                                                           : SeriesOf(cluster_.uuid(), id, false));
       if (series == location_.series().end()) continue;
-      for (const BackupInfo& info : series->second.index.backups()) {
-        if (info.schedule() != schedule_.name() || !IsGood(info)) continue;
-        if (info.slot_seconds() == slot_) return;
-        last_slot = info.slot_seconds();
-      }
+      const auto& backups = series->second.index.backups();
+      const auto newest = std::find_if(backups.rbegin(), backups.rend(), [&](const auto& info) {
+        return info.schedule() == schedule_.name() && IsGood(info);
+      });
+      if (newest == backups.rend()) continue;
+      // A copy of the cluster has backed up its own data.
+      if (newest->slot_seconds() == slot_ && (id == 0 || location_.IsOfThisBranch(newest->order())))
+        return;
+      last_number = newest->number();
     }
-    due.emplace(last_slot, group);
+    due.emplace(last_number, group);
   }
 
   bool HasSpace() const {
@@ -126,9 +129,10 @@ class BackupStarter {
     request.set_kind(group.empty() ? JobKind::METADATA : JobKind::BACKUP);
     for (const Volume* volume : group) request.add_volumes(ByGlobalId(volume->global_id()));
     if (!group.empty()) {
-      SP_ASSIGN_OR_RETURN(const SnapshotCreateAnswer snapshots,
-                          cluster_.Call(SnapshotsFor(request, location_.key())));
-      AddItems(snapshots, job);
+      SnapshotCreateRequest create = SnapshotsFor(request, location_.key());
+      SetTag(*create.mutable_tags(), kUploadScheduleTag, schedule_.name());
+      SP_ASSIGN_OR_RETURN(const SnapshotCreateAnswer snapshots, cluster_.Call(create));
+      AddItems(snapshots, location_.record().branch(), job);
     }
     return cluster_.Update([&](State& state) {
       ForgetSuperseded(job, state);
@@ -141,7 +145,7 @@ class BackupStarter {
   const Location& location_;
   const BackupSchedule& schedule_;
   const int64_t slot_;
-  std::set<uint64_t> served_;  // volumes with a job that is active, or of this interval
+  std::map<uint64_t, bool> is_served_;  // by volume: its last job is active, or of this interval
 };
 
 }  // namespace

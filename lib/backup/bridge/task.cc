@@ -2,11 +2,11 @@
 #include "lib/backup/bridge/task.h"
 
 #include <algorithm>
-#include <optional>
 #include <string>
-#include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/civil_time.h"
+#include "lib/backup/bridge/retention.h"
 #include "lib/backup/repository/verifier.h"
 #include "lib/backup/state/jobs.h"
 #include "lib/base/assign_or_return.h"
@@ -30,13 +30,16 @@ class VerifyTask final : public Task {
     if (repository_ == nullptr) SP_RETURN_IF_ERROR(Begin(slice));
     while (!left_.empty()) {
       if (verifier_ == nullptr) {
-        verifier_ =
-            std::make_unique<Verifier>(*repository_, left_.back(), slice.job.request().read_data());
+        verifier_ = std::make_unique<Verifier>(*repository_, left_.begin()->second,
+                                               slice.job.request().read_data());
       }
       SP_ASSIGN_OR_RETURN(const uint64_t stored_bytes, verifier_->Step());
       SP_RETURN_IF_ERROR(slice.Transferred(stored_bytes));
       if (verifier_->done()) SP_RETURN_IF_ERROR(FinishSeries(slice));
       if (slice.IsOver()) return false;
+    }
+    if (const absl::Status status = slice.location.Refresh(); absl::IsCancelled(status)) {
+      return status;  // It has reported what was found.
     }
     if (problems_ == 0) {
       AddResult(slice.job, absl::StrCat("backups verified: ", backups_, "; no damage was found"));
@@ -54,9 +57,13 @@ class VerifyTask final : public Task {
     const auto is_wanted = [&](const BackupInfo& info) {
       return std::ranges::count(volumes, info.volume()) > 0;
     };
-    for (const auto& [name, series] : slice.location.series()) {
-      if (volumes.empty() || std::ranges::any_of(series.index.backups(), is_wanted)) {
-        left_.push_back(name);
+    const AllSeries& all = slice.location.series();
+    for (const auto& [name, series] : all) {
+      if (!volumes.empty() && std::ranges::none_of(series.index.backups(), is_wanted)) continue;
+      left_.emplace(name, series);
+      for (const BackupInfo& info : series.index.backups()) {
+        const auto origin = all.find(info.origin_series());
+        if (origin != all.end()) left_.insert(*origin);
       }
     }
     if (left_.empty()) {
@@ -76,22 +83,27 @@ class VerifyTask final : public Task {
       AddResult(slice.job, problem);
       if (problems_++ == 0) first_problem_ = problem;
     }
-    const bool may_write =
-        ClusterOf(series.name) == slice.cluster.uuid() && !slice.location.record().paused();
+    const bool may_write = slice.location.IsOwn(series.name) && !slice.location.record().paused();
+    slice.location.Remember(series);
     if (may_write && verifier_->marks_changed()) {
       SP_ASSIGN_OR_RETURN(Location::Change change, slice.location.BeginChange(series.name));
       verifier_->Mark(change.series.index);
-      SP_RETURN_IF_ERROR(slice.location.Commit(change, slice.job));
-    } else {
-      slice.location.Remember(series);
+      const absl::Status status = slice.location.Commit(change, &slice.job);
+      if (!absl::IsResourceExhausted(status)) SP_RETURN_IF_ERROR(status);
+    } else if (!slice.location.IsOwn(series.name) && series.error.empty()) {
+      const absl::Status status = slice.location.ReportDamage(series);
+      if (!status.ok()) {
+        AddResult(slice.job, absl::StrCat("verify at cluster ", series.name.substr(0, 8),
+                                          " too, which cannot be told: ", status.message()));
+      }
     }
     verifier_.reset();
-    left_.pop_back();
+    left_.erase(left_.begin());
     return absl::OkStatus();
   }
 
   std::shared_ptr<Repository> repository_;
-  std::vector<std::string> left_;
+  AllSeries left_;
   std::unique_ptr<Verifier> verifier_;
   int backups_ = 0, problems_ = 0;
   std::string first_problem_;
@@ -105,28 +117,27 @@ class DeleteTask final : public Task {
     const int64_t due = std::max(
         job.request().at_seconds(),
         job.started_seconds() + static_cast<int64_t>(job.request().after_seconds() & UINT32_MAX));
-    const bool is_delayed = job.request().at_seconds() != 0 || job.request().after_seconds() != 0;
-    if (is_delayed && slice.cluster.now_seconds() < due) {
+    if (IsDelayed(job.request()) && slice.cluster.now_seconds() < due) {
       job.set_not_before_seconds(due);
       return false;
     }
     const BackupJob::Item& item = slice.item();
-    if (ClusterOf(item.series()) != slice.cluster.uuid()) {
+    if (!slice.location.IsOwn(item.series())) {
       return absl::InvalidArgumentError(
           absl::StrCat("only the cluster that made backup ", item.backup(), " can delete it"));
     }
     SP_RETURN_IF_ERROR(slice.location.RefreshIfNeeded());
     SP_ASSIGN_OR_RETURN(Location::Change change, slice.location.BeginChange(item.series()));
     // An index without it may be a predecessor's, which was never accepted; so commit in any case.
-    if (const BackupInfo* info = change.series.Find(item.backup())) {
-      SP_RETURN_IF_ERROR(CheckAge(slice, *info));
-      SP_RETURN_IF_ERROR(slice.cluster.Save(job));
-      EraseBackups(change.series.index,
-                   [&](const BackupInfo& one) { return one.id() == item.backup(); });
+    const absl::Status status = slice.location.Commit(
+        change, &job, [&](const Series& series) { return Choose(slice, series); });
+    if (!absl::IsResourceExhausted(status) || slice.location.Find(item.series(), item.backup())) {
+      SP_RETURN_IF_ERROR(status);
     }
-    SP_RETURN_IF_ERROR(slice.location.Commit(change, job));
     // Its snapshot would never be the base of another backup.
-    const absl::StatusOr<VolumeInfoAnswer> snapshot = slice.cluster.Find(ByGlobalId(item.backup()));
+    if (!slice.location.IsOfThisBranch(NumberOfGlobalId(item.backup()))) return true;
+    const absl::StatusOr<VolumeInfoAnswer> snapshot =
+        slice.cluster.Find(ByGlobalId(SnapshotIdOf(item.backup())));
     if (snapshot.ok() && TagValue(snapshot->volume().tags(), kUploadTag) == slice.location.key()) {
       slice.cluster.Delete(snapshot->volume()).IgnoreError();  // A user may have attached it.
     }
@@ -146,13 +157,39 @@ class DeleteTask final : public Task {
     return absl::OkStatus();
   }
 
-  static absl::Status CheckAge(const Slice& slice, const BackupInfo& info) {
-    const int64_t min_age = slice.location.settings().min_age_seconds;
-    const bool is_young = slice.cluster.now_seconds() < info.created_seconds() + min_age;
-    if (min_age == 0 || info.unfinished() || !is_young) return absl::OkStatus();
-    return absl::PermissionDeniedError(
-        absl::StrCat("backup ", info.id(), " is younger than the MIN_AGE_DAYS of this location, ",
-                     FormatSeconds(min_age)));
+  static absl::StatusOr<BackupNumbers> Choose(const Slice& slice, const Series& series) {
+    const BackupInfo* info = series.Find(slice.item().backup());
+    if (info == nullptr) return BackupNumbers();
+    if (IsTooYoung(slice.cluster, slice.location, *info)) {
+      return absl::PermissionDeniedError(absl::StrCat(
+          "backup ", info->id(), " is younger than the MIN_AGE_DAYS of this location, ",
+          FormatSeconds(slice.location.settings().min_age_seconds)));
+    }
+    SP_RETURN_IF_ERROR(CheckUnneeded(slice, *info));
+    SP_RETURN_IF_ERROR(slice.cluster.Save(slice.job));
+    while (const Hold* hold = FindHold(slice.location.holds(), series.name, info->number())) {
+      SP_RETURN_IF_ERROR(slice.location.DeleteHold(Hold(*hold)));
+    }
+    return BackupNumbers{info->number()};
+  }
+
+  static absl::Status CheckUnneeded(const Slice& slice, const BackupInfo& info) {
+    const BackupJobCreateRequest& request = slice.job.request();
+    std::string need = request.force() ? "" : slice.location.NeedOf(info);
+    if (!need.empty()) need += "; add 'force' to delete it all the same";
+    for (const auto& [id, job] : slice.cluster.state().jobs) {
+      if (!IsDownload(job) || !IsActive(job) || job.location_key() != slice.location.key())
+        continue;
+      if (IsAbout(job, info)) need = absl::StrCat("job ", id, "; wait for it, or cancel it");
+    }
+    if (need.empty()) return absl::OkStatus();
+    // Nobody waits for a delayed deletion, so it is retried.
+    return {IsDelayed(request) ? absl::StatusCode::kUnavailable : absl::StatusCode::kAborted,
+            absl::StrCat("backup ", info.id(), " is needed by ", need)};
+  }
+
+  static bool IsDelayed(const BackupJobCreateRequest& request) {
+    return request.at_seconds() != 0 || request.after_seconds() != 0;
   }
 };
 
@@ -173,6 +210,21 @@ bool Slice::FinishItem() const {
   return !HasItem();
 }
 
+std::string Slice::Describe(const BackupInfo& info) const {
+  const int64_t age = cluster.now_seconds() - info.created_seconds();
+  const bool is_shared = absl::IsInvalidArgument(FindBackup(location.series(), info.id()).status());
+  return absl::StrCat("backup ", is_shared ? UniqueIdOf(info) : info.id(), " of ",
+                      absl::FormatCivilTime(absl::CivilSecond(1970) + info.created_seconds()),
+                      "Z, ", age < 0 ? "dated in the future" : FormatSeconds(age) + " old");
+}
+
+absl::Status CheckDoubts(const BackupJob& job, const std::vector<std::string>& doubts) {
+  if (doubts.empty() || job.request().force()) return absl::OkStatus();
+  return absl::AbortedError(absl::StrCat(
+      doubts.front(), doubts.size() > 1 ? absl::StrCat(" (and ", doubts.size() - 1, " more)") : "",
+      "; add 'plan' to see what each volume would get, and 'force' to accept that"));
+}
+
 std::unique_ptr<Task> MakeTask(JobKind::Kind kind) {
   switch (kind) {
     case JobKind::BACKUP:
@@ -185,7 +237,10 @@ std::unique_ptr<Task> MakeTask(JobKind::Kind kind) {
     case JobKind::FAIL_BACK:
       return MakeDownloadTask();
     case JobKind::FAIL_OVER:
+    case JobKind::PLAN_FAIL_OVER:
       return MakeFailOverTask();
+    case JobKind::PLAN_FAIL_BACK:
+      return MakeFailBackPlanTask();
     case JobKind::VERIFY:
       return std::make_unique<VerifyTask>();
     case JobKind::DELETE:

@@ -6,6 +6,8 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
+#include <vector>
 
 #include "lib/backup/bridge/location.h"
 
@@ -25,7 +27,12 @@ struct Slice {
   const BackupJob::Item& item() const { return job.items(static_cast<int>(job.item())); }
   // Returns whether that was the last one.
   bool FinishItem() const;
+  // "backup ID of 2026-01-31T12:00:00Z, 5 min 3 s old"
+  std::string Describe(const BackupInfo& info) const;
 };
+
+// Of a failover or failback: kAborted if there are any, and the job is not forced.
+absl::Status CheckDoubts(const BackupJob& job, const std::vector<std::string>& doubts);
 
 class Task {
  public:
@@ -41,5 +48,6 @@ std::unique_ptr<Task> MakeUploadTask();
 std::unique_ptr<Task> MakeMetadataTask();
 std::unique_ptr<Task> MakeDownloadTask();
 std::unique_ptr<Task> MakeFailOverTask();
+std::unique_ptr<Task> MakeFailBackPlanTask();
 
 }  // namespace storpool::backup

@@ -1,8 +1,8 @@
-// What the leading bridge does without being asked: it runs schedules, and deletes the snapshots
-// and volumes that it needs no longer.
+// What the leading bridge does without being asked: it runs schedules, deletes the snapshots and
+// volumes that it needs no longer, and keeps the repositories in order.
 //
-// Invariant: every decision follows from what exists now, so it can be repeated, and a missed
-// interval is not made up for.
+// Invariants: every decision follows from what exists now, so it can be repeated, and a missed
+// interval is not made up for. Nothing is deleted for a location or schedule that is paused.
 #pragma once
 
 #include <vector>
@@ -19,10 +19,14 @@ struct Inventory {
   std::vector<Copy> copies;  // among the snapshots
 };
 
-// Both go on after an error, and return the first. RunSchedules sets `took_snapshots`.
+// All go on after an error, and return the first. RunSchedules sets `took_snapshots`.
 absl::Status RunSchedules(Cluster& cluster, const Locations& locations, const Inventory& inventory,
                           bool& took_snapshots);
 absl::Status DeleteUnneeded(Cluster& cluster, const Locations& locations,
                             const Inventory& inventory);
+// Holds the backups of other clusters that this one needs, and no others.
+absl::Status KeepHolds(const Cluster& cluster, Location& location, const Inventory& inventory);
+// Drops cancelled uploads. On a full target, where no upload ends, it also applies retention.
+absl::Status TidyRepository(const Cluster& cluster, Location& location, const Inventory& inventory);
 
 }  // namespace storpool::backup

@@ -1,17 +1,15 @@
 // Backs up snapshots and metadata. Each slice commits, so an upload resumes after its last one.
 #include <algorithm>
 #include <cstring>
-#include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "lib/backup/bridge/retention.h"
 #include "lib/backup/bridge/task.h"
 #include "lib/backup/repository/upload.h"
 #include "lib/backup/state/jobs.h"
-#include "lib/backup/state/schedules.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/size.h"
@@ -22,46 +20,33 @@ namespace {
 constexpr int kParentsTried = 8;
 constexpr uint64_t kPackBytesMin = uint64_t{256} << 10;
 
-// Whether another site has sent back changes that need this backup.
-bool IsOrigin(const BackupInfo& info, const AllSeries& all) {
-  return std::ranges::any_of(all, [&](const auto& series) {
-    return std::ranges::any_of(series.second.index.backups(), [&](const BackupInfo& changes) {
-      return changes.origin_id() == info.id() && changes.origin_series() == info.series();
-    });
-  });
+Location::Prune RetentionOf(const Slice& slice) {
+  return [&slice](const Series& series) {
+    return Expired(slice.cluster, slice.location, series, slice.job.schedule());
+  };
 }
 
-// Drops what the job's schedule keeps no longer. Damaged backups do not count, and go once they are
-// older than all that are kept. Other backups stay until a user deletes them.
-void ApplyRetention(const Slice& slice, Index& index) {
-  BackupRetention retention;  // Without fields it keeps the newest, which suits SEND_BACK.
-  const auto schedule = slice.cluster.state().schedules.find(slice.job.schedule());
-  if (schedule != slice.cluster.state().schedules.end()) {
-    retention = schedule->second.retention();
-  } else if (slice.job.request().kind() != JobKind::SEND_BACK) {
-    return;
+// Lets a failover tell which of two clusters has backed up a volume of this name last.
+void AddPositionsOfOthers(const Location& location, BackupInfo& info) {
+  constexpr int kOthersMax = 8;
+  for (const auto& [name, series] : location.series()) {
+    if (location.IsOwn(name) || series.index.backups().empty()) continue;
+    const BackupInfo& newest = *series.index.backups().rbegin();
+    if (newest.volume() != info.volume() || IsSentBack(newest)) continue;
+    if (info.after_size() == kOthersMax) return;
+    BackupInfo::Position& position = *info.add_after();
+    position.set_series(name);
+    position.set_order(newest.order());
   }
-  std::map<uint64_t, int64_t> counted;  // their times, by order
-  for (const BackupInfo& info : index.backups()) {
-    if (info.schedule() != slice.job.schedule() || !IsGood(info)) continue;
-    counted[info.order()] = info.slot_seconds();
+}
+
+// The job may be from before a copy of the cluster was found, which has the same ids.
+void MoveToBranch(uint32_t branch, BackupJob& job) {
+  for (BackupJob::Item& item : *job.mutable_items()) {
+    const std::string id = BackupIdOf(item.backup(), branch);
+    if (id != item.backup()) job.clear_item();
+    item.set_backup(id);
   }
-  std::vector<int64_t> times;
-  times.reserve(counted.size());
-  for (const auto& [order, time] : counted) times.push_back(time);
-  const std::vector<bool> retained = Retained(retention, times);
-  std::set<uint64_t> kept;
-  size_t at = 0;
-  for (const auto& [order, time] : counted) {
-    if (retained[at++]) kept.insert(order);
-  }
-  const int64_t min_age = slice.location.settings().min_age_seconds;
-  EraseBackups(index, [&](const BackupInfo& info) {
-    if (info.schedule() != slice.job.schedule() || kept.empty()) return false;
-    if (min_age > 0 && slice.cluster.now_seconds() < info.created_seconds() + min_age) return false;
-    if (!IsGood(info)) return info.order() < *kept.begin();
-    return !kept.contains(info.order()) && !IsOrigin(info, slice.location.series());
-  });
 }
 
 // Continues `manifest`, and commits it. Returns whether it is finished.
@@ -80,8 +65,10 @@ absl::StatusOr<bool> UploadAndCommit(const Slice& slice, Location::Change& chang
     SP_RETURN_IF_ERROR(
         repository.Write(ObjectName(kManifests, info.series(), info.number()), manifest));
   }
-  EraseBackups(change.series.index,
-               [&](const BackupInfo& one) { return one.unfinished() || one.id() == info.id(); });
+  // A damaged backup of the same snapshot stays until this one is finished.
+  EraseBackups(change.series.index, [&](const BackupInfo& one) {
+    return one.unfinished() || (one.id() == info.id() && !info.unfinished());
+  });
   *change.series.index.add_backups() = info;
   slice.job.set_size_bytes(info.size_bytes());
   slice.job.set_offset_bytes(info.unfinished() ? manifest.next_offset_bytes() : info.size_bytes());
@@ -89,8 +76,7 @@ absl::StatusOr<bool> UploadAndCommit(const Slice& slice, Location::Change& chang
     SP_RETURN_IF_ERROR(slice.location.Checkpoint(change, slice.job));
     return false;
   }
-  SP_RETURN_IF_ERROR(slice.location.Commit(change, slice.job,
-                                           [&](Index& index) { ApplyRetention(slice, index); }));
+  SP_RETURN_IF_ERROR(slice.location.Commit(change, &slice.job, RetentionOf(slice)));
   if (const BackupInfo* kept = change.series.Find(info.id()); kept != nullptr && kept->damaged()) {
     return absl::UnavailableError("objects were lost during the upload");
   }
@@ -103,11 +89,15 @@ absl::StatusOr<bool> UploadAndCommit(const Slice& slice, Location::Change& chang
 absl::StatusOr<std::optional<Manifest>> EarlierAttempt(Repository& repository, const Series& series,
                                                        const BackupInfo& wanted) {
   const BackupInfo* known = series.Find(wanted.id());
-  if (known == nullptr || known->damaged()) return std::nullopt;
-  if (known->created_seconds() != wanted.created_seconds()) {
-    return absl::AlreadyExistsError(absl::StrCat("another snapshot was backed up as ", wanted.id(),
-                                                 " before metadata was restored"));
+  if (known == nullptr) return std::nullopt;
+  for (const BackupInfo& info : series.index.backups()) {
+    if (info.unfinished() && info.id() == wanted.id()) known = &info;
   }
+  if (known->created_seconds() != wanted.created_seconds()) {
+    return absl::AlreadyExistsError(
+        absl::StrCat("another snapshot was backed up as ", wanted.id(), "; make a new backup"));
+  }
+  if (known->damaged() || known->origin_id() != wanted.origin_id()) return std::nullopt;
   absl::StatusOr<Manifest> manifest = repository.ReadManifest(series.name, known->number());
   if (IsDamage(manifest.status())) return std::nullopt;
   if (!manifest.ok()) return manifest.status();
@@ -117,34 +107,56 @@ absl::StatusOr<std::optional<Manifest>> EarlierAttempt(Repository& repository, c
 class UploadTask final : public Task {
  public:
   absl::StatusOr<bool> Run(const Slice& slice) override {
-    if (!slice.HasItem()) return true;
     SP_RETURN_IF_ERROR(slice.location.RefreshIfNeeded());
-    if (snapshot_ == nullptr) SP_RETURN_IF_ERROR(Open(slice));
-    SP_ASSIGN_OR_RETURN(Location::Change change, slice.location.BeginChange(info_.series()));
+    MoveToBranch(slice.location.record().branch(), slice.job);
+    if (!slice.HasItem()) return true;
+    if (info_.id() != slice.item().backup()) snapshot_.reset();
+    const absl::Status opened = snapshot_ == nullptr ? Open(slice) : absl::OkStatus();
+    if (absl::IsNotFound(opened) && WasUploaded(slice)) return slice.FinishItem();
+    SP_RETURN_IF_ERROR(opened);
+    SP_ASSIGN_OR_RETURN(Location::Change change,
+                        slice.location.BeginUpload(info_.series(), slice.job));
     SP_ASSIGN_OR_RETURN(Manifest manifest, StartingPoint(slice, change.series));
-    const UploadOptions options = {.snapshot = snapshot_->image(),
-                                   .list_changes = slice.cluster.ChangesOf(info_.id()),
-                                   .origin = origin_,
-                                   .should_stop = [&] { return slice.IsOver(); }};
+    const UploadOptions options = {
+        .snapshot = snapshot_->image(),
+        .list_changes = slice.cluster.ChangesOf(SnapshotIdOf(info_.id())),
+        .origin = origin_,
+        .should_stop = [&] { return slice.IsOver(); }};
     SP_ASSIGN_OR_RETURN(const bool finished, UploadAndCommit(slice, change, options, manifest));
     if (!finished) return false;
     snapshot_.reset();
-    return slice.FinishItem();
+    if (!slice.FinishItem()) return false;
+    // The earlier members have kept their last whole group until now. An error only delays this.
+    for (int i = 0; i + 1 < info_.group_volumes_size(); ++i) {
+      const std::string series =
+          SeriesOf(slice.cluster.uuid(), info_.group_volumes(i), IsSentBack(info_));
+      PruneSeries(slice.location, series, RetentionOf(slice)).IgnoreError();
+    }
+    return true;
   }
 
  private:
+  // Before metadata went back.
+  static bool WasUploaded(const Slice& slice) {
+    const bool is_sent_back = slice.job.request().kind() == JobKind::SEND_BACK;
+    const BackupInfo* info =
+        slice.location.Find(SeriesOf(slice.cluster.uuid(), slice.item().volume_id(), is_sent_back),
+                            slice.item().backup());
+    return info != nullptr && IsGood(*info);
+  }
+
   absl::Status Open(const Slice& slice) {
     const BackupJob& job = slice.job;
     const BackupJob::Item& item = slice.item();
     SP_ASSIGN_OR_RETURN(const VolumeInfoAnswer found,
-                        slice.cluster.Find(ByGlobalId(item.backup())));
+                        slice.cluster.Find(ByGlobalId(SnapshotIdOf(item.backup()))));
     const Volume& snapshot = found.volume();
     if (!snapshot.snapshot()) return absl::InvalidArgumentError("only snapshots can be uploaded");
     const bool changes_only = job.request().kind() == JobKind::SEND_BACK;
     info_.Clear();
-    info_.set_id(snapshot.global_id());
+    info_.set_id(item.backup());
     info_.set_series(SeriesOf(slice.cluster.uuid(), item.volume_id(), changes_only));
-    info_.set_order(snapshot.id());
+    info_.set_order(NumberOfGlobalId(item.backup()));
     info_.set_volume(item.volume());
     info_.set_snapshot(snapshot.name());
     info_.set_template_name(snapshot.template_name());
@@ -153,6 +165,7 @@ class UploadTask final : public Task {
     CopyUserTags(snapshot.tags(), *info_.mutable_tags());
     info_.set_group(job.items(0).backup());
     info_.set_group_size(job.items_size());
+    for (const BackupJob::Item& member : job.items()) info_.add_group_volumes(member.volume_id());
     info_.set_schedule(job.schedule());
     info_.set_slot_seconds(job.slot_seconds());
     info_.set_exported(!job.request().snapshot().empty());
@@ -164,6 +177,8 @@ class UploadTask final : public Task {
       if (!of.ok() && !absl::IsNotFound(of.status())) return of.status();
     }
     CopyUserTags(volume.tags(), *info_.mutable_volume_tags());
+    *info_.mutable_volume_limits() = volume.limits();
+    AddPositionsOfOthers(slice.location, info_);
     if (changes_only) SP_RETURN_IF_ERROR(FindOrigin(slice, volume));
     SP_ASSIGN_OR_RETURN(snapshot_, AttachedImage::Open(slice.cluster, snapshot));
     return absl::OkStatus();
@@ -181,9 +196,21 @@ class UploadTask final : public Task {
     if (!copy.ok()) return copy.status();
     info_.set_origin_series(SeriesOfTag(TagValue(copy->volume().tags(), kCopySeriesTag)));
     info_.set_origin_id(TagValue(copy->volume().tags(), kCopyIdTag));
-    if (IsValidInfo(info_) && !info_.origin_id().empty()) return absl::OkStatus();
-    return absl::InvalidArgumentError(
-        absl::StrCat("the tags of snapshot ", copy->volume().name(), " were changed"));
+    info_.set_origin_order(NumberOfGlobalId(info_.origin_id()));
+    if (!IsValidInfo(info_) || info_.origin_id().empty() || info_.origin_series().empty()) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("the tags of snapshot ", copy->volume().name(), " were changed"));
+    }
+    SP_ASSIGN_OR_RETURN(
+        const std::string fault,
+        FaultOfBackup(*slice.location.repository(), info_.origin_series(), info_.origin_id()));
+    if (fault.empty()) return absl::OkStatus();
+    AddResult(slice.job,
+              absl::StrCat("all of volume ", info_.volume(),
+                           " is sent, because what it has failed over to is lost: ", fault));
+    info_.clear_origin_id();
+    origin_.clear();
+    return absl::OkStatus();
   }
 
   absl::StatusOr<Manifest> StartingPoint(const Slice& slice, const Series& series) const {
@@ -193,7 +220,10 @@ class UploadTask final : public Task {
     SP_ASSIGN_OR_RETURN(const PackSurvey survey, PackSurvey::Take(repository, series));
     int tried = 0;
     for (auto it = series.index.backups().rbegin(); it != series.index.backups().rend(); ++it) {
-      if (it->unfinished() || it->order() > info_.order() || ++tried > kParentsTried) continue;
+      if (it->unfinished() || it->order() > info_.order()) continue;
+      if (!slice.location.IsOfThisBranch(it->order())) break;
+      // After a failback the volume descends from the backup that was failed over to.
+      if (++tried > kParentsTried && !slice.location.IsOrigin(*it)) continue;
       const absl::StatusOr<Manifest> parent = ReadIfAncestor(slice, *it);
       if (parent.ok()) return BeginManifest(info_, *parent, survey);
       const absl::Status& why = parent.status();
@@ -203,7 +233,7 @@ class UploadTask final : public Task {
   }
 
   absl::StatusOr<Manifest> ReadIfAncestor(const Slice& slice, const BackupInfo& parent) const {
-    const std::string name = ByGlobalId(parent.id());
+    const std::string name = ByGlobalId(SnapshotIdOf(parent.id()));
     SP_ASSIGN_OR_RETURN(const VolumeInfoAnswer snapshot, slice.cluster.Find(name));
     // A span that a shrink drops from a list of changes would show the origin's data again.
     const bool has_same_origin = parent.origin_id() == info_.origin_id() &&
@@ -212,7 +242,8 @@ class UploadTask final : public Task {
       return absl::NotFoundError("it is of another snapshot");
     }
     const uint64_t last_block = (info_.size_bytes() - 1) / kBlockBytes * kBlockBytes;
-    SP_RETURN_IF_ERROR(slice.cluster.ChangesOf(info_.id())(name, last_block).status());
+    SP_RETURN_IF_ERROR(
+        slice.cluster.ChangesOf(SnapshotIdOf(info_.id()))(name, last_block).status());
     return slice.location.repository()->ReadManifest(parent.series(), parent.number());
   }
 
@@ -227,7 +258,7 @@ class MetadataTask final : public Task {
     SP_RETURN_IF_ERROR(slice.location.RefreshIfNeeded());
     const std::string& uuid = slice.cluster.uuid();
     SP_ASSIGN_OR_RETURN(Location::Change change,
-                        slice.location.BeginChange(MetadataSeriesOf(uuid)));
+                        slice.location.BeginUpload(MetadataSeriesOf(uuid), slice.job));
     SP_ASSIGN_OR_RETURN(const std::string copy, slice.cluster.host().CopyOfMetadata());
     BackupInfo info;
     info.set_id(absl::StrCat("metadata-", uuid.substr(0, 8), "-", change.number));

@@ -16,19 +16,28 @@ absl::Status ChooseStart(const Slice& slice, const Manifest& manifest,
   const BackupInfo& info = manifest.info();
   const BackupJobCreateRequest& request = slice.job.request();
   // A restored volume depends on nothing, and proves that the backup can be read.
-  if (request.kind() == JobKind::RESTORE && !request.as_snapshot()) return absl::OkStatus();
+  if (request.kind() != JobKind::FOLLOW && !MakesSnapshot(slice)) return absl::OkStatus();
   if (info.size_bytes() < kBlockBytes) return absl::OkStatus();  // No volume shrinks that far.
   if (request.kind() == JobKind::FAIL_BACK) {
-    const auto origin = slice.cluster.Find(ByGlobalId(info.origin_id()));
+    const bool is_local = !info.origin_id().empty() && slice.location.IsOwn(info.origin_series()) &&
+                          slice.location.IsOfThisBranch(NumberOfGlobalId(info.origin_id()));
+    if (!is_local) return absl::OkStatus();
+    const auto origin = slice.cluster.Find(ByGlobalId(SnapshotIdOf(info.origin_id())));
     if (!origin.ok()) return absl::IsNotFound(origin.status()) ? absl::OkStatus() : origin.status();
     if (origin->volume().on_volume() != slice.item().volume_id()) return absl::OkStatus();
-    work.set_start(info.origin_id());
+    work.set_start(origin->volume().global_id());
     work.set_start_is_origin(true);
     return absl::OkStatus();
   }
+  // The newest ancestor, or else the newest: after a failback the two differ.
+  bool has_ancestor = false;
   for (const Copy& copy : copies) {
     if (copy.of.series() != info.series() || !info.origin_id().empty()) continue;
     if (request.kind() == JobKind::FOLLOW && copy.followed != slice.location.key()) continue;
+    const bool is_ancestor = std::ranges::count(manifest.ancestors(), copy.of.number()) > 0 ||
+                             copy.of.number() == info.number();
+    if (has_ancestor && !is_ancestor) continue;
+    has_ancestor = is_ancestor;
     work.set_start(copy.snapshot.global_id());
     work.set_start_number(copy.of.number());
   }
@@ -51,11 +60,11 @@ absl::StatusOr<VolumeCreateRequest> DescribeWork(const Slice& slice, const Backu
     create.set_template_name(slice.location.record().template_name());
     SetTag(tags, kReplicaTag, slice.location.key() + ":" + SeriesAsTag(info.series()));
   } else {
-    if (request.kind() == JobKind::FAIL_BACK || request.as_snapshot()) AddCopyTags(info, "", tags);
+    if (MakesSnapshot(slice)) AddCopyTags(info, "", tags);
     CopyUserTags(request.target().tags(), tags);
     SetTag(tags, kWorkTag, absl::StrCat(slice.job.id()));
   }
-  if (request.kind() == JobKind::FAIL_BACK) {
+  if (request.kind() == JobKind::FAIL_BACK && MakesSnapshot(slice)) {
     SP_ASSIGN_OR_RETURN(const VolumeInfoAnswer stale, slice.cluster.Find(slice.item().volume()));
     create.set_template_name(stale.volume().template_name());
     if (create.template_name().empty()) create.set_replication(stale.table().replication());
@@ -121,12 +130,18 @@ absl::Status ResizeWork(Cluster& cluster, const Volume& volume, uint64_t size_by
 
 }  // namespace
 
+bool MakesSnapshot(const Slice& slice) {
+  const BackupJobCreateRequest& request = slice.job.request();
+  return request.kind() == JobKind::FAIL_BACK ? slice.item().volume_id() != 0
+                                              : request.as_snapshot();
+}
+
 absl::StatusOr<BackupJob::Work> PrepareWork(const Slice& slice, const Manifest& manifest,
                                             const std::vector<Copy>& copies) {
   Cluster& cluster = slice.cluster;
   const bool follows = slice.job.request().kind() == JobKind::FOLLOW;
   BackupJob::Work work;
-  work.set_name(absl::StrCat(follows ? "replica-" : "restoring-",
+  work.set_name(absl::StrCat(follows ? "replica-" : kWorkPrefix,
                              absl::Hex(cluster.host().entropy().Next(), absl::kZeroPad16)));
   SP_RETURN_IF_ERROR(ChooseStart(slice, manifest, copies, work));
   SP_ASSIGN_OR_RETURN(const VolumeCreateRequest create, DescribeWork(slice, manifest.info(), work));
@@ -138,6 +153,26 @@ absl::StatusOr<BackupJob::Work> PrepareWork(const Slice& slice, const Manifest& 
   if (work.start().empty()) work.set_start(made.parent_global_id());
   SP_RETURN_IF_ERROR(ResizeWork(cluster, made.volume(), manifest.info().size_bytes()));
   return work;
+}
+
+VolumeUpdateRequest Publication(const std::string& work, const std::string& name) {
+  VolumeUpdateRequest update;
+  update.set_name(work);
+  update.set_rename(name);
+  SetTag(*update.mutable_tags(), kWorkTag, "");
+  return update;
+}
+
+void AddSettings(const BackupInfo& info, const VolumeCreateRequest& request,
+                 VolumeUpdateRequest& update) {
+  CopyUserTags(info.volume_tags(), *update.mutable_tags());
+  CopyUserTags(request.tags(), *update.mutable_tags());
+  const Limits& limits = info.volume_limits();
+  if (limits.ByteSizeLong() == 0) return;
+  update.mutable_limits()->set_iops(limits.iops());
+  update.mutable_limits()->set_bandwidth_bytes(limits.bandwidth_bytes());
+  update.mutable_limits()->set_per_gib(limits.per_gib());
+  update.mutable_limits()->MergeFrom(request.limits());
 }
 
 }  // namespace storpool::backup

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <mutex>
 #include <utility>
@@ -56,7 +57,11 @@ class DirectoryStore final : public ObjectStore {
       if (lstat((root_ + name).c_str(), &facts) != 0) {
         SP_RETURN_IF_ERROR(CheckOnlyMissing(errno, "list", path));
       } else if (S_ISDIR(facts.st_mode)) {
-        SP_RETURN_IF_ERROR(List(name + "/", on_object));
+        const absl::Status status = List(name + "/", on_object);
+        // One series must not hide the others. Listing it by itself tells the error.
+        const bool is_series = std::ranges::count(name, '/') == 2;
+        if (!status.ok() && !is_series) return status;
+        if (!status.ok()) on_object(name + "/1.unreadable", 0);
       } else {
         on_object(name, static_cast<uint64_t>(facts.st_size));
       }

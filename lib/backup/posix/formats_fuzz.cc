@@ -49,8 +49,12 @@ void Restore(const Manifest& manifest, const std::string& pack) {
     return absl::OkStatus();
   };
   const auto download = Download::Begin(repository, manifest, {}, write, 0);
+  MissingRanges missing;
   for (int step = 0; download.ok() && !(*download)->done() && step < 4; ++step) {
-    if (!(*download)->Step().ok()) break;
+    if (!(*download)->Step(&missing).ok()) break;
+  }
+  for (const auto& range : missing) {
+    SP_CHECK(range.offset_bytes() + range.size_bytes() <= manifest.info().size_bytes());
   }
 }
 

@@ -66,7 +66,7 @@ absl::Status VerifyAll(Repository& repository, const AllSeries& all, std::ostrea
   size_t problems = 0;
   int backups = 0;
   for (const auto& [name, series] : all) {
-    Verifier verifier(repository, name, /*read_data=*/true);
+    Verifier verifier(repository, series, /*read_data=*/true);
     while (!verifier.done()) SP_RETURN_IF_ERROR(verifier.Step().status());
     for (const std::string& problem : verifier.problems()) out << problem << "\n";
     problems += verifier.problems().size();
@@ -79,7 +79,7 @@ absl::Status VerifyAll(Repository& repository, const AllSeries& all, std::ostrea
 }
 
 absl::Status DownloadToFile(Repository& repository, const Manifest& manifest, int fd,
-                            const std::string& path) {
+                            const std::string& path, MissingRanges* missing) {
   if (ftruncate(fd, static_cast<off_t>(manifest.info().size_bytes())) != 0) {
     return FileError(errno, "write", path);
   }
@@ -95,12 +95,17 @@ absl::Status DownloadToFile(Repository& repository, const Manifest& manifest, in
   };
   SP_ASSIGN_OR_RETURN(const std::unique_ptr<Download> download,
                       Download::Begin(repository, manifest, {}, write, 0));
-  while (!download->done()) SP_RETURN_IF_ERROR(download->Step().status());
+  while (!download->done()) {
+    const absl::Status status = download->Step(missing).status();
+    if (!IsDamage(status)) SP_RETURN_IF_ERROR(status);
+    if (status.ok()) continue;
+    return absl::DataLossError(absl::StrCat(status.message(), "; --partial restores the rest"));
+  }
   return absl::OkStatus();
 }
 
-absl::Status RestoreToFile(Repository& repository, const BackupInfo& info,
-                           const std::string& path) {
+absl::Status RestoreToFile(Repository& repository, const BackupInfo& info, const std::string& path,
+                           MissingRanges* missing) {
   if (struct stat facts = {}; lstat(path.c_str(), &facts) == 0) {
     return absl::AlreadyExistsError(path + " exists; name a new file");
   }
@@ -108,12 +113,12 @@ absl::Status RestoreToFile(Repository& repository, const BackupInfo& info,
                       repository.ReadManifest(info.series(), info.number()));
   const env::FileOptions options = {.suffix = ".partial-XXXXXX", .error = FileError};
   SP_ASSIGN_OR_RETURN(const auto file, env::DurableFile::Begin(path, options));
-  SP_RETURN_IF_ERROR(DownloadToFile(repository, manifest, file->fd(), path));
+  SP_RETURN_IF_ERROR(DownloadToFile(repository, manifest, file->fd(), path, missing));
   return file->Finish();
 }
 
 absl::Status RunCommand(const std::vector<std::string>& words, const std::string& key_file,
-                        std::ostream& out) {
+                        MissingRanges* missing, std::ostream& out) {
   SP_ASSIGN_OR_RETURN(LocationSettings settings, SettingsOfSource(words[1]));
   if (!key_file.empty()) {
     SP_ASSIGN_OR_RETURN(settings.key, LoadKeyFile(key_file));
@@ -129,7 +134,7 @@ absl::Status RunCommand(const std::vector<std::string>& words, const std::string
     return absl::OkStatus();
   }
   SP_ASSIGN_OR_RETURN(const BackupInfo info, FindBackup(all, words[2]));
-  SP_RETURN_IF_ERROR(RestoreToFile(repository, info, words[3]));
+  SP_RETURN_IF_ERROR(RestoreToFile(repository, info, words[3], missing));
   out << "restored backup " << info.id() << " of " << info.volume() << " to " << words[3] << "\n";
   return absl::OkStatus();
 }
@@ -140,7 +145,7 @@ int RunOffline(const std::vector<std::string>& words, std::ostream& out, std::os
   const std::string flag = "--key_file=";
   std::vector<std::string> plain;
   std::string key_file;
-  bool is_valid = true;
+  bool is_valid = true, is_partial = false;
   for (const std::string& word : words) {
     if (word == "--help") {
       out << kOfflineUsage << "\n";
@@ -148,17 +153,25 @@ int RunOffline(const std::vector<std::string>& words, std::ostream& out, std::os
     }
     if (word.starts_with(flag)) key_file = word.substr(flag.size());
     if (!word.starts_with('-')) plain.push_back(word);
-    is_valid = is_valid && (word.starts_with(flag) || !word.starts_with('-'));
+    is_partial = is_partial || word == "--partial";
+    is_valid =
+        is_valid && (word.starts_with(flag) || word == "--partial" || !word.starts_with('-'));
   }
-  const bool reads = plain.size() == 2 && (plain[0] == "list" || plain[0] == "verify");
+  const bool reads =
+      plain.size() == 2 && !is_partial && (plain[0] == "list" || plain[0] == "verify");
   if (!is_valid || !(reads || (plain.size() == 4 && plain[0] == "restore"))) {
     errors << "storpool_bridge: the command is not understood; use one of\n"
            << kOfflineUsage << "\n";
     return 2;
   }
-  const absl::Status status = RunCommand(plain, key_file, out);
-  if (!status.ok()) errors << "storpool_bridge: " << status.message() << "\n";
-  return status.ok() ? 0 : 1;
+  MissingRanges missing;
+  const absl::Status status = RunCommand(plain, key_file, is_partial ? &missing : nullptr, out);
+  if (!status.ok()) {
+    errors << "storpool_bridge: " << status.message() << "\n";
+    return 1;
+  }
+  for (const std::string& line : LinesOfMissing(missing)) out << line << "\n";
+  return missing.empty() ? 0 : 3;
 }
 
 }  // namespace storpool::backup

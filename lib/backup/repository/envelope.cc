@@ -22,6 +22,7 @@ constexpr size_t kVersionAt = 8, kPlainSizeAt = 12, kKeyIdAt = 16, kSaltAt = 24,
 constexpr size_t kKeyIdBytes = kSaltAt - kKeyIdAt, kSaltBytes = kHeaderBytes - kSaltAt;
 constexpr size_t kTagBytes = 16, kChecksumBytes = 4;
 constexpr int kCompressionLevel = 1;
+constexpr char kWrongKeyMark[] = "storpool.backup/wrongKey";
 
 uint8_t* BytesAt(std::string& text, size_t at) {
   return reinterpret_cast<uint8_t*>(text.data()) + at;
@@ -65,10 +66,14 @@ absl::Status CheckKey(const std::string& name, const std::string& stored, const 
   const char* why = " is encrypted with another key; use the key file that it was written with";
   if (key.empty()) why = " is encrypted; name its key file";
   if (id == KeyIdOf("")) why = " is not encrypted, but a key file is named; use another URL";
-  return absl::PermissionDeniedError(absl::StrCat("object ", name, why));
+  absl::Status error = absl::PermissionDeniedError(absl::StrCat("object ", name, why));
+  error.SetPayload(kWrongKeyMark, absl::Cord());
+  return error;
 }
 
 }  // namespace
+
+bool IsWrongKey(const absl::Status& status) { return status.GetPayload(kWrongKeyMark).has_value(); }
 
 absl::StatusOr<std::string> Seal(const std::string& name, std::string_view plain,
                                  const std::string& key, env::Entropy& entropy) {

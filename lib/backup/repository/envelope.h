@@ -23,5 +23,7 @@ absl::StatusOr<std::string> Seal(const std::string& name, std::string_view plain
 // kDataLoss: damaged. kPermissionDenied: another key. kUnimplemented: a newer format.
 absl::StatusOr<std::string> Unseal(const std::string& name, std::string stored,
                                    const std::string& key);
+// Tells that error from a store's refusal.
+bool IsWrongKey(const absl::Status& status);
 
 }  // namespace storpool::backup

@@ -49,6 +49,12 @@ std::string SeriesOf(const std::string& cluster, uint64_t volume_id, bool change
 
 std::string MetadataSeriesOf(const std::string& cluster) { return cluster + "/metadata"; }
 
+uint64_t NumberOfSeries(const std::string& series) {
+  uint64_t number = 0;
+  std::from_chars(series.data() + (series.find('/') + 1), series.data() + series.size(), number);
+  return number;
+}
+
 std::string ObjectName(const char* kind, const std::string& series, uint64_t number) {
   return absl::StrCat(kind, series, "/", number);
 }

@@ -20,6 +20,8 @@ inline constexpr char kPacks[] = "pack/";
 // A series is the backups of one volume of one cluster. Only that cluster writes it.
 std::string SeriesOf(const std::string& cluster, uint64_t volume_id, bool changes_only);
 std::string MetadataSeriesOf(const std::string& cluster);
+// The number of its volume; 0 for metadata.
+uint64_t NumberOfSeries(const std::string& series);
 
 // Series become paths, so only two parts of letters, digits and dashes are accepted.
 bool IsSeries(const std::string& series);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "lib/backup/repository/pack.h"
+#include "lib/backup/state/ids.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 
@@ -45,7 +46,7 @@ class Uploader {
         info_(*manifest.mutable_info()),
         offset_(manifest.next_offset_bytes()),
         all_data_(options.list_changes, options.origin),
-        changes_(options.list_changes, "~" + manifest.since()),
+        changes_(options.list_changes, "~" + SnapshotIdOf(manifest.since())),
         buffer_(std::min(options.pack_bytes, kReadBytesMax) / kBlockBytes * kBlockBytes, '\0') {
     for (const Span& span : manifest.spans()) spans_[span.index()] = span;
   }

@@ -7,13 +7,27 @@
 
 namespace storpool::backup {
 
-absl::StatusOr<uint64_t> Verifier::Step() {
-  if (read_data_ && !begun_) {
-    SP_ASSIGN_OR_RETURN(Series series, repository_.ReadSeries(name_));
-    SP_ASSIGN_OR_RETURN(const Audit audit, Audit::Run(repository_, series));
-    unread_ = audit.needed();
-    begun_ = true;
+absl::Status Verifier::Begin() {
+  SP_ASSIGN_OR_RETURN(Series series, repository_.ReadSeries(name_));
+  if (!read_data_ && series.index.damaged().empty()) return absl::OkStatus();
+  SP_ASSIGN_OR_RETURN(const Audit audit, Audit::Run(repository_, series));
+  for (const auto& run : series.index.damaged()) healed_.insert({run.number(), run.span()});
+  // A missing pack gets no mark, so that any listing sees when it returns.
+  for (const auto& [run, packs] : audit.needed()) {
+    const bool is_complete = audit.survey().FirstMissing(run) >= packs;
+    if (is_complete && (read_data_ || healed_.contains(run))) unread_[run] = packs;
   }
+  std::erase_if(healed_, [this](const RunKey& run) { return !unread_.contains(run); });
+  return absl::OkStatus();
+}
+
+absl::StatusOr<uint64_t> Verifier::Step() {
+  if (!series_.error.empty()) {
+    problems_.push_back(absl::StrCat("the series ", name_, " cannot be read: ", series_.error));
+    done_ = true;
+    return 0;
+  }
+  if (!std::exchange(begun_, true)) SP_RETURN_IF_ERROR(Begin());
   if (unread_.empty()) {
     SP_RETURN_IF_ERROR(Conclude());
     return 0;
@@ -33,13 +47,12 @@ absl::StatusOr<uint64_t> Verifier::Step() {
 }
 
 void Verifier::Mark(Index& index) const {
-  if (!read_data_) return;
-  index.clear_damaged();
-  for (const RunKey& key : damaged_) {
-    Index::DamagedRun& run = *index.add_damaged();
-    run.set_number(key.number);
-    run.set_span(key.span);
+  std::set<RunKey> marks = damaged_;
+  for (const auto& run : index.damaged()) {
+    if (!healed_.contains({run.number(), run.span()})) marks.insert({run.number(), run.span()});
   }
+  index.clear_damaged();
+  for (const RunKey& run : marks) MarkDamaged(run, index);
 }
 
 absl::Status Verifier::Conclude() {

@@ -16,9 +16,13 @@ namespace storpool::backup {
 
 class Verifier {
  public:
-  // Without `read_data` it only compares the manifests with a listing of the packs.
-  Verifier(Repository& repository, std::string series, bool read_data)
-      : repository_(repository), name_(std::move(series)), read_data_(read_data) {}
+  // Without `read_data` it compares the manifests with a listing of the packs, and reads only those
+  // that are marked as damaged. `scanned` is what Scan has found.
+  Verifier(Repository& repository, Series scanned, bool read_data)
+      : repository_(repository),
+        name_(scanned.name),
+        read_data_(read_data),
+        series_(std::move(scanned)) {}
 
   // Reads at most one pack. Returns its stored size.
   absl::StatusOr<uint64_t> Step();
@@ -28,10 +32,11 @@ class Verifier {
   const Series& series() const { return series_; }
   const std::vector<std::string>& problems() const { return problems_; }
   bool marks_changed() const { return marks_changed_; }
-  // Puts the damage that reading has found into a current index.
+  // Puts what reading has found into a current index.
   void Mark(Index& index) const;
 
  private:
+  absl::Status Begin();
   absl::Status Conclude();
 
   Repository& repository_;
@@ -39,7 +44,7 @@ class Verifier {
   const bool read_data_;
   bool begun_ = false, done_ = false, marks_changed_ = false;
   std::map<RunKey, uint32_t> unread_;  // with the number of packs that are left
-  std::set<RunKey> damaged_;
+  std::set<RunKey> damaged_, healed_;
   Series series_;
   std::vector<std::string> problems_;
 };

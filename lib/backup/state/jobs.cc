@@ -12,7 +12,9 @@
 namespace storpool::backup {
 namespace {
 
-constexpr size_t kFinishedJobsKept = 100;
+// The state's bucket holds 1 MiB, and a job's record 64 KiB.
+constexpr size_t kFinishedJobsKept = 100, kFinishedBytesKept = 256 << 10;
+constexpr size_t kResultBytesMax = 16 << 10;
 constexpr uint32_t kFailuresReported = 3;
 
 }  // namespace
@@ -30,14 +32,53 @@ bool IsUpload(const BackupJob& job) {
   return kind == JobKind::BACKUP || kind == JobKind::METADATA || kind == JobKind::SEND_BACK;
 }
 
+bool IsDownload(const BackupJob& job) {
+  const JobKind::Kind kind = job.request().kind();
+  return kind == JobKind::RESTORE || kind == JobKind::FOLLOW || kind == JobKind::FAIL_BACK;
+}
+
+bool IsPlan(const BackupJobCreateRequest& request) {
+  return request.kind() == JobKind::PLAN_FAIL_OVER || request.kind() == JobKind::PLAN_FAIL_BACK;
+}
+
+bool IsAbout(const BackupJob& job, const BackupInfo& info) {
+  if (job.items().empty()) return HasId(info, job.request().backup());
+  return std::ranges::any_of(job.items(), [&](const BackupJob::Item& item) {
+    return item.backup() == info.id() && (item.series().empty() || item.series() == info.series());
+  });
+}
+
+bool IsAbandoned(const State& state, const std::string& location_key, const BackupInfo& info) {
+  return info.unfinished() && std::ranges::none_of(state.jobs, [&](const auto& entry) {
+           const BackupJob& job = entry.second;
+           return job.state() != BackupJob::DONE && IsUpload(job) &&
+                  job.location_key() == location_key && IsAbout(job, info);
+         });
+}
+
+bool NeedsBridgeLevel(const BackupJobCreateRequest& request) {
+  return IsPlan(request) || !request.cluster().empty() || request.partial() ||
+         request.with_settings();
+}
+
+absl::Status CheckBridgeKnows(const BackupJobCreateRequest& request, const BackupBridge& bridge) {
+  if (!NeedsBridgeLevel(request) || bridge.level() >= kBridgeLevel) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "this option needs release 0.2.0 of storpool_bridge and storpool_metadata; upgrade them, and "
+      "start the bridge");
+}
+
 BackupJob& AddJob(State& state, BackupJob job) {
   // A failed upload stays until it is retried, cancelled or superseded: its snapshot may be the
   // only copy of a deleted volume.
-  std::vector<uint64_t> finished;
-  for (const auto& [id, one] : state.jobs) {
-    if (!IsActive(one) && !NeedsAttention(one)) finished.push_back(id);
+  std::vector<uint64_t> forgotten;
+  size_t count = 0, bytes = 0;
+  for (auto it = state.jobs.rbegin(); it != state.jobs.rend(); ++it) {
+    if (IsActive(it->second) || NeedsAttention(it->second)) continue;
+    bytes += it->second.ByteSizeLong();
+    if (++count > kFinishedJobsKept || bytes > kFinishedBytesKept) forgotten.push_back(it->first);
   }
-  for (size_t i = 0; i + kFinishedJobsKept < finished.size(); ++i) state.jobs.erase(finished[i]);
+  for (const uint64_t id : forgotten) state.jobs.erase(id);
   job.set_id(++state.last_job);
   return state.jobs[state.last_job] = std::move(job);
 }
@@ -67,22 +108,30 @@ SnapshotCreateRequest SnapshotsFor(const BackupJobCreateRequest& request, const 
   return create;
 }
 
-void AddItems(const SnapshotCreateAnswer& snapshots, BackupJob& job) {
+void AddItems(const SnapshotCreateAnswer& snapshots, uint32_t branch, BackupJob& job) {
   for (const SnapshotCreateAnswer::One& one : snapshots.snapshots()) {
     BackupJob::Item& item = *job.add_items();
     item.set_volume(one.volume());
     item.set_volume_id(NumberOfGlobalId(one.volume_global_id()));
-    item.set_backup(one.snapshot_global_id());
+    item.set_backup(BackupIdOf(one.snapshot_global_id(), branch));
   }
   // The items and snapshots have them now, and a record must stay small.
   job.mutable_request()->clear_volumes();
   job.mutable_request()->clear_tags();
 }
 
+void AddTarget(const Volume& volume, BackupJob& job) {
+  BackupJob::Target& target = *job.add_targets();
+  target.set_global_id(volume.global_id());
+  target.set_next_generation(volume.next_generation());
+}
+
 void AddResult(BackupJob& job, const std::string& text) {
-  constexpr int kResultsMax = 20;
-  if (job.results_size() < kResultsMax) job.add_results(text);
-  if (job.results_size() == kResultsMax) job.add_results("(any further lines are left out)");
+  size_t bytes = 0;
+  for (const std::string& line : job.results()) bytes += line.size();
+  if (bytes >= kResultBytesMax) return;
+  job.add_results(text);
+  if (bytes + text.size() >= kResultBytesMax) job.add_results("(any further lines are left out)");
 }
 
 std::string KindText(const BackupJob& job) {
@@ -145,19 +194,15 @@ absl::Status NoBridgeError(const BackupJob& job) {
       absl::StrCat("no storpool_bridge is running; job ", job.id(), " waits until one is started"));
 }
 
-std::string ClusterOf(const std::string& series) { return series.substr(0, series.find('/')); }
-
-std::string UniqueIdOf(const BackupInfo& info) {
-  const size_t dot = info.id().find('.');
-  return dot == std::string::npos ? info.id() : info.series().substr(0, 8) + info.id().substr(dot);
-}
-
 bool IsGood(const BackupInfo& info) { return !info.unfinished() && !info.damaged(); }
 
 bool IsMetadata(const BackupInfo& info) { return info.series().ends_with("/metadata"); }
 
+bool IsSentBack(const BackupInfo& info) { return info.series().ends_with("-changes"); }
+
 std::string StateText(const BackupInfo& info) {
   if (!IsGood(info)) return info.damaged() ? "damaged" : "uploading";
+  if (info.foreign()) return "foreign";
   return info.origin_id().empty() ? "ok" : "changes";
 }
 

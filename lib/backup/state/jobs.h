@@ -12,6 +12,18 @@ bool IsActive(const BackupJob& job);
 // Started by a schedule, or by following a location.
 bool IsAutomatic(const BackupJob& job);
 bool IsUpload(const BackupJob& job);
+bool IsDownload(const BackupJob& job);
+bool IsPlan(const BackupJobCreateRequest& request);
+// Whether the job names this backup, which is at the job's location.
+bool IsAbout(const BackupJob& job, const BackupInfo& info);
+// Of a backup of this cluster: whether it is unfinished, and no job can finish it.
+bool IsAbandoned(const State& state, const std::string& location_key, const BackupInfo& info);
+
+// The feature level of the bridges that know plans, `cluster`, `partial` and `with_settings`.
+inline constexpr uint32_t kBridgeLevel = 5;
+bool NeedsBridgeLevel(const BackupJobCreateRequest& request);
+// An older bridge would ignore these.
+absl::Status CheckBridgeKnows(const BackupJobCreateRequest& request, const BackupBridge& bridge);
 
 // Gives it an id, and forgets the oldest finished jobs.
 BackupJob& AddJob(State& state, BackupJob job);
@@ -21,7 +33,9 @@ void ForgetSuperseded(const BackupJob& newer, State& state);
 
 // Takes the snapshots that a job of this kind uploads.
 SnapshotCreateRequest SnapshotsFor(const BackupJobCreateRequest& request, const std::string& key);
-void AddItems(const SnapshotCreateAnswer& snapshots, BackupJob& job);
+void AddItems(const SnapshotCreateAnswer& snapshots, uint32_t branch, BackupJob& job);
+// For FAIL_BACK. An empty volume stands for a name that is not in use.
+void AddTarget(const Volume& volume, BackupJob& job);
 
 // A line for whoever has started the job. Only the first ones are kept.
 void AddResult(BackupJob& job, const std::string& text);
@@ -44,13 +58,11 @@ absl::Status OutcomeOf(const BackupJob& job);
 // For a caller who stops waiting.
 absl::Status NoBridgeError(const BackupJob& job);
 
-// The cluster's uuid in a series.
-std::string ClusterOf(const std::string& series);
-// Another id of the backup, which differs between clusters of the same name.
-std::string UniqueIdOf(const BackupInfo& info);
 bool IsGood(const BackupInfo& info);
 bool IsMetadata(const BackupInfo& info);
-// "ok", "uploading", "damaged", or "changes" if it needs the backup that it was made since.
+bool IsSentBack(const BackupInfo& info);
+// "ok", "uploading", "damaged", "foreign", or "changes" if it needs the backup that it was made
+// since.
 std::string StateText(const BackupInfo& info);
 
 }  // namespace storpool::backup

@@ -1,7 +1,7 @@
 #include "lib/backup/state/schedules.h"
 
 #include <algorithm>
-#include <optional>
+#include <set>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/civil_time.h"
@@ -24,12 +24,9 @@ int64_t MonthOf(int64_t seconds) {
 
 void KeepNewestOfEach(int64_t (*period_of)(int64_t), uint32_t periods,
                       const std::vector<int64_t>& times, std::vector<bool>& kept) {
-  std::optional<int64_t> last;
-  for (size_t i = times.size(); i-- > 0 && periods > 0;) {
-    if (period_of(times[i]) == last) continue;
-    last = period_of(times[i]);
-    kept[i] = true;
-    --periods;
+  std::set<int64_t> seen;  // A clock that was wrong returns to a period.
+  for (size_t i = times.size(); i-- > 0 && seen.size() < periods;) {
+    if (seen.insert(period_of(times[i])).second) kept[i] = true;
   }
 }
 
@@ -56,7 +53,7 @@ absl::Status ValidateSchedule(const BackupSchedule& schedule) {
 
 bool Selects(const BackupSchedule& schedule, const Volume& volume) {
   const Tags& tags = volume.tags();
-  if (volume.snapshot() || volume.deleted() || !TagValue(tags, kWorkTag).empty() ||
+  if (volume.snapshot() || volume.deleted() || IsWorkVolume(volume) ||
       !TagValue(tags, kReplicaTag).empty()) {
     return false;
   }

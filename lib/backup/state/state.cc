@@ -54,8 +54,10 @@ void DecodeStateValue(const Tag& value, State& state) {
     state.requests[value.name().substr(value.name().find('/') + 1)] = request;
   } else if (BackupBridge bridge; ParseStateText(value, "bridge", bridge)) {
     state.bridge = bridge;
-  } else if (uint64_t id = 0; value.name() == "last-job" && absl::SimpleAtoi(value.value(), &id)) {
-    state.last_job = id;
+  } else if (uint64_t number = 0; absl::SimpleAtoi(value.value(), &number)) {
+    if (value.name() == "last-job") state.last_job = number;
+    if (value.name() == "restores") state.restores = number;
+    if (value.name() == "restores-at-creation") state.restores_at_creation = number;
   }
 }
 
@@ -93,6 +95,12 @@ KeyValueChangeRequest ChangeBetween(const State& before, const State& after) {
     SetTag(set, "bridge", bridge);
   }
   if (after.last_job != before.last_job) SetTag(set, "last-job", absl::StrCat(after.last_job));
+  if (after.restores && after.restores != before.restores) {
+    SetTag(set, "restores", absl::StrCat(*after.restores));
+  }
+  if (after.restores_at_creation != before.restores_at_creation) {
+    SetTag(set, "restores-at-creation", absl::StrCat(after.restores_at_creation));
+  }
   AddDifferences("location/", before.locations, after.locations, set);
   AddDifferences("schedule/", before.schedules, after.schedules, set);
   AddDifferences("job/", before.jobs, after.jobs, set);

@@ -10,6 +10,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "lib/backup/state/ids.h"
 #include "lib/backup/state/tags.h"
 #include "storpool/v1/admin.pb.h"
 #include "storpool/v1/backups.pb.h"
@@ -27,6 +28,10 @@ struct State {
   std::optional<uint64_t> version;  // none: the bucket does not exist
   BackupBridge bridge;
   uint64_t last_job = 0;
+  // How often metadata had been restored when the state was last written, and when it was created.
+  // Release 8d6c3c7 recorded neither.
+  std::optional<uint64_t> restores;
+  uint64_t restores_at_creation = 0;
   std::map<std::string, BackupLocation> locations;  // by key
   std::map<std::string, BackupSchedule> schedules;  // by name; their `location` is a key
   std::map<uint64_t, BackupJob> jobs;

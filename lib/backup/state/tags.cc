@@ -1,7 +1,6 @@
 #include "lib/backup/state/tags.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "absl/strings/numbers.h"
 #include "lib/base/limits.h"
@@ -43,12 +42,9 @@ std::string SeriesOfTag(std::string value) {
   return value;
 }
 
-uint64_t NumberOfGlobalId(const std::string& global_id) {
-  const char* const end = global_id.data() + global_id.size();
-  uint64_t number = 0;
-  const auto result =
-      std::from_chars(global_id.data() + (global_id.rfind('.') + 1), end, number, 36);
-  return result.ptr == end ? number : 0;
+bool IsWorkVolume(const Volume& volume) {
+  // The name, too: a user's volume may have a copied tag, or have been renamed after a restore.
+  return TagNumber(volume.tags(), kWorkTag) != 0 && volume.name().starts_with(kWorkPrefix);
 }
 
 }  // namespace storpool::backup

@@ -16,7 +16,8 @@ inline constexpr char kOwnTagPrefix[] = "backup-";
 // On a snapshot that was taken for an upload: the key of the location. The bridge deletes it once
 // it is neither to be uploaded nor the base of the next backup.
 inline constexpr char kUploadTag[] = "backup-to";
-inline constexpr char kChangesTag[] = "backup-changes";  // it was taken for SEND_BACK
+inline constexpr char kChangesTag[] = "backup-changes";     // it was taken for SEND_BACK
+inline constexpr char kUploadScheduleTag[] = "backup-for";  // the schedule, if it is of one
 // On a local snapshot of a schedule.
 inline constexpr char kScheduleTag[] = "backup-schedule";
 inline constexpr char kSlotTag[] = "backup-slot";
@@ -34,9 +35,12 @@ inline constexpr char kCopyGroupSizeTag[] = "backup-group-size";
 
 // On volumes that the bridge writes: the id of a job, or the series that is followed.
 inline constexpr char kWorkTag[] = "backup-job";
+inline constexpr char kWorkPrefix[] = "restoring-";  // of the names of the former
 inline constexpr char kReplicaTag[] = "backup-replica";
 // On a volume that has failed over: the global id of the copy that it is a clone of.
 inline constexpr char kOriginTag[] = "backup-origin";
+// On a volume that has failed back: "ORIGIN-SERIES:ORIGIN-ORDER:ORDER" of the changes.
+inline constexpr char kFailedBackTag[] = "backup-failed-back";
 
 // Empty, and 0, if there is no such tag.
 std::string TagValue(const Tags& tags, const std::string& name);
@@ -50,7 +54,7 @@ void CopyUserTags(const Tags& from, Tags& to);
 std::string SeriesAsTag(std::string series);
 std::string SeriesOfTag(std::string value);
 
-// The id of the volume or snapshot that has this global id; 0 if it is malformed.
-uint64_t NumberOfGlobalId(const std::string& global_id);
+// Whether a restore or failback writes it, and has not given it its final name.
+bool IsWorkVolume(const Volume& volume);
 
 }  // namespace storpool::backup

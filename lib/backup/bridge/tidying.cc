@@ -1,0 +1,102 @@
+// The upkeep of a repository.
+#include <algorithm>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "lib/backup/bridge/retention.h"
+#include "lib/backup/bridge/upkeep.h"
+#include "lib/backup/state/jobs.h"
+#include "lib/backup/state/schedules.h"
+
+namespace storpool::backup {
+namespace {
+
+Holds WantedHolds(const Cluster& cluster, const Location& location, const Inventory& inventory) {
+  Holds wanted;
+  const auto add = [&](const std::string& series, const std::string& id, bool is_origin) {
+    const BackupInfo* info = location.Find(series, id);
+    if (info != nullptr && !location.IsOwn(series))
+      wanted.insert(location.HoldOn(*info, is_origin));
+  };
+  for (const auto& [id, job] : cluster.state().jobs) {
+    if (!IsDownload(job) || !IsActive(job) || job.location_key() != location.key()) continue;
+    for (const BackupJob::Item& item : job.items()) add(item.series(), item.backup(), false);
+  }
+  const std::set<std::string> origins = OriginsOf(inventory.volumes);
+  for (const Copy& copy : inventory.copies) {
+    if (copy.followed != location.key() || !origins.contains(copy.snapshot.global_id())) continue;
+    add(copy.of.series(), copy.of.id(), true);
+  }
+  return wanted;
+}
+
+bool IsFull(const State& state, const std::string& key) {
+  return std::ranges::any_of(state.jobs, [&](const auto& entry) {
+    const BackupJob& job = entry.second;
+    return IsUpload(job) && job.location_key() == key &&
+           job.error_code() == static_cast<int>(absl::StatusCode::kResourceExhausted);
+  });
+}
+
+// The schedules that back up each series there.
+std::map<std::string, std::vector<std::string>> SchedulesBySeries(const Cluster& cluster,
+                                                                  const std::string& key,
+                                                                  const Inventory& inventory) {
+  std::map<std::string, std::vector<std::string>> schedules;
+  for (const auto& [name, schedule] : cluster.state().schedules) {
+    if (schedule.location() != key) continue;
+    if (schedule.metadata()) schedules[MetadataSeriesOf(cluster.uuid())].push_back(name);
+    for (const Volume& volume : inventory.volumes) {
+      if (!Selects(schedule, volume)) continue;
+      schedules[SeriesOf(cluster.uuid(), volume.id(), /*changes_only=*/false)].push_back(name);
+    }
+  }
+  return schedules;
+}
+
+}  // namespace
+
+absl::Status KeepHolds(const Cluster& cluster, Location& location, const Inventory& inventory) {
+  const Holds wanted = WantedHolds(cluster, location, inventory);
+  absl::Status status;
+  for (const Hold& hold : wanted) {
+    if (status.ok()) status = location.AddHold(hold);
+  }
+  for (const Hold& hold : Holds(location.holds())) {
+    if (hold.cluster != cluster.uuid() || wanted.contains(hold)) continue;
+    // Metadata that went back may have forgotten the volume that needs it.
+    if (!location.record().paused()) status.Update(location.DeleteHold(hold));
+  }
+  return {status.code(),
+          absl::StrCat(
+              "location ", location.record().name(),
+              ": other clusters cannot be told which backups this one needs: ", status.message())};
+}
+
+absl::Status TidyRepository(const Cluster& cluster, Location& location,
+                            const Inventory& inventory) {
+  std::map<std::string, std::vector<std::string>> schedules;
+  if (IsFull(cluster.state(), location.key())) {
+    schedules = SchedulesBySeries(cluster, location.key(), inventory);
+  }
+  const auto prune = [&](const Series& series) {
+    BackupNumbers dropped;
+    for (const std::string& schedule : schedules[series.name]) {
+      dropped.merge(Expired(cluster, location, series, schedule));
+    }
+    for (const BackupInfo& info : series.index.backups()) {
+      if (IsAbandoned(cluster.state(), location.key(), info)) dropped.insert(info.number());
+    }
+    return dropped;
+  };
+  absl::Status status;
+  for (const auto& [name, series] : location.series()) {
+    if (location.IsOwn(name)) status.Update(PruneSeries(location, name, prune));
+  }
+  return status;
+}
+
+}  // namespace storpool::backup
