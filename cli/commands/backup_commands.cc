@@ -8,6 +8,7 @@
 #include "cli/commands/policy.h"
 #include "cli/words/values.h"
 #include "lib/backup/state/jobs.h"
+#include "lib/base/check.h"
 #include "lib/base/size.h"
 #include "lib/json/backups.h"
 #include "lib/json/changes.h"
@@ -71,7 +72,9 @@ absl::StatusOr<Output> OutputOfJob(const absl::StatusOr<BackupJobAnswer>& answer
   }
   if (absl::IsAborted(outcome)) return BusyError(std::string(outcome.message()));
   if (!outcome.ok()) return outcome;
-  output.text = "OK\n" + output.text;
+  output.data["ok"] = output.all_well = job.missing().empty();
+  output.code_tells = !job.missing().empty();
+  if (job.missing().empty() && !backup::IsPlan(job.request())) output.text = "OK\n" + output.text;
   return output;
 }
 
@@ -80,6 +83,7 @@ absl::StatusOr<Output> RunSimpleJob(Session& session, const Arguments& arguments
   BackupJobCreateRequest request = JobRequestOf(kKind, arguments);
   request.set_backup(arguments.Text("BACKUP"));
   request.set_read_data(arguments.Has("data"));
+  request.set_force(arguments.Has("force"));
   if (arguments.Has("volume")) request.add_volumes(arguments.Text("volume"));
   return RunBackupJob(session, request, !arguments.Has("noWait"));
 }
@@ -97,6 +101,8 @@ absl::StatusOr<Output> RestoreBackup(Session& session, const Arguments& argument
   BackupJobCreateRequest request = JobRequestOf(JobKind::RESTORE, arguments);
   request.set_backup(arguments.Text("BACKUP"));
   request.set_as_snapshot(arguments.Has("asSnapshot"));
+  request.set_partial(arguments.Has("partial"));
+  request.set_with_settings(arguments.Has("withSettings"));
   VolumeCreateRequest& target = *request.mutable_target();
   target.set_name(arguments.Text("NEW"));
   target.set_template_name(arguments.Text("template"));
@@ -138,7 +144,8 @@ absl::StatusOr<Output> ListBackups(Session& session, const Arguments& arguments)
                {"state"},
                {.title = "schedule", .spare = 4},
                {.title = "cluster", .spare = 5},
-               {.title = "local copy", .spare = 6}});
+               {.title = "local copy", .spare = 6},
+               {.title = "needed by", .may_break = true, .spare = 7}});
   json::Json data = json::Json::array();
   for (const BackupInfo& info : answer->backups()) {
     const std::string cluster = backup::ClusterOf(info.series());
@@ -147,7 +154,7 @@ absl::StatusOr<Output> ListBackups(Session& session, const Arguments& arguments)
                   SizeCell(info.size_bytes()), SizeCell(info.uploaded_bytes()),
                   backup::StateText(info), info.schedule(),
                   Cell(cluster == answer->cluster() ? "" : cluster.substr(0, 8), cluster),
-                  info.local_snapshot()});
+                  info.local_snapshot(), info.needed_by()});
     data.push_back(json::JsonOf(info));
   }
   return Output{.data = data, .generation = answer->generation(), .table = table};
@@ -231,8 +238,9 @@ std::vector<Command> RepositoryCommands() {
        .parameters = {{.word = "location", .value = "LOCATION", .help = "Only those there."},
                       volume},
        .terms = {{"uploaded", "What the backup added to the repository, compressed."},
-                 {"changes",
-                  "Made by site sendBack; it needs the backup that was failed over to."}},
+                 {"changes", "Made by site sendBack; it needs the backup that was failed over to."},
+                 {"foreign", "Made by a clone of the cluster; no failover uses it."},
+                 {"needed by", "What at another cluster keeps it from being deleted."}},
        .run = ListBackups},
       {.pattern = "backup restore LOCATION BACKUP NEW",
        .summary = "Restore a backup to a new volume",
@@ -245,8 +253,14 @@ std::vector<Command> RepositoryCommands() {
              {.word = "asSnapshot",
               .kind = Kind::kFlag,
               .help = "Create a snapshot, to which any volume can be reverted."},
+             {.word = "withSettings",
+              .kind = Kind::kFlag,
+              .help = "Also restore the volume's tags and limits, and so its schedules."},
+             {.word = "partial",
+              .kind = Kind::kFlag,
+              .help = "Restore what is left of a damaged backup, and list the missing ranges."},
              NoWaitParameter()}}),
-       .details = "NEW appears only when it is complete.",
+       .details = "NEW appears only when it is complete. The exit code is 4 if ranges are missing.",
        .example = "backup restore offsite local.one.2f db1-restored",
        .run = RestoreBackup},
       {.pattern = "backup verify LOCATION",
@@ -262,7 +276,10 @@ std::vector<Command> RepositoryCommands() {
        .run = RunSimpleJob<JobKind::VERIFY>},
       {.pattern = "backup delete LOCATION BACKUP",
        .summary = "Delete a backup; all others stay complete",
-       .parameters = {NoWaitParameter()},
+       .parameters = {{.word = "force",
+                       .kind = Kind::kFlag,
+                       .help = "Even if another cluster needs it for a download or a failback."},
+                      NoWaitParameter()},
        .run = RunSimpleJob<JobKind::DELETE>},
   };
 }
@@ -301,6 +318,11 @@ BackupJobCreateRequest JobRequestOf(BackupJobCreateRequest::Kind kind, const Arg
 
 absl::StatusOr<Output> RunBackupJob(Session& session, const BackupJobCreateRequest& request,
                                     bool waits) {
+  if (backup::NeedsBridgeLevel(request)) {  // Older metadata would not check it.
+    const absl::StatusOr<BackupStatusAnswer> status = session.admin.Call(BackupStatusRequest());
+    SP_RETURN_IF_ERROR(status.ok() ? backup::CheckBridgeKnows(request, status->bridge())
+                                   : status.status());
+  }
   const absl::StatusOr<BackupJobAnswer> answer = session.admin.Call(request);
   return OutputOfJob(answer.ok() && waits ? AwaitBackupJob(session, *answer) : answer);
 }

@@ -135,13 +135,23 @@ absl::StatusOr<Output> ChangeSchedule(Session& session, const Arguments& argumen
   return ChangeOutput(session.admin.Call(request));
 }
 
+absl::StatusOr<Output> ResumeSchedule(Session& session, const Arguments& arguments) {
+  BackupScheduleChangeRequest request;
+  request.set_resume(true);
+  request.mutable_schedule()->set_name(arguments.Text("NAME"));
+  return ChangeOutput(session.admin.Call(request));
+}
+
 Parameter KeepParameter(std::string_view word, std::string_view help) {
   return {.word = word, .value = "N", .kind = Kind::kNumber, .help = help, .max = 10000};
 }
 
-template <BackupJobCreateRequest::Kind kKind>
+using JobRequest = BackupJobCreateRequest;
+
+template <JobRequest::Kind kKind, JobRequest::Kind kPlan = kKind>
 absl::StatusOr<Output> RunSiteJob(Session& session, const Arguments& arguments) {
-  BackupJobCreateRequest request = JobRequestOf(kKind, arguments);
+  JobRequest request = JobRequestOf(arguments.Has("plan") ? kPlan : kKind, arguments);
+  request.set_cluster(arguments.Text("cluster"));
   request.set_force(arguments.Has("force"));
   return RunBackupJob(session, request, !arguments.Has("noWait"));
 }
@@ -153,7 +163,7 @@ std::vector<Command> LocationCommands() {
       {.pattern = "location list",
        .summary = "List the directories and buckets that hold backups",
        .terms = {{"unread", "No bridge has read its file yet."},
-                 {"paused", "It has newer backups than metadata knows; see location NAME resume."}},
+                 {"paused", "Metadata was restored, or a copy of the cluster has written there."}},
        .run = ListLocations},
       {.pattern = "location NAME add",
        .summary = "Add a directory or bucket for backups",
@@ -174,7 +184,7 @@ std::vector<Command> LocationCommands() {
        .summary = "Read a location's file and its list of backups now",
        .run = RefreshLocation},
       {.pattern = "location NAME resume",
-       .summary = "Resume backups after a metadata restore",
+       .summary = "Resume backups to a paused location",
        .details = "Never resume in a copy of a cluster: it would delete the original's backups.",
        .run = ChangeLocation<LocationChange::RESUME>},
       {.pattern = "location NAME remove",
@@ -213,6 +223,9 @@ std::vector<Command> ScheduleCommands() {
        .details = "It applies to volumes with the tag vc-policy=NAME. storpool_bridge runs it.",
        .example = "schedule nightly set every 1d location offsite keepDaily 7 template hybrid",
        .run = ChangeSchedule},
+      {.pattern = "schedule NAME resume",
+       .summary = "Let a paused schedule delete snapshots",
+       .run = ResumeSchedule},
       {.pattern = "schedule NAME delete",
        .summary = "Delete a schedule; its snapshots and backups stay",
        .run = ChangeSchedule},
@@ -220,31 +233,38 @@ std::vector<Command> ScheduleCommands() {
 }
 
 std::vector<Command> SiteCommands() {
-  const Parameter force = {.word = "force",
-                           .kind = Kind::kFlag,
-                           .help = "Use the local copies even if newer backups cannot be fetched."};
+  const std::vector<Parameter> parameters = {
+      {.word = "plan",
+       .kind = Kind::kFlag,
+       .help = "Only show which backup each volume would get."},
+      {.word = "cluster",
+       .value = "UUID",
+       .help = "Use only this cluster's backups; backup list shows the start of each uuid."},
+      {.word = "force", .kind = Kind::kFlag, .help = "Go on although the data may be outdated."},
+      NoWaitParameter()};
   return {
       {.pattern = "site failOver LOCATION VOLUME...",
        .summary = "Create another site's volumes here, from their newest backups",
-       .parameters = {force, NoWaitParameter()},
+       .parameters = parameters,
        .details = "The other members of their groups come with them. Stop their users at the "
                   "first site before: nothing does that for you.",
        .example = "site failOver offsite db1",
-       .run = RunSiteJob<BackupJobCreateRequest::FAIL_OVER>},
+       .run = RunSiteJob<JobRequest::FAIL_OVER, JobRequest::PLAN_FAIL_OVER>},
       {.pattern = "site failOverAll LOCATION",
        .summary = "Create all of another site's volumes here",
-       .parameters = {force, NoWaitParameter()},
-       .run = RunSiteJob<BackupJobCreateRequest::FAIL_OVER>},
+       .parameters = parameters,
+       .run = RunSiteJob<JobRequest::FAIL_OVER, JobRequest::PLAN_FAIL_OVER>},
       {.pattern = "site sendBack LOCATION VOLUME...",
        .summary = "At the second site: upload what has changed since the volumes came here",
        .parameters = {NoWaitParameter()},
        .details = "Repeat it after you have stopped the volumes' users.",
-       .run = RunSiteJob<BackupJobCreateRequest::SEND_BACK>},
+       .run = RunSiteJob<JobRequest::SEND_BACK>},
       {.pattern = "site failBack LOCATION VOLUME...",
        .summary = "At the first site: apply what the second site has sent back",
-       .parameters = {NoWaitParameter()},
-       .details = "The volumes must be detached. Their former content is kept in snapshots.",
-       .run = RunSiteJob<BackupJobCreateRequest::FAIL_BACK>},
+       .parameters = parameters,
+       .details = "The volumes must be detached. Their former content is kept in snapshots. A "
+                  "volume that does not exist is created.",
+       .run = RunSiteJob<JobRequest::FAIL_BACK, JobRequest::PLAN_FAIL_BACK>},
   };
 }
 
