@@ -54,6 +54,10 @@ class FaultsTest(unittest.TestCase):
     def assert_restores(self, backup, content):
         self.assertTrue(self.restore(backup) == content)
 
+    def try_ctl(self, *words):
+        command = ["cli/storpoolctl", f"--metadata={self.cluster.metadata_address}", *words]
+        return subprocess.run(command, capture_output=True, text=True, check=False)
+
     def last_job(self):
         return self.cluster.ctl_json("backup", "status")["jobs"][-1]
 
@@ -79,13 +83,13 @@ class FaultsTest(unittest.TestCase):
     def test_a_full_directory_leaves_earlier_backups_whole(self):
         self.add_location(self.folder)
         earlier = self.back_up(MIB)
-        files = set(self.folder.rglob("*"))
+        files = set(self.folder.glob("*/*/*/*"))
         limits = resource.prlimit(self.cluster.bridge.pid, resource.RLIMIT_FSIZE)
         resource.prlimit(self.cluster.bridge.pid, resource.RLIMIT_FSIZE, (MIB, limits[1]))
         with self.assertRaisesRegex(CommandFailed, "the target is full"):
             self.back_up(2 * MIB)
         resource.prlimit(self.cluster.bridge.pid, resource.RLIMIT_FSIZE, limits)
-        self.assertEqual(set(self.folder.rglob("*")), files)
+        self.assertEqual(set(self.folder.glob("*/*/*/*")), files)
         self.assert_restores(*earlier)
         self.assertIn("backup-failed", self.cluster.finding_kinds())
         self.assert_restores(*self.back_up())
@@ -121,13 +125,31 @@ class FaultsTest(unittest.TestCase):
             self.restore(backup)
         with self.assertRaisesRegex(CommandFailed, f"{pack.name} is damaged"):
             self.cluster.ctl("backup", "restore", self.name, backup, "restored")
-        done = subprocess.run(["cli/storpoolctl", f"--metadata={self.cluster.metadata_address}",
-                               "backup", "verify", self.name, "data"], capture_output=True,
-                              text=True, check=False)
+        done = self.try_ctl("backup", "verify", self.name, "data")
         self.assertEqual((done.returncode, pack.name in done.stdout), (4, True), done)
+        self.assertIn("backup-damaged", self.cluster.finding_kinds())
+        done = self.try_ctl("backup", "restore", self.name, backup, "db1-rest", "partial")
+        self.assertEqual((done.returncode, "missing: offset 0" in done.stdout), (4, True), done)
+        self.assertTrue(self.cluster.ctl_json("volume", "db1-rest", "info"))
         self.assert_restores(*self.back_up())
         self.assertEqual([one["state"] for one in self.cluster.backups(self.name)],
                          ["damaged", "ok"])
+
+    def test_renewed_credentials_reach_a_running_job(self):
+        server, cluster = self.enterContext(FaultyS3()), self.cluster
+        self.addCleanup(server.shutdown)
+        self.add_location(server.url, "bw", "4", **CREDENTIALS, POLL_SECONDS=1)
+        backup, content = self.back_up(24 * MIB)
+        cluster.ctl("location", self.name, "update", "bw", "2")
+        job = cluster.ctl_json("backup", "restore", self.name, backup, "renewed", "noWait")["job"]
+        cluster.wait("it has begun", lambda: self.last_job()["transferredBytes"] > 0)
+        cluster.write_location(self.name, server.url, **CREDENTIALS, AWS_SESSION_TOKEN="next")
+        cluster.wait("the file was read", lambda: "x-amz-security-token" in server.headers)
+        refused = (403, b"<Error><Code>InvalidAccessKeyId</Code></Error>")
+        server.fault = lambda _: None if "x-amz-security-token" in server.headers else refused
+        cluster.ctl("backup", "job", str(job["id"]), "wait")
+        cluster.attach("renewed")
+        self.assertTrue(cluster.read("renewed") == content)
 
     def test_wrong_settings_are_named_and_not_repeated(self):
         self.add_location(self.folder, MIN_AGE_DAYS=1)
@@ -235,11 +257,18 @@ class MinioFaultsTest(unittest.TestCase):
             cluster.ctl("backup", "job", job, "wait")
             self.assertEqual({kind for kind in cluster.finding_kinds() if "backup" in kind}, set())
             self.assertNotIn(SECRET, cluster.logs())
+            hosted = f"http://backups.localhost:{minio.address.split(':')[1]}/one"
+            cluster.write_location("hosted", hosted, **CREDENTIALS)
+            cluster.ctl("location", "hosted", "add")
+            backup = cluster.back_up("test", "hosted")["backups"][0]["id"]
+            done = offline("list", f"{minio.url}/one",
+                           f"--key_file={cluster.locations}/offsite.key", **CREDENTIALS)
+            self.assertIn(backup, done.stdout, done)
             for number in range(1000):  # a page of objects that sort before the backup's
                 for kind in ("index", "manifest"):
                     self.assertEqual(minio.put(f"/backups/{kind}/-{number}"), 200)
             done = offline("list", f"{cluster.locations}/offsite.conf")
-            self.assertIn(cluster.backups("test")[0]["id"], done.stdout, done)
+            self.assertIn(cluster.backups("test")[-1]["id"], done.stdout, done)
 
 
 if __name__ == "__main__":

@@ -49,7 +49,8 @@ class Minio:
         self.process = subprocess.Popen(
             [MINIO, "server", "--quiet", "--address", self.address, f"{self.folder}/data"],
             env={"HOME": self.folder, "MINIO_ROOT_USER": KEY_ID, "MINIO_ROOT_PASSWORD": SECRET,
-                 "MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CALLHOME_ENABLE": "off"})
+                 "MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CALLHOME_ENABLE": "off",
+                 "MINIO_DOMAIN": "localhost"})
         for _ in range(600):
             try:
                 if self.put("/backups") == 200:
@@ -137,15 +138,18 @@ class FaultyHandler(http.server.BaseHTTPRequestHandler):
 
     def serve(self):
         url = urlsplit(self.path)
-        key = url.path.removeprefix("/backups").lstrip("/")
+        self.server.headers = self.headers
+        key = url.path.removeprefix(self.server.root).lstrip("/")
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
-        fault = self.server.fault(self.command)
+        fault = self.server.fault(self.command) or self.server.broken.get(key)
         status, answer = (fault if isinstance(fault, tuple)
                           else self.perform(key, parse_qs(url.query), body))
         self.close_connection = fault == "cut"
         if fault == "cut" and not answer:
             return
         self.send_response(status)
+        if status == 307:
+            self.send_header("location", answer.decode() + self.path)
         self.send_header("content-length", str(len(answer)))
         self.end_headers()
         self.wfile.write(answer[:len(answer) // 2] if fault == "cut" else answer)
@@ -155,10 +159,12 @@ class FaultyHandler(http.server.BaseHTTPRequestHandler):
 
 class FaultyS3(http.server.ThreadingHTTPServer):
     """fault(method) gives None, "cut" to close the connection in mid-answer, or the
-    (status, body) to answer with instead."""
+    (status, body) to answer with instead; `broken` has these by key. The body of a 307 is where it
+    leads. `root` is the path of the bucket, and `headers` are those of the last request."""
 
-    def __init__(self):
+    def __init__(self, root="/backups"):
         super().__init__(("127.0.0.1", 0), FaultyHandler)
-        self.objects, self.fault = {}, lambda _: None
-        self.url = f"http://127.0.0.1:{self.server_port}/backups"
+        self.objects, self.broken, self.fault = {}, {}, lambda _: None
+        self.root, self.headers, self.address = root, None, f"127.0.0.1:{self.server_port}"
+        self.url = f"http://{self.address}{root}"
         threading.Thread(target=self.serve_forever, daemon=True).start()
