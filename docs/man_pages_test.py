@@ -33,16 +33,20 @@ ABOUT = {
         "Runs backups, restores and schedules, and follows the backups of another site. Each "
         "location that was added with\n.B \"storpoolctl location NAME add\"\nneeds a file\n"
         ".IR /etc/storpool/locations/ NAME.conf\nwith URL, and optionally AWS_ACCESS_KEY_ID, "
-        "AWS_SECRET_ACCESS_KEY, AWS_REGION, CA_FILE, PROXY, KEY_FILE, MIN_AGE_DAYS and "
-        "POLL_SECONDS. Of several bridges one works, and the others wait to take over.\n"
+        "AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_REGION, CA_FILE, PROXY, KEY_FILE, "
+        "MIN_AGE_DAYS and POLL_SECONDS. Of several bridges one works, and the others wait to "
+        "take over.\n"
         ".SH COMMANDS\nThese need no cluster. SOURCE is a location's file, a directory, or the URL "
         "of a bucket, with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment, and "
-        "AWS_REGION and AWS_CA_BUNDLE if needed. Each takes \\-\\-key_file=FILE, and exits with 1 "
+        "AWS_SESSION_TOKEN, AWS_REGION and AWS_CA_BUNDLE if needed. "
+        "Each takes \\-\\-key_file=FILE, and exits with 1 "
         "if it fails or finds damage, and with 2 for wrong usage.\n"
         ".TP\n.B storpool_bridge list SOURCE\nLists the backups.\n"
         ".TP\n.B storpool_bridge verify SOURCE\nDownloads and checks all data.\n"
         ".TP\n.B storpool_bridge restore SOURCE BACKUP FILE\n"
-        "Writes a backup to a new sparse file."),
+        "Writes a backup to a new sparse file. "
+        "With \\-\\-partial it saves what is left of a damaged backup, lists the missing ranges, "
+        "and exits with 3 if there are any."),
     "storpool_csi": (
         "volumes of a libstorpool cluster for Kubernetes",
         "A Container Storage Interface (CSI) driver. The controller creates and attaches "
