@@ -7,6 +7,7 @@ import statistics
 import subprocess
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import nbd
@@ -100,10 +101,37 @@ def beside_a_client(cluster: BridgedCluster, location: str) -> None:
          "beside a backup": {kind: statistics.median(beside[kind] or [0]) for kind in kinds}})
 
 
+def is_idle(cluster: BridgedCluster) -> bool:
+    return bool(cluster.ctl_json("backup", "status")["jobs"][-1]["state"] == "done")
+
+
+def wide_volumes() -> None:
+    """Manifests and listings grow with the GiB that hold data, so one block in each is enough."""
+    for tib in (1, 10):
+        with scratch() as folder, Site(disk_size="2G") as cluster:
+            cluster.write_location("offsite", folder)
+            cluster.ctl("location", "offsite", "add")
+            cluster.create_volume("wide", f"{tib}T")
+            client = nbd.NBD()
+            client.connect_uri(cluster.nbd_uri("wide"))
+            for blocks in (2, 1):  # a base, and a delta
+                for gib in range(tib * 1024):
+                    client.pwrite(os.urandom(blocks * 4096), gib * 1024 * MIB)
+                cluster.ctl("volume", "wide", "backup", "offsite")
+                cluster.wait("it has ended", partial(is_idle, cluster), 900, poll_s=1)
+            client.shutdown()
+            report({"TiB, sparse": tib, "peak MiB": peak_mib(cluster)})
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--volume-mib", type=int, default=256, help="the large one has ten times")
-    mib = parser.parse_args().volume_mib
+    parser.add_argument("--wide", action="store_true", help="only memory, with sparse volumes")
+    arguments = parser.parse_args()
+    if arguments.wide:
+        wide_volumes()
+        return
+    mib = arguments.volume_mib
     with (scratch() as folder, Minio(f"{folder}/minio") as minio,
           Site(disk_size=f"{mib * 30}M") as cluster):
         # As the bridge's unit does. MinIO would run on another machine.
