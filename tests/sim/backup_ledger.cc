@@ -55,10 +55,7 @@ void BackupLedger::OnPut(const std::string& name, const std::string& bytes,
     ApplyRetention();
   }
   if (!name.starts_with(backup::kIndexes)) return;
-  const backup::ParsedName own = backup::ParseName(name).value();
-  for (const std::string& other : target_.Names(backup::kIndexes + own.series + "/")) {
-    if (backup::ParseName(other).value().run.number > own.run.number) return;
-  }
+  if (target_.Names(name.substr(0, name.rfind('/') + 1)).back() != name) return;
   const auto index = Decoded<backup::Index>(name, bytes);
   for (Entry& entry : entries_) {
     entry.was_listed = entry.was_listed || std::ranges::count(index.backups(), entry.info.number(),

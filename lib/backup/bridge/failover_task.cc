@@ -1,7 +1,6 @@
 // Fails over: plans, fetches the backups of the plan, then clones their copies under the volumes'
 // names.
 #include <algorithm>
-#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -128,7 +127,7 @@ class FailOverTask final : public Task {
     if (absl::IsCancelled(status)) return status;
     if (!status.ok()) GiveUpFetching(std::string(status.message()));
     listed_ = slice.location.series();
-    std::erase_if(*listed_, [&](auto& one) { return !CanBeFollowed(slice.location, one.first); });
+    std::erase_if(listed_, [&](auto& one) { return !CanBeFollowed(slice.location, one.first); });
     if (slice.job.request().kind() == JobKind::PLAN_FAIL_OVER) return absl::OkStatus();
     return ForgetFailedCopying(slice);  // It gets another attempt.
   }
@@ -148,14 +147,14 @@ class FailOverTask final : public Task {
   }
 
   absl::StatusOr<FailOverPlan> Plan(const Slice& slice, const std::vector<Copy>& copies) {
-    if (!listed_.has_value()) SP_RETURN_IF_ERROR(ReadLocation(slice));
+    if (!std::exchange(has_listed_, true)) SP_RETURN_IF_ERROR(ReadLocation(slice));
     const std::string& key = slice.location.key();
     const auto at_hand = [&](const BackupInfo& info) {
       return FindCopy(copies, key, info) != nullptr ||
              (can_fetch_ && !unreadable_.contains({info.series(), info.id()}));
     };
     absl::StatusOr<FailOverPlan> plan =
-        PlanFailOver(WithCopies(*listed_, copies, key), at_hand, slice.job.request());
+        PlanFailOver(WithCopies(listed_, copies, key), at_hand, slice.job.request());
     if (!plan.ok() && !failures_.empty()) {
       return absl::Status(plan.status().code(),
                           absl::StrCat(plan.status().message(), "; ", failures_.front()));
@@ -231,9 +230,9 @@ class FailOverTask final : public Task {
     if (std::ranges::none_of(missing, is_item)) return;
     const absl::Status outcome = OutcomeOf(job);
     if (absl::IsNotFound(outcome)) {
-      listed_.reset();  // The first site has deleted it.
+      has_listed_ = false;  // The first site has deleted it.
     } else if (IsDamage(outcome)) {
-      listed_.reset();  // It has marks now.
+      has_listed_ = false;  // It has marks now.
       unreadable_.emplace(item.series(), item.backup());
       failures_.push_back(absl::StrCat("cannot fetch backup ", item.backup(), ": ", job.error()));
     } else {
@@ -255,8 +254,8 @@ class FailOverTask final : public Task {
     return slice.cluster.Save(slice.job);
   }
 
-  std::optional<AllSeries> listed_;
-  bool can_fetch_ = true, has_checked_names_ = false;
+  AllSeries listed_;
+  bool has_listed_ = false, can_fetch_ = true, has_checked_names_ = false;
   std::set<std::pair<std::string, std::string>> unreadable_;  // series and id
   std::vector<std::string> failures_;
 };
