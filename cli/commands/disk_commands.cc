@@ -87,6 +87,10 @@ std::function<void(uint64_t)> ProgressTo(World& world, const std::string& path, 
   };
 }
 
+std::function<void(const std::string&)> WarningsTo(World& world) {
+  return [&world](const std::string& text) { world.err << "Warning: " << text << "\n"; };
+}
+
 absl::StatusOr<Output> MakeDisk(Session& session, const Arguments& arguments) {
   const absl::StatusOr<embed::ClusterFile> cluster =
       arguments.Has("cluster") ? embed::LoadClusterFile(arguments.Text("cluster"))
@@ -104,7 +108,8 @@ absl::StatusOr<Output> MakeDisk(Session& session, const Arguments& arguments) {
       .journal_size_bytes = arguments.Number("journalSize"),
       .key = DiskKeyOf(session, arguments),
       .recovery_key = arguments.Text("recoveryKey"),
-      .erase_progress = PercentTo(session.world, "overwriting former data")};
+      .erase_progress = PercentTo(session.world, "overwriting former data"),
+      .warn = WarningsTo(session.world)};
   if (arguments.Has("journalSize") && !arguments.Has("journal")) {
     return UsageError("journalSize needs journal FILE");
   }
@@ -122,7 +127,7 @@ absl::StatusOr<Output> MakeDisk(Session& session, const Arguments& arguments) {
 }
 
 embed::JournalProgress JournalProgressTo(World& world) {
-  return PercentTo(world, "copying the journal to the disk");
+  return PercentTo(world, "copying the journal to the disk, and overwriting it");
 }
 
 absl::StatusOr<Output> SetJournal(Session& session, const Arguments& arguments) {
@@ -133,7 +138,8 @@ absl::StatusOr<Output> SetJournal(Session& session, const Arguments& arguments) 
       .journal = arguments.Text("JOURNAL"),
       .journal_size_bytes = arguments.Number("size"),
       .key = DiskKeyOf(session, arguments),
-      .erase_progress = PercentTo(session.world, "overwriting former data")};
+      .erase_progress = PercentTo(session.world, "overwriting former data"),
+      .warn = WarningsTo(session.world)};
   SP_RETURN_IF_ERROR(
       embed::SetDiskJournal(options, session.world.entropy, JournalProgressTo(session.world)));
   return LocalOutput(
@@ -143,8 +149,12 @@ absl::StatusOr<Output> SetJournal(Session& session, const Arguments& arguments) 
 
 absl::StatusOr<Output> RemoveJournal(Session& session, const Arguments& arguments) {
   const std::string path = arguments.Text("PATH");
-  const absl::StatusOr<std::string> journal = embed::RemoveDiskJournal(
-      path, JournalProgressTo(session.world), DiskKeyOf(session, arguments));
+  const embed::DiskInitOptions options = {.path = path,
+                                          .force = arguments.Has("force"),
+                                          .key = DiskKeyOf(session, arguments),
+                                          .warn = WarningsTo(session.world)};
+  const absl::StatusOr<std::string> journal =
+      embed::RemoveDiskJournal(options, JournalProgressTo(session.world));
   if (!journal.ok()) return journal.status();
   return LocalOutput({{"ok", true}, {"path", path}, {"removed", *journal}},
                      journal->empty() ? absl::StrCat("OK\n", path, " has no journal\n")
@@ -224,16 +234,21 @@ std::vector<Command> OfflineDiskCommands() {
             {.word = "JOURNAL", .value = "JOURNAL", .kind = Kind::kPath, .help = kJournalHelp}},
        .parameters = Joined({NewDeviceParameters(), {DiskKeyParameter()}}),
        .details =
-           "Works offline. The former journal is copied to the disk first. If JOURNAL is the "
-           "present journal under another name, only that name is recorded. A disk is lost "
-           "with its journal.",
+           "Works offline. The former journal is copied to the disk and overwritten; if some of "
+           "it is unreadable, that needs force. If JOURNAL is the present journal, its name is "
+           "recorded and any new space is used. A disk is lost with its journal.",
        .example = "disk journal set /dev/sdb /dev/disk/by-partlabel/journal1",
        .run = SetJournal},
       {.pattern = "disk journal remove PATH",
        .summary = "Copy a disk's flash journal to the disk, and stop using it",
        .values = {StoppedDisk()},
-       .parameters = {DiskKeyParameter()},
-       .details = "Works offline.",
+       .parameters = {DiskKeyParameter(),
+                      {.word = "force",
+                       .value = "yes",
+                       .kind = Kind::kChoice,
+                       .help = "Go on without the parts of the journal that cannot be read.",
+                       .choices = {"yes"}}},
+       .details = "Works offline. The journal is overwritten afterwards.",
        .run = RemoveJournal},
   };
 }

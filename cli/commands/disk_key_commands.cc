@@ -41,18 +41,18 @@ absl::StatusOr<Output> ReplaceDiskKey(Session& session, const Arguments& argumen
                                   " is now that of ", source, "\n"));
 }
 
-absl::Status CheckIsForgotten(Session& session, const embed::DiskToErase& found) {
+absl::Status CheckIsForgotten(Session& session, const embed::Occupant& found) {
+  const uint64_t store = found.is_journal ? 0 : found.id;
   constexpr char kOtherwise[] = "; with \"force yes\" it is erased anyway";
   const absl::StatusOr<StatusAnswer> status = session.admin.Call(StatusRequest());
   if (!status.ok()) return WithNote(status.status(), kOtherwise);
-  if (found.store != 0 && found.cluster != status->cluster()) {
+  if (store != 0 && std::string(found.cluster.begin(), found.cluster.end()) != status->cluster()) {
     return BusyError(absl::StrCat("it is disk ", found.disk, " of another cluster", kOtherwise));
   }
   const absl::StatusOr<DiskListAnswer> disks = session.admin.Call(DiskListRequest());
   if (!disks.ok()) return WithNote(disks.status(), kOtherwise);
   for (const DiskInfo& info : disks->disks()) {
-    if (info.disk().id() != found.disk || (found.store != 0 && info.disk().store() != found.store))
-      continue;
+    if (info.disk().id() != found.disk || (store != 0 && info.disk().store() != store)) continue;
     return BusyError(absl::StrCat("the cluster still has disk ", found.disk,
                                   ": drain it, then run 'disk ", found.disk, " forget'",
                                   kOtherwise));
@@ -62,19 +62,29 @@ absl::Status CheckIsForgotten(Session& session, const embed::DiskToErase& found)
 
 absl::StatusOr<Output> EraseStoppedDisk(Session& session, const Arguments& arguments) {
   const std::string path = arguments.Text("PATH");
-  const auto allow = [&](const embed::DiskToErase& found) {
-    if (!arguments.Has("force")) SP_RETURN_IF_ERROR(CheckIsForgotten(session, found));
+  const bool force = arguments.Has("force");
+  const auto allow = [&](const embed::DriveContents& contents) {
+    if (!force) SP_RETURN_IF_ERROR(CheckIsForgotten(session, *contents.Named()));
     const std::string what =
-        absl::StrCat("All data of disk ", found.disk, " on ", path, " will be lost.");
+        absl::StrCat("All data on ", path, " will be lost", contents.is_blank() ? "" : "; it ",
+                     contents.Describe(), ".");
     return Confirmed(session, what) ? absl::OkStatus() : Declined();
   };
-  const absl::StatusOr<embed::DiskToErase> erased =
-      embed::EraseDisk(path, allow, PercentTo(session.world, "overwriting " + path));
+  const absl::StatusOr<embed::DriveContents> erased =
+      embed::EraseDisk(path, force, allow, PercentTo(session.world, "overwriting " + path));
   if (!erased.ok()) return erased.status();
+  const bool is_encrypted = erased->Named() != nullptr && erased->Named()->is_encrypted;
+  std::string text =
+      absl::StrCat("OK\n", is_encrypted ? "destroyed the keys of " : "overwrote ", path, "\n");
+  json::Json destroyed = json::Json::array();
+  for (const embed::Occupant& one : erased->occupants) {
+    destroyed.push_back(erased->Describe(one));
+    absl::StrAppend(&text, "it held ", erased->Describe(one), "\n");
+    if (one.journal.empty() || embed::Overlap(path, one.journal)) continue;
+    absl::StrAppend(&text, "its journal still holds data; erase that too: ", one.journal, "\n");
+  }
   return LocalOutput(
-      {{"ok", true}, {"path", path}, {"encrypted", erased->is_encrypted}},
-      absl::StrCat("OK\n", erased->is_encrypted ? "destroyed the keys of " : "overwrote ", path,
-                   "\n"));
+      {{"ok", true}, {"path", path}, {"encrypted", is_encrypted}, {"destroyed", destroyed}}, text);
 }
 
 }  // namespace
@@ -132,11 +142,12 @@ std::vector<Command> DiskKeyCommands() {
        .parameters = {{.word = "force",
                        .value = "yes",
                        .kind = Kind::kChoice,
-                       .help = "Does not ask metadata whether the disk was forgotten.",
+                       .help = "Does not ask metadata whether the disk was forgotten. Also erases "
+                               "a drive with several disks or journals, or one that looks blank.",
                        .choices = {"yes"}}},
        .details = "For an encrypted disk it destroys the keys, which also makes its journal "
-                  "unreadable. Any other disk or journal is overwritten whole, which may take "
-                  "hours.",
+                  "unreadable. Anything else is overwritten whole, which may take hours. It "
+                  "never erases a part of a disk or journal.",
        .run = EraseStoppedDisk},
   };
 }

@@ -64,9 +64,9 @@ std::string NewRoomOf(const DiskInfo& info) {
 }
 
 // Empty: its drive does not say.
-std::string HealthOf(const DiskInfo& info) {
-  const DriveHealth& health = info.health();
-  if (!info.has_health()) return "";
+std::string HealthOf(const auto& drive) {
+  const DriveHealth& health = drive.health();
+  if (!drive.has_health()) return "";
   const std::string concerns = absl::StrJoin(health.concerns(), ", ");
   if (health.is_failing()) return concerns.empty() ? "failing" : "failing: " + concerns;
   return concerns.empty() ? "good" : concerns;
@@ -126,7 +126,8 @@ std::string JournalText(const DiskInfo& info) {
   if (!info.has_journal()) return info.device().journal();
   return absl::StrCat(info.device().journal(), ", ", FormatSize(journal.size_bytes()), ": index ",
                       FormatSize(journal.index_bytes()), ", to be copied ",
-                      FormatSize(journal.queued_bytes()));
+                      FormatSize(journal.queued_bytes()), journal.has_health() ? "; health " : "",
+                      HealthOf(journal));
 }
 
 absl::StatusOr<Output> ListDisks(Session& session, const Arguments&) {

@@ -107,6 +107,23 @@ absl::StatusOr<Output> Revert(Session& session, const Arguments& arguments) {
   return ChangeOutput(session.admin.Call(request));
 }
 
+absl::StatusOr<Output> CancelMove(Session& session, const Arguments& arguments) {
+  VolumeUpdateRequest request;
+  request.set_name(arguments.Text("NAME"));
+  request.set_cancel_move(true);
+  request.set_discard_writes(arguments.Has("discardWrites"));
+  const std::string loss =
+      absl::StrCat("All writes to ", request.name(), " since its move began will be lost.");
+  if (request.discard_writes() && !Confirmed(session, loss)) return Declined();
+  const absl::StatusOr<ChangeAnswer> answer = session.admin.Call(request);
+  // Older metadata passes over the field.
+  if (answer.ok() && answer->info().starts_with("nothing changed")) {
+    return absl::UnimplementedError(
+        "metadata runs a release that cannot cancel moves; upgrade it, or move the volume back");
+  }
+  return ChangeOutput(answer);
+}
+
 absl::StatusOr<Output> Rebase(Session& session, const Arguments& arguments, bool snapshot) {
   VolumeRebaseRequest request;
   request.set_name(arguments.Text("NAME"));
@@ -160,6 +177,23 @@ std::vector<Parameter> OnlyVolumeChange() {
            .help = "Allow shrinking; data beyond the new size is permanently lost."}};
 }
 
+Command CancelMoveCommand() {
+  return {
+      .pattern = "volume NAME cancelMove",
+      .summary = "Return a volume to where its unfinished move began; it may be in use",
+      .parameters = {{.word = "discardWrites",
+                      .value = "yes",
+                      .kind = Kind::kChoice,
+                      .help = "For a lost destination: discards all writes since the move began. "
+                              "The volume must be detached.",
+                      .choices = {"yes"}}},
+      .details =
+          "Only what was written since the move began is copied back. The older data "
+          "stays in a transient snapshot until the volume is rebased or moved. Needs "
+          "feature level 5.",
+      .run = CancelMove};
+}
+
 Command RebaseCommand(std::string_view pattern, std::string_view what, std::string_view details,
                       absl::StatusOr<Output> (*run)(Session&, const Arguments&)) {
   return {.pattern = pattern,
@@ -195,9 +229,9 @@ std::vector<Command> VolumeChangeCommands() {
                                               kOfVolume),
                              OnlyVolumeChange()}),
        .wants_parameter = true,
-       .details = "Omitted parameters are unchanged. Limits apply immediately. To change the "
-                  "template or placement, detach the volume first. You can reattach it right away: "
-                  "data moves in the background, and task list shows the progress.",
+       .details = "Omitted parameters are unchanged. Limits apply immediately. Another "
+                  "template or placement moves the volume: its data is copied in the background, "
+                  "and task list shows the progress.",
        .example = "volume db1 update size 200G iops 5000",
        .run = ChangeVolume},
       {.pattern = "volume NAME",
@@ -223,6 +257,7 @@ std::vector<Command> VolumeChangeCommands() {
        .parameters = ExpiryParameters(),
        .details = "The volume must be detached.",
        .run = Freeze},
+      CancelMoveCommand(),
       {.pattern = "volume NAME revert SNAPSHOT",
        .summary = "Roll a volume back to one of its snapshots, discarding later writes",
        .parameters = {{.word = "revertSize",

@@ -7,6 +7,7 @@
 #include "cli/disk/session.h"
 #include "lib/base/check.h"
 #include "lib/base/size.h"
+#include "lib/embed/disks/drive_contents.h"
 #include "lib/env/nvme/any_disk.h"
 #include "lib/env/posix/disk_file.h"
 
@@ -38,6 +39,11 @@ absl::StatusOr<offline::SalvageReport> SalvageTo(DiskSession& session, offline::
   const uint64_t size_bytes =
       source.superblock().size_bytes + (session.unlocked() ? env::kKeyAreaBytes : 0);
   if (is_new) SP_RETURN_IF_ERROR(env::CreateDiskFile(path, size_bytes, /*sparse=*/true));
+  if (const auto there = embed::ReadDriveContents({path});
+      there.ok() && !there->occupants.empty()) {
+    return absl::AlreadyExistsError(
+        absl::StrCat("the target ", there->Describe(), ": specify a new file or a blank device"));
+  }
   const auto target = env::nvme::OpenAnyDevice(session.reactor(), path);
   absl::StatusOr<offline::SalvageReport> report =
       target.ok() ? CopyTo(session, source, **target, is_new, session.ProgressOf(path))

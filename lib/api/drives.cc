@@ -111,6 +111,8 @@ void Admin::Call(const DiskRemoveRequest& request, Done<ChangeAnswer> done) {
   }
   DriveOrder order;
   order.set_remove(id);
+  const DiskDevice* device = live().device(id);
+  order.set_last_path((device != nullptr ? *device : disk->device()).path());
   Order(leader_, disk->disk().node(), order, std::move(done),
         [](const DriveAnswer&) { return ChangeAnswer(); });
 }

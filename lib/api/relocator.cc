@@ -3,11 +3,13 @@
 #include <map>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "lib/api/admin.h"
 #include "lib/health/chain_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/live/relocation.h"
+#include "lib/metadata/state/lines.h"
 #include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::api {
@@ -74,8 +76,8 @@ void Admin::Call(const RelocatorStatusRequest&, Done<RelocatorStatusAnswer> done
     }
   }
   for (const auto& [id, volume] : state().volumes()) {
-    const Line* line = state().FindLine(volume.lineage());
-    if (line != nullptr && tables.contains(line->table())) {
+    const auto moves = [&tables](uint32_t table) { return tables.contains(table); };
+    if (std::ranges::any_of(metadata::TablesRead(state().records(), volume.lineage()), moves)) {
       answer.set_volumes_to_relocate(answer.volumes_to_relocate() + 1);
     }
   }
@@ -91,11 +93,11 @@ void Admin::Call(const RelocatorSetRequest& request, Done<ChangeAnswer> done) {
 }
 
 void Admin::Call(const RelocatorDisksRequest& request, Done<RelocatorDisksAnswer> done) {
-  uint32_t table = 0;  // 0: all
+  std::vector<uint32_t> tables;  // empty: all
   if (!request.volume().empty()) {
     const absl::StatusOr<Volume> volume = Find(request.volume(), KindAsked(request));
     if (!volume.ok()) return done(volume.status());
-    table = state().FindLine(volume->lineage())->table();
+    tables = metadata::TablesRead(state().records(), volume->lineage());
   }
   const metadata::ChainSizes sizes(state(), live());
   std::map<uint32_t, RelocatorDisksAnswer::One> all;
@@ -107,7 +109,7 @@ void Admin::Call(const RelocatorDisksRequest& request, Done<RelocatorDisksAnswer
     if (!one.up()) one.set_left_generation(record.left_generation());
   }
   for (const auto& [raw, record] : state().chains()) {
-    if (table != 0 && raw >> 16 != table) continue;
+    if (!tables.empty() && std::ranges::count(tables, raw >> 16) == 0) continue;
     const uint64_t bytes = sizes.Of(record);
     for (const ChainMember& m : record.config().named().members()) {
       if (m.role() != CHAIN_ROLE_SERVING || !all.contains(m.disk())) continue;

@@ -1,6 +1,7 @@
 // How volumes and snapshots are, and where they lie.
 #include <algorithm>
 #include <map>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -8,9 +9,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/api/admin.h"
-#include "lib/health/chain_health.h"
+#include "lib/health/volume_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/live/relocation.h"
+#include "lib/metadata/state/placing.h"
 #include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::api {
@@ -41,7 +43,10 @@ std::string ReasonFor(const health::TableHealth& health) {
   return "";
 }
 
-VolumeStatus StatusOf(const Volume& volume, const Table& table, const health::TableHealth& health) {
+VolumeStatus StatusOf(const metadata::State& state, const Volume& volume,
+                      const health::VolumeHealth& of_volume) {
+  const Table& table = *state.FindTable(state.FindLine(volume.lineage())->table());
+  const health::TableHealth& health = of_volume.all;
   VolumeStatus status;
   status.set_name(volume.name());
   status.set_global_id(volume.global_id());
@@ -64,8 +69,60 @@ VolumeStatus StatusOf(const Volume& volume, const Table& table, const health::Ta
     if (!health.waited_for.contains(disk)) status.add_missing_disks(disk);
   }
   for (const uint32_t disk : health.ejecting_disks) status.add_soft_ejecting_disks(disk);
-  status.set_reason(ReasonFor(health));
+  status.set_reason(ReasonFor(of_volume.worst));
+  if (of_volume.worst_table != table.id()) {
+    status.set_reason(
+        absl::StrCat("it also reads from ",
+                     metadata::NameOfTable(state, *state.FindTable(of_volume.worst_table)),
+                     ", where ", status.reason()));
+  }
   return status;
+}
+
+// Whether the snapshot holds data of its volume in a place that the volume has left.
+bool KeepsSource(const metadata::State& state, const Volume& snapshot, const Volume& volume) {
+  const auto fill = state.fills().find(volume.lineage());
+  const bool has_fill = fill != state.fills().end();
+  if (has_fill && !fill->second.done()) return false;
+  if (snapshot.lineage() == volume.lineage() &&
+      (!has_fill || snapshot.layer() >= fill->second.layer())) {
+    return false;
+  }
+  std::vector<uint64_t> lineages = state.Ancestors(snapshot.lineage());
+  lineages.push_back(snapshot.lineage());
+  return std::ranges::any_of(lineages, [&](uint64_t lineage) {
+    const Line& line = *state.FindLine(lineage);
+    return line.volume() == volume.id() &&
+           line.table() != state.FindLine(volume.lineage())->table();
+  });
+}
+
+// Their names, by volume.
+std::map<uint64_t, std::vector<std::string>> SnapshotsKeepingSources(const metadata::State& state) {
+  std::map<uint64_t, std::vector<std::string>> names;
+  for (const auto& [id, snapshot] : state.volumes()) {
+    if (!snapshot.snapshot() || state.FindLayer(snapshot.lineage(), snapshot.layer()) == nullptr) {
+      continue;
+    }
+    const Volume* volume = state.FindVolume(snapshot.on_volume());
+    if (volume != nullptr && KeepsSource(state, snapshot, *volume)) {
+      names[volume->id()].push_back(metadata::NameOf(snapshot));
+    }
+  }
+  return names;
+}
+
+void AddKeptSource(const std::vector<std::string>& snapshots, VolumeStatus& status) {
+  constexpr size_t kNamesShown = 5;
+  status.mutable_source_kept_by()->Add(snapshots.begin(), snapshots.end());
+  if (snapshots.empty() || !status.reason().empty()) return;
+  const auto shown = std::span(snapshots).first(std::min(snapshots.size(), kNamesShown));
+  status.set_reason(
+      absl::StrCat("it has moved; its former place keeps data until these snapshots are deleted: ",
+                   absl::StrJoin(shown, ", "),
+                   snapshots.size() > shown.size()
+                       ? absl::StrCat(" and ", snapshots.size() - shown.size(), " more")
+                       : ""));
 }
 
 void AddWork(const metadata::Leader& leader, const Volume& volume, VolumeStatus& status) {
@@ -79,7 +136,8 @@ void AddWork(const metadata::Leader& leader, const Volume& volume, VolumeStatus&
     status.set_work("deleting");
     status.set_work_all(work.all);
     status.set_work_done(work.all - work.left);
-  } else if (fill != leader.state().fills().end() && fill->second.volume() == volume.id()) {
+  } else if (fill != leader.state().fills().end() && fill->second.volume() == volume.id() &&
+             !fill->second.done()) {
     status.set_work("filling");
     status.set_work_all(fill->second.end());
     status.set_work_done(fill->second.next());
@@ -108,14 +166,13 @@ void Admin::Call(const VolumeStatusRequest& request, Done<VolumeStatusAnswer> do
                                   ? "the relocator is off"
                                   : health::WhyMovesWait(state(), live()));
   }
-  std::map<uint32_t, health::TableHealth> health;  // many volumes share a table
+  health::VolumeHealths healths(state(), live());
+  std::map<uint64_t, std::vector<std::string>> keeping = SnapshotsKeepingSources(state());
   for (const Volume* volume : wanted) {
-    const Table& table = *state().FindTable(state().FindLine(volume->lineage())->table());
-    const auto [it, is_new] = health.try_emplace(table.id());
-    if (is_new) it->second = health::HealthOfTable(table, state(), live());
     VolumeStatus& status = *answer.add_volumes();
-    status = StatusOf(state().Shown(*volume), table, it->second);
+    status = StatusOf(state(), state().Shown(*volume), healths.Of(*volume));
     AddWork(leader_, *volume, status);
+    AddKeptSource(keeping[volume->id()], status);
   }
   done(std::move(answer));
 }

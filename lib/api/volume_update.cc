@@ -1,5 +1,5 @@
 // Changes to a volume. A move is refused if its destination lacks the space for the volume's data,
-// besides the data that is still to be copied there.
+// besides the data that is still to be copied there. A return needs only the space of the changes.
 #include <algorithm>
 #include <map>
 #include <optional>
@@ -15,9 +15,11 @@
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/find_by_name.h"
+#include "lib/metadata/state/move_source.h"
 #include "lib/metadata/state/moves.h"
 #include "lib/metadata/state/placing.h"
 #include "lib/metadata/state/volume_parts.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::api {
 
@@ -38,7 +40,7 @@ std::map<std::string, uint32_t> CopiedTo(const metadata::State& state, const Tab
   std::map<std::string, uint32_t> by_global_id;
   for (const auto& [lineage, fill] : state.fills()) {
     const Volume* volume = state.FindVolume(fill.volume());
-    if (fill.done() || volume == nullptr) continue;
+    if (fill.done() || fill.returns() || volume == nullptr) continue;
     const Table& table = *state.FindTable(state.FindLine(lineage)->table());
     const auto is_shared = [&disks](uint32_t disk) { return disks.contains(disk); };
     if (std::ranges::any_of(DisksOf(state, table), is_shared) &&
@@ -55,15 +57,28 @@ uint64_t BytesToCopy(const SpaceListAnswer::One& one) {
   return all - std::min(all, one.stored_bytes());
 }
 
+std::string DescribeReturn(const metadata::State& state, const Volume& volume) {
+  return absl::StrCat(
+      "the move is cancelled",
+      state.fills().contains(volume.lineage())
+          ? "; what was written since it began is copied back, see 'task list'"
+          : "",
+      "; a transient snapshot holds the older data, also where that is overwritten, until 'volume ",
+      metadata::NameOf(volume), " rebase' or another move");
+}
+
 }  // namespace
 
 void Admin::Call(const VolumeUpdateRequest& request, Done<ChangeAnswer> done) {
   const absl::StatusOr<Volume> volume = state().FindVolume(request.name(), request.snapshot());
   const std::optional<Table> place =
       volume.ok() ? metadata::DestinationOf(state().records(), request, *volume) : std::nullopt;
-  const std::optional<uint64_t> available =
-      place ? health::AvailableForMove(*place, state(), live()) : std::nullopt;
-  if (!place || !available) return Update(request, std::move(done));
+  if (!place || request.cancel_move() ||
+      metadata::IsReturn(state().records(), *volume, place->id())) {
+    return Update(request, std::move(done));
+  }
+  const std::optional<uint64_t> available = health::AvailableForMove(*place, state(), live());
+  if (!available) return Update(request, std::move(done));
   std::map<std::string, uint32_t> others = CopiedTo(state(), *place);
   others.erase(volume->global_id());
   if (others.empty() && *available >= volume->size_bytes()) return Update(request, std::move(done));
@@ -98,6 +113,9 @@ void Admin::Update(const VolumeUpdateRequest& request, Done<ChangeAnswer> done) 
   VolumeUpdateRequest& update = *command.mutable_update_volume()->mutable_update();
   update = request;
   if (const absl::Status s = ResolveDeleteTime(update); !s.ok()) return done(s);
+  if (state().cluster_level() >= model::kCancelMoveLevel) {
+    command.mutable_update_volume()->set_now_seconds(clock_.WallSeconds());
+  }
   NameRequest(request.request_id(), request, done.caller(), command);
   auto updated = [this, request, done = std::move(done)](
                      const absl::StatusOr<metadata::CommandResult>& result) mutable {
@@ -109,14 +127,23 @@ void Admin::Update(const VolumeUpdateRequest& request, Done<ChangeAnswer> done) 
       answer.set_generation(r.operation() == 0 ? r.generation() : generation());
       if (!r.changed()) answer.set_info("nothing changed: already in that state");
       const Volume* volume = state().FindVolume(r.id());
-      if (r.operation() == 0 || volume == nullptr) return done(std::move(answer));
-      if (metadata::DestinationOf(state().records(), request, *volume)) {
-        const std::string why = live().failure(r.operation());
+      if (volume == nullptr) return done(std::move(answer));
+      const std::string why = live().failure(r.operation());
+      if (r.operation() != 0 &&
+          (!why.empty() || metadata::DestinationOf(state().records(), request, *volume))) {
         return done(metadata::BusyForNow(
             absl::StrCat(metadata::Called(*volume), " could not be moved: ",
                          why.empty() ? "it was aborted" : why, "; I/O continues; try again")));
       }
-      answer.set_info("its data is being copied in the background; 'task list' shows the progress");
+      const auto fill = state().fills().find(volume->lineage());
+      const bool returns = fill != state().fills().end() && fill->second.returns() &&
+                           (r.operation() != 0 || request.has_template_name());
+      if (request.cancel_move() || returns) {
+        answer.set_info(DescribeReturn(state(), *volume));
+      } else if (r.operation() != 0) {
+        answer.set_info(
+            "its data is being copied in the background; 'task list' shows the progress");
+      }
       done(std::move(answer));
     };
     AfterOperation(result->operation(), std::move(caller), std::move(over));

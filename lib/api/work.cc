@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "lib/api/admin.h"
-#include "lib/health/chain_health.h"
+#include "lib/health/volume_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/live/transfers.h"
 #include "lib/metadata/state/volume_parts.h"
@@ -126,17 +126,14 @@ void Admin::Call(const TrafficListRequest&, Done<TrafficListAnswer> done) {
   const auto end = order.begin() + static_cast<ptrdiff_t>(std::min(order.size(), kBusiestMax));
   std::ranges::partial_sort(order, end);
   order.erase(end, order.end());
-  std::map<uint32_t, std::string> words;  // by table
+  health::VolumeHealths healths(state(), live());
   for (const auto& [idle, detached, id] : order) {
     const Volume& volume = *state().FindVolume(id);
-    const uint32_t table = state().FindLine(volume.lineage())->table();
-    if (!words.contains(table))
-      words[table] = health::HealthOfTable(*state().FindTable(table), state(), live()).Word();
     TrafficListAnswer::OfVolume& one = *answer.add_volumes();
     one.set_name(metadata::NameOf(volume));
     one.set_size_bytes(volume.size_bytes());
     one.set_template_name(state().Shown(volume).template_name());
-    one.set_status(words[table]);
+    one.set_status(std::string(healths.Of(volume).all.Word()));
     one.mutable_clients()->Add(clients[id].begin(), clients[id].end());
     *one.mutable_rates() = rates[id];
   }

@@ -69,7 +69,7 @@ void AskExtent(ReplicaState& s, Ingress& op, Effects& out) {
 
 void Start(ReplicaState& s, Ingress& op, Effects& out) {
   const wire::WriteRequest& r = op.request;
-  if (r.op == WriteOp::kFill || r.expected) {
+  if (IsFill(r.op) || r.expected) {
     LookUp(s, op, op.blocks, out);
   } else {
     const uint32_t last = op.blocks.end() - 1;
@@ -88,7 +88,7 @@ bool IsAbsentHere(const Ingress& op, const BlockResult& found, uint32_t block) {
 
 // A piece of a block over a foreign parent cannot be made whole here (9.4).
 bool NeedsBase(const Ingress& op) {
-  if (op.request.op == WriteOp::kFill) return false;
+  if (IsFill(op.request.op)) return false;
   return std::any_of(op.lookups.begin(), op.lookups.end(), [&](const Lookup& lookup) {
     return IsAbsentHere(op, lookup.found[0], lookup.blocks.first);
   });
@@ -184,9 +184,12 @@ void WholeFill(ReplicaState& s, const Ingress& op, std::vector<Entry>& entries) 
       ++i;
       continue;
     }
-    Entry& entry = entries.emplace_back(NewEntry(op, EntryKind::kData, {op.blocks.first + i, run}));
-    entry.payload = op.request.payload.Slice(size_t{i} * kBlockBytes, size_t{run} * kBlockBytes);
-    entry.checksums = Part(s, op.request.checksums, i, run);
+    Entry& entry = entries.emplace_back(NewEntry(op, EntryKind::kHole, {op.blocks.first + i, run}));
+    if (HasPayload(op.request.op)) {
+      entry.kind = EntryKind::kData;
+      entry.payload = op.request.payload.Slice(size_t{i} * kBlockBytes, size_t{run} * kBlockBytes);
+      entry.checksums = Part(s, op.request.checksums, i, run);
+    }
     i += run;
   }
 }
@@ -203,6 +206,7 @@ std::vector<Entry> MakeWhole(ReplicaState& s, const Ingress& op) {
       WholeHole(s, op, entries);
       break;
     case WriteOp::kFill:
+    case WriteOp::kFillHole:
       WholeFill(s, op, entries);
       break;
   }
@@ -228,7 +232,7 @@ void FindNew(ReplicaState& s, Ingress& op, uint64_t bytes, Effects& out) {
     return;
   }
   op.new_bytes = bytes;  // all of a fill
-  if (op.request.op == WriteOp::kFill) return;
+  if (IsFill(op.request.op)) return;
   for (const Lookup& lookup : op.lookups) {
     if (IsReplaced(op, lookup.found[0])) *op.new_bytes -= kBlockBytes;
   }
@@ -395,7 +399,7 @@ void OnLookup(ReplicaState& s, StoreReadResult&& result, Instant now, Effects& o
   }
   lookup->found.assign(result.results.begin(), result.results.end());
   lookup->old = std::move(result.payload);
-  if (op->request.op != WriteOp::kFill && lookup->found[0].state == BlockResult::State::kDamaged) {
+  if (!IsFill(op->request.op) && lookup->found[0].state == BlockResult::State::kDamaged) {
     return StartRepair(s, result.id, {op->request.lineage, op->request.chunk}, op->request.layer,
                        lookup->blocks.first, lookup->found[0], now, out);
   }

@@ -196,6 +196,9 @@ void OnRead(ReplicaState& s, const wire::ReadRequest& r, ClientRef client, const
             Instant now, Effects& out) {
   const Result result = CheckRead(s, r, line);
   if (result != Result::kOk) return Refuse(s, client, r.number, result, out);
+  if (!s.claims.empty() && LacksClaimedWrite(s, r.session, out)) {
+    return Refuse(s, client, r.number, Result::kWritesLost, out);
+  }
   const auto [id, read] = s.reads.Take();
   read->client = client;
   read->request = r;

@@ -193,6 +193,16 @@ void Replica::OnRead(const wire::ReadRequest& request, ClientRef client, const m
   chain::OnRead(*state_, request, client, line, now, out);
 }
 
+void Replica::OnClaim(const wire::WriteClaim& claim) { chain::OnClaim(*state_, claim); }
+
+std::vector<Session> Replica::RefusedSessions() const {
+  std::vector<Session> refused;
+  for (const auto& [session, claim] : state_->claims) {
+    if (claim.is_refuted && !IsFenced(*state_, session)) refused.push_back(session);
+  }
+  return refused;
+}
+
 void Replica::OnClientLost(ClientRef client, Instant, Effects&) {
   for (auto& [session, state] : state_->sessions) {
     if (state.client == client) state.client = 0;

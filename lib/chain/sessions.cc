@@ -1,5 +1,7 @@
 // Exactly once, and fencing (design 5.8, 5.9).
 #include <algorithm>
+#include <string>
+#include <utility>
 
 #include "lib/chain/steps.h"
 
@@ -66,6 +68,36 @@ Admission Admit(ReplicaState& s, const wire::WriteRequest& r, ClientRef client) 
   }
   session.highest_seen = std::max(session.highest_seen, r.number);
   return Admission::kNew;
+}
+
+void OnClaim(ReplicaState& s, const wire::WriteClaim& claim) {
+  std::erase_if(s.claims, [&](const auto& one) {
+    return IsFenced(s, one.first) || (!one.second.is_refuted && one.second.epoch < s.epoch);
+  });
+  ReplicaState::Claim& known = s.claims[claim.session];
+  known.epoch = claim.epoch;
+  known.number = claim.number;
+}
+
+// An opening commits every write that was acknowledged before it. A claim for another epoch proves
+// nothing: the chain may have been split since.
+bool LacksClaimedWrite(ReplicaState& s, const Session& session, Effects& out) {
+  const auto claim = s.claims.find(session);
+  if (claim == s.claims.end()) return false;
+  const auto known = s.sessions.find(session);
+  const RequestWindow window = known == s.sessions.end() ? RequestWindow() : known->second.window;
+  const RequestWindow::State found = window.Find(claim->second.number);
+  if (found == RequestWindow::State::kBelow || found == RequestWindow::State::kCommitted ||
+      claim->second.epoch != s.epoch || IsFenced(s, session)) {
+    s.claims.erase(claim);
+    return false;
+  }
+  if (!std::exchange(claim->second.is_refuted, true)) {
+    out.Add(Alarm{"chain " + ToString(s.chain) + ": disk " + std::to_string(s.self.disk.value()) +
+                  " lacks writes that were acknowledged to client " +
+                  std::to_string(session.client.value()) + ": it or its journal was rolled back"});
+  }
+  return true;
 }
 
 // In the order of versions, in every member alike; the store does the same (R10).

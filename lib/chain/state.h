@@ -103,7 +103,7 @@ struct PendingRead {
   uint32_t foreign_blocks = 0;
   std::vector<BlockResult> results;
   Buffer payload;
-  bool kept = false;   // the payload counts in `kept_bytes`
+  bool kept = false;              // the payload counts in `kept_bytes`
   bool has_spare_memory = false;  // the payload may stay without counting there
   ChunkIndex next_data;           // of a seek
   uint64_t round = 0;  // confirmed once every other member has answered this round, or a later one
@@ -298,13 +298,13 @@ struct ReplicaState {
   std::map<DiskId, wire::DiskHere> connected;
 
   // ---- Membership
-  Role role = Role::kNone;    // kNone: refuses everything
-  Epoch epoch;                // the highest adopted
-  model::NamedConfig config;  // of that epoch; `named.opened` once this member knows
-  Version opened_at;          // T of this epoch, once opened
-  bool damaged = false;       // the store has lost what was durable: counts for nothing (4.2)
+  Role role = Role::kNone;       // kNone: refuses everything
+  Epoch epoch;                   // the highest adopted
+  model::NamedConfig config;     // of that epoch; `named.opened` once this member knows
+  Version opened_at;             // T of this epoch, once opened
+  bool damaged = false;          // the store has lost what was durable: counts for nothing (4.2)
   std::set<ChunkKey> uncertain;  // chunks that must be resynced in full (4.19)
-  bool kept_aside = false;    // 5.5h: proof of lost writes; nothing is touched any more
+  bool kept_aside = false;       // 5.5h: proof of lost writes; nothing is touched any more
   bool store_failed = false;
   bool released = false;             // a tail that gave its reads up for a newer epoch (R18)
   Epoch released_to_us;              // the last opened epoch whose tail has released it
@@ -332,6 +332,12 @@ struct ReplicaState {
   // ---- Sessions
   absl::btree_map<Session, SessionState> sessions;
   std::map<std::pair<VolumeId, ClientId>, Generation> min_generation;
+  struct Claim {
+    Epoch epoch;
+    uint64_t number = 0;
+    bool is_refuted = false;  // the write is missing: the session is refused
+  };
+  std::map<Session, Claim> claims;  // until a request of the session confirms it
   struct RaiseOrder {
     uint64_t id = 0;
     std::vector<model::Raise> raises;
@@ -376,7 +382,7 @@ struct ReplicaState {
   Version horizon;         // of this epoch
   std::vector<SyncSource> sync_sources;
   SyncTarget sync_target;
-  Instant sync_from;  // the next one: this disk was full
+  Instant sync_from;    // the next one: this disk was full
   Instant borrow_from;  // until then none begins without reserved space
   std::vector<FetchServe> fetch_serves;
 

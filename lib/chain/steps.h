@@ -101,6 +101,9 @@ void OnRaise(ReplicaState& s, uint64_t id, const std::vector<model::Raise>& rais
              Effects& out);
 void ReportRaised(ReplicaState& s, Effects& out);
 void OnEndSession(ReplicaState& s, const Session& session, Effects& out);
+void OnClaim(ReplicaState& s, const wire::WriteClaim& claim);
+// For a request in the open epoch. Raises an alarm the first time.
+bool LacksClaimedWrite(ReplicaState& s, const Session& session, Effects& out);
 void TakeSessions(ReplicaState& s, const std::vector<wire::SessionState>& windows,
                   const std::vector<model::Raise>& raises, Effects& out);
 

@@ -27,14 +27,14 @@ bool IsWellFormed(const WriteRequest& r) {
   constexpr uint32_t kSectorsPerChunk = kChunkBytes / kSectorBytes;
   if (r.sectors == 0 || r.first_sector >= kSectorsPerChunk) return false;
   if (r.sectors > kSectorsPerChunk - r.first_sector) return false;
-  if (r.op == WriteOp::kHole) return true;
-  const BlockRange blocks = BlocksOf(r);
-  if (r.op == WriteOp::kFill &&
+  if (IsFill(r.op) &&
       (r.first_sector % kSectorsPerBlock != 0 || r.sectors % kSectorsPerBlock != 0)) {
     return false;  // whole blocks only (9.4)
   }
-  return blocks.count <= kRequestBlocksMax &&
-         r.payload.size() == size_t{r.sectors} * kSectorBytes && r.checksums.size() == blocks.count;
+  const BlockRange blocks = BlocksOf(r);
+  if (r.op != WriteOp::kHole && blocks.count > kRequestBlocksMax) return false;
+  if (!HasPayload(r.op)) return true;
+  return r.payload.size() == size_t{r.sectors} * kSectorBytes && r.checksums.size() == blocks.count;
 }
 
 // I9: a layer takes a write while it is the newest, or the one before it until the newest has
@@ -42,7 +42,7 @@ bool IsWellFormed(const WriteRequest& r) {
 Result CheckLayer(const ReplicaState& s, const WriteRequest& r, const model::Line& line) {
   if (line.dropped || line.layers.empty()) return Result::kGone;
   if (r.line_version > line.version) return Result::kStaleLine;
-  if (r.op == WriteOp::kFill && (r.line_version != line.version || !line.foreign_parent)) {
+  if (IsFill(r.op) && (r.line_version != line.version || !line.foreign_parent)) {
     return Result::kStaleLine;  // 9.4
   }
   const model::Layer* layer = line.Find(r.layer);
@@ -54,7 +54,7 @@ Result CheckLayer(const ReplicaState& s, const WriteRequest& r, const model::Lin
   const uint64_t end =
       uint64_t{r.chunk.value()} * kChunkBytes + uint64_t{r.first_sector + r.sectors} * kSectorBytes;
   // A fill is of whole blocks, also where the last one is not whole.
-  const uint64_t over = r.op == WriteOp::kFill ? kBlockBytes - kSectorBytes : 0;
+  const uint64_t over = IsFill(r.op) ? kBlockBytes - kSectorBytes : 0;
   return end > layer->size_bytes + over ? Result::kBeyondEnd : Result::kOk;
 }
 
@@ -114,6 +114,9 @@ void OnWrite(ReplicaState& s, WriteRequest&& r, ClientRef client, const model::L
     if (result == Result::kWrongEpoch) Hint(s, client, out);
     return;
   }
+  if (!s.claims.empty() && LacksClaimedWrite(s, r.session, out)) {
+    return AnswerWriteWith(s, r, client, Result::kWritesLost, out);
+  }
   switch (Admit(s, r, client)) {
     case Admission::kNew:
       break;
@@ -128,11 +131,11 @@ void OnWrite(ReplicaState& s, WriteRequest&& r, ClientRef client, const model::L
   }
   if (result != Result::kOk) return AnswerWriteWith(s, r, client, result, out);
   const BlockRange blocks = BlocksOf(r);
-  const uint64_t bytes = r.op == WriteOp::kHole ? 0 : uint64_t{blocks.count} * kBlockBytes;
+  const uint64_t bytes = HasPayload(r.op) ? uint64_t{blocks.count} * kBlockBytes : 0;
   // A hole has to cover lost blocks as it covers those of a parent.
   const uint32_t foreign_blocks =
       MayHaveLostBlocks(s, r.lineage) ? kBlocksPerChunk : ForeignBlocks(line, r.chunk);
-  const bool looks = r.op == WriteOp::kFill || r.expected || LooksForEntries(r, foreign_blocks);
+  const bool looks = IsFill(r.op) || r.expected || LooksForEntries(r, foreign_blocks);
   const bool asks_layer = r.layer != line.newest().id && !s.newest_layer.contains(r.lineage);
   if (IsAligned(r) && !looks && !asks_layer && !OverlapsIngress(s, r, blocks) &&
       (bytes == 0 || (s.ingress.empty() && CreditAvailable(s) >= bytes))) {

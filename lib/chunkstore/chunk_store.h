@@ -105,10 +105,11 @@ struct StoreUsage {
 
 // Of a flash journal (design 4.21), in whole segments.
 struct JournalUsage {
-  uint64_t size_bytes = 0;     // 0: there is none
-  uint64_t queued_bytes = 0;   // yet to be copied to the disk
-  uint64_t index_bytes = 0;    // with the checkpoints
-  uint64_t spilled_bytes = 0;  // of the index, for which it has no space
+  uint64_t size_bytes = 0;        // 0: there is none
+  uint64_t queued_bytes = 0;      // yet to be copied to the disk
+  uint64_t index_bytes = 0;       // with the checkpoints
+  uint64_t spilled_bytes = 0;     // of the index, for which it has no space
+  uint64_t unreadable_bytes = 0;  // that could not be copied to the disk, since it was opened
 };
 
 // How much an opening does about damage (design 4.17 to 4.20).

@@ -17,15 +17,18 @@ uint32_t BytesIn(const env::DeviceIo& io) {
 }
 
 // Unreadable blocks become zeroes, which the checksums of their readers then reject.
-Task ReadWhatIsLeft(env::Device& device, uint64_t offset_bytes, std::span<uint8_t> to) {
+Task ReadWhatIsLeft(env::Device& device, uint64_t offset_bytes, std::span<uint8_t> to,
+                    uint64_t* unreadable_bytes = nullptr) {
   const absl::Status whole = co_await ReadDevice(device, offset_bytes, to);
   if (!absl::IsDataLoss(whole)) co_return whole;
   const uint32_t unit = device.info().sector_bytes;
   for (size_t at = 0; at < to.size(); at += unit) {
     const std::span<uint8_t> part = to.subspan(at, unit);
     const absl::Status status = co_await ReadDevice(device, offset_bytes + at, part);
-    if (!status.ok() && !absl::IsDataLoss(status)) co_return status;
-    if (!status.ok()) std::ranges::fill(part, 0);
+    if (status.ok()) continue;
+    if (!absl::IsDataLoss(status)) co_return status;
+    std::ranges::fill(part, 0);
+    if (unreadable_bytes != nullptr) *unreadable_bytes += unit;
   }
   co_return absl::OkStatus();
 }
@@ -283,10 +286,11 @@ Task Journal::Copy(uint32_t slot, bool to_disk, const std::function<bool()>& giv
   const uint32_t pieces = std::max(1u, size_bytes / kJournalPieceBytes);
   const auto piece_bytes = static_cast<uint32_t>(RoundUp(size_bytes / pieces + 1, kBlockBytes));
   const Buffer memory = pool_.Allocate(piece_bytes);
+  uint64_t* const unreadable_bytes = to_disk ? &unreadable_bytes_ : nullptr;
   for (uint32_t at = 0; at < size_bytes; at += piece_bytes) {
     if (gives_up()) co_return absl::CancelledError();
     const std::span<uint8_t> piece = memory.span().first(std::min(piece_bytes, size_bytes - at));
-    SP_RETURN_CO(co_await ReadWhatIsLeft(source, from + at, piece));
+    SP_RETURN_CO(co_await ReadWhatIsLeft(source, from + at, piece, unreadable_bytes));
     DeviceWait write(target, env::DeviceIo::Op::kWrite, to + at, piece);
     write.durable = false;
     SP_RETURN_CO(co_await write);

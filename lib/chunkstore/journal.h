@@ -66,6 +66,8 @@ class Journal final : public env::Device {
   bool Has(uint32_t segment) const { return slot_of_.contains(segment); }
   bool IsBeingWritten(uint32_t segment) const { return slots_[slot_of_.at(segment)].writes > 0; }
   uint32_t free_slots() const { return free_slots_; }
+  // Of the flash, in all copies to the disk so far. They have become zeroes there.
+  uint64_t unreadable_bytes() const { return unreadable_bytes_; }
 
   // Whether a new segment of the index gets a slot.
   void set_takes_index(bool takes) { takes_index_ = takes; }
@@ -117,6 +119,7 @@ class Journal final : public env::Device {
   bool takes_index_ = false;
   bool is_draining_ = false;
   uint64_t credit_bytes_ = 0;  // that the log may write to a full journal
+  uint64_t unreadable_bytes_ = 0;
   absl::Status failure_;
   std::vector<env::DeviceIo*> waiting_;  // writes of the log, in order
   std::vector<std::unique_ptr<Request>> requests_;

@@ -78,24 +78,57 @@ Task RunRenameJournal(JournalDevices devices, std::string path) {
   std::unique_ptr<Journal> journal;
   SP_RETURN_CO(co_await LoadOwnJournal(devices, &s, &journal));
   SP_RETURN_CO(SetJournalPath(path, s.journal));
-  co_return co_await RewriteSuperblocks(devices, s);
+  SP_RETURN_CO(co_await RewriteSuperblocks(devices, s));
+  // Only now: the former path may name a range that a larger journal does not fit.
+  const absl::StatusOr<JournalTable> largest = MakeJournalTable(s, devices.flash.info(), 0);
+  JournalTable& table = journal->writer().table();
+  if (!largest.ok() || largest->header.slots <= table.header.slots) co_return absl::OkStatus();
+  table.header.slots = largest->header.slots;
+  table.segments.resize(table.header.slots, kNoSegment);
+  co_return co_await journal->writer().Write();
 }
 
-Task RunRemoveJournal(JournalDevices devices, std::function<void(uint64_t, uint64_t)> progress) {
+// From the end, so that it is recognized as a journal until nothing else is left.
+Task EraseJournal(JournalDevices devices, uint64_t size_bytes,
+                  std::function<void(uint64_t left_bytes)> progress) {
+  const Buffer zeroes = devices.pool.AllocateZeroed(kRequestBytesMax);
+  for (uint64_t end = size_bytes; end > 0;) {
+    const uint64_t at = (end - 1) / zeroes.size() * zeroes.size();
+    if (at == 0) SP_RETURN_CO(co_await FlushDevice(devices.flash));
+    DeviceWait write(devices.flash, env::DeviceIo::Op::kWrite, at, zeroes.span().first(end - at));
+    write.durable = at == 0;
+    SP_RETURN_CO(co_await write);
+    progress(end = at);
+  }
+  co_return absl::OkStatus();
+}
+
+Task RunRemoveJournal(JournalDevices devices, JournalRemoval* removal) {
   Superblock s;
   std::unique_ptr<Journal> journal;
   SP_RETURN_CO(co_await LoadOwnJournal(devices, &s, &journal));
-  const std::function<bool()> never = [] { return false; };
   const std::vector<uint32_t> segments = journal->Segments();
+  const uint64_t size_bytes = journal->header().size_bytes();
+  const uint64_t all_bytes = segments.size() * s.segment_bytes + size_bytes;
+  const std::function<void(uint64_t)> tell = [=](uint64_t left_bytes) {
+    if (removal->progress) removal->progress(all_bytes - left_bytes, all_bytes);
+  };
+  const std::function<bool()> is_lossy = [&] {
+    return !removal->accepts_loss && journal->unreadable_bytes() > removal->unreadable_bytes;
+  };
+  // It goes on after a loss, so that the whole of it can be named.
   for (size_t i = 0; i < segments.size(); ++i) {
-    SP_RETURN_CO(co_await journal->MoveToDisk(segments[i], never));
-    progress((i + 1) * s.segment_bytes, segments.size() * s.segment_bytes);
+    SP_RETURN_CO(co_await journal->MoveToDisk(segments[i], is_lossy));
+    removal->unreadable_bytes = journal->unreadable_bytes();
+    tell(all_bytes - (i + 1) * s.segment_bytes);
+  }
+  if (removal->unreadable_bytes > 0 && !removal->accepts_loss) {
+    co_return absl::DataLossError("a part of its journal cannot be read");
   }
   s.extension.features &= ~SuperblockExtension::kJournal;
   SP_RETURN_CO(co_await RewriteSuperblocks(devices, s));
-  // So that it passes for blank.
-  const Buffer zeroes = devices.pool.AllocateZeroed(kRequestBytesMax);
-  co_return co_await WriteDevice(devices.flash, 0, zeroes.span());
+  removal->erased = co_await EraseJournal(devices, size_bytes, tell);
+  co_return absl::OkStatus();
 }
 
 }  // namespace
@@ -109,9 +142,8 @@ void RenameJournal(JournalChange c, std::string path) {
   RunJournalChange(RunRenameJournal({c.disk, c.flash, c.pool}, std::move(path)), std::move(c.done));
 }
 
-void RemoveJournal(JournalChange c, std::function<void(uint64_t, uint64_t)> progress) {
-  RunJournalChange(RunRemoveJournal({c.disk, c.flash, c.pool}, std::move(progress)),
-                   std::move(c.done));
+void RemoveJournal(JournalChange c, JournalRemoval& removal) {
+  RunJournalChange(RunRemoveJournal({c.disk, c.flash, c.pool}, &removal), std::move(c.done));
 }
 
 }  // namespace storpool::chunkstore

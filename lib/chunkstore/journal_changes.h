@@ -27,10 +27,18 @@ struct JournalChange {
 // Overwrites the flash. The disk must have no journal, and be unused or of format 3. `id` is
 // random. With `only_check` nothing is written, and the disk may have a journal.
 void AddJournal(JournalChange change, std::string path, uint64_t id, bool only_check = false);
-// Records a new path of the disk's journal. kFailedPrecondition: the flash does not hold that.
+// Records a new path of the disk's journal, and uses the space by which the flash has grown.
+// kFailedPrecondition: the flash does not hold that.
 void RenameJournal(JournalChange change, std::string path);
-// Copies all that the journal holds to the disk, and erases its table.
-void RemoveJournal(JournalChange change,
-                   std::function<void(uint64_t done_bytes, uint64_t all_bytes)> progress);
+
+struct JournalRemoval {
+  bool accepts_loss = false;  // otherwise kDataLoss, and the journal stays, if any is unreadable
+  std::function<void(uint64_t done_bytes, uint64_t all_bytes)> progress = {};
+  // Results.
+  uint64_t unreadable_bytes = 0;
+  absl::Status erased = {};  // A flash that cannot be written does not keep the disk from going on.
+};
+// Copies all that the journal holds to the disk, and overwrites it. `removal` outlives `done`.
+void RemoveJournal(JournalChange change, JournalRemoval& removal);
 
 }  // namespace storpool::chunkstore

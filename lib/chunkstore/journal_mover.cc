@@ -48,7 +48,8 @@ JournalMover::Work JournalMover::FindWork() {
   usage_ = {.size_bytes = journal.header().slots * unit,
             .queued_bytes = queued * unit,
             .index_bytes = index_slots * unit,
-            .spilled_bytes = has_space ? 0 : on_disk * unit};
+            .spilled_bytes = has_space ? 0 : on_disk * unit,
+            .unreadable_bytes = journal.unreadable_bytes()};
   journal.set_takes_index(index_slots < index_slots_max);
   journal.SetDraining(queued > 0 || !work.to_drop.empty());
   return work;

@@ -37,9 +37,14 @@ class Life : public StoreLife {
   absl::Status Add(uint64_t id = 5) {
     return Change([id](JournalChange c) { AddJournal(std::move(c), "/flash", id); });
   }
-  absl::Status Remove() {
-    return Change([](JournalChange c) { RemoveJournal(std::move(c), [](uint64_t, uint64_t) {}); });
+  absl::Status Remove(bool accepts_loss = false) {
+    removal_ = {.accepts_loss = accepts_loss};
+    absl::Status status =
+        Change([this](JournalChange c) { RemoveJournal(std::move(c), removal_); });
+    status.Update(removal_.erased);
+    return status;
   }
+  const JournalRemoval& removal() const { return removal_; }
   absl::Status Rename(const std::string& path) {
     return Change([&path](JournalChange c) { RenameJournal(std::move(c), path); });
   }
@@ -79,6 +84,7 @@ class Life : public StoreLife {
   }
 
   CrashDevice& flash_;
+  JournalRemoval removal_;
 };
 
 class JournalTest : public testing::Test {
@@ -197,6 +203,61 @@ TEST_F(JournalTest, PowerCutWhileItIsRemovedOrAddedLosesNothing) {
     ASSERT_EQ(alone.Open(), absl::OkStatus());
   }
   CutChange([](Life& life) { return life.Add(6); }, [&](Drives& d) { ExpectWhole(d, 2); });
+}
+
+// The offset of the last block that is not zero; 0 if there is none.
+uint64_t LastUsedBlock(env::MemoryDisk& flash) {
+  std::vector<uint8_t> block(kBlockBytes);
+  for (uint64_t at = flash.info().size_bytes / kBlockBytes * kBlockBytes; at > 0;) {
+    flash.Read(at -= kBlockBytes, block);
+    if (std::ranges::count(block, 0) != kBlockBytes) return at;
+  }
+  return 0;
+}
+
+TEST_F(JournalTest, ARemovalStopsAtUnreadableDataUnlessItsLossIsAccepted) {
+  WriteAndCrash(0, 2);
+  const uint64_t bad = LastUsedBlock(drives_.flash);
+  {
+    Life life(drives_, pool_);
+    life.flash().MakeUnreadable(bad, kBlockBytes);
+    EXPECT_TRUE(absl::IsDataLoss(life.Remove()));
+    EXPECT_EQ(life.removal().unreadable_bytes, kBlockBytes);
+  }
+  Drives kept = drives_;
+  ExpectWhole(kept, 2);
+  Life life(drives_, pool_);
+  life.flash().MakeUnreadable(bad, kBlockBytes);
+  EXPECT_EQ(life.Remove(/*accepts_loss=*/true), absl::OkStatus());
+  EXPECT_EQ(life.removal().unreadable_bytes, kBlockBytes);
+  EXPECT_EQ(LastUsedBlock(drives_.flash), 0u) << "no data stays on it";
+}
+
+TEST_F(JournalTest, WhatCannotBeCopiedInServiceIsCounted) {
+  Life life(drives_, pool_);
+  ASSERT_TRUE(life.Open().ok());
+  life.WriteLarge(0, 1);
+  life.flash().MakeUnreadable(LastUsedBlock(drives_.flash) - 4 * kBlockBytes, kBlockBytes);
+  life.WriteLarge(1, 2 * kLargePerSegment);
+  for (int i = 0; i < 5; ++i) life.Idle();
+  EXPECT_EQ(life.store().journal_usage().unreadable_bytes, kBlockBytes);
+}
+
+TEST_F(JournalTest, PowerCutWhileItIsEnlargedLosesNothing) {
+  WriteAndCrash(0, 2);
+  env::DeviceInfo info = drives_.flash.info();
+  std::vector<uint8_t> bytes(info.size_bytes);
+  drives_.flash.Read(0, bytes);
+  info.size_bytes *= 2;
+  drives_.flash = env::MemoryDisk(info);
+  drives_.flash.Write(0, bytes);
+  CutChange([](Life& life) { return life.Rename("/flash"); },
+            [&](Drives& d) { ExpectWhole(d, 2); });
+  ASSERT_EQ(Life(drives_, pool_).Rename("/flash"), absl::OkStatus());
+  Life life(drives_, pool_);
+  ASSERT_EQ(life.Open(), absl::OkStatus());
+  life.Idle();
+  EXPECT_GT(life.store().journal_usage().size_bytes, bytes.size() * 3 / 2);
 }
 
 TEST_F(JournalTest, WritesDoNotWaitForTheDiskWhichGetsLongWrites) {

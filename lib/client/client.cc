@@ -294,6 +294,7 @@ std::optional<VolumeIdentity> Client::IdentityOf(const Attachment& attachment,
 void Client::TakeSettings(Attached& attached, const Attachment& attachment) {
   if (attachment.compares()) attached.volume->set_compares();
   if (attachment.seeks()) attached.volume->set_seeks();
+  if (attachment.claims()) attached.volume->set_claims();
   attached.volume->SetMinCopies(attachment.min_copies());
   attached.volume->set_other_writers(OtherWritersOf(attachment));
   attached.volume->SetMove(attachment.move());

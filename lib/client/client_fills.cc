@@ -4,8 +4,18 @@
 #include "absl/strings/str_cat.h"
 #include "lib/client/client.h"
 #include "lib/control/convert.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::client {
+namespace {
+
+void RunAsOrdered(const FillOrder& order, FillSession& session) {
+  if (order.cluster_level() >= model::kRecoveryLevel) session.volume().set_seeks();
+  if (order.cluster_level() >= model::kWriteClaimsLevel) session.volume().set_claims();
+  session.Run({.bytes_per_second = order.bytes_per_second(), .waits = order.waits()});
+}
+
+}  // namespace
 
 // A line that cannot be used is asked for when the fill needs it.
 void Client::TakeLine(const Line& proto) {
@@ -23,7 +33,11 @@ void Client::OnFillOrder(const FillOrder& order) {
   if (it != fills_in_order_.end()) {
     const bool same = it->second.order.generation() == order.generation() &&
                       it->second.order.end() == order.end();
-    if (same) return SayFilled(it->second);
+    if (same) {
+      it->second.order = order;
+      if (it->second.session != nullptr) RunAsOrdered(order, *it->second.session);
+      return SayFilled(it->second);
+    }
     EndFill(it->second, absl::CancelledError("metadata has ended the fill"));
     fills_in_order_.erase(it);
   }
@@ -54,14 +68,11 @@ void Client::StartFills() {
     identity.session = {volume, options_.id, Generation(order.generation())};
     identity.name = absl::StrCat("#", volume.value());
     identity.lineage = lineage;
-    const int parents = order.parents_size();
-    // The last one's own parent stays that of the volume: a rebase.
-    const bool holes = parents > 0 && order.parents(parents - 1).has_foreign_parent();
-    if (holes) identity.parents_max = static_cast<size_t>(parents);
-    fill.session = std::make_unique<FillSession>(
-        context_, std::move(identity), static_cast<VolumeEvents&>(*this), order.first(),
-        order.end(), holes, [this, &fill] { SayFilled(fill); });
-    fill.session->Start();
+    identity.base = LineageId(order.base_lineage());
+    fill.session = std::make_unique<FillSession>(context_, std::move(identity),
+                                                 static_cast<VolumeEvents&>(*this), order.first(),
+                                                 order.end(), [this, &fill] { SayFilled(fill); });
+    RunAsOrdered(order, *fill.session);
   }
 }
 

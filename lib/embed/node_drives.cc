@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "absl/strings/str_cat.h"
+#include "lib/embed/disks/drive_contents.h"
 #include "lib/env/nvme/any_disk.h"
 #include "lib/env/posix/disk_place.h"
 #include "lib/json/smart.h"
@@ -102,6 +103,9 @@ NodeDrives::DiskOpening NodeDrives::Begin(
     const std::string& path, Duration busy_patience,
     const std::shared_ptr<std::atomic<bool>>& was_busy) const {
   return DiskOpening([path, io = io_, busy_patience, was_busy] {
+    if (absl::Status alone = CheckGrowsOverNothing(path); !alone.ok()) {
+      return absl::StatusOr<env::DeviceMaker>(std::move(alone));
+    }
     const env::PosixClock clock;
     for (const Instant deadline = clock.Now() + busy_patience;;) {
       absl::StatusOr<env::DeviceMaker> disk = env::nvme::OpenAnyDisk(path, {}, io);

@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 
+#include "lib/metadata/leader/live/move_checks.h"
 #include "lib/metadata/state/find_by_name.h"
 #include "lib/metadata/state/placing.h"
 
@@ -41,10 +42,12 @@ TableCapacity CapacityOfTable(uint32_t table, const metadata::State& state,
     const DiskRoom* space = SpaceOfDisk(disk, state, live);
     if (space == nullptr) continue;
     const uint64_t unused = UnusedBytes(*space);
-    const TableCapacity limit = {space->usable_bytes() * chains / count, unused * chains / count};
+    const TableCapacity limit = {space->usable_bytes() * chains / count, unused * chains / count,
+                                 metadata::BytesForCopies(*space) * chains / count};
     const TableCapacity before = least.value_or(limit);
     least = {std::min(before.capacity_bytes, limit.capacity_bytes),
-             std::min(before.available_bytes, limit.available_bytes)};
+             std::min(before.available_bytes, limit.available_bytes),
+             std::min(before.movable_bytes, limit.movable_bytes)};
   }
   return least.value_or(TableCapacity());
 }
@@ -53,7 +56,7 @@ std::optional<uint64_t> AvailableForMove(const Table& place, const metadata::Sta
                                          const metadata::LiveView& live) {
   if (place.id() != 0) {
     const TableCapacity table = CapacityOfTable(place.id(), state, live);
-    return table.capacity_bytes == 0 ? std::nullopt : std::optional(table.available_bytes);
+    return table.capacity_bytes == 0 ? std::nullopt : std::optional(table.movable_bytes);
   }
   std::optional<uint64_t> least;
   for (const auto& [name, copies] : metadata::CopiesByGroupOf(place)) {
@@ -62,7 +65,7 @@ std::optional<uint64_t> AvailableForMove(const Table& place, const metadata::Sta
     std::optional<uint64_t> unused;
     for (const uint32_t disk : group->disks()) {
       const DiskRoom* space = SpaceOfDisk(disk, state, live);
-      if (space != nullptr) unused = unused.value_or(0) + UnusedBytes(*space);
+      if (space != nullptr) unused = unused.value_or(0) + metadata::BytesForCopies(*space);
     }
     if (unused) least = std::min(least.value_or(UINT64_MAX), *unused / copies);
   }

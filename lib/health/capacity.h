@@ -15,6 +15,7 @@ namespace storpool::health {
 struct TableCapacity {
   uint64_t capacity_bytes = 0;   // if its disks were empty
   uint64_t available_bytes = 0;  // until the first disk is full
+  uint64_t movable_bytes = 0;    // of those, what a move may take
 };
 
 // While chains move, both their old and their new disks count. Disks that are out do not.

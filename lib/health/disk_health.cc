@@ -30,6 +30,8 @@ std::string ReasonOf(const metadata::DiskRecord& record, const metadata::State& 
     return absl::StrCat("opening, ", *percent, " %");
   }
   if (const std::string* why = live.locked(disk)) return *why;
+  if (const std::string* why = live.unopened(disk); why && !record.ejected_by_operator())
+    return *why;
   const Node* node = state.FindNode(disk.node());
   // It went down with its node, which is back.
   if (disk.state() == Disk::DOWN && node != nullptr && node->up()) {

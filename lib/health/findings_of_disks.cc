@@ -9,7 +9,9 @@
 #include "lib/base/size.h"
 #include "lib/health/disk_health.h"
 #include "lib/health/findings.h"
+#include "lib/health/findings_of_journals.h"
 #include "lib/metadata/leader/disks/slow_disks.h"
+#include "lib/metadata/state/volume_parts.h"
 #include "lib/model/backing_space.h"
 
 namespace storpool::health {
@@ -71,23 +73,6 @@ void AddNewRoom(const Disk& disk, const DiskRoom& room, Findings& findings) {
       .Remedy("restart its node once that is safe",
               {absl::StrCat("storpoolctl --watch maintenance check node ", disk.node()),
                "systemctl restart storpool_node"},
-              Subject("node", disk.node()));
-}
-
-void AddSmallJournal(const Disk& disk, const DiskJournal& journal, Findings& findings) {
-  if (journal.spilled_bytes() == 0) return;
-  const uint64_t enough_bytes = 2 * (journal.size_bytes() + journal.spilled_bytes());
-  findings
-      .Add(Finding::WARNING, "journal-too-small", Subject("disk", disk.id()),
-           absl::StrCat("the journal of disk ", disk.id(), " has no space for ",
-                        FormatSize(journal.spilled_bytes()),
-                        " of its index, which is read from the hard disk"))
-      .Because("the index grows with the data, the more so the smaller the writes are")
-      .Until("the index fits")
-      .Remedy(absl::StrCat("give the disk a larger journal, such as ", FormatSize(enough_bytes)),
-              {absl::StrCat("storpoolctl disk ", disk.id(), " remove"),
-               "storpoolctl disk journal set PATH JOURNAL",
-               absl::StrCat("storpoolctl disk add PATH node ", disk.node())},
               Subject("node", disk.node()));
 }
 
@@ -169,33 +154,53 @@ void AddSignsOfAge(const Disk& disk, const DriveHealth& health, Findings& findin
       .Remedy(Replacement(disk));
 }
 
-void AddSpaceRemedy(const metadata::DiskRecord& record, FindingDraft draft) {
-  const bool is_journal = record.disk().state() != Disk::UP &&
-                          absl::StrContains(record.disk().state_reason(), model::kJournalReason);
+void AddSpaceRemedy(const metadata::DiskRecord& record, bool of_journal, FindingDraft draft) {
   draft.Remedy(absl::StrCat("free space in the file system or pool that holds ",
-                            is_journal ? record.device().journal() : record.device().path(),
+                            of_journal ? record.device().journal() : record.device().path(),
                             ", or enlarge it; deleting volumes does not shrink a disk's file"),
                {}, Subject("node", record.disk().node()));
 }
 
 void AddBackingFilling(const metadata::DiskRecord& record, const BackingSpace& space,
-                       Findings& findings) {
+                       bool of_journal, Findings& findings) {
   const uint64_t low_bytes = space.size_bytes() / 100 * (100 - kFullPercent);
   if (space.free_bytes() >= std::min(low_bytes, space.unallocated_bytes())) return;
   const std::string subject = Subject("disk", record.disk().id());
   AddSpaceRemedy(
-      record,
+      record, of_journal,
       findings
           .Add(Finding::WARNING, "backing-filling", subject,
-               absl::StrCat("the file system under ", subject, " has only ",
-                            FormatSize(space.free_bytes()), " left: free space on node ",
-                            record.disk().node()))
+               absl::StrCat("the file system under ", of_journal ? "the journal of " : "", subject,
+                            " has only ", FormatSize(space.free_bytes()),
+                            " left: free space on node ", record.disk().node()))
           .Because(absl::StrCat(
-              "the disk is a sparse file that can grow by another ",
-              FormatSize(space.unallocated_bytes()),
+              "the ", of_journal ? "journal" : "disk",
+              " is a sparse file that can grow by another ", FormatSize(space.unallocated_bytes()),
               ", also through overwrites; it goes out of service when a write finds no space"))
           .Until(absl::StrCat("the file system is less than ", kFullPercent,
                               " % full, or has space for the whole file")));
+}
+
+void AddRefusedSessions(const metadata::State& state, const metadata::DiskRecord& record,
+                        const DiskRoom& room, Findings& findings) {
+  for (const RefusedSession& session : room.refused_sessions()) {
+    const Volume* volume = state.FindVolume(session.volume());
+    if (volume == nullptr) continue;
+    const std::string name = metadata::NameOf(*volume),
+                      client = Subject("client", session.client());
+    const std::string& journal = record.device().journal();
+    findings
+        .Add(Finding::CRITICAL, "writes-lost", Subject("disk", room.disk()),
+             absl::StrCat("volume ", name, " has lost writes that were acknowledged to ", client,
+                          ": its requests to disk ", room.disk(), " fail"))
+        .Because(absl::StrCat("disk ", room.disk(), journal.empty() ? "" : " or its journal ",
+                              journal,
+                              " was put back to an older state or ignores flushes, and no ",
+                              "other copy had the writes"))
+        .Until("the volume is attached anew, which accepts the older data")
+        .Remedy("stop its guest, detach it, then check its file system or restore a backup",
+                {absl::StrCat("storpoolctl detach volume ", name, " ", client, " force yes")});
+  }
 }
 
 void AddSlowNodeRemedy(uint32_t node, FindingDraft draft) {
@@ -211,15 +216,17 @@ void AddSlowButKept(const metadata::Leader& leader, Findings& findings) {
     const bool of_node = slow.measure == SlowDisk::NODE_LAG;
     const std::string subject = of_node ? Subject("node", slow.node) : Subject("disk", slow.disk);
     if (!subjects.insert(subject).second) continue;
+    const std::string why =
+        slow.of_journal ? absl::StrCat(model::kJournalReason, ": ", slow.why) : slow.why;
     FindingDraft draft =
         findings.Add(Finding::WARNING, of_node ? "node-slow" : "disk-slow", subject,
                      absl::StrCat("disk ", slow.disk, " of node ", slow.node,
-                                  " stays in service although ", slow.why));
-    draft.Because(slow.why).Until("its latency recovers, or its chains can do without it");
+                                  " stays in service although ", why));
+    draft.Because(why).Until("its latency recovers, or its chains can do without it");
     if (of_node) {
       AddSlowNodeRemedy(slow.node, draft);
     } else {
-      draft.Remedy(Replacement(record->disk()));
+      draft.Remedy(slow.of_journal ? JournalReplacement(*record) : Replacement(record->disk()));
     }
   }
 }
@@ -240,7 +247,7 @@ bool AddIntactDiskOut(const metadata::Leader& leader, const metadata::DiskRecord
         .Since(record.down_since_seconds());
   };
   if (absl::StrContains(disk.state_reason(), model::kBackingFullReason)) {
-    AddSpaceRemedy(record,
+    AddSpaceRemedy(record, IsJournalReason(disk.state_reason()),
                    add("backing-full", FormatSize(model::kBackingFreeBytesMin) + " are free"));
     return true;
   }
@@ -292,6 +299,8 @@ void AddDiskOut(const metadata::Leader& leader, const metadata::DiskRecord& reco
       .Since(record.down_since_seconds());
   if (by_operator) {
     draft.Remedy("return it to service", {absl::StrCat("storpoolctl ", subject, " return")});
+  } else if (IsJournalReason(reason)) {
+    return AddJournalRemedies(record, /*has_last_copies=*/last_copies > 0, draft);
   } else {
     draft.Remedy("check the drive (cable, bay, 'dmesg'), then restart the node to test it",
                  {"systemctl restart storpool_node"}, node);
@@ -320,8 +329,10 @@ Findings OfDisks(const metadata::Leader& leader, Instant now, StatusAnswer& answ
       if (room == nullptr) continue;
       AddFullness(state, disk, *room, findings);
       AddNewRoom(disk, *room, findings);
-      AddSmallJournal(disk, room->journal(), findings);
-      AddBackingFilling(record, room->backing(), findings);
+      AddJournalFindings(record, room->journal(), findings);
+      AddBackingFilling(record, room->backing(), /*of_journal=*/false, findings);
+      AddBackingFilling(record, room->journal_backing(), /*of_journal=*/true, findings);
+      AddRefusedSessions(state, record, *room, findings);
       AddScrubFindings(disk, WithNames(room->scrub(), state), findings);
       AddSignsOfAge(disk, room->health(), findings);
     } else if (live.opened_percent(disk) && !record.ejected_by_operator()) {

@@ -6,7 +6,10 @@
 #include "absl/strings/str_cat.h"
 #include "lib/health/disk_health.h"
 #include "lib/health/findings.h"
+#include "lib/health/volume_health.h"
 #include "lib/metadata/leader/live/relocation.h"
+#include "lib/metadata/state/move_source.h"
+#include "lib/metadata/state/placing.h"
 #include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::health {
@@ -61,6 +64,55 @@ bool AddDrain(const metadata::Leader& leader, const Disk& disk, uint32_t chains,
   return true;
 }
 
+void AddFill(const metadata::Leader& leader, const metadata::FillRecord& fill, const Volume& volume,
+             VolumeHealths& healths, Findings& findings) {
+  const metadata::State& state = leader.state();
+  const std::string subject = metadata::Called(volume);
+  const std::string ends = absl::StrCat("all ", fill.end(), " chunks are copied from its parents; ",
+                                        fill.next(), " are done");
+  const bool moves = metadata::SourceOfMove(state.records(), volume).has_value();
+  const auto waits = [&](const std::string& why) {
+    return findings
+        .Add(Finding::WARNING, "fill-waits", subject,
+             absl::StrCat(
+                 subject,
+                 moves ? " cannot finish its move: " : " cannot be made independent: ", why))
+        .Because(why)
+        .Until(ends);
+  };
+  const auto is_up = [&](const auto& client) {
+    return leader.live().client(client.second.id()).up;
+  };
+  const VolumeHealth health = healths.Of(volume);
+  if (std::ranges::none_of(state.clients(), is_up)) {
+    waits("no client is running")
+        .Because("clients do the copying")
+        .Remedy("start a client", {"systemctl restart storpool_client"},
+                state.clients().empty() ? "" : Subject("client", state.clients().begin()->first));
+  } else if (health.worst.down > 0) {
+    const std::string table = metadata::NameOfTable(state, *state.FindTable(health.worst_table));
+    waits(WhatIsDown("of " + table, health.worst)).Remedy("bring those disks back");
+  } else if (const uint32_t disk = leader.fills().ShortDiskOf(fill.lineage());
+             disk != 0 && state.FindDisk(disk) != nullptr) {
+    FindingDraft draft = waits(absl::StrCat("disk ", disk, " is nearly full"));
+    draft.RemedyByDisk(state.FindDisk(disk)->disk().node(), GroupsOf(disk, state))
+        .Remedy("delete or trim unneeded data", {"storpoolctl volume usedSpace"});
+    if (!moves) return;
+    draft.Remedy("cancel the move",
+                 {absl::StrCat("storpoolctl volume ", metadata::NameOf(volume), " cancelMove")});
+  } else if (const std::string error = leader.fills().ErrorOf(fill.lineage()); !error.empty()) {
+    waits(error).Remedy("fix the cause; the copy is retried every 5 s");
+  } else {
+    findings
+        .Add(Finding::NOTE, "clone-fills", subject,
+             subject + (fill.returns() ? " is returning from a cancelled move"
+                                       : " is being made independent"))
+        .Because("it was rebased, or given another template; it can be used meanwhile")
+        .Until(ends)
+        .Remedy("wait", {"storpoolctl --watch task list"});
+  }
+}
+
 }  // namespace
 
 Findings OfMoves(const metadata::Leader& leader) {
@@ -96,38 +148,11 @@ Findings OfMoves(const metadata::Leader& leader) {
 
 Findings OfFills(const metadata::Leader& leader) {
   const metadata::State& state = leader.state();
-  const auto is_up = [&](const auto& client) {
-    return leader.live().client(client.second.id()).up;
-  };
+  VolumeHealths healths(state, leader.live());
   Findings findings;
   for (const auto& [lineage, fill] : state.fills()) {
     const Volume* volume = state.FindVolume(fill.volume());
-    if (fill.done() || volume == nullptr) continue;
-    const std::string subject = metadata::Called(*volume);
-    const std::string ends = absl::StrCat(
-        "all ", fill.end(), " chunks are copied from its parents; ", fill.next(), " are done");
-    const std::string error = leader.fills().ErrorOf(lineage);
-    if (std::ranges::none_of(state.clients(), is_up)) {
-      findings
-          .Add(Finding::WARNING, "fill-waits", subject,
-               subject + " cannot be made independent: no client is running")
-          .Because("clients do the copying")
-          .Until(ends)
-          .Remedy("start a client", {"systemctl restart storpool_client"},
-                  state.clients().empty() ? "" : Subject("client", state.clients().begin()->first));
-    } else if (!error.empty()) {
-      findings
-          .Add(Finding::WARNING, "fill-waits", subject,
-               absl::StrCat(subject, " cannot be made independent: ", error))
-          .Because(error)
-          .Until(ends)
-          .Remedy("fix the cause; the copy is retried every 5 s");
-    } else {
-      findings.Add(Finding::NOTE, "clone-fills", subject, subject + " is being made independent")
-          .Because("it was rebased, or given another template; it can be used meanwhile")
-          .Until(ends)
-          .Remedy("wait", {"storpoolctl --watch task list"});
-    }
+    if (!fill.done() && volume != nullptr) AddFill(leader, fill, *volume, healths, findings);
   }
   return findings;
 }

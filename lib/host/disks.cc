@@ -101,7 +101,12 @@ absl::Status CheckCanCreate(const HostDisk& disk, std::map<dev_t, uint64_t>& pla
 }
 
 absl::Status ReadContents(HostDisk& disk, const ClusterUuid& cluster) {
+  const absl::StatusOr<DriveContents> contents = ReadDriveContents(PlaceOf(disk.path));
   const auto identity = ReadDiskIdentity(disk.path);
+  if (contents.ok() && contents->occupants.size() > 1 && identity.ok()) {
+    disk.contents = contents->Describe(cluster);
+    return absl::OkStatus();
+  }
   if (absl::IsDataLoss(identity.status()) || absl::IsUnimplemented(identity.status())) {
     disk.contents = "holds a damaged disk, or one of a newer release";
     return absl::OkStatus();
@@ -114,17 +119,10 @@ absl::Status ReadContents(HostDisk& disk, const ClusterUuid& cluster) {
                         : "belongs to another cluster, " + FormatUuid(store->cluster);
     return absl::OkStatus();
   }
-  const absl::StatusOr<std::string> contents = FindExistingData(PlaceOf(disk.path));
-  disk.contents = contents.value_or("");
-  return contents.status();
-}
-
-bool Overlap(const std::string& one, const std::string& other) {
-  const env::DiskPlace a = PlaceOf(ResolvedDiskPath(one)), b = PlaceOf(ResolvedDiskPath(other));
-  const auto ends_before = [](const env::DiskPlace& first, const env::DiskPlace& second) {
-    return first.is_range() && first.offset_bytes + first.size_bytes <= second.offset_bytes;
-  };
-  return a.path == b.path && !ends_before(a, b) && !ends_before(b, a);
+  if (!contents.ok()) return contents.status();
+  disk.contents = contents->Describe(cluster);
+  if (contents->Cut() == nullptr || contents->Only() != nullptr) return absl::OkStatus();
+  return BadDisk(disk.path, disk.contents + "; choose another range, or run 'disk erase' on that");
 }
 
 }  // namespace

@@ -100,6 +100,7 @@ void AddOwn(const DiskInfo& info, Json& json) {
   if (info.grown_bytes() != 0) json["grownSize"] = info.grown_bytes();
   if (!info.device().path().empty()) json["path"] = info.device().path();  // also if it is down
   if (info.has_health()) json["health"] = JsonOf(info.health());
+  if (info.journal().has_health()) json["journalHealth"] = JsonOf(info.journal().health());
   json["class"] = disk.device_class();
   json["size"] = disk.size_bytes();
   json["usableSize"] = info.usable_bytes();

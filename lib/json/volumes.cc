@@ -135,6 +135,7 @@ Json JsonOf(const VolumeStatus& status, const SpaceListAnswer::One* space) {
   json["workDone"] = status.work_done();
   json["workAll"] = status.work_all();
   json["reason"] = status.reason();
+  if (!status.source_kept_by().empty()) json["sourceKeptBy"] = ArrayOf(status.source_kept_by());
   if (space == nullptr) return json;
   json["storedSize"] = space->stored_bytes();
   json["onDiskSize"] = space->raw_bytes();

@@ -42,5 +42,9 @@ inline constexpr uint32_t kKeysLevel = 4;
 inline constexpr uint32_t kIscsiIpv6Level = 4;
 // Every admin change takes a request ID, in a header.
 inline constexpr uint32_t kRequestIdsLevel = 5;
+// A move remembers its source, and can be cancelled.
+inline constexpr uint32_t kCancelMoveLevel = 5;
+// After a failover, clients have the chain confirm their last acknowledged write.
+inline constexpr uint32_t kWriteClaimsLevel = 5;
 
 }  // namespace storpool::model

@@ -114,6 +114,11 @@ void Clients::OnMessage(Client& client, wire::Message&& message) {
   } else if (const auto* read = std::get_if<wire::ReadRequest>(&message)) {
     OnRead(client, *read);
     CheckFlow(client);
+  } else if (const auto* claim = std::get_if<wire::WriteClaim>(&message)) {
+    for (ChainHost* host : {chains_.HeadOf(claim->chain), chains_.TailOf(claim->chain)}) {
+      if (host == nullptr) continue;
+      host->Step([claim](chain::Replica& r, Instant, chain::Effects&) { r.OnClaim(*claim); });
+    }
   } else if (const auto* hint = std::get_if<wire::LineHint>(&message)) {
     lines_.Learn(hint->line);
   } else {

@@ -47,8 +47,7 @@ void DriveChanges::OnOrder(const DriveOrder& order) {
   const std::optional<size_t> place =
       disk > kDiskIdMax ? std::nullopt : drives_.PlaceOf(DiskId(static_cast<uint16_t>(disk)));
   if (order.has_remove()) {
-    if (!place) return Answer(order.id(), absl::OkStatus());
-    Leave(*place, "removed by an operator").answers.emplace_back(order.id(), absl::OkStatus());
+    Remove(order, place);
   } else if (place) {
     Locate(order.id(), *place, order.has_locate());
   } else {
@@ -56,6 +55,22 @@ void DriveChanges::OnOrder(const DriveOrder& order) {
            absl::FailedPreconditionError(absl::StrCat(
                "it has no drive with disk ", disk, ": look for the serial that disk info shows")));
   }
+}
+
+void DriveChanges::Remove(const DriveOrder& order, std::optional<size_t> place) {
+  drives_.ForgetUnopened(DiskId(static_cast<uint16_t>(order.remove())));
+  if (const auto last = drives_.PlaceOf(order.last_path());
+      !place && last && drives_.is_unidentified(*last)) {
+    place = last;
+  }
+  if (!place) return Answer(order.id(), absl::OkStatus(), DiskId(), /*is_absent=*/true);
+  if (drives_.given(*place).device == nullptr) {
+    return Answer(order.id(),
+                  absl::UnavailableError(absl::StrCat(
+                      order.last_path(), " does not answer while being opened, so it cannot be ",
+                      "released; pull the drive, or restart the node without it")));
+  }
+  Leave(*place, "removed by an operator").answers.emplace_back(order.id(), absl::OkStatus());
 }
 
 void DriveChanges::Add(uint64_t order, const std::string& path, bool is_added) {
@@ -86,19 +101,20 @@ void DriveChanges::OnDevice(uint64_t order, size_t place, NodeDisk disk) {
       return Answer(order, joined, id);
     }
     if (order == kNoOrder) Refuse(order, path, joined);
-    if (order == kNoOrder && drives_.locked(place) != nullptr) return;  // It is tried again.
+    if (order == kNoOrder && drives_.may_return(place)) return;  // It is tried again.
     // Whoever hears why may initialise it at once, so it is let go first.
     Leave(place, "it did not open")
         .answers.emplace_back(
             order, absl::Status(joined.code(), absl::StrCat(path, ": ", joined.message())));
   };
-  drives_.Open(place, on_opened, [this](const auto& identity) { return Admit(identity); });
+  drives_.Open(place, on_opened,
+               [this, place](const auto& identity) { return Admit(place, identity); });
 }
 
 // The second rule is metadata's (CheckNode), which refuses a whole registration for one such disk.
-absl::Status DriveChanges::Admit(const chunkstore::StoreIdentity& identity) {
+absl::Status DriveChanges::Admit(size_t place, const chunkstore::StoreIdentity& identity) {
   const uint32_t id = identity.disk.value();
-  if (const std::optional<size_t> twin = drives_.PlaceOf(identity.disk)) {
+  if (const std::optional<size_t> twin = drives_.PlaceOf(identity.disk, /*except=*/place)) {
     return absl::AlreadyExistsError(absl::StrCat(
         "it is disk ", id, ", and so is ", drives_.given(*twin).name,
         ": if it is a new disk, initialise it with another id; else 'disk ", id, " remove' first"));
@@ -163,13 +179,14 @@ void DriveChanges::Look() {
   if (!leaving_.empty()) look_.StartIn(kLookAtLeaving);
 }
 
-void DriveChanges::Answer(uint64_t order, const absl::Status& status, DiskId disk) {
+void DriveChanges::Answer(uint64_t order, const absl::Status& status, DiskId disk, bool is_absent) {
   if (order == kNoOrder) return;
   DriveAnswer& answer = answers_.emplace_back(services_.reactor.Now(), DriveAnswer()).second;
   answer.set_id(order);
   answer.set_code(static_cast<uint32_t>(status.code()));
   answer.set_error(Legible(std::string(status.message())));
   answer.set_disk(disk.value());
+  answer.set_is_absent(is_absent);
   host_.OnAnswer();
 }
 

@@ -10,6 +10,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -56,12 +57,13 @@ class DriveChanges {
 
   void Add(uint64_t order, const std::string& path, bool is_added);
   void OnDevice(uint64_t order, size_t place, NodeDisk disk);
-  absl::Status Admit(const chunkstore::StoreIdentity& identity);
+  void Remove(const DriveOrder& order, std::optional<size_t> place);
+  absl::Status Admit(size_t place, const chunkstore::StoreIdentity& identity);
   void Refuse(uint64_t order, const std::string& path, const absl::Status& why);
   void Locate(uint64_t order, size_t place, bool on);
   Leaving& Leave(size_t place, const std::string& why);
   void Look();
-  void Answer(uint64_t order, const absl::Status& status, DiskId disk = {});
+  void Answer(uint64_t order, const absl::Status& status, DiskId disk = {}, bool is_absent = false);
 
   Services& services_;
   Reports& reports_;

@@ -116,6 +116,19 @@ TEST_F(DriveChangesTest, ADriveThatHangsIsLetGoWhenItHasAnsweredAndDoesNotReturn
   EXPECT_EQ(device, nullptr);
 }
 
+TEST_F(DriveChangesTest, ADriveThatHasNotSaidWhoItIsIsReleasedByItsPath) {
+  spare->set_latency([](const env::DeviceIo&) { return Duration::Seconds(20); });
+  Add(/*has_id=*/false);
+  cluster.RunFor(Duration::Seconds(1));
+  Send([](DriveOrder& order) {
+    order.set_remove(kAdded);
+    order.set_last_path("/new");
+  });
+  EXPECT_EQ(Code(), std::nullopt);
+  EXPECT_EQ(Code(Duration::Seconds(60)), 0u);
+  EXPECT_EQ(device, nullptr);
+}
+
 TEST_F(DriveChangesTest, ADiskThatIsRefusedIsNotWrittenTo) {
   FromMetadata message;
   Section& section = *message.mutable_sections()->add_sections();

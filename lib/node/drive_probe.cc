@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/chunkstore/format/journal.h"
 #include "lib/chunkstore/format/superblock.h"
 
 namespace storpool::node {
@@ -10,9 +11,11 @@ namespace {
 
 // From one test read to the next, in blocks: far enough to miss every cache.
 constexpr uint64_t kProbeStride = 999'983;
-// Between the first superblock and the first segment, in every disk format.
+// Between the first superblock and the first segment, in every disk format. In a journal it is the
+// end of the first copy of the table, which a large one uses.
 constexpr uint64_t kProbeWriteOffset = chunkstore::kAreaBytes - kBlockBytes;
-static_assert(kProbeWriteOffset >= chunkstore::kSuperblockBytes);
+static_assert(kProbeWriteOffset >= chunkstore::kSuperblockBytes &&
+              kProbeWriteOffset < chunkstore::kJournalCopyBytes);
 // Each error keeps the disk out for seconds longer.
 constexpr int kSearchErrorsMax = 16;
 
@@ -36,6 +39,8 @@ void DriveProbe::Run() {
     case Test::kWrites:
       memory_.fill(0);
       return Start(Step::kTest, Op::kWrite, kProbeWriteOffset, kBlockBytes);
+    case Test::kRewrites:
+      return Start(Step::kReadForRewrite, Op::kRead, kProbeWriteOffset, kBlockBytes);
     case Test::kNodeLag:
       const Duration lag = lag_.Take();
       passed_ = lag > Duration() && lag <= enough_;
@@ -63,7 +68,11 @@ void DriveProbe::Start(Step step, Op what, uint64_t at_bytes, uint64_t size_byte
 }
 
 void DriveProbe::OnDone(const absl::Status& status) {
-  if (std::exchange(step_, Step::kIdle) == Step::kTest) {
+  const Step step = std::exchange(step_, Step::kIdle);
+  if (step == Step::kReadForRewrite && status.ok()) {
+    return Start(Step::kTest, Op::kWrite, kProbeWriteOffset, kBlockBytes);
+  }
+  if (step != Step::kSearch) {
     passed_ = status.ok() && reactor_.Now() - began_ <= enough_;
     return;
   }

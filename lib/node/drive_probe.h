@@ -1,7 +1,8 @@
 // Examines a drive while its disk is out, when no client waits for it: finds the bad sectors within
 // reads that have failed, and tests whether what was slow is fast again (design 4.3, 6.7).
 //
-// Invariants: one request is in flight at most. It writes only to a block that no store uses.
+// Invariants: one request is in flight at most. It writes only to a block that no store uses, or
+// what it has just read there.
 #pragma once
 
 #include <array>
@@ -18,7 +19,7 @@ namespace storpool::node {
 
 class DriveProbe final : private env::DeviceIo {
  public:
-  enum class Test : uint8_t { kNone, kReads, kWrites, kNodeLag };
+  enum class Test : uint8_t { kNone, kReads, kWrites, kRewrites, kNodeLag };
 
   // The test is passed by taking no longer than `enough`. All references outlive the probe.
   DriveProbe(env::Device& device, env::Reactor& reactor, BadRanges& bad, Test test,
@@ -31,7 +32,7 @@ class DriveProbe final : private env::DeviceIo {
   bool passes() const { return suspects_.empty() && (test_ == Test::kNone || passed_); }
 
  private:
-  enum class Step : uint8_t { kIdle, kSearch, kTest };
+  enum class Step : uint8_t { kIdle, kSearch, kReadForRewrite, kTest };
   void Search();
   void Start(Step step, Op what, uint64_t at_bytes, uint64_t size_bytes);
   void OnDone(const absl::Status& status) override;

@@ -15,7 +15,7 @@ namespace {
 constexpr Duration kLook = Duration::Millis(500);
 constexpr Duration kCalmFirst = Duration::Seconds(5);
 constexpr Duration kCalmMax = Duration::Seconds(600);
-constexpr Duration kUnlockEveryMax = Duration::Seconds(30);
+constexpr Duration kWaitingRetryMax = Duration::Seconds(30);
 
 template <class Range, class Test>
 std::optional<size_t> IndexOf(const Range& range, Test test) {
@@ -56,10 +56,28 @@ std::optional<size_t> Drives::PlaceOf(const env::Device& device) const {
   });
 }
 
-std::optional<size_t> Drives::PlaceOf(DiskId disk) const {
-  return IndexOf(drives_, [&](const Drive& drive) {
-    return drive.id == disk || (drive.locked && drive.locked->disk() == disk.value());
-  });
+// Of two copies the one that was let in comes first.
+std::optional<size_t> Drives::PlaceOf(DiskId disk, size_t except) const {
+  std::optional<size_t> found;
+  for (size_t place = 0; place < drives_.size(); ++place) {
+    if (place == except) continue;
+    if (drives_[place].id == disk) return place;
+    if (!found && drives_[place].named == disk && (waits(place) || may_return(place)))
+      found = place;
+  }
+  return found;
+}
+
+bool Drives::is_unidentified(size_t place) const {
+  const Drive& drive = drives_[place];
+  if (drive.given.device != nullptr) return !drive.id;
+  return drive.given.missing.ok() || absl::IsDeadlineExceeded(drive.given.missing);
+}
+
+void Drives::ForgetUnopened(DiskId disk) {
+  for (Drive& drive : drives_) {
+    if (drive.unopened && drive.unopened->disk() == disk.value()) drive.unopened.reset();
+  }
 }
 
 void Drives::Retire(size_t place, const absl::Status& why) {
@@ -77,6 +95,10 @@ std::vector<env::Device*> Drives::Vacate(size_t place) {
   drive.journal_cipher = nullptr;
   drive.locked.reset();
   drive.id.reset();
+  drive.named.reset();
+  drive.lacks_journal = false;
+  drive.journal_drive = {};
+  drive.admit = nullptr;
   if (options_.siblings != nullptr) options_.siblings->Release(drive.given.name);
   drive.bad_ranges = drive.journal_bad_ranges = {};
   drive.calm_for = kCalmFirst;
@@ -90,7 +112,7 @@ std::vector<env::Device*> Drives::Vacate(size_t place) {
 
 void Drives::Open(size_t place, absl::AnyInvocable<void(Store)> done, Admit admit) {
   Drive& drive = drives_[place];
-  if (!drive.locked) drive.admit = std::move(admit);  // Else it is yet to be asked.
+  if (admit != nullptr || drive.id) drive.admit = std::move(admit);  // Else it is yet to be asked.
   drive.opened = std::move(done);
   drive.given_up = false;
   drive.opened_percent = 0;
@@ -123,6 +145,7 @@ void Drives::OnIdentified(size_t place, const WatchedDevice* device,
   if (!identity.ok()) return OnUnidentified(place, device, identity.status());
   Drive& drive = drives_[place];
   if (identity->cluster == options_.cluster) {
+    drive.named = identity->disk;
     if (!identity->journal.empty() && drive.given.journal == nullptr && options_.bay != nullptr) {
       return OpenJournal(place, device, *identity);
     }
@@ -170,10 +193,11 @@ void Drives::Unlock(size_t place, const WatchedDevice* device, const chunkstore:
     Drive& drive = drives_[place];
     if (!ciphers.ok()) {
       const std::string why(ciphers.status().message());
+      drive.named = DiskId(disk);
       LockedDisk& locked = drive.locked.emplace();
       locked.set_disk(disk);
       locked.set_reason(Legible(why));
-      drive.calm_for = std::min(drive.calm_for, kUnlockEveryMax);
+      drive.calm_for = std::min(drive.calm_for, kWaitingRetryMax);
       return drive.device->GiveUp(absl::PermissionDeniedError("it is locked: " + why), Duration(),
                                   DriveProbe::Test::kNone);
     }
@@ -191,6 +215,24 @@ bool Drives::has_locked() const {
   return std::ranges::any_of(drives_, [](const Drive& drive) { return drive.locked.has_value(); });
 }
 
+bool Drives::has_waiting() const {
+  return std::ranges::any_of(drives_, [](const Drive& d) { return d.locked || d.lacks_journal; });
+}
+
+WatchedDevice* Drives::journal(DiskId disk) const {
+  const std::optional<size_t> place = PlaceOf(disk);
+  return place ? drives_[*place].journal.get() : nullptr;
+}
+
+void Drives::ReportJournal(DiskId disk, DiskRoom& room) const {
+  const std::optional<size_t> place = PlaceOf(disk);
+  if (!place) return;
+  const NodeDisk& drive = drives_[*place].journal_drive;
+  room.mutable_journal()->set_device_class(drive.device_class);
+  if (const auto health = drive.health()) *room.mutable_journal()->mutable_health() = *health;
+  if (const auto space = drive.backing_space()) *room.mutable_journal_backing() = *space;
+}
+
 bool Drives::is_encrypted(DiskId disk) const {
   return std::ranges::any_of(
       drives_, [disk](const Drive& drive) { return drive.id == disk && drive.decrypted; });
@@ -204,13 +246,18 @@ void Drives::OpenJournal(size_t place, const WatchedDevice* device,
     if (alive.expired()) return;
     if (!IsAwaited(place, device)) {
       if (journal.device != nullptr) options_.bay->Release(*journal.device);
-    } else if (journal.device == nullptr) {
-      drives_[place].device->GiveUp(chunkstore::JournalMissing(identity.journal, journal.missing),
-                                    Duration(), DriveProbe::Test::kNone);
-    } else {
-      drives_[place].given.journal = journal.device;
-      OnIdentified(place, device, identity);
+      return;
     }
+    Drive& drive = drives_[place];
+    drive.lacks_journal = journal.device == nullptr;
+    if (drive.lacks_journal) {
+      drive.calm_for = std::min(drive.calm_for, kWaitingRetryMax);
+      return drive.device->GiveUp(chunkstore::JournalMissing(identity.journal, journal.missing),
+                                  Duration(), DriveProbe::Test::kNone);
+    }
+    drive.journal_drive = journal;
+    drive.given.journal = journal.device;
+    OnIdentified(place, device, identity);
   };
   options_.bay->Open(identity.journal, std::move(on_opened));
 }
@@ -236,9 +283,10 @@ void Drives::Recover(size_t place, const WatchedDevice* device) {
     drive.journal = std::make_unique<WatchedDevice>(
         drive.decrypted_journal ? *drive.decrypted_journal : *drive.given.journal,
         services_.reactor, drive.journal_bad_ranges, [&drive](const absl::Status& why) {
-          const absl::Status named(why.code(), absl::StrCat(model::kJournalReason, why.message()));
-          drive.device->GiveUp(named, Duration(), DriveProbe::Test::kNone);
+          drive.device->GiveUp(why, Duration(), DriveProbe::Test::kNone);
         });
+    drive.journal->set_name(model::kJournalReason);
+    drive.journal->set_last_copies([&drive] { return drive.device->last_copies(); });
   }
   const chunkstore::ChunkStore::Options store = {
       .device = *drive.device,
@@ -256,7 +304,18 @@ void Drives::Recover(size_t place, const WatchedDevice* device) {
 }
 
 void Drives::End(size_t place, const WatchedDevice* device, Store store) {
-  if (IsAwaited(place, device)) std::exchange(drives_[place].opened, nullptr)(std::move(store));
+  if (!IsAwaited(place, device)) return;
+  Drive& drive = drives_[place];
+  // What keeps a copy out says nothing about the disk.
+  if (drive.named && !absl::IsAlreadyExists(store.status())) {
+    ForgetUnopened(*drive.named);
+    if (!store.ok() && !absl::IsCancelled(store.status())) {
+      UnopenedDisk& unopened = drive.unopened.emplace();
+      unopened.set_disk(drive.named->value());
+      unopened.set_reason(Legible(std::string(store.status().message())));
+    }
+  }
+  std::exchange(drive.opened, nullptr)(std::move(store));
 }
 
 std::vector<Drives::Progress> Drives::progress() const {
@@ -298,16 +357,26 @@ void Drives::OnGivenUp(size_t place, const absl::Status& why) {
   if (drive.given_up && !stopped_ && !look_.active()) look_.StartIn(kLook);
 }
 
+bool Drives::IsCalm(size_t place) {
+  const Drive& drive = drives_[place];
+  if (drive.device->lacked_space() &&
+      !(HasBackingSpace(drive.given) && HasBackingSpace(drive.journal_drive))) {
+    return false;
+  }
+  return !hangs(place) && drive.device->passes() &&
+         (drive.journal == nullptr || drive.journal->passes());
+}
+
 void Drives::Look() {
   const Instant now = services_.reactor.Now();
   bool waits = false;
   for (size_t place = 0; place < drives_.size(); ++place) {
     Drive& drive = drives_[place];
     if (!drive.given_up) continue;
-    const bool lacks_space = drive.device->lacked_space() && !HasBackingSpace(drive.given);
-    if (lacks_space || hangs(place) || !drive.device->passes()) drive.calm_since = now;
+    if (!IsCalm(place)) drive.calm_since = now;
     if (now - drive.calm_since < drive.calm_for) {
       drive.device->Test();
+      if (drive.journal != nullptr && !drive.journal->hangs()) drive.journal->Test();
       waits = true;
       continue;
     }

@@ -1,6 +1,7 @@
 // The drives of a node, each behind a watch (watched_device.h): opened; given up when one falls
 // silent or is slow; and offered again when it has answered all that it was given, and passed its
-// test, for a while. An encrypted one is unlocked first, and offered again while that fails.
+// test, for a while. An encrypted one is unlocked first. One that is locked, or whose journal is
+// missing, is offered again while that lasts. A journal is watched as a drive of its own.
 //
 // Invariants: a drive is opened once at a time, and never while an earlier request may still use
 // its memory or its place on the disk. Each return makes the next one wait twice as long.
@@ -42,8 +43,10 @@ class Drives {
   size_t AddPlace();
   std::optional<size_t> PlaceOf(const std::string& name) const;
   std::optional<size_t> PlaceOf(const env::Device& device) const;
-  // Where this disk is open, failed, locked, or being opened.
-  std::optional<size_t> PlaceOf(DiskId disk) const;
+  // Where the node holds this disk, in whatever state.
+  std::optional<size_t> PlaceOf(DiskId disk, size_t except = SIZE_MAX) const;
+  // The node holds it, or is about to, but it has not said who it is.
+  bool is_unidentified(size_t place) const;
 
   // `done` comes once, not from within the call, also if the drive does not answer. `admit` may
   // refuse a disk of the cluster before anything is written to it.
@@ -72,12 +75,25 @@ class Drives {
     const std::optional<LockedDisk>& locked = drives_[place].locked;
     return locked ? &*locked : nullptr;
   }
+  // Why the last disk that said who it is did not open; nullptr if it did.
+  const UnopenedDisk* unopened(size_t place) const {
+    const std::optional<UnopenedDisk>& unopened = drives_[place].unopened;
+    return unopened ? &*unopened : nullptr;
+  }
+  void ForgetUnopened(DiskId disk);
   bool has_locked() const;
+  // It lacks its key or its journal, and opens when it gets that.
+  bool waits(size_t place) const { return drives_[place].locked || drives_[place].lacks_journal; }
+  bool has_waiting() const;
   bool is_encrypted(DiskId disk) const;
   // Two of them have said that they are the same disk.
   bool has_twins() const;
   // Of one that was opened, until it is offered again.
   WatchedDevice& device(size_t place) { return *drives_[place].device; }
+  // Of an open disk; nullptr if it has no journal.
+  WatchedDevice* journal(DiskId disk) const;
+  // Adds what the drive of an open disk's journal says of itself.
+  void ReportJournal(DiskId disk, DiskRoom& room) const;
   // It is being opened, or was given up and has not answered everything: memory is in use for it
   // that nobody can take back.
   bool hangs(size_t place) const;
@@ -87,11 +103,15 @@ class Drives {
     NodeDisk given;
     Admit admit;
     std::optional<LockedDisk> locked;
+    std::optional<UnopenedDisk> unopened;
+    std::optional<DiskId> named;  // as soon as it has said so, if it is of this cluster
+    bool lacks_journal = false;
+    NodeDisk journal_drive;  // if the bay has opened it
     // Between the given devices and their watches, once it is unlocked.
     std::unique_ptr<env::EncryptedDevice> decrypted, decrypted_journal;
     std::unique_ptr<env::SectorCipher> journal_cipher;  // until the journal is opened
-    BadRanges bad_ranges;                    // kept from one opening to the next
-    std::unique_ptr<WatchedDevice> device;   // of its last opening
+    BadRanges bad_ranges;                               // kept from one opening to the next
+    std::unique_ptr<WatchedDevice> device;              // of its last opening
     BadRanges journal_bad_ranges;            // likewise, if it has a journal; the two are given
     std::unique_ptr<WatchedDevice> journal;  // up together
     absl::AnyInvocable<void(Store)> opened;  // while it is opened
@@ -115,6 +135,7 @@ class Drives {
   void End(size_t place, const WatchedDevice* device, Store store);
   void OnGivenUp(size_t place, const absl::Status& why);
   void Look();
+  bool IsCalm(size_t place);
 
   const NodeOptions& options_;
   Services& services_;

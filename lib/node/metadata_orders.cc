@@ -93,11 +93,14 @@ void MetadataSession::OnSlowDisk(const SlowDisk& order) {
                        disk->own().incarnation.value() == order.incarnation();
     if (!meant || disk->failed()) continue;
     using enum DriveProbe::Test;
-    const DriveProbe::Test test = order.measure() == SlowDisk::WRITES     ? kWrites
+    const DriveProbe::Test writes = order.of_journal() ? kRewrites : kWrites;
+    const DriveProbe::Test test = order.measure() == SlowDisk::WRITES     ? writes
                                   : order.measure() == SlowDisk::NODE_LAG ? kNodeLag
                                                                           : kReads;
-    return disk->drive().GiveUp(absl::UnavailableError(order.reason()),
-                                Duration::Micros(order.enough_us()), test);
+    WatchedDevice* drive = order.of_journal() ? drives_.journal(disk->id()) : &disk->drive();
+    if (drive == nullptr) return;
+    return drive->GiveUp(absl::UnavailableError(order.reason()),
+                         Duration::Micros(order.enough_us()), test);
   }
 }
 

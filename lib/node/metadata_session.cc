@@ -1,6 +1,7 @@
 #include "lib/node/metadata_session.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -32,13 +33,34 @@ std::string Text(std::span<const uint8_t> bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
-void AddJournalUsage(const chunkstore::JournalUsage& usage, DiskRoom& room) {
-  if (usage.size_bytes == 0) return;
+void ReportJournal(const Drives& drives, DiskHost& disk, DiskRoom& room) {
+  const chunkstore::JournalUsage usage = disk.store().journal_usage();
+  WatchedDevice* drive = drives.journal(disk.id());
+  if (usage.size_bytes == 0 || drive == nullptr) return;
   DiskJournal& journal = *room.mutable_journal();
   journal.set_size_bytes(usage.size_bytes);
   journal.set_queued_bytes(usage.queued_bytes);
   journal.set_index_bytes(usage.index_bytes);
   journal.set_spilled_bytes(usage.spilled_bytes);
+  journal.set_unreadable_bytes(usage.unreadable_bytes);
+  disk.scrubber().OnJournalLoss(usage.unreadable_bytes);
+  const WatchedDevice::Paces paces = drive->TakePaces();
+  room.set_journal_read_us(MicrosOf(paces.read));
+  room.set_journal_write_us(MicrosOf(paces.write));
+  drives.ReportJournal(disk.id(), room);
+}
+
+void ReportRefusedSessions(const DiskHost& disk, DiskRoom& room) {
+  constexpr size_t kSessionsMax = 64;
+  std::set<Session> sessions;
+  for (const auto& [chain, host] : disk.chains()) {
+    for (const Session& session : host->replica().RefusedSessions()) {
+      if (sessions.size() == kSessionsMax || !sessions.insert(session).second) continue;
+      RefusedSession& refused = *room.add_refused_sessions();
+      refused.set_volume(session.volume.value());
+      refused.set_client(session.client.value());
+    }
+  }
 }
 
 DiskDevice DeviceOf(const NodeDisk& disk) {
@@ -312,12 +334,14 @@ void MetadataSession::Beat() {
     ReportStored(*disk, *room.mutable_stored());
     if (const auto health = disk->given().health()) *room.mutable_health() = *health;
     if (const auto space = disk->given().backing_space()) *room.mutable_backing() = *space;
-    AddJournalUsage(disk->store().journal_usage(), room);
+    ReportJournal(drives_, *disk, room);
+    ReportRefusedSessions(*disk, room);
   }
   changes_.Report(beat);
   meter_.AddActivity(beat);
   for (size_t place = 0; place < drives_.places(); ++place) {
     if (const LockedDisk* locked = drives_.locked(place)) *beat.add_locked() = *locked;
+    if (const UnopenedDisk* unopened = drives_.unopened(place)) *beat.add_unopened() = *unopened;
   }
   for (const Drives::Progress& progress : drives_.progress()) {
     DiskOpening& opening = *beat.add_opening();

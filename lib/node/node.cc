@@ -146,8 +146,8 @@ void Node::Impl::OnOpenedLate(size_t place, const absl::Status& status) {
     Announce(disk);
   } else if (!starting_ || opening_ > 0) {
     GoOnWithout(status);
-  } else if (options_.siblings != nullptr || drives_.has_locked()) {
-    if (!drives_.has_locked()) options_.siblings->OnNoDisk(status);
+  } else if (options_.siblings != nullptr || drives_.has_waiting()) {
+    if (!drives_.has_waiting()) options_.siblings->OnNoDisk(status);
     GoOnWithout(status);
     Finish(absl::OkStatus());
   } else {
@@ -221,7 +221,7 @@ void Node::Impl::Announce(DiskHost& disk) {
 void Node::Impl::OnAllOpened() {
   opening_timer_.Stop();
   if (!add_status_.ok()) return Finish(add_status_);
-  if (chains_.disks().empty() && !unopened_.empty() && !drives_.has_locked()) {
+  if (chains_.disks().empty() && !unopened_.empty() && !drives_.has_waiting()) {
     if (options_.siblings == nullptr) return Finish(unopened_.begin()->second);
     options_.siblings->OnNoDisk(unopened_.begin()->second);
   }

@@ -35,7 +35,8 @@ class Node {
   // Opens the disks side by side, listens, then talks to metadata. Disks that take long join when
   // they are open, and metadata is told how far they are; `done` comes when the first one serves. A
   // disk that does not open is left out, logged and told to metadata, unless none opens or is
-  // merely locked. An error names the disk or address and the way out; then the node does nothing.
+  // merely locked or without its journal. An error names the disk or address and the way out; then
+  // the node does nothing.
   void Start(absl::AnyInvocable<void(absl::Status)> done);
   // After Start: what has become of one of options.disks that has no device yet. One that is
   // missing may be provided again, and then joins as a drive does that returns.

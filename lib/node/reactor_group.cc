@@ -253,9 +253,10 @@ void ReactorGroup::OnRoundBegun(ReportRound round) {
 // Each reactor picks what concerns its disks from all other messages.
 void ReactorGroup::OnLinkMessage(const FromMetadata& message) {
   if (message.has_marks()) return SplitMarks(message);
-  if (message.has_drive()) {
+  // A disk that has not opened has no holder, so all are asked to remove it.
+  if (message.has_drive() && !message.drive().has_remove()) {
     const DriveOrder& order = message.drive();
-    const uint32_t disk = std::max({order.remove(), order.locate(), order.locate_off()});  // oneof
+    const uint32_t disk = std::max(order.locate(), order.locate_off());  // oneof
     return Deliver(order.has_add() ? assign_(order.add()) : ReactorOf(disk), message);
   }
   if (message.has_registered()) cluster_level_ = message.registered().cluster_level();

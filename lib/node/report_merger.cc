@@ -1,6 +1,7 @@
 #include "lib/node/report_merger.h"
 
 #include <algorithm>
+#include <map>
 #include <string>
 #include <utility>
 
@@ -18,6 +19,18 @@ uint64_t VersionOfCopy(const std::vector<ToMetadata>& pieces) {
   }
   MetadataCopyVersions copy;
   return copy.ParseFromString(changes) ? copy.version() : 0;
+}
+
+// A disk is absent from the node only if every reactor says so.
+void DropPartialAbsences(Heartbeat& beat, size_t reactors) {
+  std::map<uint64_t, size_t> absences;
+  for (const DriveAnswer& answer : beat.drive_answers())
+    absences[answer.id()] += answer.is_absent();
+  auto& answers = *beat.mutable_drive_answers();
+  const auto is_partial = [&](const DriveAnswer& answer) {
+    return answer.is_absent() && absences[answer.id()] < reactors;
+  };
+  answers.erase(std::remove_if(answers.begin(), answers.end(), is_partial), answers.end());
 }
 
 }  // namespace
@@ -81,6 +94,7 @@ void ReportMerger::SendHeartbeat() {
     message.MergeFrom(source.queue.front());
     starved_percent = std::max(starved_percent, message.heartbeat().activity().starved_percent());
   }
+  DropPartialAbsences(*message.mutable_heartbeat(), sources_.size());
   if (starved_percent > 0) {
     message.mutable_heartbeat()->mutable_activity()->set_starved_percent(starved_percent);
   }

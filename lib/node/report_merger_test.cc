@@ -54,6 +54,17 @@ TEST_F(ReportMergerTest, ARegistrationReplacesAHeartbeatThatCrossesIt) {
   EXPECT_EQ(rounds_, 3);
 }
 
+TEST_F(ReportMergerTest, ADiskIsAbsentOnlyIfEveryReactorSaysSo) {
+  const std::string absent = "drive_answers { id: 7 is_absent: true }";
+  Add(0, "heartbeat { " + absent + " }");
+  EXPECT_EQ(Add(1, "heartbeat {}"), "heartbeat { }");
+  Add(0, "heartbeat { " + absent + " }");
+  EXPECT_EQ(Add(1, "heartbeat { drive_answers { id: 7 } }"),
+            "heartbeat { drive_answers { id: 7 } }");
+  Add(0, "heartbeat { " + absent + " }");
+  EXPECT_EQ(Add(1, "heartbeat { " + absent + " }"), "heartbeat { " + absent + " " + absent + " }");
+}
+
 TEST_F(ReportMergerTest, OnlyTheReactorOfADiskReportsItsFailure) {
   Add(0, "register {}");
   Add(1, "register { node { disks { id: 2 } } }");

@@ -124,6 +124,16 @@ void Scrubber::OnOrder(const ScrubOrder& order) {
   if (job_ == Job::kNone) timer_.StartIn(Duration());
 }
 
+// One that is under way may have passed the place already, so the next one waits for its end.
+void Scrubber::OnJournalLoss(uint64_t unreadable_bytes) {
+  if (unreadable_bytes == journal_loss_bytes_ || kept_.scrub().began_seconds() != 0) return;
+  journal_loss_bytes_ = unreadable_bytes;
+  ScrubOrder order;
+  order.set_id(order_);
+  order.set_action(SCRUB_ACTION_START);
+  OnOrder(order);
+}
+
 void Scrubber::Report(DiskRoom& room) const {
   room.set_scrub_order(order_);
   DiskScrub& scrub = *room.mutable_scrub() = kept_.scrub();

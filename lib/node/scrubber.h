@@ -27,6 +27,8 @@ class Scrubber : private chunkstore::InspectOp {
   Scrubber(Services& services, const ChainContext& context, DiskHost& disk, Duration every);
 
   void OnOrder(const ScrubOrder& order);
+  // So much of the journal has reached the disk as zeroes. If that is news, a scrub starts.
+  void OnJournalLoss(uint64_t unreadable_bytes);
   void Report(DiskRoom& room) const;
   uint64_t found_ever() const { return kept_.scrub().found_ever(); }
   Comparer& comparer() { return comparer_; }
@@ -74,6 +76,7 @@ class Scrubber : private chunkstore::InspectOp {
   KeptScrub kept_;  // but for `lost`
   std::vector<Flaw> lost_;
   uint64_t order_ = 0;
+  uint64_t journal_loss_bytes_ = 0;  // that a scrub has been started for
   Job job_ = Job::kNone;
   bool stopped_ = false;
   uint64_t unhealed_ = 0;  // of the step, as far as they are counted

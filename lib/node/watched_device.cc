@@ -105,7 +105,15 @@ void WatchedDevice::Done(Request* request, const absl::Status& status) {
   }
   env::DeviceIo* outer = request->outer;
   spare_.push_back(request);
-  outer->OnDone(status);
+  outer->OnDone(status.ok() ? status : Named(status));
+}
+
+absl::Status WatchedDevice::Named(const absl::Status& error) const {
+  if (name_.empty()) return error;
+  absl::Status named(error.code(), absl::StrCat(name_, ": ", error.message()));
+  error.ForEachPayload(
+      [&named](auto type, const auto& payload) { named.SetPayload(type, payload); });
+  return named;
 }
 
 void WatchedDevice::OnError(const Request& request, const absl::Status& status) {
@@ -163,7 +171,7 @@ void WatchedDevice::GiveUp(const absl::Status& why, Duration enough, DriveProbe:
   look_.Stop();
   probe_ = std::make_unique<DriveProbe>(device_, reactor_, bad_, test, enough);
   given_up_ = why;
-  on_given_up_(given_up_);
+  on_given_up_(Named(why));
 }
 
 }  // namespace storpool::node

@@ -11,6 +11,7 @@
 
 #include <functional>
 #include <memory>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -38,6 +39,8 @@ class WatchedDevice final : public env::Device {
   const env::DeviceInfo& info() const override { return device_.info(); }
   env::Device::Counters counters() const override { return device_.counters(); }
   void Queue(env::DeviceIo* io) override;
+  // Errors of its requests begin with this.
+  void set_name(std::string name) { name_ = std::move(name); }
   // Not called after the device was given up.
   void set_last_copies(std::function<LastCopies()> ask) { last_copies_ = std::move(ask); }
 
@@ -62,6 +65,7 @@ class WatchedDevice final : public env::Device {
   void Test() {
     if (probe_ != nullptr) probe_->Run();
   }
+  LastCopies last_copies() const { return last_copies_(); }
   bool passes() const { return probe_ == nullptr || probe_->passes(); }
   bool lacked_space() const { return absl::IsResourceExhausted(given_up_); }
 
@@ -77,6 +81,7 @@ class WatchedDevice final : public env::Device {
   void OnError(const Request& request, const absl::Status& status);
   void Look();
   void Refuse();
+  absl::Status Named(const absl::Status& error) const;
   bool IsKnownBad(const env::DeviceIo& io) const;
   int LooksAllowed() const;
 
@@ -85,6 +90,7 @@ class WatchedDevice final : public env::Device {
   BadRanges& bad_;
   const OnGivenUp on_given_up_;
   std::function<LastCopies()> last_copies_ = [] { return LastCopies::kNone; };
+  std::string name_;
   absl::Status given_up_;
   Traffic traffic_;
   Side reads_, writes_, discards_;  // writes_: flushes too; discards may take long

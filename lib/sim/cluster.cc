@@ -188,20 +188,25 @@ absl::Status Cluster::Configure() {
     policy.mutable_advance_policy();
     SP_RETURN_IF_ERROR(metadata_.Do(policy).status());
   }
-  metadata::Command group;
-  group.mutable_update_group()->set_name("default");
+  std::map<std::string, metadata::Command> groups;
   for (const auto& node : nodes_) {
     for (const auto& disk : node->disks()) {
-      group.mutable_update_group()->add_add_disks(disk.id.value());
+      const bool is_second = options_.tiers && disk.id == node->disks()[1].id;
+      groups[is_second ? "second" : "default"].mutable_update_group()->add_add_disks(
+          disk.id.value());
     }
   }
-  SP_RETURN_IF_ERROR(metadata_.Do(group).status());
+  for (auto& [name, group] : groups) {
+    group.mutable_update_group()->set_name(name);
+    SP_RETURN_IF_ERROR(metadata_.Do(group).status());
+  }
   for (const std::string& name : templates()) {
     metadata::Command tmpl;
     tmpl.set_table_chains(options_.chains);
     tmpl.mutable_create_template()->set_name(name);
     tmpl.mutable_create_template()->set_replication(options_.replication);
-    tmpl.mutable_create_template()->set_place_all("default");
+    tmpl.mutable_create_template()->set_place_all(options_.tiers && name == "u" ? "second"
+                                                                                : "default");
     SP_RETURN_IF_ERROR(metadata_.Do(tmpl).status());
     if (options_.chains == 0) continue;
     metadata::Command fix;

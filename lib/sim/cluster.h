@@ -53,6 +53,7 @@ struct ClusterOptions {
   uint64_t journal_bytes = 0;  // of each disk on all nodes but the last; 0: they have none
   // Of templates "t" and "u", which keep this size until they are split; 0: as metadata chooses.
   uint32_t chains = 0;
+  bool tiers = false;          // "u" has the second disk of each node, and "t" the others
   bool scrubs = false;         // of each disk, every 10 s
   bool encrypted = false;      // the disks of all nodes but the first; needs level 4
   bool keyrings = false;       // the secret can be rotated; needs level 4

@@ -47,6 +47,8 @@ enum class Feature : uint8_t {
   kMoves,
   kResizes,
   kDrains,
+  kCancelledMoves,
+  kTiers,
   kRotation,
   kUpgrade,
   kStops,

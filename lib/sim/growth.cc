@@ -1,8 +1,12 @@
 #include "lib/sim/growth.h"
 
+#include <algorithm>
 #include <iterator>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/metadata/leader/live/mirror_state.h"
+#include "lib/metadata/state/move_source.h"
 
 namespace storpool::sim {
 
@@ -11,7 +15,12 @@ void Growth::Look() {
     return;
   Count();
   const Instant now = cluster_.world().now();
-  if (!runs_ || cluster_.commands_paused() || now < next_) return;
+  if (!runs_ || cluster_.commands_paused()) return;
+  if (features_.Has(Feature::kCancelledMoves)) {
+    const bool has_trouble = HasDownChain() || HasFullDisk();
+    if (!std::exchange(had_trouble_, has_trouble) && has_trouble) return Move();
+  }
+  if (now < next_) return;
   next_ = now + Duration::Millis(static_cast<int64_t>(random_.Below(4000)));
   random_.OneIn(2, 5) && features_.Has(Feature::kSplits) ? Split() : Move();
 }
@@ -23,7 +32,10 @@ void Growth::Count() {
     work[Feature::kSplits] += std::exchange(chains, table.chains()) < table.chains();
   }
   if (move_ == nullptr || !move_->came) return;
-  work[Feature::kMoves] += move_->status.ok();
+  work[is_cancel_ ? Feature::kCancelledMoves : Feature::kMoves] += move_->status.ok();
+  if (features_.Has(Feature::kCancelledMoves) && !is_cancel_ && random_.OneIn(1, 2)) {
+    next_ = cluster_.world().now() + Duration::Millis(static_cast<int64_t>(random_.Below(800)));
+  }
   move_ = nullptr;
 }
 
@@ -44,6 +56,18 @@ void Growth::Split() {
   leader.Propose(command, [](const auto&) {});
 }
 
+bool Growth::HasDownChain() {
+  const metadata::Leader& leader = cluster_.metadata().leader();
+  return std::ranges::any_of(leader.state().chains(), [&leader](const auto& chain) {
+    return metadata::IsDown(leader.state(), leader.live(), chain.second);
+  });
+}
+
+bool Growth::HasFullDisk() {
+  return std::ranges::any_of(cluster_.site().disks,
+                             [](const auto& disk) { return disk.second.is_full; });
+}
+
 void Growth::Move() {
   if (!features_.Has(Feature::kMoves)) return;
   if (move_ != nullptr && !move_->IsLost(cluster_.metadata())) return;
@@ -53,9 +77,17 @@ void Growth::Move() {
   if (!volume.ok() || !cluster_.loads()[index]->attached()) return;
   VolumeUpdateRequest request;
   request.set_name(volume->name());
-  request.set_template_name(volume->template_name() == "t" ? "u" : "t");
-  cluster_.site().log.Add("growth",
-                          absl::StrCat("moves ", request.name(), " to ", request.template_name()));
+  is_cancel_ = features_.Has(Feature::kCancelledMoves) && random_.OneIn(3, 4) &&
+               metadata::SourceOfMove(cluster_.metadata().leader().state().records(), *volume);
+  request.set_cancel_move(is_cancel_);
+  if (!is_cancel_) request.set_template_name(volume->template_name() == "t" ? "u" : "t");
+  MoveCounts::Asked& asked = is_cancel_ ? counts_.cancels : counts_.starts;
+  ++asked.all;
+  asked.while_down += HasDownChain();
+  asked.while_full += HasFullDisk();
+  cluster_.site().log.Add("growth", is_cancel_ ? "cancels the move of " + request.name()
+                                               : absl::StrCat("moves ", request.name(), " to ",
+                                                              request.template_name()));
   move_ = AskApi(cluster_.metadata(), cluster_.events(), request);
 }
 

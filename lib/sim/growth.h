@@ -1,5 +1,5 @@
-// Splits the chain tables of a cluster and moves its attached volumes between them, at random
-// moments and whatever else is going on (design 5.12, 9.14).
+// Splits the chain tables of a cluster and moves its attached volumes between them and back, at
+// random moments and whatever else is going on (design 5.12, 9.14).
 //
 // Invariant: it draws from its own random numbers. Refusals are expected, and ignored.
 #pragma once
@@ -14,6 +14,14 @@
 
 namespace storpool::sim {
 
+// What was asked for, and in which state the source or the destination was.
+struct MoveCounts {
+  struct Asked {
+    uint64_t all = 0, while_down = 0, while_full = 0;
+  };
+  Asked starts, cancels;
+};
+
 class Growth {
  public:
   // With so few, every chain holds several chunks of a small volume. See ClusterOptions::chains.
@@ -25,11 +33,14 @@ class Growth {
   void Run(bool runs) { runs_ = runs; }
   // Every few milliseconds.
   void Look();
+  const MoveCounts& counts() const { return counts_; }
 
  private:
   void Count();
   void Split();
   void Move();
+  bool HasDownChain();
+  bool HasFullDisk();
 
   Cluster& cluster_;
   const Features features_;
@@ -38,6 +49,9 @@ class Growth {
   Instant next_;
   std::map<uint64_t, uint32_t> chains_;  // by table
   std::shared_ptr<ApiAnswer> move_;
+  bool is_cancel_ = false;  // of move_
+  bool had_trouble_ = false;
+  MoveCounts counts_;
 };
 
 }  // namespace storpool::sim

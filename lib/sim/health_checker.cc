@@ -28,14 +28,51 @@ void HealthChecker::Look() {
   const std::string request = OldRequest();
   const std::string copy = MissingCopy(chains);
   const std::string resync = StalledResync(chains);
+  const std::set<uint32_t> dead_tables = DeadTables(chains);
   const std::string symptoms = absl::StrCat(request, copy, resync);
   if (symptoms.empty() || !cluster_.metadata().ready() || now - paused_at_ < kNoticeTime) return;
   counts_.old_requests += !request.empty();
   counts_.missing_copies += !copy.empty();
   counts_.stalled_resyncs += !resync.empty();
+  CheckVolumesOn(dead_tables);
   if (!StatusOf(cluster_).healthy()) return;
   verdict_ = absl::InternalError(
       absl::StrCat("health: status says healthy at ", (now - Instant()).millis(), " ms", symptoms));
+}
+
+std::set<uint32_t> HealthChecker::DeadTables(const Chains& chains) {
+  const Instant now = cluster_.world().now();
+  auto before = std::exchange(dead_since_, {});
+  std::set<uint32_t> tables;
+  for (const auto& [chain, mirrors] : chains) {
+    if (mirrors.serving > 0) continue;
+    const Instant since = dead_since_[chain] = before.try_emplace(chain, now).first->second;
+    if (now - since > kNoticeTime) tables.insert(chain.table().value());
+  }
+  return tables;
+}
+
+void HealthChecker::CheckVolumesOn(const std::set<uint32_t>& dead_tables) {
+  if (dead_tables.empty()) return;
+  std::map<std::string, std::string> words;  // by global id
+  cluster_.metadata().admin().Call(VolumeStatusRequest(),
+                                   [&](absl::StatusOr<VolumeStatusAnswer> all) {
+                                     if (!all.ok()) return;
+                                     for (const VolumeStatus& one : all->volumes())
+                                       words[one.global_id()] = one.status();
+                                   });
+  const metadata::State& state = cluster_.metadata().leader().state();
+  for (const auto& [id, volume] : state.volumes()) {
+    for (const Line* line = state.FindLine(volume.lineage()); line != nullptr;
+         line = line->has_foreign_parent() ? state.FindLine(line->parent_lineage()) : nullptr) {
+      if (!dead_tables.contains(line->table()) || !words.contains(volume.global_id())) continue;
+      ++counts_.unreadable_volumes;
+      if (words[volume.global_id()] != "up") continue;
+      verdict_ = absl::InternalError(absl::StrCat("health: ", volume.name(), " is shown as up at ",
+                                                  (cluster_.world().now() - Instant()).millis(),
+                                                  " ms, but table ", line->table(), " is down"));
+    }
+  }
 }
 
 HealthChecker::Chains HealthChecker::ReadChains() const {

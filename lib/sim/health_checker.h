@@ -1,5 +1,6 @@
 // Checks that `status` never says "healthy" while a request is older than 10 s, a chain has fewer
-// copies than configured, or a resync makes no progress.
+// copies than configured, or a resync makes no progress; and that `volume status` never says "up"
+// of a volume that reads from a chain without any copy.
 //
 // Invariants: the symptoms come from the loads, the wire and the running replicas, never from what
 // was reported to metadata. Metadata gets a few seconds to learn of each. The checker draws no
@@ -8,6 +9,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -21,6 +23,7 @@ struct HealthCounts {
   uint64_t old_requests = 0;
   uint64_t missing_copies = 0;
   uint64_t stalled_resyncs = 0;
+  uint64_t unreadable_volumes = 0;
 };
 
 class HealthChecker {
@@ -48,12 +51,15 @@ class HealthChecker {
   std::string OldRequest();
   std::string MissingCopy(const Chains& chains);
   std::string StalledResync(const Chains& chains);
+  void CheckVolumesOn(const std::set<uint32_t>& dead_tables);
+  std::set<uint32_t> DeadTables(const Chains& chains);
 
   Cluster& cluster_;
   Instant next_look_;
   Instant paused_at_;  // when the leader's machine was last seen paused
   // By epoch, because a chain may become whole and lose another copy between two looks.
   std::map<std::pair<ChainId, Epoch>, Instant> degraded_since_;
+  std::map<ChainId, Instant> dead_since_;
   uint64_t syncing_ = 0;
   uint64_t resync_entries_ = 0;
   Instant progress_at_;

@@ -39,6 +39,7 @@ constexpr Duration kHoldTime = Duration::Seconds(2);
 constexpr Duration kCalmTime = Duration::Seconds(3);
 constexpr Duration kCalmTimeMax = Duration::Seconds(120);
 constexpr int kAttachTries = 60;
+constexpr uint64_t kCopyBytesPerSecond = 1 << 20;  // so that a move lasts
 constexpr uint64_t kOperationsMin = 2000;
 constexpr uint32_t kTrashSeconds = 3600;  // longer than a run, and no longer than a jump of a clock
 
@@ -62,6 +63,7 @@ ClusterOptions OptionsOf(const RunOptions& options) {
   if (on.Has(kClientReactors)) cluster.client_reactors = options.seed % 29 % 3 == 2 ? 3 : 2;
   if (on.Has(kJournals)) cluster.journal_bytes = uint64_t{26} << 20;  // the smallest
   if (on.HasAny({kSplits, kMoves})) cluster.chains = Growth::kFirstChains;
+  cluster.tiers = on.Has(kTiers);
   cluster.snapshots = on.Has(kSnapshots);
   cluster.group = on.Has(kGroups);
   cluster.apart = on.Has(kGroupsAcrossClients);
@@ -127,6 +129,7 @@ class OneRun {
       SP_RETURN_IF_ERROR(Named("incident", RunIncident(cluster_, static_cast<Incident>(kind))));
       SP_RETURN_IF_ERROR(Named("after the incident", AwaitHealthyStatus(cluster_)));
     }
+    if (Has(kCancelledMoves)) SP_RETURN_IF_ERROR(SetBackgroundLimit(kCopyBytesPerSecond));
     growth_.Run(true);
     if (Has(kRotation)) keys_.StartRotations();
     if (Has(kKeyServerOutages)) keys_.RunOutages(true);
@@ -149,6 +152,7 @@ class OneRun {
     SP_RETURN_IF_ERROR(Verdicts());
     SP_RETURN_IF_ERROR(Named("I8, the operator's commands", admin_.Finish()));
     SP_RETURN_IF_ERROR(Named("I8, healing", cluster_.AwaitHealthy(kHealTime)));
+    if (Has(kCancelledMoves)) SP_RETURN_IF_ERROR(SetBackgroundLimit(0));
     healthy_since_ = cluster_.world().now();
     news_until_ = *healthy_since_ + kNewsTime;
     if (trouble_) AttachAgain();
@@ -163,6 +167,12 @@ class OneRun {
   absl::Status SetTrashRetention(uint32_t seconds) {
     SettingsUpdateRequest request;
     request.mutable_settings()->set_trash_retention_seconds(seconds);
+    return RunCommand(cluster_, request);
+  }
+
+  absl::Status SetBackgroundLimit(uint64_t bytes_per_second) {
+    SettingsUpdateRequest request;
+    request.mutable_settings()->set_background_limit_bytes_per_second(bytes_per_second);
     return RunCommand(cluster_, request);
   }
 
@@ -246,14 +256,24 @@ class OneRun {
     return snapshots->verdict();
   }
 
-  // One that was interrupted is finished or aborted; until then its volume is busy.
+  // One that was interrupted is finished or aborted; until then its volume is busy. Then its copy
+  // ends, too.
   absl::Status AwaitMoves() {
     const auto are_over = [this] {
       return cluster_.metadata().ready() &&
              std::ranges::none_of(cluster_.metadata().leader().state().operations(),
                                   [](const auto& one) { return one.second.has_move(); });
     };
-    if (!Has(kMoves) || cluster_.Await(Duration::Seconds(10), are_over)) return {};
+    const auto are_copied = [this] {
+      if (!cluster_.metadata().ready()) return false;
+      const metadata::State& state = cluster_.metadata().leader().state();
+      return state.cluster().former_parents().empty() &&
+             std::ranges::all_of(state.fills(), [](const auto& one) { return one.second.done(); });
+    };
+    if (!Has(kMoves)) return {};
+    if (cluster_.Await(Duration::Seconds(10), are_over) && cluster_.Await(kHealTime, are_copied)) {
+      return {};
+    }
     return absl::DeadlineExceededError("9.14: a move does not end");
   }
 
@@ -331,6 +351,7 @@ class OneRun {
     counts.media_errors = site.traffic.media_errors;
     counts.repairs = site.traffic.repairs;
     counts.health = health_.counts();
+    counts.moves = growth_.counts();
     if (const SnapshotLoad* snapshots = cluster_.snapshots())
       counts.snapshots = snapshots->counts();
     if (const CloneLoad* clones = cluster_.clones()) counts.clones = clones->counts();
@@ -349,6 +370,7 @@ class OneRun {
     work[kSnapshots] = counts.snapshots.checked;
     work[kGroups] = work[kGroupsAcrossClients] = counts.snapshots.made;
     work[kClones] = counts.clones.read_whole;
+    work[kTiers] = work[kMoves];
     work[kRotation] = keys_.rotations();
     for (const Feature feature : kAllFeatures) {
       if (!Has(feature)) work[feature] = 0;
@@ -423,13 +445,19 @@ std::string ToString(const RunCounts& r) {
   std::string text = absl::StrFormat(
       "operations %d, epochs %d, voided %d, resynced %d KiB, lease waits %d, confirmations %d, "
       "repairs %d, media errors %d, longest %d ms, virtual %d s, trace %016x, health checks: old "
-      "requests %d, missing copies %d, stalled resyncs %d",
+      "requests %d, missing copies %d, stalled resyncs %d, unreadable volumes %d",
       r.operations, r.epochs_opened, r.entries_voided, r.resync_bytes >> 10, r.lease_waits,
       r.confirmations, r.repairs, r.media_errors, r.longest_request.millis(),
       r.virtual_time.millis() / 1000, r.trace_hash, r.health.old_requests, r.health.missing_copies,
-      r.health.stalled_resyncs);
+      r.health.stalled_resyncs, r.health.unreadable_volumes);
   if (r.snapshots.asked != 0) text += ToString(r.snapshots);
   if (r.clones.made != 0) text += ToString(r.clones);
+  for (const auto& [what, asked] :
+       {std::pair("moves", r.moves.starts), {"cancels", r.moves.cancels}}) {
+    if (asked.all == 0) continue;
+    absl::StrAppendFormat(&text, ", %s: asked %d, while down %d, while full %d", what, asked.all,
+                          asked.while_down, asked.while_full);
+  }
   text += ", work:";
   for (const Feature feature : kAllFeatures) {
     if (r.work[feature] != 0) absl::StrAppend(&text, " ", NameOf(feature), " ", r.work[feature]);

@@ -8,6 +8,7 @@
 #include "absl/status/status.h"
 #include "lib/sim/cluster.h"
 #include "lib/sim/features.h"
+#include "lib/sim/growth.h"
 #include "lib/sim/health_checker.h"
 
 namespace storpool::sim {
@@ -34,6 +35,7 @@ struct RunCounts {
   SnapshotCounts snapshots;  // only in runs that take some
   CloneCounts clones;        // only in runs that make some
   HealthCounts health;
+  MoveCounts moves;
   Work work;  // 0 for features that are off
   Duration longest_request;
   Duration virtual_time;

@@ -62,6 +62,7 @@ constexpr TypeInfo kTypes[] = {
     {FrameType::kVoteAsk, "VoteAsk"},
     {FrameType::kVoteAnswer, "VoteAnswer"},
     {FrameType::kNoticeBatch, "NoticeBatch"},
+    {FrameType::kWriteClaim, "WriteClaim"},
 };
 constexpr size_t kTypeCount = std::variant_size_v<Message>;
 static_assert(std::size(kTypes) == kTypeCount);
@@ -277,6 +278,7 @@ SP_ENCODE(VoteNotice)
 SP_ENCODE(VoteAsk)
 SP_ENCODE(VoteAnswer)
 SP_ENCODE(NoticeBatch)
+SP_ENCODE(WriteClaim)
 #undef SP_ENCODE
 
 }  // namespace storpool::wire

@@ -10,90 +10,9 @@
 #include "lib/base/limits.h"
 #include "lib/wire/field_archive.h"
 #include "lib/wire/messages.h"
+#include "lib/wire/part_fields.h"
 
 namespace storpool::wire {
-
-// M is const when writing.
-template <class M, class T>
-concept Is = std::is_same_v<std::remove_const_t<M>, T>;
-
-template <class A, class M>
-void SessionFields(A& a, M& m) {
-  a(m.volume), a(m.client), a(m.generation);
-}
-
-template <class A, class M>
-void ChunkFields(A& a, M& m) {
-  a(m.lineage), a(m.chunk);
-}
-
-// Blocks of one chunk; with a payload, at most one request of them.
-template <class A, class M>
-void RangeFields(A& a, M& m) {
-  a(m.first), a(m.count);
-  if (m.count == 0 || m.count > kBlocksPerChunk || m.first > kBlocksPerChunk - m.count) a.Fail();
-}
-
-template <class A, class M>
-void CommonFields(A& a, M& m) {
-  auto& h = a.header();
-  a.Slot(h.chain, m.chain), a.Slot(h.epoch, m.epoch);
-  a.Slot(h.durable, m.durable), a.Slot(h.committed, m.committed);
-  a.Slot(h.from, m.from), a.Slot(h.to, m.to);
-  if constexpr (A::kWriting) {
-    if (m.opened) h.flags |= kFlagOpened;
-  } else {
-    m.opened = (h.flags & kFlagOpened) != 0;
-  }
-  if (m.opened) a(m.opened_at);
-}
-
-// Without the version and line version, which are in the header or before it.
-template <class A, class M>
-void EntryFields(A& a, M& m) {
-  a(m.place.lineage), a(m.place.chunk), a(m.place.layer);
-  BlockRange blocks = m.place.blocks;  // A store keeps none for an empty entry; frames need one.
-  if (m.kind == EntryKind::kEmpty && blocks.count == 0) blocks = {0, 1};
-  RangeFields(a, blocks);
-  if constexpr (!A::kWriting) m.place.blocks = blocks;
-  a.Enum(m.kind, EntryKind::kData, EntryKind::kEmpty);
-  a.Enum(m.arrival, Arrival::kPending, Arrival::kCommitted);
-  SessionFields(a, m.session);
-  a(m.number), a(m.answered_below);
-  if (m.kind != EntryKind::kData || !a.ok()) return;
-  const size_t count = m.place.blocks.count;
-  if (count > kRequestBlocksMax) return a.Fail();
-  a.Sums(m.checksums, count);
-  a.Blocks(m.payload, count * kBlockBytes);
-}
-
-template <class A, class M>
-void HeadedEntryFields(A& a, M& m) {
-  a.Slot(a.header().number, m.version), a.Slot(a.header().line_version, m.line_version);
-  EntryFields(a, m);
-}
-
-template <class A, class M>
-void SyncFields(A& a, M& m) {
-  a(m.source), a(m.target), a(m.number);
-}
-
-template <class A, class W, class R>
-void SessionLists(A& a, W& windows, R& raises) {
-  a.List(windows, 54, false, [](A& l, auto& item) {
-    SessionFields(l, item.session);
-    if constexpr (A::kWriting) {
-      l(item.window.mark()), l.Bytes(item.window.bits());
-    } else {
-      uint64_t mark = 0;
-      RequestWindow::Bits bits = {};
-      l(mark), l.Bytes(bits);
-      item.window = RequestWindow::FromParts(mark, bits);
-    }
-  });
-  a.List(raises, 14, false,
-         [](A& l, auto& item) { l(item.volume), l(item.client), l(item.generation); });
-}
 
 template <class A, Is<Hello> M>
 void Fields(A& a, M& m) {
@@ -110,11 +29,11 @@ void Fields(A& a, M& m) {
   a.Slot(h.line_version, m.line_version);
   SessionFields(a, m.session);
   a(m.answered_below), a(m.attempt);
-  a.Enum(m.op, WriteOp::kWrite, WriteOp::kFill);
+  a.Enum(m.op, WriteOp::kWrite, WriteOp::kFillHole);
   a(m.lineage), a(m.chunk), a(m.layer), a(m.first_sector), a(m.sectors);
   constexpr uint32_t kSectors = kBlocksPerChunk * kSectorsPerBlock;
   if (m.sectors == 0 || m.sectors > kSectors || m.first_sector > kSectors - m.sectors) a.Fail();
-  if (m.op == WriteOp::kHole || !a.ok()) return;
+  if (!HasPayload(m.op) || !a.ok()) return;
   if (m.sectors > kRequestBytesMax / kSectorBytes) return a.Fail();
   const uint32_t first = m.first_sector / kSectorsPerBlock;
   const uint32_t last = (m.first_sector + m.sectors - 1) / kSectorsPerBlock;
@@ -130,11 +49,18 @@ void Fields(A& a, M& m) {
   if (m.write.op != WriteOp::kWrite || m.write.checksums.size() != 1) a.Fail();
 }
 
+template <class A, Is<WriteClaim> M>
+void Fields(A& a, M& m) {
+  auto& h = a.header();
+  a.Slot(h.chain, m.chain), a.Slot(h.epoch, m.epoch), a.Slot(h.number, m.number);
+  SessionFields(a, m.session);
+}
+
 template <class A, Is<WriteAnswer> M>
 void Fields(A& a, M& m) {
   a.Slot(a.header().chain, m.chain), a.Slot(a.header().number, m.number);
   SessionFields(a, m.session);
-  a.Enum(m.result, Result::kOk, Result::kDiffers), a(m.attempt);
+  a.Enum(m.result, Result::kOk, Result::kWritesLost), a(m.attempt);
 }
 
 enum class ReadMode : uint8_t { kData, kStates, kSeek };
@@ -160,7 +86,8 @@ void Fields(A& a, M& m) {
 template <class A, Is<ReadAnswer> M>
 void Fields(A& a, M& m) {
   a.Slot(a.header().chain, m.chain), a.Slot(a.header().number, m.number);
-  a.Enum(m.result, Result::kOk, Result::kMediaError);
+  a.Enum(m.result, Result::kOk, Result::kWritesLost);
+  if (m.result == Result::kDiffers) a.Fail();
   a(m.blocks), a.Bytes(m.data), a.Bytes(m.absent);
   if (m.blocks > kRequestBlocksMax) a.Fail();
   size_t count = 0;

@@ -130,6 +130,10 @@ class Sampler {
       sector += sectors;
     }
   }
+  void Make(WriteClaim& m) {
+    Set(m.chain, m.epoch, m.number);
+    m.session = AnySession();
+  }
   void Make(CompareRequest& m) {
     do {
       Make(m.write);

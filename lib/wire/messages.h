@@ -31,7 +31,7 @@
 namespace storpool::wire {
 
 inline constexpr uint16_t kProtocolMin = 1;
-inline constexpr uint16_t kProtocolMax = 4;
+inline constexpr uint16_t kProtocolMax = 5;
 
 // ---- Connection ----------------------------------------------------------------------------
 
@@ -63,9 +63,13 @@ struct Hello {
 
 enum class WriteOp : uint8_t {
   kWrite = 1,
-  kHole = 2,  // trim or write zeroes; sectors at unaligned edges are zeroed by the head
-  kFill = 3,  // takes effect only where the lineage has no entry (design 9.4)
+  kHole = 2,      // trim or write zeroes; sectors at unaligned edges are zeroed by the head
+  kFill = 3,      // takes effect only where the lineage has no entry (design 9.4)
+  kFillHole = 4,  // likewise, but leaves holes; from feature level 5
 };
+
+constexpr bool IsFill(WriteOp op) { return op == WriteOp::kFill || op == WriteOp::kFillHole; }
+constexpr bool HasPayload(WriteOp op) { return op == WriteOp::kWrite || op == WriteOp::kFill; }
 
 // Why a request was not done. The client decides by it: retry, fetch the config, give up.
 enum class Result : uint8_t {
@@ -81,6 +85,7 @@ enum class Result : uint8_t {
   kBeyondEnd = 9,
   kMediaError = 10,  // every mirror's block is damaged
   kDiffers = 11,     // to a CompareRequest only: the head has other bytes than were expected (9.8)
+  kWritesLost = 12,  // after a WriteClaim only: the chain lacks that write (5.8)
 };
 
 struct WriteRequest {
@@ -112,6 +117,15 @@ inline Digest ExpectationOf(std::span<const uint8_t> sectors) {
   digest.Add(sectors);
   return digest.Finish();
 }
+
+// Precedes a session's requests in an epoch that has not answered it yet: "an earlier epoch has
+// acknowledged this write" (5.8).
+struct WriteClaim {
+  ChainId chain;
+  Epoch epoch;  // of the requests that follow
+  Session session;
+  uint64_t number = 0;
+};
 
 struct WriteAnswer {
   ChainId chain;
@@ -458,6 +472,7 @@ using Message =
                  FetchEnd, PromiseRequest, PromiseAnswer, Release, Confirm, ConfirmAnswer,
                  CreditAsk, CreditGrant, SyncOpen, SyncBegin, SyncStream, SyncScan, SyncChunkEnd,
                  SyncScanEnd, SyncAck, SyncEnd, RepairRead, RepairAnswer, CompareRequest,
-                 SummaryAsk, SummaryAnswer, VoteNotice, VoteAsk, VoteAnswer, NoticeBatch>;
+                 SummaryAsk, SummaryAnswer, VoteNotice, VoteAsk, VoteAnswer, NoticeBatch,
+                 WriteClaim>;
 
 }  // namespace storpool::wire

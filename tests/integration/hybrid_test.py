@@ -100,6 +100,53 @@ class HybridTest(unittest.TestCase):
             return_disk_and_write()
             self.assertFalse(disk_of(cluster, 101)["journaled"])
 
+    def test_a_disk_whose_journal_is_late_says_so_returns_and_can_be_released(self):
+        with RunningCluster(size_mib=64, disk_size="256M", replication=1, nodes=1) as cluster:
+            node, disk = cluster.nodes[1], add_hard_disk(cluster, 1)
+            path, flash = node.disks[-1], os.path.join(cluster.folder, "flash")
+
+            def restart_without_journal(**flags):
+                os.rename(flash, flash + ".away")
+                node.stop()
+                node.set_flags(**flags)
+                node.start()
+                cluster.wait("the journal is named",
+                             lambda: "its journal" in disk_of(cluster, disk).get("reason", ""))
+
+            def wait_until_up():
+                cluster.wait("it is up", lambda: disk_of(cluster, disk)["generationLeft"] == -1)
+
+            # Metadata alone knows the path.
+            restart_without_journal(disks=node.disks[0])
+            os.rename(flash + ".away", flash)
+            wait_until_up()
+
+            restart_without_journal(disks=f"{node.disks[0]},{path}", reactors=2)
+            cluster.ctl(f"disk {disk} remove")
+            cluster.ctl(f"disk journal set {path} {flash}.away@64M+64M")
+            cluster.ctl(f"disk add {path} server 1")
+            wait_until_up()
+
+    def test_a_move_is_cancelled_under_load(self):
+        with AgedCluster(size_mib=256) as cluster:
+            hard = [add_hard_disk(cluster, node) for node in (1, 2)]
+            cluster.ctl(f"placementGroup hdd create addDisk {hard[0]} addDisk {hard[1]}")
+            cluster.ctl("template slow create replication 2 placeAll hdd")
+            cluster.wait_healthy()
+            before = cluster.ctl_json("volume", VOLUME, "info")["templateName"]
+            qemu_io(cluster, VOLUME, "write -P 5 192M 64M")
+            cluster.ctl("mgmtConfig backgroundLimit 1M")
+            with Load(cluster, self, stride=128 << 10) as load:
+                cluster.ctl(f"volume {VOLUME} update template slow")
+                wait_for_writes(cluster, load.writer)
+                self.assertIn("is cancelled", cluster.ctl(f"volume {VOLUME} cancelMove"))
+                cluster.ctl("mgmtConfig backgroundLimit -")
+                cluster.wait("the destination is freed",
+                             lambda: disk_of(cluster, hard[0])["storedSize"] == 0, 120)
+                self.assertEqual(load.writer.reconnects, 0)
+            self.assertEqual(cluster.ctl_json("volume", VOLUME, "info")["templateName"], before)
+            qemu_io(cluster, VOLUME, "read -P 5 192M 64M")
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -53,6 +53,11 @@ class Values {
     for (uint8_t& byte : m.write.expected.emplace()) set_(byte);
     return m;
   }
+  Message Of(WriteClaim m) {
+    set_(m.chain, m.epoch, m.number);
+    m.session = OneSession();
+    return m;
+  }
   Message Of(WriteAnswer m) {
     set_(m.chain, m.number, m.attempt);
     m.session = OneSession();

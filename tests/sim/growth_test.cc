@@ -106,7 +106,8 @@ TEST_F(GrowthTest, AMoveIsRefusedIfItDoesNotFitBesidesThoseInProgress) {
   seams.to_metadata = [&free_bytes](const std::string&, ToMetadata& message) {
     if (!message.has_heartbeat()) return;
     for (DiskRoom& disk : *message.mutable_heartbeat()->mutable_disks()) {
-      disk.set_stored_bytes(disk.usable_bytes() - std::min(free_bytes, disk.usable_bytes()));
+      const uint64_t most = disk.usable_bytes() / 100 * 95;
+      disk.set_stored_bytes(most - std::min(free_bytes, most));
     }
   };
   ASSERT_NO_FATAL_FAILURE(Start({.seams = seams}));

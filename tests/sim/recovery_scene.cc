@@ -25,6 +25,8 @@ ClusterOptions RecoveryScene::ClusterOptionsOf(const Options& options) {
                          .replication = options.copies,
                          .disk_bytes = options.disk_bytes,
                          .seams = options.seams};
+  cluster.journal_bytes = options.journal_bytes;
+  if (options.journal_bytes != 0) cluster.level = options.level;
   cluster.more_clients.emplace_back([this](const std::string& name) { return &guests_[name]; });
   return cluster;
 }
@@ -71,11 +73,12 @@ env::MemoryDisk RecoveryScene::ReplaceDrive(int id) {
   return std::exchange(disk.disk, SpareDrive(cluster_, disk, store));
 }
 
-void RecoveryScene::Create(const std::string& volume) {
+void RecoveryScene::Create(const std::string& volume, const std::string& template_name,
+                           uint64_t size_bytes) {
   VolumeCreateRequest request;
   request.set_name(volume);
-  request.set_template_name("t");
-  request.set_size_bytes(kChunks * kChunkBytes);
+  request.set_template_name(template_name);
+  request.set_size_bytes(size_bytes);
   EXPECT_EQ(Call(request).status(), absl::OkStatus());
 }
 

@@ -30,6 +30,7 @@ class RecoveryScene {
     uint32_t level = model::kRecoveryLevel;
     Seams seams = {};
     uint64_t disk_bytes = uint64_t{1} << 30;
+    uint64_t journal_bytes = 0;
   };
   // With the volume "a" attached to kClient, and round 1 written.
   explicit RecoveryScene(const Options& options);
@@ -54,7 +55,8 @@ class RecoveryScene {
     Await([&] { return answer->has_value(); });
     return answer->value_or(absl::DeadlineExceededError("no answer"));
   }
-  void Create(const std::string& volume);
+  void Create(const std::string& volume, const std::string& template_name = "t",
+              uint64_t size_bytes = kChunks * kChunkBytes);
   void Attach(const std::string& volume);
   void Detach(const std::string& volume);  // by force
   void Forget(uint32_t disk);

@@ -93,6 +93,8 @@ std::string ResultName(wire::Result result) {
       return "media error";
     case wire::Result::kDiffers:
       return "differs";
+    case wire::Result::kWritesLost:
+      return "writes lost";
   }
   return "unknown";
 }

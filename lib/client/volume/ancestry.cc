@@ -21,8 +21,7 @@ bool Ancestry::HasParentOf(const Ancestry& other) const {
   return !lines.front().has_parent && !other.lines.front().has_parent;
 }
 
-Ancestry AncestryOf(const directory::Directory& directory, LineageId lineage, LayerId layer,
-                    size_t parents_max) {
+Ancestry AncestryOf(const directory::Directory& directory, LineageId lineage, LayerId layer) {
   Ancestry out;
   uint64_t visible_bytes = kVolumeBytesMax;
   while (true) {
@@ -48,7 +47,7 @@ Ancestry AncestryOf(const directory::Directory& directory, LineageId lineage, La
     const bool has_parent = line->foreign_parent.has_value();
     out.lines.push_back(
         {lineage, line->table, line->version, read->id, visible_bytes, chains, has_parent});
-    if (!has_parent || out.lines.size() > parents_max) return out;
+    if (!has_parent || out.lines.size() > kForeignParentsMax) return out;
     visible_bytes = std::min(visible_bytes, line->foreign_parent->size_bytes);
     lineage = line->foreign_parent->lineage;
     layer = line->foreign_parent->layer;

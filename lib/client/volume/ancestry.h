@@ -23,8 +23,7 @@ struct Ancestor {
 };
 
 struct Ancestry {
-  // [0]: the volume's own line. Not all foreign parents if something is not known here yet, or if
-  // only so many were asked for.
+  // [0]: the volume's own line. Not all foreign parents if something is not known here yet.
   std::vector<Ancestor> lines;
   // What is not known, if anything is: the line of a lineage, or a table.
   LineageId unknown_line;
@@ -40,9 +39,7 @@ struct Ancestry {
   bool operator==(const Ancestry&) const = default;
 };
 
-// `layer`: of a snapshot, the one that is read; LayerId(): the newest. At most `parents_max`
-// foreign parents are looked at.
-Ancestry AncestryOf(const directory::Directory& directory, LineageId lineage, LayerId layer,
-                    size_t parents_max = kForeignParentsMax);
+// `layer`: of a snapshot, the one that is read; LayerId(): the newest.
+Ancestry AncestryOf(const directory::Directory& directory, LineageId lineage, LayerId layer);
 
 }  // namespace storpool::client

@@ -16,26 +16,30 @@ class FillPieceEvents {
  public:
   virtual ~FillPieceEvents() = default;
   // All of the piece is in the lineage, or why not. Not from within the call that began it.
-  virtual void OnFilled(const absl::Status& status) = 0;
+  // `read_bytes`: of data, from the ancestors.
+  virtual void OnFilled(const absl::Status& status, uint64_t read_bytes) = 0;
 };
 
 struct BaseFill : ListNode<BaseFill> {
   Request* write = nullptr;          // the small write that waits for it; or
   FillPieceEvents* owner = nullptr;  // whose piece it is
-  bool holes = false;                // also where no ancestor has data, as zeroes
   Part part;                         // whole blocks
-  BlockBits absent;                  // without an entry here, but with one in an ancestor
+  BlockBits absent;                  // without an entry here
   BlockBits data;                    // of these, where an ancestor has data
   Buffer payload;                    // of the whole part
+  // While the base of a cancelled move is read: what the ancestors above it have.
+  BlockBits newer_data;
+  Buffer newer_payload;
+  uint64_t read_bytes = 0;
   uint32_t requests_left = 0;
   absl::Status status;
 
   void Reset() {
     write = nullptr;
     owner = nullptr;
-    holes = false;
-    absent = data = BlockBits();
-    payload = Buffer();
+    absent = data = newer_data = BlockBits();
+    payload = newer_payload = Buffer();
+    read_bytes = 0;
     requests_left = 0;
     status = absl::OkStatus();
   }

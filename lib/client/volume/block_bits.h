@@ -2,6 +2,7 @@
 #pragma once
 
 #include <array>
+#include <bit>
 #include <cstdint>
 #include <span>
 
@@ -24,6 +25,16 @@ class BlockBits {
     uint64_t any = 0;
     for (uint64_t word : words_) any |= word;
     return any != 0;
+  }
+  uint32_t Count() const {
+    int count = 0;
+    for (uint64_t word : words_) count += std::popcount(word);
+    return static_cast<uint32_t>(count);
+  }
+  BlockBits Without(const BlockBits& other) const {
+    BlockBits rest;
+    for (size_t i = 0; i < words_.size(); ++i) rest.words_[i] = words_[i] & ~other.words_[i];
+    return rest;
   }
   std::span<uint64_t> words() { return words_; }
   // The shortest range with all bits; count 0 if there are none.

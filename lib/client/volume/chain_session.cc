@@ -108,6 +108,7 @@ void ChainSession::Split(std::vector<ChainSession*> others,
   List<Request> waiting;
   std::swap(waiting, waiting_);
   reserved_ = 0;
+  acknowledged_ = 0;  // It may belong to another child.
   std::vector<ChainSession*> children = std::move(others);
   for (ChainSession* child : children) {
     child->window_ = window_;

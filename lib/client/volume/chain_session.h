@@ -7,6 +7,7 @@
 // the window has numbers for its fills too, so that the oldest write can always be completed (9.4).
 #pragma once
 
+#include <algorithm>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -65,6 +66,16 @@ class ChainSession {
   // Every write with a lower number has been answered: what requests carry.
   uint64_t answered_below() const { return window_.mark(); }
 
+  // A request has succeeded, so its epoch has every write that was acknowledged before.
+  void OnServed(const Request& request) {
+    served_in_ = std::max(served_in_, request.epoch);
+    if (request.is_write()) acknowledged_ = request.order;
+  }
+  // The write that the chain must confirm before it serves `request`; 0: none.
+  uint64_t ClaimFor(const Request& request) const {
+    return request.epoch > served_in_ ? acknowledged_ : 0;
+  }
+
  private:
   bool MayStart(const Request& write) const;
   bool HasNumbers(uint32_t more) const;
@@ -84,6 +95,8 @@ class ChainSession {
   bool starved_ = false;  // the first of waiting_ that may go lacks numbers: nobody overtakes it
   uint64_t next_read_ = 1;
   uint64_t changed_ = 0;
+  uint64_t acknowledged_ = 0;  // the number of the last write that succeeded
+  Epoch served_in_;
 };
 
 }  // namespace storpool::client

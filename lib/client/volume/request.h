@@ -53,7 +53,7 @@ enum class RequestKind : uint8_t {
   kWrite,
   kCompare,  // a write within one block, if that holds what is expected (9.8)
   kHole,
-  kFill,  // whole blocks, where the lineage has no entry (9.4)
+  kFill,  // whole blocks, where the lineage has no entry (9.4); without a payload, holes
   kRead,
   kStates,
   kSeek,  // the next chunk with data; part of a call, also in a foreign parent

@@ -41,8 +41,7 @@ void Volume::BeginSession() {
 Volume::~Volume() { context_.reactor.Unschedule(this); }
 
 Ancestry Volume::KnownAncestry() const {
-  return AncestryOf(context_.directory, identity_.lineage, identity_.snapshot,
-                    identity_.parents_max);
+  return AncestryOf(context_.directory, identity_.lineage, identity_.snapshot);
 }
 
 void Volume::TakeLines() {

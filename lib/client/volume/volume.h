@@ -52,10 +52,11 @@ struct VolumeIdentity {
   bool read_only = false;
   LayerId snapshot;  // the layer that is read; LayerId(): a volume, the newest
   LayerId layer;     // that is written until Hold says otherwise; LayerId(): the newest
-  size_t parents_max = kForeignParentsMax;  // of a fill that leaves older ones: so many are read
+  // Of a fill for a cancelled move: the ancestor that stays (9.14).
+  LineageId base;
   // S2: nothing is sent to these chains in a lower epoch.
   absl::btree_map<ChainId, Epoch> floors;
-  uint32_t position = 0;  // among the attachments of this client
+  uint32_t position = 0;          // among the attachments of this client
   uint32_t first_generation = 0;  // of its attachment
 };
 
@@ -101,6 +102,8 @@ class Volume final : public block::BlockDevice,
   void set_compares() { compares_ = true; }
   // Every node answers seeks from now on.
   void set_seeks() { may_seek_ = true; }
+  // Every node knows WriteClaim from now on.
+  void set_claims() { claims_ = true; }
   // Writes wait while their chain has fewer mirrors (6.11).
   void SetMinCopies(uint32_t min_copies);
   // The other clients whose writes can still take effect (9.13).
@@ -120,9 +123,10 @@ class Volume final : public block::BlockDevice,
   bool busy() const;
   // OK while the session lasts.
   const absl::Status& ended() const { return ended_; }
-  // Copies what the lineage lacks of `part`, whole blocks, from its foreign parents; with `holes`
-  // also what reads as zeroes there.
-  void Fill(const Part& part, bool holes, FillPieceEvents* owner);
+  // Copies what the lineage lacks of `part`, whole blocks, from its foreign parents: their data,
+  // or with a base whatever differs from that. Block status then reports data wherever the base or
+  // a nearer ancestor has some.
+  void Fill(const Part& part, FillPieceEvents* owner);
 
   // A snapshot of this volume begins (9.3): new writes wait, and go to `layer` after Release or
   // after the time-out. Safe to repeat.
@@ -227,6 +231,7 @@ class Volume final : public block::BlockDevice,
   void OnParentAnswer(Request* request, const wire::ReadAnswer& answer);
   void UseParents(ParentRead& read);
   bool UseParent(ParentRead& read, const ParentStep& step, size_t level);
+  size_t BaseLevel() const;
   void DropSteps(ParentRead& read);
   void DropAllSteps();
   void EndParents(Request* own);
@@ -247,7 +252,9 @@ class Volume final : public block::BlockDevice,
   void FillBaseOf(Request* write);
   void StartBase(BaseFill* fill, bool ask_own);
   void OnBaseRead(BaseFill* fill, const absl::Status& status);
+  void TurnToBase(ParentRead& read);
   void SendFills(BaseFill* fill);
+  Request* NewFill(BaseFill* fill, BlockRange run, bool has_data);
   void OnFillPart(BaseFill* fill, const absl::Status& status);
   void FinishFill(BaseFill* fill);
   void EndFillsWithoutParents();
@@ -260,6 +267,7 @@ class Volume final : public block::BlockDevice,
   absl::Status ended_;
   bool compares_ = false;
   bool may_seek_ = false;
+  bool claims_ = false;
   std::vector<Request*> seeks_;  // in flight
   uint32_t min_copies_ = 0;
   std::vector<ClientId> other_writers_;

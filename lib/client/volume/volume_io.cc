@@ -45,6 +45,12 @@ bool StatesOnly(const Request& request) {
          (request.kind == RequestKind::kBase && request.level == 0);
 }
 
+wire::WriteOp OpOf(const Request& write) {
+  if (write.kind == RequestKind::kHole) return wire::WriteOp::kHole;
+  if (write.kind != RequestKind::kFill) return wire::WriteOp::kWrite;
+  return write.payload.empty() ? wire::WriteOp::kFillHole : wire::WriteOp::kFill;
+}
+
 }  // namespace
 
 absl::Status Volume::Check(const block::BlockIo& io) const {
@@ -138,6 +144,10 @@ void Volume::AddParts(Call* call, RequestKind kind, uint64_t size_bytes) {
 void Volume::Transmit(Request& request) {
   const Part& part = request.part;
   SP_CHECK(pause_state_ != PauseState::kPaused);  // 9.14: the session may be fenced by now
+  if (const uint64_t claim = claims_ ? request.chain->ClaimFor(request) : 0; claim != 0) {
+    request.sent_to->Send(
+        wire::WriteClaim{request.chain->chain(), request.epoch, identity_.session, claim});
+  }
   if (request.is_write()) {
     SP_CHECK(request.order >= request.chain->answered_below());  // 5.8
     SP_CHECK(request.oldest_layer <= write_layer_);              // I9
@@ -150,9 +160,7 @@ void Volume::Transmit(Request& request) {
     m.answered_below = request.chain->answered_below();
     m.attempt = request.tries;
     m.line_version = own().version;
-    m.op = request.kind == RequestKind::kHole   ? wire::WriteOp::kHole
-           : request.kind == RequestKind::kFill ? wire::WriteOp::kFill
-                                                : wire::WriteOp::kWrite;
+    m.op = OpOf(request);
     m.lineage = identity_.lineage;
     m.chunk = part.chunk;
     m.layer = write_layer_;
@@ -197,7 +205,9 @@ void Volume::OnWriteAnswer(const wire::WriteAnswer& answer) {
   Request* request = chain == nullptr ? nullptr : chain->FindWrite(answer.number);
   if (request == nullptr) return;  // answered before, by another member
   std::optional<absl::Status> status = absl::OkStatus();
-  if (answer.result != wire::Result::kOk) {
+  if (answer.result == wire::Result::kOk) {
+    chain->OnServed(*request);
+  } else {
     // A refusal counts for the try that is out only, and not if it is about an earlier one; one
     // that is not out is about to be sent anyway.
     if (request->sent_to == nullptr || answer.attempt != request->tries) return;
@@ -212,6 +222,7 @@ void Volume::OnWriteAnswer(const wire::WriteAnswer& answer) {
 
 void Volume::OnReadAnswer(Request* request, const wire::ReadAnswer& answer) {
   if (answer.chain != request->chain->chain()) return;
+  if (answer.result == wire::Result::kOk) request->chain->OnServed(*request);
   if (request->kind == RequestKind::kSeek) return OnSeekAnswer(request, answer);
   if (request->level > 0) return OnParentAnswer(request, answer);
   const std::optional<absl::Status> status = answer.result == wire::Result::kOk
@@ -255,6 +266,7 @@ std::optional<absl::Status> Volume::TakeRead(Request* request, const wire::ReadA
   if (request->fill != nullptr) {
     request->fill->absent = absent;
     request->fill->data = BlockBits();
+    request->fill->newer_payload = Buffer();
   }
   if (!has_parents()) return status;
   const bool all_absent = absent.NextRun(0).count == answer.blocks;
@@ -329,6 +341,10 @@ std::optional<absl::Status> Volume::TakeRefusal(Request* request, wire::Result r
       return Failed(*request, absl::StatusCode::kOutOfRange, "it is beyond the volume's end");
     case wire::Result::kMediaError:
       return Failed(*request, absl::StatusCode::kDataLoss, "every mirror's copy is damaged");
+    case wire::Result::kWritesLost:
+      return Failed(
+          *request, absl::StatusCode::kDataLoss,
+          "the chain has lost writes that it had acknowledged; see 'storpoolctl explain'");
     case wire::Result::kNeedsBase:
       if (has_parents() && request->is_write()) break;
       SendHint(*request);  // its parent was cut: the member does not know yet

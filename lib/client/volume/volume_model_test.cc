@@ -148,8 +148,8 @@ class VolumeModelTest : public StoreFixture {
   void StartFill() {
     VolumeIdentity id = identity;
     id.session.generation = Generation(8);
-    fill_ = std::make_unique<FillSession>(context, id, *this, 0, 2, false, [] {});
-    fill_->Start();
+    fill_ = std::make_unique<FillSession>(context, id, *this, 0, 2, [] {});
+    fill_->Run({});
   }
   void Deliver(const wire::WriteAnswer& answer) override {
     if (fill_ != nullptr) fill_->volume().OnWriteAnswer(answer);

@@ -35,11 +35,21 @@ ParentRead& Volume::ParentsOf(Request* own) {
   return *own->parents;
 }
 
+// 0 if there is no base.
+size_t Volume::BaseLevel() const {
+  if (identity_.base == LineageId()) return 0;
+  const auto base = std::ranges::find(lines_.lines, identity_.base, &Ancestor::lineage);
+  if (base != lines_.lines.end()) return static_cast<size_t>(base - lines_.lines.begin());
+  return lines_.complete() ? 0 : lines_.lines.size() + 1;
+}
+
 // One ancestor first, then twice as many with each round: most are near, and 32 in a row are asked
 // in six rounds.
 void Volume::AskParents(ParentRead& read) {
   const size_t asked = read.steps.size();
-  const size_t end = std::min(lines_.lines.size() - 1, std::max<size_t>(1, 2 * asked));
+  // The base is asked for other blocks than the ancestors above it.
+  const size_t last = asked + 1 < BaseLevel() ? BaseLevel() - 1 : SIZE_MAX;
+  const size_t end = std::min({last, lines_.lines.size() - 1, std::max<size_t>(1, 2 * asked)});
   const Part& part = read.own->part;
   const BlockRange blocks = part.blocks();
   const BlockRange wanted = read.own_answered ? read.missing.Cover() : BlockRange{0, blocks.count};
@@ -102,23 +112,19 @@ void Volume::UseParents(ParentRead& read) {
         return RestartParentRead(&read);
       }
       const size_t level = ++read.used;
-      if (!UseParent(read, read.steps[level - 1], level)) {
-        return FinishPart(read.own, absl::OkStatus());
+      const BlockBits sought = read.missing;
+      const bool lacks_blocks = UseParent(read, read.steps[level - 1], level);
+      if (level >= BaseLevel()) {
+        if (!lacks_blocks) return FinishPart(read.own, absl::OkStatus());
+      } else if (read.own->fill == nullptr) {
+        read.missing = sought;  // Block status: a hole here may hide data of the base.
+      } else if (level + 1 == BaseLevel()) {
+        TurnToBase(read);
       }
     }
     if (read.used < read.steps.size()) return;
-    if (read.used + 1 < lines_.lines.size()) {
-      AskParents(read);
-    } else if (lines_.complete() && read.own->fill != nullptr) {
-      // A fill that leaves the older ancestors: what they have stays theirs.
-      BlockBits& absent = read.own->fill->absent;
-      for (uint32_t i = 0; i < read.own->part.blocks().count; ++i) {
-        if (read.missing.Has(i)) absent.Clear(i);
-      }
-      return FinishPart(read.own, absl::OkStatus());
-    } else {
-      return AskForLines();  // a newer line starts the read again
-    }
+    if (read.used + 1 >= lines_.lines.size()) return AskForLines();  // A newer line restarts it.
+    AskParents(read);
   }
 }
 

@@ -373,15 +373,14 @@ TEST_F(VolumeParentsTest, ASnapshotIsReadAtItsLayer) {
 
 class FillSessionTest : public VolumeParentsTest {
  protected:
-  std::unique_ptr<FillSession> Promote(uint32_t first, uint32_t end, bool holes = false,
-                                       size_t parents_max = kForeignParentsMax) {
+  std::unique_ptr<FillSession> Promote(uint32_t first, uint32_t end, LineageId base = {}) {
     VolumeIdentity fill = identity;
     fill.session.generation = Generation(8);
-    fill.parents_max = parents_max;
-    auto session = std::make_unique<FillSession>(context, fill, *this, first, end, holes,
-                                                 [this] { ++progress; });
+    fill.base = base;
+    auto session =
+        std::make_unique<FillSession>(context, fill, *this, first, end, [this] { ++progress; });
     filling = &session->volume();
-    session->Start();
+    session->Run({});
     return session;
   }
   void OnConnectionReady(NodeConnection& connection) override {
@@ -421,16 +420,19 @@ TEST_F(FillSessionTest, CopiesWhatTheLineageLacksAndNothingElse) {
   filling = nullptr;
 }
 
-TEST_F(FillSessionTest, ARebaseCopiesHolesTooAndLeavesTheOlderOnes) {
+TEST_F(FillSessionTest, AReturnCopiesWhatDiffersFromItsBaseHolesToo) {
   MakeClone();
   PutBlock(kParent, kParentLayer, 0, 7);
   store.Put(kParent, kParentLayer, ChunkIndex(0), 1, std::nullopt);
   PutBlock(kGrandparent, kGrandparentLayer, 4096, 97);
   PutBlock(kGrandparent, kGrandparentLayer, 8192, 8);
-  const auto session = Promote(0, 1, true, 1);
+  PutBlock(kParent, kParentLayer, 12288, 6);
+  PutBlock(kGrandparent, kGrandparentLayer, 12288, 6);
+  const auto session = Promote(0, 1, kGrandparent);
   Run();
   EXPECT_TRUE(session->done());
-  EXPECT_EQ(Own(8192), ScriptedStore::State::kAbsent);
+  EXPECT_EQ(Own(4096), ScriptedStore::State::kHole);
+  for (const uint64_t same : {8192, 12288}) EXPECT_EQ(Own(same), ScriptedStore::State::kAbsent);
   SetLine(LineOf(kLineage, 3, {1}, model::ForeignParent{kGrandparent, kGrandparentLayer, kSize}));
   EXPECT_EQ(BytesRead(0, 3 * 4096), Join({Bytes(4096, 7), Bytes(4096, 0), Bytes(4096, 8)}));
   filling = nullptr;
@@ -442,12 +444,13 @@ TEST_F(FillSessionTest, ItYieldsToRequestsOfUsersAndIsBounded) {
   const auto out = [this] {
     std::set<std::pair<uint32_t, uint32_t>> pieces;
     for (const wire::ReadRequest& read : reads) {
-      if (read.lineage == kLineage) pieces.insert({read.chunk.value(), read.blocks.first});
+      if (!read.states_only) pieces.insert({read.chunk.value(), read.blocks.first});
     }
     return pieces.size();
   };
-  nodes.set_script([&](ScriptedNodes::Node&, const wire::Message& message) {
-    if (const auto* read = std::get_if<wire::ReadRequest>(&message)) reads.push_back(*read);
+  nodes.set_script([&](ScriptedNodes::Node& node, const wire::Message& message) {
+    const auto* read = std::get_if<wire::ReadRequest>(&message);
+    if (read != nullptr) read->states_only ? Serve(node, message) : reads.push_back(*read);
   });
   auto idle = Promote(0, 1);
   Run();

@@ -5,8 +5,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <filesystem>
-#include <map>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -40,15 +38,16 @@ absl::Status Occupied(const std::string& path, const std::string& how) {
 absl::StatusOr<AssignedDisk> Inspect(const std::string& path, const ClusterUuid& cluster) {
   const auto place = env::ParseDiskPlace(path);
   if (!place.ok()) return place.status();
+  SP_RETURN_IF_ERROR(CheckGrowsOverNothing(path));
   const auto identity = ReadDiskIdentity(path);
   if (!identity.ok()) return identity.status();
   if (const auto& store = *identity) {
     if (store->cluster == cluster) return AssignedDisk{path, store->disk, false};
     return Occupied(path, "belongs to another cluster, " + FormatUuid(store->cluster));
   }
-  const auto contents = FindExistingData(*place);
+  const auto contents = ReadDriveContents(*place);
   if (!contents.ok()) return contents.status();
-  if (!contents->empty()) return Occupied(path, *contents);
+  if (!contents->is_blank()) return Occupied(path, contents->Describe(cluster));
   return AssignedDisk{path, DiskId(), true};
 }
 
@@ -60,15 +59,13 @@ bool IsMistake(const absl::Status& status) {
 }
 
 absl::Status CheckDistinct(const std::vector<AssignedDisk>& disks) {
-  std::map<std::string, std::string> paths;
-  for (const AssignedDisk& disk : disks) {
-    std::error_code ignored;
-    const std::string key = disk.is_blank
-                                ? std::filesystem::weakly_canonical(disk.path, ignored).string()
-                                : absl::StrCat(disk.id.value());
-    if (paths.emplace(key, disk.path).second) continue;
-    return absl::InvalidArgumentError(
-        absl::StrCat(paths[key], " and ", disk.path, " are the same disk; name it once"));
+  for (auto disk = disks.begin(); disk != disks.end(); ++disk) {
+    for (auto other = disks.begin(); other != disk; ++other) {
+      const bool is_copy = !disk->is_blank && !other->is_blank && disk->id == other->id;
+      if (!is_copy && !Overlap(disk->path, other->path)) continue;
+      return absl::InvalidArgumentError(absl::StrCat(
+          other->path, " and ", disk->path, " are the same disk, or overlap; name it once"));
+    }
   }
   return absl::OkStatus();
 }

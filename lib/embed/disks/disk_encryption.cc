@@ -55,37 +55,23 @@ absl::StatusOr<std::unique_ptr<env::RealDevice>> OpenStoppedDisk(env::PosixReact
       path, " is in use: stop its node, or release it with 'storpoolctl disk ID remove'"));
 }
 
-absl::StatusOr<DiskToErase> IdentifyToErase(env::PosixReactor& reactor, env::Device& device) {
-  const absl::StatusOr<chunkstore::KeyArea> area = AwaitKeyArea(reactor, device);
-  if (area.ok()) {
-    const chunkstore::KeyHeader header = area->header();
-    return DiskToErase{
-        header.disk, header.store, true, {header.cluster.begin(), header.cluster.end()}};
+absl::Status CheckErasable(const DriveContents& contents, bool force) {
+  if (const Occupant* cut = contents.Cut()) {
+    return absl::FailedPreconditionError(absl::StrCat(
+        "it has only a part of ", contents.Describe(*cut), "; name a range that has all of it"));
   }
-  const absl::Status foreign = absl::NotFoundError("it holds neither a disk nor a journal");
-  if (device.info().size_bytes < env::kKeyAreaBytes) return foreign;
-  const Buffer block = reactor.pool().Allocate(chunkstore::kSuperblockBytes);
-  for (const int copy : {0, 1}) {
-    const uint64_t offset = chunkstore::SuperblockOffset(device.info().size_bytes, copy);
-    if (!RunRequest(reactor, device, env::DeviceIo::Op::kRead, offset, block.span()).ok()) continue;
-    chunkstore::JournalHeader journal;
-    std::memcpy(&journal, block.data(), sizeof journal);
-    if (journal.magic == chunkstore::JournalHeader::kMagic) return DiskToErase{journal.disk};
-    chunkstore::Superblock superblock;
-    const absl::Status decoded = chunkstore::DecodeSuperblock(block.span(), &superblock);
-    if (absl::IsNotFound(decoded)) continue;
-    // A drive that is divided into ranges also begins or ends with a superblock.
-    if (decoded.ok() && device.info().size_bytes > superblock.size_bytes) {
-      return absl::FailedPreconditionError(
-          absl::StrCat("disk ", superblock.disk, " fills only ", superblock.size_bytes >> 20,
-                       " MiB of it; name that range, as PATH@OFFSET+SIZE"));
-    }
-    return DiskToErase{superblock.disk,
-                       decoded.ok() ? superblock.store : 0,
-                       false,
-                       {std::begin(superblock.cluster), std::end(superblock.cluster)}};
+  if (contents.Named() != nullptr) return absl::OkStatus();
+  if (!contents.occupants.empty()) {
+    if (force) return absl::OkStatus();
+    return absl::FailedPreconditionError(absl::StrCat(
+        "it ", contents.Describe(), ", and may hold more; name one range, as PATH@OFFSET+SIZE, or ",
+        "add \"force yes\" to destroy all that it holds"));
   }
-  return foreign;
+  if (contents.is_blank() && force) return absl::OkStatus();
+  return absl::NotFoundError(
+      absl::StrCat("it holds neither a disk nor a journal",
+                   contents.is_blank() ? "; if it once did, \"force yes\" overwrites what is left"
+                                       : ", and " + contents.foreign));
 }
 
 }  // namespace
@@ -174,18 +160,22 @@ absl::Status ChangeDiskKey(const std::string& path, const std::string& sources,
   return AboutPath(path, StoreKeyArea(reactor, *device, *area, header));
 }
 
-absl::StatusOr<DiskToErase> EraseDisk(const std::string& path,
-                                      const std::function<absl::Status(const DiskToErase&)>& allow,
-                                      const EraseProgress& progress) {
+absl::StatusOr<DriveContents> EraseDisk(
+    const std::string& path, bool force,
+    const std::function<absl::Status(const DriveContents&)>& allow, const EraseProgress& progress) {
+  SP_ASSIGN_OR_RETURN(const env::DiskPlace place, env::ParseDiskPlace(path));
+  // Before the open, because a PCI drive cannot be open as a whole and as a range at once.
+  absl::StatusOr<DriveContents> contents = ReadDriveContents(place);
   env::PosixReactor reactor;
   SP_ASSIGN_OR_RETURN(const auto device, OpenStoppedDisk(reactor, path));
-  absl::StatusOr<DiskToErase> found = IdentifyToErase(reactor, *device);
-  if (!found.ok()) return AboutPath(path, found.status());
-  SP_RETURN_IF_ERROR(allow(*found));
-  const uint64_t size_bytes = found->is_encrypted ? env::kKeyAreaBytes : UINT64_MAX;
+  SP_RETURN_IF_ERROR(contents.status());
+  SP_RETURN_IF_ERROR(AboutPath(path, CheckErasable(*contents, force)));
+  SP_RETURN_IF_ERROR(allow(*contents));
+  const Occupant* named = contents->Named();
+  const uint64_t size_bytes = named && named->is_encrypted ? env::kKeyAreaBytes : UINT64_MAX;
   SP_RETURN_IF_ERROR(
       AboutPath(path, Overwrite(reactor, *device, size_bytes, /*may_discard=*/false, progress)));
-  return found;
+  return contents;
 }
 
 }  // namespace storpool::embed

@@ -10,6 +10,7 @@
 
 #include "absl/status/statusor.h"
 #include "lib/embed/disks/disk_key.h"
+#include "lib/embed/disks/drive_contents.h"
 #include "lib/env/posix/posix_reactor.h"
 
 namespace storpool::embed {
@@ -42,16 +43,11 @@ absl::Status ChangeDiskKey(const std::string& path, const std::string& sources,
                            const std::string& new_source, chunkstore::KeySlot slot,
                            env::Entropy& entropy);
 
-struct DiskToErase {
-  uint16_t disk = 0;
-  uint64_t store = 0;  // 0: it is the journal of that disk, or too damaged to say
-  bool is_encrypted = false;
-  std::string cluster = "";  // its UUID as bytes, if `store` is known
-};
-// Destroys the key headers of an encrypted disk; overwrites all of another disk, or of a journal.
-// Nothing is written unless `allow` agrees, or to a device that holds neither.
-absl::StatusOr<DiskToErase> EraseDisk(const std::string& path,
-                                      const std::function<absl::Status(const DiskToErase&)>& allow,
-                                      const EraseProgress& progress);
+// Destroys the key headers of an encrypted disk, and overwrites all of anything else. Returns what
+// was there. Nothing is written unless `allow` agrees, and never to foreign data alone or to a part
+// of a disk or journal. It needs `force` unless the path names exactly one of these.
+absl::StatusOr<DriveContents> EraseDisk(
+    const std::string& path, bool force,
+    const std::function<absl::Status(const DriveContents&)>& allow, const EraseProgress& progress);
 
 }  // namespace storpool::embed

@@ -14,6 +14,7 @@
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
+#include "lib/base/size.h"
 #include "lib/chunkstore/chunk_store.h"
 #include "lib/chunkstore/format/journal.h"
 #include "lib/chunkstore/journal_changes.h"
@@ -52,27 +53,30 @@ absl::StatusOr<chunkstore::StoreIdentity> Identify(env::Device& device, env::Pos
   return answer.ok() ? *std::move(answer) : answer.status();
 }
 
-// What is there already, if it is worth keeping.
-absl::Status CheckNotOurs(env::Device& device, env::PosixReactor& reactor,
-                          const DiskInitOptions& options) {
-  const absl::StatusOr<chunkstore::StoreIdentity> answer = Identify(device, reactor, options);
-  if (absl::IsNotFound(answer.status())) {
-    if (!AwaitKeyArea(reactor, device).ok()) return absl::OkStatus();
-    return absl::AlreadyExistsError(absl::StrCat(
-        Named(options), " is an encrypted disk; with \"force yes\" all its data is lost"));
-  }
-  if (absl::IsDeadlineExceeded(answer.status())) return answer.status();
-  if (!answer.ok()) {
-    return absl::Status(answer.status().code(),
-                        absl::StrCat(Named(options), ": ", answer.status().message(),
-                                     "; with \"force yes\" all its data is lost"));
-  }
-  const chunkstore::StoreIdentity& identity = *answer;
-  return absl::AlreadyExistsError(
-      absl::StrCat(Named(options), " is disk ", identity.disk.value(), " of ",
-                   identity.cluster == options.cluster ? "this cluster" : "another cluster, ",
-                   identity.cluster == options.cluster ? "" : FormatUuid(identity.cluster),
-                   " already; with \"force yes\" all its data is lost"));
+void Warn(const DiskInitOptions& options, const std::string& text) {
+  if (options.warn) options.warn(text);
+}
+
+// Completes "disk PATH ...".
+std::string WhatIsThere(const DriveContents& contents, const ClusterUuid& cluster) {
+  const Occupant* named = contents.Named();
+  if (named == nullptr || named->is_journal || named->id == 0) return contents.Describe(cluster);
+  return absl::StrCat("is ", named->is_encrypted ? "an encrypted disk, " : "", "disk ", named->disk,
+                      named->cluster == cluster
+                          ? " of this cluster"
+                          : " of another cluster, " + FormatUuid(named->cluster),
+                      " already");
+}
+
+// So that a journal can be told to have been this disk's, also when that does not name it.
+uint64_t NewJournalId(StoreId store, env::Entropy& entropy) {
+  return (store.value() >> 32 << 32) | (entropy.Next() & UINT32_MAX);
+}
+
+absl::Status CheckApart(const DiskInitOptions& options) {
+  if (options.journal.empty() || !Overlap(options.path, options.journal)) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat("journal ", options.journal, " overlaps its disk ",
+                                                 options.path, "; give each its own range"));
 }
 
 absl::Status Format(env::Device& device, env::PosixReactor& reactor, const DiskInitOptions& options,
@@ -123,7 +127,7 @@ absl::StatusOr<bool> MakeFile(const DiskInitOptions& options, const env::DiskPla
       static_cast<uint64_t>(stat.st_size) != options.size_bytes) {
     return absl::AlreadyExistsError(
         absl::StrCat(Named(options), " exists and has ", stat.st_size,
-                     " bytes; remove it, or omit \"size\" to use it as it is"));
+                     " bytes; choose another path, or omit \"size\" to use it as it is"));
   }
   return false;
 }
@@ -138,34 +142,54 @@ class Target {
     if (made_ && !is_kept_) unlink(options_.path.c_str());
   }
 
-  absl::Status Open(env::PosixReactor& reactor) {
+  // `is_new`: it is going to be formatted, so what it holds matters.
+  absl::Status Open(env::PosixReactor& reactor, bool is_new) {
     const absl::StatusOr<env::DiskPlace> place = env::ParseDiskPlace(options_.path);
     if (!place.ok()) return place.status();
     const absl::StatusOr<bool> made = MakeFile(options_, *place);
     if (!made.ok()) return made.status();
     made_ = *made;
     // Before the open, because a PCI drive cannot be open as a whole and as a range at once.
-    if (checks()) existing_ = FindExistingData(*place);
+    if (is_new && !made_) contents_ = ReadDriveContents(*place);
     auto device = env::nvme::OpenAnyDevice(reactor, options_.path);
     if (device.ok()) device_ = *std::move(device);
     return device.status();
   }
-  absl::Status CheckUnused(env::PosixReactor& reactor) const {
-    if (!checks()) return absl::OkStatus();
-    SP_RETURN_IF_ERROR(CheckNotOurs(*device_, reactor, options_));
-    if (!existing_.ok() || existing_->empty()) return existing_.status();
+  // What begins with the place is replaced as a whole, even if it is larger.
+  absl::Status CheckUnused() const {
+    if (!contents_.ok()) return options_.force ? absl::OkStatus() : contents_.status();
+    const Occupant* cut = contents_->Cut();
+    if (cut != nullptr && cut->offset_bytes != contents_->place.offset_bytes) {
+      return absl::AlreadyExistsError(absl::StrCat(
+          Named(options_), " overlaps ", contents_->Describe(*cut, options_.cluster),
+          "; choose another range, or erase that one first with 'storpoolctl disk erase'"));
+    }
+    if (contents_->is_blank() || options_.force) return absl::OkStatus();
     return absl::AlreadyExistsError(
-        absl::StrCat(Named(options_), " ", *existing_,
+        absl::StrCat(Named(options_), " ", WhatIsThere(*contents_, options_.cluster),
                      "; choose another one, or add \"force yes\" to destroy that data"));
   }
+  // The journal that it holds, if it holds nothing else.
+  const Occupant* OnlyJournal() const {
+    const Occupant* only = contents_.ok() ? contents_->Only() : nullptr;
+    return only != nullptr && only->is_journal ? only : nullptr;
+  }
+  bool holds_several() const { return contents_.ok() && contents_->occupants.size() > 1; }
   // What follows goes through the cipher.
   void Encrypt(env::PosixReactor& reactor, std::unique_ptr<env::SectorCipher> cipher) {
     encrypted_ =
         std::make_unique<env::EncryptedDevice>(*device_, std::move(cipher), reactor.pool());
   }
+  void WarnOfLoss() const {
+    if (!contents_.ok() || contents_->is_blank() || !options_.force) return;
+    Warn(options_, absl::StrCat("taking over ", options_.path, ", which ",
+                                WhatIsThere(*contents_, options_.cluster), "; that data is lost"));
+  }
   // Former plaintext must not stay on an encrypted device, nor former keys on any.
   absl::Status RemoveFormerContents(env::PosixReactor& reactor) const {
-    if (made_ || !options_.force) return absl::OkStatus();
+    WarnOfLoss();
+    const bool has_remains = encrypted_ && contents_.ok() && contents_->has_journal_remains;
+    if (made_ || !(options_.force || has_remains)) return absl::OkStatus();
     if (encrypted_ == nullptr && !AwaitKeyArea(reactor, *device_).ok()) return absl::OkStatus();
     return encrypted_ == nullptr ? Overwrite(reactor, *device_, env::kKeyAreaBytes)
                                  : Overwrite(reactor, *device_, UINT64_MAX, /*may_discard=*/true,
@@ -180,11 +204,9 @@ class Target {
   env::Device& raw() const { return *device_; }
 
  private:
-  bool checks() const { return !made_ && !options_.force; }
-
   const DiskInitOptions options_;
   bool made_ = false, is_kept_ = false;
-  absl::StatusOr<std::string> existing_ = std::string();
+  absl::StatusOr<DriveContents> contents_ = DriveContents();
   std::unique_ptr<env::RealDevice> device_;
   std::unique_ptr<env::EncryptedDevice> encrypted_;
 };
@@ -223,9 +245,10 @@ absl::Status AddJournal(env::PosixReactor& reactor, const Target& disk, const Ta
   });
 }
 
-absl::StatusOr<std::string> JournalOf(env::PosixReactor& reactor, const Target& disk) {
-  const auto identity = Identify(disk.device(), reactor, {.path = disk.path()});
-  if (identity.ok()) return identity->journal;
+absl::StatusOr<chunkstore::StoreIdentity> IdentityOf(env::PosixReactor& reactor,
+                                                     const Target& disk) {
+  auto identity = Identify(disk.device(), reactor, {.path = disk.path()});
+  if (identity.ok()) return identity;
   return absl::Status(identity.status().code(),
                       absl::StrCat("disk ", disk.path(), ": ", identity.status().message()));
 }
@@ -234,7 +257,7 @@ using Unlocked = std::optional<UnlockedDisk>;  // none: it is not encrypted
 
 absl::StatusOr<Unlocked> OpenExistingDisk(env::PosixReactor& reactor, Target& disk,
                                           const std::string& key) {
-  const absl::Status status = disk.Open(reactor);
+  const absl::Status status = disk.Open(reactor, /*is_new=*/false);
   if (absl::IsNotFound(status)) return absl::NotFoundError("there is no disk " + disk.path());
   if (env::IsInUse(status)) {
     return absl::FailedPreconditionError(absl::StrCat(
@@ -250,8 +273,9 @@ absl::StatusOr<Unlocked> OpenExistingDisk(env::PosixReactor& reactor, Target& di
   return *unlocked;
 }
 
-absl::Status OpenJournalDevice(env::PosixReactor& reactor, Target& flash, const Unlocked& keys) {
-  SP_RETURN_IF_ERROR(flash.Open(reactor));
+absl::Status OpenJournalDevice(env::PosixReactor& reactor, Target& flash, const Unlocked& keys,
+                               bool is_new) {
+  SP_RETURN_IF_ERROR(flash.Open(reactor, is_new));
   if (keys) flash.Encrypt(reactor, CiphersOf(keys->key).journal);
   return absl::OkStatus();
 }
@@ -285,18 +309,40 @@ absl::StatusOr<Unlocked> DrawKeys(const DiskInitOptions& options, StoreId store,
 }
 
 absl::Status RemoveJournal(env::PosixReactor& reactor, const Target& disk, const std::string& path,
-                           const Unlocked& keys, const JournalProgress& progress) {
-  Target flash({.path = path, .force = true});
-  if (const absl::Status opened = OpenJournalDevice(reactor, flash, keys); !opened.ok()) {
+                           const Unlocked& keys, const DiskInitOptions& options,
+                           const JournalProgress& progress) {
+  Target flash({.path = path});
+  if (const absl::Status opened = OpenJournalDevice(reactor, flash, keys, /*is_new=*/false);
+      !opened.ok()) {
     const absl::Status why =
         absl::IsNotFound(opened) ? absl::NotFoundError("no such file") : opened;
     return absl::FailedPreconditionError(
         absl::StrCat("disk ", disk.path(), ": ", chunkstore::JournalMissing(path, why).message()));
   }
-  SP_RETURN_IF_ERROR(ChangeJournal(reactor, disk, flash, [&](chunkstore::JournalChange change) {
-    chunkstore::RemoveJournal(std::move(change), progress);
-  }));
-  return keys ? Overwrite(reactor, flash.raw(), env::kKeyAreaBytes) : absl::OkStatus();
+  chunkstore::JournalRemoval removal{.accepts_loss = options.force, .progress = progress};
+  const absl::Status removed =
+      ChangeJournal(reactor, disk, flash, [&removal](chunkstore::JournalChange change) {
+        chunkstore::RemoveJournal(std::move(change), removal);
+      });
+  if (removal.unreadable_bytes > 0) {
+    const std::string loss = absl::StrCat(
+        "disk ", disk.path(), ": ", FormatSize(removal.unreadable_bytes), " of its journal ", path,
+        " cannot be read; 'storpool_disk verify ", disk.path(), "' lists the damaged blocks");
+    constexpr char kRepair[] = "'disk ID scrub start' repairs those that have other copies";
+    if (!options.force) {
+      return absl::DataLossError(absl::StrCat(
+          loss, "; the journal stays; \"force yes\" goes on without them, and then ", kRepair));
+    }
+    Warn(options, absl::StrCat(loss, "; once the disk is back, ", kRepair));
+  }
+  SP_RETURN_IF_ERROR(removed);
+  if (removal.erased.ok() && keys)
+    removal.erased = Overwrite(reactor, flash.raw(), env::kKeyAreaBytes);
+  if (!removal.erased.ok()) {
+    Warn(options, absl::StrCat(path, " could not be overwritten, and still holds data: ",
+                               removal.erased.message()));
+  }
+  return absl::OkStatus();
 }
 
 // Before the disk is formatted.
@@ -318,12 +364,13 @@ absl::StatusOr<InitializedDisk> InitDisk(const DiskInitOptions& options, env::En
   env::PosixReactor reactor;
   Target disk(options), flash(OfJournal(options));
   const bool has_journal = !options.journal.empty();
-  SP_RETURN_IF_ERROR(disk.Open(reactor));
-  SP_RETURN_IF_ERROR(disk.CheckUnused(reactor));
+  SP_RETURN_IF_ERROR(CheckApart(options));
+  SP_RETURN_IF_ERROR(disk.Open(reactor, /*is_new=*/true));
+  SP_RETURN_IF_ERROR(disk.CheckUnused());
   if (keys) disk.Encrypt(reactor, CiphersOf(keys->key).disk);
   if (has_journal) {
-    SP_RETURN_IF_ERROR(OpenJournalDevice(reactor, flash, keys));
-    SP_RETURN_IF_ERROR(flash.CheckUnused(reactor));
+    SP_RETURN_IF_ERROR(OpenJournalDevice(reactor, flash, keys, /*is_new=*/true));
+    SP_RETURN_IF_ERROR(flash.CheckUnused());
     SP_RETURN_IF_ERROR(CheckJournalFits(disk, flash));
   }
   // Otherwise Format refuses it, and says why.
@@ -333,7 +380,7 @@ absl::StatusOr<InitializedDisk> InitDisk(const DiskInitOptions& options, env::En
   SP_RETURN_IF_ERROR(Format(disk.device(), reactor, options, store));
   if (has_journal) {
     SP_RETURN_IF_ERROR(flash.RemoveFormerContents(reactor));
-    SP_RETURN_IF_ERROR(AddJournal(reactor, disk, flash, entropy.Next()));
+    SP_RETURN_IF_ERROR(AddJournal(reactor, disk, flash, NewJournalId(store, entropy)));
     SP_RETURN_IF_ERROR(MarkIfEncrypted(reactor, flash, keys));
   }
   if (keys) {  // Last, so that a disk with a header is complete.
@@ -348,39 +395,55 @@ absl::StatusOr<InitializedDisk> InitDisk(const DiskInitOptions& options, env::En
 
 absl::Status SetDiskJournal(const DiskInitOptions& options, env::Entropy& entropy,
                             const JournalProgress& progress) {
+  SP_RETURN_IF_ERROR(CheckApart(options));
   env::PosixReactor reactor;
-  Target disk({.path = options.path, .force = true}), flash(OfJournal(options));
+  Target disk({.path = options.path});
   SP_ASSIGN_OR_RETURN(const Unlocked keys, OpenExistingDisk(reactor, disk, options.key));
-  const absl::StatusOr<std::string> former = JournalOf(reactor, disk);
-  if (!former.ok()) return former.status();
-  SP_RETURN_IF_ERROR(OpenJournalDevice(reactor, flash, keys));
-  const auto rename = [&flash](chunkstore::JournalChange change) {
-    chunkstore::RenameJournal(std::move(change), flash.path());
-  };
-  if (!former->empty()) {
-    absl::Status renamed = ChangeJournal(reactor, disk, flash, rename);
+  SP_ASSIGN_OR_RETURN(const chunkstore::StoreIdentity identity, IdentityOf(reactor, disk));
+  DiskInitOptions of_journal = OfJournal(options);
+  of_journal.cluster = identity.cluster;
+  Target flash(of_journal);
+  SP_RETURN_IF_ERROR(OpenJournalDevice(reactor, flash, keys, /*is_new=*/true));
+  const std::string& former = identity.journal;
+  if (flash.holds_several()) SP_RETURN_IF_ERROR(flash.CheckUnused());  // Its own would grow.
+  if (!former.empty()) {
+    absl::Status renamed = ChangeJournal(reactor, disk, flash, [&](chunkstore::JournalChange c) {
+      chunkstore::RenameJournal(std::move(c), flash.path());
+    });
+    if (renamed.ok() && flash.holds_several()) flash.WarnOfLoss();
     if (renamed.ok()) return MarkIfEncrypted(reactor, flash, keys);
-    if (!absl::IsFailedPrecondition(renamed) || *former == flash.path()) return renamed;
+    if (!absl::IsFailedPrecondition(renamed) || former == flash.path()) return renamed;
   }
-  SP_RETURN_IF_ERROR(flash.CheckUnused(reactor));
+  const uint64_t id = NewJournalId(identity.store, entropy);
+  // An interrupted command may have left it.
+  const Occupant* left = flash.OnlyJournal();
+  if (left == nullptr || left->id >> 32 != id >> 32) SP_RETURN_IF_ERROR(flash.CheckUnused());
   SP_RETURN_IF_ERROR(AddJournal(reactor, disk, flash, 0, /*only_check=*/true));
-  if (!former->empty()) SP_RETURN_IF_ERROR(RemoveJournal(reactor, disk, *former, keys, progress));
+  if (!former.empty()) {
+    SP_RETURN_IF_ERROR(RemoveJournal(reactor, disk, former, keys, options, progress));
+  }
   flash.Keep();
   SP_RETURN_IF_ERROR(flash.RemoveFormerContents(reactor));
-  SP_RETURN_IF_ERROR(AddJournal(reactor, disk, flash, entropy.Next()));
+  SP_RETURN_IF_ERROR(AddJournal(reactor, disk, flash, id));
   return MarkIfEncrypted(reactor, flash, keys);
+}
+
+absl::StatusOr<std::string> RemoveDiskJournal(const DiskInitOptions& options,
+                                              const JournalProgress& progress) {
+  env::PosixReactor reactor;
+  Target disk({.path = options.path});
+  SP_ASSIGN_OR_RETURN(const Unlocked keys, OpenExistingDisk(reactor, disk, options.key));
+  SP_ASSIGN_OR_RETURN(const chunkstore::StoreIdentity identity, IdentityOf(reactor, disk));
+  if (!identity.journal.empty()) {
+    SP_RETURN_IF_ERROR(RemoveJournal(reactor, disk, identity.journal, keys, options, progress));
+  }
+  return identity.journal;
 }
 
 absl::StatusOr<std::string> RemoveDiskJournal(const std::string& path,
                                               const JournalProgress& progress,
                                               const std::string& key) {
-  env::PosixReactor reactor;
-  Target disk({.path = path, .force = true});
-  SP_ASSIGN_OR_RETURN(const Unlocked keys, OpenExistingDisk(reactor, disk, key));
-  absl::StatusOr<std::string> journal = JournalOf(reactor, disk);
-  if (!journal.ok() || journal->empty()) return journal;
-  SP_RETURN_IF_ERROR(RemoveJournal(reactor, disk, *journal, keys, progress));
-  return journal;
+  return RemoveDiskJournal(DiskInitOptions{.path = path, .key = key}, progress);
 }
 
 }  // namespace storpool::embed

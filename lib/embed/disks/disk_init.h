@@ -31,6 +31,8 @@ struct DiskInitOptions {
   std::string key = {};
   std::string recovery_key = {};  // the source of a second key that opens the disk
   std::function<void(uint64_t done_bytes, uint64_t all_bytes)> erase_progress = {};
+  // Told what `force` destroys or loses, and what could not be cleaned up.
+  std::function<void(const std::string& text)> warn = {};
 };
 
 struct InitializedDisk {
@@ -49,12 +51,16 @@ using JournalProgress = std::function<void(uint64_t done_bytes, uint64_t all_byt
 // These block, and need a disk that no node has open. Interrupted, they can be repeated. An
 // encrypted disk needs its key: one source, or several separated by commas.
 // Gives the disk at `options.path` the journal `options.journal`, in place of any that it has. If
-// that is its present journal, only the path is recorded.
+// that is its present journal, the path is recorded and any new space is used. A former journal is
+// copied to the disk and overwritten; if some of it is unreadable, that needs `force`.
 absl::Status SetDiskJournal(const DiskInitOptions& options, env::Entropy& entropy,
                             const JournalProgress& progress);
 // Returns the path of the journal that it had; empty if there was none.
 absl::StatusOr<std::string> RemoveDiskJournal(const std::string& path,
                                               const JournalProgress& progress,
                                               const std::string& key = "");
+// Of `options` it uses path, key, force and warn.
+absl::StatusOr<std::string> RemoveDiskJournal(const DiskInitOptions& options,
+                                              const JournalProgress& progress);
 
 }  // namespace storpool::embed

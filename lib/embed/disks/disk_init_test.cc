@@ -6,6 +6,9 @@
 
 #include <cstdlib>
 #include <fstream>
+#include <sstream>
+
+#include "lib/embed/disks/disk_encryption.h"
 
 namespace storpool::embed {
 namespace {
@@ -165,6 +168,126 @@ TEST_F(DiskInit, EveryOverlapWithAnotherDiskIsRefused) {
   }
   EXPECT_EQ(InitAt(drive + "@45M+256M"), absl::OkStatus());
   EXPECT_EQ(InitAt(drive + "@901M+256M"), absl::OkStatus());
+}
+
+// One drive with a journal, an encrypted disk and a disk of another cluster, in this order.
+class SharedDrive : public DiskInit {
+ protected:
+  SharedDrive() {
+    EXPECT_EQ(CreateKeyFileIfMissing(key_, entropy_), absl::OkStatus());
+    EXPECT_EQ(Init({.path = hard_,
+                    .disk = DiskId(1),
+                    .cluster = {1},
+                    .size_bytes = kHardBytes,
+                    .sparse = true,
+                    .journal = drive_ + "@0+32M"}),
+              absl::OkStatus());
+    EXPECT_EQ(Init({.path = drive_ + "@32M+64M", .disk = DiskId(2), .cluster = {1}, .key = key_}),
+              absl::OkStatus());
+    EXPECT_EQ(Init({.path = drive_ + "@96M+64M", .disk = DiskId(3), .cluster = {2}}),
+              absl::OkStatus());
+  }
+  static absl::Status Erase(const std::string& path, bool force) {
+    return EraseDisk(
+               path, force, [](const auto&) { return absl::OkStatus(); }, nullptr)
+        .status();
+  }
+  absl::Status SetJournal(const std::string& journal, bool force = false) {
+    return SetDiskJournal({.path = hard_, .force = force, .journal = journal}, entropy_, nullptr);
+  }
+  static std::string BytesOf(const std::string& path) {
+    return (std::stringstream() << std::ifstream(path).rdbuf()).str();
+  }
+  size_t Occupants() { return ReadDriveContents({drive_}).value().occupants.size(); }
+
+  static constexpr uint64_t kHardBytes = 64 << 20;
+  const std::string drive_ = EmptyDrive(160 << 20), hard_ = PathOf("hard"), key_ = PathOf("key");
+};
+
+TEST_F(SharedDrive, DestroyingAllOfItNeedsForceAndListsEverything) {
+  for (const absl::Status& refused : {Erase(drive_, false), InitAt(drive_), SetJournal(drive_)}) {
+    for (const char* lost :
+         {"the journal of disk 1 at", "encrypted disk 2 at", "disk 3 at", "force yes"}) {
+      EXPECT_TRUE(Says(refused, lost)) << refused;
+    }
+  }
+  EXPECT_TRUE(Says(InitAt(drive_), "@96M+64M (of another cluster"));
+  ASSERT_EQ(Occupants(), 3u);
+  ASSERT_EQ(Erase(drive_, true), absl::OkStatus());
+  EXPECT_EQ(BytesOf(drive_).find_first_not_of('\0'), std::string::npos);
+}
+
+TEST_F(SharedDrive, ErasingMoreThanAnEncryptedDiskOverwritesAllOfIt) {
+  EXPECT_TRUE(Says(Erase(drive_ + "@32M+128M", false), "disk 3 at"));
+  ASSERT_EQ(Erase(drive_ + "@32M+128M", true), absl::OkStatus());
+  EXPECT_EQ(BytesOf(drive_).find_first_not_of('\0', 32 << 20), std::string::npos);
+  EXPECT_EQ(Occupants(), 1u);
+}
+
+TEST_F(SharedDrive, EachRangeIsErasedAloneAlsoWithADamagedHeader) {
+  size_t left = 3;
+  for (const auto& [range, at] :
+       {std::pair("@0+32M", 0), {"@32M+64M", 32 << 20}, {"@96M+64M", 96 << 20}}) {
+    WriteAt(drive_, at, "damaged.");
+    EXPECT_EQ(Erase(drive_ + range, false), absl::OkStatus()) << range;
+    EXPECT_EQ(Occupants(), --left);
+  }
+}
+
+TEST_F(SharedDrive, ARangeThatCutsAnotherIsRefusedEvenWithForce) {
+  for (const char* range : {"@16M+80M", "@32M+80M", "@100M+60M"}) {
+    EXPECT_TRUE(Says(InitAt(drive_ + range, true), "erase that one first")) << range;
+    EXPECT_TRUE(Says(Erase(drive_ + range, true), "only a part of")) << range;
+  }
+  EXPECT_TRUE(Says(SetJournal(drive_ + "@0+64M", true), "encrypted disk 2"));
+  const absl::Status own = Init({.path = drive_ + "@96M+64M",
+                                 .disk = DiskId(4),
+                                 .force = true,
+                                 .journal = drive_ + "@128M+32M"});
+  EXPECT_TRUE(Says(own, "overlaps its disk")) << own;
+  EXPECT_EQ(Occupants(), 3u);
+}
+
+TEST_F(SharedDrive, ADiskDoesNotGrowOverItsNeighbour) {
+  EXPECT_TRUE(Says(CheckGrowsOverNothing(drive_ + "@32M+128M"), "disk 3 at"));
+  ASSERT_EQ(Erase(drive_ + "@96M+64M", false), absl::OkStatus());
+  EXPECT_EQ(CheckGrowsOverNothing(drive_ + "@32M+128M"), absl::OkStatus());
+}
+
+TEST_F(SharedDrive, AJournalGrowsIntoFreeSpace) {
+  ASSERT_EQ(Erase(drive_ + "@32M+64M", false), absl::OkStatus());
+  ASSERT_EQ(SetJournal(drive_ + "@0+96M"), absl::OkStatus());
+  EXPECT_GT(ReadDriveContents({drive_}).value().occupants[0].size_bytes, 93u << 20);
+}
+
+TEST_F(SharedDrive, AnInterruptedChangeOfTheJournalIsRepeatedWithoutForce) {
+  ASSERT_TRUE(RemoveDiskJournal(hard_, nullptr).ok());
+  EXPECT_EQ(Occupants(), 2u);
+  const std::string without_journal = BytesOf(hard_);
+  ASSERT_EQ(SetJournal(drive_ + "@0+32M"), absl::OkStatus());
+  WriteAt(hard_, 0, without_journal);
+  EXPECT_EQ(SetJournal(drive_ + "@0+32M"), absl::OkStatus());
+}
+
+TEST_F(SharedDrive, WhatAnOlderReleaseLeftOfAJournalIsErased) {
+  const std::string range = drive_ + "@96M+64M";
+  ASSERT_EQ(Erase(range, false), absl::OkStatus());
+  const std::string remains = "SPOLSEG1 and a guest's data";
+  WriteAt(drive_, 99 << 20, remains);
+  EXPECT_TRUE(Says(Erase(range, false), "force yes"));
+  ASSERT_EQ(Erase(range, true), absl::OkStatus());
+  EXPECT_EQ(BytesOf(drive_).find(remains), std::string::npos);
+  WriteAt(drive_, 99 << 20, remains);
+  ASSERT_EQ(Init({.path = range, .disk = DiskId(4), .cluster = {1}, .key = key_}),
+            absl::OkStatus());
+  EXPECT_EQ(BytesOf(drive_).find(remains), std::string::npos);
+}
+
+TEST_F(DiskInit, ForeignDataIsNeverErased) {
+  const std::string drive = EmptyDrive(kSize);
+  WriteAt(drive, 0, "notes");
+  const auto erased = EraseDisk(drive, /*force=*/true, nullptr, nullptr);
+  EXPECT_TRUE(Says(erased.status(), "unknown data")) << erased.status();
 }
 
 TEST_F(DiskInit, DisksAreFoundFarFromTheRange) {

@@ -14,8 +14,12 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/base/limits.h"
 #include "lib/chunkstore/format/journal.h"
+#include "lib/chunkstore/format/key_header.h"
 #include "lib/chunkstore/format/superblock.h"
 #include "lib/env/nvme/any_disk.h"
 #include "lib/env/posix/descriptor.h"
@@ -37,29 +41,53 @@ struct Extent {
   uint64_t end = 0;
 };
 
-// A disk or a journal of ours.
-struct Occupant {
-  std::string name;
-  uint64_t size_bytes = 0;
-};
-
-// A bad sector in somebody else's range is no reason to refuse this one.
-std::optional<Occupant> SuperblockAt(const Drive& drive, uint64_t offset_bytes) {
+// The disk or journal whose header this is, but for its offset. A bad sector in somebody else's
+// range is no reason to refuse this one.
+std::optional<Occupant> HeaderAt(const Drive& drive, uint64_t offset_bytes) {
   const absl::StatusOr<std::string> block = drive.read(offset_bytes, chunkstore::kSuperblockBytes);
   if (!block.ok()) return std::nullopt;
   chunkstore::JournalHeader journal;
   std::memcpy(&journal, block->data(), sizeof journal);
-  if (journal.magic == chunkstore::JournalHeader::kMagic &&
-      journal.size_bytes() <= drive.info.size_bytes) {
-    return Occupant{absl::StrCat("the journal of disk ", journal.disk),
-                    chunkstore::RoundUp(journal.size_bytes(), kMib)};
+  if (journal.magic == chunkstore::JournalHeader::kMagic) {
+    return Occupant{.is_journal = true,
+                    .disk = journal.disk,
+                    .id = journal.id,
+                    .size_bytes = std::min(journal.size_bytes(), drive.info.size_bytes),
+                    .spare_bytes = std::max<uint64_t>(journal.segment_bytes, 2 * kMib)};
   }
   chunkstore::Superblock superblock;
   const absl::Status decoded = chunkstore::DecodeSuperblock(
       {reinterpret_cast<const uint8_t*>(block->data()), block->size()}, &superblock);
-  const bool is_intact = decoded.ok() || absl::IsFailedPrecondition(decoded);  // a newer format
-  if (!is_intact || superblock.size_bytes > drive.info.size_bytes) return std::nullopt;
-  return Occupant{absl::StrCat("disk ", superblock.disk), superblock.size_bytes};
+  if (absl::IsNotFound(decoded)) return std::nullopt;
+  Occupant disk{.disk = superblock.disk};
+  if (absl::IsDataLoss(decoded)) return disk;
+  disk.is_encrypted = superblock.extension.features == chunkstore::SuperblockExtension::kEncrypted;
+  disk.id = superblock.store;
+  std::ranges::copy(superblock.cluster, disk.cluster.begin());
+  if (decoded.ok() && superblock.has_journal()) disk.journal = superblock.journal.path();
+  disk.size_bytes = std::min(superblock.size_bytes, drive.info.size_bytes);
+  disk.spare_bytes = std::max<uint64_t>(superblock.segment_bytes, kMib);
+  return disk;
+}
+
+// The first header of what fills the range may be damaged. Then its second one tells.
+std::optional<Occupant> DamagedOccupantOf(const Drive& drive, Extent range) {
+  const uint64_t size_bytes = range.end - range.begin;
+  if (size_bytes < 2 * kMib) return std::nullopt;
+  std::optional<Occupant> found = HeaderAt(drive, range.begin);
+  for (const uint64_t at :
+       {uint64_t{chunkstore::kJournalCopyBytes}, chunkstore::kKeyHeaderOffsets[1],
+        chunkstore::SuperblockOffset(size_bytes, 1)}) {
+    const std::optional<Occupant> second = HeaderAt(drive, range.begin + at);
+    if (second && (second->is_journal ? at == chunkstore::kJournalCopyBytes
+                                      : second->size_bytes == size_bytes)) {
+      found = second;
+    }
+  }
+  if (!found) return found;
+  found->offset_bytes = range.begin;
+  if (found->size_bytes == 0) found->size_bytes = size_bytes;
+  return found;
 }
 
 // Where another disk may start or end. No table lists ranges, and reading every MiB of a large
@@ -76,29 +104,52 @@ std::set<uint64_t> LikelyBoundaries(uint64_t around, uint64_t drive_bytes) {
   return boundaries;
 }
 
-std::string FindOverlappingDisk(const Drive& drive, const std::string& path, Extent range) {
-  const auto describe = [&path](const Occupant& other, uint64_t begin) {
-    return absl::StrCat("overlaps ", other.name, " at ", path, "@", begin / kMib, "M+",
-                        other.size_bytes / kMib, "M");
-  };
+std::vector<Occupant> FindOccupants(const Drive& drive, Extent range) {
+  std::vector<Occupant> found;
   std::set<uint64_t> boundaries = LikelyBoundaries(range.begin, drive.info.size_bytes);
+  boundaries.insert({range.begin, range.end, drive.info.size_bytes});
+  uint64_t taken_until = 0;
   while (!boundaries.empty()) {
     const uint64_t at = boundaries.extract(boundaries.begin()).value();
-    if (at > range.begin) {
-      const auto ending = SuperblockAt(drive, chunkstore::SuperblockOffset(at, 1));
-      if (ending && ending->size_bytes <= at && at - ending->size_bytes < range.end) {
-        return describe(*ending, at - ending->size_bytes);
+    // The last superblock of a disk that was overwritten in part says nothing.
+    std::optional<Occupant> one;
+    if (at > range.begin && at >= kMib) one = HeaderAt(drive, chunkstore::SuperblockOffset(at, 1));
+    if (one && one->id != 0 && !one->is_journal && one->size_bytes <= at - taken_until &&
+        at - one->size_bytes < range.end) {
+      one->offset_bytes = at - one->size_bytes;
+      found.push_back(*one);
+      taken_until = at;
+    }
+    one = HeaderAt(drive, at);
+    if (at == range.begin && (!one || one->size_bytes == 0)) one = DamagedOccupantOf(drive, range);
+    if (!one || one->size_bytes == 0) continue;
+    if (at >= range.end) break;
+    one->offset_bytes = at;
+    one->size_bytes = std::min(one->size_bytes, drive.info.size_bytes - at);
+    taken_until = at + one->size_bytes;
+    if (taken_until > range.begin) found.push_back(*one);
+    if (taken_until >= range.end) break;
+    // Skip its contents. The next one usually follows without a gap.
+    boundaries.erase(boundaries.begin(), boundaries.lower_bound(taken_until));
+    for (uint64_t gap = 0; gap <= one->spare_bytes; gap += kMib) {
+      boundaries.insert(chunkstore::RoundUp(taken_until, kMib) + gap);
+    }
+  }
+  return found;
+}
+
+// Releases before 0.2.0 zeroed only the first MiB of a journal that they removed.
+bool HasJournalRemains(const Drive& drive, Extent range) {
+  const uint64_t end = std::min(range.end / kMib * kMib, range.begin + kSegmentBytes + 2 * kMib);
+  for (uint64_t at = range.begin + kMib; at < end; at += kMib) {
+    const std::string bytes = drive.read(at, kMib).value_or("");
+    for (size_t block = 0; block < bytes.size(); block += kBlockBytes) {
+      if (std::memcmp(&bytes[block], &chunkstore::SegmentHeader::kMagic, sizeof(uint64_t)) == 0) {
+        return true;
       }
     }
-    const auto starting = SuperblockAt(drive, at);
-    if (!starting) continue;
-    if (at >= range.end) break;
-    const uint64_t end = at + std::max(starting->size_bytes, kMib);
-    if (end > range.begin) return describe(*starting, at);
-    // Skip its contents. The next disk usually follows without a gap.
-    boundaries.erase(boundaries.begin(), boundaries.insert(end).first);
   }
-  return "";
+  return false;
 }
 
 absl::StatusOr<std::string> SignatureOf(const Drive& drive, Extent extent) {
@@ -112,28 +163,55 @@ absl::StatusOr<std::string> SignatureOf(const Drive& drive, Extent extent) {
   return env::DescribeSignature(info, *head, *tail);
 }
 
-absl::StatusOr<std::string> Inspect(const Drive& drive, const env::DiskPlace& place) {
-  const Extent whole{0, drive.info.size_bytes};
-  const Extent range =
-      place.is_range() ? Extent{place.offset_bytes, place.offset_bytes + place.size_bytes} : whole;
-  if (whole.end == 0 || range.end > whole.end) return "";  // It cannot become a disk anyway.
+absl::StatusOr<std::string> FindForeignData(const Drive& drive, const env::DiskPlace& place,
+                                            Extent range, bool is_ours) {
   // If the drive starts with one of our disks, any signature is stale or a guest's data.
-  if (place.is_range() && !SuperblockAt(drive, 0)) {
-    const absl::StatusOr<std::string> around = SignatureOf(drive, whole);
+  if (place.is_range() && !HeaderAt(drive, 0)) {
+    const absl::StatusOr<std::string> around = SignatureOf(drive, {0, drive.info.size_bytes});
     if (!around.ok()) return around.status();
     if (!around->empty()) return absl::StrCat("is part of ", place.path, ", which holds ", *around);
   }
   const absl::StatusOr<std::string> inside = SignatureOf(drive, range);
   if (!inside.ok()) return inside.status();
   if (!inside->empty()) return "is not empty: it holds " + *inside;
-  if (std::string disk = FindOverlappingDisk(drive, place.path, range); !disk.empty()) return disk;
+  if (is_ours) return "";
   const auto first = drive.read(range.begin, std::min(kMib, range.end - range.begin));
   if (!first.ok()) return first.status();
   const bool is_zero = first->find_first_not_of('\0') == std::string::npos;
   return is_zero ? "" : "is not empty: it holds unknown data";
 }
 
-absl::StatusOr<std::string> InspectFile(const env::DiskPlace& place) {
+Extent ExtentOf(const Drive& drive, const env::DiskPlace& place) {
+  return {place.offset_bytes,
+          place.is_range() ? place.offset_bytes + place.size_bytes : drive.info.size_bytes};
+}
+
+absl::StatusOr<DriveContents> Inspect(const Drive& drive, const env::DiskPlace& place) {
+  const Extent range = ExtentOf(drive, place);
+  DriveContents contents;
+  contents.place = {place.path, range.begin, range.end - range.begin};
+  // It cannot become a disk anyway.
+  if (drive.info.size_bytes == 0 || range.end > drive.info.size_bytes) return contents;
+  contents.occupants = FindOccupants(drive, range);
+  const bool is_ours = !contents.occupants.empty();
+  if (is_ours && contents.occupants.front().offset_bytes <= range.begin) return contents;
+  SP_ASSIGN_OR_RETURN(contents.foreign, FindForeignData(drive, place, range, is_ours));
+  contents.has_journal_remains = contents.is_blank() && HasJournalRemains(drive, range);
+  return contents;
+}
+
+using Inspection = absl::StatusOr<DriveContents> (*)(const Drive&, const env::DiskPlace&);
+
+// Empty unless the place begins with a disk that has room to grow.
+absl::StatusOr<DriveContents> InspectIfGrowing(const Drive& drive, const env::DiskPlace& place) {
+  const Extent range = ExtentOf(drive, place);
+  const std::optional<Occupant> first = HeaderAt(drive, range.begin);
+  const bool grows = first && !first->is_journal && first->id != 0 &&
+                     first->size_bytes + first->spare_bytes <= range.end - range.begin;
+  return grows ? Inspect(drive, place) : DriveContents();
+}
+
+absl::StatusOr<DriveContents> InspectFile(const env::DiskPlace& place, Inspection inspect) {
   std::error_code ignored;
   std::string path = std::filesystem::weakly_canonical(place.path, ignored);
   // An NVMe character device cannot be read, but its block device can.
@@ -155,10 +233,10 @@ absl::StatusOr<std::string> InspectFile(const env::DiskPlace& place) {
     if (got == static_cast<ssize_t>(size_bytes)) return bytes;
     return absl::ErrnoToStatus(got < 0 ? errno : EIO, "cannot read " + path);
   };
-  return Inspect(drive, place);
+  return inspect(drive, place);
 }
 
-absl::StatusOr<std::string> InspectPciDrive(const env::DiskPlace& place) {
+absl::StatusOr<DriveContents> InspectPciDrive(const env::DiskPlace& place) {
   env::PosixReactor reactor;
   // Outlives the device, which may never answer.
   struct Read final : env::DeviceIo {
@@ -170,6 +248,7 @@ absl::StatusOr<std::string> InspectPciDrive(const env::DiskPlace& place) {
   const auto device = env::nvme::OpenAnyDevice(reactor, place.path, {.is_only_read = true});
   if (!device.ok()) return device.status();
   const auto read = [&](uint64_t offset_bytes, uint64_t size_bytes) -> absl::StatusOr<std::string> {
+    if (offset_bytes + size_bytes > (*device)->info().size_bytes) return absl::OutOfRangeError("");
     if (std::exchange(io.status, std::nullopt)) {
       io.bytes = reactor.pool().Allocate(size_bytes);
       io.slice = {io.bytes.data(), size_bytes};
@@ -186,8 +265,76 @@ absl::StatusOr<std::string> InspectPciDrive(const env::DiskPlace& place) {
 
 }  // namespace
 
-absl::StatusOr<std::string> FindExistingData(const env::DiskPlace& place) {
-  return env::nvme::IsPciDrive(place.path) ? InspectPciDrive(place) : InspectFile(place);
+const Occupant* DriveContents::Only() const {
+  const bool is_only = occupants.size() == 1 && occupants[0].offset_bytes == place.offset_bytes;
+  return is_only ? occupants.data() : nullptr;
+}
+
+const Occupant* DriveContents::Named() const {
+  const Occupant* only = Only();
+  const bool fills = only != nullptr && only->size_bytes <= place.size_bytes &&
+                     place.size_bytes - only->size_bytes <= only->spare_bytes;
+  return fills ? only : nullptr;
+}
+
+const Occupant* DriveContents::Cut() const {
+  for (const Occupant& one : occupants) {
+    if (one.offset_bytes < place.offset_bytes ||
+        one.offset_bytes + one.size_bytes > place.offset_bytes + place.size_bytes) {
+      return &one;
+    }
+  }
+  return nullptr;
+}
+
+std::string DriveContents::Describe(const Occupant& one,
+                                    const std::optional<ClusterUuid>& own) const {
+  const bool is_foreign = own && !one.is_journal && one.id != 0 && one.cluster != *own;
+  return absl::StrCat(one.is_journal ? "the journal of " : "", one.is_encrypted ? "encrypted " : "",
+                      !one.is_journal && one.id == 0 ? "damaged " : "", "disk ", one.disk, " at ",
+                      place.path, "@", one.offset_bytes / kMib, "M+",
+                      chunkstore::RoundUp(one.size_bytes, kMib) / kMib, "M",
+                      is_foreign ? " (of another cluster, " + FormatUuid(one.cluster) + ")" : "");
+}
+
+std::string DriveContents::Describe(const std::optional<ClusterUuid>& own) const {
+  if (occupants.empty()) return foreign;
+  std::vector<std::string> all;
+  all.reserve(occupants.size());
+  for (const Occupant& one : occupants) all.push_back(Describe(one, own));
+  return absl::StrCat("overlaps ", absl::StrJoin(all, ", "), foreign.empty() ? "" : ", and ",
+                      foreign);
+}
+
+absl::StatusOr<DriveContents> ReadDriveContents(const env::DiskPlace& place) {
+  return env::nvme::IsPciDrive(place.path) ? InspectPciDrive(place) : InspectFile(place, Inspect);
+}
+
+// What cannot be read here is for the opening to report. A PCI drive has one owner at a time.
+absl::Status CheckGrowsOverNothing(const std::string& place) {
+  const absl::StatusOr<env::DiskPlace> parsed = env::ParseDiskPlace(place);
+  if (!parsed.ok() || env::nvme::IsPciDrive(parsed->path)) return absl::OkStatus();
+  const absl::StatusOr<DriveContents> contents = InspectFile(*parsed, InspectIfGrowing);
+  if (!contents.ok() || contents->occupants.size() < 2) return absl::OkStatus();
+  return absl::AlreadyExistsError(
+      absl::StrCat(place, " ", contents->Describe(),
+                   ", and the first would grow over the others; name its range, or erase them"));
+}
+
+bool Overlap(const std::string& one, const std::string& other) {
+  const auto place_of = [](const std::string& text) {
+    env::DiskPlace place = env::ParseDiskPlace(text).value_or(env::DiskPlace{text});
+    std::error_code error;
+    const std::string real =
+        std::filesystem::weakly_canonical(std::filesystem::absolute(place.path, error), error);
+    if (!error) place.path = real;
+    return place;
+  };
+  const auto ends_before = [](const env::DiskPlace& first, const env::DiskPlace& second) {
+    return first.is_range() && first.offset_bytes + first.size_bytes <= second.offset_bytes;
+  };
+  const env::DiskPlace a = place_of(one), b = place_of(other);
+  return a.path == b.path && !ends_before(a, b) && !ends_before(b, a);
 }
 
 }  // namespace storpool::embed

@@ -1,18 +1,60 @@
-// Finds what `disk init` would destroy, by looking at the whole drive and not only at the range.
+// What is on a drive: the one answer for everything that formats, erases or enlarges. It looks at
+// the whole drive, not only at the range that is named.
 //
 // Invariant: it only reads, and takes no lock on a file or block device: other ranges may be in
 // use.
 #pragma once
 
+#include <cstdint>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "lib/env/posix/disk_place.h"
+#include "lib/server/config/cluster_file.h"
 
 namespace storpool::embed {
 
-// Completes "disk PLACE ...": "overlaps disk 7 at /dev/sdb@0M+512M". Empty if the place looks
-// unused. Blocks.
-absl::StatusOr<std::string> FindExistingData(const env::DiskPlace& place);
+// A disk or a journal of any cluster.
+struct Occupant {
+  bool is_journal = false;
+  bool is_encrypted = false;  // only known of disks
+  uint16_t disk = 0;
+  uint64_t id = 0;           // of the store or the journal; 0: it is too damaged to say
+  ClusterUuid cluster = {};  // of a disk that has an id
+  std::string journal = {};  // of a disk that is not encrypted
+  uint64_t offset_bytes = 0;
+  uint64_t size_bytes = 0;
+  uint64_t spare_bytes = 0;  // it may leave less than this unused at the end of its place
+};
+
+struct DriveContents {
+  env::DiskPlace place;              // with its size, also if it is the whole drive
+  std::vector<Occupant> occupants;   // that overlap the place, by offset
+  std::string foreign;               // "is not empty: it holds unknown data"; empty: none was seen
+  bool has_journal_remains = false;  // it looks blank, but a removed journal has left data
+
+  bool is_blank() const { return occupants.empty() && foreign.empty(); }
+  // The only occupant, if it begins where the place does; else nullptr.
+  const Occupant* Only() const;
+  // The same, if it also fills the place: then the place names it and nothing else.
+  const Occupant* Named() const;
+  // One that lies partly outside the place; nullptr if none does.
+  const Occupant* Cut() const;
+
+  // "disk 7 at /dev/sdb@0M+512M", and whether it is encrypted or not of `own` cluster.
+  std::string Describe(const Occupant& one, const std::optional<ClusterUuid>& own = {}) const;
+  // Completes "disk PLACE ...": "overlaps disk 7 at /dev/sdb@0M+512M, ...". Empty if it is blank.
+  std::string Describe(const std::optional<ClusterUuid>& own = {}) const;
+};
+
+// Blocks. On a hard disk it can take a minute.
+absl::StatusOr<DriveContents> ReadDriveContents(const env::DiskPlace& place);
+// kAlreadyExists if the disk at the start of the place would grow over another occupant when it is
+// opened. Quick if that disk fills the place.
+absl::Status CheckGrowsOverNothing(const std::string& place);
+// Whether two places, as users write them, have bytes in common.
+bool Overlap(const std::string& one, const std::string& other);
 
 }  // namespace storpool::embed

@@ -71,7 +71,12 @@ absl::Status Apply(Records& r, const RebaseVolume& c, Outcome& out) {
         "to remove its own snapshots, delete them"));
   }
   const Line& line = *r.lines.Find(volume->lineage());
-  if (!line.has_foreign_parent() || r.fills.contains(line.lineage())) {
+  const FillRecord* fill = r.fills.Find(line.lineage());
+  if (fill != nullptr && fill->returns()) {
+    return Busy(absl::StrCat(Called(*volume), " is still returning from a cancelled move; see '",
+                             "volume ", NameOf(*volume), " status'"));
+  }
+  if (!line.has_foreign_parent() || fill != nullptr) {
     return absl::OkStatus();  // it is so already, or will be
   }
   if (volume->snapshot()) {

@@ -147,6 +147,7 @@ absl::Status Apply(Records& r, const FreezeVolume& c, Outcome& out) {
 }
 
 absl::Status Apply(Records& r, const RetireLayers& c, Outcome& out) {
+  ReleaseFormerParent(r, c.lineage(), c.durable(), out);
   std::vector<Records::Pair> retired;
   uint32_t newest = 0;
   auto it = r.removed.all().lower_bound({c.lineage(), 0});

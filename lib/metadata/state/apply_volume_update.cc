@@ -110,7 +110,7 @@ absl::Status Apply(Records& r, const UpdateVolume& c, Outcome& out) {
   const uint64_t size_bytes =
       update.has_size_bytes() ? update.size_bytes() : volume.size_bytes() + update.size_add_bytes();
   SP_RETURN_IF_ERROR(CheckResize(r, volume, size_bytes, update.shrink_ok()));
-  SP_RETURN_IF_ERROR(ChangePlace(r, update, volume, out));  // the last that may fail
+  SP_RETURN_IF_ERROR(ChangePlace(r, c, volume, out));  // the last that may fail
   Resize(r, volume, size_bytes, out);
   if (volume.SerializeAsString() == found->SerializeAsString()) return absl::OkStatus();
   r.volumes.Put(volume.id(), volume);

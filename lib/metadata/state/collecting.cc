@@ -6,6 +6,7 @@
 #include "lib/metadata/state/chains.h"
 #include "lib/metadata/state/line_changes.h"
 #include "lib/metadata/state/lines.h"
+#include "lib/metadata/state/move_source.h"
 #include "lib/metadata/state/versions.h"
 
 namespace storpool::metadata {
@@ -15,6 +16,9 @@ bool Needs(const Records& r, uint64_t lineage, uint32_t layer) {
   const LayerRecord& record = *r.layers.Find({lineage, layer});
   if (record.snapshot() != 0 && !r.volumes.Find(record.snapshot())->deleted()) return true;
   if (Clones(r, lineage, layer) != 0) return true;
+  for (const FormerParent& former : r.cluster.former_parents()) {
+    if (former.parent_lineage() == lineage && former.parent_layer() == layer) return true;
+  }
   if (r.forgotten.contains({lineage, layer})) return true;
   if (r.forgotten.contains({lineage, 0}) && layer == NewestLayer(r, lineage)) return true;
   if (const auto it = r.operations_of.find(lineage); it != r.operations_of.end()) {
@@ -87,6 +91,7 @@ void DropLine(Records& r, uint64_t lineage, Why why, Outcome& out) {
     r.drops.Erase(lineage);
     EraseLine(r, lineage, out);
   }
+  ReleaseFormerParent(r, lineage, UINT32_MAX, out);
   if (!before.has_foreign_parent()) return;
   Collect(r, before.parent_lineage(), before.parent_layer(), why, out);
 }
@@ -136,7 +141,34 @@ void CutParent(Records& r, uint64_t lineage, Outcome& out) {
   const FillRecord* fill = r.fills.Find(lineage);
   if (fill == nullptr || !fill->done() || OldestLayer(r, lineage) < fill->layer()) return;
   BumpLine(r, lineage, out);
-  ForgetParent(r, lineage, out);
+  const Line before = *r.lines.Find(lineage);
+  Line line = before;
+  if (!fill->returns() || !SkipTo(r, fill->source().lineage(), line)) {
+    return ForgetParent(r, lineage, out);
+  }
+  r.fills.Erase(lineage);
+  r.lines.Put(lineage, line);
+  TouchVolume(r, line.volume(), out);
+  ClusterRecord cluster = r.cluster;
+  FormerParent& former = *cluster.add_former_parents();
+  former.set_lineage(lineage);
+  former.set_version(line.version());
+  former.set_parent_lineage(before.parent_lineage());
+  former.set_parent_layer(before.parent_layer());
+  PutCluster(r, cluster);
+}
+
+void ReleaseFormerParent(Records& r, uint64_t lineage, uint32_t version, Outcome& out) {
+  const auto& all = r.cluster.former_parents();
+  const auto found = std::ranges::find(all, lineage, &FormerParent::lineage);
+  if (found == all.end() || found->version() > version) return;
+  const FormerParent former = *found;
+  ClusterRecord cluster = r.cluster;
+  cluster.mutable_former_parents()->DeleteSubrange(static_cast<int>(found - all.begin()), 1);
+  PutCluster(r, cluster);
+  out.events.lines.insert(lineage);
+  out.result.set_changed(true);
+  Collect(r, former.parent_lineage(), former.parent_layer(), Why::kOther, out);
 }
 
 void ForgetParent(Records& r, uint64_t lineage, Outcome& out) {

@@ -19,6 +19,8 @@ void Collect(Records& r, uint64_t lineage, uint32_t layer, Why why, Outcome& out
 void RemoveLayer(Records& r, uint64_t lineage, uint32_t layer, uint32_t into, Outcome& out);
 void DropLine(Records& r, uint64_t lineage, Why why, Outcome& out);
 void CutParent(Records& r, uint64_t lineage, Outcome& out);
+// The nodes have this version of the line, and need no parent that it has replaced.
+void ReleaseFormerParent(Records& r, uint64_t lineage, uint32_t version, Outcome& out);
 void ForgetParent(Records& r, uint64_t lineage, Outcome& out);
 
 }  // namespace storpool::metadata

@@ -90,6 +90,9 @@ uint32_t LevelOfFields(const Command& command) {
   needs(model::kRequestIdFieldLevel, command.has_request());
   needs(kVersionsLevel, !update.run_if_version_is().empty() ||
                             !command.delete_volume().remove().run_if_version_is().empty());
+  needs(model::kCancelMoveLevel, update.cancel_move() || update.discard_writes() ||
+                                     command.update_volume().now_seconds() != 0 ||
+                                     command.retire_layers().durable() != 0);
   needs(model::kIscsiLevel, command.reassign().for_iscsi());
   needs(model::kContainersLevel, attach.exclusive());
   needs(kManyDrivesLevel,

@@ -127,6 +127,11 @@ void AssignUnusedId(Records& r, std::set<uint64_t>& taken, ForgottenRecord& reco
 // Whether the layer is the content of a volume or snapshot that has no record.
 bool IsOwnerless(const Records& r, uint64_t lineage, uint32_t layer) {
   const LayerRecord& record = *r.layers.Find({lineage, layer});
+  const auto& formers = r.cluster.former_parents();
+  if (record.snapshot() == 0 && layer == NewestLayer(r, lineage) &&
+      std::ranges::count(formers, lineage, &FormerParent::parent_lineage) > 0) {
+    return false;
+  }
   if (record.sealed()) return record.snapshot() == 0 && !IsSourceOfMove(r, lineage, layer);
   const Volume* owner = r.volumes.Find(r.lines.Find(lineage)->volume());
   return layer == NewestLayer(r, lineage) && (owner == nullptr || owner->lineage() != lineage);

@@ -47,8 +47,10 @@ void ReplaceLine(Records& r, const Line& found, Outcome& out) {
   line.clear_layers();
   line.clear_removed();
   Jump(line);
+  // A fill ends by removing or replacing the parent.
+  const Line* known = r.lines.Find(lineage);
+  if (known != nullptr && known->parent_lineage() != line.parent_lineage()) r.fills.Erase(lineage);
   r.lines.Put(lineage, line);
-  if (!line.has_foreign_parent()) r.fills.Erase(lineage);
   for (const Layer& layer : found.layers()) {
     LayerRecord record;
     if (const LayerRecord* before = r.layers.Find({lineage, layer.id()})) record = *before;

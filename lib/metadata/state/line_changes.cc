@@ -82,6 +82,10 @@ void StartFill(Records& r, const Volume& volume) {
   const Line& line = *r.lines.Find(volume.lineage());
   NoteWriter(r, volume);
   FillRecord fill;
+  if (const FillRecord* before = r.fills.Find(line.lineage()); before && before->has_source()) {
+    *fill.mutable_source() = before->source();
+    fill.set_returns(before->returns());
+  }
   fill.set_volume(volume.id());
   fill.set_lineage(line.lineage());
   fill.set_end(static_cast<uint32_t>(

@@ -90,6 +90,8 @@ uint32_t NextOlder(const Records& r, uint64_t lineage, uint32_t layer) {
 
 bool HasWork(const Records& r, uint64_t lineage) {
   if (r.operations_of.contains(lineage)) return true;
+  if (std::ranges::count(r.cluster.former_parents(), lineage, &FormerParent::lineage) > 0)
+    return true;
   const auto it = r.removed.all().lower_bound({lineage, 0});
   return it != r.removed.all().end() && it->first.first == lineage;
 }
@@ -111,6 +113,15 @@ std::vector<uint64_t> Ancestors(const Records& r, uint64_t lineage) {
     line = r.lines.Find(line->parent_lineage());
   }
   return result;
+}
+
+std::vector<uint32_t> TablesRead(const Records& r, uint64_t lineage) {
+  std::vector<uint32_t> tables;
+  for (const Line* line = r.lines.Find(lineage); line != nullptr;
+       line = line->has_foreign_parent() ? r.lines.Find(line->parent_lineage()) : nullptr) {
+    if (std::ranges::count(tables, line->table()) == 0) tables.push_back(line->table());
+  }
+  return tables;
 }
 
 bool IsAncestor(const Records& r, const Volume& snapshot, const Volume& volume) {

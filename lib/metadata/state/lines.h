@@ -16,7 +16,8 @@ uint32_t NewestLayer(const Records& r, uint64_t lineage);
 uint32_t OldestLayer(const Records& r, uint64_t lineage);
 uint32_t NextNewer(const Records& r, uint64_t lineage, uint32_t layer);
 uint32_t NextOlder(const Records& r, uint64_t lineage, uint32_t layer);
-// Nodes have something to do for this line: layers were removed, or snapshots are being made.
+// Nodes have something to do for this line: layers were removed, snapshots are being made, or its
+// parent was replaced.
 bool HasWork(const Records& r, uint64_t lineage);
 // It was made after a backup that was restored since: no word of metadata about it counts.
 bool IsLost(const Records& r, uint64_t lineage);
@@ -29,6 +30,8 @@ Line DeletedLine(uint64_t lineage);
 uint32_t Clones(const Records& r, uint64_t lineage, uint32_t layer);
 // Of its foreign parents, nearest first.
 std::vector<uint64_t> Ancestors(const Records& r, uint64_t lineage);
+// The tables that a lineage's reads may go to: its own, then those of its foreign parents.
+std::vector<uint32_t> TablesRead(const Records& r, uint64_t lineage);
 // Whether the volume holds what has grown out of this snapshot.
 bool IsAncestor(const Records& r, const Volume& snapshot, const Volume& volume);
 

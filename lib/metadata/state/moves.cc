@@ -1,5 +1,6 @@
 #include "lib/metadata/state/moves.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -11,12 +12,14 @@
 #include "lib/metadata/state/chain_tables.h"
 #include "lib/metadata/state/chains.h"
 #include "lib/metadata/state/cluster_level.h"
+#include "lib/metadata/state/collecting.h"
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/fences.h"
 #include "lib/metadata/state/find_by_name.h"
 #include "lib/metadata/state/line_changes.h"
 #include "lib/metadata/state/lines.h"
+#include "lib/metadata/state/move_source.h"
 #include "lib/metadata/state/new_volume.h"
 #include "lib/metadata/state/placing.h"
 #include "lib/metadata/state/sessions.h"
@@ -46,9 +49,24 @@ void Change(const VolumeUpdateRequest& update, Table& policy) {
   if (update.has_place_tail()) policy.set_place_tail(group(update.place_tail()));
 }
 
+absl::StatusOr<MoveSource> SourceToReturnTo(const Records& r, const VolumeUpdateRequest& update,
+                                            const Volume& volume) {
+  if (!update.template_name().empty() || NamesPlacement(update)) {
+    return InvalidParam("either cancel the move, or name another placement");
+  }
+  if (std::optional<MoveSource> source = SourceOfMove(r, volume)) return *std::move(source);
+  return InvalidParam(absl::StrCat(Called(volume), " has no unfinished move to cancel; 'volume ",
+                                   NameOf(volume), " update template NAME' moves it anew"));
+}
+
 // Its id is 0 if no table is known to be the right one.
 absl::StatusOr<Table> PlaceWanted(const Records& r, const VolumeUpdateRequest& update,
                                   const Volume& volume) {
+  if (update.cancel_move()) {
+    const absl::StatusOr<MoveSource> source = SourceToReturnTo(r, update, volume);
+    if (!source.ok()) return source.status();
+    return *r.tables.Find(r.lines.Find(source->lineage())->table());
+  }
   Table wanted = *r.tables.Find(r.lines.Find(volume.lineage())->table());
   const Template* t = r.templates.Find(volume.template_id());
   if (!update.template_name().empty()) {
@@ -86,11 +104,27 @@ absl::StatusOr<NewVolume> PlanNewLineage(const Records& r, const Table& place,
   return plan;
 }
 
-absl::Status MoveTo(Records& r, const Table& place, Volume& volume, Outcome& out) {
+void RememberSource(Records& r, const Volume& volume, const MoveSource& source, bool returns) {
+  if (ClusterLevel(r) < model::kCancelMoveLevel) return;
+  FillRecord fill = *r.fills.Find(volume.lineage());
+  *fill.mutable_source() = source;
+  fill.set_returns(returns);
+  r.fills.Put(volume.lineage(), fill);
+  if (returns) KeepSource(r, volume, source);
+}
+
+absl::Status MoveTo(Records& r, const Table& place, int64_t now_seconds, Volume& volume,
+                    Outcome& out) {
   absl::StatusOr<NewVolume> plan = PlanNewLineage(r, place, volume);
   if (!plan.ok()) return plan.status();
   SP_RETURN_IF_ERROR(ChooseTable(r, *plan, out));
   const uint64_t before = volume.lineage();
+  MoveSource here;
+  here.set_lineage(before);
+  here.set_template_id(volume.template_id());
+  here.set_left_seconds(now_seconds);
+  const MoveSource source = SourceOfMove(r, volume).value_or(here);
+  const bool returns = IsReturn(r, volume, plan->line.table());
   const uint32_t newest = NewestLayer(r, before);
   LayerRecord layer = *r.layers.Find({before, newest});
   layer.set_sealed(true);
@@ -100,19 +134,48 @@ absl::Status MoveTo(Records& r, const Table& place, Volume& volume, Outcome& out
   r.volumes.Put(volume.id(), volume);
   r.fills.Erase(before);
   StartFill(r, volume);
+  RememberSource(r, volume, source, returns);
   return absl::OkStatus();
 }
 
 void TakeTemplate(const Records& r, const VolumeUpdateRequest& update, Volume& volume) {
   const Template* t = FindTemplate(r, update.template_name());
+  if (const auto source = update.cancel_move() ? SourceOfMove(r, volume) : std::nullopt) {
+    t = r.templates.Find(source->template_id());
+    volume.clear_template_id();
+    volume.clear_template_name();
+  }
   if (t == nullptr) return;
   volume.set_template_id(t->id());
   volume.set_template_name(t->name());
 }
 
+// Like a revert to the source. It needs nothing of the destination, which may be lost.
+absl::Status DiscardMove(Records& r, const VolumeUpdateRequest& update, Volume& volume,
+                         Outcome& out) {
+  if (!update.cancel_move()) return InvalidParam("discardWrites belongs to cancelMove");
+  const absl::StatusOr<MoveSource> source = SourceToReturnTo(r, update, volume);
+  if (!source.ok()) return source.status();
+  SP_RETURN_IF_ERROR(CheckDetached(r, volume));
+  SP_RETURN_IF_ERROR(CheckRoomForLayer(r, volume));
+  const uint64_t before = volume.lineage();
+  Line line = *r.lines.Find(before);
+  SkipTo(r, source->lineage(), line);
+  line.clear_since();
+  line.set_table(r.lines.Find(source->lineage())->table());
+  TakeTemplate(r, update, volume);
+  KeepSource(r, volume, *source);
+  BeginLine(r, std::move(line), volume, out);
+  r.volumes.Put(volume.id(), volume);
+  r.fills.Erase(before);
+  FillIfFarFromBase(r, volume);
+  Collect(r, before, NewestLayer(r, before), Why::kOther, out);
+  return absl::OkStatus();
+}
+
 // What would make it fail at its end is refused now, before any I/O is paused.
-absl::Status BeginMove(Records& r, const VolumeUpdateRequest& update, const Table& place,
-                       const Volume& volume, Outcome& out) {
+absl::Status BeginMove(Records& r, const UpdateVolume& c, const Table& place, const Volume& volume,
+                       Outcome& out) {
   SP_RETURN_IF_ERROR(PlanNewLineage(r, place, volume).status());
   if (place.id() == 0) SP_RETURN_IF_ERROR(CheckPolicy(r, place));
   ClusterRecord cluster = r.cluster;
@@ -123,7 +186,8 @@ absl::Status BeginMove(Records& r, const VolumeUpdateRequest& update, const Tabl
   VolumeMove& move = *operation.mutable_move();
   move.set_volume(volume.id());
   move.set_lineage(volume.lineage());
-  *move.mutable_place() = update;
+  *move.mutable_place() = c.update();
+  move.set_began_seconds(c.now_seconds());
   r.operations.Put(operation.id(), operation);
   out.result.set_operation(operation.id());
   TouchVolume(r, volume.id(), out);
@@ -156,7 +220,9 @@ absl::Status FinishMove(Records& r, const OperationRecord& operation, Outcome& o
   Volume volume = *r.volumes.Find(move.volume());
   const absl::StatusOr<Table> place = PlaceWanted(r, move.place(), volume);
   if (!place.ok()) return place.status();
-  if (place->id() != TableOf(r, volume)) SP_RETURN_IF_ERROR(MoveTo(r, *place, volume, out));
+  if (place->id() != TableOf(r, volume)) {
+    SP_RETURN_IF_ERROR(MoveTo(r, *place, move.began_seconds(), volume, out));
+  }
   TakeTemplate(r, move.place(), volume);
   r.volumes.Put(volume.id(), volume);
   r.operations.Erase(operation.id());
@@ -177,10 +243,20 @@ std::optional<Table> DestinationOf(const Records& r, const VolumeUpdateRequest& 
   return *std::move(place);
 }
 
+uint32_t MinCopiesAt(const Records& r, const VolumeUpdateRequest& update, Volume volume,
+                     const Table& place) {
+  TakeTemplate(r, update, volume);
+  const Template* t = r.templates.Find(volume.template_id());
+  return std::clamp(t == nullptr ? 1 : t->min_copies(), 1u, std::max(place.replication(), 1u));
+}
+
 // A snapshot lies where its volume did; only what is cloned from it follows another template.
-absl::Status ChangePlace(Records& r, const VolumeUpdateRequest& update, Volume& volume,
-                         Outcome& out) {
-  if (update.template_name().empty() && !NamesPlacement(update)) return absl::OkStatus();
+absl::Status ChangePlace(Records& r, const UpdateVolume& c, Volume& volume, Outcome& out) {
+  const VolumeUpdateRequest& update = c.update();
+  if (update.discard_writes()) return DiscardMove(r, update, volume, out);
+  if (update.template_name().empty() && !NamesPlacement(update) && !update.cancel_move()) {
+    return absl::OkStatus();
+  }
   const absl::StatusOr<Table> place = PlaceWanted(r, update, volume);
   if (!place.ok()) return place.status();
   const bool moves = place->id() != TableOf(r, volume);
@@ -192,8 +268,8 @@ absl::Status ChangePlace(Records& r, const VolumeUpdateRequest& update, Volume& 
     const absl::Status detached = CheckDetached(r, volume);
     if (ClusterLevel(r) < model::kLiveMovesLevel) SP_RETURN_IF_ERROR(detached);
     SP_RETURN_IF_ERROR(CheckRoomForLayer(r, volume));
-    if (!detached.ok()) return BeginMove(r, update, *place, volume, out);
-    SP_RETURN_IF_ERROR(MoveTo(r, *place, volume, out));
+    if (!detached.ok()) return BeginMove(r, c, *place, volume, out);
+    SP_RETURN_IF_ERROR(MoveTo(r, *place, c.now_seconds(), volume, out));
   }
   TakeTemplate(r, update, volume);
   return absl::OkStatus();

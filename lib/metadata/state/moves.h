@@ -18,9 +18,11 @@ namespace storpool::metadata {
 // made.
 std::optional<Table> DestinationOf(const Records& r, const VolumeUpdateRequest& update,
                                    const Volume& volume);
+// The fewest copies that the volume's writes need there.
+uint32_t MinCopiesAt(const Records& r, const VolumeUpdateRequest& update, Volume volume,
+                     const Table& place);
 // Applies the request's template and placement. For an attached volume it only begins an operation.
-absl::Status ChangePlace(Records& r, const VolumeUpdateRequest& update, Volume& volume,
-                         Outcome& out);
+absl::Status ChangePlace(Records& r, const UpdateVolume& c, Volume& volume, Outcome& out);
 // The operation that is moving the volume, or nullptr.
 const OperationRecord* MoveOf(const Records& r, const Volume& volume);
 // Why a command must wait for the operation on the volume's lineage: a move or a snapshot.

@@ -34,6 +34,29 @@ bool IsQuiet(const Records& r, const Volume& volume) {
 
 }  // namespace
 
+Volume NewSnapshot(const Records& r, const Volume& volume, uint64_t id, const std::string& name,
+                   int64_t now_seconds) {
+  Volume snapshot;
+  snapshot.set_id(id);
+  snapshot.set_global_id(GlobalIdOf(r.cluster, id));
+  snapshot.set_name(name);
+  if (name.empty()) {
+    snapshot.set_auto_name(true);
+    const std::string own = absl::StrCat(volume.name(), "@", id);
+    if (own.size() <= kNameBytesMax) snapshot.set_name(own);
+  }
+  snapshot.set_size_bytes(volume.size_bytes());
+  snapshot.set_template_id(volume.template_id());
+  snapshot.set_lineage(volume.lineage());
+  snapshot.set_layer(NewestLayer(r, volume.lineage()));
+  snapshot.set_created_seconds(now_seconds);
+  snapshot.set_next_generation(1);
+  snapshot.set_snapshot(true);
+  if (volume.has_limits()) *snapshot.mutable_limits() = volume.limits();
+  snapshot.set_on_volume(volume.id());
+  return snapshot;
+}
+
 absl::StatusOr<OperationRecord> PlanSnapshots(const Records& r, const CreateSnapshots& c) {
   const SnapshotCreateRequest& create = c.create();
   if (create.volumes().empty()) return InvalidParam("a snapshot needs at least one volume");
@@ -57,32 +80,16 @@ absl::StatusOr<OperationRecord> PlanSnapshots(const Records& r, const CreateSnap
     if (ClusterLevel(r) < model::kContainersLevel) SP_RETURN_IF_ERROR(CheckOneWriter(r, *volume));
     OperationRecord::One& one = *plan.add_snapshots();
     one.set_volume(volume->id());
-    Volume& snapshot = *one.mutable_snapshot();
-    snapshot.set_id(id++);
-    snapshot.set_global_id(GlobalIdOf(r.cluster, snapshot.id()));
-    snapshot.set_name(wanted.name());
-    if (wanted.name().empty()) {
-      snapshot.set_auto_name(true);
-      const std::string name = absl::StrCat(volume->name(), "@", snapshot.id());
-      if (name.size() <= kNameBytesMax) snapshot.set_name(name);
-    }
+    Volume& snapshot = *one.mutable_snapshot() =
+        NewSnapshot(r, *volume, id++, wanted.name(), c.now_seconds());
     SP_RETURN_IF_ERROR(CheckVolumeName(r, snapshot.name(), true));
     if (!snapshot.name().empty() && !names.insert(snapshot.name()).second) {
       return InvalidParam(absl::StrCat("two snapshots cannot both be ", snapshot.name()));
     }
-    snapshot.set_size_bytes(volume->size_bytes());
-    snapshot.set_template_id(volume->template_id());
-    snapshot.set_lineage(volume->lineage());
-    snapshot.set_layer(NewestLayer(r, volume->lineage()));
-    snapshot.set_created_seconds(c.now_seconds());
-    snapshot.set_next_generation(1);
-    snapshot.set_snapshot(true);
-    if (volume->has_limits()) *snapshot.mutable_limits() = volume->limits();
     SP_RETURN_IF_ERROR(CheckTags(wanted.tags(), ClusterLevel(r)));
     MergeTags(create.tags(), snapshot);
     MergeTags(wanted.tags(), snapshot);
     SP_RETURN_IF_ERROR(CheckTagCount(snapshot));
-    snapshot.set_on_volume(volume->id());
     snapshot.set_bound(create.bind());
     snapshot.set_delete_at_seconds(create.delete_at_seconds());
     snapshot.set_lifetime_end_seconds(c.lifetime_end_seconds());

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <optional>
+#include <string>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -15,6 +16,9 @@
 
 namespace storpool::metadata {
 
+// The record of a snapshot of the volume's newest layer. An empty name becomes "VOLUME@ID".
+Volume NewSnapshot(const Records& r, const Volume& volume, uint64_t id, const std::string& name,
+                   int64_t now_seconds);
 absl::StatusOr<OperationRecord> PlanSnapshots(const Records& r, const CreateSnapshots& c);
 // The clone of its only snapshot that the operation is for.
 absl::StatusOr<NewVolume> PlanClone(const Records& r, const OperationRecord& record);

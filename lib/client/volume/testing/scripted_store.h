@@ -41,15 +41,14 @@ class ScriptedStore {
     for (uint32_t b = first; b < end; ++b) {
       Bytes old;
       const State state = Find(r.lineage, r.layer, r.chunk, b, &old);
-      if (r.op != wire::WriteOp::kFill && !IsWhole(r, b) && state == State::kAbsent &&
+      if (!IsFill(r.op) && !IsWhole(r, b) && state == State::kAbsent &&
           MayBeForeign(r.lineage, r.chunk, b)) {
         return wire::Result::kNeedsBase;
       }
       blocks.push_back(Merge(r, b, std::move(old)));
     }
     for (uint32_t b = first; b < end; ++b) {
-      if (r.op == wire::WriteOp::kFill &&
-          Find(r.lineage, r.layer, r.chunk, b, nullptr) != State::kAbsent) {
+      if (IsFill(r.op) && Find(r.lineage, r.layer, r.chunk, b, nullptr) != State::kAbsent) {
         continue;
       }
       entries_[{r.lineage, r.chunk, b}][r.layer] = std::move(blocks[b - first]);
@@ -135,7 +134,7 @@ class ScriptedStore {
   }
 
   static std::optional<Bytes> Merge(const wire::WriteRequest& r, uint32_t block, Bytes old) {
-    const bool hole = r.op == wire::WriteOp::kHole;
+    const bool hole = !HasPayload(r.op);
     if (hole && (IsWhole(r, block) || old.empty())) return std::nullopt;
     old.resize(kBlockBytes);
     for (uint32_t s = FirstOf(r, block); s < EndOf(r, block); ++s) {
@@ -154,7 +153,7 @@ class ScriptedStore {
     if (line == lines_.end() || line->second.dropped) return wire::Result::kGone;
     const model::Line& l = line->second;
     if (r.line_version > l.version) return wire::Result::kStaleLine;
-    if (r.op == wire::WriteOp::kFill) {
+    if (IsFill(r.op)) {
       if (r.line_version != l.version || !l.foreign_parent) return wire::Result::kStaleLine;
       ++fills;
     }

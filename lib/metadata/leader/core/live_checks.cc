@@ -7,6 +7,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/metadata/leader/live/move_checks.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/volume_parts.h"
 
@@ -41,6 +42,11 @@ absl::Status CheckCanLeave(const State& state, const LiveView& live, const std::
 
 absl::Status CheckLive(const State& state, const LiveView& live, const Command& command) {
   if (command.has_forget_service()) return CheckDown(live, command.forget_service());
+  if (command.has_update_volume()) {
+    const VolumeUpdateRequest& update = command.update_volume().update();
+    const absl::StatusOr<Volume> volume = state.FindVolume(update.name(), update.snapshot());
+    return volume.ok() ? CheckMove(state, live, update, *volume) : absl::OkStatus();
+  }
   if (command.what_case() == Command::kDetach) {
     const Detach& detach = command.detach();
     const auto leaves = [&](const Attachment& a) {

@@ -54,18 +54,24 @@ bool SlowDisks::Speed::known(Instant now) const { return at != Instant() && now 
 uint32_t SlowDisks::Speed::us() const { return *std::ranges::min_element(last_us); }
 
 void SlowDisks::Heard(uint32_t node, const std::string& kind, const DiskRoom& room, Instant now) {
-  Facts& disk = disks_[room.disk()];
+  Facts& disk = drives_[{room.disk(), false}];
   disk.node = node;
   disk.kind = kind;
   disk.speeds[SlowDisk::READS].Add(room.read_us(), now);
   disk.speeds[SlowDisk::WRITES].Add(room.write_us(), now);
   disk.speeds[SlowDisk::NODE_LAG].Add(room.lag_us(), now);
+  if (!room.has_journal()) return;
+  Facts& journal = drives_[{room.disk(), true}];
+  journal.node = node;
+  journal.kind = room.journal().device_class();
+  journal.speeds[SlowDisk::READS].Add(room.journal_read_us(), now);
+  journal.speeds[SlowDisk::WRITES].Add(room.journal_write_us(), now);
 }
 
 // Their median, the slower one of two.
 std::optional<uint32_t> SlowDisks::OthersUs(const Facts& disk, Side side, Instant now) const {
   std::vector<uint32_t> others;
-  for (const auto& [id, other] : disks_) {
+  for (const auto& [id, other] : drives_) {
     const bool counts = other.node != disk.node && other.kind == disk.kind;
     const Speed& speed = other.speeds[side];
     if (counts && speed.known(now)) others.push_back(speed.us());
@@ -76,7 +82,7 @@ std::optional<uint32_t> SlowDisks::OthersUs(const Facts& disk, Side side, Instan
   return *median;
 }
 
-SlowDisks::Slow SlowDisks::Judge(uint32_t id, Facts& disk, Side side, Instant now) const {
+SlowDisks::Slow SlowDisks::Judge(DriveId id, Facts& disk, Side side, Instant now) const {
   Speed& speed = disk.speeds[side];
   const uint32_t healthy_us = side == SlowDisk::NODE_LAG ? kHealthyLagUs : HealthyUs(disk.kind);
   std::optional<uint32_t> others_us;
@@ -89,11 +95,12 @@ SlowDisks::Slow SlowDisks::Judge(uint32_t id, Facts& disk, Side side, Instant no
   }
   speed.slow_since = std::min(speed.slow_since, now);
   if (now - speed.slow_since < kPatience) return {};
-  return Slow{.disk = id,
+  return Slow{.disk = id.first,
               .node = disk.node,
               .why = DescribeSlowness(side, speed.us(), *others_us),
               .enough_us = static_cast<uint32_t>(enough_us),
-              .measure = side};
+              .measure = side,
+              .of_journal = id.second};
 }
 
 bool SlowDisks::OtherIsOut(uint32_t node, const std::set<uint32_t>& out_on, Instant now) const {
@@ -104,20 +111,21 @@ bool SlowDisks::OtherIsOut(uint32_t node, const std::set<uint32_t>& out_on, Inst
 SlowDisks::Slow SlowDisks::Tick(const std::set<uint32_t>& out_on,
                                 const std::function<bool(uint32_t disk)>& can_spare, Instant now) {
   kept_.clear();
-  for (auto& [id, disk] : disks_) {
+  for (auto& [id, disk] : drives_) {
     Slow slow;
     // The last one wins: a slow node makes its drives look slow, too.
     for (const Side side : {SlowDisk::READS, SlowDisk::WRITES, SlowDisk::NODE_LAG}) {
       if (const Slow verdict = Judge(id, disk, side, now); !verdict.why.empty()) slow = verdict;
     }
     if (slow.why.empty()) continue;
-    if (OtherIsOut(disk.node, out_on, now) || !can_spare(id)) {
+    if (OtherIsOut(disk.node, out_on, now) || !can_spare(slow.disk)) {
       kept_.push_back(slow);
       continue;
     }
     told_node_ = disk.node;
     told_until_ = now + kLeaves;
-    disks_.erase(uint32_t{id});  // what is said of it from now on begins anew
+    // What is said of it from now on begins anew.
+    std::erase_if(drives_, [&slow](const auto& drive) { return drive.first.first == slow.disk; });
     slow.why += "; it returns automatically when its latency recovers";
     if (slow.measure != SlowDisk::NODE_LAG) slow.why += ": check the drive and its cable";
     return slow;

@@ -5,7 +5,8 @@
 // its kind on other nodes, and longer than a healthy one does. It leaves when that has lasted ten
 // seconds, if each of its chains has all mirrors; never while a disk of another node is out for the
 // same. Half of the others must be as fast as it should be: where most are slow the machine is
-// busy, and nobody leaves. The lag of a disk's node is judged by the same rules.
+// busy, and nobody leaves. The lag of a disk's node is judged by the same rules, and so is its
+// journal, as a drive of its own kind.
 #pragma once
 
 #include <array>
@@ -15,6 +16,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "lib/base/types.h"
@@ -30,6 +32,7 @@ class SlowDisks {
     std::string why;         // for people; empty: there is none
     uint32_t enough_us = 0;  // it is no longer slow when it takes no more than this
     SlowDisk::Measure measure = SlowDisk::READS;
+    bool of_journal = false;
   };
 
   // What `node` says of its disk; those of one `kind` should be as fast as each other.
@@ -49,6 +52,7 @@ class SlowDisks {
 
  private:
   using Side = SlowDisk::Measure;
+  using DriveId = std::pair<uint32_t, bool>;  // the disk, and whether it is its journal
   // Of one side. The best of the last answers counts, so that a stall now and then is no
   // slowness.
   struct Speed {
@@ -69,9 +73,9 @@ class SlowDisks {
   std::optional<uint32_t> OthersUs(const Facts& disk, Side side, Instant now) const;
   // Whether a disk of another node is out, or has just been told to leave.
   bool OtherIsOut(uint32_t node, const std::set<uint32_t>& out_on, Instant now) const;
-  Slow Judge(uint32_t id, Facts& disk, Side side, Instant now) const;
+  Slow Judge(DriveId id, Facts& disk, Side side, Instant now) const;
 
-  std::map<uint32_t, Facts> disks_;
+  std::map<DriveId, Facts> drives_;
   std::vector<Slow> kept_;
   // The last that was told to leave: until its node has said that it has.
   uint32_t told_node_ = 0;

@@ -51,6 +51,7 @@ void SlowOrders::Tick(Instant now) {
   order.set_reason(slow.why);
   order.set_enough_us(slow.enough_us);
   order.set_measure(slow.measure);
+  order.set_of_journal(slow.of_journal);
   context_.peers.Send(PeerKind::kNode, slow.node, message);
 }
 

@@ -32,7 +32,14 @@ const std::string* LiveView::locked(const Disk& disk) const {
   return reason == nullptr || disk.state() == Disk::UP || !node(disk.node()).up ? nullptr : reason;
 }
 
+const std::string* LiveView::unopened(const Disk& disk) const {
+  const std::string* reason = Find(unopened_, std::pair(disk.node(), disk.id()));
+  return disk.state() == Disk::UP || !node(disk.node()).up ? nullptr : reason;
+}
+
 void LiveView::SetOpening(uint32_t node, const Heartbeat& beat) {
+  unopened_.erase(unopened_.lower_bound({node, 0}), unopened_.upper_bound({node, UINT32_MAX}));
+  for (const UnopenedDisk& disk : beat.unopened()) unopened_[{node, disk.disk()}] = disk.reason();
   locked_.erase(locked_.lower_bound({node, 0}), locked_.upper_bound({node, UINT32_MAX}));
   for (const LockedDisk& disk : beat.locked()) locked_[{node, disk.disk()}] = disk.reason();
   opened_percents_.erase(opened_percents_.lower_bound({node, 0}),

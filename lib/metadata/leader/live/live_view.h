@@ -87,6 +87,8 @@ class LiveView {
   std::optional<uint32_t> opened_percent(const Disk& disk) const;
   // Why its node cannot unlock it; nullptr if that does not say so.
   const std::string* locked(const Disk& disk) const;
+  // Why it did not open there; nullptr if its node does not say.
+  const std::string* unopened(const Disk& disk) const;
   const MemberBase* base(uint32_t chain, uint32_t disk) const {
     return Find(bases_, std::pair(chain, disk));
   }
@@ -133,7 +135,7 @@ class LiveView {
   void SetRequests(uint32_t client, RequestReport report);
   void SetRoom(const DiskRoom& room) { rooms_[room.disk()] = room; }
   void SetHere(const DiskHere& disk) { devices_[disk.id()] = disk.device(); }
-  // What the heartbeat does not name is neither being opened there nor locked.
+  // What the heartbeat does not name is not being opened there, locked or unopened.
   void SetOpening(uint32_t node, const Heartbeat& beat);
   MemberBase& BaseOf(uint32_t chain, uint32_t disk) { return bases_[{chain, disk}]; }
   void ForgetBasesOfDisks(const std::set<uint32_t>& disks);
@@ -173,12 +175,13 @@ class LiveView {
 
   std::map<uint32_t, PeerFacts> nodes_;
   std::map<uint32_t, PeerFacts> clients_;
-  std::map<uint32_t, RequestReport> requests_;  // by client
+  std::map<uint32_t, RequestReport> requests_;      // by client
   std::map<uint32_t, SlowRequests> slow_requests_;  // by client
   std::map<uint32_t, DiskRoom> rooms_;
   std::map<uint32_t, DiskDevice> devices_;
   std::map<std::pair<uint32_t, uint32_t>, uint32_t> opened_percents_;  // node, disk
   std::map<std::pair<uint32_t, uint32_t>, std::string> locked_;        // node, disk
+  std::map<std::pair<uint32_t, uint32_t>, std::string> unopened_;      // node, disk
   std::map<std::pair<uint32_t, uint32_t>, MemberBase> bases_;          // chain, disk
   std::map<std::pair<uint32_t, uint32_t>, ResyncLeft> resyncs_;        // chain, target
   std::map<uint64_t, Duration> pauses_;                                // of the newest snapshots

@@ -85,6 +85,7 @@ Attachment ForItsClient(const State& state, const AttachmentRecord& record) {
     shown.set_move(move->id());
   }
   shown.set_seeks(state.cluster_level() >= model::kRecoveryLevel);
+  shown.set_claims(state.cluster_level() >= model::kWriteClaimsLevel);
   shown.set_min_copies(MinCopiesOf(state, *state.FindVolume(shown.volume())));
   shown.set_scsi_name(ScsiNameOf(state, *state.FindVolume(shown.volume())));
   const ScsiReservations* kept = state.records().reservations.Find(shown.volume());

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/metadata/leader/live/move_checks.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/volume_parts.h"
 
@@ -32,10 +33,26 @@ uint32_t Fills::LeastBusyClient() const {
   return least == fills.end() ? 0 : least->first;
 }
 
+// Any two of them may be copying to the same disk.
+uint64_t Fills::RateOfEach() const {
+  const uint64_t limit = state_.cluster().settings().background_limit_bytes_per_second();
+  if (limit == 0) return 0;
+  const auto running =
+      std::ranges::count_if(state_.fills(), [](const auto& one) { return !one.second.done(); });
+  return std::max<uint64_t>(limit / std::max<uint64_t>(static_cast<uint64_t>(running), 1), 1);
+}
+
 void Fills::Decide() {
+  const uint64_t rate = RateOfEach();
+  std::set<uint32_t> short_disks;
+  if (!state_.fills().empty()) short_disks = DisksShortOfSpace(state_, context_.live);
   for (const auto& [lineage, fill] : state_.fills()) {
     if (fill.done()) continue;
-    const std::pair<uint32_t, uint32_t> session(fill.client(), fill.generation());
+    // A return copies little, and frees the destination.
+    const uint32_t short_disk =
+        fill.returns() ? 0
+                       : DiskOfTableAmong(state_, state_.FindLine(lineage)->table(), short_disks);
+    const Order order{fill.client(), fill.generation(), rate, short_disk, state_.cluster_level()};
     if (fill.client() == 0) {
       const auto failed = failed_.find(lineage);
       if (failed != failed_.end() && context_.Now() < failed->second.rests_until) continue;
@@ -46,9 +63,8 @@ void Fills::Decide() {
           context_.options.ejection) {
         Change(fill, 0, 0, 0, false);
       }
-    } else if (orders_[lineage] != session) {
-      orders_[lineage] = session;
-      SendOrder(fill);
+    } else if (std::exchange(orders_[lineage], order) != order) {
+      SendOrder(fill, order);
     }
   }
   const auto is_over = [&](uint64_t lineage) {
@@ -58,7 +74,7 @@ void Fills::Decide() {
   std::erase_if(failed_, [&](const auto& failed) { return is_over(failed.first); });
   std::erase_if(orders_, [&](const auto& order) {
     const bool over = is_over(order.first);
-    if (over) SendStop(order.first, order.second.first, order.second.second);
+    if (over) SendStop(order.first, order.second.client, order.second.generation);
     return over;
   });
 }
@@ -68,8 +84,13 @@ std::string Fills::ErrorOf(uint64_t lineage) const {
   return failed == failed_.end() ? "" : failed->second.error;
 }
 
+uint32_t Fills::ShortDiskOf(uint64_t lineage) const {
+  const auto order = orders_.find(lineage);
+  return order == orders_.end() ? 0 : order->second.short_disk;
+}
+
 void Fills::OnClientHere(uint32_t client) {
-  std::erase_if(orders_, [&](const auto& order) { return order.second.first == client; });
+  std::erase_if(orders_, [&](const auto& order) { return order.second.client == client; });
 }
 
 void Fills::Change(const FillRecord& fill, uint32_t client, uint32_t generation, uint32_t next,
@@ -91,7 +112,7 @@ void Fills::Change(const FillRecord& fill, uint32_t client, uint32_t generation,
                    });
 }
 
-void Fills::SendOrder(const FillRecord& fill) {
+void Fills::SendOrder(const FillRecord& fill, const Order& wanted) {
   FromMetadata message;
   FillOrder& order = *message.mutable_fill();
   order.set_volume(fill.volume());
@@ -102,6 +123,10 @@ void Fills::SendOrder(const FillRecord& fill) {
   }
   order.set_first(fill.next());
   order.set_end(fill.end());
+  if (fill.returns()) order.set_base_lineage(fill.source().lineage());
+  order.set_bytes_per_second(wanted.bytes_per_second);
+  order.set_waits(wanted.short_disk != 0);
+  order.set_cluster_level(wanted.cluster_level);
   context_.peers.Send(PeerKind::kClient, fill.client(), message);
 }
 

@@ -1,5 +1,6 @@
 // Who copies what a clone lacks from its foreign parents (design 9.4): one connected client for
-// each fill, of those that have the fewest.
+// each fill, of those that have the fewest. The fills share the operator's limit for background
+// work, and wait while they would take the last space of a disk.
 //
 // Invariants: the log has how far a fill is; whoever takes over begins there. One change of a fill
 // is under way at a time, and what its client says meanwhile is looked at after it.
@@ -27,19 +28,31 @@ class Fills {
   void OnClientHere(uint32_t client);
   // Why the last session of this lineage has stopped; empty: none has, or it goes on since.
   std::string ErrorOf(uint64_t lineage) const;
+  // The disk that the copy waits for space on; 0: none.
+  uint32_t ShortDiskOf(uint64_t lineage) const;
   void OnReport(uint32_t client, const FillReport& message);
 
  private:
+  struct Order {
+    uint32_t client = 0;
+    uint32_t generation = 0;
+    uint64_t bytes_per_second = 0;
+    uint32_t short_disk = 0;
+    uint32_t cluster_level = 0;
+    bool operator==(const Order&) const = default;
+  };
+
   uint32_t LeastBusyClient() const;
+  uint64_t RateOfEach() const;
   void Change(const FillRecord& fill, uint32_t client, uint32_t generation, uint32_t next,
               bool done);
-  void SendOrder(const FillRecord& fill);
+  void SendOrder(const FillRecord& fill, const Order& order);
   void SendStop(uint64_t lineage, uint32_t client, uint32_t generation);
 
   const Context& context_;
   const State& state_;
-  std::map<uint64_t, std::pair<uint32_t, uint32_t>> orders_;  // lineage: client, generation
-  std::set<uint64_t> changing_;                               // lineages with a change in the log
+  std::map<uint64_t, Order> orders_;  // by lineage
+  std::set<uint64_t> changing_;       // lineages with a change in the log
   // What came while the fill was being changed, and from which client.
   std::map<uint64_t, std::pair<uint32_t, FillReport>> late_reports_;
   struct Failed {

@@ -31,6 +31,13 @@ void LineOrders::OnNodeHere(uint32_t node, const std::set<uint32_t>& disks) {
 void LineOrders::Send() {
   if (std::exchange(all_changed_, false)) changed_.merge(WithWork());
   Order(std::exchange(changed_, {}));
+  for (const FormerParent& former : state_.cluster().former_parents()) {
+    if (!lines_.IsDurable(state_, former.lineage(), former.version())) continue;
+    RetireLayers retire;
+    retire.set_lineage(former.lineage());
+    retire.set_durable(former.version());
+    Propose(retire);
+  }
 }
 
 // To each node with a disk in a line's table: the line while there is work on it, and what changes
@@ -68,6 +75,9 @@ void LineOrders::Order(const std::set<uint64_t>& lineages) {
 std::set<uint64_t> LineOrders::WithWork() const {
   std::set<uint64_t> lineages;
   for (const auto& [key, removed] : state_.removed_layers()) lineages.insert(key.first);
+  for (const FormerParent& former : state_.cluster().former_parents()) {
+    lineages.insert(former.lineage());
+  }
   for (const auto& [id, operation] : state_.operations()) {
     for (const auto& one : operation.snapshots()) lineages.insert(one.snapshot().lineage());
   }
@@ -92,10 +102,18 @@ void LineOrders::Retire(uint64_t lineage) {
   for (; it != state_.removed_layers().end() && it->first.first == lineage; ++it) {
     ready = ready || it->second.removed().changed() <= applied;
   }
-  if (!ready || !retiring_.insert(lineage).second) return;
+  if (!ready) return;
+  RetireLayers retire;
+  retire.set_lineage(lineage);
+  retire.set_applied(applied);
+  Propose(retire);
+}
+
+void LineOrders::Propose(const RetireLayers& retire) {
+  const uint64_t lineage = retire.lineage();
+  if (!retiring_.insert(lineage).second) return;
   Command command;
-  command.mutable_retire_layers()->set_lineage(lineage);
-  command.mutable_retire_layers()->set_applied(applied);
+  *command.mutable_retire_layers() = retire;
   context_.propose(std::move(command), [this, lineage](absl::StatusOr<CommandResult>) {
     retiring_.erase(lineage);
     context_.changed();

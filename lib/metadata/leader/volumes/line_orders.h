@@ -32,6 +32,7 @@ class LineOrders {
   void Order(const std::set<uint64_t>& lineages);
   std::set<uint64_t> WithWork() const;
   void Retire(uint64_t lineage);
+  void Propose(const RetireLayers& retire);
 
   const Context& context_;
   const State& state_;

@@ -1,9 +1,13 @@
 #include "lib/metadata/leader/volumes/volume_moves.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "absl/strings/str_cat.h"
+#include "lib/metadata/leader/live/move_checks.h"
+#include "lib/metadata/state/move_source.h"
 #include "lib/metadata/state/moves.h"
+#include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::metadata {
 
@@ -13,6 +17,46 @@ void VolumeMoves::Decide() {
   for (const auto& [id, operation] : state_.operations()) {
     if (operation.has_move()) Step(operation);
   }
+}
+
+void VolumeMoves::Tick(Instant now) {
+  constexpr Duration kReturnAgain = Duration::Seconds(10);
+  std::erase_if(returns_, [this](const auto& one) { return !state_.fills().contains(one.first); });
+  if (state_.fills().empty() || state_.cluster().restoring()) return;
+  const std::set<uint32_t> disks = DisksShortOfSpace(state_, context_.live);
+  for (const auto& [lineage, fill] : state_.fills()) {
+    const Volume* volume = state_.FindVolume(fill.volume());
+    if (disks.empty() || fill.returns() || volume == nullptr || volume->deleted() ||
+        now < returns_[lineage] || state_.HasOperation(lineage)) {
+      continue;
+    }
+    const std::optional<MoveSource> source = SourceOfMove(state_.records(), *volume);
+    const uint32_t full = DiskOfTableAmong(state_, state_.FindLine(lineage)->table(), disks);
+    if (!source || full == 0 ||
+        DiskOfTableAmong(state_, state_.FindLine(source->lineage())->table(), disks) != 0) {
+      continue;
+    }
+    returns_[lineage] = now + kReturnAgain;
+    Return(*volume, full);
+  }
+}
+
+// Not with a client that is silent: it may still be running, and would lose the volume.
+void VolumeMoves::Return(const Volume& volume, uint32_t full_disk) {
+  auto it = state_.attachments().lower_bound({volume.id(), 0});
+  for (; it != state_.attachments().end() && it->first.first == volume.id(); ++it) {
+    if (!context_.live.client(it->second.attachment().client()).up) return;
+  }
+  Command command;
+  VolumeUpdateRequest& update = *command.mutable_update_volume()->mutable_update();
+  update.set_name("~" + volume.global_id());
+  update.set_cancel_move(true);
+  const std::string alarm = absl::StrCat(
+      "the move of ", Called(volume), " is being cancelled: disk ", full_disk,
+      " of its destination is nearly full; free space there, then move the volume again");
+  context_.propose(std::move(command), [this, alarm](const absl::StatusOr<CommandResult>& result) {
+    if (result.ok()) context_.AddAlarm("metadata", alarm);
+  });
 }
 
 VolumeMoves::Progress& VolumeMoves::ProgressOf(uint64_t operation) {
@@ -33,6 +77,9 @@ void VolumeMoves::Step(const OperationRecord& operation) {
   const Progress& progress = ProgressOf(operation.id());
   if (progress.is_proposing) return;
   const VolumeMove& move = operation.move();
+  const absl::Status possible =
+      CheckMove(state_, context_.live, move.place(), *state_.FindVolume(move.volume()));
+  if (!possible.ok()) return Abort(operation.id(), std::string(possible.message()));
   std::string why;
   if (!move.fenced()) {
     why = WhyNotPaused(move, progress);

@@ -1,0 +1,21 @@
+// What the findings about a disk say when its flash journal is the cause. Their remedies replace
+// the journal, and keep the hard disk.
+#pragma once
+
+#include <string>
+
+#include "lib/health/findings.h"
+
+namespace storpool::health {
+
+// Of a disk that is out.
+bool IsJournalReason(const std::string& reason);
+Finding::Remedy JournalReplacement(const metadata::DiskRecord& record);
+// For a disk that is out because of its journal.
+void AddJournalRemedies(const metadata::DiskRecord& record, bool has_last_copies,
+                        FindingDraft draft);
+// Of a disk that is up.
+void AddJournalFindings(const metadata::DiskRecord& record, const DiskJournal& journal,
+                        Findings& findings);
+
+}  // namespace storpool::health

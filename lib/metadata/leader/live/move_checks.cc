@@ -1,0 +1,124 @@
+#include "lib/metadata/leader/live/move_checks.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/metadata/leader/live/mirror_state.h"
+#include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/move_source.h"
+#include "lib/metadata/state/moves.h"
+#include "lib/metadata/state/placing.h"
+#include "lib/metadata/state/recovery.h"
+#include "lib/metadata/state/volume_parts.h"
+
+namespace storpool::metadata {
+namespace {
+
+// A node that a new leader has not heard yet is not known to be down.
+bool IsDiskThere(const State& state, const LiveView& live, uint32_t id) {
+  const DiskRecord* disk = state.FindDisk(id);
+  if (disk == nullptr || disk->disk().state() != Disk::UP) return false;
+  const PeerFacts node = live.node(disk->disk().node());
+  return node.up || node.change == 0;
+}
+
+// Why some chain of the table cannot serve with so many copies; empty if all can.
+std::string WhyTooFewCopies(const State& state, const LiveView& live, uint32_t table,
+                            uint32_t copies) {
+  std::set<uint32_t> lacking;
+  bool has_too_few = false, has_none = false;
+  for (const uint32_t chain : state.ChainsOfTable(table)) {
+    const ChainRecord& record = *state.FindChain(chain);
+    std::set<uint32_t> serving;
+    for (const ChainMember& m : LastOpened(record).members()) {
+      if (m.role() == CHAIN_ROLE_SERVING && IsDiskThere(state, live, m.disk()) &&
+          StateOfMirror(state, &live, record, m) == MirrorState::kIntact) {
+        serving.insert(m.disk());
+      }
+    }
+    for (const uint32_t disk : record.desired()) {
+      if (LastOpened(record).members().empty() && IsDiskThere(state, live, disk)) {
+        serving.insert(disk);
+      }
+    }
+    if (serving.size() >= copies) continue;
+    has_too_few = true;
+    has_none = has_none || serving.empty();
+    for (const uint32_t disk : record.desired()) {
+      if (!serving.contains(disk)) lacking.insert(disk);
+    }
+  }
+  if (!has_too_few) return "";
+  return absl::StrCat(
+      has_none ? "is down" : absl::StrCat("has fewer than the ", copies, " copies of minCopies"),
+      lacking.empty() ? "" : " (disks " + absl::StrJoin(lacking, ", ") + ")");
+}
+
+std::set<uint32_t> DisksWhere(const State& state, const LiveView& live,
+                              bool (*holds)(const DiskRoom&)) {
+  std::set<uint32_t> disks;
+  for (const auto& [id, record] : state.disks()) {
+    const DiskRoom* room = live.room(record.disk().id());
+    if (room != nullptr && record.disk().state() == Disk::UP && holds(*room)) {
+      disks.insert(record.disk().id());
+    }
+  }
+  return disks;
+}
+
+}  // namespace
+
+// Not by free_bytes, which leaves out the credits that chains hold for their next writes.
+uint64_t BytesForCopies(const DiskRoom& room) {
+  const uint64_t most = room.usable_bytes() / 100 * (100 - kPercentLeftByCopies);
+  return IsFull(room) ? 0 : most - std::min(most, room.stored_bytes());
+}
+
+std::set<uint32_t> DisksShortOfSpace(const State& state, const LiveView& live) {
+  return DisksWhere(state, live, [](const DiskRoom& room) {
+    return room.usable_bytes() > 0 && BytesForCopies(room) == 0;
+  });
+}
+
+uint32_t DiskOfTableAmong(const State& state, uint32_t table, const std::set<uint32_t>& disks) {
+  if (disks.empty()) return 0;
+  for (const uint32_t disk : state.DisksOfTable(table)) {
+    if (disks.contains(disk)) return disk;
+  }
+  return 0;
+}
+
+absl::Status CheckMove(const State& state, const LiveView& live, const VolumeUpdateRequest& update,
+                       const Volume& volume) {
+  const Records& r = state.records();
+  const std::optional<Table> place = DestinationOf(r, update, volume);
+  if (!place) return absl::OkStatus();
+  const Table& own = *state.FindTable(state.FindLine(volume.lineage())->table());
+  const std::string own_is =
+      update.discard_writes() ? "" : WhyTooFewCopies(state, live, own.id(), 1);
+  if (!own_is.empty() && SourceOfMove(r, volume)) {
+    return Busy(absl::StrCat(Called(volume), " has its latest writes on ", NameOfTable(r, own),
+                             ", which ", own_is, "; bring those back, or detach the volume and ",
+                             "lose all writes since its move began: 'volume ", NameOf(volume),
+                             " cancelMove discardWrites yes'"));
+  }
+  if (place->id() == 0) return absl::OkStatus();  // A new table takes disks that are up.
+  const std::string there = absl::StrCat("the destination of ", Called(volume), ", ",
+                                         NameOfTable(r, *state.FindTable(place->id())), ", ");
+  const std::string why =
+      WhyTooFewCopies(state, live, place->id(), MinCopiesAt(r, update, volume, *place));
+  if (!why.empty()) return Busy(absl::StrCat(there, why, "; see 'explain'"));
+  // A return needs little space, and may be the way out of a full destination.
+  const uint32_t disk =
+      DiskOfTableAmong(state, place->id(),
+                       IsReturn(r, volume, place->id()) ? DisksWhere(state, live, IsFull)
+                                                        : DisksShortOfSpace(state, live));
+  if (disk == 0 || update.discard_writes()) return absl::OkStatus();
+  return InsufficientResources(
+      absl::StrCat(there, "lacks space on disk ", disk, "; free space there, or add disks"));
+}
+
+}  // namespace storpool::metadata

@@ -1,0 +1,28 @@
+// Whether a volume can move to a place now (design 9.14). The command, the switch and the copy all
+// judge by this. Pure.
+#pragma once
+
+#include <cstdint>
+#include <set>
+
+#include "absl/status/status.h"
+#include "lib/metadata/leader/live/live_view.h"
+#include "lib/metadata/state/state.h"
+
+namespace storpool::metadata {
+
+// The share of a disk that copies leave to the writes of clients.
+inline constexpr uint64_t kPercentLeftByCopies = 5;
+
+// What copies may still take of a disk.
+uint64_t BytesForCopies(const DiskRoom& room);
+// The disks that are up, and of which copies may take nothing more.
+std::set<uint32_t> DisksShortOfSpace(const State& state, const LiveView& live);
+// One of `disks` that holds chains of the table; 0 if none does.
+uint32_t DiskOfTableAmong(const State& state, uint32_t table, const std::set<uint32_t>& disks);
+
+// OK also if the request moves nothing, or fails for another reason.
+absl::Status CheckMove(const State& state, const LiveView& live, const VolumeUpdateRequest& update,
+                       const Volume& volume);
+
+}  // namespace storpool::metadata

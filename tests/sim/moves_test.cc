@@ -1,0 +1,334 @@
+// Moves between two templates on different nodes: refused, cancelled, limited, and shown truly.
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+
+#include "absl/strings/match.h"
+#include "gtest/gtest.h"
+#include "lib/metadata/state/move_source.h"
+#include "lib/sim/api_call.h"
+#include "tests/sim/recovery_scene.h"
+
+namespace storpool::sim {
+namespace {
+
+// Template "old" is on nodes 1 and 2, "new" on 3 and 4. Volume "m" is on "old" and holds round 1.
+class MovesTest : public testing::Test {
+ protected:
+  static constexpr uint64_t kMib = 1 << 20;
+  static constexpr uint64_t kBulkAt = 8 * kMib, kBulkBytes = 16 * kMib;
+
+  MovesTest() {
+    for (const auto& [name, first] : {std::pair("old", 1), {"new", 3}}) {
+      metadata::Command group, tier;
+      group.mutable_update_group()->set_name(name);
+      for (const int node : {first, first + 1})
+        group.mutable_update_group()->add_add_disks(Disk(node));
+      tier.set_table_chains(2);
+      tier.mutable_create_template()->set_name(name);
+      tier.mutable_create_template()->set_replication(2);
+      tier.mutable_create_template()->set_place_all(name);
+      EXPECT_EQ(scene_.cluster().metadata().Do(group).status(), absl::OkStatus());
+      EXPECT_EQ(scene_.cluster().metadata().Do(tier).status(), absl::OkStatus());
+    }
+    scene_.Create("m", "old");
+    scene_.Attach("m");
+    scene_.WriteRound(1, "m");
+  }
+  Seams SeamsOfTest() {
+    Seams seams;
+    seams.to_metadata = [this](const std::string&, ToMetadata& message) {
+      if (!message.has_heartbeat()) return;
+      for (DiskRoom& room : *message.mutable_heartbeat()->mutable_disks()) {
+        if (short_disks_.contains(room.disk()))
+          room.set_stored_bytes(room.usable_bytes() / 100 * 96);
+      }
+    };
+    seams.on_send = [this](const std::string&, wire::Message& message) {
+      reads_ += std::holds_alternative<wire::ReadRequest>(message);
+      const auto* write = std::get_if<wire::WriteRequest>(&message);
+      if (write != nullptr && wire::IsFill(write->op)) copied_bytes_ += write->payload.size();
+    };
+    return seams;
+  }
+  uint32_t Disk(int node) { return scene_.node(node).disks().front().id.value(); }
+  Volume Get(const std::string& name = "m") { return scene_.state().FindVolume(name).value(); }
+
+  absl::Status MoveTo(const std::string& to, const std::string& volume = "m") {
+    VolumeUpdateRequest request;
+    request.set_name(volume);
+    request.set_template_name(to);
+    return scene_.Call(request).status();
+  }
+  absl::Status Cancel(bool discard_writes = false) {
+    VolumeUpdateRequest request;
+    request.set_name("m");
+    request.set_cancel_move(true);
+    request.set_discard_writes(discard_writes);
+    return scene_.Call(request).status();
+  }
+  void Limit(uint64_t bytes_per_second) {
+    SettingsUpdateRequest request;
+    request.mutable_settings()->set_background_limit_bytes_per_second(bytes_per_second);
+    ASSERT_EQ(scene_.Call(request).status(), absl::OkStatus());
+  }
+  void Snapshot(const std::string& name) {
+    SnapshotCreateRequest request;
+    request.add_volumes()->set_volume("m");
+    request.mutable_volumes(0)->set_name(name);
+    ASSERT_EQ(scene_.Call(request).status(), absl::OkStatus());
+  }
+  void WriteBulk(const std::string& volume = "m", uint64_t at = kBulkAt) {
+    for (uint64_t done = 0; done < kBulkBytes; done += kMib) {
+      ASSERT_EQ(scene_.Do(block::BlockOp::kWrite, at + done, kMib, 77, volume), absl::OkStatus());
+    }
+  }
+  // It has copied about half of the bulk afterwards.
+  void BeginSlowMove() {
+    WriteBulk();
+    Limit(kMib);
+    ASSERT_EQ(MoveTo("new"), absl::OkStatus());
+    scene_.Run(4);
+    ASSERT_TRUE(metadata::SourceOfMove(scene_.state().records(), Get()));
+  }
+  bool AwaitCopies() {
+    return scene_.Await([this] {
+      return std::ranges::all_of(scene_.state().fills(),
+                                 [](auto& one) { return one.second.done(); });
+    });
+  }
+  bool AwaitGone(uint64_t lineage) {
+    return scene_.Await([&] { return scene_.state().FindLine(lineage) == nullptr; });
+  }
+  VolumeStatus Shown(const std::string& name = "m") {
+    VolumeStatusRequest request;
+    request.set_name(name);
+    return scene_.Call(request).value().volumes(0);
+  }
+  int ReadAt(uint64_t offset_bytes) {
+    return scene_.Read(0, static_cast<int>(offset_bytes / kBlockBytes), "m");
+  }
+  static testing::AssertionResult Says(const absl::Status& status, const char* text) {
+    if (absl::StrContains(status.message(), text)) return testing::AssertionSuccess();
+    return testing::AssertionFailure() << status;
+  }
+
+  std::set<uint32_t> short_disks_;
+  uint64_t copied_bytes_ = 0, reads_ = 0;
+  RecoveryScene scene_{
+      {.nodes = 4, .copies = 2, .level = model::kCancelMoveLevel, .seams = SeamsOfTest()}};
+};
+
+TEST_F(MovesTest, ADestinationThatCannotTakeWritesIsRefused) {
+  short_disks_ = {Disk(3)};
+  scene_.Run(2);
+  EXPECT_TRUE(absl::IsResourceExhausted(MoveTo("new")));
+  short_disks_.clear();
+  TemplateUpdateRequest two;
+  two.set_name("new");
+  two.set_min_copies(2);
+  ASSERT_EQ(scene_.Call(two).status(), absl::OkStatus());
+  scene_.Stop({3});
+  EXPECT_TRUE(Says(MoveTo("new"), "fewer than the 2 copies of minCopies"));
+  scene_.Stop({4});
+  EXPECT_TRUE(Says(MoveTo("new"), "template new, is down"));
+  scene_.Detach("m");
+  EXPECT_TRUE(Says(MoveTo("new"), "template new, is down"));
+  scene_.Attach("m");
+  EXPECT_TRUE(scene_.Holds({1}, "m"));
+}
+
+TEST_F(MovesTest, TheDestinationIsCheckedAgainAtTheSwitch) {
+  const uint64_t source = Get().lineage();
+  scene_.cluster().SetLateness(ControlNetwork::kMetadata, "client11", Duration::Millis(500));
+  VolumeUpdateRequest request;
+  request.set_name("m");
+  request.set_template_name("new");
+  const auto answer = AskApi(scene_.cluster().metadata(), scene_.cluster().events(), request);
+  ASSERT_TRUE(scene_.Await([&] { return scene_.state().HasOperation(source); }));
+  for (const int node : {3, 4}) scene_.node(node).Crash(/*power_lost=*/false);
+  ASSERT_TRUE(scene_.Await([&] { return answer->came; }));
+  EXPECT_TRUE(Says(answer->status, "template new, is down"));
+  EXPECT_EQ(Get().lineage(), source);
+  scene_.WriteRound(2, "m");
+  EXPECT_TRUE(scene_.Holds({1, 2}, "m"));
+}
+
+TEST_F(MovesTest, ACancelCopiesBackOnlyWhatHasChanged) {
+  const uint64_t source = Get().lineage();
+  ASSERT_NO_FATAL_FAILURE(BeginSlowMove());
+  const uint64_t destination = Get().lineage();
+  scene_.WriteRound(2, "m");
+  for (const uint64_t at : {kBulkAt, kBulkAt + kBulkBytes - kMib}) {  // copied already, and not yet
+    ASSERT_EQ(scene_.Do(block::BlockOp::kTrim, at, kMib, 0, "m"), absl::OkStatus());
+  }
+  ASSERT_EQ(Cancel(), absl::OkStatus());
+  EXPECT_EQ(Get().template_name(), "old");
+  copied_bytes_ = 0;
+  scene_.WriteRound(3, "m");
+  ASSERT_TRUE(AwaitGone(destination));
+  EXPECT_LE(copied_bytes_, 2 * RecoveryScene::kChunks * kBlockBytes);
+  EXPECT_EQ(scene_.state().Ancestors(Get().lineage()), std::vector<uint64_t>{source});
+  scene_.Stop({3, 4});
+  EXPECT_EQ(Shown().status(), "up");
+  EXPECT_TRUE(scene_.Holds({1, 2, 3}, "m"));
+  EXPECT_EQ(ReadAt(kBulkAt), 0);
+  EXPECT_EQ(ReadAt(kBulkAt + kMib), 77);
+  EXPECT_EQ(ReadAt(kBulkAt + kBulkBytes - kMib), 0);
+  EXPECT_TRUE(Says(Cancel(), "no unfinished move"));
+
+  VolumeRebaseRequest rebase;
+  rebase.set_name("m");
+  ASSERT_EQ(scene_.Call(rebase).status(), absl::OkStatus());
+  EXPECT_TRUE(AwaitGone(source));
+  EXPECT_TRUE(scene_.Holds({1, 2, 3}, "m"));
+}
+
+TEST_F(MovesTest, MovingBackCancelsAlsoAfterAResizeAndASnapshot) {
+  ASSERT_NO_FATAL_FAILURE(BeginSlowMove());
+  const uint64_t destination = Get().lineage();
+  VolumeUpdateRequest resize;
+  resize.set_name("m");
+  resize.set_shrink_ok(true);
+  for (const uint64_t size : {kBulkAt + kMib, RecoveryScene::kChunks * kChunkBytes}) {
+    resize.set_size_bytes(size);
+    ASSERT_EQ(scene_.Call(resize).status(), absl::OkStatus());
+    scene_.Run(1);
+  }
+  scene_.WriteRound(2, "m");
+  ASSERT_EQ(MoveTo("old"), absl::OkStatus());
+  ASSERT_TRUE(scene_.state().fills().at(Get().lineage()).returns());
+  Snapshot("during");
+  ASSERT_TRUE(AwaitCopies());
+  EXPECT_EQ(Shown().source_kept_by().size(), 1);
+  VolumeDeleteRequest remove;
+  remove.set_name("during");
+  remove.set_snapshot(true);
+  ASSERT_EQ(scene_.Call(remove).status(), absl::OkStatus());
+  ASSERT_TRUE(AwaitGone(destination));
+  EXPECT_EQ(ReadAt(kBulkAt), 77);
+  EXPECT_EQ(ReadAt(kBulkAt + kMib), 0) << "the shrink has cut it off";
+  EXPECT_EQ(scene_.Read(1, 1, "m"), 0);
+  EXPECT_EQ(scene_.Read(1, 2, "m"), 2);
+}
+
+TEST_F(MovesTest, TheDestinationStaysUntilTheNodesKnowThatItIsSkipped) {
+  ASSERT_NO_FATAL_FAILURE(BeginSlowMove());
+  const uint64_t destination = Get().lineage();
+  ASSERT_EQ(Cancel(), absl::OkStatus());
+  for (const char* node : {"node1", "node2"}) {
+    scene_.cluster().SetLateness(ControlNetwork::kMetadata, node, Duration::Millis(1500));
+  }
+  ASSERT_TRUE(AwaitCopies());
+  EXPECT_FALSE(scene_.state().FindLine(destination)->dropped());
+  EXPECT_TRUE(AwaitGone(destination));
+}
+
+TEST_F(MovesTest, AfterTheLossOfItsDestinationAVolumeReturnsWithoutItsLastWrites) {
+  ASSERT_NO_FATAL_FAILURE(BeginSlowMove());
+  scene_.WriteRound(2, "m");
+  scene_.Stop({3, 4});
+  EXPECT_TRUE(Says(Cancel(), "'volume m cancelMove discardWrites yes'"));
+  EXPECT_TRUE(Says(Cancel(/*discard_writes=*/true), "detach it first"));
+  scene_.Detach("m");
+  ASSERT_EQ(Cancel(/*discard_writes=*/true), absl::OkStatus());
+  scene_.Attach("m");
+  EXPECT_EQ(Shown().status(), "up");
+  EXPECT_TRUE(scene_.Holds({1}, "m"));
+  EXPECT_EQ(ReadAt(kBulkAt + kBulkBytes - kMib), 77);
+}
+
+TEST_F(MovesTest, AMoveIsCancelledWhenItsDestinationFills) {
+  ASSERT_NO_FATAL_FAILURE(BeginSlowMove());
+  const uint64_t destination = Get().lineage();
+  scene_.WriteRound(2, "m");
+  short_disks_ = {Disk(4)};
+  ASSERT_TRUE(AwaitGone(destination));
+  EXPECT_EQ(Get().template_name(), "old");
+  EXPECT_TRUE(absl::StrContains(scene_.cluster().metadata().leader().live().alarms().back().text(),
+                                "the move of volume m is being cancelled"));
+  EXPECT_TRUE(scene_.Holds({1, 2}, "m"));
+}
+
+TEST_F(MovesTest, ItsCopyWaitsIfTheSourceHasNoSpaceEither) {
+  ASSERT_NO_FATAL_FAILURE(BeginSlowMove());
+  short_disks_ = {Disk(1), Disk(4)};
+  scene_.Run(5);
+  copied_bytes_ = 0;
+  scene_.Run(30);
+  EXPECT_EQ(copied_bytes_, 0u);
+  EXPECT_TRUE(absl::StrContains(scene_.FindingOf("fill-waits").value_or(Finding()).text(),
+                                "disk 401 is nearly full"));
+  short_disks_ = {Disk(1)};
+  EXPECT_TRUE(AwaitCopies());
+  EXPECT_EQ(Get().template_name(), "new");
+}
+
+TEST_F(MovesTest, AllMovesTogetherObeyTheBackgroundLimit) {
+  scene_.Create("n", "old");
+  scene_.Attach("n");
+  WriteBulk("n");
+  WriteBulk();
+  Limit(2 * kMib);
+  const Instant began = scene_.cluster().world().now();
+  for (const char* volume : {"m", "n"}) ASSERT_EQ(MoveTo("new", volume), absl::OkStatus());
+  ASSERT_TRUE(AwaitCopies());
+  const Duration took = scene_.cluster().world().now() - began;
+  EXPECT_GE(took, Duration::Seconds(14));
+  EXPECT_LE(took, Duration::Seconds(20));
+}
+
+TEST_F(MovesTest, AThinVolumeTakesAsManyRequestsAsItsData) {
+  constexpr uint64_t kSize = uint64_t{8} << 40;
+  scene_.Create("thin", "old", kSize);
+  scene_.Attach("thin");
+  WriteBulk("thin", kSize / 2 + kBlockBytes);
+  ASSERT_EQ(scene_.Do(block::BlockOp::kWrite, kSize - kBlockBytes, kBlockBytes, 5, "thin"),
+            absl::OkStatus());
+  const uint64_t source = Get("thin").lineage();
+  reads_ = 0;
+  ASSERT_EQ(MoveTo("new", "thin"), absl::OkStatus());
+  ASSERT_TRUE(AwaitGone(source));
+  EXPECT_LT(reads_, 600u);
+  EXPECT_EQ(copied_bytes_, kBulkBytes + kBlockBytes);
+  EXPECT_EQ(scene_.Read(kSize / kChunkBytes - 1, kBlocksPerChunk - 1, "thin"), 5);
+}
+
+TEST_F(MovesTest, AVolumeIsAsHealthyAsTheWorstTableThatItReads) {
+  Snapshot("base");
+  VolumeCreateRequest clone;
+  clone.set_name("clone");
+  clone.set_parent("base");
+  clone.set_template_name("new");
+  ASSERT_EQ(scene_.Call(clone).status(), absl::OkStatus());
+  ASSERT_NO_FATAL_FAILURE(BeginSlowMove());
+  for (const auto& [node, word] : {std::pair(1, "degraded"), {2, "down"}}) {
+    scene_.Stop({node});
+    for (const char* volume : {"m", "clone"}) {
+      EXPECT_EQ(Shown(volume).status(), word);
+      EXPECT_TRUE(Shown(volume).reason().starts_with("it also reads from template old"));
+    }
+    const TrafficListAnswer traffic = scene_.Call(TrafficListRequest()).value();
+    EXPECT_EQ(
+        std::ranges::find(traffic.volumes(), "m", &TrafficListAnswer::OfVolume::name)->status(),
+        word);
+  }
+  EXPECT_TRUE(absl::StrContains(scene_.FindingOf("fill-waits").value_or(Finding()).text(),
+                                "chains of template old are down"));
+}
+
+TEST_F(MovesTest, AFinishedMoveNamesTheSnapshotsThatKeepItsSource) {
+  Snapshot("before");
+  ASSERT_NO_FATAL_FAILURE(BeginSlowMove());
+  Snapshot("during");
+  EXPECT_EQ(Shown().work(), "filling");
+  ASSERT_TRUE(AwaitCopies());
+  Snapshot("after");
+  const VolumeStatus shown = Shown();
+  EXPECT_EQ(shown.work(), "");
+  EXPECT_TRUE(shown.reason().ends_with("are deleted: before, during")) << shown.reason();
+}
+
+}  // namespace
+}  // namespace storpool::sim
