@@ -45,6 +45,7 @@ void Membership::OnPromotable(const PeerState& peer, const Promotable& message) 
 void Membership::Tick(Instant now) {
   for (uint32_t disk : from_.disk_losses.Tick(now)) naming_.OnDiskLost(disk, now);
   watch_.OnTick(now);
+  is_refused_ = false;
 }
 
 LiveMembers Membership::MembersNow(const ChangeMembers& change) const {
@@ -93,20 +94,22 @@ void Membership::Decide() {
     out.set_state(Disk::EJECTED);
     out.set_reason(reason);
   }
-  if (!state_.cluster().restoring()) AddNames(change);
+  if (!state_.cluster().restoring() && !is_refused_) AddNames(change);
   if (change.nodes_down().empty() && change.disks_out().empty() && change.desired().empty() &&
       change.names().empty() && change.fence_down_chains().empty() && change.splits().empty()) {
     return;
   }
   change.set_now_seconds(context_.reactor.clock().WallSeconds());
   deciding_ = true;
+  const bool has_names = !change.names().empty();
   const std::set<uint32_t> ejected = from_.ejection.ejected();
   context_.propose(std::move(command),
-                   [this, ejected, failed](absl::StatusOr<CommandResult> result) {
+                   [this, ejected, failed, has_names](absl::StatusOr<CommandResult> result) {
                      deciding_ = false;
                      if (!result.ok()) return;  // it does not lead, or the next tick tries again
                      from_.ejection.OnDown(ejected);
                      from_.disk_losses.OnOut(failed);
+                     is_refused_ = has_names && !result->changed();
                      context_.changed();
                    });
 }

@@ -59,6 +59,7 @@ class Membership {
   NamingMemory naming_;
   ChainWatch watch_;
   std::set<uint32_t> ending_;  // whose epoch has hardly a version left: they are named again
+  bool is_refused_ = false;    // The last names were: the same ones wait for the next tick.
   bool deciding_ = false;      // a change of members is in the log, not yet applied
 };
 

@@ -394,10 +394,10 @@ std::vector<NameChain> NamingMemory::Plan(const State& state, const LiveMembers&
 }
 
 bool NameAgain(const State& state, uint32_t chain, const LiveMembers& live, ChangeMembers& change) {
-  const ChainConfig& config = state.FindChain(chain)->config().named();
+  const ChainView view{state, live, *state.FindChain(chain)};
+  const ChainConfig& config = view.named();
   const bool heard = std::ranges::all_of(config.members(), [&](const ChainMember& m) {
-    return m.role() != CHAIN_ROLE_SERVING ||
-           (live.present.contains(m.disk()) && !live.lost.contains(m.disk()));
+    return m.role() != CHAIN_ROLE_SERVING || (view.Present(m.disk()) && view.Usable(m));
   });
   const bool is_named = std::ranges::any_of(
       change.names(), [&](const NameChain& name) { return name.chain() == chain; });

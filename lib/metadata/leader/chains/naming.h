@@ -77,8 +77,8 @@ class NamingMemory {
   std::map<uint32_t, Flaps> flaps_;
 };
 
-// Adds an open chain with the members that it has. False if one of them is mute: a name with that
-// one stops the others (R21), it is ejected first.
+// Adds an open chain with the members that it has. False if one of them is mute or has another
+// store: a name with that one stops the others (R21), it is ejected first.
 bool NameAgain(const State& state, uint32_t chain, const LiveMembers& live, ChangeMembers& change);
 
 }  // namespace storpool::metadata
