@@ -154,6 +154,8 @@ class StoreEvents {
   virtual void OnRoom() = 0;
   // LineOf says something else than before.
   virtual void OnLine(LineageId) {}
+  // Whether the disk has been named a member of the chain since it was opened.
+  virtual bool IsNamedIn(ChainId) const { return true; }
 };
 
 // A read of blocks of one chunk. The caller owns it and keeps it and its memory until OnDone.

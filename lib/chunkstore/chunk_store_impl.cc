@@ -238,9 +238,10 @@ void ChunkStoreImpl::OnBatchDurable(Batch& batch) {
   idle_timer_.StartIn(kIdle);
   if (batch.payload_blocks > 0) rest_timer_.StartIn(kRest);
   if (batch.last_position == 0) return;
+  FailIfRolledBack(batch.last_position);  // first, so that no replica goes on with a new name
+  if (!core_.ok()) return;
   if (events_ != nullptr) events_->OnDurable(batch.last_position);
   hand_over_.OnDurable(batch.last_position);
-  FailIfRolledBack(batch.last_position);
 }
 
 // The log has fallen idle: the newest data gets its witness (S4), and W its record.

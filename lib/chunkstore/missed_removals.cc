@@ -1,7 +1,7 @@
 // A line arrives that has neither a layer of the stored line nor its removal (design 5.5g).
 // Metadata forgets a removal only after every member has applied it, so a disk that has data of the
-// lineage was rolled back. It cannot tell whether the layer was merged or freed, and needs a full
-// resync.
+// lineage was rolled back, or has left those chains while it was away. It cannot tell whether the
+// layer was merged or freed: a chain that it is still a member of needs a full resync.
 #include <algorithm>
 #include <string>
 
@@ -63,10 +63,14 @@ void ChunkStoreImpl::MarkRolledBack(LineageId lineage) {
   if (damaged_chains_.size() > before) reopen_at_ = AppendDamage();
 }
 
-// Replicas learn of damage only when the store is opened.
+// Replicas learn of damage only when the store is opened. A chain that the disk has left is
+// discarded instead, and its damage with it.
 void ChunkStoreImpl::FailIfRolledBack(uint64_t durable) {
   if (durable >= discarded_at_ && !discarding_.empty()) discarding_.clear();
+  if (damaged_chains_.empty()) reopen_at_ = 0;
   if (reopen_at_ == 0 || durable < reopen_at_) return;
+  const auto is_named = [this](ChainId chain) { return !events_ || events_->IsNamedIn(chain); };
+  if (std::ranges::none_of(damaged_chains_, is_named)) return;
   OnDeviceFailed(absl::AbortedError("it was rolled back to an older state"));
 }
 

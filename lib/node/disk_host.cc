@@ -192,6 +192,7 @@ ChainHost* DiskHost::Find(ChainId chain) const {
 }
 
 ChainHost& DiskHost::FindOrMake(ChainId chain) {
+  named_.insert(chain);
   if (ChainHost* host = Find(chain)) return *host;
   ChainRecord record;
   record.chain = chain;

@@ -6,6 +6,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -73,7 +74,7 @@ class DiskHost : private chunkstore::StoreEvents {
   DiskCounters& counters() { return counters_; }
 
   ChainHost* Find(ChainId chain) const;
-  // Makes an empty replica if there is none.
+  // For a config that has this disk as a member. Makes an empty replica if there is none.
   ChainHost& FindOrMake(ChainId chain);
   const absl::btree_map<ChainId, std::unique_ptr<ChainHost>>& chains() const { return chains_; }
 
@@ -122,6 +123,7 @@ class DiskHost : private chunkstore::StoreEvents {
   void OnDurable(uint64_t position) override;
   void OnFailed(const absl::Status& status) override;
   void OnLine(LineageId lineage) override;
+  bool IsNamedIn(ChainId chain) const override { return named_.contains(chain); }
   void OnRoom() override {}  // replicas that were denied ask again by themselves
 
   Services& services_;
@@ -142,6 +144,7 @@ class DiskHost : private chunkstore::StoreEvents {
   absl::btree_map<ChainId, std::unique_ptr<ChainHost>> chains_;
   absl::flat_hash_map<ChainId, ChainHost*> by_id_;  // the same, for each message
   std::vector<ChainHost*> awaiting_;                // have records that are not durable
+  std::set<ChainId> named_;                         // since it was opened
   std::map<TableId, model::TableSplit> splits_;
   // Of each table that is being split: what waits for that.
   std::map<TableId, std::vector<absl::AnyInvocable<void()>>> splitting_;

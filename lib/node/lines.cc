@@ -68,7 +68,7 @@ void Lines::Await(ChainHost& host, LineageId lineage, LineVersion version) {
     return;
   }
   if (line != nullptr) return Refresh({lineage});  // one that came by an order has no subscription
-  Want(lineage);  // every replica hears of every line that comes
+  Want(lineage);                                   // every replica hears of every line that comes
 }
 
 void Lines::Learn(const model::Line& line) {
@@ -122,9 +122,9 @@ void Lines::Keep(const model::Line& line) {
   }
 }
 
-void Lines::KeepOn(DiskHost& disk) const {
+void Lines::KeepOnAll() {
   for (LineageId lineage : wanted_) {
-    if (const model::Line* line = Find(lineage)) disk.store().AppendLine(*line);
+    if (const model::Line* line = Find(lineage)) Keep(*line);
   }
 }
 

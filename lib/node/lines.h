@@ -31,8 +31,8 @@ class Lines {
   static std::string SectionName(LineageId lineage);
   // What the disk has kept.
   void LoadFrom(DiskHost& disk);
-  // What was learned while the disk was away.
-  void KeepOn(DiskHost& disk) const;
+  // What was learned while a disk was away, or only another disk has: after each registration.
+  void KeepOnAll();
   void Stop() { report_timer_.Stop(); }
 
   // nullptr if unknown. Valid until the next line is learned.

@@ -266,6 +266,7 @@ void MetadataSession::OnRegistered(const Registered& registered) {
   }
   gone_chains_.clear();  // Ordered again, if they are still gone.
   registered_ = registered;
+  lines_.KeepOnAll();
   SayLinesIfDue();
   ToMetadata message;
   Subscribe& subscribe = *message.mutable_subscribe();

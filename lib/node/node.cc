@@ -203,7 +203,6 @@ absl::Status Node::Impl::Join(size_t place, std::unique_ptr<chunkstore::ChunkSto
 
 // It joins a node that serves already.
 void Node::Impl::Announce(DiskHost& disk) {
-  lines_.KeepOn(disk);
   for (const auto& [chain, host] : disk.chains()) chains_.Introduce(*host);
   for (ChainHost* host : chains_.all()) {
     if (&host->disk() == &disk) continue;

@@ -156,6 +156,7 @@ class LedgerStore final : public StoreTap, private chunkstore::StoreEvents {
   void OnFailed(const absl::Status& status) override { events_->OnFailed(status); }
   void OnRoom() override { events_->OnRoom(); }
   void OnLine(LineageId lineage) override { events_->OnLine(lineage); }
+  bool IsNamedIn(ChainId chain) const override { return events_->IsNamedIn(chain); }
 
   Ledger& ledger_;
   const DiskId disk_;
