@@ -112,8 +112,8 @@ absl::StatusOr<Output> CancelMove(Session& session, const Arguments& arguments) 
   request.set_name(arguments.Text("NAME"));
   request.set_cancel_move(true);
   request.set_discard_writes(arguments.Has("discardWrites"));
-  const std::string loss =
-      absl::StrCat("All writes to ", request.name(), " since its move began will be lost.");
+  const std::string loss = absl::StrCat("All writes to ", request.name(),
+                                        " since it moved to the lost place will be lost.");
   if (request.discard_writes() && !Confirmed(session, loss)) return Declined();
   const absl::StatusOr<ChangeAnswer> answer = session.admin.Call(request);
   // Older metadata passes over the field.
@@ -178,20 +178,20 @@ std::vector<Parameter> OnlyVolumeChange() {
 }
 
 Command CancelMoveCommand() {
-  return {
-      .pattern = "volume NAME cancelMove",
-      .summary = "Return a volume to where its unfinished move began; it may be in use",
-      .parameters = {{.word = "discardWrites",
-                      .value = "yes",
-                      .kind = Kind::kChoice,
-                      .help = "For a lost destination: discards all writes since the move began. "
-                              "The volume must be detached.",
-                      .choices = {"yes"}}},
-      .details =
-          "Only what was written since the move began is copied back. The older data "
-          "stays in a transient snapshot until the volume is rebased or moved. Needs "
-          "feature level 5.",
-      .run = CancelMove};
+  return {.pattern = "volume NAME cancelMove",
+          .summary = "Return a volume to where its unfinished move began; it may be in use",
+          .parameters =
+              {{.word = "discardWrites",
+                .value = "yes",
+                .kind = Kind::kChoice,
+                .help = "For a lost destination: discards all writes since the volume moved there. "
+                        "First run 'detach volume NAME all force yes'.",
+                .choices = {"yes"}}},
+          .details =
+              "Only what was written since the move began is copied back. The older data "
+              "stays in a transient snapshot until the volume is rebased or moved. Needs "
+              "feature level 5.",
+          .run = CancelMove};
 }
 
 Command RebaseCommand(std::string_view pattern, std::string_view what, std::string_view details,

@@ -67,6 +67,15 @@ std::string DescribeReturn(const metadata::State& state, const Volume& volume) {
       metadata::NameOf(volume), " rebase' or another move");
 }
 
+std::string DescribeDiscard(const metadata::State& state, const Volume& volume) {
+  const Table& table = *state.FindTable(state.FindLine(volume.lineage())->table());
+  return absl::StrCat("the volume is as it was when it left ",
+                      metadata::NameOfTable(state.records(), table),
+                      metadata::SourceOfMove(state.records(), volume)
+                          ? "; its earlier move there goes on, see 'task list'"
+                          : "");
+}
+
 }  // namespace
 
 void Admin::Call(const VolumeUpdateRequest& request, Done<ChangeAnswer> done) {
@@ -138,7 +147,9 @@ void Admin::Update(const VolumeUpdateRequest& request, Done<ChangeAnswer> done) 
       const auto fill = state().fills().find(volume->lineage());
       const bool returns = fill != state().fills().end() && fill->second.returns() &&
                            (r.operation() != 0 || request.has_template_name());
-      if (request.cancel_move() || returns) {
+      if (request.discard_writes()) {
+        answer.set_info(DescribeDiscard(state(), *volume));
+      } else if (request.cancel_move() || returns) {
         answer.set_info(DescribeReturn(state(), *volume));
       } else if (r.operation() != 0) {
         answer.set_info(

@@ -18,6 +18,13 @@ uint64_t UnusedBytes(const DiskRoom& space) {
   return space.usable_bytes() - std::min(space.usable_bytes(), space.stored_bytes());
 }
 
+// A move that is yet to begin does not count on those credits.
+uint64_t BytesForNewMove(const DiskRoom& space) {
+  const uint64_t left = space.usable_bytes() / 100 * metadata::kPercentLeftByCopies;
+  return std::min(metadata::BytesForCopies(space),
+                  space.free_bytes() - std::min(space.free_bytes(), left));
+}
+
 }  // namespace
 
 const DiskRoom* SpaceOfDisk(uint32_t disk, const metadata::State& state,
@@ -43,7 +50,7 @@ TableCapacity CapacityOfTable(uint32_t table, const metadata::State& state,
     if (space == nullptr) continue;
     const uint64_t unused = UnusedBytes(*space);
     const TableCapacity limit = {space->usable_bytes() * chains / count, unused * chains / count,
-                                 metadata::BytesForCopies(*space) * chains / count};
+                                 BytesForNewMove(*space) * chains / count};
     const TableCapacity before = least.value_or(limit);
     least = {std::min(before.capacity_bytes, limit.capacity_bytes),
              std::min(before.available_bytes, limit.available_bytes),
@@ -65,7 +72,7 @@ std::optional<uint64_t> AvailableForMove(const Table& place, const metadata::Sta
     std::optional<uint64_t> unused;
     for (const uint32_t disk : group->disks()) {
       const DiskRoom* space = SpaceOfDisk(disk, state, live);
-      if (space != nullptr) unused = unused.value_or(0) + metadata::BytesForCopies(*space);
+      if (space != nullptr) unused = unused.value_or(0) + BytesForNewMove(*space);
     }
     if (unused) least = std::min(least.value_or(UINT64_MAX), *unused / copies);
   }

@@ -13,14 +13,15 @@
 namespace storpool::sim {
 namespace {
 
-// Template "old" is on nodes 1 and 2, "new" on 3 and 4. Volume "m" is on "old" and holds round 1.
+// Template "old" is on nodes 1 and 2, "new" on 3 and 4, "third" on 5 and 6. Volume "m" is on "old"
+// and holds round 1.
 class MovesTest : public testing::Test {
  protected:
   static constexpr uint64_t kMib = 1 << 20;
   static constexpr uint64_t kBulkAt = 8 * kMib, kBulkBytes = 16 * kMib;
 
   MovesTest() {
-    for (const auto& [name, first] : {std::pair("old", 1), {"new", 3}}) {
+    for (const auto& [name, first] : {std::pair("old", 1), {"new", 3}, {"third", 5}}) {
       metadata::Command group, tier;
       group.mutable_update_group()->set_name(name);
       for (const int node : {first, first + 1})
@@ -117,7 +118,7 @@ class MovesTest : public testing::Test {
   std::set<uint32_t> short_disks_;
   uint64_t copied_bytes_ = 0, reads_ = 0;
   RecoveryScene scene_{
-      {.nodes = 4, .copies = 2, .level = model::kCancelMoveLevel, .seams = SeamsOfTest()}};
+      {.nodes = 6, .copies = 2, .level = model::kCancelMoveLevel, .seams = SeamsOfTest()}};
 };
 
 TEST_F(MovesTest, ADestinationThatCannotTakeWritesIsRefused) {
@@ -238,6 +239,31 @@ TEST_F(MovesTest, AfterTheLossOfItsDestinationAVolumeReturnsWithoutItsLastWrites
   EXPECT_TRUE(scene_.Holds({1}, "m"));
   EXPECT_EQ(ReadAt(kBulkAt + kBulkBytes - kMib), 77);
 }
+
+// Whether the first move is cancelled before the second begins.
+class SecondMoveTest : public MovesTest, public testing::WithParamInterface<bool> {};
+
+TEST_P(SecondMoveTest, TheLossOfItsDestinationKeepsTheWritesOfTheFirst) {
+  ASSERT_NO_FATAL_FAILURE(BeginSlowMove());
+  scene_.WriteRound(2, "m");
+  ASSERT_EQ(GetParam() ? Cancel() : absl::OkStatus(), absl::OkStatus());
+  const std::string kept = Get().template_name();
+  ASSERT_EQ(MoveTo("third"), absl::OkStatus());
+  scene_.WriteRound(3, "m");
+  scene_.Stop({5, 6});
+  scene_.Detach("m");
+  ASSERT_EQ(Cancel(/*discard_writes=*/true), absl::OkStatus());
+  EXPECT_EQ(Get().template_name(), kept);
+  scene_.Attach("m");
+  EXPECT_TRUE(scene_.Holds({1, 2}, "m"));
+  Limit(0);
+  ASSERT_TRUE(AwaitCopies());
+  scene_.Stop(GetParam() ? std::vector{3, 4} : std::vector{1, 2});
+  EXPECT_TRUE(scene_.Holds({1, 2}, "m"));
+  EXPECT_EQ(ReadAt(kBulkAt + kBulkBytes - kMib), 77);
+}
+
+INSTANTIATE_TEST_SUITE_P(Cancelled, SecondMoveTest, testing::Bool());
 
 TEST_F(MovesTest, AMoveIsCancelledWhenItsDestinationFills) {
   ASSERT_NO_FATAL_FAILURE(BeginSlowMove());

@@ -1,16 +1,34 @@
 #include "lib/metadata/state/move_source.h"
 
 #include <algorithm>
+#include <vector>
 
 #include "lib/base/limits.h"
+#include "lib/metadata/state/chains.h"
 #include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/found_lines.h"
 #include "lib/metadata/state/lines.h"
+#include "lib/metadata/state/recovery.h"
 #include "lib/metadata/state/snapshots.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
+namespace {
+
+bool HasMirrorOfEveryChain(const Records& r, uint32_t table) {
+  const auto is_there = [&r](const ChainMember& m) {
+    const DiskRecord* disk = r.disks.Find(m.disk());
+    return m.role() == CHAIN_ROLE_SERVING && disk != nullptr && disk->disk().state() == Disk::UP &&
+           disk->disk().store() == m.store();
+  };
+  return std::ranges::all_of(ChainsOfTable(r, table), [&](uint32_t chain) {
+    const auto& members = LastOpened(*r.chains.Find(chain)).members();
+    return members.empty() || std::ranges::any_of(members, is_there);
+  });
+}
+
+}  // namespace
 
 std::optional<MoveSource> SourceOfMove(const Records& r, const Volume& volume) {
   const FillRecord* fill = r.fills.Find(volume.lineage());
@@ -27,6 +45,18 @@ std::optional<MoveSource> SourceOfMove(const Records& r, const Volume& volume) {
   source.set_template_id(r.tables.Find(r.lines.Find(source.lineage())->table())->template_id());
   source.set_left_seconds(volume.created_seconds());
   return source;
+}
+
+MoveSource LastIntactPlace(const Records& r, const Volume& volume, const MoveSource& source) {
+  const std::vector<uint64_t> parents = Ancestors(r, volume.lineage());
+  MoveSource last = source;
+  for (auto it = std::ranges::find(parents, source.lineage()); it != parents.begin();) {
+    const Table& table = *r.tables.Find(r.lines.Find(*--it)->table());
+    if (!HasMirrorOfEveryChain(r, table.id())) break;
+    last.set_lineage(*it);
+    last.set_template_id(table.template_id());
+  }
+  return last;
 }
 
 // Each return adds a parent, so a long row of them is ended by a whole copy.

@@ -14,6 +14,9 @@ namespace storpool::metadata {
 
 // None if the volume has no unfinished move, or the feature level keeps no sources.
 std::optional<MoveSource> SourceOfMove(const Records& r, const Volume& volume);
+// Where a volume goes back to if its latest writes are given up: the newest lineage before its own
+// whose disks, and those of all parents as far as `source`, are there. Else `source`.
+MoveSource LastIntactPlace(const Records& r, const Volume& volume, const MoveSource& source);
 // Whether a move to this table only has to copy what has changed since the volume left it.
 bool IsReturn(const Records& r, const Volume& volume, uint32_t table);
 // Makes `ancestor` the line's parent, in place of those in between. False: it is no ancestor.

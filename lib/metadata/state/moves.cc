@@ -54,7 +54,9 @@ absl::StatusOr<MoveSource> SourceToReturnTo(const Records& r, const VolumeUpdate
   if (!update.template_name().empty() || NamesPlacement(update)) {
     return InvalidParam("either cancel the move, or name another placement");
   }
-  if (std::optional<MoveSource> source = SourceOfMove(r, volume)) return *std::move(source);
+  if (const std::optional<MoveSource> source = SourceOfMove(r, volume)) {
+    return update.discard_writes() ? LastIntactPlace(r, volume, *source) : *source;
+  }
   return InvalidParam(absl::StrCat(Called(volume), " has no unfinished move to cancel; 'volume ",
                                    NameOf(volume), " update template NAME' moves it anew"));
 }
@@ -140,7 +142,8 @@ absl::Status MoveTo(Records& r, const Table& place, int64_t now_seconds, Volume&
 
 void TakeTemplate(const Records& r, const VolumeUpdateRequest& update, Volume& volume) {
   const Template* t = FindTemplate(r, update.template_name());
-  if (const auto source = update.cancel_move() ? SourceOfMove(r, volume) : std::nullopt) {
+  if (const auto source = SourceToReturnTo(r, update, volume);
+      update.cancel_move() && source.ok()) {
     t = r.templates.Find(source->template_id());
     volume.clear_template_id();
     volume.clear_template_name();
@@ -150,7 +153,8 @@ void TakeTemplate(const Records& r, const VolumeUpdateRequest& update, Volume& v
   volume.set_template_name(t->name());
 }
 
-// Like a revert to the source. It needs nothing of the destination, which may be lost.
+// Like a revert to the last intact place. It needs nothing of the destination, which may be lost.
+// If that place had not finished its own move, the move goes on.
 absl::Status DiscardMove(Records& r, const VolumeUpdateRequest& update, Volume& volume,
                          Outcome& out) {
   if (!update.cancel_move()) return InvalidParam("discardWrites belongs to cancelMove");
@@ -159,16 +163,23 @@ absl::Status DiscardMove(Records& r, const VolumeUpdateRequest& update, Volume& 
   SP_RETURN_IF_ERROR(CheckDetached(r, volume));
   SP_RETURN_IF_ERROR(CheckRoomForLayer(r, volume));
   const uint64_t before = volume.lineage();
+  const MoveSource first = SourceOfMove(r, volume).value_or(*source);
   Line line = *r.lines.Find(before);
   SkipTo(r, source->lineage(), line);
   line.clear_since();
   line.set_table(r.lines.Find(source->lineage())->table());
+  const bool returns = IsReturn(r, volume, line.table());
   TakeTemplate(r, update, volume);
-  KeepSource(r, volume, *source);
+  if (source->lineage() == first.lineage()) KeepSource(r, volume, first);
   BeginLine(r, std::move(line), volume, out);
   r.volumes.Put(volume.id(), volume);
   r.fills.Erase(before);
-  FillIfFarFromBase(r, volume);
+  if (source->lineage() == first.lineage()) {
+    FillIfFarFromBase(r, volume);
+  } else {
+    StartFill(r, volume);
+    RememberSource(r, volume, first, returns);
+  }
   Collect(r, before, NewestLayer(r, before), Why::kOther, out);
   return absl::OkStatus();
 }

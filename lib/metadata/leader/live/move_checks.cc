@@ -100,10 +100,11 @@ absl::Status CheckMove(const State& state, const LiveView& live, const VolumeUpd
   const std::string own_is =
       update.discard_writes() ? "" : WhyTooFewCopies(state, live, own.id(), 1);
   if (!own_is.empty() && SourceOfMove(r, volume)) {
-    return Busy(absl::StrCat(Called(volume), " has its latest writes on ", NameOfTable(r, own),
-                             ", which ", own_is, "; bring those back, or detach the volume and ",
-                             "lose all writes since its move began: 'volume ", NameOf(volume),
-                             " cancelMove discardWrites yes'"));
+    return Busy(absl::StrCat(
+        Called(volume), " has its latest writes on ", NameOfTable(r, own), ", which ", own_is,
+        "; bring those back, or lose all writes since it moved there: ", "'detach volume ",
+        NameOf(volume), " all force yes', then 'volume ", NameOf(volume),
+        " cancelMove discardWrites yes'"));
   }
   if (place->id() == 0) return absl::OkStatus();  // A new table takes disks that are up.
   const std::string there = absl::StrCat("the destination of ", Called(volume), ", ",
