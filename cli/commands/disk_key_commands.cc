@@ -41,7 +41,8 @@ absl::StatusOr<Output> ReplaceDiskKey(Session& session, const Arguments& argumen
                                   " is now that of ", source, "\n"));
 }
 
-absl::Status CheckIsForgotten(Session& session, const embed::Occupant& found) {
+absl::Status CheckIsForgotten(Session& session, const std::string& path,
+                              const embed::Occupant& found) {
   const uint64_t store = found.is_journal ? 0 : found.id;
   constexpr char kOtherwise[] = "; with \"force yes\" it is erased anyway";
   const absl::StatusOr<StatusAnswer> status = session.admin.Call(StatusRequest());
@@ -53,9 +54,16 @@ absl::Status CheckIsForgotten(Session& session, const embed::Occupant& found) {
   if (!disks.ok()) return WithNote(disks.status(), kOtherwise);
   for (const DiskInfo& info : disks->disks()) {
     if (info.disk().id() != found.disk || (store != 0 && info.disk().store() != store)) continue;
-    return BusyError(absl::StrCat("the cluster still has disk ", found.disk,
-                                  ": drain it, then run 'disk ", found.disk, " forget'",
-                                  kOtherwise));
+    if (found.is_journal && info.disk().state() == Disk::UP &&
+        !embed::Overlap(info.device().journal(), path)) {
+      break;  // The disk runs without it.
+    }
+    return BusyError(absl::StrCat(
+        "the cluster still has disk ", found.disk, ": drain it, then run 'disk ", found.disk,
+        " forget'",
+        found.is_journal ? "; a journal that it no longer has can be erased once the disk is up"
+                         : "",
+        kOtherwise));
   }
   return absl::OkStatus();
 }
@@ -64,7 +72,7 @@ absl::StatusOr<Output> EraseStoppedDisk(Session& session, const Arguments& argum
   const std::string path = arguments.Text("PATH");
   const bool force = arguments.Has("force");
   const auto allow = [&](const embed::DriveContents& contents) {
-    if (!force) SP_RETURN_IF_ERROR(CheckIsForgotten(session, *contents.Named()));
+    if (!force) SP_RETURN_IF_ERROR(CheckIsForgotten(session, path, *contents.Named()));
     const std::string what =
         absl::StrCat("All data on ", path, " will be lost", contents.is_blank() ? "" : "; it ",
                      contents.Describe(), ".");

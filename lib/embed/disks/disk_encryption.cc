@@ -9,6 +9,7 @@
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/chunkstore/format/journal.h"
+#include "lib/chunkstore/format/superblock.h"
 #include "lib/env/encrypted_device.h"
 #include "lib/env/nvme/any_disk.h"
 
@@ -134,6 +135,26 @@ absl::Status Overwrite(env::PosixReactor& reactor, env::Device& device, uint64_t
                  : RunRequest(reactor, device, Op::kWrite, at, zeroes.span().first(end - at)));
     end = at;
     if (progress) progress(all - end, all);
+  }
+  return FlushDrive(reactor, device);
+}
+
+absl::Status OverwriteHeaders(env::PosixReactor& reactor, env::Device& device,
+                              const DriveContents& contents) {
+  const Buffer zeroes = reactor.pool().AllocateZeroed(env::kKeyAreaBytes);
+  const auto zero = [&](uint64_t at, uint64_t size_bytes) {
+    if (at + size_bytes > device.info().size_bytes) return absl::OkStatus();
+    return RunRequest(reactor, device, env::DeviceIo::Op::kWrite, at,
+                      zeroes.span().first(size_bytes));
+  };
+  for (const Occupant& one : contents.occupants) {
+    if (one.offset_bytes < contents.place.offset_bytes || one.size_bytes < zeroes.size()) continue;
+    const uint64_t begin = one.offset_bytes - contents.place.offset_bytes;
+    if (!one.is_journal) {
+      SP_RETURN_IF_ERROR(zero(begin + chunkstore::SuperblockOffset(one.size_bytes, 1),
+                              chunkstore::kSuperblockBytes));
+    }
+    SP_RETURN_IF_ERROR(zero(begin, zeroes.size()));
   }
   return FlushDrive(reactor, device);
 }

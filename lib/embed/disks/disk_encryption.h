@@ -37,6 +37,9 @@ absl::Status MarkAsJournal(env::PosixReactor& reactor, env::Device& flash, uint1
 // write. With `may_discard` a drive that can is only asked to forget all but the key area.
 absl::Status Overwrite(env::PosixReactor& reactor, env::Device& device, uint64_t size_bytes,
                        bool may_discard = false, const EraseProgress& progress = nullptr);
+// Durably zeroes the headers of all that begins in the place, so that none of it opens again.
+absl::Status OverwriteHeaders(env::PosixReactor& reactor, env::Device& device,
+                              const DriveContents& contents);
 
 // Puts the key of `new_source` into a slot. Any key of the disk among `sources` authorizes that.
 absl::Status ChangeDiskKey(const std::string& path, const std::string& sources,

@@ -190,6 +190,7 @@ class Target {
     WarnOfLoss();
     const bool has_remains = encrypted_ && contents_.ok() && contents_->has_journal_remains;
     if (made_ || !(options_.force || has_remains)) return absl::OkStatus();
+    if (contents_.ok()) SP_RETURN_IF_ERROR(OverwriteHeaders(reactor, *device_, *contents_));
     if (encrypted_ == nullptr && !AwaitKeyArea(reactor, *device_).ok()) return absl::OkStatus();
     return encrypted_ == nullptr ? Overwrite(reactor, *device_, env::kKeyAreaBytes)
                                  : Overwrite(reactor, *device_, UINT64_MAX, /*may_discard=*/true,

@@ -217,6 +217,17 @@ TEST_F(SharedDrive, DestroyingAllOfItNeedsForceAndListsEverything) {
   EXPECT_EQ(BytesOf(drive_).find_first_not_of('\0'), std::string::npos);
 }
 
+TEST_F(SharedDrive, NothingThatForceHasDestroyedOpensAgain) {
+  ASSERT_EQ(SetJournal(drive_ + "@96M+32M", /*force=*/true), absl::OkStatus());
+  ASSERT_EQ(Init({.path = drive_, .disk = DiskId(4), .cluster = {1}, .force = true}),
+            absl::OkStatus());
+  const std::string bytes = BytesOf(drive_);
+  for (const size_t at : {32 << 20, 96 << 20}) {
+    EXPECT_GE(bytes.find_first_not_of('\0', at), at + (1 << 20));
+  }
+  EXPECT_FALSE(RemoveDiskJournal(hard_, nullptr, "").ok());
+}
+
 TEST_F(SharedDrive, ErasingMoreThanAnEncryptedDiskOverwritesAllOfIt) {
   EXPECT_TRUE(Says(Erase(drive_ + "@32M+128M", false), "disk 3 at"));
   ASSERT_EQ(Erase(drive_ + "@32M+128M", true), absl::OkStatus());
