@@ -149,19 +149,20 @@ void AddTotals(const std::string& what, const Sums& sums, bool counted, Table& t
 }
 
 std::vector<Term> Terms() {
-  return {{"alloc %", "Stored data as a percentage of the size."},
-          {"stored", "Data written since the last snapshot."},
-          {"on disk", "Stored, with all copies."},
-          {"syncing", "Estimated data left to resync."},
-          {"missing", "Disks that are down; I/O continues without them."},
-          {"status up", "All copies are available."},
-          {"status degraded", "Some data has fewer copies than configured."},
-          {"status syncing", "A disk is receiving the writes it missed."},
-          {"status up soon", "Chains are changing members; this takes a moment."},
-          {"status down", "I/O is blocked, waiting for disks that are down."},
-          {"work", "Background work (deleting or filling) and its progress."},
-          {"flags", "S snapshot, D decreased redundancy, M migrating."},
-          {"drives down", "Disks that are down and block I/O."}};
+  return {
+      {"alloc %", "Stored data as a percentage of the size."},
+      {"stored", "Data written since the last snapshot."},
+      {"on disk", "Stored, with all copies."},
+      {"syncing", "Estimated data left to resync."},
+      {"missing", "Disks that are down; I/O continues without them."},
+      {"status up", "All copies are available."},
+      {"status degraded", "Some data has fewer copies than configured."},
+      {"status syncing", "A disk is receiving the writes it missed."},
+      {"status up soon", "Chains are changing members, or their nodes have just fallen silent."},
+      {"status down", "I/O is blocked, waiting for disks that are down."},
+      {"work", "Background work (deleting or filling) and its progress."},
+      {"flags", "S snapshot, D decreased redundancy, M migrating."},
+      {"drives down", "Disks that are down and block I/O."}};
 }
 
 absl::StatusOr<Output> Status(Session& session, const VolumeStatusRequest& request, bool quick) {

@@ -97,7 +97,15 @@ void Admin::Call(const DiskAddRequest& request, Done<DiskAddAnswer> done) {
 void Admin::Call(const DiskRemoveRequest& request, Done<ChangeAnswer> done) {
   const uint32_t id = request.disk();
   const metadata::DiskRecord* disk = state().FindDisk(id);
-  if (disk == nullptr) return done(NoSuchDisk(id));
+  DriveOrder order;
+  order.set_remove(id);
+  const auto answer = [](const DriveAnswer&) { return ChangeAnswer(); };
+  if (disk == nullptr) {  // It may be new, and has never opened.
+    for (const auto& [where, why] : live().ClosedDisks()) {
+      if (where.second == id) return Order(leader_, where.first, order, std::move(done), answer);
+    }
+    return done(NoSuchDisk(id));
+  }
   const uint32_t chains = health::ChainsOnlyOn(id, state());
   if (chains > 0 && !request.force()) {
     // One that is out may return by itself, unless it is removed.
@@ -109,12 +117,9 @@ void Admin::Call(const DiskRemoveRequest& request, Done<ChangeAnswer> done) {
         "disk ", id, " has the only copy of ", chains, " chains, or their other copies are down; ",
         way, "; after 'disk ", id, " remove force yes' their I/O blocks")));
   }
-  DriveOrder order;
-  order.set_remove(id);
   const DiskDevice* device = live().device(id);
   order.set_last_path((device != nullptr ? *device : disk->device()).path());
-  Order(leader_, disk->disk().node(), order, std::move(done),
-        [](const DriveAnswer&) { return ChangeAnswer(); });
+  Order(leader_, disk->disk().node(), order, std::move(done), answer);
 }
 
 void Admin::Call(const DiskLocateRequest& request, Done<ChangeAnswer> done) {

@@ -74,7 +74,8 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
        {health::OfMetadata(view.metadata), nodes, disks, kept, health::OfLostRanges(leader_),
         chains.others, health::OfClients(leader_, answer), links, OfIscsi(),
         health::OfStarvation(leader_), health::OfCapacity(leader_, answer),
-        health::OfMaintenance(leader_, now), health::OfMoves(leader_), health::OfFills(leader_)}) {
+        health::OfMaintenance(leader_, now), health::OfMoves(leader_),
+        health::OfFills(leader_, now)}) {
     all.Append(more);
   }
   all.Append(health::OfDuplicates(leader_));

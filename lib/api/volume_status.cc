@@ -32,6 +32,9 @@ std::string ReasonFor(const health::TableHealth& health) {
     return absl::StrCat(health.down, " chains wait for a disk that has all their data: ",
                         absl::StrJoin(health.waited_for, ", "));
   }
+  if (health.unheard > 0) {
+    return absl::StrCat("metadata hears no mirror of ", health.unheard, " chains; see 'status'");
+  }
   if (health.open < health.chains) return "chains are changing members; this takes a moment";
   if (health.syncing > 0) return absl::StrCat("disks ", disks, " are resyncing", last);
   if (health.degraded > 0) {
@@ -118,7 +121,8 @@ void AddKeptSource(const std::vector<std::string>& snapshots, VolumeStatus& stat
   if (snapshots.empty() || !status.reason().empty()) return;
   const auto shown = std::span(snapshots).first(std::min(snapshots.size(), kNamesShown));
   status.set_reason(
-      absl::StrCat("it has moved; its former place keeps data until these snapshots are deleted: ",
+      absl::StrCat("it has moved; its former place keeps data until these snapshots and their "
+                   "clones are deleted: ",
                    absl::StrJoin(shown, ", "),
                    snapshots.size() > shown.size()
                        ? absl::StrCat(" and ", snapshots.size() - shown.size(), " more")
@@ -166,7 +170,7 @@ void Admin::Call(const VolumeStatusRequest& request, Done<VolumeStatusAnswer> do
                                   ? "the relocator is off"
                                   : health::WhyMovesWait(state(), live()));
   }
-  health::VolumeHealths healths(state(), live());
+  health::VolumeHealths healths(state(), live(), clock_.Now());
   std::map<uint64_t, std::vector<std::string>> keeping = SnapshotsKeepingSources(state());
   for (const Volume* volume : wanted) {
     VolumeStatus& status = *answer.add_volumes();

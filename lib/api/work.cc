@@ -126,7 +126,7 @@ void Admin::Call(const TrafficListRequest&, Done<TrafficListAnswer> done) {
   const auto end = order.begin() + static_cast<ptrdiff_t>(std::min(order.size(), kBusiestMax));
   std::ranges::partial_sort(order, end);
   order.erase(end, order.end());
-  health::VolumeHealths healths(state(), live());
+  health::VolumeHealths healths(state(), live(), clock_.Now());
   for (const auto& [idle, detached, id] : order) {
     const Volume& volume = *state().FindVolume(id);
     TrafficListAnswer::OfVolume& one = *answer.add_volumes();

@@ -113,7 +113,7 @@ ChainHealth HealthOf(uint32_t chain, const metadata::ChainRecord& record, uint32
 
 std::string_view TableHealth::Word() const {
   if (down > 0) return "down";
-  if (open < chains) return "up soon";
+  if (open < chains || unheard > 0) return "up soon";
   if (syncing > 0) return "syncing";
   if (degraded > 0) return "degraded";
   return "up";

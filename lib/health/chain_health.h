@@ -44,8 +44,11 @@ struct TableHealth {
   std::set<uint32_t> lost_writes;
   // Of the degraded chains that serve: those with two copies, and those with only one.
   uint32_t lack_one = 0, last_copies = 0;
+  // Chains of whose mirrors metadata hears none, before it has ejected them. Only of volumes.
+  uint32_t unheard = 0;
 
-  // "down", "up soon" (changing members), "syncing", "degraded" or "up": the worst that holds.
+  // "down", "up soon" (changing members, or unheard), "syncing", "degraded" or "up": the worst that
+  // holds.
   std::string_view Word() const;
 };
 

@@ -107,6 +107,6 @@ std::string WhyNotReadmitted(const metadata::Leader& leader, uint32_t disk, Inst
 
 // findings_of_work.cc
 Findings OfMoves(const metadata::Leader& leader);
-Findings OfFills(const metadata::Leader& leader);
+Findings OfFills(const metadata::Leader& leader, Instant now);
 
 }  // namespace storpool::health

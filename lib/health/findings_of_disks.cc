@@ -273,6 +273,22 @@ void AddLockedDisk(const metadata::Leader& leader, const metadata::DiskRecord& r
               Subject("node", disk.node()));
 }
 
+// Metadata records a disk when it has opened for the first time.
+void AddNewDisksThatDoNotOpen(const metadata::Leader& leader, Findings& findings) {
+  for (const auto& [where, why] : leader.live().ClosedDisks()) {
+    if (leader.state().FindDisk(where.second) != nullptr) continue;
+    const std::string disk = Subject("disk", where.second), node = Subject("node", where.first);
+    findings
+        .Add(Finding::WARNING, "disk-not-added", disk,
+             absl::StrCat(node, " cannot open its new ", disk, ": ", why))
+        .Because(why)
+        .Until("it opens, or is removed")
+        .Remedy("release it, remove the cause, and add it again",
+                {absl::StrCat("storpoolctl ", disk, " remove"),
+                 absl::StrCat("storpoolctl disk add PATH server ", where.first)});
+  }
+}
+
 void AddDiskOut(const metadata::Leader& leader, const metadata::DiskRecord& record, Instant now,
                 Findings& findings) {
   const Disk& disk = record.disk();
@@ -350,6 +366,7 @@ Findings OfDisks(const metadata::Leader& leader, Instant now, StatusAnswer& answ
     }
   }
   AddSlowButKept(leader, findings);
+  AddNewDisksThatDoNotOpen(leader, findings);
   return findings;
 }
 

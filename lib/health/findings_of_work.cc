@@ -146,9 +146,9 @@ Findings OfMoves(const metadata::Leader& leader) {
   return findings;
 }
 
-Findings OfFills(const metadata::Leader& leader) {
+Findings OfFills(const metadata::Leader& leader, Instant now) {
   const metadata::State& state = leader.state();
-  VolumeHealths healths(state, leader.live());
+  VolumeHealths healths(state, leader.live(), now);
   Findings findings;
   for (const auto& [lineage, fill] : state.fills()) {
     const Volume* volume = state.FindVolume(fill.volume());

@@ -1,7 +1,10 @@
 #include "lib/health/volume_health.h"
 
+#include <algorithm>
+#include <set>
 #include <tuple>
 
+#include "lib/base/limits.h"
 #include "lib/metadata/state/lines.h"
 
 namespace storpool::health {
@@ -9,13 +12,14 @@ namespace {
 
 // In the order of TableHealth::Word.
 auto Severity(const TableHealth& h) {
-  return std::tuple(h.down > 0, h.open<h.chains, h.syncing> 0, h.last_copies > 0, h.degraded > 0);
+  const bool is_up_soon = h.open < h.chains || h.unheard > 0;
+  return std::tuple(h.down > 0, is_up_soon, h.syncing > 0, h.last_copies > 0, h.degraded > 0);
 }
 
 void AddTable(const TableHealth& one, TableHealth& all) {
   using H = TableHealth;
   for (const auto count : {&H::chains, &H::open, &H::degraded, &H::syncing, &H::down, &H::moving,
-                           &H::down_by_lost_writes, &H::lack_one, &H::last_copies}) {
+                           &H::down_by_lost_writes, &H::lack_one, &H::last_copies, &H::unheard}) {
     all.*count += one.*count;
   }
   all.syncing_bytes += one.syncing_bytes;
@@ -27,11 +31,34 @@ void AddTable(const TableHealth& one, TableHealth& all) {
 
 }  // namespace
 
+// Ejection waits after a change of leader, and when many nodes fall silent together.
+uint32_t VolumeHealths::UnheardChains(uint32_t table) const {
+  std::set<uint32_t> heard;
+  for (const auto& [id, node] : state_.nodes()) {
+    const metadata::PeerFacts facts = live_.node(node.id());
+    if (facts.up && now_ - facts.last_heard < Duration::Millis(kEjectionMs))
+      heard.insert(node.id());
+  }
+  const auto is_heard = [&](const ChainMember& member) {
+    const metadata::DiskRecord* disk = state_.FindDisk(member.disk());
+    return member.role() == CHAIN_ROLE_SERVING && disk != nullptr &&
+           heard.contains(disk->disk().node());
+  };
+  uint32_t count = 0;
+  for (const uint32_t chain : state_.ChainsOfTable(table)) {
+    count += std::ranges::none_of(state_.FindChain(chain)->config().named().members(), is_heard);
+  }
+  return count;
+}
+
 VolumeHealth VolumeHealths::Of(const Volume& volume) {
   VolumeHealth health;
   for (const uint32_t table : metadata::TablesRead(state_.records(), volume.lineage())) {
     const auto [one, is_new] = tables_.try_emplace(table);
-    if (is_new) one->second = HealthOfTable(*state_.FindTable(table), state_, live_);
+    if (is_new) {
+      one->second = HealthOfTable(*state_.FindTable(table), state_, live_);
+      one->second.unheard = UnheardChains(table);
+    }
     AddTable(one->second, health.all);
     if (health.worst_table != 0 && Severity(one->second) <= Severity(health.worst)) continue;
     health.worst = one->second;

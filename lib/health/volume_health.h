@@ -17,14 +17,17 @@ struct VolumeHealth {
 // For one answer: many volumes share a table, which is looked at once.
 class VolumeHealths {
  public:
-  VolumeHealths(const metadata::State& state, const metadata::LiveView& live)
-      : state_(state), live_(live) {}
+  VolumeHealths(const metadata::State& state, const metadata::LiveView& live, Instant now)
+      : state_(state), live_(live), now_(now) {}
 
   VolumeHealth Of(const Volume& volume);
 
  private:
+  uint32_t UnheardChains(uint32_t table) const;
+
   const metadata::State& state_;
   const metadata::LiveView& live_;
+  const Instant now_;
   std::map<uint32_t, TableHealth> tables_;
 };
 

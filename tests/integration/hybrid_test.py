@@ -1,5 +1,6 @@
 """Disks with flash journals, and an attached volume that moves to a template of such disks."""
 import os
+import shutil
 import unittest
 
 from tests.integration.aging import AgedCluster
@@ -126,6 +127,25 @@ class HybridTest(unittest.TestCase):
             cluster.ctl(f"disk journal set {path} {flash}.away@64M+64M")
             cluster.ctl(f"disk add {path} server 1")
             wait_until_up()
+
+    def test_a_new_disk_that_does_not_open_is_named_and_can_be_released(self):
+        with RunningCluster(size_mib=64, disk_size="256M", replication=1, nodes=1) as cluster:
+            node = cluster.nodes[1]
+            path, flash = (os.path.join(cluster.folder, name) for name in ("new", "journal"))
+            cluster.ctl(f"disk init {path} id 109 size 256M cluster {cluster.cluster_file}"
+                        f" journal {flash} journalSize 64M")
+            os.rename(flash, flash + ".away")
+            node.stop()
+            node.set_flags(disks=f"{node.disks[0]},{path}")
+            node.start()
+            cluster.wait("a finding names it", lambda: "disk 109 remove" in cluster.ctl("explain"))
+            cluster.ctl("disk 109 remove")
+            cluster.ctl(f"disk journal set {path} {flash}.away")
+            cluster.ctl(f"disk add {path} server 1")
+
+            # As after an interrupted change: a journal that the disk no longer has.
+            shutil.copy(flash + ".away", flash)
+            self.assertIn("overwrote", cluster.ctl(f"disk erase {flash}"))
 
     def test_a_move_is_cancelled_under_load(self):
         with AgedCluster(size_mib=256) as cluster:

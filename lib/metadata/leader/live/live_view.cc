@@ -37,6 +37,13 @@ const std::string* LiveView::unopened(const Disk& disk) const {
   return disk.state() == Disk::UP || !node(disk.node()).up ? nullptr : reason;
 }
 
+std::map<std::pair<uint32_t, uint32_t>, std::string> LiveView::ClosedDisks() const {
+  auto all = locked_;
+  all.insert(unopened_.begin(), unopened_.end());
+  std::erase_if(all, [this](const auto& one) { return !node(one.first.first).up; });
+  return all;
+}
+
 void LiveView::SetOpening(uint32_t node, const Heartbeat& beat) {
   unopened_.erase(unopened_.lower_bound({node, 0}), unopened_.upper_bound({node, UINT32_MAX}));
   for (const UnopenedDisk& disk : beat.unopened()) unopened_[{node, disk.disk()}] = disk.reason();

@@ -89,6 +89,8 @@ class LiveView {
   const std::string* locked(const Disk& disk) const;
   // Why it did not open there; nullptr if its node does not say.
   const std::string* unopened(const Disk& disk) const;
+  // Disks that their node is trying to open or unlock: why it cannot, by node and disk.
+  std::map<std::pair<uint32_t, uint32_t>, std::string> ClosedDisks() const;
   const MemberBase* base(uint32_t chain, uint32_t disk) const {
     return Find(bases_, std::pair(chain, disk));
   }
