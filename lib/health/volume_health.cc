@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "lib/base/limits.h"
+#include "lib/metadata/leader/live/mirror_state.h"
 #include "lib/metadata/state/lines.h"
 
 namespace storpool::health {
@@ -39,14 +40,14 @@ uint32_t VolumeHealths::UnheardChains(uint32_t table) const {
     if (facts.up && now_ - facts.last_heard < Duration::Millis(kEjectionMs))
       heard.insert(node.id());
   }
-  const auto is_heard = [&](const ChainMember& member) {
-    const metadata::DiskRecord* disk = state_.FindDisk(member.disk());
-    return member.role() == CHAIN_ROLE_SERVING && disk != nullptr &&
-           heard.contains(disk->disk().node());
-  };
   uint32_t count = 0;
   for (const uint32_t chain : state_.ChainsOfTable(table)) {
-    count += std::ranges::none_of(state_.FindChain(chain)->config().named().members(), is_heard);
+    const metadata::ChainRecord& record = *state_.FindChain(chain);
+    count += std::ranges::none_of(record.config().named().members(), [&](const ChainMember& m) {
+      return m.role() == CHAIN_ROLE_SERVING &&
+             metadata::StateOfMirror(state_, &live_, record, m) == metadata::MirrorState::kIntact &&
+             heard.contains(state_.FindDisk(m.disk())->disk().node());
+    });
   }
   return count;
 }
