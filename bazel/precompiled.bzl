@@ -5,6 +5,10 @@ are several of these; the compiler finds the one of the highest rank among those
 depends on. Each library of third_party brings the lowest; a target that uses none names
 //third_party:precompiled itself. What a file uses it includes itself all the same: clang and
 optimized builds get an empty header, and so do builds of this workspace with other flags.
+
+gcc does not report the files in a precompiled header as dependencies, so Bazel would keep objects
+that were compiled with their former contents. Each file therefore also includes NAME.sum, whose
+comments hold the digests of those files.
 """
 
 load("@bazel_tools//tools/build_defs/cc:action_names.bzl", "ACTION_NAMES")
@@ -13,7 +17,8 @@ load("@bazel_tools//tools/cpp:toolchain_utils.bzl", "find_cpp_toolchain")
 def _precompiled_header(ctx):
     toolchain = find_cpp_toolchain(ctx)
     header = ctx.actions.declare_file("%s/%s" % (ctx.attr.name, ctx.attr.header))
-    outputs = [header]
+    digest = ctx.actions.declare_file(header.basename + ".sum", sibling = header)
+    outputs = [header, digest]
 
     # gcc takes a precompiled header only with the flags that it was made with. Those of the other
     # modes differ between programs and shared libraries.
@@ -22,8 +27,16 @@ def _precompiled_header(ctx):
         ctx.actions.symlink(output = header, target_file = ctx.files.hdrs[0])
         for suffix, flags in _variants(toolchain).items():
             outputs.append(_compile(ctx, toolchain, header, suffix, flags))
+        ctx.actions.run_shell(
+            mnemonic = "CppPrecompileDigest",
+            command = 'out=$1; shift; sha256sum "$@" | sed "s,^,// ," >"$out"',
+            arguments = [file.path for file in [digest] + ctx.files.hdrs],
+            inputs = ctx.files.hdrs,
+            outputs = [digest],
+        )
     else:
         ctx.actions.write(header, "")
+        ctx.actions.write(digest, "")
 
     # gcc looks in the folders of -iquote first, then in those of -I, then in those of -isystem.
     folder = depset([header.dirname])
