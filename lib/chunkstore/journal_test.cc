@@ -27,7 +27,12 @@ struct Drives {
   }
 };
 
-class Life : public StoreLife {
+// A removal that a power cut interrupts ends in ~StoreLife, so its results must outlive that.
+struct RemovalResults {
+  JournalRemoval removal_;
+};
+
+class Life : private RemovalResults, public StoreLife {
  public:
   Life(Drives& drives, BufferPool& pool, bool ignores_durable = false)
       : StoreLife(&drives.disk, pool, /*checkpoint_log_bytes=*/1 << 20),
@@ -84,7 +89,6 @@ class Life : public StoreLife {
   }
 
   CrashDevice& flash_;
-  JournalRemoval removal_;
 };
 
 class JournalTest : public testing::Test {

@@ -43,6 +43,13 @@ FindingDraft& FindingDraft::RemedyByDisk(uint32_t node, const std::vector<std::s
   return Remedy("add a disk", commands, Subject("node", node));
 }
 
+FindingDraft& FindingDraft::RemedyByLimit(const metadata::State& state) {
+  const uint64_t limit = state.cluster().settings().background_limit_bytes_per_second();
+  if (limit == 0) return *this;
+  return Remedy(absl::StrCat("lift the limit of ", FormatSize(limit), " per second"),
+                {"storpoolctl mgmtConfig backgroundLimit -"});
+}
+
 FindingDraft Findings::Add(Finding::Severity severity, std::string kind, std::string subject,
                            std::string text) {
   Finding& finding = all_.emplace_back();

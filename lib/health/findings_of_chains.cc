@@ -214,13 +214,9 @@ void AddSyncing(const TableCase& c, Findings& findings) {
                                     c.Chains(c.health.syncing) + " are syncing");
   draft.Because("a mirror has returned and is receiving the writes that it missed")
       .Until(absl::StrCat("the resync completes; about ", FormatSize(c.health.syncing_bytes),
-                          " are left", TimeToRedundancy(c)));
-  const uint64_t limit = c.leader.state().cluster().settings().background_limit_bytes_per_second();
-  if (limit != 0) {
-    draft.Remedy(absl::StrCat("lift the limit of ", FormatSize(limit), " per second"),
-                 {"storpoolctl mgmtConfig backgroundLimit -"});
-  }
-  draft.Remedy("wait; this command shows the time left", {"storpoolctl governor status"});
+                          " are left", TimeToRedundancy(c)))
+      .RemedyByLimit(c.leader.state())
+      .Remedy("wait; this command shows the time left", {"storpoolctl governor status"});
 }
 
 void AddOthers(const TableCase& c, Findings& findings) {

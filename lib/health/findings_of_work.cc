@@ -109,6 +109,7 @@ void AddFill(const metadata::Leader& leader, const metadata::FillRecord& fill, c
                                        : " is being made independent"))
         .Because("it was rebased, or given another template; it can be used meanwhile")
         .Until(ends)
+        .RemedyByLimit(state)
         .Remedy("wait", {"storpoolctl --watch task list"});
   }
 }

@@ -104,7 +104,7 @@ class HybridTest(unittest.TestCase):
     def test_a_disk_whose_journal_is_late_says_so_returns_and_can_be_released(self):
         with RunningCluster(size_mib=64, disk_size="256M", replication=1, nodes=1) as cluster:
             node, disk = cluster.nodes[1], add_hard_disk(cluster, 1)
-            path, flash = node.disks[-1], os.path.join(cluster.folder, "flash")
+            path, flash = (os.path.join(cluster.folder, name) for name in (f"disk{disk}", "flash"))
 
             def restart_without_journal(**flags):
                 os.rename(flash, flash + ".away")
@@ -156,7 +156,7 @@ class HybridTest(unittest.TestCase):
             before = cluster.ctl_json("volume", VOLUME, "info")["templateName"]
             qemu_io(cluster, VOLUME, "write -P 5 192M 64M")
             cluster.ctl("mgmtConfig backgroundLimit 1M")
-            with Load(cluster, self, stride=128 << 10) as load:
+            with Load(cluster, self, stride=64 << 10) as load:
                 cluster.ctl(f"volume {VOLUME} update template slow")
                 wait_for_writes(cluster, load.writer)
                 self.assertIn("is cancelled", cluster.ctl(f"volume {VOLUME} cancelMove"))

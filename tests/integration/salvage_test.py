@@ -44,7 +44,8 @@ class SalvageTest(unittest.TestCase):
             self.assertIn("storpool_disk salvage", info["error"])
 
             target = os.path.join(cluster.folder, "copy")
-            self.assertIn("in use", storpool_disk("salvage", file.path, file.path, code=1))
+            self.assertIn("overlaps disk 101",
+                          storpool_disk("salvage", file.path, file.path, code=1))
             with open(target, "wb") as used:
                 used.write(b"data")
                 used.truncate(300 * MIB)

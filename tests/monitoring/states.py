@@ -308,23 +308,24 @@ def relocator_off(scene: Scene) -> None:
     scene.ctl("disk 101 softEject")
 
 
-def rebase_a_clone(scene: Scene, size: str) -> None:
-    scene.ctl(f"volume image create template t size {size}")
-    scene.ctl("volume image snapshot golden")
+def rebase_a_clone(scene: Scene) -> None:
+    scene.ctl(f"volume {VOLUME} snapshot golden")
     scene.ctl("volume clone create parent golden")
     scene.ctl("volume clone rebase")
 
 
 @state("clone-fills", "rebased")
 def clone_fills(scene: Scene) -> None:
-    rebase_a_clone(scene, "32G")
+    scene.fill(0.2)
+    scene.ctl("mgmtConfig backgroundLimit 1M")
+    rebase_a_clone(scene)
 
 
 @state("fill-waits", "clients do the copying")
 def clone_without_a_client(scene: Scene) -> None:
     scene.ctl(f"detach volume {VOLUME} client 1")
     scene.cluster.kill(scene.cluster.client)
-    rebase_a_clone(scene, "64M")
+    rebase_a_clone(scene)
 
 
 @state("maintenance-overrun", "new kernel")
