@@ -316,7 +316,7 @@ def rebase_a_clone(scene: Scene) -> None:
 
 @state("clone-fills", "rebased")
 def clone_fills(scene: Scene) -> None:
-    scene.fill(0.2)
+    scene.fill(0.08, chunks=1)
     scene.ctl("mgmtConfig backgroundLimit 1M")
     rebase_a_clone(scene)
 
