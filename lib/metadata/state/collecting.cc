@@ -162,13 +162,14 @@ void ReleaseFormerParent(Records& r, uint64_t lineage, uint32_t version, Outcome
   const auto& all = r.cluster.former_parents();
   const auto found = std::ranges::find(all, lineage, &FormerParent::lineage);
   if (found == all.end() || found->version() > version) return;
-  const FormerParent former = *found;
+  const uint64_t parent = found->parent_lineage();
+  const uint32_t layer = found->parent_layer();
   ClusterRecord cluster = r.cluster;
   cluster.mutable_former_parents()->DeleteSubrange(static_cast<int>(found - all.begin()), 1);
   PutCluster(r, cluster);
   out.events.lines.insert(lineage);
   out.result.set_changed(true);
-  Collect(r, former.parent_lineage(), former.parent_layer(), Why::kOther, out);
+  Collect(r, parent, layer, Why::kOther, out);
 }
 
 void ForgetParent(Records& r, uint64_t lineage, Outcome& out) {
