@@ -113,6 +113,7 @@ void ExplainLack(const TableCase& c, const std::set<uint32_t>& disks, FindingDra
     draft.RemedyByDisk(NodeWithLeastRoom(c), {groups.begin(), groups.end()});
   } else if (!explained) {
     draft.Because("their new mirrors do not have all data yet")
+        .RemedyByLimit(c.leader.state())
         .Remedy("wait; this command shows the time left", {"storpoolctl governor status"});
   }
 }

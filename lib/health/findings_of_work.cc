@@ -142,6 +142,7 @@ Findings OfMoves(const metadata::Leader& leader) {
             absl::StrCat("a placement group or template has changed, or a disk is being drained",
                          stands ? "; they are blocked because " + blocked : ""))
         .Until("all chains have moved")
+        .RemedyByLimit(state)
         .Remedy("wait; this command shows the remaining time", {"storpoolctl governor status"});
   }
   return findings;

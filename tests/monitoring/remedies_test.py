@@ -318,6 +318,7 @@ class WorkRemediesTest(RemedyCase):
         cluster.ctl("mgmtConfig backgroundLimit 1M")
         cluster.ctl("disk 101 softEject")
         self.await_listed("chains-moving", "relocation")
+        self.cure("chains-moving", "lift the limit")
 
     def test_waiting_for_a_rebuild(self):
         cluster = self.start(nodes=4)
@@ -326,6 +327,7 @@ class WorkRemediesTest(RemedyCase):
         cluster.ctl("disk 101 remove")
         cluster.ctl("disk 101 forget")
         self.await_listed("chains-degraded", "rebuild")
+        self.cure("chains-degraded", "lift the limit")
 
     def test_a_maintenance_ends_in_time(self):
         self.start().ctl("maintenance set node 1 duration 1h")
