@@ -185,7 +185,7 @@ class RemediesTest(RemedyCase):
             cluster.wait_services()
         kind = "mirrors-share-fault-set"
         self.newcomer.apply(kind, "let the relocator")
-        self.assertIn("rack1", self.newcomer.apply(kind, "is wrong"))
+        self.assertIn("rack1", self.newcomer.apply(kind, "wrong rack"))
         qemu_io(cluster, VOLUME, "write 1M 30M")
         cluster.ctl("mgmtConfig backgroundLimit 1M")
         self.newcomer.apply(kind, "another fault set", DISK_ID="301")
