@@ -48,6 +48,7 @@ class ChildProcess {
                                                              const Options& options);
 
   bool Running();
+  pid_t pid() const { return pid_; }  // 0 once it is known to have ended
   // Without asking it to end.
   void Kill();
   // In words, once it does not run.

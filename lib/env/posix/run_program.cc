@@ -7,7 +7,9 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <csignal>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/env/posix/child_process.h"
@@ -23,8 +25,12 @@ absl::StatusOr<ProgramResult> RunProgram(const std::vector<std::string>& words,
     return absl::ErrnoToStatus(errno, "cannot run " + words[0]);
   }
   Descriptor from_child(ends[0]), to_parent(ends[1]);
+  const auto prepare = [&options] {
+    if (options.ends_children) setpgid(0, 0);
+    return !options.prepare || options.prepare();
+  };
   ChildProcess::Options start = {options.environment.value_or(std::vector<std::string>()),
-                                 nullptr,
+                                 prepare,
                                  Duration(),
                                  to_parent.fd(),
                                  options.keeps_stderr,
@@ -35,6 +41,9 @@ absl::StatusOr<ProgramResult> RunProgram(const std::vector<std::string>& words,
   }
   const auto child = ChildProcess::Start(words, start);
   if (!child.ok()) return child.status();
+  const absl::Cleanup end_children = [&, group = (*child)->pid()] {
+    if (options.ends_children && (*child)->exit_code() != 0) kill(-group, SIGKILL);
+  };
   to_parent.Close();
   const PosixClock clock;
   const Instant deadline = clock.Now() + options.time_limit;

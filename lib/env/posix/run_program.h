@@ -23,6 +23,9 @@ struct ProgramOptions {
   Duration time_limit = {};           // zero: none
   // Called about 50 times a second, with the output so far. An error ends the program.
   std::function<absl::Status(const std::string& output)> watch = nullptr;
+  // These two need `is_confined`.
+  bool ends_children = false;  // it leads a process group, which is killed unless it succeeds
+  std::function<bool()> prepare = nullptr;  // as in ChildProcess::Options
 };
 
 struct ProgramResult {

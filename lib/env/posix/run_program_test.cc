@@ -1,9 +1,14 @@
 #include "lib/env/posix/run_program.h"
 
+#include <fcntl.h>
 #include <gtest/gtest.h>
+#include <poll.h>
+#include <sys/stat.h>
 
 #include <csignal>
 #include <cstdlib>
+
+#include "lib/env/posix/descriptor.h"
 
 namespace storpool::env {
 namespace {
@@ -30,6 +35,22 @@ TEST(RunProgramTest, OutputBeyondTheLimitIsDroppedAndDoesNotBlockTheProgram) {
   const ProgramResult result = Shell("head -c 300000 /dev/zero", {.output_bytes_max = 10});
   EXPECT_EQ(result.exit_code, 0);
   EXPECT_EQ(result.output.size(), 10u);
+}
+
+// The child holds the writing end of a pipe, which ends when it does.
+TEST(RunProgramTest, TheChildrenOfAProgramThatTimesOutAreEnded) {
+  const std::string pipe = testing::TempDir() + "/held";
+  ASSERT_EQ(mkfifo(pipe.c_str(), 0600), 0);
+  const Descriptor reader(open(pipe.c_str(), O_RDONLY | O_NONBLOCK));
+  const auto has_begun = [](const std::string& output) {
+    return output.empty() ? absl::OkStatus() : absl::DeadlineExceededError("");
+  };
+  const auto result =
+      RunProgram({"/bin/sh", "-c", "exec 3>\"$0\"; sleep 600 & echo begun; wait", pipe},
+                 {.is_confined = true, .watch = has_begun, .ends_children = true});
+  EXPECT_TRUE(absl::IsDeadlineExceeded(result.status()));
+  pollfd ended = {.fd = reader.fd(), .events = POLLIN, .revents = 0};
+  EXPECT_EQ(poll(&ended, 1, 30'000), 1);
 }
 
 TEST(RunProgramTest, PassesWordsAndEnvironmentAsGiven) {
