@@ -110,7 +110,10 @@ absl::Status OpenError(const std::string& path, int error) {
     return absl::FailedPreconditionError(absl::StrCat(
         path, ": the file system cannot do O_DIRECT: choose another file system or a raw device"));
   }
-  return absl::ErrnoToStatus(error, absl::StrCat("cannot open disk ", path));
+  const absl::Status failure = absl::ErrnoToStatus(error, absl::StrCat("cannot open disk ", path));
+  if (error != EACCES) return failure;
+  return absl::PermissionDeniedError(absl::StrCat(failure.message(), "; give the user with id ",
+                                                  geteuid(), " access to it and its directory"));
 }
 
 // Keeps others of ours from these bytes, through whatever name, until the descriptor is closed.
