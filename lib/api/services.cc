@@ -1,6 +1,7 @@
 // Commands about nodes and clients.
 #include "lib/api/services.h"
 
+#include <algorithm>
 #include <set>
 #include <string>
 #include <utility>
@@ -106,7 +107,18 @@ void Admin::Call(const ServiceForgetRequest& request, Done<ChangeAnswer> done) {
     case ServiceForgetRequest::WHO_NOT_SET:
       return done(metadata::InvalidParam("specify a node or a client"));
   }
-  Change(std::move(command), std::move(done));
+  const bool was_awaited =
+      request.has_node() &&
+      std::ranges::count(state().cluster().restore_waits_for(), request.node()) > 0;
+  metadata::Caller caller = done.caller();
+  auto warn = [was_awaited, done = std::move(done)](absl::StatusOr<ChangeAnswer> answer) mutable {
+    if (answer.ok() && was_awaited) {
+      answer->set_info(
+          "the restore goes on without this node: volumes lose the writes that only it had");
+    }
+    done(std::move(answer));
+  };
+  Change(std::move(command), {std::move(warn), std::move(caller)});
 }
 
 }  // namespace storpool::api

@@ -46,5 +46,10 @@ inline constexpr uint32_t kRequestIdsLevel = 5;
 inline constexpr uint32_t kCancelMoveLevel = 5;
 // After a failover, clients have the chain confirm their last acknowledged write.
 inline constexpr uint32_t kWriteClaimsLevel = 5;
+// The cluster records how disks are to be protected, and who has missed a rotation.
+inline constexpr uint32_t kProtectionLevel = 5;
+inline constexpr uint32_t kHostAddressLevel = 5;
+// A disk that missed a restore keeps the writes that the cluster lacks.
+inline constexpr uint32_t kLateCopiesLevel = 5;
 
 }  // namespace storpool::model

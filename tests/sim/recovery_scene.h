@@ -17,6 +17,8 @@
 
 namespace storpool::sim {
 
+inline constexpr uint32_t kAllChains = 64;  // of a scene's template
+
 class RecoveryScene {
  public:
   static constexpr uint64_t kChunks = 6;

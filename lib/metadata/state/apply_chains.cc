@@ -95,8 +95,11 @@ void Open(Records& r, const OpenChains::One& c, const std::set<uint32_t>& writte
   ChainConfig& named = *record.mutable_config()->mutable_named();
   named.set_opened(true);
   named.set_opened_at(c.opened_at());
+  // 0 means that none is recorded. For an empty chain, 1 is as good: it is below every write.
+  const uint64_t lowest = ClusterLevel(r) >= model::kLateCopiesLevel ? 1 : 0;
   for (ChainMember& m : *named.mutable_members()) {
-    if (m.role() == CHAIN_ROLE_AWAY && m.excluded_at() == 0) m.set_excluded_at(c.opened_at());
+    if (m.role() != CHAIN_ROLE_AWAY || m.excluded_at() != 0) continue;
+    m.set_excluded_at(std::max(c.opened_at(), lowest));
   }
   auto& arriving = *record.mutable_arriving();
   arriving.erase(std::remove_if(arriving.begin(), arriving.end(),

@@ -9,12 +9,14 @@
 #include "lib/base/limits.h"
 #include "lib/base/reactor_address.h"
 #include "lib/base/types.h"
+#include "lib/metadata/state/chains.h"
 #include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/disks.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/hosts.h"
 #include "lib/metadata/state/records.h"
+#include "lib/metadata/state/recovery.h"
 #include "lib/metadata/state/restoring.h"
 #include "lib/metadata/state/security.h"
 #include "lib/metadata/state/versions.h"
@@ -74,7 +76,8 @@ absl::Status CheckNode(const Records& r, const NodeJoined& c) {
 
 // A disk that is not known, or was forgotten, is a new one (5.5g): what it has of a chain was not
 // waited for meanwhile. Only what it serves of the last opened config may still be the newest.
-void ForgetContent(Records& r, const DiskHere& here, Outcome& out) {
+// A copy from an epoch that a restore has skipped is kept aside; a member judges its own (5.5h).
+void JudgeContent(Records& r, const DiskHere& here, bool is_new, Outcome& out) {
   for (const ChainHere& held : here.chains()) {
     const ChainRecord* chain = r.chains.Find(held.chain());
     if (chain == nullptr) continue;
@@ -82,6 +85,12 @@ void ForgetContent(Records& r, const DiskHere& here, Outcome& out) {
     const bool serves =
         Serves(config.named(), here.id()) || Serves(config.last_opened(), here.id());
     if (serves) continue;
+    const bool is_member = !is_new && FindMember(config.named(), here.id()) != nullptr &&
+                           !r.formers.contains({here.id(), held.chain()});
+    if (!is_member && IsSkippedEpoch(*chain, held.epoch())) {
+      SetKeptStore(r, here.id(), held.chain(), here.store(), out);
+    }
+    if (!is_new) continue;
     PutFormer(r, here.id(), held.chain());
     out.events.disks_with_drops.insert(here.id());
   }
@@ -124,7 +133,7 @@ void TakeDisk(Records& r, const NodeJoined& c, const DiskHere& here, Outcome& ou
     if (record.down_since_seconds() == 0) record.set_down_since_seconds(c.now_seconds());
   }
   r.disks.Put(here.id(), record);
-  if (known == nullptr && !r.cluster.restoring()) ForgetContent(r, here, out);
+  if (!r.cluster.restoring()) JudgeContent(r, here, known == nullptr, out);
 }
 
 // The reactor of a disk that is gone may not exist any more, and nobody must try to reach it.

@@ -35,16 +35,6 @@ bool StillApplies(const Records& r, const RecoverChains::One& c) {
          (!c.lossless() || IsUnwritten(*record));
 }
 
-// With `kept_store` 0 the disk is to drop its copy.
-void SetKeptStore(Records& r, uint32_t disk, uint32_t chain, uint64_t kept_store, Outcome& out) {
-  FormerRecord former;
-  former.set_disk(disk);
-  former.set_chain(chain);
-  former.set_kept_store(kept_store);
-  r.formers.Put({disk, chain}, former);
-  out.events.chains.insert(chain);
-}
-
 // The opened config that begins the new history. Its T is above every version of the old one.
 ChainConfig RecoveredConfig(const Records& r, const ChainRecord& record,
                             const RecoverChains::One& c) {

@@ -63,11 +63,28 @@ void NoteOpening(const Records& r, bool has_writers, ChainRecord& record) {
   record.set_unwritten_since(is_useful && holds ? VersionNow(r) : 0);
 }
 
+void SetKeptStore(Records& r, uint32_t disk, uint32_t chain, uint64_t kept_store, Outcome& out) {
+  FormerRecord former;
+  former.set_disk(disk);
+  former.set_chain(chain);
+  former.set_kept_store(kept_store);
+  r.formers.Put({disk, chain}, former);
+  out.events.chains.insert(chain);
+}
+
 bool IsKeptAside(const Records& r, uint32_t disk, uint32_t chain) {
   const FormerRecord* former = r.formers.Find({disk, chain});
   if (former == nullptr || former->kept_store() == 0 || !r.chains.contains(chain)) return false;
   const DiskRecord* record = r.disks.Find(disk);
   return record == nullptr || record->disk().store() == former->kept_store();
+}
+
+void NoteSkippedEpochs(Records& r) {
+  for (const auto& [chain, known] : r.chains.all()) {
+    ChainRecord record = known;
+    record.set_first_skipped_epoch(LastOpened(record).epoch() + 1);
+    r.chains.Put(chain, std::move(record));
+  }
 }
 
 std::vector<ChainShare> SharesOn(const Records& r, const Volume& volume,

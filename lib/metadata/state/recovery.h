@@ -8,6 +8,7 @@
 #include <set>
 #include <vector>
 
+#include "lib/metadata/state/outcome.h"
 #include "lib/metadata/state/records.h"
 
 namespace storpool::metadata {
@@ -24,8 +25,18 @@ void NoteDepartures(const NameChain& name, int64_t now_seconds, ChainRecord& rec
 // Called when the record's newest config has opened.
 void NoteOpening(const Records& r, bool has_writers, ChainRecord& record);
 
+// With `kept_store` 0 the disk is to drop its copy.
+void SetKeptStore(Records& r, uint32_t disk, uint32_t chain, uint64_t kept_store, Outcome& out);
 // Whether the disk's copy of the chain must not be dropped (5.5h).
 bool IsKeptAside(const Records& r, uint32_t disk, uint32_t chain);
+
+// Called when restore mode ends.
+void NoteSkippedEpochs(Records& r);
+// If such an epoch has opened, the chain lacks its writes (6.16).
+inline bool IsSkippedEpoch(const ChainRecord& record, uint32_t epoch) {
+  const uint32_t first = record.first_skipped_epoch();
+  return first != 0 && first <= epoch && epoch <= record.epoch_floor();
+}
 
 // The part of a volume or snapshot that is read from one chain.
 struct ChainShare {

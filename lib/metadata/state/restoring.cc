@@ -17,6 +17,7 @@
 #include "lib/metadata/state/jumps.h"
 #include "lib/metadata/state/line_changes.h"
 #include "lib/metadata/state/lines.h"
+#include "lib/metadata/state/recovery.h"
 #include "lib/metadata/state/sessions.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/model/cluster_level.h"
@@ -140,6 +141,7 @@ void NoLongerAwait(Records& r, uint32_t node, Outcome& out) {
     RestartSessions(r, out);
     BumpGeneration(r, out);
   }
+  if (ClusterLevel(r) >= model::kLateCopiesLevel) NoteSkippedEpochs(r);
   cluster = r.cluster;
   cluster.clear_restoring();
   cluster.clear_restored_version();
