@@ -57,6 +57,7 @@ const char* NameOf(absl::StatusCode code) {
       return "invalidParam";
     case absl::StatusCode::kResourceExhausted:
       return "insufficientResources";
+    case absl::StatusCode::kFailedPrecondition:
     case absl::StatusCode::kUnavailable:
       return "busy";
     case absl::StatusCode::kUnimplemented:

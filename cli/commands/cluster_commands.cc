@@ -1,5 +1,7 @@
 // status, service list.
 #include <algorithm>
+#include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -36,17 +38,33 @@ std::string AlarmLines(const StatusAnswer& answer, int64_t now_seconds) {
   return text;
 }
 
+// The summary names the first reason. A host that is down has its details below it.
+std::string FindingLines(const StatusAnswer& answer) {
+  std::map<std::string, std::string> hosts, details;  // by text, and by subject
+  std::set<std::string> shown;
+  for (const Finding& finding : answer.findings()) {
+    if (finding.kind() == "host-down") hosts[finding.text()] = finding.subject();
+    if (finding.detail_of().empty()) continue;
+    absl::StrAppend(&details[finding.detail_of()], "    ", finding.text(), "\n");
+    shown.insert(finding.text());
+  }
+  std::string text;
+  for (int i = 0; i < answer.reasons_size(); ++i) {
+    const std::string& reason = answer.reasons(i);
+    if (i > 0 && !shown.contains(reason)) absl::StrAppend(&text, "  ", reason, "\n");
+    if (hosts.contains(reason)) text += details[hosts[reason]];
+  }
+  for (const std::string& warning : answer.warnings()) {
+    if (!shown.contains(warning)) absl::StrAppend(&text, "  warning: ", warning, "\n");
+  }
+  return text;
+}
+
 absl::StatusOr<Output> ShowCluster(Session& session, const Arguments& arguments) {
   const absl::StatusOr<StatusAnswer> answer = session.admin.Call(StatusRequest());
   if (!answer.ok()) return answer.status();
   std::string text = answer->summary() + "\n";
-  // The summary names the first reason.
-  for (int i = 1; i < answer->reasons_size(); ++i) {
-    absl::StrAppend(&text, "  ", answer->reasons(i), "\n");
-  }
-  for (const std::string& warning : answer->warnings()) {
-    absl::StrAppend(&text, "  warning: ", warning, "\n");
-  }
+  text += FindingLines(*answer);
   if (answer->encrypts()) {
     absl::StrAppend(&text, "  encryption is on: ", answer->unencrypted_connections(),
                     " unencrypted connections\n");

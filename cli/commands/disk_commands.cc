@@ -19,6 +19,7 @@
 #include "lib/base/size.h"
 #include "lib/embed/cluster_file.h"
 #include "lib/embed/disk_init.h"
+#include "lib/embed/disks/disk_key.h"
 #include "lib/json/disks.h"
 
 namespace storpool::cli {
@@ -87,15 +88,13 @@ std::function<void(uint64_t)> ProgressTo(World& world, const std::string& path, 
   };
 }
 
-std::function<void(const std::string&)> WarningsTo(World& world) {
-  return [&world](const std::string& text) { world.err << "Warning: " << text << "\n"; };
-}
-
 absl::StatusOr<Output> MakeDisk(Session& session, const Arguments& arguments) {
   const absl::StatusOr<embed::ClusterFile> cluster =
       arguments.Has("cluster") ? embed::LoadClusterFile(arguments.Text("cluster"))
                                : ClusterFileOf(session.options, session.world);
   if (!cluster.ok()) return cluster.status();
+  const control::SecurityNote inherited = SecurityNoteOf(*cluster, session.world);
+  const std::string key = DiskKeyOf(session, arguments);
   const embed::DiskInitOptions options = {
       .path = arguments.Text("PATH"),
       .disk = DiskId(static_cast<uint16_t>(arguments.Number("id"))),
@@ -106,8 +105,10 @@ absl::StatusOr<Output> MakeDisk(Session& session, const Arguments& arguments) {
       .progress = ProgressTo(session.world, arguments.Text("PATH"), arguments.Number("size")),
       .journal = arguments.Text("journal"),
       .journal_size_bytes = arguments.Number("journalSize"),
-      .key = DiskKeyOf(session, arguments),
-      .recovery_key = arguments.Text("recoveryKey"),
+      .key = key,
+      .recovery_key = arguments.Has("recoveryKey") || key.empty()
+                          ? arguments.Text("recoveryKey")
+                          : embed::PublicKeySource(inherited.recovery_key),
       .erase_progress = PercentTo(session.world, "overwriting former data"),
       .warn = WarningsTo(session.world)};
   if (arguments.Has("journalSize") && !arguments.Has("journal")) {
@@ -116,14 +117,23 @@ absl::StatusOr<Output> MakeDisk(Session& session, const Arguments& arguments) {
   const absl::StatusOr<embed::InitializedDisk> disk =
       embed::InitDisk(options, session.world.entropy);
   if (!disk.ok()) return disk.status();
-  return LocalOutput({{"ok", true},
-                      {"id", options.disk.value()},
-                      {"path", options.path},
-                      {"size", disk->size_bytes},
-                      {"clusterName", cluster->name}},
-                     absl::StrCat("OK\n", options.path, " is disk ", options.disk.value(), " of ",
-                                  cluster->name, ", ", FormatSize(disk->size_bytes),
-                                  options.key.empty() ? "" : ", encrypted", "\n"));
+  if (key.empty() && inherited.encrypts_disks) {
+    options.warn(
+        "this disk is not encrypted, although the cluster's disks are to be; format it again with "
+        "'key SOURCE' and 'force yes'");
+  }
+  return LocalOutput(
+      {{"ok", true},
+       {"id", options.disk.value()},
+       {"path", options.path},
+       {"size", disk->size_bytes},
+       {"clusterName", cluster->name}},
+      absl::StrCat("OK\n", options.path, " is disk ", options.disk.value(), " of ", cluster->name,
+                   ", ", FormatSize(disk->size_bytes),
+                   key.empty()                    ? ""
+                   : options.recovery_key.empty() ? ", encrypted, without a recovery key"
+                                                  : ", encrypted",
+                   "\n"));
 }
 
 embed::JournalProgress JournalProgressTo(World& world) {
@@ -317,6 +327,10 @@ std::function<void(uint64_t, uint64_t)> PercentTo(World& world, const std::strin
   return [&world, what](uint64_t done_bytes, uint64_t all_bytes) {
     ProgressTo(world, what, all_bytes)(done_bytes);
   };
+}
+
+std::function<void(const std::string&)> WarningsTo(World& world) {
+  return [&world](const std::string& text) { world.err << "Warning: " << text << "\n"; };
 }
 
 std::vector<Command> DiskCommands() {

@@ -1,14 +1,25 @@
-// disk key ..., disk erase: the keys of encrypted disks.
+// disk key ..., disk protection, disk erase: the keys of encrypted disks.
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "cli/commands/commands.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/base/hex.h"
+#include "lib/base/limits.h"
+#include "lib/embed/disks/appliance_disks.h"
 #include "lib/embed/disks/disk_encryption.h"
+#include "lib/host/disk_keys.h"
+#include "lib/host/supervisor.h"
+#include "lib/server/config/settings.h"
+#include "lib/server/process/program.h"
 
 namespace storpool::cli {
 namespace {
@@ -29,6 +40,45 @@ absl::StatusOr<Output> GenerateDiskKey(Session& session, const Arguments& argume
                      absl::StrCat("OK\n", path, " holds a new key\n"));
 }
 
+absl::StatusOr<Output> CheckDiskKey(Session&, const Arguments& arguments) {
+  chunkstore::KeyHeader disk{.disk = static_cast<uint16_t>(arguments.Number("id"))};
+  const std::string uuid =
+      ParseHex(absl::StrReplaceAll(arguments.Text("uuid"), {{"-", ""}})).value_or("");
+  if (arguments.Has("uuid") && uuid.size() != disk.cluster.size()) {
+    return UsageError("uuid must be that of the cluster file's first line");
+  }
+  std::ranges::copy(uuid, disk.cluster.begin());
+  const absl::StatusOr<Digest> key = embed::ReadDiskKey(arguments.Text("SOURCE"), disk);
+  if (!key.ok()) return absl::InvalidArgumentError(key.status().message());
+  const std::string fingerprint = embed::FingerprintOf(*key);
+  return LocalOutput({{"ok", true}, {"fingerprint", fingerprint}},
+                     absl::StrCat("OK\nthe key has the fingerprint ", fingerprint, "\n"));
+}
+
+// Returns a line that says whether the node has the key now.
+std::string GiveKeyToNode(World& world, const std::string& path, const std::string& source) {
+  const std::string setting = world.Setting("STORPOOL_NODE_DISK_KEY"), file = embed::SettingsPath();
+  const auto layout = embed::HostLayout::Of(
+      file == embed::kSettingsPath ? "" : std::filesystem::path(file).parent_path().string());
+  const auto config = layout.ok() ? embed::LoadHostConfig(*layout) : layout.status();
+  const auto identity = embed::ReadDiskIdentity(path);
+  const std::optional disk = identity.ok() ? *identity : std::nullopt;
+  if (!config.ok() || config->disks.empty() || !disk || disk->cluster != config->cluster.uuid) {
+    if (std::ranges::count(embed::SplitPaths(setting), source) > 0) return "";
+    return absl::StrCat("add ", source,
+                        " to STORPOOL_NODE_DISK_KEY, and let the node's user read it; "
+                        "the node needs no restart\n");
+  }
+  embed::Supervisor supervisor(*layout, {});
+  const auto systemd = embed::UsesSystemd(*layout) ? embed::MakeSystemdDaemons() : nullptr;
+  const absl::Status used = embed::UseDiskKey(*layout, *config, source, disk->disk.value(),
+                                              systemd ? *systemd : supervisor);
+  if (used.ok()) return "this host's node uses that key from now on; save it off this host\n";
+  WarningsTo(world)(
+      absl::StrCat(used.message(), "; then repeat this command, or the disk stays locked"));
+  return "";
+}
+
 absl::StatusOr<Output> ReplaceDiskKey(Session& session, const Arguments& arguments) {
   const std::string path = arguments.Text("PATH"), source = arguments.Text("NEW_KEY");
   const bool is_recovery = arguments.Has("recovery");
@@ -36,9 +86,41 @@ absl::StatusOr<Output> ReplaceDiskKey(Session& session, const Arguments& argumen
       path, DiskKeyOf(session, arguments), source,
       is_recovery ? chunkstore::KeySlot::kRecovery : chunkstore::KeySlot::kNode,
       session.world.entropy)));
-  return LocalOutput({{"ok", true}, {"path", path}},
-                     absl::StrCat("OK\nthe ", is_recovery ? "recovery key" : "key", " of ", path,
-                                  " is now that of ", source, "\n"));
+  return LocalOutput(
+      {{"ok", true}, {"path", path}},
+      absl::StrCat(
+          "OK\nthe ", is_recovery ? "recovery key" : "key", " of ", path, " is now that of ",
+          source, "\n",
+          is_recovery ? "" : GiveKeyToNode(session.world, path, AbsoluteKeySource(source))));
+}
+
+absl::Status ChangeProtection(Session& session, const Arguments& arguments) {
+  DiskProtectRequest request;
+  if (arguments.Has("encrypt")) request.set_encrypted(arguments.Text("encrypt") == "on");
+  if (const std::string source = arguments.Text("recoveryKey"); source == "none") {
+    request.set_recovery_key("");
+  } else if (arguments.Has("recoveryKey")) {
+    SP_ASSIGN_OR_RETURN(const StatusAnswer status, session.admin.Call(StatusRequest()));
+    embed::ClusterUuid cluster = {};
+    std::ranges::copy(status.cluster().substr(0, cluster.size()), cluster.begin());
+    const absl::StatusOr<Digest> half = embed::ReadPublicHalf(source, cluster);
+    if (!half.ok()) return absl::InvalidArgumentError(half.status().message());
+    request.set_recovery_key(std::string(AsText(*half)));
+  }
+  return request.ByteSizeLong() == 0 ? absl::OkStatus() : session.admin.Call(request).status();
+}
+
+absl::StatusOr<Output> Protection(Session& session, const Arguments& arguments) {
+  SP_RETURN_IF_ERROR(ChangeProtection(session, arguments));
+  SP_ASSIGN_OR_RETURN(const SecurityStatusAnswer status,
+                      session.admin.Call(SecurityStatusRequest()));
+  const bool encrypts = status.disks().encrypted();
+  const std::string key = embed::PublicKeySource(status.disks().recovery_key());
+  return Output{.data = {{"encrypt", encrypts},
+                         {"recoveryKey", key.empty() ? json::Json() : json::Json(key)}},
+                .generation = status.generation(),
+                .table = Table::Properties({{"encrypt", encrypts ? "on" : "off"},
+                                            {"recovery key", key.empty() ? "none" : key}})};
 }
 
 absl::Status CheckIsForgotten(Session& session, const std::string& path,
@@ -95,6 +177,24 @@ absl::StatusOr<Output> EraseStoppedDisk(Session& session, const Arguments& argum
       {{"ok", true}, {"path", path}, {"encrypted", is_encrypted}, {"destroyed", destroyed}}, text);
 }
 
+Command ProtectionCommand() {
+  return {.pattern = "disk protection",
+          .summary = "Show or set the encryption and recovery key that new hosts and disks inherit",
+          .parameters = {{.word = "encrypt",
+                          .value = "on|off",
+                          .kind = Kind::kChoice,
+                          .help = "Whether hosts that join encrypt their disks.",
+                          .choices = {"on", "off"}},
+                         {.word = "recoveryKey",
+                          .value = "SOURCE",
+                          .kind = Kind::kPath,
+                          .help = "The cluster keeps only its public half; none: no key."}},
+          .details =
+              "Changes no disk: explain names those that fall short. Changes need feature level 5.",
+          .example = "disk protection encrypt on recoveryKey recovery-key",
+          .run = Protection};
+}
+
 }  // namespace
 
 Parameter DiskKeyParameter() {
@@ -129,21 +229,42 @@ std::vector<Command> DiskKeyCommands() {
        .values = {{.word = "FILE", .value = "FILE", .kind = Kind::kPath}},
        .details = "Works offline. A node's key must be readable by the user storpool.",
        .run = GenerateDiskKey},
+      {.pattern = "disk key check SOURCE",
+       .summary = "Read a key as a node would, and print its fingerprint",
+       .values = {{.word = "SOURCE",
+                   .value = "SOURCE",
+                   .kind = Kind::kPath,
+                   .help = "A file, credential:NAME or command:PROGRAM."}},
+       .parameters = {{.word = "id",
+                       .value = "ID",
+                       .kind = Kind::kNumber,
+                       .help = "The disk that a program is asked about.",
+                       .max = kDiskIdMax},
+                      {.word = "uuid",
+                       .value = "UUID",
+                       .help = "The cluster that a program is asked about."}},
+       .details =
+           "Works offline. Run it as the user storpool to see whether the node can read the key. "
+           "The fingerprint is the beginning of the key's public half.",
+       .run = CheckDiskKey},
       {.pattern = "disk key change PATH NEW_KEY",
        .summary = "Replace the key or the recovery key of an encrypted disk",
        .values = {path,
                   {.word = "NEW_KEY",
                    .value = "NEW_KEY",
                    .kind = Kind::kPath,
-                   .help = "A file, credential:NAME or command:PROGRAM."}},
+                   .help = "A file, credential:NAME or command:PROGRAM; for a recovery key also "
+                           "public:HEX, from disk protection."}},
        .parameters = {DiskKeyParameter(),
                       {.word = "recovery",
                        .kind = Kind::kFlag,
                        .help = "Sets the recovery key, and leaves the other one."}},
-       .details = "Works offline, with either key of the disk, and rewrites no data. If it is "
+       .details = "Works offline, with either key of the disk, and rewrites no data. On a host of "
+                  "cluster create or cluster join it also gives the key to the node. If it is "
                   "interrupted, the old or the new key opens the disk: repeat it.",
        .example = "disk key change /dev/sdb /etc/storpool/disk-key-2",
        .run = ReplaceDiskKey},
+      ProtectionCommand(),
       {.pattern = "disk erase PATH",
        .summary = "Make a forgotten disk or its journal unreadable",
        .values = {path},

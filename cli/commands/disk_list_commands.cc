@@ -12,6 +12,7 @@
 #include "cli/commands/scrub_commands.h"
 #include "cli/output/table.h"
 #include "cli/words/values.h"
+#include "lib/base/fullness.h"
 #include "lib/base/limits.h"
 #include "lib/base/size.h"
 #include "lib/json/disks.h"
@@ -21,11 +22,15 @@ namespace {
 
 using Align = Table::Align;
 
-std::string UsedPercent(const DiskInfo& info) {
-  const uint64_t usable = info.usable_bytes();
-  if (usable == 0) return "-";
-  const uint64_t free = std::min(info.free_bytes(), usable);
-  return absl::StrCat((usable - free) * 100 / usable, " %");
+std::string UsedCell(const DiskInfo& info) {
+  if (info.usable_bytes() == 0) return "-";
+  return absl::StrCat(UsedPercent(info.usable_bytes(), info.stored_bytes(), info.free_bytes()),
+                      " %");
+}
+
+std::string EncryptionCell(const DiskInfo& info) {
+  if (!info.device().encrypted()) return "no";
+  return !info.has_keys() || info.keys().has_recovery_key() ? "yes" : "yes, without a recovery key";
 }
 
 bool Syncing(const DiskInfo& info) {
@@ -150,7 +155,7 @@ absl::StatusOr<Output> ListDisks(Session& session, const Arguments&) {
                           SizeCell(disk.size_bytes()),
                           SizeCell(info.stored_bytes()),
                           SizeCell(info.free_bytes()),
-                          UsedPercent(info),
+                          UsedCell(info),
                           absl::StrCat(info.chains()),
                           StateOf(info),
                           ReasonOf(info),
@@ -246,7 +251,7 @@ absl::StatusOr<Output> ShowDisk(Session& session, const Arguments& arguments) {
           {"chains", absl::StrCat(it->chains())},
           {"path", it->device().path()},
           {"journal", JournalText(*it)},
-          {"encrypted", it->device().encrypted() ? "yes" : "no"},
+          {"encrypted", EncryptionCell(*it)},
           {"model", it->device().model()},
           {"serial", it->device().serial()},
           {"health", HealthOf(*it)},

@@ -23,16 +23,23 @@ absl::StatusOr<StatusAnswer> StatusWithFindings(Session& session) {
       "metadata runs an older release that cannot report this: update storpool_metadata");
 }
 
-std::string ExplanationOf(const Finding& finding, int64_t now_seconds) {
+std::string ExplanationOf(const Finding& finding, const StatusAnswer& status, int64_t now_seconds) {
   const auto age =
       static_cast<uint64_t>(std::max<int64_t>(now_seconds - finding.since_seconds(), 0));
   std::string text = absl::StrCat(
       json::WordOf(finding.severity()), " (", finding.kind(), "): ", finding.text(),
       "\n  since:     ", FormatMoment(finding.since_seconds()), " UTC, ", FormatSeconds(age),
       " ago\n  cause:     ", finding.cause(), "\n  ends when: ", finding.ends(), "\n");
-  const char* word = "remedy:    ";
+  const char* word = "details:   ";
+  for (const Finding& other : status.findings()) {
+    if (finding.kind() != "host-down" || other.detail_of() != finding.subject()) continue;
+    absl::StrAppend(&text, "  ", std::exchange(word, "           "), other.text(), "\n");
+  }
+  word = "remedy:    ";
   for (const Finding::Remedy& remedy : finding.remedies()) {
-    const std::string host = remedy.host().empty() ? "" : " on " + remedy.host();
+    const std::string host = remedy.host().empty() || remedy.machine().starts_with("host ")
+                                 ? ""
+                                 : " on " + remedy.host();
     absl::StrAppend(&text, "  ", std::exchange(word, "or:        "),
                     remedy.machine().empty() ? "" : "at " + remedy.machine() + host + ", ",
                     remedy.text(), "\n");
@@ -49,8 +56,9 @@ absl::StatusOr<Output> Explain(Session& session, const Arguments&) {
   std::string text;
   for (const Finding& finding : status->findings()) {
     data.push_back(json::JsonOf(finding));
+    if (!finding.detail_of().empty()) continue;
     absl::StrAppend(&text, text.empty() ? "" : "\n",
-                    ExplanationOf(finding, session.world.now_seconds()));
+                    ExplanationOf(finding, *status, session.world.now_seconds()));
   }
   return Output{
       .data = data,

@@ -153,6 +153,11 @@ std::vector<std::string> ClusterFilePaths(const World& world) {
   return {paths.begin(), paths.end()};
 }
 
+control::SecurityNote SecurityNoteOf(const embed::ClusterFile& cluster, const World& world) {
+  return embed::ReadSecurityNote(embed::StateFolder(world.Setting("STORPOOL_STATE_FOLDER")),
+                                 cluster.uuid);
+}
+
 absl::StatusOr<embed::ClusterFile> ClusterFileOf(const Options& options, const World& world) {
   const std::string named = NamedClusterFile(options, world);
   if (!named.empty()) return embed::LoadClusterFile(named);

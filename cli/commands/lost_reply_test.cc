@@ -176,6 +176,7 @@ struct Script {
     Change<TokenDeleteRequest>("name: 'k'");
     Change<AccessLockRequest>();
     Change<AccessEncryptRequest>("on: true");
+    Change<DiskProtectRequest>("encrypted: true");
     Change<JoinTokenCreateRequest>();
     Change<JoinTokenRedeemRequest>(
         api::SignJoinClaim(OtherDaemons::kSigningKey, cluster.clock.WallSeconds() + 600)

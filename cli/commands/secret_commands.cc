@@ -2,6 +2,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <filesystem>
 #include <optional>
@@ -21,6 +22,8 @@ namespace storpool::cli {
 namespace {
 
 using Phase = SecretRotation::Phase;
+
+constexpr int64_t kAskSeconds = 3;
 
 // By phase.
 constexpr const char* kPhaseNames[] = {"none", "add", "switch", "retire"};
@@ -65,7 +68,11 @@ absl::StatusOr<Output> RotationOutput(Session& session, bool awaits_down) {
         {{"host", one.host()}, {"daemon", one.member()}, {"up", one.up()}});
     output.work_goes_on = output.work_goes_on || one.up() || awaits_down;
   }
-  if (!status.pending().empty()) output.table = table;
+  for (const SecurityStatusAnswer::Pending& one : status.left_behind()) {
+    table.AddRow({one.host(), one.member(), "left behind: needs 'secret apply'"});
+    output.data["leftBehind"].push_back({{"host", one.host()}, {"daemon", one.member()}});
+  }
+  if (!status.pending().empty() || !status.left_behind().empty()) output.table = table;
   return output;
 }
 
@@ -127,9 +134,35 @@ absl::StatusOr<embed::ClusterFile> ReadGivenClusterFile(World& world, const std:
   return embed::ParseClusterFile(text, "on standard input");
 }
 
+// Two rotations that began from the same secret give their new ones the same number.
+absl::Status CheckNotAbandoned(Session& session, const embed::ClusterFile& file,
+                               const embed::ClusterFile& present) {
+  const ClusterKey used =
+      control::ChooseKeys(KeysOf(present), SecurityNoteOf(file, session.world)).used;
+  const ClusterKey added = KeysOf(file).back();
+  bool is_abandoned = std::ranges::any_of(KeysOf(file), [&used](const ClusterKey& key) {
+    return key.number == used.number && key != used;
+  });
+  if (!is_abandoned && added != KeysOf(present).back()) {
+    const auto status = session.admin.Call(SecurityStatusRequest(), kAskSeconds);
+    is_abandoned = status.ok() && status->rotation().number() == added.number &&
+                   status->secret_fingerprint() == used.fingerprint() &&
+                   status->rotation().fingerprint() != added.fingerprint();
+  }
+  if (!is_abandoned) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("the given file is of an abandoned rotation, and would cut this host off; use "
+                   "the file of the "
+                   "latest 'secret rotate start', or another host's. If ",
+                   present.path, " is the wrong one, add \"force yes\" and restart the daemons"));
+}
+
 absl::StatusOr<Output> ApplySecret(Session& session, const Arguments& arguments) {
-  SP_ASSIGN_OR_RETURN(const embed::ClusterFile file,
+  SP_ASSIGN_OR_RETURN(embed::ClusterFile file,
                       ReadGivenClusterFile(session.world, arguments.Text("FILE")));
+  if (file.secret_number < SecurityNoteOf(file, session.world).oldest_accepted) {
+    file = embed::WithOnlySecret(file, KeysOf(file).back().fingerprint()).value_or(file);
+  }
   std::vector<std::string> paths = ClusterFilePaths(session.world), replaced;
   if (!session.options.cluster.empty()) {
     std::error_code ignored;
@@ -141,9 +174,10 @@ absl::StatusOr<Output> ApplySecret(Session& session, const Arguments& arguments)
     if (KeysOf(present).back().number > KeysOf(file).back().number) {
       return absl::InvalidArgumentError(path + " has a newer secret than the given file");
     }
-    SP_RETURN_IF_ERROR(ReplaceClusterFile(path, file));
+    if (!arguments.Has("force")) SP_RETURN_IF_ERROR(CheckNotAbandoned(session, file, present));
     replaced.push_back(path);
   }
+  for (const std::string& path : replaced) SP_RETURN_IF_ERROR(ReplaceClusterFile(path, file));
   if (replaced.empty()) {
     return absl::InvalidArgumentError(absl::StrCat("this host's settings name no file of cluster ",
                                                    file.name, "; name one with --cluster=FILE"));
@@ -215,6 +249,11 @@ std::vector<Command> SecretCommands() {
       {.pattern = "secret apply FILE",
        .summary = "Replace this host's cluster files with the one of a rotation",
        .values = {file},
+       .parameters = {{.word = "force",
+                       .value = "yes",
+                       .kind = Kind::kChoice,
+                       .help = "Also if the file looks like that of an abandoned rotation.",
+                       .choices = {"yes"}}},
        .details = "Works offline; - reads FILE from standard input. It replaces the file of "
                   "--cluster, or else all that the settings name. Daemons follow within seconds.",
        .run = ApplySecret},

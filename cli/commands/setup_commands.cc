@@ -1,4 +1,5 @@
-// cluster create, join, token, run, leave: from bare hosts to a cluster.
+// cluster create, join, token, run, renumber, leave: from bare hosts to a cluster.
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -8,10 +9,14 @@
 #include "absl/time/time.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/execute.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/health/metadata_health.h"
 #include "lib/host/leave.h"
+#include "lib/host/renumber.h"
 #include "lib/host/setup.h"
 #include "lib/host/supervisor.h"
+#include "lib/server/process/program.h"
 
 namespace storpool::cli {
 namespace {
@@ -41,15 +46,32 @@ std::shared_ptr<embed::Supervisor> MakeSupervisor(World& world, const Arguments&
       layout, embed::Supervisor::Options{logs_to_files, !arguments.Has("noRestart"), report});
 }
 
-void AddJoinCommand(const JoinTokenCreateAnswer& answer, Output& output) {
+// `more`: words that the other hosts should repeat.
+void AddJoinCommand(const JoinTokenCreateAnswer& answer, const std::string& more, Output& output) {
   output.data["token"] = answer.token();
   output.data["tokenExpires"] = answer.expires_seconds();
   absl::StrAppend(
       &output.text, "To add a host, run this on it before ",
       absl::FormatTime("%Y-%m-%d %H:%M UTC", absl::FromUnixSeconds(answer.expires_seconds()),
                        absl::UTCTimeZone()),
-      ":\n  storpoolctl cluster join ", answer.token(),
-      " disks DISK...\nThe token gives full access to the cluster: keep it secret.\n");
+      ":\n  storpoolctl cluster join ", answer.token(), " disks DISK...", more,
+      "\nThe token gives full access to the cluster: keep it secret.\n");
+}
+
+absl::Status AddKeysToSave(rpc::AdminClient& admin, const embed::HostConfig& config,
+                           Output& output) {
+  if (config.disk_key.empty()) return absl::OkStatus();
+  SP_ASSIGN_OR_RETURN(const SecurityStatusAnswer security, admin.Ask(SecurityStatusRequest()));
+  const bool is_recoverable = !security.disks().recovery_key().empty();
+  output.data["diskKey"] = config.disk_key;
+  output.data["clusterRecoveryKey"] = is_recoverable;
+  absl::StrAppend(
+      &output.text, "Its disks are encrypted with the key ", config.disk_key, ".\n",
+      is_recoverable
+          ? "Save the cluster's recovery key off the hosts: it opens the disks if that key is "
+            "lost.\n"
+          : "Save that key off this host: without it, a reinstall loses the disks' data.\n");
+  return absl::OkStatus();
 }
 
 absl::Status DescribeNewHost(const embed::HostLayout& layout, const embed::HostConfig& config,
@@ -65,6 +87,7 @@ absl::Status DescribeNewHost(const embed::HostLayout& layout, const embed::HostC
       absl::StrCat("Host ", config.name, " is in cluster ", config.cluster.name,
                    ".\nMetadata runs on ", daemons, daemons == 1 ? " host" : " hosts",
                    daemons < 3 ? "; high availability needs three hosts with disks.\n" : ".\n");
+  SP_RETURN_IF_ERROR(AddKeysToSave(*admin, config, output));
   if (!layout.user) {
     absl::StrAppend(&output.text, "To administer it:\n  export STORPOOL_CONFIG='", layout.settings,
                     "'\n");
@@ -80,9 +103,57 @@ absl::Status DescribeNewHost(const embed::HostLayout& layout, const embed::HostC
   }
   if (!with_token) return absl::OkStatus();
   const auto token = admin->Ask(JoinTokenCreateRequest());
-  if (token.ok()) AddJoinCommand(*token, output);
+  // Hosts inherit encryption, but would keep their key in a file.
+  const bool has_source =
+      config.disk_key.starts_with("command:") || config.disk_key.starts_with("credential:");
+  if (token.ok())
+    AddJoinCommand(*token, has_source ? " diskKey " + health::ShellWord(config.disk_key) : "",
+                   output);
   return token.status();
 }
+
+// A command that takes steps on this host, and then has its daemons running.
+class HostWork {
+ public:
+  HostWork(Session& session, const Arguments& arguments, const embed::HostLayout& layout)
+      : output(LocalOutput({{"dryRun", session.options.dry_run}},
+                           "All checks passed, and nothing was changed. The plan:\n")),
+        session_(session),
+        layout_(layout),
+        supervisor_(MakeSupervisor(session.world, arguments, layout, /*logs_to_files=*/true)),
+        systemd_(embed::UsesSystemd(layout) ? embed::MakeSystemdDaemons() : nullptr) {}
+
+  embed::HostDaemons& daemons() { return systemd_ ? *systemd_ : *supervisor_; }
+
+  void OnStep(const std::string& step) {
+    output.data["steps"].push_back(step);
+    const std::string line = absl::StrCat(output.data["steps"].size(), ". ", step, "\n");
+    output.text += line;
+    if (!session_.options.dry_run) session_.world.err << line << std::flush;
+  }
+
+  Output Finish(const embed::HostConfig& config) {
+    output.data.update({{"cluster", config.cluster.name},
+                        {"host", config.name},
+                        {"id", config.id},
+                        {"disks", config.disks},
+                        {"config", layout_.own_settings},
+                        {"foreground", supervisor_->has_daemons()}});
+    if (!supervisor_->has_daemons()) return output;
+    absl::StrAppend(&output.text, "This command now runs the daemons, with logs in ", layout_.state,
+                    ". Ctrl-C stops them. To start them again:\n  ", layout_.Command("run"), "\n");
+    output.then = [supervisor = supervisor_] { return supervisor->Run() ? kOk : kFailed; };
+    return output;
+  }
+
+  Output output;
+
+ private:
+  Session& session_;
+  const embed::HostLayout& layout_;
+  const std::shared_ptr<embed::Supervisor> supervisor_;
+  const std::unique_ptr<embed::HostDaemons> systemd_;
+};
 
 absl::StatusOr<Output> CreateOrJoin(Session& session, const Arguments& arguments,
                                     const embed::HostLayout& layout) {
@@ -102,34 +173,42 @@ absl::StatusOr<Output> CreateOrJoin(Session& session, const Arguments& arguments
   options.disk_key = AbsoluteKeySource(arguments.Text("diskKey"));
   options.recovery_key = arguments.Text("recoveryKey");
   options.dry_run = session.options.dry_run;
-  Output output = LocalOutput({{"dryRun", options.dry_run}},
-                              "All checks passed, and nothing was changed. The plan:\n");
-  options.on_step = [&](const std::string& step) {
-    output.data["steps"].push_back(step);
-    const std::string line = absl::StrCat(output.data["steps"].size(), ". ", step, "\n");
-    output.text += line;
-    if (!options.dry_run) session.world.err << line << std::flush;
-  };
-  const auto supervisor = MakeSupervisor(session.world, arguments, layout, /*logs_to_files=*/true);
-  const auto systemd = embed::UsesSystemd(layout) ? embed::MakeSystemdDaemons() : nullptr;
-  if (systemd && arguments.Has("noRestart")) {
+  if (embed::UsesSystemd(layout) && arguments.Has("noRestart")) {
     return UsageError("noRestart is for hosts without systemd");
   }
-  const auto config = embed::SetUpHost(layout, options, systemd ? *systemd : *supervisor);
-  if (!config.ok()) return config.status();
-  output.data.update({{"cluster", config->cluster.name},
-                      {"host", config->name},
-                      {"id", config->id},
-                      {"disks", config->disks},
-                      {"config", layout.own_settings},
-                      {"foreground", supervisor->has_daemons()}});
-  if (options.dry_run) return output;
-  SP_RETURN_IF_ERROR(DescribeNewHost(layout, *config, !options.token, output));
-  if (!supervisor->has_daemons()) return output;
-  absl::StrAppend(&output.text, "This command now runs the daemons, with logs in ", layout.state,
-                  ". Ctrl-C stops them. To start them again:\n  ", layout.Command("run"), "\n");
-  output.then = [supervisor] { return supervisor->Run() ? kOk : kFailed; };
-  return output;
+  HostWork work(session, arguments, layout);
+  options.on_step = std::bind_front(&HostWork::OnStep, &work);
+  options.on_warning = WarningsTo(session.world);
+  SP_ASSIGN_OR_RETURN(const embed::HostConfig config,
+                      embed::SetUpHost(layout, options, work.daemons()));
+  if (!options.dry_run)
+    SP_RETURN_IF_ERROR(DescribeNewHost(layout, config, !options.token, work.output));
+  return work.Finish(config);
+}
+
+absl::StatusOr<Output> Renumber(Session& session, const Arguments& arguments,
+                                const embed::HostLayout& layout) {
+  if (arguments.Has("alone") && arguments.Has("metadata")) {
+    return UsageError("with 'alone' metadata runs on this host; omit 'metadata'");
+  }
+  HostWork work(session, arguments, layout);
+  const embed::RenumberOptions options = {
+      .address = arguments.Text("address"),
+      .metadata = embed::SplitAddresses(arguments.Text("metadata")),
+      .alone = arguments.Has("alone"),
+      .dry_run = session.options.dry_run,
+      .on_step = std::bind_front(&HostWork::OnStep, &work)};
+  SP_ASSIGN_OR_RETURN(const embed::HostConfig config,
+                      embed::RenumberHost(layout, options, work.daemons()));
+  work.output.data.update({{"address", config.address}, {"metadata", config.metadata}});
+  if (options.dry_run) return work.Finish(config);
+  work.output.text =
+      absl::StrCat("Host ", config.name, " is in cluster ", config.cluster.name, " again.\n");
+  if (config.metadata == std::vector{config.address}) {
+    absl::StrAppend(&work.output.text, "Metadata runs here. On each other host, run:\n",
+                    "  storpoolctl cluster renumber metadata ", config.address, "\n");
+  }
+  return work.Finish(config);
 }
 
 absl::StatusOr<Output> IssueJoinToken(Session& session, const Arguments& arguments) {
@@ -141,7 +220,7 @@ absl::StatusOr<Output> IssueJoinToken(Session& session, const Arguments& argumen
   const absl::StatusOr<JoinTokenCreateAnswer> answer = session.admin.Call(request);
   if (!answer.ok()) return answer.status();
   Output output;
-  AddJoinCommand(*answer, output);
+  AddJoinCommand(*answer, "", output);
   return output;
 }
 
@@ -217,7 +296,8 @@ std::vector<Parameter> SetupParameters(bool creates) {
       {.word = "erase", .kind = Kind::kFlag, .help = "Formats disks even if they hold data."},
       {.word = "encrypt",
        .kind = Kind::kFlag,
-       .help = "Encrypts the disks, with a new key in the file disk-key beside the cluster file."},
+       .help = "Encrypts the disks, with a new key in the file disk-key beside the cluster file. "
+               "Hosts that join an encrypted cluster do so anyway."},
       {.word = "diskKey",
        .value = "SOURCE",
        .kind = Kind::kPath,
@@ -225,7 +305,11 @@ std::vector<Parameter> SetupParameters(bool creates) {
       {.word = "recoveryKey",
        .value = "SOURCE",
        .kind = Kind::kPath,
-       .help = "A second key that opens the disks; see disk key generate."},
+       .help =
+           creates
+               ? "A second key that opens these disks and all later ones; see disk key generate."
+               : "Opens the disks of a reinstalled host whose key is lost. New disks get it "
+                 "instead of the cluster's."},
       {.word = "size",
        .value = "SIZE",
        .kind = Kind::kSize,
@@ -288,6 +372,27 @@ std::vector<Command> SetupCommands() {
        .details = "The daemons log to standard error, and are restarted if they fail. SIGINT or "
                   "SIGTERM stops them.",
        .run = OnThisHost<RunHost>},
+      {.pattern = "cluster renumber",
+       .summary = "Change this host's address, or follow metadata to a new one, keeping all data",
+       .parameters = {{.word = "address",
+                       .value = "IP",
+                       .help = "The new address; default: the present one if the host still has "
+                               "it, else as for cluster join."},
+                      {.word = "metadata",
+                       .value = "ADDRESS",
+                       .help = "Where metadata runs now, if none of its former addresses works."},
+                      {.word = "alone",
+                       .kind = Kind::kFlag,
+                       .help = "If most metadata hosts have new addresses: restores metadata from "
+                               "this host's copy. Use it on one host only."},
+                      HostDirectoryParameter()},
+       .may_dry_run = true,
+       .details =
+           "Configure the new address first. The command restarts this host's daemons; without "
+           "systemd, "
+           "stop them first, and it then stays in the foreground. If it is interrupted, repeat it.",
+       .example = "cluster renumber address 10.0.1.3",
+       .run = OnThisHost<Renumber>},
       {.pattern = "cluster leave",
        .summary = "Disable the daemons of a removed host and move its configuration aside",
        .parameters = {{.word = "force",

@@ -90,29 +90,12 @@ std::string ParentOf(const Arguments& arguments) {
   return parent == kNoLimit ? "" : parent;
 }
 
-// An older release would pass over minCopies without a word; it has no settings either.
-absl::Status CheckKnowsMinCopies(Session& session, const Arguments& arguments) {
-  return arguments.Has("minCopies") ? session.admin.Call(SettingsListRequest()).status()
-                                    : absl::OkStatus();
-}
-
 // 0: automatic.
 uint32_t ChainsOf(const Arguments& arguments) {
   return arguments.Text("chains") == "auto" ? 0 : arguments.Id("chains");
 }
 
-// An older release would ignore the number.
-absl::Status CheckKnowsChains(Session& session, const Arguments& arguments) {
-  if (!arguments.Has("chains")) return absl::OkStatus();
-  const absl::StatusOr<ClusterLevelAnswer> level = session.admin.Call(ClusterLevelRequest());
-  if (!level.ok() || level->level_max() >= model::kRecoveryLevel) return level.status();
-  return BusyError(absl::StrCat("chains needs feature level ", model::kRecoveryLevel,
-                                ": upgrade the cluster, then run 'metadata level raise'"));
-}
-
 absl::StatusOr<Output> MakeTemplate(Session& session, const Arguments& arguments) {
-  SP_RETURN_IF_ERROR(CheckKnowsMinCopies(session, arguments));
-  SP_RETURN_IF_ERROR(CheckKnowsChains(session, arguments));
   TemplateCreateRequest request;
   request.set_name(arguments.Text("NAME"));
   request.set_replication(arguments.Id("replication"));
@@ -149,8 +132,6 @@ TemplateUpdateRequest TemplateChangeOf(const Arguments& arguments) {
 }
 
 absl::StatusOr<Output> ChangeTemplate(Session& session, const Arguments& arguments) {
-  SP_RETURN_IF_ERROR(CheckKnowsMinCopies(session, arguments));
-  SP_RETURN_IF_ERROR(CheckKnowsChains(session, arguments));
   const TemplateUpdateRequest request = TemplateChangeOf(arguments);
   if (request.propagate() && arguments.Text("propagate") != "yes" &&
       !Confirmed(session, absl::StrCat("This changes all volumes and snapshots of template ",

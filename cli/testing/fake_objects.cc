@@ -399,7 +399,7 @@ ClusterLevelAnswer LevelOfCluster() {
   ClusterLevelAnswer answer;
   answer.set_generation(kFakeGeneration);
   answer.set_level(1);
-  answer.set_level_max(2);
+  answer.set_level_max(5);
   answer.add_held_back_by("node 2");
   answer.add_held_back_by("client 7");
   return answer;

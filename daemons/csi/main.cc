@@ -1,5 +1,4 @@
 // storpool_csi: volumes for Kubernetes, by the Container Storage Interface.
-#include <algorithm>
 #include <cstdlib>
 #include <fstream>
 #include <iostream>
@@ -7,7 +6,6 @@
 #include <string>
 
 #include "absl/flags/flag.h"
-#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "lib/base/check.h"
@@ -71,12 +69,12 @@ absl::StatusOr<std::unique_ptr<Cluster>> ClusterOfFlags() {
   const std::vector<std::string> addresses = embed::SplitAddresses(absl::GetFlag(FLAGS_metadata));
   if (addresses.empty()) return absl::InvalidArgumentError("--metadata names no address");
   rpc::Key key;
-  std::ifstream(token_file) >> key.word;
-  if (key.word.empty() || !std::ranges::all_of(key.word, absl::ascii_isgraph)) {
+  key.word = rpc::ReadToken(key.token_path = token_file);
+  if (key.word.empty()) {
     return absl::InvalidArgumentError(absl::StrCat("cannot read a token from ", token_file));
   }
-  const absl::StatusOr<std::string> authority =
-      env::LoadAuthorities(absl::GetFlag(FLAGS_authority));
+  key.authority_path = absl::GetFlag(FLAGS_authority);
+  const absl::StatusOr<std::string> authority = env::LoadAuthorities(key.authority_path);
   if (!authority.ok()) return authority.status();
   key.authority = *authority;
   key.says = absl::StrCat(kProgram, "@", instance);

@@ -7,6 +7,7 @@
 #include "lib/embed/metadata_server.h"
 #include "lib/env/address/rights.h"
 #include "lib/env/posix/file_log.h"
+#include "lib/server/config/address_book.h"
 #include "lib/server/membership/standby.h"
 #include "lib/server/process/program.h"
 
@@ -40,7 +41,7 @@ ABSL_FLAG(std::string, standby, "",
           "metadata, wait until the cluster needs this daemon, then join");
 ABSL_FLAG(std::string, metadata, "", "for --standby: the other daemons, HOST:PORT[,HOST:PORT...]");
 ABSL_FLAG(std::string, state_folder, "",
-          "for --standby: where this host's node keeps the addresses that it has learned");
+          "where this host's node and client keep what they have learned from metadata");
 ABSL_FLAG(std::string, log_level, "info", "debug, info, warning or error");
 
 namespace {
@@ -99,6 +100,7 @@ int main(int argc, char** argv) {
       .metrics = absl::GetFlag(FLAGS_metrics),
       .host = absl::GetFlag(FLAGS_host),
       .on_stop = storpool::embed::Ending::Stop,
+      .state_folder = storpool::embed::StateFolder(absl::GetFlag(FLAGS_state_folder)),
   };
   const absl::StatusOr<bool> has_role = AwaitRole(options);
   if (!has_role.ok()) return StartFailed(kProgram, has_role.status());

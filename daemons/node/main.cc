@@ -8,6 +8,7 @@
 #include "lib/embed/node_server.h"
 #include "lib/env/posix/file_log.h"
 #include "lib/server/config/address_book.h"
+#include "lib/server/config/flag_settings.h"
 #include "lib/server/listeners/encryption.h"
 #include "lib/server/listeners/metrics_listener.h"
 #include "lib/server/process/program.h"
@@ -44,7 +45,7 @@ ABSL_FLAG(std::string, disk_folder, "",
 ABSL_FLAG(std::string, disk_key, "",
           "key of encrypted disks: a file, credential:NAME for a systemd credential, or "
           "command:PROGRAM for what a program prints; several, separated by commas, are tried in "
-          "turn");
+          "turn. A change of the setting needs no restart");
 ABSL_FLAG(uint16_t, health_seconds, 600,
           "seconds between smartctl health checks of each drive; 0: disabled");
 ABSL_FLAG(std::string, disk_memory, "auto",
@@ -94,6 +95,12 @@ absl::StatusOr<storpool::embed::NodeServerOptions> Options() {
   options.disks = storpool::embed::SplitPaths(absl::GetFlag(FLAGS_disks));
   options.disk_folder = absl::GetFlag(FLAGS_disk_folder);
   options.disk_key = absl::GetFlag(FLAGS_disk_key);
+  if (const auto read = storpool::embed::FollowSetting(kProgram, "disk_key", options.disk_key)) {
+    options.current_disk_key = [read] {
+      storpool::embed::ForbidCoreDumps();  // It is asked only for an encrypted disk.
+      return read();
+    };
+  }
   options.health_every = storpool::Duration::Seconds(absl::GetFlag(FLAGS_health_seconds));
   options.adapts_disk_memory = absl::GetFlag(FLAGS_disk_memory) == "auto";
   if (!options.adapts_disk_memory) {

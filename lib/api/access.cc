@@ -51,6 +51,7 @@ void Admin::Call(const TokenCreateRequest& request, Done<TokenCreateAnswer> done
     return done(
         absl::InternalError("this metadata server has no random source to generate tokens"));
   }
+  if (absl::Status s = CheckTokensAreCurrent(state().records()); !s.ok()) return done(s);
   constexpr uint64_t kLifetimeSecondsMax = uint64_t{100} * 365 * 24 * 3600;
   if (request.lifetime_seconds() > kLifetimeSecondsMax) {
     return done(metadata::InvalidParam("a token can be valid for 100 years at most"));
@@ -87,6 +88,7 @@ void Admin::Call(const TokenCreateRequest& request, Done<TokenCreateAnswer> done
 }
 
 void Admin::Call(const TokenDeleteRequest& request, Done<ChangeAnswer> done) {
+  if (absl::Status s = CheckTokensAreCurrent(state().records()); !s.ok()) return done(s);
   metadata::Command command;
   if (request.name() == kInitialTokenName &&
       !state().cluster().security().initial_token_revoked()) {

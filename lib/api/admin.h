@@ -70,6 +70,8 @@ class Admin final : public Commands {
     std::function<ClusterKeys()> keys = nullptr;
     // When the token in its directory was created; none if there is no such token.
     std::function<std::optional<int64_t>()> initial_token_seconds = nullptr;
+    // Its directory, if that was restored from several daemons and is not shared again yet.
+    std::function<std::optional<std::string>()> folder_to_share = nullptr;
   };
 
   // `leader` and `clock` outlive the Admin.
@@ -180,6 +182,7 @@ class Admin final : public Commands {
   void Call(const SecurityStatusRequest& request, Done<SecurityStatusAnswer> done);
   void Call(const SecretRotateRequest& request, Done<ChangeAnswer> done);
   void Call(const AccessEncryptRequest& request, Done<ChangeAnswer> done);
+  void Call(const DiskProtectRequest& request, Done<ChangeAnswer> done);
   // Always fails: the log belongs to the listeners, whose GuardedCommands answer this.
   void Call(const AuditListRequest& request, Done<AuditListAnswer> done);
 
@@ -212,6 +215,7 @@ class Admin final : public Commands {
   const metadata::LiveView& live() const;
   health::HostsView ViewOfHosts() const;
   health::Findings OfIscsi() const;
+  health::Findings OfStandbys(const MetadataStatusAnswer& status) const;
   // In the order of `status`.
   health::Findings FindAll(StatusAnswer& answer) const;
   void AddFindings(StatusAnswer& answer);

@@ -104,6 +104,7 @@ constexpr AdminMethod kAdminMethods[] = {
     {"SecurityStatus", kRead, kQuery, kAlways},
     {"SecretRotate", kCredentials, kLogged, kAlways},
     {"AccessEncrypt", kAdmin, kLogged, kAlways},
+    {"DiskProtect", kAdmin, kLogged, kAlways},
     {"AuditList", kAdmin, kQuery, kAlways},
 
     {"JoinTokenCreate", kCredentials, kDirect, kAlways, kSpace},

@@ -94,6 +94,7 @@ void Admin::Call(const DiskListRequest&, Done<DiskListAnswer> done) {
         info->set_grown_bytes(room->grown_bytes());
         if (room->has_scrub()) *info->mutable_scrub() = health::WithNames(room->scrub(), state());
         if (room->has_health()) *info->mutable_health() = room->health();
+        if (room->has_keys()) *info->mutable_keys() = room->keys();
         if (room->has_journal()) *info->mutable_journal() = room->journal();
       }
       info->set_usable_bytes(room->usable_bytes());

@@ -75,10 +75,13 @@ void Admin::Call(const HostListRequest& request, Done<HostListAnswer> done) {
 void Admin::Call(const HostUpdateRequest& request, Done<ChangeAnswer> done) {
   const absl::StatusOr<HostInfo> info = InfoOfHost(ViewOfHosts(), request.name());
   if (!info.ok()) return done(info.status());
-  if (!request.has_rack()) return done(metadata::InvalidParam("specify a rack"));
+  if (request.has_rack() != request.address().empty()) {
+    return done(metadata::InvalidParam("specify either a rack or an address"));
+  }
   metadata::Command command;
-  command.mutable_change_host()->set_name(request.name());
-  command.mutable_change_host()->set_rack(request.rack());
+  ChangeHost& change = *command.mutable_change_host();
+  change.set_name(request.name());
+  request.has_rack() ? change.set_rack(request.rack()) : change.set_address(request.address());
   Change(std::move(command), std::move(done));
 }
 

@@ -160,6 +160,35 @@ TEST_F(HostsTest, ANewLeaderNamesAHostThatIsDown) {
   EXPECT_EQ(Call<DiskListAnswer>(DiskListRequest())->disks(3).host(), "h4");
 }
 
+TEST_F(HostsTest, AHostThatIsDownIsOneFindingWithDetails) {
+  cluster.node(4).Kill(/*refused=*/true);
+  Run(2);
+  EXPECT_EQ(FindingOf("host-down").text(), "");
+  EXPECT_EQ(FindingOf("node-down").detail_of(), "");
+  cluster.client(2).Kill(/*refused=*/true);
+  Run(2);
+  const StatusAnswer status = *Call<StatusAnswer>(StatusRequest());
+  EXPECT_THAT(status.summary(), testing::EndsWith("; h4 is down"));
+  EXPECT_EQ(FindingOf("node-down").detail_of(), "host h4");
+  EXPECT_EQ(FindingOf("chains-degraded").detail_of(), "host h4");
+}
+
+TEST_F(HostsTest, ARemovalNamesTheHostThatItWaitsFor) {
+  cluster.AddNode(5);
+  Run(1);
+  PlacementGroupUpdateRequest add;
+  add.set_name("default");
+  add.add_add_disks(50);
+  ASSERT_EQ(Do(add), "");
+  Run(30);
+  cluster.node(3).Kill(/*refused=*/true);
+  Run(2);
+  ASSERT_EQ(Remove("h4"), "");
+  Run(30);
+  EXPECT_THAT(Info("h4").removal().DebugString(), HasSubstr("disk 30 of host h3"));
+  EXPECT_THAT(FindingOf("host-removal").text(), HasSubstr("disk 30 of host h3"));
+}
+
 TEST_F(HostsTest, ARackMovesCopiesApart) {
   RelocatorSetRequest relocator;
   ASSERT_EQ(Do(relocator) + SetRack("h3", "a") + SetRack("h4", "a"), "");

@@ -33,6 +33,15 @@ void Admin::AddLiveObstacles(const MaintenanceStatusRequest& request,
     answer.add_obstacles(absl::StrCat(
         "node ", id, " has just stopped responding: wait until it is back or marked down"));
   }
+  for (const auto& [id, record] : state().disks()) {
+    const DiskRoom* room = live().room(record.disk().id());
+    if (record.disk().node() != request.node() || record.disk().state() != Disk::UP ||
+        room == nullptr || room->keys().fault().empty()) {
+      continue;
+    }
+    answer.add_obstacles(absl::StrCat("disk ", id, " would stay locked: ", room->keys().fault()));
+    answer.set_passes_by_itself(false);
+  }
   const MetadataStatusAnswer daemons = StatusOfMetadata();
   const std::string_view machine = MachineOf(state().FindNode(request.node())->address());
   const int64_t elsewhere = std::ranges::count_if(daemons.daemons(), [&](const auto& daemon) {

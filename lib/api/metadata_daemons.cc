@@ -25,6 +25,9 @@ MetadataStatusAnswer StatusOfOnlyDaemon(const Admin::Self& self, uint64_t term) 
   if (self.measure_space) self.measure_space(daemon);
   if (self.keys) *daemon.mutable_security() = control::ReportOf(self.keys());
   answer.set_outlook("no high availability: while this daemon is down, nothing can be changed");
+  if (const auto folder = self.folder_to_share ? self.folder_to_share() : std::nullopt) {
+    health::AddShareWarning(*folder, answer);
+  }
   return answer;
 }
 

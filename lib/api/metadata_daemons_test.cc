@@ -6,6 +6,7 @@
 
 #include "lib/api/metadata_group.h"
 #include "lib/api/testing/api_fixture.h"
+#include "lib/health/metadata_health.h"
 
 namespace storpool::api {
 namespace {
@@ -76,7 +77,7 @@ TEST_F(MetadataDaemonsTest, OneWithItsOwnLogIsAloneAndStays) {
 TEST_F(MetadataDaemonsTest, TroubleIsAWarningUntilNothingCanBeChanged) {
   ShareLog();
   group_.status.set_outlook("any one may be lost");
-  group_.status.add_warnings("a daemon is away");
+  health::AddWarning({"a daemon is away", "", "", ""}, group_.status);
   const auto warned = Call<StatusAnswer>(StatusRequest());
   EXPECT_TRUE(warned->healthy()) << warned->summary();
   ASSERT_EQ(warned->warnings_size(), 1);

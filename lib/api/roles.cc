@@ -3,9 +3,13 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "lib/api/admin_methods.h"
+#include "lib/base/check.h"
+#include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/records.h"
 #include "lib/metadata/state/security.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::api {
 namespace {
@@ -56,6 +60,16 @@ absl::StatusOr<Standing> StandingOfToken(const std::string& digest,
 
 }  // namespace
 
+absl::Status CheckTokensAreCurrent(const metadata::Records& records) {
+  if (!records.cluster.restoring() || records.cluster.level() < model::kRecoveryLevel) {
+    return absl::OkStatus();
+  }
+  return metadata::BusyForNow(absl::StrCat(
+      "metadata is in restore mode and waits for node ",
+      absl::StrJoin(records.cluster.restore_waits_for(), ", "),
+      " to register; until then tokens can only read, and cannot be created or deleted"));
+}
+
 absl::StatusOr<Standing> StandingOf(const Visitor& visitor, const metadata::Records& records,
                                     int64_t now_seconds) {
   const std::string& cluster = records.cluster.name();
@@ -93,6 +107,10 @@ absl::StatusOr<Standing> Permit(const Visitor& visitor, const google::protobuf::
   const AccessRole needed = ChangesPortals(request) ? ACCESS_ROLE_ADMIN : RoleFor(access);
   if (needed == ACCESS_ROLE_UNSPECIFIED) {
     return absl::PermissionDeniedError(absl::StrCat("no role may do ", command));
+  }
+  const bool is_token = visitor.key() == Visitor::TOKEN || visitor.key() == Visitor::TOKEN_FILE;
+  if (is_token && needed > ACCESS_ROLE_READ && standing->role >= needed) {
+    SP_RETURN_IF_ERROR(CheckTokensAreCurrent(records));
   }
   if (standing->role >= needed) return standing;
   return absl::PermissionDeniedError(

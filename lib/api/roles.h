@@ -29,7 +29,10 @@ struct Standing {
 absl::StatusOr<Standing> StandingOf(const metadata::Visitor& visitor,
                                     const metadata::Records& records, int64_t now_seconds);
 
-// The same, for one request. kPermissionDenied: the caller's role is too low.
+// `busy` in restore mode, at whose end the tokens are those that the disks know.
+absl::Status CheckTokensAreCurrent(const metadata::Records& records);
+
+// As StandingOf, for one request. kPermissionDenied: the caller's role is too low.
 absl::StatusOr<Standing> Permit(const metadata::Visitor& visitor,
                                 const google::protobuf::Message& request,
                                 const metadata::Records& records, int64_t now_seconds);

@@ -26,6 +26,13 @@ void Admin::Call(const ForgottenAdoptRequest& request, Done<ChangeAnswer> done) 
 }
 
 void Admin::Call(const RollbackConfirmRequest& request, Done<ChangeAnswer> done) {
+  const bool was_unverified = leader_.restored_security().is_unverified();
+  leader_.restored_security().Confirm();
+  if (was_unverified && !state().cluster().has_rollback()) {
+    ChangeAnswer answer;
+    answer.set_generation(generation());
+    return done(std::move(answer));
+  }
   metadata::Command command;
   *command.mutable_confirm_rollback() = request;
   Change(std::move(command), std::move(done));

@@ -1,4 +1,4 @@
-// Commands for the rotation of the cluster secret and for encryption on the wire.
+// Commands for the rotation of the cluster secret, and for encryption on the wire and on disks.
 #include <string>
 #include <utility>
 #include <vector>
@@ -7,6 +7,7 @@
 #include "lib/api/admin.h"
 #include "lib/health/security.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::api {
 namespace {
@@ -56,6 +57,10 @@ void Admin::Call(const SecretRotateRequest& request, Done<ChangeAnswer> done) {
     allowed = CheckMayBegin(wanted, status, state().cluster().locked());
   } else if (phase == status.rotation().phase() + 1) {
     allowed = CheckPhaseIsComplete(status, request.force());
+    for (const SecurityStatusAnswer::Pending& one : status.pending()) {
+      if (one.is_metadata() || state().cluster_level() < model::kProtectionLevel) continue;
+      command.mutable_change_security()->add_left_behind(one.member());
+    }
   }
   if (!allowed.ok()) return done(allowed);
   Change(std::move(command), std::move(done));
@@ -64,6 +69,15 @@ void Admin::Call(const SecretRotateRequest& request, Done<ChangeAnswer> done) {
 void Admin::Call(const AccessEncryptRequest& request, Done<ChangeAnswer> done) {
   metadata::Command command;
   command.mutable_change_security()->set_encrypts(request.on());
+  Change(std::move(command), std::move(done));
+}
+
+void Admin::Call(const DiskProtectRequest& request, Done<ChangeAnswer> done) {
+  metadata::Command command;
+  DiskProtection& wanted = *command.mutable_change_security()->mutable_disks();
+  wanted = health::ProtectionOf(leader_);
+  if (request.has_encrypted()) wanted.set_encrypted(request.encrypted());
+  if (request.has_recovery_key()) wanted.set_recovery_key(request.recovery_key());
   Change(std::move(command), std::move(done));
 }
 

@@ -10,6 +10,7 @@
 #include "lib/api/admin.h"
 #include "lib/api/join_support.h"
 #include "lib/api/join_token.h"
+#include "lib/health/findings.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/automatic_policy.h"
 #include "lib/metadata/state/enrollment.h"
@@ -47,7 +48,7 @@ RoleCandidates MetadataCandidates(const metadata::Leader& leader,
   std::set<std::string> members, racks, standbys, in_other_racks;
   size_t staying = 0;
   for (const MetadataStatusAnswer::Daemon& daemon : status.daemons()) {
-    members.insert(daemon.address());
+    members.insert({daemon.address(), daemon.host()});
     const Host* host = metadata::FindHost(records, daemon.host());
     if (host != nullptr && host->state() != Host::ACTIVE) continue;
     ++staying;
@@ -56,13 +57,15 @@ RoleCandidates MetadataCandidates(const metadata::Leader& leader,
   for (const auto& [key, host] : records.hosts.all()) {
     const Host::Enrollment& enrollment = host.enrollment();
     if (host.state() != Host::ACTIVE || enrollment.disks().empty() ||
-        members.contains(enrollment.address()) || !leader.live().node(enrollment.id()).up) {
+        members.contains(enrollment.address()) || members.contains(host.name()) ||
+        !leader.live().node(enrollment.id()).up) {
       continue;
     }
     standbys.insert(host.name());
     if (!racks.contains(host.rack())) in_other_racks.insert(host.name());
   }
   const bool gains = staying == 0 || staying + standbys.size() >= kMetadataHostsWanted;
+  if (records.cluster.restoring()) return {};
   if (members.empty() || staying >= kMetadataHostsWanted || !gains) return {};
   return {standbys, in_other_racks.empty() ? standbys : in_other_racks};
 }
@@ -109,6 +112,9 @@ void Admin::Call(const HostEnrollRequest& request, Done<HostEnrollAnswer> done) 
     return done(metadata::InvalidParam(
         absl::StrCat("only a dry run checks ports, and at most ", kProbedPortsMax)));
   }
+  if (request.moves() && !request.dry_run()) {
+    return done(metadata::InvalidParam("HostUpdate records a new address"));
+  }
   HostEnrollAnswer answer;
   if (!request.dry_run()) {
     metadata::Command command;
@@ -136,6 +142,26 @@ void Admin::Call(const HostEnrollRequest& request, Done<HostEnrollAnswer> done) 
         "; allow these TCP ports in the firewall, or choose another 'address IP'")));
   };
   self_.join_support->Probe(std::move(addresses), std::move(probed));
+}
+
+health::Findings Admin::OfStandbys(const MetadataStatusAnswer& status) const {
+  health::Findings findings;
+  const std::set<std::string> hosts = MetadataCandidates(leader_, status).all;
+  if (!status.etcd_is_own() || hosts.empty()) return findings;
+  health::FindingDraft draft = findings.Add(
+      Finding::WARNING, "metadata-standby", "metadata",
+      absl::StrCat("metadata waits for a further daemon from ", absl::StrJoin(hosts, " or ")));
+  draft.Because("fewer than three daemons run, and these hosts can take up the role")
+      .Until("three daemons vote, which normally takes seconds")
+      .Remedy("wait", {"storpoolctl metadata status"});
+  for (const std::string& host : hosts) {
+    draft.Remedy(
+        "see 'journalctl -u storpool_metadata'; move a directory from before a restore aside",
+        {"systemctl stop storpool_metadata", "mv -T METADATA_FOLDER METADATA_FOLDER.former",
+         "systemctl start storpool_metadata"},
+        "host " + host);
+  }
+  return findings;
 }
 
 // etcd admits one member at a time, so an invitation lasts until its host has a vote.

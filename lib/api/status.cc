@@ -78,17 +78,19 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
         health::OfFills(leader_, now)}) {
     all.Append(more);
   }
+  all.Append(OfStandbys(view.metadata));
   all.Append(health::OfDuplicates(leader_));
   all.Append(health::OfHostRemovals(hosts));
   if (self_.listener_warnings) all.Append(OfListeners(state(), self_.listener_warnings()));
   all.Append(health::OfGuestCertificates(leader_));
   all.Append(health::OfSecurity(view, answer));
+  all.Append(health::OfDiskKeys(leader_));
   all.Append(health::OfBackups(leader_, clock_.WallSeconds()));
   all.Append(health::OfRestoration(leader_));
   all.Append(health::OfFaultSets(leader_));
   all.Append(health::OfTables(leader_));
   all.Append(health::OfRequests(leader_, causes, now));  // A symptom comes after its causes.
-  return health::WithHostNames(view, hosts, all);
+  return health::WithDownHosts(hosts, health::WithHostNames(view, hosts, all));
 }
 
 void Admin::AddFindings(StatusAnswer& answer) {

@@ -4,7 +4,9 @@
 #include <algorithm>
 #include <string>
 
+#include "lib/api/roles.h"
 #include "lib/api/testing/api_fixture.h"
+#include "lib/base/fullness.h"
 
 namespace storpool::api {
 namespace {
@@ -151,6 +153,39 @@ TEST_F(StatusTest, AFullDiskIsAWarningFirst) {
   EXPECT_FALSE(Status()->healthy());
   EXPECT_EQ(Status()->warnings_size(), 0);
   EXPECT_TRUE(HasReason("disk 20 is 96" + way)) << Status()->summary();
+}
+
+TEST(FullnessTest, ReservedSpaceIsNotUsed) {
+  constexpr uint64_t kMib = 1 << 20;
+  EXPECT_EQ(UsedPercent(100 * kMib, 0, 13 * kMib), 0u);
+  EXPECT_EQ(UsedPercent(100 * kMib, 50 * kMib, 13 * kMib), 50u);
+  EXPECT_EQ(UsedPercent(100 * kMib, 50 * kMib, 0), 100u);
+}
+
+TEST_F(StatusTest, TokensThatNoDiskCanVouchForAreCriticalUntilConfirmed) {
+  ASSERT_TRUE(Call<ChangeAnswer>(ClusterLevelRaiseRequest()).ok());
+  metadata::Command command;
+  command.mutable_create_token()->mutable_token()->set_name("t");
+  command.mutable_create_token()->mutable_token()->set_role(ACCESS_ROLE_READ);
+  cluster.leader().Propose(command, [](const auto& result) { EXPECT_TRUE(result.ok()); });
+  cluster.Run(Duration::Seconds(1));
+  const auto is_unverified = [this] {
+    admin = std::make_unique<Admin>(cluster.leader(), cluster.reactor.clock(), Admin::Self());
+    cluster.Run(Duration::Seconds(8));
+    return std::ranges::count(Status()->findings(), "security-unverified", &Finding::kind) > 0;
+  };
+  cluster.RestoreFrom(cluster.TakeBackup());
+  EXPECT_FALSE(is_unverified());
+  EXPECT_FALSE(CheckTokensAreCurrent(cluster.leader().state().records()).ok());
+  for (uint32_t node = 1; node <= 3; ++node) {
+    if (node > 1) cluster.node(node).ark_base.clear();
+    cluster.node(node).Start();
+  }
+  EXPECT_TRUE(is_unverified());
+  cluster.RestartLeader();
+  EXPECT_TRUE(is_unverified());
+  EXPECT_TRUE(Call<ChangeAnswer>(RollbackConfirmRequest()).ok());
+  EXPECT_FALSE(is_unverified());
 }
 
 TEST_F(StatusTest, TwoLostCopiesAreMoreThanOne) {

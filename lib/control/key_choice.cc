@@ -12,6 +12,10 @@ SecurityNote WithOrder(SecurityNote note, const SecurityOrder& order) {
   note.used = std::max(note.used, from(SecretRotation::SWITCH));
   note.oldest_accepted = std::max(note.oldest_accepted, from(SecretRotation::RETIRE));
   if (WireEncryption_IsValid(order.wire())) note.wire = order.wire();
+  if (order.has_disks()) {
+    note.encrypts_disks = order.disks().encrypted();
+    note.recovery_key = order.disks().recovery_key();
+  }
   return note;
 }
 

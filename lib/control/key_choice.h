@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "lib/base/cluster_keys.h"
@@ -17,6 +18,9 @@ struct SecurityNote {
   uint32_t used = 1;
   uint32_t oldest_accepted = 1;
   uint32_t wire = WIRE_ENCRYPTION_OFF;
+  // As in DiskProtection.
+  bool encrypts_disks = false;
+  std::string recovery_key = {};
   bool operator==(const SecurityNote&) const = default;
 };
 

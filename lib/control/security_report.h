@@ -2,6 +2,7 @@
 #pragma once
 
 #include "lib/base/cluster_keys.h"
+#include "lib/control/key_choice.h"
 #include "storpool/v1/security.pb.h"
 
 namespace storpool::control {
@@ -11,6 +12,15 @@ inline SecurityReport ReportOf(const ClusterKeys& keys) {
   report.set_secret_number(keys.used.number);
   report.set_used(keys.used.fingerprint());
   if (keys.also_accepted) report.set_also_accepted(keys.also_accepted->fingerprint());
+  return report;
+}
+
+// With what it remembers of metadata's orders, which outlasts a restore.
+inline SecurityReport ReportOf(const ClusterKeys& keys, const SecurityNote& note) {
+  SecurityReport report = ReportOf(keys);
+  report.set_wire(static_cast<WireEncryption>(note.wire));
+  if (note.encrypts_disks) report.mutable_disks()->set_encrypted(true);
+  if (!note.recovery_key.empty()) report.mutable_disks()->set_recovery_key(note.recovery_key);
   return report;
 }
 

@@ -29,7 +29,7 @@ absl::StatusOr<std::vector<iscsi::Account>> ReadAccounts(const std::string& path
 
 IscsiExports::IscsiExports(const ClientServerOptions& options, env::PosixReactor& reactor,
                            env::Network& network, controller::Send send,
-                           std::vector<iscsi::Account> accounts)
+                           controller::AttachedTargets::ReadAccounts accounts)
     : refusals_(*options.log, reactor.clock()),
       addresses_(reactor, *options.log),
       controller_({options.id,
@@ -40,14 +40,18 @@ IscsiExports::IscsiExports(const ClientServerOptions& options, env::PosixReactor
 absl::StatusOr<std::unique_ptr<IscsiExports>> IscsiExports::Start(
     const ClientServerOptions& options, env::PosixReactor& reactor, env::Network& network,
     controller::Send send) {
-  absl::StatusOr<std::vector<iscsi::Account>> accounts = std::vector<iscsi::Account>();
-  if (!options.iscsi_chap.empty()) accounts = ReadAccounts(options.iscsi_chap);
-  if (!accounts.ok()) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("CHAP accounts ", options.iscsi_chap, ": ", accounts.status().message()));
+  controller::AttachedTargets::ReadAccounts accounts;
+  if (!options.iscsi_chap.empty()) {
+    accounts = [path = options.iscsi_chap]() -> absl::StatusOr<std::vector<iscsi::Account>> {
+      auto read = ReadAccounts(path);
+      if (read.ok()) return read;
+      return absl::InvalidArgumentError(
+          absl::StrCat("CHAP accounts ", path, ": ", read.status().message()));
+    };
+    SP_RETURN_IF_ERROR(accounts().status());
   }
   std::unique_ptr<IscsiExports> made(
-      new IscsiExports(options, reactor, network, std::move(send), *std::move(accounts)));
+      new IscsiExports(options, reactor, network, std::move(send), std::move(accounts)));
   for (const std::string& address : options.iscsi)
     SP_RETURN_IF_ERROR(made->controller_.Listen(address));
   return made;

@@ -25,7 +25,8 @@ class IscsiExports {
 
  private:
   IscsiExports(const ClientServerOptions& options, env::PosixReactor& reactor,
-               env::Network& network, controller::Send send, std::vector<iscsi::Account> accounts);
+               env::Network& network, controller::Send send,
+               controller::AttachedTargets::ReadAccounts accounts);
 
   env::PosixEntropy entropy_;
   env::SparingLog refusals_;

@@ -2,12 +2,10 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/keys.h"
-#include "lib/env/posix/durable_file.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
 namespace storpool::embed {
@@ -26,14 +24,17 @@ bool BelongsTo(const ClusterFile& file, const metadata::ClusterRecord& cluster) 
 
 }  // namespace
 
-MetadataKeys::MetadataKeys(const std::string& folder, env::LogSink& log)
-    : log_(log), path_(AbsoluteClusterFilePath(folder)), file_(LoadClusterFile(path_)) {
+MetadataKeys::MetadataKeys(const std::string& folder, std::string state_folder, env::LogSink& log)
+    : path_(AbsoluteClusterFilePath(folder)),
+      state_folder_(std::move(state_folder)),
+      file_(LoadClusterFile(path_)) {
   if (!file_.ok()) return;
   keyring_ = of_file_ = std::make_shared<HostKeyring>(
-      *file_, HostKeyring::Options{.state_folder = folder, .log = &log});
+      *file_, HostKeyring::Options{.state_folder = folder, .log = &log, .drops_retired = true});
 }
 
-absl::Status MetadataKeys::Start(const metadata::ClusterRecord& cluster) {
+absl::Status MetadataKeys::Start(const metadata::Records& records) {
+  const metadata::ClusterRecord& cluster = records.cluster;
   Digest first_key;
   const bool has_state = cluster.secret().size() == first_key.size();
   if (has_state && !(file_.ok() && BelongsTo(*file_, cluster))) {
@@ -47,44 +48,51 @@ absl::Status MetadataKeys::Start(const metadata::ClusterRecord& cluster) {
   }
   if (!file_.ok()) return file_.status();
   if (has_state) file_->name = cluster.name();
-  const SecretRotation& rotation = cluster.security().order().rotation();
   const uint32_t newest = keyring_->keys().accepted().back().number;
-  if (newest + (rotation.phase() == SecretRotation::ADD ? 1 : 0) < rotation.number()) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("the cluster secret was rotated, and ", path_,
-                     " does not have the new one: copy the cluster file from another host"));
+  const control::SecurityNote of_host = ReadSecurityNote(state_folder_, file_->uuid);
+  if (newest < std::max(of_host.used, control::WithOrder({}, cluster.security().order()).used)) {
+    return Outdated();
+  }
+  // The rotation may have ended after the backup.
+  const bool is_restored = cluster.restoring() && cluster.restored_version() == 0;
+  if (of_file_ != nullptr && (is_restored || of_host.oldest_accepted == newest)) {
+    SecurityOrder retire;
+    retire.mutable_rotation()->set_phase(SecretRotation::RETIRE);
+    retire.mutable_rotation()->set_number(newest);
+    of_file_->Follow(retire);
   }
   seal_key_ = AsText(keyring_->keys().used.key);
-  Follow(cluster);
-  RemoveRetiredSecret(keyring_->keys());
+  Follow(records);
   return absl::OkStatus();
 }
 
-bool MetadataKeys::Follow(const metadata::ClusterRecord& cluster) {
-  if (!cluster.secret().empty()) {
-    const std::lock_guard lock(mutex_);
-    seal_key_ = cluster.secret();
-  }
-  if (of_file_ != nullptr) of_file_->Follow(cluster.security().order());
-  const ClusterKeys keys = keyring_->keys();
-  if (std::exchange(retirements_, keys.retirements) == keys.retirements) return false;
-  RemoveRetiredSecret(keys);
-  return true;
+absl::Status MetadataKeys::Outdated() const {
+  return absl::FailedPreconditionError(absl::StrCat(
+      "the cluster secret was rotated, and ", path_,
+      " does not have the new one: copy the cluster file of a current host there, or run "
+      "'storpoolctl secret apply FILE' with it"));
 }
 
-// Operators copy this file to new hosts and into their backups.
-void MetadataKeys::RemoveRetiredSecret(const ClusterKeys& keys) {
-  const absl::StatusOr<ClusterFile> file = LoadClusterFile(path_);
-  if (of_file_ == nullptr || !file.ok() || file->secret_number >= keys.accepted().front().number)
-    return;
-  const std::optional<ClusterFile> current = WithOnlySecret(*file, keys.used.fingerprint());
-  if (!current) return;
-  const absl::Status written = env::WriteFileDurably(path_, FormatClusterFile(*current));
-  if (!written.ok()) log_.Log(env::LogLevel::kWarning, "keys", std::string(written.message()));
+absl::Status MetadataKeys::CheckNotRetired(const metadata::ClusterRecord& cluster) const {
+  const uint32_t oldest = control::WithOrder({}, cluster.security().order()).oldest_accepted;
+  return keyring_->keys().accepted().back().number < oldest ? Outdated() : absl::OkStatus();
+}
+
+bool MetadataKeys::Follow(const metadata::Records& records) {
+  if (!records.cluster.secret().empty()) {
+    const std::lock_guard lock(mutex_);
+    seal_key_ = records.cluster.secret();
+    token_digests_.clear();
+    for (const auto& [key, token] : records.tokens.all()) token_digests_.insert(token.digest());
+  }
+  if (of_file_ != nullptr) of_file_->Follow(records.cluster.security().order());
+  const uint64_t retirements = keyring_->keys().retirements;
+  return std::exchange(retirements_, retirements) != retirements;
 }
 
 bool MetadataKeys::IsSealed(std::string_view token) const {
   const std::lock_guard lock(mutex_);
+  if (token_digests_.contains(api::DigestOfToken(token))) return true;
   return api::IsTokenOf({reinterpret_cast<const uint8_t*>(seal_key_.data()), seal_key_.size()},
                         token);
 }

@@ -94,7 +94,9 @@ class MetadataServer::Impl {
   void Tick() {
     if (daemon_->IsOrderedToStop() && ++ticks_since_order_ == kTicksBeforeStop)
       return options_.on_stop("the cluster is shutting down");
-    if (keys_->Follow(daemon_->state().cluster())) listeners_->CloseConnections();
+    const absl::Status current = keys_->CheckNotRetired(daemon_->state().cluster());
+    if (!current.ok()) return OnFailure(current);
+    if (keys_->Follow(daemon_->state().records())) listeners_->CloseConnections();
     daemon_->Tick();
     tick_->StartIn(kTickEvery);
   }
@@ -121,6 +123,10 @@ class MetadataServer::Impl {
     settings.self.join_support = join_support_.get();
     settings.self.keys = [this] { return keys_->keyring()->keys(); };
     settings.self.initial_token_seconds = [this] { return TokenFileSeconds(options_.folder); };
+    settings.self.folder_to_share = [this] {
+      return WasShared(options_.folder) ? std::optional(AbsoluteFolder(options_.folder))
+                                        : std::nullopt;
+    };
     settings.self.listener_warnings = [this] { return listeners_->Warnings(); };
     settings.self.measure_space = [this](MetadataStatusAnswer::Daemon& daemon) {
       const FolderSpace space = SpaceOf(options_.folder);
@@ -139,7 +145,7 @@ class MetadataServer::Impl {
     daemon_ = std::make_unique<metadata::Daemon>(reactor, store_->state(), log_->log(),
                                                  *options_.log, std::move(settings));
     SP_RETURN_IF_ERROR(daemon_->Start());
-    SP_RETURN_IF_ERROR(keys_->Start(daemon_->state().cluster()));
+    SP_RETURN_IF_ERROR(keys_->Start(daemon_->state().records()));
     listeners_ = std::make_unique<MetadataListeners>(options_, *keys_, thread_, *daemon_);
     return listeners_->MakeCertificate(floating_address_);
   }
@@ -167,7 +173,7 @@ class MetadataServer::Impl {
           daemon_->LeadElsewhere(address);
         },
         [this](const absl::Status& why) { OnHalt(why); }};
-    keys_.emplace(options_.folder, *options_.log);
+    keys_.emplace(options_.folder, options_.state_folder, *options_.log);
     auto log = MetadataLog::Open(options_.folder, *store_, options_.listen, reactor, *options_.log,
                                  keys_->keyring(), events);
     if (!log.ok()) return log.status();

@@ -21,7 +21,7 @@ struct MetadataServerOptions {
   // For the JSON API, which asks for the token of the folder (token_file.h); empty: none.
   std::string http = "";
   std::string http_certificate = "", http_key = "";  // files in PEM form: the API speaks TLS
-  env::LogSink* log = nullptr;  // outlives the server
+  env::LogSink* log = nullptr;                       // outlives the server
   // Told, on a thread of the server's, that the folder could not be written, or the log of several
   // daemons not be followed: from then on nothing can be changed. End the server, not from here,
   // and start it again. None: it is logged.
@@ -41,6 +41,8 @@ struct MetadataServerOptions {
   // The cluster is shutting down, or this host was removed: destroy the server, but not from this
   // call, which comes on its thread. Without it the server takes no such order.
   std::function<void(std::string_view reason)> on_stop = nullptr;
+  // That of the host's node and client, which tells whether a secret is retired; empty: none.
+  std::string state_folder = "";
 };
 
 class MetadataServer {

@@ -21,6 +21,9 @@ constexpr Duration kOpenPatience = Duration::Seconds(5);
 // The kernel releases the disks of a killed process only when it has torn down its io_uring.
 constexpr Duration kBusyPatience = Duration::Seconds(3);
 constexpr Duration kUnlockPatience = Duration::Seconds(45);  // two key commands that time out
+constexpr Duration kCheckKeyFile = Duration::Seconds(5);
+constexpr Duration kCheckKeyProgram = Duration::Seconds(600);
+constexpr char kKeySourceIsSilent[] = "its key source does not answer";
 constexpr int64_t kBusyRetryMs = 50;
 constexpr Duration kMeasureSparseFile = Duration::Seconds(1);
 constexpr Duration kMeasureOtherFile = Duration::Seconds(20);
@@ -189,11 +192,19 @@ void NodeDrives::Locate(env::Device& device, bool on, absl::AnyInvocable<void(ab
   look_.StartIn(kLookWhileAsking);
 }
 
+env::BackgroundCall<NodeDrives::Unsealed> NodeDrives::Unseal(
+    const chunkstore::KeyArea& area) const {
+  return env::BackgroundCall<Unsealed>([area, first = options_.disk_key,
+                                        current = options_.current_disk_key] {
+    const std::string sources = current ? current() : first;
+    const bool runs_program = sources.find("command:") != std::string::npos;
+    return Unsealed{UnsealDiskKey(area, sources), runs_program ? kCheckKeyProgram : kCheckKeyFile};
+  });
+}
+
 void NodeDrives::Unlock(const chunkstore::KeyArea& keys,
                         absl::AnyInvocable<void(absl::StatusOr<env::DiskCiphers>)> done) {
-  const auto unseal = [keys, sources = options_.disk_key] { return UnsealDiskKey(keys, sources); };
-  unlockings_.push_back({env::BackgroundCall<absl::StatusOr<env::XtsKey>>(unseal),
-                         reactor_.Now() + kUnlockPatience, std::move(done)});
+  unlockings_.push_back({keys, Unseal(keys), reactor_.Now() + kUnlockPatience, std::move(done)});
   look_.StartIn(kLookWhileAsking);
 }
 
@@ -201,11 +212,37 @@ void NodeDrives::LookAtUnlockings() {
   unlockings_.remove_if([this](Unlocking& one) {
     const bool has_ended = one.key.HasEnded();
     if (!has_ended && reactor_.Now() < one.deadline) return false;
-    const absl::StatusOr<env::XtsKey> key =
-        has_ended ? one.key.Take() : absl::DeadlineExceededError("its key source does not answer");
+    const auto [key, good_for] =
+        has_ended ? one.key.Take() : Unsealed{absl::DeadlineExceededError(kKeySourceIsSilent), {}};
+    key_watches_[DiskId(one.area.header().disk)] = {one.area, reactor_.Now() + good_for};
     one.done(key.ok() ? absl::StatusOr<env::DiskCiphers>(CiphersOf(*key)) : key.status());
     return true;
   });
+}
+
+std::optional<DiskKeys> NodeDrives::KeysOf(DiskId disk) {
+  const auto found = key_watches_.find(disk);
+  if (found == key_watches_.end()) return std::nullopt;
+  KeyWatch& watch = found->second;
+  const Instant now = reactor_.Now();
+  if (watch.checking && watch.checking->HasEnded()) {
+    const auto [key, good_for] = watch.checking->Take();
+    watch.checking.reset();
+    watch.fault = std::string(key.status().message());
+    watch.check_at = now + (key.ok() ? good_for : kCheckKeyFile);
+  } else if (now >= watch.check_at && watch.checking) {
+    watch.fault = kKeySourceIsSilent;
+  } else if (now >= watch.check_at) {
+    watch.checking.emplace(Unseal(watch.area));
+    watch.check_at = now + kUnlockPatience;
+  }
+  const chunkstore::KeyHeader header = watch.area.header();
+  DiskKeys keys;
+  keys.set_has_recovery_key(header.has_recovery_slot());
+  if (header.recovery_key != Digest())
+    keys.set_recovery_key(std::string(AsText(header.recovery_key)));
+  keys.set_fault(watch.fault);
+  return keys;
 }
 
 void NodeDrives::Look() {

@@ -8,6 +8,7 @@
 
 #include <atomic>
 #include <list>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -46,6 +47,7 @@ class NodeDrives : public node::DriveBay {
   void Locate(env::Device& device, bool on, absl::AnyInvocable<void(absl::Status)> done) override;
   void Unlock(const chunkstore::KeyArea& keys,
               absl::AnyInvocable<void(absl::StatusOr<env::DiskCiphers>)> done) override;
+  std::optional<DiskKeys> KeysOf(DiskId disk) override;
 
  private:
   using DiskOpening = env::BackgroundCall<absl::StatusOr<env::DeviceMaker>>;
@@ -67,8 +69,20 @@ class NodeDrives : public node::DriveBay {
     absl::AnyInvocable<void(node::NodeDisk)> done;
     std::optional<size_t> first_place = std::nullopt;  // until it is said to be missing
   };
+  struct Unsealed {
+    absl::StatusOr<env::XtsKey> key;
+    Duration good_for;  // until its source is asked again
+  };
+  // An open disk's key is fetched again and again, so that its loss is known before it is needed.
+  struct KeyWatch {
+    chunkstore::KeyArea area;
+    Instant check_at;
+    std::string fault = {};
+    std::optional<env::BackgroundCall<Unsealed>> checking = {};
+  };
   struct Unlocking {
-    env::BackgroundCall<absl::StatusOr<env::XtsKey>> key;
+    chunkstore::KeyArea area;
+    env::BackgroundCall<Unsealed> key;
     Instant deadline;
     absl::AnyInvocable<void(absl::StatusOr<env::DiskCiphers>)> done;
   };
@@ -79,6 +93,7 @@ class NodeDrives : public node::DriveBay {
   node::NodeDisk Take(const std::string& path, DiskOpening& opening);
   // Returns the last measurement, and starts the next one.
   std::optional<BackingSpace> SpaceOf(Drive& drive);
+  env::BackgroundCall<Unsealed> Unseal(const chunkstore::KeyArea& area) const;
   bool IsHeld(const std::string& path) const;
   void Look();
   void LookAtOpenings();
@@ -92,6 +107,7 @@ class NodeDrives : public node::DriveBay {
   std::list<Drive> drives_;
   std::list<Opening> openings_;
   std::list<Unlocking> unlockings_;
+  std::map<DiskId, KeyWatch> key_watches_;
   std::list<std::pair<env::DriveRequest, absl::AnyInvocable<void(absl::Status)>>> lamps_;
   std::list<absl::AnyInvocable<void()>> refusals_;
   Instant missing_at_;

@@ -69,6 +69,9 @@ struct NodeServerOptions {
   // The key of encrypted disks: a file, "credential:NAME" or "command:PROGRAM"; or several of
   // these, separated by commas. It is fetched anew for each attempt to unlock a disk.
   std::string disk_key = "";
+  // Replaces `disk_key` once the node runs, so that the list can change. Called on other threads,
+  // possibly after the server is destroyed.
+  std::function<std::string()> current_disk_key = nullptr;
 };
 
 // kInvalidArgument: nobody could be told this address, since it is that of no one machine

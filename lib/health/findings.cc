@@ -62,6 +62,22 @@ FindingDraft Findings::Add(Finding::Severity severity, std::string kind, std::st
 
 std::string Subject(const char* what, uint64_t id) { return absl::StrCat(what, " ", id); }
 
+std::set<std::string> AwaitedDisks(const metadata::State& state,
+                                   const metadata::ChainRecord& chain) {
+  std::set<std::string> names;
+  for (const uint32_t id : chain.desired()) {
+    const metadata::DiskRecord* record = state.FindDisk(id);
+    if (record == nullptr || record->disk().state() == Disk::UP ||
+        record->disk().soft_eject() != Disk::SOFT_EJECT_OFF) {
+      continue;
+    }
+    const Node* node = state.FindNode(record->disk().node());
+    const bool has_host = node != nullptr && !node->host().empty();
+    names.insert(Subject("disk", id) + (has_host ? " of host " + node->host() : ""));
+  }
+  return names;
+}
+
 std::string WhenRebuilt(const metadata::Leader& leader, uint32_t disk, Instant now) {
   const int64_t millis = leader.disk_losses().RebuildIn(disk, now).value_or(Duration()).millis();
   if (millis == 0)

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -54,6 +55,10 @@ std::string Subject(const char* what, uint64_t id);
 // "in 9 min 58 s other disks take its chains", for a disk that is out.
 std::string WhenRebuilt(const metadata::Leader& leader, uint32_t disk, Instant now);
 
+// "disk 301 of host host3": those that are to keep a copy of the chain, but are not up.
+std::set<std::string> AwaitedDisks(const metadata::State& state,
+                                   const metadata::ChainRecord& chain);
+
 // Those below also count into `answer` what they look at.
 
 // findings_of_services.cc
@@ -74,6 +79,9 @@ Findings OfRollback(const metadata::Leader& leader);
 
 // findings_of_disks.cc
 Findings OfDisks(const metadata::Leader& leader, Instant now, StatusAnswer& answer);
+
+// findings_of_keys.cc
+Findings OfDiskKeys(const metadata::Leader& leader);
 
 // findings_of_capacity.cc
 Findings OfCapacity(const metadata::Leader& leader, StatusAnswer& answer);

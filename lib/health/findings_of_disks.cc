@@ -296,11 +296,14 @@ void AddDiskOut(const metadata::Leader& leader, const metadata::DiskRecord& reco
   const std::string reason = ReasonOf(record, leader.state(), leader.live());
   const bool by_operator = record.ejected_by_operator();
   const bool is_slow = metadata::SlowDisks::IsReason(disk.state_reason());
+  const bool is_locked = reason.starts_with(model::kLockedReason);
   const char* kind = by_operator                  ? "disk-ejected"
+                     : is_locked                  ? "disk-locked"
                      : disk.state() == Disk::DOWN ? "disk-missing"
                      : is_slow                    ? "disk-slow"
                                                   : "disk-failed";
   const std::string way = by_operator ? absl::StrCat("return it to service: '", subject, " return'")
+                          : is_locked ? "give its node the key, and add it again"
                                       : absl::StrCat("restart ", node, ", which tests it");
   const uint32_t last_copies = ChainsOnlyOn(disk.id(), leader.state());
   const std::string otherwise =
@@ -315,6 +318,10 @@ void AddDiskOut(const metadata::Leader& leader, const metadata::DiskRecord& reco
       .Since(record.down_since_seconds());
   if (by_operator) {
     draft.Remedy("return it to service", {absl::StrCat("storpoolctl ", subject, " return")});
+  } else if (is_locked) {  // `disk add` has failed, so its node does not try again.
+    draft.Remedy("add its key to STORPOOL_NODE_DISK_KEY, and add the disk again",
+                 {absl::StrCat("storpoolctl disk add PATH server ", disk.node())}, node);
+    return;
   } else if (IsJournalReason(reason)) {
     return AddJournalRemedies(record, /*has_last_copies=*/last_copies > 0, draft);
   } else {

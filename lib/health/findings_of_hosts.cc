@@ -1,5 +1,6 @@
-// Findings about hosts that are being removed, and the host names in all other findings.
+// Findings about hosts that are down or being removed, and the host names in all other findings.
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -25,6 +26,47 @@ std::map<std::string, std::string> HostsBySubject(const HostsView& view, const H
   return names;
 }
 
+// With a single daemon, that daemon's finding says all.
+bool IsWholeHostDown(const HostInfo& info) {
+  const int daemons =
+      info.nodes_size() + info.clients_size() + (info.metadata() != HostInfo::METADATA_NONE);
+  return info.status() == HostInfo::DOWN && daemons > 1;
+}
+
+// The host at which a finding is remedied; empty if at none.
+std::string HostToRemedy(const Finding& finding) {
+  if (finding.severity() == Finding::CRITICAL || finding.kind() == "host-removal") return "";
+  if (!finding.host().empty() || finding.remedies().empty()) return finding.host();
+  return finding.remedies(0).host();
+}
+
+// `node` is its "node-down"; `secret` its "secret-missed", or nullptr.
+Finding HostDown(const Finding& node, const Finding* secret) {
+  const std::string &name = node.host(), subject = "host " + name;
+  const bool is_planned = node.text().find("for maintenance") != std::string::npos;
+  Findings made;
+  FindingDraft draft =
+      made.Add(Finding::DEGRADED, "host-down", subject,
+               name + (secret != nullptr ? " is down, or refused for its outdated secret"
+                       : is_planned      ? " is down for maintenance"
+                                         : " is down"));
+  draft.Because("none of its daemons answers: it is off or unreachable, or they were stopped")
+      .Until(node.ends())
+      .Since(node.since_seconds());
+  if (secret != nullptr) draft.Remedy(secret->remedies(0));
+  draft
+      .Remedy("switch it on, or fix its network, and start its daemons",
+              {"systemctl restart storpool_metadata storpool_node storpool_client"}, subject)
+      .Remedy("if its address has changed", {"storpoolctl cluster renumber"}, subject)
+      .Remedy("if it is permanently lost", {absl::StrCat("storpoolctl ", subject, " remove")});
+  Finding finding = made.all().front();
+  finding.set_host(name);
+  for (Finding::Remedy& remedy : *finding.mutable_remedies()) {
+    if (!remedy.machine().empty()) remedy.set_host(name);
+  }
+  return finding;
+}
+
 }  // namespace
 
 Findings OfHostRemovals(const Hosts& hosts) {
@@ -33,11 +75,13 @@ Findings OfHostRemovals(const Hosts& hosts) {
     if (!info.has_removal()) continue;
     const std::string subject = "host " + name;
     const std::string obstacles = absl::StrJoin(info.removal().obstacles(), "; ");
+    const std::string& waits_for = info.removal().waits_for();
     const bool is_blocked = !obstacles.empty();
     findings
         .Add(is_blocked ? Finding::WARNING : Finding::NOTE, "host-removal", subject,
              is_blocked ? absl::StrCat("the removal of ", subject, " is blocked: ", obstacles)
-                        : subject + " is being removed")
+                        : absl::StrCat(subject, " is being removed",
+                                       waits_for.empty() ? "" : ", and waits for ", waits_for))
         .Because("an operator started its removal")
         .Until("other hosts have its data and its metadata role")
         .Remedy(is_blocked ? "clear the obstacle; this command then shows the progress"
@@ -62,6 +106,27 @@ Findings WithHostNames(const HostsView& view, const Hosts& hosts, const Findings
     named.Append(std::move(finding));
   }
   return named;
+}
+
+Findings WithDownHosts(const Hosts& hosts, const Findings& findings) {
+  std::map<std::string, const Finding*> down, without_secret;  // by host
+  for (const Finding& finding : findings.all()) {
+    const auto host = hosts.find(finding.host());
+    if (host == hosts.end() || !IsWholeHostDown(host->second)) continue;
+    // A new leader has yet to hear from hosts that are up.
+    if (finding.kind() == "node-down") down.emplace(host->first, &finding);
+    if (finding.kind() == "secret-missed") without_secret[host->first] = &finding;
+  }
+  std::set<std::string> added;
+  Findings grouped;
+  for (Finding finding : findings.all()) {
+    if (const std::string name = HostToRemedy(finding); down.contains(name)) {
+      if (added.insert(name).second) grouped.Append(HostDown(*down[name], without_secret[name]));
+      finding.set_detail_of("host " + name);
+    }
+    grouped.Append(std::move(finding));
+  }
+  return grouped;
 }
 
 }  // namespace storpool::health

@@ -35,9 +35,22 @@ void AddUnconfirmed(const metadata::Rollback& rollback, Findings& findings) {
       .Because(rollback.evidence())
       .Since(rollback.detected_seconds())
       .Until("you confirm the rollback")
-      .Remedy("review forgotten volumes, expiry dates, attachments and tokens, then confirm",
+      .Remedy("review forgotten volumes, expiry dates and attachments, then confirm",
               {"storpoolctl metadata forgotten", "storpoolctl snapshot list",
                "storpoolctl attach list", "storpoolctl metadata confirmRollback"});
+}
+
+void AddUnverifiedSecurity(Findings& findings) {
+  findings
+      .Add(Finding::CRITICAL, "security-unverified", "metadata",
+           "metadata was restored, and may have brought back deleted tokens, lost new ones, or "
+           "switched encryption on the wire off")
+      .Because(
+          "too few nodes have shown a metadata copy to check it against; that needs feature level "
+          "4")
+      .Until("you confirm that you have checked them")
+      .Remedy("repeat the changes that were made after the backup, then confirm",
+              {"storpoolctl token list", "storpoolctl metadata confirmRollback"});
 }
 
 void RemedyByRescan(const metadata::State& state, FindingDraft& draft) {
@@ -105,6 +118,7 @@ Findings OfRollback(const metadata::Leader& leader) {
     AddUnconfirmed(state.cluster().rollback(), findings);
   }
   if (state.cluster().restoring()) return findings;
+  if (leader.restored_security().is_unverified()) AddUnverifiedSecurity(findings);
   AddLeftBehind(state, findings);
   AddForgotten(state, findings);
   AddHeldTrash(state, findings);

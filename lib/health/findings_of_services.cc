@@ -96,7 +96,8 @@ void AddBadLink(const std::string& ends, const std::string& complaint, const std
       .Because("both can reach metadata, but connections between the two fail; " + complaint)
       .Until("no failure has been reported for 6 s (up to a minute if the link is flapping)")
       .Remedy("fix the network between them (firewall, routes, MTU, cables); this command tests it",
-              {"storpoolctl doctor"}, machine);
+              {"storpoolctl doctor"}, machine)
+      .Remedy("if a host's address has changed, run there", {"storpoolctl cluster renumber"});
 }
 
 }  // namespace
@@ -209,22 +210,12 @@ Findings OfMaintenance(const metadata::Leader& leader, Instant now) {
 // Without some of its own daemons metadata goes on, and so does the cluster.
 Findings OfMetadata(const MetadataStatusAnswer& metadata) {
   Findings findings = OfMetadataLog(metadata);
-  const auto explain = [](FindingDraft draft) {
-    draft.Because("a metadata daemon or an etcd member is down or unhealthy")
-        .Until("all daemons and members in 'metadata status' are up")
-        .Remedy(
-            "find the one that is down and start it; use 'metadata remove' if it is permanently "
-            "lost",
-            {"storpoolctl metadata status"});
-  };
   for (const MetadataStatusAnswer::Daemon& daemon : metadata.daemons()) {
     if (daemon.duplicate().empty()) continue;
     AddDuplicate("metadata daemon " + daemon.address(), daemon.duplicate(), "storpool_metadata",
                  findings);
   }
-  for (const std::string& warning : metadata.warnings()) {
-    explain(findings.Add(Finding::WARNING, "metadata", "metadata", warning));
-  }
+  for (const Finding& finding : metadata.findings()) findings.Append(finding);
   return findings;
 }
 
@@ -243,7 +234,7 @@ Findings OfRestoration(const metadata::Leader& leader) {
   draft
       .Because(
           "nodes may have newer state than the backup, so changes are blocked until all have "
-          "registered")
+          "registered; meanwhile tokens that were deleted after the backup may still read")
       .Until("every known node has registered, or is forgotten");
   if (absent == nodes.end()) {
     draft.Remedy(
@@ -252,7 +243,11 @@ Findings OfRestoration(const metadata::Leader& leader) {
   }
   const std::string node = Subject("node", *absent);
   draft.Remedy("start it", {"systemctl restart storpool_node"}, node)
-      .Remedy("if it is permanently lost, forget it",
+      .Remedy(
+          "if it runs and logs a wrong secret, give both it and metadata the newest cluster file; "
+          "with an older one, metadata accepts a retired secret",
+          {"storpoolctl secret apply FILE"})
+      .Remedy("only if it is permanently lost, forget it: volumes lose the writes that only it had",
               {absl::StrCat("storpoolctl service ", node, " forget")});
   return findings;
 }

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "lib/health/disk_health.h"
 #include "lib/health/findings.h"
 #include "lib/health/volume_health.h"
@@ -19,6 +21,7 @@ struct Moves {
   uint32_t planned = 0;
   uint32_t under_way = 0;
   std::map<uint32_t, uint32_t> to_drain;  // by disk in soft eject: its chains
+  std::set<std::string> awaited;
 };
 
 Moves MovesOf(const metadata::State& state) {
@@ -27,6 +30,7 @@ Moves MovesOf(const metadata::State& state) {
     // What a lost disk needs is a matter of its chains' health.
     const bool is_planned = metadata::IsToMove(record) && !record.urgent();
     moves.planned += is_planned;
+    if (is_planned) moves.awaited.merge(AwaitedDisks(state, record));
     moves.under_way += is_planned && metadata::IsMoving(record);
     for (const ChainMember& member : record.config().named().members()) {
       const metadata::DiskRecord* disk = state.FindDisk(member.disk());
@@ -137,7 +141,9 @@ Findings OfMoves(const metadata::Leader& leader) {
   } else if (moves.planned > 0 && (!stands || held == 0)) {
     findings
         .Add(Finding::NOTE, "chains-moving", "relocator",
-             absl::StrCat(moves.planned, " chains need to move"))
+             absl::StrCat(moves.planned, " chains need to move",
+                          moves.awaited.empty() ? "" : "; some wait for ",
+                          absl::StrJoin(moves.awaited, ", ")))
         .Because(
             absl::StrCat("a placement group or template has changed, or a disk is being drained",
                          stands ? "; they are blocked because " + blocked : ""))

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "lib/health/hosts.h"
 #include "lib/health/metadata_health.h"
 #include "lib/metadata/leader/live/mirror_state.h"
@@ -112,10 +113,14 @@ void AddDrain(const metadata::Leader& leader, const std::string& host, HostRemov
   const auto chains = metadata::ChainsOnDisks(state, disks);
   if (chains.empty()) return;
   const metadata::ChainSizes sizes(state, leader.live());
-  bool moves = false, is_down = false;
+  bool moves = false, is_down = false, all_wait = true;
+  std::set<std::string> awaited;
   for (const metadata::ChainRecord* chain : chains) {
     progress.set_bytes_left(progress.bytes_left() + sizes.Of(*chain));
     const bool down = metadata::IsDown(state, leader.live(), *chain);
+    std::set<std::string> absent = AwaitedDisks(state, *chain);
+    all_wait = all_wait && !absent.empty();
+    awaited.merge(absent);
     is_down = is_down || down;
     moves = moves || (!down && metadata::IsMoving(*chain));
   }
@@ -132,6 +137,11 @@ void AddDrain(const metadata::Leader& leader, const std::string& host, HostRemov
     progress.add_obstacles("some of its chains are down: 'explain' shows what they need");
   } else if (!moves && !blocked.empty()) {
     progress.add_obstacles("its data cannot move (" + blocked + "): see 'explain'");
+  } else if (all_wait) {
+    progress.add_obstacles(absl::StrCat("its chains also need ", absl::StrJoin(awaited, ", "),
+                                        ": bring that back, or remove it first"));
+  } else if (!awaited.empty()) {
+    progress.set_waits_for(absl::StrCat("the return of ", absl::StrJoin(awaited, ", ")));
   }
 }
 

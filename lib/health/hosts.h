@@ -39,5 +39,8 @@ RemovalPlan PlanRemoval(const HostsView& view, const Host& host);
 Findings OfHostRemovals(const Hosts& hosts);
 // Adds the hosts of subjects and remedies; to the texts only if there are several hosts.
 Findings WithHostNames(const HostsView& view, const Hosts& hosts, const Findings& findings);
+// Adds "host-down" for each host whose daemons are all down, and marks what follows from that as
+// its details. Critical findings stay on their own. `findings` have their host names.
+Findings WithDownHosts(const Hosts& hosts, const Findings& findings);
 
 }  // namespace storpool::health

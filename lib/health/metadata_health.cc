@@ -129,6 +129,34 @@ std::vector<std::string> RestoreCommands(const std::string& folder) {
           absl::StrCat("chown -R --reference=", old, " ", path)};
 }
 
+void AddWarning(const MetadataWarning& warning, MetadataStatusAnswer& status) {
+  status.add_warnings(warning.text);
+  Finding& finding = *status.add_findings();
+  finding.set_severity(Finding::WARNING);
+  finding.set_kind("metadata");
+  finding.set_subject("metadata");
+  finding.set_text(warning.text);
+  finding.set_cause(warning.cause);
+  finding.set_ends(warning.ends);
+  Finding::Remedy& remedy = *finding.add_remedies();
+  remedy.set_text(warning.remedy);
+  remedy.mutable_commands()->Add(warning.commands.begin(), warning.commands.end());
+  if (!warning.daemon.empty()) remedy.set_machine("metadata daemon " + warning.daemon);
+}
+
+void AddShareWarning(const std::string& folder, MetadataStatusAnswer& status) {
+  const std::string path = ShellWord(folder);
+  AddWarning({"metadata has only one daemon since its restore: 'metadata share' lets others join",
+              "a restored daemon runs alone",
+              absl::StrCat("its log is shared again, or you delete ", path, "/was-shared"),
+              "share its log, then add two daemons (docs/operations/high-availability.md)",
+              {"systemctl stop storpool_metadata",
+               "runuser -u storpool -- storpoolctl metadata share " + path,
+               "systemctl start storpool_metadata"},
+              status.daemons(0).address()},
+             status);
+}
+
 std::string ShellWord(const std::string& text) {
   const bool is_plain = std::ranges::all_of(text, [](char c) {
     return absl::ascii_isalnum(static_cast<unsigned char>(c)) || absl::StrContains("/._-", c);

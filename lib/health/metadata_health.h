@@ -34,6 +34,17 @@ std::string WhySpaceIsReserved(const MetadataStatusAnswer& status);
 
 // Shell commands that turn the stopped daemon of `folder` into the only one.
 std::vector<std::string> RestoreCommands(const std::string& folder);
+
+// Adds it to `warnings` and `findings`. With `daemon`, the remedy is for that one's machine.
+struct MetadataWarning {
+  std::string text, cause, ends, remedy;
+  std::vector<std::string> commands = {};
+  std::string daemon = "";  // its address
+};
+void AddWarning(const MetadataWarning& warning, MetadataStatusAnswer& status);
+// The only daemon has been restored into `folder`, in place of several.
+void AddShareWarning(const std::string& folder, MetadataStatusAnswer& status);
+
 // Quotes `text` if a shell would not take it as one literal word.
 std::string ShellWord(const std::string& text);
 

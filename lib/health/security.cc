@@ -1,5 +1,6 @@
 #include "lib/health/security.h"
 
+#include <algorithm>
 #include <set>
 #include <vector>
 
@@ -41,7 +42,39 @@ void AddRotationFinding(const SecurityStatusAnswer& status, Findings& findings) 
   }
 }
 
+void AddLeftBehindHosts(const SecurityStatusAnswer& status, Findings& findings) {
+  std::set<std::string> subjects;
+  for (const SecurityStatusAnswer::Pending& one : status.left_behind()) {
+    subjects.insert(one.host().empty() ? one.member() : "host " + one.host());
+  }
+  for (const std::string& subject : subjects) {
+    findings
+        .Add(Finding::WARNING, "secret-missed", subject,
+             absl::StrCat(subject, " has missed the rotation to secret ", status.secret_number(),
+                          ", and is refused until you run 'secret apply' on it"))
+        .Because("the rotation was forced without it")
+        .Until("it has the current cluster file, and has registered")
+        .Remedy("apply the cluster file of another host; running daemons follow by themselves",
+                {"storpoolctl secret apply FILE"}, subject);
+  }
+}
+
 }  // namespace
+
+DiskProtection ProtectionOf(const metadata::Leader& leader) {
+  const metadata::State& state = leader.state();
+  const std::optional<DiskProtection> set = metadata::ProtectionAsSet(state, leader.live());
+  DiskProtection protection = set.value_or(DiskProtection());
+  const PlacementGroup* group = state.FindGroup("default");
+  const bool all_are =
+      !state.disks().empty() && std::ranges::all_of(state.disks(), [](const auto& one) {
+        return one.second.device().encrypted();
+      });
+  if ((!set && all_are) || (group != nullptr && group->encrypted_only())) {
+    protection.set_encrypted(true);
+  }
+  return protection;
+}
 
 SecurityStatusAnswer SecurityStatusOf(const HostsView& view) {
   const metadata::State& state = view.leader.state();
@@ -51,12 +84,21 @@ SecurityStatusAnswer SecurityStatusOf(const HostsView& view) {
   *status.mutable_rotation() = security.order().rotation();
   status.set_encrypts(security.encrypts());
   status.set_wire(security.order().wire());
+  *status.mutable_disks() = ProtectionOf(view.leader);
   const auto add = [&status](const std::string& member, const std::string& host, bool is_up) {
     SecurityStatusAnswer::Pending* pending = status.add_pending();
     pending->set_member(member);
     pending->set_host(host);
     pending->set_up(is_up);
     return pending;
+  };
+  const auto look_at = [&](const std::string& member, const std::string& host,
+                           const metadata::PeerFacts& facts) {
+    if (IsPending(facts.security, facts.up, status.rotation())) add(member, host, facts.up);
+    if (facts.up || std::ranges::count(security.left_behind(), member) == 0) return;
+    SecurityStatusAnswer::Pending& left = *status.add_left_behind();
+    left.set_member(member);
+    left.set_host(host);
   };
   for (const MetadataStatusAnswer::Daemon& daemon : view.metadata.daemons()) {
     if (daemon.leads()) {
@@ -71,16 +113,14 @@ SecurityStatusAnswer SecurityStatusOf(const HostsView& view) {
   for (const auto& [id, node] : state.nodes()) {
     const metadata::PeerFacts facts = live.node(node.id());
     if (facts.up) unencrypted += facts.security.unencrypted_connections();
-    if (!IsPending(facts.security, facts.up, status.rotation())) continue;
-    add(Subject("node", id), metadata::HostOfNode(state, live, node.id()), facts.up);
+    look_at(Subject("node", id), metadata::HostOfNode(state, live, node.id()), facts);
   }
   status.set_unencrypted_connections(unencrypted);
   if (status.rotation().phase() == SecretRotation::NONE) return status;
   for (const auto& [id, client] : state.clients()) {
     const metadata::PeerFacts facts = live.client(client.id());
     if (client.lease() != 0 && !facts.up) continue;
-    if (!IsPending(facts.security, facts.up, status.rotation())) continue;
-    add(Subject("client", id), client.host().empty() ? facts.host : client.host(), facts.up);
+    look_at(Subject("client", id), client.host().empty() ? facts.host : client.host(), facts);
   }
   return status;
 }
@@ -108,6 +148,7 @@ Findings OfSecurity(const HostsView& view, StatusAnswer& answer) {
   answer.set_unencrypted_connections(status.unencrypted_connections());
   Findings findings;
   AddRotationFinding(status, findings);
+  AddLeftBehindHosts(status, findings);
   if (status.encrypts() && status.wire() != WIRE_ENCRYPTION_REQUIRED) {
     findings
         .Add(Finding::WARNING, "encryption-pending", "cluster",

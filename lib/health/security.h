@@ -8,6 +8,8 @@
 
 namespace storpool::health {
 
+// As in SecurityStatusAnswer.disks.
+DiskProtection ProtectionOf(const metadata::Leader& leader);
 // All but the generation.
 SecurityStatusAnswer SecurityStatusOf(const HostsView& view);
 // "the new secret is not yet accepted on host a, host b". Some member must be pending.

@@ -44,6 +44,15 @@ std::map<std::string, std::vector<uint32_t>> GroupsForNode(const DiskListAnswer&
   return groups;
 }
 
+std::string Activation::FindReason() {
+  const StatusAnswer status =
+      admin_->Ask(StatusRequest(), kActivationCallMs).value_or(StatusAnswer());
+  auto finding = std::ranges::find(status.findings(), config_.name, &Finding::host);
+  if (finding == status.findings().end()) finding = status.findings().begin();
+  if (finding == status.findings().end()) return "see the logs of this host's daemons";
+  return finding->text() + "; see 'storpoolctl explain'";
+}
+
 template <class Request>
 absl::StatusOr<api::AnswerOf<Request>> Activation::Await(
     const std::string& what, const std::function<bool(const api::AnswerOf<Request>&)>& condition) {
@@ -53,9 +62,9 @@ absl::StatusOr<api::AnswerOf<Request>> Activation::Await(
     SP_RETURN_IF_ERROR(daemons_.Check());
     if (answer.ok() && condition(*answer)) return answer;
     if (rpc::LeftUntil(deadline) == Duration()) {
-      return absl::DeadlineExceededError(absl::StrCat(
-          "timed out waiting for ", what, ": ",
-          answer.ok() ? "'storpoolctl explain' shows why" : answer.status().message()));
+      return absl::DeadlineExceededError(
+          absl::StrCat("timed out waiting for ", what, ": ",
+                       answer.ok() ? FindReason() : answer.status().message()));
     }
     std::this_thread::sleep_for(kActivationPoll);
   }
@@ -75,6 +84,13 @@ absl::Status Activation::SetRack(const std::string& rack) {
   HostUpdateRequest request;
   request.set_name(config_.name);
   request.set_rack(rack);
+  return admin_->Ask(request).status();
+}
+
+absl::Status Activation::SetAddress(const std::string& address) {
+  HostUpdateRequest request;
+  request.set_name(config_.name);
+  request.set_address(address);
   return admin_->Ask(request).status();
 }
 

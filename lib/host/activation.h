@@ -28,10 +28,13 @@ class Activation {
 
   absl::Status AwaitDaemons();
   absl::Status SetRack(const std::string& rack);
+  absl::Status SetAddress(const std::string& address);
   absl::Status PlaceDisks();
   absl::Status AwaitMetadata();
 
  private:
+  // What metadata has to say about this host, or else about anything.
+  std::string FindReason();
   // Repeats the request until its answer meets the condition.
   template <class Request>
   absl::StatusOr<api::AnswerOf<Request>> Await(

@@ -1,10 +1,13 @@
 // The ways to run a host's daemons: a client, and with disks also a node and a metadata daemon.
 //
-// Invariant: at most one runner has a host's daemons. Those other than systemd hold a lock on the
-// host's cluster file.
+// Invariant: at most one runner has a host's daemons. Those other than systemd hold
+// TryLockDaemons.
 #pragma once
 
 #include <memory>
+#include <optional>
+#include <string>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "lib/host/layout.h"
@@ -16,6 +19,11 @@ class HostDaemons {
   virtual ~HostDaemons() = default;
   // Before anything is changed: whether the programs are there.
   virtual absl::Status CheckInstalled() { return absl::OkStatus(); }
+  // Runs storpoolctl with these words, as the user and under the restrictions of the node, and
+  // returns what it printed. None: that cannot be done here, or the node runs as the caller.
+  virtual std::optional<std::string> RunAsNode(const std::vector<std::string>& /*words*/) {
+    return std::nullopt;
+  }
   virtual absl::Status Start(const HostConfig& config) = 0;
   // While setup waits for the daemons: fails, with the cause, if one does not stay up.
   virtual absl::Status Check() = 0;
@@ -25,6 +33,10 @@ class HostDaemons {
 bool UsesSystemd(const HostLayout& layout);
 // Enables and starts the units, which keep running afterwards.
 std::unique_ptr<HostDaemons> MakeSystemdDaemons();
+absl::Status StopSystemdDaemons();
 absl::Status DisableSystemdDaemons();
+
+// Beside this program, or else in PATH.
+absl::StatusOr<std::string> FindOwnProgram(const std::string& program);
 
 }  // namespace storpool::embed

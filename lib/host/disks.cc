@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/size.h"
 #include "lib/chunkstore/usable_size.h"
@@ -100,6 +101,14 @@ absl::Status CheckCanCreate(const HostDisk& disk, std::map<dev_t, uint64_t>& pla
                                          FormatSize(free_bytes), " free; choose a smaller size"));
 }
 
+absl::Status ReadKeyHeader(HostDisk& disk) {
+  env::PosixReactor reactor;
+  SP_ASSIGN_OR_RETURN(const auto device, env::nvme::OpenAnyDevice(reactor, disk.path));
+  const absl::StatusOr<chunkstore::KeyArea> area = AwaitKeyArea(reactor, *device);
+  if (area.ok()) disk.keys = area->header();
+  return absl::IsNotFound(area.status()) ? absl::OkStatus() : area.status();
+}
+
 absl::Status ReadContents(HostDisk& disk, const ClusterUuid& cluster) {
   const absl::StatusOr<DriveContents> contents = ReadDriveContents(PlaceOf(disk.path));
   const auto identity = ReadDiskIdentity(disk.path);
@@ -114,6 +123,7 @@ absl::Status ReadContents(HostDisk& disk, const ClusterUuid& cluster) {
   if (!identity.ok()) return identity.status();
   if (const auto& store = *identity) {
     if (store->cluster == cluster) disk.id = store->disk.value();
+    if (disk.id != 0) SP_RETURN_IF_ERROR(ReadKeyHeader(disk));
     disk.contents = store->cluster == cluster
                         ? absl::StrCat("was disk ", disk.id, " of this cluster")
                         : "belongs to another cluster, " + FormatUuid(store->cluster);
@@ -166,29 +176,6 @@ absl::StatusOr<std::vector<HostDisk>> InspectHostDisks(const std::vector<Applian
   return disks;
 }
 
-absl::Status CheckNodeCanReadKey(const std::string& path, const HostLayout& layout) {
-  if (!layout.user || Permits(*layout.user, path, S_IROTH)) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      absl::StrCat("the node cannot read the key file ", path, "; chown storpool ", path));
-}
-
-absl::Status CheckEncryptionOf(HostDisk& disk, const std::string& key, bool erase) {
-  if (disk.id == 0) return absl::OkStatus();
-  env::PosixReactor reactor;
-  const auto device = env::nvme::OpenAnyDevice(reactor, disk.path);
-  if (!device.ok()) return device.status();
-  const auto unlocked = UnlockDisk(reactor, **device, key);
-  if (unlocked.ok() && unlocked->has_value() == !key.empty()) return absl::OkStatus();
-  if (!erase) {
-    return BadDisk(disk.path, absl::StrCat(disk.contents,
-                                           unlocked.ok() ? ", but is not encrypted; omit 'encrypt'"
-                                                         : ", and is locked; add 'diskKey SOURCE'",
-                                           ", or add 'erase' to destroy its data"));
-  }
-  disk.id = 0;
-  return absl::OkStatus();
-}
-
 absl::Status FormatHostDisk(const HostDisk& disk, uint32_t id, const HostConfig& config,
                             const std::string& recovery_key, const HostLayout& layout) {
   if (disk.create_bytes != 0) {
@@ -196,8 +183,16 @@ absl::Status FormatHostDisk(const HostDisk& disk, uint32_t id, const HostConfig&
     std::vector<std::string> created;
     SP_RETURN_IF_ERROR(CreateDiskFiles({{disk.path, disk.create_bytes}}, created));
   }
+  env::PosixEntropy entropy;
+  if (disk.id == id && disk.gets_key) {
+    SP_RETURN_IF_ERROR(ChangeDiskKey(disk.path, recovery_key, FirstKeySource(config.disk_key),
+                                     chunkstore::KeySlot::kNode, entropy));
+  }
+  if (disk.id == id && disk.gets_recovery_key) {
+    SP_RETURN_IF_ERROR(ChangeDiskKey(disk.path, config.disk_key, recovery_key,
+                                     chunkstore::KeySlot::kRecovery, entropy));
+  }
   if (disk.id != id) {
-    env::PosixEntropy entropy;
     const DiskInitOptions options{.path = disk.path,
                                   .disk = DiskId(static_cast<uint16_t>(id)),
                                   .cluster = config.cluster.uuid,

@@ -4,10 +4,12 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "lib/chunkstore/format/key_header.h"
 #include "lib/embed/disks/appliance_disks.h"
 #include "lib/host/layout.h"
 
@@ -18,6 +20,10 @@ struct HostDisk {
   uint64_t create_bytes = 0;  // not 0: the file is yet to be created
   uint32_t id = 0;            // that it has in this cluster already; 0: none
   std::string contents = {};  // completes "disk PATH ..."; empty if it is blank
+  // Of a disk that has an id. The rest is what setup does to it if it keeps that id.
+  std::optional<chunkstore::KeyHeader> keys = {};  // none: it is not encrypted
+  bool gets_key = false;                           // the recovery key authorizes that
+  bool gets_recovery_key = false;
 };
 
 // The path without symbolic links, so that two names of one disk compare equal.
@@ -28,11 +34,7 @@ absl::StatusOr<std::vector<HostDisk>> InspectHostDisks(const std::vector<Applian
                                                        const ClusterUuid& cluster,
                                                        const HostLayout& layout);
 
-absl::Status CheckNodeCanReadKey(const std::string& path, const HostLayout& layout);
-// A disk of this cluster is kept only if `key` opens it, or if both are without encryption.
-absl::Status CheckEncryptionOf(HostDisk& disk, const std::string& key, bool erase);
-
-// Does nothing to a disk that has this id already, except to set the owner of a file.
+// Does nothing to a disk that has this id already, except to set its keys and a file's owner.
 absl::Status FormatHostDisk(const HostDisk& disk, uint32_t id, const HostConfig& config,
                             const std::string& recovery_key, const HostLayout& layout);
 

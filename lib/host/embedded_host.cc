@@ -22,6 +22,9 @@ absl::StatusOr<std::unique_ptr<EmbeddedHost>> EmbeddedHost::Open(const Appliance
   setup.on_step = [&options](const std::string& step) {
     options.log->Log(env::LogLevel::kInfo, "setup", step);
   };
+  setup.on_warning = [&options](const std::string& text) {
+    options.log->Log(env::LogLevel::kWarning, "setup", text);
+  };
   SP_RETURN_IF_ERROR(SetUpHost(*layout, setup, *host).status());
   return host;
 }
@@ -54,7 +57,7 @@ Options EmbeddedHost::MemberOptions() {
 
 absl::Status EmbeddedHost::Start(const HostConfig& config) {
   config_ = config;
-  auto lock = TryLock(layout_.cluster_file);
+  auto lock = TryLockDaemons(layout_);
   if (!lock.ok()) return lock.status();
   lock_ = *std::move(lock);
   if (lock_ == nullptr) {
@@ -68,6 +71,11 @@ absl::Status EmbeddedHost::Start(const HostConfig& config) {
     auto options = MemberOptions<NodeServerOptions>();
     options.listen = config.node_address;
     options.disks = config.disks;
+    options.disk_key = config.disk_key;
+    options.current_disk_key = [layout = layout_, first = config.disk_key] {
+      const absl::StatusOr<HostConfig> now = LoadHostConfig(layout);
+      return now.ok() ? now->disk_key : first;
+    };
     auto node = NodeServer::Start(options);
     if (!node.ok()) return node.status();
     node_ = *std::move(node);
@@ -97,6 +105,7 @@ absl::Status EmbeddedHost::RunMetadata() {
   options.folder = layout_.metadata();
   options.listen = config_.address;
   options.host = config_.name;
+  options.state_folder = layout_.state;
   options.log = options_.log;
   options.on_failure = [this](const absl::Status& why) { Fail(why); };
   options.on_stop = MemberOptions<NodeServerOptions>().on_stop;

@@ -9,11 +9,13 @@
 
 #include <cerrno>
 #include <filesystem>
+#include <fstream>
 #include <utility>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/env/posix/durable_file.h"
 #include "lib/server/config/settings.h"
@@ -21,6 +23,18 @@
 #include "lib/server/process/program.h"
 
 namespace storpool::embed {
+namespace {
+
+absl::StatusOr<std::string> SettingLine(const std::string& key, const std::string& value) {
+  const char* quote = value.find_first_of(" #") == std::string::npos ? "" : "\"";
+  std::string line = absl::StrCat(key, "=", quote, value, quote, "\n");
+  FileSettings read;
+  if (AddSettings(line, "", "", read).ok() && read.values[key] == value) return line;
+  return absl::InvalidArgumentError(absl::StrCat(
+      value, " cannot be written into a settings file; use a name without special characters"));
+}
+
+}  // namespace
 
 absl::StatusOr<HostLayout> HostLayout::Of(const std::string& directory) {
   if (!directory.empty()) {
@@ -44,7 +58,7 @@ absl::StatusOr<HostLayout> HostLayout::Of(const std::string& directory) {
   const group* disk = getgrnam("disk");
   const std::string file(kSettingsPath);
   return HostLayout{
-      file, file + ".d/00-host.conf", "/etc/storpool/cluster", "/var/lib/storpool",
+      file, file + kHostSettingsSuffix, "/etc/storpool/cluster", "/var/lib/storpool",
       ServiceUser{account->pw_uid, account->pw_gid, disk ? disk->gr_gid : account->pw_gid}};
 }
 
@@ -88,17 +102,12 @@ absl::StatusOr<std::string> FormatHostConfig(const HostLayout& layout, const Hos
   }
   if (!config.disk_key.empty()) more["STORPOOL_NODE_DISK_KEY"] = config.disk_key;
   std::string text = absl::StrCat("# This host's place in cluster ", config.cluster.name,
-                                  ", written once by \"storpoolctl cluster\".\n");
+                                  ", written by \"storpoolctl cluster\".\n");
   for (const auto& [key, value] : more) {
-    const char* quote = value.find_first_of(" #") == std::string::npos ? "" : "\"";
-    const std::string line = absl::StrCat(key, "=", quote, value, quote, "\n");
-    FileSettings read;
-    if (!AddSettings(line, "", "", read).ok() || read.values[key] != value) {
-      return absl::InvalidArgumentError(absl::StrCat(
-          value, " cannot be written into a settings file; use a name without special characters"));
-    }
+    SP_ASSIGN_OR_RETURN(const std::string line, SettingLine(key, value));
     text += line;
   }
+  SP_RETURN_IF_ERROR(CheckNotOverridden(layout, more));
   return text;
 }
 
@@ -119,13 +128,48 @@ absl::StatusOr<HostConfig> LoadHostConfig(const HostLayout& layout) {
                     .node_address = values["STORPOOL_NODE_LISTEN"],
                     .disks = SplitPaths(values["STORPOOL_NODE_DISKS"]),
                     .metadata = SplitAddresses(values["STORPOOL_METADATA"]),
-                    .disk_key = values["STORPOOL_NODE_DISK_KEY"]};
+                    .disk_key = values["STORPOOL_NODE_DISK_KEY"],
+                    .metadata_folder = values["STORPOOL_METADATA_FOLDER"]};
   if (!absl::SimpleAtoi(values["SP_OURID"], &config.id) || config.name.empty() ||
       config.metadata.empty()) {
     return absl::InvalidArgumentError(absl::StrCat(
         layout.own_settings, " must set SP_OURID, STORPOOL_HOST and STORPOOL_METADATA"));
   }
   return config;
+}
+
+absl::Status CheckNotOverridden(const HostLayout& layout, const Settings& settings) {
+  SP_ASSIGN_OR_RETURN(const FileSettings files, LoadSettings(layout.settings, HostName()));
+  for (const auto& [key, place] : files.places) {
+    const std::string file = place.substr(0, place.rfind(": line"));
+    const auto wanted = settings.find(key);
+    if (file <= layout.own_settings || wanted == settings.end()) continue;
+    if (wanted->second == files.values.at(key)) continue;
+    return absl::FailedPreconditionError(absl::StrCat(place, " sets ", key,
+                                                      ", so the daemons would not use ",
+                                                      wanted->second, "; remove that line"));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status ChangeHostSettings(const HostLayout& layout, const Settings& changes) {
+  SP_RETURN_IF_ERROR(CheckNotOverridden(layout, changes));
+  std::ifstream file(layout.own_settings);
+  if (!file) return absl::ErrnoToStatus(errno, "cannot read " + layout.own_settings);
+  std::string text, added;
+  for (const auto& [key, value] : changes) {
+    SP_ASSIGN_OR_RETURN(const std::string line, SettingLine(key, value));
+    added += line;
+  }
+  for (std::string line; std::getline(file, line);) {
+    FileSettings read;
+    AddSettings(line, "", "", read).IgnoreError();
+    // What follows a section counts only for that host.
+    if (line.starts_with('[')) text += std::exchange(added, "");
+    if (read.values.empty() || !changes.contains(read.values.begin()->first)) text += line + "\n";
+  }
+  return env::WriteFileDurably(layout.own_settings, text + added,
+                               {.access = env::FileOptions::Access::kEveryone});
 }
 
 std::unique_ptr<rpc::AdminClient> ConnectAsHost(const HostLayout& layout,
@@ -148,6 +192,29 @@ absl::StatusOr<std::unique_ptr<env::Descriptor>> TryLock(const std::string& path
   if (file->fd() >= 0 && flock(file->fd(), LOCK_EX | LOCK_NB) == 0) return file;
   if (errno == EWOULDBLOCK) return nullptr;
   return absl::ErrnoToStatus(errno, "cannot lock " + path);
+}
+
+// Earlier releases lock the cluster file, which a rotation replaces.
+absl::StatusOr<std::unique_ptr<env::Descriptor>> TryLockDaemons(const HostLayout& layout) {
+  if (const auto former = TryLock(layout.cluster_file); former.ok() && *former == nullptr)
+    return nullptr;
+  const std::string path = layout.state + "/daemons.lock";
+  const env::Descriptor made(open(path.c_str(), O_RDONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0644));
+  return TryLock(path);
+}
+
+absl::StatusOr<std::unique_ptr<env::Descriptor>> LockHost(const HostLayout& layout) {
+  auto lock = TryLock(layout.state);
+  if (!lock.ok() || *lock != nullptr) return lock;
+  return absl::FailedPreconditionError(
+      absl::StrCat("another command is using ", layout.state, "; wait until it has finished"));
+}
+
+absl::Status CheckDaemonsAreStopped(const HostLayout& layout) {
+  const auto lock = TryLockDaemons(layout);
+  if (!lock.ok() || *lock != nullptr) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      "this host's daemons are running; stop the command or program that runs them first");
 }
 
 }  // namespace storpool::embed

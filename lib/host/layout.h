@@ -56,13 +56,19 @@ struct HostConfig {
   std::string node_address;
   std::vector<std::string> disks;  // none: it is a client only
   std::vector<std::string> metadata;
-  std::string disk_key = "";  // empty: its disks are not encrypted
+  std::string disk_key = "";         // empty: its disks are not encrypted
+  std::string metadata_folder = "";  // only as loaded
 };
 
 // kInvalidArgument if a value cannot be written into a settings file.
 absl::StatusOr<std::string> FormatHostConfig(const HostLayout& layout, const HostConfig& config,
                                              Settings more);
 absl::StatusOr<HostConfig> LoadHostConfig(const HostLayout& layout);
+
+// Fails if a file that is read after `own_settings` gives one of these another value.
+absl::Status CheckNotOverridden(const HostLayout& layout, const Settings& settings);
+// Sets these in `own_settings`, atomically, and keeps its other lines.
+absl::Status ChangeHostSettings(const HostLayout& layout, const Settings& changes);
 
 std::unique_ptr<rpc::AdminClient> ConnectAsHost(const HostLayout& layout, const HostConfig& config);
 
@@ -71,5 +77,11 @@ bool PathExists(const std::string& path);
 absl::Status MakeOpenDirectory(const std::string& path);
 // An exclusive lock on an existing file or directory; nullptr if another holder has it.
 absl::StatusOr<std::unique_ptr<env::Descriptor>> TryLock(const std::string& path);
+// The same for whoever runs the host's daemons without systemd.
+absl::StatusOr<std::unique_ptr<env::Descriptor>> TryLockDaemons(const HostLayout& layout);
+// Fails if another command is setting this host up. The state directory exists.
+absl::StatusOr<std::unique_ptr<env::Descriptor>> LockHost(const HostLayout& layout);
+// Fails while such a program runs them.
+absl::Status CheckDaemonsAreStopped(const HostLayout& layout);
 
 }  // namespace storpool::embed

@@ -55,11 +55,7 @@ absl::StatusOr<std::string> LeaveCluster(const HostLayout& layout, bool force) {
   std::erase_if(paths, [](const std::string& path) { return !PathExists(path); });
   if (paths.empty()) return "";
   if (!force) SP_RETURN_IF_ERROR(CheckMayLeave(layout));
-  const auto lock = TryLock(layout.cluster_file);
-  if (lock.ok() && *lock == nullptr) {
-    return absl::FailedPreconditionError(
-        "this host's daemons are running; stop the command or program that runs them first");
-  }
+  SP_RETURN_IF_ERROR(CheckDaemonsAreStopped(layout));
   if (UsesSystemd(layout)) SP_RETURN_IF_ERROR(DisableSystemdDaemons());
   std::string archive;
   for (int number = 1; archive.empty() || PathExists(archive); ++number) {

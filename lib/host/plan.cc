@@ -1,22 +1,26 @@
 #include "lib/host/plan.h"
 
+#include <netinet/in.h>
+
 #include <algorithm>
 #include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/join_token.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/digest.h"
-#include "lib/embed/disks/disk_key.h"
 #include "lib/env/etcd/etcd_supervisor.h"
 #include "lib/env/etcd/host_checks.h"
 #include "lib/env/posix/host.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/env/tls/identity.h"
+#include "lib/host/disk_keys.h"
 #include "lib/host/leave.h"
 #include "lib/host/network.h"
 #include "lib/metadata/state/enrollment.h"
+#include "lib/model/cluster_level.h"
 #include "lib/model/names.h"
 #include "lib/rpc/channel.h"
 #include "lib/server/config/settings.h"
@@ -91,17 +95,21 @@ class Planner {
     };
     const std::string ip = env::HostOf(config_.address);
     const bool has_created = config_.id == 1;
+    if (differs(options_.address, ip) && !differs(options_.name, config_.name) &&
+        (token_ ? IsTokenFor(*token_, config_.cluster) : has_created)) {
+      return absl::AlreadyExistsError(
+          absl::StrCat("this host is already in cluster ", config_.cluster.name, ", at ", ip,
+                       "; change its address with '",
+                       layout_.Command("renumber address " + options_.address), "'"));
+    }
     if (!(token_ ? IsTokenFor(*token_, config_.cluster) : has_created) ||
         differs(options_.cluster_name, config_.cluster.name) ||
-        differs(options_.name, config_.name) || differs(options_.address, ip) ||
+        differs(options_.name, config_.name) ||
         (options_.port != 0 && differs(Endpoint(ip, port_), config_.address))) {
       return InAnotherCluster(absl::StrCat(config_.cluster.name, ", as ", config_.name,
                                            ip.empty() ? "" : " at ", config_.address));
     }
-    if ((options_.encrypts || !options_.disk_key.empty()) && config_.disk_key.empty()) {
-      return absl::AlreadyExistsError(
-          "this host is already set up, without encryption; see 'storpoolctl help disk init'");
-    }
+    SP_RETURN_IF_ERROR(CheckHasKeys(config_, options_));
     for (const ApplianceDisk& disk : options_.disks) {
       if (config_.disks.empty()) return InAnotherCluster(config_.cluster.name + ", without disks");
       // A drive that has died must not keep the host from starting.
@@ -128,6 +136,9 @@ class Planner {
     if (port_ < 1 || port_ > kHostPortMax) {
       return absl::InvalidArgumentError(absl::StrCat("the port must be in 1..", kHostPortMax));
     }
+    if (layout_.user && port_ < IPPORT_RESERVED) {
+      return absl::InvalidArgumentError("the daemons may not use ports below 1024; choose another");
+    }
     const absl::StatusOr<FileSettings> settings = LoadSettings(layout_.settings, HostName());
     if (!settings.ok()) return settings.status();
     SP_RETURN_IF_ERROR(CheckUnused(*settings));
@@ -141,7 +152,7 @@ class Planner {
     auto disks = InspectHostDisks(options_.disks, config_.cluster.uuid, layout_);
     if (!disks.ok()) return disks.status();
     plan_.disks = *std::move(disks);
-    SP_RETURN_IF_ERROR(PlanEncryption());
+    SP_RETURN_IF_ERROR(PlanEncryption(settings->values));
     config_.name = options_.name.empty() ? HostName() : options_.name;
     plan_.enroll.set_name(config_.name);
     plan_.enroll.set_rack(options_.rack);
@@ -153,26 +164,49 @@ class Planner {
     const auto listeners = OccupyPorts(listen_at_);
     if (!listeners.ok()) return listeners.status();
     SP_RETURN_IF_ERROR(token_ ? AskCluster() : NumberFirstHost());
+    WarnOfUnencryptedDisks();
     return FormatHostConfig(layout_, config_, plan_.front_ends).status();
   }
 
-  absl::Status PlanEncryption() {
-    config_.disk_key =
-        options_.disk_key.empty() && options_.encrypts ? layout_.disk_key() : options_.disk_key;
-    if (config_.disk_key.empty() ? !options_.recovery_key.empty() : plan_.disks.empty()) {
-      return absl::InvalidArgumentError(plan_.disks.empty() ? "there are no disks to encrypt"
-                                                            : "a recovery key needs 'encrypt'");
+  absl::Status PlanEncryption(Settings settings) {
+    SecurityStatusAnswer security;
+    if (token_) {
+      SP_ASSIGN_OR_RETURN(security, ConnectAsHost(layout_, config_)->Ask(SecurityStatusRequest()));
     }
-    for (const std::string& source : {options_.disk_key, options_.recovery_key}) {
-      // What a program gives may depend on the disk's id, which is not known yet.
-      if (source.empty() || source.starts_with("command:")) continue;
-      SP_RETURN_IF_ERROR(ReadDiskKey(source, {}).status());
+    inherited_ = security.disks();
+    return PlanDiskKeys(layout_, options_, inherited_, settings["STORPOOL_NODE_DISK_KEY"], plan_);
+  }
+
+  void WarnOfUnencryptedDisks() {
+    for (size_t i = 0; i < plan_.disks.size(); ++i) {
+      const HostDisk& disk = plan_.disks[i];
+      if (!inherited_.encrypted() || disk.keys || disk.id != plan_.disk_ids[i]) continue;
+      plan_.warnings.push_back(
+          absl::StrCat("disk ", disk.id, " keeps its data, and stays unencrypted"));
     }
-    SP_RETURN_IF_ERROR(CheckNodeCanReadKey(options_.disk_key, layout_));
-    for (HostDisk& disk : plan_.disks) {
-      SP_RETURN_IF_ERROR(CheckEncryptionOf(disk, config_.disk_key, options_.erase));
+  }
+
+  // A reinstalled host proves who it is by its drives. Returns the address that it had.
+  absl::StatusOr<std::string> FindFormerAddress(rpc::AdminClient& admin) {
+    SP_ASSIGN_OR_RETURN(const HostListAnswer list, admin.Ask(HostListRequest()));
+    for (const HostInfo& info : list.hosts()) {
+      const std::string& address = info.host().enrollment().address();
+      const auto is_its = [&info](const HostDisk& disk) {
+        return std::ranges::count(info.disks(), disk.id) > 0;
+      };
+      if (info.host().name() != config_.name || address.empty() || address == config_.address)
+        continue;
+      plan_.moves = info.status() == HostInfo::DOWN && std::ranges::any_of(plan_.disks, is_its);
+      if (!plan_.moves) continue;
+      SP_ASSIGN_OR_RETURN(const bool has_level,
+                          admin.HasLevel(model::kHostAddressLevel, rpc::DeadlineIn(30'000)));
+      if (has_level) return address;
+      return absl::FailedPreconditionError(
+          absl::StrCat("host ", config_.name, " had the address ", address,
+                       ", and a new one needs feature level ", model::kHostAddressLevel,
+                       "; see 'storpoolctl help upgrade'"));
     }
-    return absl::OkStatus();
+    return config_.address;
   }
 
   absl::Status CheckUnused(const FileSettings& settings) const {
@@ -275,14 +309,17 @@ class Planner {
                                 env::ParseEtcdVersion);
     }
     if (oldest) SP_RETURN_IF_ERROR(env::CheckEtcdCanJoin(*oldest));
+    SP_ASSIGN_OR_RETURN(const std::string former_address, FindFormerAddress(*admin));
     for (const MetadataStatusAnswer::Daemon& daemon : metadata->daemons()) {
-      if (daemon.address() == config_.address) plan_.lost_daemon = daemon.name();
-      if (std::ranges::count(config_.metadata, daemon.address()) == 0)
-        config_.metadata.push_back(daemon.address());
+      if (daemon.address() == former_address) plan_.lost_daemon = daemon.name();
+      const std::string& address =
+          daemon.address() == former_address ? config_.address : daemon.address();
+      if (std::ranges::count(config_.metadata, address) == 0) config_.metadata.push_back(address);
     }
     SP_RETURN_IF_ERROR(CheckReachesCluster(*services, *metadata, needs_etcd));
     HostEnrollRequest trial = plan_.enroll;
     trial.set_dry_run(true);
+    trial.set_moves(plan_.moves);
     trial.mutable_ports()->Add(cluster_ports_.begin(), cluster_ports_.end());
     const auto answer = admin->Ask(trial);
     if (!answer.ok()) return answer.status();
@@ -293,6 +330,7 @@ class Planner {
   const HostSetupOptions& options_;
   const int port_;
   std::optional<JoinToken> token_;
+  DiskProtection inherited_;
   HostPlan plan_;
   HostConfig& config_ = plan_.config;
   std::vector<std::string> listen_at_;

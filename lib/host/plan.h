@@ -23,7 +23,11 @@ struct HostPlan {
   std::vector<HostDisk> disks;
   std::vector<uint32_t> disk_ids;  // that they are to have
   HostEnrollRequest enroll;
-  std::string lost_daemon;  // the metadata daemon that this host had before it was reinstalled
+  std::string lost_daemon;    // the metadata daemon that this host had before it was reinstalled
+  bool moves = false;         // it had another address then
+  std::string recovery_key;   // the source for its disks; empty: none
+  DiskProtection protection;  // of a new cluster
+  std::vector<std::string> warnings;  // where the host falls short of the cluster's protection
 };
 
 absl::StatusOr<HostPlan> PlanHost(const HostLayout& layout, const HostSetupOptions& options);

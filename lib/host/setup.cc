@@ -8,11 +8,13 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/embed/disks/disk_key.h"
 #include "lib/env/posix/durable_file.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/host/activation.h"
+#include "lib/host/disk_keys.h"
 #include "lib/host/plan.h"
 #include "lib/server/membership/metadata_sharing.h"
 #include "lib/server/metadata_store/metadata_store.h"
@@ -22,6 +24,18 @@ namespace storpool::embed {
 namespace {
 
 constexpr uint64_t kTrashRetentionSeconds = 24 * 3600;
+
+std::string DescribeFormatting(const HostDisk& disk, uint32_t id, const HostPlan& plan) {
+  if (disk.id == id) {
+    return absl::StrCat("Keep ", disk.path, disk.keys ? " as encrypted disk " : " as disk ", id,
+                        disk.gets_key            ? ", and give it this host's key"
+                        : disk.gets_recovery_key ? ", and set its recovery key"
+                                                 : "");
+  }
+  return absl::StrCat("Format ", disk.path,
+                      plan.config.disk_key.empty() ? " as disk " : " as encrypted disk ", id,
+                      disk.contents.empty() ? "" : ", although it " + disk.contents);
+}
 
 class Setup {
  public:
@@ -34,6 +48,10 @@ class Setup {
     if (!plan.ok()) return plan.status();
     plan_ = *std::move(plan);
     SP_RETURN_IF_ERROR(daemons_.CheckInstalled());
+    SP_RETURN_IF_ERROR(CheckDiskKeys(layout_, plan_, daemons_));
+    for (const std::string& warning : plan_.warnings) {
+      if (options_.on_warning) options_.on_warning(warning);
+    }
     absl::Status status = plan_.is_member ? absl::OkStatus() : Install();
     if (status.ok()) status = Activate();
     if (status.ok()) return plan_.config;
@@ -48,24 +66,15 @@ class Setup {
   }
 
   absl::Status Lock() {
-    auto lock = TryLock(layout_.state);
-    if (!lock.ok()) return lock.status();
-    lock_ = *std::move(lock);
-    if (lock_ != nullptr) return absl::OkStatus();
-    return absl::FailedPreconditionError(
-        absl::StrCat("another command is using ", layout_.state, "; wait until it has finished"));
+    SP_ASSIGN_OR_RETURN(lock_, LockHost(layout_));
+    return absl::OkStatus();
   }
 
   absl::Status Install() {
     const HostConfig& config = plan_.config;
     const std::string who = absl::StrCat(
         config.name, " (", plan_.ip, options_.rack.empty() ? "" : ", rack ", options_.rack, ")");
-    SP_RETURN_IF_ERROR(Step(absl::StrCat(options_.token ? "Join" : "Create", " cluster ",
-                                         config.cluster.name, " as host ", who),
-                            [this] {
-                              SP_RETURN_IF_ERROR(MakeDirectories());
-                              return options_.token ? Enroll() : StageMetadata();
-                            }));
+    // First, because only the former address leads to it.
     if (!plan_.lost_daemon.empty()) {
       SP_RETURN_IF_ERROR(Step("Remove the metadata daemon of this host's former installation", [&] {
         MetadataRemoveRequest request;
@@ -73,6 +82,12 @@ class Setup {
         return ConnectAsHost(layout_, config)->Ask(request).status();
       }));
     }
+    SP_RETURN_IF_ERROR(Step(absl::StrCat(options_.token ? "Join" : "Create", " cluster ",
+                                         config.cluster.name, " as host ", who),
+                            [this] {
+                              SP_RETURN_IF_ERROR(MakeDirectories());
+                              return options_.token ? Enroll() : StageMetadata();
+                            }));
     if (config.disk_key == layout_.disk_key()) {
       SP_RETURN_IF_ERROR(Step("Keep the key of the disks in " + config.disk_key, [&] {
         env::PosixEntropy entropy;
@@ -83,12 +98,9 @@ class Setup {
     for (size_t i = 0; i < plan_.disks.size(); ++i) {
       const HostDisk& disk = plan_.disks[i];
       const uint32_t id = plan_.disk_ids[i];
-      const bool erases = disk.id != id && !disk.contents.empty();
-      SP_RETURN_IF_ERROR(
-          Step(absl::StrCat(disk.id == id ? "Keep " : "Format ", disk.path,
-                            config.disk_key.empty() ? " as disk " : " as encrypted disk ", id,
-                            erases ? ", although it " + disk.contents : ""),
-               [&] { return FormatHostDisk(disk, id, config, options_.recovery_key, layout_); }));
+      SP_RETURN_IF_ERROR(Step(DescribeFormatting(disk, id, plan_), [&] {
+        return FormatHostDisk(disk, id, config, plan_.recovery_key, layout_);
+      }));
     }
     return Step(absl::StrCat("Write ", layout_.cluster_file, " and ", layout_.own_settings),
                 [this] { return WriteFiles(); });
@@ -110,6 +122,10 @@ class Setup {
   // With the cluster file in place, a repeated join no longer depends on the token's expiry.
   absl::Status Enroll() {
     SP_RETURN_IF_ERROR(WriteClusterFile());
+    if (plan_.moves) {
+      SP_RETURN_IF_ERROR(
+          Activation(layout_, plan_.config, daemons_).SetAddress(plan_.config.address));
+    }
     const auto answer = ConnectAsHost(layout_, plan_.config)->Ask(plan_.enroll);
     if (!answer.ok()) return answer.status();
     return TakeEnrollment(answer->enrollment(), options_.erase, plan_);
@@ -129,6 +145,9 @@ class Setup {
     commands[0].mutable_advance_policy();
     commands[1].mutable_update_settings()->set_trash_retention_seconds(kTrashRetentionSeconds);
     *commands[2].mutable_enroll_host() = plan_.enroll;
+    if (plan_.protection.encrypted()) {
+      *commands.emplace_back().mutable_change_security()->mutable_disks() = plan_.protection;
+    }
     SP_RETURN_IF_ERROR(InitMetadataStore(staging, cluster, Doors::kLocked, commands));
     EtcdPlace etcd;
     etcd.own = plan_.etcd;

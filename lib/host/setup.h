@@ -31,10 +31,14 @@ struct HostSetupOptions {
   bool erase = false;      // format disks even if they hold data
   bool front_ends = true;  // also reserve ports for NBD, the JSON API and the dashboard
   bool dry_run = false;
-  bool encrypts = false;  // the disks; without `disk_key` by a new key file beside the cluster file
+  // The disks, as also in a cluster that encrypts; without `disk_key` by a new key file beside the
+  // cluster file.
+  bool encrypts = false;
   std::string disk_key, recovery_key;  // sources, as in DiskInitOptions
   // Told before each step, or instead of it in a dry run.
   std::function<void(const std::string& step)> on_step;
+  // Told, before any step, where the host falls short of the cluster's protection.
+  std::function<void(const std::string& text)> on_warning = nullptr;
 };
 
 absl::StatusOr<HostConfig> SetUpHost(const HostLayout& layout, const HostSetupOptions& options,

@@ -18,6 +18,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/env/posix/run_program.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
 namespace storpool::embed {
@@ -36,17 +37,6 @@ constexpr std::chrono::seconds kRestartDelay{3};
 constexpr Duration kStopTimeout = Duration::Seconds(60);
 
 std::atomic<bool> is_signalled = false;
-
-absl::StatusOr<std::string> FindDaemon(const std::string& program) {
-  std::error_code error;
-  std::string beside =
-      std::filesystem::read_symlink("/proc/self/exe", error).replace_filename(program);
-  if (!error && access(beside.c_str(), X_OK) == 0) return beside;
-  absl::StatusOr<std::string> found = env::FindProgram(program);
-  if (found.ok()) return found;
-  return absl::FailedPreconditionError(
-      program + " is neither beside this program nor in PATH; install it there");
-}
 
 // As under systemd, the daemons take their settings from the files alone.
 std::vector<std::string> DaemonEnvironment() {
@@ -88,19 +78,41 @@ std::string LastLineOf(const std::string& path) {
 
 }  // namespace
 
+absl::StatusOr<std::string> FindOwnProgram(const std::string& program) {
+  std::error_code error;
+  std::string beside =
+      std::filesystem::read_symlink("/proc/self/exe", error).replace_filename(program);
+  if (!error && access(beside.c_str(), X_OK) == 0) return beside;
+  absl::StatusOr<std::string> found = env::FindProgram(program);
+  if (found.ok()) return found;
+  return absl::FailedPreconditionError(
+      program + " is neither beside this program nor in PATH; install it there");
+}
+
 Supervisor::~Supervisor() {
   while (!children_.empty()) children_.pop_back();
 }
 
 absl::Status Supervisor::CheckInstalled() {
   for (const char* program : {kMetadataProgram, kNodeProgram, kClientProgram}) {
-    SP_RETURN_IF_ERROR(FindDaemon(program).status());
+    SP_RETURN_IF_ERROR(FindOwnProgram(program).status());
   }
   return absl::OkStatus();
 }
 
+std::optional<std::string> Supervisor::RunAsNode(const std::vector<std::string>& words) {
+  const absl::StatusOr<std::string> program = FindOwnProgram("storpoolctl");
+  if (!layout_.user || !program.ok()) return std::nullopt;
+  std::vector<std::string> all = words;
+  all.insert(all.begin(), *program);
+  const auto become_node = [user = *layout_.user] { return BecomeUser(user, user.disk_gid, 0); };
+  const auto result = env::RunProgram(
+      all, {.environment = DaemonEnvironment(), .is_confined = true, .prepare = become_node});
+  return result.ok() ? std::optional(result->output) : std::nullopt;
+}
+
 absl::Status Supervisor::Start(const HostConfig& config) {
-  auto lock = TryLock(layout_.cluster_file);
+  auto lock = TryLockDaemons(layout_);
   if (!lock.ok() || *lock == nullptr) return lock.status();
   lock_ = *std::move(lock);
   if (constexpr char kRun[] = "/run/storpool"; layout_.user && !PathExists(kRun)) {
@@ -123,7 +135,7 @@ std::string Supervisor::LogOf(const Child& child) const {
 }
 
 absl::Status Supervisor::Spawn(Child& child) {
-  const absl::StatusOr<std::string> path = FindDaemon(child.program);
+  const absl::StatusOr<std::string> path = FindOwnProgram(child.program);
   if (!path.ok()) return path.status();
   const env::Descriptor log(
       options_.logs_to_files

@@ -31,6 +31,7 @@ class Supervisor final : public HostDaemons {
   ~Supervisor() override;
 
   absl::Status CheckInstalled() override;
+  std::optional<std::string> RunAsNode(const std::vector<std::string>& words) override;
   // Starts nothing if another process runs the daemons.
   absl::Status Start(const HostConfig& config) override;
   absl::Status Check() override;

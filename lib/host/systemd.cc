@@ -1,10 +1,19 @@
 // A host's daemons as systemd units.
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cstdlib>
+#include <fstream>
+#include <iterator>
 #include <string>
 #include <vector>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
@@ -24,6 +33,26 @@ absl::StatusOr<std::string> RunTool(const std::string& command) {
   return absl::FailedPreconditionError(absl::StrCat("'", command, "' failed: ", result.output));
 }
 
+// The node's unit with its drop-ins, as options of systemd-run, without what starts and stops it.
+std::vector<std::string> PropertiesOfNodeUnit() {
+  constexpr std::array<std::string_view, 7> kLeftOut = {
+      "#", ";", "Type=", "Exec", "Restart", "Timeout", "EnvironmentFile="};
+  std::vector<std::string> properties;
+  bool is_service = false;
+  const std::string unit =
+      absl::StrReplaceAll(RunTool("systemctl cat storpool_node").value_or(""), {{"\\\n", " "}});
+  for (const absl::string_view padded : absl::StrSplit(unit, '\n', absl::SkipWhitespace())) {
+    const std::string line(absl::StripAsciiWhitespace(padded));
+    const auto begins = [&line](std::string_view start) { return line.starts_with(start); };
+    if (begins("[")) {
+      is_service = line == "[Service]";
+    } else if (is_service && std::ranges::none_of(kLeftOut, begins)) {
+      properties.push_back("--property=" + line);
+    }
+  }
+  return properties;
+}
+
 class SystemdDaemons final : public HostDaemons {
  public:
   absl::Status CheckInstalled() override {
@@ -31,6 +60,24 @@ class SystemdDaemons final : public HostDaemons {
     return absl::FailedPreconditionError(
         "systemd does not know storpool's units; install the package, or run 'systemctl "
         "daemon-reload'");
+  }
+
+  // The output goes through a file, because --pipe and --wait need D-Bus.
+  std::optional<std::string> RunAsNode(const std::vector<std::string>& words) override {
+    const absl::StatusOr<std::string> program = FindOwnProgram("storpoolctl");
+    std::string path = "/run/storpool-check.XXXXXX";
+    const env::Descriptor output(program.ok() ? mkostemp(path.data(), O_CLOEXEC) : -1);
+    if (output.fd() < 0) return std::nullopt;
+    std::vector<std::string> all = {"systemd-run", "--quiet", "--collect",
+                                    "--service-type=oneshot"};
+    std::ranges::copy(PropertiesOfNodeUnit(), std::back_inserter(all));
+    all.insert(all.end(), {"--property=StandardOutput=append:" + path,
+                           "--property=StandardError=inherit", *program});
+    for (const std::string& word : words) all.push_back(absl::StrReplaceAll(word, {{"$", "$$"}}));
+    env::RunProgram(all).IgnoreError();
+    std::ifstream file(path);
+    unlink(path.c_str());
+    return std::string(std::istreambuf_iterator<char>(file), {});
   }
 
   absl::Status Start(const HostConfig& config) override {
@@ -66,6 +113,10 @@ bool UsesSystemd(const HostLayout& layout) {
 }
 
 std::unique_ptr<HostDaemons> MakeSystemdDaemons() { return std::make_unique<SystemdDaemons>(); }
+
+absl::Status StopSystemdDaemons() {
+  return RunTool(absl::StrCat("systemctl stop ", kAllUnits)).status();
+}
 
 absl::Status DisableSystemdDaemons() {
   return RunTool(absl::StrCat("systemctl disable --now ", kAllUnits)).status();

@@ -12,6 +12,7 @@
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <cstring>
+#include <fstream>
 #include <set>
 #include <thread>
 #include <utility>
@@ -109,26 +110,48 @@ class Server::Core {
   const std::string& address() const { return address_; }
 
  private:
+  // Connections keep the context with which they began. After an error the former one stays.
   absl::Status LoadTls() {
-    tls_.emplace(asio::ssl::context::tls_server);
-    SSL_CTX_set_min_proto_version(tls_->native_handle(), TLS1_2_VERSION);
+    asio::ssl::context tls(asio::ssl::context::tls_server);
+    SSL_CTX_set_min_proto_version(tls.native_handle(), TLS1_2_VERSION);
     if (options_.certificate != nullptr) {
-      options_.certificate->ShowBy(tls_->native_handle());
+      options_.certificate->ShowBy(tls.native_handle());
+      tls_.emplace(std::move(tls));
       return absl::OkStatus();
     }
+    tls_text_ = TextOfTlsFiles();
+    SSL_CTX_set_default_passwd_cb(tls.native_handle(), [](char*, int, int, void*) { return -1; });
     error_code error;
-    tls_->use_certificate_chain_file(options_.certificate_file, error);
+    tls.use_certificate_chain_file(options_.certificate_file, error);
     if (error) {
       return absl::InvalidArgumentError(
           absl::StrCat(options_.certificate_file, " is not a certificate: ", error.message()));
     }
-    tls_->use_private_key_file(options_.key_file, asio::ssl::context::pem, error);
+    tls.use_private_key_file(options_.key_file, asio::ssl::context::pem, error);
     if (error) {
       return absl::InvalidArgumentError(absl::StrCat(options_.key_file, " is not the key of ",
                                                      options_.certificate_file, ": ",
                                                      error.message()));
     }
+    tls_.emplace(std::move(tls));
     return absl::OkStatus();
+  }
+
+  std::string TextOfTlsFiles() const {
+    std::string text;
+    for (const std::string& path : {options_.certificate_file, options_.key_file}) {
+      std::ifstream file(path);
+      for (std::string line; std::getline(file, line);) text += line;
+    }
+    return text;
+  }
+
+  void ReloadChangedTls() {
+    if (options_.certificate_file.empty() || TextOfTlsFiles() == tls_text_) return;
+    const absl::Status loaded = LoadTls();
+    if (loaded.ok() || options_.log == nullptr) return;
+    options_.log->Log(env::LogLevel::kWarning, "http",
+                      absl::StrCat(loaded.message(), "; the former certificate stays in use"));
   }
 
   absl::Status Listen() {
@@ -185,6 +208,7 @@ class Server::Core {
           absl::StrCat("refusing connections at ", address_, ": ", env::kOutOfDescriptors));
     }
     KeepAlive(socket);
+    ReloadChangedTls();
     ConnectionPlan plan;
     plan.options = &options_;
     plan.context = context_;
@@ -212,6 +236,7 @@ class Server::Core {
   const uint32_t connections_max_;
   std::string address_;
   std::optional<asio::ssl::context> tls_;
+  std::string tls_text_;  // of its files, as they were read last
   const std::shared_ptr<asio::io_context> context_;
   // Server's thread.
   tcp::acceptor acceptor_;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/fullness.h"
 #include "lib/json/health.h"
 #include "lib/json/hosts.h"
 #include "lib/json/services.h"
@@ -19,13 +20,15 @@ Json DashboardDisks(const DiskListAnswer& disks) {
   for (const DiskInfo& info : disks.disks()) {
     const Disk& disk = info.disk();
     const char* up = info.chains_syncing() > 0 ? "syncing" : "up";
-    all.push_back({{"id", disk.id()},
-                   {"node", disk.node()},
-                   {"class", disk.device_class()},
-                   {"status", disk.state() == Disk::UP ? up : "out"},
-                   {"usable", info.usable_bytes()},
-                   {"stored", info.stored_bytes()},
-                   {"perSecond", JsonOf(info.rates())}});
+    all.push_back(
+        {{"id", disk.id()},
+         {"node", disk.node()},
+         {"class", disk.device_class()},
+         {"status", disk.state() == Disk::UP ? up : "out"},
+         {"usable", info.usable_bytes()},
+         {"stored", info.stored_bytes()},
+         {"usedPercent", UsedPercent(info.usable_bytes(), info.stored_bytes(), info.free_bytes())},
+         {"perSecond", JsonOf(info.rates())}});
   }
   return all;
 }

@@ -96,6 +96,7 @@ void AddOwn(const DiskInfo& info, Json& json) {
   if (info.down_since_seconds() != 0) json["downSince"] = info.down_since_seconds();
   if (info.has_opened_percent()) json["openedPercent"] = info.opened_percent();
   if (info.device().encrypted()) json["encrypted"] = true;
+  if (info.has_keys()) json["recoveryKey"] = info.keys().has_recovery_key();
   if (info.locked()) json["locked"] = true;
   if (info.grown_bytes() != 0) json["grownSize"] = info.grown_bytes();
   if (!info.device().path().empty()) json["path"] = info.device().path();  // also if it is down

@@ -33,11 +33,13 @@ Json JsonOf(const Finding& finding) {
                         {"machine", remedy.machine()},
                         {"host", remedy.host()}});
   }
-  return {{"kind", finding.kind()},         {"subject", finding.subject()},
-          {"host", finding.host()},         {"severity", WordOf(finding.severity())},
-          {"text", finding.text()},         {"since", finding.since_seconds()},
-          {"cause", finding.cause()},       {"endsWhen", finding.ends()},
-          {"remedies", std::move(remedies)}};
+  Json json = {{"kind", finding.kind()},         {"subject", finding.subject()},
+               {"host", finding.host()},         {"severity", WordOf(finding.severity())},
+               {"text", finding.text()},         {"since", finding.since_seconds()},
+               {"cause", finding.cause()},       {"endsWhen", finding.ends()},
+               {"remedies", std::move(remedies)}};
+  if (!finding.detail_of().empty()) json["detailOf"] = finding.detail_of();
+  return json;
 }
 
 Json JsonOf(const RaisedAlarm& alarm) {

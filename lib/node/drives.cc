@@ -198,8 +198,8 @@ void Drives::Unlock(size_t place, const WatchedDevice* device, const chunkstore:
       locked.set_disk(disk);
       locked.set_reason(Legible(why));
       drive.calm_for = std::min(drive.calm_for, kWaitingRetryMax);
-      return drive.device->GiveUp(absl::PermissionDeniedError("it is locked: " + why), Duration(),
-                                  DriveProbe::Test::kNone);
+      return drive.device->GiveUp(absl::PermissionDeniedError(model::kLockedReason + why),
+                                  Duration(), DriveProbe::Test::kNone);
     }
     drive.locked.reset();
     drive.bad_ranges = {};  // Offsets are now those above the encryption.
@@ -231,6 +231,13 @@ void Drives::ReportJournal(DiskId disk, DiskRoom& room) const {
   room.mutable_journal()->set_device_class(drive.device_class);
   if (const auto health = drive.health()) *room.mutable_journal()->mutable_health() = *health;
   if (const auto space = drive.backing_space()) *room.mutable_journal_backing() = *space;
+}
+
+void Drives::ReportKeys(DiskId disk, DiskRoom& room) const {
+  std::optional<DiskKeys> keys = is_encrypted(disk) ? options_.bay->KeysOf(disk) : std::nullopt;
+  if (!keys) return;
+  keys->set_fault(Legible(keys->fault()));
+  *room.mutable_keys() = *std::move(keys);
 }
 
 bool Drives::is_encrypted(DiskId disk) const {

@@ -94,6 +94,7 @@ class Drives {
   WatchedDevice* journal(DiskId disk) const;
   // Adds what the drive of an open disk's journal says of itself.
   void ReportJournal(DiskId disk, DiskRoom& room) const;
+  void ReportKeys(DiskId disk, DiskRoom& room) const;
   // It is being opened, or was given up and has not answered everything: memory is in use for it
   // that nobody can take back.
   bool hangs(size_t place) const;

@@ -60,6 +60,8 @@ class DriveBay {
   // Gets the key of an encrypted disk. Answers within a minute.
   virtual void Unlock(const chunkstore::KeyArea& keys,
                       absl::AnyInvocable<void(absl::StatusOr<env::DiskCiphers>)> done) = 0;
+  // Of a disk that it has unlocked; asked with each heartbeat.
+  virtual std::optional<DiskKeys> KeysOf(DiskId /*disk*/) { return std::nullopt; }
 };
 
 // The other reactors of the same node (reactor_group.h). Nobody is called from within a call.
@@ -94,9 +96,9 @@ struct NodeOptions {
   // secret, an id that another node has. Whatever metadata refuses otherwise is tried again.
   std::function<void(std::string_view reason)> on_refused;
   uint64_t disk_budget_bytes = chunkstore::kBudgetBytesDefault;  // of each store
-  Duration scrub_every = {};  // each disk; zero: only when metadata says so
-  DriveBay* bay = nullptr;    // outlives the node; nullptr: its disks stay as they are
-  Siblings* siblings = nullptr;  // outlives the node; nullptr: it has no other reactor
+  Duration scrub_every = {};         // each disk; zero: only when metadata says so
+  DriveBay* bay = nullptr;           // outlives the node; nullptr: its disks stay as they are
+  Siblings* siblings = nullptr;      // outlives the node; nullptr: it has no other reactor
   const Keyring* keyring = nullptr;  // outlives the node; on connections it replaces `secret`
 };
 

@@ -18,6 +18,7 @@
 #include "lib/rpc/api_error.h"
 #include "lib/rpc/channel.h"
 #include "lib/rpc/headers.h"
+#include "lib/rpc/request_level.h"
 
 namespace storpool::rpc {
 namespace {
@@ -128,6 +129,7 @@ CallOutcome AdminClient::Send(const Message& request, Message& answer, TimeLimit
     return CallAdmin(channel, context, with_id != nullptr ? *with_id : request, answer);
   }};
   if (method.is_query()) return Deliver(sending, limit);
+  if (CallOutcome known = CheckKnowsFields(request, limit); !known.ok()) return known;
   const auto* field = request.GetDescriptor()->FindFieldByName("request_id");
   const uint32_t wanted = field != nullptr ? model::kRequestIdFieldLevel : model::kRequestIdsLevel;
   uint32_t level = level_;
@@ -171,8 +173,23 @@ CallOutcome AdminClient::LearnLevel(uint32_t wanted, TimeLimit limit, uint32_t& 
     outcome = Send(ClusterLevelRequest(), answer, limit);
     if (outcome.code == absl::StatusCode::kUnimplemented) outcome = {.is_answer = true};  // 87384fa
     if (outcome.ok()) level_ = std::max(answer.level(), model::kClusterLevelMin);
+    if (outcome.ok()) level_max_ = std::max(answer.level_max(), model::kClusterLevelMin);
   }
   level = level_;
+  return outcome;
+}
+
+CallOutcome AdminClient::CheckKnowsFields(const Message& request, TimeLimit limit) {
+  const NeededLevel needed = LevelNeededBy(request);
+  uint32_t level = 0;
+  CallOutcome outcome = LearnLevel(needed.level, limit, level);
+  if (!outcome.ok() || std::max<uint32_t>(level, level_max_) >= needed.level) return outcome;
+  outcome.code = absl::StatusCode::kFailedPrecondition;
+  outcome.is_from_metadata = true;
+  outcome.error.set_name("busy");
+  outcome.error.set_descr(absl::StrCat(std::string(needed.option), " needs feature level ",
+                                       needed.level,
+                                       ": upgrade the cluster, then run 'metadata level raise'"));
   return outcome;
 }
 

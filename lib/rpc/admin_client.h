@@ -119,15 +119,17 @@ class AdminClient {
 
   struct Progress;
 
+  CallOutcome CheckKnowsFields(const Message& request, TimeLimit limit);
   CallOutcome Deliver(const Sending& sending, TimeLimit limit);
   CallOutcome TryAt(const std::string& address, const Sending& sending, Duration connect_limit,
                     TimeLimit limit);
   absl::Status InWords(const CallOutcome& outcome, const std::string& what) const;
 
   const Options options_;
-  mutable std::mutex mutex_;            // guards addresses_
-  std::vector<std::string> addresses_;  // the one that answered last comes first
-  std::atomic<uint32_t> level_ = 0;     // as last seen; a cluster's level never falls
+  mutable std::mutex mutex_;             // guards addresses_
+  std::vector<std::string> addresses_;   // the one that answered last comes first
+  std::atomic<uint32_t> level_ = 0;      // as last seen; a cluster's level never falls
+  std::atomic<uint32_t> level_max_ = 0;  // of the metadata that has said so
 };
 
 }  // namespace storpool::rpc

@@ -59,10 +59,10 @@ class Verifier final : public tls::ExternalCertificateVerifier {
   const std::shared_ptr<Verdict> verdict_;
 };
 
-// Chooses a member's word for each call, by the server that gets it.
-class MemberWordPlugin final : public grpc::MetadataCredentialsPlugin {
+// Chooses the word for each call: a member's depends on the server that gets it.
+class WordPlugin final : public grpc::MetadataCredentialsPlugin {
  public:
-  explicit MemberWordPlugin(Key key) : key_(std::move(key)) {}
+  explicit WordPlugin(Key key) : key_(std::move(key)) {}
 
   bool IsBlocking() const override { return false; }
   grpc::Status GetMetadata(grpc::string_ref, grpc::string_ref, const grpc::AuthContext& server,
@@ -79,10 +79,10 @@ class MemberWordPlugin final : public grpc::MetadataCredentialsPlugin {
 
 // A retirement closes all connections, so only a channel that reconnects outlives its word.
 std::shared_ptr<grpc::CallCredentials> CallCredentialsOf(const Key& key, bool is_lasting) {
-  if (key.keyring == nullptr || (!is_lasting && !key.keyring->keys().also_accepted)) {
-    return grpc::AccessTokenCredentials(key.WordFor(""));
-  }
-  return grpc::MetadataCredentialsFromPlugin(std::make_unique<MemberWordPlugin>(key));
+  const bool may_change = key.keyring == nullptr ? !key.token_path.empty()
+                                                 : is_lasting || key.keyring->keys().also_accepted;
+  if (!may_change) return grpc::AccessTokenCredentials(key.WordFor(""));
+  return grpc::MetadataCredentialsFromPlugin(std::make_unique<WordPlugin>(key));
 }
 
 std::shared_ptr<grpc::ChannelCredentials> CredentialsOf(const std::string& address, const Key& key,

@@ -1,13 +1,22 @@
 #include "lib/rpc/key.h"
 
+#include <algorithm>
 #include <ctime>
+#include <fstream>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "lib/api/keys.h"
 #include "lib/env/tls/certificate_check.h"
 #include "lib/env/tls/identity.h"
 
 namespace storpool::rpc {
+
+std::string ReadToken(const std::string& path) {
+  std::string token;
+  std::ifstream(path) >> token;
+  return std::ranges::all_of(token, absl::ascii_isgraph) ? token : "";
+}
 
 Key Key::OfMember(const Digest& secret_key, const std::string& authority) {
   return OfMember(std::make_shared<FixedKeyring>(secret_key), authority);
@@ -25,6 +34,7 @@ Key Key::OfMember(std::shared_ptr<const Keyring> keyring, const std::string& aut
 }
 
 std::string Key::CurrentAuthority() const {
+  if (!authority_path.empty()) return env::LoadAuthorities(authority_path).value_or(authority);
   if (keyring == nullptr || host.empty()) return authority;
   const ClusterKeys keys = keyring->keys();
   const bool is_unchanged = !keys.also_accepted && api::MemberWord(keys.used.key) == word;
@@ -32,7 +42,10 @@ std::string Key::CurrentAuthority() const {
 }
 
 std::string Key::WordFor(std::string_view certificate) const {
-  if (keyring == nullptr) return word;
+  if (keyring == nullptr) {
+    const std::string token = token_path.empty() ? "" : ReadToken(token_path);
+    return token.empty() ? word : token;
+  }
   const std::vector<ClusterKey> keys = keyring->keys().accepted();
   std::string words = api::MemberWord(keys.front().key);
   if (keys.size() == 1) return words;

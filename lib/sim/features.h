@@ -80,6 +80,7 @@ enum class Feature : uint8_t {
   kDiskDeath,
   kClonedMachine,
   kRollbacks,
+  kTokens,
   kIncident,
   kCount,
 };

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "lib/control/key_choice.h"
+#include "lib/control/security_report.h"
 
 namespace storpool::sim {
 
@@ -20,6 +21,7 @@ class SimKeyring final : public Keyring {
     note_ = control::WithOrder(note_, order);
     keys_ = control::ChooseKeys(secrets_, note_, keys_);
   }
+  SecurityReport Report() const { return control::ReportOf(keys_, note_); }
   bool Accepts(const SimKeyring& other) const {
     return other.keys_.used == keys_.used || other.keys_.used == keys_.also_accepted;
   }

@@ -13,7 +13,6 @@
 #include "lib/chunkstore/chunk_store.h"
 #include "lib/chunkstore/journal_changes.h"
 #include "lib/client/reactor_group.h"
-#include "lib/control/security_report.h"
 #include "lib/frontends/iscsi/controller/controller.h"
 #include "lib/sim/full_disk.h"
 #include "lib/sim/wire_tap.h"
@@ -49,7 +48,7 @@ class SimLink final : public control::MetadataLink, private control::MetadataLin
     }
     ToMetadata changed = message;
     if (keyring_ != nullptr && message.has_heartbeat()) {
-      *changed.mutable_heartbeat()->mutable_security() = control::ReportOf(keyring_->keys());
+      *changed.mutable_heartbeat()->mutable_security() = keyring_->Report();
     }
     if (message.has_register_()) {
       changed.mutable_register_()->set_host_slot(Crc32c(host_.data(), host_.size()));

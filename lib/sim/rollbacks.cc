@@ -1,5 +1,8 @@
 #include "lib/sim/rollbacks.h"
 
+#include <string>
+
+#include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 
 namespace storpool::sim {
@@ -21,6 +24,7 @@ Rollbacks::Rollbacks(Cluster& cluster, Watch& watch, ErasureChecker& erasures, u
 
 absl::Status Rollbacks::RunFor(Duration time, const OtherFaults& faults) {
   const Duration part = time / (kRollbacksPerRun + 1);
+  SP_RETURN_IF_ERROR(ChangeTokens());
   for (int round = 0; round < kRollbacksPerRun; ++round) {
     const Duration before_image = part * static_cast<int>(random_.Below(100)) / 100;
     faults.run_for(before_image);
@@ -74,6 +78,7 @@ absl::Status Rollbacks::RollBackMetadata() {
   metadata::Command change;  // So that the image is older even if nothing else has happened.
   change.mutable_update_group()->set_name("after-image-" + std::to_string(metadata_rollbacks_));
   cluster_.Await(kRollbackPatience, [&] { return metadata.Do(change).ok(); });
+  SP_RETURN_IF_ERROR(ChangeTokens());
   SP_RETURN_IF_ERROR(AwaitWitnesses());
   erasures_.RememberVolumes();
   operator_.emplace(metadata);
@@ -91,6 +96,37 @@ absl::Status Rollbacks::RollBackMetadata() {
   };
   if (cluster_.Await(kRollbackPatience, is_detected)) return absl::OkStatus();
   return absl::DataLossError("6.15: the rollback of metadata was not detected");
+}
+
+absl::Status Rollbacks::ChangeTokens() {
+  if (!has_tokens_) return absl::OkStatus();
+  metadata::Command remove, create;
+  remove.mutable_delete_token()->set_name(absl::StrCat("token", tokens_made_));
+  metadata::TokenRecord& record = *create.mutable_create_token();
+  record.set_digest(absl::StrCat("token", ++tokens_made_));
+  record.mutable_token()->set_name(record.digest());
+  record.mutable_token()->set_role(ACCESS_ROLE_ADMIN);
+  for (const metadata::Command& command : {remove, create}) {
+    cluster_.Await(kRollbackPatience, [&] {
+      const absl::Status done = cluster_.metadata().Do(command).status();
+      return done.ok() || absl::IsNotFound(done) || absl::IsAlreadyExists(done);
+    });
+  }
+  ++cluster_.site().work[Feature::kTokens];
+  return CheckTokens();
+}
+
+absl::Status Rollbacks::CheckTokens() {
+  if (!has_tokens_) return absl::OkStatus();
+  std::string names;
+  const std::string latest = absl::StrCat("token", tokens_made_);
+  cluster_.Await(kRollbackPatience, [this] { return cluster_.metadata().ready(); });
+  for (const auto& [key, record] : cluster_.metadata().leader().state().records().tokens.all()) {
+    names += record.digest();
+  }
+  if (names == latest) return absl::OkStatus();
+  return absl::DataLossError(
+      absl::StrCat("6.16: metadata accepts '", names, "' instead of ", latest));
 }
 
 absl::Status Rollbacks::RollBackNode() {
@@ -121,7 +157,7 @@ void Rollbacks::RollBackClient() {
 absl::Status Rollbacks::AwaitOperator() {
   cluster_.Await(kRollbackPatience, [this] { return !operator_ || !erasures_.verdict().ok(); });
   SP_RETURN_IF_ERROR(erasures_.verdict());
-  if (!operator_) return absl::OkStatus();
+  if (!operator_) return CheckTokens();
   return absl::DeadlineExceededError("6.17: the operator waits for " + operator_->waits_for());
 }
 

@@ -27,6 +27,9 @@ class Rollbacks {
 
   Rollbacks(Cluster& cluster, Watch& watch, ErasureChecker& erasures, uint64_t seed);
 
+  // A token is replaced before the first image and each rollback, and only the latest may remain.
+  void UseTokens() { has_tokens_ = true; }
+
   // Lets the other faults run for `time` in all, with rollbacks in between. Ends healed.
   absl::Status RunFor(Duration time, const OtherFaults& faults);
   // Between turns.
@@ -36,6 +39,8 @@ class Rollbacks {
   void TakeImages();
   absl::Status Strike();
   absl::Status RollBackMetadata();
+  absl::Status ChangeTokens();
+  absl::Status CheckTokens();
   absl::Status RollBackNode();
   void RollBackClient();
   absl::Status AwaitOperator();
@@ -49,6 +54,8 @@ class Rollbacks {
   std::vector<SimNode::DiskHere> node_image_;
   std::optional<RollbackOperator> operator_;
   uint64_t metadata_rollbacks_ = 0;
+  uint64_t tokens_made_ = 0;
+  bool has_tokens_ = false;
 };
 
 }  // namespace storpool::sim

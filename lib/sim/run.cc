@@ -206,6 +206,7 @@ class OneRun {
       heal();
       SP_RETURN_IF_ERROR(keys_.FinishRotations());
     }
+    if (Has(kTokens)) rollbacks_.UseTokens();
     return rollbacks_.RunFor(options_.load_time, {run_for, heal});
   }
 

@@ -33,7 +33,7 @@ ROLES = {
         TokenList DiskScrub DiskAdd DiskRemove DiskLocate SettingsUpdate MaintenanceSet TrashConfirm
         HostUpdate HostRemove HostForget ClusterShutdown HostEnroll JoinTokenCreate StandbyStatus
         MaintenanceComplete ForgottenAdopt RollbackConfirm MetadataRescan Recover RecoverDiscard
-        SecretRotate AccessEncrypt""",
+        SecretRotate AccessEncrypt DiskProtect""",
 }
 BY_TICKET = {"MetadataJoin", "JoinTokenRedeem"}
 CODE = grpc.StatusCode

@@ -5,8 +5,6 @@ import os
 import pathlib
 import re
 import shutil
-import socket
-import ssl
 import subprocess
 import tempfile
 import time
@@ -17,6 +15,7 @@ import urllib.request
 import nbd
 
 from tests.integration.fixture import VOLUME, RunningCluster, in_background, programs, restart
+from tests.integration.local_site import etcd_admits
 from tests.integration.own_authority import make_authority
 from tests.integration.stamps import StampWriter
 from tools.cluster import CommandFailed
@@ -91,16 +90,7 @@ class RotationTest(unittest.TestCase):
         return command.result()
 
     def etcd_admits(self, host, folder):
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-        context.load_cert_chain(folder + "/certificate.pem", folder + "/key.pem")
-        address = (host.ip, self.port + ETCD)
-        try:
-            with context.wrap_socket(socket.create_connection(address, 10)) as tls:
-                tls.sendall(b"GET /version HTTP/1.0\r\n\r\n")
-                return b" 200 " in tls.recv(100)
-        except (ssl.SSLError, ConnectionResetError, BrokenPipeError):
-            return False
+        return etcd_admits(f"{host.ip}:{self.port + ETCD}", folder)
 
     def json_status(self, token):
         request = urllib.request.Request(f"http://127.0.0.1:{self.port + HTTP}/ctrl/1.0/DisksList",

@@ -20,7 +20,16 @@ struct StoredKeys {
 };
 static_assert(sizeof(StoredKeys) == 200 && sizeof(Superblock) <= kKeysOffset);
 
-uint32_t KeysCrc(StoredKeys keys) {
+// Follows StoredKeys. Release 8d6c3c7 ignores it, and its key change leaves zeroes here.
+struct StoredPublicKeys {
+  uint32_t crc = 0;  // as above
+  std::array<uint8_t, 32> recovery_key = {}, one_time_key = {};
+};
+constexpr size_t kPublicKeysOffset = kKeysOffset + sizeof(StoredKeys);
+static_assert(sizeof(StoredPublicKeys) == 68);
+
+template <class Stored>
+uint32_t KeysCrc(Stored keys) {
   keys.crc = 0;
   return Crc32c(&keys, sizeof keys);
 }
@@ -39,6 +48,10 @@ void EncodeKeyHeader(const KeyHeader& header, std::span<uint8_t> block) {
   StoredKeys keys{.generation = header.generation, .slots = header.slots};
   keys.crc = KeysCrc(keys);
   std::memcpy(block.data() + kKeysOffset, &keys, sizeof keys);
+  if (header.recovery_key == KeyHeader().recovery_key) return;
+  StoredPublicKeys more{.recovery_key = header.recovery_key, .one_time_key = header.one_time_key};
+  more.crc = KeysCrc(more);
+  std::memcpy(block.data() + kPublicKeysOffset, &more, sizeof more);
 }
 
 absl::StatusOr<KeyHeader> DecodeKeyHeader(std::span<const uint8_t> block) {
@@ -63,6 +76,12 @@ absl::StatusOr<KeyHeader> DecodeKeyHeader(std::span<const uint8_t> block) {
                    .generation = keys.generation,
                    .slots = keys.slots};
   std::ranges::copy(stub.cluster, header.cluster.begin());
+  StoredPublicKeys more;
+  std::memcpy(&more, block.data() + kPublicKeysOffset, sizeof more);
+  if (more.crc == KeysCrc(more) && more.recovery_key != header.recovery_key) {
+    header.recovery_key = more.recovery_key;
+    header.one_time_key = more.one_time_key;
+  }
   return header;
 }
 

@@ -28,7 +28,15 @@ struct KeyHeader {
   uint64_t size_bytes = 0;              // of the device when it was formatted
   uint64_t generation = 1;              // rises with each key change
   std::array<SealedKey, 2> slots = {};  // by KeySlot
+  // The public half of the recovery key; zeroes if it is not known.
+  std::array<uint8_t, 32> recovery_key = {};
+  // That of a key pair which was made to seal the recovery slot with `recovery_key` alone; zeroes
+  // if the recovery key itself has sealed it.
+  std::array<uint8_t, 32> one_time_key = {};
 
+  bool has_recovery_slot() const {
+    return slots[static_cast<size_t>(KeySlot::kRecovery)] != SealedKey();
+  }
   SealedKey& slot(KeySlot which) { return slots[static_cast<size_t>(which)]; }
   bool operator==(const KeyHeader&) const = default;
 };

@@ -167,17 +167,16 @@ absl::Status ChangeDiskKey(const std::string& path, const std::string& sources,
   const absl::StatusOr<chunkstore::KeyArea> area = AwaitKeyArea(reactor, *device);
   if (!area.ok()) return AboutPath(path, area.status());
   chunkstore::KeyHeader header = area->header();
-  SP_ASSIGN_OR_RETURN(const Digest new_key, ReadDiskKey(new_source, header));
   // The new key also lets a change be repeated.
   absl::StatusOr<env::XtsKey> disk_key = UnsealDiskKey(*area, new_source);
   if (!disk_key.ok()) disk_key = UnsealDiskKey(*area, sources);
-  if (!disk_key.ok()) return AboutPath(path, disk_key.status());
-  header.slot(slot) = SealDiskKey(*disk_key, new_key, entropy);
-  ++header.generation;
-  const chunkstore::KeyArea changed{{header, header}};
-  if (!UnsealDiskKey(changed, new_source).ok()) {
-    return absl::InvalidArgumentError(new_source + " does not give the same key twice");
+  if (!disk_key.ok()) {
+    return AboutPath(
+        path, {disk_key.status().code(), absl::StrCat(disk_key.status().message(),
+                                                      "; name one of its keys with 'key SOURCE'")});
   }
+  SP_RETURN_IF_ERROR(SealDiskKey(*disk_key, new_source, slot, header, entropy));
+  ++header.generation;
   return AboutPath(path, StoreKeyArea(reactor, *device, *area, header));
 }
 

@@ -294,18 +294,13 @@ absl::StatusOr<Unlocked> DrawKeys(const DiskInitOptions& options, StoreId store,
   UnlockedDisk keys;
   entropy.Fill(keys.key);
   chunkstore::KeyHeader header{options.cluster, options.disk.value(), store.value()};
-  const auto fill = [&](chunkstore::KeySlot slot, const std::string& source) -> absl::Status {
-    SP_ASSIGN_OR_RETURN(const Digest key, ReadDiskKey(source, header));
-    header.slot(slot) = SealDiskKey(keys.key, key, entropy);
-    keys.area.copies = {header, header};
-    if (UnsealDiskKey(keys.area, source).ok()) return absl::OkStatus();
-    return absl::InvalidArgumentError(source + " does not give the same key twice");
-  };
-  SP_RETURN_IF_ERROR(
-      fill(chunkstore::KeySlot::kNode, options.key.substr(0, options.key.find(','))));
+  SP_RETURN_IF_ERROR(SealDiskKey(keys.key, FirstKeySource(options.key), chunkstore::KeySlot::kNode,
+                                 header, entropy));
   if (!options.recovery_key.empty()) {
-    SP_RETURN_IF_ERROR(fill(chunkstore::KeySlot::kRecovery, options.recovery_key));
+    SP_RETURN_IF_ERROR(SealDiskKey(keys.key, options.recovery_key, chunkstore::KeySlot::kRecovery,
+                                   header, entropy));
   }
+  keys.area.copies = {header, header};
   return keys;
 }
 

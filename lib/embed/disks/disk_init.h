@@ -29,7 +29,7 @@ struct DiskInitOptions {
   // Encrypts disk and journal, with the key from this source: a file, "credential:NAME" or
   // "command:PROGRAM". Empty: no encryption. What `force` replaces is then overwritten first.
   std::string key = {};
-  std::string recovery_key = {};  // the source of a second key that opens the disk
+  std::string recovery_key = {};  // the source of a second key, or "public:HEX"
   std::function<void(uint64_t done_bytes, uint64_t all_bytes)> erase_progress = {};
   // Told what `force` destroys or loses, and what could not be cleaned up.
   std::function<void(const std::string& text)> warn = {};

@@ -17,12 +17,12 @@
 #include "absl/strings/strip.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/base/hex.h"
 #include "lib/base/saved_text.h"
 #include "lib/env/posix/descriptor.h"
 #include "lib/env/posix/durable_file.h"
 #include "lib/env/posix/run_program.h"
 #include "lib/env/tls/sealing.h"
-#include "lib/server/config/cluster_file.h"
 
 namespace storpool::embed {
 namespace {
@@ -30,6 +30,7 @@ namespace {
 // Keys are not stretched, so a passphrase is not good enough.
 constexpr size_t kKeyTextBytesMin = 32, kKeyTextBytesMax = 4096;
 constexpr Duration kKeyCommandPatience = Duration::Seconds(20);
+constexpr std::string_view kPublicPrefix = "public:";
 
 absl::StatusOr<std::string> ReadKeyFile(const std::string& path) {
   const env::Descriptor file(open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
@@ -87,7 +88,9 @@ absl::StatusOr<std::string> RunKeyCommand(const std::string& program,
                                   .keeps_stderr = true,
                                   .output_bytes_max = kKeyTextBytesMax + 1,
                                   .time_limit = kKeyCommandPatience,
-                                  .watch = check_size});
+                                  .watch = check_size,
+                                  // Only the terminal's own process group may ask there for a PIN.
+                                  .ends_children = isatty(STDIN_FILENO) == 0});
   if (absl::IsDeadlineExceeded(result.status())) {
     return absl::DeadlineExceededError(
         absl::StrCat(program, " gave no key within ", kKeyCommandPatience.millis() / 1000, " s"));
@@ -104,13 +107,56 @@ std::string KeyOfText(const std::string& text) {
   return std::ranges::all_of(plain, is_printable) ? plain : text;
 }
 
+Digest PrivateHalfOf(const Digest& key) { return KeyedDigest(key, "recovery key pair"); }
+
+// Of a recovery slot that was sealed with the public half. Either pair gives the same.
+absl::StatusOr<Digest> AgreeOnKey(const Digest& private_key, const Digest& other_public_key,
+                                  const chunkstore::KeyHeader& header) {
+  SP_ASSIGN_OR_RETURN(const Digest secret, env::AgreeOnSecret(private_key, other_public_key));
+  return KeyedDigest(secret,
+                     std::string(AsText(header.one_time_key)).append(AsText(header.recovery_key)));
+}
+
+absl::StatusOr<Digest> ParsePublicHalf(const std::string& source) {
+  const std::string bytes = ParseHex(source.substr(kPublicPrefix.size())).value_or("");
+  Digest key;
+  if (bytes.size() != key.size()) {
+    return absl::InvalidArgumentError(source + " needs 64 hexadecimal digits; copy it again");
+  }
+  std::ranges::copy(bytes, key.begin());
+  return key;
+}
+
+// The key that is to seal a slot. Updates what the header says of the recovery key.
+absl::StatusOr<Digest> PrepareSlot(const std::string& source, chunkstore::KeySlot slot,
+                                   chunkstore::KeyHeader& header, env::Entropy& entropy) {
+  const bool is_recovery = slot == chunkstore::KeySlot::kRecovery;
+  if (is_recovery && source.starts_with(kPublicPrefix)) {
+    SP_ASSIGN_OR_RETURN(header.recovery_key, ParsePublicHalf(source));
+    Digest one_time;
+    entropy.Fill(one_time);
+    header.one_time_key = env::PublicKeyOf(one_time);
+    return AgreeOnKey(one_time, header.recovery_key, header);
+  }
+  SP_ASSIGN_OR_RETURN(const Digest key, ReadDiskKey(source, header));
+  SP_ASSIGN_OR_RETURN(const Digest again, ReadDiskKey(source, header));
+  if (again != key) return absl::InvalidArgumentError(source + " does not give the same key twice");
+  if (is_recovery) {
+    header.recovery_key = PublicHalfOf(key);
+    header.one_time_key = {};
+  }
+  return key;
+}
+
 absl::StatusOr<env::XtsKey> UnsealWith(const chunkstore::KeyArea& area, const std::string& source) {
   SP_ASSIGN_OR_RETURN(const Digest key, ReadDiskKey(source, area.header()));
   for (const std::optional<chunkstore::KeyHeader>& copy : area.copies) {
     if (!copy) continue;
+    const Digest agreed = AgreeOnKey(PrivateHalfOf(key), copy->one_time_key, *copy).value_or(key);
     for (const chunkstore::KeyHeader::SealedKey& slot : copy->slots) {
-      const absl::StatusOr<std::string> opened =
-          env::Unseal(key, {reinterpret_cast<const char*>(slot.data()), slot.size()});
+      const std::string_view sealed(reinterpret_cast<const char*>(slot.data()), slot.size());
+      absl::StatusOr<std::string> opened = env::Unseal(key, sealed);
+      if (!opened.ok()) opened = env::Unseal(agreed, sealed);
       if (!opened.ok()) continue;
       env::XtsKey disk_key;
       std::ranges::copy(*opened, disk_key.begin());
@@ -123,6 +169,10 @@ absl::StatusOr<env::XtsKey> UnsealWith(const chunkstore::KeyArea& area, const st
 }  // namespace
 
 absl::StatusOr<Digest> ReadDiskKey(const std::string& source, const chunkstore::KeyHeader& disk) {
+  if (source.starts_with(kPublicPrefix)) {
+    return absl::InvalidArgumentError(
+        "the public half of a key opens no disk; give the key itself");
+  }
   absl::string_view name = source;
   SP_ASSIGN_OR_RETURN(const std::string text, absl::ConsumePrefix(&name, "command:")
                                                   ? RunKeyCommand(std::string(name), disk)
@@ -135,19 +185,45 @@ absl::StatusOr<Digest> ReadDiskKey(const std::string& source, const chunkstore::
                      "libstorpool key-encryption key");
 }
 
+std::string FingerprintOf(const Digest& key) {
+  return absl::BytesToHexString(std::string(AsText(PublicHalfOf(key)).substr(0, 8)));
+}
+
 absl::Status CreateKeyFileIfMissing(const std::string& path, env::Entropy& entropy) {
   if (access(path.c_str(), F_OK) == 0) return absl::OkStatus();
   return env::WriteFileDurably(path, absl::BytesToHexString(DrawSecret(entropy)) + "\n");
 }
 
-chunkstore::KeyHeader::SealedKey SealDiskKey(const env::XtsKey& disk_key, const Digest& with,
-                                             env::Entropy& entropy) {
+Digest PublicHalfOf(const Digest& key) { return env::PublicKeyOf(PrivateHalfOf(key)); }
+
+absl::StatusOr<Digest> ReadPublicHalf(const std::string& source, const ClusterUuid& cluster) {
+  if (source.starts_with(kPublicPrefix)) {
+    SP_ASSIGN_OR_RETURN(const Digest given, ParsePublicHalf(source));
+    SP_RETURN_IF_ERROR(env::AgreeOnSecret(Digest(), given).status());
+    return given;
+  }
+  SP_ASSIGN_OR_RETURN(const Digest key, ReadDiskKey(source, {.cluster = cluster, .disk = 101}));
+  if (ReadDiskKey(source, {.cluster = cluster, .disk = 201}).value_or(Digest()) == key) {
+    return PublicHalfOf(key);
+  }
+  return absl::FailedPreconditionError(
+      source + " gives each disk its own key, so it cannot be the cluster's recovery key");
+}
+
+std::string PublicKeySource(std::string_view public_half) {
+  if (public_half.empty()) return "";
+  return std::string(kPublicPrefix) + absl::BytesToHexString(std::string(public_half));
+}
+
+absl::Status SealDiskKey(const env::XtsKey& disk_key, const std::string& source,
+                         chunkstore::KeySlot slot, chunkstore::KeyHeader& header,
+                         env::Entropy& entropy) {
+  SP_ASSIGN_OR_RETURN(const Digest key, PrepareSlot(source, slot, header, entropy));
   const std::string sealed =
-      env::Seal(with, {reinterpret_cast<const char*>(disk_key.data()), disk_key.size()}, entropy);
-  chunkstore::KeyHeader::SealedKey slot;
-  SP_CHECK(sealed.size() == slot.size());
-  std::ranges::copy(sealed, slot.begin());
-  return slot;
+      env::Seal(key, {reinterpret_cast<const char*>(disk_key.data()), disk_key.size()}, entropy);
+  SP_CHECK(sealed.size() == header.slot(slot).size());
+  std::ranges::copy(sealed, header.slot(slot).begin());
+  return absl::OkStatus();
 }
 
 absl::StatusOr<env::XtsKey> UnsealDiskKey(const chunkstore::KeyArea& area,

@@ -3,8 +3,10 @@
 #include <gtest/gtest.h>
 
 #include <string>
+#include <vector>
 
 #include "lib/env/posix/durable_file.h"
+#include "lib/env/posix/posix_entropy.h"
 
 namespace storpool::embed {
 namespace {
@@ -39,6 +41,30 @@ TEST(DiskKeyTest, BlanksDoNotCountTowardsTheLength) {
   for (const std::string& saved :
        {std::string(40, ' '), std::string(31, 'a') + "\n", std::string(4097, 'a')}) {
     EXPECT_TRUE(absl::IsInvalidArgument(KeyOfFile(saved).status())) << saved;
+  }
+}
+
+TEST(DiskKeyTest, ThePublicHalfOfARecoveryKeySealsAndOpensNothing) {
+  const std::string path = testing::TempDir() + "/key";
+  const std::string half =
+      PublicKeySource(AsText(PublicHalfOf(KeyOfFile(std::string(32, 'r')).value())));
+  env::PosixEntropy entropy;
+  env::XtsKey disk_key;
+  entropy.Fill(disk_key);
+  chunkstore::KeyHeader header{.size_bytes = 1 << 30};
+  ASSERT_EQ(SealDiskKey(disk_key, half, chunkstore::KeySlot::kRecovery, header, entropy),
+            absl::OkStatus());
+  std::vector<uint8_t> block(chunkstore::kSuperblockBytes);
+  chunkstore::EncodeKeyHeader(header, block);
+  const chunkstore::KeyArea area{{chunkstore::DecodeKeyHeader(block).value(), std::nullopt}};
+  EXPECT_EQ(UnsealDiskKey(area, path).value_or(env::XtsKey()), disk_key);
+  EXPECT_FALSE(UnsealDiskKey(area, half).ok());
+  ASSERT_TRUE(KeyOfFile(std::string(32, 's')).ok());
+  EXPECT_FALSE(UnsealDiskKey(area, path).ok());
+  EXPECT_FALSE(SealDiskKey(disk_key, half, chunkstore::KeySlot::kNode, header, entropy).ok());
+  for (const std::string& bad : {std::string("public:12"), "public:" + std::string(64, '0')}) {
+    EXPECT_FALSE(ReadPublicHalf(bad, {}).ok()) << bad;
+    EXPECT_FALSE(SealDiskKey(disk_key, bad, chunkstore::KeySlot::kRecovery, header, entropy).ok());
   }
 }
 

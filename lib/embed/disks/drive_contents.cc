@@ -62,6 +62,9 @@ std::optional<Occupant> HeaderAt(const Drive& drive, uint64_t offset_bytes) {
   Occupant disk{.disk = superblock.disk};
   if (absl::IsDataLoss(decoded)) return disk;
   disk.is_encrypted = superblock.extension.features == chunkstore::SuperblockExtension::kEncrypted;
+  const auto keys =
+      chunkstore::DecodeKeyHeader({reinterpret_cast<const uint8_t*>(block->data()), block->size()});
+  if (keys.ok()) disk.keys = *keys;
   disk.id = superblock.store;
   std::ranges::copy(superblock.cluster, disk.cluster.begin());
   if (decoded.ok() && superblock.has_journal()) disk.journal = superblock.journal.path();

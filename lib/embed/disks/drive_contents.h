@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "lib/chunkstore/format/key_header.h"
 #include "lib/env/posix/disk_place.h"
 #include "lib/server/config/cluster_file.h"
 
@@ -27,6 +28,7 @@ struct Occupant {
   uint64_t offset_bytes = 0;
   uint64_t size_bytes = 0;
   uint64_t spare_bytes = 0;  // it may leave less than this unused at the end of its place
+  std::optional<chunkstore::KeyHeader> keys = {};  // of an encrypted disk, unless they are damaged
 };
 
 struct DriveContents {

@@ -3,9 +3,9 @@
 const EVERY_MS = 1000;
 const PATIENCE_MS = 5000;
 
-function explanationOf(finding) {
+function explanationOf(finding, details) {
   const line = (word, text) => make("p", "", make("b", "", `${word}: `), text);
-  const placeOf = ({machine, host}) => (machine ? `at ${machine}${host ? ` on ${host}` : ""}, ` : "");
+  const placeOf = ({machine, host}) => (machine ? `at ${machine}${host && !machine.startsWith("host ") ? ` on ${host}` : ""}, ` : "");
   const remedies = finding.remedies.flatMap((remedy, i) => [
     line(i ? "Or" : "Remedy", placeOf(remedy) + remedy.text),
     ...(remedy.commands.length ? [make("pre", "", remedy.commands.join("\n"))] : []),
@@ -13,20 +13,21 @@ function explanationOf(finding) {
   return [
     make("summary", "", make("b", "", `${finding.severity}: `), make("span", "", finding.text)),
     line("Since", moment(finding.since)), line("Cause", finding.cause),
-    line("Ends when", finding.endsWhen), ...remedies,
+    line("Ends when", finding.endsWhen), ...details.map((detail) => line("Detail", detail.text)), ...remedies,
   ];
 }
 
 function showFindings(findings) {
   const section = $("#findings");
   const left = [...section.children];
-  const shown = findings.map((finding) => {
+  const shown = findings.filter((finding) => !finding.detailOf).map((finding) => {
     const key = `${finding.kind} ${finding.subject}`;
     const at = left.findIndex((element) => element.dataset.key === key);
     const element = at < 0 ? make("details", "") : left.splice(at, 1)[0];
     element.dataset.key = key;
     element.className = finding.severity;
-    update(element, explanationOf(finding));
+    const details = findings.filter((one) => finding.kind === "host-down" && one.detailOf === finding.subject);
+    update(element, explanationOf(finding, details));
     return element;
   });
   left.forEach((element) => element.remove());
@@ -66,7 +67,7 @@ function nodeRows(node, disks) {
       make("span", "", node.address), ...(node.up ? [] : [make("b", "down", "down")])),
     make("table", "", ...tableRows(["disk", "status", "used", "IOPS", "p99", "size", "class"],
       disks.filter((disk) => disk.node === node.id).map((disk) => [
-        disk.id, stateCell(disk.status), percentCell(disk.stored, disk.usable), count(iopsOf(disk.perSecond)),
+        disk.id, stateCell(disk.status), percentCell(disk.usedPercent, disk.usable && 100), count(iopsOf(disk.perSecond)),
         micros(latencyOf(disk.perSecond)), size(disk.usable), disk.class]))),
   ];
 }

@@ -106,6 +106,8 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   ChangedBlockQueries& changed_block_queries() { return changed_block_queries_; }
   DriveOrders& drive_orders() { return drive_orders_; }
   HostOrders& host_orders() { return host_orders_; }
+  RestoredSecurity& restored_security() { return restoration_.security(); }
+  const RestoredSecurity& restored_security() const { return restoration_.security(); }
 
   // `from` is whom it is about, "node 3". It is logged, too.
   void AddAlarm(const std::string& from, const std::string& text) { context_.AddAlarm(from, text); }

@@ -166,6 +166,7 @@ void Leader::SendWithheld() {
   SendChainsOf(context_, disks);
   SendDrops(context_, disks);
   fences_.SendAll();
+  security_orders_.SendAll();
   line_orders_.LookAtAll();
   map_news_.AskAgain();
 }

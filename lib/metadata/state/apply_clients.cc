@@ -12,6 +12,7 @@
 #include "lib/metadata/state/fences.h"
 #include "lib/metadata/state/hosts.h"
 #include "lib/metadata/state/restoring.h"
+#include "lib/metadata/state/security.h"
 #include "lib/metadata/state/sessions.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/model/client_ids.h"
@@ -65,6 +66,7 @@ absl::Status Apply(Records& r, const ClientJoined& c, Outcome& out) {
   if (!id.ok()) return id.status();
   SP_RETURN_IF_ERROR(CheckKnowsLevel(r, c.client().cluster_level_max()));
   SP_RETURN_IF_ERROR(CheckHostNotRemoved(r, c.host()));
+  NoLongerLeftBehind(r, absl::StrCat("client ", *id));
   const ClientRecord* known = r.clients.Find(*id);
   const bool new_life = known == nullptr || known->process() != c.process();
   ClientRecord record;

@@ -251,6 +251,7 @@ absl::Status Apply(Records& r, const NodeJoined& c, Outcome& out) {
   node.set_host_slot(c.host_slot());
   node.set_cluster_level_max(here.cluster_level_max());
   PutNodeOnHost(r, node, c.host(), out);
+  NoLongerLeftBehind(r, absl::StrCat("node ", here.id()));
   std::set<uint32_t> given;
   for (const DiskHere& disk : here.disks()) {
     given.insert(disk.id());

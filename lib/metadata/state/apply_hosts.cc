@@ -123,7 +123,14 @@ absl::Status Apply(Records& r, const ChangeHost& c, Outcome& out) {
   if (const Host* known = FindHost(r, c.name())) host = *known;
   host.set_name(c.name());
   const std::string before = host.SerializeAsString();
-  if (!c.has_rack()) {
+  if (c.has_address()) {
+    SP_RETURN_IF_ERROR(CheckHostAddress(c.address()));
+    if (!host.has_enrollment()) {
+      return InvalidParam(absl::StrCat("host ", c.name(), " was set up by hand, so the cluster ",
+                                       "learns its address from its daemons"));
+    }
+    host.mutable_enrollment()->set_address(c.address());
+  } else if (!c.has_rack()) {
     SP_RETURN_IF_ERROR(TakeRemovalStep(r, c.step(), host, out));
   } else if (c.rack().empty() || model::ValidateGroupName(c.rack()).ok()) {
     host.set_rack(c.rack());

@@ -199,6 +199,20 @@ absl::Status Restore(std::string_view backup, env::KeyValueStore& store) {
   return store.Write(batch, true);
 }
 
+bool WasShared(std::string_view backup) {
+  bool was = false;
+  const auto look = [&was](std::string_view key, std::string_view value) {
+    ClusterRecord cluster;
+    if (key == kClusterKey && cluster.ParseFromString(std::string(value))) {
+      was = was || cluster.has_automatic();
+    }
+    was = was || key == kDigestKey;
+    return absl::OkStatus();
+  };
+  const absl::StatusOr<std::string_view> body = BodyOf(backup);
+  return body.ok() && ForEach(*body, look).ok() && was;
+}
+
 absl::Status Install(std::string_view backup, std::string_view uuid, env::KeyValueStore& store) {
   const absl::StatusOr<std::string_view> body = BodyOf(backup);
   if (!body.ok()) return body.status();

@@ -27,6 +27,9 @@ absl::Status Backup(const env::KeyValueStore& store,
 // store holds a cluster.
 absl::Status Restore(std::string_view backup, env::KeyValueStore& store);
 
+// Whether several daemons shared the log of this cluster, or were going to.
+bool WasShared(std::string_view backup);
+
 // Makes the store the same as the one that the backup was taken of, in place of all that it has:
 // for another daemon of the cluster `uuid`, which goes on from there in the same log.
 // kInvalidArgument if the backup is of another cluster.

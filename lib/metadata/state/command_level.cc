@@ -106,6 +106,9 @@ uint32_t LevelOfFields(const Command& command) {
   needs(model::kClientFencesLevel, !command.change_members().fence_down_chains().empty());
   needs(model::kKeysLevel, command.create_token().token().expires_seconds() != 0 ||
                                command.update_group().has_encrypted_only());
+  needs(model::kProtectionLevel,
+        command.change_security().has_disks() || !command.change_security().left_behind().empty());
+  needs(model::kHostAddressLevel, command.change_host().has_address());
   needs(model::kHostsLevel,
         command.node_joined().host_slot() != 0 || command.client_joined().host_slot() != 0 ||
             !command.node_joined().host().empty() || !command.client_joined().host().empty());

@@ -17,7 +17,6 @@
 namespace storpool::metadata {
 namespace {
 
-constexpr size_t kEnrolledAddressBytesMax = 64;
 constexpr uint32_t kDiskIdsPerHost = 100;  // by convention, node 3 has disks 301, 302, ...
 
 // The first id of 1..`max` that is not taken, from `first` on and wrapping around; 0 if none.
@@ -40,8 +39,10 @@ absl::Status CheckNewcomer(const Records& r, const Host& host, const std::string
   if ((has_daemons || host.has_enrollment()) && host.enrollment().address() != address) {
     return ObjectExists(
         absl::StrCat("the cluster has another host named ", name,
-                     "; add 'hostname NAME', or remove the other one with 'storpoolctl host ", name,
-                     has_daemons ? " remove'" : " forget'"));
+                     "; if this is that host, wait until it shows as down, and name its drives; "
+                     "otherwise add 'hostname NAME', or remove the other one with 'storpoolctl "
+                     "host ",
+                     name, has_daemons ? " remove'" : " forget'"));
   }
   for (const auto& [key, other] : r.hosts.all()) {
     if (other.name() == name || other.enrollment().address() != address) continue;
@@ -99,12 +100,13 @@ absl::StatusOr<Host> PlanEnrollment(const Records& r, const HostEnrollRequest& r
     return InvalidParam(absl::StrCat("\"", request.rack(),
                                      "\" is not a valid rack name; use letters, digits, _ and -"));
   }
-  if (request.address().empty() || request.address().size() > kEnrolledAddressBytesMax) {
-    return InvalidParam("a host needs an address, IP:PORT");
-  }
+  SP_RETURN_IF_ERROR(CheckHostAddress(request.address()));
   const Host* known = FindHost(r, request.name());
   Host host = known == nullptr || known->state() == Host::REMOVED ? Host() : *known;
   host.set_name(request.name());
+  if (request.dry_run() && request.moves() && host.has_enrollment()) {
+    host.mutable_enrollment()->set_address(request.address());
+  }
   SP_RETURN_IF_ERROR(CheckNewcomer(r, host, request.address()));
   if (!request.rack().empty()) host.set_rack(request.rack());
   Host::Enrollment& enrollment = *host.mutable_enrollment();

@@ -41,6 +41,12 @@ absl::Status CheckHostName(std::string_view name) {
   return AsInvalid(model::ValidateHostName(name));
 }
 
+absl::Status CheckHostAddress(std::string_view address) {
+  constexpr size_t kAddressBytesMax = 64;
+  if (!address.empty() && address.size() <= kAddressBytesMax) return absl::OkStatus();
+  return InvalidParam("a host needs an address, IP:PORT");
+}
+
 absl::Status CheckHostNotRemoved(const Records& r, const std::string& name) {
   if (StateOfHost(r, name) != Host::REMOVED) return absl::OkStatus();
   return InvalidParam(absl::StrCat("host ", name, " was removed from the cluster; to admit it ",

@@ -20,6 +20,7 @@ namespace storpool::metadata {
 const Host* FindHost(const Records& r, std::string_view name);
 Host::State StateOfHost(const Records& r, std::string_view name);
 absl::Status CheckHostName(std::string_view name);
+absl::Status CheckHostAddress(std::string_view address);
 absl::Status CheckHostNotRemoved(const Records& r, const std::string& name);
 
 std::set<uint32_t> DisksOfHost(const Records& r, std::string_view name);

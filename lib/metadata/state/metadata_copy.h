@@ -34,7 +34,7 @@ struct Rebuilt {
   size_t chains_without_disk = 0;       // they are down until one of those is back
 };
 
-// Fills `store`, which is empty. `uuid` and `secret_key` are of the cluster file.
+// Fills `store`, which is empty. `uuid` is of the cluster file; `secret_key` as in ClusterRecord.
 absl::StatusOr<Rebuilt> Rebuild(const DiskSummaries& disks, std::string_view uuid,
                                 std::string_view secret_key, env::KeyValueStore& store);
 

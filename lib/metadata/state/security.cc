@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/base/digest.h"
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/versions.h"
@@ -39,6 +40,14 @@ WireEncryption NextWireStep(const SecurityRecord& security) {
   return WireEncryption_IsValid(next) ? static_cast<WireEncryption>(next) : security.order().wire();
 }
 
+void NoLongerLeftBehind(Records& r, const std::string& member) {
+  if (std::ranges::count(r.cluster.security().left_behind(), member) == 0) return;
+  ClusterRecord cluster = r.cluster;
+  auto& members = *cluster.mutable_security()->mutable_left_behind();
+  members.erase(std::ranges::find(members, member));
+  PutCluster(r, cluster);
+}
+
 absl::Status CheckDiskEncryption(const Records& r, const DiskRecord& disk) {
   if (disk.device().encrypted()) return absl::OkStatus();
   for (const auto& [id, group] : r.groups.all()) {
@@ -62,6 +71,16 @@ absl::Status Apply(Records& r, const ChangeSecurity& c, Outcome& out) {
     security.mutable_order()->set_wire(c.wire());
   }
   if (c.revoke_initial_token()) security.set_initial_token_revoked(true);
+  if (c.has_disks()) {
+    const std::string& key = c.disks().recovery_key();
+    if (!key.empty() && key.size() != sizeof(Digest)) {
+      return InvalidParam("the public half of a recovery key has 32 bytes");
+    }
+    *security.mutable_order()->mutable_disks() = c.disks();
+  }
+  for (const std::string& member : c.left_behind()) {
+    if (std::ranges::count(security.left_behind(), member) == 0) security.add_left_behind(member);
+  }
   if (security.SerializeAsString() == r.cluster.security().SerializeAsString()) {
     return absl::OkStatus();
   }

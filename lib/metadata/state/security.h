@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 #include "absl/status/status.h"
 #include "lib/metadata/state/records.h"
@@ -14,6 +15,9 @@ inline bool HasExpired(const AccessToken& token, int64_t now_seconds) {
 
 // The step of encryption on the wire that follows; the present one if the setting is reached.
 WireEncryption NextWireStep(const SecurityRecord& security);
+
+// `member` is "node 3" or "client 7". It has registered, so it has the secret in use.
+void NoLongerLeftBehind(Records& r, const std::string& member);
 
 // Fails if the disk is not encrypted, and one of its placement groups demands that.
 absl::Status CheckDiskEncryption(const Records& r, const DiskRecord& disk);

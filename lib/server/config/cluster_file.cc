@@ -15,6 +15,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "lib/base/check.h"
 #include "lib/base/hex.h"
 #include "lib/base/saved_text.h"
 #include "lib/env/posix/durable_file.h"
@@ -164,6 +165,26 @@ absl::StatusOr<ClusterFile> LoadClusterFile(const std::string& path) {
   std::error_code ignored;
   if (file.ok()) file->path = std::filesystem::absolute(path, ignored);
   return file;
+}
+
+absl::Status DropRetiredSecret(const std::string& path, uint32_t oldest) {
+  const env::Descriptor opened(open(path.c_str(), O_RDWR | O_CLOEXEC));
+  std::string text(kFileBytesMax, '\0');
+  const ssize_t size = opened.fd() < 0 ? -1 : read(opened.fd(), text.data(), text.size());
+  if (size < 0) return Failed(errno, "drop its retired secret", path);
+  text.resize(static_cast<size_t>(size));
+  const absl::StatusOr<ClusterFile> file = ParseClusterFile(text, path);
+  if (!file.ok() || file->secret_number >= oldest || file->next_secret.empty())
+    return file.status();
+  const std::string kept =
+      FormatClusterFile(WithOnlySecret(*file, KeysOf(*file).back().fingerprint()).value_or(*file));
+  std::string padded = kept;
+  padded.resize(std::max(kept.size(), text.size()), '\n');
+  SP_RETURN_IF_ERROR(env::WriteAt(opened.fd(), path, 0, padded));
+  if (fsync(opened.fd()) == 0 && ftruncate(opened.fd(), static_cast<off_t>(kept.size())) == 0) {
+    return absl::OkStatus();
+  }
+  return Failed(errno, "write", path);
 }
 
 ClusterFile DrawClusterFile(const std::string& name, env::Entropy& entropy, Doors doors) {

@@ -53,6 +53,9 @@ absl::StatusOr<ClusterFile> ParseClusterFile(std::string_view text, const std::s
 
 // kNotFound, kPermissionDenied with the way out; refuses a file that others may read.
 absl::StatusOr<ClusterFile> LoadClusterFile(const std::string& path);
+// Drops the secrets below number `oldest` from the file, unless it has no other. It writes one
+// sector in place, because a daemon may not create files beside it.
+absl::Status DropRetiredSecret(const std::string& path, uint32_t oldest);
 // A new uuid and secret, not yet stored.
 ClusterFile DrawClusterFile(const std::string& name, env::Entropy& entropy, Doors doors);
 // A new cluster of that name, with a uuid and a secret of its own. kAlreadyExists if there is such

@@ -89,4 +89,19 @@ absl::Status SetFlags(std::string_view program) {
   return absl::OkStatus();
 }
 
+std::function<std::string()> FollowSetting(std::string_view program, std::string_view flag,
+                                           const std::string& now) {
+  Settings environment;
+  AddEnvironment(environ, environment);
+  const auto read = [program = std::string(program), flag = std::string(flag), now, environment,
+                     path = SettingsPath()] {
+    const absl::StatusOr<FileSettings> files = LoadSettings(path, HostName());
+    if (!files.ok()) return now;
+    const auto setting = FindSetting(program, flag, {&files->values, &environment});
+    return setting ? setting->second : "";
+  };
+  if (read() != now) return nullptr;
+  return read;
+}
+
 }  // namespace storpool::embed

@@ -5,6 +5,7 @@
 // them the program's own setting over the shared one.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -38,5 +39,10 @@ std::map<std::string, absl::CommandLineFlag*> FlagsOfDaemon();
 // Sets them as the machine's settings say; before the command line is parsed, which wins. Doubts
 // about the files go to standard error. kInvalidArgument names a setting that is not understood.
 absl::Status SetFlags(std::string_view program);
+
+// For a flag that has the value `now`: what gives its value as the settings change. Null if the
+// command line has set another. Any thread; blocks.
+std::function<std::string()> FollowSetting(std::string_view program, std::string_view flag,
+                                           const std::string& now);
 
 }  // namespace storpool::embed

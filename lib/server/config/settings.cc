@@ -7,6 +7,7 @@
 #include <fstream>
 #include <memory>
 
+#include "absl/strings/str_cat.h"
 #include "lib/env/posix/host.h"
 
 namespace storpool::embed {
@@ -58,7 +59,14 @@ absl::StatusOr<FileSettings> LoadSettings(const std::string& path, std::string_v
     std::string text;
     for (char c = 0; file.get(c);) text += c;  // an iterator would throw on a read error
     if (file.bad()) return absl::InvalidArgumentError("cannot read the settings file " + one);
+    const FileSettings before = one.ends_with(kHostSettingsSuffix) ? settings : FileSettings();
     if (absl::Status s = AddSettings(text, one, host, settings); !s.ok()) return s;
+    // A program has written that file, so its reader does not expect it.
+    for (const auto& [key, value] : before.values) {
+      if (settings.values[key] == value) continue;
+      settings.doubts.push_back(absl::StrCat(
+          before.places.at(key), ": ", key, " has no effect; change it at ", settings.places[key]));
+    }
   }
   return settings;
 }

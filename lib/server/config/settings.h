@@ -14,6 +14,8 @@
 namespace storpool::embed {
 
 inline constexpr std::string_view kSettingsPath = "/etc/storpool.conf";
+// With this appended: the file that `storpoolctl cluster create` and `cluster join` write.
+inline constexpr char kHostSettingsSuffix[] = ".d/00-host.conf";
 // The environment variable that names another file in its place.
 inline constexpr char kSettingsVariable[] = "STORPOOL_CONFIG";
 std::string SettingsPath();

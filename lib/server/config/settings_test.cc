@@ -32,6 +32,17 @@ TEST(Settings, ComeFromAFileAndItsFolderInOrder) {
   EXPECT_TRUE(absl::IsInvalidArgument(LoadSettings(path, "h").status()));
 }
 
+TEST(Settings, ThatTheFileOfSetupOverridesAreDoubted) {
+  const std::string path = testing::TempDir() + "/overridden.conf";
+  ASSERT_EQ(mkdir((path + ".d").c_str(), 0700), 0);
+  std::ofstream(path) << "A=1\nB=1\nC=1\n";
+  std::ofstream(path + kHostSettingsSuffix) << "A=1\nB=2\n";
+  std::ofstream(path + ".d/10.conf") << "C=2\n";
+  EXPECT_EQ(LoadSettings(path, "h")->doubts,
+            std::vector{path + ": line 2: B has no effect; change it at " + path +
+                        ".d/00-host.conf: line 2"});
+}
+
 TEST(Settings, OfTheEnvironmentWin) {
   Settings settings = {{"SP_OURID", "1"}};
   const char* environment[] = {"SP_OURID=2", "HOME=/", "STORPOOL_METADATA=a:1", "SP_X", nullptr};

@@ -23,7 +23,8 @@ std::shared_ptr<HostKeyring> MakeKeyring(const ClusterFile& cluster, Encryption 
                         : encryption == Encryption::kData ? WireMode::kOutgoing
                                                           : WireMode::kOff;
   return std::make_shared<HostKeyring>(
-      cluster, HostKeyring::Options{state_folder, wire, /*may_block=*/false, &log});
+      cluster,
+      HostKeyring::Options{state_folder, wire, /*may_block=*/false, &log, /*drops_retired=*/true});
 }
 
 absl::StatusOr<rpc::Key> MemberKey(const ClusterFile& cluster,
@@ -35,6 +36,7 @@ absl::StatusOr<rpc::Key> MemberKey(const ClusterFile& cluster,
   // Only a cluster that requires authentication can have rotated its secret.
   const bool was_locked = WasMadeLocked(cluster) || KeysOf(cluster).back().number > 1;
   rpc::Key key = rpc::Key::OfMember(std::move(keyring), *authority);
+  key.authority_path = authority_path;
   key.takes_clear = encryption == Encryption::kAuto && authority_path.empty() && !was_locked;
   return key;
 }

@@ -8,8 +8,9 @@
 #include <optional>
 #include <utility>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "lib/control/key_choice.h"
+#include "lib/base/hex.h"
 #include "lib/control/security_report.h"
 #include "lib/env/posix/background_call.h"
 #include "lib/server/config/address_book.h"
@@ -21,12 +22,29 @@ using control::SecurityNote;
 
 constexpr std::chrono::seconds kReloadEvery(2);
 
-// A missing or damaged note says nothing: metadata repeats its order at each registration.
+std::string NotePath(const std::string& folder, const ClusterUuid& cluster) {
+  return folder.empty() ? "" : absl::StrCat(folder, "/security-", FormatUuid(cluster));
+}
+
+// Metadata repeats its order at each registration. Release 8d6c3c7 knows the first three words.
 SecurityNote ReadNote(const std::string& path) {
   SecurityNote note;
   std::ifstream file(path);
   file >> note.used >> note.oldest_accepted >> note.wire;
-  return file && note.wire <= WireEncryption_MAX ? note : SecurityNote();
+  if (!file || note.wire > WireEncryption_MAX) return {};
+  std::string recovery_key;
+  file >> note.encrypts_disks >> recovery_key;
+  note.recovery_key = ParseHex(recovery_key).value_or("");
+  return note;
+}
+
+std::string FormatNote(const SecurityNote& note) {
+  std::string text = absl::StrCat(note.used, " ", note.oldest_accepted, " ", note.wire);
+  if (note.encrypts_disks || !note.recovery_key.empty()) {
+    absl::StrAppend(&text, note.encrypts_disks ? " 1 " : " 0 ",
+                    absl::BytesToHexString(note.recovery_key));
+  }
+  return text + "\n";
 }
 
 }  // namespace
@@ -36,9 +54,7 @@ struct HostKeyring::State {
       : options(std::move(given)),
         uuid(file.uuid),
         file_path(file.path),
-        note_path(options.state_folder.empty()
-                      ? ""
-                      : absl::StrCat(options.state_folder, "/security-", FormatUuid(uuid))),
+        note_path(NotePath(options.state_folder, uuid)),
         secrets(KeysOf(file)),
         note(ReadNote(note_path)),
         keys(control::ChooseKeys(secrets, note)) {
@@ -51,7 +67,12 @@ struct HostKeyring::State {
     if (!file.ok()) return absl::IsNotFound(file.status()) ? "" : file.status().ToString();
     const std::vector<ClusterKey> found = KeysOf(*file);
     if (file->uuid == uuid && found == secrets) return "";
-    if (file->uuid != uuid || found.back().number < note.used) {
+    const auto replaces_used = [this](const ClusterKey& key) {
+      const ClusterKey used = control::ChooseKeys(secrets, note).used;
+      return key.number == used.number && key != used;
+    };
+    if (file->uuid != uuid || found.back().number < note.used ||
+        std::ranges::any_of(found, replaces_used)) {
       return absl::StrCat(file_path, " is of another cluster, or lacks the secret in use; ignored");
     }
     secrets = found;
@@ -65,16 +86,24 @@ struct HostKeyring::State {
     const std::optional<SecurityOrder> ordered = std::exchange(order, std::nullopt);
     lock.unlock();
     const SecurityNote stored = ReadNote(note_path);  // The host's daemons share it.
-    SecurityNote next = {std::max(note.used, stored.used),
-                         std::max(note.oldest_accepted, stored.oldest_accepted), note.wire};
+    SecurityNote next = note;
+    next.used = std::max(note.used, stored.used);
+    next.oldest_accepted = std::max(note.oldest_accepted, stored.oldest_accepted);
     if (ordered) next = control::WithOrder(next, *ordered);
     if (ordered && next != stored && !note_path.empty()) {
-      const absl::Status written = ReplaceStateFile(
-          note_path, absl::StrCat(next.used, " ", next.oldest_accepted, " ", next.wire, "\n"));
+      const absl::Status written = ReplaceStateFile(note_path, FormatNote(next));
       if (!written.ok()) {
         warning = absl::StrCat(written.message(),
                                "; set STORPOOL_STATE_FOLDER to a writable "
                                "directory, or a restart forgets this order");
+      }
+    }
+    if (options.drops_retired && warning.empty() && secrets.size() > 1 &&
+        secrets.front().number < next.oldest_accepted && !file_path.empty()) {
+      const absl::Status dropped = DropRetiredSecret(file_path, next.oldest_accepted);
+      if (!dropped.ok()) {
+        warning =
+            absl::StrCat(dropped.message(), "; run 'storpoolctl secret apply ", file_path, "'");
       }
     }
     Publish(next, warning);
@@ -153,11 +182,15 @@ void HostKeyring::Follow(const SecurityOrder& order) {
 }
 
 SecurityReport HostKeyring::Report() const {
-  SecurityReport report = control::ReportOf(keys());
-  report.set_unencrypted_connections(static_cast<uint32_t>(state_->unencrypted.load()));
+  const ClusterKeys current = keys();
   const std::lock_guard lock(state_->mutex);
-  report.set_wire(static_cast<WireEncryption>(state_->note.wire));
+  SecurityReport report = control::ReportOf(current, state_->note);
+  report.set_unencrypted_connections(static_cast<uint32_t>(state_->unencrypted.load()));
   return report;
+}
+
+SecurityNote ReadSecurityNote(const std::string& state_folder, const ClusterUuid& cluster) {
+  return ReadNote(NotePath(state_folder, cluster));
 }
 
 absl::StatusOr<ClusterFile> LoadClusterFileToShare(const std::string& path,

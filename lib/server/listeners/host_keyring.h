@@ -2,7 +2,8 @@
 //
 // Invariants: a change of the file takes effect within seconds. An order takes effect only after it
 // was noted in the state directory, so a restart never goes back a phase, even without metadata. A
-// retired secret stays refused if the file brings it back. Any thread.
+// retired secret stays refused if the file brings it back, and the secret in use is not exchanged
+// for another of its number. Any thread.
 #pragma once
 
 #include <memory>
@@ -10,6 +11,7 @@
 #include <vector>
 
 #include "lib/base/cluster_keys.h"
+#include "lib/control/key_choice.h"
 #include "lib/env/log_sink.h"
 #include "lib/server/config/cluster_file.h"
 #include "storpool/v1/security.pb.h"
@@ -24,6 +26,7 @@ class HostKeyring final : public Keyring {
     // Whether a caller may wait for the system disk. Otherwise files are used in the background.
     bool may_block = true;
     env::LogSink* log = nullptr;  // used only during calls; nullptr: none
+    bool drops_retired = false;   // from the cluster file, which is a daemon's own
   };
 
   HostKeyring(const ClusterFile& file, Options options);
@@ -37,6 +40,9 @@ class HostKeyring final : public Keyring {
   struct State;
   const std::shared_ptr<State> state_;  // shared with work in the background
 };
+
+// What the daemons of this host have been ordered. A missing or damaged note says nothing.
+control::SecurityNote ReadSecurityNote(const std::string& state_folder, const ClusterUuid& cluster);
 
 // Loads the cluster file of `path`, with only the secret in use, for a host or daemon that joins.
 // Refused during a rotation: a holder of the old secret must not get the new one.

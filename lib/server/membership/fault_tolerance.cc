@@ -11,6 +11,7 @@
 namespace storpool::embed {
 namespace {
 
+using health::AddWarning;
 using health::Votes;
 using Daemon = MetadataStatusAnswer::Daemon;
 using Member = MetadataStatusAnswer::EtcdMember;
@@ -49,27 +50,63 @@ std::string WhatMayBeLost(int64_t daemons, int64_t members) {
 }
 
 void AddDaemonWarnings(MetadataStatusAnswer& answer) {
+  constexpr char kRestart[] = "systemctl restart storpool_metadata";
+  constexpr char kSeeLog[] = "fix the cause that 'journalctl -u storpool_metadata' shows";
+  std::string down;
   for (const Daemon& daemon : answer.daemons()) {
-    const std::string which = absl::StrCat("the metadata daemon at ", daemon.address());
+    const std::string& at = daemon.address();
+    const std::string which = "the metadata daemon at " + at;
     if (!daemon.runs()) {
-      answer.add_warnings(absl::StrCat(which, " is down: start it; if it does not come back, ",
-                                       "'metadata remove ", daemon.name(), "'"));
+      down = at;
+      AddWarning({absl::StrCat(which, " is down: start it; if it does not come back, ",
+                               "'metadata remove ", daemon.name(), "'"),
+                  "its process has exited or hangs, or its host is off or unreachable",
+                  "it is back, or removed",
+                  "restart it",
+                  {kRestart},
+                  at},
+                 answer);
     } else if (const std::string why = health::WhyNoVote(answer, daemon); !why.empty()) {
-      answer.add_warnings(why);
+      AddWarning({why, why, "its etcd member votes", kSeeLog, {}, at}, answer);
     } else if (!CanTakeOver(daemon)) {
-      answer.add_warnings(
-          absl::StrCat(which, " is ", daemon.commands_behind(), " commands behind: check its log"));
+      AddWarning(
+          {absl::StrCat(which, " is ", daemon.commands_behind(), " commands behind: check its log"),
+           "it does not keep up with the log",
+           "it has caught up",
+           kSeeLog,
+           {},
+           at},
+          answer);
     }
   }
   if (answer.daemons_size() == 1) {
-    answer.add_warnings(
-        "metadata has only one daemon: for high availability, join hosts until three have disks "
-        "('cluster token'), or add two daemons ('metadata add')");
+    AddWarning({"metadata has only one daemon: for high availability, join hosts until three have "
+                "disks ('cluster token'), or add two daemons ('metadata add')",
+                "no other daemon has joined, so none can take over",
+                "further daemons have joined",
+                "join two more hosts with disks; this prints the command",
+                {"storpoolctl cluster token"}},
+               answer);
   } else if (std::ranges::count_if(answer.daemons(), &Daemon::runs) == 1) {
-    answer.add_warnings(
-        "the metadata log is not trimmed and fills etcd while fewer than two daemons run: start "
-        "another daemon, or add one ('metadata add')");
+    AddWarning({"the metadata log is not trimmed and fills etcd while fewer than two daemons run: "
+                "start another daemon, or add one ('metadata add')",
+                "the log is trimmed only as far as two daemons have stored it",
+                "a second daemon runs",
+                "restart it",
+                {kRestart},
+                down},
+               answer);
   }
+}
+
+// For what its text says all about.
+void AddEtcdWarning(const std::string& text, MetadataStatusAnswer& answer) {
+  AddWarning({text,
+              "etcd reports it",
+              "'metadata status' no longer shows it",
+              "do what the text says, and check the result",
+              {"storpoolctl metadata status"}},
+             answer);
 }
 
 bool IsEtcd35Before(const Member& member, int patch) {
@@ -83,33 +120,45 @@ void AddSpaceWarnings(MetadataStatusAnswer& answer) {
   for (const Member& member : answer.etcd()) {
     const uint64_t bytes = own ? member.used_bytes() : member.database_bytes();
     if (bytes <= member.quota_bytes() / 2) continue;
-    answer.add_warnings(absl::StrCat("etcd at ", member.address(), " has filled ",
-                                     FormatSize(bytes), " of ", FormatSize(member.quota_bytes()),
-                                     own ? ": start or remove the metadata daemons that are down"
-                                         : ": 'etcdctl compact' and 'etcdctl defrag' free space"));
+    AddEtcdWarning(absl::StrCat("etcd at ", member.address(), " has filled ", FormatSize(bytes),
+                                " of ", FormatSize(member.quota_bytes()),
+                                own ? ": start or remove the metadata daemons that are down"
+                                    : ": 'etcdctl compact' and 'etcdctl defrag' free space"),
+                   answer);
   }
   if (own || !HasAlarm(answer, "NOSPACE")) return;
-  answer.add_warnings(
+  AddEtcdWarning(
       "etcd has the alarm NOSPACE: 'etcdctl compact', then 'etcdctl defrag' for each member, then "
-      "'etcdctl alarm disarm'");
+      "'etcdctl alarm disarm'",
+      answer);
 }
 
 void AddEtcdWarnings(MetadataStatusAnswer& answer) {
   for (const Member& member : answer.etcd()) {
     const std::string which = absl::StrCat("etcd at ", member.address());
     if (!member.answers()) {
-      answer.add_warnings(absl::StrCat(which, " does not answer: start it, or check its log"));
+      const auto daemon = std::ranges::find(answer.daemons(), member.name(), &Daemon::name);
+      const bool is_own = answer.etcd_is_own() && daemon != answer.daemons().end();
+      AddWarning({which + " does not answer: start it, or check its log",
+                  "it is down, or cut off from the leader",
+                  "it answers, or is removed",
+                  is_own ? "start the metadata daemon, which runs it" : "start it",
+                  {},
+                  is_own ? daemon->address() : ""},
+                 answer);
     }
     if (IsEtcd35Before(member, 6)) {
-      answer.add_warnings(
+      AddEtcdWarning(
           absl::StrCat(which, " is ", member.version(),
-                       ", whose members can diverge after a crash: update it to 3.5.6 or later"));
+                       ", whose members can diverge after a crash: update it to 3.5.6 or later"),
+          answer);
     }
   }
   if (HasAlarm(answer, "CORRUPT")) {
-    answer.add_warnings(
+    AddEtcdWarning(
         "etcd has the alarm CORRUPT: remove the member that its log names, and add it again, "
-        "empty");
+        "empty",
+        answer);
   }
 }
 
@@ -118,13 +167,22 @@ void AddEtcdWarnings(MetadataStatusAnswer& answer) {
 void AddFaultTolerance(MetadataStatusAnswer& answer) {
   const std::string why = WhyNothingChanges(answer);
   answer.set_stands_still(!why.empty());
-  const int64_t majority = health::QuorumOf(answer);
-  answer.set_outlook(why.empty()
-                         ? WhatMayBeLost(std::ranges::count_if(answer.daemons(), CanTakeOver) - 1,
-                                         std::ranges::count_if(answer.etcd(), Votes) - majority)
-                         : "nothing can be changed now: " + why);
+  const int64_t spare_votes =
+      std::ranges::count_if(answer.etcd(), Votes) - health::QuorumOf(answer);
+  answer.set_outlook(
+      why.empty()
+          ? WhatMayBeLost(std::ranges::count_if(answer.daemons(), CanTakeOver) - 1, spare_votes)
+          : "nothing can be changed now: " + why);
   AddDaemonWarnings(answer);
   AddEtcdWarnings(answer);
+  if (answer.warnings().empty() && answer.etcd_is_own() && why.empty() && spare_votes < 1) {
+    AddWarning({"metadata has fewer than three votes in etcd: " + answer.outlook(),
+                "a third daemon is missing, or is still joining",
+                "three daemons vote",
+                "wait if one is joining; otherwise join another host with disks",
+                {"storpoolctl metadata status", "storpoolctl cluster token"}},
+               answer);
+  }
   AddSpaceWarnings(answer);
 }
 

@@ -86,6 +86,15 @@ TEST_F(FaultToleranceTest, WarnsOfDaemonsWithTheWayOut) {
   EXPECT_TRUE(Warning().starts_with("metadata has only one daemon")) << Warning();
 }
 
+TEST_F(FaultToleranceTest, WarnsUntilThreeOwnMembersVote) {
+  status_.set_etcd_is_own(true);
+  status_.mutable_etcd(2)->set_learner(true);  // and its name is not known yet
+  EXPECT_TRUE(Warning().starts_with("metadata has fewer than three votes")) << Warning();
+  status_.mutable_etcd()->RemoveLast();
+  status_.mutable_daemons()->RemoveLast();
+  EXPECT_TRUE(Warning().starts_with("metadata has fewer than three votes")) << Warning();
+}
+
 TEST_F(FaultToleranceTest, WarnsOfMembersOfEtcdWithTheWayOut) {
   MetadataStatusAnswer::EtcdMember& member = *status_.mutable_etcd(1);
   member.set_database_bytes(kGiB + kGiB / 2);

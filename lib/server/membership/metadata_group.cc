@@ -93,8 +93,9 @@ void EtcdMetadataGroup::Continue() {
 
 void EtcdMetadataGroup::OnStep(const absl::Status& status) {
   if (status.ok() && !std::exchange(removal_.member_is_gone, true)) return Continue();
-  // The member that was asked may be the one that has just left.
-  if (absl::IsUnavailable(status) && reactor_.Now() < removal_.until) {
+  // The member that was asked may be the one that has just left, or lost its address.
+  const bool is_silent = absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status);
+  if (is_silent && reactor_.Now() < removal_.until) {
     return again_.StartIn(kTryAgain);
   }
   std::exchange(removal_.done, nullptr)(status);

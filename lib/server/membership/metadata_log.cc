@@ -1,6 +1,7 @@
 #include "lib/server/membership/metadata_log.h"
 
 #include <algorithm>
+#include <fstream>
 #include <optional>
 #include <utility>
 
@@ -68,7 +69,9 @@ absl::Status CheckNotMoved(const std::string& folder, const MetadataLogFile& fil
       absl::StrCat("storpoolctl metadata join TICKET folder ", path),
       absl::StrCat("chown -R --reference=", path, ".old ", path)};
   return absl::FailedPreconditionError(absl::StrCat(
-      listens.message(), ". If the address has changed permanently, ",
+      listens.message(),
+      ". If the address has changed permanently, run 'storpoolctl cluster renumber'; on a host "
+      "that was set up by hand, ",
       others_have_quorum ? "join again"
                          : "stop all metadata daemons and continue from this one alone",
       ": ", absl::StrJoin(others_have_quorum ? rejoin : health::RestoreCommands(folder), "; ")));
@@ -214,6 +217,7 @@ class SharedMetadataLog final : public MetadataLog {
 
   void CheckKeys() {
     check_keys_.StartIn(kCheckKeysEvery);
+    if (!file_.etcd.own) ReloadChangedCertificates();
     const ClusterKeys keys = place_.keyring->keys();
     if (keys.HasSecretsOf(group_.keys())) return keys_changed_at_.reset();
     if (supervisor_ == nullptr) return group_.set_keys(keys);
@@ -226,6 +230,17 @@ class SharedMetadataLog final : public MetadataLog {
     sink_->Log(env::LogLevel::kInfo, "metadata", "restarted its etcd member with new certificates");
     UseMembers(etcd_.members);
     group_.set_keys(keys);
+  }
+
+  // Those of an external etcd.
+  void ReloadChangedCertificates() {
+    std::string text;
+    for (const std::string& path : {etcd_.ca, etcd_.certificate, etcd_.key}) {
+      std::ifstream file(path);
+      for (std::string line; std::getline(file, line);) text += line;
+    }
+    const std::optional<std::string> before = std::exchange(certificates_, text);
+    if (before && *before != text) UseMembers(etcd_.members);
   }
 
   bool MayRestartMember(Duration waited) const {
@@ -264,6 +279,7 @@ class SharedMetadataLog final : public MetadataLog {
   env::Timer begin_;
   env::LogSink* sink_ = nullptr;  // if there is a supervisor
   std::optional<Instant> keys_changed_at_;
+  std::optional<std::string> certificates_;  // as they were read last
   env::Timer check_keys_;
 };
 

@@ -75,7 +75,8 @@ absl::Status ShareMetadata(const std::string& folder, const EtcdPlace& etcd,
   SP_RETURN_IF_ERROR((*store)->RequireLevel(kFirstLevelWithSharedLogs));
   MetadataLogFile file = NewLogFile(etcd, entropy);
   file.begins = true;
-  return SaveMetadataLogFile(folder, file);
+  SP_RETURN_IF_ERROR(SaveMetadataLogFile(folder, file));
+  return SetWasShared(folder, false);
 }
 
 absl::Status JoinMetadata(const std::string& folder, const ClusterFile& cluster,

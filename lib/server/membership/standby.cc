@@ -70,6 +70,17 @@ absl::StatusOr<Duration> Offer(const StandbyOptions& options, const OwnMember& m
   return Duration();
 }
 
+// So that the other hosts' standbys can join a restored daemon.
+absl::Status ShareAgain(const StandbyOptions& options, const OwnMember& member) {
+  SP_RETURN_IF_ERROR(env::FindEtcd().status());
+  SP_RETURN_IF_ERROR(LoadClusterFile(ClusterFilePath(options.folder)).status());
+  EtcdPlace etcd;
+  etcd.own = member;
+  env::PosixEntropy entropy;
+  const absl::Status shared = ShareMetadata(options.folder, etcd, entropy);
+  return absl::IsAlreadyExists(shared) ? SetWasShared(options.folder, false) : shared;
+}
+
 }  // namespace
 
 std::unique_ptr<rpc::AdminClient> ConnectAsMember(const ClusterFile& cluster,
@@ -93,6 +104,13 @@ absl::StatusOr<bool> AwaitMetadataRole(const StandbyOptions& options) {
     options.log->Log(env::LogLevel::kInfo, "standby",
                      absl::StrCat("there is no metadata in ", options.folder,
                                   "; waiting until the cluster needs this daemon"));
+  }
+  if (!CheckNoStore(options.folder).ok() && WasShared(options.folder)) {
+    const absl::Status shared = ShareAgain(options, *member);
+    if (!shared.ok()) {
+      options.log->Log(env::LogLevel::kWarning, "standby",
+                       absl::StrCat("no other daemon can join: ", shared.message()));
+    }
   }
   Duration wait;
   absl::Status logged;

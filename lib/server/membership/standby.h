@@ -35,7 +35,7 @@ struct StandbyOptions {
   std::function<bool(Duration)> pause;
 };
 
-// True once the folder has a store; false if `pause` ended the wait.
+// True once the folder has a store; false if `pause` ended the wait. A restored store is shared.
 absl::StatusOr<bool> AwaitMetadataRole(const StandbyOptions& options);
 
 }  // namespace storpool::embed

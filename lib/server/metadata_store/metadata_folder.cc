@@ -1,5 +1,8 @@
 #include "lib/server/metadata_store/metadata_folder.h"
 
+#include <unistd.h>
+
+#include <cerrno>
 #include <filesystem>
 #include <system_error>
 #include <vector>
@@ -82,6 +85,18 @@ absl::Status CheckNoStore(const std::string& folder) {
 }
 
 // What RocksDB writes in it is readable by all, and the key of the cluster is among it.
+bool WasShared(const std::string& folder) {
+  return access((folder + "/was-shared").c_str(), F_OK) == 0;
+}
+
+absl::Status SetWasShared(const std::string& folder, bool was) {
+  if (was == WasShared(folder)) return absl::OkStatus();
+  const std::string path = folder + "/was-shared";
+  if (was) return env::WriteFileDurably(path, "");
+  return unlink(path.c_str()) == 0 ? env::SyncDirectoryOf(path)
+                                   : env::FileError(errno, "delete", path);
+}
+
 absl::StatusOr<std::string> BeginStore(const std::string& folder) {
   std::error_code error;
   std::string store = UnfinishedPath(folder);

@@ -29,6 +29,10 @@ absl::Status MakeFolder(const std::string& folder);
 // kAlreadyExists if it holds a store.
 absl::Status CheckNoStore(const std::string& folder);
 
+// FOLDER/was-shared: its daemon runs alone only because it was restored or has moved.
+bool WasShared(const std::string& folder);
+absl::Status SetWasShared(const std::string& folder, bool was);
+
 // An empty folder in which to make a store, in place of what an earlier attempt has left.
 absl::StatusOr<std::string> BeginStore(const std::string& folder);
 // What was made there is the store from now on.

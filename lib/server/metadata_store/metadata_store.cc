@@ -305,6 +305,7 @@ static absl::Status RestoreFrom(const std::string& content, const std::string& b
     if (!daemon.ok()) return daemon.status();
     if (absl::Status s = BeginTermAnew(**daemon); !s.ok()) return s;
   }
+  SP_RETURN_IF_ERROR(SetWasShared(folder, metadata::WasShared(content)));
   return FinishStore(folder);
 }
 
@@ -329,8 +330,11 @@ absl::StatusOr<metadata::Rebuilt> RebuildMetadata(const metadata::DiskSummaries&
   if (!cluster.ok()) return cluster.status();
   env::MemoryKeyValueStore store;
   const std::string uuid(cluster->uuid.begin(), cluster->uuid.end());
+  // Backups hold this key, so after a rotation it must not be that of the secret in use.
+  Digest seal_key = SecretKey(cluster->secret);
+  if (cluster->secret_number > 1) seal_key = KeyedDigest(seal_key, "rebuilt metadata");
   absl::StatusOr<metadata::Rebuilt> rebuilt =
-      metadata::Rebuild(disks, uuid, AsText(SecretKey(cluster->secret)), store);
+      metadata::Rebuild(disks, uuid, AsText(seal_key), store);
   if (!rebuilt.ok()) return rebuilt;
   std::string content;
   SP_RETURN_IF_ERROR(

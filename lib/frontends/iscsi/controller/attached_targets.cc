@@ -13,7 +13,8 @@ constexpr std::string_view kTargetPrefix = "iqn.2026-12.local.storpool:";
 }  // namespace
 
 absl::StatusOr<std::vector<iscsi::Account>> AttachedTargets::AccountsOf(const iscsi::Visitor&) {
-  return accounts_;
+  if (accounts_) return accounts_();
+  return std::vector<iscsi::Account>();
 }
 
 absl::StatusOr<iscsi::Target> AttachedTargets::FindTarget(const iscsi::Visitor&,

@@ -4,6 +4,7 @@
 // told that there is none while it may yet come, for initiators would give it up.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
@@ -17,8 +18,10 @@ namespace storpool::controller {
 
 class AttachedTargets final : public iscsi::TargetDirectory {
  public:
-  // `units` outlives it.
-  AttachedTargets(const Units& units, std::vector<iscsi::Account> accounts)
+  using ReadAccounts = std::function<absl::StatusOr<std::vector<iscsi::Account>>()>;
+
+  // `units` outlives it. `accounts` is asked at each login; without it everybody is let in.
+  AttachedTargets(const Units& units, ReadAccounts accounts)
       : units_(units), accounts_(std::move(accounts)) {}
 
   // One more path to each target; returns its number.
@@ -33,7 +36,7 @@ class AttachedTargets final : public iscsi::TargetDirectory {
 
  private:
   const Units& units_;
-  const std::vector<iscsi::Account> accounts_;
+  const ReadAccounts accounts_;
   std::set<uint16_t> ports_;
   std::optional<std::set<std::string>> expected_;  // none: metadata has not said yet
 };

@@ -29,10 +29,9 @@ absl::Status Controller::Listen(const std::string& address) {
   const absl::StatusOr<std::string> taken =
       own_server_.Listen(options_.network, {attached_.AddPort(), address});
   if (!taken.ok()) return taken.status();
-  options_.log.Log(
-      env::LogLevel::kInfo, "iscsi",
-      absl::StrCat("listens at ", *taken,
-                   options_.accounts.empty() ? ", without authentication" : ", with CHAP"));
+  options_.log.Log(env::LogLevel::kInfo, "iscsi",
+                   absl::StrCat("listens at ", *taken,
+                                !options_.accounts ? ", without authentication" : ", with CHAP"));
   return absl::OkStatus();
 }
 

@@ -32,7 +32,7 @@ class Controller final : public client::ControllerEvents {
     env::LogSink& refusals;  // for what anybody can cause
     Send send;
     // For its own attachments; none: everybody is let in.
-    std::vector<iscsi::Account> accounts = {};
+    AttachedTargets::ReadAccounts accounts = nullptr;
   };
 
   explicit Controller(const Options& options);

@@ -4,21 +4,18 @@
 #include <iterator>
 #include <utility>
 
+#include "lib/base/fullness.h"
 #include "lib/base/limits.h"
 
 namespace storpool::metadata {
 
 // A head asks for room in pieces of this size at most: with less, some writes are refused (4.11).
 bool IsFull(const DiskRoom& room) {
-  return room.usable_bytes() > 0 && room.free_bytes() < kCreditPieceBytesMax;
+  return storpool::IsFull(room.usable_bytes(), room.free_bytes());
 }
 
 uint32_t UsedPercent(const DiskRoom& room) {
-  const uint64_t usable = room.usable_bytes();
-  if (usable == 0) return 0;
-  if (IsFull(room)) return 100;
-  const uint64_t used = usable - std::min(room.free_bytes(), usable);
-  return static_cast<uint32_t>(static_cast<double>(used) * 100 / static_cast<double>(usable));
+  return storpool::UsedPercent(room.usable_bytes(), room.stored_bytes(), room.free_bytes());
 }
 
 std::optional<uint32_t> LiveView::opened_percent(const Disk& disk) const {

@@ -11,7 +11,6 @@
 #include "lib/metadata/state/command_level.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/hosts.h"
-#include "lib/metadata/state/restoring.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
@@ -180,7 +179,8 @@ void Registration::Welcome(PeerState& peer) {
   message.mutable_registered()->set_restoring(peer.kind == PeerKind::kNode &&
                                               state_.cluster().restoring());
   if (message.registered().restoring() && state_.cluster_level() >= model::kRecoveryLevel) {
-    message.mutable_registered()->set_copy_above_version(RestoredVersion(state_));
+    // Also an older one: it shows that the node keeps a copy, and that no change was missed.
+    message.mutable_registered()->set_copy_above_version(0);
   }
   peer.link->Send(message);
   joined_(peer);

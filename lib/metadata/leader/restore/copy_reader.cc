@@ -65,7 +65,9 @@ absl::StatusOr<CopyContents> ReadMetadataCopy(const Ark& copy, const Records& ow
   env::MemoryKeyValueStore store;
   Records records;
   SP_RETURN_IF_ERROR(LoadMetadataCopy(copy, store, records));
-  return CopyContents{LinesOfCopy(records, own), RecordsOfCopy(records, own)};
+  SecurityOfCopy security{records.cluster.locked(), records.cluster.security(), {}};
+  for (const auto& [key, token] : records.tokens.all()) security.tokens.push_back(token);
+  return CopyContents{LinesOfCopy(records, own), RecordsOfCopy(records, own), std::move(security)};
 }
 
 }  // namespace storpool::metadata

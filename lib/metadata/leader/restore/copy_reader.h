@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "lib/metadata/leader/restore/restored_security.h"
 #include "lib/metadata/state/records.h"
 
 namespace storpool::metadata {
@@ -12,6 +13,7 @@ struct CopyContents {
   // Includes lines that no node has, because their volumes were never written, and deletions.
   std::vector<Line> lines;
   std::vector<RecordsFound> records;  // one record each; nodes precede their disks
+  SecurityOfCopy security;
 };
 
 absl::StatusOr<CopyContents> ReadMetadataCopy(const Ark& copy, const Records& own);

@@ -44,6 +44,7 @@ void MetadataCopySender::OnApplied() {
     if (!IsInMetadataCopy(change.key)) continue;
     changes_[change.key] = change.value;
     has_news_ = has_news_ || !change.key.starts_with(kSectionPrefix);
+    if (change.key.starts_with("token/")) send_at_ = {};  // A revocation must not be lost.
   }
 }
 

@@ -24,6 +24,7 @@ void Restoration::Start(Instant now) {
   hear_clients_until_ = now + context_.options.hear_clients;
   have_spoken_.clear();
   copy_version_ = 0;
+  security_.OnRestoreBegins();
 }
 
 void Restoration::OnLinesHere(const PeerState& peer, const LinesHere& message) {
@@ -55,13 +56,17 @@ void Restoration::TakeCopy(const PeerState& peer) {
   const auto notes = copies_.extract(peer.id);
   if (notes.empty()) return;
   const std::optional<Ark> copy = ParseMetadataCopy(notes.mapped().base, notes.mapped().changes);
-  if (!copy || copy->version() <= std::max(copy_version_, RestoredVersion(state_))) return;
+  if (!copy) return;
+  if (copy->version() <= std::max(copy_version_, RestoredVersion(state_))) {
+    return security_.OnCopy(peer.id, std::nullopt);
+  }
   const absl::StatusOr<CopyContents> contents = ReadMetadataCopy(*copy, state_);
   if (!contents.ok()) {
     return context_.AddAlarm(NameOf(peer), absl::StrCat("has a metadata copy that cannot be used: ",
                                                         std::string(contents.status().message())));
   }
   copy_version_ = copy->version();
+  security_.OnCopy(peer.id, contents->security);
   for (const Line& line : contents->lines) AddLine(peer, line);
   for (const RecordsFound& record : contents->records) {
     Command part;
@@ -100,7 +105,7 @@ void Restoration::Flush() {
 
 // Clients come back as soon as nodes do, but nobody knows of all of them: they get some time.
 void Restoration::Tick(Instant now) {
-  if (now < hear_clients_until_) return;
+  if (now < hear_clients_until_ || security_.is_busy()) return;
   for (const uint32_t node : std::exchange(have_spoken_, {})) {
     Command command;
     command.mutable_lines_found()->set_node(node);
@@ -110,7 +115,9 @@ void Restoration::Tick(Instant now) {
 
 bool Restoration::TakeEnd() {
   const bool restoring = state_.cluster().restoring();
-  return std::exchange(restoring_, restoring) && !restoring;
+  if (!std::exchange(restoring_, restoring) || restoring) return false;
+  security_.OnRestoreEnds();
+  return true;
 }
 
 }  // namespace storpool::metadata

@@ -11,6 +11,7 @@
 
 #include "lib/base/types.h"
 #include "lib/metadata/leader/core/context.h"
+#include "lib/metadata/leader/restore/restored_security.h"
 #include "lib/metadata/state/state.h"
 #include "storpool/v1/control.pb.h"
 
@@ -26,6 +27,8 @@ class Restoration {
   void Tick(Instant now);
   // Whether it has ended since this was asked last.
   bool TakeEnd();
+  RestoredSecurity& security() { return security_; }
+  const RestoredSecurity& security() const { return security_; }
 
  private:
   struct CopyNotes {
@@ -41,6 +44,7 @@ class Restoration {
 
   const Context& context_;
   const State& state_;
+  RestoredSecurity security_{context_};
   bool restoring_ = false;          // when TakeEnd was asked last
   std::set<uint32_t> have_spoken_;  // nodes whose lines are all known
   Instant hear_clients_until_;

@@ -1,0 +1,51 @@
+// Restore mode: takes tokens, the lock, encryption and the rotation from the newest metadata copy
+// on the disks, so that a restore does not undo them (docs/internals/restore.md).
+//
+// Invariant: it uses the operator's own commands, and never unlocks or switches encryption off.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "lib/metadata/leader/core/context.h"
+
+namespace storpool::metadata {
+
+struct SecurityOfCopy {
+  bool locked = false;
+  SecurityRecord security;
+  std::vector<TokenRecord> tokens;
+};
+
+class RestoredSecurity {
+ public:
+  explicit RestoredSecurity(const Context& context);
+
+  void OnRestoreBegins();
+  // A node has a metadata copy. `newer` is none if the state or another copy is at least as new.
+  void OnCopy(uint32_t node, std::optional<SecurityOfCopy> newer);
+  // Restore mode must not end meanwhile.
+  bool is_busy() const { return proposed_ > 0; }
+  void OnRestoreEnds();
+
+  // Half of the nodes or more have shown no copy, so changes of security may have been undone. It
+  // lasts until Confirm.
+  bool is_unverified() const { return is_unverified_; }
+  void Confirm() { SetUnverified(false); }
+
+ private:
+  void Propose();
+  void SetUnverified(bool is);
+
+  const Context& context_;
+  std::optional<SecurityOfCopy> wanted_;  // waits for the commands of an older copy
+  size_t proposed_ = 0;
+  size_t nodes_ = 0;  // with disks, when restore mode began
+  std::set<uint32_t> with_copy_;
+  bool is_unverified_ = false;
+};
+
+}  // namespace storpool::metadata
