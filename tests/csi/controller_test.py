@@ -3,6 +3,7 @@ blocks. CSI_ROUNDS says how many races and volumes there are."""
 import concurrent.futures
 import contextlib
 import os
+import pathlib
 import random
 import subprocess
 import threading
@@ -15,6 +16,8 @@ import nbd
 
 from tests.csi.calls import Controller, capability
 from tests.integration.aging import AgedCluster
+from tests.integration.fixture import RunningCluster
+from tests.integration.stubs import make_token, save_authority
 from tools.cluster import Cluster, CommandFailed, Process
 
 ROUNDS = int(os.environ.get("CSI_ROUNDS", "30"))
@@ -109,6 +112,22 @@ class ControllerTest(unittest.TestCase):
             self.cut_and_repeat(chance, "ControllerUnpublishVolume", **at)
             self.cut_and_repeat(chance, "DeleteVolume", volume_id=volume)
             self.cut_and_repeat(chance, "DeleteSnapshot", snapshot_id=snapshot)
+
+    def test_a_new_token_and_a_new_authority_need_no_restart(self) -> None:
+        with RunningCluster(size_mib=32, disk_size="256M", replication=1, nodes=1) as cluster:
+            controller = Controller(cluster)
+            self.addCleanup(controller.close)
+            pathlib.Path(controller.folder.name, "token").write_text(
+                make_token(cluster, "next", "operate"), encoding="ascii")
+            cluster.ctl("token csi1 delete csi1")
+            controller.once("ListVolumes")
+            own, new = f"--cluster={cluster.cluster_file}", f"{cluster.folder}/cluster.new"
+            cluster.ctl(own, "secret", "rotate", "start", new)
+            cluster.ctl(own, "secret", "apply", new)
+            save_authority(cluster)
+            for phase in ("switch", "retire"):
+                cluster.ctl(own, "secret", "rotate", phase)
+            controller.call("ListVolumes")
 
     def test_the_probe_fails_only_if_the_driver_does_not_answer(self) -> None:
         def probe(socket: str) -> tuple[int, str]:

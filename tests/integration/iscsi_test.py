@@ -1,5 +1,6 @@
 """Volumes of a real cluster over iSCSI, as libiscsi's suite judges them and as QEMU uses them."""
 import os
+import pathlib
 import re
 import subprocess
 import unittest
@@ -155,6 +156,15 @@ class IscsiTest(unittest.TestCase):
         mutual = f"{self.urls[1]}?target_user={TARGET_USER}&target_password="
         self.assertIn("Vendor:LIBSPOOL", run("iscsi-inq", mutual + TARGET_SECRET).stdout)
         self.assertNotEqual(run("iscsi-inq", mutual + SECRET).returncode, 0)
+
+    def test_a_changed_chap_secret_needs_no_restart(self):
+        accounts = pathlib.Path(self.cluster.folder, "chap")
+        text = accounts.read_text(encoding="ascii")
+        self.addCleanup(accounts.write_text, text, encoding="ascii")
+        accounts.write_text(text.replace(f" {SECRET} ", f" {SECRET}x "), encoding="ascii")
+        for secret, answer in ((SECRET, "Authentication failure"), (SECRET + "x", "LIBSPOOL")):
+            self.assertIn(answer,
+                          run("iscsi-inq", url_of(self.portals[1], self.target, secret)).stdout)
 
     def test_a_standalone_target_over_ipv6(self):
         portal = self.portals[2]

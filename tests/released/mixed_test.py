@@ -204,6 +204,11 @@ class MixedTest(unittest.TestCase):
         if cluster.release == releases.FIRST:
             with self.assertRaisesRegex(CommandFailed, "no connection with TLS"):
                 cluster.ctl(with_file, "status", settings={"STORPOOL_ENCRYPTION": "control"})
+        if cluster.release == "90b4f6d":  # It would ignore these options.
+            for words in ("token short create role read valid 1h", "mgmtConfig trashRetention 1h",
+                          "placementGroup default encryptedOnly on"):
+                with self.assertRaisesRegex(CommandFailed, "needs feature level 4"):
+                    cluster.ctl(with_file, *words.split())
         self.assert_answers(cluster, cluster.programs["storpoolctl"])
 
     def assert_answers(self, cluster, storpoolctl):
