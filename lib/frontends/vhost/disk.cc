@@ -7,9 +7,21 @@
 #include "lib/block/memory_budget.h"
 
 namespace storpool::vhost {
+namespace {
 
-Disk::Disk(block::BlockDevice& device, std::string_view global_id, ClientId client)
-    : device_(device), client_(client) {
+// What guests are told; larger requests work too.
+// With header and status, the segments fit QEMU's default ring of 128.
+constexpr uint32_t kSegmentsMax = 126;
+// FreeBSD refuses less than its `maxphys`, which is 1 MiB by default. SeaBIOS 1.16 truncates the
+// product of both limits to 16 bits, as bytes or as sectors, and hangs if that leaves zero.
+constexpr uint32_t kSegmentBytesMax = (4 << 20) + 4096;
+constexpr uint32_t kRangeSectorsMax = PieceLimits().range_bytes / kSectorBytes;
+
+}  // namespace
+
+Disk::Disk(block::BlockDevice& device, std::string_view global_id, ClientId client,
+           PieceLimits pieces)
+    : device_(device), client_(client), pieces_(pieces) {
   // The ids of one cluster differ at their end.
   if (global_id.size() > kSerialBytes) global_id.remove_prefix(global_id.size() - kSerialBytes);
   std::ranges::copy(global_id, serial_.begin());
@@ -31,10 +43,10 @@ BlockConfig Disk::Config() const {
           .physical_block_exponent = std::countr_zero(kSectorsPerBlock),
           .minimum_io_sectors = kSectorsPerBlock,
           .queues = kQueuesMax,
-          .discard_sectors_max = kRangeBytesMax / kSectorBytes,
+          .discard_sectors_max = kRangeSectorsMax,
           .discard_ranges_max = 1,
           .discard_alignment_sectors = kSectorsPerBlock,
-          .zeroes_sectors_max = kRangeBytesMax / kSectorBytes,
+          .zeroes_sectors_max = kRangeSectorsMax,
           .zeroes_ranges_max = 1,
           .zeroes_may_unmap = 1};
 }
@@ -44,8 +56,11 @@ bool Disk::IsOtherWriter(ClientId client) const {
 }
 
 Request* Disk::Borrow(bool is_first_of_queue) {
-  const size_t limit = is_first_of_queue ? kRequestsMax : kRequestsMax / 2;
-  if (abandoned_writes_ > 0 || requests_.size() - free_.size() >= limit) return nullptr;
+  const size_t divisor = is_first_of_queue ? 1 : 2;
+  if (abandoned_writes_ > 0 || requests_.size() - free_.size() >= kRequestsMax / divisor ||
+      held_descriptors_ + refused_descriptors_ >= kDescriptorsMax / divisor) {
+    return nullptr;
+  }
   if (free_.empty()) return &requests_.emplace_back(*this);
   Request* request = free_.back();
   free_.pop_back();
@@ -54,15 +69,18 @@ Request* Disk::Borrow(bool is_first_of_queue) {
 
 bool Disk::Admit(Request& request) {
   if (!block::FitsMemoryBudget(device_.pool(), held_bytes_, request.cost_bytes())) {
+    refused_descriptors_ += request.chain.descriptors;
     Recycle(request);
     return false;
   }
   held_bytes_ += request.cost_bytes();
+  held_descriptors_ += request.chain.descriptors;
   return true;
 }
 
 void Disk::Release(Request& request) {
   held_bytes_ -= request.cost_bytes();
+  held_descriptors_ -= request.chain.descriptors;
   Recycle(request);
 }
 

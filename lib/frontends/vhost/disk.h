@@ -18,18 +18,27 @@
 
 namespace storpool::vhost {
 
+// The largest pieces of a request. Multiples of kBlockBytes.
+struct PieceLimits {
+  uint64_t data_bytes = 32 << 20;    // of a read or write
+  uint64_t range_bytes = 256 << 20;  // of a discard or write-zeroes request
+};
+
 class Disk {
  public:
-  // Half of them are kept for queues that have nothing in flight, so that no queue starves.
+  // Half of each are kept for queues that have nothing in flight, so that no queue starves.
   static constexpr size_t kRequestsMax = 2048;
+  static constexpr size_t kDescriptorsMax = 256 * kRequestsMax;
 
   // `device` outlives the sessions. Destroy the disk when it is idle, or after the device.
-  Disk(block::BlockDevice& device, std::string_view global_id, ClientId client);
+  Disk(block::BlockDevice& device, std::string_view global_id, ClientId client,
+       PieceLimits pieces = {});
   Disk(const Disk&) = delete;
   Disk& operator=(const Disk&) = delete;
 
   block::BlockDevice& device() const { return device_; }
   ClientId client() const { return client_; }
+  const PieceLimits& pieces() const { return pieces_; }
   uint64_t Features() const;
   BlockConfig Config() const;
   std::span<const uint8_t> serial() const { return serial_; }
@@ -42,6 +51,9 @@ class Disk {
   Request* Borrow(bool is_first_of_queue);
   // Charges a parsed request's memory. False: there is too little, and the request is taken back.
   bool Admit(Request& request);
+  // Until this call, refused requests count towards kDescriptorsMax. That bounds the time which a
+  // turn spends on parsing.
+  void BeginTurn() { refused_descriptors_ = 0; }
   // Takes an admitted request back: one that is not in flight, and one that is.
   void Release(Request& request);
   void Abandon(Request& request);
@@ -53,11 +65,14 @@ class Disk {
 
   block::BlockDevice& device_;
   const ClientId client_;
+  const PieceLimits pieces_;
   std::array<uint8_t, kSerialBytes> serial_ = {};
   std::vector<ClientId> other_writers_;
   std::deque<Request> requests_;
   std::vector<Request*> free_;
   uint64_t held_bytes_ = 0;
+  size_t held_descriptors_ = 0;
+  size_t refused_descriptors_ = 0;
   uint32_t abandoned_writes_ = 0;
 };
 

@@ -129,7 +129,8 @@ inline constexpr size_t kPayloadBytesMax = sizeof(ConfigWindow);
 
 // ---- Split virtqueues ---------------------------------------------------------------------------
 
-inline constexpr uint32_t kRingSizeMax = 1024;  // as QEMU's; also the longest descriptor chain
+inline constexpr uint32_t kRingSizeMax = 32768;
+inline constexpr uint32_t kTableSizeMax = 65536;  // the descriptors that `next` can reach
 
 inline constexpr uint16_t kHasNext = 1;
 inline constexpr uint16_t kDeviceWrites = 2;

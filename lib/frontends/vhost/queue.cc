@@ -31,25 +31,21 @@ bool Queue::StartOne() {
   ring_.Peek(request->chain);
   request->Parse(memory_);
   if (!disk_.Admit(*request)) return false;
-  const bool needs_device = memory_.ok() && !request->result.has_value();
-  if (needs_device) {
-    request->Load(memory_);
-    if (request->modifies()) ring_.MarkWriter(disk_.client());
-  }
-  if (!memory_.ok()) {
-    disk_.Release(*request);
-    return false;
-  }
+  const bool has_work = !request->result.has_value() || request->has_next_piece();
+  if (has_work && request->modifies()) ring_.MarkWriter(disk_.client());
   ring_.Take();
   request->queue = this;
   (idle() ? oldest_ : youngest_->younger) = request;
   youngest_ = request;
-  if (needs_device) {
-    disk_.device().Start(request);
-  } else {
-    owner_.Wake();
-  }
+  RunPiece(*request);
   return true;
+}
+
+void Queue::RunPiece(Request& request) {
+  if (memory_.ok() && !request.result.has_value()) request.Load(memory_);
+  if (!memory_.ok()) request.result = RequestStatus::kIoError;  // The guest never sees it.
+  if (request.result.has_value()) return owner_.Wake();
+  disk_.device().Start(&request);
 }
 
 void Queue::OnDone(const Request& request, const absl::Status& status) {
@@ -61,6 +57,11 @@ void Queue::OnDone(const Request& request, const absl::Status& status) {
 bool Queue::Answer() {
   if (idle() || !ring_.IsMapped()) return false;
   while (!idle() && oldest_->result.has_value()) {
+    if (oldest_->has_next_piece()) {
+      oldest_->Advance(memory_);
+      RunPiece(*oldest_);
+      break;
+    }
     Request& request = *std::exchange(oldest_, oldest_->younger);
     ring_.Return(request.Answer(memory_));
     disk_.Release(request);

@@ -32,7 +32,8 @@ class Queue {
   void Kick() { kicked_ = true; }
   // Starts the waiting requests. False: some must wait, so call again later.
   bool Start();
-  // Returns whether the guest is to be interrupted.
+  // Also continues the oldest request with its next piece. Returns whether the guest is to be
+  // interrupted.
   bool Answer();
   void OnDone(const Request& request, const absl::Status& status);
 
@@ -41,6 +42,7 @@ class Queue {
 
  private:
   bool StartOne();
+  void RunPiece(Request& request);
 
   Owner& owner_;
   Disk& disk_;

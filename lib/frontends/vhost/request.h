@@ -1,7 +1,10 @@
 // One virtio-blk request: from its descriptor chain to a BlockIo, and its result back to the guest.
 //
-// Invariant: the device only sees private buffers. The guest cannot change data after it has been
-// checksummed, and a request in flight does not need the guest's memory to stay.
+// A request of any size runs as a series of pieces, one at a time. Usually there is only one.
+//
+// Invariants: no piece needs more memory than cost_bytes(). The device only sees private buffers:
+// the guest cannot change data after it has been checksummed, and a piece in flight does not need
+// the guest's memory to stay.
 #pragma once
 
 #include <cstdint>
@@ -15,24 +18,22 @@ namespace storpool::vhost {
 class Disk;
 class Queue;
 
-// What guests are told. With header and status, the segments fit QEMU's default ring of 128.
-inline constexpr uint32_t kSegmentsMax = 126;
-inline constexpr uint32_t kSegmentBytesMax = 256 << 10;
-inline constexpr uint32_t kRangeBytesMax = 256 << 20;  // of a discard or write-zeroes request
-// Larger reads and writes fail.
-inline constexpr uint32_t kTransferBytesMax = 32 << 20;
-static_assert(kSegmentsMax * kSegmentBytesMax <= kTransferBytesMax);
-
 class Request final : public block::BlockIo {
  public:
   explicit Request(Disk& disk) : disk_(disk) {}
 
-  // Decodes `chain`. Sets `result` if the device is not needed.
+  // Decodes `chain`, and describes the first piece. Sets `result` if the device is not needed.
   void Parse(GuestMemory& memory);
-  // The memory that Load takes.
-  uint64_t cost_bytes() const;
-  // Allocates the buffer, and copies a write out of the guest.
+  // The memory that Load takes at most.
+  uint64_t cost_bytes() const { return cost_bytes_; }
+  // Allocates the piece's buffer, and copies a write out of the guest.
   void Load(GuestMemory& memory);
+  // Whether the piece has succeeded and is not the last.
+  bool has_next_piece() const {
+    return result == RequestStatus::kOk && rest_bytes_ + ranges_left_ > 0;
+  }
+  // Copies the data of a read into the guest, and describes the next piece as Parse does.
+  void Advance(GuestMemory& memory);
   // Copies the data of a read, and `result`, into the guest.
   UsedEntry Answer(GuestMemory& memory) const;
   void Clear();
@@ -41,15 +42,21 @@ class Request final : public block::BlockIo {
   void OnDone(const absl::Status& status) override;
 
   DescriptorChain chain;
-  std::optional<RequestStatus> result;  // none: in flight
+  std::optional<RequestStatus> result;  // of the piece; none: in flight
   Queue* queue = nullptr;               // nullptr while in flight: abandoned
   Request* younger = nullptr;           // the next one of its queue
 
  private:
-  void ParseRange(GuestMemory& memory, block::BlockOp operation, uint32_t valid_flags);
-  void SetRange(block::BlockOp operation, uint64_t sector, uint64_t bytes, uint64_t bytes_max);
+  void ParseRanges(GuestMemory& memory, block::BlockOp operation, uint64_t bytes);
+  void TakeRange(GuestMemory& memory);
+  void SetRange(uint64_t sector, uint64_t bytes);
+  bool has_data() const { return op == block::BlockOp::kRead || op == block::BlockOp::kWrite; }
 
   Disk& disk_;
+  uint64_t cost_bytes_ = 0;
+  uint64_t done_bytes_ = 0;   // in earlier pieces
+  uint64_t rest_bytes_ = 0;   // of the range, after this piece
+  uint64_t ranges_left_ = 0;  // of a discard or write-zeroes request, after this range
   Buffer read_buffer_;
   std::span<const uint8_t> data_for_guest_;
 };

@@ -11,9 +11,12 @@ namespace {
 // place of a head it holds a client id. Other releases read it after a migration.
 constexpr uint32_t kWriterMark = 0x57505301;
 
+constexpr size_t kSegmentsKept = 1024;
+
 }  // namespace
 
 void ScatterList::Clear() {
+  if (segments_.capacity() > kSegmentsKept) segments_ = std::vector<Segment>();
   segments_.clear();
   size_bytes_ = 0;
 }
@@ -73,16 +76,17 @@ bool Ring::HasRequest() {
 }
 
 void Ring::Peek(DescriptorChain& chain) {
-  chain.readable.Clear();
-  chain.writable.Clear();
   chain.head = memory_.Load(layout_.available_entry(taken_));
   uint64_t table = layout_.descriptors;
   uint64_t table_size = layout_.size;
   bool indirect = false;
   uint16_t index = chain.head;
-  for (uint32_t steps = 0; steps <= kRingSizeMax && memory_.ok(); ++steps) {
+  // A chain that is longer than its table has a loop.
+  for (uint64_t steps_left = table_size; memory_.ok();) {
     if (index >= table_size) return memory_.Fail("a descriptor index is outside its table");
+    if (steps_left-- == 0) return memory_.Fail("a descriptor chain loops");
     RingDescriptor descriptor;
+    ++chain.descriptors;
     memory_.Read(table + index * sizeof descriptor, WritableBytesOf(descriptor));
     memory_.Check(descriptor.address, descriptor.size_bytes);
     const bool has_next = (descriptor.flags & kHasNext) != 0;
@@ -92,7 +96,8 @@ void Ring::Peek(DescriptorChain& chain) {
       }
       indirect = true;
       table = descriptor.address;
-      table_size = descriptor.size_bytes / sizeof descriptor;
+      steps_left = table_size =
+          std::min<uint64_t>(descriptor.size_bytes / sizeof descriptor, kTableSizeMax);
       index = 0;
       continue;
     }
@@ -104,7 +109,6 @@ void Ring::Peek(DescriptorChain& chain) {
     if (!has_next) return;
     index = descriptor.next;
   }
-  memory_.Fail("a descriptor chain loops or is too long");
 }
 
 void Ring::MarkWriter(ClientId writer) {

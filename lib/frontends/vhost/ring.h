@@ -17,7 +17,7 @@ namespace storpool::vhost {
 // Buffers in guest memory, seen as one run of bytes. Accesses must be within size_bytes().
 class ScatterList {
  public:
-  void Clear();  // keeps its capacity
+  void Clear();  // keeps its capacity, unless that is unusually large
   void Append(uint64_t address, uint32_t size_bytes);
   uint64_t size_bytes() const { return size_bytes_; }
   void Read(GuestMemory& memory, uint64_t offset, std::span<uint8_t> target) const;
@@ -37,6 +37,7 @@ class ScatterList {
 
 struct DescriptorChain {
   uint16_t head = 0;
+  uint32_t descriptors = 0;
   ScatterList readable;
   ScatterList writable;
 };
@@ -51,7 +52,7 @@ class Ring {
 
   // Whether a request waits to be taken. If not, the guest will kick for the next one.
   bool HasRequest();
-  // Reads the waiting request, and leaves it in the ring.
+  // Reads the waiting request into an empty chain, and leaves it in the ring.
   void Peek(DescriptorChain& chain);
   // Records in the ring, until it is returned, that `writer` has started this request.
   void MarkWriter(ClientId writer);

@@ -1,5 +1,6 @@
 // A guest may put anything into its memory at any time. The input is a list of three-byte steps
-// that add valid requests, overwrite bytes of the ring, kick and reconnect.
+// that add valid requests, overwrite bytes of the ring, kick and reconnect. Its first byte
+// chooses features, and pieces that are smaller than the requests.
 #include "lib/base/check.h"
 #include "lib/frontends/vhost/testing/test_guest.h"
 
@@ -7,7 +8,12 @@ namespace storpool::vhost {
 namespace {
 
 void Feed(uint8_t options, std::span<const uint8_t> steps) {
-  TestVolume volume((options & 1) != 0);
+  const PieceLimits pieces = (options & 4) != 0 ? PieceLimits{4096, 4096} : PieceLimits();
+  TestVolume volume({.read_only = (options & 1) != 0, .pieces = pieces});
+  volume.on_start = [&](const block::BlockIo& io) {
+    SP_CHECK(io.size_bytes <= pieces.range_bytes);
+    SP_CHECK(io.payload.size() + io.target.size() <= pieces.data_bytes);
+  };
   TestGuest guest(volume.reactor);
   const uint64_t features = kDriverFeatures ^ ((options & 2) != 0 ? kFeatureEventIndex : 0);
   guest.Boot(volume.disk, features);
@@ -16,7 +22,7 @@ void Feed(uint8_t options, std::span<const uint8_t> steps) {
     switch (steps[0] % 8) {
       case 0:
         guest.ring.Add(operand, static_cast<RequestType>(steps[1] % 16), steps[1], 1024,
-                       steps[2] * 16u);
+                       steps[2] * ((options & 8) != 0 ? 128u : 16u));
         guest.ring.Publish();
         break;
       case 1:

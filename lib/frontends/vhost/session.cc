@@ -257,6 +257,7 @@ void Session::OnPhase(env::Phase) {
 bool Session::StartRequests() {
   std::erase_if(former_writers_, [this](ClientId id) { return !disk_.IsOtherWriter(id); });
   if (!former_writers_.empty()) return false;
+  disk_.BeginTurn();
   bool all_started = true;
   for (QueueSetup* setup : running_) {
     if (setup->enabled && !setup->queue->Start()) all_started = false;

@@ -7,74 +7,10 @@
 
 #include "absl/strings/match.h"
 #include "lib/block/memory_budget.h"
-#include "lib/frontends/vhost/testing/test_guest.h"
+#include "lib/frontends/vhost/testing/session_fixture.h"
 
 namespace storpool::vhost {
 namespace {
-
-using Statuses = std::vector<RequestStatus>;
-constexpr RequestStatus kOk = RequestStatus::kOk;
-constexpr RequestStatus kIoError = RequestStatus::kIoError;
-constexpr uint64_t kData = 8192;
-constexpr uint64_t kSectors = TestVolume::kBytes / 512;
-
-class SessionTest : public testing::Test {
- protected:
-  explicit SessionTest(bool read_only = false) : volume(read_only) { guest.Boot(volume.disk); }
-  ~SessionTest() override {
-    guest.session.reset();
-    Resume();
-    EXPECT_TRUE(volume.disk.idle());
-  }
-
-  void Submit(uint16_t slot, RequestType type, uint64_t sector, uint32_t bytes = 512) {
-    ring.Add(slot, type, sector, kData, bytes);
-    if (ring.Publish()) guest.Kick();
-  }
-  Statuses Answers() {
-    Statuses all;
-    while (const auto answer = ring.TakeAnswer()) {
-      all.push_back(ring.At<RequestStatus>(ring.StatusOf(static_cast<uint16_t>(answer->head))));
-    }
-    return all;
-  }
-  RequestStatus Do(RequestType type, uint64_t sector, uint32_t bytes = 512) {
-    Submit(0, type, sector, bytes);
-    return Answers().at(0);
-  }
-  RequestStatus DoRange(RequestType type, SectorRange range) {
-    ring.At<SectorRange>(kData) = range;
-    return Do(type, 0, sizeof range);
-  }
-  void Fill(uint8_t byte) { std::fill_n(&guest.memory[kData], 16384, byte); }
-  int Stored(uint64_t sector) {
-    Fill(0xee);
-    EXPECT_EQ(Do(RequestType::kRead, sector), kOk);
-    return guest.memory[kData + 511];
-  }
-  void Resume() {
-    volume.delay.Release();
-    Wait();
-  }
-  void Wait() { volume.reactor.AdvanceBy(Session::kDrainTime); }
-  void Stop(uint32_t queue) {
-    guest.Tell(DriverMessage(MessageType::kGetRingBase, BytesOf(RingNumber{queue})));
-  }
-  template <class T>
-  T LastReply(size_t offset = 0) {
-    T value = {};
-    guest.replies.at(guest.replies.size() - 1)
-        .copy(reinterpret_cast<char*>(&value), sizeof value, offset);
-    return value;
-  }
-  static bool ClosedFor(const TestGuest& which, const char* reason) {
-    return which.closed.has_value() && absl::StrContains(which.closed->message(), reason);
-  }
-
-  TestVolume volume;
-  TestGuest guest{volume.reactor};
-  DriverRing& ring = guest.ring;
-};
 
 TEST_F(SessionTest, WritesDiscardsAndZeroes) {
   Fill(7);
@@ -109,7 +45,7 @@ TEST_F(SessionTest, InvalidRequestsFailWithoutReachingTheVolume) {
   EXPECT_EQ(Do(RequestType::kWrite, 0, 100), kIoError);
   EXPECT_EQ(DoRange(RequestType::kDiscard, {kSectors - 1, 2}), kIoError);
   EXPECT_EQ(DoRange(RequestType::kDiscard, {0, 8, kMayUnmap}), RequestStatus::kUnsupported);
-  EXPECT_EQ(Do(RequestType::kDiscard, 0, 32), RequestStatus::kUnsupported);
+  EXPECT_EQ(Do(RequestType::kDiscard, 0, 24), RequestStatus::kUnsupported);
   EXPECT_EQ(Do(RequestType{99}, 0), RequestStatus::kUnsupported);
   EXPECT_EQ(volume.started, 0);
 }
@@ -328,7 +264,7 @@ TEST_F(SessionTest, WaitsForTheSharedMemoryBudget) {
 
 class ReadOnlySessionTest : public SessionTest {
  protected:
-  ReadOnlySessionTest() : SessionTest(true) {}
+  ReadOnlySessionTest() : SessionTest({.read_only = true}) {}
 };
 
 TEST_F(ReadOnlySessionTest, RefusesChanges) {

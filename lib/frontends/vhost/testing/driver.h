@@ -90,6 +90,21 @@ class DriverRing {
     At<uint16_t>(layout_.available_entry(added_++)) = slot;
   }
 
+  // Links `buffers` in the table at `table`, which is indirect unless it is the ring's own.
+  void AddChain(uint16_t slot, uint64_t table, std::span<const RingDescriptor> buffers) {
+    const bool direct = table == layout_.descriptors;
+    for (size_t i = 0, index = direct ? slot : 0; i < buffers.size(); ++i, ++index) {
+      RingDescriptor& descriptor = At<RingDescriptor>(table + 16 * index) = buffers[i];
+      descriptor.next = static_cast<uint16_t>(index + 1);
+      if (i + 1 < buffers.size()) descriptor.flags |= kHasNext;
+    }
+    if (!direct) {
+      At<RingDescriptor>(layout_.descriptors + 16 * slot) = {
+          table, static_cast<uint32_t>(buffers.size_bytes()), kIndirect};
+    }
+    At<uint16_t>(layout_.available_entry(added_++)) = slot;
+  }
+
   // Whether the device wants a kick.
   bool Publish() {
     const uint16_t before = Index(layout_.available_index()).exchange(added_);

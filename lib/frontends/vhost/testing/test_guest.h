@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -23,27 +24,38 @@ namespace storpool::vhost {
 struct TestVolume {
   static constexpr uint64_t kBytes = 1 << 20;
 
-  explicit TestVolume(bool read_only = false)
-      : stored(reactor, {.size_bytes = kBytes, .read_only = read_only}) {}
+  struct Options {
+    bool read_only = false;
+    uint64_t size_bytes = kBytes;
+    PieceLimits pieces = {};
+  };
+
+  TestVolume() : TestVolume(Options()) {}
+  explicit TestVolume(const Options& options)
+      : stored(reactor, {.size_bytes = options.size_bytes, .read_only = options.read_only}),
+        disk(device, "sofia.one.1", ClientId(1), options.pieces) {}
 
   env::ManualReactor reactor;
   block::MemoryBlockDevice stored;
   block::DelayDevice delay{reactor, stored, Duration(), Duration(), 1};
   absl::Status failure;  // of every request
   int started = 0;
-  block::FaultDevice fault{reactor, delay, [this](const block::BlockIo&) {
+  std::function<void(const block::BlockIo&)> on_start = [](const block::BlockIo&) {};
+  block::FaultDevice fault{reactor, delay, [this](const block::BlockIo& io) {
                              ++started;
+                             on_start(io);
                              return failure;
                            }};
   block::CheckedDevice device{fault};
-  Disk disk{device, "sofia.one.1", ClientId(1)};
+  Disk disk;
 };
 
 class TestGuest final : private Session::Host {
  public:
   static constexpr uint64_t kMemoryBytes = 64 << 10;
 
-  explicit TestGuest(env::ManualReactor& reactor) : reactor_(reactor) {}
+  explicit TestGuest(env::ManualReactor& reactor, uint64_t memory_bytes = kMemoryBytes)
+      : memory(memory_bytes), reactor_(reactor) {}
   ~TestGuest() override { session.reset(); }
 
   void Connect(Disk& disk) {
@@ -53,7 +65,7 @@ class TestGuest final : private Session::Host {
   // Connects, and starts `ring` as queue 0.
   void Boot(Disk& disk, uint64_t features = kDriverFeatures) {
     Connect(disk);
-    for (const DriverMessage& message : SetupMessages(kMemoryBytes, features)) Tell(message);
+    for (const DriverMessage& message : SetupMessages(memory.size(), features)) Tell(message);
     Tell(DriverMessage(MessageType::kSetBackendChannel, {}, FileRole::kChannel));
     StartQueue(0, ring);
   }
@@ -79,7 +91,7 @@ class TestGuest final : private Session::Host {
     reactor_.RunUntilIdle();
   }
 
-  std::vector<uint8_t> memory = std::vector<uint8_t>(kMemoryBytes);
+  std::vector<uint8_t> memory;
   std::vector<uint8_t> dirty_log = std::vector<uint8_t>(kMemoryBytes / kLogPageBytes / 8);
   DriverRing ring{memory, 0, 8};
   std::vector<std::string> replies;  // their payloads

@@ -30,7 +30,7 @@ absl::Status HungUp() { return absl::UnavailableError("the vhost-user server has
 absl::StatusOr<std::unique_ptr<DriverDevice>> DriverDevice::Connect(env::PosixReactor& reactor,
                                                                     const std::string& socket,
                                                                     const Options& options) {
-  SP_CHECK(options.depth > 0 && options.depth <= kRingSizeMax);
+  SP_CHECK(options.depth > 0 && options.depth <= kDepthMax);
   std::unique_ptr<DriverDevice> device(new DriverDevice(reactor, options));
   SP_RETURN_IF_ERROR(device->Handshake(socket));
   return device;

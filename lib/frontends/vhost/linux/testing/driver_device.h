@@ -25,8 +25,9 @@ class DriverDevice final : public block::BlockDevice,
     uint32_t depth = 128;  // further requests wait
     uint32_t request_bytes_max = 1 << 20;
   };
+  static constexpr uint32_t kDepthMax = 1024;
   // Where data begins in the shared memory, behind the ring.
-  static constexpr uint64_t kDataOffset = kRingSizeMax * DriverRing::kBytesPerSlot;
+  static constexpr uint64_t kDataOffset = kDepthMax * DriverRing::kBytesPerSlot;
 
   // Blocks for the handshake, so the server must run on another thread.
   static absl::StatusOr<std::unique_ptr<DriverDevice>> Connect(env::PosixReactor& reactor,
