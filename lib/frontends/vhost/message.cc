@@ -67,10 +67,12 @@ absl::Status Message::CheckShape() const {
       return needs(table_bytes(1), files_.empty() ? 0 : 1);
     case MessageType::kSetLogBase:
       return needs(sizeof(LogArea), 1);
+    case MessageType::kSetLogEvent:
     case MessageType::kSetBackendChannel:
       return needs(0, 1);
     case MessageType::kGetConfig:
-      return needs(offsetof(ConfigWindow, bytes) + As<ConfigWindow>().size_bytes, 0);
+    case MessageType::kSetConfig:
+      return needs(offsetof(ConfigWindow, bytes), 0);
   }
   return absl::UnimplementedError(
       absl::StrCat("message ", number, " is not supported; this is a vhost-user-blk socket"));

@@ -30,6 +30,7 @@ enum class MessageType : uint32_t {
   kResetOwner = 4,
   kSetMemoryTable = 5,
   kSetLogBase = 6,
+  kSetLogEvent = 7,
   kSetRingSize = 8,
   kSetRingAddresses = 9,
   kSetRingBase = 10,
@@ -43,6 +44,7 @@ enum class MessageType : uint32_t {
   kSetRingEnable = 18,
   kSetBackendChannel = 21,
   kGetConfig = 24,
+  kSetConfig = 25,
   kGetRegionsMax = 36,
   kAddRegion = 37,
   kRemoveRegion = 38,
@@ -69,6 +71,7 @@ inline constexpr uint64_t kFeatureMultiqueue = 1 << 12;
 inline constexpr uint64_t kFeatureDiscard = 1 << 13;
 inline constexpr uint64_t kFeatureWriteZeroes = 1 << 14;
 inline constexpr uint64_t kFeatureDirtyLog = 1 << 26;
+inline constexpr uint64_t kFeatureAnyLayout = 1 << 27;
 inline constexpr uint64_t kFeatureIndirect = 1 << 28;
 inline constexpr uint64_t kFeatureEventIndex = 1 << 29;
 inline constexpr uint64_t kFeatureProtocol = 1 << 30;
@@ -83,7 +86,7 @@ inline constexpr uint64_t kProtocolRegions = 1 << 15;
 
 inline constexpr uint32_t kQueuesMax = 256;  // a message with an eventfd has 8 bits for the queue
 inline constexpr uint64_t kWithoutFile = 256;
-inline constexpr size_t kFilesPerMessageMax = 8;
+inline constexpr size_t kFilesPerMessageMax = 32;  // as Cloud Hypervisor's; QEMU sends 8
 inline constexpr uint64_t kLogPageBytes = 4096;
 
 struct RingNumber {
@@ -122,8 +125,10 @@ struct ConfigWindow {  // sent without the unused bytes
   uint32_t offset = 0;
   uint32_t size_bytes = 0;
   uint32_t flags = 0;
-  std::array<uint8_t, 256> bytes = {};
+  std::array<uint8_t, 4096> bytes = {};
 };
+// Cloud Hypervisor before version 51 adds this to the offset. No device has that many bytes.
+inline constexpr uint32_t kConfigOffsetBias = 256;
 
 inline constexpr size_t kPayloadBytesMax = sizeof(ConfigWindow);
 

@@ -29,6 +29,11 @@ absl::Status CheckQueueIndex(uint32_t index) {
   return absl::InvalidArgumentError(absl::StrCat("there is no queue ", index));
 }
 
+// Without the fields for logging, which change during a migration.
+std::array<uint64_t, 3> Places(const RingAddresses& ring) {
+  return {ring.descriptors, ring.available, ring.used};
+}
+
 }  // namespace
 
 Session::Session(env::Reactor& reactor, Disk& disk, Host& host)
@@ -36,12 +41,17 @@ Session::Session(env::Reactor& reactor, Disk& disk, Host& host)
       disk_(disk),
       host_(host),
       drain_deadline_(reactor, [this] { Wake(); }),
+      setup_deadline_(reactor,
+                      [this] {
+                        if (const absl::Status status = StartQueues(); !status.ok()) Close(status);
+                      }),
       retry_(reactor, [this] { Wake(); }) {}
 
 void Session::Close(const absl::Status& reason) {
   if (std::exchange(closed_, true)) return;
   reactor_.Unschedule(this);
   drain_deadline_.Stop();
+  setup_deadline_.Stop();
   retry_.Stop();
   running_.clear();
   queues_.clear();
@@ -55,6 +65,7 @@ void Session::OnReceived(size_t size_bytes, PassedFiles files) {
   if (status.ok() && message_.missing().empty()) {
     status = Handle(message_);
     message_ = Message();
+    if (status.ok() && !StartQueues().ok()) setup_deadline_.StartIn(kSetupTime);
     Wake();
   }
   if (!status.ok()) Close(status);
@@ -76,13 +87,19 @@ absl::Status Session::Handle(Message& message) {
     case MessageType::kGetConfig:
       return ReplyWithConfig(message.As<ConfigWindow>());
     case MessageType::kGetRingBase:
-      return BeginStop(message.As<RingNumber>().queue);
+      return BeginStop(message);
     case MessageType::kSetLogBase:
       SP_RETURN_IF_ERROR(memory_.SetLog(message.As<LogArea>(), *message.files()[0]));
-      return reply(0);
+      // QEMU takes any reply. Cloud Hypervisor waits for this one.
+      return Reply(type, BytesOf(message.As<LogArea>()));
     default:
       SP_RETURN_IF_ERROR(Configure(message));
-      return (message.header().flags & kNeedsReply) != 0 ? reply(0) : absl::OkStatus();
+      if ((message.header().flags & kNeedsReply) == 0) return absl::OkStatus();
+      // Cloud Hypervisor pauses a guest this way, and copies its memory after the reply.
+      if (type == MessageType::kSetRingEnable && message.As<RingNumber>().value == 0) {
+        return BeginStop(message);
+      }
+      return reply(0);
   }
 }
 
@@ -90,17 +107,19 @@ absl::Status Session::Configure(Message& message) {
   PassedFiles& files = message.files();
   switch (message.header().type) {
     case MessageType::kSetOwner:
-    case MessageType::kResetOwner:  // Deprecated; the specification allows ignoring it.
+      has_owner_ = true;
+      return absl::OkStatus();
+    case MessageType::kResetOwner:   // Deprecated; the specification allows ignoring it.
+    case MessageType::kSetLogEvent:  // Signalling it is optional.
+    case MessageType::kSetConfig:    // Only the cache mode is writable, and there is no cache.
       return absl::OkStatus();
     case MessageType::kSetFeatures:
-      features_ = message.As<uint64_t>();
-      memory_.set_logging((features_ & kFeatureDirtyLog) != 0);
-      // The volume may have become writable since the guest started.
-      return CheckOffered(features_, disk_.Features() | kFeatureReadOnly);
+      return SetFeatures(message.As<uint64_t>());
     case MessageType::kSetProtocolFeatures:
       return CheckOffered(message.As<uint64_t>(), kProtocolFeatures);
     case MessageType::kSetBackendChannel:
       backend_channel_ = std::move(files[0]);
+      AnnounceSize();
       return absl::OkStatus();
     case MessageType::kSetMemoryTable:
       memory_.Clear();
@@ -117,6 +136,16 @@ absl::Status Session::Configure(Message& message) {
   }
 }
 
+absl::Status Session::SetFeatures(uint64_t features) {
+  if (((std::exchange(features_, features) ^ features) & kFeatureEventIndex) != 0) {
+    while (!running_.empty()) StopQueue(*running_.back());
+  }
+  memory_.set_logging((features & kFeatureDirtyLog) != 0);
+  // The volume may have become writable since the guest started. QEMU offers legacy drivers any
+  // layout without asking.
+  return CheckOffered(features, disk_.Features() | kFeatureReadOnly | kFeatureAnyLayout);
+}
+
 absl::Status Session::ConfigureQueue(Message& message) {
   const MessageType type = message.header().type;
   auto number = message.As<RingNumber>();
@@ -127,23 +156,30 @@ absl::Status Session::ConfigureQueue(Message& message) {
   QueueSetup& setup = queues_[number.queue];
   switch (type) {
     case MessageType::kSetRingSize:
-      setup.size = number.value;
+      if (std::popcount(number.value) > 1 || number.value > kRingSizeMax) {
+        return absl::InvalidArgumentError(absl::StrCat(
+            "queue size ", number.value, " is not a power of two up to ", kRingSizeMax));
+      }
+      if (std::exchange(setup.size, number.value) != number.value) StopQueue(setup);
       break;
-    case MessageType::kSetRingAddresses:
-      setup.addresses = message.As<RingAddresses>();
+    case MessageType::kSetRingAddresses: {
+      const RingAddresses former = std::exchange(setup.addresses, message.As<RingAddresses>());
+      if (Places(former) != Places(setup.addresses)) StopQueue(setup);
       break;
+    }
     case MessageType::kSetRingBase:  // Only echoed: a queue starts at the used index.
       setup.base = static_cast<uint16_t>(number.value);
       break;
     case MessageType::kSetRingEnable:
-      setup.enabled = number.value != 0;
+      // A disabled queue stays until it has answered its requests, but the guest may have reset it.
+      if (!std::exchange(setup.enabled, number.value != 0) && setup.enabled) StopQueue(setup);
       break;
     case MessageType::kSetRingKick:
       setup.kick = std::move(message.files()[0]);
-      if (setup.queue == nullptr) SP_RETURN_IF_ERROR(StartQueue(setup));
-      setup.queue->Kick();
-      return setup.kick->UseAsEvent([this, &queue = *setup.queue] {
-        queue.Kick();
+      if ((features_ & kFeatureProtocol) == 0) setup.enabled = true;
+      if (setup.queue != nullptr) setup.queue->Kick();
+      return setup.kick->UseAsEvent([this, &setup] {
+        if (setup.queue != nullptr) setup.queue->Kick();
         Wake();
       });
     case MessageType::kSetRingCall:
@@ -168,12 +204,16 @@ absl::Status Session::Reply(MessageType type, std::span<const uint8_t> payload) 
 
 // Fields of later virtio versions read as zero.
 absl::Status Session::ReplyWithConfig(ConfigWindow window) {
+  // An empty reply is the protocol's way to refuse.
+  if (window.size_bytes > window.bytes.size()) return Reply(MessageType::kGetConfig, {});
   const BlockConfig config = disk_.Config();
+  const uint32_t offset =
+      window.offset - (window.offset < kConfigOffsetBias ? 0 : kConfigOffsetBias);
   window.bytes = {};
-  if (window.offset < sizeof config) {
-    std::ranges::copy(BytesOf(config).subspan(window.offset), window.bytes.begin());
+  if (offset < sizeof config) {
+    std::ranges::copy(BytesOf(config).subspan(offset), window.bytes.begin());
   }
-  if (window.offset == 0) known_sectors_ = config.sectors;
+  if (offset == 0 && window.size_bytes >= sizeof config.sectors) known_sectors_ = config.sectors;
   return Reply(MessageType::kGetConfig,
                BytesOf(window).first(offsetof(ConfigWindow, bytes) + window.size_bytes));
 }
@@ -187,24 +227,36 @@ void Session::AnnounceSize() {
 
 // ---- Queues -------------------------------------------------------------------------------------
 
-absl::Status Session::StartQueue(QueueSetup& setup) {
-  if (!std::has_single_bit(setup.size) || setup.size > kRingSizeMax) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("queue size ", setup.size, " is not a power of two up to ", kRingSizeMax));
+// Fails if a queue that should run cannot start yet.
+absl::Status Session::StartQueues() {
+  absl::Status status;
+  for (auto& [index, setup] : queues_) {
+    if (setup.enabled && setup.kick != nullptr && setup.queue == nullptr) {
+      status.Update(StartQueue(setup));
+    }
   }
+  return status;
+}
+
+absl::Status Session::StartQueue(QueueSetup& setup) {
+  if (setup.size == 0) return absl::InvalidArgumentError("a queue was started without a size");
   const auto descriptors = memory_.GuestAddress(setup.addresses.descriptors);
   const auto available = memory_.GuestAddress(setup.addresses.available);
   const auto used = memory_.GuestAddress(setup.addresses.used);
   if (!descriptors || !available || !used) {
+    // Without kSetOwner, the hypervisor takes this connection for its former one.
     return absl::InvalidArgumentError(
-        "a ring is outside shared memory; give the guest a memory backend with share=on");
+        has_owner_
+            ? "a ring is outside shared memory; give the guest a memory backend with share=on"
+            : "the hypervisor reconnected without sending the guest's memory, as QEMU 7.2 does if "
+              "the "
+              "client restarts while the guest is paused; migrate the guest or restart QEMU");
   }
   setup.queue = std::make_unique<Queue>(static_cast<Queue::Owner&>(*this), disk_, memory_,
                                         RingLayout{setup.size, *descriptors, *available, *used},
                                         (features_ & kFeatureEventIndex) != 0);
   running_.push_back(&setup);
   drain_time_left_ = kDrainTime;
-  if ((features_ & kFeatureProtocol) == 0) setup.enabled = true;
   for (ClientId writer : setup.queue->ring().FormerWriters()) {
     if (!disk_.IsOtherWriter(writer) || !former_writers_.insert(writer).second) continue;
     host_.Warn(absl::StrCat("the guest left unfinished writes at client ", writer.value(),
@@ -216,25 +268,33 @@ absl::Status Session::StartQueue(QueueSetup& setup) {
   return absl::OkStatus();
 }
 
-absl::Status Session::BeginStop(uint32_t index) {
+// Abandons the requests in flight. The queue's next start repeats them.
+void Session::StopQueue(QueueSetup& setup) {
+  if (setup.queue == nullptr) return;
+  setup.base = setup.queue->ring().used_index();
+  setup.queue.reset();
+  std::erase(running_, &setup);
+}
+
+absl::Status Session::BeginStop(const Message& message) {
+  const uint32_t index = message.As<RingNumber>().queue;
   SP_RETURN_IF_ERROR(CheckQueueIndex(index));
-  stopping_ = index;
+  stopping_ = Stop{message.header().type, index};
   drain_deadline_.StartIn(drain_time_left_);
   return absl::OkStatus();
 }
 
 absl::Status Session::FinishStop() {
   if (!stopping_.has_value()) return absl::OkStatus();
-  const uint32_t index = *stopping_;
+  const auto [type, index] = *stopping_;
   stopping_.reset();
   drain_time_left_ = std::max(drain_deadline_.at() - reactor_.Now(), Duration());
   drain_deadline_.Stop();
   QueueSetup& setup = queues_[index];
-  if (setup.queue != nullptr) setup.base = setup.queue->ring().used_index();
+  StopQueue(setup);
+  if (type == MessageType::kSetRingEnable) return Reply(type, BytesOf(uint64_t{0}));
   setup.kick.reset();
-  setup.queue.reset();
-  std::erase(running_, &setup);
-  return Reply(MessageType::kGetRingBase, BytesOf(RingNumber{index, setup.base}));
+  return Reply(type, BytesOf(RingNumber{index, setup.base}));
 }
 
 // Once a turn, so that a batch of answers costs one interrupt.
@@ -243,11 +303,14 @@ void Session::OnPhase(env::Phase) {
     for (QueueSetup* setup : running_) {
       if (setup->queue->Answer() && setup->call != nullptr) setup->call->Signal();
     }
+    for (size_t i = running_.size(); i-- > 0;) {
+      if (!running_[i]->enabled && running_[i]->queue->idle()) StopQueue(*running_[i]);
+    }
     if (!stopping_.has_value() && !StartRequests()) retry_.StartIn(kRetryTime);
   }
   if (!memory_.ok()) return Close(absl::InvalidArgumentError(memory_.fault()));
   if (!stopping_.has_value()) return;
-  const Queue* queue = queues_[*stopping_].queue.get();
+  const Queue* queue = queues_[stopping_->queue].queue.get();
   if (queue != nullptr && !queue->idle() && drain_deadline_.active()) return;
   if (const absl::Status status = FinishStop(); !status.ok()) return Close(status);
   Wake();  // The other queues go on.

@@ -25,6 +25,9 @@ class Session final : private Queue::Owner, private env::PhaseHook {
   // How long stopping waits for requests in flight, for all queues together.
   static constexpr Duration kDrainTime = Duration::Seconds(1);
 
+  // How long an enabled queue may wait for the next message that it needs to start.
+  static constexpr Duration kSetupTime = Duration::Seconds(1);
+
   class Host {
    public:
     virtual ~Host() = default;
@@ -49,6 +52,8 @@ class Session final : private Queue::Owner, private env::PhaseHook {
   bool closed() const { return closed_; }
 
  private:
+  // A queue runs while it is enabled and fully described, in whatever order the messages come. If
+  // its description changes, it starts again.
   struct QueueSetup {
     uint32_t size = 0;
     RingAddresses addresses;
@@ -58,14 +63,22 @@ class Session final : private Queue::Owner, private env::PhaseHook {
     std::unique_ptr<PassedFile> call;
     std::unique_ptr<Queue> queue;  // while it runs
   };
+  // A message whose reply waits for the requests of a queue.
+  struct Stop {
+    MessageType type;
+    uint32_t queue;
+  };
 
   absl::Status Handle(Message& message);
   absl::Status Configure(Message& message);
+  absl::Status SetFeatures(uint64_t features);
   absl::Status ConfigureQueue(Message& message);
   absl::Status Reply(MessageType type, std::span<const uint8_t> payload);
   absl::Status ReplyWithConfig(ConfigWindow window);
+  absl::Status StartQueues();
   absl::Status StartQueue(QueueSetup& setup);
-  absl::Status BeginStop(uint32_t index);
+  void StopQueue(QueueSetup& setup);
+  absl::Status BeginStop(const Message& message);
   absl::Status FinishStop();
 
   void Wake() override { reactor_.Schedule(env::Phase::kForward, this); }
@@ -77,6 +90,7 @@ class Session final : private Queue::Owner, private env::PhaseHook {
   Host& host_;
   Message message_;
   bool closed_ = false;
+  bool has_owner_ = false;
   uint64_t features_ = 0;
   std::unique_ptr<PassedFile> backend_channel_;
   std::optional<uint64_t> known_sectors_;  // what the hypervisor last read on this connection
@@ -84,9 +98,10 @@ class Session final : private Queue::Owner, private env::PhaseHook {
   std::map<uint32_t, QueueSetup> queues_;
   std::vector<QueueSetup*> running_;
   std::set<ClientId> former_writers_;  // of requests that came with the guest from another host
-  std::optional<uint32_t> stopping_;   // the queue whose kGetRingBase awaits its reply
+  std::optional<Stop> stopping_;
   Duration drain_time_left_ = kDrainTime;
   env::Timer drain_deadline_;
+  env::Timer setup_deadline_;
   env::Timer retry_;
 };
 

@@ -120,11 +120,12 @@ TEST_F(SessionTest, AMalformedMessageClosesTheConnection) {
       {"not supported", DriverMessage(MessageType{19})},
       {"needs 8 and 0", DriverMessage(MessageType::kSetFeatures)},
       {"needs 8 and 1", DriverMessage(MessageType::kSetRingKick, BytesOf(RingNumber{}))},
-      {"needs 296", DriverMessage(MessageType::kSetMemoryTable, BytesOf(MemoryTable{9}))},
-      {"needs 269", DriverMessage(MessageType::kGetConfig, BytesOf(ConfigWindow{0, 257}))},
+      {"needs 1064", DriverMessage(MessageType::kSetMemoryTable, BytesOf(MemoryTable{33}))},
+      {"needs 12", DriverMessage(MessageType::kGetConfig)},
       {"not offered", DriverMessage(MessageType::kSetFeatures, BytesOf(uint64_t{1} << 34))},
       {"no queue 256", DriverMessage(MessageType::kSetRingSize, BytesOf(RingNumber{256, 8}))},
-      {"size 0", DriverMessage(MessageType::kSetRingKick, BytesOf(RingNumber{}), FileRole::kKick)},
+      {"size 24", DriverMessage(MessageType::kSetRingSize, BytesOf(RingNumber{0, 24}))},
+      {"size 65536", DriverMessage(MessageType::kSetRingSize, BytesOf(RingNumber{0, 65536}))},
       {"wraps", RegionMessage(MessageType::kAddRegion, UINT64_MAX, 2)},
   };
   for (const auto& [reason, message] : cases) {
@@ -132,9 +133,6 @@ TEST_F(SessionTest, AMalformedMessageClosesTheConnection) {
     guest.Tell(message);
     EXPECT_TRUE(ClosedFor(guest, reason)) << reason;
   }
-  guest.Connect(volume.disk);
-  guest.StartQueue(0, ring);
-  EXPECT_TRUE(ClosedFor(guest, "share=on"));
 }
 
 TEST_F(SessionTest, MemoryMayBeReplacedOrRemovedUnderARead) {
