@@ -15,6 +15,7 @@
 #include "lib/base/types.h"
 #include "lib/block/block_device.h"
 #include "lib/frontends/vhost/request.h"
+#include "lib/frontends/vhost/writer_lock.h"
 
 namespace storpool::vhost {
 
@@ -43,6 +44,7 @@ class Disk {
   BlockConfig Config() const;
   std::span<const uint8_t> serial() const { return serial_; }
 
+  WriterLock& writer_lock() { return writer_lock_; }
   // The other clients whose writes can still take effect.
   void set_other_writers(const std::vector<ClientId>& writers) { other_writers_ = writers; }
   bool IsOtherWriter(ClientId client) const;
@@ -67,6 +69,7 @@ class Disk {
   const ClientId client_;
   const PieceLimits pieces_;
   std::array<uint8_t, kSerialBytes> serial_ = {};
+  WriterLock writer_lock_;
   std::vector<ClientId> other_writers_;
   std::deque<Request> requests_;
   std::vector<Request*> free_;

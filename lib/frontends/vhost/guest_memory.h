@@ -31,6 +31,7 @@ class GuestMemory {
 
   absl::Status SetLog(const LogArea& area, PassedFile& file);
   void set_logging(bool logging) { logging_ = logging; }
+  bool logging() const { return logging_; }
   // After a reconnect, logging is turned on before the log arrives.
   bool awaits_log() const { return logging_ && log_ == nullptr; }
 

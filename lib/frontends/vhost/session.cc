@@ -47,6 +47,11 @@ Session::Session(env::Reactor& reactor, Disk& disk, Host& host)
                       }),
       retry_(reactor, [this] { Wake(); }) {}
 
+Session::~Session() {
+  reactor_.Unschedule(this);
+  disk_.writer_lock().Forget(this);
+}
+
 void Session::Close(const absl::Status& reason) {
   if (std::exchange(closed_, true)) return;
   reactor_.Unschedule(this);
@@ -55,6 +60,7 @@ void Session::Close(const absl::Status& reason) {
   retry_.Stop();
   running_.clear();
   queues_.clear();
+  disk_.writer_lock().Forget(this);
   host_.OnClosed(reason);
 }
 
@@ -274,6 +280,10 @@ void Session::StopQueue(QueueSetup& setup) {
   setup.base = setup.queue->ring().used_index();
   setup.queue.reset();
   std::erase(running_, &setup);
+  if (!running_.empty()) return;
+  // A guest that stops while its memory is being logged has migrated.
+  if (memory_.logging()) return disk_.writer_lock().Forget(this);
+  disk_.writer_lock().Release(this);
 }
 
 absl::Status Session::BeginStop(const Message& message) {
@@ -318,6 +328,8 @@ void Session::OnPhase(env::Phase) {
 
 // False: some requests must wait.
 bool Session::StartRequests() {
+  if (running_.empty()) return true;
+  if (WaitsForAnotherGuest()) return false;
   std::erase_if(former_writers_, [this](ClientId id) { return !disk_.IsOtherWriter(id); });
   if (!former_writers_.empty()) return false;
   disk_.BeginTurn();
@@ -328,6 +340,16 @@ bool Session::StartRequests() {
   // Queues take turns at being first for what is scarce.
   if (!all_started) std::rotate(running_.begin(), running_.begin() + 1, running_.end());
   return all_started;
+}
+
+bool Session::WaitsForAnotherGuest() {
+  const Session* other =
+      disk_.device().info().read_only ? nullptr : disk_.writer_lock().Acquire(this);
+  if (std::exchange(awaited_, other) != other && other != nullptr) {
+    host_.Warn(absl::StrCat("another guest uses this disk; I/O waits until it disconnects: ",
+                            other->host_.peer()));
+  }
+  return other != nullptr;
 }
 
 }  // namespace storpool::vhost

@@ -11,6 +11,7 @@
 #include <optional>
 #include <set>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -33,6 +34,7 @@ class Session final : private Queue::Owner, private env::PhaseHook {
     virtual ~Host() = default;
     // False: the peer is gone, or does not read its replies.
     virtual bool Send(std::span<const uint8_t> bytes) = 0;
+    virtual const std::string& peer() const = 0;  // for the log
     virtual void Warn(std::string_view text) = 0;
     // Once. Destroy the session later, not from within the call.
     virtual void OnClosed(const absl::Status& reason) = 0;
@@ -40,7 +42,7 @@ class Session final : private Queue::Owner, private env::PhaseHook {
 
   // All outlive the session.
   Session(env::Reactor& reactor, Disk& disk, Host& host);
-  ~Session() override { reactor_.Unschedule(this); }
+  ~Session() override;
 
   // Fill some of receive_buffer(), then report it. Not once closed.
   std::span<uint8_t> receive_buffer() { return message_.missing(); }
@@ -84,6 +86,7 @@ class Session final : private Queue::Owner, private env::PhaseHook {
   void Wake() override { reactor_.Schedule(env::Phase::kForward, this); }
   void OnPhase(env::Phase) override;
   bool StartRequests();
+  bool WaitsForAnotherGuest();
 
   env::Reactor& reactor_;
   Disk& disk_;
@@ -98,6 +101,7 @@ class Session final : private Queue::Owner, private env::PhaseHook {
   std::map<uint32_t, QueueSetup> queues_;
   std::vector<QueueSetup*> running_;
   std::set<ClientId> former_writers_;  // of requests that came with the guest from another host
+  const Session* awaited_ = nullptr;   // as last logged; only compared
   std::optional<Stop> stopping_;
   Duration drain_time_left_ = kDrainTime;
   env::Timer drain_deadline_;

@@ -101,6 +101,7 @@ TEST_F(SessionTest, AMalformedRingClosesOnlyItsOwnConnection) {
       {"follows", put(table, RingDescriptor{0, 16, kHasNext | kDeviceWrites, 1})},
       {"status byte", put(table, RingDescriptor{0, 16})},
   };
+  Stop(0);
   for (const auto& [reason, damage] : cases) {
     TestGuest bad(volume.reactor);
     bad.ring.Add(0, RequestType::kWrite, 0, kData, 512);
@@ -110,6 +111,7 @@ TEST_F(SessionTest, AMalformedRingClosesOnlyItsOwnConnection) {
     EXPECT_TRUE(ClosedFor(bad, reason)) << reason;
   }
   EXPECT_EQ(volume.started, 0);
+  guest.StartQueue(0, ring);
   EXPECT_EQ(Stored(0), 0);
 }
 

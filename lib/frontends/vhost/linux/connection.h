@@ -21,7 +21,7 @@ class Connection final : private Session::Host, private env::FdHandler {
   ~Connection() override;
 
   Session& session() { return session_; }
-  const std::string& peer() const { return peer_; }  // "process 4711 at PATH"
+  const std::string& peer() const override { return peer_; }  // "process 4711 at PATH"
 
  private:
   bool Send(std::span<const uint8_t> bytes) override;

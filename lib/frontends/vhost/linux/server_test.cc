@@ -92,12 +92,12 @@ TEST_F(ServerTest, ServesDataAndFreesEverythingAfterAHangUp) {
 }
 
 TEST_F(ServerTest, TruncatedMemoryEndsOnlyThatConnectionAndWritesNothing) {
-  const auto bystander = Connect();
   const auto reader = Connect();
   ASSERT_EQ(ftruncate(reader->memory_fd(), DriverDevice::kDataOffset), 0);
   EXPECT_TRUE(absl::IsUnavailable(Read(*reader)));
 
   const auto writer = Connect();
+  const auto bystander = Connect();
   block::TestIo io;
   writer->Start(block::PrepareWrite(&io, writer->pool(), 0, 4096, 1));
   guest_reactor.Turn(Duration());
@@ -105,6 +105,7 @@ TEST_F(ServerTest, TruncatedMemoryEndsOnlyThatConnectionAndWritesNothing) {
   RunUntil([&] { return io.done > 0; });
   EXPECT_TRUE(absl::IsUnavailable(io.status));
   EXPECT_TRUE(absl::StrContains(logged, "truncated")) << logged;
+  EXPECT_TRUE(absl::StrContains(logged, "until it disconnects: process ")) << logged;
   EXPECT_TRUE(Read(*bystander).ok());
   EXPECT_EQ(stored.stored_bytes(), 0u);
 }

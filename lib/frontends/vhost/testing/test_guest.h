@@ -95,6 +95,7 @@ class TestGuest final : private Session::Host {
   std::vector<uint8_t> dirty_log = std::vector<uint8_t>(kMemoryBytes / kLogPageBytes / 8);
   DriverRing ring{memory, 0, 8};
   std::vector<std::string> replies;  // their payloads
+  std::string name;
   std::string warnings;
   int interrupts = 0;
   int size_announcements = 0;
@@ -135,6 +136,7 @@ class TestGuest final : private Session::Host {
     replies.emplace_back(bytes.begin() + sizeof(MessageHeader), bytes.end());
     return true;
   }
+  const std::string& peer() const override { return name; }
   void Warn(std::string_view text) override { warnings += text; }
   void OnClosed(const absl::Status& reason) override { closed = reason; }
 
