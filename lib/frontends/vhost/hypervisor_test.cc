@@ -134,13 +134,18 @@ TEST_F(HypervisorTest, DisablingBeforeStoppingAbandonsNothing) {
   EXPECT_EQ(Answers(), Statuses{kOk});
 }
 
-TEST_F(HypervisorTest, TheLogSaysWhyAQueueCannotStart) {
+TEST_F(HypervisorTest, AQemuThatMissedARestartIsNamedAndCanMigrate) {
   guest.Connect(volume.disk);
+  guest.Tell(DriverMessage(MessageType::kSetRingBase, BytesOf(RingNumber{0, 77})));
   guest.StartQueue(0, ring);
   Wait();
-  EXPECT_TRUE(ClosedFor(guest, "QEMU 7.2"));
-  EXPECT_FALSE(ClosedFor(guest, "share=on"));
+  EXPECT_TRUE(absl::StrContains(guest.warnings, "QEMU 7.2"));
+  EXPECT_FALSE(absl::StrContains(guest.warnings, "share=on"));
+  Stop(0);
+  EXPECT_EQ(LastReply<RingNumber>().value, 77u);
+}
 
+TEST_F(HypervisorTest, AQueueThatStaysIncompleteClosesTheConnection) {
   guest.Connect(volume.disk);
   guest.Tell(DriverMessage(MessageType::kSetOwner));
   guest.StartQueue(0, ring);
@@ -148,6 +153,7 @@ TEST_F(HypervisorTest, TheLogSaysWhyAQueueCannotStart) {
   EXPECT_TRUE(ClosedFor(guest, "share=on"));
 
   guest.Connect(volume.disk);
+  guest.Tell(DriverMessage(MessageType::kSetOwner));
   guest.Tell(DriverMessage(MessageType::kSetRingKick, BytesOf(RingNumber{}), FileRole::kKick));
   Wait();
   EXPECT_TRUE(ClosedFor(guest, "without a size"));

@@ -41,10 +41,7 @@ Session::Session(env::Reactor& reactor, Disk& disk, Host& host)
       disk_(disk),
       host_(host),
       drain_deadline_(reactor, [this] { Wake(); }),
-      setup_deadline_(reactor,
-                      [this] {
-                        if (const absl::Status status = StartQueues(); !status.ok()) Close(status);
-                      }),
+      setup_deadline_(reactor, [this] { OnSetupDeadline(); }),
       retry_(reactor, [this] { Wake(); }) {}
 
 Session::~Session() {
@@ -244,19 +241,26 @@ absl::Status Session::StartQueues() {
   return status;
 }
 
+void Session::OnSetupDeadline() {
+  const absl::Status status = StartQueues();
+  if (status.ok()) return;
+  if (has_owner_) return Close(status);
+  // Without kSetOwner, the hypervisor takes this connection for its former one. It must stay open:
+  // QEMU would not notice its end either, and could then no longer migrate the guest.
+  host_.Warn(
+      "the hypervisor did not notice that it was disconnected: QEMU 7.2 does not send the guest's "
+      "memory again if the client restarts while the guest is paused; migrate the guest or restart "
+      "QEMU");
+}
+
 absl::Status Session::StartQueue(QueueSetup& setup) {
   if (setup.size == 0) return absl::InvalidArgumentError("a queue was started without a size");
   const auto descriptors = memory_.GuestAddress(setup.addresses.descriptors);
   const auto available = memory_.GuestAddress(setup.addresses.available);
   const auto used = memory_.GuestAddress(setup.addresses.used);
   if (!descriptors || !available || !used) {
-    // Without kSetOwner, the hypervisor takes this connection for its former one.
     return absl::InvalidArgumentError(
-        has_owner_
-            ? "a ring is outside shared memory; give the guest a memory backend with share=on"
-            : "the hypervisor reconnected without sending the guest's memory, as QEMU 7.2 does if "
-              "the "
-              "client restarts while the guest is paused; migrate the guest or restart QEMU");
+        "a ring is outside shared memory; give the guest a memory backend with share=on");
   }
   setup.queue = std::make_unique<Queue>(static_cast<Queue::Owner&>(*this), disk_, memory_,
                                         RingLayout{setup.size, *descriptors, *available, *used},

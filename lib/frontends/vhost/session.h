@@ -78,6 +78,7 @@ class Session final : private Queue::Owner, private env::PhaseHook {
   absl::Status Reply(MessageType type, std::span<const uint8_t> payload);
   absl::Status ReplyWithConfig(ConfigWindow window);
   absl::Status StartQueues();
+  void OnSetupDeadline();
   absl::Status StartQueue(QueueSetup& setup);
   void StopQueue(QueueSetup& setup);
   absl::Status BeginStop(const Message& message);
