@@ -6,6 +6,7 @@ Two clients and two QEMU processes on this machine stand for two hosts. QEMU's o
 the manual.
 """
 import contextlib
+import itertools
 import os
 import re
 import signal
@@ -35,6 +36,7 @@ def qemu_options(volume_socket: str, snapshot_socket: str) -> str:
 class Scenario:
     def __init__(self, cluster: Cluster, ends: contextlib.ExitStack) -> None:
         self.cluster, self.ends = cluster, ends
+        self.migrations = itertools.count()
         second = Process("client", 2, cluster.client.command, f"{cluster.folder}/client2.log")
         self.clients = {1: cluster.client, 2: second}
         cluster.ctl("detach", "volume", VOLUME, "client", "1")
@@ -91,7 +93,7 @@ class Scenario:
         self.cluster.wait_healthy()
 
     def migrate(self, client: int, during: contextlib.AbstractContextManager[None]) -> None:
-        channel = f"{self.cluster.folder}/migration{client}"
+        channel = f"{self.cluster.folder}/migration{next(self.migrations)}"
         source, destination = self.guest, self.prepare_guest(client, f"-incoming unix:{channel}")
         arrival = in_background(destination.start)
         wait_for("the destination listens", lambda: os.path.exists(channel), LIMIT_S)
@@ -148,6 +150,19 @@ class Scenario:
         self.clients[1].start()
         self.expect_size(128)
 
+    def migrate_on_one_host(self) -> None:
+        self.migrate(1, contextlib.nullcontext())
+
+    def restart_client_while_paused(self) -> None:
+        """The disk hangs on QEMU 7.2, and the manual's remedy is a migration."""
+        self.guest.monitor("stop")
+        assert self.clients[1].stop() == 0
+        self.clients[1].start()
+        self.cluster.wait_services()
+        time.sleep(3)  # QEMU reconnects once a second, and reports nothing
+        self.guest.monitor("cont")
+        self.migrate_on_one_host()
+
     def migrate_under_load(self) -> None:
         self.migrate(2, contextlib.nullcontext())
         self.cluster.ctl("detach", "volume", VOLUME, "client", "1")
@@ -170,6 +185,7 @@ def main() -> None:
         scenario = Scenario(cluster, ends)
         for step in (scenario.check_devices, scenario.limit_iops, scenario.kill_client,
                      scenario.kill_node, scenario.grow, scenario.grow_while_client_is_stopped,
+                     scenario.migrate_on_one_host, scenario.restart_client_while_paused,
                      scenario.migrate_under_load, scenario.pause_while_volume_is_down,
                      scenario.migrate_while_volume_is_down):
             scenario.expect_progress()
