@@ -98,15 +98,20 @@ TEST_F(HypervisorTest, AQueueCanBeDescribedInAnyOrder) {
 
 TEST_F(HypervisorTest, AQueueFollowsTheGuestThroughAResetThatDoesNotStopIt) {
   EXPECT_EQ(Do(RequestType::kWrite, 0), kOk);
-  for (const bool disables : {true, false}) {
-    if (disables) Enable(0);
+  const std::pair<DriverMessage, uint64_t> signs_and_addresses[] = {
+      {DriverMessage(MessageType::kSetRingEnable, BytesOf(RingNumber{})), 0},
+      {DriverMessage(MessageType::kSetRingBase, BytesOf(RingNumber{})), 0},
+      {DriverMessage(MessageType::kSetOwner), 4096},
+  };
+  for (const auto& [sign, address] : signs_and_addresses) {
     std::fill_n(guest.memory.begin(), kData, uint8_t{0});
-    DriverRing fresh(guest.memory, disables ? 0 : 4096, 8);
+    DriverRing fresh(guest.memory, address, 8);
+    guest.Tell(sign);
     guest.StartQueue(0, fresh);
     fresh.Add(0, RequestType::kRead, 0, kData, 512);
     fresh.Publish();
     guest.Kick();
-    EXPECT_TRUE(fresh.TakeAnswer().has_value()) << disables;
+    EXPECT_TRUE(fresh.TakeAnswer().has_value());
   }
 }
 

@@ -20,6 +20,10 @@ constexpr uint64_t kTable = 1 * kMib;
 constexpr uint64_t kSecondRing = 4 * kMib;
 constexpr uint64_t kBuffer = 8 * kMib;
 
+UsedEntry NextAnswer(DriverRing& ring) {
+  return ring.TakeAnswer().value_or(UsedEntry{UINT32_MAX, 0});
+}
+
 class RequestTest : public SessionTest {
  protected:
   explicit RequestTest(PieceLimits pieces = {8192, 16384}, uint64_t buffer_bytes = kMib)
@@ -43,7 +47,7 @@ class RequestTest : public SessionTest {
     which.AddChain(0, table, chain);
     which.Publish();
     guest.Kick();
-    return which.TakeAnswer().value().written_bytes;
+    return NextAnswer(which).written_bytes;
   }
   void ExpectRoundTrip(DriverRing& which, uint64_t table, uint32_t segments, uint32_t bytes) {
     const std::span buffer(&guest.memory[kBuffer], size_t{segments} * bytes);
@@ -96,7 +100,7 @@ TEST_F(RequestTest, QueuesOfEveryLegalSizeWork) {
     second.Publish();
     guest.Kick();
     Wait();
-    for (uint32_t slot = 0; slot < size; ++slot) ASSERT_EQ(second.TakeAnswer().value().head, slot);
+    for (uint32_t slot = 0; slot < size; ++slot) ASSERT_EQ(NextAnswer(second).head, slot);
   }
 }
 
@@ -157,7 +161,7 @@ TEST_F(RequestTest, TheDescriptorsOfRequestsInFlightAreBounded) {
   Submit(0, RequestType::kRead, 0);
   EXPECT_EQ(volume.started, 6) << "another queue still gets its turn";
   Resume();
-  for (uint16_t slot = 0; slot < 16; ++slot) EXPECT_EQ(second.TakeAnswer().value().head, slot);
+  for (uint16_t slot = 0; slot < 16; ++slot) EXPECT_EQ(NextAnswer(second).head, slot);
 }
 
 TEST_F(RequestTest, TheDeclaredLimitsSuitFreeBsdAndSeaBios) {

@@ -171,6 +171,7 @@ absl::Status Session::ConfigureQueue(Message& message) {
       break;
     }
     case MessageType::kSetRingBase:  // Only echoed: a queue starts at the used index.
+      StopQueue(setup);
       setup.base = static_cast<uint16_t>(number.value);
       break;
     case MessageType::kSetRingEnable:
