@@ -6,51 +6,22 @@
 #include <iostream>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/size.h"
-#include "lib/env/nvme/any_disk.h"
 
 namespace storpool::cli {
 
 DiskSession::DiskSession(bool prints_json, std::string key)
-    : prints_json_(prints_json),
-      key_(std::move(key)),
-      loop_{reactor_, pool_, [this](const std::function<bool()>& is_done) {
-              while (!is_done()) reactor_.Turn(Duration::Seconds(1));
-            }} {}
-
-env::Device& DiskSession::Decrypted(env::Device& raw, std::unique_ptr<env::SectorCipher> cipher) {
-  if (cipher == nullptr) return raw;
-  return *decrypted_.emplace_back(
-      std::make_unique<env::EncryptedDevice>(raw, std::move(cipher), pool_));
-}
+    : OfflineDisks(std::move(key)), prints_json_(prints_json) {}
 
 absl::StatusOr<offline::OfflineDisk*> DiskSession::Open(const std::string& path) {
-  auto device = env::nvme::OpenAnyDevice(reactor_, path, {.is_only_read = true});
-  if (!device.ok()) return device.status();
-  env::Device& raw = *devices_.emplace_back(*std::move(device));
-  const auto unlocked = embed::UnlockDisk(reactor_, raw, key_);
-  if (!unlocked.ok()) {
-    const bool is_locked = absl::IsPermissionDenied(unlocked.status());
-    return absl::Status(unlocked.status().code(),
-                        absl::StrCat(path, ": ", unlocked.status().message(),
-                                     is_locked ? "; --key=SOURCE names a key" : ""));
-  }
-  unlocked_ = *unlocked;
-  env::DiskCiphers ciphers = unlocked_ ? embed::CiphersOf(unlocked_->key) : env::DiskCiphers();
-  auto disk = offline::OfflineDisk::Identify(loop_, Decrypted(raw, std::move(ciphers.disk)), path);
-  if (!disk.ok()) return disk.status();
-  if (const chunkstore::Superblock& superblock = (*disk)->superblock(); superblock.has_journal()) {
-    auto flash =
-        env::nvme::OpenAnyDevice(reactor_, superblock.journal.path(), {.is_only_read = true});
-    if (flash.ok()) {
-      (*disk)->UseJournal(
-          &Decrypted(*devices_.emplace_back(*std::move(flash)), std::move(ciphers.journal)));
-    } else {
-      (*disk)->UseJournal(flash.status());
-    }
-  }
-  return disks_.emplace_back(*std::move(disk)).get();
+  absl::StatusOr<offline::OfflineDisk*> disk = OfflineDisks::Open(path);
+  if (!absl::IsPermissionDenied(disk.status()) ||
+      !absl::StrContains(disk.status().message(), "key"))
+    return disk;
+  return absl::PermissionDeniedError(
+      absl::StrCat(disk.status().message(), "; --key=SOURCE names a key"));
 }
 
 std::vector<offline::OfflineDisk*> DiskSession::RecoverAll(const std::vector<std::string>& paths) {
@@ -70,10 +41,10 @@ std::vector<offline::OfflineDisk*> DiskSession::RecoverAll(const std::vector<std
 offline::Progress DiskSession::ProgressOf(const std::string& what) {
   const bool is_terminal = isatty(STDERR_FILENO) == 1;
   const Duration every = is_terminal ? Duration::Millis(250) : Duration::Seconds(10);
-  return [this, what, is_terminal, every, next = reactor_.Now() + every](uint64_t done,
-                                                                         uint64_t all) mutable {
-    if (reactor_.Now() < next) return;
-    next = reactor_.Now() + every;
+  return [this, what, is_terminal, every, next = reactor().Now() + every](uint64_t done,
+                                                                          uint64_t all) mutable {
+    if (reactor().Now() < next) return;
+    next = reactor().Now() + every;
     ClearProgress();
     std::cerr << what << ": " << FormatSize(done) << " of " << FormatSize(std::max(done, all))
               << (is_terminal ? "" : "\n") << std::flush;

@@ -3,14 +3,10 @@
 // Always holds: devices are opened for reading only; progress goes to standard error.
 #pragma once
 
-#include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
-#include "lib/embed/disks/disk_encryption.h"
-#include "lib/env/encrypted_device.h"
-#include "lib/env/posix/real_device.h"
+#include "lib/embed/disks/offline_disks.h"
 #include "lib/json/json.h"
 #include "lib/offline/offline_disk.h"
 
@@ -18,18 +14,12 @@ namespace storpool::cli {
 
 enum DiskExit : int { kAllWell = 0, kFailed = 1, kMisused = 2, kDamageFound = 3 };
 
-class DiskSession {
+class DiskSession : public embed::OfflineDisks {
  public:
   // `key`: the sources of keys for encrypted disks.
   DiskSession(bool prints_json, std::string key);
 
-  env::PosixReactor& reactor() { return reactor_; }
   bool prints_json() const { return prints_json_; }
-  const std::string& key() const { return key_; }
-  // Of the disk that was opened last; none if that is not encrypted.
-  const std::optional<embed::UnlockedDisk>& unlocked() const { return unlocked_; }
-  const offline::Loop& loop() const { return loop_; }
-  // It lives as long as the session. Errors name the path.
   absl::StatusOr<offline::OfflineDisk*> Open(const std::string& path);
   // Those that open and recover; of the others it complains.
   std::vector<offline::OfflineDisk*> RecoverAll(const std::vector<std::string>& paths);
@@ -41,18 +31,9 @@ class DiskSession {
 
  private:
   void ClearProgress();
-  env::Device& Decrypted(env::Device& raw, std::unique_ptr<env::SectorCipher> cipher);
 
   const bool prints_json_;
-  const std::string key_;
-  std::optional<embed::UnlockedDisk> unlocked_;
   bool shows_progress_ = false;
-  env::PosixReactor reactor_;
-  BufferPool pool_;
-  const offline::Loop loop_;
-  std::vector<std::unique_ptr<env::RealDevice>> devices_;
-  std::vector<std::unique_ptr<env::EncryptedDevice>> decrypted_;
-  std::vector<std::unique_ptr<offline::OfflineDisk>> disks_;
 };
 
 // The commands; `words` are those behind their names, as many as they need.
