@@ -82,20 +82,24 @@ void ClientReactors::StartClients(const client::ClientOptions& options, env::Log
   if (all_.size() > 1) first().thread.Run([&] { MakeGroup(metadata); });
   for (size_t index = all_.size(); index-- > 0;) {
     ClientReactor& one = *all_[index];
-    one.thread.Run([&] {
-      if (group_) {
-        one.router = std::make_unique<NbdRouter>(*this, index == 0);
-        one.exports->server().Join(*one.router, options.nbd_address);
-      }
-      env::PosixReactor& reactor = one.thread.reactor();
-      one.client = std::make_unique<client::Client>(
-          group_ ? group_->OptionsOf(index, options) : options, reactor, *one.data_network,
-          one.entropy, log, reactor.pool(), group_ ? group_->LinkOf(index) : metadata,
-          *one.exports);
-      if (index == 0) one.client->set_controller(&controller);
-      one.client->Start();
-    });
+    one.thread.Run([&] { StartClient(one, options, log, metadata, controller); });
   }
+}
+
+void ClientReactors::StartClient(ClientReactor& one, const client::ClientOptions& options,
+                                 env::LogSink& log, control::MetadataLink& metadata,
+                                 client::ControllerEvents& controller) {
+  if (group_) {
+    one.router = std::make_unique<NbdRouter>(*this, one.index == 0);
+    one.exports->server().Join(*one.router, options.nbd_address);
+  }
+  env::PosixReactor& reactor = one.thread.reactor();
+  one.client =
+      std::make_unique<client::Client>(group_ ? group_->OptionsOf(one.index, options) : options,
+                                       reactor, *one.data_network, one.entropy, log, reactor.pool(),
+                                       group_ ? group_->LinkOf(one.index) : metadata, *one.exports);
+  if (one.index == 0) one.client->set_controller(&controller);
+  one.client->Start();
 }
 
 void ClientReactors::CloseLink() {

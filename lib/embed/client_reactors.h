@@ -50,6 +50,9 @@ class ClientReactors {
   // Gives each reactor its Client. All have their exports. Not from a reactor.
   void StartClients(const client::ClientOptions& options, env::LogSink& log,
                     control::MetadataLink& metadata, client::ControllerEvents& controller);
+  // The same for one of them, on its own thread.
+  void StartClient(ClientReactor& one, const client::ClientOptions& options, env::LogSink& log,
+                   control::MetadataLink& metadata, client::ControllerEvents& controller);
   // On the first reactor, in the turn that destroys the link to metadata.
   void CloseLink();
 

@@ -44,7 +44,37 @@ class ClientServer::Impl {
     }
     first().thread.Run([&] { status = OpenShared(*encryption); });
     SP_RETURN_IF_ERROR(status);
-    const client::ClientOptions options{
+    reactors_.StartClients(OptionsOfClient(), *options_.log, *metadata_, iscsi_->controller());
+    return absl::OkStatus();
+  }
+
+  // A client keeps its id for life, so another one takes its place.
+  absl::Status RenewLease() {
+    if (!options_.leased) return absl::FailedPreconditionError("this client has a configured id");
+    ClientReactor& one = first();
+    one.thread.Run([&] { one.client->EndAll(absl::AbortedError("the client's lease has ended")); });
+    absl::Status status;
+    one.thread.Run([&] {
+      auto link = MakeLink();
+      status = link.status();
+      if (!link.ok()) return;
+      one.client.reset();
+      metadata_ = *std::move(link);
+      one.exports->ForgetLease();
+      reactors_.StartClient(one, OptionsOfClient(), *options_.log, *metadata_,
+                            iscsi_->controller());
+    });
+    return status;
+  }
+
+  const std::string& nbd_address() const { return nbd_address_; }
+  std::shared_ptr<const Keyring> keyring() const { return keyring_; }
+  ClientReactors& reactors() { return reactors_; }
+  ClientReactor& first() const { return reactors_.first(); }
+
+ private:
+  client::ClientOptions OptionsOfClient() {
+    return {
         .id = options_.id,
         .name = options_.name.empty() ? first().exports->Who() : options_.name,
         .cluster = options_.cluster.uuid,
@@ -55,15 +85,15 @@ class ClientServer::Impl {
         .extend_heartbeat = [this](Heartbeat& heartbeat) { ReportCertificates(heartbeat); },
         .keyring = keyring_.get(),
     };
-    reactors_.StartClients(options, *options_.log, *metadata_, iscsi_->controller());
-    return absl::OkStatus();
   }
-  const std::string& nbd_address() const { return nbd_address_; }
-  std::shared_ptr<const Keyring> keyring() const { return keyring_; }
-  ClientReactors& reactors() { return reactors_; }
-  ClientReactor& first() const { return reactors_.first(); }
 
- private:
+  absl::StatusOr<std::unique_ptr<rpc::ControlLink>> MakeLink() {
+    const absl::StatusOr<rpc::LinkOptions> link = LinkOptionsOf(options_, keyring_);
+    if (!link.ok()) return link.status();
+    return std::make_unique<rpc::ControlLink>(first().thread.reactor(), *options_.log,
+                                              options_.metadata, key_, *link);
+  }
+
   absl::Status OpenReactor(ClientReactor& one) {
     env::PosixReactor& reactor = one.thread.reactor();
     one.network = std::make_unique<env::PosixNetwork>(reactor, options_.log);
@@ -86,6 +116,7 @@ class ClientServer::Impl {
   absl::Status OpenShared(Encryption encryption) {
     const auto key = MemberKey(options_.cluster, keyring_, encryption, options_.authority);
     if (!key.ok()) return key.status();
+    key_ = *key;
     env::PosixReactor& reactor = first().thread.reactor();
     env::Network& plain = *first().network;
     auto iscsi = IscsiExports::Start(
@@ -100,11 +131,9 @@ class ClientServer::Impl {
       SP_RETURN_IF_ERROR(server.Listen(secured ? *tls_network_ : plain, options_.nbd, secured));
       nbd_address_ = server.address();
     }
-    const absl::StatusOr<rpc::LinkOptions> link = LinkOptionsOf(options_, keyring_);
-    if (!link.ok()) return link.status();
-    metadata_ =
-        std::make_unique<rpc::ControlLink>(reactor, *options_.log, options_.metadata, *key, *link);
-    return absl::OkStatus();
+    auto link = MakeLink();
+    if (link.ok()) metadata_ = *std::move(link);
+    return link.status();
   }
 
   absl::StatusOr<env::CredentialsSource> CredentialsOfCluster() const {
@@ -203,6 +232,7 @@ class ClientServer::Impl {
   }
 
   const ClientServerOptions options_;
+  rpc::Key key_;
   std::shared_ptr<HostKeyring> keyring_;
   env::PeerCertificates guest_certificates_;
   std::string nbd_address_;
@@ -284,6 +314,21 @@ ClientId ClientServer::id() const { return impl_->first().exports->id(); }
 
 uint64_t ClientServer::lease() const { return impl_->first().client->lease(); }
 
+absl::Status ClientServer::RenewLease() { return impl_->RenewLease(); }
+
+env::Reactor& ClientServer::reactor() { return impl_->first().thread.reactor(); }
+
+void ClientServer::Abandon(const Device& device, const std::function<void()>& before,
+                           const absl::Status& reason) {
+  ClientReactor& one = impl_->first();
+  for (client::Volume* volume : one.client->Volumes()) {
+    if (one.exports->FindDevice(volume->session().volume) != device || !volume->ended().ok())
+      continue;
+    before();
+    return volume->End(reason);
+  }
+}
+
 const std::string& ClientServer::nbd_address() const { return impl_->nbd_address(); }
 
 void ClientServer::Post(absl::AnyInvocable<void()> fn) {
@@ -303,6 +348,13 @@ std::string ClientServer::GlobalIdOf(const std::string& name) {
   ClientReactor& owner = impl_->reactors().Find(name);
   owner.thread.Run([&] { id = owner.exports->GlobalIdOf(name); });
   return id;
+}
+
+std::string ClientServer::NameOf(const std::string& name) {
+  std::string own;
+  ClientReactor& owner = impl_->reactors().Find(name);
+  owner.thread.Run([&] { own = owner.exports->NameOf(name); });
+  return own;
 }
 
 absl::Status ClientServer::AwaitRegistered(Duration timeout) {

@@ -18,6 +18,7 @@
 #include "lib/block/block_device.h"
 #include "lib/embed/cluster_file.h"
 #include "lib/env/log_sink.h"
+#include "lib/env/reactor.h"
 
 namespace storpool {
 class ClientFigures;
@@ -72,6 +73,10 @@ struct ClientServerOptions {
   // The cluster is shutting down, or this host was removed: destroy the server, but not from this
   // call, which comes on its thread. Without it the server takes no such order.
   std::function<void(std::string_view reason)> on_stop = nullptr;
+  // The session of a volume has ended while the program holds its Device. On that one's reactor.
+  std::function<void(const std::string& name, const std::string& global_id,
+                     const absl::Status& why)>
+      on_fenced = nullptr;
 };
 
 class ClientServer {
@@ -87,6 +92,10 @@ class ClientServer {
   ClientId id() const;
   // For AttachRequest.lease and DetachRequest.lease; 0 with a configured id. Any thread.
   uint64_t lease() const;
+  // Gives up a lease that has ended, and asks for a new one, for which AwaitRegistered then waits.
+  // Devices from before stay failed. Not during a call of lease(), or from the reactor's own
+  // thread.
+  absl::Status RenewLease();
 
   // With the port that was taken.
   const std::string& nbd_address() const;
@@ -137,6 +146,15 @@ class ClientServer {
   // "location.cluster.number" of the attached volume that has this name; empty if there is none.
   // Not from the reactor's own thread.
   std::string GlobalIdOf(const std::string& name);
+  // Likewise its name, for one that is given as "~" and its global id.
+  std::string NameOf(const std::string& name);
+
+  // These two are for a client with one reactor, and are used on it.
+  env::Reactor& reactor();
+  // If the device's session still lasts: calls `before`, and ends the session here. Its requests
+  // fail with `reason`. The volume stays attached, and is usable again only after a detach.
+  void Abandon(const Device& device, const std::function<void()>& before,
+               const absl::Status& reason);
 
   // Both wait for at most `timeout` (negative: for ever); not from the reactor's own thread.
   // Until metadata has taken this client in. kPermissionDenied if it never will; kDeadlineExceeded

@@ -71,6 +71,12 @@ void Exports::ReturnLease(client::Client& client, Waiters::Done done) {
   waiters_.Add(kReturnLeaseTime, look, late, std::move(done));
 }
 
+void Exports::ForgetLease() {
+  id_ = ClientId();
+  registered_ = refused_finally_ = false;
+  refusal_.clear();
+}
+
 std::string Exports::Who() const {
   return options_.leased && id() == ClientId() ? "a leased client"
                                                : absl::StrCat("client ", id().value());
@@ -94,6 +100,11 @@ VolumeId Exports::FindVolume(std::string_view name) const {
 std::string Exports::GlobalIdOf(std::string_view name) const {
   const auto it = volumes_.find(FindVolume(name));
   return it == volumes_.end() ? "" : it->second.volume->global_id();
+}
+
+std::string Exports::NameOf(std::string_view name) const {
+  const auto it = volumes_.find(FindVolume(name));
+  return it == volumes_.end() ? "" : it->second.volume->name();
 }
 
 ClientServer::Device Exports::FindDevice(std::string_view name) {
@@ -287,6 +298,9 @@ void Exports::OnGone(client::Volume& volume, const absl::Status& reason) {
   // Connections that have it open get errors until they are closed; then it can go.
   std::shared_ptr<block::SwitchDevice> device = std::move(it->second.device);
   volumes_.erase(it);
+  if (device.use_count() > 1 && options_.on_fenced) {
+    options_.on_fenced(volume.name(), volume.global_id(), reason);
+  }
   device->End(reason.ok() ? absl::CancelledError("detached") : reason);
   server_.CloseDevice(*device, [device] {});
 }

@@ -40,12 +40,15 @@ class Exports final : public client::ClientEvents, public nbd::ExportDirectory {
   void Stop(client::Client* client, absl::AnyInvocable<void()> done);
   // After Stop: gives a leased id back, and waits briefly until its attachments are gone.
   void ReturnLease(client::Client& client, Waiters::Done done);
+  // Before another client takes the place of one whose lease has ended.
+  void ForgetLease();
   // By name, or "~" and the global id. nullptr: there is none.
   ClientServer::Device FindDevice(std::string_view name);
   ClientServer::Device FindDevice(VolumeId id);
   // What FindDevice would give; VolumeId() if nothing.
   VolumeId FindVolume(std::string_view name) const;
   std::string GlobalIdOf(std::string_view name) const;  // empty: there is none
+  std::string NameOf(std::string_view name) const;      // likewise
   absl::Status NotAttached(std::string_view name) const;
   // None: volumes are no block devices here.
   const std::optional<kernel::Devices>& devices() const { return devices_; }

@@ -23,6 +23,7 @@
 namespace storpool::rpc {
 namespace {
 
+constexpr char kReasonPayload[] = "storpool/reason";
 using std::chrono::milliseconds;
 using std::chrono::steady_clock;
 
@@ -304,12 +305,21 @@ CallOutcome AdminClient::TryAt(const std::string& address, const Sending& sendin
   return outcome;
 }
 
+bool HasReason(const absl::Status& status, const std::string& reason) {
+  return status.GetPayload(kReasonPayload) == absl::Cord(reason);
+}
+
 absl::Status AdminClient::InWords(const CallOutcome& outcome, const std::string& what) const {
   if (outcome.ok()) return absl::OkStatus();
   if (outcome.is_answer) {
     // "busy" travels as kUnavailable, which is for metadata that cannot be reached here.
     const bool is_busy = outcome.error.name() == "busy";
-    return {is_busy ? absl::StatusCode::kFailedPrecondition : outcome.code, outcome.error.descr()};
+    absl::Status status(is_busy ? absl::StatusCode::kFailedPrecondition : outcome.code,
+                        outcome.error.descr());
+    if (!outcome.error.reason().empty()) {
+      status.SetPayload(kReasonPayload, absl::Cord(outcome.error.reason()));
+    }
+    return status;
   }
   return absl::DeadlineExceededError(absl::StrCat(
       what, ": metadata at ",

@@ -59,6 +59,9 @@ struct CallOutcome {
   bool ok() const { return code == absl::StatusCode::kOk; }
 };
 
+// Whether AdminClient::Call has failed with this ApiError.reason.
+bool HasReason(const absl::Status& status, const std::string& reason);
+
 class AdminClient {
  public:
   using Message = google::protobuf::Message;
