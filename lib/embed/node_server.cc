@@ -45,15 +45,17 @@ absl::Status CheckDiskMemory(uint64_t size_bytes) {
 
 // All copies of the result share one budget.
 node::OpenStore StoreOpener(const NodeServerOptions& options) {
-  if (!options.adapts_disk_memory) return chunkstore::ChunkStore::Open;
-  const CacheMemory memory = FindCacheMemory();
-  options.log->Log(env::LogLevel::kInfo, "node",
-                   absl::StrCat("the disks share ", memory.target_bytes >> 20,
-                                " MiB of index memory; --disk_memory sets a fixed size per disk"));
-  return [budget =
-              std::make_shared<chunkstore::SharedBudget>(memory.target_bytes, memory.limit_bytes)](
-             chunkstore::ChunkStore::Options store, const chunkstore::ClusterUuid& cluster,
-             auto done) {
+  std::shared_ptr<chunkstore::SharedBudget> budget = options.shared_budget;
+  if (budget == nullptr && options.adapts_disk_memory) {
+    const CacheMemory memory = FindCacheMemory();
+    options.log->Log(
+        env::LogLevel::kInfo, "node",
+        absl::StrCat("the disks share ", memory.target_bytes >> 20,
+                     " MiB of index memory; --disk_memory sets a fixed size per disk"));
+    budget = std::make_shared<chunkstore::SharedBudget>(memory.target_bytes, memory.limit_bytes);
+  }
+  return [budget](chunkstore::ChunkStore::Options store, const chunkstore::ClusterUuid& cluster,
+                  auto done) {
     store.shared_budget = budget;
     chunkstore::ChunkStore::Open(store, cluster, std::move(done));
   };

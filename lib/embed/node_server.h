@@ -20,6 +20,10 @@ class NodeFigures;
 class Readers;
 }  // namespace storpool
 
+namespace storpool::chunkstore {
+class SharedBudget;
+}  // namespace storpool::chunkstore
+
 namespace storpool::embed {
 
 struct NodeServerOptions {
@@ -72,6 +76,8 @@ struct NodeServerOptions {
   // Replaces `disk_key` once the node runs, so that the list can change. Called on other threads,
   // possibly after the server is destroyed.
   std::function<std::string()> current_disk_key = nullptr;
+  // Replaces `adapts_disk_memory`: the index caches of all nodes that are given it stay within it.
+  std::shared_ptr<chunkstore::SharedBudget> shared_budget = nullptr;
 };
 
 // kInvalidArgument: nobody could be told this address, since it is that of no one machine
