@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "bindings/c/arguments.h"
 #include "bindings/c/storpool_admin.h"
+#include "storpool/v1/backups.pb.h"
 
 namespace storpool::capi {
 namespace {
@@ -25,6 +26,7 @@ const Method* FindMethod(std::string_view name) {
 #define SP_ADMIN_METHOD(name, Request, Answer) \
   {#name, Request::default_instance(), Answer::default_instance()},
 #include "storpool/v1/admin_methods.inc"
+#include "storpool/v1/backup_methods.inc"
 #undef SP_ADMIN_METHOD
   };
   const Method* found = std::ranges::find(kMethods, name, &Method::name);
@@ -40,8 +42,9 @@ extern "C" int sp_call(sp_cluster* cluster, const char* method, const char* requ
   if (cluster == nullptr) return Missing("cluster");
   const Method* found = FindMethod(Text(method));
   if (found == nullptr) {
-    return cluster->Failed(SP_EINVAL, absl::StrCat("storpool.Admin has no non-streaming method \"",
-                                                   Text(method), "\"; see service.proto"));
+    return cluster->Failed(SP_EINVAL,
+                           absl::StrCat("metadata has no non-streaming method \"", Text(method),
+                                        "\"; see service.proto and backups.proto"));
   }
   const std::unique_ptr<AdminClient::Message> in(found->request.New()), out(found->answer.New());
   if (const auto parsed = util::JsonStringToMessage(Text(request, "{}"), in.get()); !parsed.ok()) {

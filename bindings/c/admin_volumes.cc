@@ -37,12 +37,6 @@ int VisitPages(sp_cluster* cluster, Request request, sp_volume_visitor visit, vo
   return SP_OK;
 }
 
-int Stat(sp_cluster* cluster, const char* name, VolumeInfoAnswer& info) {
-  VolumeInfoRequest request;
-  request.set_name(Text(name));
-  return Command(cluster, request, info);
-}
-
 int Delete(sp_cluster* cluster, const char* name, bool snapshot) {
   VolumeDeleteRequest request;
   request.set_name(Text(name));
@@ -84,7 +78,7 @@ int sp_volume_resize(sp_cluster* cluster, const char* name, uint64_t size, int a
   ClientStatusRequest catch_up;
   catch_up.set_client(sp_cluster_client(cluster));
   catch_up.set_wait(true);
-  Command(cluster, catch_up);
+  if (catch_up.client() != 0) Command(cluster, catch_up);
   return SP_OK;
 }
 

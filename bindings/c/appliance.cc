@@ -1,8 +1,7 @@
 // storpool_appliance.h: an embed::Appliance, and a connection to it like that to any cluster.
-#include "lib/embed/appliance.h"
+#include "lib/appliance/appliance.h"
 
-#include <atomic>
-#include <cstdlib>
+#include <functional>
 #include <map>
 #include <memory>
 #include <new>
@@ -15,26 +14,28 @@
 #include "absl/strings/str_join.h"
 #include "bindings/c/arguments.h"
 #include "bindings/c/host.h"
+#include "bindings/c/rocksdb_exit.h"
 #include "bindings/c/storpool_admin.h"
 #include "bindings/c/storpool_appliance.h"
+#include "bindings/c/storpool_backup.h"
+#include "bindings/c/storpool_health.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
-#include "lib/host/embedded_host.h"
+#include "lib/frontends/iscsi/controller/attached_targets.h"
 #include "lib/server/process/headroom.h"
+#include "storpool/v1/backups.pb.h"
 
 struct sp_appliance {
   struct Running {
     storpool::capi::GrpcUse grpc;
-    std::unique_ptr<storpool::embed::Appliance> servers;  // one of these two
-    std::unique_ptr<storpool::embed::EmbeddedHost> host;
-    std::string admin_address, nbd_address;
-    uint32_t export_client = 0;
+    std::unique_ptr<storpool::embed::Appliance> servers;
     sp_cluster cluster;
   };
 
   storpool::capi::HostLog log;
   storpool::embed::ApplianceOptions options;
   storpool::embed::HostSetupOptions setup;
-  std::string port;
+  std::string port, memory;
   std::unique_ptr<Running> running;
 };
 
@@ -44,10 +45,6 @@ namespace {
 using embed::Appliance;
 
 constexpr int64_t kConnectMs = 60'000;
-
-// Set when exit() is about to destroy RocksDB's static objects. From then on a database cannot be
-// closed, and its next start recovers it as after a crash.
-std::atomic<bool> is_exiting = false;
 
 bool IsOpen(const sp_appliance* appliance) {
   return appliance != nullptr && appliance->running != nullptr;
@@ -63,52 +60,77 @@ int RequireClosed(const sp_appliance* appliance) {
   return IsOpen(appliance) ? Report(SP_EINVAL, "the appliance is already open") : SP_OK;
 }
 
-absl::Status StartAlone(sp_appliance& appliance, sp_appliance::Running& running) {
-  auto servers = Appliance::Open(appliance.options);
-  if (!servers.ok()) return servers.status();
-  running.servers = *std::move(servers);
-  running.admin_address = running.servers->admin_address();
-  running.nbd_address = running.servers->nbd_address();
-  running.export_client = Appliance::kExportClient.value();
-  SP_RETURN_IF_ERROR(running.cluster.Set("metadata", running.admin_address));
-  SP_RETURN_IF_ERROR(running.cluster.Set("cluster", running.servers->cluster_file()));
-  return running.cluster.Set("client", absl::StrCat(Appliance::kHostClient.value()));
+uint32_t ExportClient(const sp_appliance& appliance) {
+  return appliance.running->servers->access().export_client.value();
 }
 
-absl::Status StartAsHost(sp_appliance& appliance, sp_appliance::Running& running) {
-  if (!appliance.port.empty() && !absl::SimpleAtoi(appliance.port, &appliance.setup.port)) {
-    return absl::InvalidArgumentError("the port is not a number: " + appliance.port);
+using Opener = std::function<absl::StatusOr<std::unique_ptr<Appliance>>()>;
+
+absl::Status Connect(sp_appliance::Running& running) {
+  const Appliance::Access& access = running.servers->access();
+  sp_cluster& cluster = running.cluster;
+  cluster.client_name = access.client_name;
+  cluster.state_folder = access.state_folder;
+  cluster.on_disk_forgotten = [&running] {
+    return Report(Shielded([&running] { return running.servers->DropForgotten(); }));
+  };
+  SP_RETURN_IF_ERROR(cluster.Set("metadata", absl::StrJoin(access.metadata, ",")));
+  SP_RETURN_IF_ERROR(cluster.Set("cluster", access.cluster_file));
+  SP_RETURN_IF_ERROR(cluster.Set(
+      "client", access.client == ClientId() ? "auto" : absl::StrCat(access.client.value())));
+  return cluster.Connect(kConnectMs);
+}
+
+int Start(sp_appliance* appliance, const char* directory, const Opener& open) {
+  if (const int error = RequireClosed(appliance)) return error;
+  if (IsForked()) return Report(ForkedError());
+  embed::ApplianceOptions& options = appliance->options;
+  if (!appliance->port.empty() && !absl::SimpleAtoi(appliance->port, &appliance->setup.port)) {
+    return Report(SP_EINVAL, "the port is not a number: " + appliance->port);
   }
-  auto host = embed::EmbeddedHost::Open(appliance.options, appliance.setup);
-  if (!host.ok()) return host.status();
-  running.host = *std::move(host);
-  const embed::HostLayout& layout = running.host->layout();
-  const auto status = ConnectAsHost(layout, running.host->config())->Ask(MetadataStatusRequest());
-  if (!status.ok()) return status.status();
-  running.admin_address =
-      absl::StrJoin(status->daemons(), ",",
-                    [](std::string* out, const auto& daemon) { *out += daemon.address(); });
-  running.nbd_address = running.host->nbd_address();
-  running.export_client = running.host->config().id;
-  // This host may get the metadata role later, and outlive the others.
-  SP_RETURN_IF_ERROR(running.cluster.Set(
-      "metadata", running.admin_address + "," + running.host->config().address));
-  SP_RETURN_IF_ERROR(running.cluster.Set("cluster", layout.cluster_file));
-  return running.cluster.Set("client", "auto");
+  if (!appliance->memory.empty() && !absl::SimpleAtoi(appliance->memory, &options.memory_bytes)) {
+    return Report(SP_EINVAL, "memory is not a number of bytes: " + appliance->memory);
+  }
+  if (options.disk_key.empty() && !options.recovery_key.empty()) {
+    return Report(SP_EINVAL, "a recovery key needs a disk key");
+  }
+  options.directory = Text(directory);
+  options.log = &appliance->log;
+  return Report(Shielded([&] {
+    SP_RETURN_IF_ERROR(embed::CheckHeadroom(0));  // for gRPC
+    auto running = std::make_unique<sp_appliance::Running>();
+    SP_ASSIGN_OR_RETURN(running->servers, open());
+    SP_RETURN_IF_ERROR(Connect(*running));
+    appliance->running = std::move(running);
+    WatchForExit();
+    return absl::OkStatus();
+  }));
 }
 
-absl::Status Start(sp_appliance& appliance, const char* directory, decltype(StartAlone) start) {
-  if (IsForked()) return ForkedError();
-  appliance.options.directory = Text(directory);
-  appliance.options.log = &appliance.log;
-  const SignalsBlocked blocked;
-  SP_RETURN_IF_ERROR(embed::CheckHeadroom(0));  // for gRPC
-  auto running = std::make_unique<sp_appliance::Running>();
-  SP_RETURN_IF_ERROR(start(appliance, *running));
-  SP_RETURN_IF_ERROR(running->cluster.Connect(kConnectMs));
-  appliance.running = std::move(running);
-  [[maybe_unused]] static const int registered = std::atexit([] { is_exiting = true; });
-  return absl::OkStatus();
+embed::ApplianceDisk DriveOf(const sp_drive& drive) {
+  return {Text(drive.path), drive.create_size, Text(drive.journal), drive.journal_create_size};
+}
+
+int AddDrive(sp_appliance& appliance, const sp_drive& drive, const std::vector<std::string>& groups,
+             uint32_t* disk) {
+  return Report(Shielded([&] {
+    const auto id = appliance.running->servers->AddDisk(DriveOf(drive), groups);
+    if (id.ok() && disk != nullptr) *disk = *id;
+    return id.status();
+  }));
+}
+
+int CheckLocation(sp_cluster* cluster, const char* name) {
+  BackupJobCreateRequest request;
+  request.set_kind(BackupJobCreateRequest::REFRESH);
+  request.set_location(name);
+  BackupJobAnswer answer;
+  if (const int error = Command(cluster, request, answer)) return error;
+  const int error = sp_job_wait(cluster, answer.job().id(), kConnectMs);
+  if (error == SP_OK) return error;
+  const std::string why = sp_last_message();
+  sp_job_cancel(cluster, answer.job().id());
+  return Report(error, absl::StrCat("location ", name, " cannot be used: ", why));
 }
 
 }  // namespace
@@ -126,6 +148,11 @@ int sp_appliance_set(sp_appliance* appliance, const char* key, const char* value
       {"nbd_tls", &options.nbd_tls},
       {"iscsi", &options.iscsi},
       {"iscsi_chap", &options.iscsi_chap},
+      {"vhost", &options.vhost},
+      {"metrics", &options.metrics},
+      {"disk_key", &options.disk_key},
+      {"recovery_key", &options.recovery_key},
+      {"memory", &appliance->memory},
       {"cluster_name", &appliance->setup.cluster_name},
       {"hostname", &appliance->setup.name},
       {"rack", &appliance->setup.rack},
@@ -133,9 +160,9 @@ int sp_appliance_set(sp_appliance* appliance, const char* key, const char* value
       {"port", &appliance->port}};
   const auto found = settings.find(Text(key));
   if (found == settings.end()) {
-    return Report(SP_EINVAL, "no such setting: " + Text(key) +
-                                 "; valid settings are admin, nbd, nbd_tls, iscsi, iscsi_chap, "
-                                 "cluster_name, hostname, rack, address and port");
+    const auto add_key = [](std::string* all, const auto& one) { *all += one.first; };
+    return Report(SP_EINVAL, absl::StrCat("no such setting: ", Text(key), "; valid settings are ",
+                                          absl::StrJoin(settings, ", ", add_key)));
   }
   *found->second = Text(value);
   return SP_OK;
@@ -143,32 +170,75 @@ int sp_appliance_set(sp_appliance* appliance, const char* key, const char* value
 
 int sp_appliance_add_disk(sp_appliance* appliance, const char* path, uint64_t create_size) {
   if (const int error = RequireClosed(appliance)) return error;
-  if (Text(path).empty()) return Missing("path");
-  appliance->options.disks.push_back({path, create_size});
-  return SP_OK;
+  const sp_drive drive = {path, create_size, nullptr, 0};
+  return sp_appliance_add_drive(appliance, &drive, nullptr);
+}
+
+int sp_appliance_add_drive(sp_appliance* appliance, const sp_drive* drive, uint32_t* disk) {
+  if (appliance == nullptr) return Missing("appliance");
+  if (drive == nullptr || Text(drive->path).empty()) return Missing("path");
+  if (!IsOpen(appliance)) {
+    appliance->options.disks.push_back(DriveOf(*drive));
+    return SP_OK;
+  }
+  if (const int error = RequireOpen(appliance)) return error;
+  return AddDrive(*appliance, *drive, {}, disk);
+}
+
+int sp_appliance_replace_drive(sp_appliance* appliance, uint32_t old_disk, const sp_drive* drive,
+                               uint32_t* disk) {
+  if (const int error = RequireOpen(appliance)) return error;
+  if (drive == nullptr || Text(drive->path).empty()) return Missing("path");
+  sp_cluster* const cluster = &appliance->running->cluster;
+  DiskInfo old;
+  if (const int error = FindDisk(cluster, old_disk, old)) return error;
+  if (!appliance->running->servers->Owns(old.disk())) {
+    return Report(SP_EINVAL, absl::StrCat("disk ", old_disk, " belongs to host ", old.host(),
+                                          "; replace it there"));
+  }
+  const bool is_up = old.disk().state() == Disk::UP;
+  DiskRemoveRequest remove;
+  remove.set_disk(old_disk);
+  if (!is_up) Command(cluster, remove);  // Its node may still hold the path, or may not run.
+  uint32_t added = 0;
+  const auto& groups = old.placement_groups();
+  if (const int error = AddDrive(*appliance, *drive, {groups.begin(), groups.end()}, &added)) {
+    return error;
+  }
+  if (disk != nullptr) *disk = added;
+  if (added == old_disk) return SP_OK;  // It is the old drive, which works again.
+  const int error =
+      is_up ? sp_disk_drain(cluster, old_disk, 1) : sp_disk_forget(cluster, old_disk, 0);
+  if (error == SP_OK) return error;
+  return Report(error, absl::StrCat("disk ", added, " was added, but ", sp_last_message()));
 }
 
 int sp_appliance_open(sp_appliance* appliance, const char* directory) {
-  if (const int error = RequireClosed(appliance)) return error;
-  return Report(Start(*appliance, directory, StartAlone));
+  return Start(appliance, directory, [=] { return Appliance::Open(appliance->options); });
+}
+
+int sp_appliance_recover(sp_appliance* appliance, const char* directory, int force) {
+  return Start(appliance, directory,
+               [=] { return Appliance::Recover(appliance->options, force != 0); });
 }
 
 int sp_appliance_create_cluster(sp_appliance* appliance, const char* directory) {
-  if (const int error = RequireClosed(appliance)) return error;
-  appliance->setup.token = std::nullopt;
-  return Report(Start(*appliance, directory, StartAsHost));
+  return Start(appliance, directory,
+               [=] { return Appliance::OpenHost(appliance->options, appliance->setup); });
 }
 
 int sp_appliance_join_cluster(sp_appliance* appliance, const char* directory, const char* token) {
-  if (const int error = RequireClosed(appliance)) return error;
-  appliance->setup.token = Text(token);
-  return Report(Start(*appliance, directory, StartAsHost));
+  return Start(appliance, directory, [=] {
+    embed::HostSetupOptions setup = appliance->setup;
+    setup.token = Text(token);
+    return Appliance::OpenHost(appliance->options, setup);
+  });
 }
 
 int sp_appliance_join_token(sp_appliance* appliance, uint64_t lifetime_s, char* token) {
   if (const int error = RequireOpen(appliance)) return error;
   if (token == nullptr) return Missing("token");
-  if (appliance->running->host == nullptr) {
+  if (appliance->running->servers->access().client != ClientId()) {
     return Report(SP_EINVAL, "no host can join a standalone appliance; create a cluster instead");
   }
   JoinTokenCreateRequest request;
@@ -184,40 +254,84 @@ sp_cluster* sp_appliance_cluster(sp_appliance* appliance) {
 }
 
 const char* sp_appliance_admin_address(const sp_appliance* appliance) {
-  return IsOpen(appliance) ? appliance->running->admin_address.c_str() : "";
+  return IsOpen(appliance) ? appliance->running->servers->access().admin_address.c_str() : "";
 }
 
 const char* sp_appliance_nbd_address(const sp_appliance* appliance) {
-  return IsOpen(appliance) ? appliance->running->nbd_address.c_str() : "";
+  return IsOpen(appliance) ? appliance->running->servers->nbd_address().c_str() : "";
 }
 
 int sp_appliance_export(sp_appliance* appliance, const char* name) {
   if (const int error = RequireOpen(appliance)) return error;
-  if (appliance->options.nbd.empty() && appliance->options.iscsi.empty()) {
-    return Report(SP_EINVAL, "cannot export: open the appliance with an nbd or iscsi address");
+  const embed::ApplianceOptions& options = appliance->options;
+  if (options.nbd.empty() && options.iscsi.empty() && options.vhost.empty()) {
+    return Report(SP_EINVAL,
+                  "cannot export: open the appliance with an nbd or iscsi address, or with vhost");
   }
   AttachRequest request;
   request.set_volume(Text(name));
-  request.set_client(appliance->running->export_client);
+  request.set_client(ExportClient(*appliance));
   return Command(&appliance->running->cluster, request);
 }
 
 int sp_appliance_unexport(sp_appliance* appliance, const char* name) {
   if (const int error = RequireOpen(appliance)) return error;
-  return sp_volume_detach(&appliance->running->cluster, name, appliance->running->export_client, 0);
+  return sp_volume_detach(&appliance->running->cluster, name, ExportClient(*appliance), 0);
+}
+
+int sp_appliance_export_list(sp_appliance* appliance, sp_export_visitor visit, void* context) {
+  if (const int error = RequireOpen(appliance)) return error;
+  AttachListRequest request;
+  request.set_client(ExportClient(*appliance));
+  std::string target;
+  const auto convert = [&, &options = appliance->options](const Attachment& one) {
+    if (!options.iscsi.empty()) target = controller::TargetOfAttached(one.global_id());
+    return sp_export{one.volume_name().c_str(), options.nbd.empty() ? "" : one.device().c_str(),
+                     target.c_str(), one.vhost_socket().c_str()};
+  };
+  return VisitEach(&appliance->running->cluster, request, &AttachListAnswer::mutable_attachments,
+                   convert, visit, context);
+}
+
+int sp_appliance_add_location(sp_appliance* appliance, const sp_location* location) {
+  if (const int error = RequireOpen(appliance)) return error;
+  if (location == nullptr || Text(location->url).empty()) return Missing("url");
+  const std::string url = location->url, name = Text(location->name);
+  const std::map<std::string, std::string> settings = {
+      {"URL", url.find("://") == std::string::npos ? embed::AbsolutePath(url) : url},
+      {"KEY_FILE", embed::AbsolutePath(Text(location->key_file))},
+      {"AWS_ACCESS_KEY_ID", Text(location->access_key_id)},
+      {"AWS_SECRET_ACCESS_KEY", Text(location->secret_access_key)},
+      {"AWS_REGION", Text(location->region)},
+      {"CA_FILE", embed::AbsolutePath(Text(location->ca_file))}};
+  sp_appliance::Running& running = *appliance->running;
+  if (const int error =
+          Report(Shielded([&] { return running.servers->SaveLocation(name, settings); }))) {
+    return error;
+  }
+  BackupLocationChangeRequest request;
+  request.set_what(BackupLocationChangeRequest::ADD);
+  request.set_name(name);
+  if (const int error = Command(&running.cluster, request))
+    return error == SP_EEXIST ? SP_OK : error;
+  const int error = CheckLocation(&running.cluster, location->name);
+  if (error == SP_OK) return error;
+  const std::string why = sp_last_message();
+  request.set_what(BackupLocationChangeRequest::REMOVE);
+  Command(&running.cluster, request);
+  return Report(error, why);
 }
 
 int sp_appliance_wait(sp_appliance* appliance, int64_t timeout_ms) {
   if (const int error = RequireOpen(appliance)) return error;
-  const sp_appliance::Running& running = *appliance->running;
-  const Deadline deadline = DeadlineIn(timeout_ms);
-  return Report(running.host ? running.host->AwaitFailure(deadline)
-                             : running.servers->AwaitFailure(deadline));
+  return Report(appliance->running->servers->AwaitFailure(DeadlineIn(timeout_ms)));
 }
 
 void sp_appliance_free(sp_appliance* appliance) {
-  if (IsOpen(appliance) && (IsForked() || is_exiting)) return;
-  const SignalsBlocked blocked;
+  if (IsOpen(appliance) && (IsForked() || IsExiting())) return;
+  if (IsOpen(appliance)) {
+    Shielded([appliance] { return appliance->running.reset(), absl::OkStatus(); }).IgnoreError();
+  }
   delete appliance;
 }
 

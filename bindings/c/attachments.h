@@ -20,6 +20,7 @@ class Attachments {
       : admin_(admin), client_(client), lease_(lease) {}
 
   ClientId client() const { return client_; }
+  uint64_t lease() const { return lease_; }
 
   // Metadata has taken note; the client hears of it by itself. It may be attached in this way
   // already. kNotFound, kFailedPrecondition (attached in another way, being detached),

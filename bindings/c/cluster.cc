@@ -8,6 +8,7 @@
 #include <new>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "bindings/c/errors.h"
@@ -16,6 +17,7 @@
 #include "lib/base/limits.h"
 #include "lib/embed/cluster_file.h"
 #include "lib/env/posix/file_log.h"
+#include "lib/env/tls/certificate_check.h"
 #include "lib/server/config/settings.h"
 #include "lib/server/listeners/encryption.h"
 #include "lib/server/process/headroom.h"
@@ -23,28 +25,34 @@
 
 namespace embed = storpool::embed;
 using storpool::ClientId;
+using storpool::capi::Attachments;
+using storpool::capi::DeadlineIn;
 using storpool::capi::Missing;
 using storpool::capi::Report;
-using storpool::capi::SignalsBlocked;
+using storpool::capi::Shielded;
 
 sp_cluster::~sp_cluster() {
-  SP_CHECK(open_volumes.load() == 0);
   SP_CHECK(!OnOwnThread());
-  Disconnect();
+  is_ending_ = true;
+  {
+    std::unique_lock lock(mutex_);
+    closed_.wait(lock, [this] { return closing_ == 0; });
+  }
+  SP_CHECK(open_volumes.load() == 0);
+  if (!grpc_) return;
+  Shielded([this] { return Disconnect(), absl::OkStatus(); }).IgnoreError();
 }
 
 void sp_cluster::Disconnect() {
-  const SignalsBlocked blocked;
   client_.reset();  // its thread ends: nothing is called any more
   requests_.reset();
-  attachments_.reset();
   admin_.reset();
   grpc_.reset();
   thread_ = {};
 }
 
 absl::Status sp_cluster::Set(std::string_view key, const std::string& value) {
-  if (client_ != nullptr) return absl::InvalidArgumentError("set before sp_cluster_connect");
+  if (admin_ != nullptr) return absl::InvalidArgumentError("set before sp_cluster_connect");
   if (key == "metadata") {
     metadata_ = embed::SplitAddresses(value);
     if (metadata_.empty()) return absl::InvalidArgumentError("metadata: no address in the value");
@@ -63,6 +71,11 @@ absl::Status sp_cluster::Set(std::string_view key, const std::string& value) {
     encryption_ = value;
   } else if (key == "authority") {
     authority_ = value;
+  } else if (key == "token") {
+    token_ = std::string(absl::StripAsciiWhitespace(value));
+    if (token_.empty() || !std::ranges::all_of(token_, absl::ascii_isgraph)) {
+      return absl::InvalidArgumentError("token: it is empty or has extra characters");
+    }
   } else if (key == "log") {
     if (value == "none") return log_.set_second(nullptr), absl::OkStatus();
     const auto level = embed::ParseLogLevel(value);
@@ -77,7 +90,8 @@ absl::Status sp_cluster::Set(std::string_view key, const std::string& value) {
   } else {
     return absl::InvalidArgumentError(absl::StrCat(
         "no such setting: ", std::string(key),
-        "; valid settings are metadata, client, cluster, encryption, authority, log and timeout"));
+        "; valid settings are metadata, client, cluster, token, encryption, authority, log and "
+        "timeout"));
   }
   keys_set_.emplace(key);
   return absl::OkStatus();
@@ -93,36 +107,55 @@ absl::Status sp_cluster::Configure(const std::string& config_file) {
 }
 
 absl::Status sp_cluster::Connect(int64_t timeout_ms) {
-  if (client_ != nullptr) return absl::InvalidArgumentError("connected already");
+  if (admin_ != nullptr) return absl::InvalidArgumentError("connected already");
   if (metadata_.empty()) return absl::InvalidArgumentError("the setting metadata is missing");
-  if (!keys_set_.contains("client")) {
+  if (token_.empty() && !keys_set_.contains("client")) {
     return absl::InvalidArgumentError("the setting client is missing; set it to an id or auto");
   }
-  if (cluster_file_.empty()) {
+  if (token_.empty() && cluster_file_.empty()) {
     return absl::InvalidArgumentError(
         "the setting cluster is missing; set it, or STORPOOL_CLUSTER in the machine's settings, to "
         "the path of the cluster file");
   }
-  const absl::Status status = Start(timeout_ms);
-  if (!status.ok()) Disconnect();
-  return status;
+  if (storpool::capi::IsForked()) return storpool::capi::ForkedError();
+  return Shielded([&] {
+    SP_RETURN_IF_ERROR(embed::CheckHeadroom(0));  // for gRPC
+    grpc_.emplace();
+    absl::Status status = token_.empty() ? Start(timeout_ms) : StartWithToken(timeout_ms);
+    if (!status.ok()) Disconnect();
+    return status;
+  });
+}
+
+absl::Status sp_cluster::StartWithToken(int64_t timeout_ms) {
+  if (authority_.empty()) {
+    return absl::InvalidArgumentError(
+        "a token is sent only to a verified server: set authority to a file with the CA "
+        "certificate, which 'storpoolctl access authority' prints");
+  }
+  const absl::StatusOr<std::string> authority = storpool::env::LoadAuthorities(authority_);
+  if (!authority.ok()) return absl::InvalidArgumentError(authority.status().message());
+  key_.word = token_;
+  key_.authority = *authority;
+  key_.authority_path = authority_;
+  key_.says = "libstorpool";
+  admin_ = std::make_unique<storpool::capi::AdminClient>(metadata_, key_);
+  return admin_->Ask(storpool::AccessStatusRequest(), timeout_ms).status();
 }
 
 absl::Status sp_cluster::Start(int64_t timeout_ms) {
-  if (storpool::capi::IsForked()) return storpool::capi::ForkedError();
-  const SignalsBlocked blocked;
-  SP_RETURN_IF_ERROR(embed::CheckHeadroom(0));  // for gRPC
-  grpc_.emplace();
   const auto file = embed::LoadClusterFile(cluster_file_);
   if (!file.ok()) {
     return absl::InvalidArgumentError(std::string(file.status().message()));
   }
-  auto key = embed::MemberKey(*file, "", embed::ParseEncryption(encryption_).value(), authority_);
+  auto key = embed::MemberKey(*file, state_folder, embed::ParseEncryption(encryption_).value(),
+                              authority_);
   if (!key.ok()) return key.status();
   embed::ClientServerOptions options;
   options.id = id_;
   options.leased = id_ == ClientId();
-  if (options.leased) {
+  options.name = client_name;
+  if (options.leased && options.name.empty()) {
     options.name =
         absl::StrCat(embed::HostName(), ":", program_invocation_short_name, "[", getpid(), "]");
   }
@@ -132,6 +165,8 @@ absl::Status sp_cluster::Start(int64_t timeout_ms) {
   options.encryption = encryption_;
   options.authority = authority_;
   options.log = &log_;
+  options.state_folder = state_folder;
+  options.on_fenced = std::bind_front(&sp_cluster::OnFenced, this);
   auto client = embed::ClientServer::Start(options);
   if (!client.ok()) return client.status();
   client_ = *std::move(client);
@@ -140,25 +175,85 @@ absl::Status sp_cluster::Start(int64_t timeout_ms) {
   SP_RETURN_IF_ERROR(
       client_->AwaitRegistered(storpool::capi::LeftUntil(storpool::capi::DeadlineIn(timeout_ms))));
   key->says = absl::StrCat("libstorpool client ", client_->id().value());
-  admin_ = std::make_unique<storpool::capi::AdminClient>(metadata_, *key);
-  attachments_ =
-      std::make_unique<storpool::capi::Attachments>(*admin_, client_->id(), client_->lease());
+  key_ = *key;
+  admin_ = std::make_unique<storpool::capi::AdminClient>(metadata_, key_);
   return absl::OkStatus();
 }
 
-int sp_cluster::Call(google::protobuf::Message& request, google::protobuf::Message& answer) {
-  if (const int why = WhyNotWait(); why != SP_OK) return why;
-  if (admin_ == nullptr) {
-    return Failed(SP_EUNAVAILABLE, "not connected: call sp_cluster_connect first");
-  }
-  const SignalsBlocked blocked;
+int sp_cluster::Call(const google::protobuf::Message& request, google::protobuf::Message& answer) {
+  if (const int why = WhyNotCall(); why != SP_OK) return why;
   const absl::Status status =
-      admin_->Call(request, answer, storpool::capi::DeadlineIn(admin_timeout_ms_));
+      Shielded([&] { return admin_->Call(request, answer, DeadlineIn(admin_timeout_ms_)); });
   return status.ok() ? SP_OK : Failed(status);
 }
 
+Attachments sp_cluster::attachments() {
+  const std::lock_guard lock(lease_mutex_);
+  return {*admin_, client_->id(), client_->lease()};
+}
+
+absl::Status sp_cluster::RenewLease(const Attachments& lost, storpool::capi::Deadline deadline) {
+  {
+    const std::lock_guard lock(lease_mutex_);
+    if (client_->lease() == lost.lease()) SP_RETURN_IF_ERROR(client_->RenewLease());
+  }
+  return client_->AwaitRegistered(storpool::capi::LeftUntil(deadline));
+}
+
+void sp_cluster::KeepDetaching(const Attachments& attachments, const std::string& name,
+                               const std::string& identity) {
+  constexpr int64_t kAttemptMs = 1000;  // also the longest that freeing the cluster waits
+  const auto held = BeginClosing(name, identity);
+  storpool::capi::Thread thread;
+  const bool has_started = thread.Start([=, this] {
+    while (absl::IsDeadlineExceeded(attachments.Detach(identity, DeadlineIn(kAttemptMs)))) {
+      if (is_ending_) break;
+    }
+    EndClosing(held);
+  });
+  has_started ? thread.Detach() : EndClosing(held);
+}
+
+storpool::capi::Uses::Ref sp_cluster::BeginClosing(const std::string& name,
+                                                   const std::string& identity) {
+  const std::lock_guard lock(mutex_);
+  ++closing_;
+  return uses_.Hold(name, identity);
+}
+
+void sp_cluster::EndClosing(storpool::capi::Uses::Ref held) {
+  const std::lock_guard lock(mutex_);
+  uses_.Release(held);
+  --closing_;
+  closed_.notify_all();
+}
+
+void sp_cluster::Subscribe(storpool::capi::EventQueue& queue) {
+  const std::lock_guard lock(mutex_);
+  subscribers_.insert(&queue);
+}
+
+void sp_cluster::Unsubscribe(storpool::capi::EventQueue& queue) {
+  const std::lock_guard lock(mutex_);
+  subscribers_.erase(&queue);
+}
+
+void sp_cluster::OnFenced(const std::string& name, const std::string& global_id,
+                          const absl::Status& why) {
+  const std::string text = absl::StrCat("volume ", name, " is fenced: ", why.message());
+  const std::lock_guard lock(mutex_);
+  for (storpool::capi::EventQueue* queue : subscribers_) {
+    queue->Push({SP_VOLUME_FENCED, text, std::nullopt, name, global_id});
+  }
+}
+
+int sp_cluster::WhyNotCall() {
+  if (const int why = WhyNotWait(); why != SP_OK || admin_ != nullptr) return why;
+  return Failed(SP_EUNAVAILABLE, "not connected: call sp_cluster_connect first");
+}
+
 int sp_cluster::WhyNotWait() const {
-  if (client_ != nullptr && storpool::capi::IsForked()) {
+  if (admin_ != nullptr && storpool::capi::IsForked()) {
     return Report(storpool::capi::ForkedError());
   }
   return OnOwnThread() ? Report(SP_EDEADLOCK, sp_strerror(SP_EDEADLOCK)) : SP_OK;

@@ -2,6 +2,8 @@
 #pragma once
 
 #include <atomic>
+#include <condition_variable>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -13,6 +15,7 @@
 
 #include "absl/status/status.h"
 #include "bindings/c/attachments.h"
+#include "bindings/c/events.h"
 #include "bindings/c/host.h"
 #include "bindings/c/requests.h"
 #include "bindings/c/storpool.h"
@@ -32,34 +35,58 @@ struct sp_cluster {
   absl::Status Configure(const std::string& config_file);
   absl::Status Connect(int64_t timeout_ms);
   // Runs an admin command for a C caller.
-  int Call(google::protobuf::Message& request, google::protobuf::Message& answer);
+  int Call(const google::protobuf::Message& request, google::protobuf::Message& answer);
+  // Replaces `lost`, whose lease has ended, unless another thread has done that.
+  absl::Status RenewLease(const storpool::capi::Attachments& lost,
+                          storpool::capi::Deadline deadline);
+  // Repeats a detach on a thread of its own until metadata answers.
+  void KeepDetaching(const storpool::capi::Attachments& attachments, const std::string& name,
+                     const std::string& identity);
+  // Around work on another thread, for which opening the volume and freeing the cluster wait.
+  storpool::capi::Uses::Ref BeginClosing(const std::string& name, const std::string& identity);
+  void EndClosing(storpool::capi::Uses::Ref held);
+  // The queue hears of volumes that are fenced.
+  void Subscribe(storpool::capi::EventQueue& queue);
+  void Unsubscribe(storpool::capi::EventQueue& queue);
 
   // The number of `status`, whose text is kept for sp_cluster_message and sp_last_message.
   int Failed(const absl::Status& status);
   int Failed(int error, std::string_view text);
   std::string message() const;
 
-  // Null unless connected.
+  // Null unless connected; `client` also with a token.
+  storpool::capi::AdminClient* admin() { return admin_.get(); }
   storpool::embed::ClientServer* client() { return client_.get(); }
   storpool::capi::Requests& requests() { return *requests_; }
-  const storpool::capi::Attachments& attachments() const { return *attachments_; }
-  uint32_t client_id() const { return attachments_ ? attachments_->client().value() : 0; }
+  // Under the present lease.
+  storpool::capi::Attachments attachments();
+  uint32_t client_id() const { return client_ ? client_->id().value() : 0; }
+  int64_t timeout_ms() const { return admin_timeout_ms_; }
+  std::string authority() const { return key_.CurrentAuthority(); }
   storpool::capi::Uses& uses() { return uses_; }
   // Whether the caller is a callback.
   bool OnOwnThread() const { return std::this_thread::get_id() == thread_; }
   // SP_OK, or why a call that waits for the client's thread cannot be made here: that thread is the
   // caller, or stayed behind in the process that has connected.
   int WhyNotWait() const;
+  // The same, or that it is not connected.
+  int WhyNotCall();
 
   std::atomic<uint64_t> open_volumes = 0;
+  // An appliance sets these before it connects.
+  std::string client_name, state_folder;
+  std::function<int()> on_disk_forgotten;
 
  private:
   absl::Status Start(int64_t timeout_ms);
+  absl::Status StartWithToken(int64_t timeout_ms);
   void Disconnect();
+  void OnFenced(const std::string& name, const std::string& global_id, const absl::Status& why);
 
   std::vector<std::string> metadata_;
   std::string cluster_file_;
-  std::string encryption_, authority_;
+  std::string encryption_, authority_, token_;
+  storpool::rpc::Key key_;
   storpool::ClientId id_;  // 0: leased
   int64_t admin_timeout_ms_ = 60'000;
   std::set<std::string> keys_set_;
@@ -68,10 +95,14 @@ struct sp_cluster {
   std::unique_ptr<storpool::capi::AdminClient> admin_;
   std::unique_ptr<storpool::embed::ClientServer> client_;
   std::unique_ptr<storpool::capi::Requests> requests_;
-  std::unique_ptr<storpool::capi::Attachments> attachments_;
+  std::mutex lease_mutex_;  // held while the lease is read or replaced
   storpool::capi::Uses uses_;
   std::thread::id thread_;  // of the client's reactor
 
   mutable std::mutex mutex_;  // guards what follows
   std::string message_;
+  std::set<storpool::capi::EventQueue*> subscribers_;
+  int closing_ = 0;
+  std::condition_variable closed_;
+  std::atomic<bool> is_ending_ = false;
 };

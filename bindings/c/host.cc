@@ -4,10 +4,12 @@
 #include <grpc/support/log.h>
 #include <openssl/crypto.h>
 #include <pthread.h>
+#include <signal.h>
 
 #include <atomic>
 #include <chrono>
 #include <climits>
+#include <cstdlib>
 #include <mutex>
 #include <string>
 #include <thread>
@@ -71,24 +73,77 @@ void AfterForkInChild() {
   grpc_state.mutex.unlock();
 }
 
-}  // namespace
+// Threads that are started during its lifetime inherit its mask.
+class SignalsBlocked {
+ public:
+  SignalsBlocked() {
+    sigset_t all;
+    sigfillset(&all);
+    sigdelset(&all, SIGBUS);  // The NVMe driver handles it for a pulled drive; blocked, it kills.
+    pthread_sigmask(SIG_BLOCK, &all, &before_);
+  }
+  SignalsBlocked(const SignalsBlocked&) = delete;
+  SignalsBlocked& operator=(const SignalsBlocked&) = delete;
+  ~SignalsBlocked() { pthread_sigmask(SIG_SETMASK, &before_, nullptr); }
 
-SignalsBlocked::SignalsBlocked() {
-  sigset_t all;
-  sigfillset(&all);
-  sigdelset(&all, SIGBUS);  // the NVMe driver handles it when a drive is pulled; blocked, it kills
-  pthread_sigmask(SIG_BLOCK, &all, &before_);
+ private:
+  sigset_t before_;
+};
+
+constexpr std::chrono::seconds kExitLimit{15};
+std::atomic<int> unfinished_at_exit = 0;
+
+void AwaitUnfinished() {
+  const auto limit = std::chrono::steady_clock::now() + kExitLimit;
+  while (!IsForked() && unfinished_at_exit > 0 && std::chrono::steady_clock::now() < limit) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  }
 }
 
-SignalsBlocked::~SignalsBlocked() {
-  sigset_t ours;
-  sigemptyset(&ours);
-  for (const int signal : {SIGPIPE, SIGXFSZ}) {
-    if (sigismember(&before_, signal) == 0) sigaddset(&ours, signal);
-  }
-  const timespec no_wait = {};
-  while (sigtimedwait(&ours, nullptr, &no_wait) > 0) continue;
-  pthread_sigmask(SIG_SETMASK, &before_, nullptr);
+}  // namespace
+
+Thread::~Thread() {
+  if (thread_ && pthread_equal(*thread_, pthread_self()) != 0) Detach();
+  if (thread_) pthread_join(*thread_, nullptr);
+}
+
+bool Thread::Start(std::function<void()> work) {
+  using Work = std::function<void()>;
+  const auto run = [](void* given) -> void* {
+    const std::unique_ptr<Work> owned(static_cast<Work*>(given));
+    (*owned)();
+    return nullptr;
+  };
+  Work* const given = new Work(std::move(work));
+  const SignalsBlocked blocked;
+  if (pthread_create(&thread_.emplace(), nullptr, run, given) == 0) return true;
+  thread_.reset();
+  delete given;
+  return false;
+}
+
+void Thread::Detach() {
+  if (const auto thread = std::exchange(thread_, std::nullopt)) pthread_detach(*thread);
+}
+
+absl::Status Shielded(absl::FunctionRef<absl::Status()> work) {
+  absl::Status status;
+  if (Thread().Start([&] { status = work(); })) return status;
+  const SignalsBlocked blocked;
+  return work();
+}
+
+bool RunBeforeExit(std::function<void()> work) {
+  [[maybe_unused]] static const int registered = std::atexit(AwaitUnfinished);
+  ++unfinished_at_exit;
+  Thread thread;
+  const bool has_started = thread.Start([work = std::move(work)] {
+    work();
+    --unfinished_at_exit;
+  });
+  thread.Detach();
+  if (!has_started) --unfinished_at_exit;
+  return has_started;
 }
 
 GrpcUse::GrpcUse() {

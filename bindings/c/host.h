@@ -1,29 +1,43 @@
 // The library's conduct in its host process: signals, forks and logging.
 #pragma once
 
-#include <signal.h>
+#include <pthread.h>
 
+#include <functional>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <utility>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "lib/env/log_sink.h"
 
 namespace storpool::capi {
 
-// Threads that are started during its lifetime inherit a mask that leaves all signals to the host.
-// A SIGPIPE or SIGXFSZ that the library causes on the calling thread meanwhile is discarded.
-class SignalsBlocked {
+// A thread that leaves all signals to the host, as do the threads that it starts.
+class Thread {
  public:
-  SignalsBlocked();
-  SignalsBlocked(const SignalsBlocked&) = delete;
-  SignalsBlocked& operator=(const SignalsBlocked&) = delete;
-  ~SignalsBlocked();
+  Thread() = default;
+  Thread(const Thread&) = delete;
+  Thread& operator=(const Thread&) = delete;
+  // Waits for its end, unless it is the caller.
+  ~Thread();
+
+  // False if the process can have no more threads.
+  bool Start(std::function<void()> work);
+  void Detach();
 
  private:
-  sigset_t before_;
+  std::optional<pthread_t> thread_;
 };
+
+// Runs `work` on a Thread and waits for it, so that the caller's signals are delivered meanwhile,
+// while the threads that gRPC or a server starts take none, and a SIGPIPE or SIGXFSZ is discarded.
+absl::Status Shielded(absl::FunctionRef<absl::Status()> work);
+
+// Runs `work` on a Thread for which only exit() waits, for some seconds. False as for Start.
+bool RunBeforeExit(std::function<void()> work);
 
 // Held for as long as something uses gRPC. A child that is forked meanwhile inherits gRPC's locks
 // without its threads, and cannot use the library.

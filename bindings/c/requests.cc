@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -41,7 +42,15 @@ class Requests::Request final : public block::BlockIo {
     if (op == block::BlockOp::kRead && !IsCopied()) target = {wanted.memory, wanted.size_bytes};
   }
 
+  Duration WaitedFor(const Target& about, Instant now) {
+    if (!is_in_flight_ || about_ != &about) return {};
+    if (!first_seen_) first_seen_ = now;
+    return now - *first_seen_;
+  }
+
   void Start() {
+    is_in_flight_ = true;
+    first_seen_.reset();
     if (!IsCopied()) return about_->device->Start(this);
     // The whole of it, before the first piece is written.
     const uint64_t end = about_->device->info().size_bytes;
@@ -59,6 +68,7 @@ class Requests::Request final : public block::BlockIo {
     const uint64_t next = offset_bytes + size_bytes - wanted_.offset_bytes;
     if (IsCopied() && status.ok() && next < wanted_.size_bytes) return StartPiece(next);
     status_ = status;
+    is_in_flight_ = false;
     if (wanted_.polled) return owner_.QueueForPoll(this);
     CallBack();
   }
@@ -110,6 +120,8 @@ class Requests::Request final : public block::BlockIo {
   std::vector<iovec> buffers_;  // the parts that are not transferred yet
   size_t next_buffer_ = 0;
   absl::Status status_;
+  bool is_in_flight_ = false;  // reactor only, like the next
+  std::optional<Instant> first_seen_;
 };
 
 Requests::Requests(embed::ClientServer& client) : client_(client) {}
@@ -177,6 +189,13 @@ int Requests::Poll(Target& target) {
   lock.lock();
   --target.polling;
   return count;
+}
+
+Duration Requests::LongestWait(const Target& target, Instant now) {
+  const std::lock_guard lock(mutex_);
+  Duration longest;
+  for (const auto& request : all_) longest = std::max(longest, request->WaitedFor(target, now));
+  return longest;
 }
 
 bool Requests::Close(Target& target) {

@@ -60,6 +60,9 @@ class Requests {
   bool Close(Target& target);
   // Runs the callbacks of the target's completed polled requests, and returns their number.
   int Poll(Target& target);
+  // On the reactor. For how long the target's oldest request has been in flight, counted from the
+  // first of these calls that saw it.
+  Duration LongestWait(const Target& target, Instant now);
 
  private:
   class Request;

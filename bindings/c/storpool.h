@@ -9,7 +9,8 @@
  *     sp_volume_close(volume);
  *     sp_cluster_free(cluster);
  *
- * storpool_admin.h creates and manages volumes. storpool_appliance.h runs a cluster in the process.
+ * storpool_admin.h, storpool_health.h and storpool_backup.h manage a cluster. storpool_appliance.h
+ * runs one in the process.
  *
  * WHAT IS PROMISED
  *     A write, trim or write of zeroes that has completed without an error is durable on every
@@ -21,8 +22,9 @@
  *     checked against the checksums that were made when they were written.
  *
  *     A request ends when the cluster has answered it, or when the session of its volume has ended:
- *     never because time has passed. While mirrors fail over, requests wait and then succeed; the
- *     library sends them again itself, and each is done once.
+ *     never because time has passed, unless sp_volume_set_timeout() asks for that. While mirrors
+ *     fail over, requests wait and then succeed; the library sends them again itself, and each is
+ *     done once.
  *
  * THREADS
  *     Every function may be called from any thread, unless its description says otherwise. Each
@@ -33,7 +35,8 @@
  *     that are made while it is busy wake it once. What is written is copied there once; what is
  *     read goes to the caller's memory directly.
  *     A handle may be freed or closed once, when no other thread is in a call with it.
- *     The library's threads take none of the program's signals. It raises no SIGPIPE.
+ *     The library's threads take none of the program's signals. A thread that waits in a call still
+ *     gets them, and goes on waiting after a handler. The library raises no SIGPIPE.
  *
  * FORK
  *     A child of fork() can connect if the parent had freed all its connected clusters before the
@@ -60,7 +63,7 @@ extern "C" {
 #endif
 
 /* The version of this header: major << 16 | minor. */
-#define SP_VERSION 0x00000002u
+#define SP_VERSION 0x00000003u
 /* That of the library in use. Less than SP_VERSION: functions of this header may be missing. */
 uint32_t sp_version(void);
 
@@ -75,7 +78,7 @@ enum sp_error {
   SP_ENOSPC = -5,    /* the cluster has no room: nothing of the request was done */
   SP_EIO = -6,       /* all copies of the data are damaged or lost */
   SP_EFENCED = -7,   /* the session ended: detached by force, or taken over. Open again if right */
-  SP_ETIMEDOUT = -8, /* no answer from metadata in time; I/O requests never time out */
+  SP_ETIMEDOUT = -8, /* no answer in time from metadata, or see sp_volume_set_timeout() */
   SP_EUNAVAILABLE = -9, /* not connected; or the volume is being closed; or after a fork */
   SP_EDEADLOCK = -10,   /* a call that waits, from within a callback */
   SP_EINTERNAL = -11,   /* a bug of the library: the message says more */
@@ -138,6 +141,8 @@ sp_cluster* sp_cluster_new(void);
  *                Required.
  *     cluster    the cluster file, which says which cluster it is and holds its secret: made by
  *                `storpoolctl metadata init`. Required.
+ *     token      in place of "cluster" and "client", for management only: no volume can be opened.
+ *                It needs "authority".
  *     encryption "auto", the default: the talk with metadata is encrypted, unless that is of a
  *                release without TLS; "control": it always is; "data": so are reads and writes.
  *     authority  a PEM file: who has signed metadata's certificate, if not the cluster itself.
@@ -160,8 +165,9 @@ int sp_cluster_configure(sp_cluster* cluster, const char* config_file);
 /*
  * Connects and waits until metadata has accepted this client, at most `timeout_ms` milliseconds
  * (negative: for ever). Once. Later losses of the connection mend themselves; volumes go on without
- * it until a node or disk fails: then requests for what lies there wait for metadata. No other call
- * for this cluster may be under way.
+ * it until a node or disk fails: then requests for what lies there wait for metadata. A leased id
+ * expires after 30 s of silence: open volumes then give SP_EFENCED, and the next sp_volume_open()
+ * leases a new id. No other call for this cluster may be under way.
  *
  * SP_EINVAL: a required key is missing, the cluster file cannot be read, or connected already.
  * SP_EACCES: another cluster, a wrong secret, or another process has had this client's number for
@@ -234,9 +240,30 @@ uint64_t sp_volume_size(const sp_volume* volume);
  * make meanwhile are refused: SP_EUNAVAILABLE. NULL is allowed. Not from within a callback
  * (SP_EDEADLOCK: the only result after which the handle still lives).
  *
- * SP_ETIMEDOUT: metadata has not confirmed the detach within 10 s; it may still happen.
+ * SP_ETIMEDOUT: metadata has not confirmed the detach within 10 s. The library keeps trying until
+ * the cluster is freed.
  */
 int sp_volume_close(sp_volume* volume);
+
+/*
+ * Closes the volume from anywhere: at once if that is possible, otherwise after the calling
+ * callback has returned. Then calls `released`, unless it is NULL, perhaps on another thread; that
+ * may free the cluster. sp_cluster_free() waits for such a close.
+ */
+void sp_volume_release(sp_volume* volume, void (*released)(void* context), void* context);
+
+/*
+ * Limits how long requests wait, including those in flight; negative, the default: no limit. A
+ * failover takes some seconds, so choose well above that. sp_volume_close() then takes at most
+ * about twice as long.
+ *
+ * When a request is late, the session ends: all requests of this connection's handles of the volume
+ * fail with SP_ETIMEDOUT, now and later, and their buffers are left alone. Each piece of an
+ * abandoned write is done whole or not at all, and may still be done until the volume is detached.
+ * The library detaches it as soon as the cluster answers, and opening it again waits for that: from
+ * then on its contents change only through new requests.
+ */
+int sp_volume_set_timeout(sp_volume* volume, int64_t timeout_ms);
 
 /* ------------------------------------------------------------------------- requests that wait */
 

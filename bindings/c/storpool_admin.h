@@ -10,7 +10,8 @@
  * Results go to visitors (see sp_extent_visitor). What a visitor receives is valid until it
  * returns, and its strings are never NULL. In arguments, a NULL string is the same as "".
  *
- * The layouts of these structures never change. sp_call() reaches everything that they omit.
+ * The layouts of these structures never change. storpool_health.h and storpool_backup.h have more
+ * calls, and sp_call() reaches everything else.
  */
 #pragma once
 
@@ -48,6 +49,19 @@ int sp_volume_resize(sp_cluster* cluster, const char* name, uint64_t size, int a
 /* Takes a crash-consistent snapshot of `volume`, which may be in use. */
 int sp_snapshot_create(sp_cluster* cluster, const char* volume, const char* name);
 
+/* Takes snapshot names[i] of volumes[i], all at one instant. */
+int sp_snapshot_create_group(sp_cluster* cluster, const char* const* volumes,
+                             const char* const* names, size_t count);
+
+/* Renames a volume or snapshot, also while it is open. */
+int sp_volume_rename(sp_cluster* cluster, const char* name, const char* new_name);
+
+/* Discards what was written since `snapshot`. SP_EBUSY: the volume is attached. */
+int sp_volume_revert(sp_cluster* cluster, const char* name, const char* snapshot);
+
+/* Gives the volume another template, also while it is open. Its data moves in the background. */
+int sp_volume_move(sp_cluster* cluster, const char* name, const char* template_name);
+
 /* SP_EBUSY: it is attached. Clones of a deleted snapshot keep their data. */
 int sp_volume_delete(sp_cluster* cluster, const char* name);
 int sp_snapshot_delete(sp_cluster* cluster, const char* name);
@@ -75,6 +89,58 @@ int sp_snapshot_list(sp_cluster* cluster, const char* volume, sp_volume_visitor 
  */
 int sp_snapshot_changes(sp_cluster* cluster, const char* snapshot, const char* since,
                         sp_extent_visitor visit, void* context);
+
+/* ---------------------------------------------------------------------------- tags and limits */
+
+typedef struct sp_tag {
+  const char* name;
+  const char* value;
+} sp_tag;
+
+typedef struct sp_volume_settings {
+  uint64_t iops;      /* 0: no limit */
+  uint64_t bandwidth; /* likewise, in bytes per second */
+  const sp_tag* tags;
+  size_t tag_count;
+} sp_volume_settings;
+
+typedef int (*sp_settings_visitor)(void* context, const sp_volume_settings* settings);
+
+/* An empty value removes the tag. */
+int sp_volume_set_tag(sp_cluster* cluster, const char* name, const char* tag, const char* value);
+int sp_volume_set_limits(sp_cluster* cluster, const char* name, uint64_t iops, uint64_t bandwidth);
+int sp_volume_settings_stat(sp_cluster* cluster, const char* name, sp_settings_visitor visit,
+                            void* context);
+
+/* -------------------------------------------------------------------------------------- trash */
+
+typedef struct sp_trashed {
+  const char* name; /* that it had */
+  const char* global_id;
+  uint64_t size;
+  uint64_t seconds_left;
+} sp_trashed;
+
+typedef int (*sp_trash_visitor)(void* context, const sp_trashed* volume);
+
+/* How long volumes that are deleted from now on can be undeleted; 0: not at all. */
+int sp_trash_set_retention(sp_cluster* cluster, uint64_t seconds);
+int sp_trash_list(sp_cluster* cluster, sp_trash_visitor visit, void* context);
+/* `name` is its former one, or "~" and its global id. Without `new_name` it gets the former. */
+int sp_trash_undelete(sp_cluster* cluster, const char* name, const char* new_name);
+int sp_trash_purge(sp_cluster* cluster, const char* name);
+
+/* ------------------------------------------------------------------------------------- tokens */
+
+enum sp_role { SP_ROLE_READ = 1, SP_ROLE_OPERATE = 2, SP_ROLE_ADMIN = 3 };
+
+/* `authority` is the CA certificate, in PEM form, by which the token's user verifies metadata. */
+typedef int (*sp_token_visitor)(void* context, const char* token, const char* authority);
+
+/* Visits the new token once; it cannot be read again. `lifetime_s` 0: it never expires. */
+int sp_token_create(sp_cluster* cluster, const char* name, int role, uint64_t lifetime_s,
+                    sp_token_visitor visit, void* context);
+int sp_token_delete(sp_cluster* cluster, const char* name);
 
 /* ---------------------------------------------------------------------------------- placement */
 
@@ -167,9 +233,9 @@ int sp_plan(const sp_plan_input* input, sp_plan_visitor visit, void* context);
 /* ---------------------------------------------------------------------------- any other command */
 
 /*
- * Calls a non-streaming method of the gRPC service storpool.Admin, such as "VolumeRevert". Request
- * and answer use protobuf's JSON mapping; a NULL request is "{}". Unless `answer` is NULL, *answer
- * receives a string to release with sp_free(), or NULL on failure.
+ * Calls a non-streaming method of the gRPC services storpool.Admin and storpool.Backups, such as
+ * "DiskScrub". Request and answer use protobuf's JSON mapping; a NULL request is "{}". Unless
+ * `answer` is NULL, *answer receives a string to release with sp_free(), or NULL on failure.
  */
 int sp_call(sp_cluster* cluster, const char* method, const char* request, char** answer);
 void sp_free(char* answer);

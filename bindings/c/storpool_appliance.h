@@ -27,10 +27,21 @@ sp_appliance* sp_appliance_new(void);
  *     nbd_tls     a directory of certificates or a file of keys; NBD then requires TLS.
  *     iscsi       "host:port" at which exported volumes are iSCSI targets.
  *     iscsi_chap  a file of accounts; initiators must then authenticate.
+ *     vhost       a directory in which exported volumes have vhost-user-blk sockets.
+ *     metrics     "host:port" of the dashboard and of /metrics, on hosts that run metadata.
+ *     disk_key    encrypts the disks that are formatted: a file, which the first start creates if
+ * it is missing, "credential:NAME" or "command:PROGRAM". Keep it off the disks. recovery_key
+ * likewise a second key of each disk, which is not created. Give it at the first start and then
+ * remove it from the machine; given again, it replaces a lost key. memory      bytes for the index
+ * caches of all disks, at least 64 MiB for each. Default: 256 MiB for each. A disk needs 24 MiB
+ * more for each TiB.
  *
  * For sp_appliance_create_cluster() and sp_appliance_join_cluster(), which ignore "admin":
  *
  *     cluster_name, hostname, rack, address, port   as for "storpoolctl cluster create"
+ *
+ * The name of a new cluster is random unless it is set. It is part of iSCSI target names, so one
+ * that is set must be unique among all clusters that an initiator sees.
  */
 int sp_appliance_set(sp_appliance* appliance, const char* key, const char* value);
 
@@ -40,10 +51,32 @@ int sp_appliance_set(sp_appliance* appliance, const char* key, const char* value
  */
 int sp_appliance_add_disk(sp_appliance* appliance, const char* path, uint64_t create_size);
 
+typedef struct sp_drive {
+  const char* path; /* as for sp_appliance_add_disk() */
+  uint64_t create_size;
+  const char* journal; /* likewise a flash journal for a hard disk; NULL: it keeps what it has */
+  uint64_t journal_create_size;
+} sp_drive;
+
+/*
+ * Before sp_appliance_open(): as sp_appliance_add_disk(). Afterwards: formats the drive if it is
+ * blank, starts to use it, and stores its disk's id in *disk, unless that is NULL. Later starts use
+ * such a drive, listed or not, until it is forgotten (sp_disk_forget).
+ */
+int sp_appliance_add_drive(sp_appliance* appliance, const sp_drive* drive, uint32_t* disk);
+
+/*
+ * Adds a drive to the placement groups of `old_disk`, which belongs to this appliance. If that disk
+ * is up, it is drained: forget it when it has no chains left. Otherwise it is forgotten at once,
+ * and the drive may have its path.
+ */
+int sp_appliance_replace_drive(sp_appliance* appliance, uint32_t old_disk, const sp_drive* drive,
+                               uint32_t* disk);
+
 /*
  * Creates the cluster in `directory`, or restarts the one that is there. Blank disks are formatted.
  * Disks that are in no placement group join the group "default". If a known disk is missing or has
- * failed, the appliance logs that and starts without it.
+ * failed, the appliance logs that and starts without it. Locks of an earlier run end.
  *
  * Refused, with nothing changed: a disk that holds anything else (SP_EEXIST), a directory of a
  * newer release, and a directory, disk or address in use.
@@ -51,11 +84,20 @@ int sp_appliance_add_disk(sp_appliance* appliance, const char* path, uint64_t cr
 int sp_appliance_open(sp_appliance* appliance, const char* directory);
 
 /*
+ * As sp_appliance_open(), but if the directory is lost, first makes it again from the disks.
+ * Volumes, snapshots, templates, tokens and exports return; backup locations and schedules do not,
+ * and the cluster file is new. SP_EBUSY: a disk is missing. `force` goes on without it, and loses
+ * the writes that only it had. A host of a cluster joins again with its disks instead.
+ */
+int sp_appliance_recover(sp_appliance* appliance, const char* directory, int force);
+
+/*
  * Instead of sp_appliance_open(): makes this process one host of a cluster that spans several, as
  * "storpoolctl cluster create" and "cluster join" do. A host with disks needs etcd in PATH.
  *
  * The same call restarts the host, even if the token has expired, and finishes a call that was
- * interrupted. It waits for metadata's quorum, for two minutes at most.
+ * interrupted. It waits for metadata's quorum, for two minutes at most, and treats drives and locks
+ * as sp_appliance_open() does. An empty list of drives means those of the last start.
  */
 int sp_appliance_create_cluster(sp_appliance* appliance, const char* directory);
 int sp_appliance_join_cluster(sp_appliance* appliance, const char* directory, const char* token);
@@ -76,13 +118,43 @@ const char* sp_appliance_admin_address(const sp_appliance* appliance);
 const char* sp_appliance_nbd_address(const sp_appliance* appliance);
 
 /*
- * Serves a volume (or a snapshot, read-only) over NBD, under its name, and iSCSI, also after a
- * restart. SP_EINVAL: neither "nbd" nor "iscsi" is set.
+ * Serves a volume (or a snapshot, read-only) over NBD, under its name, iSCSI and vhost-user-blk,
+ * also after a restart. SP_EINVAL: none of "nbd", "iscsi" and "vhost" is set.
  */
 int sp_appliance_export(sp_appliance* appliance, const char* name);
 
 /* Stops serving it. SP_EBUSY: a host is connected to it. */
 int sp_appliance_unexport(sp_appliance* appliance, const char* name);
+
+/* Where an exported volume is; "" for a protocol that is not served. */
+typedef struct sp_export {
+  const char* volume;
+  const char* nbd_uri;
+  const char* iscsi_target;
+  const char* vhost_socket;
+} sp_export;
+
+typedef int (*sp_export_visitor)(void* context, const sp_export* exported);
+
+int sp_appliance_export_list(sp_appliance* appliance, sp_export_visitor visit, void* context);
+
+/* A directory or bucket for backups; docs/operations/backup.md describes the members. */
+typedef struct sp_location {
+  const char* name;
+  const char* url;
+  const char* key_file; /* NULL: backups are not encrypted */
+  const char* access_key_id;
+  const char* secret_access_key;
+  const char* region;
+  const char* ca_file;
+} sp_location;
+
+/*
+ * Adds a location after checking it, or changes its settings. The appliance keeps them in its
+ * directory, and from now on runs the jobs and schedules of storpool_backup.h. In a cluster, give
+ * every location to each host that has one: one of them works at a time.
+ */
+int sp_appliance_add_location(sp_appliance* appliance, const sp_location* location);
 
 /*
  * Waits up to `timeout_ms` (negative: no limit) for a failure that only a restart repairs, such as

@@ -55,4 +55,15 @@ absl::Status Uses::End(Ref use, absl::FunctionRef<absl::Status()> detach) {
   return status;
 }
 
+Uses::Ref Uses::Hold(const std::string& name, const std::string& identity) {
+  const std::lock_guard lock(mutex_);
+  return leaving_.insert(leaving_.end(), {name, identity});
+}
+
+void Uses::Release(Ref held) {
+  const std::lock_guard lock(mutex_);
+  leaving_.erase(held);
+  left_.notify_all();
+}
+
 }  // namespace storpool::capi

@@ -33,6 +33,9 @@ class Uses {
   bool IsOpen(const void* session);
   // Calls `detach` if nobody else here uses the volume, and returns what it does.
   absl::Status End(Ref use, absl::FunctionRef<absl::Status()> detach);
+  // Makes Begin wait for this volume until Release.
+  Ref Hold(const std::string& name, const std::string& identity);
+  void Release(Ref held);
 
  private:
   static bool AreOfOne(const Use& a, const Use& b);

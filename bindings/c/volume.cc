@@ -1,12 +1,12 @@
-// Volumes and their requests, as storpool.h describes them.
+// The requests of an open volume, as storpool.h describes them.
+#include "bindings/c/volume.h"
+
 #include <poll.h>
-#include <sys/eventfd.h>
 
 #include <algorithm>
 #include <array>
 #include <climits>
 #include <condition_variable>
-#include <memory>
 #include <mutex>
 #include <string>
 #include <utility>
@@ -21,102 +21,11 @@
 
 using storpool::block::BlockOp;
 using storpool::capi::Access;
-using storpool::capi::Deadline;
-using storpool::capi::DeadlineIn;
-using storpool::capi::LeftUntil;
 using storpool::capi::Missing;
 using storpool::capi::Report;
-using storpool::capi::SignalsBlocked;
 using storpool::capi::Wanted;
-using Device = storpool::embed::ClientServer::Device;
-
-struct sp_volume {
-  sp_cluster& cluster;
-  const std::string name;  // when it was opened
-  const Access access;
-  storpool::capi::Target target;
-  std::string identity = {};  // "~" and its global id: another volume may have its name by now
-  storpool::capi::Uses::Ref use = {};
-};
 
 namespace {
-
-// How long a close waits for metadata, which after 10 s says itself that it goes on; and how long
-// an open that was too late cleans up.
-constexpr int64_t kDetachMs = 9'000;
-constexpr int64_t kTakeBackMs = 1000;
-
-// Lets go of the device. What is returned lives as long as the volume's session.
-std::weak_ptr<storpool::block::BlockDevice> Release(sp_volume& volume) {
-  std::weak_ptr<storpool::block::BlockDevice> device;
-  volume.cluster.client()->Run([&volume, &device] {
-    device = volume.target.device;
-    volume.target.device.reset();
-  });
-  return device;
-}
-
-absl::Status Close(sp_volume& volume) {
-  sp_cluster& cluster = volume.cluster;
-  const std::weak_ptr<storpool::block::BlockDevice> device = Release(volume);
-  return cluster.uses().End(volume.use, [&] {
-    if (device.expired()) return absl::OkStatus();
-    const absl::Status status =
-        cluster.attachments().Detach(volume.identity, DeadlineIn(kDetachMs));
-    return absl::IsNotFound(status) ? absl::OkStatus() : status;
-  });
-}
-
-absl::Status ConflictsWithLock(const sp_volume& volume) {
-  return absl::FailedPreconditionError(
-      absl::StrCat("volume ", volume.name,
-                   " is already open on this connection, and an exclusive handle must be the only "
-                   "one; close the other handle first"));
-}
-
-bool HasOtherHandle(const sp_volume& volume) {
-  bool is_open = false;
-  const auto look = [&](const Device& device) {
-    is_open = volume.cluster.uses().IsOpen(device.get());
-  };
-  return volume.cluster.client()->AwaitDevice(volume.name, {}, look).ok() && is_open;
-}
-
-absl::Status Open(sp_volume& volume, Deadline deadline) {
-  sp_cluster& cluster = volume.cluster;
-  const bool exclusive = volume.access == Access::kExclusive;
-  // Before the attach, which would lock the other handle's attachment.
-  if (exclusive && HasOtherHandle(volume)) return ConflictsWithLock(volume);
-  const auto use = cluster.uses().Begin(volume.name, deadline);
-  if (!use.has_value()) {
-    return absl::DeadlineExceededError(
-        absl::StrCat("volume ", volume.name, " is still being closed by another thread"));
-  }
-  volume.use = *use;
-  const absl::Status attached = cluster.attachments().Attach(volume.name, volume.access, deadline);
-  const absl::Status here =
-      !attached.ok() ? attached
-                     : cluster.client()->AwaitDevice(
-                           volume.name, LeftUntil(deadline),
-                           [&volume](Device device) { volume.target.device = std::move(device); });
-  if (here.ok()) {
-    volume.identity = "~" + cluster.client()->GlobalIdOf(volume.name);
-    if (cluster.uses().Opened(volume.use, volume.identity, volume.target.device.get(), exclusive)) {
-      return here;
-    }
-    Close(volume).IgnoreError();
-    return ConflictsWithLock(volume);
-  }
-  const bool may_come = attached.ok() || absl::IsDeadlineExceeded(attached);
-  cluster.uses()
-      .End(volume.use,
-           [&] {
-             return may_come ? cluster.attachments().Detach(volume.name, DeadlineIn(kTakeBackMs))
-                             : absl::OkStatus();
-           })
-      .IgnoreError();
-  return here;
-}
 
 // Any thread. SP_OK: done will be called.
 int Submit(sp_volume* volume, const Wanted& wanted) {
@@ -218,50 +127,9 @@ int SubmitAsync(sp_volume* volume, Wanted wanted, sp_done done, void* context) {
   return Submit(volume, wanted);
 }
 
-std::optional<Access> AccessOf(int mode) {
-  switch (mode & ~SP_POLLED) {
-    case SP_READ_ONLY:
-      return Access::kReadOnly;
-    case SP_READ_WRITE:
-      return Access::kReadWrite;
-    case SP_READ_WRITE | SP_EXCLUSIVE:
-      return Access::kExclusive;
-    default:
-      return std::nullopt;
-  }
-}
-
 }  // namespace
 
 // ---- storpool.h ---------------------------------------------------------------------------------
-
-int sp_volume_open(sp_cluster* cluster, const char* name, int mode, int64_t timeout_ms,
-                   sp_volume** volume) {
-  if (volume != nullptr) *volume = nullptr;
-  if (cluster == nullptr) return Missing("cluster");
-  if (const int why = cluster->WhyNotWait(); why != SP_OK) return why;
-  const std::optional<Access> access = AccessOf(mode);
-  if (name == nullptr || volume == nullptr || !access.has_value()) {
-    return cluster->Failed(SP_EINVAL,
-                           "the name or the output pointer is null, or the mode is unknown");
-  }
-  if (cluster->client() == nullptr) {
-    return cluster->Failed(SP_EUNAVAILABLE, "not connected: call sp_cluster_connect first");
-  }
-  const SignalsBlocked blocked;
-  const bool polled = (mode & SP_POLLED) != 0;
-  const int ready = polled ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK) : -1;
-  if (polled && ready < 0) {
-    return cluster->Failed(SP_EUNAVAILABLE, "the process has no free file descriptor to poll");
-  }
-  auto opened = std::unique_ptr<sp_volume>(
-      new sp_volume{*cluster, name, *access, {storpool::env::Descriptor(ready)}});
-  const absl::Status status = Open(*opened, DeadlineIn(timeout_ms));
-  if (!status.ok()) return cluster->Failed(status);
-  cluster->open_volumes.fetch_add(1);
-  *volume = opened.release();
-  return SP_OK;
-}
 
 uint64_t sp_volume_size(const sp_volume* volume) {
   if (volume == nullptr || storpool::capi::IsForked()) return 0;
@@ -270,20 +138,6 @@ uint64_t sp_volume_size(const sp_volume* volume) {
   uint64_t size_bytes = 0;
   volume->cluster.client()->Run([&] { size_bytes = size_now(); });
   return size_bytes;
-}
-
-int sp_volume_close(sp_volume* volume) {
-  if (volume == nullptr) return SP_OK;
-  sp_cluster& cluster = volume->cluster;
-  if (const int why = cluster.WhyNotWait(); why != SP_OK) return why;
-  if (!cluster.requests().Close(volume->target)) {
-    return cluster.Failed(SP_EDEADLOCK, "a callback cannot close its own volume");
-  }
-  const SignalsBlocked blocked;
-  const absl::Status status = Close(*volume);
-  delete volume;
-  cluster.open_volumes.fetch_sub(1);
-  return status.ok() ? SP_OK : cluster.Failed(status);
 }
 
 int sp_read(sp_volume* volume, void* buffer, size_t size, uint64_t offset) {
@@ -376,9 +230,12 @@ int sp_volume_poll(sp_volume* volume, int64_t timeout_ms) {
   const int fd = sp_volume_fd(volume);
   if (fd < 0) return fd;
   if (const int why = volume->cluster.WhyNotWait(); why != SP_OK) return why;
-  const int count = volume->cluster.requests().Poll(volume->target);
-  if (count > 0 || timeout_ms == 0) return count;
-  pollfd ready = {fd, POLLIN, 0};
-  poll(&ready, 1, static_cast<int>(std::clamp<int64_t>(timeout_ms, -1, INT_MAX)));
-  return volume->cluster.requests().Poll(volume->target);
+  int count = volume->cluster.requests().Poll(volume->target);
+  if (count == 0 && timeout_ms != 0) {
+    pollfd ready = {fd, POLLIN, 0};
+    poll(&ready, 1, static_cast<int>(std::clamp<int64_t>(timeout_ms, -1, INT_MAX)));
+    count = volume->cluster.requests().Poll(volume->target);
+  }
+  if (count > 0 && volume->after_poll) std::exchange(volume->after_poll, nullptr)();
+  return count;
 }

@@ -70,8 +70,6 @@ std::string DiskKeyOf(const Session& session, const Arguments& arguments);
 // Shows "what:  45 %" on a terminal; takes the bytes done and all bytes.
 std::function<void(uint64_t, uint64_t)> PercentTo(World& world, const std::string& what);
 std::function<void(const std::string&)> WarningsTo(World& world);
-// With an absolute path, so that a daemon finds it.
-std::string AbsoluteKeySource(const std::string& source);
 // Of a command without a server: no generation.
 Output LocalOutput(json::Json data, std::string text);
 

@@ -91,7 +91,7 @@ absl::StatusOr<Output> ReplaceDiskKey(Session& session, const Arguments& argumen
       absl::StrCat(
           "OK\nthe ", is_recovery ? "recovery key" : "key", " of ", path, " is now that of ",
           source, "\n",
-          is_recovery ? "" : GiveKeyToNode(session.world, path, AbsoluteKeySource(source))));
+          is_recovery ? "" : GiveKeyToNode(session.world, path, embed::AbsoluteKeySource(source))));
 }
 
 absl::Status ChangeProtection(Session& session, const Arguments& arguments) {
@@ -209,13 +209,6 @@ Parameter DiskKeyParameter() {
 std::string DiskKeyOf(const Session& session, const Arguments& arguments) {
   if (!arguments.Has("key")) return session.world.Setting("STORPOOL_NODE_DISK_KEY");
   return arguments.Text("key") == "none" ? "" : arguments.Text("key");
-}
-
-std::string AbsoluteKeySource(const std::string& source) {
-  if (source.empty() || source.starts_with("credential:")) return source;
-  const std::string kind = source.starts_with("command:") ? "command:" : "";
-  std::error_code ignored;
-  return kind + std::filesystem::absolute(source.substr(kind.size()), ignored).string();
 }
 
 std::vector<Command> DiskKeyCommands() {

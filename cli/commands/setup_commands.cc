@@ -11,6 +11,7 @@
 #include "cli/commands/execute.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/embed/disks/disk_key.h"
 #include "lib/health/metadata_health.h"
 #include "lib/host/leave.h"
 #include "lib/host/renumber.h"
@@ -170,7 +171,7 @@ absl::StatusOr<Output> CreateOrJoin(Session& session, const Arguments& arguments
   }
   options.erase = arguments.Has("erase");
   options.encrypts = arguments.Has("encrypt");
-  options.disk_key = AbsoluteKeySource(arguments.Text("diskKey"));
+  options.disk_key = embed::AbsoluteKeySource(arguments.Text("diskKey"));
   options.recovery_key = arguments.Text("recoveryKey");
   options.dry_run = session.options.dry_run;
   if (embed::UsesSystemd(layout) && arguments.Has("noRestart")) {

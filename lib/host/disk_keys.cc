@@ -24,17 +24,6 @@ bool IsKeyFile(const std::string& source) {
   return !source.starts_with("command:") && !source.starts_with("credential:");
 }
 
-bool OpensDisk(const chunkstore::KeyHeader& keys, const std::string& sources) {
-  return UnsealDiskKey({{keys, keys}}, sources).ok();
-}
-
-// Also of a disk that is in use. None if it is not encrypted, or cannot be read.
-std::optional<chunkstore::KeyHeader> KeysOnDisk(const std::string& path) {
-  const auto contents = ReadDriveContents(env::ParseDiskPlace(path).value_or(env::DiskPlace{path}));
-  const Occupant* disk = contents.ok() ? contents->Only() : nullptr;
-  return disk == nullptr ? std::nullopt : disk->keys;
-}
-
 absl::Status CheckNodeReadsKey(const std::string& source, const ClusterUuid& cluster, uint16_t disk,
                                HostDaemons& daemons) {
   SP_ASSIGN_OR_RETURN(const Digest key, ReadDiskKey(source, {.cluster = cluster, .disk = disk}));
@@ -114,6 +103,16 @@ absl::Status PlanRecoveryKey(const HostSetupOptions& options, const DiskProtecti
 }
 
 }  // namespace
+
+bool OpensDisk(const chunkstore::KeyHeader& keys, const std::string& sources) {
+  return UnsealDiskKey({{keys, keys}}, sources).ok();
+}
+
+std::optional<chunkstore::KeyHeader> KeysOnDisk(const std::string& path) {
+  const auto contents = ReadDriveContents(env::ParseDiskPlace(path).value_or(env::DiskPlace{path}));
+  const Occupant* disk = contents.ok() ? contents->Only() : nullptr;
+  return disk == nullptr ? std::nullopt : disk->keys;
+}
 
 absl::Status PlanDiskKeys(const HostLayout& layout, const HostSetupOptions& options,
                           const DiskProtection& inherited, const std::string& configured,
@@ -195,16 +194,13 @@ absl::Status CheckHasKeys(const HostConfig& config, const HostSetupOptions& opti
   return absl::OkStatus();
 }
 
-absl::Status CheckDisksWouldOpen(const HostConfig& config) {
-  for (const std::string& path : config.disks) {
-    const std::optional<chunkstore::KeyHeader> keys = KeysOnDisk(path);
-    const absl::Status opens =
-        keys ? UnsealDiskKey({{keys, keys}}, config.disk_key).status() : absl::OkStatus();
-    if (opens.ok()) continue;
-    return absl::FailedPreconditionError(
-        absl::StrCat("disk ", path, " would stay locked after a restart: ", opens.message()));
-  }
-  return absl::OkStatus();
+absl::Status CheckDiskWouldOpen(const std::string& path, const std::string& sources) {
+  const std::optional<chunkstore::KeyHeader> keys = KeysOnDisk(path);
+  const absl::Status opens =
+      keys ? UnsealDiskKey({{keys, keys}}, sources).status() : absl::OkStatus();
+  if (opens.ok()) return opens;
+  return absl::FailedPreconditionError(
+      absl::StrCat("disk ", path, " would stay locked: ", opens.message()));
 }
 
 absl::Status UseDiskKey(const HostLayout& layout, const HostConfig& config,

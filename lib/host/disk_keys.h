@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
@@ -22,8 +23,11 @@ absl::Status CheckDiskKeys(const HostLayout& layout, const HostPlan& plan, HostD
 // Fails if `options` ask a host that is set up for keys that it does not have.
 absl::Status CheckHasKeys(const HostConfig& config, const HostSetupOptions& options);
 
-// Fails if the keys of a host that is set up do not open one of its disks.
-absl::Status CheckDisksWouldOpen(const HostConfig& config);
+// Also of a disk that is in use. None if it is not encrypted, or cannot be read.
+std::optional<chunkstore::KeyHeader> KeysOnDisk(const std::string& path);
+bool OpensDisk(const chunkstore::KeyHeader& keys, const std::string& sources);
+// Fails if the disk is encrypted, and none of `sources` has its key.
+absl::Status CheckDiskWouldOpen(const std::string& path, const std::string& sources);
 
 // Lets the node use `source` for this disk and for new ones, besides the keys that it has.
 absl::Status UseDiskKey(const HostLayout& layout, const HostConfig& config,

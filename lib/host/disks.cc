@@ -151,7 +151,9 @@ absl::StatusOr<std::vector<HostDisk>> InspectHostDisks(const std::vector<Applian
                                                        const HostLayout& layout) {
   std::vector<HostDisk> disks;
   std::map<dev_t, uint64_t> planned;
-  for (const auto& [path, create_bytes] : given) {
+  for (const ApplianceDisk& drive : given) {
+    const std::string& path = drive.path;
+    const uint64_t create_bytes = drive.create_bytes;
     SP_RETURN_IF_ERROR(env::ParseDiskPlace(path).status());
     HostDisk disk{StableDiskPath(path)};
     if (disk.path.empty() || disk.path.find(',') != std::string::npos) {
@@ -181,7 +183,7 @@ absl::Status FormatHostDisk(const HostDisk& disk, uint32_t id, const HostConfig&
   if (disk.create_bytes != 0) {
     SP_RETURN_IF_ERROR(MakeOpenDirectory(fs::path(disk.path).parent_path()));
     std::vector<std::string> created;
-    SP_RETURN_IF_ERROR(CreateDiskFiles({{disk.path, disk.create_bytes}}, created));
+    SP_RETURN_IF_ERROR(CreateDiskFiles({disk.path, disk.create_bytes}, created));
   }
   env::PosixEntropy entropy;
   if (disk.id == id && disk.gets_key) {

@@ -23,7 +23,6 @@
 #include "lib/server/process/program.h"
 
 namespace storpool::embed {
-namespace {
 
 absl::StatusOr<std::string> SettingLine(const std::string& key, const std::string& value) {
   const char* quote = value.find_first_of(" #") == std::string::npos ? "" : "\"";
@@ -33,8 +32,6 @@ absl::StatusOr<std::string> SettingLine(const std::string& key, const std::strin
   return absl::InvalidArgumentError(absl::StrCat(
       value, " cannot be written into a settings file; use a name without special characters"));
 }
-
-}  // namespace
 
 absl::StatusOr<HostLayout> HostLayout::Of(const std::string& directory) {
   if (!directory.empty()) {

@@ -60,7 +60,8 @@ struct HostConfig {
   std::string metadata_folder = "";  // only as loaded
 };
 
-// kInvalidArgument if a value cannot be written into a settings file.
+// Both: kInvalidArgument if a value cannot be written into a settings file.
+absl::StatusOr<std::string> SettingLine(const std::string& key, const std::string& value);
 absl::StatusOr<std::string> FormatHostConfig(const HostLayout& layout, const HostConfig& config,
                                              Settings more);
 absl::StatusOr<HostConfig> LoadHostConfig(const HostLayout& layout);

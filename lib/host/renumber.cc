@@ -41,7 +41,9 @@ class Renumbering {
     SP_ASSIGN_OR_RETURN(const auto lock, LockHost(layout_));
     SP_RETURN_IF_ERROR(CheckDaemonsAreStopped(layout_));
     SP_RETURN_IF_ERROR(daemons_.CheckInstalled());
-    SP_RETURN_IF_ERROR(CheckDisksWouldOpen(before_));
+    for (const std::string& path : before_.disks) {
+      SP_RETURN_IF_ERROR(CheckDiskWouldOpen(path, before_.disk_key));
+    }
     SP_RETURN_IF_ERROR(ChooseAddresses());
     SP_RETURN_IF_ERROR(PlanMetadata());
     SP_RETURN_IF_ERROR(PlanSettings());

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/chunkstore/chunk_store.h"
@@ -35,53 +36,73 @@ absl::Status Occupied(const std::string& path, const std::string& how) {
       "disk ", path, " ", how, "; choose another disk, or erase this one if its data can go"));
 }
 
-absl::StatusOr<AssignedDisk> Inspect(const std::string& path, const ClusterUuid& cluster) {
-  const auto place = env::ParseDiskPlace(path);
-  if (!place.ok()) return place.status();
+absl::StatusOr<AssignedDisk> Inspect(const ApplianceDisk& drive, const ClusterUuid& cluster,
+                                     std::vector<std::string>& created) {
+  const std::string& path = drive.path;
+  if (path.find('\n') != std::string::npos) {
+    return absl::InvalidArgumentError("the path of a disk cannot have a line break");
+  }
+  SP_ASSIGN_OR_RETURN(const env::DiskPlace place, env::ParseDiskPlace(path));
+  SP_RETURN_IF_ERROR(CreateDiskFiles({path, drive.create_bytes}, created));
   SP_RETURN_IF_ERROR(CheckGrowsOverNothing(path));
-  const auto identity = ReadDiskIdentity(path);
-  if (!identity.ok()) return identity.status();
-  if (const auto& store = *identity) {
-    if (store->cluster == cluster) return AssignedDisk{path, store->disk, false};
+  SP_ASSIGN_OR_RETURN(const auto store, ReadDiskIdentity(path));
+  if (store && store->cluster != cluster) {
     return Occupied(path, "belongs to another cluster, " + FormatUuid(store->cluster));
   }
-  const auto contents = ReadDriveContents(*place);
-  if (!contents.ok()) return contents.status();
-  if (!contents->is_blank()) return Occupied(path, contents->Describe(cluster));
-  return AssignedDisk{path, DiskId(), true};
+  if (!store) {
+    SP_ASSIGN_OR_RETURN(const DriveContents contents, ReadDriveContents(place));
+    if (!contents.is_blank()) return Occupied(path, contents.Describe(cluster));
+    if (drive.is_own_only) return absl::NotFoundError("disk " + path + " is blank now");
+  }
+  SP_RETURN_IF_ERROR(CreateDiskFiles({drive.journal, drive.journal_create_bytes}, created));
+  return store ? AssignedDisk{drive, store->disk, store->store} : AssignedDisk{drive, {}, {}, true};
 }
 
-// As opposed to a failure of the drive.
+// No failure of a drive looks like this, so leaving the drive out would hide the caller's mistake.
 bool IsMistake(const absl::Status& status) {
-  return absl::IsAlreadyExists(status) || absl::IsFailedPrecondition(status) ||
-         absl::IsInvalidArgument(status) || absl::IsPermissionDenied(status) ||
+  return absl::IsFailedPrecondition(status) || absl::IsPermissionDenied(status) ||
          absl::IsUnimplemented(status);
+}
+
+// A forgotten disk may still be listed when another one has its id.
+bool IsSuperseded(const AssignedDisk& disk, const std::vector<AssignedDisk>& all,
+                  const KnownDisks& known) {
+  const auto own = known.own.find(disk.id.value());
+  return own != known.own.end() && own->second.store != disk.store.value() &&
+         std::ranges::count(all, StoreId(own->second.store), &AssignedDisk::store) > 0;
 }
 
 absl::Status CheckDistinct(const std::vector<AssignedDisk>& disks) {
   for (auto disk = disks.begin(); disk != disks.end(); ++disk) {
     for (auto other = disks.begin(); other != disk; ++other) {
       const bool is_copy = !disk->is_blank && !other->is_blank && disk->id == other->id;
-      if (!is_copy && !Overlap(disk->path, other->path)) continue;
-      return absl::InvalidArgumentError(absl::StrCat(
-          other->path, " and ", disk->path, " are the same disk, or overlap; name it once"));
+      if (!is_copy && !Overlap(disk->drive.path, other->drive.path)) continue;
+      return absl::InvalidArgumentError(
+          absl::StrCat(other->drive.path, " and ", disk->drive.path,
+                       " are the same disk, or overlap; name it once"));
     }
   }
   return absl::OkStatus();
 }
 
-absl::Status NumberBlankDisks(const KnownIds& known, std::vector<AssignedDisk>& disks) {
-  std::set<uint32_t> taken = known.nodes;
-  taken.insert(known.disks.begin(), known.disks.end());
+// Above the highest id, so that those of forgotten disks are used again as late as possible.
+absl::Status NumberBlankDisks(const KnownDisks& known, std::vector<AssignedDisk>& disks) {
+  std::set<uint32_t> taken = known.taken;
+  uint32_t next = std::max(known.first_id, known.own.empty() ? 1 : known.own.rbegin()->first);
   for (const AssignedDisk& disk : disks) taken.insert(disk.id.value());
-  uint16_t next = 1;
   for (AssignedDisk& disk : disks) {
-    while (taken.contains(next)) ++next;
-    if (disk.is_blank) disk.id = DiskId(next++);
-    if (disk.id.value() <= kNodeIdMax) continue;
+    if (disk.is_blank && known.encrypts && !known.has_key) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "disk ", disk.drive.path, " needs a disk key, because this cluster encrypts its disks"));
+    }
+    for (uint32_t tried = 0; disk.id == DiskId() && tried < known.last_id; ++tried, ++next) {
+      const uint32_t id = (next - 1) % known.last_id + 1;
+      if (taken.insert(id).second) disk.id = DiskId(static_cast<uint16_t>(id));
+    }
+    if (disk.id != DiskId() && disk.id.value() <= known.last_id) continue;
     return absl::InvalidArgumentError(
-        absl::StrCat("disk ", disk.path, " does not fit: an appliance has disks 1 to ", kNodeIdMax,
-                     "; forget replaced disks and their nodes to free their ids"));
+        absl::StrCat("disk ", disk.drive.path, " does not fit: this appliance can have ",
+                     known.last_id, " disks; forget replaced ones to free their ids"));
   }
   return absl::OkStatus();
 }
@@ -116,9 +137,9 @@ absl::StatusOr<std::optional<chunkstore::StoreIdentity>> ReadDiskIdentity(const 
   return AboutDisk(path, answer.status());
 }
 
-absl::Status CreateDiskFiles(const std::vector<ApplianceDisk>& disks,
-                             std::vector<std::string>& created) {
-  for (const auto& [path, size_bytes] : disks) {
+absl::Status CreateDiskFiles(const ApplianceDisk& drive, std::vector<std::string>& created) {
+  for (const auto& [path, size_bytes] : {std::pair(drive.path, drive.create_bytes),
+                                         std::pair(drive.journal, drive.journal_create_bytes)}) {
     struct stat facts = {};
     if (size_bytes == 0) continue;
     if (lstat(path.c_str(), &facts) == 0) {
@@ -136,37 +157,73 @@ absl::Status CreateDiskFiles(const std::vector<ApplianceDisk>& disks,
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::vector<AssignedDisk>> AssignDisks(const std::vector<ApplianceDisk>& disks,
-                                                      const ClusterUuid& cluster,
-                                                      const KnownIds& known, env::LogSink& log) {
-  std::vector<AssignedDisk> assigned;
-  std::vector<absl::Status> failures;
-  std::set<uint32_t> absent = known.disks;
-  for (const ApplianceDisk& disk : disks) {
-    absl::StatusOr<AssignedDisk> found = Inspect(disk.path, cluster);
-    if (IsMistake(found.status())) return found.status();
-    if (found.ok()) {
-      absent.erase(found->id.value());
-      assigned.push_back(*std::move(found));
-    } else {
-      failures.push_back(found.status());
+absl::StatusOr<std::vector<AssignedDisk>> AssignDisks(const std::vector<ApplianceDisk>& drives,
+                                                      const KnownDisks& known,
+                                                      std::vector<std::string>& created,
+                                                      env::LogSink& log) {
+  std::vector<AssignedDisk> found;
+  std::vector<absl::Status> failures, unexpected;
+  auto absent = known.own;
+  for (const ApplianceDisk& drive : drives) {
+    absl::StatusOr<AssignedDisk> disk = Inspect(drive, known.cluster, created);
+    if (disk.ok()) {
+      absent.erase(disk->id.value());
+      found.push_back(*std::move(disk));
+      continue;
     }
+    // Kernel names pass to other drives when one dies.
+    const bool is_known = known.paths.contains(drive.path);
+    if (IsMistake(disk.status()) || (!is_known && absl::IsAlreadyExists(disk.status()))) {
+      return disk.status();
+    }
+    failures.push_back(disk.status());
+    if (!is_known) unexpected.push_back(disk.status());
   }
-  if (failures.size() > absent.size() || failures.size() == disks.size()) return failures.front();
-  if (!absent.empty() && absent == known.disks) {
+  if (unexpected.size() > absent.size()) return unexpected.front();
+  if (known.needs_one && found.empty()) return failures.front();
+  if (known.needs_one && !absent.empty() && absent.size() == known.own.size()) {
     return absl::NotFoundError(absl::StrCat(
-        "neither ", disks.front().path,
+        "neither ", drives.front().path,
         " nor another given disk belongs to this appliance; name its disks, or a new directory"));
+  }
+  std::vector<AssignedDisk> assigned;
+  for (const AssignedDisk& disk : found) {
+    if (!IsSuperseded(disk, found, known)) {
+      assigned.push_back(disk);
+    } else {
+      failures.push_back(Occupied(disk.drive.path, "was forgotten, and another disk has its id"));
+    }
   }
   SP_RETURN_IF_ERROR(CheckDistinct(assigned));
   SP_RETURN_IF_ERROR(NumberBlankDisks(known, assigned));
   for (const absl::Status& failure : failures) {
     log.Log(env::LogLevel::kError, "appliance", std::string(failure.message()));
   }
-  for (const uint32_t id : absent) {
+  for (const auto& [id, own] : absent) {
     log.Log(env::LogLevel::kWarning, "appliance", absl::StrCat("starting without disk ", id));
   }
   return assigned;
+}
+
+absl::StatusOr<AssignedDisk> AssignDisk(const ApplianceDisk& drive, const KnownDisks& known) {
+  std::vector<std::string> created;
+  const auto assign = [&]() -> absl::StatusOr<AssignedDisk> {
+    SP_ASSIGN_OR_RETURN(const AssignedDisk disk, Inspect(drive, known.cluster, created));
+    const auto own = known.own.find(disk.id.value());
+    if (known.taken.contains(disk.id.value()) &&
+        (own == known.own.end() || own->second.store != disk.store.value())) {
+      return Occupied(drive.path,
+                      absl::StrCat("has the id ", disk.id.value(), ", which is in use"));
+    }
+    std::vector<AssignedDisk> disks = {disk};
+    SP_RETURN_IF_ERROR(NumberBlankDisks(known, disks));
+    return disks.front();
+  };
+  absl::StatusOr<AssignedDisk> disk = assign();
+  for (const std::string& path : created) {
+    if (!disk.ok()) unlink(path.c_str());
+  }
+  return disk;
 }
 
 }  // namespace storpool::embed

@@ -1,9 +1,11 @@
-// Decides what each disk given to an appliance is: one of its own, a new one, or a mistake.
+// Decides what each drive given to an appliance is: one of its own, a new one, one that has failed,
+// or a mistake.
 //
 // Invariant: nothing here changes existing data.
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -20,30 +22,49 @@ namespace storpool::embed {
 struct ApplianceDisk {
   std::string path;
   uint64_t create_bytes = 0;  // not 0: a file of this size is created if `path` does not exist
+  std::string journal = {};
+  uint64_t journal_create_bytes = 0;
+  bool is_own_only = false;  // nobody has named it for this start, so it is never formatted
 };
 
-// The ids that metadata has on record.
-struct KnownIds {
-  std::set<uint32_t> disks, nodes;
+// What an appliance knows before it looks at its drives.
+struct KnownDisks {
+  struct Own {
+    uint64_t store = 0;
+    std::string path, journal;
+  };
+  ClusterUuid cluster = {};
+  bool encrypts = false;
+  bool has_key = false;
+  std::string recovery_key = {};
+  std::map<uint32_t, Own> own = {};
+  std::set<std::string> paths = {};  // at which it has had disks, also forgotten ones
+  std::set<uint32_t> taken = {};     // ids in the whole cluster
+  uint32_t first_id = 1, last_id = 0;
+  bool needs_one = false;  // it cannot run without one of its disks
 };
 
 struct AssignedDisk {
-  std::string path;
-  DiskId id;  // also the id of its node
+  ApplianceDisk drive;
+  DiskId id;
+  StoreId store = {};
   bool is_blank = false;
 };
 
 // The identity of the store on a device; none if it has no store but is large enough for one.
 absl::StatusOr<std::optional<chunkstore::StoreIdentity>> ReadDiskIdentity(const std::string& path);
 
-// Creates the missing files and appends their paths to `created`, also if it fails.
-absl::Status CreateDiskFiles(const std::vector<ApplianceDisk>& disks,
-                             std::vector<std::string>& created);
+// Creates the missing files of a drive and appends their paths to `created`, also if it fails.
+absl::Status CreateDiskFiles(const ApplianceDisk& drive, std::vector<std::string>& created);
 
-// Reads the ids of the cluster's disks and chooses ids for blank ones. A missing or unreadable disk
-// is logged and left out if it can be a known disk; otherwise it is an error.
-absl::StatusOr<std::vector<AssignedDisk>> AssignDisks(const std::vector<ApplianceDisk>& disks,
-                                                      const ClusterUuid& cluster,
-                                                      const KnownIds& known, env::LogSink& log);
+// Creates missing files likewise, reads the ids of the cluster's disks and chooses ids for blank
+// ones. A drive that cannot be used is logged and left out if a known disk can be the cause;
+// otherwise it is an error.
+absl::StatusOr<std::vector<AssignedDisk>> AssignDisks(const std::vector<ApplianceDisk>& drives,
+                                                      const KnownDisks& known,
+                                                      std::vector<std::string>& created,
+                                                      env::LogSink& log);
+// The same for one more drive, which must be usable. A refusal leaves no file.
+absl::StatusOr<AssignedDisk> AssignDisk(const ApplianceDisk& drive, const KnownDisks& known);
 
 }  // namespace storpool::embed

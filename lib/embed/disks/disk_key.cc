@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdlib>
+#include <filesystem>
 #include <vector>
 
 #include "absl/strings/ascii.h"
@@ -183,6 +184,14 @@ absl::StatusOr<Digest> ReadDiskKey(const std::string& source, const chunkstore::
   if (key.size() < kKeyTextBytesMin || text.size() > kKeyTextBytesMax) return WrongKeySize(source);
   return KeyedDigest({reinterpret_cast<const uint8_t*>(key.data()), key.size()},
                      "libstorpool key-encryption key");
+}
+
+std::string AbsoluteKeySource(const std::string& source) {
+  if (source.empty() || source.starts_with("credential:") || source.starts_with("public:"))
+    return source;
+  const std::string kind = source.starts_with("command:") ? "command:" : "";
+  std::error_code ignored;
+  return kind + std::filesystem::absolute(source.substr(kind.size()), ignored).string();
 }
 
 std::string FingerprintOf(const Digest& key) {

@@ -24,6 +24,8 @@ absl::StatusOr<Digest> ReadDiskKey(const std::string& source, const chunkstore::
 inline std::string FirstKeySource(const std::string& sources) {
   return sources.substr(0, sources.find(','));
 }
+// The same source, valid in any working directory.
+std::string AbsoluteKeySource(const std::string& source);
 // Names a key that ReadDiskKey has given, and reveals nothing of it.
 std::string FingerprintOf(const Digest& key);
 // Writes a new random key, unless the file exists.

@@ -91,10 +91,10 @@ absl::Status CheckLease(const Records& r, uint32_t client, uint64_t lease) {
   const ClientRecord* known = r.clients.Find(client);
   const ClientRecord& holder = known != nullptr ? *known : ClientRecord::default_instance();
   if (!holder.lease_ended() && (lease == 0 || lease == holder.lease())) return absl::OkStatus();
-  return Because(
-      kLeaseEnded,
-      Busy(absl::StrCat("the lease of client id ", client,
-                        " has ended, which detaches its volumes; the program must connect again")));
+  return Because(kLeaseEnded,
+                 Busy(absl::StrCat(
+                     "the lease of client id ", client,
+                     " has ended, which detaches its volumes; open them again, or connect again")));
 }
 
 }  // namespace storpool::metadata

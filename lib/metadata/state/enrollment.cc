@@ -17,8 +17,6 @@
 namespace storpool::metadata {
 namespace {
 
-constexpr uint32_t kDiskIdsPerHost = 100;  // by convention, node 3 has disks 301, 302, ...
-
 // The first id of 1..`max` that is not taken, from `first` on and wrapping around; 0 if none.
 uint32_t FirstFreeId(const std::set<uint32_t>& taken, uint32_t first, uint32_t max) {
   for (uint32_t i = 0; i < max; ++i) {

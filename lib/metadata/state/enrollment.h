@@ -9,6 +9,8 @@
 
 namespace storpool::metadata {
 
+inline constexpr uint32_t kDiskIdsPerHost = 100;  // by convention, node 3 has disks 301, 302, ...
+
 // The host's record as the request would leave it.
 absl::StatusOr<Host> PlanEnrollment(const Records& r, const HostEnrollRequest& request);
 

@@ -197,6 +197,8 @@ absl::StatusOr<Rebuilt> Rebuild(const DiskSummaries& disks, std::string_view uui
   Records r;
   SP_RETURN_IF_ERROR(LoadMetadataCopy(*ark, store, r));
   Rebuilt rebuilt;
+  rebuilt.cluster_name = r.cluster.name();
+  rebuilt.rotated_to = r.cluster.security().order().rotation().number();
   for (const auto& [id, record] : r.disks.all()) {
     if (!given.contains({id, record.disk().store()}))
       rebuilt.missing_disks.push_back(static_cast<uint32_t>(id));

@@ -32,6 +32,8 @@ struct Rebuilt {
   size_t chains = 0;
   std::vector<uint32_t> missing_disks;  // that the metadata copy knows, and that were not given
   size_t chains_without_disk = 0;       // they are down until one of those is back
+  std::string cluster_name;
+  uint32_t rotated_to = 0;  // the number of the newest secret; 0: it was never rotated
 };
 
 // Fills `store`, which is empty. `uuid` is of the cluster file; `secret_key` as in ClusterRecord.

@@ -12,6 +12,10 @@ constexpr std::string_view kTargetPrefix = "iqn.2026-12.local.storpool:";
 
 }  // namespace
 
+std::string TargetOfAttached(const std::string& global_id) {
+  return std::string(kTargetPrefix) + global_id;
+}
+
 absl::StatusOr<std::vector<iscsi::Account>> AttachedTargets::AccountsOf(const iscsi::Visitor&) {
   if (accounts_) return accounts_();
   return std::vector<iscsi::Account>();
@@ -40,7 +44,7 @@ std::vector<iscsi::ListedTarget> AttachedTargets::ListTargets(const iscsi::Visit
   if (!address.starts_with("0.0.0.0:") && !address.starts_with("[::]:")) portals = {visitor.portal};
   std::vector<iscsi::ListedTarget> all;
   for (const std::string& global_id : expected_.value_or(std::set<std::string>())) {
-    all.push_back({std::string(kTargetPrefix) + global_id, portals});
+    all.push_back({TargetOfAttached(global_id), portals});
   }
   return all;
 }

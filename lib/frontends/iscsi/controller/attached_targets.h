@@ -16,6 +16,8 @@
 
 namespace storpool::controller {
 
+std::string TargetOfAttached(const std::string& global_id);
+
 class AttachedTargets final : public iscsi::TargetDirectory {
  public:
   using ReadAccounts = std::function<absl::StatusOr<std::vector<iscsi::Account>>()>;

@@ -1,12 +1,11 @@
 // What the public API cannot set up; bindings/cpp/appliance_test.cc has the rest.
-#include "lib/embed/appliance.h"
-
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <filesystem>
 #include <map>
 
+#include "lib/appliance/appliance.h"
 #include "lib/embed/metadata_store.h"
 #include "lib/env/posix/file_log.h"
 #include "lib/env/posix/posix_reactor.h"

@@ -1,0 +1,35 @@
+// The work of storpool_bridge inside an appliance, and the files of its locations.
+#pragma once
+
+#include <condition_variable>
+#include <map>
+#include <mutex>
+#include <string>
+#include <thread>
+
+#include "absl/status/status.h"
+#include "lib/embed/client_server.h"
+
+namespace storpool::embed {
+
+// Runs a bridge, and starts another whenever that has lost its lease.
+class BackupRunner {
+ public:
+  BackupRunner(ClientServerOptions client, std::string locations);
+  ~BackupRunner();
+
+ private:
+  void Run(ClientServerOptions client, const std::string& locations);
+
+  std::mutex mutex_;  // guards the two below
+  bool is_closing_ = false;
+  bool is_refused_ = false;
+  std::condition_variable changed_;
+  std::thread thread_;
+};
+
+// Writes DIRECTORY/NAME.conf, unless the bridge would refuse it. Empty values are left out.
+absl::Status SaveLocationFile(const std::string& directory, const std::string& name,
+                              const std::map<std::string, std::string>& settings);
+
+}  // namespace storpool::embed

@@ -1,0 +1,209 @@
+// A host whose daemons are threads of this process. Only its etcd member is a child process. Its
+// directory is laid out as by `storpoolctl cluster create ... directory DIR`. An order to stop,
+// from a shutdown or a removal, counts as a failure.
+#include <algorithm>
+#include <cstdio>
+#include <string>
+#include <string_view>
+#include <thread>
+
+#include "absl/strings/str_join.h"
+#include "lib/appliance/appliance.h"
+#include "lib/base/assign_or_return.h"
+#include "lib/base/check.h"
+#include "lib/base/limits.h"
+#include "lib/embed/disks/disk_key.h"
+#include "lib/host/activation.h"
+#include "lib/host/disks.h"
+#include "lib/metadata/state/enrollment.h"
+#include "lib/server/membership/standby.h"
+#include "lib/server/process/headroom.h"
+
+namespace storpool::embed {
+namespace {
+
+class Clustered final : public Appliance, private HostDaemons {
+ public:
+  Clustered(const ApplianceOptions& options, HostLayout layout)
+      : Appliance(options), layout_(std::move(layout)) {}
+
+  ~Clustered() override {
+    StopClients();
+    node_.reset();
+    {
+      const std::lock_guard lock(closing_mutex_);
+      is_closing_ = true;
+    }
+    closing_.notify_all();
+    if (metadata_.joinable()) metadata_.join();
+  }
+
+  // Setup takes the drives and keys of a newcomer. Those of a member may have changed.
+  absl::Status SetUp(HostSetupOptions setup) {
+    is_member_ = PathExists(layout_.own_settings);
+    if (!is_member_) {
+      SP_RETURN_IF_ERROR(CheckMemory(options_.disks.size()));
+      SP_RETURN_IF_ERROR(CreateKeyFile().status());
+      setup.disks = options_.disks;
+      setup.disk_key = options_.disk_key;
+      setup.recovery_key = options_.recovery_key;
+      if (!setup.token && setup.cluster_name.empty()) setup.cluster_name = DrawClusterName();
+    }
+    setup.front_ends = false;
+    setup.on_step = [this](const std::string& step) { Log(env::LogLevel::kInfo, step); };
+    setup.on_warning = [this](const std::string& text) { Log(env::LogLevel::kWarning, text); };
+    SP_RETURN_IF_ERROR(SetUpHost(layout_, setup, *this).status());
+    SP_ASSIGN_OR_RETURN(const MetadataStatusAnswer status, admin_->Ask(MetadataStatusRequest()));
+    access_.metadata.clear();
+    for (const auto& daemon : status.daemons()) access_.metadata.push_back(daemon.address());
+    access_.admin_address = absl::StrJoin(access_.metadata, ",");
+    // This host may get the metadata role later, and outlive the others.
+    if (!config_.address.empty()) access_.metadata.push_back(config_.address);
+    return FinishStart();
+  }
+
+  bool Owns(const Disk& disk) const override { return disk.node() == config_.id; }
+
+ private:
+  absl::Status Check() override { return AwaitFailure(std::chrono::steady_clock::now()); }
+
+  template <class Options>
+  Options AsMember(Options options) {
+    options.host = config_.name;
+    options.on_refused = options.on_stop = [this](std::string_view reason) {
+      Fail(absl::FailedPreconditionError(std::string(reason)));
+    };
+    return options;
+  }
+
+  absl::Status Start(const HostConfig& config) override {
+    config_ = config;
+    SP_ASSIGN_OR_RETURN(lock_, TryLockDaemons(layout_));
+    if (lock_ == nullptr) {
+      return absl::FailedPreconditionError("the directory " + layout_.state +
+                                           " is in use by a running host; stop that one first");
+    }
+    if (config.disks.empty() && !options_.disks.empty()) return NoDisks();
+    cluster_ = config.cluster;
+    access_ = {config.metadata,
+               "",
+               layout_.cluster_file,
+               layout_.state,
+               ClientId(),
+               config.name + ":appliance",
+               ClientId(static_cast<uint16_t>(config.id))};
+    if (options_.disk_key.empty()) options_.disk_key = config.disk_key;
+    SP_RETURN_IF_ERROR(StartExporter(AsMember(ClientOptions())));
+    if (config.disks.empty()) return absl::OkStatus();
+    metadata_ = std::thread([this, metadata = MetadataOptions()] {
+      if (const absl::Status status = RunMetadata(metadata); !status.ok()) Fail(status);
+    });
+    return StartNode();
+  }
+
+  static absl::Status NoDisks() {
+    return absl::InvalidArgumentError(
+        "this host has joined without disks; to give it some, remove it and join again");
+  }
+
+  absl::Status StartNode() {
+    if (options_.disks.empty()) {
+      for (const std::string& path : config_.disks) options_.disks.push_back({path});
+    }
+    SP_ASSIGN_OR_RETURN(const std::vector<AssignedDisk> disks, PrepareDisks(options_.disks));
+    NodeServerOptions node = AsMember(NodeOptions());
+    node.id = NodeId(static_cast<uint16_t>(config_.id));
+    node.listen = config_.node_address;
+    for (const AssignedDisk& disk : disks) node.disks.push_back(disk.drive.path);
+    SP_RETURN_IF_ERROR(SaveSettings(node.disks));
+    node.current_disk_key = [layout = layout_, first = options_.disk_key] {
+      const absl::StatusOr<HostConfig> now = LoadHostConfig(layout);
+      return now.ok() ? now->disk_key : first;
+    };
+    auto started = NodeServer::Start(node);
+    if (!started.ok() && is_member_) {  // The other hosts have its data, and it can get new drives.
+      Log(env::LogLevel::kError, std::string(started.status().message()));
+      node.disks.clear();
+      started = NodeServer::Start(node);
+    }
+    if (started.ok()) node_ = *std::move(started);
+    return started.status();
+  }
+
+  // For storpoolctl. A host without this setting has no node.
+  absl::Status SaveSettings(const std::vector<std::string>& disks) const {
+    Settings changes;
+    if (!disks.empty() && !std::ranges::is_permutation(disks, config_.disks, {}, ResolvedDiskPath,
+                                                       ResolvedDiskPath)) {
+      changes["STORPOOL_NODE_DISKS"] = absl::StrJoin(disks, ",");
+    }
+    if (options_.disk_key != config_.disk_key)
+      changes["STORPOOL_NODE_DISK_KEY"] = options_.disk_key;
+    return changes.empty() ? absl::OkStatus() : ChangeHostSettings(layout_, changes);
+  }
+
+  absl::Status RunMetadata(MetadataServerOptions options) {
+    const auto is_closing = [this] { return is_closing_; };
+    const auto pause = [&](Duration time) {
+      std::unique_lock lock(closing_mutex_);
+      return !closing_.wait_for(lock, std::chrono::nanoseconds(time.nanos()), is_closing);
+    };
+    const absl::StatusOr<bool> has_role =
+        AwaitMetadataRole({layout_.metadata(), config_.address, config_.name, config_.cluster,
+                           config_.metadata, layout_.state, options.log, pause});
+    if (!has_role.value_or(false)) return has_role.status();
+    options.folder = layout_.metadata();
+    options.listen = config_.address;
+    options.host = config_.name;
+    options.on_stop = AsMember(NodeServerOptions()).on_stop;
+    const auto server = MetadataServer::Start(options);
+    if (!server.ok()) return server.status();
+    std::unique_lock lock(closing_mutex_);
+    closing_.wait(lock, is_closing);
+    return absl::OkStatus();
+  }
+
+  void Limit(KnownDisks& known) const override {
+    known.first_id = config_.id * metadata::kDiskIdsPerHost + 1;
+    known.last_id = config_.disks.empty() ? 0 : kDiskIdMax;
+  }
+
+  absl::Status Serve(const AssignedDisk& disk) override {
+    DiskAddRequest request;
+    request.set_node(config_.id);
+    request.set_path(disk.drive.path);
+    constexpr int64_t kAddMs = 60'000;  // longer than metadata waits for the node
+    return admin_->Ask(request, kAddMs).status();
+  }
+
+  std::map<std::string, std::vector<uint32_t>> Groups(const DiskListAnswer& list) const override {
+    return GroupsForNode(list, config_.id);
+  }
+
+  const HostLayout layout_;
+  bool is_member_ = false;
+  HostConfig config_;
+  std::unique_ptr<env::Descriptor> lock_;
+
+  std::mutex closing_mutex_;  // guards is_closing_
+  bool is_closing_ = false;
+  std::condition_variable closing_;
+
+  std::thread metadata_;  // stands by, then owns the metadata server
+  std::unique_ptr<NodeServer> node_;
+};
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<Appliance>> Appliance::OpenHost(const ApplianceOptions& options,
+                                                               HostSetupOptions setup) {
+  if (options.directory.empty())
+    return absl::InvalidArgumentError("an appliance needs a directory");
+  SP_RETURN_IF_ERROR(CheckHeadroom(5));  // metadata and its standby, the node, two clients
+  SP_ASSIGN_OR_RETURN(HostLayout layout, HostLayout::Of(AbsolutePath(options.directory)));
+  auto host = std::make_unique<Clustered>(options, std::move(layout));
+  SP_RETURN_IF_ERROR(host->SetUp(std::move(setup)));
+  return host;
+}
+
+}  // namespace storpool::embed

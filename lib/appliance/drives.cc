@@ -1,0 +1,179 @@
+// An appliance's drives: those that are listed at its start, and those that are added later.
+#include <algorithm>
+#include <fstream>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "lib/appliance/appliance.h"
+#include "lib/base/assign_or_return.h"
+#include "lib/base/check.h"
+#include "lib/embed/disks/disk_encryption.h"
+#include "lib/embed/disks/disk_init.h"
+#include "lib/env/posix/durable_file.h"
+#include "lib/env/posix/posix_entropy.h"
+#include "lib/host/disk_keys.h"
+
+namespace storpool::embed {
+namespace {
+
+constexpr int64_t kQuorumMs = 120'000;
+
+// DIRECTORY/drives has a line "listed PATH" or "added PATH" for each path that has had a disk.
+struct DrivePaths {
+  static DrivePaths Load(const std::string& directory) {
+    DrivePaths paths{directory + "/drives"};
+    std::ifstream file(paths.file);
+    for (std::string kind, path; file >> kind && file.ignore() && std::getline(file, path);) {
+      paths.is_added[path] = kind == "added";
+    }
+    return paths;
+  }
+
+  absl::Status Save() const {
+    std::string text;
+    for (const auto& [path, added] : is_added) {
+      absl::StrAppend(&text, added ? "added " : "listed ", path, "\n");
+    }
+    return env::WriteFileDurably(file, text);
+  }
+
+  std::string file;
+  std::map<std::string, bool> is_added = {};
+};
+
+}  // namespace
+
+absl::StatusOr<bool> Appliance::CreateKeyFile() const {
+  const std::string key = FirstKeySource(options_.disk_key);
+  if (!key.starts_with('/') || PathExists(key)) return false;
+  env::PosixEntropy entropy;
+  SP_RETURN_IF_ERROR(CreateKeyFileIfMissing(key, entropy));
+  Log(env::LogLevel::kWarning, "created the key " + key + "; keep a copy off this machine");
+  return true;
+}
+
+absl::StatusOr<KnownDisks> Appliance::ListKnownDisks() {
+  SP_ASSIGN_OR_RETURN(const DiskListAnswer list, admin_->Ask(DiskListRequest(), kQuorumMs));
+  SP_ASSIGN_OR_RETURN(const SecurityStatusAnswer security, admin_->Ask(SecurityStatusRequest()));
+  KnownDisks known{.cluster = cluster_.uuid, .encrypts = security.disks().encrypted()};
+  known.recovery_key = PublicKeySource(security.disks().recovery_key());
+  for (const DiskInfo& info : list.disks()) {
+    known.taken.insert(info.disk().id());
+    if (!Owns(info.disk())) continue;
+    known.own[info.disk().id()] = {info.disk().store(), info.device().path(),
+                                   info.device().journal()};
+    known.paths.insert(info.device().path());
+  }
+  Limit(known);
+  return known;
+}
+
+absl::Status Appliance::Prepare(const AssignedDisk& disk, const KnownDisks& known) {
+  env::PosixEntropy entropy;
+  DiskInitOptions init{.path = disk.drive.path, .disk = disk.id, .cluster = cluster_.uuid};
+  init.journal = disk.drive.journal;
+  init.key = options_.disk_key;
+  if (disk.is_blank) {
+    if (!init.key.empty()) init.recovery_key = known.recovery_key;
+    if (!options_.recovery_key.empty() && init.recovery_key.empty()) {
+      init.recovery_key = options_.recovery_key;
+    }
+    return InitDisk(init, entropy).status();
+  }
+  const auto keys = KeysOnDisk(init.path);
+  if (keys && !OpensDisk(*keys, init.key) && OpensDisk(*keys, options_.recovery_key)) {
+    SP_RETURN_IF_ERROR(CreateKeyFile().status());
+    SP_RETURN_IF_ERROR(ChangeDiskKey(init.path, options_.recovery_key, FirstKeySource(init.key),
+                                     chunkstore::KeySlot::kNode, entropy));
+  } else if (keys && !keys->has_recovery_slot() && !options_.recovery_key.empty()) {
+    SP_RETURN_IF_ERROR(ChangeDiskKey(init.path, init.key, options_.recovery_key,
+                                     chunkstore::KeySlot::kRecovery, entropy));
+  }
+  const auto own = known.own.find(disk.id.value());
+  const bool has_it = own != known.own.end() && Overlap(own->second.journal, init.journal);
+  return init.journal.empty() || has_it ? absl::OkStatus() : SetDiskJournal(init, entropy, nullptr);
+}
+
+absl::StatusOr<std::vector<AssignedDisk>> Appliance::PrepareDisks(
+    const std::vector<ApplianceDisk>& listed) {
+  SP_ASSIGN_OR_RETURN(KnownDisks known, ListKnownDisks());
+  const DrivePaths before = DrivePaths::Load(options_.directory);
+  std::vector<ApplianceDisk> drives = listed;
+  DrivePaths paths{before.file};
+  for (const auto& [path, is_added] : before.is_added) {
+    const auto is_it = [&path](const ApplianceDisk& one) { return Overlap(one.path, path); };
+    if (!is_added || !known.paths.contains(path)) continue;
+    paths.is_added[path] = true;
+    if (std::ranges::none_of(listed, is_it)) drives.push_back({.path = path, .is_own_only = true});
+  }
+  for (const auto& [path, is_added] : before.is_added) known.paths.insert(path);
+  known.has_key = !options_.disk_key.empty();
+  SP_ASSIGN_OR_RETURN(std::vector<AssignedDisk> disks,
+                      AssignDisks(drives, known, provisional_, *options_.log));
+  SP_RETURN_IF_ERROR(CheckMemory(disks.size()));
+  provisional_.clear();
+  for (const AssignedDisk& disk : disks) {
+    const absl::Status status = Prepare(disk, known);
+    if (disk.is_blank) SP_RETURN_IF_ERROR(status);
+    if (!status.ok()) Log(env::LogLevel::kError, std::string(status.message()));
+  }
+  for (const ApplianceDisk& drive : listed) paths.is_added.try_emplace(drive.path, false);
+  if (paths.is_added != before.is_added) SP_RETURN_IF_ERROR(paths.Save());
+  return disks;
+}
+
+absl::StatusOr<uint32_t> Appliance::AddDisk(const ApplianceDisk& drive,
+                                            const std::vector<std::string>& groups) {
+  const std::lock_guard lock(changes_);
+  SP_ASSIGN_OR_RETURN(KnownDisks known, ListKnownDisks());
+  known.has_key = !options_.disk_key.empty();
+  SP_ASSIGN_OR_RETURN(const AssignedDisk disk, AssignDisk(WithAbsolutePaths(drive), known));
+  SP_RETURN_IF_ERROR(CheckMemory(known.own.size() + !known.own.contains(disk.id.value())));
+  SP_RETURN_IF_ERROR(Prepare(disk, known));
+  DrivePaths paths = DrivePaths::Load(options_.directory);
+  paths.is_added[disk.drive.path] = true;
+  SP_RETURN_IF_ERROR(paths.Save());
+  SP_RETURN_IF_ERROR(Serve(disk));
+  for (const std::string& group : groups) SP_RETURN_IF_ERROR(Place({{group, {disk.id.value()}}}));
+  SP_RETURN_IF_ERROR(PlaceNewDisks());
+  return disk.id.value();
+}
+
+absl::Status Appliance::Place(const std::map<std::string, std::vector<uint32_t>>& groups) {
+  for (const auto& [name, disks] : groups) {
+    PlacementGroupUpdateRequest request;
+    request.set_name(name);
+    request.mutable_add_disks()->Add(disks.begin(), disks.end());
+    if (!disks.empty()) SP_RETURN_IF_ERROR(admin_->Ask(request).status());
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Appliance::PlaceNewDisks() {
+  SP_ASSIGN_OR_RETURN(const DiskListAnswer list, admin_->Ask(DiskListRequest()));
+  std::set<uint32_t> placed;
+  for (const DiskInfo& info : list.disks()) {
+    if (!info.placement_groups().empty()) placed.insert(info.disk().id());
+  }
+  auto groups = Groups(list);
+  for (auto& [name, disks] : groups) {
+    std::erase_if(disks, [&placed](uint32_t disk) { return placed.contains(disk); });
+  }
+  return Place(groups);
+}
+
+// So that later disks inherit it, and findings name those that fall short.
+absl::Status Appliance::Protect() {
+  if (options_.disk_key.empty()) return absl::OkStatus();
+  SP_ASSIGN_OR_RETURN(const SecurityStatusAnswer security, admin_->Ask(SecurityStatusRequest()));
+  DiskProtectRequest request;
+  if (!security.disks().encrypted()) request.set_encrypted(true);
+  if (security.disks().recovery_key().empty() && !options_.recovery_key.empty()) {
+    SP_ASSIGN_OR_RETURN(const Digest half, ReadPublicHalf(options_.recovery_key, cluster_.uuid));
+    request.set_recovery_key(std::string(AsText(half)));
+  }
+  return request.ByteSizeLong() == 0 ? absl::OkStatus() : admin_->Ask(request).status();
+}
+
+}  // namespace storpool::embed
