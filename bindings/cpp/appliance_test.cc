@@ -4,7 +4,6 @@
 #include <sys/socket.h>
 
 #include <csignal>
-#include <cstdio>
 #include <optional>
 
 #include "bindings/cpp/testing/appliance_fixture.h"
@@ -17,14 +16,6 @@ using enum ErrorCode;
 using testing::ElementsAre;
 using testing::HasSubstr;
 using ApplianceTest = ApplianceFixture;
-
-std::string OutputOf(const std::string& command) {
-  FILE* pipe = popen(command.c_str(), "r");
-  std::string output(4096, '\0');
-  output.resize(std::fread(output.data(), 1, output.size(), pipe));
-  EXPECT_EQ(pclose(pipe), 0) << command << '\n' << output;
-  return output;
-}
 
 std::string FreeAddress() {
   sockaddr_in address = {AF_INET, 0, {htonl(INADDR_LOOPBACK)}, {}};
@@ -99,6 +90,30 @@ TEST_F(ApplianceTest, StartsWithoutALostDiskAndRebuildsOnItsReplacement) {
   Await([&] { return box.cluster().Call("DiskForget", R"({"disk": 2})").ok(); });
   const Volume volume = EnsureDb(box);
   Await([&] { return std::ranges::count(volume.Chains().value()[0].serving, 3u) == 1; });
+}
+
+TEST_F(ApplianceTest, RecoversFromItsDisksWhenTheDirectoryIsLost) {
+  const ApplianceOptions options = {.nbd = "127.0.0.1:0", .disk_key = Path("key")};
+  const std::vector<DiskPath> both = {Path("a"), Path("b")};
+  {
+    const auto box = Open(options).value();
+    EnsureDb(box).Open().value().Write(0, Block('x')).value();
+    box.Export(EnsureDb(box).CreateSnapshot("monday").value()).value();
+  }
+  EXPECT_THAT(Open(), FailsWith(kPermissionDenied, "disk key"));
+  fs::remove_all(Path("box"));
+  EXPECT_THAT(Open(options), FailsWith(kExists, "can be recovered"));
+  EXPECT_THAT(Appliance::Recover(Path("box"), {Path("a")}, options), FailsWith(kBusy, "disk 2"));
+  EXPECT_FALSE(fs::exists(Path("box")));
+  {
+    const auto box = Appliance::Recover(Path("box"), both, options).value();
+    EXPECT_EQ(ReadBlock(box.cluster().GetSnapshot("monday").value()), Block('x'));
+    EXPECT_EQ(box.ListExports().value().at(0).volume, "monday");
+    EnsureDb(box).Open().value().Write(0, Block('y')).value();
+  }
+  fs::remove_all(Path("box"));
+  const auto box = Appliance::Recover(Path("box"), {Path("a")}, options, /*force=*/true).value();
+  EXPECT_EQ(ReadBlock(EnsureDb(box)), Block('y'));
 }
 
 TEST_F(ApplianceTest, ServesExportsOverNbdAndIscsiAfterARestart) {

@@ -219,6 +219,72 @@ TEST_F(ClusterTest, ErrorsNameTheirCauseOnEachThread) {
   EXPECT_THAT(sp_last_message(), HasSubstr("mine"));
 }
 
+TEST_F(ClusterTest, ErrorsCallAVolumeByItsName) {
+  const Snapshot snapshot = volume_.CreateSnapshot("monday").value();
+  auto device = volume_.Open({.exclusive = true}).value();
+  std::vector<Error> errors = {device.Write(1, Block('x')).error(), volume_.Delete().error(),
+                               volume_.Open({.exclusive = true}).error(),
+                               volume_.Revert(snapshot).error(), volume_.Detach().error()};
+  volume_.Detach({.force = true}).value();
+  errors.push_back(device.Write(0, Block('x')).error());
+  volume_.Delete().value();
+  errors.push_back(volume_.Resize(1_GiB).error());
+  for (const Error& error : errors) {
+    EXPECT_THAT(error.what(), AllOf(HasSubstr("db"), Not(HasSubstr("~"))));
+  }
+}
+
+TEST_F(ClusterTest, RenamesTagsLimitsRevertsAndMoves) {
+  const Volume log = cluster_.CreateVolume("log", 32_MiB, "mirror").value();
+  const auto group = cluster_.CreateSnapshots({{volume_, "db1"}, {log, "log1"}}).value();
+  EXPECT_THAT(group, ElementsAre(Named("db1"), Named("log1")));
+  volume_.Open().value().Write(0, Block('x')).value();
+  EXPECT_EQ(volume_.GetUsed().value(), 4_KiB);
+  volume_.Rename("data").value();
+  EXPECT_EQ(volume_.name(), "data");
+  EXPECT_THAT(volume_.Rename("log"), FailsWith(kExists, "log"));
+  for (const Image& image : {Image(volume_), Image(group[0])}) {
+    image.SetTag("a", "1").value();
+    image.SetTag("b", "2").value();
+    image.SetTag("a", "").value();
+    EXPECT_EQ(image.GetTags().value(), (Tags{{"b", "2"}}));
+  }
+  volume_.SetLimits({.iops = 5000, .bandwidth = 100_MiB}).value();
+  EXPECT_EQ(volume_.GetLimits().value(), (Limits{5000, 100_MiB}));
+  volume_.Revert(group[0]).value();
+  cluster_.PutTemplate({.name = "single", .replication = 1}).value();
+  volume_.Move("single").value();
+  EXPECT_EQ(volume_.template_name(), "single");
+  EXPECT_EQ(ReadBlock(volume_), Block('\0'));
+}
+
+TEST_F(ClusterTest, TheTrashKeepsDeletedVolumes) {
+  volume_.Open().value().Write(0, Block('x')).value();
+  cluster_.SetTrashRetention(std::chrono::hours(1)).value();
+  volume_.Delete().value();
+  const TrashedVolume trashed = cluster_.ListTrash().value().at(0);
+  EXPECT_EQ(trashed.name, "db");
+  EXPECT_EQ(ReadBlock(cluster_.Undelete(trashed, "back").value()), Block('x'));
+  volume_.Delete().value();
+  cluster_.Purge(trashed).value();
+  EXPECT_THAT(cluster_.ListTrash().value(), IsEmpty());
+}
+
+TEST_F(ClusterTest, ATokenManagesByItsRoleAndOpensNothing) {
+  const Credentials operate = cluster_.CreateToken("ui", Role::kOperate).value();
+  std::ofstream(Path("ca.pem")) << operate.authority;
+  ConnectOptions options = {.metadata = box_.admin_address(), .token = operate.token};
+  EXPECT_THAT(Cluster::Connect(options), FailsWith(kInvalidArgument, "authority"));
+  options.authority = Path("ca.pem");
+  const Cluster remote = Cluster::Connect(options).value();
+  Volume volume = remote.GetVolume("db").value();
+  volume.Resize(96_MiB).value();
+  EXPECT_THAT(volume.Open(), FailsWith(kPermissionDenied, "cluster file"));
+  EXPECT_THAT(remote.DrainDisk(1), FailsWith(kPermissionDenied, "admin"));
+  cluster_.DeleteToken("ui").value();
+  EXPECT_EQ(Cluster::Connect(options).error().code(), kPermissionDenied);
+}
+
 TEST_F(ClusterTest, TheLoggerGetsOurLinesAndThoseOfGrpc) {
   std::string log;
   const auto append = [](void* context, int, const char* component, const char* text) {

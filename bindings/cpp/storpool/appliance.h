@@ -32,8 +32,18 @@ struct DiskPath {
   DiskPath(const std::convertible_to<std::filesystem::path> auto& where, uint64_t size = 0)
       : path(where), create_size(size) {}
 
+  // The same with a flash journal, for a hard disk.
+  DiskPath WithJournal(const DiskPath& flash) const {
+    DiskPath both = *this;
+    both.journal = flash.path;
+    both.journal_create_size = flash.create_size;
+    return both;
+  }
+
   std::filesystem::path path;
   uint64_t create_size;
+  std::filesystem::path journal;
+  uint64_t journal_create_size = 0;
 };
 
 // Addresses are "host:port". Without nbd_tls or iscsi_chap, anyone who can reach the address has
@@ -45,11 +55,36 @@ struct ApplianceOptions {
   std::filesystem::path iscsi_chap = {};  // a file of accounts
   // For storpoolctl and Cluster::Connect, with the cluster file DIRECTORY/appliance/cluster.
   std::string admin = "127.0.0.1:0";
+  std::filesystem::path vhost = {};  // a directory for vhost-user-blk sockets; empty: none
+  std::string metrics = {};          // for the dashboard and Prometheus, where metadata runs
+  // Encrypts the disks that are formatted: a file, which the first start creates if it is missing,
+  // "credential:NAME" or "command:PROGRAM". Keep it off the disks.
+  std::string disk_key = {};
+  // A second key of each disk. Give it at the first start, and then remove it from the machine.
+  // Given again, it replaces a lost disk key.
+  std::string recovery_key = {};
+  // Bytes for the index caches of all disks, at least 64 MiB for each; 0: 256 MiB for each. A disk
+  // needs 24 MiB more for each TiB.
+  uint64_t memory = 0;
+};
+
+// Where an exported volume is; empty for a protocol that is not served.
+struct ExportedVolume {
+  std::string volume, nbd_uri, iscsi_target, vhost_socket;
+};
+
+// A directory or bucket for backups.
+struct BackupLocation {
+  std::string name = {};
+  std::string url = {};                 // a directory that exists, or https://HOST/BUCKET[/PREFIX]
+  std::filesystem::path key_file = {};  // encrypts the backups; nothing can be restored without it
+  std::string access_key_id = {}, secret_access_key = {}, region = {};
+  std::filesystem::path ca_file = {};
 };
 
 // As for `storpoolctl cluster create`, with the same defaults for what is empty or 0.
 struct HostOptions {
-  std::string cluster_name = {};
+  std::string cluster_name = {};  // but by default random, because iSCSI names contain it
   std::string hostname = {};
   std::string rack = {};
   std::string address = {};  // an IP address that the other hosts can reach
@@ -66,7 +101,7 @@ class Appliance {
   //
   // Disks are recognized by their contents, so their order and paths may change. Blank ones are
   // formatted, and disks in no placement group join "default". If a known disk is missing or has
-  // failed, the appliance logs that and starts without it.
+  // failed, the appliance logs that and starts without it. Locks of an earlier run end.
   //
   // Refused, with nothing changed: a disk that holds anything else (kExists), a directory or disk
   // in use (kBusy), a directory of a newer release, and an address that cannot be bound.
@@ -74,12 +109,25 @@ class Appliance {
                                 const std::vector<DiskPath>& disks,
                                 const ApplianceOptions& options = {});
 
+  // As Open, but if the directory is lost, first makes it again from the disks. Backup locations
+  // and schedules must be added again. kBusy: a disk is missing. `force` goes on without it, and
+  // loses the writes that only it had. A host of a cluster calls JoinCluster with its disks
+  // instead.
+  static Result<Appliance> Recover(const std::filesystem::path& directory,
+                                   const std::vector<DiskPath>& disks,
+                                   const ApplianceOptions& options = {}, bool force = false) {
+    return Start(disks, {.exports = options}, [&](sp_appliance* handle) {
+      return sp_appliance_recover(handle, directory.c_str(), force);
+    });
+  }
+
   // Make this process the first host of a cluster, or a further one, exactly like `storpoolctl
   // cluster create` and `cluster join`; a cluster may have hosts of both kinds. A host with disks
   // needs etcd in PATH, and one without disks is a client only.
   //
   // The same call restarts the host, even if the token has expired, and finishes a call that was
-  // interrupted. It waits for metadata's quorum, for two minutes at most.
+  // interrupted. It waits for metadata's quorum, for two minutes at most, and treats disks and
+  // locks as Open does.
   static Result<Appliance> CreateCluster(const std::filesystem::path& directory,
                                          const std::vector<DiskPath>& disks,
                                          const HostOptions& options = {}) {
@@ -110,14 +158,46 @@ class Appliance {
   std::string nbd_address() const { return sp_appliance_nbd_address(handle_.get()); }
   std::string admin_address() const { return sp_appliance_admin_address(handle_.get()); }
 
-  // Serves a volume, or a snapshot read-only, as nbd://ADDRESS/NAME and as an iSCSI target. Exports
-  // persist across restarts. An export counts as a writer for OpenOptions::exclusive.
+  // Formats a blank drive, starts to use it, and returns its disk's id. Later starts use it, listed
+  // or not, until Cluster::ForgetDisk.
+  Result<uint32_t> AddDisk(const DiskPath& drive) const {
+    const sp_drive value = ToC(drive);
+    return detail::Fetch<uint32_t>(sp_appliance_add_drive, handle_.get(), &value);
+  }
+  // The same, in the placement groups of a disk of this appliance. If that is up, it is drained:
+  // forget it when it has no chains left. Otherwise it is forgotten at once.
+  Result<uint32_t> ReplaceDisk(uint32_t old_disk, const DiskPath& drive) const {
+    const sp_drive value = ToC(drive);
+    return detail::Fetch<uint32_t>(sp_appliance_replace_drive, handle_.get(), old_disk, &value);
+  }
+
+  // Adds a location after checking it, or changes its settings. From now on, also after a restart,
+  // the appliance runs backups. In a cluster, give every location to each host that has one.
+  Result<> AddLocation(const BackupLocation& l) const {
+    const sp_location value = {l.name.c_str(),
+                               l.url.c_str(),
+                               l.key_file.c_str(),
+                               l.access_key_id.c_str(),
+                               l.secret_access_key.c_str(),
+                               l.region.c_str(),
+                               l.ca_file.c_str()};
+    return detail::Check(sp_appliance_add_location(handle_.get(), &value));
+  }
+
+  // Serves a volume, or a snapshot read-only, by each protocol of the options. Exports persist
+  // across restarts. An export counts as a writer for OpenOptions::exclusive.
   Result<> Export(const Image& image) const {
-    return detail::Check(sp_appliance_export(handle_.get(), image.reference()));
+    return image.Check(sp_appliance_export(handle_.get(), image.reference()));
   }
   // kBusy: a host is connected to it.
   Result<> Unexport(const Image& image) const {
-    return detail::Check(sp_appliance_unexport(handle_.get(), image.reference()));
+    return image.Check(sp_appliance_unexport(handle_.get(), image.reference()));
+  }
+  Result<std::vector<ExportedVolume>> ListExports() const {
+    const auto convert = [](const sp_export* e) {
+      return ExportedVolume{e->volume, e->nbd_uri, e->iscsi_target, e->vhost_socket};
+    };
+    return detail::Collect<ExportedVolume>(convert, sp_appliance_export_list, handle_.get());
   }
 
   // Blocks until a failure that only a restart repairs, such as a directory that can no longer be
@@ -131,6 +211,9 @@ class Appliance {
   Appliance() : handle_(sp_appliance_new(), sp_appliance_free) {}
   static Result<Appliance> Start(const std::vector<DiskPath>& disks, const HostOptions& host,
                                  const std::function<int(sp_appliance*)>& open);
+  static sp_drive ToC(const DiskPath& d) {
+    return {d.path.c_str(), d.create_size, d.journal.c_str(), d.journal_create_size};
+  }
 
   std::shared_ptr<sp_appliance> handle_;
 };
@@ -149,17 +232,28 @@ inline Result<Appliance> Appliance::Start(const std::vector<DiskPath>& disks,
   Appliance appliance;
   sp_appliance* const handle = appliance.handle_.get();
   const std::pair<const char*, std::string> settings[] = {
-      {"nbd", options.nbd},        {"nbd_tls", options.nbd_tls},
-      {"iscsi", options.iscsi},    {"iscsi_chap", options.iscsi_chap},
-      {"admin", options.admin},    {"cluster_name", host.cluster_name},
-      {"hostname", host.hostname}, {"rack", host.rack},
-      {"address", host.address},   {"port", std::to_string(host.port)}};
+      {"nbd", options.nbd},
+      {"nbd_tls", options.nbd_tls},
+      {"iscsi", options.iscsi},
+      {"iscsi_chap", options.iscsi_chap},
+      {"admin", options.admin},
+      {"cluster_name", host.cluster_name},
+      {"hostname", host.hostname},
+      {"rack", host.rack},
+      {"address", host.address},
+      {"port", std::to_string(host.port)},
+      {"vhost", options.vhost},
+      {"metrics", options.metrics},
+      {"disk_key", options.disk_key},
+      {"recovery_key", options.recovery_key},
+      {"memory", std::to_string(options.memory)}};
   int code = SP_OK;
   for (const auto& [key, value] : settings) {
     if (code == SP_OK) code = sp_appliance_set(handle, key, value.c_str());
   }
   for (const DiskPath& disk : disks) {
-    if (code == SP_OK) code = sp_appliance_add_disk(handle, disk.path.c_str(), disk.create_size);
+    const sp_drive drive = ToC(disk);
+    if (code == SP_OK) code = sp_appliance_add_drive(handle, &drive, nullptr);
   }
   if (code == SP_OK) code = open(handle);
   if (code != SP_OK) return detail::LastError(code);

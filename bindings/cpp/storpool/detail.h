@@ -4,6 +4,7 @@
 #include <storpool.h>
 #include <storpool/result.h>
 
+#include <chrono>
 #include <memory>
 #include <type_traits>
 #include <utility>
@@ -35,6 +36,26 @@ template <class T>
 Result<T> Single(Result<std::vector<T>> items) {
   if (!items) return items.error();
   return std::move(items->front());
+}
+
+// Calls get(arguments..., &value).
+template <class T>
+Result<T> Fetch(auto get, auto... arguments) {
+  T value = {};
+  if (const int code = get(arguments..., &value)) return LastError(code);
+  return value;
+}
+
+template <class T, class Convert>
+auto ToVector(const T* items, size_t count, Convert convert) {
+  std::vector<decltype(convert(items))> all;
+  all.reserve(count);
+  for (size_t i = 0; i < count; ++i) all.push_back(convert(items + i));
+  return all;
+}
+
+inline std::chrono::sys_seconds ToTime(int64_t seconds) {
+  return std::chrono::sys_seconds(std::chrono::seconds(seconds));
 }
 
 template <class Done, bool kOwned>

@@ -2,8 +2,8 @@
 //
 // Offsets and sizes are in bytes and multiples of 512; multiples of 4096 are fastest. A completed
 // write is durable on every serving copy and visible to every client, so there is no flush.
-// Requests that overlap in time have no order. They never time out: during a failover they wait,
-// then succeed.
+// Requests that overlap in time have no order. During a failover they wait, then succeed. They time
+// out only if OpenOptions::io_timeout is set.
 #pragma once
 
 #include <storpool/detail.h>
@@ -28,7 +28,8 @@ struct OpenOptions {
   bool exclusive = false;
   // Callbacks run in Device::Poll instead of on the library's thread.
   bool polled = false;
-  std::chrono::milliseconds timeout = std::chrono::seconds(60);  // negative: no limit
+  std::chrono::milliseconds timeout = std::chrono::seconds(60);  // for opening; negative: no limit
+  std::chrono::milliseconds io_timeout = std::chrono::milliseconds(-1);  // see Device::SetTimeout
 };
 
 struct Extent {
@@ -51,12 +52,19 @@ concept BorrowedBytes = Bytes<T> && std::ranges::borrowed_range<T>;
 template <class T>
 concept Completion = std::is_invocable_v<std::remove_pointer_t<T>&, Result<>>;
 
-// Move-only. Thread-safe, except for Close. The destructor closes it, so a callback must not
-// destroy it.
+// Move-only. Thread-safe, except for Close. The destructor closes it; in a callback, once that has
+// returned.
 class Device {
  public:
   // The current size, which may grow while the device is open.
   uint64_t size() const { return sp_volume_size(native_handle()); }
+
+  // Limits how long requests wait, also those in flight, and so Close; negative: no limit. After
+  // one is late, all fail with kTimedOut, and the volume must be opened again. An abandoned write
+  // may be done or not, but not later than that. sp_volume_set_timeout has the details.
+  Result<> SetTimeout(std::chrono::milliseconds timeout) {
+    return detail::Check(sp_volume_set_timeout(native_handle(), timeout.count()));
+  }
 
   // ---- Synchronous I/O ----
 
@@ -142,7 +150,11 @@ class Device {
     std::swap(volume_, other.volume_);
     return *this;
   }
-  ~Device() { sp_volume_close(volume_); }
+  ~Device() {
+    if (volume_ == nullptr) return;
+    const auto drop = [](void* held) { delete static_cast<detail::Connection*>(held); };
+    sp_volume_release(volume_, drop, new detail::Connection(std::move(connection_)));
+  }
 
  private:
   friend class Image;

@@ -27,7 +27,7 @@ enum class ErrorCode {
   kNoSpace = SP_ENOSPC,            // too little free space, or too few failure domains
   kDataLoss = SP_EIO,              // all copies are damaged or lost
   kFenced = SP_EFENCED,            // the device was detached by force; open it again if appropriate
-  kTimedOut = SP_ETIMEDOUT,        // metadata did not answer; a change may still have been made
+  kTimedOut = SP_ETIMEDOUT,        // no answer in time; a change may still have been made
   kUnavailable = SP_EUNAVAILABLE,  // closing, inherited through fork(), or at a process limit
   kDeadlock = SP_EDEADLOCK,        // a blocking call in a callback
   kNotSupported = SP_ENOTSUP,

@@ -7,11 +7,14 @@
 
 #include <storpool/detail.h>
 #include <storpool/device.h>
+#include <storpool/health.h>
 #include <storpool/placement.h>
 #include <storpool/result.h>
 
+#include <cctype>
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -32,7 +35,16 @@ struct ResizeOptions {
   bool allow_shrink = false;  // discards the data beyond the new size
 };
 
-// What volumes and snapshots have in common.
+struct Limits {
+  uint64_t iops = 0;       // 0: no limit
+  uint64_t bandwidth = 0;  // likewise, in bytes per second
+
+  bool operator==(const Limits&) const = default;
+};
+
+using Tags = std::map<std::string, std::string>;
+
+// What volumes and snapshots have in common. Errors call them by their name.
 class Image {
  public:
   const std::string& name() const { return name_; }
@@ -54,8 +66,11 @@ class Image {
                      (options.exclusive ? SP_EXCLUSIVE : 0) | (options.polled ? SP_POLLED : 0);
     sp_volume* volume = nullptr;
     const int code = sp_volume_open(cluster(), reference(), mode, options.timeout.count(), &volume);
-    if (code != SP_OK) return detail::LastError(code);
-    return Device(connection_, volume);
+    if (code != SP_OK) return Failure(code);
+    Device device(connection_, volume);
+    if (options.io_timeout.count() < 0) return device;
+    if (Result<> set = device.SetTimeout(options.io_timeout); !set) return set.error();
+    return device;
   }
 
   // Creates a volume with the same contents, at once and without copying data.
@@ -63,19 +78,42 @@ class Image {
 
   // Its N chains as they are now. The 32 MiB chunk number c is on chain c mod N.
   Result<std::vector<ReplicationChain>> Chains() const {
-    return detail::Collect<ReplicationChain>(detail::ToChain, sp_volume_chains, cluster(),
-                                             reference());
+    return Named(detail::Collect<ReplicationChain>(detail::ToChain, sp_volume_chains, cluster(),
+                                                   reference()));
+  }
+
+  // Also while it is open. kExists: the name is taken.
+  Result<> Rename(const std::string& name) {
+    const int code = sp_volume_rename(cluster(), reference(), name.c_str());
+    return code == SP_OK ? Refresh() : Failure(code);
+  }
+
+  // An empty value removes the tag.
+  Result<> SetTag(const std::string& name, const std::string& value) const {
+    return Check(sp_volume_set_tag(cluster(), reference(), name.c_str(), value.c_str()));
+  }
+  Result<Tags> GetTags() const {
+    return Settings<Tags>([](const sp_volume_settings* s) {
+      Tags tags;
+      for (size_t i = 0; i < s->tag_count; ++i) tags[s->tags[i].name] = s->tags[i].value;
+      return tags;
+    });
+  }
+
+  // The bytes of one copy of a volume with its snapshots, or those that deleting a snapshot frees.
+  Result<uint64_t> GetUsed() const {
+    return Named(detail::Fetch<uint64_t>(sp_volume_used, cluster(), reference()));
   }
 
   // Detaches it from clients and waits until they are fenced. kBusy: it is open there.
   Result<> Detach(const DetachOptions& options = {}) const {
-    return detail::Check(sp_volume_detach(cluster(), reference(), options.client, options.force));
+    return Check(sp_volume_detach(cluster(), reference(), options.client, options.force));
   }
 
-  // kBusy: it is attached. Its snapshots and clones keep their data.
+  // kBusy: it is attached. Its snapshots and clones keep their data. A volume goes to the trash, if
+  // the cluster has one.
   Result<> Delete() const {
-    return detail::Check(
-        (is_snapshot_ ? sp_snapshot_delete : sp_volume_delete)(cluster(), reference()));
+    return Check((is_snapshot_ ? sp_snapshot_delete : sp_volume_delete)(cluster(), reference()));
   }
 
  private:
@@ -97,6 +135,28 @@ class Image {
 
   sp_cluster* cluster() const { return connection_.get(); }
   const char* reference() const { return reference_.c_str(); }
+
+  Error Named(const Error& error) const {
+    std::string text = error.what();
+    for (size_t at = 0; (at = text.find(reference_, at)) != std::string::npos; ++at) {
+      const bool is_longer = std::isalnum(static_cast<unsigned char>(text[at + reference_.size()]));
+      if (!is_longer && !name_.empty()) text.replace(at, reference_.size(), name_);
+    }
+    return {error.code(), text};
+  }
+  template <class T>
+  Result<T> Named(Result<T> result) const {
+    if (!result) return Named(result.error());
+    return result;
+  }
+  Error Failure(int code) const { return Named(detail::LastError(code)); }
+  Result<> Check(int code) const { return Named(detail::Check(code)); }
+
+  template <class T>
+  Result<T> Settings(auto convert) const {
+    return Named(detail::Single(
+        detail::Collect<T>(convert, sp_volume_settings_stat, cluster(), reference())));
+  }
 
   template <class T>
   static Result<std::vector<T>> List(const detail::Connection& connection, auto list,
@@ -128,7 +188,7 @@ class Snapshot : public Image {
  public:
   // For incremental backups: the extents that may differ from `ancestor`, in ascending order.
   Result<std::vector<Extent>> ChangesSince(const Snapshot& ancestor) const {
-    return Changes(ancestor.reference());
+    return ancestor.Named(Changes(ancestor.reference()));
   }
   // For full backups: the extents that may hold data.
   Result<std::vector<Extent>> AllocatedExtents() const { return Changes(nullptr); }
@@ -138,8 +198,8 @@ class Snapshot : public Image {
 
   explicit Snapshot(Image image) : Image(std::move(image)) {}
   Result<std::vector<Extent>> Changes(const char* since) const {
-    return detail::Collect<Extent>(Device::ToExtent, sp_snapshot_changes, cluster(), reference(),
-                                   since);
+    return Named(detail::Collect<Extent>(Device::ToExtent, sp_snapshot_changes, cluster(),
+                                         reference(), since));
   }
 };
 
@@ -149,18 +209,44 @@ class Volume : public Image {
   // Takes a crash-consistent snapshot; the volume may be in use. kExists: the name is taken.
   Result<Snapshot> CreateSnapshot(const std::string& name) const {
     const int code = sp_snapshot_create(cluster(), reference(), name.c_str());
-    return code == SP_OK ? Get<Snapshot>(connection_, name) : detail::LastError(code);
+    return code == SP_OK ? Get<Snapshot>(connection_, name) : Failure(code);
   }
 
   // The snapshots that it is based on, including those of the volume that it was cloned from.
   Result<std::vector<Snapshot>> ListSnapshots() const {
-    return List<Snapshot>(connection_, sp_snapshot_list, reference());
+    return Named(List<Snapshot>(connection_, sp_snapshot_list, reference()));
   }
 
   // A volume can grow while it is open.
   Result<> Resize(uint64_t size, const ResizeOptions& options = {}) {
     const int code = sp_volume_resize(cluster(), reference(), size, options.allow_shrink);
-    return code == SP_OK ? Refresh() : detail::LastError(code);
+    return code == SP_OK ? Refresh() : Failure(code);
+  }
+
+  // Discards what was written since the snapshot. kBusy: the volume is attached.
+  Result<> Revert(const Snapshot& to) {
+    const int code = sp_volume_revert(cluster(), reference(), to.reference());
+    return code == SP_OK ? Refresh() : to.Named(Failure(code));
+  }
+
+  // Gives it another template, also while it is open. Its data moves in the background.
+  Result<> Move(const std::string& template_name) {
+    const int code = sp_volume_move(cluster(), reference(), template_name.c_str());
+    return code == SP_OK ? Refresh() : Failure(code);
+  }
+
+  Result<> SetLimits(const Limits& limits) const {
+    return Check(sp_volume_set_limits(cluster(), reference(), limits.iops, limits.bandwidth));
+  }
+  Result<Limits> GetLimits() const {
+    return Settings<Limits>([](const sp_volume_settings* s) {
+      return Limits{s->iops, s->bandwidth};
+    });
+  }
+
+  // Over the last few seconds; 0 unless it is among the hundred busiest volumes.
+  Result<Load> GetLoad() const {
+    return Named(detail::Fetch<Load>(sp_load_stat, cluster(), reference()));
   }
 
  private:
@@ -171,14 +257,14 @@ class Volume : public Image {
 
 inline Result<> Image::Refresh() {
   Result<Image> current = detail::Single(List<Image>(connection_, sp_volume_stat, reference()));
-  if (!current) return current.error();
+  if (!current) return Named(current.error());
   *this = std::move(current).value();
   return {};
 }
 
 inline Result<Volume> Image::Clone(const std::string& name) const {
   const int code = sp_volume_clone(cluster(), reference(), name.c_str());
-  return code == SP_OK ? Get<Volume>(connection_, name) : detail::LastError(code);
+  return code == SP_OK ? Get<Volume>(connection_, name) : Failure(code);
 }
 
 }  // namespace storpool::inline v1

@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <cstdio>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -25,6 +26,14 @@ MATCHER_P2(FailsWith, code, words, "") {
   *result_listener << static_cast<int>(arg.error().code()) << ": " << arg.error().what();
   return arg.error().code() == code &&
          std::string(arg.error().what()).find(words) != std::string::npos;
+}
+
+inline std::string OutputOf(const std::string& command) {
+  FILE* pipe = popen(command.c_str(), "r");
+  std::string output(4096, '\0');
+  output.resize(std::fread(output.data(), 1, output.size(), pipe));
+  EXPECT_EQ(pclose(pipe), 0) << command << '\n' << output;
+  return output;
 }
 
 class ApplianceFixture : public testing::Test {

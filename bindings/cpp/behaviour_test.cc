@@ -1,0 +1,248 @@
+// What every appliance does, whether it is standalone or a host of a cluster.
+#include <poll.h>
+
+#include <algorithm>
+#include <csignal>
+#include <optional>
+
+#include "bindings/cpp/testing/appliance_fixture.h"
+
+namespace storpool::inline v1 {
+namespace {
+
+namespace fs = std::filesystem;
+using enum ErrorCode;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+using testing::Not;
+
+enum class Kind { kStandalone, kClustered };
+
+// Two drives hold a mirror. A host has one node, so there a second host has the other copy.
+class BehaviourTest : public ApplianceFixture, public testing::WithParamInterface<Kind> {
+ protected:
+  // With space for the reserves of a cluster's own template too.
+  DiskPath NewDisk(const std::string& name) const { return {Path(name), 3 * kDiskSize}; }
+  static bool IsClustered() { return GetParam() == Kind::kClustered; }
+  HostOptions Host(int number, const ApplianceOptions& options) const {
+    return {.hostname = "box" + std::to_string(number),
+            .address = network_ + std::to_string(number),
+            .exports = options};
+  }
+  Result<Appliance> Start(const std::vector<DiskPath>& disks, const ApplianceOptions& options = {},
+                          const std::string& directory = "box") const {
+    return IsClustered() ? Appliance::CreateCluster(Path(directory), disks, Host(1, options))
+                         : Appliance::Open(Path(directory), disks, options);
+  }
+  // With the drive "b" for one copy of the mirror, and "a" for the other.
+  Result<Appliance> StartMirror(std::vector<DiskPath> disks, const ApplianceOptions& options = {}) {
+    if (!IsClustered()) disks.insert(disks.begin(), NewDisk("a"));
+    Result<Appliance> box = Start(disks, options);
+    if (box && IsClustered() && !partner_) {
+      partner_ = Appliance::JoinCluster(box->CreateJoinToken().value(), Path("partner"),
+                                        {NewDisk("a")}, Host(2, {}))
+                     .value();
+    }
+    return box;
+  }
+  static Volume EnsureSingle(const Appliance& box, const std::string& name = "db") {
+    box.cluster().PutTemplate({.name = "single", .replication = 1}).value();
+    return box.cluster().EnsureVolume(name, 64_MiB, "single").value();
+  }
+  DiskStatus StatusOf(const Appliance& box, const std::string& drive) const {
+    const auto disks = box.cluster().ListDiskStatus().value();
+    const auto found = std::ranges::find(disks, Path(drive), &DiskStatus::path);
+    return found == disks.end() ? DiskStatus() : *found;
+  }
+  static void AwaitHealthy(const Appliance& box) {
+    Await([&] { return box.cluster().GetHealth().value().healthy; });
+  }
+  static Event AwaitEvent(Watch& watch, Event::Type type, const std::string& words) {
+    for (pollfd ready = {watch.fd(), POLLIN, 0};; poll(&ready, 1, -1)) {
+      for (const Event& event : watch.Poll().value()) {
+        if (event.type == type && event.text.find(words) != std::string::npos) return event;
+      }
+    }
+  }
+
+  const std::string network_ = "127.59." + std::to_string(getpid() % 256) + ".";
+  std::optional<Appliance> partner_;
+};
+
+INSTANTIATE_TEST_SUITE_P(Both, BehaviourTest, testing::Values(Kind::kStandalone, Kind::kClustered),
+                         [](const auto& info) { return info.index ? "Clustered" : "Standalone"; });
+
+TEST_P(BehaviourTest, TakesAChangedListOfDrives) {
+  EnsureSingle(Start({NewDisk("b")}).value()).Open().value().Write(0, Block('x')).value();
+  fs::rename(Path("b"), Path("moved"));
+  EXPECT_THAT(Start({Path("moved"), Path("typo")}), FailsWith(kNotFound, Path("typo")));
+  const auto box = Start({NewDisk("c"), Path("moved")}).value();
+  EXPECT_EQ(ReadBlock(EnsureSingle(box)), Block('x'));
+  EXPECT_THAT(box.cluster().ListGroups().value().front().disks,
+              ElementsAre(StatusOf(box, "moved").id, StatusOf(box, "c").id));
+}
+
+TEST_P(BehaviourTest, StartsWithoutAFailedDriveAndReplacesIt) {
+  EnsureDb(StartMirror({NewDisk("b")}).value()).Open().value().Write(0, Block('x')).value();
+  const std::function<void()> failures[] = {
+      [&] { fs::resize_file(Path("b"), 0); }, [&] { fs::remove(Path("b")); },
+      [&] { std::ofstream(Path("b")) << std::string(kDiskSize, '?'); }};
+  for (const auto& fail : failures) {
+    fail();
+    EXPECT_EQ(ReadBlock(EnsureDb(StartMirror({Path("b")}).value())), Block('x'));
+  }
+  {
+    const auto box = StartMirror({Path("b")}).value();
+    auto watch = box.cluster().WatchEvents().value();
+    const DiskStatus failed = StatusOf(box, "b");
+    EXPECT_EQ(failed.state, DiskState::kMissing);
+    const std::string name = std::to_string(failed.id);
+    EXPECT_THAT(AwaitEvent(watch, Event::Type::kFindingAppeared, name).finding->remedies,
+                Not(IsEmpty()));
+    EXPECT_THAT(box.ReplaceDisk(failed.id, Path("b")), FailsWith(kExists, Path("b")));
+    EXPECT_EQ(box.ReplaceDisk(failed.id, NewDisk("c")).value(), failed.id + 1);
+    AwaitEvent(watch, Event::Type::kFindingEnded, name);
+    AwaitHealthy(box);
+  }
+  const auto box = StartMirror({Path("b")}).value();  // The list has not followed.
+  AwaitHealthy(box);
+  Await([&] { return StatusOf(box, "c").used > 0; });
+  EXPECT_EQ(box.cluster().ListDiskStatus().value().size(), 2u);
+}
+
+TEST_P(BehaviourTest, DrainsAndForgetsADriveUnderLoad) {
+  const auto box = Start({NewDisk("b")}).value();
+  const Cluster cluster = box.cluster();
+  auto device = EnsureSingle(box).Open().value();
+  device.Write(0, Block('x')).value();
+  if (IsClustered()) cluster.DeleteTemplate("default").value();  // It would want both disks.
+  const uint32_t old = StatusOf(box, "b").id;
+  EXPECT_THAT(cluster.ForgetDisk(old), FailsWith(kBusy, "drain it first"));
+  EXPECT_THAT(box.AddDisk({Path("tiny"), 1_MiB}), FailsWith(kInvalidArgument, Path("tiny")));
+  EXPECT_FALSE(fs::exists(Path("tiny")));
+  box.AddDisk(NewDisk("c").WithJournal({Path("flash"), 64_MiB})).value();
+  EXPECT_EQ(StatusOf(box, "c").journal, Path("flash"));
+  cluster.DrainDisk(old).value();
+  Await([&] { return device.Write(4_KiB, Block('y')) && StatusOf(box, "b").chains == 0; });
+  cluster.ForgetDisk(old).value();
+  AwaitHealthy(box);
+  std::string blocks(8_KiB, '?');
+  device.Read(0, blocks).value();
+  EXPECT_EQ(blocks, Block('x') + Block('y'));
+  Await([&] { return device.Read(0, blocks) && StatusOf(box, "c").reads > 0; });
+  Await([&] { return device.Read(0, blocks) && cluster.GetLoad().value().reads > 0; });
+  Await([&] { return cluster.GetSpace("single").value().used == 8_KiB; });
+  EXPECT_EQ(cluster.GetSpace().value().capacity, StatusOf(box, "c").capacity);
+}
+
+TEST_P(BehaviourTest, ACrashLeavesNoLock) {
+  const auto crash = [this] {
+    auto device = EnsureSingle(Start({NewDisk("b")}).value()).Open({.exclusive = true}).value();
+    device.Write(0, Block('x')).value();
+    raise(SIGKILL);
+  };
+  ASSERT_EQ(InChild(crash), SIGKILL);
+  const Volume volume = EnsureSingle(Start({Path("b")}).value());
+  EXPECT_TRUE(volume.Open({.exclusive = true}));
+  EXPECT_EQ(ReadBlock(volume), Block('x'));
+}
+
+TEST_P(BehaviourTest, ItsIscsiNamesAreUniqueAndStay) {
+  const auto target_of = [this](const std::string& name) {
+    const auto box =
+        Start({NewDisk(name + ".disk")}, {.iscsi = network_ + "1:3260", .vhost = Path("v")}, name)
+            .value();
+    box.Export(EnsureSingle(box)).value();
+    const ExportedVolume exported = box.ListExports().value().at(0);
+    EXPECT_EQ(exported.nbd_uri, "");
+    EXPECT_THAT(OutputOf("iscsi-ls iscsi://" + network_ + "1"), HasSubstr(exported.iscsi_target));
+    Await([&] { return fs::is_socket(box.ListExports().value().at(0).vhost_socket); });
+    return exported.iscsi_target;
+  };
+  const std::string first = target_of("one");
+  EXPECT_NE(target_of("two"), first);
+  EXPECT_EQ(target_of("one"), first);
+}
+
+TEST_P(BehaviourTest, EncryptsAllDrivesAndSurvivesTheLossOfItsKey) {
+  std::ofstream(Path("rescue")) << std::string(64, 'a');
+  fs::permissions(Path("rescue"), fs::perms::owner_read);
+  const ApplianceOptions with_key = {.disk_key = Path("key"), .memory = 128_MiB};
+  ApplianceOptions with_both = with_key;
+  with_both.recovery_key = Path("rescue");
+  EnsureSingle(Start({NewDisk("b")}, with_both).value())
+      .Open()
+      .value()
+      .Write(0, Block('x'))
+      .value();
+  {
+    const auto box = Start({Path("b")}, with_key).value();
+    box.AddDisk(NewDisk("c")).value();
+    EXPECT_TRUE(StatusOf(box, "c").encrypted);
+    EXPECT_THAT(box.AddDisk(NewDisk("d")), FailsWith(kInvalidArgument, "memory limit"));
+  }
+  EXPECT_THAT(ReadFile(Path("b")), Not(HasSubstr(Block('x'))));
+  fs::remove(Path("key"));
+  const auto box = Start({Path("b")}, with_both).value();
+  EXPECT_EQ(ReadBlock(EnsureSingle(box)), Block('x'));
+  Await([&] { return StatusOf(box, "c").state == DiskState::kUp; });
+}
+
+TEST_P(BehaviourTest, RunsBackupsAlsoAfterARestart) {
+  const Schedule nightly = {
+      .name = "nightly", .location = "safe", .template_name = "single", .keep_daily = 7};
+  {
+    const auto box = Start({NewDisk("b")}).value();
+    EnsureSingle(box).Open().value().Write(0, Block('x')).value();
+    const BackupLocation location = {.name = "safe", .url = Path("backups")};
+    EXPECT_THAT(box.AddLocation(location).error().what(), HasSubstr(Path("backups")));
+    fs::create_directory(Path("backups"));
+    box.AddLocation(location).value();
+    box.AddLocation(location).value();
+  }
+  const auto box = Start({Path("b")}).value();
+  const Cluster cluster = box.cluster();
+  const Job job = cluster.BackUp("safe", {EnsureSingle(box)}).value();
+  job.Wait().value();
+  EXPECT_EQ(job.GetProgress().value().state, Job::State::kDone);
+  const Backup backup = cluster.ListBackups("safe", "db").value().at(0);
+  cluster.Restore(backup, "restored").value().Wait().value();
+  EXPECT_EQ(ReadBlock(cluster.GetVolume("restored").value()), Block('x'));
+  cluster.DeleteBackup(backup).value().Wait().value();
+  EXPECT_THAT(cluster.ListBackups().value(), IsEmpty());
+  cluster.PutSchedule(nightly).value();
+  EXPECT_THAT(cluster.ListSchedules().value(), ElementsAre(nightly));
+  Await([&] { return cluster.ListBackups().value().size() == 2; });
+  cluster.DeleteSchedule("nightly").value();
+  EXPECT_THAT(cluster.Call("BackupStatus").value(), HasSubstr(R"("schedules":[])"));
+}
+
+TEST_P(BehaviourTest, ReportsResizedAndFencedVolumesAndServesMetrics) {
+  const auto box = Start({NewDisk("b")}, {.metrics = network_ + "1:9100"}).value();
+  Volume volume = EnsureSingle(box);
+  auto watch = box.cluster().WatchEvents().value();
+  volume.Resize(96_MiB).value();
+  EXPECT_EQ(AwaitEvent(watch, Event::Type::kVolumeResized, "db").size, 96_MiB);
+  auto device = volume.Open().value();
+  volume.Detach({.force = true}).value();
+  EXPECT_EQ(AwaitEvent(watch, Event::Type::kVolumeFenced, "db").global_id, volume.global_id());
+  const std::string token = box.cluster().CreateToken("reader", Role::kRead).value().token;
+  EXPECT_THAT(OutputOf("curl -sf -H 'Authorization: Bearer " + token + "' " + network_ +
+                       "1:9100/metrics | grep -c ^storpool_"),
+              Not(testing::StartsWith("0")));
+}
+
+TEST_P(BehaviourTest, KeepsItsPathsWhenTheProgramChangesDirectory) {
+  const fs::path before = fs::current_path();
+  fs::current_path(Path(""));
+  const auto box = IsClustered() ? Appliance::CreateCluster("box", {{"b", kDiskSize}}, Host(1, {}))
+                                 : Appliance::Open("box", {{"b", kDiskSize}});
+  fs::current_path(before);
+  box.value().AddDisk(NewDisk("c")).value();
+  EXPECT_EQ(StatusOf(box.value(), "b").state, DiskState::kUp);
+  EXPECT_EQ(ReadBlock(EnsureSingle(box.value())), Block('\0'));
+}
+
+}  // namespace
+}  // namespace storpool::inline v1
