@@ -150,6 +150,104 @@ class BlockTest(unittest.TestCase):
         with self.volume.open("r+b", exclusive=True) as disk:
             self.assertEqual(disk.read(4), b"kept")
 
+    def test_an_object_follows_a_rename_and_errors_use_its_name(self):
+        renamed = self.volume.rename("moved")
+        other = self.cluster.volumes.create(self.name, "32M", template="t")
+        self.volume.set_tag("a", "b")
+        self.volume.set_limits(iops=1000)
+        self.assertEqual((renamed.tags(), renamed.limits()), ({"a": "b"}, (1000, 0)))
+        self.assertEqual((other.tags(), other.limits()), ({}, (0, 0)))
+        renamed.delete()
+        with self.assertRaisesRegex(self.block.NotFoundError, "^[^~]*moved[^~]*$"):
+            renamed.resize("1G")
+
+    def test_group_snapshots_revert_move_and_trash(self):
+        other = self.cluster.volumes.create("partner", "32M", template="t")
+        first, _ = self.cluster.snapshots.create({"g1": self.volume, "g2": other})
+        with self.volume.open("r+b") as disk:
+            disk.write(b"x" * 4096)
+        self.assertEqual(self.volume.used(), 4096)
+        self.volume.revert(first)
+        with self.volume.open() as disk:
+            self.assertEqual(disk.read(1), b"\0")
+        self.daemons.ctl("template", "two", "create", "replication", "2")
+        self.volume.move("two")
+        self.assertEqual(self.volume.info().template, "two")
+        trash = self.cluster.trash
+        trash.set_retention(3600)
+        self.addCleanup(trash.set_retention, 0)
+        other.delete()
+        self.assertEqual(trash.undelete(*trash, "back").info().name, "back")
+        other.delete()
+        trash.purge(*trash)
+        self.assertEqual(list(trash), [])
+
+    def test_health_disks_and_events(self):
+        self.assertEqual({(one.state, one.smart) for one in self.cluster.disks()}, {("UP", None)})
+        self.assertGreater(self.cluster.space().capacity, 2 * self.cluster.space("t").capacity)
+        with self.assertRaisesRegex(self.block.BusyError, "drain it first"):
+            self.cluster.forget_disk(101)
+        with self.cluster.watch() as watch:
+            self.volume.resize("96M")
+            self.assertEqual(next(one.size for one in watch if one.volume == self.name), 96 * MIB)
+            self.daemons.ctl("disk", "101", "eject")
+            found = next(one.finding for one in watch
+                         if one.finding and one.finding.kind == "disk-ejected")
+            self.assertIn(found.remedies, [one.remedies for one in self.cluster.health().findings])
+            self.daemons.ctl(*found.remedies[0].commands[0].split()[1:])
+            next(one for one in watch
+                 if one.type == "finding-ended" and one.finding.kind == "disk-ejected")
+
+    def test_backups(self):
+        locations = self.enterContext(tempfile.TemporaryDirectory())
+        os.mkdir(locations + "/data")
+        with open(locations + "/safe.conf", "w", encoding="ascii") as file:
+            file.write(f"URL={locations}/data\n")
+        bridge = self.enterContext(subprocess.Popen(
+            ["daemons/bridge/storpool_bridge", f"--cluster={self.daemons.cluster_file}",
+             f"--metadata={self.daemons.metadata_address}", f"--locations={locations}",
+             f"--state_folder={locations}"]))
+        self.addCleanup(bridge.terminate)
+        self.cluster.call("BackupLocationChange", what="ADD", name="safe")
+        backups = self.cluster.backups
+        with self.volume.open("r+b") as disk:
+            disk.write(b"kept")
+        job = backups.create("safe", self.volume)
+        job.wait()
+        self.assertEqual(job.progress().state, "DONE")
+        backups.restore(*backups, "restored").wait()
+        with self.cluster.volumes["restored"].open() as disk:
+            self.assertEqual(disk.read(4), b"kept")
+        backups.put_schedule("nightly", interval=86400, location="safe", daily=7)
+        self.assertEqual(backups.schedules(), [self.block.Schedule("nightly", "safe", [], 86400)])
+        backups.delete_schedule("nightly")
+
+    def test_a_thread_works_after_the_main_thread_has_returned(self):
+        self.assertEqual(self.python(f"""if True:
+            import asyncio, threading
+            from storpool import block
+            async def read(volume):
+                async with volume.open_async() as device:
+                    return len(await device.read(0, 512))
+            def work():
+                threading.main_thread().join()
+                with block.connect() as cluster:
+                    volume, = (one for one in cluster.volumes if one.name == "{self.name}")
+                    print(asyncio.run(read(volume)))
+            threading.Thread(target=work).start()"""), "512\n")
+
+    def test_a_signal_handler_ends_a_wait(self):
+        self.assertEqual(self.python("""if True:
+            import signal, socket
+            from storpool import block
+            silent = socket.create_server(("127.0.0.1", 0))
+            signal.signal(signal.SIGALRM, signal.default_int_handler)
+            signal.alarm(1)
+            try:
+                block.connect(metadata=f"127.0.0.1:{silent.getsockname()[1]}", timeout=None)
+            except KeyboardInterrupt:
+                print("interrupted")"""), "interrupted\n")
+
     def test_asyncio(self):
         blocks = {i * 4096: bytes([i]) * 4096 for i in range(1, 65)}
 

@@ -6,6 +6,7 @@
             disk.write(b"hello")
 """
 from ._async_device import AsyncDevice
+from ._backups import Backups, Job
 from ._cluster import Cluster, connect
 from ._errors import (
     AccessDeniedError,
@@ -20,10 +21,27 @@ from ._errors import (
 )
 from ._file import File
 from ._native import Extent
-from ._volumes import Info, Snapshot, Snapshots, Volume, Volumes
+from ._reports import (
+    Backup,
+    Disk,
+    Finding,
+    Health,
+    Load,
+    Progress,
+    Remedy,
+    Schedule,
+    Smart,
+    Space,
+    TrashedVolume,
+    Work,
+)
+from ._volumes import Info, Snapshot, Snapshots, Trash, Volume, Volumes
+from ._watch import Event, Watch
 
 __all__ = [
-    "AccessDeniedError", "AlreadyExistsError", "AsyncDevice", "BusyError", "Cluster", "Error",
-    "Extent", "FencedError", "File", "Info", "InvalidArgumentError", "NoSpaceError",
-    "NotFoundError", "Snapshot", "Snapshots", "TimedOutError", "Volume", "Volumes", "connect",
+    "AccessDeniedError", "AlreadyExistsError", "AsyncDevice", "Backup", "Backups", "BusyError",
+    "Cluster", "Disk", "Error", "Event", "Extent", "FencedError", "File", "Finding", "Health",
+    "Info", "InvalidArgumentError", "Job", "Load", "NoSpaceError", "NotFoundError", "Progress",
+    "Remedy", "Schedule", "Smart", "Snapshot", "Snapshots", "Space", "TimedOutError", "Trash",
+    "TrashedVolume", "Volume", "Volumes", "Watch", "Work", "connect",
 ]

@@ -8,7 +8,7 @@ import itertools
 import os
 from typing import Any
 
-from . import _native
+from . import _native, _threads
 from ._handle import Handle
 
 # Each request's future and arguments. The library uses the buffer among them until the request
@@ -86,4 +86,4 @@ class AsyncDevice:
     async def _close(self) -> None:
         self._loop.remove_reader(self._descriptor)
         os.close(self._descriptor)
-        await asyncio.shield(self._loop.run_in_executor(None, self._handle.close))
+        await asyncio.shield(_threads.start_async(self._handle.close))

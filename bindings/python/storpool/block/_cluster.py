@@ -7,8 +7,11 @@ import os
 from typing import Any
 
 from . import _native
+from ._backups import Backups
 from ._handle import Handle
-from ._volumes import Snapshots, Volumes
+from ._reports import Disk, Health, Load, Space, Work, read
+from ._volumes import Snapshots, Trash, Volumes
+from ._watch import Watch
 
 
 class Cluster:
@@ -26,14 +29,56 @@ class Cluster:
     def snapshots(self) -> Snapshots:
         return Snapshots(self)
 
+    @property
+    def trash(self) -> Trash:
+        return Trash(self)
+
+    @property
+    def backups(self) -> Backups:
+        return Backups(self)
+
+    def health(self) -> Health:
+        return read(Health, self.call("Status"))
+
+    def space(self, template: str | None = None) -> Space:
+        """For the data of a template's volumes; without one on all disks, with every copy."""
+        space = (ctypes.c_uint64 * 4)()
+        self._handle.manage("sp_space_stat", template, space)
+        return Space(*space)
+
+    def load(self) -> Load:
+        *_, latest = [{}, *self.call("TrafficList")["samples"]]
+        return read(Load, latest.get("rates", {}))
+
+    def work(self) -> list[Work]:
+        """The progress of rebuilds and other background work."""
+        return [read(Work, one) for one in self.call("GovernorStatus")["work"]]
+
+    def disks(self) -> list[Disk]:
+        return [read(Disk, one) for one in self.call("DiskList")["disks"]]
+
+    def drain_disk(self, disk: int, drain: bool = True) -> None:
+        """Starts or cancels moving its data to other disks."""
+        self._handle.manage("sp_disk_drain", disk, drain)
+
+    def forget_disk(self, disk: int, *, force: bool = False) -> None:
+        """For a disk that is drained or has failed. `force` gives up what only it has."""
+        self._handle.manage("sp_disk_forget", disk, force)
+
+    def watch(self) -> Watch:
+        return Watch(self, self._handle.open("watch", "sp_watch_open", None, None))
+
     def call(self, method: str, /, **request: Any) -> dict[str, Any]:
         """Calls any non-streaming method of the gRPC API, in protobuf's JSON mapping."""
-        answer = ctypes.c_void_p()
-        try:
-            self._handle.call("sp_call", method, json.dumps(request), ctypes.byref(answer))
-            return dict(json.loads(ctypes.string_at(answer)))
-        finally:
-            _native.call("sp_free", answer)
+        def work() -> dict[str, Any]:
+            answer = ctypes.c_void_p()
+            try:
+                self._handle.call("sp_call", method, json.dumps(request), ctypes.byref(answer))
+                return dict(json.loads(ctypes.string_at(answer)))
+            finally:
+                _native.call("sp_free", answer)
+
+        return self._handle.interruptibly(work)
 
     def close(self) -> None:
         """Closes the volumes that are still open, and disconnects."""
@@ -50,11 +95,10 @@ def connect(config_file: str | os.PathLike[str] | None = None, *, timeout: float
             **settings: str | int | os.PathLike[str]) -> Cluster:
     """Connects with the settings that storpoolctl uses on this machine, and a leased client id.
 
-    `settings` take precedence: metadata, cluster, client, encryption, authority and log, as for
-    sp_cluster_set(). `timeout` limits connecting, opening and each management call, in seconds.
-    Reads and writes never time out.
+    `settings` take precedence: metadata, cluster, token, client, encryption, authority and log, as
+    for sp_cluster_set(). `timeout` limits connecting, opening and each management call, in seconds.
     """
-    timeout_ms = -1 if timeout is None else max(0, round(timeout * 1000))
+    timeout_ms = _native.milliseconds(timeout)
     settings["timeout"] = timeout_ms
     handle = Handle(_native.call("sp_cluster_new"))
     try:
@@ -62,7 +106,7 @@ def connect(config_file: str | os.PathLike[str] | None = None, *, timeout: float
             handle.call("sp_cluster_set", key,
                         str(value) if isinstance(value, int) else os.fspath(value))
         handle.call("sp_cluster_configure", config_file and os.fspath(config_file))
-        handle.call("sp_cluster_connect", timeout_ms)
+        handle.manage("sp_cluster_connect", timeout_ms)
     except BaseException:
         handle.close()
         raise

@@ -4,7 +4,6 @@ A handle is freed once, when no thread is in a call with it, and after its child
 """
 from __future__ import annotations
 
-import concurrent.futures
 import contextlib
 import ctypes
 import os
@@ -13,17 +12,20 @@ import weakref
 from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
-from . import _native
+from . import _native, _threads
 
 T = TypeVar("T")
+_FREE = {"connection": "sp_cluster_free", "volume": "sp_volume_close", "watch": "sp_watch_close"}
 
 
 class Handle:
-    """Owns an sp_cluster, or an sp_volume whose parent is its cluster."""
+    """Owns an sp_cluster, or an sp_volume or sp_watch whose parent is its cluster."""
 
-    def __init__(self, pointer: int | None, parent: Handle | None = None) -> None:
+    def __init__(self, pointer: int | None, parent: Handle | None = None,
+                 kind: str = "connection") -> None:
         self.closed = False
-        self._pointer, self._parent = pointer, parent
+        self._pointer, self._parent, self._kind = pointer, parent, kind
+        self._interrupted = 0  # calls that nobody waits for any more
         self._process = os.getpid()
         self._children: set[Handle] = set()
         self._calls = 0
@@ -38,7 +40,7 @@ class Handle:
     def _in_use(self) -> Iterator[None]:
         with self._idle:
             if self.closed:
-                raise ValueError(f"the {'volume' if self._parent else 'connection'} is closed")
+                raise ValueError(f"the {self._kind} is closed")
             self._calls += 1
         try:
             yield
@@ -51,6 +53,31 @@ class Handle:
         with self._in_use():
             return _native.call(function, self._pointer, *arguments)
 
+    def manage(self, function: str, *arguments: Any) -> int:
+        return self.interruptibly(lambda: self.call(function, *arguments))
+
+    def interruptibly(self, work: Callable[[], T], undo: Callable[[T], None] | None = None) -> T:
+        """Python runs signal handlers on the main thread, and only while that is not in C.
+
+        If one raises, the work goes on in the background, and `undo` gets its result.
+        """
+        if threading.current_thread() is not threading.main_thread():
+            return work()
+        future = _threads.start(work)
+        try:
+            future.exception()
+        except BaseException:
+            self._interrupted += 1
+
+            def end(_: object) -> None:
+                if undo and not future.exception():
+                    undo(future.result())
+                self._interrupted -= 1
+
+            future.add_done_callback(end)
+            raise
+        return future.result()
+
     def collect(self, visitor_type: Any, convert: Callable[..., T], function: str,
                 *arguments: Any) -> list[T]:
         """Calls a function that takes a visitor, and returns what it visits."""
@@ -62,27 +89,31 @@ class Handle:
 
         # ctypes discards a callback's exception, so on the main thread a KeyboardInterrupt would
         # silently shorten the list.
-        visitor = visitor_type(visit)
-        with concurrent.futures.ThreadPoolExecutor(1) as thread:
-            thread.submit(self.call, function, *arguments, visitor, None).result()
+        self.manage(function, *arguments, visitor_type(visit), None)
         return found
 
-    def open_volume(self, name: str, flags: int, timeout_ms: int) -> Handle:
-        pointer = ctypes.c_void_p()
-        with self._in_use():
-            try:
-                self.call("sp_volume_open", name, flags, timeout_ms, ctypes.byref(pointer))
-            except BaseException:  # a KeyboardInterrupt arrives after the volume was opened
-                _native.call("sp_volume_close", pointer)
-                raise
-            child = Handle(pointer.value, self)
-            self._children.add(child)
-        return child
+    def open(self, kind: str, function: str, *arguments: Any) -> Handle:
+        def work() -> Handle:
+            pointer = ctypes.c_void_p()
+            with self._in_use():
+                self.call(function, *arguments, ctypes.byref(pointer))
+                child = Handle(pointer.value, self, kind)
+                self._children.add(child)
+            return child
+
+        return self.interruptibly(work, undo=Handle.close)
 
     def close(self) -> None:
         if os.getpid() != self._process:  # inherited by fork(): it belongs to the parent
             self.closed = True
             return
+        if self._interrupted and threading.current_thread() is threading.main_thread():
+            self.closed = True
+            _threads.start(self._close)  # so that the interruption is not followed by the same wait
+        else:
+            self._close()
+
+    def _close(self) -> None:
         with self._closing, contextlib.ExitStack() as steps:
             with self._idle:
                 self.closed = True
@@ -96,7 +127,7 @@ class Handle:
             return
         pointer, self._pointer = self._pointer, None
         try:
-            _native.call("sp_volume_close" if self._parent else "sp_cluster_free", pointer)
+            _native.call(_FREE[self._kind], pointer)
         finally:
             if self._parent:
                 self._parent._children.discard(self)

@@ -1,8 +1,9 @@
-"""storpool.h and storpool_admin.h through ctypes, which releases the GIL during each call."""
+"""The C API through ctypes, which releases the GIL during each call."""
 from __future__ import annotations
 
 import ctypes
 import operator
+from collections.abc import Iterable
 from ctypes import POINTER, c_char_p, c_int, c_int64, c_size_t, c_uint32, c_uint64, c_void_p
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -26,6 +27,22 @@ class VolumeInfo(ctypes.Structure):
                 ("replication", c_uint32), ("is_snapshot", c_int))
 
 
+class RemedyInfo(ctypes.Structure):
+    _fields_ = (("text", c_char_p), ("commands", c_char_p), ("machine", c_char_p))
+
+
+class FindingInfo(ctypes.Structure):
+    _fields_ = (("kind", c_char_p), ("subject", c_char_p), ("host", c_char_p), ("severity", c_int),
+                ("text", c_char_p), ("cause", c_char_p), ("ends", c_char_p), ("since", c_int64),
+                ("remedies", POINTER(RemedyInfo)), ("remedy_count", c_size_t))
+
+
+class EventInfo(ctypes.Structure):
+    _fields_ = (("type", c_int), ("text", c_char_p), ("finding", POINTER(FindingInfo)),
+                ("volume", c_char_p), ("global_id", c_char_p), ("size", c_uint64))
+
+
+EventVisitor = ctypes.CFUNCTYPE(c_int, c_void_p, POINTER(EventInfo))
 Done = ctypes.CFUNCTYPE(None, c_void_p, c_int, c_char_p)
 ExtentVisitor = ctypes.CFUNCTYPE(c_int, c_void_p, c_uint64, c_uint64)
 VolumeVisitor = ctypes.CFUNCTYPE(c_int, c_void_p, POINTER(VolumeInfo))
@@ -52,6 +69,29 @@ _SIGNATURES: dict[str, tuple[Any, ...]] = {
     "sp_snapshot_delete": (c_int, c_void_p, c_char_p),
     "sp_snapshot_list": (c_int, c_void_p, c_char_p, VolumeVisitor, c_void_p),
     "sp_snapshot_changes": (c_int, c_void_p, c_char_p, c_char_p, ExtentVisitor, c_void_p),
+    "sp_snapshot_create_group": (c_int, c_void_p, c_void_p, c_void_p, c_size_t),
+    "sp_volume_rename": (c_int, c_void_p, c_char_p, c_char_p),
+    "sp_volume_revert": (c_int, c_void_p, c_char_p, c_char_p),
+    "sp_volume_move": (c_int, c_void_p, c_char_p, c_char_p),
+    "sp_volume_set_tag": (c_int, c_void_p, c_char_p, c_char_p, c_char_p),
+    "sp_volume_set_limits": (c_int, c_void_p, c_char_p, c_uint64, c_uint64),
+    "sp_volume_used": (c_int, c_void_p, c_char_p, c_void_p),
+    "sp_trash_set_retention": (c_int, c_void_p, c_uint64),
+    "sp_trash_undelete": (c_int, c_void_p, c_char_p, c_char_p),
+    "sp_trash_purge": (c_int, c_void_p, c_char_p),
+    "sp_space_stat": (c_int, c_void_p, c_char_p, c_void_p),
+    "sp_disk_drain": (c_int, c_void_p, c_uint32, c_int),
+    "sp_disk_forget": (c_int, c_void_p, c_uint32, c_int),
+    "sp_backup_create": (c_int, c_void_p, c_char_p, c_void_p, c_size_t, c_void_p),
+    "sp_backup_restore": (c_int, c_void_p, c_char_p, c_char_p, c_char_p, c_char_p, c_void_p),
+    "sp_backup_delete": (c_int, c_void_p, c_char_p, c_char_p, c_void_p),
+    "sp_job_wait": (c_int, c_void_p, c_uint64, c_int64),
+    "sp_job_cancel": (c_int, c_void_p, c_uint64),
+    "sp_watch_open": (c_int, c_void_p, c_void_p, c_void_p, POINTER(c_void_p)),
+    "sp_watch_fd": (c_int, c_void_p),
+    "sp_watch_poll": (c_int, c_void_p, c_int64, EventVisitor, c_void_p),
+    "sp_watch_close": (None, c_void_p),
+    "sp_volume_set_timeout": (c_int, c_void_p, c_int64),
     "sp_volume_open": (c_int, c_void_p, c_char_p, c_int, c_int64, POINTER(c_void_p)),
     "sp_volume_close": (c_int, c_void_p),
     "sp_volume_size": (c_uint64, c_void_p),
@@ -90,6 +130,15 @@ def _convert(kind: Any, value: Any) -> Any:
     if kind in (c_uint32, c_uint64, c_size_t) and kind(operator.index(value)).value != value:
         raise ValueError(f"{value} is negative or too large")
     return value
+
+
+def strings(values: Iterable[str]) -> ctypes.Array[c_char_p]:
+    encoded = [_convert(c_char_p, value) for value in values]
+    return (c_char_p * len(encoded))(*encoded)
+
+
+def milliseconds(timeout: float | None) -> int:
+    return -1 if timeout is None else max(0, round(timeout * 1000))
 
 
 def error(result: int, message: bytes) -> Error:
