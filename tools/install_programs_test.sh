@@ -64,6 +64,10 @@ cmake -S tests/packages/cmake -B "$folder/cmake" -DCMAKE_PREFIX_PATH="$folder/he
 for start in first second; do
   "$folder/cmake/appliance" "$folder/box" || fail "the appliance's $start start ends with $?"
 done
+cmake -S tests/packages/cmake -B "$folder/nas" -DCMAKE_PREFIX_PATH="$folder/here" \
+  -DSOURCE="$PWD/docs/examples/nas.cc" && cmake --build "$folder/nas" ||
+  fail "CMake cannot build the example storage server"
+docs/examples/nas_test.sh "$folder/nas/appliance" || fail "the example storage server fails"
 protoc -I"$folder/here/include" --descriptor_set_out="$folder/x" storpool/v1/service.proto ||
   fail "the .proto files do not find each other"
 SYSTEMD_UNIT_PATH=$folder/here/lib/systemd/system: systemd-analyze verify --man=no \
