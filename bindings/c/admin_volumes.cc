@@ -1,4 +1,5 @@
 // storpool_admin.h: volumes and snapshots.
+#include "absl/strings/str_replace.h"
 #include "bindings/c/arguments.h"
 #include "bindings/c/extent_merger.h"
 #include "bindings/c/storpool_admin.h"
@@ -73,7 +74,10 @@ int sp_volume_resize(sp_cluster* cluster, const char* name, uint64_t size, int a
   request.set_name(Text(name));
   request.set_size_bytes(size);
   request.set_shrink_ok(allow_shrink != 0);
-  if (const int error = Command(cluster, request)) return error;
+  if (const int error = Command(cluster, request)) {
+    return Report(error,
+                  absl::StrReplaceAll(sp_last_message(), {{"add shrinkOk", "set allow_shrink"}}));
+  }
   // Lets the caller's open handles learn the size. The resize has succeeded either way.
   ClientStatusRequest catch_up;
   catch_up.set_client(sp_cluster_client(cluster));

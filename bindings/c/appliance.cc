@@ -120,17 +120,14 @@ int AddDrive(sp_appliance& appliance, const sp_drive& drive, const std::vector<s
   }));
 }
 
-int CheckLocation(sp_cluster* cluster, const char* name) {
+// So that its backups are listed. Waits for the bridge.
+int RefreshLocation(sp_cluster* cluster, const std::string& name) {
   BackupJobCreateRequest request;
   request.set_kind(BackupJobCreateRequest::REFRESH);
   request.set_location(name);
   BackupJobAnswer answer;
   if (const int error = Command(cluster, request, answer)) return error;
-  const int error = sp_job_wait(cluster, answer.job().id(), kConnectMs);
-  if (error == SP_OK) return error;
-  const std::string why = sp_last_message();
-  sp_job_cancel(cluster, answer.job().id());
-  return Report(error, absl::StrCat("location ", name, " cannot be used: ", why));
+  return sp_job_wait(cluster, answer.job().id(), kConnectMs);
 }
 
 }  // namespace
@@ -305,21 +302,18 @@ int sp_appliance_add_location(sp_appliance* appliance, const sp_location* locati
       {"AWS_REGION", Text(location->region)},
       {"CA_FILE", embed::AbsolutePath(Text(location->ca_file))}};
   sp_appliance::Running& running = *appliance->running;
-  if (const int error =
-          Report(Shielded([&] { return running.servers->SaveLocation(name, settings); }))) {
-    return error;
-  }
+  bool has_changed = false;
+  const absl::Status saved = Shielded([&] {
+    SP_ASSIGN_OR_RETURN(has_changed, running.servers->SaveLocation(name, settings));
+    return absl::OkStatus();
+  });
+  if (!saved.ok()) return Report(saved);
   BackupLocationChangeRequest request;
   request.set_what(BackupLocationChangeRequest::ADD);
   request.set_name(name);
-  if (const int error = Command(&running.cluster, request))
-    return error == SP_EEXIST ? SP_OK : error;
-  const int error = CheckLocation(&running.cluster, location->name);
-  if (error == SP_OK) return error;
-  const std::string why = sp_last_message();
-  request.set_what(BackupLocationChangeRequest::REMOVE);
-  Command(&running.cluster, request);
-  return Report(error, why);
+  const int error = Command(&running.cluster, request);
+  if (error != SP_OK && error != SP_EEXIST) return error;
+  return error == SP_OK || has_changed ? RefreshLocation(&running.cluster, name) : SP_OK;
 }
 
 int sp_appliance_wait(sp_appliance* appliance, int64_t timeout_ms) {

@@ -30,6 +30,9 @@ absl::Status Detach(sp_volume& volume) {
   if (absl::IsNotFound(status) || rpc::HasReason(status, "leaseEnded")) return absl::OkStatus();
   if (absl::IsDeadlineExceeded(status)) {
     volume.cluster.KeepDetaching(*volume.attachments, volume.name, volume.identity);
+    return absl::DeadlineExceededError(absl::StrCat(
+        "detach ", volume.name,
+        ": metadata or the volume's disks have not answered; the library keeps trying"));
   }
   return {status.code(), absl::StrReplaceAll(status.message(), {{volume.identity, volume.name}})};
 }

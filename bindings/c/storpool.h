@@ -41,6 +41,8 @@
  * FORK
  *     A child of fork() can connect if the parent had freed all its connected clusters before the
  *     fork. Otherwise connecting, and every call on an inherited handle, returns SP_EUNAVAILABLE.
+ *     Until it exits or calls exec(), it holds an appliance's directory, disks and ports, so fork
+ *     workers before opening one.
  *
  * ERRORS
  *     Functions return SP_OK (0), or one of the negative numbers of enum sp_error: sp_strerror()

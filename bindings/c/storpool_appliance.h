@@ -150,9 +150,9 @@ typedef struct sp_location {
 } sp_location;
 
 /*
- * Adds a location after checking it, or changes its settings. The appliance keeps them in its
- * directory, and from now on runs the jobs and schedules of storpool_backup.h. In a cluster, give
- * every location to each host that has one: one of them works at a time.
+ * Adds a location or changes its settings, unless it cannot be read with them. The appliance keeps
+ * them in its directory, and from now on runs the jobs and schedules of storpool_backup.h. In a
+ * cluster, give every location to each host that has one: one of them works at a time.
  */
 int sp_appliance_add_location(sp_appliance* appliance, const sp_location* location);
 

@@ -43,7 +43,7 @@ class Observer {
     finding.set_kind("metadata-unreachable");
     finding.set_subject("metadata");
     finding.set_severity(Finding::CRITICAL);
-    finding.set_text("metadata does not answer this program, so the cluster's state is unknown");
+    finding.set_text(absl::StrCat("the cluster's state is unknown: ", why.message()));
     finding.set_cause(std::string(why.message()));
     finding.set_ends("it answers again");
     finding.set_since_seconds(std::time(nullptr));

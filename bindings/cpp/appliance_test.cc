@@ -99,6 +99,7 @@ TEST_F(ApplianceTest, RecoversFromItsDisksWhenTheDirectoryIsLost) {
     const auto box = Open(options).value();
     EnsureDb(box).Open().value().Write(0, Block('x')).value();
     box.Export(EnsureDb(box).CreateSnapshot("monday").value()).value();
+    std::this_thread::sleep_for(std::chrono::seconds(4));  // for the copy of metadata on the disks
   }
   EXPECT_THAT(Open(), FailsWith(kPermissionDenied, "disk key"));
   fs::remove_all(Path("box"));
@@ -111,6 +112,9 @@ TEST_F(ApplianceTest, RecoversFromItsDisksWhenTheDirectoryIsLost) {
     EXPECT_EQ(box.ListExports().value().at(0).volume, "monday");
     EnsureDb(box).Open().value().Write(0, Block('y')).value();
   }
+  EXPECT_EQ(
+      Appliance::Open(Path("box"), {Path("a")}, options)->cluster().ListDiskStatus()->at(1).state,
+      DiskState::kUp);
   fs::remove_all(Path("box"));
   const auto box = Appliance::Recover(Path("box"), {Path("a")}, options, /*force=*/true).value();
   EXPECT_EQ(ReadBlock(EnsureDb(box)), Block('y'));

@@ -90,7 +90,9 @@ TEST_P(BehaviourTest, StartsWithoutAFailedDriveAndReplacesIt) {
       [&] { std::ofstream(Path("b")) << std::string(kDiskSize, '?'); }};
   for (const auto& fail : failures) {
     fail();
-    EXPECT_EQ(ReadBlock(EnsureDb(StartMirror({Path("b")}).value())), Block('x'));
+    const auto box = StartMirror({Path("b")}).value();
+    EXPECT_EQ(StatusOf(box, "b").state, DiskState::kMissing);
+    EXPECT_EQ(ReadBlock(EnsureDb(box)), Block('x'));
   }
   {
     const auto box = StartMirror({Path("b")}).value();
@@ -181,8 +183,10 @@ TEST_P(BehaviourTest, EncryptsAllDrivesAndSurvivesTheLossOfItsKey) {
     box.AddDisk(NewDisk("c")).value();
     EXPECT_TRUE(StatusOf(box, "c").encrypted);
     EXPECT_THAT(box.AddDisk(NewDisk("d")), FailsWith(kInvalidArgument, "memory limit"));
+    EXPECT_FALSE(fs::exists(Path("d")));
   }
   EXPECT_THAT(ReadFile(Path("b")), Not(HasSubstr(Block('x'))));
+  EXPECT_THAT(Start({Path("b")}, {.disk_key = Path("typo")}), FailsWith(kPermissionDenied, "typo"));
   fs::remove(Path("key"));
   const auto box = Start({Path("b")}, with_both).value();
   EXPECT_EQ(ReadBlock(EnsureSingle(box)), Block('x'));
@@ -199,6 +203,15 @@ TEST_P(BehaviourTest, RunsBackupsAlsoAfterARestart) {
     EXPECT_THAT(box.AddLocation(location).error().what(), HasSubstr(Path("backups")));
     fs::create_directory(Path("backups"));
     box.AddLocation(location).value();
+    box.AddLocation(location).value();
+    EXPECT_FALSE(box.AddLocation({.name = "safe", .url = Path("moved")}));
+    fs::create_directory(Path("moved"));
+    box.AddLocation({.name = "safe", .url = Path("moved")}).value();
+    box.cluster().BackUp("safe", {EnsureSingle(box)}).value().Wait().value();
+    EXPECT_FALSE(fs::is_empty(Path("moved")));
+    std::ofstream(Path("key")) << std::string(64, 'a');
+    fs::permissions(Path("key"), fs::perms::owner_read);
+    EXPECT_FALSE(box.AddLocation({.name = "safe", .url = Path("moved"), .key_file = Path("key")}));
     box.AddLocation(location).value();
   }
   const auto box = Start({Path("b")}).value();

@@ -22,8 +22,8 @@ constexpr uint64_t kTrialSize = 256_MiB;
 
 void Report(const storpool::Event& event) {
   std::cout << event.text << '\n';
-  if (event.type == storpool::Event::Type::kFindingAppeared && !event.finding->remedies.empty()) {
-    std::cout << "  remedy: " << event.finding->remedies.front().text << '\n';
+  if (event.type == storpool::Event::Type::kFindingAppeared) {
+    std::cout << "  cause: " << event.finding->cause << '\n';
   }
 }
 

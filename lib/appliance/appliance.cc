@@ -129,12 +129,13 @@ absl::Status Appliance::DetachPredecessor() {
   return absl::OkStatus();
 }
 
-absl::Status Appliance::SaveLocation(const std::string& name,
-                                     const std::map<std::string, std::string>& settings) {
+absl::StatusOr<bool> Appliance::SaveLocation(const std::string& name,
+                                             const std::map<std::string, std::string>& settings) {
   const std::lock_guard lock(changes_);
-  SP_RETURN_IF_ERROR(SaveLocationFile(locations(), name, settings));
+  SP_ASSIGN_OR_RETURN(const bool has_changed, SaveLocationFile(locations(), name, settings));
+  if (has_changed) backups_.reset();  // A bridge reads its files only now and then.
   if (backups_ == nullptr) backups_ = std::make_unique<BackupRunner>(ClientOptions(), locations());
-  return absl::OkStatus();
+  return has_changed;
 }
 
 void Appliance::Log(env::LogLevel level, const std::string& text) const {

@@ -57,9 +57,9 @@ class Appliance {
                                    const std::vector<std::string>& groups = {});
   // Removes what is left of disks that metadata has forgotten.
   virtual absl::Status DropForgotten() { return absl::OkStatus(); }
-  // Writes the file of a backup location, and runs backups from now on.
-  absl::Status SaveLocation(const std::string& name,
-                            const std::map<std::string, std::string>& settings);
+  // Writes the file of a backup location, and runs backups from now on. False: it is as it was.
+  absl::StatusOr<bool> SaveLocation(const std::string& name,
+                                    const std::map<std::string, std::string>& settings);
   // The first failure that only a restart repairs; OK if there is none by `deadline`.
   absl::Status AwaitFailure(std::chrono::steady_clock::time_point deadline);
 
@@ -79,8 +79,10 @@ class Appliance {
 
   // The steps of a start, in this order, once `cluster_` and `access_` are set.
   absl::Status StartExporter(ClientServerOptions client);
-  // Checks the listed and the added drives, and formats those that are blank.
-  absl::StatusOr<std::vector<AssignedDisk>> PrepareDisks(const std::vector<ApplianceDisk>& listed);
+  // Checks the listed and the added drives, and formats those that are blank. `is_new`: whether the
+  // directory is.
+  absl::StatusOr<std::vector<AssignedDisk>> PrepareDisks(bool is_new);
+  absl::Status CheckOneOpens(const std::vector<AssignedDisk>& disks) const;
   absl::Status FinishStart();
   // Before metadata and the nodes stop.
   void StopClients();

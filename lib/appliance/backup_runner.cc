@@ -2,14 +2,19 @@
 
 #include <chrono>
 #include <cstdio>
+#include <fstream>
+#include <iterator>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "lib/backup/posix/location_file.h"
+#include "lib/backup/posix/stores.h"
+#include "lib/backup/repository/repository.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/embed/bridge/bridge_server.h"
 #include "lib/env/posix/durable_file.h"
+#include "lib/env/posix/posix_entropy.h"
 #include "lib/host/layout.h"
 #include "lib/model/names.h"
 #include "lib/server/metadata_store/metadata_folder.h"
@@ -18,6 +23,14 @@ namespace storpool::embed {
 namespace {
 
 constexpr std::chrono::seconds kBridgeRestartPause{2};
+
+absl::Status CheckReadable(const std::string& path) {
+  SP_ASSIGN_OR_RETURN(const backup::LocationSettings settings, backup::LoadLocationFile(path));
+  SP_ASSIGN_OR_RETURN(auto store, backup::OpenStore(settings));
+  env::PosixEntropy entropy;
+  backup::AllSeries all;
+  return backup::Repository(std::move(store), settings.key, entropy).Scan(/*thorough=*/false, all);
+}
 
 }  // namespace
 
@@ -53,8 +66,8 @@ void BackupRunner::Run(ClientServerOptions client, const std::string& locations)
   }
 }
 
-absl::Status SaveLocationFile(const std::string& directory, const std::string& name,
-                              const std::map<std::string, std::string>& settings) {
+absl::StatusOr<bool> SaveLocationFile(const std::string& directory, const std::string& name,
+                                      const std::map<std::string, std::string>& settings) {
   if (!model::ValidateGroupName(name).ok()) {
     return absl::InvalidArgumentError(absl::StrCat(
         "\"", name, "\" is not a valid name for a location; use letters, digits, _ and -"));
@@ -68,12 +81,21 @@ absl::Status SaveLocationFile(const std::string& directory, const std::string& n
     text += *line;
   }
   const std::string path = absl::StrCat(directory, "/", name, ".conf"), draft = path + ".new";
+  if (std::ifstream file(path); text == std::string(std::istreambuf_iterator<char>(file), {})) {
+    return false;
+  }
+  const auto key = settings.find("KEY_FILE");
+  if (key != settings.end() && !key->second.empty()) {
+    SP_RETURN_IF_ERROR(backup::LoadKeyFile(key->second).status());
+  }
   SP_RETURN_IF_ERROR(MakeFolder(directory));
   SP_RETURN_IF_ERROR(env::WriteFileDurably(draft, text));
-  absl::Status status = backup::LoadLocationFile(draft).status();
+  absl::Status status = CheckReadable(draft);
   if (status.ok()) status = env::RenameDurably(draft, path);
   std::remove(draft.c_str());
-  return status;
+  if (status.ok()) return true;
+  return absl::Status(status.code(),
+                      absl::StrCat("location ", name, " cannot be used: ", status.message()));
 }
 
 }  // namespace storpool::embed

@@ -7,7 +7,7 @@
 #include <string>
 #include <thread>
 
-#include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "lib/embed/client_server.h"
 
 namespace storpool::embed {
@@ -28,8 +28,9 @@ class BackupRunner {
   std::thread thread_;
 };
 
-// Writes DIRECTORY/NAME.conf, unless the bridge would refuse it. Empty values are left out.
-absl::Status SaveLocationFile(const std::string& directory, const std::string& name,
-                              const std::map<std::string, std::string>& settings);
+// Writes DIRECTORY/NAME.conf if it differs and the location can be read with it; returns whether it
+// did. Empty values are left out.
+absl::StatusOr<bool> SaveLocationFile(const std::string& directory, const std::string& name,
+                                      const std::map<std::string, std::string>& settings);
 
 }  // namespace storpool::embed

@@ -80,8 +80,9 @@ class Clustered final : public Appliance, private HostDaemons {
     config_ = config;
     SP_ASSIGN_OR_RETURN(lock_, TryLockDaemons(layout_));
     if (lock_ == nullptr) {
-      return absl::FailedPreconditionError("the directory " + layout_.state +
-                                           " is in use by a running host; stop that one first");
+      return absl::FailedPreconditionError(
+          "the directory " + layout_.state +
+          " is in use by a running host, or by a process that one has forked; stop that first");
     }
     if (config.disks.empty() && !options_.disks.empty()) return NoDisks();
     cluster_ = config.cluster;
@@ -110,7 +111,9 @@ class Clustered final : public Appliance, private HostDaemons {
     if (options_.disks.empty()) {
       for (const std::string& path : config_.disks) options_.disks.push_back({path});
     }
-    SP_ASSIGN_OR_RETURN(const std::vector<AssignedDisk> disks, PrepareDisks(options_.disks));
+    SP_ASSIGN_OR_RETURN(const std::vector<AssignedDisk> disks, PrepareDisks(!is_member_));
+    // With its former key the host starts anyway, because the others may need its metadata daemon.
+    if (options_.disk_key != config_.disk_key) SP_RETURN_IF_ERROR(CheckOneOpens(disks));
     NodeServerOptions node = AsMember(NodeOptions());
     node.id = NodeId(static_cast<uint16_t>(config_.id));
     node.listen = config_.node_address;

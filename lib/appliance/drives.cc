@@ -95,8 +95,8 @@ absl::Status Appliance::Prepare(const AssignedDisk& disk, const KnownDisks& know
   return init.journal.empty() || has_it ? absl::OkStatus() : SetDiskJournal(init, entropy, nullptr);
 }
 
-absl::StatusOr<std::vector<AssignedDisk>> Appliance::PrepareDisks(
-    const std::vector<ApplianceDisk>& listed) {
+absl::StatusOr<std::vector<AssignedDisk>> Appliance::PrepareDisks(bool is_new) {
+  const std::vector<ApplianceDisk>& listed = options_.disks;
   SP_ASSIGN_OR_RETURN(KnownDisks known, ListKnownDisks());
   const DrivePaths before = DrivePaths::Load(options_.directory);
   std::vector<ApplianceDisk> drives = listed;
@@ -118,9 +118,23 @@ absl::StatusOr<std::vector<AssignedDisk>> Appliance::PrepareDisks(
     if (disk.is_blank) SP_RETURN_IF_ERROR(status);
     if (!status.ok()) Log(env::LogLevel::kError, std::string(status.message()));
   }
-  for (const ApplianceDisk& drive : listed) paths.is_added.try_emplace(drive.path, false);
+  // With a lost directory, it is not known which ones the program's usual list lacks.
+  const bool is_recovered = is_new && !known.own.empty();
+  for (const ApplianceDisk& drive : listed) paths.is_added.try_emplace(drive.path, is_recovered);
   if (paths.is_added != before.is_added) SP_RETURN_IF_ERROR(paths.Save());
   return disks;
+}
+
+absl::Status Appliance::CheckOneOpens(const std::vector<AssignedDisk>& disks) const {
+  absl::Status status;
+  for (const AssignedDisk& disk : disks) {
+    status = CheckDiskWouldOpen(disk.drive.path, options_.disk_key);
+    if (status.ok()) break;
+  }
+  if (status.ok()) return status;
+  return absl::PermissionDeniedError(absl::StrCat(
+      options_.disk_key.empty() ? "the disks are encrypted" : std::string(status.message()),
+      "; give the appliance its disk key, or its recovery key"));
 }
 
 absl::StatusOr<uint32_t> Appliance::AddDisk(const ApplianceDisk& drive,
@@ -128,8 +142,9 @@ absl::StatusOr<uint32_t> Appliance::AddDisk(const ApplianceDisk& drive,
   const std::lock_guard lock(changes_);
   SP_ASSIGN_OR_RETURN(KnownDisks known, ListKnownDisks());
   known.has_key = !options_.disk_key.empty();
+  SP_RETURN_IF_ERROR(
+      CheckMemory(known.own.size() + !known.paths.contains(AbsolutePath(drive.path))));
   SP_ASSIGN_OR_RETURN(const AssignedDisk disk, AssignDisk(WithAbsolutePaths(drive), known));
-  SP_RETURN_IF_ERROR(CheckMemory(known.own.size() + !known.own.contains(disk.id.value())));
   SP_RETURN_IF_ERROR(Prepare(disk, known));
   DrivePaths paths = DrivePaths::Load(options_.directory);
   paths.is_added[disk.drive.path] = true;

@@ -18,11 +18,11 @@
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
+#include "lib/embed/disks/disk_key.h"
 #include "lib/embed/metadata_store.h"
 #include "lib/env/posix/descriptor.h"
 #include "lib/env/posix/durable_file.h"
 #include "lib/env/posix/posix_entropy.h"
-#include "lib/host/disk_keys.h"
 #include "lib/server/process/headroom.h"
 
 namespace storpool::embed {
@@ -83,7 +83,7 @@ class Standalone final : public Appliance {
     const bool is_new = IsAbsent(folder());
     if (is_new) SP_RETURN_IF_ERROR(CreateCluster());
     SP_RETURN_IF_ERROR(StartMetadata());
-    const auto disks = PrepareDisks(options_.disks);
+    const auto disks = PrepareDisks(is_new);
     if (is_new && absl::IsAlreadyExists(disks.status())) {
       return absl::AlreadyExistsError(absl::StrCat(
           disks.status().message(), "; an appliance that has lost its directory can be recovered"));
@@ -92,7 +92,9 @@ class Standalone final : public Appliance {
     SP_RETURN_IF_ERROR(CheckOneOpens(*disks));
     SP_RETURN_IF_ERROR(StartNodes(*disks));
     SP_RETURN_IF_ERROR(AwaitRestore());
+    if (mode_ != Mode::kOpen) AdoptVolumes();
     SP_RETURN_IF_ERROR(DropForgotten());
+    SP_RETURN_IF_ERROR(ReportMissingDisks());
     return FinishStart();
   }
 
@@ -106,8 +108,10 @@ class Standalone final : public Appliance {
       if (error != EWOULDBLOCK) {
         return absl::ErrnoToStatus(error, "cannot use the directory " + path);
       }
-      return absl::FailedPreconditionError(absl::StrCat(
-          "the directory ", path, " is in use by a running appliance; stop that one first"));
+      return absl::FailedPreconditionError(
+          absl::StrCat("the directory ", path,
+                       " is in use by a running appliance, or by a process that one has forked; "
+                       "stop that first"));
     }
     if (is_new) provisional_.push_back(path);
     return absl::OkStatus();
@@ -151,20 +155,10 @@ class Standalone final : public Appliance {
     return absl::PermissionDeniedError(absl::StrCat(file, ": ", status.message()));
   }
 
-  absl::Status CheckOneOpens(const std::vector<AssignedDisk>& disks) const {
-    absl::Status status;
-    for (const AssignedDisk& disk : disks) {
-      status = CheckDiskWouldOpen(disk.drive.path, options_.disk_key);
-      if (status.ok()) return status;
-    }
-    return absl::PermissionDeniedError(
-        absl::StrCat(status.message(), "; give the appliance its disk key, or its recovery key"));
-  }
-
   absl::StatusOr<std::unique_ptr<NodeServer>> StartNode(const AssignedDisk& disk) {
     NodeServerOptions node = NodeOptions();
     node.id = NodeId(disk.id.value());
-    node.disks = {disk.drive.path};
+    if (!disk.drive.path.empty()) node.disks = {disk.drive.path};
     node.never_paused = true;  // a pause stops the one clock that all read leases are measured by
     node.on_refused = [this, path = disk.drive.path](std::string_view reason) {
       Fail(absl::FailedPreconditionError(absl::StrCat("disk ", path, ": ", std::string(reason))));
@@ -193,6 +187,25 @@ class Standalone final : public Appliance {
     return Await("its nodes to register", [this] {
       return metadata_->WaitForServices({.nodes = nodes_.size(), .seconds = 1}).ok();
     });
+  }
+
+  // Those that are newer than the metadata copy. A finding names any that are left.
+  void AdoptVolumes() {
+    ForgottenAdoptRequest request;
+    request.set_all(true);
+    admin_->Ask(request).IgnoreError();
+  }
+
+  // By a node without its disk. Otherwise the disk would count as up until that node's silence is
+  // noticed, and then as one whose host is down.
+  absl::Status ReportMissingDisks() {
+    SP_ASSIGN_OR_RETURN(const DiskListAnswer list, admin_->Ask(DiskListRequest()));
+    std::vector<AssignedDisk> missing;
+    for (const DiskInfo& info : list.disks()) {
+      const auto id = static_cast<uint16_t>(info.disk().id());
+      if (!nodes_.contains(id)) missing.push_back({{}, DiskId(id)});
+    }
+    return StartNodes(missing);
   }
 
   absl::Status ForgetNode(uint32_t id) {

@@ -171,8 +171,9 @@ class Appliance {
     return detail::Fetch<uint32_t>(sp_appliance_replace_drive, handle_.get(), old_disk, &value);
   }
 
-  // Adds a location after checking it, or changes its settings. From now on, also after a restart,
-  // the appliance runs backups. In a cluster, give every location to each host that has one.
+  // Adds a location or changes its settings, unless it cannot be read with them. From now on, also
+  // after a restart, the appliance runs backups. In a cluster, give every location to each host
+  // that has one.
   Result<> AddLocation(const BackupLocation& l) const {
     const sp_location value = {l.name.c_str(),
                                l.url.c_str(),

@@ -113,6 +113,8 @@ class Disk:
     state: str = at("disk.state")  # "UP", "DOWN" or "EJECTED"
     reason: str = at("disk.stateReason")
     path: str = at("device.path")
+    journal: str = at("device.journal")
+    drain: str = at("disk.softEject")  # "SOFT_EJECT_OFF", "SOFT_EJECT_ON" or "SOFT_EJECT_PAUSED"
     model: str = at("device.model")
     serial: str = at("device.serial")
     encrypted: bool = at("device.encrypted")
