@@ -20,7 +20,7 @@ start() {
   : >"$dir/log"
   "$1" "$dir/state" "$address" "$dir/backups" "$dir"/{a,b,spare} >>"$dir/log" &
   pid=$!
-  await grep -q ^serving "$dir/log"
+  await grep -q '^serving .* available$' "$dir/log"
   url=iscsi://$address/$(sed -n 's/^serving \([^,]*\),.*/\1/p' "$dir/log")/0
 }
 stop() {
