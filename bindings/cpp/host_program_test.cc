@@ -15,6 +15,12 @@ using enum ErrorCode;
 
 class HostProgramTest : public ApplianceFixture {
  protected:
+  // Parent and child use the library at the same time, so neither may have used it before the fork.
+  void SetUp() override {
+    ASSERT_EQ(testing::UnitTest::GetInstance()->test_to_run_count(), 1)
+        << "each case needs its own process: raise shard_count, or use --gtest_filter";
+  }
+
   ~HostProgramTest() override {
     if (server_ == 0) return;
     kill(server_, SIGKILL);

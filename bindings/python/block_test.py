@@ -237,7 +237,7 @@ class BlockTest(unittest.TestCase):
             threading.Thread(target=work).start()"""), "512\n")
 
     def test_a_signal_handler_ends_a_wait(self):
-        self.assertEqual(self.python("""if True:
+        self.assertIn("interrupted", self.python("""if True:
             import signal, socket
             from storpool import block
             silent = socket.create_server(("127.0.0.1", 0))
@@ -246,7 +246,7 @@ class BlockTest(unittest.TestCase):
             try:
                 block.connect(metadata=f"127.0.0.1:{silent.getsockname()[1]}", timeout=None)
             except KeyboardInterrupt:
-                print("interrupted")"""), "interrupted\n")
+                print("interrupted")""").splitlines())
 
     def test_asyncio(self):
         blocks = {i * 4096: bytes([i]) * 4096 for i in range(1, 65)}

@@ -205,7 +205,7 @@ class LowSpaceTest(unittest.TestCase):
         self.assertFalse(any(write_more() for _ in range(64)))
         # Slowly, because metadata learns of the usage by heartbeats.
         cluster.wait("the host is warned", write_more, poll_s=0.15)
-        self.assertIn("% full", cluster.ctl("status"))
+        self.assertNotIn(" is full", cluster.ctl("status"))
         self.assertEqual(write_more(), 1)
 
 

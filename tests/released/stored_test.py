@@ -152,6 +152,11 @@ class StoredTest(unittest.TestCase):
                 if restored:
                     restore(cluster)
                 cluster.start()
+                if restored and release in releases.BELOW_LEVEL_4 and name == "locked_with_iscsi":
+                    # The disks have no metadata copy against which to check the tokens.
+                    cluster.wait("the restored tokens are reported", lambda cluster=cluster: (
+                        "metadata confirmRollback" in cluster.ctl("explain")))
+                    cluster.ctl("metadata", "confirmRollback")
                 cluster.wait_healthy()
                 self.assert_whole(cluster, stored)
 

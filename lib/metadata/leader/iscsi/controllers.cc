@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/fullness.h"
 #include "lib/metadata/state/iscsi.h"
 #include "lib/model/cluster_level.h"
 
@@ -67,7 +68,11 @@ void Controllers::ReviewSpace() {
     const uint32_t disk = record.disk().id();
     const DiskRoom* const room = context_.live.room(disk);
     const uint32_t limit = low_disks_.contains(disk) ? kSpaceRecoveredPercent : kDiskFillingPercent;
-    if (room != nullptr && UsedPercent(*room) >= limit) disks.insert(disk);
+    if (room == nullptr) continue;
+    // Reserved space counts as used: otherwise a small disk would be full before the warning.
+    const uint64_t usable = room->usable_bytes();
+    const uint64_t taken = usable - std::min(room->free_bytes(), usable);
+    if (storpool::UsedPercent(usable, taken, room->free_bytes()) >= limit) disks.insert(disk);
   }
   low_disks_ = std::move(disks);
   std::set<uint64_t> volumes;
