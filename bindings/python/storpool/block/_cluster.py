@@ -47,8 +47,8 @@ class Cluster:
         return Space(*space)
 
     def load(self) -> Load:
-        *_, latest = [{}, *self.call("TrafficList")["samples"]]
-        return read(Load, latest.get("rates", {}))
+        samples = self.call("TrafficList")["samples"]
+        return read(Load, samples[-1].get("rates", {}) if samples else {})
 
     def work(self) -> list[Work]:
         """The progress of rebuilds and other background work."""

@@ -1,4 +1,6 @@
 """What a cluster reports about itself, as plain values. Sizes are in bytes, times in seconds."""
+# at() returns a dataclasses.field, which is no shared default.
+# ruff: noqa: RUF009
 from __future__ import annotations
 
 import dataclasses
@@ -6,7 +8,6 @@ import typing
 from typing import Any, TypeVar
 
 T = TypeVar("T")
-report = dataclasses.dataclass(frozen=True)
 
 
 def at(path: str) -> Any:
@@ -38,17 +39,17 @@ def _convert(kind: Any, value: Any) -> Any:
 
 
 # get_type_hints cannot evaluate "int | None" on Python 3.9.
-OptionalInt = typing.Optional[int]
+OptionalInt = typing.Optional[int]  # noqa: UP045
 
 
-@report
+@dataclasses.dataclass(frozen=True)
 class Remedy:
     text: str
     commands: list[str]
     machine: str  # where to run them; "": anywhere
 
 
-@report
+@dataclasses.dataclass(frozen=True)
 class Finding:
     kind: str  # "disk-failed"
     subject: str  # "disk 2"
@@ -61,14 +62,14 @@ class Finding:
     since: int = at("sinceSeconds")
 
 
-@report
+@dataclasses.dataclass(frozen=True)
 class Health:
     healthy: bool
     summary: str
     findings: list[Finding]  # the worst first
 
 
-@report
+@dataclasses.dataclass(frozen=True)
 class Space:
     capacity: int
     used: int
@@ -76,7 +77,7 @@ class Space:
     provisioned: int  # what the volumes would use if they were full
 
 
-@report
+@dataclasses.dataclass(frozen=True)
 class Load:
     """Per second, over the last few."""
 
@@ -88,7 +89,7 @@ class Load:
     write_latency_us: int = at("writeUs")
 
 
-@report
+@dataclasses.dataclass(frozen=True)
 class Smart:
     failing: bool = at("isFailing")
     wear_percent: OptionalInt = at("wearPercent")
@@ -97,10 +98,10 @@ class Smart:
     power_on_hours: OptionalInt = at("powerOnHours")
 
 
-OptionalSmart = typing.Optional[Smart]
+OptionalSmart = typing.Optional[Smart]  # noqa: UP045
 
 
-@report
+@dataclasses.dataclass(frozen=True)
 class Disk:
     host: str
     locked: bool
@@ -125,7 +126,7 @@ class Disk:
     smart: OptionalSmart = at("health")
 
 
-@report
+@dataclasses.dataclass(frozen=True)
 class Work:
     kind: str  # "rebuild", "resync", "relocation", "scrub" or "cleaning"
     done: int = at("doneBytes")
@@ -133,7 +134,7 @@ class Work:
     seconds_left: OptionalInt = at("leftSeconds")
 
 
-@report
+@dataclasses.dataclass(frozen=True)
 class TrashedVolume:
     name: str = at("volume.name")
     global_id: str = at("volume.globalId")
@@ -141,7 +142,7 @@ class TrashedVolume:
     seconds_left: int = at("leftSeconds")
 
 
-@report
+@dataclasses.dataclass(frozen=True)
 class Backup:
     id: str
     location: str
@@ -152,7 +153,7 @@ class Backup:
     size: int = at("sizeBytes")
 
 
-@report
+@dataclasses.dataclass(frozen=True)
 class Schedule:
     name: str
     location: str  # "": it takes local snapshots
@@ -160,7 +161,7 @@ class Schedule:
     interval: int = at("intervalSeconds")
 
 
-@report
+@dataclasses.dataclass(frozen=True)
 class Progress:
     state: str  # "QUEUED", "RUNNING", "DONE" or "FAILED"
     error: str  # of the last attempt
