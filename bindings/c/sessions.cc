@@ -24,12 +24,14 @@ constexpr int64_t kDetachMs = 9'000;
 constexpr int64_t kTakeBackMs = 1000;
 
 absl::Status Detach(sp_volume& volume) {
+  if (!volume.attachments) return absl::OkStatus();
+  const Attachments& attachments = *volume.attachments;
   const int64_t timeout_ms = volume.timeout_ms;
-  const absl::Status status = volume.attachments->Detach(
+  const absl::Status status = attachments.Detach(
       volume.identity, DeadlineIn(timeout_ms < 0 ? kDetachMs : std::min(timeout_ms, kDetachMs)));
   if (absl::IsNotFound(status) || rpc::HasReason(status, "leaseEnded")) return absl::OkStatus();
   if (absl::IsDeadlineExceeded(status)) {
-    volume.cluster.KeepDetaching(*volume.attachments, volume.name, volume.identity);
+    volume.cluster.KeepDetaching(attachments, volume.name, volume.identity);
     return absl::DeadlineExceededError(absl::StrCat(
         "detach ", volume.name,
         ": metadata or the volume's disks have not answered; the library keeps trying"));

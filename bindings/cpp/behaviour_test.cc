@@ -23,7 +23,7 @@ enum class Kind { kStandalone, kClustered };
 class BehaviourTest : public ApplianceFixture, public testing::WithParamInterface<Kind> {
  protected:
   // With space for the reserves of a cluster's own template too.
-  DiskPath NewDisk(const std::string& name) const { return {Path(name), 3 * kDiskSize}; }
+  DiskPath LargeDisk(const std::string& name) const { return {Path(name), 3 * kDiskSize}; }
   static bool IsClustered() { return GetParam() == Kind::kClustered; }
   HostOptions Host(int number, const ApplianceOptions& options) const {
     return {.hostname = "box" + std::to_string(number),
@@ -37,11 +37,11 @@ class BehaviourTest : public ApplianceFixture, public testing::WithParamInterfac
   }
   // With the drive "b" for one copy of the mirror, and "a" for the other.
   Result<Appliance> StartMirror(std::vector<DiskPath> disks, const ApplianceOptions& options = {}) {
-    if (!IsClustered()) disks.insert(disks.begin(), NewDisk("a"));
+    if (!IsClustered()) disks.insert(disks.begin(), LargeDisk("a"));
     Result<Appliance> box = Start(disks, options);
     if (box && IsClustered() && !partner_) {
       partner_ = Appliance::JoinCluster(box->CreateJoinToken().value(), Path("partner"),
-                                        {NewDisk("a")}, Host(2, {}))
+                                        {LargeDisk("a")}, Host(2, {}))
                      .value();
     }
     return box;
@@ -66,7 +66,9 @@ class BehaviourTest : public ApplianceFixture, public testing::WithParamInterfac
     }
   }
 
-  const std::string network_ = "127.59." + std::to_string(getpid() % 256) + ".";
+  // The two kinds run at the same time, in sandboxes that may give them the same process ID.
+  const std::string network_ =
+      (IsClustered() ? "127.58." : "127.59.") + std::to_string(getpid() % 256) + ".";
   std::optional<Appliance> partner_;
 };
 
@@ -74,17 +76,17 @@ INSTANTIATE_TEST_SUITE_P(Both, BehaviourTest, testing::Values(Kind::kStandalone,
                          [](const auto& info) { return info.index ? "Clustered" : "Standalone"; });
 
 TEST_P(BehaviourTest, TakesAChangedListOfDrives) {
-  EnsureSingle(Start({NewDisk("b")}).value()).Open().value().Write(0, Block('x')).value();
+  EnsureSingle(Start({LargeDisk("b")}).value()).Open().value().Write(0, Block('x')).value();
   fs::rename(Path("b"), Path("moved"));
   EXPECT_THAT(Start({Path("moved"), Path("typo")}), FailsWith(kNotFound, Path("typo")));
-  const auto box = Start({NewDisk("c"), Path("moved")}).value();
+  const auto box = Start({LargeDisk("c"), Path("moved")}).value();
   EXPECT_EQ(ReadBlock(EnsureSingle(box)), Block('x'));
   EXPECT_THAT(box.cluster().ListGroups().value().front().disks,
               ElementsAre(StatusOf(box, "moved").id, StatusOf(box, "c").id));
 }
 
 TEST_P(BehaviourTest, StartsWithoutAFailedDriveAndReplacesIt) {
-  EnsureDb(StartMirror({NewDisk("b")}).value()).Open().value().Write(0, Block('x')).value();
+  EnsureDb(StartMirror({LargeDisk("b")}).value()).Open().value().Write(0, Block('x')).value();
   const std::function<void()> failures[] = {
       [&] { fs::resize_file(Path("b"), 0); }, [&] { fs::remove(Path("b")); },
       [&] { std::ofstream(Path("b")) << std::string(kDiskSize, '?'); }};
@@ -100,10 +102,10 @@ TEST_P(BehaviourTest, StartsWithoutAFailedDriveAndReplacesIt) {
     const DiskStatus failed = StatusOf(box, "b");
     EXPECT_EQ(failed.state, DiskState::kMissing);
     const std::string name = std::to_string(failed.id);
-    EXPECT_THAT(AwaitEvent(watch, Event::Type::kFindingAppeared, name).finding->remedies,
-                Not(IsEmpty()));
+    const Event event = AwaitEvent(watch, Event::Type::kFindingAppeared, name);
+    EXPECT_THAT(event.finding.value_or(Finding()).remedies, Not(IsEmpty()));
     EXPECT_THAT(box.ReplaceDisk(failed.id, Path("b")), FailsWith(kExists, Path("b")));
-    EXPECT_EQ(box.ReplaceDisk(failed.id, NewDisk("c")).value(), failed.id + 1);
+    EXPECT_EQ(box.ReplaceDisk(failed.id, LargeDisk("c")).value(), failed.id + 1);
     AwaitEvent(watch, Event::Type::kFindingEnded, name);
     AwaitHealthy(box);
   }
@@ -114,7 +116,7 @@ TEST_P(BehaviourTest, StartsWithoutAFailedDriveAndReplacesIt) {
 }
 
 TEST_P(BehaviourTest, DrainsAndForgetsADriveUnderLoad) {
-  const auto box = Start({NewDisk("b")}).value();
+  const auto box = Start({LargeDisk("b")}).value();
   const Cluster cluster = box.cluster();
   auto device = EnsureSingle(box).Open().value();
   device.Write(0, Block('x')).value();
@@ -123,7 +125,7 @@ TEST_P(BehaviourTest, DrainsAndForgetsADriveUnderLoad) {
   EXPECT_THAT(cluster.ForgetDisk(old), FailsWith(kBusy, "drain it first"));
   EXPECT_THAT(box.AddDisk({Path("tiny"), 1_MiB}), FailsWith(kInvalidArgument, Path("tiny")));
   EXPECT_FALSE(fs::exists(Path("tiny")));
-  box.AddDisk(NewDisk("c").WithJournal({Path("flash"), 64_MiB})).value();
+  box.AddDisk(LargeDisk("c").WithJournal({Path("flash"), 64_MiB})).value();
   EXPECT_EQ(StatusOf(box, "c").journal, Path("flash"));
   cluster.DrainDisk(old).value();
   Await([&] { return device.Write(4_KiB, Block('y')) && StatusOf(box, "b").chains == 0; });
@@ -140,7 +142,7 @@ TEST_P(BehaviourTest, DrainsAndForgetsADriveUnderLoad) {
 
 TEST_P(BehaviourTest, ACrashLeavesNoLock) {
   const auto crash = [this] {
-    auto device = EnsureSingle(Start({NewDisk("b")}).value()).Open({.exclusive = true}).value();
+    auto device = EnsureSingle(Start({LargeDisk("b")}).value()).Open({.exclusive = true}).value();
     device.Write(0, Block('x')).value();
     raise(SIGKILL);
   };
@@ -151,9 +153,11 @@ TEST_P(BehaviourTest, ACrashLeavesNoLock) {
 }
 
 TEST_P(BehaviourTest, ItsIscsiNamesAreUniqueAndStay) {
-  const auto target_of = [this](const std::string& name) {
+  std::string sockets = "/tmp/vhost-XXXXXX";  // The test's directory is too long for a socket.
+  ASSERT_NE(mkdtemp(sockets.data()), nullptr);
+  const auto target_of = [&](const std::string& name) {
     const auto box =
-        Start({NewDisk(name + ".disk")}, {.iscsi = network_ + "1:3260", .vhost = Path("v")}, name)
+        Start({LargeDisk(name + ".disk")}, {.iscsi = network_ + "1:3260", .vhost = sockets}, name)
             .value();
     box.Export(EnsureSingle(box)).value();
     const ExportedVolume exported = box.ListExports().value().at(0);
@@ -165,6 +169,7 @@ TEST_P(BehaviourTest, ItsIscsiNamesAreUniqueAndStay) {
   const std::string first = target_of("one");
   EXPECT_NE(target_of("two"), first);
   EXPECT_EQ(target_of("one"), first);
+  fs::remove_all(sockets);
 }
 
 TEST_P(BehaviourTest, EncryptsAllDrivesAndSurvivesTheLossOfItsKey) {
@@ -173,16 +178,16 @@ TEST_P(BehaviourTest, EncryptsAllDrivesAndSurvivesTheLossOfItsKey) {
   const ApplianceOptions with_key = {.disk_key = Path("key"), .memory = 128_MiB};
   ApplianceOptions with_both = with_key;
   with_both.recovery_key = Path("rescue");
-  EnsureSingle(Start({NewDisk("b")}, with_both).value())
+  EnsureSingle(Start({LargeDisk("b")}, with_both).value())
       .Open()
       .value()
       .Write(0, Block('x'))
       .value();
   {
     const auto box = Start({Path("b")}, with_key).value();
-    box.AddDisk(NewDisk("c")).value();
+    box.AddDisk(LargeDisk("c")).value();
     EXPECT_TRUE(StatusOf(box, "c").encrypted);
-    EXPECT_THAT(box.AddDisk(NewDisk("d")), FailsWith(kInvalidArgument, "memory limit"));
+    EXPECT_THAT(box.AddDisk(LargeDisk("d")), FailsWith(kInvalidArgument, "memory limit"));
     EXPECT_FALSE(fs::exists(Path("d")));
   }
   EXPECT_THAT(ReadFile(Path("b")), Not(HasSubstr(Block('x'))));
@@ -197,7 +202,7 @@ TEST_P(BehaviourTest, RunsBackupsAlsoAfterARestart) {
   const Schedule nightly = {
       .name = "nightly", .location = "safe", .template_name = "single", .keep_daily = 7};
   {
-    const auto box = Start({NewDisk("b")}).value();
+    const auto box = Start({LargeDisk("b")}).value();
     EnsureSingle(box).Open().value().Write(0, Block('x')).value();
     const BackupLocation location = {.name = "safe", .url = Path("backups")};
     EXPECT_THAT(box.AddLocation(location).error().what(), HasSubstr(Path("backups")));
@@ -232,7 +237,7 @@ TEST_P(BehaviourTest, RunsBackupsAlsoAfterARestart) {
 }
 
 TEST_P(BehaviourTest, ReportsResizedAndFencedVolumesAndServesMetrics) {
-  const auto box = Start({NewDisk("b")}, {.metrics = network_ + "1:9100"}).value();
+  const auto box = Start({LargeDisk("b")}, {.metrics = network_ + "1:9100"}).value();
   Volume volume = EnsureSingle(box);
   auto watch = box.cluster().WatchEvents().value();
   volume.Resize(96_MiB).value();
@@ -252,7 +257,7 @@ TEST_P(BehaviourTest, KeepsItsPathsWhenTheProgramChangesDirectory) {
   const auto box = IsClustered() ? Appliance::CreateCluster("box", {{"b", kDiskSize}}, Host(1, {}))
                                  : Appliance::Open("box", {{"b", kDiskSize}});
   fs::current_path(before);
-  box.value().AddDisk(NewDisk("c")).value();
+  box.value().AddDisk(LargeDisk("c")).value();
   EXPECT_EQ(StatusOf(box.value(), "b").state, DiskState::kUp);
   EXPECT_EQ(ReadBlock(EnsureSingle(box.value())), Block('\0'));
 }

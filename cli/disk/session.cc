@@ -15,8 +15,8 @@ namespace storpool::cli {
 DiskSession::DiskSession(bool prints_json, std::string key)
     : OfflineDisks(std::move(key)), prints_json_(prints_json) {}
 
-absl::StatusOr<offline::OfflineDisk*> DiskSession::Open(const std::string& path) {
-  absl::StatusOr<offline::OfflineDisk*> disk = OfflineDisks::Open(path);
+absl::StatusOr<offline::OfflineDisk*> DiskSession::OpenDisk(const std::string& path) {
+  absl::StatusOr<offline::OfflineDisk*> disk = Open(path);
   if (!absl::IsPermissionDenied(disk.status()) ||
       !absl::StrContains(disk.status().message(), "key"))
     return disk;
@@ -27,7 +27,7 @@ absl::StatusOr<offline::OfflineDisk*> DiskSession::Open(const std::string& path)
 std::vector<offline::OfflineDisk*> DiskSession::RecoverAll(const std::vector<std::string>& paths) {
   std::vector<offline::OfflineDisk*> disks;
   for (const std::string& path : paths) {
-    const absl::StatusOr<offline::OfflineDisk*> disk = Open(path);
+    const absl::StatusOr<offline::OfflineDisk*> disk = OpenDisk(path);
     const absl::Status status = disk.ok() ? (*disk)->Recover() : disk.status();
     if (status.ok()) {
       disks.push_back(*disk);

@@ -22,7 +22,7 @@ constexpr uint64_t kTrialSize = 256_MiB;
 
 void Report(const storpool::Event& event) {
   std::cout << event.text << '\n';
-  if (event.type == storpool::Event::Type::kFindingAppeared) {
+  if (event.type == storpool::Event::Type::kFindingAppeared && event.finding) {
     std::cout << "  cause: " << event.finding->cause << '\n';
   }
 }

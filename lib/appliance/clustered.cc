@@ -129,8 +129,9 @@ class Clustered final : public Appliance, private HostDaemons {
       node.disks.clear();
       started = NodeServer::Start(node);
     }
-    if (started.ok()) node_ = *std::move(started);
-    return started.status();
+    if (!started.ok()) return started.status();
+    node_ = *std::move(started);
+    return absl::OkStatus();
   }
 
   // For storpoolctl. A host without this setting has no node.

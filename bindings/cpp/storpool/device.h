@@ -13,6 +13,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <new>
 #include <ranges>
 #include <span>
 #include <type_traits>
@@ -153,7 +154,7 @@ class Device {
   ~Device() {
     if (volume_ == nullptr) return;
     const auto drop = [](void* held) { delete static_cast<detail::Connection*>(held); };
-    sp_volume_release(volume_, drop, new detail::Connection(std::move(connection_)));
+    sp_volume_release(volume_, drop, new (std::nothrow) detail::Connection(std::move(connection_)));
   }
 
  private:
