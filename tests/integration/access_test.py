@@ -102,6 +102,8 @@ class AccessTest(unittest.TestCase):
             self.assertEqual({name for name, code in codes.items()
                               if code != CODE.PERMISSION_DENIED}, allowed, role)
         self.assertEqual(allowed, self.commands, "a command has no role")
+        # MetadataRescan has begun restore mode, in which the other tests' tokens could only read.
+        self.cluster.wait("restore mode ends", lambda: self.cluster.ctl("-j", "metadata forgotten"))
 
     def test_a_stranger_learns_only_whether_it_runs(self):
         admin = self.tokens["admin"]
