@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
 #include "lib/sim/admin_commands.h"
 
 namespace storpool::sim {
@@ -28,11 +29,14 @@ void AdminLoad::Look() {
   if (!runs_ || !cluster_.metadata().ready()) return;
   Count();
   const Instant now = cluster_.world().now();
-  if (cluster_.commands_paused() || now < next_) return;
+  if (cluster_.commands_paused()) return;
+  CheckProtection();
+  if (now < next_) return;
   next_ = now + Duration::Millis(static_cast<int64_t>(random_.Below(kCommandPauseMillisMax)));
   if (features_.Has(Feature::kResizes) && random_.OneIn(1, 2)) Resize();
   if (features_.Has(Feature::kDrains) && random_.OneIn(1, 2)) Drain();
   if (features_.Has(Feature::kLostReplies)) Resend();
+  if (features_.Has(Feature::kProtection) && random_.OneIn(1, 2)) Protect();
   const bool is_raised = cluster_.site().work[Feature::kUpgrade] > 0;
   if (features_.Has(Feature::kUpgrade) && !is_raised && random_.OneIn(1, 3)) {
     cluster_.site().log.Add("operator", "raises the feature level");
@@ -44,6 +48,8 @@ void AdminLoad::Count() {
   Work& work = cluster_.site().work;
   CountAnswer(resize_, work[Feature::kResizes]);
   CountAnswer(raise_, work[Feature::kUpgrade]);
+  if (protect_ != nullptr && protect_->came && protect_->status.ok()) key_confirmed_ = key_asked_;
+  CountAnswer(protect_, work[Feature::kProtection]);
   const Disk* disk = features_.Has(Feature::kDrains) ? Draining() : nullptr;
   if (disk == nullptr || disk->id() == emptied_ || !IsEmpty(disk->id())) return;
   emptied_ = disk->id();
@@ -75,6 +81,25 @@ void AdminLoad::Resend() {
   }
   cluster_.site().log.Add("operator", "creates " + request.name());
   resent_ = AskApi(metadata, cluster_.events(), request, /*request_id=*/request.name());
+}
+
+void AdminLoad::Protect() {
+  if (protect_ != nullptr && !protect_->IsLost(cluster_.metadata())) return;
+  key_asked_ = absl::StrFormat("%032d", ++cluster_.events());
+  DiskProtectRequest request;
+  request.set_encrypted(true);
+  request.set_recovery_key(key_asked_);
+  cluster_.site().log.Add("operator", "sets the recovery key " + key_asked_);
+  protect_ = AskApi(cluster_.metadata(), cluster_.events(), request);
+}
+
+// No crash or rollback of metadata brings back a key that was replaced.
+void AdminLoad::CheckProtection() {
+  const DiskProtection& has =
+      cluster_.metadata().leader().state().cluster().security().order().disks();
+  if (has.recovery_key() >= key_confirmed_ || !verdict_.ok()) return;
+  verdict_ = absl::DataLossError(absl::StrCat("6.16: the recovery key is '", has.recovery_key(),
+                                              "' instead of ", key_confirmed_));
 }
 
 // One disk at a time. A drain usually runs to its end, and is sometimes taken back before.

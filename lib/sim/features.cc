@@ -57,6 +57,8 @@ constexpr auto kFeatureRows = [] {
       {kTiers, "tiers", 95, "the templates have different disks; moves", {kMoves, kTwoDisks},
        {kDrains}},
       {kRotation, "rotation", 45, "the cluster secret is rotated; rotations", {}, kNewest},
+      {kProtection, "protection", 60, "the recovery key of new disks is replaced; changes",
+       {kEncryption}},
       {kUpgrade, "upgrade", 85, "the feature level is raised amid faults; once", {kOldLevel}},
       {kStops, "stops", 35, "nodes are stopped cleanly; stops"},
       {kDetaches, "detaches", 35, "the volume is detached and attached again; detaches"},
@@ -111,7 +113,8 @@ constexpr NamedSet kNamedSets[] = {
     {"disk-trouble", kDiskTrouble},
     {"reactors", {Feature::kNodeReactors, Feature::kClientReactors}},
     {"growth", {Feature::kJournals, Feature::kSplits, Feature::kMoves}},
-    {"keys", {Feature::kEncryption, Feature::kKeyServerOutages, Feature::kRotation}},
+    {"keys",
+     {Feature::kEncryption, Feature::kKeyServerOutages, Feature::kRotation, Feature::kProtection}},
 };
 
 const FeatureRow& RowOf(Feature feature) { return kFeatureRows[static_cast<size_t>(feature)]; }

@@ -50,6 +50,7 @@ enum class Feature : uint8_t {
   kCancelledMoves,
   kTiers,
   kRotation,
+  kProtection,
   kUpgrade,
   kStops,
   kDetaches,
