@@ -61,6 +61,9 @@ class BlockIo {
   uint32_t extents_count = 0;
   // For whoever holds the request now, so that queueing it allocates nothing (IoQueue).
   BlockIo* next = nullptr;
+  // kRead: any mirror may answer. After a forced detach it may then miss the writes of later
+  // sessions, where it would otherwise fail (design 5.13).
+  bool direct = false;
 };
 
 class BlockDevice {

@@ -35,6 +35,7 @@ BlockDeviceInfo SwitchDevice::info() const {
 }
 
 void SwitchDevice::Start(BlockIo* io) {
+  if (reads_directly_) io->direct = true;
   if (backing_ != nullptr) return backing_->Start(io);
   waiting_.push_back(io);
   if (!ended_.ok()) reactor_.Schedule(env::Phase::kSubmit, this);

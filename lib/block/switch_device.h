@@ -26,6 +26,9 @@ class SwitchDevice final : public BlockDevice, private env::PhaseHook {
   // It never comes back: what waits, and all that comes, ends with `reason` (not OK).
   void End(const absl::Status& reason);
 
+  // Sets BlockIo::direct on every request from now on.
+  void ReadDirectly() { reads_directly_ = true; }
+
   // Of the present backing; of the last one while there is none.
   BlockDeviceInfo info() const override;
   void Start(BlockIo* io) override;
@@ -39,6 +42,7 @@ class SwitchDevice final : public BlockDevice, private env::PhaseHook {
   BlockDevice* backing_ = nullptr;
   BlockDeviceInfo last_info_;
   absl::Status ended_;
+  bool reads_directly_ = false;
   std::vector<BlockIo*> waiting_;
 };
 

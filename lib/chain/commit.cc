@@ -79,6 +79,7 @@ void CommitUpTo(ReplicaState& s, Version committed, bool answering, Effects& out
         wire::RelayAnswer relay;
         relay.common = s.CommonTo(head);
         relay.answer = {s.chain, entry.session, entry.number, wire::Result::kOk};
+        relay.answer.committed = committed;
         const ClientRef client = s.is_head() ? FindSession(s, entry.session).client : 0;
         out.Add(AnswerWrite{client, head, std::move(relay)});
       }
@@ -103,7 +104,9 @@ void TellCommitted(ReplicaState& s, Effects& out) {
 void OnRelayAnswer(ReplicaState& s, const wire::RelayAnswer& relay, Effects& out) {
   const auto session = s.sessions.find(relay.answer.session);
   if (session == s.sessions.end() || session->second.client == 0) return;
-  out.Add(AnswerWrite{session->second.client, s.self.disk, relay});
+  AnswerWrite answer{session->second.client, s.self.disk, relay};
+  answer.relay.answer.committed = relay.common.committed;
+  out.Add(std::move(answer));
 }
 
 void DropPendingAbove(ReplicaState& s, Version level) {

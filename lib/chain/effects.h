@@ -92,8 +92,9 @@ struct StoreRead {
   LayerId layer;
   BlockRange blocks;
   bool include_pending = false;
-  bool states_only = false;  // without payload, by the index alone
-  bool seek = false;         // also finds StoreReadResult::next_data
+  bool states_only = false;    // without payload, by the index alone
+  bool seek = false;           // also finds StoreReadResult::next_data
+  Version pending_up_to = {};  // without `include_pending`: these count as committed
 };
 // -> OnStoreExtent: from the first to the last of these blocks of which the chunk has an entry, in
 // whatever layer, those that an earlier effect appended included. By the index alone.

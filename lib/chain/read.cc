@@ -1,4 +1,5 @@
 // Reads at the tail: under promises of the other mirrors, or confirmed by them (design 5.4).
+// Direct reads, at any serving member, need neither (5.13).
 #include <algorithm>
 #include <cstring>
 
@@ -21,6 +22,7 @@ void Refuse(const ReplicaState& s, ClientRef client, uint64_t number, Result res
   answer.chain = s.chain;
   answer.number = number;
   answer.result = result;
+  answer.from = s.self.disk;
   out.Add(AnswerRead{client, std::move(answer)});
   if (result == Result::kWrongEpoch) Hint(s, client, out);
 }
@@ -30,12 +32,15 @@ LayerId LayerFor(const wire::ReadRequest& r, const model::Line& line) {
   return r.layer == LayerId() && !line.layers.empty() ? line.newest().id : r.layer;
 }
 
-Result CheckRead(const ReplicaState& s, const wire::ReadRequest& r, const model::Line& line) {
+Result CheckRead(const ReplicaState& s, const wire::ReadRequest& r, const model::Line& line,
+                 bool is_direct) {
   if (r.epoch != s.epoch) return Result::kWrongEpoch;
-  if (!s.opened() || !s.is_tail() || s.released) return Result::kNotServing;
+  if (!s.opened() || !(is_direct || s.is_tail()) || s.released) return Result::kNotServing;
   if (IsFenced(s, r.session)) return Result::kFenced;  // the tail, for reads (S3)
   if (line.dropped) return Result::kGone;
   if (r.line_version > line.version) return Result::kStaleLine;
+  // A newer line may lack a parent whose blocks this member does not yet know to be filled.
+  if (is_direct && r.line_version != line.version) return Result::kStaleLine;
   const model::Layer* layer = line.Find(LayerFor(r, line));
   if (layer == nullptr) return Result::kGone;
   if (r.blocks.count == 0 || r.blocks.count > kRequestBlocksMax) return Result::kBeyondEnd;
@@ -108,8 +113,8 @@ bool Keep(ReplicaState& s, PendingRead& read) {
 
 void ReadStore(const ReplicaState& s, uint64_t id, PendingRead& read, Effects& out) {
   read.stage = PendingRead::Stage::kStore;
-  // Only a question that comes after this confirms what is found now.
-  read.round = s.confirm_round + 1;
+  // Only a question that comes after this confirms what is found now. A direct read needs none.
+  read.round = read.known ? 0 : s.confirm_round + 1;
   // What the volume holds now may stand in a layer that this member has not heard of (4.7).
   out.Add(StoreRead{.id = id,
                     .chunk = {read.request.lineage, read.request.chunk},
@@ -117,7 +122,8 @@ void ReadStore(const ReplicaState& s, uint64_t id, PendingRead& read, Effects& o
                     .layer = read.newest ? model::LayerSearch::kNewestStored : read.request.layer,
                     .blocks = read.request.blocks,
                     .states_only = read.request.states_only,
-                    .seek = read.request.seek});
+                    .seek = read.request.seek,
+                    .pending_up_to = read.known > s.committed ? *read.known : Version()});
 }
 
 // Those that gave back what was read for them go on, as far as there is room: the others answer, or
@@ -192,23 +198,42 @@ uint32_t ForeignBlocks(const model::Line& line, ChunkIndex chunk) {
   return line.foreign_parent ? BlocksBelow(line.foreign_parent->size_bytes, chunk) : 0;
 }
 
-void OnRead(ReplicaState& s, const wire::ReadRequest& r, ClientRef client, const model::Line& line,
-            Instant now, Effects& out) {
-  const Result result = CheckRead(s, r, line);
-  if (result != Result::kOk) return Refuse(s, client, r.number, result, out);
-  if (!s.claims.empty() && LacksClaimedWrite(s, r.session, out)) {
-    return Refuse(s, client, r.number, Result::kWritesLost, out);
-  }
+namespace {
+
+void StartRead(ReplicaState& s, const wire::ReadRequest& r, std::optional<Version> known,
+               ClientRef client, const model::Line& line, Effects& out) {
   const auto [id, read] = s.reads.Take();
   read->client = client;
   read->request = r;
+  read->known = known;
   read->request.layer = LayerFor(r, line);
   read->request.line_version = line.version;
   read->line = line.view;
   read->newest = r.layer == LayerId();
   read->foreign_blocks = ForeignBlocks(line, r.chunk);
   ReadStore(s, id, *read, out);
+}
+
+}  // namespace
+
+void OnRead(ReplicaState& s, const wire::ReadRequest& r, ClientRef client, const model::Line& line,
+            Instant now, Effects& out) {
+  const Result result = CheckRead(s, r, line, /*is_direct=*/false);
+  if (result != Result::kOk) return Refuse(s, client, r.number, result, out);
+  if (!s.claims.empty() && LacksClaimedWrite(s, r.session, out)) {
+    return Refuse(s, client, r.number, Result::kWritesLost, out);
+  }
+  StartRead(s, r, std::nullopt, client, line, out);
   AskEarly(s, now, out);
+}
+
+// K is not taken for W: a client that is wrong about it must not be able to commit anything.
+void OnDirectRead(ReplicaState& s, const wire::DirectRead& direct, ClientRef client,
+                  const model::Line& line, Effects& out) {
+  Result result = CheckRead(s, direct.read, line, /*is_direct=*/true);
+  if (result == Result::kOk && direct.known > s.durable) result = Result::kNotServing;
+  if (result != Result::kOk) return Refuse(s, client, direct.read.number, result, out);
+  StartRead(s, direct.read, direct.known, client, line, out);
 }
 
 void OnClientRead(ReplicaState& s, StoreReadResult&& result, Instant now, Effects& out) {
@@ -240,6 +265,10 @@ void AnswerOrConfirm(ReplicaState& s, uint64_t id, Instant now, Effects& out) {
                        read.request.blocks.first + i, read.results[i], now, out);
   }
   if (s.released) return FinishRead(s, id, Result::kNotServing, out);
+  if (read.known) {  // The lookup may have waited, and found a write of the session's successor.
+    const bool is_fenced = IsFenced(s, read.request.session);
+    return FinishRead(s, id, is_fenced ? Result::kFenced : Result::kOk, out);
+  }
   if (read.round <= ConfirmedRound(s) || HasLease(s, now)) {
     FinishRead(s, id, Result::kOk, out);
     return ReadAgain(s, now, out);
@@ -260,11 +289,13 @@ void FinishRead(ReplicaState& s, uint64_t id, Result result, Effects& out) {
   if (result != Result::kOk) {
     Refuse(s, read.client, read.request.number, result, out);
   } else {
-    SP_CHECK(s.opened() && s.is_tail() && !s.released);  // I2, R18
+    SP_CHECK(s.opened() && (read.known || s.is_tail()) && !s.released);  // I2, R18
     SP_CHECK(read.request.epoch == s.epoch);
     wire::ReadAnswer answer;
     answer.chain = s.chain;
     answer.number = read.request.number;
+    answer.from = s.self.disk;
+    answer.committed = s.committed;
     Pack(read, answer, s.pool);
     out.Add(AnswerRead{read.client, std::move(answer), read.request.states_only});
   }

@@ -193,6 +193,11 @@ void Replica::OnRead(const wire::ReadRequest& request, ClientRef client, const m
   chain::OnRead(*state_, request, client, line, now, out);
 }
 
+void Replica::OnDirectRead(const wire::DirectRead& request, ClientRef client,
+                           const model::Line& line, Effects& out) {
+  chain::OnDirectRead(*state_, request, client, line, out);
+}
+
 void Replica::OnClaim(const wire::WriteClaim& claim) { chain::OnClaim(*state_, claim); }
 
 std::vector<Session> Replica::RefusedSessions() const {

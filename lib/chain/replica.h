@@ -104,6 +104,8 @@ class Replica {
                Effects& out);
   void OnRead(const wire::ReadRequest& request, ClientRef client, const model::Line& line,
               Instant now, Effects& out);
+  void OnDirectRead(const wire::DirectRead& request, ClientRef client, const model::Line& line,
+                    Effects& out);
   void OnClaim(const wire::WriteClaim& claim);
   // Those that are refused because the chain lacks their claimed writes, until they are fenced.
   std::vector<Session> RefusedSessions() const;

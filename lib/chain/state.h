@@ -99,7 +99,8 @@ struct PendingRead {
   ClientRef client = 0;
   wire::ReadRequest request;
   std::shared_ptr<const model::LineView> line;
-  bool newest = false;  // it asks for what the volume holds now, in whatever layer
+  std::optional<Version> known;  // K of a direct read (5.13)
+  bool newest = false;           // it asks for what the volume holds now, in whatever layer
   uint32_t foreign_blocks = 0;
   std::vector<BlockResult> results;
   Buffer payload;

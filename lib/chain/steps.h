@@ -130,6 +130,8 @@ void ReturnCredits(ReplicaState& s, Effects& out);
 // ---- read.cc: the tail answers (5.4) --------------------------------------------------------
 void OnRead(ReplicaState& s, const wire::ReadRequest& request, ClientRef client,
             const model::Line& line, Instant now, Effects& out);
+void OnDirectRead(ReplicaState& s, const wire::DirectRead& request, ClientRef client,
+                  const model::Line& line, Effects& out);
 void OnClientRead(ReplicaState& s, StoreReadResult&& result, Instant now, Effects& out);
 // The data is here and whole: answers if nobody else can have opened an epoch, or waits to know.
 void AnswerOrConfirm(ReplicaState& s, uint64_t id, Instant now, Effects& out);

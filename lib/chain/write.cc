@@ -98,6 +98,7 @@ void AnswerWriteWith(const ReplicaState& s, const WriteRequest& request, ClientR
   wire::RelayAnswer relay;
   relay.common = s.CommonTo(s.self.disk);
   relay.answer = {s.chain, request.session, request.number, result, request.attempt};
+  if (result == Result::kOk) relay.answer.committed = s.committed;
   out.Add(AnswerWrite{client, s.self.disk, std::move(relay)});
 }
 

@@ -170,6 +170,7 @@ class ReadOp {
   LayerId layer;
   BlockRange blocks;
   bool include_pending = false;    // the newest version, not the newest committed (heads, 4.13)
+  Version pending_up_to;           // without `include_pending`: these count as committed (5.13)
   std::span<BlockResult> results;  // blocks.count of them
   // blocks.count * kBlockBytes bytes, aligned; only kData blocks are filled. nullptr: none is read,
   // the index alone says what each block is.

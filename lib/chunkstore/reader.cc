@@ -34,6 +34,7 @@ void Reader::FindPending(const ReadOp& op, const ChainState& chain, uint32_t blo
   for (auto it = chain.pending.end(); it != chain.pending.begin();) {
     --it;
     const Entry& e = it->entry;
+    if (!op.include_pending && e.version > op.pending_up_to) continue;
     if (e.kind == EntryKind::kEmpty || e.place.lineage != op.chunk.lineage ||
         e.place.chunk != op.chunk.chunk || !e.place.blocks.Contains(block) ||
         !search->Take(e.place.layer, e.version)) {
@@ -122,7 +123,8 @@ bool Reader::Try(Job* job) {
   job->status = core_.failure;
   const Chunk* chunk = core_.index.chunks().Find(op->chunk);
   if (!job->serial && chunk != nullptr && chunk->has_committed()) job->serial = chunk->serial;
-  const ChainState* pending = op->include_pending && chunk != nullptr && chunk->pending > 0
+  const bool reads_pending = op->include_pending || op->pending_up_to != Version();
+  const ChainState* pending = reads_pending && chunk != nullptr && chunk->pending > 0
                                   ? core_.state.FindChain(chunk->chain)
                                   : nullptr;
   if (locations_.size() < op->blocks.count) locations_.resize(op->blocks.count);

@@ -28,6 +28,14 @@ std::vector<ClientId> OtherWritersOf(const Attachment& attachment) {
   return writers;
 }
 
+void AddFloors(const google::protobuf::RepeatedPtrField<Attachment::ChainFloor>& more,
+               absl::btree_map<ChainId, Epoch>& floors) {
+  for (const Attachment::ChainFloor& floor : more) {
+    Epoch& epoch = floors[ChainId::FromRaw(floor.chain())];
+    epoch = std::max(epoch, Epoch(floor.epoch()));
+  }
+}
+
 // A volume that is paused for a move has no requests, so it can wait for the attachment's next
 // session (9.14).
 bool OutlivesSession(const Volume& volume, const Attachment& attachment) {
@@ -53,8 +61,8 @@ Client::Client(ClientOptions options, env::Reactor& reactor, env::Network& netwo
              .self = {},
              .keyring = options_.keyring},
       connections_(local_, network, *this),
-      context_{reactor,       directory_, connections_, pool,   calls_, requests_,
-               parent_reads_, fills_,     read_ids_,    turns_, log},
+      context_{reactor,       directory_, connections_, pool,   calls_,   requests_,
+               parent_reads_, fills_,     read_ids_,    turns_, mirrors_, log},
       heartbeat_every_(Duration::Millis(kHeartbeatMs)),
       heartbeat_(reactor, [this] { SendHeartbeat(); }),
       register_again_(reactor, [this] { Register(); }),
@@ -119,6 +127,7 @@ void Client::OnNodeMessage(NodeConnection& connection, wire::Message& message) {
     Volume* volume = FindSession(answer->session.volume, answer->session.generation);
     if (volume != nullptr) volume->OnWriteAnswer(*answer);
   } else if (const auto* read = std::get_if<wire::ReadAnswer>(&message)) {
+    if (read->number == Mirrors::kProbeId) return mirrors_.OnProbeAnswer(*read);
     Request* request = read_ids_.Find(read->number);
     if (request != nullptr) request->volume->OnReadAnswer(request, *read);
   } else if (const auto* config = std::get_if<wire::ConfigHint>(&message)) {
@@ -143,6 +152,7 @@ void Client::TakeChanges(const directory::Changes& changes) {
   for (ChainId chain : changes.chains) {
     EachVolume([&](Volume& volume) { volume.OnChain(chain); });
   }
+  if (changes.disks) mirrors_.OnAddresses();
   const bool map = changes.disks || !changes.lines.empty();
   if (map) {
     EachVolume([&](Volume& volume) {
@@ -281,13 +291,8 @@ std::optional<VolumeIdentity> Client::IdentityOf(const Attachment& attachment,
   identity.position = attachment.pos();
   identity.first_generation = attachment.first_generation();
   identity.read_only = attachment.rights() == READ_ONLY || attachment.snapshot();
-  for (const auto* floors :
-       {&attachment.floors(), &directory_.AttachmentsOf(options_.id)->floors()}) {
-    for (const Attachment::ChainFloor& floor : *floors) {
-      Epoch& epoch = identity.floors[ChainId::FromRaw(floor.chain())];
-      epoch = std::max(epoch, Epoch(floor.epoch()));
-    }
-  }
+  AddFloors(attachment.floors(), identity.floors);
+  AddFloors(directory_.AttachmentsOf(options_.id)->floors(), identity.floors);
   return identity;
 }
 
@@ -299,6 +304,25 @@ void Client::TakeSettings(Attached& attached, const Attachment& attachment) {
   attached.volume->set_other_writers(OtherWritersOf(attachment));
   attached.volume->SetMove(attachment.move());
   attached.write_lock = attachment.write_lock();
+  absl::btree_map<ChainId, Epoch> floors;
+  AddFloors(attachment.floors(), floors);
+  attached.volume->set_seed_floors(std::move(floors));
+  UpdateSoleWriter(attached);
+}
+
+bool Client::IsSoleWriter(const Attached& attached) {
+  return !attached.volume->info().read_only && attached.volume->other_writers().empty();
+}
+
+void Client::UpdateSoleWriter(Attached& attached) const {
+  if (attached.volume->info().read_only) return;
+  const Instant until = attached.write_lock ? Instant::Max() : writer_lease_until_;
+  attached.volume->SetSoleWriterUntil(IsSoleWriter(attached) ? until : Instant());
+}
+
+void Client::OnWriterLease(const WriterLease& lease) {
+  writer_lease_until_ = Instant::FromNanos(lease.from_ns()) + Duration::Millis(kWriterLeaseMs);
+  for (auto& [id, attached] : volumes_) UpdateSoleWriter(attached);
 }
 
 bool Client::Continue(Attached& attached, const Attachment& attachment,

@@ -53,6 +53,8 @@ struct ClientOptions {
   // Adds the owner's own reports to each heartbeat; called on the client's reactor.
   std::function<void(Heartbeat&)> extend_heartbeat = nullptr;
   const Keyring* keyring = nullptr;  // outlives the client; on connections it replaces `secret`
+  // Then it asks for no lease, and reads a volume directly only under its write lock (5.13).
+  bool clock_may_stand_still = true;
 };
 
 // What the owner of a client hears. Called on the reactor; may call the client and its volumes.
@@ -239,7 +241,11 @@ class Client final : private control::MetadataLink::Handler,
   // A paused volume goes on in the attachment's new session. False: not yet.
   bool Continue(Attached& attached, const Attachment& attachment,
                 const storpool::Volume& description);
-  static void TakeSettings(Attached& attached, const Attachment& attachment);
+  void TakeSettings(Attached& attached, const Attachment& attachment);
+  // For direct reads (5.13).
+  static bool IsSoleWriter(const Attached& attached);
+  void UpdateSoleWriter(Attached& attached) const;
+  void OnWriterLease(const WriterLease& lease);
   void TakeNames(const AttachmentsSection& section);
   void TakeGlobalIds(const AttachmentsSection& section);
   void TakeLimits(const AttachmentsSection& section);
@@ -267,6 +273,8 @@ class Client final : private control::MetadataLink::Handler,
   Pool<BaseFill> fills_;
   ReadIds read_ids_;
   Turns turns_{reactor_};
+  Mirrors mirrors_{reactor_, directory_, connections_, read_ids_,
+                   [](Request* read) { read->volume->OnLateRead(read); }};
   VolumeContext context_;
   std::map<VolumeId, Attached> volumes_;
   std::map<LineageId, Instant> lines_asked_;  // again, when that was last
@@ -292,6 +300,7 @@ class Client final : private control::MetadataLink::Handler,
   bool registered_ = false;
   uint64_t term_ = 0;          // the highest seen
   uint64_t seen_version_ = 0;  // of metadata's state, the last seen
+  Instant writer_lease_until_;
   uint64_t heartbeat_number_ = 0;
   Duration heartbeat_every_;
   std::string cluster_name_;

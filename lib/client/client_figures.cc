@@ -50,6 +50,7 @@ ClientFigures Client::Figures() const {
     ClientFigures::OfVolume& one = *figures.add_volumes();
     one.set_name(attached.volume->name());
     *one.mutable_traffic() = control::ToMessage(attached.volume->traffic());
+    one.set_direct_reads(attached.volume->direct_reads());
     all += attached.volume->traffic();
   }
   *figures.mutable_traffic() = control::ToMessage(all);

@@ -60,6 +60,7 @@ void Client::Register() {
   here.set_takes_attachment_changes(true);
   here.set_ends_connections(true);
   here.set_leased(options_.leased);
+  here.set_takes_read_map(true);
   metadata_.Send(message);
 }
 
@@ -95,6 +96,8 @@ void Client::OnLinkMessage(const FromMetadata& message) {
     return controller_->OnMessage(message.controller());
   }
   if (message.has_readers()) readers_ = message.readers();
+  if (message.has_read_map()) return mirrors_.Apply(message.read_map());
+  if (message.has_writer_lease()) return OnWriterLease(message.writer_lease());
   if (message.has_fill()) return OnFillOrder(message.fill());
   if (message.has_end_connections()) {
     const auto it = volumes_.find(VolumeId(message.end_connections().volume()));
@@ -252,6 +255,12 @@ void Client::SendHeartbeat() {
     SectionVersion& section = *heartbeat.add_sections();
     section.set_section(mine);
     section.set_version(known->second);
+  }
+  const auto needs_lease = [](const auto& one) {
+    return IsSoleWriter(one.second) && !one.second.write_lock && !one.second.for_iscsi;
+  };
+  if (!options_.clock_may_stand_still && std::ranges::any_of(volumes_, needs_lease)) {
+    heartbeat.set_writer_lease_from_ns(reactor_.Now().nanos());
   }
   AddActivity(heartbeat);
   if (options_.extend_heartbeat) options_.extend_heartbeat(heartbeat);

@@ -44,6 +44,10 @@ std::optional<Heartbeat> HeartbeatMerger::Add(size_t reactor, const Heartbeat& h
   *merged.mutable_sections() = slowest.sections();
   for (Report& report : reports_) {
     KeepOldestRequest(report.last, merged);
+    if (report.last.has_writer_lease_from_ns()) {
+      merged.set_writer_lease_from_ns(
+          std::max(merged.writer_lease_from_ns(), report.last.writer_lease_from_ns()));
+    }
     report.is_fresh = false;
   }
   TakeActivities(merged);

@@ -95,6 +95,8 @@ void ReactorGroup::OnLinkMessage(const FromMetadata& message) {
     case FromMetadata::kSnapshotOver:
     case FromMetadata::kOpened:
     case FromMetadata::kEndConnections:
+    case FromMetadata::kReadMap:
+    case FromMetadata::kWriterLease:
       return Broadcast(message);
     default:  // Fills, iSCSI and whatever else concerns the process as a whole.
       return members_.front()->DeliverMessage(message);

@@ -53,6 +53,9 @@ class ReplicatedLog {
   // current; maybe from within the call, and never if another one leads. While nothing can be
   // appended for a while, it runs without that.
   virtual void WhenCurrent(absl::AnyInvocable<void()> then) { then(); }
+  // Stricter: `then` runs only when it is proved, without any clock, that no other daemon led at
+  // the time of the call. It may take a second, or never run.
+  virtual void WhenConfirmed(absl::AnyInvocable<void()> then) { then(); }
   // From now on, durably, only programs that know this level of the cluster can open the log: it
   // may get commands that others would skip. Blocks, as Trim does. A log that cannot do it says so,
   // and its cluster stays at its level.

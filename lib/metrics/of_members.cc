@@ -93,6 +93,9 @@ std::string TextOf(const ClientFigures& client) {
         {{"volume_request_seconds", "Request latency of the volume, excluding QoS throttling."},
          {"volume_bytes_total", "Bytes read from and written to the volume."}},
         of_volume, volume.traffic(), out);
+    out.Counter({"volume_direct_reads_total",
+                 "Reads of the volume that one copy answered alone, in parts of at most 1 MiB."},
+                of_volume, volume.direct_reads());
     out.Counter({"volume_errors_total", "Failed requests to the volume."}, of_volume,
                 volume.traffic().errors());
   }

@@ -39,6 +39,12 @@ ChainHost* ChainTable::Find(ChainId chain, F&& is_right) const {
   return found == nullptr ? it->second.front() : found;
 }
 
+ChainHost* ChainTable::ReplicaOn(DiskId disk, ChainId chain) const {
+  const auto is_on_disk = [disk](const ChainHost& host) { return host.disk().id() == disk; };
+  ChainHost* host = Find(chain, is_on_disk);
+  return host != nullptr && is_on_disk(*host) ? host : nullptr;
+}
+
 void ChainTable::Add(ChainHost& host) {
   all_.push_back(&host);
   by_chain_[host.chain()].push_back(&host);

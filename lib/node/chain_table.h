@@ -40,6 +40,8 @@ class ChainTable {
   // another disk, which was left out, may take itself for it still: the highest epoch is right.
   ChainHost* HeadOf(ChainId chain) const;
   ChainHost* TailOf(ChainId chain) const;
+  // nullptr: that disk has no replica of the chain here.
+  ChainHost* ReplicaOn(DiskId disk, ChainId chain) const;
   // In the order in which they were made.
   const std::vector<ChainHost*>& all() const { return all_; }
   template <class F>

@@ -114,6 +114,9 @@ void Clients::OnMessage(Client& client, wire::Message&& message) {
   } else if (const auto* read = std::get_if<wire::ReadRequest>(&message)) {
     OnRead(client, *read);
     CheckFlow(client);
+  } else if (const auto* direct = std::get_if<wire::DirectRead>(&message)) {
+    OnDirectRead(client, *direct);
+    CheckFlow(client);
   } else if (const auto* claim = std::get_if<wire::WriteClaim>(&message)) {
     for (ChainHost* host : {chains_.HeadOf(claim->chain), chains_.TailOf(claim->chain)}) {
       if (host == nullptr) continue;
@@ -156,23 +159,38 @@ void Clients::OnWrite(Client& client, wire::WriteRequest&& request) {
   });
 }
 
-void Clients::OnRead(Client& client, const wire::ReadRequest& request) {
+const model::Line* Clients::AdmitRead(Client& client, const wire::ReadRequest& request,
+                                      const ChainHost* host, DiskId asked) {
   links_.OnRequest(client.ref(), client.connection().peer(), request.session);
   const model::Line* line = nullptr;
   wire::Result result = FindLine(request.lineage, request.line_version, &line);
-  ChainHost* host = chains_.TailOf(request.chain);
   if (host == nullptr) result = wire::Result::kNotServing;
-  if (result != wire::Result::kOk) {
-    wire::ReadAnswer answer;
-    answer.chain = request.chain;
-    answer.number = request.number;
-    answer.result = result;
-    client.connection().Send(answer);
-    return;
-  }
+  if (result == wire::Result::kOk) return line;
+  wire::ReadAnswer answer;
+  answer.chain = request.chain;
+  answer.number = request.number;
+  answer.result = result;
+  answer.from = asked;
+  client.connection().Send(answer);
+  return nullptr;
+}
+
+void Clients::OnRead(Client& client, const wire::ReadRequest& request) {
+  ChainHost* host = chains_.TailOf(request.chain);
+  const model::Line* line = AdmitRead(client, request, host, DiskId());
+  if (line == nullptr) return;
   leases_.OnRead();
   host->Step([&](chain::Replica& r, Instant now, chain::Effects& out) {
     r.OnRead(request, client.ref(), *line, now, out);
+  });
+}
+
+void Clients::OnDirectRead(Client& client, const wire::DirectRead& request) {
+  ChainHost* host = chains_.ReplicaOn(request.disk, request.read.chain);
+  const model::Line* line = AdmitRead(client, request.read, host, request.disk);
+  if (line == nullptr) return;
+  host->Step([&](chain::Replica& r, Instant, chain::Effects& out) {
+    r.OnDirectRead(request, client.ref(), *line, out);
   });
 }
 

@@ -16,6 +16,7 @@
 
 namespace storpool::node {
 
+class ChainHost;
 class ChainTable;
 class ClientLinks;
 class Leases;
@@ -39,6 +40,10 @@ class Clients {
   void OnMessage(Client& client, wire::Message&& message);
   void OnWrite(Client& client, wire::WriteRequest&& request);
   void OnRead(Client& client, const wire::ReadRequest& request);
+  void OnDirectRead(Client& client, const wire::DirectRead& request);
+  // The line of the read; nullptr if it has been refused.
+  const model::Line* AdmitRead(Client& client, const wire::ReadRequest& request,
+                               const ChainHost* host, DiskId asked);
   // The line of a request, or why there is none.
   wire::Result FindLine(LineageId lineage, LineVersion version, const model::Line** line);
   void CheckFlow(Client& client);

@@ -30,6 +30,7 @@ class DiskHost::ReadRun : public chunkstore::ReadOp {
     chunk = read.chunk;
     blocks = read.blocks;
     include_pending = read.include_pending;
+    pending_up_to = read.pending_up_to;
     results = found_;
     target = payload_.data();
     if (read.seek) next_data_ = disk_.store().SeekData(chunk);

@@ -63,6 +63,7 @@ constexpr TypeInfo kTypes[] = {
     {FrameType::kVoteAnswer, "VoteAnswer"},
     {FrameType::kNoticeBatch, "NoticeBatch"},
     {FrameType::kWriteClaim, "WriteClaim"},
+    {FrameType::kDirectRead, "DirectRead"},
 };
 constexpr size_t kTypeCount = std::variant_size_v<Message>;
 static_assert(std::size(kTypes) == kTypeCount);
@@ -279,6 +280,7 @@ SP_ENCODE(VoteAsk)
 SP_ENCODE(VoteAnswer)
 SP_ENCODE(NoticeBatch)
 SP_ENCODE(WriteClaim)
+SP_ENCODE(DirectRead)
 #undef SP_ENCODE
 
 }  // namespace storpool::wire

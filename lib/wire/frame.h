@@ -56,6 +56,7 @@ enum class FrameType : uint8_t {
   kVoteAnswer = 40,
   kNoticeBatch = 41,
   kWriteClaim = 42,
+  kDirectRead = 43,
   kKeepAlive = 255,  // says only that the sender lives; never a Message
 };
 
@@ -66,7 +67,7 @@ constexpr uint16_t ProtocolOf(FrameType type) {
   if (type == FrameType::kCompareRequest) return 2;
   if (type <= FrameType::kSummaryAnswer) return 3;
   if (type <= FrameType::kNoticeBatch) return 4;
-  if (type <= FrameType::kWriteClaim) return 5;
+  if (type <= FrameType::kDirectRead) return 5;
   return UINT16_MAX;  // a newer type without a line above can never be sent
 }
 

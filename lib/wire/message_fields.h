@@ -59,6 +59,7 @@ void Fields(A& a, M& m) {
 template <class A, Is<WriteAnswer> M>
 void Fields(A& a, M& m) {
   a.Slot(a.header().chain, m.chain), a.Slot(a.header().number, m.number);
+  a.Slot(a.header().committed, m.committed);
   SessionFields(a, m.session);
   a.Enum(m.result, Result::kOk, Result::kWritesLost), a(m.attempt);
 }
@@ -83,9 +84,17 @@ void Fields(A& a, M& m) {
   if (m.blocks.count > kRequestBlocksMax) a.Fail();
 }
 
+template <class A, Is<DirectRead> M>
+void Fields(A& a, M& m) {
+  a.Slot(a.header().to, m.disk), a.Slot(a.header().committed, m.known);
+  Fields(a, m.read);
+  if (m.read.states_only) a.Fail();
+}
+
 template <class A, Is<ReadAnswer> M>
 void Fields(A& a, M& m) {
   a.Slot(a.header().chain, m.chain), a.Slot(a.header().number, m.number);
+  a.Slot(a.header().from, m.from), a.Slot(a.header().committed, m.committed);
   a.Enum(m.result, Result::kOk, Result::kWritesLost);
   if (m.result == Result::kDiffers) a.Fail();
   a(m.blocks), a.Bytes(m.data), a.Bytes(m.absent);

@@ -150,6 +150,11 @@ class Sampler {
     m.session = AnySession();
     m.blocks = AnyRange(kRequestBlocksMax);
   }
+  void Make(DirectRead& m) {
+    Make(m.read);
+    m.read.states_only = false;
+    Set(m.disk, m.known);
+  }
   void Make(ReadAnswer& m) {
     Set(m.chain, m.number);
     m.blocks = 1 + static_cast<uint32_t>(random_.Below(12));

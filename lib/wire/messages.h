@@ -132,7 +132,8 @@ struct WriteAnswer {
   Session session;
   uint64_t number = 0;
   Result result = Result::kOk;
-  uint32_t attempt = 0;  // of a refusal: the copy that was refused; another may yet be taken
+  uint32_t attempt = 0;    // of a refusal: the copy that was refused; another may yet be taken
+  Version committed = {};  // with kOk, from protocol 5: the sender's W
 };
 
 struct ReadRequest {
@@ -149,6 +150,13 @@ struct ReadRequest {
   bool seek = false;         // with `states_only`, from feature level 4: asks for `next_data`
 };
 
+// A read that any serving mirror answers, without lease or confirmation (5.13).
+struct DirectRead {
+  ReadRequest read;
+  DiskId disk;
+  Version known;  // K: committed, and at least as new as every write that the read must see
+};
+
 // States of the blocks in order; the payload holds the blocks that are data, densely.
 struct ReadAnswer {
   ChainId chain;
@@ -162,6 +170,9 @@ struct ReadAnswer {
   // Of a seek, instead of blocks: from the requested chunk up to this one, the chain has no data
   // in any layer of the lineage.
   std::optional<ChunkIndex> next_data = std::nullopt;
+  // From protocol 5.
+  DiskId from = {};
+  Version committed = {};  // with kOk: the sender's W
 };
 
 // The config that a member has adopted, so that clients follow without metadata (6.6).
@@ -473,6 +484,6 @@ using Message =
                  CreditAsk, CreditGrant, SyncOpen, SyncBegin, SyncStream, SyncScan, SyncChunkEnd,
                  SyncScanEnd, SyncAck, SyncEnd, RepairRead, RepairAnswer, CompareRequest,
                  SummaryAsk, SummaryAnswer, VoteNotice, VoteAsk, VoteAnswer, NoticeBatch,
-                 WriteClaim>;
+                 WriteClaim, DirectRead>;
 
 }  // namespace storpool::wire

@@ -58,6 +58,12 @@ class Values {
     m.session = OneSession();
     return m;
   }
+  Message Of(DirectRead m) {
+    m.read = std::get<ReadRequest>(Of(ReadRequest()));
+    m.read.states_only = false;
+    set_(m.disk, m.known);
+    return m;
+  }
   Message Of(WriteAnswer m) {
     set_(m.chain, m.number, m.attempt);
     m.session = OneSession();

@@ -216,6 +216,7 @@ uint32_t FakeStore::NewBlocks(const Place& place) const {
 StoreReadResult FakeStore::Read(const StoreRead& read, std::vector<BlockResult>& results) const {
   StoreContent seen = content_;
   if (read.include_pending) seen.Commit(Version::FromRaw(UINT64_MAX));
+  if (read.pending_up_to != Version()) seen.Commit(read.pending_up_to);
   results.assign(read.blocks.count, BlockResult());
   Buffer payload = pool_.AllocateZeroed(size_t{read.blocks.count} * kBlockBytes);
   for (uint32_t i = 0; i < read.blocks.count; ++i) {

@@ -18,9 +18,13 @@ bool ChainSession::HasNumbers(uint32_t more) const {
   return next_number_ - window_.mark() + reserved_ + more < kWindowNumbers;
 }
 
+bool ChainSession::OverlapsStartedWrite(const Request& request) const {
+  return OverlapsAny(writes_.sent(), request) || OverlapsAny(writes_.unsent(), request) ||
+         OverlapsAny(parked_, request);
+}
+
 bool ChainSession::MayStart(const Request& write) const {
-  return !held_ && HasNumbers(write.reserved) && !OverlapsAny(writes_.sent(), write) &&
-         !OverlapsAny(writes_.unsent(), write) && !OverlapsAny(parked_, write);
+  return !held_ && HasNumbers(write.reserved) && !OverlapsStartedWrite(write);
 }
 
 void ChainSession::Start(Request* write) {
@@ -164,7 +168,7 @@ Request* ChainSession::FindFill() const {
 
 Request* ChainSession::Any() const {
   for (const List<Request>* list : {&waiting_, &parked_, &writes_.unsent(), &writes_.sent(),
-                                    &reads_.unsent(), &reads_.sent()}) {
+                                    &reads_.unsent(), &reads_.sent(), &reads_.direct()}) {
     if (!list->empty()) return list->front();
   }
   return nullptr;

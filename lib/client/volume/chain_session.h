@@ -76,6 +76,18 @@ class ChainSession {
     return request.epoch > served_in_ ? acknowledged_ : 0;
   }
 
+  // Direct reads (5.13) follow a confirmed read of their epoch, the seed.
+  struct Seed {
+    uint64_t read_id = 0;
+    Epoch epoch;
+  };
+  const Seed& seed() const { return seed_; }
+  void set_seed(Seed seed) { seed_ = seed; }
+  // K: the highest W in any answer.
+  Version known() const { return known_; }
+  void OnCommitted(Version committed) { known_ = std::max(known_, committed); }
+  bool OverlapsStartedWrite(const Request& request) const;
+
  private:
   bool MayStart(const Request& write) const;
   bool HasNumbers(uint32_t more) const;
@@ -97,6 +109,8 @@ class ChainSession {
   uint64_t changed_ = 0;
   uint64_t acknowledged_ = 0;  // the number of the last write that succeeded
   Epoch served_in_;
+  Seed seed_;
+  Version known_;
 };
 
 }  // namespace storpool::client

@@ -54,9 +54,18 @@ void Lane::TakeAim() {
 }
 
 void Lane::Add(Request* request) {
+  if (side_ == Side::kTail && owner_.SendDirect(*request)) return;
   if (empty()) progress_ = reactor_.Now();
   unsent_.PushBack(request);
   Pump();
+}
+
+void Lane::AddDirect(Request* read, NodeConnection& to, Epoch epoch) {
+  read->epoch = epoch;
+  read->sent_to = &to;
+  read->sent_at = reactor_.Now();
+  direct_.PushBack(read);
+  owner_.Transmit(*read);
 }
 
 void Lane::Pump() {
@@ -106,9 +115,11 @@ void Lane::End(Request* request) {
     unsent_.Remove(request);
     return;
   }
+  const bool is_direct = request->mirror != nullptr;
+  (is_direct ? direct_ : sent_).Remove(request);
   owner_.Forget(*request);
-  sent_.Remove(request);
   request->sent_to = nullptr;
+  if (is_direct) return;
   progress_ = reactor_.Now();
   if (attempts_ == 0) return;
   attempts_ = 0;  // somebody answers: back to the head or tail itself
@@ -119,10 +130,17 @@ void Lane::End(Request* request) {
 
 void Lane::Unsend(Request* request) {
   if (probe_ == request) probe_ = nullptr;
+  if (empty()) progress_ = reactor_.Now();
+  (request->mirror != nullptr ? direct_ : sent_).Remove(request);
   owner_.Forget(*request);
-  sent_.Remove(request);
   request->sent_to = nullptr;
   Line(request);
+}
+
+void Lane::UnsendAll() {
+  for (const List<Request>* list : {&sent_, &direct_}) {
+    while (!list->empty()) Unsend(list->back());
+  }
 }
 
 void Lane::Line(Request* request) {
@@ -154,7 +172,7 @@ void Lane::Repeat(Request* request) {
 }
 
 void Lane::RepeatAll() {
-  while (!sent_.empty()) Unsend(sent_.back());
+  UnsendAll();
   Pump();
 }
 
@@ -164,7 +182,7 @@ void Lane::TakeOut(Request* request) {
 }
 
 std::vector<Request*> Lane::TakeAllOut() {
-  while (!sent_.empty()) Unsend(sent_.back());
+  UnsendAll();
   std::vector<Request*> all;
   while (Request* request = unsent_.PopFront()) all.push_back(request);
   return all;
@@ -210,10 +228,12 @@ void Lane::OnConnectionReady(const NodeConnection& connection) {
 }
 
 void Lane::OnConnectionLost(const NodeConnection& connection, bool was_ready) {
-  for (Request* r = sent_.front(); r != nullptr;) {
-    Request* next = List<Request>::After(r);
-    if (r->sent_to == &connection) Unsend(r);
-    r = next;
+  for (const List<Request>* list : {&sent_, &direct_}) {
+    for (Request* r = list->front(); r != nullptr;) {
+      Request* next = List<Request>::After(r);
+      if (r->sent_to == &connection) Unsend(r);
+      r = next;
+    }
   }
   if (unsent_.empty() || pause_.active()) return;
   if (aim_.to == &connection && !was_ready) return Pause();

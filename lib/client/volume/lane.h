@@ -26,6 +26,8 @@ class LaneOwner {
   virtual ~LaneOwner() = default;
   // Sends the request to request.sent_to in request.epoch.
   virtual void Transmit(Request& request) = 0;
+  // False: it has not used Lane::AddDirect for this new read.
+  virtual bool SendDirect(Request& read) = 0;
   // What was sent to request.sent_to counts no more.
   virtual void Forget(Request& request) = 0;
   // No write is sent in a config with fewer serving members.
@@ -48,6 +50,8 @@ class Lane {
 
   // `request.order` is above that of all before it.
   void Add(Request* request);
+  // Sends a read that has its mirror. If it is ever sent again, it goes to the tail like any other.
+  void AddDirect(Request* read, NodeConnection& to, Epoch epoch);
   // It was answered, or its session is over.
   void End(Request* request);
   // Its answer was a refusal that may pass: another epoch, not serving, another line.
@@ -68,12 +72,16 @@ class Lane {
   void OnConnectionLost(const NodeConnection& connection, bool was_ready);
   void OnTick();
 
+  // The config that requests are sent in; nullptr: none is known.
+  const model::ChainConfig* Config() const;
   // Refers to the head or tail, even while another member is being probed.
   Wait WaitsFor() const;
   // The request with this order, if it is here.
   Request* Find(uint64_t order) const;
   const List<Request>& sent() const { return sent_; }
   const List<Request>& unsent() const { return unsent_; }
+  const List<Request>& direct() const { return direct_; }
+  // Direct reads do not count: their answers say nothing about the tail.
   bool empty() const { return sent_.empty() && unsent_.empty(); }
 
  private:
@@ -83,12 +91,12 @@ class Lane {
     bool primary = false;  // the head or tail itself
   };
 
-  const model::ChainConfig* Config() const;
   void TakeAim();
   void Pump();
   void Send(Request* request);
   void AskAgain();
   void Unsend(Request* request);
+  void UnsendAll();
   void Line(Request* request);
   void Pause();
   void GoOn();
@@ -102,7 +110,8 @@ class Lane {
 
   List<Request> sent_;    // in the order of sending
   List<Request> unsent_;  // by request.order
-  Epoch min_epoch_;       // floor of S2, and above every epoch that was refused and is past
+  List<Request> direct_;
+  Epoch min_epoch_;  // floor of S2, and above every epoch that was refused and is past
   Aim aim_;
   uint32_t attempts_ = 0;     // failed in a row; chooses the member
   Request* probe_ = nullptr;  // the only one out to a member that is not the primary

@@ -23,6 +23,7 @@ class NodeConnection;
 class ChainSession;
 class Volume;
 struct BaseFill;
+struct Mirror;
 struct ParentRead;
 
 // Ends when all its parts have; its status is that of the first part that failed.
@@ -86,6 +87,8 @@ struct Request : ListNode<Request> {
   bool parked = false;    // ChainSession::Park
   uint32_t reserved = 0;  // numbers kept for the fills of a small write
   NodeConnection* sent_to = nullptr;
+  Mirror* mirror = nullptr;  // while it is out as a direct read
+  Duration patience;         // then: after which it is late
   uint32_t bad_answers = 0;  // to a read, which do not have its shape
   Checksums checksums;       // kWrite, kFill
   Buffer payload;            // kWrite, kFill
@@ -171,6 +174,14 @@ class ReadIds {
   Request* Find(uint64_t id) const {
     const uint64_t slot = id & ((1u << 20) - 1);
     return slot < slots_.size() && slots_[slot].id == id ? slots_[slot].request : nullptr;
+  }
+  // Every later id is above this, and no earlier one.
+  uint64_t last() const { return ((last_ + 1) << 20) - 1; }
+  // `visit` may take and release ids.
+  void ForEach(const auto& visit) const {
+    for (size_t slot = 0, slots = slots_.size(); slot < slots; ++slot) {
+      if (slots_[slot].request != nullptr) visit(slots_[slot].request);
+    }
   }
   void Release(uint64_t id) {
     SP_CHECK(Find(id) != nullptr);

@@ -31,6 +31,9 @@ inline constexpr Duration kNodeSilence = Duration::Millis(3000);
 inline constexpr Duration kRequestPatience = Duration::Millis(1750);
 inline constexpr size_t kUnsentMaxBytes = 1u << 20;
 
+// A direct read is never late before this: a busy host delays a thread about as long.
+inline constexpr Duration kSlowReadMin = Duration::Millis(5);
+
 // Metadata is asked again after it has refused this client for now.
 inline constexpr Duration kRegisterAgain = Duration::Millis(250);
 

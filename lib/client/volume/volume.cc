@@ -156,6 +156,7 @@ bool Volume::HasRequests() const {
 
 void Volume::OnChain(ChainId chain) {
   ++chain_changes_;
+  if (has_parents()) ResetSeeds();  // R26, for an outdated "no entry"
   ChainSession* session = FindSession(chain);
   if (session == nullptr) return;
   session->set_changed(chain_changes_);
@@ -192,6 +193,7 @@ void Volume::OnMap() {
   }
   TakeWriteLayer();
   if (lines_ != before) {
+    ResetSeeds();
     AskForLines();
     EndFillsWithoutParents();
     RestartParentReads();

@@ -17,6 +17,7 @@
 #include "lib/client/volume/ancestry.h"
 #include "lib/client/volume/base_fill.h"
 #include "lib/client/volume/chain_session.h"
+#include "lib/client/volume/mirrors.h"
 #include "lib/client/volume/node_connections.h"
 #include "lib/client/volume/parent_read.h"
 #include "lib/client/volume/read_result.h"
@@ -40,6 +41,7 @@ struct VolumeContext {
   Pool<BaseFill>& fills;
   ReadIds& read_ids;
   Turns& turns;
+  Mirrors& mirrors;
   env::LogSink& log;
 };
 
@@ -109,6 +111,11 @@ class Volume final : public block::BlockDevice,
   // The other clients whose writes can still take effect (9.13).
   const std::vector<ClientId>& other_writers() const { return other_writers_; }
   void set_other_writers(std::vector<ClientId> writers) { other_writers_ = std::move(writers); }
+  // Until then no other client can be granted a session that writes, so reads may be direct (5.13).
+  void SetSoleWriterUntil(Instant until);
+  // A former writer may still write these chains in a lower epoch.
+  void set_seed_floors(absl::btree_map<ChainId, Epoch> floors) { seed_floors_ = std::move(floors); }
+  uint64_t direct_reads() const { return direct_reads_; }
   // Of its callers, in this session.
   const Traffic& traffic() const { return traffic_; }
   const std::string& global_id() const { return identity_.global_id; }
@@ -150,7 +157,8 @@ class Volume final : public block::BlockDevice,
   // What the client gets and passes on.
   void OnWriteAnswer(const wire::WriteAnswer& answer);
   void OnReadAnswer(Request* request, const wire::ReadAnswer& answer);
-  void OnTables();  // first of all: some table may have been split
+  void OnLateRead(Request* read);  // a direct one
+  void OnTables();                 // first of all: some table may have been split
   void OnChain(ChainId chain);
   void OnMap();  // disks have other addresses, or the line has changed
   // Whether newer lines of these lineages, which are sorted, can concern it.
@@ -168,6 +176,7 @@ class Volume final : public block::BlockDevice,
 
   // LaneOwner
   void Transmit(Request& request) override;
+  bool SendDirect(Request& read) override;
   void Forget(Request& request) override;
   uint32_t min_copies() const override { return min_copies_; }
   // TurnTaker
@@ -204,11 +213,19 @@ class Volume final : public block::BlockDevice,
   // Copies what was read to the caller. Nothing if the read was sent again.
   std::optional<absl::Status> TakeRead(Request* request, const wire::ReadAnswer& answer);
   std::optional<absl::Status> BadAnswer(Request* request, const absl::Status& bad);
+  wire::ReadRequest ReadRequestOf(const Request& read) const;
   ReadSink SinkOf(const Request& request) const;
   // What an answer that is not kOk means: an error, or nothing if the request stays and is sent
   // again. May end the session, and with it the request.
   std::optional<absl::Status> TakeRefusal(Request* request, wire::Result result);
   void SendHint(const Request& request);
+
+  // Direct reads (volume_direct.cc).
+  void ResetSeeds();
+  bool MayReadDirectly(const Request& read) const;
+  // False: the read has been sent to the tail instead.
+  bool TakeDirectAnswer(Request* read, const wire::ReadAnswer& answer);
+  void TakeSeed(const Request& read);
 
   // Block status (volume_status.cc).
   void StartStatus(Call* call);
@@ -271,6 +288,10 @@ class Volume final : public block::BlockDevice,
   std::vector<Request*> seeks_;  // in flight
   uint32_t min_copies_ = 0;
   std::vector<ClientId> other_writers_;
+  Instant sole_writer_until_;
+  uint64_t seeds_above_ = 0;  // Reads with lower ids were sent before the last reset.
+  absl::btree_map<ChainId, Epoch> seed_floors_;
+  uint64_t direct_reads_ = 0;
   Traffic traffic_;
   Ancestry lines_;
   LayerId write_layer_;

@@ -173,28 +173,35 @@ void Volume::Transmit(Request& request) {
   }
   Request& read = request.parents != nullptr ? *request.parents->own : request;
   read.first_sent = std::min(read.first_sent, chain_changes_);
-  SP_CHECK(request.level < lines_.lines.size());
-  const Ancestor& line = lines_.lines[request.level];
-  wire::ReadRequest m;
-  m.chain = request.chain->chain();
-  m.epoch = request.epoch;
-  m.session = identity_.session;
   // One that is asked again where it is out keeps its id: a slow answer to the first copy counts.
   if (request.read_id == 0) request.read_id = context_.read_ids.Take(&request);
-  m.number = request.read_id;
+  if (request.mirror == nullptr) return request.sent_to->Send(ReadRequestOf(request));
+  request.sent_to->Send(
+      wire::DirectRead{ReadRequestOf(request), request.mirror->disk, request.chain->known()});
+}
+
+wire::ReadRequest Volume::ReadRequestOf(const Request& read) const {
+  SP_CHECK(read.level < lines_.lines.size());
+  const Ancestor& line = lines_.lines[read.level];
+  wire::ReadRequest m;
+  m.chain = read.chain->chain();
+  m.epoch = read.epoch;
+  m.session = identity_.session;
+  m.number = read.read_id;
   m.line_version = line.version;
   m.lineage = line.lineage;
-  m.chunk = part.chunk;
+  m.chunk = read.part.chunk;
   // What the volume holds now is for the tail to say: the newest layer may not be known here yet.
-  const bool newest = request.level == 0 && identity_.snapshot == LayerId();
+  const bool newest = read.level == 0 && identity_.snapshot == LayerId();
   m.layer = newest ? LayerId() : line.layer;
-  m.blocks = part.blocks();
-  m.states_only = StatesOnly(request);
-  m.seek = request.kind == RequestKind::kSeek;
-  request.sent_to->Send(m);
+  m.blocks = read.part.blocks();
+  m.states_only = StatesOnly(read);
+  m.seek = read.kind == RequestKind::kSeek;
+  return m;
 }
 
 void Volume::Forget(Request& request) {
+  if (request.mirror != nullptr) context_.mirrors.Release(request);
   if (request.read_id != 0) context_.read_ids.Release(request.read_id);
   request.read_id = 0;
 }
@@ -207,6 +214,7 @@ void Volume::OnWriteAnswer(const wire::WriteAnswer& answer) {
   std::optional<absl::Status> status = absl::OkStatus();
   if (answer.result == wire::Result::kOk) {
     chain->OnServed(*request);
+    chain->OnCommitted(answer.committed);
   } else {
     // A refusal counts for the try that is out only, and not if it is about an earlier one; one
     // that is not out is about to be sent anyway.
@@ -217,12 +225,19 @@ void Volume::OnWriteAnswer(const wire::WriteAnswer& answer) {
     status = TakeRefusal(request, answer.result);
     if (!status.has_value()) return;
   }
+  // A write that failed may have changed blocks (4.11), and an older node does not report its W.
+  if (!status->ok() || answer.committed == Version()) ResetSeeds();
   EndPart(request, *status);
 }
 
 void Volume::OnReadAnswer(Request* request, const wire::ReadAnswer& answer) {
   if (answer.chain != request->chain->chain()) return;
-  if (answer.result == wire::Result::kOk) request->chain->OnServed(*request);
+  if (request->mirror != nullptr && !TakeDirectAnswer(request, answer)) return;
+  if (answer.result == wire::Result::kOk) {
+    request->chain->OnServed(*request);
+    request->chain->OnCommitted(answer.committed);
+    if (request->mirror == nullptr) TakeSeed(*request);
+  }
   if (request->kind == RequestKind::kSeek) return OnSeekAnswer(request, answer);
   if (request->level > 0) return OnParentAnswer(request, answer);
   const std::optional<absl::Status> status = answer.result == wire::Result::kOk

@@ -31,6 +31,7 @@ Leader::Leader(env::Reactor& reactor, Replica& replica, env::ReplicatedLog& log,
       proposals_(context_, log),
       rollback_guard_(context_, log.last_index()),
       registration_(context_, rollback_guard_, [this](const PeerState& peer) { OnJoined(peer); }),
+      sole_writers_(context_, log),
       tick_(reactor, [this] { Tick(); }) {}
 
 Leader::~Leader() {
@@ -60,6 +61,7 @@ void Leader::OnApplied(const Command& command, const Outcome& outcome, uint64_t 
   if (outcome.status.ok()) reader_orders_.OnApplied(command);
   if (outcome.status.ok()) security_orders_.OnApplied(command);
   if (outcome.status.ok()) host_orders_.OnApplied(command);
+  read_maps_.OnApplied(command);
   rollback_guard_.OnApplied(command, outcome);
   if (command.has_begin_restore()) restoration_.Start(reactor_.Now());
   metadata_copy_sender_.OnApplied();
@@ -129,6 +131,7 @@ void Leader::Decide() {
   if (state_.cluster().restoring()) return;
   snapshots_.Decide();
   session_moves_.Decide();
+  sole_writers_.Decide();
   volume_moves_.Decide();
   fills_.Decide();
   controllers_.Decide();
@@ -149,6 +152,7 @@ void Leader::Tick() {
   if (rollback_guard_.halted_by() == nullptr) volume_moves_.Tick(now);
   security_orders_.Tick(now);
   reader_orders_.Tick();
+  read_maps_.Tick();
   slow_orders_.Tick(now);
   restoration_.Tick(now);
   expiry_.Tick(now);

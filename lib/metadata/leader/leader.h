@@ -45,6 +45,7 @@
 #include "lib/metadata/leader/peers/client_leases.h"
 #include "lib/metadata/leader/peers/host_orders.h"
 #include "lib/metadata/leader/peers/map_news.h"
+#include "lib/metadata/leader/peers/read_maps.h"
 #include "lib/metadata/leader/peers/reader_orders.h"
 #include "lib/metadata/leader/peers/registration.h"
 #include "lib/metadata/leader/peers/security_orders.h"
@@ -57,6 +58,7 @@
 #include "lib/metadata/leader/volumes/line_orders.h"
 #include "lib/metadata/leader/volumes/session_moves.h"
 #include "lib/metadata/leader/volumes/snapshots.h"
+#include "lib/metadata/leader/volumes/sole_writers.h"
 #include "lib/metadata/leader/volumes/space_questions.h"
 #include "lib/metadata/leader/volumes/trash_purger.h"
 #include "lib/metadata/leader/volumes/volume_moves.h"
@@ -173,6 +175,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   HostOrders host_orders_{context_};
   SecurityOrders security_orders_{context_};
   ReaderOrders reader_orders_{context_};
+  ReadMaps read_maps_{context_};
   // Chains.
   Ejection ejection_{context_};
   DiskLosses disk_losses_{context_};
@@ -191,6 +194,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   LineOrders line_orders_{context_};
   Snapshots snapshots_{context_, line_orders_.progress()};
   SessionMoves session_moves_{context_};
+  SoleWriters sole_writers_;
   VolumeMoves volume_moves_{context_};
   Fills fills_{context_};
   SpaceQuestions space_questions_{context_};

@@ -135,6 +135,7 @@ void Leader::OnHeartbeat(const PeerState& peer, const Heartbeat& message) {
     const auto& expiring = message.expiring_certificates();
     live_.FactsOfClient(peer.id).expiring_certificates.assign(expiring.begin(), expiring.end());
     map_news_.OnHeartbeat(peer.id, message);
+    if (rollback_guard_.halted_by() == nullptr) sole_writers_.OnHeartbeat(peer, message);
   }
 }
 
@@ -192,6 +193,7 @@ void Leader::WelcomeNode(const PeerState& peer) {
 // Holds and fills go on where they were (9.3); a new process has new sessions, and no fill.
 void Leader::WelcomeClient(const PeerState& peer) {
   live_.SetRequests(peer.id, {peer.hello.client().oldest_request(), reactor_.Now()});
+  read_maps_.OnJoined(peer);
   snapshots_.OnClientHere(peer.id);
   session_moves_.OnClientHere(peer.id);
   fills_.OnClientHere(peer.id);

@@ -316,16 +316,19 @@ void SharedLog::Beat() {
                                      {Operation::Put(keys_.Beat(), absl::StrCat(++beats_))},
                                      {Operation::Read(keys_.Term())}};
   roster_.AddReads(beat);
+  for_this_beat_ = std::exchange(for_next_beat_, {});
   Ask(beat, &SharedLog::OnBeaten);
 }
 
 void SharedLog::OnBeaten(absl::StatusOr<Result> result) {
   beating_ = false;
+  auto confirmed = std::exchange(for_this_beat_, {});
   // Without the store nobody else can lead either, unless this daemon alone is cut off from it.
   if (!result.ok()) return RunCurrent(reactor_.Now() - options_.silence);
   if (!result->held) return FollowUnlessOurs(ValueOf(result->found.at(0)));
   roster_.OnRecords(reactor_.Now(), position_.index, *result);
   beaten_at_ = beat_sent_at_;
+  for (auto& then : confirmed) then();
   RunCurrent(beaten_at_);
   // A slow store always has a beat in flight, which fails the takeover of an impatient follower.
   if (!current_.empty() || reactor_.Now() - beat_sent_at_ > options_.beat) Beat();
@@ -337,6 +340,10 @@ void SharedLog::WhenCurrent(absl::AnyInvocable<void()> then) {
   if (now - beaten_at_ < options_.silence - options_.answers) return then();
   current_.push_back({now, std::move(then)});
   Beat();
+}
+
+void SharedLog::WhenConfirmed(absl::AnyInvocable<void()> then) {
+  if (role_ == Role::kLeads) for_next_beat_.push_back(std::move(then));
 }
 
 void SharedLog::RunCurrent(Instant asked_until) {
@@ -355,6 +362,8 @@ void SharedLog::FollowUnlessOurs(const std::string& term) {
   role_ = Role::kFollows;
   beat_.Stop();
   current_.clear();
+  for_next_beat_.clear();
+  for_this_beat_.clear();
   patience_.Begin(reactor_.Now());
   look_.StartIn(Duration());
   for (Appends::Done& done : appends_.TakeWaiting()) done(NotLeading());

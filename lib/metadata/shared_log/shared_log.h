@@ -83,6 +83,7 @@ class SharedLog final : public env::ReplicatedLog {
   // `index` is of the entry that was given last.
   absl::Status Trim(uint64_t index) override;
   void WhenCurrent(absl::AnyInvocable<void()> then) override;
+  void WhenConfirmed(absl::AnyInvocable<void()> then) override;
   // Every program that reads a shared log stops at a command, and at a state, above its level.
   absl::Status RequireLevel(uint32_t) override { return absl::OkStatus(); }
   uint64_t last_index() const override { return position_.index; }
@@ -188,6 +189,7 @@ class SharedLog final : public env::ReplicatedLog {
     absl::AnyInvocable<void()> then;
   };
   std::vector<Current> current_;  // in the order of their asking
+  std::vector<absl::AnyInvocable<void()>> for_next_beat_, for_this_beat_;  // WhenConfirmed
   env::Timer look_;
   env::Timer beat_;
   env::Timer append_;

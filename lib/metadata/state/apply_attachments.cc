@@ -371,6 +371,21 @@ absl::Status Apply(Records& r, const RenewSession& c, Outcome& out) {
   return absl::OkStatus();
 }
 
+absl::Status Apply(Records& r, const AdmitWriter& c, Outcome& out) {
+  const AttachmentRecord* known = r.attachments.Find({c.volume(), c.client()});
+  if (known == nullptr || known->attachment().first_generation() != c.first_generation()) {
+    return absl::OkStatus();
+  }
+  AttachmentRecord record = *known;
+  const uint32_t layer = record.attachment().layer();
+  record.clear_second_writer();
+  if (record.held_back()) GrantOrHoldBack(r, record);  // Otherwise its fence does it.
+  PutAttachment(r, record);
+  TouchAttachment(r, c.volume(), c.client(), out);
+  Collect(r, r.volumes.Find(c.volume())->lineage(), layer, Why::kOther, out);
+  return absl::OkStatus();
+}
+
 absl::Status Apply(Records& r, const FenceDone& c, Outcome& out) {
   const FenceRecord* known = r.fences.Find(c.fence());
   if (known == nullptr) return absl::OkStatus();

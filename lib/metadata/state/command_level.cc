@@ -30,6 +30,8 @@ uint32_t LevelOfKind(const Command& command) {
       return model::kLeasedIdsLevel;
     case Command::kAdvanceMove:
       return model::kLiveMovesLevel;
+    case Command::kAdmitWriter:
+      return model::kDirectReadsLevel;
     case Command::kChangeSecurity:
       return model::kKeysLevel;
     case Command::kUndeleteVolume:

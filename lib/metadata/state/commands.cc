@@ -43,6 +43,8 @@ absl::Status ApplyToVolumes(Records& r, const Command& command, Outcome& out) {
       return Apply(r, command.advance_move(), out);
     case Command::kSessionMoved:
       return Apply(r, command.session_moved(), out);
+    case Command::kAdmitWriter:
+      return Apply(r, command.admit_writer(), out);
     case Command::kRenewSession:
       return Apply(r, command.renew_session(), out);
     case Command::kFreezeVolume:

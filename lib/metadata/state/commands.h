@@ -96,6 +96,7 @@ absl::Status Apply(Records& r, const Detach& c, Outcome& out);
 absl::Status Apply(Records& r, const Reassign& c, Outcome& out);
 absl::Status Apply(Records& r, const AttachmentChanged& c, Outcome& out);
 absl::Status Apply(Records& r, const RenewSession& c, Outcome& out);
+absl::Status Apply(Records& r, const AdmitWriter& c, Outcome& out);
 absl::Status Apply(Records& r, const FenceDone& c, Outcome& out);
 
 // apply_snapshots.cc

@@ -132,6 +132,8 @@ void IndexAttachment(Records& r, Records::Pair key, const AttachmentRecord* /*be
   } else {
     r.attachments_by_client.erase({client, volume});
   }
+  r.second_writers.erase(key);
+  if (now != nullptr && now->second_writer()) r.second_writers.insert(key);
   r.targets_served.erase(key);
   if (now != nullptr && now->attachment().for_iscsi() && !now->attachment().detaching()) {
     r.targets_served.insert(key);

@@ -33,11 +33,11 @@ struct Records {
   // Reads everything, once. kDataLoss if a record cannot be read.
   absl::Status Load(const env::KeyValueStore& store);
 
-  env::KeyValueBatch batch;  // of the command being applied, and what could not be written
-  uint64_t log_index = 0;    // of the command being applied
+  env::KeyValueBatch batch;   // of the command being applied, and what could not be written
+  uint64_t log_index = 0;     // of the command being applied
   uint32_t table_chains = 0;  // of the command being applied
 
-  ClusterRecord cluster;  // without a uuid: there is none yet
+  ClusterRecord cluster;             // without a uuid: there is none yet
   Collection<uint64_t, Host> hosts;  // in order of creation
   Collection<uint64_t, Node> nodes;
   Collection<uint64_t, DiskRecord> disks;
@@ -76,6 +76,7 @@ struct Records {
   std::set<Pair> attachments_by_client;             // client, volume
   // Attachments (volume, client) of sessions that may still write a layer that is not the newest.
   std::set<Pair> behind;
+  std::set<Pair> second_writers;  // attachments (volume, client) that await AdmitWriter
   std::set<Pair> targets_served;  // attachments for iSCSI (volume, client) that are not ending
   std::map<uint32_t, uint64_t> lines_on;                             // by table: how many, if any
   std::map<uint64_t, uint64_t> operations_of;                        // by lineage

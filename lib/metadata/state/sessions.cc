@@ -38,6 +38,25 @@ void TouchWriters(Records& r, const Attachment& changed, Outcome& out) {
   }
 }
 
+// Any other writer with a session may be reading directly (5.13).
+bool IsSecondWriter(const Records& r, const Attachment& a) {
+  if (ClusterLevel(r) < model::kDirectReadsLevel || a.rights() != READ_WRITE) return false;
+  return std::ranges::any_of(
+      WritersBelow(r, a.volume(), UINT32_MAX),
+      [&](const AttachmentRecord* other) { return other->attachment().client() != a.client(); });
+}
+
+// A writer whose fence rests on a name alone may still write in the epoch before it (S2). Those who
+// stay must not take that epoch for the last word on the volume (5.13).
+void RaiseFloorsOfWriters(Records& r, uint64_t volume) {
+  if (ClusterLevel(r) < model::kDirectReadsLevel) return;
+  for (const uint32_t writer : WritingClients(r, volume)) {
+    AttachmentRecord record = *r.attachments.Find({volume, writer});
+    SetFloors(r, *record.mutable_attachment());
+    PutAttachment(r, record);
+  }
+}
+
 }  // namespace
 
 // Client fences carry generations from one volume to others. So that a restore still jumps over all
@@ -70,9 +89,11 @@ void SetWriteLock(Records& r, uint64_t volume, uint32_t client, Outcome& out) {
 }
 
 void RemoveAttachment(Records& r, uint64_t volume, uint32_t client, Outcome& out) {
-  const uint32_t layer = r.attachments.Find({volume, client})->attachment().layer();
-  TouchWriters(r, r.attachments.Find({volume, client})->attachment(), out);
+  const Attachment removed = r.attachments.Find({volume, client})->attachment();
+  const uint32_t layer = removed.layer();
+  TouchWriters(r, removed, out);
   r.attachments.Erase({volume, client});
+  if (removed.rights() == READ_WRITE) RaiseFloorsOfWriters(r, volume);
   TouchAttachment(r, volume, client, out);
   if (layer != 0) Collect(r, r.volumes.Find(volume)->lineage(), layer, Why::kOther, out);
 }
@@ -111,6 +132,7 @@ void BeginSession(Records& r, AttachmentRecord record, Outcome& out) {
   Attachment& a = *record.mutable_attachment();
   record.clear_waits();
   record.clear_former_rights();
+  record.set_second_writer(IsSecondWriter(r, a));
   GrantOrHoldBack(r, record);
   if (!r.cluster.restoring()) SetFloors(r, a);
   PutAttachment(r, record);
@@ -128,7 +150,8 @@ void GrantOrHoldBack(const Records& r, AttachmentRecord& record) {
       a.rights() == READ_WRITE && operation != r.operations_of.end() &&
       (r.operations.Find(operation->second)->snapshots_size() > 1 || HasOtherWriter(r, a));
   const OperationRecord* move = MoveOf(r, volume);
-  record.set_held_back(move != nullptr ? move->move().fenced() : waits_for_snapshot);
+  record.set_held_back(record.second_writer() ||
+                       (move != nullptr ? move->move().fenced() : waits_for_snapshot));
   a.set_granted(!record.held_back());
   a.set_layer(LayerFor(r, volume, a.rights()));
 }

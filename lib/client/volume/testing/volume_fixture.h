@@ -166,6 +166,7 @@ class VolumeFixture : public testing::Test, public NodeEvents, public VolumeEven
     if (const auto* answer = std::get_if<wire::WriteAnswer>(&message)) {
       Deliver(*answer);
     } else if (const auto* read = std::get_if<wire::ReadAnswer>(&message)) {
+      if (read->number == Mirrors::kProbeId) return mirrors.OnProbeAnswer(*read);
       Request* request = read_ids.Find(read->number);
       if (request != nullptr) request->volume->OnReadAnswer(request, *read);
     } else if (const auto* hint = std::get_if<wire::ConfigHint>(&message)) {
@@ -197,9 +198,11 @@ class VolumeFixture : public testing::Test, public NodeEvents, public VolumeEven
   Pool<BaseFill> fills;
   ReadIds read_ids;
   Turns turns{reactor};
+  Mirrors mirrors{reactor, directory, connections, read_ids,
+                  [](Request* read) { read->volume->OnLateRead(read); }};
   QuietLog log;
-  VolumeContext context{reactor,      directory, connections, pool,  calls, requests,
-                        parent_reads, fills,     read_ids,    turns, log};
+  VolumeContext context{reactor,      directory, connections, pool,  calls,   requests,
+                        parent_reads, fills,     read_ids,    turns, mirrors, log};
   VolumeIdentity identity = Identity();
   std::unique_ptr<Volume> volume;
   int lines_needed = 0;
