@@ -58,6 +58,7 @@ Cluster::Cluster(ClusterOptions options)
   site_.client_reactors = options_.client_reactors;
   site_.node_reactors = options_.node_reactors;
   site_.disks_fill_up = options_.disks_fill_up;
+  site_.direct_reads = options_.direct_reads;
   if (options_.scrubs) site_.scrub_every = Duration::Seconds(10);
   if (options_.small_indexes) {
     site_.index_limits = {.memory_table_bytes = 8192,
@@ -103,6 +104,7 @@ Cluster::Cluster(ClusterOptions options)
     sources.push_back({"w", &other_load_.emplace(world_, options_.load, events_)});
   }
   snapshots_.emplace(site_, metadata_, std::move(sources), kReader, events_);
+  snapshots_->reader().set_reads_directly(options_.direct_reads);
   if (options_.clones) {
     clones_.emplace(site_, metadata_, *snapshots_, ClientId(1), options_.load,
                     std::vector<std::string>{"t", "u"}, events_);
@@ -236,6 +238,7 @@ metadata::Command Cluster::AttachCommand(const std::string& volume) const {
   attach.mutable_attach()->set_volume(volume);
   attach.mutable_attach()->set_client(options_.apart && volume == "w" ? kReader.value() : 1);
   attach.mutable_attach()->set_rights(READ_WRITE);
+  attach.mutable_attach()->set_write_lock(options_.write_locks);
   return attach;
 }
 
@@ -265,6 +268,14 @@ void Cluster::Silence(const std::string& host, bool silent) {
     network_.Stall(host, other, silent);
     network_.Stall(other, host, silent);
   }
+}
+
+void Cluster::Isolate(const std::string& a, const std::string& b, bool isolated) {
+  log_.Add("network", absl::StrCat(a, " and ", b, isolated ? " are cut off" : " are back"));
+  Silence(a, isolated);
+  Silence(b, isolated);
+  network_.Stall(a, b, false);
+  network_.Stall(b, a, false);
 }
 
 void Cluster::FailLink(const std::string& a, const std::string& b, env::LinkFault fault) {

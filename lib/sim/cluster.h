@@ -58,6 +58,10 @@ struct ClusterOptions {
   bool encrypted = false;      // the disks of all nodes but the first; needs level 4
   bool keyrings = false;       // the secret can be rotated; needs level 4
   bool disks_fill_up = false;  // DiskState::is_full has an effect
+  // Loads ask for direct reads, and clients 1 and 11 share a machine with node 1, 2 and 12 with
+  // node 2.
+  bool direct_reads = false;
+  bool write_locks = false;  // of "v" and "w"
   WorkloadOptions load{.volume_bytes = 5 * uint64_t{kChunkBytes}};
   bool verbose = false;
   Seams seams;
@@ -100,6 +104,8 @@ class Cluster {
   std::vector<std::string> hosts() const;
   // The host has no power: it says nothing any more, not even that its connections are gone.
   void Silence(const std::string& host, bool silent);
+  // These hosts reach only each other, until Heal or a call with false.
+  void Isolate(const std::string& a, const std::string& b, bool isolated);
   // Both directions of a data link fail in this way, until it is kNone.
   void FailLink(const std::string& a, const std::string& b, env::LinkFault fault);
   // Data between two hosts takes so many times as long, until it is 1 again.

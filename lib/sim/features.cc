@@ -62,6 +62,9 @@ constexpr auto kFeatureRows = [] {
       {kUpgrade, "upgrade", 85, "the feature level is raised amid faults; once", {kOldLevel}},
       {kStops, "stops", 35, "nodes are stopped cleanly; stops"},
       {kDetaches, "detaches", 35, "the volume is detached and attached again; detaches"},
+      {kDirectReads, "direct-reads", 75, "clients read from the nearest mirror; direct reads"},
+      {kWriteLocks, "write-locks", 40, "volumes are attached with their lock; direct reads",
+       {kDirectReads}, kNewest},
 
       {kNodeCrashes, "node-crashes", 70, "nodes are killed; kills"},
       {kPowerLosses, "power-losses", 70, "a node loses power; losses"},
@@ -98,6 +101,10 @@ constexpr auto kFeatureRows = [] {
       {kTokens, "tokens", 80, "a token is replaced before metadata is rolled back; changes",
        {kRollbacks}},
       {kIncident, "incident", 22, "one lasting fault comes first (incident.h); once", {kAged}},
+      // Metadata that has gone back does not know all writers.
+      {kSecondWriters, "second-writers", 70,
+       "two clients share, migrate and take a volume; commands while both have it",
+       {kDirectReads}, {kOldLevel, kRollbacks}},
   });
   // clang-format on
 }();

@@ -54,6 +54,8 @@ enum class Feature : uint8_t {
   kUpgrade,
   kStops,
   kDetaches,
+  kDirectReads,
+  kWriteLocks,
   // Faults.
   kNodeCrashes,
   kPowerLosses,
@@ -83,6 +85,7 @@ enum class Feature : uint8_t {
   kRollbacks,
   kTokens,
   kIncident,
+  kSecondWriters,
   kCount,
 };
 

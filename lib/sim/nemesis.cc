@@ -234,9 +234,12 @@ void Nemesis::TroubleDaemon() {
 }
 
 void Nemesis::TroubleMoreClients() {
-  SimClient& client = cluster_.more_clients()[random_.Below(cluster_.more_clients().size())];
+  const size_t index = random_.Below(cluster_.more_clients().size());
+  SimClient& client = cluster_.more_clients()[index];
+  if (cluster_.options().direct_reads && random_.OneIn(2, 3)) return IsolateMachine(client, index);
   const uint64_t dice = random_.Below(4);
-  if (dice == 0) return Pause(client);
+  const bool trusts_its_clock = cluster_.options().direct_reads && !cluster_.options().guests;
+  if (dice == 0) return trusts_its_clock ? client.Stall(0, Span()) : Pause(client);
   const bool silent = dice != 1, dies = dice != 2;
   if (!client.running()) return;
   if (silent) cluster_.Silence(client.host(), true);
@@ -245,6 +248,17 @@ void Nemesis::TroubleMoreClients() {
     cluster_.Silence(client.host(), false);
     if (!client.running()) client.Start();
   });
+}
+
+// The client can go on reading from a mirror that the others have left out, or from all of them
+// without hearing of a fence.
+void Nemesis::IsolateMachine(const SimClient& client, size_t node) {
+  const auto set = [this, a = client.host(), b = cluster_.nodes()[node]->host(),
+                    with_node = random_.OneIn(1, 2)](bool isolated) {
+    with_node ? cluster_.Isolate(a, b, isolated) : cluster_.site().control.CutOff(a, isolated);
+  };
+  set(true);
+  Later(Between(3000, 9000), [set] { set(false); });
 }
 
 void Nemesis::Drop() {

@@ -42,6 +42,7 @@ class Nemesis {
   void CutOffMetadata();
   void TroubleDaemon();
   void TroubleMoreClients();
+  void IsolateMachine(const SimClient& client, size_t node);
   void Drop();
   void SlowLink();
   void DelayMessages();

@@ -25,6 +25,13 @@ constexpr char kResyncLacksSpace[] = "is too full to be resynced";
 constexpr char kCloneSuffix[] = "-clone";
 constexpr uint16_t kClonedDiskOffset = 2000;  // keeps the faults of the original away
 
+// See ClusterOptions::direct_reads.
+std::string MachineOf(const std::string& host) {
+  const bool is_converged =
+      host.starts_with("client") && (host.back() == '1' || host.back() == '2');
+  return is_converged ? absl::StrCat("node", host.substr(host.size() - 1)) : host;
+}
+
 // The link of a process; silent once the process is dead.
 class SimLink final : public control::MetadataLink, private control::MetadataLink::Handler {
  public:
@@ -53,6 +60,7 @@ class SimLink final : public control::MetadataLink, private control::MetadataLin
     if (message.has_register_()) {
       changed.mutable_register_()->set_host_slot(Crc32c(host_.data(), host_.size()));
       changed.mutable_register_()->set_takes_security_orders(keyring_ != nullptr);
+      if (site_.direct_reads) changed.mutable_register_()->set_host(MachineOf(host_));
     }
     if (site_.seams.to_metadata) site_.seams.to_metadata(host_, changed);
     inner_->Send(changed);
@@ -60,8 +68,10 @@ class SimLink final : public control::MetadataLink, private control::MetadataLin
 
  private:
   void OnLinkUp() override { handler_->OnLinkUp(); }
-  void OnLinkMessage(const FromMetadata& message) override {
-    if (site_.seams.from_metadata) site_.seams.from_metadata(host_, message);
+  void OnLinkMessage(const FromMetadata& sent) override {
+    std::optional<FromMetadata> changed;
+    if (site_.seams.from_metadata) site_.seams.from_metadata(host_, changed.emplace(sent));
+    const FromMetadata& message = changed ? *changed : sent;
     if (message.has_security()) return keyring_->Follow(message.security());
     handler_->OnLinkMessage(message);
   }
@@ -358,7 +368,8 @@ struct SimClient::Life {
                                         .nbd_address = "",
                                         .version = "",
                                         .leased = id.value() > kClientIdMax,
-                                        .keyring = site.KeyringOf(host)};
+                                        .keyring = site.KeyringOf(host),
+                                        .clock_may_stand_still = site.guests || !site.direct_reads};
     for (size_t i = 0; i < parts.size(); ++i) {
       Part& part = parts[i];
       clients.emplace_back(group ? group->OptionsOf(i, options) : options, *part.reactor,

@@ -19,6 +19,7 @@
 #include "lib/sim/key_changes.h"
 #include "lib/sim/nemesis.h"
 #include "lib/sim/rollbacks.h"
+#include "lib/sim/shared_volume.h"
 
 namespace storpool::sim {
 namespace {
@@ -43,7 +44,7 @@ constexpr uint64_t kCopyBytesPerSecond = 1 << 20;  // so that a move lasts
 constexpr uint64_t kOperationsMin = 2000;
 constexpr uint32_t kTrashSeconds = 3600;  // longer than a run, and no longer than a jump of a clock
 
-ClusterOptions OptionsOf(const RunOptions& options) {
+ClusterOptions OptionsOf(const RunOptions& options, SharedVolume& shared) {
   const Features on = options.features;
   ClusterOptions cluster;
   cluster.seed = options.seed;
@@ -75,6 +76,9 @@ ClusterOptions OptionsOf(const RunOptions& options) {
   cluster.keyrings = on.Has(kRotation);
   cluster.disks_fill_up = cluster.load.may_lack_room = on.Has(kFullDisks);
   cluster.load.may_lose_reads = on.HasAny({kFailingDisks, kHungDisks, kBitRot});
+  cluster.direct_reads = cluster.load.direct_reads = on.Has(kDirectReads);
+  cluster.write_locks = on.Has(kWriteLocks);
+  if (on.Has(kSecondWriters)) cluster.more_clients = shared.Users();
   cluster.verbose = options.verbose;
   cluster.seams = options.seams;
   return cluster;
@@ -85,7 +89,7 @@ class OneRun {
   OneRun(const RunOptions& options, RunReport& report)
       : options_(options),
         report_(report),
-        cluster_(OptionsOf(options)),
+        cluster_(OptionsOf(options, shared_)),
         nemesis_(cluster_, options.features),
         watch_(cluster_) {
     cluster_.set_look([this] {
@@ -98,6 +102,7 @@ class OneRun {
       growth_.Look();
       keys_.Look();
       admin_.Look();
+      shared_.Look(Has(kMoves));
       LookAtWaits();
     });
   }
@@ -129,6 +134,7 @@ class OneRun {
       SP_RETURN_IF_ERROR(Named("incident", RunIncident(cluster_, static_cast<Incident>(kind))));
       SP_RETURN_IF_ERROR(Named("after the incident", AwaitHealthyStatus(cluster_)));
     }
+    if (Has(kSecondWriters)) SP_RETURN_IF_ERROR(shared_.Start(cluster_));
     if (Has(kCancelledMoves)) SP_RETURN_IF_ERROR(SetBackgroundLimit(kCopyBytesPerSecond));
     growth_.Run(true);
     if (Has(kRotation)) keys_.StartRotations();
@@ -153,6 +159,7 @@ class OneRun {
     SP_RETURN_IF_ERROR(Named("I8, the operator's commands", admin_.Finish()));
     SP_RETURN_IF_ERROR(Named("I8, healing", cluster_.AwaitHealthy(kHealTime)));
     if (Has(kCancelledMoves)) SP_RETURN_IF_ERROR(SetBackgroundLimit(0));
+    if (Has(kSecondWriters)) SP_RETURN_IF_ERROR(shared_.Finish());
     healthy_since_ = cluster_.world().now();
     news_until_ = *healthy_since_ + kNewsTime;
     if (trouble_) AttachAgain();
@@ -323,6 +330,7 @@ class OneRun {
     SP_RETURN_IF_ERROR(erasures_.verdict());
     SP_RETURN_IF_ERROR(watch_.verdict());
     SP_RETURN_IF_ERROR(waited_);
+    SP_RETURN_IF_ERROR(shared_.verdict());
     for (Workload* load : cluster_.loads()) SP_RETURN_IF_ERROR(load->verdict());
     if (const SnapshotLoad* s = cluster_.snapshots()) SP_RETURN_IF_ERROR(s->verdict());
     if (const CloneLoad* c = cluster_.clones()) SP_RETURN_IF_ERROR(c->verdict());
@@ -372,6 +380,7 @@ class OneRun {
     work[kGroups] = work[kGroupsAcrossClients] = counts.snapshots.made;
     work[kClones] = counts.clones.read_whole;
     work[kTiers] = work[kMoves];
+    work[kDirectReads] = work[kWriteLocks] = cluster_.site().traffic.direct_reads;
     work[kRotation] = keys_.rotations();
     for (const Feature feature : kAllFeatures) {
       if (!Has(feature)) work[feature] = 0;
@@ -400,6 +409,7 @@ class OneRun {
 
   const RunOptions& options_;
   RunReport& report_;
+  SharedVolume shared_{options_.seed};
   Cluster cluster_;
   ClonedMachine cloned_{cluster_, options_.seed};
   Nemesis nemesis_;

@@ -70,7 +70,7 @@ struct Seams {
   std::function<void(const std::string& host, wire::Message& message)> on_send;
   std::function<void(const std::string& host, ToMetadata& message)> to_metadata;
   // As it arrives there.
-  std::function<void(const std::string& host, const FromMetadata& message)> from_metadata;
+  std::function<void(const std::string& host, FromMetadata& message)> from_metadata;
   // True: the request is to end well without being done.
   std::function<bool(DiskId disk, env::DeviceIo& io)> on_device;
   // What stands between a member and the store of its disk.
@@ -95,6 +95,7 @@ struct Traffic {
   uint64_t repairs = 0;        // damaged blocks that another mirror has brought
   uint64_t media_errors = 0;   // reads that met a bad sector
   uint64_t device_reads = 0;
+  uint64_t direct_reads = 0;
 };
 
 // A batch of a store's log, as it was written.
@@ -146,6 +147,7 @@ struct Site {
   // By host; all metadata daemons share one. Empty: the secret never changes.
   std::map<std::string, SimKeyring> keyrings = {};
   bool disks_fill_up = false;  // ClusterOptions::disks_fill_up
+  bool direct_reads = false;   // ClusterOptions::direct_reads
   Work work = {};
 
   // nullptr if there are none. A cloned machine has that of its original.

@@ -57,6 +57,7 @@ void SnapshotReader::Next() {
   piece_->size_bytes = places_[next_].size_bytes;
   piece_->memory.resize(piece_->size_bytes, 0xee);
   piece_->target = piece_->memory;
+  piece_->direct = reads_directly_;
   volume_->Start(piece_.get());
 }
 

@@ -35,6 +35,8 @@ class SnapshotReader final : public ClientUser {
   void OnDetach() override { detaching_ = true; }
   void OnVolumeGone() override;
 
+  void set_reads_directly(bool does) { reads_directly_ = does; }
+
  private:
   struct Piece;
   void Next();
@@ -45,6 +47,7 @@ class SnapshotReader final : public ClientUser {
   std::vector<Workload::Range> places_;
   client::Volume* volume_ = nullptr;
   bool detaching_ = false;
+  bool reads_directly_ = false;
   size_t next_ = 0;               // of places_
   std::unique_ptr<Piece> piece_;  // that is being read
   bool done_ = false;

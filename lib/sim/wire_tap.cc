@@ -67,6 +67,9 @@ class TapStream final : public env::Stream {
         ++traffic.resync_entries;
         traffic.resync_bytes += header.payload_bytes;
         break;
+      case wire::FrameType::kDirectRead:
+        ++traffic.direct_reads;
+        break;
       case wire::FrameType::kConfirm:
         ++traffic.confirmations;
         break;

@@ -174,6 +174,7 @@ void Workload::Begin(std::unique_ptr<Op> op) {
       ++counts_.reads;
       o.memory.resize(o.size_bytes, 0xee);
       o.target = o.memory;
+      o.direct = options_.direct_reads && !random_.OneIn(1, 10);
       o.id = history_.ReadBegan(o.first_sector(), o.sectors());
       break;
     case block::BlockOp::kWrite: {

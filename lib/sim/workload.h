@@ -30,6 +30,7 @@ struct WorkloadOptions {
   bool trims = true;            // and writes of zeroes
   Duration pause_max = Duration::Millis(60);  // of each of them, between two requests
   int pause_factor = 1;
+  bool direct_reads = false;  // most reads ask for it
 };
 
 struct WorkloadCounts {

@@ -228,6 +228,47 @@ Seams SecretIsOnlyClaimed() {
   return seams;
 }
 
+template <class Frame>
+Seams Changing(void (*change)(Frame&)) {
+  Seams seams;
+  seams.on_send = [change](const std::string&, wire::Message& message) {
+    if (auto* frame = std::get_if<Frame>(&message)) change(*frame);
+  };
+  return seams;
+}
+
+Seams ChangingAttachments(void (*change)(Attachment&)) {
+  Seams seams;
+  seams.from_metadata = [change](const std::string&, FromMetadata& message) {
+    if (!message.has_sections()) return;
+    for (Section& section : *message.mutable_sections()->mutable_sections()) {
+      if (!section.has_attachments()) continue;
+      for (Attachment& one : *section.mutable_attachments()->mutable_attachments()) change(one);
+    }
+  };
+  return seams;
+}
+
+// 5.13: a client goes on trusting a lease that has run out.
+Seams LeasesNeverExpire() {
+  Seams seams;
+  seams.from_metadata = [](const std::string&, FromMetadata& message) {
+    if (!message.has_writer_lease()) return;
+    message.mutable_writer_lease()->set_from_ns(Duration::Seconds(1'000'000).nanos());
+  };
+  return seams;
+}
+
+// 5.13: a mirror reads only what it knows to be committed.
+class SkipsPending final : public StoreTap {
+ public:
+  using StoreTap::StoreTap;
+  void Read(chunkstore::ReadOp* op) override {
+    op->pending_up_to = Version();
+    StoreTap::Read(op);
+  }
+};
+
 // 4.7: a store frees a lineage, and keeps its line as alive.
 class FreesWithoutRecord final : public StoreTap {
  public:
@@ -271,6 +312,20 @@ std::vector<Canary> Canaries() {
       {"MovesEndEarly", "I4", MovesEndEarly(), {kMoves}},
       {"FreesWithoutRecord", "4.7", WithStore<FreesWithoutRecord>(), {kMoves}},
       {"SecretIsOnlyClaimed", "rotation", SecretIsOnlyClaimed(), {kRotation}},
+      {"WritesDoNotRaiseK",
+       "I4",
+       Changing<wire::WriteAnswer>([](auto& m) { m.committed = Version::FromRaw(1); }),
+       {kDirectReads}},
+      {"SkipsPending", "I4", WithStore<SkipsPending>(), {kDirectReads}},
+      {"DirectReadsPassFences",
+       "5.13",
+       Changing<wire::DirectRead>([](auto& m) { m.read.session.generation = Generation(~0u); }),
+       {kSecondWriters}},
+      {"OtherWritersAreHidden",
+       "5.13",
+       ChangingAttachments([](Attachment& a) { a.clear_other_writers(); }),
+       {kSecondWriters}},
+      {"LeasesNeverExpire", "5.13", LeasesNeverExpire(), {kSecondWriters}},
   };
 }
 
