@@ -21,6 +21,7 @@
 #include "lib/server/config/settings.h"
 #include "lib/server/listeners/encryption.h"
 #include "lib/server/process/headroom.h"
+#include "lib/server/process/polling_setting.h"
 #include "lib/server/process/program.h"
 
 namespace embed = storpool::embed;
@@ -87,11 +88,23 @@ absl::Status sp_cluster::Set(std::string_view key, const std::string& value) {
       return absl::InvalidArgumentError("timeout: " + value + " is not a number of milliseconds");
     }
     admin_timeout_ms_ = timeout_ms;
+  } else if (key == "driver") {
+    if (value != "library" && value != "caller") {
+      return absl::InvalidArgumentError("driver: '" + value + "' is not library or caller");
+    }
+    caller_drives_ = value == "caller";
+  } else if (key == "poll") {
+    SP_RETURN_IF_ERROR(embed::ParsePolling(value).status());
+    poll_ = value;
+  } else if (key == "never_paused") {
+    if (!absl::SimpleAtob(value, &never_paused_)) {
+      return absl::InvalidArgumentError("never_paused: '" + value + "' is not true or false");
+    }
   } else {
     return absl::InvalidArgumentError(absl::StrCat(
         "no such setting: ", std::string(key),
-        "; valid settings are metadata, client, cluster, token, encryption, authority, log and "
-        "timeout"));
+        "; valid settings are metadata, client, cluster, token, encryption, authority, log, "
+        "timeout, driver, poll and never_paused"));
   }
   keys_set_.emplace(key);
   return absl::OkStatus();
@@ -166,11 +179,14 @@ absl::Status sp_cluster::Start(int64_t timeout_ms) {
   options.authority = authority_;
   options.log = &log_;
   options.state_folder = state_folder;
+  options.never_paused = never_paused_;
+  options.poll = poll_;
+  options.caller_drives = caller_drives_;
   options.on_fenced = std::bind_front(&sp_cluster::OnFenced, this);
   auto client = embed::ClientServer::Start(options);
   if (!client.ok()) return client.status();
   client_ = *std::move(client);
-  requests_ = std::make_unique<storpool::capi::Requests>(*client_);
+  requests_ = std::make_unique<storpool::capi::Requests>(*client_, caller_drives_);
   client_->Post([this] { thread_ = std::this_thread::get_id(); });
   SP_RETURN_IF_ERROR(
       client_->AwaitRegistered(storpool::capi::LeftUntil(storpool::capi::DeadlineIn(timeout_ms))));

@@ -61,6 +61,7 @@ struct sp_cluster {
   // Under the present lease.
   storpool::capi::Attachments attachments();
   uint32_t client_id() const { return client_ ? client_->id().value() : 0; }
+  bool caller_drives() const { return caller_drives_; }
   int64_t timeout_ms() const { return admin_timeout_ms_; }
   std::string authority() const { return key_.CurrentAuthority(); }
   storpool::capi::Uses& uses() { return uses_; }
@@ -89,6 +90,8 @@ struct sp_cluster {
   storpool::rpc::Key key_;
   storpool::ClientId id_;  // 0: leased
   int64_t admin_timeout_ms_ = 60'000;
+  bool caller_drives_ = false, never_paused_ = false;
+  std::string poll_ = "off";
   std::set<std::string> keys_set_;
   storpool::capi::HostLog log_;
   std::optional<storpool::capi::GrpcUse> grpc_;

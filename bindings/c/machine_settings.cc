@@ -45,11 +45,13 @@ absl::StatusOr<std::map<std::string, std::string>> MachineSettings(const std::st
   if (!files.ok()) return files.status();
   embed::Settings& settings = files->values;
   if (config_file.empty() && environ != nullptr) embed::AddEnvironment(environ, settings);
-  std::map<std::string, std::string> keys = {{"metadata", settings["STORPOOL_METADATA"]},
-                                             {"cluster", FindClusterFile(settings)},
-                                             {"encryption", settings["STORPOOL_ENCRYPTION"]},
-                                             {"authority", settings["STORPOOL_AUTHORITY"]},
-                                             {"client", "auto"}};
+  std::map<std::string, std::string> keys = {
+      {"metadata", settings["STORPOOL_METADATA"]},
+      {"cluster", FindClusterFile(settings)},
+      {"encryption", settings["STORPOOL_ENCRYPTION"]},
+      {"authority", settings["STORPOOL_AUTHORITY"]},
+      {"never_paused", settings["STORPOOL_CLIENT_NEVER_PAUSED"]},
+      {"client", "auto"}};
   if (const auto cluster = embed::LoadClusterFile(keys["cluster"]); cluster.ok()) {
     const std::vector<std::string> configured = embed::SplitAddresses(keys["metadata"]);
     const embed::AddressBook book(embed::StateFolder(settings["STORPOOL_STATE_FOLDER"]),

@@ -3,9 +3,11 @@
 #include <sys/eventfd.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstring>
 #include <optional>
 #include <string>
+#include <thread>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -18,6 +20,8 @@ namespace {
 // Writes are copied and sent in pieces of so much, at multiples of it: bounds the memory of a
 // request, and is the largest that the pool keeps.
 constexpr uint64_t kCopyBytesMax = 2 << 20;
+// While another thread has the reactor. Nobody signals its release, which would cost each request.
+constexpr std::chrono::microseconds kTryAgain{50};
 
 }  // namespace
 
@@ -31,6 +35,7 @@ class Requests::Request final : public block::BlockIo {
     about_ = &about;
     wanted_ = wanted;
     op = wanted.op;
+    direct = about.reads_directly;
     offset_bytes = wanted.offset_bytes;
     size_bytes = wanted.size_bytes;
     target = {};
@@ -124,7 +129,8 @@ class Requests::Request final : public block::BlockIo {
   std::optional<Instant> first_seen_;
 };
 
-Requests::Requests(embed::ClientServer& client) : client_(client) {}
+Requests::Requests(embed::ClientServer& client, bool caller_drives)
+    : client_(client), caller_drives_(caller_drives) {}
 
 Requests::~Requests() {
   SP_CHECK(submitted_.empty());
@@ -146,7 +152,8 @@ bool Requests::Submit(Target& target, const Wanted& wanted) {
     wake = submitted_.empty();
     submitted_.Push(request);
   }
-  if (wake) client_.Post([this] { StartSubmitted(); });
+  const auto start = [this] { StartSubmitted(); };
+  if (wake && !(caller_drives_ && client_.TryRun(start))) client_.Post(start);
   return true;
 }
 
@@ -170,7 +177,9 @@ void Requests::Return(Request* request) {
 void Requests::QueueForPoll(Request* request) {
   const std::lock_guard lock(mutex_);
   Target& target = request->about();
-  if (target.completed.empty()) eventfd_write(target.ready.fd(), 1);
+  if (!target.is_driven && !std::exchange(target.is_signalled, true)) {
+    eventfd_write(target.ready.fd(), 1);
+  }
   target.completed.Push(request);
   if (target.closing) idle_.notify_all();
 }
@@ -181,7 +190,7 @@ int Requests::Poll(Target& target) {
   block::IoQueue completed;
   completed.Swap(target.completed);
   eventfd_t ignored = 0;
-  eventfd_read(target.ready.fd(), &ignored);
+  if (std::exchange(target.is_signalled, false)) eventfd_read(target.ready.fd(), &ignored);
   ++target.polling;
   lock.unlock();
   int count = 0;
@@ -189,6 +198,31 @@ int Requests::Poll(Target& target) {
   lock.lock();
   --target.polling;
   return count;
+}
+
+void Requests::Drive(Duration limit, absl::FunctionRef<bool()> done) {
+  if (!client_.TryRun([&] { client_.Drive(limit, done); })) std::this_thread::sleep_for(kTryAgain);
+}
+
+void Requests::DriveForPoll(Target& target, Duration limit) {
+  const auto has_completed = [&] {
+    const std::lock_guard lock(mutex_);
+    return !target.completed.empty();
+  };
+  const auto drive = [&] {
+    target.is_driven = true;
+    client_.Drive(limit, has_completed);
+    target.is_driven = false;
+  };
+  while (!client_.TryRun(drive) && limit > Duration() && !has_completed()) {
+    const auto began = std::chrono::steady_clock::now();
+    std::this_thread::sleep_for(kTryAgain);
+    limit = limit - Duration::Nanos((std::chrono::steady_clock::now() - began).count());
+  }
+}
+
+void Requests::Flush() {
+  client_.TryRun([this] { client_.Drive(Duration(), [] { return true; }); });
 }
 
 Duration Requests::LongestWait(const Target& target, Instant now) {
@@ -203,8 +237,11 @@ bool Requests::Close(Target& target) {
   if (target.polling > 0) return false;
   target.closing = true;
   while (target.under_way > 0) {
-    idle_.wait(lock, [&target] { return target.under_way == 0 || !target.completed.empty(); });
+    if (!caller_drives_) {
+      idle_.wait(lock, [&target] { return target.under_way == 0 || !target.completed.empty(); });
+    }
     lock.unlock();
+    if (caller_drives_) DriveForPoll(target, Duration::Millis(10));
     Poll(target);
     lock.lock();
   }

@@ -3,7 +3,8 @@
 // Invariants: a request that was accepted calls back exactly once, on the reactor or in Poll,
 // never from within Submit. A volume and its device live while requests of it are under way. In
 // steady state a request allocates nothing: it takes one lock when it is submitted, and one when it
-// has ended; requests that are submitted while the reactor is busy share one wake-up.
+// has ended; requests that are submitted while the reactor is busy share one wake-up. Where the
+// caller drives, its thread acts as the reactor, and nobody is woken.
 #pragma once
 
 #include <condition_variable>
@@ -25,9 +26,12 @@ namespace storpool::capi {
 struct Target {
   // An eventfd that is readable while `completed` is not empty. None: the volume is not polled.
   const env::Descriptor ready;
+  const bool reads_directly = false;
   embed::ClientServer::Device device = nullptr;  // reactor only
-  uint64_t under_way = 0;                        // of Requests, like what follows
+  bool is_driven = false;  // likewise: the thread that has the reactor will take `completed`
+  uint64_t under_way = 0;  // of Requests, like what follows
   bool closing = false;
+  bool is_signalled = false;  // `ready`
   block::IoQueue completed = {};
   int polling = 0;  // calls of Poll that are running callbacks
 };
@@ -48,7 +52,7 @@ struct Wanted {
 class Requests {
  public:
   // `client` outlives this object, which is destroyed when nothing is under way any more.
-  explicit Requests(embed::ClientServer& client);
+  Requests(embed::ClientServer& client, bool caller_drives);
   Requests(const Requests&) = delete;
   Requests& operator=(const Requests&) = delete;
   ~Requests();
@@ -60,6 +64,13 @@ class Requests {
   bool Close(Target& target);
   // Runs the callbacks of the target's completed polled requests, and returns their number.
   int Poll(Target& target);
+  // Where the caller drives: does the client's I/O until `done`, a signal or `limit`. While another
+  // thread does it, this only waits a moment.
+  void Drive(Duration limit, absl::FunctionRef<bool()> done);
+  // The same until the target has a completed request. Poll must follow.
+  void DriveForPoll(Target& target, Duration limit);
+  // Sends what has been submitted.
+  void Flush();
   // On the reactor. For how long the target's oldest request has been in flight, counted from the
   // first of these calls that saw it.
   Duration LongestWait(const Target& target, Instant now);
@@ -71,6 +82,7 @@ class Requests {
   void Return(Request* request);
 
   embed::ClientServer& client_;
+  const bool caller_drives_;
   std::mutex mutex_;  // guards what follows, and the counters of targets
   std::condition_variable idle_;
   std::vector<std::unique_ptr<Request>> all_;

@@ -134,7 +134,7 @@ void CheckDeadline(sp_volume& volume) {
 }
 
 std::optional<Access> AccessOf(int mode) {
-  switch (mode & ~SP_POLLED) {
+  switch (mode & ~(SP_POLLED | SP_DIRECT_READS)) {
     case SP_READ_ONLY:
       return Access::kReadOnly;
     case SP_READ_WRITE:
@@ -165,13 +165,13 @@ int sp_volume_open(sp_cluster* cluster, const char* name, int mode, int64_t time
     return cluster->Failed(SP_EACCES, absl::StrCat("a token cannot open volume ", name,
                                                    "; connect with the cluster file for I/O"));
   }
-  const bool polled = (mode & SP_POLLED) != 0;
+  const bool polled = (mode & SP_POLLED) != 0 || cluster->caller_drives();
   const int ready = polled ? eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK) : -1;
   if (polled && ready < 0) {
     return cluster->Failed(SP_EUNAVAILABLE, "the process has no free file descriptor to poll");
   }
-  auto opened =
-      std::unique_ptr<sp_volume>(new sp_volume{*cluster, name, *access, {env::Descriptor(ready)}});
+  auto opened = std::unique_ptr<sp_volume>(new sp_volume{
+      *cluster, name, *access, {env::Descriptor(ready), (mode & SP_DIRECT_READS) != 0}});
   const absl::Status status = Shielded([&] { return Open(*opened, DeadlineIn(timeout_ms)); });
   if (!status.ok()) return cluster->Failed(status);
   cluster->open_volumes.fetch_add(1);

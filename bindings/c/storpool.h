@@ -152,6 +152,11 @@ sp_cluster* sp_cluster_new(void);
  *                "none", the default: nothing.
  *     timeout    milliseconds that a call of storpool_admin.h may take; negative: no limit.
  *                Default 60000.
+ *     driver     which thread does the I/O: "library", the default, or "caller" (see event loops).
+ *     poll       "on": that thread polls between requests instead of sleeping, which is faster and
+ *                uses more CPU; "auto": only while it has a core to itself; "off", the default.
+ *     never_paused  "true" declares that this virtual machine is never paused or migrated (see
+ *                SP_DIRECT_READS). Default "false".
  *
  * SP_EINVAL: unknown key, malformed value, or connected already.
  */
@@ -208,7 +213,15 @@ enum sp_open_mode {
    * another writer; later writers get SP_EBUSY until this handle is closed or fenced. */
   SP_EXCLUSIVE = 0x100,
   /* Flag: callbacks of this handle run in sp_volume_poll(), not on the library's thread. */
-  SP_POLLED = 0x200
+  SP_POLLED = 0x200,
+  /* Flag: reads go to the nearest copy, which answers alone (feature level 5). That holds for a
+   * snapshot, and for a volume while this client is its only writer. In a virtual machine a volume
+   * also needs SP_EXCLUSIVE, or the setting "never_paused". Other reads work as without the flag.
+   *
+   * One promise is weaker. After the session has been ended by force, reads may succeed until the
+   * library learns of it. They show all its completed writes, and none of a session granted
+   * afterwards. No change that it begins after such an outdated read takes effect. */
+  SP_DIRECT_READS = 0x400
 };
 
 /*
@@ -341,6 +354,15 @@ int sp_aio_writev(sp_volume* volume, const struct iovec* buffers, int count, uin
                   sp_done done, void* context);
 
 /* -------------------------------------------------------------------------------- event loops */
+
+/*
+ * With the setting "driver" = "caller", the program's own threads do the I/O, and no other thread
+ * wakes for a request. Every volume is then SP_POLLED. sp_aio_*() only queues a request:
+ * sp_volume_poll() sends all that are queued, receives the answers and runs the callbacks. So call
+ * it after submitting, and whenever sp_volume_fd() is readable; it may then find nothing complete.
+ * Calls that wait work as usual. One thread at a time drives a cluster, so connect once for each
+ * thread that does I/O. While nobody polls, a thread of the library's keeps the connection alive.
+ */
 
 /*
  * A descriptor that is readable while completions wait for sp_volume_poll(). It belongs to the

@@ -2,6 +2,7 @@
 #include "bindings/c/volume.h"
 
 #include <poll.h>
+#include <sys/epoll.h>
 
 #include <algorithm>
 #include <array>
@@ -19,6 +20,7 @@
 #include "bindings/c/storpool.h"
 #include "lib/base/limits.h"
 
+using storpool::Duration;
 using storpool::block::BlockOp;
 using storpool::capi::Access;
 using storpool::capi::Missing;
@@ -26,6 +28,8 @@ using storpool::capi::Report;
 using storpool::capi::Wanted;
 
 namespace {
+
+constexpr int64_t kNoLimitMs = int64_t{365} * 86'400'000;
 
 // Any thread. SP_OK: done will be called.
 int Submit(sp_volume* volume, const Wanted& wanted) {
@@ -85,6 +89,13 @@ int SubmitAndWait(sp_volume* volume, Wanted wanted) {
   wanted.context = &waiting;
   const int refused = Submit(volume, wanted);
   if (refused != SP_OK) return refused;
+  const auto has_ended = [&waiting] {
+    const std::lock_guard lock(waiting.mutex);
+    return waiting.ended;
+  };
+  while (volume->cluster.caller_drives() && !has_ended()) {
+    volume->cluster.requests().Drive(Duration::Millis(kNoLimitMs), has_ended);
+  }
   std::unique_lock lock(waiting.mutex);
   waiting.changed.wait(lock, [&waiting] { return waiting.ended; });
   if (waiting.error == SP_OK) return SP_OK;
@@ -127,6 +138,42 @@ int SubmitAsync(sp_volume* volume, Wanted wanted, sp_done done, void* context) {
   return Submit(volume, wanted);
 }
 
+int CheckPolled(const sp_volume* volume) {
+  if (volume == nullptr) return Missing("volume");
+  if (storpool::capi::IsForked()) return Report(storpool::capi::ForkedError());
+  if (volume->target.ready.fd() >= 0) return SP_OK;
+  return volume->cluster.Failed(SP_EINVAL,
+                                "volume " + volume->name + " was not opened for polling");
+}
+
+// A new epoll descriptor, or -1.
+int WatchAll(std::initializer_list<int> descriptors) {
+  storpool::env::Descriptor epoll(epoll_create1(EPOLL_CLOEXEC));
+  for (const int fd : descriptors) {
+    epoll_event event = {.events = EPOLLIN, .data = {}};
+    if (epoll_ctl(epoll.fd(), EPOLL_CTL_ADD, fd, &event) != 0) return -1;
+  }
+  return epoll.Release();
+}
+
+int DriveAndPoll(sp_volume& volume, int64_t timeout_ms) {
+  storpool::capi::Requests& requests = volume.cluster.requests();
+  requests.DriveForPoll(
+      volume.target,
+      Duration::Millis(timeout_ms < 0 ? kNoLimitMs : std::min(timeout_ms, kNoLimitMs)));
+  const int count = requests.Poll(volume.target);
+  if (count > 0) requests.Flush();  // what the callbacks have submitted
+  return count;
+}
+
+int WaitAndPoll(sp_volume& volume, int64_t timeout_ms) {
+  const int count = volume.cluster.requests().Poll(volume.target);
+  if (count > 0 || timeout_ms == 0) return count;
+  pollfd ready = {volume.target.ready.fd(), POLLIN, 0};
+  poll(&ready, 1, static_cast<int>(std::clamp<int64_t>(timeout_ms, -1, INT_MAX)));
+  return volume.cluster.requests().Poll(volume.target);
+}
+
 }  // namespace
 
 // ---- storpool.h ---------------------------------------------------------------------------------
@@ -136,7 +183,8 @@ uint64_t sp_volume_size(const sp_volume* volume) {
   const auto size_now = [volume] { return volume->target.device->info().size_bytes; };
   if (volume->cluster.OnOwnThread()) return size_now();
   uint64_t size_bytes = 0;
-  volume->cluster.client()->Run([&] { size_bytes = size_now(); });
+  const auto ask = [&] { size_bytes = size_now(); };
+  if (!volume->cluster.client()->TryRun(ask)) volume->cluster.client()->Run(ask);
   return size_bytes;
 }
 
@@ -219,23 +267,22 @@ int sp_extents(sp_volume* volume, uint64_t size, uint64_t offset, sp_extent_visi
 }
 
 int sp_volume_fd(const sp_volume* volume) {
-  if (volume == nullptr) return Missing("volume");
-  if (storpool::capi::IsForked()) return Report(storpool::capi::ForkedError());
-  if (volume->target.ready.fd() >= 0) return volume->target.ready.fd();
-  return volume->cluster.Failed(SP_EINVAL,
-                                "volume " + volume->name + " was not opened for polling");
+  if (const int why = CheckPolled(volume); why != SP_OK) return why;
+  if (!volume->cluster.caller_drives()) return volume->target.ready.fd();
+  std::call_once(volume->has_epoll, [volume] {
+    volume->epoll.emplace(
+        WatchAll({volume->target.ready.fd(), volume->cluster.client()->descriptor()}));
+  });
+  if (volume->epoll->fd() >= 0) return volume->epoll->fd();
+  return volume->cluster.Failed(
+      SP_EUNAVAILABLE, "the process has no free file descriptor to poll; open the volume again");
 }
 
 int sp_volume_poll(sp_volume* volume, int64_t timeout_ms) {
-  const int fd = sp_volume_fd(volume);
-  if (fd < 0) return fd;
+  if (const int why = CheckPolled(volume); why != SP_OK) return why;
   if (const int why = volume->cluster.WhyNotWait(); why != SP_OK) return why;
-  int count = volume->cluster.requests().Poll(volume->target);
-  if (count == 0 && timeout_ms != 0) {
-    pollfd ready = {fd, POLLIN, 0};
-    poll(&ready, 1, static_cast<int>(std::clamp<int64_t>(timeout_ms, -1, INT_MAX)));
-    count = volume->cluster.requests().Poll(volume->target);
-  }
+  const int count = volume->cluster.caller_drives() ? DriveAndPoll(*volume, timeout_ms)
+                                                    : WaitAndPoll(*volume, timeout_ms);
   if (count > 0 && volume->after_poll) std::exchange(volume->after_poll, nullptr)();
   return count;
 }

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 
@@ -21,5 +22,9 @@ struct sp_volume {
   std::optional<storpool::capi::Attachments> attachments = {};  // under which it was opened
   std::atomic<int64_t> timeout_ms = -1;
   std::unique_ptr<storpool::env::Timer> watchdog = {};  // reactor only
+  // Where the caller drives: watches `target.ready` and the reactor. It slows every answer a
+  // little, so it is made only when the program asks for it.
+  mutable std::once_flag has_epoll = {};
+  mutable std::optional<storpool::env::Descriptor> epoll = {};
   std::function<void()> after_poll = {};  // set by a polled callback that releases the handle
 };

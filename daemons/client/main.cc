@@ -10,6 +10,7 @@
 #include "lib/server/config/address_book.h"
 #include "lib/server/listeners/encryption.h"
 #include "lib/server/listeners/metrics_listener.h"
+#include "lib/server/process/polling_setting.h"
 #include "lib/server/process/program.h"
 #include "lib/server/process/reactor_count.h"
 
@@ -48,6 +49,14 @@ ABSL_FLAG(
 ABSL_FLAG(std::string, reactors, "auto",
           "threads that carry data, 1..16; each volume is served by one. auto: one per two allowed "
           "cores, at most 4. Only one is used below feature level 4 or with --iscsi");
+ABSL_FLAG(
+    bool, direct_reads, true,
+    "read snapshots, and volumes that only this client writes, from the nearest copy; never "
+    "over iSCSI. After a forced detach, reads can return old data until the client learns of it");
+ABSL_FLAG(bool, never_paused, false,
+          "declare that this virtual machine is never paused (no live migration, no memory "
+          "snapshots), so that volumes without a write lock are read directly too");
+ABSL_FLAG(std::string, poll, "auto", storpool::embed::kPollHelp);
 ABSL_FLAG(std::string, encryption, "auto", storpool::embed::kEncryptionHelp);
 ABSL_FLAG(std::string, authority, "", storpool::embed::kAuthorityHelp);
 ABSL_FLAG(std::string, metrics, "", storpool::embed::kMetricsHelp);
@@ -87,6 +96,9 @@ absl::StatusOr<storpool::embed::ClientServerOptions> Options() {
   const auto reactors = storpool::embed::ParseReactors(absl::GetFlag(FLAGS_reactors));
   if (!reactors.ok()) return reactors.status();
   options.reactors = *reactors;
+  options.direct_reads = absl::GetFlag(FLAGS_direct_reads);
+  options.never_paused = absl::GetFlag(FLAGS_never_paused);
+  options.poll = absl::GetFlag(FLAGS_poll);
   options.encryption = absl::GetFlag(FLAGS_encryption);
   options.authority = absl::GetFlag(FLAGS_authority);
   return options;

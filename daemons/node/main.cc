@@ -11,6 +11,7 @@
 #include "lib/server/config/flag_settings.h"
 #include "lib/server/listeners/encryption.h"
 #include "lib/server/listeners/metrics_listener.h"
+#include "lib/server/process/polling_setting.h"
 #include "lib/server/process/program.h"
 #include "lib/server/process/reactor_count.h"
 
@@ -55,6 +56,7 @@ ABSL_FLAG(std::string, disk_memory, "auto",
 ABSL_FLAG(uint16_t, scrub_days, 14,
           "days between the starts of a disk's scrubs; 0: scrub only on 'storpoolctl disk ID scrub "
           "start'");
+ABSL_FLAG(std::string, poll, "auto", storpool::embed::kPollHelp);
 ABSL_FLAG(bool, never_paused, false,
           "declare that this virtual machine is never paused (no live migration, no memory "
           "snapshots). Enables read leases, which lower the latency of small reads; if the machine "
@@ -117,6 +119,7 @@ absl::StatusOr<storpool::embed::NodeServerOptions> Options() {
   const auto reactors = storpool::embed::ParseReactors(absl::GetFlag(FLAGS_reactors));
   if (!reactors.ok()) return reactors.status();
   options.reactors = *reactors;
+  options.poll = absl::GetFlag(FLAGS_poll);
   options.never_paused = absl::GetFlag(FLAGS_never_paused);
   options.encryption = absl::GetFlag(FLAGS_encryption);
   options.authority = absl::GetFlag(FLAGS_authority);

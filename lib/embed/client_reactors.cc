@@ -21,6 +21,10 @@ absl::StatusOr<uint32_t> CountClientReactors(const ClientServerOptions& options,
     return absl::InvalidArgumentError(
         absl::StrCat("a client can have at most ", kClientReactorsMax, " reactors"));
   }
+  if (options.caller_drives) {
+    if (options.reactors <= 1) return 1;
+    return absl::InvalidArgumentError("a client that its caller drives has one reactor");
+  }
   if (options.leased || !options.iscsi.empty()) {
     if (options.reactors <= 1) return 1;
     return absl::InvalidArgumentError(
@@ -31,8 +35,9 @@ absl::StatusOr<uint32_t> CountClientReactors(const ClientServerOptions& options,
   return std::clamp(cores / kCoresPerClientReactor, 1u, kDefaultClientReactorsMax);
 }
 
-ClientReactor::ClientReactor(size_t number)
-    : index(number), thread(absl::StrCat("client/", number)) {}
+ClientReactor::ClientReactor(size_t number, const env::PosixReactor::Options& polling,
+                             bool is_shared)
+    : index(number), thread(absl::StrCat("client/", number), polling, is_shared) {}
 
 absl::Status ClientReactor::AwaitExports(absl::AnyInvocable<void(Exports&, Waiters::Done)> fn) {
   return thread.Await<absl::Status>(
@@ -61,8 +66,11 @@ class ClientReactors::NbdRouter final : public nbd::Router {
   const bool is_first_;
 };
 
-ClientReactors::ClientReactors(size_t count) {
-  while (all_.size() < count) all_.push_back(std::make_unique<ClientReactor>(all_.size()));
+ClientReactors::ClientReactors(size_t count, const env::PosixReactor::Options& polling,
+                               bool is_shared) {
+  while (all_.size() < count) {
+    all_.push_back(std::make_unique<ClientReactor>(all_.size(), polling, is_shared));
+  }
 }
 
 void ClientReactors::MakeGroup(control::MetadataLink& metadata) {

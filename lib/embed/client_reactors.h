@@ -22,7 +22,7 @@ namespace storpool::embed {
 absl::StatusOr<uint32_t> CountClientReactors(const ClientServerOptions& options, uint32_t cores);
 
 struct ClientReactor {
-  explicit ClientReactor(size_t number);
+  ClientReactor(size_t number, const env::PosixReactor::Options& polling, bool is_shared);
 
   // Runs fn(exports, done) on the reactor and waits for done.
   absl::Status AwaitExports(absl::AnyInvocable<void(Exports&, Waiters::Done)> fn);
@@ -41,7 +41,7 @@ struct ClientReactor {
 
 class ClientReactors {
  public:
-  explicit ClientReactors(size_t count);
+  ClientReactors(size_t count, const env::PosixReactor::Options& polling, bool is_shared);
 
   const std::vector<std::unique_ptr<ClientReactor>>& all() const { return all_; }
   // It has the link to metadata, the NBD listener and iSCSI.

@@ -21,6 +21,7 @@
 #include "lib/server/listeners/encryption.h"
 #include "lib/server/listeners/host_link.h"
 #include "lib/server/process/headroom.h"
+#include "lib/server/process/polling_setting.h"
 #include "lib/server/process/program.h"
 #include "lib/server/process/reactor_count.h"
 #include "storpool/v1/local.pb.h"
@@ -29,8 +30,9 @@ namespace storpool::embed {
 
 class ClientServer::Impl {
  public:
-  Impl(const ClientServerOptions& options, size_t reactors)
-      : options_(options), reactors_(reactors) {}
+  Impl(const ClientServerOptions& options, size_t reactors,
+       const env::PosixReactor::Options& polling)
+      : options_(options), reactors_(reactors, polling, options.caller_drives) {}
   ~Impl() { Stop(); }
 
   absl::Status Start() {
@@ -44,6 +46,12 @@ class ClientServer::Impl {
     }
     first().thread.Run([&] { status = OpenShared(*encryption); });
     SP_RETURN_IF_ERROR(status);
+    if (options_.direct_reads && OptionsOfClient().clock_may_stand_still) {
+      options_.log->Log(
+          env::LogLevel::kInfo, "client",
+          "this is a virtual machine, so only snapshots and volumes with a write lock "
+          "are read directly; set --never_paused if it is never paused");
+    }
     reactors_.StartClients(OptionsOfClient(), *options_.log, *metadata_, iscsi_->controller());
     return absl::OkStatus();
   }
@@ -84,6 +92,7 @@ class ClientServer::Impl {
         .leased = options_.leased,
         .extend_heartbeat = [this](Heartbeat& heartbeat) { ReportCertificates(heartbeat); },
         .keyring = keyring_.get(),
+        .clock_may_stand_still = !options_.never_paused && env::PosixClock::MayStandStill(),
     };
   }
 
@@ -257,7 +266,9 @@ absl::StatusOr<std::unique_ptr<ClientServer>> ClientServer::Start(
   const absl::StatusOr<uint32_t> reactors = CountClientReactors(options, AllowedCores());
   if (!reactors.ok()) return reactors.status();
   SP_RETURN_IF_ERROR(CheckHeadroom(*reactors));
-  auto impl = std::make_unique<Impl>(options, *reactors);
+  const absl::StatusOr<env::PosixReactor::Options> polling = ParsePolling(options.poll);
+  if (!polling.ok()) return polling.status();
+  auto impl = std::make_unique<Impl>(options, *reactors, *polling);
   SP_RETURN_IF_ERROR(impl->Start());
   return std::unique_ptr<ClientServer>(new ClientServer(std::move(impl)));
 }
@@ -336,6 +347,14 @@ void ClientServer::Post(absl::AnyInvocable<void()> fn) {
 }
 
 void ClientServer::Run(absl::AnyInvocable<void()> fn) { impl_->first().thread.Run(std::move(fn)); }
+
+bool ClientServer::TryRun(absl::FunctionRef<void()> fn) { return impl_->first().thread.TryRun(fn); }
+
+void ClientServer::Drive(Duration limit, absl::FunctionRef<bool()> done) {
+  impl_->first().thread.reactor().Drive(limit, done);
+}
+
+int ClientServer::descriptor() const { return impl_->first().thread.reactor().descriptor(); }
 
 void ClientServer::WithDevice(const std::string& name, absl::AnyInvocable<void(Device device)> fn) {
   impl_->reactors().PostFor(name, [name, fn = std::move(fn)](ClientReactor& owner) mutable {

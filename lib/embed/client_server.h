@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
+#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "lib/base/cluster_keys.h"
 #include "lib/base/types.h"
@@ -77,6 +78,16 @@ struct ClientServerOptions {
   std::function<void(const std::string& name, const std::string& global_id,
                      const absl::Status& why)>
       on_fenced = nullptr;
+  // Every read is direct where that is safe, except over iSCSI; otherwise only one that sets
+  // BlockIo::direct. SP_DIRECT_READS in storpool.h has the promise.
+  bool direct_reads = false;
+  // This virtual machine is never paused, so direct reads need no write lock.
+  bool never_paused = false;
+  // "auto", "on" or "off": whether reactors poll between requests (docs/performance.md).
+  std::string poll = "off";
+  // The program runs the one reactor by TryRun and Drive. Its thread acts only for what is posted,
+  // and ten times a second.
+  bool caller_drives = false;
 };
 
 class ClientServer {
@@ -155,6 +166,14 @@ class ClientServer {
   // fail with `reason`. The volume stays attached, and is usable again only after a detach.
   void Abandon(const Device& device, const std::function<void()>& before,
                const absl::Status& reason);
+
+  // With `caller_drives`. Runs `fn` on this thread as the reactor; false if another thread has
+  // that.
+  bool TryRun(absl::FunctionRef<void()> fn);
+  // Within TryRun: sends what was started, then handles answers until `done`, a signal or `limit`.
+  void Drive(Duration limit, absl::FunctionRef<bool()> done);
+  // Readable when Drive has work. Any thread.
+  int descriptor() const;
 
   // Both wait for at most `timeout` (negative: for ever); not from the reactor's own thread.
   // Until metadata has taken this client in. kPermissionDenied if it never will; kDeadlineExceeded

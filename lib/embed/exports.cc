@@ -193,6 +193,7 @@ void Exports::OnRegistered() {
 void Exports::OnAttached(client::Volume& volume, block::BlockDevice& limited) {
   auto device = std::make_shared<block::SwitchDevice>(reactor_, pool_);
   device->SetBacking(&limited);
+  if (options_.direct_reads) device->ReadDirectly();
   SP_CHECK(volumes_.try_emplace(volume.session().volume, Exported{&volume, device}).second);
   options_.log->Log(env::LogLevel::kInfo, "client", absl::StrCat("attached ", volume.name()));
   if (devices_.has_value()) {

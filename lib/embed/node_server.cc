@@ -29,6 +29,7 @@
 #include "lib/server/listeners/host_link.h"
 #include "lib/server/process/cache_memory.h"
 #include "lib/server/process/headroom.h"
+#include "lib/server/process/polling_setting.h"
 #include "lib/server/process/program.h"
 #include "lib/server/process/reactor_count.h"
 #include "lib/server/process/reactor_thread.h"
@@ -65,11 +66,12 @@ node::OpenStore StoreOpener(const NodeServerOptions& options) {
 
 class NodeServer::Impl {
  public:
-  Impl(const NodeServerOptions& options, DriveAssignment assignment)
+  Impl(const NodeServerOptions& options, DriveAssignment assignment,
+       const env::PosixReactor::Options& polling)
       : options_(options), assignment_(std::move(assignment)) {
     std::vector<env::PosixReactor*> reactors(assignment_.reactors());
     for (size_t i = 0; i < reactors.size(); ++i)
-      reactors[i] = &parts_.emplace_back(i).thread.reactor();
+      reactors[i] = &parts_.emplace_back(i, polling).thread.reactor();
     port_.emplace(reactors, options_.log);
   }
 
@@ -118,7 +120,8 @@ class NodeServer::Impl {
  private:
   // One reactor, and what lives on it.
   struct Part {
-    explicit Part(size_t index) : thread(absl::StrCat("node/", index)) {}
+    Part(size_t index, const env::PosixReactor::Options& polling)
+        : thread(absl::StrCat("node/", index), polling) {}
 
     std::vector<std::string> named, found;  // its first drives: of the options, of the folder
     env::PosixEntropy entropy;
@@ -298,7 +301,9 @@ absl::StatusOr<std::unique_ptr<NodeServer>> NodeServer::Start(const NodeServerOp
   DriveAssignment assignment(is_unix ? 1 : options.reactors, AllowedCores(),
                              FindCacheMemory().limit_bytes);
   SP_RETURN_IF_ERROR(CheckHeadroom(assignment.reactors()));
-  auto impl = std::make_unique<Impl>(options, std::move(assignment));
+  const absl::StatusOr<env::PosixReactor::Options> polling = ParsePolling(options.poll);
+  if (!polling.ok()) return polling.status();
+  auto impl = std::make_unique<Impl>(options, std::move(assignment), *polling);
   SP_RETURN_IF_ERROR(impl->Start());
   return std::unique_ptr<NodeServer>(new NodeServer(std::move(impl)));
 }

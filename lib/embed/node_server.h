@@ -78,6 +78,8 @@ struct NodeServerOptions {
   std::function<std::string()> current_disk_key = nullptr;
   // Replaces `adapts_disk_memory`: the index caches of all nodes that are given it stay within it.
   std::shared_ptr<chunkstore::SharedBudget> shared_budget = nullptr;
+  // "auto", "on" or "off": whether reactors poll between requests (docs/performance.md).
+  std::string poll = "off";
 };
 
 // kInvalidArgument: nobody could be told this address, since it is that of no one machine

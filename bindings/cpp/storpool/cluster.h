@@ -46,6 +46,11 @@ struct ConnectOptions {
   std::chrono::milliseconds timeout = std::chrono::seconds(60);
   // In place of the cluster file, for management only: no volume can be opened. Needs `authority`.
   std::string token = {};
+  // The threads that call Device::Poll do the I/O, and every device is polled. See "event loops" in
+  // <storpool.h>.
+  bool caller_drives = false;
+  std::string poll = {};      // "on", "auto" or "off": poll between requests instead of sleeping
+  bool never_paused = false;  // of a virtual machine, for OpenOptions::direct_reads
 };
 
 struct TrashedVolume {
@@ -275,6 +280,9 @@ inline Result<Cluster> Cluster::Connect(const ConnectOptions& options) {
       {"encryption", options.encryption},
       {"authority", options.authority},
       {"token", options.token},
+      {"driver", options.caller_drives ? "caller" : ""},
+      {"poll", options.poll},
+      {"never_paused", options.never_paused ? "true" : ""},
       {"client", options.client == 0 ? "auto" : std::to_string(options.client)},
       {"timeout", std::to_string(options.timeout.count())}};
   int code = SP_OK;

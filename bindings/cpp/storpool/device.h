@@ -31,6 +31,8 @@ struct OpenOptions {
   bool polled = false;
   std::chrono::milliseconds timeout = std::chrono::seconds(60);  // for opening; negative: no limit
   std::chrono::milliseconds io_timeout = std::chrono::milliseconds(-1);  // see Device::SetTimeout
+  // Reads go to the nearest copy. SP_DIRECT_READS in <storpool.h> says when, and what is promised.
+  bool direct_reads = false;
 };
 
 struct Extent {

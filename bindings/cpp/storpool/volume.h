@@ -63,7 +63,8 @@ class Image {
   // the other of the modes read-only and read-write.
   Result<Device> Open(const OpenOptions& options = {}) const {
     const int mode = (options.read_only || is_snapshot_ ? SP_READ_ONLY : SP_READ_WRITE) |
-                     (options.exclusive ? SP_EXCLUSIVE : 0) | (options.polled ? SP_POLLED : 0);
+                     (options.exclusive ? SP_EXCLUSIVE : 0) | (options.polled ? SP_POLLED : 0) |
+                     (options.direct_reads ? SP_DIRECT_READS : 0);
     sp_volume* volume = nullptr;
     const int code = sp_volume_open(cluster(), reference(), mode, options.timeout.count(), &volume);
     if (code != SP_OK) return Failure(code);

@@ -94,7 +94,7 @@ void PosixReactor::Post(absl::AnyInvocable<void()> fn) {
     posted_.push_back(std::move(fn));
   }
   posted_any_.store(true);
-  Wake();
+  if (!Wake() && options_.on_posted) options_.on_posted();
 }
 
 void PosixReactor::Stop() {
@@ -102,10 +102,11 @@ void PosixReactor::Stop() {
   Wake();
 }
 
-void PosixReactor::Wake() {
-  if (!asleep_.exchange(false)) return;
+bool PosixReactor::Wake() {
+  if (!asleep_.exchange(false)) return false;
   const uint64_t one = 1;
   [[maybe_unused]] const ssize_t written = write(wake_fd_, &one, sizeof one);
+  return true;
 }
 
 void PosixReactor::Run() {
@@ -124,6 +125,26 @@ bool PosixReactor::RunUntil(const std::function<bool()>& done, Duration limit) {
   return true;
 }
 
+void PosixReactor::Drive(Duration limit, absl::FunctionRef<bool()> done) {
+  const Instant end = (now_ = clock_.Now()) + limit;
+  was_interrupted_ = false;
+  Flush();
+  while (!done()) {
+    Turn(end - now_);
+    Flush();
+    if (now_ >= end || was_interrupted_) break;
+  }
+  if (!timers_.empty() && (alarm_at_ <= now_ || timers_.next() < alarm_at_))
+    SetAlarm(timers_.next());
+}
+
+void PosixReactor::Flush() {
+  while (!hooks_.empty()) {
+    in_turn_ = true;
+    RunPhases();
+  }
+}
+
 void PosixReactor::Turn(Duration wait) {
   ++counters_.turns;
   Poll(wait);
@@ -137,6 +158,10 @@ void PosixReactor::Turn(Duration wait) {
   events_done_ = events_count_ = 0;
   if (posted_any_.load(std::memory_order_relaxed)) RunPosted();
   timers_.FireDue(now_);
+  RunPhases();
+}
+
+void PosixReactor::RunPhases() {
   past_forward_ = false;
   hooks_.Run(Phase::kForward);
   past_forward_ = true;
@@ -158,29 +183,38 @@ void PosixReactor::RunPosted() {
   running_.clear();
 }
 
+bool PosixReactor::Spin(Duration limit) {
+  const Instant end = now_ + limit;
+  do {
+    events_count_ = EpollWait(Duration());
+    const Instant before = std::exchange(now_, clock_.Now());
+    polling_.OnRound(now_, now_ - before);
+    if (events_count_ > 0 || posted_any_.load() || stop_.load()) return true;
+    sched_yield();  // Who is waited for may have been woken on this core.
+  } while (now_ < end);
+  return false;
+}
+
 // Fills events_ and sets the time of the turn.
 void PosixReactor::Poll(Duration wait) {
-  if (!timers_.empty()) wait = std::min(wait, timers_.next() - clock_.Now());
-  const Duration spin = std::max(options_.spin, std::exchange(expected_within_, {}));
+  const Instant began = now_ = clock_.Now();
+  if (!timers_.empty()) wait = std::min(wait, timers_.next() - began);
+  const Duration spin = std::max(polling_.WindowAt(began), std::exchange(expected_within_, {}));
   if (spin > Duration() && wait > Duration() && hooks_.empty()) {
-    const Instant end = clock_.Now() + std::min(wait, spin);
-    do {
-      events_count_ = EpollWait(Duration());
-      now_ = clock_.Now();
-      if (events_count_ > 0 || posted_any_.load() || stop_.load()) return;
-      sched_yield();  // Who is waited for may have been woken on this core.
-    } while (now_ < end);
-    wait = wait - spin;
+    if (Spin(std::min(wait, spin))) return polling_.OnWork(now_ - began);
+    wait = wait - (now_ - began);
   }
   if (wait <= Duration() || !hooks_.empty()) {
     events_count_ = EpollWait(Duration());
-  } else {
-    asleep_.store(true);
-    const bool stay_awake = posted_any_.load() || stop_.load();
-    events_count_ = EpollWait(stay_awake ? Duration() : wait);
-    if (!asleep_.exchange(false)) ++counters_.wakes;
+    now_ = clock_.Now();
+    return;
   }
+  asleep_.store(true);
+  const bool stay_awake = posted_any_.load() || stop_.load();
+  events_count_ = EpollWait(stay_awake ? Duration() : wait);
+  if (!asleep_.exchange(false)) ++counters_.wakes;
   now_ = clock_.Now();
+  polling_.OnWork(now_ - began);
 }
 
 // A sleep with a limit starts a timer of the kernel and cancels it, each time. A busy reactor
@@ -189,12 +223,16 @@ bool PosixReactor::AlarmRingsWithin(Duration wait) {
   const Instant now = clock_.Now();
   if (alarm_at_ > now && alarm_at_ <= now + wait) return true;
   if (woken_early_ < kWokenEarlyWhenBusy) return false;
-  alarm_at_ = now + wait;
+  SetAlarm(now + wait);
+  return true;
+}
+
+void PosixReactor::SetAlarm(Instant when) {
+  alarm_at_ = when;
   const int64_t at_ns = (alarm_at_ - Instant::FromNanos(0)).nanos();
   const itimerspec at = {{}, {at_ns / 1'000'000'000, at_ns % 1'000'000'000}};
   ++counters_.controls;
   SP_CHECK(timerfd_settime(alarm_fd_, TFD_TIMER_ABSTIME, &at, nullptr) == 0);
-  return true;
 }
 
 int PosixReactor::EpollWait(Duration wait) {
@@ -211,6 +249,7 @@ int PosixReactor::EpollWait(Duration wait) {
     woken_early_ = by_work ? std::min(woken_early_ + 1, kWokenEarlyWhenBusy) : 0;
   }
   SP_CHECK(count >= 0 || errno == EINTR);
+  if (count < 0) was_interrupted_ = true;
   return std::max(count, 0);
 }
 

@@ -14,9 +14,11 @@
 #include <mutex>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "lib/base/buffer.h"
 #include "lib/env/phase_queue.h"
 #include "lib/env/posix/counters.h"
+#include "lib/env/posix/polling.h"
 #include "lib/env/posix/posix_clock.h"
 #include "lib/env/reactor.h"
 #include "lib/env/timer_queue.h"
@@ -35,6 +37,9 @@ class PosixReactor : public Reactor {
   struct Options {
     // Polls without sleeping for so long after the last work: trades CPU for the time of a wake-up.
     Duration spin;
+    bool spin_needs_own_core = false;  // see Polling
+    // Called by Post, unless a turn sleeps and is woken for it: for an owner that does not Run.
+    std::function<void()> on_posted = nullptr;
   };
 
   PosixReactor() : PosixReactor(Options()) {}
@@ -50,6 +55,12 @@ class PosixReactor : public Reactor {
   void Turn(Duration wait);
   // Turns until `done` is true; false if it was not within `limit`. For tests and tools.
   bool RunUntil(const std::function<bool()>& done, Duration limit);
+
+  // For the loop of a host program: sends what is queued, then turns until `done`, a signal, or
+  // `limit`. Afterwards descriptor() is readable whenever there is work other than what is posted.
+  void Drive(Duration limit, absl::FunctionRef<bool()> done);
+  int descriptor() const { return epoll_fd_; }
+  bool has_posted() const { return posted_any_.load(); }  // Any thread.
 
   void Post(absl::AnyInvocable<void()> fn) override;
   void Schedule(Phase phase, PhaseHook* hook) override { hooks_.Add(phase, hook); }
@@ -84,7 +95,13 @@ class PosixReactor : public Reactor {
   static constexpr size_t kReceiveBytes = 256 << 10;
 
   void Control(int operation, int fd, uint32_t epoll_events, FdHandler* handler);
-  void Wake();
+  // False: it was not asleep.
+  bool Wake();
+  void RunPhases();
+  void Flush();
+  // False: no work has come.
+  bool Spin(Duration limit);
+  void SetAlarm(Instant at);
   void Poll(Duration wait);
   int EpollWait(Duration wait);
   bool AlarmRingsWithin(Duration wait);
@@ -95,6 +112,8 @@ class PosixReactor : public Reactor {
   const int epoll_fd_;
   const int wake_fd_;
   const int alarm_fd_;
+  Polling polling_{options_.spin, options_.spin_needs_own_core};
+  bool was_interrupted_ = false;
   Instant alarm_at_;
   int woken_early_ = 0;  // sleeps in a row that something has ended before their time
   Instant now_;

@@ -30,12 +30,20 @@ class ReactorThread::Gate {
 
 ReactorThread::ReactorThread() : thread_([this] { reactor_.Run(); }) {}
 
-ReactorThread::ReactorThread(const std::string& name) : ReactorThread() {
+ReactorThread::ReactorThread(const std::string& name, const env::PosixReactor::Options& options,
+                             bool is_shared)
+    : reactor_([&] {
+        env::PosixReactor::Options own = options;
+        if (is_shared) own.on_posted = [this] { sharing_->OnPosted(); };
+        return own;
+      }()) {
+  if (is_shared) sharing_.emplace(reactor_);
+  thread_ = std::thread([this] { sharing_ ? sharing_->Serve() : reactor_.Run(); });
   Run([&name] { pthread_setname_np(pthread_self(), name.c_str()); });
 }
 
 ReactorThread::~ReactorThread() {
-  reactor_.Stop();
+  sharing_ ? sharing_->Stop() : reactor_.Stop();
   thread_.join();
 }
 

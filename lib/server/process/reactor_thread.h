@@ -3,12 +3,14 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <thread>
 #include <utility>
 
 #include "absl/functional/any_invocable.h"
 #include "lib/env/posix/posix_reactor.h"
+#include "lib/server/process/reactor_sharing.h"
 
 namespace storpool::embed {
 
@@ -16,7 +18,9 @@ class ReactorThread {
  public:
   ReactorThread();
   // `name` is what top and perf show; at most 15 characters.
-  explicit ReactorThread(const std::string& name);
+  // With `is_shared`, other threads run the reactor too (reactor_sharing.h).
+  explicit ReactorThread(const std::string& name, const env::PosixReactor::Options& options = {},
+                         bool is_shared = false);
   ReactorThread(const ReactorThread&) = delete;
   ReactorThread& operator=(const ReactorThread&) = delete;
   // Ends the thread after its turn. What lives on the reactor must be gone.
@@ -24,6 +28,8 @@ class ReactorThread {
 
   env::PosixReactor& reactor() { return reactor_; }
 
+  // Runs `fn` on this thread as the reactor's. False unless that is shared and free.
+  bool TryRun(absl::FunctionRef<void()> fn) { return sharing_ && sharing_->TryRun(fn); }
   // Runs `fn` on the reactor and waits for it. Not from the reactor's own thread.
   void Run(absl::AnyInvocable<void()> fn);
 
@@ -37,6 +43,7 @@ class ReactorThread {
   void RunAndWait(absl::AnyInvocable<void(absl::AnyInvocable<void()> open)> start);
 
   env::PosixReactor reactor_;
+  std::optional<ReactorSharing> sharing_;
   std::thread thread_;
 };
 

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from ._errors import BY_RESULT, Error
 
 SECTOR = 512
-READ_ONLY, READ_WRITE, EXCLUSIVE, POLLED = 0, 1, 0x100, 0x200
+READ_ONLY, READ_WRITE, EXCLUSIVE, POLLED, DIRECT_READS = 0, 1, 0x100, 0x200, 0x400
 
 
 class Extent(NamedTuple):

@@ -74,20 +74,24 @@ class _Image:
             return _infos(self.cluster, "sp_volume_stat", self._reference)[0]
 
     def open(self, mode: Mode = "rb", *, exclusive: bool = False,
-             io_timeout: float | None = None) -> File:
+             io_timeout: float | None = None, direct_reads: bool = False) -> File:
         """Opens it as a binary file. `exclusive` holds the write lock until the file is closed.
 
         Once a request has waited for `io_timeout` seconds, all raise TimedOutError, and the volume
         must be opened again. An abandoned write may be done or not, but not later than that.
+
+        With `direct_reads` the nearest copy answers reads; see SP_DIRECT_READS in storpool.h.
         """
-        return File(self.cluster, self._open(mode, exclusive, io_timeout, 0), self.name, mode)
+        flags = _native.DIRECT_READS if direct_reads else 0
+        return File(self.cluster, self._open(mode, exclusive, io_timeout, flags), self.name, mode)
 
     @contextlib.asynccontextmanager
     async def open_async(self, mode: Mode = "rb", *, exclusive: bool = False,
-                         io_timeout: float | None = None) -> AsyncIterator[AsyncDevice]:
+                         io_timeout: float | None = None,
+                         direct_reads: bool = False) -> AsyncIterator[AsyncDevice]:
         """Opens it for asyncio, for the duration of an `async with` block."""
-        opening = _threads.start_async(
-            lambda: self._open(mode, exclusive, io_timeout, _native.POLLED))
+        flags = _native.POLLED | (_native.DIRECT_READS if direct_reads else 0)
+        opening = _threads.start_async(lambda: self._open(mode, exclusive, io_timeout, flags))
         try:
             handle = await asyncio.shield(opening)
         except asyncio.CancelledError:  # the thread cannot be cancelled, and may take the lock
