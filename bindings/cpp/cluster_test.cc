@@ -170,6 +170,53 @@ TEST_F(ClusterTest, PolledCallbacksRunOnTheCallersThread) {
   EXPECT_EQ(calls, 3);
 }
 
+// How often the threads of the library's clients have gone to sleep.
+int64_t SleepsOfClientThreads() {
+  int64_t sleeps = 0;
+  for (const auto& task : std::filesystem::directory_iterator("/proc/self/task")) {
+    std::ifstream status(task.path() / "status");
+    std::string key, value;
+    if (!(status >> key >> value) || !value.starts_with("client/")) continue;
+    while (status >> key) {
+      if (key == "voluntary_ctxt_switches:" && status >> value) sleeps += std::stoll(value);
+    }
+  }
+  return sleeps;
+}
+
+TEST_F(ClusterTest, ACallerThatDrivesWakesNoOtherThread) {
+  const Cluster driven = Cluster::Connect({.metadata = box_.admin_address(),
+                                           .cluster_file = Path("box/appliance/cluster"),
+                                           .caller_drives = true})
+                             .value();
+  auto device = driven.GetVolume(volume_.name())
+                    .value()
+                    .Open({.exclusive = true, .direct_reads = true})
+                    .value();
+  device.Write(0, Block('x')).value();
+  constexpr int kRequests = 2000;
+  int calls = 0;
+  auto block = Block('-');
+  const auto done = [&](const Result<>& result) { calls += result ? 1 : 0; };
+  const int64_t before = SleepsOfClientThreads();
+  const auto began = std::chrono::steady_clock::now();
+  for (int i = 0; i < kRequests; ++i) {
+    device.AsyncRead(0, block, &done).value();
+    pollfd ready = {device.fd(), POLLIN, 0};
+    while (device.Poll().value() == 0) ASSERT_EQ(poll(&ready, 1, 60'000), 1);
+    if (i % 2 == 0) device.Read(0, block).value();
+  }
+  EXPECT_EQ(calls, kRequests);
+  EXPECT_EQ(block, Block('x'));
+  // Timers and heartbeats wake them by the time that has passed, not by the number of requests.
+  const auto took = std::chrono::steady_clock::now() - began;
+  EXPECT_LT(SleepsOfClientThreads() - before, 50 + took / std::chrono::milliseconds(10));
+
+  device.AsyncRead(0, block, &done).value();
+  device.Close().value();
+  EXPECT_EQ(calls, kRequests + 1);
+}
+
 TEST_F(ClusterTest, TheWriteLockLastsUntilCloseOrAForcedDetach) {
   const Volume remote = Cluster::Connect(Remote(box_))->GetVolume("db").value();
   {

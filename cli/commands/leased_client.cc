@@ -37,6 +37,7 @@ absl::StatusOr<std::unique_ptr<LeasedClient>> LeasedClient::Start(Session& sessi
   options.encryption = world.Setting("STORPOOL_ENCRYPTION");
   options.authority = world.Setting("STORPOOL_AUTHORITY");
   options.leased = true;
+  options.direct_reads = true;
   options.nbd.clear();
   if (serves_nbd) {
     std::string directory = "/tmp/storpoolctl-XXXXXX";  // TMPDIR can be too long for a socket.

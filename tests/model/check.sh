@@ -19,7 +19,8 @@ check() {
   cc -O1 -w -DSAFETY -o pan pan.c
   ./pan -E -m1000000 -w24 >report || true
   if grep -Eq "$expected" report && ! grep -Eq 'depth too small|out of memory' report; then
-    echo "ok   $model $outcome with ${*:-all rules}: $(awk '/states, stored/ {print $1}' report) states"
+    states=$(awk '/states, stored/ {print $1}' report)
+    echo "ok   $model $outcome with ${*:-all rules}: $states states"
   else
     cat report
     echo "FAIL $model $*"
@@ -37,15 +38,17 @@ check holds reads WB=1
 check holds reads WA=0 WB=1 NE=3
 check holds reads FILL=1 WA=2
 check holds reads FILL=1 WA=0 WB=1
-for switch in NO_RAISE NO_MAXIMUM NO_FRESH NO_RESET_ERROR NO_OVERLAP NO_SERVING NO_HAVE NO_PENDING \
-  NO_BOUND REACH_PENDING REACH_EXCLUDED; do
+for switch in NO_RAISE NO_MAXIMUM NO_FRESH NO_RESET_ERROR NO_OVERLAP NO_SERVING NO_HAVE \
+  NO_PENDING NO_BOUND REACH_PENDING REACH_EXCLUDED; do
   check fails reads $switch
 done
 for switch in NO_SEED NO_RESET_RIGHT NO_RIGHT NO_FENCE NO_FENCED_FIRST NO_FLOOR NO_AWAIT \
   REACH_REGRANT; do
   check fails reads $switch WB=1
 done
-for switch in NO_RESET_LINE NO_SAME_LINE REACH_FILLED; do check fails reads $switch WA=0 FILL=1; done
+for switch in NO_RESET_LINE NO_SAME_LINE REACH_FILLED; do
+  check fails reads $switch WA=0 FILL=1
+done
 
 check holds lease
 for switch in NO_CURRENT NO_CONFIRM NO_WAIT NO_EXPIRY NO_RESET PAUSE REACH_REGAINED; do

@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
-#include "absl/container/node_hash_map.h"
 #include "lib/client/volume/node_connections.h"
 #include "lib/client/volume/request.h"
 #include "lib/directory/directory.h"
@@ -73,7 +72,7 @@ class Mirrors {
   NodeConnections& connections_;
   const ReadIds& read_ids_;
   absl::AnyInvocable<void(Request*)> on_late_;
-  absl::node_hash_map<DiskId, Mirror> mirrors_;    // never erased: requests point to them
+  std::map<DiskId, Mirror> mirrors_;               // never erased: requests point to them
   absl::flat_hash_map<TableId, uint32_t> groups_;  // of the tables' tails
   std::map<uint32_t, uint32_t> node_loads_;        // likewise never erased
   uint32_t repeat_credit_;

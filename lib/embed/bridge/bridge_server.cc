@@ -127,6 +127,7 @@ class RealHost final : public Host, public BridgeServer {
 absl::StatusOr<std::unique_ptr<BridgeServer>> BridgeServer::Start(embed::ClientServerOptions client,
                                                                   const std::string& locations) {
   client.leased = true;
+  client.direct_reads = true;
   client.nbd = "";
   client.name = absl::StrCat("bridge-", absl::Hex(env::PosixEntropy().Next(), absl::kZeroPad16));
   SP_ASSIGN_OR_RETURN(const embed::Encryption encryption,

@@ -334,27 +334,6 @@ void SharedLog::OnBeaten(absl::StatusOr<Result> result) {
   if (!current_.empty() || reactor_.Now() - beat_sent_at_ > options_.beat) Beat();
 }
 
-void SharedLog::WhenCurrent(absl::AnyInvocable<void()> then) {
-  if (role_ != Role::kLeads) return;
-  const Instant now = reactor_.Now();
-  if (now - beaten_at_ < options_.silence - options_.answers) return then();
-  current_.push_back({now, std::move(then)});
-  Beat();
-}
-
-void SharedLog::WhenConfirmed(absl::AnyInvocable<void()> then) {
-  if (role_ == Role::kLeads) for_next_beat_.push_back(std::move(then));
-}
-
-void SharedLog::RunCurrent(Instant asked_until) {
-  const auto last = std::find_if(current_.begin(), current_.end(),
-                                 [&](const Current& one) { return one.asked > asked_until; });
-  std::vector<Current> ready(std::make_move_iterator(current_.begin()),
-                             std::make_move_iterator(last));
-  current_.erase(current_.begin(), last);
-  for (Current& one : ready) one.then();
-}
-
 // Another daemon leads. What is under way is sent on until it is answered: only that says whether
 // an earlier copy has made it.
 void SharedLog::FollowUnlessOurs(const std::string& term) {

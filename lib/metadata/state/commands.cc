@@ -43,8 +43,6 @@ absl::Status ApplyToVolumes(Records& r, const Command& command, Outcome& out) {
       return Apply(r, command.advance_move(), out);
     case Command::kSessionMoved:
       return Apply(r, command.session_moved(), out);
-    case Command::kAdmitWriter:
-      return Apply(r, command.admit_writer(), out);
     case Command::kRenewSession:
       return Apply(r, command.renew_session(), out);
     case Command::kFreezeVolume:
@@ -84,6 +82,8 @@ absl::Status ApplyToHosts(Records& r, const Command& command, Outcome& out) {
   switch (command.what_case()) {
     case Command::kChangeHost:
       return Apply(r, command.change_host(), out);
+    case Command::kAdmitWriter:
+      return Apply(r, command.admit_writer(), out);
     case Command::kStopDaemons:
       return Apply(r, command.stop_daemons(), out);
     case Command::kSetMaintenance:
