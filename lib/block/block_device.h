@@ -64,6 +64,9 @@ class BlockIo {
   // kRead: any mirror may answer. After a forced detach it may then miss the writes of later
   // sessions, where it would otherwise fail (design 5.13).
   bool direct = false;
+  // kRead, optional: the buffer that `target` covers. The device may replace both by a buffer that
+  // has the bytes, which saves a copy.
+  Buffer* target_owner = nullptr;
 };
 
 class BlockDevice {

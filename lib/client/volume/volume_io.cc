@@ -1,5 +1,6 @@
 // The requests of a volume: taken apart, sent, answered.
 #include <algorithm>
+#include <cstring>
 #include <string_view>
 #include <utility>
 
@@ -49,6 +50,23 @@ wire::WriteOp OpOf(const Request& write) {
   if (write.kind == RequestKind::kHole) return wire::WriteOp::kHole;
   if (write.kind != RequestKind::kFill) return wire::WriteOp::kWrite;
   return write.payload.empty() ? wire::WriteOp::kFillHole : wire::WriteOp::kFill;
+}
+
+// The usual answer, which is the caller's bytes as they are: handed over, or copied in one piece.
+bool TakeWhole(const Request& read, const wire::ReadAnswer& answer) {
+  const size_t size_bytes = answer.payload.size();
+  if (read.kind != RequestKind::kRead || read.call->io->op != block::BlockOp::kRead ||
+      size_bytes != read.part.size_bytes() || size_bytes != size_t{answer.blocks} * kBlockBytes) {
+    return false;
+  }
+  block::BlockIo& io = *read.call->io;
+  if (io.target_owner != nullptr && size_bytes == io.size_bytes) {
+    *io.target_owner = answer.payload;
+    io.target = answer.payload.span();
+  } else {
+    std::memcpy(io.target.data() + read.part.at_bytes, answer.payload.data(), size_bytes);
+  }
+  return true;
 }
 
 }  // namespace
@@ -277,7 +295,7 @@ std::optional<absl::Status> Volume::TakeRead(Request* request, const wire::ReadA
   BlockBits absent;
   // Of a fill's base, what is here already is no part.
   ReadSink sink = request->fill != nullptr ? ReadSink(part, {}, {}, 0) : SinkOf(*request);
-  TakeOwn(answer, has_parents(), sink, absent);
+  if (!TakeWhole(*request, answer)) TakeOwn(answer, has_parents(), sink, absent);
   if (request->fill != nullptr) {
     request->fill->absent = absent;
     request->fill->data = BlockBits();

@@ -56,6 +56,29 @@ TEST_F(VolumeTest, AnAnswerByAnotherMemberCountsAndTheSecondOneDoesNot) {
   EXPECT_EQ(io->done, 1);
 }
 
+TEST_F(VolumeTest, OnlyAnAnswerThatIsTheWholeReadReplacesItsBuffer) {
+  struct Case {
+    uint64_t offset_bytes, size_bytes;
+    bool is_replaced;
+  };
+  for (const Case& one :
+       {Case{4096, 8192, true}, Case{512, 4096, false}, Case{kChunkBytes - 4096, 8192, false}}) {
+    const Buffer first = pool.AllocateZeroed(one.size_bytes);
+    Buffer memory = first;
+    block::TestIo io;
+    block::Prepare(&io, block::BlockOp::kRead, one.offset_bytes, one.size_bytes);
+    io.target = memory.span();
+    io.target_owner = &memory;
+    volume->Start(&io);
+    for (Run(); io.done == 0; Run()) {
+      nodes.Deliver("n3", Filled(nodes.Take<wire::ReadRequest>("n3"), 9));
+    }
+    EXPECT_EQ(memory.data() != first.data(), one.is_replaced) << one.offset_bytes;
+    EXPECT_EQ(memory.data(), io.target.data());
+    EXPECT_TRUE(std::ranges::equal(memory.span(), std::vector<uint8_t>(one.size_bytes, 9)));
+  }
+}
+
 TEST_F(VolumeTest, AReadGoesToTheTailAndHolesAreZeroes) {
   block::TestIo* io = Read(512, 8192);
   Run();

@@ -56,6 +56,7 @@ void Session::Operation::Prepare(const Request& asked, BufferPool& pool) {
   if (op == block::BlockOp::kRead) {
     memory_ = pool.Allocate(asked.size_bytes);
     target = memory_.span();
+    target_owner = &memory_;
   } else if (IsWrittenZeroes(asked)) {
     memory_ = pool.AllocateZeroed(CostBytes(asked));
     zeroes_left_bytes_ = asked.size_bytes;

@@ -83,7 +83,8 @@ void Request::Load(GuestMemory& memory) {
   BufferPool& pool = disk_.device().pool();
   if (op == BlockOp::kRead) {
     read_buffer_ = pool.Allocate(size_bytes);
-    data_for_guest_ = target = read_buffer_.span();
+    target = read_buffer_.span();
+    target_owner = &read_buffer_;
   } else if (op == BlockOp::kWrite) {
     // Blocks of the volume are aligned in memory, so that they are sent without another copy.
     const size_t within = offset_bytes % kBlockBytes;
@@ -105,6 +106,7 @@ void Request::Advance(GuestMemory& memory) {
 
 void Request::OnDone(const absl::Status& status) {
   if (queue == nullptr) return disk_.OnAbandonedDone(*this);
+  if (op == BlockOp::kRead) data_for_guest_ = target;
   result = status.ok() ? RequestStatus::kOk : RequestStatus::kIoError;
   queue->OnDone(*this, status);
 }

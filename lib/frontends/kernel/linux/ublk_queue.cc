@@ -189,6 +189,7 @@ void UblkQueue::Begin(Request& request) {
       request.op = block::BlockOp::kRead;
       request.memory = device_->pool().Allocate(size);
       request.target = request.memory.span();
+      request.target_owner = &request.memory;
       break;
     case UBLK_IO_OP_WRITE: {
       request.op = block::BlockOp::kWrite;
