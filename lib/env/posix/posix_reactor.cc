@@ -29,6 +29,7 @@ struct SchedulingAttributes {
 static_assert(sizeof(SchedulingAttributes) == 48);
 
 constexpr int kWokenEarlyWhenBusy = 8;
+constexpr int kFlushRoundsMax = 16;
 constexpr Duration kSliceOfCore = Duration::Micros(300);
 
 // A turn is short, and others wait for what it sends. A thread that asks for short slices is let in
@@ -134,15 +135,19 @@ void PosixReactor::Drive(Duration limit, absl::FunctionRef<bool()> done) {
     Flush();
     if (now_ >= end || was_interrupted_) break;
   }
-  if (!timers_.empty() && (alarm_at_ <= now_ || timers_.next() < alarm_at_))
+  if (!timers_.empty() && (alarm_at_ <= now_ || timers_.next() < alarm_at_)) {
     SetAlarm(timers_.next());
+  }
 }
 
+// Work that keeps making more work is left to the next turn, for which the descriptor is made
+// ready.
 void PosixReactor::Flush() {
-  while (!hooks_.empty()) {
+  for (int round = 0; round < kFlushRoundsMax && !hooks_.empty(); ++round) {
     in_turn_ = true;
     RunPhases();
   }
+  if (!hooks_.empty()) eventfd_write(wake_fd_, 1);
 }
 
 void PosixReactor::Turn(Duration wait) {
