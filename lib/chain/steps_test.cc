@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <functional>
 #include <vector>
 
 namespace storpool::chain {
@@ -220,6 +221,66 @@ TEST_F(ReadsTest, TheEndOfTheEpochRefusesAll) {
   EXPECT_EQ(Take<AnswerRead>().size(), 2u);
   EXPECT_TRUE(state_.reads_again.empty());
   EXPECT_EQ(state_.kept_bytes, 0u);
+}
+
+// A member's rules for direct reads (5.13). It has version 8, and knows that 5 is committed.
+class DirectTest : public ReadsTest {
+ protected:
+  DirectTest() {
+    state_.durable = Version(kEpoch, 8);
+    state_.committed = Version(kEpoch, 5);
+    direct_.known = Version(kEpoch, 7);
+    direct_.read.chain = kChain;
+    direct_.read.epoch = kEpoch;
+    direct_.read.session = kSession;
+    direct_.read.line_version = line_.version;
+    direct_.read.lineage = kLineage;
+    direct_.read.blocks = {0, kRequestBlocksMax};
+  }
+  wire::Result ResultOf(const std::function<void()>& during_lookup = [] {}) {
+    OnDirectRead(state_, direct_, /*client=*/1, line_, effects_);
+    lookups_ = All<StoreRead>(effects_);
+    during_lookup();
+    for (const StoreRead& lookup : lookups_) Answer(lookup);
+    EXPECT_EQ(Count<Send>(), 0u);
+    return Take<AnswerRead>().at(0).answer.result;
+  }
+
+  wire::DirectRead direct_;
+  std::vector<StoreRead> lookups_;
+};
+
+TEST_F(DirectTest, ItReadsPendingEntriesUpToKAndCommitsNothing) {
+  ASSERT_EQ(ResultOf(), wire::Result::kOk);
+  EXPECT_EQ(lookups_[0].pending_up_to, direct_.known);
+  EXPECT_FALSE(lookups_[0].include_pending);
+  EXPECT_EQ(state_.committed, Version(kEpoch, 5));
+}
+
+TEST_F(DirectTest, ItNeedsK) {
+  direct_.known = Version(kEpoch, 9);
+  EXPECT_EQ(ResultOf(), wire::Result::kNotServing);
+}
+
+TEST_F(DirectTest, ItNeedsTheEpochAndMustServeInIt) {
+  direct_.read.epoch = Epoch(6);
+  EXPECT_EQ(ResultOf(), wire::Result::kWrongEpoch);
+  direct_.read.epoch = kEpoch;
+  state_.role = Role::kSyncing;
+  EXPECT_EQ(ResultOf(), wire::Result::kNotServing);
+}
+
+TEST_F(DirectTest, ItNeedsExactlyTheLine) {
+  line_.version = LineVersion(2);
+  for (const uint32_t version : {1, 3}) {
+    direct_.read.line_version = LineVersion(version);
+    EXPECT_EQ(ResultOf(), wire::Result::kStaleLine);
+  }
+}
+
+TEST_F(DirectTest, AFenceDuringTheLookupCounts) {
+  EXPECT_EQ(ResultOf([this] { RaiseMinimum(state_, RaiseTo(2).front(), effects_); }),
+            wire::Result::kFenced);
 }
 
 // Of a running resync.

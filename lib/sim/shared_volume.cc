@@ -39,8 +39,10 @@ class SharedVolume::User final : public ClientUser {
     if (other && volume.other_writers().empty() && owner_.fenced_.contains(*other)) {
       owner_.successors_.insert({*other, *session()});
     }
-    for (const bool writes : {true, false, false, false, false})
+    // A session that only reads is the last to learn of its fence.
+    for (const bool writes : {!owner_.random_.OneIn(1, 3), false, false, false, false}) {
       lanes_.emplace_back(*this, reactor, writes).Pause();
+    }
   }
   void OnDetach() override { is_detaching_ = true; }
   void OnVolumeGone() override {
@@ -78,9 +80,10 @@ class SharedVolume::User final : public ClientUser {
     if (lane.writes) lane.block = lane.block / 2 * 2 + index_;
     // A read behind a write that is stuck would be stuck too, and soon no lane would be left.
     const bool is_behind_write =
-        !lane.writes && lanes_[0].block == lane.block && !lanes_[0].pause.active();
-    if (is_behind_write && lanes_[0].began + kSharedStuckTime < reactor_->Now())
+        &lane != &lanes_[0] && lanes_[0].block == lane.block && !lanes_[0].pause.active();
+    if (is_behind_write && lanes_[0].began + kSharedStuckTime < reactor_->Now()) {
       return lane.Pause();
+    }
     lane.began = reactor_->Now();
     Block& block = owner_.blocks_[lane.block];
     lane.op = lane.writes ? block::BlockOp::kWrite : block::BlockOp::kRead;
@@ -126,7 +129,7 @@ class SharedVolume::User final : public ClientUser {
   const size_t index_;
   client::Volume* volume_ = nullptr;
   env::Reactor* reactor_ = nullptr;
-  std::deque<Lane> lanes_;  // the first one writes
+  std::deque<Lane> lanes_;  // only the first one may write
   bool is_detaching_ = false;
   bool has_read_outdated_ = false;
   std::array<uint64_t, kBlocks> own_ = {};  // acknowledged to this session

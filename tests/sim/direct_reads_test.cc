@@ -181,6 +181,13 @@ TEST_F(DirectReadsTest, ASecondWriterWaitsOutTheLeaseOfASilentClient) {
   EXPECT_EQ(frames_[wire::FrameType::kDirectRead], 0);
 }
 
+TEST_F(DirectReadsTest, ALeaderThatCannotProveThatItLeadsGivesNoLease) {
+  Begin({.metadata_daemons = 3, .seams = {}});
+  cluster_->metadata().SetStoreLatency(Duration::Seconds(30));
+  Pass(Duration::Millis(kWriterLeaseMs + 100));
+  EXPECT_FALSE(ReadsDirectly());
+}
+
 TEST_F(DirectReadsTest, ALockNeedsNoMetadata) {
   Begin({.seams = {}}, /*locks=*/true);
   cluster_->metadata().CrashAll(false);
