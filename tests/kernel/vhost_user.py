@@ -14,9 +14,10 @@ import time
 from collections.abc import Iterator
 
 from tests.docs.manual import blocks
-from tests.integration.fixture import MIB, VOLUME, RunningCluster, in_background, wait_for_line
+from tests.integration.fixture import MIB, VOLUME, in_background, wait_for_line
 from tests.kernel.small_guest import SmallGuest, wait_for
-from tools.cluster import Cluster, CommandFailed, Process
+from tests.monitoring.monitored import MonitoredCluster, WithMetrics, direct_reads
+from tools.cluster import CommandFailed
 
 SNAPSHOT = "blank"
 LIMIT_S = 300
@@ -34,17 +35,16 @@ def qemu_options(volume_socket: str, snapshot_socket: str) -> str:
 
 
 class Scenario:
-    def __init__(self, cluster: Cluster, ends: contextlib.ExitStack) -> None:
+    def __init__(self, cluster: WithMetrics, ends: contextlib.ExitStack) -> None:
         self.cluster, self.ends = cluster, ends
         self.migrations = itertools.count()
-        second = Process("client", 2, cluster.client.command, f"{cluster.folder}/client2.log")
-        self.clients = {1: cluster.client, 2: second}
+        self.clients = {1: cluster.client, 2: cluster._new_client(2, "")}
         cluster.ctl("detach", "volume", VOLUME, "client", "1")
         cluster.ctl("volume", VOLUME, "snapshot", SNAPSHOT)
         for number, client in self.clients.items():
             if client.running():
                 client.stop()
-            client.set_flags(id=number, nbd=f"unix:{cluster.folder}/nbd{number}",
+            client.set_flags(never_paused=True, nbd=f"unix:{cluster.folder}/nbd{number}",
                              vhost=f"{cluster.folder}/vhost{number}", reactors=2)
             client.start()
             ends.callback(client.kill)
@@ -164,9 +164,11 @@ class Scenario:
         self.migrate_on_one_host()
 
     def migrate_under_load(self) -> None:
+        assert direct_reads(self.cluster, 1) > 0
         self.migrate(2, contextlib.nullcontext())
         self.cluster.ctl("detach", "volume", VOLUME, "client", "1")
         self.expect_progress(500)
+        assert direct_reads(self.cluster, 2) > 0
 
     def pause_while_volume_is_down(self) -> None:
         with self.volume_down():
@@ -181,7 +183,7 @@ class Scenario:
 
 
 def main() -> None:
-    with RunningCluster(size_mib=64) as cluster, contextlib.ExitStack() as ends:
+    with MonitoredCluster(size_mib=64) as cluster, contextlib.ExitStack() as ends:
         scenario = Scenario(cluster, ends)
         for step in (scenario.check_devices, scenario.limit_iops, scenario.kill_client,
                      scenario.kill_node, scenario.grow, scenario.grow_while_client_is_stopped,

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from tests.integration.fixture import RunningCluster, programs
-from tests.monitoring.prometheus import name_of
+from tests.monitoring.prometheus import get, name_of
 from tools.cluster import Cluster, Process
 
 
@@ -24,3 +24,15 @@ class MonitoredCluster(RunningCluster):
                               disks_per_node=self.disks_per_node, disk_size=self.disk_size)
         cluster.metrics = {}
         return cluster
+
+
+def total(cluster: WithMetrics, daemon: str, metric: str, *labels: str) -> float:
+    """The sum of a daemon's series that have all these labels."""
+    status, text = get(f"http://{cluster.metrics[daemon]}/metrics", f"Bearer {cluster.token()}")
+    assert status == 200, text
+    return sum(float(line.split()[-1]) for line in text.splitlines()
+               if line.startswith(f"storpool_{metric}{{") and all(one in line for one in labels))
+
+
+def direct_reads(cluster: WithMetrics, client: int) -> float:
+    return total(cluster, f"client{client}", "volume_direct_reads_total")

@@ -9,9 +9,8 @@
 namespace storpool::embed {
 
 inline constexpr char kPollHelp[] =
-    "poll for work between requests instead of sleeping, which is faster and uses more CPU; an "
-    "idle "
-    "reactor sleeps. auto: only while a reactor has a core to itself; on; off";
+    "poll for work between requests instead of sleeping, which is faster and uses more CPU; "
+    "an idle reactor sleeps. auto: only while a reactor has a core to itself; on; off";
 
 absl::StatusOr<env::PosixReactor::Options> ParsePolling(std::string_view text);
 

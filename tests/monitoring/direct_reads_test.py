@@ -1,0 +1,57 @@
+"""Where real daemons send direct reads, by their metrics. The client shares a host with node 1."""
+import subprocess
+import unittest
+
+from tests.integration.aging import age
+from tests.integration.fixture import VOLUME, restart
+from tests.monitoring.monitored import MonitoredCluster, direct_reads, total
+
+BLOCKS = 8192  # of the volume
+
+
+class DirectReadsTest(unittest.TestCase):
+    def fio(self, cluster, pattern, depth):
+        subprocess.run(["fio", "--name=v", "--ioengine=nbd", f"--uri={cluster.nbd_uri(VOLUME)}",
+                        f"--rw={pattern}", "--bs=4k", f"--iodepth={depth}", "--verify=crc32c",
+                        f"--do_verify={int('read' in pattern)}", "--verify_state_save=0"],
+                       check=True, stdout=subprocess.DEVNULL)
+
+    def read_shares(self, cluster, depth):
+        def served():
+            return [total(cluster, f"node{node}", "disk_bytes_total", 'op="read"', 'hop="store"')
+                    for node in cluster.nodes]
+        before = served()
+        self.fio(cluster, "randread", depth)
+        more = [now - then for now, then in zip(served(), before, strict=True)]
+        print(depth, [round(one / sum(more), 4) for one in more])
+        return [one / sum(more) for one in more]
+
+    def test_reads_are_local_until_the_host_is_busy_or_a_second_writer_comes(self):
+        with MonitoredCluster(size_mib=BLOCKS // 256) as cluster:
+            age(cluster, "t")
+            restart(cluster, cluster.client, never_paused=True)
+            cluster.ctl("attach", "volume", VOLUME, "client", "1")
+            self.fio(cluster, "write", 32)
+            # On a busy machine the local node is sometimes slow, and is then avoided.
+            self.assertGreater(self.read_shares(cluster, 1)[0], 0.8)
+            self.assertLess(max(self.read_shares(cluster, 128)), 0.6)
+            self.assertGreater(direct_reads(cluster, 1), BLOCKS)
+
+            second = cluster._new_client(2, f"unix:{cluster.folder}/nbd2")
+            self.addCleanup(second.kill)
+            second.start()
+            cluster.wait("client 2 is up", lambda: "client 2" in cluster.ctl("service", "list"))
+            cluster.ctl("attach", "volume", VOLUME, "client", "2")
+            before = direct_reads(cluster, 1)
+            self.fio(cluster, "randread", 32)
+            self.assertEqual(direct_reads(cluster, 1), before)
+
+            cluster.ctl("detach", "volume", VOLUME, "client", "2")
+            restart(cluster, cluster.client, direct_reads=False)
+            cluster.ctl("attach", "volume", VOLUME, "client", "1")
+            self.fio(cluster, "randread", 32)
+            self.assertEqual(direct_reads(cluster, 1), 0)
+
+
+if __name__ == "__main__":
+    unittest.main()
