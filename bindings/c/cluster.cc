@@ -88,6 +88,8 @@ absl::Status sp_cluster::Set(std::string_view key, const std::string& value) {
       return absl::InvalidArgumentError("timeout: " + value + " is not a number of milliseconds");
     }
     admin_timeout_ms_ = timeout_ms;
+  } else if (key == "host") {
+    host_name_ = value;
   } else if (key == "driver") {
     if (value != "library" && value != "caller") {
       return absl::InvalidArgumentError("driver: '" + value + "' is not library or caller");
@@ -104,7 +106,7 @@ absl::Status sp_cluster::Set(std::string_view key, const std::string& value) {
     return absl::InvalidArgumentError(absl::StrCat(
         "no such setting: ", std::string(key),
         "; valid settings are metadata, client, cluster, token, encryption, authority, log, "
-        "timeout, driver, poll and never_paused"));
+        "timeout, host, driver, poll and never_paused"));
   }
   keys_set_.emplace(key);
   return absl::OkStatus();
@@ -179,6 +181,7 @@ absl::Status sp_cluster::Start(int64_t timeout_ms) {
   options.authority = authority_;
   options.log = &log_;
   options.state_folder = state_folder;
+  options.host = host_name_;
   options.never_paused = never_paused_;
   options.poll = poll_;
   options.caller_drives = caller_drives_;

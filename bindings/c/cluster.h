@@ -92,6 +92,7 @@ struct sp_cluster {
   int64_t admin_timeout_ms_ = 60'000;
   bool caller_drives_ = false, never_paused_ = false;
   std::string poll_ = "off";
+  std::string host_name_;
   std::set<std::string> keys_set_;
   storpool::capi::HostLog log_;
   std::optional<storpool::capi::GrpcUse> grpc_;

@@ -50,6 +50,7 @@ absl::StatusOr<std::map<std::string, std::string>> MachineSettings(const std::st
       {"cluster", FindClusterFile(settings)},
       {"encryption", settings["STORPOOL_ENCRYPTION"]},
       {"authority", settings["STORPOOL_AUTHORITY"]},
+      {"host", settings["STORPOOL_HOST"]},
       {"never_paused", settings["STORPOOL_CLIENT_NEVER_PAUSED"]},
       {"client", "auto"}};
   if (const auto cluster = embed::LoadClusterFile(keys["cluster"]); cluster.ok()) {

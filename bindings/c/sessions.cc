@@ -156,9 +156,13 @@ int sp_volume_open(sp_cluster* cluster, const char* name, int mode, int64_t time
   if (cluster == nullptr) return Missing("cluster");
   if (const int why = cluster->WhyNotWait(); why != SP_OK) return why;
   const std::optional<Access> access = AccessOf(mode);
-  if (name == nullptr || volume == nullptr || !access.has_value()) {
+  if (name == nullptr || volume == nullptr) {
+    return cluster->Failed(SP_EINVAL, "the name or the output pointer is null");
+  }
+  if (!access.has_value()) {
     return cluster->Failed(SP_EINVAL,
-                           "the name or the output pointer is null, or the mode is unknown");
+                           "the mode must be SP_READ_ONLY, or SP_READ_WRITE with or without "
+                           "SP_EXCLUSIVE; it may add SP_POLLED and SP_DIRECT_READS");
   }
   if (const int why = cluster->WhyNotCall(); why != SP_OK) return why;
   if (cluster->client() == nullptr) {

@@ -152,6 +152,8 @@ sp_cluster* sp_cluster_new(void);
  *                "none", the default: nothing.
  *     timeout    milliseconds that a call of storpool_admin.h may take; negative: no limit.
  *                Default 60000.
+ *     host       this machine's name in the cluster, by which direct reads find the nearest copy.
+ *                Default: its hostname.
  *     driver     which thread does the I/O: "library", the default, or "caller" (see event loops).
  *     poll       "on": that thread polls between requests instead of sleeping, which is faster and
  *                uses more CPU; "auto": only while it has a core to itself; "off", the default.
@@ -365,8 +367,9 @@ int sp_aio_writev(sp_volume* volume, const struct iovec* buffers, int count, uin
  */
 
 /*
- * A descriptor that is readable while completions wait for sp_volume_poll(). It belongs to the
- * handle: do not read or close it. SP_EINVAL unless the volume was opened with SP_POLLED.
+ * A descriptor that is readable while completions wait for sp_volume_poll(), and while the caller
+ * drives also when the connection has other work. It belongs to the handle: do not read or close
+ * it. SP_EINVAL unless the volume was opened with SP_POLLED.
  */
 int sp_volume_fd(const sp_volume* volume);
 

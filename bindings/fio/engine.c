@@ -58,7 +58,7 @@ static int apply_settings(sp_cluster* cluster, const char* settings) {
   return error;
 }
 
-static int open_volume(struct thread_data* td, struct job* job) {
+static int open_volume(struct thread_data* td, struct job* job, int mode) {
   const struct options* o = td->eo;
   int error = sp_cluster_set(job->cluster, "driver", "caller");
   if (error == SP_OK) error = apply_settings(job->cluster, o->settings);
@@ -66,10 +66,10 @@ static int open_volume(struct thread_data* td, struct job* job) {
   if (error == SP_OK) error = sp_cluster_connect(job->cluster, TIMEOUT_MS);
   if (error != SP_OK) return error;
   const int flags = SP_POLLED | (o->direct_reads ? SP_DIRECT_READS : 0);
-  const int mode = SP_READ_WRITE | (o->exclusive ? SP_EXCLUSIVE : 0);
-  /* Only a writer reads a volume directly, so fio's --readonly alone opens it read-only. */
-  return sp_volume_open(job->cluster, o->volume, (read_only ? SP_READ_ONLY : mode) | flags,
-                        TIMEOUT_MS, &job->volume);
+  error = sp_volume_open(job->cluster, o->volume, mode | flags, TIMEOUT_MS, &job->volume);
+  if (error != SP_EINVAL || td_write(td) || td_trim(td)) return error;
+  /* A snapshot. */
+  return sp_volume_open(job->cluster, o->volume, SP_READ_ONLY | flags, TIMEOUT_MS, &job->volume);
 }
 
 static void clean_up(struct thread_data* td) {
@@ -83,28 +83,39 @@ static void clean_up(struct thread_data* td) {
   td->io_ops_data = NULL;
 }
 
+static int begin(struct thread_data* td, int mode) {
+  struct job* job = td->io_ops_data = calloc(1, sizeof *job);
+  job->completed = calloc(td->o.iodepth, sizeof *job->completed);
+  job->cluster = sp_cluster_new();
+  const int error = open_volume(td, job, mode);
+  if (error == SP_OK) return 0;
+  failed(td, error);
+  clean_up(td);
+  return 1;
+}
+
+/* Only learns the size: fio may still reject the job, and would then leave the volume attached. */
 static int set_up(struct thread_data* td) {
   if (((struct options*)td->eo)->volume == NULL) {
     log_err("storpool: the job needs volume=NAME\n");
     return 1;
   }
-  td->o.use_thread = 1; /* A connection does not survive fork(). */
-  struct job* job = td->io_ops_data = calloc(1, sizeof *job);
-  job->completed = calloc(td->o.iodepth, sizeof *job->completed);
-  job->cluster = sp_cluster_new();
-  const int error = open_volume(td, job);
-  if (error != SP_OK) {
-    failed(td, error);
-    clean_up(td);
-    return 1;
-  }
+  td->o.use_thread = 1; /* The library's threads do not survive fork(). */
+  if (begin(td, SP_READ_ONLY) != 0) return 1;
   if (td->files_index == 0) {
     add_file(td, "volume", 0, 0);
     td->o.nr_files = 1;
     td->o.open_files++;
   }
-  td->files[0]->real_file_size = sp_volume_size(job->volume);
+  td->files[0]->real_file_size = sp_volume_size(((struct job*)td->io_ops_data)->volume);
+  clean_up(td);
   return 0;
+}
+
+/* Only a writer reads a volume directly, so fio's --readonly alone opens it read-only. */
+static int start(struct thread_data* td) {
+  const int lock = ((struct options*)td->eo)->exclusive ? SP_EXCLUSIVE : 0;
+  return begin(td, read_only ? SP_READ_ONLY : SP_READ_WRITE | lock);
 }
 
 static void on_done(void* context, int error, const char* message) {
@@ -168,10 +179,11 @@ static int no_file(struct thread_data* td, struct fio_file* file) {
 struct ioengine_ops ioengine = {
     .name = "storpool",
     .version = FIO_IOOPS_VERSION,
-    .flags = FIO_DISKLESSIO | FIO_NOEXTEND | FIO_NODISKUTIL,
+    .flags = FIO_DISKLESSIO | FIO_NOEXTEND | FIO_NODISKUTIL | FIO_NO_OFFLOAD,
     .options = options,
     .option_struct_size = sizeof(struct options),
     .setup = set_up,
+    .init = start,
     .queue = queue,
     .getevents = get_events,
     .event = event,

@@ -72,6 +72,16 @@ class BlockTest(unittest.TestCase):
                     self.assertEqual(disk.read(size), model.read(size))
                 self.assertEqual(disk.tell(), model.tell())
 
+    def test_the_host_that_direct_reads_prefer_comes_from_the_settings(self):
+        config = os.path.join(self.site, "storpool.conf")
+        with open(config, "w", encoding="ascii") as file:
+            file.write("STORPOOL_HOST=elsewhere\n")
+        with self.block.connect(config, metadata=self.daemons.metadata_address,
+                                cluster=self.daemons.cluster_file) as cluster:
+            with cluster.volumes[self.name].open("r+b", exclusive=True, direct_reads=True) as disk:
+                self.assertEqual(disk.read(512), bytes(512))
+                self.assertIn("elsewhere", self.daemons.ctl("attach", "list"))
+
     def test_end_of_the_volume(self):
         with self.volume.open("r+b") as disk:
             disk.seek(-3, os.SEEK_END)

@@ -36,6 +36,7 @@ absl::StatusOr<std::unique_ptr<LeasedClient>> LeasedClient::Start(Session& sessi
   options.log = client.get();
   options.encryption = world.Setting("STORPOOL_ENCRYPTION");
   options.authority = world.Setting("STORPOOL_AUTHORITY");
+  options.host = world.Setting("STORPOOL_HOST");
   options.leased = true;
   options.direct_reads = true;
   options.nbd.clear();

@@ -16,14 +16,14 @@ class DirectReadsTest(unittest.TestCase):
                         f"--do_verify={int('read' in pattern)}", "--verify_state_save=0"],
                        check=True, stdout=subprocess.DEVNULL)
 
-    def read_shares(self, cluster, depth):
+    def read_shares(self, cluster, read):
         def served():
             return [total(cluster, f"node{node}", "disk_bytes_total", 'op="read"', 'hop="store"')
                     for node in cluster.nodes]
         before = served()
-        self.fio(cluster, "randread", depth)
+        read()
         more = [now - then for now, then in zip(served(), before, strict=True)]
-        print(depth, [round(one / sum(more), 4) for one in more])
+        print([round(one / sum(more), 4) for one in more])
         return [one / sum(more) for one in more]
 
     def test_reads_are_local_until_the_host_is_busy_or_a_second_writer_comes(self):
@@ -33,8 +33,10 @@ class DirectReadsTest(unittest.TestCase):
             cluster.ctl("attach", "volume", VOLUME, "client", "1")
             self.fio(cluster, "write", 32)
             # On a busy machine the local node is sometimes slow, and is then avoided.
-            self.assertGreater(self.read_shares(cluster, 1)[0], 0.8)
-            self.assertLess(max(self.read_shares(cluster, 128)), 0.6)
+            shares = self.read_shares(cluster, lambda: self.fio(cluster, "randread", 1))
+            self.assertGreater(shares[0], 0.8)
+            shares = self.read_shares(cluster, lambda: self.fio(cluster, "randread", 128))
+            self.assertLess(max(shares), 0.6)
             self.assertGreater(direct_reads(cluster, 1), BLOCKS)
 
             second = cluster._new_client(2, f"unix:{cluster.folder}/nbd2")
@@ -51,6 +53,14 @@ class DirectReadsTest(unittest.TestCase):
             cluster.ctl("attach", "volume", VOLUME, "client", "1")
             self.fio(cluster, "randread", 32)
             self.assertEqual(direct_reads(cluster, 1), 0)
+
+    def test_storpoolctl_reads_on_the_host_of_its_setting(self):
+        with MonitoredCluster(size_mib=32) as cluster:
+            cluster.wait("space is reported", lambda: cluster.ctl_json("capacity")["free"] > 0)
+            settings = {"STORPOOL_HOST": "host3", "STORPOOL_CLUSTER": cluster.cluster_file}
+            shares = self.read_shares(cluster, lambda: cluster.ctl(
+                "bench template t size 32M blockSize 4K depth 1 only read", settings=settings))
+            self.assertGreater(shares[2], 0.8)
 
 
 if __name__ == "__main__":

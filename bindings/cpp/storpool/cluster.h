@@ -51,6 +51,7 @@ struct ConnectOptions {
   bool caller_drives = false;
   std::string poll = {};      // "on", "auto" or "off": poll between requests instead of sleeping
   bool never_paused = false;  // of a virtual machine, for OpenOptions::direct_reads
+  std::string host = {};      // this machine's name in the cluster, by which they find its copies
 };
 
 struct TrashedVolume {
@@ -282,6 +283,7 @@ inline Result<Cluster> Cluster::Connect(const ConnectOptions& options) {
       {"token", options.token},
       {"driver", options.caller_drives ? "caller" : ""},
       {"poll", options.poll},
+      {"host", options.host},
       {"never_paused", options.never_paused ? "true" : ""},
       {"client", options.client == 0 ? "auto" : std::to_string(options.client)},
       {"timeout", std::to_string(options.timeout.count())}};

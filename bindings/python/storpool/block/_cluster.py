@@ -95,9 +95,9 @@ def connect(config_file: str | os.PathLike[str] | None = None, *, timeout: float
             **settings: str | int | os.PathLike[str]) -> Cluster:
     """Connects with the settings that storpoolctl uses on this machine, and a leased client id.
 
-    `settings` take precedence: metadata, cluster, token, client, encryption, authority, log, poll
-    and never_paused, as for sp_cluster_set(). `timeout` limits connecting, opening and each
-    management call, in seconds.
+    `settings` take precedence: metadata, cluster, token, client, encryption, authority, log, host,
+    poll and never_paused, as for sp_cluster_set(). `timeout` limits connecting, opening and
+    each management call, in seconds.
     """
     if settings.get("driver", "library") != "library":
         raise ValueError("driver: only C and C++ programs can drive the library")
