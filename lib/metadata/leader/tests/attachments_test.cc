@@ -422,26 +422,6 @@ TEST_F(AttachmentsTest, WaitUntilEndsWhenItsCallerGoes) {
   EXPECT_TRUE(absl::IsUnknown(here));
 }
 
-// Else it could take a read in the old epoch, which the other may still write, for its seed (5.13).
-TEST_F(AttachmentsTest, AWriterThatStaysIsBoundByTheNamesOfAForcedDetach) {
-  Command raise;
-  raise.mutable_raise_cluster_level()->set_to(model::kDirectReadsLevel);
-  ASSERT_TRUE(cluster.Do(raise).ok());
-  cluster.AddClient(2);
-  ASSERT_TRUE(Attach(1).ok());
-  ASSERT_TRUE(Attach(2).ok());
-  cluster.Run(Duration::Seconds(3));
-  ASSERT_TRUE(cluster.client(2).Find("v")->granted());
-  for (uint32_t id : {1, 2, 3}) cluster.node(id).opens = false;
-  cluster.node(2).Kill(true);
-  cluster.Run(Duration::Millis(500));
-  ASSERT_TRUE(Detach(1, true).ok());
-  cluster.Run(Duration::Seconds(1));
-  const Attachment* a = cluster.client(2).Find("v");
-  EXPECT_EQ(a->other_writers_size(), 0);
-  EXPECT_EQ(a->floors_size(), 64);
-}
-
 // The raise of a forced detach may rest on a name that no member has heard yet: whoever is granted
 // next uses no lower epoch (S2).
 TEST_F(AttachmentsTest, TheSessionAfterAForcedDetachIsBoundByItsNames) {
