@@ -1,14 +1,19 @@
 """A cluster on loopback whose daemons all have --metrics."""
 
+import functools
 from collections.abc import Sequence
 
 from tests.integration.fixture import RunningCluster, programs
-from tests.monitoring.prometheus import get, name_of
+from tests.monitoring.prometheus import get, make_token, name_of
 from tools.cluster import Cluster, Process
 
 
 class WithMetrics(Cluster):
     metrics: dict[str, str]  # addresses, by "metadata", "node1", "client1"
+
+    @functools.cached_property
+    def read_token(self) -> str:
+        return make_token(self, "totals")
 
     def _process(self, role: str, number: int, command: list[str],
                  disks: Sequence[str] = ()) -> Process:
@@ -28,9 +33,11 @@ class MonitoredCluster(RunningCluster):
 
 def total(cluster: WithMetrics, daemon: str, metric: str, *labels: str) -> float:
     """The sum of a daemon's series that have all these labels."""
-    status, text = get(f"http://{cluster.metrics[daemon]}/metrics", f"Bearer {cluster.token()}")
-    assert status == 200, text
-    return sum(float(line.split()[-1]) for line in text.splitlines()
+    def scrape() -> tuple[int, str]:
+        return get(f"http://{cluster.metrics[daemon]}/metrics", f"Bearer {cluster.read_token}")
+
+    cluster.wait(f"{daemon} knows the token", lambda: scrape()[0] == 200)
+    return sum(float(line.split()[-1]) for line in scrape()[1].splitlines()
                if line.startswith(f"storpool_{metric}{{") and all(one in line for one in labels))
 
 
