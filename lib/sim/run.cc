@@ -158,7 +158,10 @@ class OneRun {
     SP_RETURN_IF_ERROR(Verdicts());
     SP_RETURN_IF_ERROR(Named("I8, the operator's commands", admin_.Finish()));
     SP_RETURN_IF_ERROR(Named("I8, healing", cluster_.AwaitHealthy(kHealTime)));
-    if (Has(kCancelledMoves)) SP_RETURN_IF_ERROR(SetBackgroundLimit(0));
+    if (Has(kCancelledMoves)) {  // A leader that was paused until now may still be deposed.
+      SP_RETURN_IF_ERROR(AwaitThat(cluster_, "the limit is lifted",
+                                   [this] { return SetBackgroundLimit(0).ok(); }));
+    }
     if (Has(kSecondWriters)) SP_RETURN_IF_ERROR(shared_.Finish());
     healthy_since_ = cluster_.world().now();
     news_until_ = *healthy_since_ + kNewsTime;
