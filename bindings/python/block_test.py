@@ -76,11 +76,11 @@ class BlockTest(unittest.TestCase):
         config = os.path.join(self.site, "storpool.conf")
         with open(config, "w", encoding="ascii") as file:
             file.write("STORPOOL_HOST=elsewhere\n")
-        with self.block.connect(config, metadata=self.daemons.metadata_address,
-                                cluster=self.daemons.cluster_file) as cluster:
-            with cluster.volumes[self.name].open("r+b", exclusive=True, direct_reads=True) as disk:
-                self.assertEqual(disk.read(512), bytes(512))
-                self.assertIn("elsewhere", self.daemons.ctl("attach", "list"))
+        cluster = self.enterContext(self.block.connect(
+            config, metadata=self.daemons.metadata_address, cluster=self.daemons.cluster_file))
+        with cluster.volumes[self.name].open("r+b", exclusive=True, direct_reads=True) as disk:
+            self.assertEqual(disk.read(512), bytes(512))
+            self.assertIn("elsewhere", self.daemons.ctl("attach", "list"))
 
     def test_end_of_the_volume(self):
         with self.volume.open("r+b") as disk:

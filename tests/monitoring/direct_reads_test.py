@@ -42,7 +42,8 @@ class DirectReadsTest(unittest.TestCase):
             second = cluster._new_client(2, f"unix:{cluster.folder}/nbd2")
             self.addCleanup(second.kill)
             second.start()
-            cluster.wait("client 2 is up", lambda: "client 2" in cluster.ctl("service", "list"))
+            cluster.wait("client 2 is up", lambda: any(
+                s["up"] and s["name"] == "client 2" for s in cluster.ctl_json("service", "list")))
             cluster.ctl("attach", "volume", VOLUME, "client", "2")
             before = direct_reads(cluster, 1)
             self.fio(cluster, "randread", 32)
