@@ -39,7 +39,7 @@ class DirectReadsTest(unittest.TestCase):
             self.assertLess(max(shares), 0.6)
             self.assertGreater(direct_reads(cluster, 1), BLOCKS)
 
-            second = cluster._new_client(2, f"unix:{cluster.folder}/nbd2")
+            second = cluster._new_client(2, f"127.0.0.1:{cluster._port()}")
             self.addCleanup(second.kill)
             second.start()
             cluster.wait("client 2 is up", lambda: any(
