@@ -25,7 +25,7 @@ class SharedVolume::User final : public ClientUser {
   uint32_t client() const { return kFirstClient + static_cast<uint32_t>(index_); }
   std::optional<SessionKey> session() const {
     if (volume_ == nullptr) return std::nullopt;
-    return SessionKey(client(), volume_->session().generation.value());
+    return key();
   }
   uint64_t completed() const { return completed_; }
 
@@ -37,7 +37,7 @@ class SharedVolume::User final : public ClientUser {
     owner_.NoteFences();
     const std::optional<SessionKey> other = owner_.users_[1 - index_]->session();
     if (other && volume.other_writers().empty() && owner_.fenced_.contains(*other)) {
-      owner_.successors_.insert({*other, *session()});
+      owner_.successors_.insert({*other, key()});
     }
     // A session that only reads is the last to learn of its fence.
     for (const bool writes : {!owner_.random_.OneIn(1, 3), false, false, false, false}) {
@@ -51,6 +51,9 @@ class SharedVolume::User final : public ClientUser {
   }
 
  private:
+  // While it has the volume.
+  SessionKey key() const { return {client(), volume_->session().generation.value()}; }
+
   // One request after the other.
   struct Lane final : block::BlockIo {
     Lane(User& owner, env::Reactor& reactor, bool is_writer)
@@ -93,7 +96,7 @@ class SharedVolume::User final : public ClientUser {
     lane.value = lane.writes ? block.writes.size() : block.newest;
     lane.own_value = own_[lane.block];
     if (lane.writes) {
-      block.writes.push_back({*session(), has_read_outdated_});
+      block.writes.push_back({key(), has_read_outdated_});
       std::memcpy(lane.memory.data(), &lane.value, sizeof lane.value);
       lane.payload = volume_->pool().Copy(lane.memory);
     } else {
@@ -118,11 +121,11 @@ class SharedVolume::User final : public ClientUser {
   bool MayRead(const Lane& lane, uint64_t value) {
     const std::vector<Write>& writes = owner_.blocks_[lane.block].writes;
     if (value >= writes.size() || value < lane.own_value) return false;
-    if (owner_.successors_.contains({*session(), writes[value].session})) return false;
+    if (owner_.successors_.contains({key(), writes[value].session})) return false;
     if (value >= lane.value) return true;
     owner_.NoteFences();
     has_read_outdated_ = true;
-    return owner_.fenced_.contains(*session());
+    return owner_.fenced_.contains(key());
   }
 
   SharedVolume& owner_;

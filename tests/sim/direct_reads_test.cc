@@ -119,7 +119,7 @@ TEST_F(DirectReadsTest, AReadIsTwoFramesOnItsHostUntilThatIsBusy) {
   int reads = Read(1, 2000);
   EXPECT_GT(answers_of_node_["node1"], reads * 0.99);
   // The simulated network is sometimes late, and then a read is repeated.
-  EXPECT_NEAR(frames_[wire::FrameType::kDirectRead], reads, reads / 100);
+  EXPECT_NEAR(frames_[wire::FrameType::kDirectRead], reads, reads * 0.01);
   EXPECT_EQ(frames_[wire::FrameType::kReadAnswer], frames_[wire::FrameType::kDirectRead]);
   EXPECT_EQ(frames_.size(), 2u);
 
