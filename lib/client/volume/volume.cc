@@ -122,7 +122,7 @@ ChainSession* Volume::FindSession(ChainId chain) {
 
 void Volume::End(const absl::Status& reason) {
   SP_CHECK(!reason.ok());
-  if (!ended_.ok()) return;
+  if (!ended_.ok()) return OnPhase(env::Phase::kSubmit);  // for requests that were started since
   ended_ = reason;
   hold_timer_.Stop();
   hold_id_ = undrained_id_ = 0;

@@ -79,6 +79,15 @@ TEST_F(VolumeTest, OnlyAnAnswerThatIsTheWholeReadReplacesItsBuffer) {
   }
 }
 
+// Its owner ends it once more before it reports that no request is left.
+TEST_F(VolumeTest, ASecondEndCompletesWhatWasStartedAfterTheFirst) {
+  volume->End(absl::AbortedError("fenced"));
+  block::TestIo* io = Read(0, 4096);
+  volume->End(absl::CancelledError("closed"));
+  EXPECT_EQ(io->done, 1);
+  EXPECT_TRUE(absl::IsAborted(io->status));
+}
+
 TEST_F(VolumeTest, AReadGoesToTheTailAndHolesAreZeroes) {
   block::TestIo* io = Read(512, 8192);
   Run();
