@@ -17,5 +17,5 @@ fi
 read -ra library < <(pkg-config --cflags --libs libstorpool)
 "${CC:-cc}" -O2 -Wall -Wextra -shared -fPIC -D_GNU_SOURCE -isystem "$fio" -include config-host.h \
   -o "$output" "$(dirname "$(realpath "$0")")/engine.c" "${library[@]}" \
-  -Wl,-rpath,"$(pkg-config --variable=libdir libstorpool)"
+  -Wl,-rpath,"$(pkg-config --variable=prefix libstorpool)/lib"
 echo "$output"
