@@ -399,7 +399,8 @@ void Client::Close(std::map<VolumeId, Attached>::iterator it, const absl::Status
   Volume& volume = *it->second.volume;
   if (controller_ != nullptr) controller_->OnGone(it->first);  // First: hosts hear of no error.
   volume.End(reason);
-  it->second.limits->SetLimits({});  // what waits there ends too
+  it->second.limits->SetLimits({});
+  volume.End(reason);  // for what has waited there
   log_.Log(env::LogLevel::kInfo, "client",
            absl::StrCat("volume ", volume.name(), ": ", volume.ended().message()));
   of_ended_ += volume.traffic();

@@ -250,6 +250,23 @@ TEST_F(ClientTest, ADetachWaitsForWhatWaitsForALimit) {
   EXPECT_EQ(LastReady().volume(), 5u);
 }
 
+TEST_F(ClientTest, WhatWaitsForALimitEndsBeforeTheVolumeIsGone) {
+  Attach();
+  Limits limits;
+  limits.set_iops(1);
+  SendAttachment(2, 3, true, false, limits);
+  std::vector<block::TestIo> ios(2);
+  for (block::TestIo& io : ios) {
+    last_device->Start(block::Prepare(&io, block::BlockOp::kRead, 0, 7));
+  }
+  reactor.RunUntilIdle();
+  int done_when_gone = 0;
+  on_gone = [&] { done_when_gone = ios[0].done + ios[1].done; };
+  client.EndAll(absl::CancelledError("the test ends"));
+  reactor.RunUntilIdle();
+  EXPECT_EQ(done_when_gone, 2);
+}
+
 TEST_F(ClientTest, TheAgeOfARequestExcludesThrottling) {
   Attach();
   Limits limits;

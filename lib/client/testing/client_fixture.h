@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <deque>
+#include <functional>
 #include <optional>
 #include <set>
 
@@ -47,6 +48,7 @@ class ClientTest : public testing::Test, public ClientEvents {
   bool IsLeft(const std::string&) override { return left; }
   void OnGone(Volume& volume, const absl::Status& reason) override {
     gone.push_back(volume.name());
+    if (on_gone != nullptr) on_gone();
     EXPECT_FALSE(reason.ok());
   }
   void OnRefused(std::string_view reason, bool) override { refused = reason; }
@@ -134,6 +136,7 @@ class ClientTest : public testing::Test, public ClientEvents {
   QuietLog log;
   FakeLink link;
   std::vector<std::string> attached, gone;
+  std::function<void()> on_gone;
   bool place_known = true;
   bool left = false;  // by a former life of this client
   std::optional<absl::Status> detach_answer = absl::OkStatus();
