@@ -34,6 +34,8 @@ KEPT = re.compile(r"tests/released/[0-9a-f]{7,}/")  # Programs of a release stay
 # <storpool.h> is where programs in C find it once it is installed.
 INCLUDES = ["-iquote", ".", "-iquote", ".bazel/bin", "-isystem", ".bazel/bin/proto",
             "-isystem", "bindings/c", "-I", "bindings/cpp"]
+FIO_ENGINE, FIO = "bindings/fio/engine.c", WHEELS / "fio"
+FIO_OPTIONS = ["-std=gnu11", "-D_GNU_SOURCE", "-isystem", str(FIO), "-include", "config-host.h"]
 # The analyzer takes as long as all other checks together; the sanitizers look for the same defects.
 FAST = "--checks=-clang-analyzer-*"
 PROGRAM = re.compile(r"\bint (main|LLVMFuzzerTestOneInput)\(")
@@ -97,7 +99,8 @@ def clang_tidy(unit: str, chosen: list[str]) -> tuple[bool, str]:
     lines = json.dumps([{"name": path} for path in chosen])
     good, output = run("clang-tidy-22", "--quiet", "--config-file=.clang-tidy", FAST,
                        f"--line-filter={lines}", unit, "--",
-                       "-std=c99" if unit.endswith(".c") else "-std=c++20", *INCLUDES)
+                       "-std=c99" if unit.endswith(".c") else "-std=c++20", *INCLUDES,
+                       *(FIO_OPTIONS if unit == FIO_ENGINE else []))
     output = re.sub(r"\d+ warnings? generated\.\n", "", output)  # In headers of the system.
     if re.search(r"\.pb\.h' file not found", output):
         output += "\nThe build makes this header: bazel build //proto/... //third_party/..."
@@ -140,7 +143,8 @@ def main() -> int:
         subprocess.run(script, cwd=ROOT, check=True)
     tree = SourceTree(ROOT)
     new = [path for path in released.new_sources(tree)
-           if not path.startswith(PLANTED) and not KEPT.match(path)]
+           if not path.startswith(PLANTED) and not KEPT.match(path)
+           and (path != FIO_ENGINE or FIO.exists())]
     chosen = unreleased(new) if sys.argv[1:] == ["--unreleased"] else sys.argv[1:] or new
     missing = [path for path in chosen if path not in tree.files]
     if missing:

@@ -1,8 +1,8 @@
 #!/bin/bash
 # Fetches packages that Debian lacks into a folder that is kept between runs, each list into one of
 # its own: ruff, ready to run, for tools/tidy.py; those that tests/compat runs unchanged, as wheels;
-# the modules of the Go program of tests/integration; and, if micromamba is installed, the MinIO
-# server of tests/backup. The tests themselves use no network.
+# the modules of the Go program of tests/integration; the source of Debian's fio, for its engine;
+# and, if micromamba is installed, the MinIO server of tests/backup. The tests use no network.
 # Usage: tools/wheels.sh      Does nothing, within milliseconds, if they are there.
 set -euo pipefail
 here=$(dirname "$(realpath "$0")")
@@ -27,6 +27,19 @@ fi
 fetch "$here/linters.txt" "$folder/linters" install --upgrade --root-user-action ignore --target
 fetch "$lists/packages.txt" "$folder" download --dest
 fetch "$lists/openstack_packages.txt" "$folder/openstack" download --dest
+
+# apt gets a list of sources and a cache of its own: the system's stay as they are.
+fetch_fio() (
+  scratch=$(mktemp -d) && trap 'rm -rf "$scratch"' EXIT && cd "$scratch" || exit
+  apt-cache madison fio | awk 'NR == 1 { sub("/", " ", $6); print "deb-src", $5, $6 }' >sources.list
+  apt=(apt-get -qq -o "Dir::Etc::SourceList=$scratch/sources.list" -o Dir::Etc::SourceParts=/dev/null
+    -o "Dir::State::Lists=$scratch/lists" -o "Dir::Cache=$scratch" -o APT::Sandbox::User=root)
+  mkdir -p lists/partial fio && "${apt[@]}" update && "${apt[@]}" source --download-only fio &&
+    tar -xf fio_*.orig.tar.?z -C fio --strip-components=1 && (cd fio && ./configure >/dev/null) &&
+    rm -rf "$folder/fio" && mv fio "$folder/fio"
+)
+[[ -e $folder/fio/config-host.h ]] || fetch_fio ||
+  echo "wheels.sh: the source of fio was not fetched, so its engine will not be checked" >&2
 
 minio=minio-server=2025.01.20.14.49.07
 if [[ ! -e $folder/minio/$minio ]] && command -v micromamba >/dev/null; then

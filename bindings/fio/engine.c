@@ -19,8 +19,8 @@ struct options {
 
 #define OPTION(member, kind, initial, text)                                                      \
   {                                                                                              \
-    .name = #member, .lname = #member, .type = kind, .off1 = offsetof(struct options, member),   \
-    .def = initial, .help = text, .category = FIO_OPT_C_ENGINE, .group = FIO_OPT_G_INVALID       \
+    .name = #member, .lname = #member, .type = (kind), .off1 = offsetof(struct options, member), \
+    .def = (initial), .help = (text), .category = FIO_OPT_C_ENGINE, .group = FIO_OPT_G_INVALID   \
   }
 
 static struct fio_option options[] = {
@@ -78,14 +78,14 @@ static void clean_up(struct thread_data* td) {
   const int error = sp_volume_close(job->volume);
   if (error != SP_OK) failed(td, error);
   sp_cluster_free(job->cluster);
-  free(job->completed);
+  free((void*)job->completed);
   free(job);
   td->io_ops_data = NULL;
 }
 
 static int begin(struct thread_data* td, int mode) {
   struct job* job = td->io_ops_data = calloc(1, sizeof *job);
-  job->completed = calloc(td->o.iodepth, sizeof *job->completed);
+  job->completed = (struct io_u**)calloc(td->o.iodepth, sizeof *job->completed);
   job->cluster = sp_cluster_new();
   const int error = open_volume(td, job, mode);
   if (error == SP_OK) return 0;
@@ -155,7 +155,9 @@ static int get_events(struct thread_data* td, unsigned int min, unsigned int max
                       const struct timespec* limit) {
   struct job* job = td->io_ops_data;
   job->count -= job->reported;
-  memmove(job->completed, job->completed + job->reported, job->count * sizeof *job->completed);
+  for (unsigned int i = 0; i < job->count; ++i) {
+    job->completed[i] = job->completed[job->reported + i];
+  }
   job->reported = 0;
   const int64_t limit_ms = limit != NULL ? limit->tv_sec * 1000 + limit->tv_nsec / 1000000 : -1;
   while (job->count == 0 || job->count < min) {
