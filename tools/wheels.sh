@@ -31,9 +31,11 @@ fetch "$lists/openstack_packages.txt" "$folder/openstack" download --dest
 # apt gets a list of sources and a cache of its own: the system's stay as they are.
 fetch_fio() (
   scratch=$(mktemp -d) && trap 'rm -rf "$scratch"' EXIT && cd "$scratch" || exit
-  apt-cache madison fio | awk 'NR == 1 { sub("/", " ", $6); print "deb-src", $5, $6 }' >sources.list
-  apt=(apt-get -qq -o "Dir::Etc::SourceList=$scratch/sources.list" -o Dir::Etc::SourceParts=/dev/null
-    -o "Dir::State::Lists=$scratch/lists" -o "Dir::Cache=$scratch" -o APT::Sandbox::User=root)
+  apt-cache madison fio |
+    awk 'NR == 1 { sub("/", " ", $6); print "deb-src", $5, $6 }' >sources.list
+  apt=(apt-get -qq -o "Dir::Etc::SourceList=$scratch/sources.list" -o "Dir::Cache=$scratch"
+    -o Dir::Etc::SourceParts=/dev/null -o "Dir::State::Lists=$scratch/lists"
+    -o APT::Sandbox::User=root)
   mkdir -p lists/partial fio && "${apt[@]}" update && "${apt[@]}" source --download-only fio &&
     tar -xf fio_*.orig.tar.?z -C fio --strip-components=1 && (cd fio && ./configure >/dev/null) &&
     rm -rf "$folder/fio" && mv fio "$folder/fio"
