@@ -75,6 +75,19 @@ class BehaviourTest : public ApplianceFixture, public testing::WithParamInterfac
 INSTANTIATE_TEST_SUITE_P(Both, BehaviourTest, testing::Values(Kind::kStandalone, Kind::kClustered),
                          [](const auto& info) { return info.index ? "Clustered" : "Standalone"; });
 
+// It is the first: gRPC may outlive an earlier test's last handle for longer than a fork waits.
+TEST_P(BehaviourTest, ACrashLeavesNoLock) {
+  const auto crash = [this] {
+    auto device = EnsureSingle(Start({LargeDisk("b")}).value()).Open({.exclusive = true}).value();
+    device.Write(0, Block('x')).value();
+    raise(SIGKILL);
+  };
+  ASSERT_EQ(InChild(crash), SIGKILL);
+  const Volume volume = EnsureSingle(Start({Path("b")}).value());
+  EXPECT_TRUE(volume.Open({.exclusive = true}));
+  EXPECT_EQ(ReadBlock(volume), Block('x'));
+}
+
 TEST_P(BehaviourTest, TakesAChangedListOfDrives) {
   EnsureSingle(Start({LargeDisk("b")}).value()).Open().value().Write(0, Block('x')).value();
   fs::rename(Path("b"), Path("moved"));
@@ -138,18 +151,6 @@ TEST_P(BehaviourTest, DrainsAndForgetsADriveUnderLoad) {
   Await([&] { return device.Read(0, blocks) && cluster.GetLoad().value().reads > 0; });
   Await([&] { return cluster.GetSpace("single").value().used == 8_KiB; });
   EXPECT_EQ(cluster.GetSpace().value().capacity, StatusOf(box, "c").capacity);
-}
-
-TEST_P(BehaviourTest, ACrashLeavesNoLock) {
-  const auto crash = [this] {
-    auto device = EnsureSingle(Start({LargeDisk("b")}).value()).Open({.exclusive = true}).value();
-    device.Write(0, Block('x')).value();
-    raise(SIGKILL);
-  };
-  ASSERT_EQ(InChild(crash), SIGKILL);
-  const Volume volume = EnsureSingle(Start({Path("b")}).value());
-  EXPECT_TRUE(volume.Open({.exclusive = true}));
-  EXPECT_EQ(ReadBlock(volume), Block('x'));
 }
 
 TEST_P(BehaviourTest, ItsIscsiNamesAreUniqueAndStay) {
