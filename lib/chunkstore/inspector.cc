@@ -132,7 +132,7 @@ Task Inspector::InspectTable(InspectOp* op, bool* is_done) {
 Task Inspector::InspectBatches(InspectOp* op, bool* is_done) {
   SegmentWalk& walk = *visit_->walk;
   const uint32_t step_bytes = op->is_short ? kShortBytes : kInspectedBytes;
-  walk.set_read_bytes_max(step_bytes);
+  walk.set_window_bytes(step_bytes);
   const uint64_t until = walk.at() + step_bytes;
   for (uint64_t read_bytes = 0; read_bytes < step_bytes && !core_.closing;) {
     if (visit_->next_piece < walk.live().pieces.size()) {

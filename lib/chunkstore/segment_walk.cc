@@ -1,15 +1,14 @@
 #include "lib/chunkstore/segment_walk.h"
 
-#include <algorithm>
+#include <utility>
 
 #include "lib/base/crc32c.h"
 
 namespace storpool::chunkstore {
 namespace {
 
-// Before large batches a look at the descriptor is enough; small ones are read many at a time.
+// Enough for the descriptor of a large write.
 constexpr uint32_t kPeekBytes = 16u << 10;
-constexpr uint32_t kLargeBatchBytes = 64u << 10;
 // Dead blocks between live ones are read along up to here.
 constexpr uint64_t kGapBytes = 64u << 10;
 
@@ -28,90 +27,73 @@ SegmentWalk::SegmentWalk(StoreCore& core, uint32_t segment)
     : core_(core),
       segment_(segment),
       at_(core.segments.OffsetOf(segment) + core.superblock.sector_bytes),
-      window_bytes_(kPeekBytes) {}
+      reader_(core, segment) {}
 
 Task SegmentWalk::Next(uint32_t blocks_max, bool* found) {
-  uint64_t end = 0;
-  for (bool has_it = false; !has_it;) {
-    SP_RETURN_CO(co_await LoadBatch(found));
-    if (!*found) {
-      window_ = Buffer();  // Who asks again sees what has been written since.
-      co_return absl::OkStatus();
-    }
-    end = payload_at_ + uint64_t{header_.payload_blocks} * kBlockBytes;
-    const bool large = end - at_ >= kLargeBatchBytes;
-    window_bytes_ = large ? kPeekBytes : read_bytes_max_;
-    has_it = large || end <= window_at_ + window_.size() || window_at_ == at_;
-    if (!has_it) window_ = Buffer();  // It is read whole, with its followers.
+  SP_RETURN_CO(co_await LoadBatch(found));
+  if (!*found) {
+    reader_.Forget();
+    co_return absl::OkStatus();
   }
+  if (header_.payload_blocks > 0) is_among_large_ = HasLargeWrite();
   for (Index::Hold hold(core_.cache); !FindLive(blocks_max, hold);) {
     SP_RETURN_CO(co_await core_.Await(hold));
   }
-  at_ = end;
+  descriptor_ = Buffer();
+  at_ = payload_at_ + uint64_t{header_.payload_blocks} * kBlockBytes;
   co_return absl::OkStatus();
 }
 
-// From the window if it holds them.
+bool SegmentWalk::HasLargeWrite() const {
+  RecordReader reader(descriptor_.span(), header_);
+  for (Record record; reader.Next(&record);) {
+    if (record.payload_blocks * kBlockBytes >= window_bytes_ / 2) return true;
+  }
+  return false;
+}
+
+void SegmentWalk::ReadAhead() {
+  if (!is_among_large_) reader_.ReadAhead(window_bytes_);
+}
+
+// Among large writes the window ends with the pieces, or with the descriptor that follows them.
 Task SegmentWalk::Read(size_t first, std::vector<Buffer>* payloads) {
   const std::vector<LivePiece>& pieces = live_.pieces;
   const uint64_t at = pieces[first].at;
-  size_t end = first + 1;
-  while (end < pieces.size() && pieces[end].at - pieces[end - 1].end() <= kGapBytes &&
-         pieces[end].end() - at <= read_bytes_max_) {
-    ++end;
+  uint64_t end = pieces[first].end();
+  for (size_t i = first + 1; i < pieces.size(); ++i) {
+    if (pieces[i].at - end > kGapBytes || pieces[i].end() - at > window_bytes_) break;
+    end = pieces[i].end();
   }
-  payloads->clear();
-  const uint64_t bytes = pieces[end - 1].end() - at;
-  Buffer memory;
-  if (at + bytes <= window_at_ + window_.size()) {
-    memory = window_.Slice(at - window_at_, bytes);
-  } else {
-    memory = core_.pool.Allocate(bytes);
-    const absl::Status read = co_await ReadDevice(core_.device, at, memory.span());
-    if (!read.ok()) {
-      payloads->emplace_back();
-      co_return absl::IsDataLoss(read) ? absl::OkStatus() : read;
-    }
-  }
-  for (size_t i = first; i < end; ++i) {
-    payloads->push_back(memory.Slice(pieces[i].at - at, pieces[i].end() - pieces[i].at));
+  if (at_ - end <= kGapBytes) end = at_ + kPeekBytes;
+  payloads->assign(1, Buffer());
+  SP_RETURN_CO(co_await reader_.Get(at, pieces[first].end() - at,
+                                    is_among_large_ ? end - at : window_bytes_, payloads->data()));
+  for (size_t i = first + 1; i < pieces.size(); ++i) {
+    Buffer payload = reader_.Find(pieces[i].at, pieces[i].end() - pieces[i].at);
+    if (payload.empty()) break;
+    payloads->push_back(std::move(payload));
   }
   co_return absl::OkStatus();
 }
 
-// Reads so that the descriptor at at_ is in the window. Not valid: the end of what was
-// written to this segment, or damage.
+// Reads the descriptor at at_. Not valid: the end of what was written to this segment, or damage.
 Task SegmentWalk::LoadBatch(bool* valid) {
   *valid = false;
   const uint32_t sector = core_.superblock.sector_bytes;
   const uint64_t begin = core_.segments.OffsetOf(segment_);
-  const uint64_t limit = begin + core_.segments.segment_bytes();
+  const uint32_t window_bytes = is_among_large_ ? kPeekBytes : window_bytes_;
   BatchHeader& h = header_;
-  for (uint64_t wanted = sector;;) {
-    const uint64_t loaded = window_.empty() ? 0 : window_at_ + window_.size();
-    if (at_ + wanted > loaded) {
-      const uint64_t bytes =
-          std::min<uint64_t>(std::max<uint64_t>(window_bytes_, wanted), limit - at_);
-      if (bytes < wanted) co_return absl::OkStatus();
-      window_ = core_.pool.Allocate(bytes);
-      window_at_ = at_;
-      const absl::Status read = co_await ReadDevice(core_.device, at_, window_.span());
-      if (absl::IsDataLoss(read)) co_return absl::OkStatus();
-      SP_RETURN_CO(read);
-    }
-    const std::span<const uint8_t> there = window_.span().subspan(at_ - window_at_);
-    if (!LooksLikeBatch(there, &h)) co_return absl::OkStatus();
-    const uint64_t padded = RoundUp(h.descriptor_bytes, sector);
-    if (padded > there.size() && padded > wanted) {
-      wanted = padded;
-      continue;
-    }
-    payload_at_ = at_ + padded;
-    *valid = ParseBatchHeader(there, &h).ok() && h.offset_bytes == at_ - begin &&
-             h.segment_sequence == core_.segments[segment_].sequence &&
-             payload_at_ + uint64_t{h.payload_blocks} * kBlockBytes <= limit;
-    co_return absl::OkStatus();
-  }
+  SP_RETURN_CO(co_await reader_.Get(at_, sector, window_bytes, &descriptor_));
+  if (descriptor_.empty() || !LooksLikeBatch(descriptor_.span(), &h)) co_return absl::OkStatus();
+  payload_at_ = at_ + RoundUp(h.descriptor_bytes, sector);
+  SP_RETURN_CO(co_await reader_.Get(at_, payload_at_ - at_, window_bytes, &descriptor_));
+  *valid = !descriptor_.empty() && ParseBatchHeader(descriptor_.span(), &h).ok() &&
+           h.offset_bytes == at_ - begin &&
+           h.segment_sequence == core_.segments[segment_].sequence &&
+           payload_at_ + uint64_t{h.payload_blocks} * kBlockBytes <=
+               begin + core_.segments.segment_bytes();
+  co_return absl::OkStatus();
 }
 
 // The blocks of the batch to which the index refers, as pieces of at most blocks_max. Behind a
@@ -119,7 +101,7 @@ Task SegmentWalk::LoadBatch(bool* valid) {
 bool SegmentWalk::FindLive(uint32_t blocks_max, Index::Hold& hold) {
   live_.pieces.clear();
   live_.blocks.clear();
-  RecordReader reader(window_.span().subspan(at_ - window_at_), header_);
+  RecordReader reader(descriptor_.span(), header_);
   Record record;
   uint64_t at = payload_at_;
   bool complete = true;

@@ -1,5 +1,6 @@
 // Goes through the batches of one segment, and finds the blocks in each to which the index refers.
-// It reads descriptors, and of payload what it is asked for and little else.
+// It reads small writes in large windows. Large writes tend to die whole, so of those it reads
+// descriptors, and the payload that it is asked for.
 //
 // Always holds: it ends at the first place where no valid batch stands, be that the end of what was
 // written or damage. During a call the segment must have a reader (SegmentTable::AddReader).
@@ -8,6 +9,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "lib/chunkstore/segment_reader.h"
 #include "lib/chunkstore/store_core.h"
 
 namespace storpool::chunkstore {
@@ -32,8 +34,8 @@ class SegmentWalk {
  public:
   SegmentWalk(StoreCore& core, uint32_t segment);
 
-  // A MiB unless it is told; at least 128 KiB, which any small batch fits.
-  void set_read_bytes_max(uint32_t bytes) { read_bytes_max_ = bytes; }
+  // A MiB unless it is told.
+  void set_window_bytes(uint32_t bytes) { window_bytes_ = bytes; }
   // To the next batch, if one is `found`. Its pieces have at most `blocks_max` blocks.
   Task Next(uint32_t blocks_max, bool* found);
   const LiveBlocks& live() const { return live_; }
@@ -43,9 +45,13 @@ class SegmentWalk {
   // The payload of piece `first`, and of those behind it that are worth reading along. An empty
   // one cannot be read.
   Task Read(size_t first, std::vector<Buffer>* payloads);
+  // If the next window is likely to be needed. AwaitReadAhead must then precede the walk's end.
+  void ReadAhead();
+  Task AwaitReadAhead() { return reader_.AwaitReadAhead(); }
 
  private:
   Task LoadBatch(bool* valid);
+  bool HasLargeWrite() const;
   bool FindLive(uint32_t blocks_max, Index::Hold& hold);
   bool FindLiveIn(MovedRecord named, BlockRange blocks, uint64_t at, uint32_t blocks_max,
                   Index::Hold& hold);
@@ -55,10 +61,10 @@ class SegmentWalk {
   uint64_t at_;
   BatchHeader header_;
   uint64_t payload_at_ = 0;
-  Buffer window_;  // a piece of the device that has the descriptor
-  uint64_t window_at_ = 0;
-  uint32_t window_bytes_;  // of the next one
-  uint32_t read_bytes_max_ = kRequestBytesMax;
+  SegmentReader reader_;
+  Buffer descriptor_;
+  bool is_among_large_ = false;  // the last batch with payload had a large write
+  uint32_t window_bytes_ = kRequestBytesMax;
   LiveBlocks live_;
   // Room to work in.
   Patch patch_;

@@ -9,6 +9,9 @@
 namespace storpool::chunkstore {
 namespace {
 
+// Smaller payloads are copied: a batch of them could otherwise keep hundreds of windows in memory.
+constexpr size_t kSharedPayloadBytesMin = 256u << 10;
+
 uint32_t BodyBytes(uint32_t blocks) {
   return static_cast<uint32_t>(sizeof(MovedRecord) + blocks * sizeof(MovedBlock));
 }
@@ -42,7 +45,8 @@ void Survivors::Move(StreamWriter& to, const LiveBlocks& live, const LivePiece& 
     uint8_t* at = batch.writer.Add(RecordKind::kMoved, body);
     std::memcpy(at, &out, sizeof out);
     std::memcpy(at + sizeof out, &live.blocks[piece.first + start], count * sizeof(MovedBlock));
-    batch.AddPayload(payload.Slice(size_t{start} * kBlockBytes, size_t{count} * kBlockBytes));
+    const Buffer part = payload.Slice(size_t{start} * kBlockBytes, size_t{count} * kBlockBytes);
+    batch.AddPayload(part.size() < kSharedPayloadBytesMin ? core_.pool.Copy(part.span()) : part);
   }
 }
 
@@ -119,16 +123,17 @@ void Survivors::Begin(uint32_t victim) {
 // The victim may become empty meanwhile, and must not be used again while it is read.
 Task Survivors::MoveOut(uint32_t segment) {
   core_.segments.AddReader(core_.segments.LocationOf(segment));
-  const absl::Status status = co_await MoveAll(segment);
+  SegmentWalk victim(core_, segment);
+  absl::Status status = co_await MoveAll(segment, victim);
+  status.Update(co_await victim.AwaitReadAhead());
   core_.segments.DropReader(core_.segments.LocationOf(segment));
   core_.Wake();
   co_return core_.FailIf(status);
 }
 
 // Moves what lives to the stream one class up. The last batch may stay open for the next victim.
-Task Survivors::MoveAll(uint32_t segment) {
+Task Survivors::MoveAll(uint32_t segment, SegmentWalk& victim) {
   StreamWriter& to = core_.writer(StreamFor(segment));
-  SegmentWalk victim(core_, segment);
   const LiveBlocks& live = victim.live();
   for (uint32_t left = core_.segments.LiveBlocks(segment); left > 0;) {
     const uint64_t begin = victim.at();
@@ -136,6 +141,7 @@ Task Survivors::MoveAll(uint32_t segment) {
     SP_RETURN_CO(core_.FailIf(co_await victim.Next(to.blocks_max(), &found)));
     if (!found) break;
     left -= std::min<uint32_t>(left, static_cast<uint32_t>(live.blocks.size()));
+    if (left > 0 && CountMoving() == 1) victim.ReadAhead();  // Several overlap their reads anyway.
     SP_RETURN_CO(core_.FailIf(co_await MoveLive(to, victim)));
     freed_bytes_ += victim.at() - begin - live.blocks.size() * kBlockBytes;
     if (!landed_.pieces.empty()) SP_RETURN_CO(co_await TellIndex());

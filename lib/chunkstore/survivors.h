@@ -1,5 +1,5 @@
-// Moves the live blocks of a segment to a survivor stream (design 4.9): verifies them against the
-// index (4.12), and writes them from the memory they were read into.
+// Moves the live blocks of a segment to a survivor stream (design 4.9), after verifying them
+// (4.12).
 //
 // Always holds: the index is told of a copy only when that is durable. Nobody replays survivors: a
 // victim is kept until a checkpoint knows the new places, so a crash only undoes some cleaning.
@@ -44,7 +44,7 @@ class Survivors {
   size_t CountMoving() const;
   StreamId StreamFor(uint32_t victim) const;
   Task MoveOut(uint32_t segment);
-  Task MoveAll(uint32_t segment);
+  Task MoveAll(uint32_t segment, SegmentWalk& victim);
   Task MoveLive(StreamWriter& to, SegmentWalk& victim);
   void Move(StreamWriter& to, const LiveBlocks& live, const LivePiece& piece,
             const Buffer& payload);
