@@ -143,6 +143,7 @@ Task Checkpointer::WriteContents(CheckpointRoot* root) {
   for (int i = 0; i < kStreams; ++i) {
     root->streams[i] = core_.writer(static_cast<StreamId>(i)).position();
   }
+  core_.page_reader.LimitLiveMaps();
   Contents contents(core_, copy_, segments.BeginCheckpoint(SegmentsToAnnounce()), indexed_);
   core_.index.tree().Freeze();
   if (core_.index.tree().has_frozen()) SP_RETURN_CO(co_await tables_.WriteFrozen());

@@ -98,6 +98,7 @@ struct StoreUsage {
   // they are healed or written over.
   uint64_t unreadable_bytes = 0;
   uint64_t cleaned_bytes = 0;   // room that moving survivors has won in this life
+  uint64_t move_lookups = 0;    // in the index, to find and to move survivors, in this life
   uint64_t to_clean_bytes = 0;  // until the cleaner rests; 0: it does
   // Holes, or pieces of them, that are not in the index yet: what they free still counts as stored.
   uint64_t trims_under_way = 0;
@@ -296,6 +297,8 @@ class ChunkStore {
     // If set, it sizes the page cache in place of `budget_bytes`.
     std::shared_ptr<SharedBudget> shared_budget = nullptr;
     env::Device* journal = nullptr;  // needed if StoreIdentity names one, else ignored
+    // For tests: a move that needs no lookup makes one all the same, and aborts if they differ.
+    bool checks_moves = false;
   };
 
   // Reads the superblocks only: whose disk is it? kNotFound: not one of ours.

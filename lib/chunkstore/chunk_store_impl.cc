@@ -72,6 +72,7 @@ StoreUsage ChunkStoreImpl::usage() const {
   usage.steps = core_.steps();
   usage.unreadable_bytes = core_.segments.unreadable_blocks() * kBlockBytes;
   usage.cleaned_bytes = survivors_.freed_bytes();
+  usage.move_lookups = survivors_.lookups();
   usage.to_clean_bytes = cleaner_.LeftBytes();
   usage.trims_under_way = core_.state.trims_under_way();
   return usage;

@@ -36,6 +36,7 @@ Task ChunkStoreImpl::Open(uint32_t* percent) {
 
 Task ChunkStoreImpl::Recover(uint32_t* percent) {
   while (!core_.segments.MakeSomeRows()) co_await core_.Pace(kTurnSteps);
+  core_.page_reader.LimitLiveMaps();
   Recovery recovery(core_, percent);
   const auto start_index = [this] {
     Start(checkpointer_.Run());

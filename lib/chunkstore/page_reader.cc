@@ -97,19 +97,29 @@ void PageReader::End(Fetch* fetch, const absl::Status& status) {
 
 // The share shrinks when another store opens, perhaps on another thread and while this one is idle.
 void PageReader::CheckShare() {
+  LimitLiveMaps();
   core_.cache.Shrink();
   const bool is_over = core_.cache.memory_bytes() > CacheBytes();
   share_check_.StartIn(is_over ? Duration::Millis(1) : kShareCheckEvery);
 }
 
-// A sixteenth is left for what the allocator loses.
 uint64_t PageReader::CacheBytes() const {
+  return std::min(core_.limits.cache_bytes, std::max(UnclaimedBytes(), kCacheBytesMin));
+}
+
+void PageReader::LimitLiveMaps() {
+  const uint64_t both_bytes = UnclaimedBytes() + core_.segments.live_map_bytes();
+  core_.segments.LimitLiveMaps(both_bytes / 2);
+}
+
+// A sixteenth is left for what the allocator loses.
+uint64_t PageReader::UnclaimedBytes() const {
   const SharedBudget* shared = core_.shared_budget.get();
   const uint64_t budget_bytes =
       shared == nullptr ? core_.budget_bytes : shared->ShareBytes(core_.budget_bytes);
   const uint64_t all = MemoryBytesAllowed(budget_bytes, core_.superblock.size_bytes);
   const uint64_t taken = all / 16 + kBuffersBytes + core_.FixedMemoryBytes();
-  return std::min(core_.limits.cache_bytes, std::max(all, taken + kCacheBytesMin) - taken);
+  return all - std::min(all, taken);
 }
 
 }  // namespace storpool::chunkstore

@@ -31,6 +31,8 @@ class PageReader : public PageCache::Source {
 
   void Load(const TableRow& table, uint32_t page, PageCache::Frame* frame) override;
   uint64_t CacheBytes() const override;
+  // Live maps take their memory from the cache, up to half of it.
+  void LimitLiveMaps();
 
   bool idle() const { return spare_.size() == fetches_.size(); }
   uint64_t pages_read() const { return pages_read_; }
@@ -48,6 +50,7 @@ class PageReader : public PageCache::Source {
   Task Restore(Fetch* fetch);
   void End(Fetch* fetch, const absl::Status& status);
   void CheckShare();
+  uint64_t UnclaimedBytes() const;
 
   StoreCore& core_;
   env::Timer share_check_;

@@ -12,6 +12,11 @@ constexpr uint32_t kPeekBytes = 16u << 10;
 // Dead blocks between live ones are read along up to here.
 constexpr uint64_t kGapBytes = 64u << 10;
 
+MovedBlock PayloadBlockOf(const Record& record, uint32_t i) {
+  if (record.kind == RecordKind::kMoved) return record.moved_blocks[i];
+  return {record.entry.version, record.entry.first_block + i, record.checksums[i]};
+}
+
 }  // namespace
 
 bool LiveBlocks::IsIntact(const LivePiece& piece, const Buffer& payload, uint32_t i) const {
@@ -23,11 +28,15 @@ bool LiveBlocks::IsIntact(const LivePiece& piece, const Buffer& payload, uint32_
   return (Crc32c(payload.data() + size_t{i} * kBlockBytes, kBlockBytes) ^ seed) == b.crc;
 }
 
-SegmentWalk::SegmentWalk(StoreCore& core, uint32_t segment)
+SegmentWalk::SegmentWalk(StoreCore& core, uint32_t segment, Evidence evidence)
     : core_(core),
       segment_(segment),
+      sequence_(core.segments[segment].sequence),
+      evidence_(evidence),
       at_(core.segments.OffsetOf(segment) + core.superblock.sector_bytes),
-      reader_(core, segment) {}
+      reader_(core, segment) {
+  if (evidence == Evidence::kLiveMap) core.segments.CheckLiveMap(segment);
+}
 
 Task SegmentWalk::Next(uint32_t blocks_max, bool* found) {
   SP_RETURN_CO(co_await LoadBatch(found));
@@ -89,8 +98,7 @@ Task SegmentWalk::LoadBatch(bool* valid) {
   payload_at_ = at_ + RoundUp(h.descriptor_bytes, sector);
   SP_RETURN_CO(co_await reader_.Get(at_, payload_at_ - at_, window_bytes, &descriptor_));
   *valid = !descriptor_.empty() && ParseBatchHeader(descriptor_.span(), &h).ok() &&
-           h.offset_bytes == at_ - begin &&
-           h.segment_sequence == core_.segments[segment_].sequence &&
+           h.offset_bytes == at_ - begin && h.segment_sequence == sequence_ &&
            payload_at_ + uint64_t{h.payload_blocks} * kBlockBytes <=
                begin + core_.segments.segment_bytes();
   co_return absl::OkStatus();
@@ -109,11 +117,15 @@ bool SegmentWalk::FindLive(uint32_t blocks_max, Index::Hold& hold) {
     const bool moved = record.kind == RecordKind::kMoved;
     const EntryRecord& e = record.entry;
     const MovedRecord named = moved ? record.moved : MovedRecord{e.lineage, e.chunk, e.layer};
-    const auto block_of = [&](uint32_t i) {
-      return moved ? record.moved_blocks[i].block : e.first_block + i;
-    };
+    const auto block_of = [&](uint32_t i) { return PayloadBlockOf(record, i).block; };
     const uint32_t count = moved || record.kind == RecordKind::kEntry ? record.payload_blocks : 0;
-    for (uint32_t i = 0; i < count;) {
+    const bool needs_no_lookup =
+        count > 0 && IsIndexed(at).has_value() && core_.state.KeepsKeys(named);
+    for (uint32_t i = 0; needs_no_lookup && i < count; ++i) {
+      const uint64_t place = at + uint64_t{i} * kBlockBytes;
+      if (IsIndexed(place) == true) AddLive(named, PayloadBlockOf(record, i), place, blocks_max);
+    }
+    for (uint32_t i = 0; !needs_no_lookup && i < count;) {
       BlockRange blocks{block_of(i), 1};
       while (i + blocks.count < count && block_of(i + blocks.count) == blocks.end() &&
              blocks.end() % kStripBlocks != 0) {
@@ -137,8 +149,13 @@ bool SegmentWalk::FindLiveIn(MovedRecord named, BlockRange blocks, uint64_t at, 
   if (chunk == nullptr) return true;
   const PatchKey key{StripOf(chunk->serial, blocks.first), named.layer};
   const bool elsewhere = core_.state.lines().IsElsewhere(lineage, LayerId(named.layer));
-  const BlockMask wanted = MaskOf(blocks, key.strip_of_chunk());
   const uint32_t first = blocks.first % kStripBlocks;
+  BlockMask wanted = 0;
+  for (uint32_t i = 0; i < blocks.count; ++i) {
+    if (IsIndexed(at + uint64_t{i} * kBlockBytes).value_or(true)) wanted |= MaskOf(first + i);
+  }
+  if (wanted == 0) return true;
+  ++lookups_;
   BlockMask found = 0;
   const auto match = [&](const Patch& patch) {
     for (const uint32_t i : BlocksOf(patch.mask & wanted)) {
@@ -156,20 +173,32 @@ bool SegmentWalk::FindLiveIn(MovedRecord named, BlockRange blocks, uint64_t at, 
     return false;
   }
   for (const uint32_t i : BlocksOf(found)) {
-    const uint64_t place = at + uint64_t{i - first} * kBlockBytes;
     named.layer = layers_[i];
-    named.block_count = 0;
-    const LivePiece* last = live_.pieces.empty() ? nullptr : &live_.pieces.back();
-    if (last == nullptr || last->end() != place || last->record.block_count >= blocks_max ||
-        last->record.lineage != named.lineage || last->record.chunk != named.chunk ||
-        last->record.layer != named.layer) {
-      live_.pieces.push_back({named, live_.blocks.size(), place});
-    }
-    ++live_.pieces.back().record.block_count;
     const IndexEntry& entry = patch_.entries[i];
-    live_.blocks.push_back({entry.version().raw(), blocks.first + i - first, entry.crc()});
+    AddLive(named, {entry.version().raw(), blocks.first + i - first, entry.crc()},
+            at + uint64_t{i - first} * kBlockBytes, blocks_max);
   }
   return true;
+}
+
+// Blocks in the backlog have no bit, and only a lookup settles them.
+std::optional<bool> SegmentWalk::IsIndexed(uint64_t at) const {
+  if (evidence_ == Evidence::kIndex || core_.segments[segment_].held_blocks > 0)
+    return std::nullopt;
+  return core_.segments.IsIndexed(at / kLocationUnitBytes, sequence_);
+}
+
+void SegmentWalk::AddLive(MovedRecord named, const MovedBlock& block, uint64_t at,
+                          uint32_t blocks_max) {
+  named.block_count = 0;
+  const LivePiece* last = live_.pieces.empty() ? nullptr : &live_.pieces.back();
+  if (last == nullptr || last->end() != at || last->record.block_count >= blocks_max ||
+      last->record.lineage != named.lineage || last->record.chunk != named.chunk ||
+      last->record.layer != named.layer) {
+    live_.pieces.push_back({named, live_.blocks.size(), at});
+  }
+  ++live_.pieces.back().record.block_count;
+  live_.blocks.push_back(block);
 }
 
 }  // namespace storpool::chunkstore

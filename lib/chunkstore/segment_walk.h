@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "lib/chunkstore/segment_reader.h"
@@ -32,7 +33,10 @@ struct LiveBlocks {
 
 class SegmentWalk {
  public:
-  SegmentWalk(StoreCore& core, uint32_t segment);
+  // How it learns which blocks live. A scrub is there to check the index, so it asks the index.
+  enum class Evidence : uint8_t { kIndex, kLiveMap };
+
+  SegmentWalk(StoreCore& core, uint32_t segment, Evidence evidence = Evidence::kIndex);
 
   // A MiB unless it is told.
   void set_window_bytes(uint32_t bytes) { window_bytes_ = bytes; }
@@ -41,6 +45,8 @@ class SegmentWalk {
   const LiveBlocks& live() const { return live_; }
   // On the device: behind the last batch that was found.
   uint64_t at() const { return at_; }
+  uint64_t sequence() const { return sequence_; }  // of the segment
+  uint64_t lookups() const { return lookups_; }
 
   // The payload of piece `first`, and of those behind it that are worth reading along. An empty
   // one cannot be read.
@@ -55,10 +61,15 @@ class SegmentWalk {
   bool FindLive(uint32_t blocks_max, Index::Hold& hold);
   bool FindLiveIn(MovedRecord named, BlockRange blocks, uint64_t at, uint32_t blocks_max,
                   Index::Hold& hold);
+  std::optional<bool> IsIndexed(uint64_t at) const;
+  void AddLive(MovedRecord named, const MovedBlock& block, uint64_t at, uint32_t blocks_max);
 
   StoreCore& core_;
   const uint32_t segment_;
+  const uint64_t sequence_;
+  const Evidence evidence_;
   uint64_t at_;
+  uint64_t lookups_ = 0;
   BatchHeader header_;
   uint64_t payload_at_ = 0;
   SegmentReader reader_;

@@ -42,6 +42,7 @@ StoreCore::StoreCore(const ChunkStore::Options& options, const Superblock& read,
       hook_(hook),
       log_sink_(options.log),
       next_turn_(reactor, [this] { OnNextTurn(); }) {
+  index.set_checks_moves(options.checks_moves);
   for (int i = 0; i <= kStreams; ++i) {
     const StreamId stream = i < kStreams ? static_cast<StreamId>(i) : StreamId::kIndex;
     writers_[i] = std::make_unique<StreamWriter>(stream, superblock, segments, device, pool, host);

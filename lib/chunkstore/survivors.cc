@@ -27,7 +27,7 @@ Survivors::Survivors(StoreCore& core) : core_(core) {
 
 // Appends the blocks of a piece that are what the index says; others stay where they are.
 void Survivors::Move(StreamWriter& to, const LiveBlocks& live, const LivePiece& piece,
-                     const Buffer& payload) {
+                     const Buffer& payload, uint64_t sequence) {
   for (uint32_t i = 0; i < piece.record.block_count;) {
     const uint32_t start = i;
     while (i < piece.record.block_count && live.IsIntact(piece, payload, i)) ++i;
@@ -47,7 +47,13 @@ void Survivors::Move(StreamWriter& to, const LiveBlocks& live, const LivePiece& 
     std::memcpy(at + sizeof out, &live.blocks[piece.first + start], count * sizeof(MovedBlock));
     const Buffer part = payload.Slice(size_t{start} * kBlockBytes, size_t{count} * kBlockBytes);
     batch.AddPayload(part.size() < kSharedPayloadBytesMin ? core_.pool.Copy(part.span()) : part);
+    const uint64_t from = piece.at + uint64_t{start} * kBlockBytes;
+    OriginsOf(to.stream()).push_back({from / kLocationUnitBytes, sequence});
   }
+}
+
+std::deque<Survivors::Origin>& Survivors::OriginsOf(StreamId stream) {
+  return origins_[stream == StreamId::kSurvivors1 ? 0 : 1];
 }
 
 Task Survivors::MoveLive(StreamWriter& to, SegmentWalk& victim) {
@@ -55,7 +61,9 @@ Task Survivors::MoveLive(StreamWriter& to, SegmentWalk& victim) {
   std::vector<Buffer> payloads;
   for (size_t i = 0; i < live.pieces.size();) {
     SP_RETURN_CO(co_await victim.Read(i, &payloads));
-    for (const Buffer& payload : payloads) Move(to, live, live.pieces[i++], payload);
+    for (const Buffer& payload : payloads) {
+      Move(to, live, live.pieces[i++], payload, victim.sequence());
+    }
     to.PokeFull();
     while (core_.failure.ok() && to.unsealed() > 1) {
       SP_RETURN_CO(co_await AwaitStreams());
@@ -123,9 +131,10 @@ void Survivors::Begin(uint32_t victim) {
 // The victim may become empty meanwhile, and must not be used again while it is read.
 Task Survivors::MoveOut(uint32_t segment) {
   core_.segments.AddReader(core_.segments.LocationOf(segment));
-  SegmentWalk victim(core_, segment);
+  SegmentWalk victim(core_, segment, SegmentWalk::Evidence::kLiveMap);
   absl::Status status = co_await MoveAll(segment, victim);
   status.Update(co_await victim.AwaitReadAhead());
+  lookups_ += victim.lookups();
   core_.segments.DropReader(core_.segments.LocationOf(segment));
   core_.Wake();
   co_return core_.FailIf(status);
@@ -161,8 +170,11 @@ void Survivors::OnDurable(const Batch& batch) {
   RecordReader reader(batch.descriptor(), batch.header);
   Record record;
   uint64_t at = batch.payload_location * kLocationUnitBytes;
+  std::deque<Origin>& origins = OriginsOf(batch.owner->stream());
   while (reader.Next(&record)) {
     if (record.kind != RecordKind::kMoved) continue;
+    landed_origins_.push_back(origins.front());
+    origins.pop_front();
     landed_.pieces.push_back({record.moved, landed_.blocks.size(), at});
     landed_.blocks.insert(landed_.blocks.end(), record.moved_blocks.begin(),
                           record.moved_blocks.end());
@@ -170,38 +182,59 @@ void Survivors::OnDurable(const Batch& batch) {
   }
 }
 
-// A block that has been written over or handed over meanwhile is not found, and its copy is dead.
 Task Survivors::TellIndex() {
   const LiveBlocks landed = std::exchange(landed_, {});
+  const std::vector<Origin> origins = std::exchange(landed_origins_, {});
   Index::Hold hold(core_.cache);
-  for (const LivePiece& piece : landed.pieces) {
-    const MovedRecord& record = piece.record;
-    const std::span<const MovedBlock> blocks(&landed.blocks[piece.first], record.block_count);
+  for (size_t i = 0; i < landed.pieces.size(); ++i) {
+    const LivePiece& piece = landed.pieces[i];
+    const std::span<const MovedBlock> blocks(&landed.blocks[piece.first], piece.record.block_count);
     const uint64_t location = piece.at / kLocationUnitBytes;
-    for (uint32_t i = 0; i < blocks.size();) {
-      const Chunk* chunk =
-          core_.index.chunks().Find({LineageId(record.lineage), ChunkIndex(record.chunk)});
-      if (chunk == nullptr) break;
-      patch_.Begin({StripOf(chunk->serial, blocks[i].block), record.layer});
-      uint32_t end = i;
-      for (; end < blocks.size() && StripOf(chunk->serial, blocks[end].block) == patch_.key.strip;
-           ++end) {
-        const MovedBlock& b = blocks[end];
-        patch_.Set(b.block % kStripBlocks,
-                   IndexEntry::Make(Version::FromRaw(b.version),
-                                    location + uint64_t{end} * kUnitsPerBlock, b.crc));
-      }
-      if (core_.index.Move(patch_, hold)) {
+    for (uint32_t next = 0; next < blocks.size();) {
+      if (TellStrip(piece.record, location, origins[i], blocks, &next, hold)) {
         hold.Release();
-        i = end;
       } else {
         SP_RETURN_CO(co_await core_.Await(hold));
       }
     }
-    core_.segments.DropHeld(location, record.block_count);
+    core_.segments.DropHeld(location, piece.record.block_count);
     co_await core_.Pace(1);
   }
   co_return core_.failure;
+}
+
+// Moves the entries of one strip, from block `next` of the record on. False: it has to wait.
+// The copy of a block that was written over or handed over meanwhile is dead. If the original is
+// still indexed, its entry is the one that was copied, so no lookup is needed.
+bool Survivors::TellStrip(const MovedRecord& record, uint64_t location, Origin origin,
+                          std::span<const MovedBlock> blocks, uint32_t* next, Index::Hold& hold) {
+  const Chunk* chunk =
+      core_.index.chunks().Find({LineageId(record.lineage), ChunkIndex(record.chunk)});
+  if (chunk == nullptr) {
+    *next = record.block_count;
+    return true;
+  }
+  const auto is_indexed = [&](uint32_t i) {
+    return core_.segments.IsIndexed(origin.location + uint64_t{i} * kUnitsPerBlock,
+                                    origin.sequence);
+  };
+  const bool needs_lookup = !is_indexed(0).has_value() || !core_.state.KeepsKeys(record);
+  patch_.Begin({StripOf(chunk->serial, blocks[*next].block), record.layer});
+  uint32_t end = *next;
+  for (; end < blocks.size() && StripOf(chunk->serial, blocks[end].block) == patch_.key.strip;
+       ++end) {
+    if (!needs_lookup && is_indexed(end) == false) continue;
+    const MovedBlock& b = blocks[end];
+    patch_.Set(b.block % kStripBlocks,
+               IndexEntry::Make(Version::FromRaw(b.version),
+                                location + uint64_t{end} * kUnitsPerBlock, b.crc));
+  }
+  lookups_ += needs_lookup ? 1 : 0;
+  const bool is_told = needs_lookup
+                           ? core_.index.Move(patch_, hold)
+                           : core_.index.Relocate(patch_, location - origin.location, hold);
+  if (is_told) *next = end;
+  return is_told;
 }
 
 // With no segment to go on in, all that is copied must count: the victims that this empties give

@@ -9,6 +9,7 @@
 
 #include <array>
 #include <cstdint>
+#include <deque>
 #include <vector>
 
 #include "lib/chunkstore/segment_walk.h"
@@ -23,6 +24,7 @@ class Survivors {
   void BeginRound();
   // In all rounds of this life.
   uint64_t freed_bytes() const { return freed_before_bytes_ + freed_bytes_; }
+  uint64_t lookups() const { return lookups_; }
   // Whether another victim could begin now, and whether this one can.
   bool WantsVictim() const;
   bool MayBegin(uint32_t victim) const;
@@ -41,21 +43,33 @@ class Survivors {
     Task task;
   };
 
+  // Where the blocks of a record were copied from.
+  struct Origin {
+    uint64_t location = 0;
+    uint64_t sequence = 0;  // of that segment
+  };
+
   size_t CountMoving() const;
   StreamId StreamFor(uint32_t victim) const;
   Task MoveOut(uint32_t segment);
   Task MoveAll(uint32_t segment, SegmentWalk& victim);
   Task MoveLive(StreamWriter& to, SegmentWalk& victim);
-  void Move(StreamWriter& to, const LiveBlocks& live, const LivePiece& piece,
-            const Buffer& payload);
+  void Move(StreamWriter& to, const LiveBlocks& live, const LivePiece& piece, const Buffer& payload,
+            uint64_t sequence);
+  std::deque<Origin>& OriginsOf(StreamId stream);
   Task AwaitStreams();
   Task TellIndex();
+  bool TellStrip(const MovedRecord& record, uint64_t location, Origin origin,
+                 std::span<const MovedBlock> blocks, uint32_t* next, Index::Hold& hold);
   uint64_t DueBytes() const;
   bool IsAhead() const;
 
   StoreCore& core_;
   std::array<Moving, 4> moving_;
-  LiveBlocks landed_;  // durable in their new places
+  std::array<std::deque<Origin>, 2> origins_;  // by stream: of its records that are not durable
+  LiveBlocks landed_;                          // durable in their new places
+  std::vector<Origin> landed_origins_;         // by piece
+  uint64_t lookups_ = 0;
   uint64_t freed_before_bytes_ = 0;
   uint64_t freed_bytes_ = 0;       // in this round
   uint64_t log_bytes_before_ = 0;  // it

@@ -100,6 +100,7 @@ node::OpenStore OpenTapped(Ledger& ledger, WrapStore wrap,
           chunkstore::ChunkStore::Options options, const chunkstore::ClusterUuid& cluster,
           absl::AnyInvocable<void(absl::StatusOr<std::unique_ptr<chunkstore::ChunkStore>>)> done) {
         options.limits = limits;
+        options.checks_moves = true;
         chunkstore::ChunkStore::Open(
             options, cluster,
             [&ledger, wrap, done = std::move(done)](

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <bit>
 
+#include "lib/base/check.h"
+
 namespace storpool::chunkstore {
 namespace {
 
@@ -175,6 +177,24 @@ bool Index::Move(Patch& moved, Hold& hold) {
   }
   Compare(nullptr, old_, moved, Tie::kNewWins);  // the chunk has as much as before
   if (moved.mask != 0) tree_.Put(moved);
+  return true;
+}
+
+// What waits in the backlog replaces the new location when it is settled, as it would have the old.
+bool Index::Relocate(const Patch& moved, uint64_t distance, Hold& hold) {
+  if (moved.mask == 0) return true;
+  if (!tree_.HasRoom()) return false;
+  if (checks_moves_ && !tree_.Get(moved.key, moved.mask, hold, &old_)) return false;
+  steps_ += 1 + CountOf(moved.mask) / 8;
+  for (const uint32_t block : BlocksOf(moved.mask)) {
+    const IndexEntry& entry = moved.entries[block];
+    const IndexEntry before =
+        IndexEntry::Make(entry.version(), entry.location() - distance, entry.crc());
+    SP_CHECK(!checks_moves_ || (old_.Has(block) && old_.entries[block] == before));
+    segments_.AddIndexed(entry.location());
+    segments_.DropIndexed(before.location());
+  }
+  tree_.Put(moved);
   return true;
 }
 

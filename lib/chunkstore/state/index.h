@@ -94,6 +94,11 @@ class Index {
   [[nodiscard]] bool Settle(PatchKey key, Hold& hold);
   // Entries that have exactly the version of the patch's get its location (design 4.9).
   [[nodiscard]] bool Move(Patch& moved, Hold& hold);
+  // The same without a lookup, for entries that the tree is known to have under this key, each
+  // `distance` before its new location. The distance wraps around.
+  [[nodiscard]] bool Relocate(const Patch& moved, uint64_t distance, Hold& hold);
+  // For tests: Relocate looks its entries up all the same, and aborts unless they are there.
+  void set_checks_moves(bool checks) { checks_moves_ = checks; }
   // Hands what stands in removed layers to their owners, or frees it (4.8): the higher version
   // stays, of two of the same the one that the owner has. Without a line all is freed. A bounded
   // piece; it may have gone on also if it returns false.
@@ -114,6 +119,7 @@ class Index {
   Tree tree_;
   Backlog backlog_;
   bool gathers_ = false;
+  bool checks_moves_ = false;
   uint64_t arrivals_ = 0;
   uint64_t backlog_blocks_ = 0;
   uint64_t rows_settled_ = 0;

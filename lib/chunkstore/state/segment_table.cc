@@ -13,7 +13,10 @@ uint32_t Distance(uint32_t a, uint32_t b) { return std::max(a, b) - std::min(a, 
 }  // namespace
 
 SegmentTable::SegmentTable(const Superblock& superblock)
-    : segment_bytes_(superblock.segment_bytes), free_count_(superblock.segments) {
+    : live_maps_(superblock.segment_bytes / kBlockBytes),
+      segment_bytes_(superblock.segment_bytes),
+      free_count_(superblock.segments) {
+  live_maps_.Reserve(superblock.segments);
   segments_.reserve(superblock.segments);
   indexed_.reserve(superblock.segments);
 }
@@ -24,12 +27,14 @@ bool SegmentTable::MakeSomeRows() {
   const uint32_t rows = std::min(size() + kRowsAtOnce, free_count_);
   segments_.resize(rows);
   indexed_.resize(rows);
+  live_maps_.Resize(rows);
   return rows == free_count_;
 }
 
-// With its counter, that of a checkpoint, and its place in a list.
+// With its counter, that of a checkpoint, its place in a list, and the pointer to its live map.
 uint64_t SegmentTable::memory_bytes() const {
-  return segments_.size() * (sizeof(Segment) + 3 * sizeof(uint32_t));
+  return segments_.size() * (sizeof(Segment) + 3 * sizeof(uint32_t) + sizeof(void*)) +
+         live_map_bytes();
 }
 
 void SegmentTable::Restore(uint32_t segment, StreamId stream, uint64_t sequence) {
@@ -62,10 +67,16 @@ void SegmentTable::RaiseSequence(uint64_t sequence) {
   last_sequence_ = std::max(last_sequence_, sequence);
 }
 
+// It gets its live map now, so that the write that opens it allocates nothing.
+void SegmentTable::Announce(uint32_t segment) {
+  if (std::exchange(segments_[segment].announced, true)) return;
+  announced_.push_back(segment);
+  live_maps_.Make(segment);
+}
+
 void SegmentTable::BeginFreeList(std::span<const uint32_t> announced) {
   for (const uint32_t i : announced) {
-    if (segments_[i].state != State::kFree || std::exchange(segments_[i].announced, true)) continue;
-    announced_.push_back(i);
+    if (segments_[i].state == State::kFree) Announce(i);
   }
   announced_durable_ = announced_.size();
   announced_count_ = announced.size();
@@ -94,6 +105,7 @@ void SegmentTable::Grow(uint32_t segments) {
   free_count_ += segments - size();
   segments_.resize(segments);
   indexed_.resize(segments);
+  live_maps_.Resize(segments);
 }
 
 size_t SegmentTable::FindAnnounced() const {
@@ -152,7 +164,12 @@ uint32_t SegmentTable::Open(uint32_t segment, StreamId stream) {
   s.sequence = ++last_sequence_;
   s.left_blocks = 0;
   --free_count_;
-  if (stream == StreamId::kIndex) of_index_.push_back(segment);
+  if (stream == StreamId::kIndex) {
+    of_index_.push_back(segment);
+    live_maps_.Drop(segment);
+  } else {
+    live_maps_.Make(segment);
+  }
   return segment;
 }
 
@@ -177,8 +194,28 @@ uint32_t SegmentTable::SegmentOf(uint64_t location) const {
   return static_cast<uint32_t>(segment);
 }
 
+// Blocks lie at any sector, but do not overlap: no two begin in the same slot.
+uint32_t SegmentTable::SlotOf(uint32_t segment, uint64_t location) const {
+  const auto slot = static_cast<uint32_t>((location - LocationOf(segment)) / kUnitsPerBlock);
+  return std::min(slot, segment_blocks() - 1);  // for a location from a damaged disk
+}
+
+std::optional<bool> SegmentTable::IsIndexed(uint64_t location, uint64_t sequence) const {
+  const uint32_t segment = SegmentOf(location);
+  if (!live_maps_.Has(segment) || segments_[segment].sequence != sequence) return std::nullopt;
+  return live_maps_.IsSet(segment, SlotOf(segment, location));
+}
+
+void SegmentTable::CheckLiveMap(uint32_t segment) {
+  if (live_maps_.Has(segment) && live_maps_.CountSet(segment) != indexed_[segment]) {
+    live_maps_.Drop(segment);
+  }
+}
+
 void SegmentTable::AddIndexed(uint64_t location) {
-  ++indexed_[SegmentOf(location)];
+  const uint32_t segment = SegmentOf(location);
+  live_maps_.Flip(segment, SlotOf(segment, location));
+  ++indexed_[segment];
   ++indexed_blocks_;
 }
 
@@ -188,6 +225,7 @@ void SegmentTable::DropIndexed(uint64_t location) {
     contradicted_ = true;
     return;
   }
+  live_maps_.Flip(segment, SlotOf(segment, location));
   --indexed_[segment];
   --indexed_blocks_;
   OnLess(segment);
@@ -227,14 +265,11 @@ std::vector<uint32_t> SegmentTable::BeginCheckpoint(uint32_t count) {
     const uint32_t segment = TakeAnnounced(announced_.size() - 1);
     if (segments_[segment].state == State::kFree) unannounced_.push_front(segment);
   }
-  const auto announce = [this](uint32_t segment) {
-    if (!std::exchange(segments_[segment].announced, true)) announced_.push_back(segment);
-  };
   for (; announced_.size() < count && !unannounced_.empty(); unannounced_.pop_front()) {
-    announce(unannounced_.front());
+    Announce(unannounced_.front());
   }
   for (auto it = emptied_.begin(); announced_.size() < count && it != emptied_.end(); ++it) {
-    announce(*it);
+    Announce(*it);
   }
   announced_count_ = announced_.size();
   return announced_;
@@ -271,7 +306,9 @@ void SegmentTable::Free(uint32_t released) {
   SP_CHECK(s.state == State::kReleased);
   s.state = State::kFree;
   ++free_count_;
-  if (!s.announced) unannounced_.push_back(released);
+  if (s.announced) return;
+  unannounced_.push_back(released);
+  live_maps_.Drop(released);
 }
 
 std::optional<uint32_t> SegmentTable::SparseIndexSegment() const {

@@ -16,6 +16,7 @@
 
 #include "lib/chunkstore/format/format.h"
 #include "lib/chunkstore/format/superblock.h"
+#include "lib/chunkstore/state/live_maps.h"
 
 namespace storpool::chunkstore {
 
@@ -84,6 +85,13 @@ class SegmentTable {
 
   void AddIndexed(uint64_t location);
   void DropIndexed(uint64_t location);
+  // Whether the index refers to the block that was written there while its segment had `sequence`.
+  // None: only a lookup can tell.
+  std::optional<bool> IsIndexed(uint64_t location, uint64_t sequence) const;
+  // Drops the segment's live map if it disagrees with the count of indexed blocks.
+  void CheckLiveMap(uint32_t segment);
+  void LimitLiveMaps(uint64_t bytes) { live_maps_.Limit(bytes); }
+  uint64_t live_map_bytes() const { return live_maps_.memory_bytes(); }
   void AddHeld(uint64_t location, uint32_t blocks);
   void DropHeld(uint64_t location, uint32_t blocks);
   // A location that comes from the disk: does it lie within a segment?
@@ -125,12 +133,15 @@ class SegmentTable {
  private:
   uint32_t Open(uint32_t segment, StreamId stream);
   void OnLess(uint32_t segment);
+  uint32_t SlotOf(uint32_t segment, uint64_t location) const;
+  void Announce(uint32_t segment);
   size_t FindAnnounced() const;
   uint32_t TakeAnnounced(size_t index);
   std::deque<uint32_t>::const_iterator FindReleasable() const;
 
   std::vector<Segment> segments_;
   std::vector<uint32_t> indexed_;  // apart, since a checkpoint copies it in one turn
+  LiveMaps live_maps_;
   uint32_t segment_bytes_;
   uint32_t free_count_;
   std::vector<uint32_t> announced_;   // and not taken since; free, or about to be

@@ -55,6 +55,13 @@ class StoreState {
   // Whether entries of layers that the lineage's line has removed are pending.
   bool HasPendingOfRemoved(LineageId lineage) const;
 
+  // Whether an indexed block that was written under this name has its entry under the same name.
+  // That of a dropped chunk or a removed layer stays indexed under another.
+  bool KeepsKeys(const MovedRecord& name) const {
+    return !index_.chunks().has_dropped() &&
+           !lines_.IsElsewhere(LineageId(name.lineage), LayerId(name.layer));
+  }
+
   // Applies a record whose payload, if it has some, lies at `location`. `replay`: nothing was
   // there before; else `memory_location` is what AddUnsealed was told for it.
   void Apply(const Record& record, uint64_t location, uint64_t memory_location, bool replay);

@@ -152,8 +152,8 @@ class StoreLife : public StoreEvents {
   absl::Status Open(std::optional<IndexLimits> limits = std::nullopt,
                     const ClusterUuid& cluster = {}) {
     const ChunkStore::Options options{
-        top(),  reactor_, pool_,   log_,    checkpoint_log_bytes_, kBudgetBytesDefault, nullptr,
-        limits, false,    repair_, nullptr, flash_.get()};
+        top(),  reactor_, pool_,   log_,    checkpoint_log_bytes_, kBudgetBytesDefault,  nullptr,
+        limits, false,    repair_, nullptr, flash_.get(),          /*checks_moves=*/true};
     ChunkStore::Open(options, cluster, [this](absl::StatusOr<std::unique_ptr<ChunkStore>> s) {
       if (dying_) return;
       open_status_ = s.status();
