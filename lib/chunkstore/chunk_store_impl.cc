@@ -199,7 +199,7 @@ void ChunkStoreImpl::OnSealed(Batch& batch) {
   if (batch.owner == &core_.log()) {
     core_.log_waits = false;
     if (batch.payload_blocks > 0) {
-      core_.clients_write = true;
+      OnClientsWrote(uint64_t{batch.payload_blocks} * kBlockBytes);
       settler_.Gather(FreeBytes());
     }
     ApplyBatch(batch);
@@ -210,6 +210,13 @@ void ChunkStoreImpl::OnSealed(Batch& batch) {
     core_.HoldForContents(is_copy ? core_.copy_segments : core_.contents_segments,
                           batch.owner->segment());
   }
+}
+
+void ChunkStoreImpl::OnClientsWrote(uint64_t bytes) {
+  const bool was_heavy = core_.load.is_heavy();
+  core_.clients_write = true;
+  core_.load.Add(bytes, core_.reactor.Now());
+  if (was_heavy && !core_.load.is_heavy()) cleaner_.Kick();
 }
 
 // By the same function as in replay.
@@ -264,6 +271,7 @@ void ChunkStoreImpl::OnRest() {
     return;
   }
   core_.clients_write = false;
+  core_.load = {};
   if (cleaner_.busy()) core_.Wake();
   cleaner_.Kick();
 }

@@ -160,6 +160,7 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
 
   uint32_t SegmentsToLeave(const Batch& batch) const;
   void LetLogWait();
+  void OnClientsWrote(uint64_t bytes);
   void ApplyBatch(const Batch& batch);
   void OnIdle();
   void OnRest();

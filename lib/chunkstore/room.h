@@ -17,7 +17,7 @@ struct Room {
   uint32_t index_segments = 0;       // one whole index
   uint32_t root_segments = 0;        // the same with what is dead in it
   uint32_t checkpoint_segments = 0;  // what one checkpoint writes
-  bool clients_write = false;
+  uint32_t ahead_segments = 0;       // kept free for the next burst
 
   // `index_now`: its bytes now; holes, and strips of few blocks, may make it larger than that of a
   // full disk.
@@ -38,12 +38,19 @@ struct Room {
   uint32_t cleaning_segments() const { return checkpoint_segments + 3; }
   // Data of clients never takes the last ones.
   uint32_t kept_segments() const { return cleaning_segments() + 2; }
-  // Room that is kept free is room in which nothing dies, so victims have more to move. Half of it
-  // is therefore made only while clients rest, and takes their next burst.
-  uint32_t spare_segments() const { return segments / (clients_write ? 48 : 24); }
+  // Room that is kept free is room in which nothing dies, so victims have more to move. More than
+  // this is therefore made only while the disk has time, and less of it the fuller the disk is.
+  uint32_t spare_segments() const { return segments / 48; }
+  void PrepareForBurst(uint64_t live_bytes) {
+    const auto live =
+        static_cast<uint32_t>(std::min<uint64_t>(live_bytes / segment_bytes, segments));
+    ahead_segments = std::min(segments / 20, (segments - live) / 5);
+  }
   // Cleaning begins below this, and goes on for some more: each round ends with a checkpoint, and
   // while it runs clients must not come down to the kept ones, or they stand still until its end.
-  uint32_t low_segments() const { return kept_segments() + 4 + spare_segments(); }
+  uint32_t low_segments() const {
+    return kept_segments() + 4 + std::max(spare_segments(), ahead_segments);
+  }
   uint32_t round_segments() const { return 4 + spare_segments() / 2; }
   uint32_t enough_segments() const { return low_segments() + round_segments(); }
   // Down to here the cleaner spares clients; below it they would soon stand still.

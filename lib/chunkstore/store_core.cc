@@ -70,7 +70,7 @@ Room StoreCore::room() const {
                             index.backlog().size() * sizeof(BacklogRow);
   Room room = Room::Of(segments.size(), segments.segment_bytes(), index_bytes() - table_bytes / 3,
                        3 * limits.memory_table_bytes + segments.segment_bytes() / 2 + contents);
-  room.clients_write = clients_write;
+  if (!load.is_heavy()) room.PrepareForBurst(state.stored_bytes() + index_bytes());
   return room;
 }
 

@@ -20,6 +20,7 @@
 #include "lib/chunkstore/state/store_state.h"
 #include "lib/chunkstore/stream_writer.h"
 #include "lib/chunkstore/task.h"
+#include "lib/chunkstore/write_load.h"
 
 namespace storpool::chunkstore {
 
@@ -99,6 +100,7 @@ class StoreCore {
 
   absl::Status failure;
   RepairReport repairs;
+  WriteLoad load;
   bool writes_extended = is_extended();  // the next checkpoint is of format 3
   bool may_split = false;                // both superblocks announce such records
   bool closing = false;

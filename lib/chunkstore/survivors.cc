@@ -12,13 +12,18 @@ namespace {
 // Smaller payloads are copied: a batch of them could otherwise keep hundreds of windows in memory.
 constexpr size_t kSharedPayloadBytesMin = 256u << 10;
 
+// Beside light load it works for at least this long, and then pauses three times as long as it has.
+constexpr Duration kWorkMin = Duration::Millis(2);
+constexpr Duration kPauseMax = Duration::Millis(200);
+
 uint32_t BodyBytes(uint32_t blocks) {
   return static_cast<uint32_t>(sizeof(MovedRecord) + blocks * sizeof(MovedBlock));
 }
 
 }  // namespace
 
-Survivors::Survivors(StoreCore& core) : core_(core) {
+Survivors::Survivors(StoreCore& core)
+    : core_(core), pause_(core.reactor, [this] { OnPauseEnded(); }) {
   const uint32_t part = core.segments.segment_blocks() / 4;
   for (const StreamId stream : {StreamId::kSurvivors1, StreamId::kSurvivors2}) {
     core.writer(stream).set_blocks_max(std::min(part, kBatchBlocksMax));
@@ -77,6 +82,7 @@ Task Survivors::MoveLive(StreamWriter& to, SegmentWalk& victim) {
 void Survivors::BeginRound() {
   freed_before_bytes_ += std::exchange(freed_bytes_, 0);
   log_bytes_before_ = core_.log().bytes_written();
+  working_since_ = core_.reactor.Now();
   round_bytes_ = uint64_t{core_.room().round_segments()} * core_.segments.segment_bytes();
 }
 
@@ -89,8 +95,21 @@ uint64_t Survivors::DueBytes() const {
 }
 
 bool Survivors::IsAhead() const {
-  return core_.ok() && core_.clients_write && !core_.closing && !core_.log_waits &&
-         freed_bytes_ > DueBytes() && core_.segments.free_count() > core_.room().hurry_segments();
+  return core_.ok() && (core_.load.is_heavy() || pause_.active()) && !core_.closing &&
+         !core_.log_waits && freed_bytes_ > DueBytes() &&
+         core_.segments.free_count() > core_.room().hurry_segments();
+}
+
+// At the pace of a light load it would never get ahead. It goes by time, which suits any drive.
+void Survivors::PauseIfDue() {
+  if (!core_.clients_write || core_.load.is_heavy() || pause_.active()) return;
+  const Duration worked = core_.reactor.Now() - working_since_;
+  if (worked >= kWorkMin) pause_.StartIn(std::min(worked * 3, kPauseMax));
+}
+
+void Survivors::OnPauseEnded() {
+  working_since_ = core_.reactor.Now();
+  core_.Wake();
 }
 
 size_t Survivors::CountMoving() const {
@@ -155,6 +174,7 @@ Task Survivors::MoveAll(uint32_t segment, SegmentWalk& victim) {
     freed_bytes_ += victim.at() - begin - live.blocks.size() * kBlockBytes;
     if (!landed_.pieces.empty()) SP_RETURN_CO(co_await TellIndex());
     co_await core_.Pace(1 + live.blocks.size());
+    PauseIfDue();
     while (IsAhead()) co_await core_.Progress();
   }
   co_return absl::OkStatus();

@@ -63,6 +63,8 @@ class Survivors {
                  std::span<const MovedBlock> blocks, uint32_t* next, Index::Hold& hold);
   uint64_t DueBytes() const;
   bool IsAhead() const;
+  void PauseIfDue();
+  void OnPauseEnded();
 
   StoreCore& core_;
   std::array<Moving, 4> moving_;
@@ -74,7 +76,9 @@ class Survivors {
   uint64_t freed_bytes_ = 0;       // in this round
   uint64_t log_bytes_before_ = 0;  // it
   uint64_t round_bytes_ = 0;       // what it is to gain
-  Patch patch_;                    // room to work in
+  Instant working_since_;
+  env::Timer pause_;
+  Patch patch_;  // room to work in
 };
 
 }  // namespace storpool::chunkstore
