@@ -18,13 +18,13 @@ constexpr Duration kRest = Duration::Millis(100);
 ChunkStoreImpl::ChunkStoreImpl(const Options& options, const Superblock& superblock,
                                std::unique_ptr<Journal> journal)
     : core_(options, superblock, *this, *this, std::move(journal)),
-      reader_(core_),
+      survivors_(core_),
+      reader_(core_, defragmenter_),
       scanner_(core_),
       settler_(core_),
       checkpointer_(core_, options.checkpoint_log_bytes),
       reclaimer_(core_),
-      survivors_(core_),
-      cleaner_(core_, survivors_, checkpointer_, reclaimer_),
+      cleaner_(core_, survivors_, defragmenter_, checkpointer_, reclaimer_),
       hand_over_(core_, reader_, checkpointer_, cleaner_,
                  [this](LineageId lineage) {
                    if (events_ != nullptr) events_->OnLine(lineage);
@@ -73,6 +73,7 @@ StoreUsage ChunkStoreImpl::usage() const {
   usage.unreadable_bytes = core_.segments.unreadable_blocks() * kBlockBytes;
   usage.cleaned_bytes = survivors_.freed_bytes();
   usage.move_lookups = survivors_.lookups();
+  usage.defragmented_bytes = defragmenter_.written_bytes();
   usage.to_clean_bytes = cleaner_.LeftBytes();
   usage.trims_under_way = core_.state.trims_under_way();
   return usage;
@@ -320,7 +321,7 @@ void ChunkStoreImpl::Close(absl::AnyInvocable<void(absl::Status)> done) {
 bool ChunkStoreImpl::PartsAreBusy() {
   return cleaner_.busy() || checkpointer_.busy() || reclaimer_.busy() || settler_.busy() ||
          hand_over_.busy() || inspector_.busy() || summarizer_.busy() || lookups_.busy() ||
-         journal_mover_.busy();
+         journal_mover_.busy() || defragmenter_.busy();
 }
 
 Task ChunkStoreImpl::RunClose(absl::AnyInvocable<void(absl::Status)> done) {

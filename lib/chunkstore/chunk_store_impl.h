@@ -171,12 +171,13 @@ class ChunkStoreImpl : public ChunkStore, public StreamHost, private env::PhaseH
   Task RunClose(absl::AnyInvocable<void(absl::Status)> done);
 
   StoreCore core_;
+  Survivors survivors_;
+  Defragmenter defragmenter_{core_, survivors_};
   Reader reader_;
   Scanner scanner_;
   Settler settler_;
   Checkpointer checkpointer_;
   Reclaimer reclaimer_;
-  Survivors survivors_;
   Cleaner cleaner_;
   HandOver hand_over_;
   Inspector inspector_;

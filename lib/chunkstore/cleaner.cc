@@ -41,8 +41,10 @@ uint64_t Cleaner::LeftBytes() const {
 Task Cleaner::Run() {
   while (core_.ok()) {
     co_await core_.Rest();
+    if (defragmenter_.busy()) SP_RETURN_CO(co_await defragmenter_.Write());
     if (!kicked_) continue;
     SP_RETURN_CO(co_await Rounds());
+    defragmenter_.Clear();  // It may be minutes old.
     kicked_ = false;
     gave_up_at_.reset();
     if (NeedsSpace()) gave_up_at_ = core_.segments.changes();

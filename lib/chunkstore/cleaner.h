@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "lib/chunkstore/checkpointer.h"
+#include "lib/chunkstore/defragmenter.h"
 #include "lib/chunkstore/reclaimer.h"
 #include "lib/chunkstore/store_core.h"
 #include "lib/chunkstore/survivors.h"
@@ -18,9 +19,13 @@ namespace storpool::chunkstore {
 
 class Cleaner {
  public:
-  Cleaner(StoreCore& core, Survivors& survivors, Checkpointer& checkpointer,
-          const Reclaimer& reclaimer)
-      : core_(core), survivors_(survivors), checkpointer_(checkpointer), reclaimer_(reclaimer) {}
+  Cleaner(StoreCore& core, Survivors& survivors, Defragmenter& defragmenter,
+          Checkpointer& checkpointer, const Reclaimer& reclaimer)
+      : core_(core),
+        survivors_(survivors),
+        defragmenter_(defragmenter),
+        checkpointer_(checkpointer),
+        reclaimer_(reclaimer) {}
 
   // For as long as the store lives.
   Task Run();
@@ -48,6 +53,7 @@ class Cleaner {
 
   StoreCore& core_;
   Survivors& survivors_;
+  Defragmenter& defragmenter_;
   Checkpointer& checkpointer_;
   const Reclaimer& reclaimer_;
   bool kicked_ = false;

@@ -138,7 +138,8 @@ class Ledger {
 
 class CleaningCrashTest : public testing::Test {
  protected:
-  CleaningCrashTest() : disk_({.size_bytes = kDiskBytes, .can_discard = true}) {
+  explicit CleaningCrashTest(bool rotational = false)
+      : disk_({.size_bytes = kDiskBytes, .rotational = rotational, .can_discard = true}) {
     StoreLife life(&disk_, pool_);
     EXPECT_TRUE(life.Format({.disk = DiskId(1), .store = StoreId(7)}).ok());
   }
@@ -264,6 +265,42 @@ TEST_F(CleaningCrashTest, WhileRunsAreWrittenAndMerged) {
   }
   WorkAndDie(life, ledger, 250);
   EXPECT_GT(died_in_recovery_, deaths_ / 4);
+}
+
+class DefragmentingCrashTest : public CleaningCrashTest {
+ protected:
+  DefragmentingCrashTest() : CleaningCrashTest(/*rotational=*/true) {}
+};
+
+TEST_F(DefragmentingCrashTest, AtEveryDeviceOperation) {
+  StoreLife life(&disk_, pool_);
+  ASSERT_TRUE(life.Open(limits_).ok());
+  Ledger ledger(1024, 4);
+  ledger.Fill(life);
+  for (int round = 0; round < 4 && !HasFailure(); ++round) {
+    for (int i = 0; i < 80; ++i) {
+      ledger.Step(life);
+      life.Run();
+      ledger.Commit(life, 0);
+    }
+    life.Idle();
+    disk_.set_latency([&](const env::DeviceIo& io) {
+      if (!HasFailure() && io.op != env::DeviceIo::Op::kRead) {
+        DieHere(disk_, ledger, life.durable(), disk_.operations());
+      }
+      return Duration();
+    });
+    ledger.Verify(life);
+    ledger.Step(life);
+    life.Run();
+    ledger.Commit(life, 0);
+    if (round == 3) {
+      EXPECT_TRUE(life.Close().ok());
+    }
+    disk_.set_latency(nullptr);
+  }
+  EXPECT_GT(life.store().usage().defragmented_bytes, 8u << 20);
+  EXPECT_GT(deaths_, 20u);
 }
 
 }  // namespace

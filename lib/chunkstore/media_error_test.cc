@@ -154,6 +154,40 @@ TEST_F(MediaErrorTest, AnUnreadableSectorIsADamagedBlockADiskThatIsGoneFails) {
 }
 
 // 4.3: after a write has failed nothing is believed any more, whatever the device says later.
+TEST_F(MediaErrorTest, AnUnreadableSectorSparesTheOtherBlocksOfAJoinedRead) {
+  Write(0, kEntryBlocks);
+  for (const uint32_t block : {3, 9}) Write(block, 1);
+  const uint64_t reads = life_->device().counters().reads;
+  EXPECT_TRUE(Read(0, kEntryBlocks).Matches(9, V(3)));
+  EXPECT_EQ(life_->device().counters().reads, reads + 1);
+  life_->device().MakeUnreadable(FindBlock(3, V(1)), 512);  // in a gap
+  life_->device().MakeUnreadable(FindBlock(9, V(3)), 512);
+  const TestRead read = Read(0, kEntryBlocks);
+  for (uint32_t i = 0; i < kEntryBlocks; ++i) {
+    EXPECT_EQ(read[i].state == BlockResult::State::kDamaged, i == 9) << i;
+    EXPECT_TRUE(i == 9 || read.Matches(i, V(i == 3 ? 2 : 1))) << i;
+  }
+}
+
+TEST_F(MediaErrorTest, AnUnreadableSectorHidesNothingElseInAVictimsWindow) {
+  const uint32_t entries = Fill();
+  Write(3, 1);
+  life_->device().MakeUnreadable(FindBlock(3, V(1)), 512);
+  const uint64_t kept_at = FindBlock(0, V(1));
+  for (uint32_t i = 1; i < entries; ++i) Write(i * kEntryBlocks, kEntryBlocks);
+  bool is_moved = false;
+  disk_.set_latency([&](const env::DeviceIo& io) {
+    is_moved = io.op == env::DeviceIo::Op::kRead ? io.offset_bytes != kept_at : is_moved;
+    return Duration();
+  });
+  for (uint32_t i = 0; i < 20 * entries && !(Read(0, 1).Matches(0, V(1)) && is_moved); ++i) {
+    Write((1 + static_cast<uint32_t>(random_.Below(entries - 1))) * kEntryBlocks, kEntryBlocks);
+  }
+  disk_.set_latency(nullptr);
+  EXPECT_TRUE(is_moved);
+  EXPECT_EQ(store().usage().unreadable_bytes, 0u);
+}
+
 TEST_F(MediaErrorTest, AfterAFailedWriteNothingIsDurable) {
   Write(0, 1);
   const uint64_t durable = life_->durable();

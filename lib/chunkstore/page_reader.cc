@@ -15,7 +15,7 @@ namespace {
 // With less nothing would go on: rather the budget is exceeded.
 constexpr uint64_t kCacheBytesMin = 8u << 20;
 // Batches, the cleaner's windows, and reads under way.
-constexpr uint64_t kBuffersBytes = 12u << 20;
+constexpr uint64_t kBuffersBytes = 16u << 20;
 constexpr Duration kShareCheckEvery = Duration::Seconds(10);
 constexpr char kRepairablePayload[] = "storpool/needs-index-repair";
 

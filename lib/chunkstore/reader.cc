@@ -10,18 +10,6 @@
 namespace storpool::chunkstore {
 namespace {
 
-template <class T, class... Arguments>
-T* TakeSpare(std::vector<std::unique_ptr<T>>* all, std::vector<T*>* spare,
-             Arguments&... arguments) {
-  if (spare->empty()) {
-    all->push_back(std::make_unique<T>(arguments...));
-    spare->push_back(all->back().get());
-  }
-  T* object = spare->back();
-  spare->pop_back();
-  return object;
-}
-
 uint64_t ByteOf(ChunkIndex chunk, uint32_t block) {
   return uint64_t{chunk.value()} * kChunkBytes + uint64_t{block} * kBlockBytes;
 }
@@ -110,7 +98,10 @@ bool Reader::Locate(Job& job, const ChainState* pending, BlockRange blocks) {
 
 void Reader::Read(ReadOp* op) {
   SP_CHECK(op->results.size() >= op->blocks.count && op->blocks.end() <= kBlocksPerChunk);
-  Job* job = TakeSpare(&jobs_, &spare_jobs_, core_.cache);
+  if (spare_jobs_.empty())
+    spare_jobs_.push_back(jobs_.emplace_back(std::make_unique<Job>(*this)).get());
+  Job* job = spare_jobs_.back();
+  spare_jobs_.pop_back();
   job->op = op;
   job->number = ++reads_;
   job->serial.reset();
@@ -127,6 +118,7 @@ bool Reader::Try(Job* job) {
   const ChainState* pending = reads_pending && chunk != nullptr && chunk->pending > 0
                                   ? core_.state.FindChain(chunk->chain)
                                   : nullptr;
+  job->may_have_pending = pending != nullptr;
   if (locations_.size() < op->blocks.count) locations_.resize(op->blocks.count);
   bool located = true;
   for (uint32_t block = op->blocks.first; block < op->blocks.end() && core_.ok();) {
@@ -137,31 +129,34 @@ bool Reader::Try(Job* job) {
   if (!located) return false;
   job->hold.Release();
   core_.state.uncertain().FailResults(op->chunk, op->blocks, op->results);
-  Piece* piece = nullptr;
-  for (uint32_t i = 0; i < op->blocks.count && op->target != nullptr && core_.ok(); ++i) {
-    if (op->results[i].state != BlockResult::State::kData) {
-      piece = nullptr;
-      continue;
-    }
+  Fetch(job);
+  return true;
+}
+
+// Copies what is still in memory, and reads the rest.
+void Reader::Fetch(Job* job) {
+  const ReadOp& op = *job->op;
+  std::vector<JoinedReads::Extent>& extents = job->reads.extents();
+  extents.clear();
+  for (uint32_t i = 0; i < op.blocks.count && op.target != nullptr && core_.ok(); ++i) {
+    if (op.results[i].state != BlockResult::State::kData) continue;
     const uint64_t location = locations_[i];
+    uint8_t* const target = op.target + size_t{i} * kBlockBytes;
     const uint8_t* memory = IsMemory(location) ? core_.log().FindUnsealed(location)
                                                : core_.log().FindUnderWay(location);
+    SP_CHECK(memory != nullptr || !IsMemory(location));
+    JoinedReads::Extent* last = extents.empty() ? nullptr : &extents.back();
     if (memory != nullptr) {
-      std::memcpy(op->target + size_t{i} * kBlockBytes, memory, kBlockBytes);
-      piece = nullptr;
-      continue;
+      std::memcpy(target, memory, kBlockBytes);
+    } else if (last != nullptr && last->end() == location && last->tag + last->blocks == i) {
+      ++last->blocks;
+    } else {
+      extents.push_back({location, target, 1, i});
     }
-    SP_CHECK(!IsMemory(location));
-    AddToPiece(job, &piece, i, location);
   }
-  // Only now: what a device has been given must not change any more.
-  for (Piece* r : growing_) core_.device.Queue(r);
-  growing_.clear();
-  if (job->pieces == 0) {
-    ready_.push_back(job);
-    core_.Wake();
-  }
-  return true;
+  if (!extents.empty()) return job->reads.Start(extents.size());
+  ready_.push_back(job);
+  core_.Wake();
 }
 
 Task Reader::AwaitEarlierLookups() {
@@ -172,57 +167,19 @@ Task Reader::AwaitEarlierLookups() {
   co_return core_.failure;
 }
 
-void Reader::AddToPiece(Job* job, Piece** piece, uint32_t i, uint64_t location) {
-  Piece* r = *piece;
-  if (r != nullptr && location == r->location + uint64_t{r->count} * kUnitsPerBlock &&
-      core_.segments.SegmentOf(location) == core_.segments.SegmentOf(r->location)) {
-    ++r->count;
-    r->slice.size_bytes += kBlockBytes;
-    return;
-  }
-  r = TakeSpare(&pieces_, &spare_pieces_);
-  r->reader = this;
-  r->job = job;
-  r->first = i;
-  r->count = 1;
-  r->location = location;
-  r->op = env::DeviceIo::Op::kRead;
-  r->offset_bytes = location * kLocationUnitBytes;
-  r->slice = {job->op->target + size_t{i} * kBlockBytes, kBlockBytes};
-  r->slices = {&r->slice, 1};
-  core_.segments.AddReader(location);
-  ++job->pieces;
-  *piece = r;
-  growing_.push_back(r);
-}
-
-void Reader::Verify(const Piece& piece) {
-  const ReadOp& op = *piece.job->op;
-  for (uint32_t i = piece.first; i < piece.first + piece.count; ++i) {
-    const uint8_t* block = op.target + size_t{i} * kBlockBytes;
-    if (Crc32c(block, kBlockBytes) != op.results[i].checksum) {
-      op.results[i].state = BlockResult::State::kDamaged;
+void Reader::OnRead(Job* job, const absl::Status& status) {
+  const ReadOp& op = *job->op;
+  job->status = status;
+  for (const JoinedReads::Extent& extent : job->reads.extents()) {
+    for (uint32_t i = extent.tag; i < extent.tag + extent.blocks && status.ok(); ++i) {
+      const uint8_t* block = op.target + size_t{i} * kBlockBytes;
+      if (extent.is_unreadable || Crc32c(block, kBlockBytes) != op.results[i].checksum) {
+        op.results[i].state = BlockResult::State::kDamaged;
+      }
     }
   }
-}
-
-void Reader::OnPieceDone(Piece* piece, const absl::Status& status) {
-  Job* job = piece->job;
-  core_.segments.DropReader(piece->location);
-  const bool unreadable = absl::IsDataLoss(status);  // these bytes, not the disk
-  if (status.ok()) {
-    Verify(*piece);
-  } else if (unreadable) {
-    for (uint32_t i = piece->first; i < piece->first + piece->count; ++i) {
-      job->op->results[i].state = BlockResult::State::kDamaged;
-    }
-  } else if (job->status.ok()) {
-    job->status = status;
-  }
-  spare_pieces_.push_back(piece);
-  const bool last = --job->pieces == 0;
-  if (!status.ok() && !unreadable) core_.Fail(status);
-  if (last) End(job);
+  if (!job->may_have_pending) defragmenter_.OnRead(op, job->reads.extents());
+  End(job);
 }
 
 void Reader::End(Job* job) {

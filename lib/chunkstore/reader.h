@@ -12,13 +12,15 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "lib/chunkstore/defragmenter.h"
+#include "lib/chunkstore/joined_reads.h"
 #include "lib/chunkstore/store_core.h"
 
 namespace storpool::chunkstore {
 
 class Reader {
  public:
-  explicit Reader(StoreCore& core) : core_(core) {}
+  Reader(StoreCore& core, Defragmenter& defragmenter) : core_(core), defragmenter_(defragmenter) {}
 
   void Read(ReadOp* op);
   // Goes on with those whose pages have come, and ends what needed no device.
@@ -28,24 +30,17 @@ class Reader {
   Task AwaitEarlierLookups();
 
  private:
-  struct Job;
-  // One device read of blocks that lie side by side.
-  struct Piece : env::DeviceIo {
-    void OnDone(const absl::Status& status) override { reader->OnPieceDone(this, status); }
-    Reader* reader = nullptr;
-    Job* job = nullptr;
-    uint32_t first = 0;  // of op->results
-    uint32_t count = 0;
-    uint64_t location = 0;
-    env::IoSlice slice;
-  };
   struct Job {
-    explicit Job(PageCache& cache) : hold(cache) {}
+    explicit Job(Reader& reader)
+        : hold(reader.core_.cache), reads(reader.core_, [this, &reader](const absl::Status& read) {
+            reader.OnRead(this, read);
+          }) {}
     ReadOp* op = nullptr;
     uint64_t number = 0;
     std::optional<uint64_t> serial;  // none: the chunk has nothing committed
+    bool may_have_pending = false;
     Index::Hold hold;
-    uint32_t pieces = 0;
+    JoinedReads reads;  // The tag of an extent is its first index in op->results.
     absl::Status status;
   };
 
@@ -55,17 +50,14 @@ class Reader {
   void FindPending(const ReadOp& op, const ChainState& chain, uint32_t block,
                    model::LayerSearch* search);
   void Found(const ReadOp& op, uint32_t block, const IndexEntry& entry);
-  void AddToPiece(Job* job, Piece** piece, uint32_t i, uint64_t location);
-  void OnPieceDone(Piece* piece, const absl::Status& status);
-  void Verify(const Piece& piece);
+  void Fetch(Job* job);
+  void OnRead(Job* job, const absl::Status& status);
   void End(Job* job);
 
   StoreCore& core_;
+  Defragmenter& defragmenter_;
   uint64_t reads_ = 0;
   uint64_t under_way_ = 0;
-  std::vector<std::unique_ptr<Piece>> pieces_;
-  std::vector<Piece*> spare_pieces_;
-  std::vector<Piece*> growing_;  // of the read being located; empty between calls
   std::vector<std::unique_ptr<Job>> jobs_;
   std::vector<Job*> spare_jobs_;
   std::vector<Job*> waiting_;                 // for pages; the oldest first

@@ -6,6 +6,7 @@
 
 #include "lib/base/check.h"
 #include "lib/base/crc32c.h"
+#include "lib/chunkstore/joined_reads.h"
 
 namespace storpool::chunkstore {
 namespace {
@@ -14,6 +15,9 @@ constexpr uint32_t kScanEntriesMax = 1024;
 // Of one look: so many patches, and the rest of the last one's strip; then so many are opened.
 constexpr size_t kListedPatches = 256;
 constexpr size_t kOpenedPatches = 512;
+// Device reads of a step that are under way together. Those of clients wait behind them.
+constexpr size_t kScanDepth = 16;
+constexpr size_t kScanDepthRotational = 2;
 
 // A cursor names the next block: strip, layer, block of the strip, plus one; 0 begins.
 uint64_t CursorOf(PatchKey key, uint32_t block) {
@@ -138,43 +142,40 @@ Task Scanner::FetchPayload(std::vector<Entry>* entries, std::vector<Fetch> fetch
     if (entry.kind != EntryKind::kData) continue;
     entry.payload = core_.pool.Allocate(size_t{entry.place.blocks.count} * kBlockBytes);
   }
-  std::vector<Fetch> reads;
-  for (const Fetch& f : fetches) {
+  bool is_read = false;
+  JoinedReads reads(core_, [&](const absl::Status&) {
+    is_read = true;
+    core_.Wake();  // Also, a segment that was read may be freed now.
+  });
+  for (uint32_t n = 0; n < fetches.size(); ++n) {
+    const Fetch& f = fetches[n];
+    uint8_t* const target = (*entries)[f.entry].payload.data() + size_t{f.first} * kBlockBytes;
     const uint8_t* memory = IsMemory(f.location) ? core_.log().FindUnsealed(f.location)
                                                  : core_.log().FindUnderWay(f.location);
     if (memory == nullptr) {
-      core_.segments.AddReader(f.location);
-      reads.push_back(f);
+      if (core_.ok()) reads.extents().push_back({f.location, target, f.count, n});
       continue;
     }
     for (uint32_t i = 0; i < f.count; ++i) {  // parts of a batch need not lie side by side
       const uint64_t at = f.location + (IsMemory(f.location) ? i : uint64_t{i} * kUnitsPerBlock);
       memory = IsMemory(at) ? core_.log().FindUnsealed(at) : core_.log().FindUnderWay(at);
       SP_CHECK(memory != nullptr);
-      std::memcpy((*entries)[f.entry].payload.data() + size_t{f.first + i} * kBlockBytes, memory,
-                  kBlockBytes);
+      std::memcpy(target + size_t{i} * kBlockBytes, memory, kBlockBytes);
     }
   }
-  absl::Status status = core_.failure;
-  for (const Fetch& f : reads) {
-    const Entry& entry = (*entries)[f.entry];
-    const std::span<uint8_t> to =
-        entry.payload.span().subspan(size_t{f.first} * kBlockBytes, size_t{f.count} * kBlockBytes);
-    absl::Status read;
-    if (status.ok()) read = co_await ReadDevice(core_.device, f.location * kLocationUnitBytes, to);
-    core_.segments.DropReader(f.location);
-    if (!read.ok() && !absl::IsDataLoss(read)) {
-      core_.Fail(read);
-      status = core_.failure;
-    }
-    for (uint32_t i = 0; i < f.count && status.ok(); ++i) {
-      const uint32_t crc = Crc32c(to.data() + size_t{i} * kBlockBytes, kBlockBytes);
-      if (read.ok() && crc == entry.checksums[f.first + i]) continue;
+  reads.Start(core_.device.info().rotational ? kScanDepthRotational : kScanDepth);
+  while (!is_read) co_await core_.Progress();
+  SP_RETURN_CO(core_.failure);
+  std::ranges::sort(reads.extents(), {}, &JoinedReads::Extent::tag);
+  for (const JoinedReads::Extent& extent : reads.extents()) {
+    const Fetch& f = fetches[extent.tag];
+    for (uint32_t i = 0; i < f.count; ++i) {
+      const uint32_t crc = Crc32c(extent.memory + size_t{i} * kBlockBytes, kBlockBytes);
+      if (!extent.is_unreadable && crc == (*entries)[f.entry].checksums[f.first + i]) continue;
       damaged->push_back({f.entry, f.first + i});
     }
   }
-  core_.Wake();  // a segment that was read may be freed now
-  co_return status;
+  co_return absl::OkStatus();
 }
 
 // What one look has found is pinned in the same turn; a step that has found nothing looks on.

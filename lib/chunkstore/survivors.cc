@@ -69,14 +69,22 @@ Task Survivors::MoveLive(StreamWriter& to, SegmentWalk& victim) {
     for (const Buffer& payload : payloads) {
       Move(to, live, live.pieces[i++], payload, victim.sequence());
     }
-    to.PokeFull();
-    while (core_.failure.ok() && to.unsealed() > 1) {
-      SP_RETURN_CO(co_await AwaitStreams());
-      to.PokeFull();
-    }
-    SP_RETURN_CO(core_.failure);
+    SP_RETURN_CO(co_await SubmitFullBatches(to));
   }
   co_return absl::OkStatus();
+}
+
+Task Survivors::Rewrite(StreamId stream, const LiveBlocks& live, const Buffer& payload) {
+  Move(core_.writer(stream), live, live.pieces.front(), payload, /*sequence=*/0);
+  SP_RETURN_CO(co_await SubmitFullBatches(core_.writer(stream)));
+  co_return co_await TellIndex();
+}
+
+Task Survivors::SubmitFullBatches(StreamWriter& to) {
+  for (to.PokeFull(); core_.ok() && to.unsealed() > 1; to.PokeFull()) {
+    SP_RETURN_CO(co_await AwaitStreams());
+  }
+  co_return core_.failure;
 }
 
 void Survivors::BeginRound() {
@@ -238,7 +246,8 @@ bool Survivors::TellStrip(const MovedRecord& record, uint64_t location, Origin o
     return core_.segments.IsIndexed(origin.location + uint64_t{i} * kUnitsPerBlock,
                                     origin.sequence);
   };
-  const bool needs_lookup = !is_indexed(0).has_value() || !core_.state.KeepsKeys(record);
+  const bool needs_lookup =
+      origin.sequence == 0 || !is_indexed(0).has_value() || !core_.state.KeepsKeys(record);
   patch_.Begin({StripOf(chunk->serial, blocks[*next].block), record.layer});
   uint32_t end = *next;
   for (; end < blocks.size() && StripOf(chunk->serial, blocks[end].block) == patch_.key.strip;

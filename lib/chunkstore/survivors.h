@@ -30,6 +30,8 @@ class Survivors {
   bool MayBegin(uint32_t victim) const;
   // Its end wakes the store; what goes wrong fails the store.
   void Begin(uint32_t victim);
+  // Moves one piece that has been read already, and at most fills a batch. While no victim moves.
+  Task Rewrite(StreamId stream, const LiveBlocks& live, const Buffer& payload);
   // Until all that have begun are moved, and the index knows it.
   Task Drain();
 
@@ -46,7 +48,7 @@ class Survivors {
   // Where the blocks of a record were copied from.
   struct Origin {
     uint64_t location = 0;
-    uint64_t sequence = 0;  // of that segment
+    uint64_t sequence = 0;  // of that segment; 0: it is not known
   };
 
   size_t CountMoving() const;
@@ -57,6 +59,7 @@ class Survivors {
   void Move(StreamWriter& to, const LiveBlocks& live, const LivePiece& piece, const Buffer& payload,
             uint64_t sequence);
   std::deque<Origin>& OriginsOf(StreamId stream);
+  Task SubmitFullBatches(StreamWriter& to);
   Task AwaitStreams();
   Task TellIndex();
   bool TellStrip(const MovedRecord& record, uint64_t location, Origin origin,
