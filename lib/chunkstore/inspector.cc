@@ -296,7 +296,8 @@ void Inspector::AddFlaw(InspectOp* op, const LiveBlocks& live, const LivePiece& 
 // which have not all been read.
 Task Inspector::MendRoot(InspectOp* op) {
   RootDamage damage;
-  for (uint64_t generation = 0; generation != core_.superblock.generation;) {
+  for (uint64_t generation = 0;
+       generation != core_.superblock.generation || !checkpointer_.is_between_roots();) {
     while (core_.ok() && !checkpointer_.is_between_roots()) co_await core_.Progress();
     SP_RETURN_CO(core_.failure);
     generation = core_.superblock.generation;

@@ -207,6 +207,21 @@ TEST_F(InspectorTest, MendsSuperblocksCheckpointAndTheHeaderOfTheLog) {
   EXPECT_TRUE(Scrub().is_clean());
 }
 
+TEST_F(InspectorTest, ACheckpointThatBeginsWhileTheRootIsCheckedIsNoDamage) {
+  life_->store().UpgradeFormat();
+  life_->Run();
+  disk_.set_latency([](const env::DeviceIo& io) {
+    return Duration::Millis(io.op == env::DeviceIo::Op::kRead ? 1 : 100);
+  });
+  place = UINT32_MAX;  // Only the root is left.
+  life_->store().Inspect(this);
+  life_->Run();
+  for (uint32_t i = 0; i <= kTinyLimits.replay_rows; ++i) life_->store().AppendBase(kChain, {});
+  life_->reactor().AdvanceBy(Duration::Seconds(10));
+  EXPECT_TRUE(at_end);
+  EXPECT_EQ(mended, 0u);
+}
+
 TEST_F(InspectorTest, APageIsMadeAnewOfTheOthersBeItSummaryPatchesOrParity) {
   for (const uint32_t page : {0, 1, 2}) {
     const uint64_t at = TableAt() + uint64_t{page} * kPageBytes;
