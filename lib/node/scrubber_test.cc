@@ -219,7 +219,7 @@ TEST_F(ScrubberTest, WhatCannotBeComparedIsCounted) {
 TEST_F(ScrubberTest, StandsWhilePausedAndGoesOnWhereItWasAfterARestart) {
   FillSlowDisk(24);
   Order(2, SCRUB_ACTION_START);
-  cluster.RunFor(Duration::Millis(700));
+  cluster.RunFor(Duration::Millis(500));
   Order(2, SCRUB_ACTION_PAUSE);
   cluster.RunFor(Duration::Seconds(2));
   const uint64_t done = Said(2).done_bytes();

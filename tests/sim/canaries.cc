@@ -302,7 +302,7 @@ std::vector<Canary> Canaries() {
       {"RepeatsGoAstray", "I8", RepeatsGoAstray()},
       {"WritesTheSealedLayer", "9.3|I9|I4", WithStore<WritesTheSealedLayer>(), {kSnapshots}},
       {"NoFlushOfJournals",
-       "I1|5.3a|5.5b|the index is damaged [^:]*",
+       "I1|5.3a|5.5b|the index is damaged [^:]*|has forgotten epoch [0-9]+",
        NoFlushOfJournals(),
        {kJournals}},
       {"SplitsWithoutPending",

@@ -76,6 +76,8 @@ TEST_F(KeysTest, MetadataFromBeforeARotationReportsNoHostAsPending) {
   cluster_.metadata().TakeImage();
   ASSERT_EQ(rotate(2), absl::OkStatus());
   cluster_.set_look(nullptr);
+  // Until the nodes' copies have the last phase, a restore asks the operator to repeat it.
+  cluster_.Await(Duration::Seconds(5), [] { return false; });
   cluster_.metadata().RollBackAll();
   cluster_.Heal();
   cluster_.Await(Duration::Seconds(10), [] { return false; });
