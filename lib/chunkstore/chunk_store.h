@@ -300,6 +300,8 @@ class ChunkStore {
     env::Device* journal = nullptr;  // needed if StoreIdentity names one, else ignored
     // For tests: a move that needs no lookup makes one all the same, and aborts if they differ.
     bool checks_moves = false;
+    // For tests that write little: it cleans whenever more segments are in use. 0: no such limit.
+    uint32_t used_segments_max = 0;
   };
 
   // Reads the superblocks only: whose disk is it? kNotFound: not one of ours.

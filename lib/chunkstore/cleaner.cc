@@ -190,10 +190,10 @@ Task Cleaner::ChooseVictims() {
 void Cleaner::SetAside(uint32_t victim) {
   SegmentTable& segments = core_.segments;
   if (!segments.SetAside(victim)) return;
-  core_.Log(
-      env::LogLevel::kError,
-      absl::StrCat(segments[victim].unreadable_blocks, " blocks in segment ", victim,
-                   " cannot be read; they are not moved until they are healed or written over"));
+  core_.Log(env::LogLevel::kError,
+            absl::StrCat(segments[victim].unreadable_blocks, " blocks in segment ", victim,
+                         " cannot be moved, because they or their records are damaged; a scrub "
+                         "repairs them from other copies"));
 }
 
 }  // namespace storpool::chunkstore

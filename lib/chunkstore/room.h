@@ -46,6 +46,9 @@ struct Room {
         static_cast<uint32_t>(std::min<uint64_t>(live_bytes / segment_bytes, segments));
     ahead_segments = std::min(segments / 20, (segments - live) / 5);
   }
+  void CleanAbove(uint32_t used_segments) {
+    ahead_segments = segments - std::min(segments, used_segments + kept_segments() + 4);
+  }
   // Cleaning begins below this, and goes on for some more: each round ends with a checkpoint, and
   // while it runs clients must not come down to the kept ones, or they stand still until its end.
   uint32_t low_segments() const {

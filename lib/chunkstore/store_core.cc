@@ -30,6 +30,7 @@ StoreCore::StoreCore(const ChunkStore::Options& options, const Superblock& read,
       budget_bytes(options.budget_bytes),
       shared_budget(options.shared_budget),
       is_only_read(options.is_only_read),
+      used_segments_max(options.used_segments_max),
       repair(options.repair),
       limits(LimitsOf(options, read)),
       superblock(read),
@@ -71,6 +72,7 @@ Room StoreCore::room() const {
   Room room = Room::Of(segments.size(), segments.segment_bytes(), index_bytes() - table_bytes / 3,
                        3 * limits.memory_table_bytes + segments.segment_bytes() / 2 + contents);
   if (!load.is_heavy()) room.PrepareForBurst(state.stored_bytes() + index_bytes());
+  if (used_segments_max > 0) room.CleanAbove(used_segments_max);
   return room;
 }
 

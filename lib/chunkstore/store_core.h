@@ -89,6 +89,7 @@ class StoreCore {
   const uint64_t budget_bytes;
   const std::shared_ptr<SharedBudget> shared_budget;  // may be null
   const bool is_only_read;
+  const uint32_t used_segments_max;
   const Repair repair;
   const IndexLimits limits;
   Superblock superblock;

@@ -60,6 +60,7 @@ Cluster::Cluster(ClusterOptions options)
   site_.disks_fill_up = options_.disks_fill_up;
   site_.direct_reads = options_.direct_reads;
   if (options_.scrubs) site_.scrub_every = Duration::Seconds(10);
+  if (options_.cleaning) site_.used_segments_max = 14;
   if (options_.small_indexes) {
     site_.index_limits = {.memory_table_bytes = 8192,
                           .backlog_rows = 1024,
@@ -75,7 +76,8 @@ Cluster::Cluster(ClusterOptions options)
     return delays_.OneIn(1, 20) ? 1 + delays_.Below(size_bytes) : size_bytes;
   });
   const env::DeviceInfo disk{.size_bytes = options_.disk_bytes,
-                             .volatile_cache = options_.volatile_cache};
+                             .volatile_cache = options_.volatile_cache,
+                             .rotational = options_.hard_disks};
   for (int n = 1; n <= options_.nodes; ++n) {
     std::vector<DiskId> disks;
     for (int d = 1; d <= options_.disks_per_node; ++d) {

@@ -37,6 +37,8 @@ constexpr auto kFeatureRows = [] {
       {kClientReactors, "client-reactors", 50, "clients have several reactors; stalls of one"},
       {kMetadataQuorum, "metadata-quorum", 35, "three metadata daemons; changes of the leader"},
       {kSmallIndexes, "small-indexes", 40, "indexes live on the devices; reads of devices"},
+      {kCleaning, "cleaning", 35, "garbage is collected all the time; KiB freed"},
+      {kHardDisks, "hard-disks", 35, "disks are rotational; KiB defragmented"},
       {kScrubs, "scrubs", 25, "disks are scrubbed all the time; steps"},
       {kJournals, "journals", 45, "most disks have flash journals; writes to them", {}, kNewest},
       {kEncryption, "encryption", 55, "most disks are encrypted; disks unlocked", {}, kNewest},

@@ -33,6 +33,8 @@ enum class Feature : uint8_t {
   kClientReactors,
   kMetadataQuorum,
   kSmallIndexes,
+  kCleaning,
+  kHardDisks,
   kScrubs,
   kJournals,
   kEncryption,

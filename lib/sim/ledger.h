@@ -45,6 +45,10 @@ class Ledger {
   void HasSplits(DiskId disk, const std::map<TableId, model::TableSplit>& splits);
   void Durable(DiskId disk, uint64_t position);
   void Scrubbed() { ++scrub_steps_; }
+  void Moved(uint64_t cleaned_bytes, uint64_t defragmented_bytes) {
+    cleaned_bytes_ += cleaned_bytes;
+    defragmented_bytes_ += defragmented_bytes;
+  }
   // Somebody has put another disk in its place, or an older copy of it.
   void Replaced(DiskId disk);
 
@@ -79,6 +83,8 @@ class Ledger {
   const absl::Status& verdict() const { return verdict_; }
   uint64_t voided() const { return voided_; }
   uint64_t scrub_steps() const { return scrub_steps_; }
+  uint64_t cleaned_bytes() const { return cleaned_bytes_; }
+  uint64_t defragmented_bytes() const { return defragmented_bytes_; }
 
  private:
   struct Held {
@@ -144,6 +150,8 @@ class Ledger {
   std::set<DiskId> rolled_back_;
   uint64_t voided_ = 0;
   uint64_t scrub_steps_ = 0;
+  uint64_t cleaned_bytes_ = 0;
+  uint64_t defragmented_bytes_ = 0;
   absl::Status verdict_;
 };
 

@@ -169,7 +169,8 @@ node::NodeOptions SimNode::OptionsOf(Thread& thread, const std::vector<DiskHere*
     options.bay = thread.bay.get();
   }
   if (!host_.ends_with(kCloneSuffix)) {
-    options.open_store = OpenTapped(site_.ledger, site_.seams.wrap_store, site_.index_limits);
+    options.open_store = OpenTapped(site_.ledger, site_.seams.wrap_store, site_.index_limits,
+                                    site_.used_segments_max);
     if (site_.disks_fill_up) options.open_store = OpenSometimesFull(site_, options.open_store);
   }
   options.clock_may_stand_still = site_.guests;

@@ -72,6 +72,8 @@ ClusterOptions OptionsOf(const RunOptions& options, SharedVolume& shared) {
   cluster.guests = on.Has(kPausedMachines);
   cluster.scrubs = on.Has(kScrubs);
   cluster.small_indexes = on.Has(kSmallIndexes);
+  cluster.cleaning = on.Has(kCleaning);
+  cluster.hard_disks = on.Has(kHardDisks);
   cluster.encrypted = on.Has(kEncryption);
   cluster.keyrings = on.Has(kRotation);
   cluster.disks_fill_up = cluster.load.may_lack_room = on.Has(kFullDisks);
@@ -378,6 +380,8 @@ class OneRun {
     work[kOneCopy] = work[kTwoCopies] = work[kTwoDisks] = cluster_.load().counts().written;
     work[kMetadataQuorum] = std::max(cluster_.metadata().life(), first_leader_) - first_leader_;
     work[kSmallIndexes] = cluster_.site().traffic.device_reads;
+    work[kCleaning] = cluster_.site().ledger.cleaned_bytes() >> 10;
+    work[kHardDisks] = cluster_.site().ledger.defragmented_bytes() >> 10;
     work[kScrubs] = cluster_.site().ledger.scrub_steps();
     work[kSnapshots] = counts.snapshots.checked;
     work[kGroups] = work[kGroupsAcrossClients] = counts.snapshots.made;

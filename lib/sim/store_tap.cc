@@ -90,17 +90,22 @@ void LedgerStore::Inspect(chunkstore::InspectOp* op) {
 
 void LedgerStore::OnDurable(uint64_t position) {
   ledger_.Durable(disk_, position);
+  const chunkstore::StoreUsage before = std::exchange(counted_, usage());
+  ledger_.Moved(counted_.cleaned_bytes - before.cleaned_bytes,
+                counted_.defragmented_bytes - before.defragmented_bytes);
   events_->OnDurable(position);
 }
 
 node::OpenStore OpenTapped(Ledger& ledger, WrapStore wrap,
-                           std::optional<chunkstore::IndexLimits> limits) {
+                           std::optional<chunkstore::IndexLimits> limits,
+                           uint32_t used_segments_max) {
   return
-      [&ledger, limits, wrap = std::move(wrap)](
+      [&ledger, limits, used_segments_max, wrap = std::move(wrap)](
           chunkstore::ChunkStore::Options options, const chunkstore::ClusterUuid& cluster,
           absl::AnyInvocable<void(absl::StatusOr<std::unique_ptr<chunkstore::ChunkStore>>)> done) {
         options.limits = limits;
         options.checks_moves = true;
+        options.used_segments_max = used_segments_max;
         chunkstore::ChunkStore::Open(
             options, cluster,
             [&ledger, wrap, done = std::move(done)](

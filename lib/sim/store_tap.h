@@ -161,7 +161,8 @@ class LedgerStore final : public StoreTap, private chunkstore::StoreEvents {
   Ledger& ledger_;
   const DiskId disk_;
   chunkstore::StoreEvents* events_ = nullptr;
-  std::set<LineageId> gone_;  // their dropped lines were appended in this life
+  chunkstore::StoreUsage counted_;  // as the ledger was last told
+  std::set<LineageId> gone_;        // their dropped lines were appended in this life
 };
 
 using WrapStore =
@@ -169,6 +170,7 @@ using WrapStore =
 
 // Opens stores under the ledger's eyes, with `wrap`, if any, on top.
 node::OpenStore OpenTapped(Ledger& ledger, WrapStore wrap,
-                           std::optional<chunkstore::IndexLimits> limits);
+                           std::optional<chunkstore::IndexLimits> limits,
+                           uint32_t used_segments_max);
 
 }  // namespace storpool::sim
