@@ -215,7 +215,9 @@ void DiskHost::Read(ChainHost& host, chain::StoreRead&& read) {
 // A resync waits while the node's others have much under way; a level-out does not.
 void DiskHost::Scan(ChainHost& host, const chain::StoreScan& scan) {
   if (!scan.of_resync) return StartScan(host, scan);
-  scan_queue_.Add(own_.disk, host.copies(), [this, &host, scan] { StartScan(host, scan); });
+  scan_queue_.Add(
+      own_.disk, host.copies(), [this, &host, scan] { StartScan(host, scan); },
+      [&host] { return host.replica().scan_bytes_out() >= kRequestBytesMax; });
 }
 
 WatchedDevice::LastCopies DiskHost::CountLastCopies() const {

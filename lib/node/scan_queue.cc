@@ -18,9 +18,10 @@ ScanQueue::ScanQueue(env::Reactor& reactor, const Throttle& throttle,
                      std::function<uint64_t()> bytes_out)
     : throttle_(throttle), bytes_out_(std::move(bytes_out)), timer_(reactor, [this] { Pump(); }) {}
 
-void ScanQueue::Add(DiskId disk, size_t copies, absl::AnyInvocable<void()> start) {
+void ScanQueue::Add(DiskId disk, size_t copies, absl::AnyInvocable<void()> start,
+                    absl::AnyInvocable<bool() const> is_behind) {
   waiting_.insert(std::ranges::upper_bound(waiting_, copies, {}, &Step::copies),
-                  {disk, copies, std::move(start)});
+                  {disk, copies, std::move(start), std::move(is_behind)});
   Pump();
 }
 
@@ -48,13 +49,15 @@ bool ScanQueue::IsBusy(DiskId disk) const {
 }
 
 void ScanQueue::Pump() {
-  const uint64_t running_max = throttle_.is_tight() ? 1 : kRunningMax;
+  const bool is_tight = throttle_.is_tight();
+  const uint64_t running_max = is_tight ? 1 : kRunningMax;
   // A step brings a request's worth of payload, about.
   while (!waiting_.empty() && bytes_out_() + (running_ + 1) * kRequestBytesMax <= kBytesMax) {
     std::optional<Duration> soonest;
     const auto next = std::ranges::find_if(waiting_, [&](const Step& step) {
       if (running_on_[step.disk] >= running_max) return false;  // until one ends
-      const Duration wait = throttle_.WaitOf(step.disk);
+      Duration wait = throttle_.WaitOf(step.disk);
+      if (is_tight && step.is_behind()) wait = std::max(wait, kScanAgain);
       soonest = std::min(soonest.value_or(wait), wait);
       return wait == Duration();
     });

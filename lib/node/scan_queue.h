@@ -3,7 +3,8 @@
 //
 // Invariant: on each disk the chain with the fewest copies goes first, then who came first, as fast
 // as the throttle lets them; what is scanned or on its way to a target never exceeds the budget,
-// and no disk has all of it.
+// and no disk has all of it. While the throttle is tight, a chain has one step on its way: clients'
+// writes queue behind it, on the connection and in the target's log.
 #pragma once
 
 #include <cstdint>
@@ -28,8 +29,10 @@ class ScanQueue {
   ScanQueue(env::Reactor& reactor, const Throttle& throttle, std::function<uint64_t()> bytes_out);
 
   // Calls `start`, now or later. It begins one step of a scan of this disk, for a chain that has so
-  // many copies.
-  void Add(DiskId disk, size_t copies, absl::AnyInvocable<void()> start);
+  // many copies. `is_behind` says whether the chain's targets have yet to acknowledge a step.
+  void Add(
+      DiskId disk, size_t copies, absl::AnyInvocable<void()> start,
+      absl::AnyInvocable<bool() const> is_behind = [] { return false; });
   // A step has ended, and what it found was sent.
   void OnEnded(DiskId disk);
   // Its store is gone: what waits for it is dropped, and what was under way has ended.
@@ -43,6 +46,7 @@ class ScanQueue {
     DiskId disk;
     size_t copies;
     absl::AnyInvocable<void()> start;
+    absl::AnyInvocable<bool() const> is_behind;
   };
 
   void Pump();

@@ -45,6 +45,30 @@ TEST(ScanQueueTest, AllSourcesTogetherStayWithinTheBudget) {
   EXPECT_EQ(reactor.next_timer(), Instant::Max()) << "it looks for nothing";
 }
 
+TEST(ScanQueueTest, BesideClientsAChainWaitsForItsTargetsAndStopsNoOther) {
+  env::ManualReactor reactor;
+  Throttle throttle(reactor);
+  ScanQueue queue(reactor, throttle, [] { return uint64_t{0}; });
+  bool is_behind = true;
+  std::string started;
+  const auto add = [&] {
+    queue.Add(
+        DiskId(1), 2, [&] { started += 'a'; }, [&] { return is_behind; });
+  };
+  add();
+  EXPECT_EQ(started, "a") << "there are no clients";
+  queue.OnEnded(DiskId(1));
+  throttle.OnClient(reactor.Now());
+  add();
+  queue.Add(DiskId(1), 2, [&] { started += 'b'; });
+  queue.OnEnded(DiskId(1));
+  reactor.AdvanceBy(Duration::Millis(50));
+  EXPECT_EQ(started, "ab");
+  is_behind = false;
+  reactor.AdvanceBy(Duration::Millis(1));
+  EXPECT_EQ(started, "aba");
+}
+
 TEST(ScanQueueTest, ADiskThatHangsStopsNoOther) {
   env::ManualReactor reactor;
   const Throttle throttle(reactor);

@@ -17,6 +17,9 @@ constexpr Duration kClientsLinger = Duration::Seconds(2);
 constexpr Duration kWorkLingers = Duration::Seconds(5);
 constexpr Duration kListenEvery = Duration::Seconds(60);
 constexpr int kCutsMax = 8;
+// Background work seldom slows clients down by this factor, so they have probably become lighter.
+constexpr double kLoadFallFactor = 8;
+constexpr Duration kFollowLoadEvery = Duration::Seconds(20);
 constexpr uint32_t kHurtsPercent = 150;
 constexpr uint32_t kUnfeltPercent = 125;
 // Requests in flight, on average, below which load is light: per disk, and in a small cluster.
@@ -90,6 +93,7 @@ void Governor::MeasureLoad(const Traffic& heard, Duration span) {
   }
   if (is_quiet) quiet_load_ = phase_ == Phase::kListening ? load : (3 * quiet_load_ + load) / 4;
   load_ = std::max(load, quiet_load_);
+  has_load_fallen_ = quiet_load_ >= kLightLoadMin && load * kLoadFallFactor < quiet_load_;
 }
 
 // One stall must not pass for what is usual; a figure that is measured on purpose counts in full.
@@ -127,6 +131,10 @@ void Governor::Judge(const Traffic& heard, uint64_t fastest, Instant now) {
   if (rebuild_rate_ > pace_) cuts_ = 0;  // these cuts cannot help, so they prove nothing
   if (is_unknown || cuts_ >= kCutsMax || (percent != 0 && now >= listen_at_))
     phase_ = Phase::kSettling;
+  if (has_load_fallen_ && heard.count() > 0 && now >= follow_load_at_) {
+    follow_load_at_ = now + kFollowLoadEvery;
+    phase_ = Phase::kSettling;
+  }
 }
 
 }  // namespace storpool::metadata

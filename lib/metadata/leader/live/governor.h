@@ -4,8 +4,8 @@
 // Rules: the p99 of reads, and that of writes, are compared with what they are without such work.
 // The pace is halved when one is half as high again, and rises when both are within a quarter: fast
 // until it has first hurt, then slowly, so that few seconds are spent above what clients bear. What
-// clients ask changes, so now and then, and when slowing down does not help, all work is held to
-// measure anew.
+// clients ask changes, so now and then, when slowing down does not help, and when load has fallen
+// sharply, all work is held to measure anew.
 #pragma once
 
 #include <array>
@@ -50,16 +50,18 @@ class Governor {
   Traffic window_;
   Instant window_began_;
   Instant clients_until_;
-  std::array<Duration, 2> quiet_p99_;  // of reads, of writes; zero: it is not known
+  std::array<Duration, 2> quiet_p99_;     // of reads, of writes; zero: it is not known
   std::array<Duration, 2> quiet_median_;  // likewise
   // Requests in flight without background work: as last measured, and as estimated for now.
   double quiet_load_ = 0;
   double load_ = 0;
+  bool has_load_fallen_ = false;  // to a small part of `quiet_load_`
+  Instant follow_load_at_;
   uint64_t rebuild_rate_ = 0;
   Instant work_until_;
   Instant listen_at_;
   bool has_hurt_ = false;  // this work
-  int cuts_ = 0;  // in a row
+  int cuts_ = 0;           // in a row
   uint32_t latency_percent_ = 0;
 };
 

@@ -131,6 +131,9 @@ TEST_F(GovernorTest, LoadIsJudgedByLatencyWithoutWork) {
   EXPECT_FALSE(governor.IsLoadLight(4));
   EXPECT_TRUE(governor.IsLoadLight(24));
   EXPECT_EQ(holds, 0);
+  run(5, true, 100, 1);  // It has ended, and a lighter one is left.
+  EXPECT_TRUE(governor.IsLoadLight(4));
+  EXPECT_EQ(holds, 3);
 }
 
 }  // namespace
