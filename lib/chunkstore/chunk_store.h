@@ -97,6 +97,7 @@ struct StoreUsage {
   // Live blocks that could not be read when they were to be moved: they stay where they are until
   // they are healed or written over.
   uint64_t unreadable_bytes = 0;
+  uint64_t damage_found = 0;        // rises whenever cleaning comes upon damage
   uint64_t cleaned_bytes = 0;       // room that moving survivors has won in this life
   uint64_t move_lookups = 0;        // in the index, to find and to move survivors, in this life
   uint64_t defragmented_bytes = 0;  // in this life

@@ -71,6 +71,7 @@ StoreUsage ChunkStoreImpl::usage() const {
   usage.memory_bytes = core_.FixedMemoryBytes() + core_.cache.memory_bytes();
   usage.steps = core_.steps();
   usage.unreadable_bytes = core_.segments.unreadable_blocks() * kBlockBytes;
+  usage.damage_found = core_.damage_found;
   usage.cleaned_bytes = survivors_.freed_bytes();
   usage.move_lookups = survivors_.lookups();
   usage.defragmented_bytes = defragmenter_.written_bytes();

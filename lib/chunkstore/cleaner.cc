@@ -190,6 +190,7 @@ Task Cleaner::ChooseVictims() {
 void Cleaner::SetAside(uint32_t victim) {
   SegmentTable& segments = core_.segments;
   if (!segments.SetAside(victim)) return;
+  ++core_.damage_found;
   core_.Log(env::LogLevel::kError,
             absl::StrCat(segments[victim].unreadable_blocks, " blocks in segment ", victim,
                          " cannot be moved, because they or their records are damaged; a scrub "

@@ -1,11 +1,13 @@
 #include "lib/chunkstore/inspector.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 #include <vector>
 
 #include "lib/base/check.h"
 #include "lib/chunkstore/root_check.h"
+#include "lib/chunkstore/segment_scan.h"
 #include "lib/chunkstore/table_reading.h"
 
 namespace storpool::chunkstore {
@@ -309,6 +311,19 @@ Task Inspector::MendRoot(InspectOp* op) {
   co_return absl::OkStatus();
 }
 
+// A heal goes to the log. A survivor may be the damaged block itself, moved as it was.
+Task Inspector::IsHealedAt(IndexEntry entry, InspectOp::Flaw* flaw, bool* is_healed) {
+  SegmentTable& segments = core_.segments;
+  *is_healed = segments[segments.SegmentOf(entry.location())].stream == StreamId::kLog;
+  if (*is_healed) co_return absl::OkStatus();
+  flaw->location = entry.location();
+  segments.AddReader(entry.location());
+  const absl::Status status =
+      co_await CheckBlock(core_, flaw->chunk, flaw->block, entry, is_healed);
+  segments.DropReader(entry.location());
+  co_return status;
+}
+
 // In all layers, since it may have been handed over.
 Task Inspector::LookAgain(InspectOp* op) {
   std::vector<InspectOp::Flaw> left;
@@ -317,12 +332,13 @@ Task Inspector::LookAgain(InspectOp* op) {
     InspectOp::Flaw& flaw = op->flaws[next];
     const Chunk* chunk = core_.index.chunks().Find(flaw.chunk);
     const uint32_t i = flaw.block % kStripBlocks;
-    bool is_there = false;
+    std::optional<IndexEntry> entry;
     const auto look = [&](const Patch& patch) {
-      is_there = patch.Has(i) && patch.entries[i].location() == flaw.location &&
-                 patch.entries[i].version() == flaw.version;
-      if (is_there) flaw.layer = LayerId(patch.key.layer);
-      return !is_there;
+      if (!patch.Has(i) || patch.entries[i].is_hole() || patch.entries[i].version() != flaw.version)
+        return true;
+      entry = patch.entries[i];
+      flaw.layer = LayerId(patch.key.layer);
+      return entry->location() != flaw.location;
     };
     const uint64_t strip = chunk == nullptr ? 0 : StripOf(chunk->serial, flaw.block);
     if (chunk != nullptr &&
@@ -331,7 +347,10 @@ Task Inspector::LookAgain(InspectOp* op) {
       continue;
     }
     hold.Release();
-    if (is_there) left.push_back(flaw);
+    bool is_gone = !entry;
+    if (entry && entry->location() != flaw.location)
+      SP_RETURN_CO(co_await IsHealedAt(*entry, &flaw, &is_gone));
+    if (!is_gone) left.push_back(flaw);
     ++next;
     co_await core_.Pace(1);
   }

@@ -58,6 +58,7 @@ class Inspector {
   void AddFlaw(InspectOp* op, const LiveBlocks& live, const LivePiece& piece, uint32_t i,
                bool is_readable) const;
   Task MendRoot(InspectOp* op);
+  Task IsHealedAt(IndexEntry entry, InspectOp::Flaw* flaw, bool* is_healed);
   Task LookAgain(InspectOp* op);
 
   StoreCore& core_;

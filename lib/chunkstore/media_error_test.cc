@@ -92,6 +92,75 @@ TEST_F(MediaErrorTest, TheCleanerLeavesARottenBlockAndGoesOn) {
   EXPECT_TRUE(Read(3, 1).Matches(0, V(1)));
 }
 
+// Were each left where it is, no segment could be freed, and none would be left for their repairs.
+TEST_F(MediaErrorTest, ABadBlockInEverySegmentStopsNoWriteAndStaysAFlawUntilItIsHealed) {
+  struct Flaws : InspectOp {
+    void OnDone(const absl::Status& status) override { EXPECT_TRUE(status.ok()) << status; }
+  } op;
+  const uint32_t entries = Fill();
+  for (uint32_t i = 0; i < entries; i += 16) {
+    const uint64_t at = FindBlock(i * kEntryBlocks, V(i + 1));
+    disk_.FlipBit(at, 0);
+    if (i % 32 != 0) life_->device().MakeUnreadable(at, 512);
+    op.flaws.push_back({kChain, kKey, kLayer, i * kEntryBlocks, V(i + 1), at / kLocationUnitBytes});
+  }
+  const std::vector<InspectOp::Flaw> flaws = op.flaws;
+  disk_.set_latency([&](const env::DeviceIo& io) {
+    if (io.op == env::DeviceIo::Op::kWrite) life_->device().RemapSectors(io);
+    return Duration();
+  });
+  for (uint32_t i = 0; i < 6 * entries && !HasFailure(); ++i) {
+    Write(static_cast<uint32_t>(random_.Below(entries)) * kEntryBlocks + 2, kEntryBlocks - 2);
+  }
+  ASSERT_EQ(life_->durable(), sequence_) << "it stands still";
+  EXPECT_GT(store().usage().damage_found, 4u);
+  store().InspectAgain(&op);
+  life_->Run();
+  EXPECT_EQ(op.flaws.size(), flaws.size());
+  for (const InspectOp::Flaw& flaw : flaws) {
+    EXPECT_EQ(Read(flaw.block, 1)[0].state, BlockResult::State::kDamaged) << flaw.block;
+    store().AppendHeal(kChain, MakeEntry(pool_, EntryKind::kData, kKey, kLayer, {flaw.block, 1},
+                                         flaw.version, Arrival::kCommitted));
+    life_->Run();
+    EXPECT_TRUE(Read(flaw.block, 1).Matches(0, flaw.version)) << flaw.block;
+  }
+  store().InspectAgain(&op);
+  life_->Run();
+  EXPECT_TRUE(op.flaws.empty());
+  EXPECT_TRUE(Read(16 * kEntryBlocks + 1, 1).Matches(0, V(17))) << "beside a bad sector";
+  disk_.set_latency(nullptr);
+}
+
+// After a restart there are no live maps, and the heal has the version and checksum of the copy.
+TEST_F(MediaErrorTest, ADamagedBlockThatIsHealedWhileItMovesStaysHealed) {
+  const uint32_t entries = Fill();
+  std::map<uint64_t, uint32_t> damaged;  // entries, by offset
+  for (uint32_t i = 0; i < entries; i += 16) damaged[FindBlock(i * kEntryBlocks, V(i + 1))] = i;
+  ASSERT_TRUE(life_->Close().ok());
+  for (const auto& [at, i] : damaged) disk_.FlipBit(at, 0);
+  life_ = std::make_unique<StoreLife>(&disk_, pool_);
+  ASSERT_TRUE(life_->Open().ok());
+  std::vector<uint32_t> healed;
+  disk_.set_latency([&](const env::DeviceIo& io) {
+    if (io.op != env::DeviceIo::Op::kRead || io.slices[0].size_bytes != kBlockBytes)
+      return Duration();
+    const auto found = damaged.extract(io.offset_bytes);
+    if (found.empty()) return Duration();
+    const uint32_t i = healed.emplace_back(found.mapped());
+    life_->reactor().Post([this, i] {
+      store().AppendHeal(kChain, MakeEntry(pool_, EntryKind::kData, kKey, kLayer,
+                                           {i * kEntryBlocks, 1}, V(i + 1), Arrival::kCommitted));
+    });
+    return Duration();
+  });
+  for (uint32_t i = 0; i < 2 * entries && !HasFailure(); ++i) {
+    Write(static_cast<uint32_t>(random_.Below(entries)) * kEntryBlocks + 1, kEntryBlocks - 1);
+  }
+  disk_.set_latency(nullptr);
+  EXPECT_GT(healed.size(), 4u);
+  for (const uint32_t i : healed) EXPECT_TRUE(Read(i * kEntryBlocks, 1).Matches(0, V(i + 1))) << i;
+}
+
 TEST_F(MediaErrorTest, ASegmentWithARottenDescriptorIsSetAsideAndStillRead) {
   const uint32_t entries = Fill();
   disk_.FlipBit(FindBlock(0, V(1)) - 512 + 90, 1);

@@ -58,6 +58,8 @@ struct Room {
   uint32_t enough_segments() const { return low_segments() + round_segments(); }
   // Down to here the cleaner spares clients; below it they would soon stand still.
   uint32_t hurry_segments() const { return kept_segments() + 2 + spare_segments() / 4; }
+  // So many may be kept for nothing but a damaged block.
+  uint32_t damaged_segments_max() const { return 2 + segments / 200; }
   uint64_t usable_bytes() const { return PercentForClients(94); }
   // What may be pending beyond that, of data that takes the place of data. Victims of the cleaner
   // must still have a part that is worth it.

@@ -21,6 +21,9 @@ struct LivePiece {
   size_t first = 0;  // of LiveBlocks::blocks
   uint64_t at = 0;   // on the device
   uint64_t end() const { return at + uint64_t{record.block_count} * kBlockBytes; }
+  uint64_t LocationOf(uint32_t i) const {
+    return at / kLocationUnitBytes + uint64_t{i} * kUnitsPerBlock;
+  }
 };
 
 struct LiveBlocks {
@@ -45,6 +48,7 @@ class SegmentWalk {
   const LiveBlocks& live() const { return live_; }
   // On the device: behind the last batch that was found.
   uint64_t at() const { return at_; }
+  uint32_t segment() const { return segment_; }
   uint64_t sequence() const { return sequence_; }  // of the segment
   uint64_t lookups() const { return lookups_; }
 

@@ -110,10 +110,11 @@ class StoreCore {
   bool victims_half_moved = false;  // with no room to spare, so no checkpoint may begin
   uint64_t next_sequence = 1;       // log-wide
   uint64_t next_table = 1;
-  uint64_t table_bytes = 0;  // on the device
-  uint64_t state_bytes = 0;  // of chains, lines and notes, when they were last written
-  uint64_t merge_bytes = 0;  // the most memory that merges have had
-  uint64_t gap_bytes = 0;    // that joined reads under way read along
+  uint64_t table_bytes = 0;   // on the device
+  uint64_t state_bytes = 0;   // of chains, lines and notes, when they were last written
+  uint64_t merge_bytes = 0;   // the most memory that merges have had
+  uint64_t gap_bytes = 0;     // that joined reads under way read along
+  uint64_t damage_found = 0;  // see StoreUsage
   std::vector<uint32_t> contents_segments;  // of the last root; held as a whole
   std::vector<uint32_t> copy_segments;      // likewise, of its second copy
   // Tables that were read by their parity and are to be written anew: their numbers, and where on

@@ -30,31 +30,70 @@ Survivors::Survivors(StoreCore& core)
   }
 }
 
-// Appends the blocks of a piece that are what the index says; others stay where they are.
-void Survivors::Move(StreamWriter& to, const LiveBlocks& live, const LivePiece& piece,
-                     const Buffer& payload, uint64_t sequence) {
+// Appends the blocks of a piece that are what the index says. Returns the others.
+std::vector<uint32_t> Survivors::Move(StreamWriter& to, const LiveBlocks& live,
+                                      const LivePiece& piece, const Buffer& payload,
+                                      uint64_t sequence) {
+  std::vector<uint32_t> damaged;
   for (uint32_t i = 0; i < piece.record.block_count;) {
     const uint32_t start = i;
     while (i < piece.record.block_count && live.IsIntact(piece, payload, i)) ++i;
     if (i == start) {
-      ++i;
+      damaged.push_back(i++);
       continue;
     }
-    const uint32_t count =
-        to.FitSegment(DescriptorWriter::RecordBytes(BodyBytes(i - start)), i - start);
-    i = start + count;
-    MovedRecord out = piece.record;
-    out.block_count = count;
-    const uint32_t body = BodyBytes(count);
-    Batch& batch = to.OpenFor(DescriptorWriter::RecordBytes(body), count);
-    uint8_t* at = batch.writer.Add(RecordKind::kMoved, body);
-    std::memcpy(at, &out, sizeof out);
-    std::memcpy(at + sizeof out, &live.blocks[piece.first + start], count * sizeof(MovedBlock));
-    const Buffer part = payload.Slice(size_t{start} * kBlockBytes, size_t{count} * kBlockBytes);
-    batch.AddPayload(part.size() < kSharedPayloadBytesMin ? core_.pool.Copy(part.span()) : part);
-    const uint64_t from = piece.at + uint64_t{start} * kBlockBytes;
-    OriginsOf(to.stream()).push_back({from / kLocationUnitBytes, sequence});
+    const Buffer intact =
+        payload.Slice(size_t{start} * kBlockBytes, size_t{i - start} * kBlockBytes);
+    i = start + Append(to, piece.record, &live.blocks[piece.first + start], intact,
+                       {piece.LocationOf(start), sequence});
   }
+  return damaged;
+}
+
+// Returns how many of the payload's blocks it has taken: those that fit the segment.
+uint32_t Survivors::Append(StreamWriter& to, MovedRecord record, const MovedBlock* blocks,
+                           const Buffer& payload, Origin origin) {
+  const auto offered = static_cast<uint32_t>(payload.size() / kBlockBytes);
+  const uint32_t count = to.FitSegment(DescriptorWriter::RecordBytes(BodyBytes(offered)), offered);
+  record.block_count = count;
+  const uint32_t body = BodyBytes(count);
+  Batch& batch = to.OpenFor(DescriptorWriter::RecordBytes(body), count);
+  uint8_t* at = batch.writer.Add(RecordKind::kMoved, body);
+  std::memcpy(at, &record, sizeof record);
+  std::memcpy(at + sizeof record, blocks, count * sizeof(MovedBlock));
+  const Buffer part = payload.Slice(0, size_t{count} * kBlockBytes);
+  batch.AddPayload(part.size() < kSharedPayloadBytesMin ? core_.pool.Copy(part.span()) : part);
+  OriginsOf(to.stream()).push_back(origin);
+  return count;
+}
+
+// A damaged block is best left where it is, since the drive may yet read it. But each keeps a whole
+// segment from being freed, and a disk without free segments cannot even take their repairs.
+bool Survivors::MayLeaveDamage(const SegmentWalk& victim) {
+  const SegmentTable& segments = core_.segments;
+  std::erase_if(with_damage_, [&segments](const auto& one) {
+    return segments[one.first].sequence != one.second || segments.LiveBlocks(one.first) == 0;
+  });
+  if (with_damage_.size() < core_.room().damaged_segments_max()) {
+    with_damage_[victim.segment()] = victim.sequence();
+  }
+  return with_damage_.contains(victim.segment());
+}
+
+// It keeps its checksum, so it stays damaged, unless it was only still being written, or lay beside
+// a bad sector.
+Task Survivors::MoveDamaged(StreamWriter& to, const SegmentWalk& victim, const LivePiece& piece,
+                            uint32_t i) {
+  SP_RETURN_CO(co_await core_.AwaitSealedLog());
+  const Buffer block = core_.pool.AllocateZeroed(kBlockBytes);
+  const absl::Status read =
+      co_await ReadDevice(core_.device, piece.LocationOf(i) * kLocationUnitBytes, block.span());
+  if (!read.ok() && !absl::IsDataLoss(read)) co_return read;
+  const LiveBlocks& live = victim.live();
+  if (!live.IsIntact({piece.record, piece.first + i}, block, 0)) ++core_.damage_found;
+  Append(to, piece.record, &live.blocks[piece.first + i], block,
+         {piece.LocationOf(i), victim.sequence()});
+  co_return co_await SubmitFullBatches(to);
 }
 
 std::deque<Survivors::Origin>& Survivors::OriginsOf(StreamId stream) {
@@ -67,7 +106,11 @@ Task Survivors::MoveLive(StreamWriter& to, SegmentWalk& victim) {
   for (size_t i = 0; i < live.pieces.size();) {
     SP_RETURN_CO(co_await victim.Read(i, &payloads));
     for (const Buffer& payload : payloads) {
-      Move(to, live, live.pieces[i++], payload, victim.sequence());
+      const LivePiece& piece = live.pieces[i++];
+      const std::vector<uint32_t> damaged = Move(to, live, piece, payload, victim.sequence());
+      if (damaged.empty() || MayLeaveDamage(victim)) continue;
+      for (const uint32_t block : damaged)
+        SP_RETURN_CO(co_await MoveDamaged(to, victim, piece, block));
     }
     SP_RETURN_CO(co_await SubmitFullBatches(to));
   }
@@ -238,7 +281,10 @@ bool Survivors::TellStrip(const MovedRecord& record, uint64_t location, Origin o
                           std::span<const MovedBlock> blocks, uint32_t* next, Index::Hold& hold) {
   const Chunk* chunk =
       core_.index.chunks().Find({LineageId(record.lineage), ChunkIndex(record.chunk)});
-  if (chunk == nullptr) {
+  const bool has_origin = origin.sequence != 0;
+  const SegmentTable& segments = core_.segments;
+  if (chunk == nullptr ||
+      (has_origin && segments[segments.SegmentOf(origin.location)].sequence != origin.sequence)) {
     *next = record.block_count;
     return true;
   }
@@ -247,7 +293,7 @@ bool Survivors::TellStrip(const MovedRecord& record, uint64_t location, Origin o
                                     origin.sequence);
   };
   const bool needs_lookup =
-      origin.sequence == 0 || !is_indexed(0).has_value() || !core_.state.KeepsKeys(record);
+      !has_origin || !is_indexed(0).has_value() || !core_.state.KeepsKeys(record);
   patch_.Begin({StripOf(chunk->serial, blocks[*next].block), record.layer});
   uint32_t end = *next;
   for (; end < blocks.size() && StripOf(chunk->serial, blocks[end].block) == patch_.key.strip;
@@ -259,8 +305,10 @@ bool Survivors::TellStrip(const MovedRecord& record, uint64_t location, Origin o
                                 location + uint64_t{end} * kUnitsPerBlock, b.crc));
   }
   lookups_ += needs_lookup ? 1 : 0;
+  const std::optional<uint64_t> distance =
+      has_origin ? std::optional(location - origin.location) : std::nullopt;
   const bool is_told = needs_lookup
-                           ? core_.index.Move(patch_, hold)
+                           ? core_.index.Move(patch_, distance, hold)
                            : core_.index.Relocate(patch_, location - origin.location, hold);
   if (is_told) *next = end;
   return is_told;

@@ -10,6 +10,7 @@
 #include <array>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <vector>
 
 #include "lib/chunkstore/segment_walk.h"
@@ -56,8 +57,12 @@ class Survivors {
   Task MoveOut(uint32_t segment);
   Task MoveAll(uint32_t segment, SegmentWalk& victim);
   Task MoveLive(StreamWriter& to, SegmentWalk& victim);
-  void Move(StreamWriter& to, const LiveBlocks& live, const LivePiece& piece, const Buffer& payload,
-            uint64_t sequence);
+  std::vector<uint32_t> Move(StreamWriter& to, const LiveBlocks& live, const LivePiece& piece,
+                             const Buffer& payload, uint64_t sequence);
+  uint32_t Append(StreamWriter& to, MovedRecord record, const MovedBlock* blocks,
+                  const Buffer& payload, Origin origin);
+  bool MayLeaveDamage(const SegmentWalk& victim);
+  Task MoveDamaged(StreamWriter& to, const SegmentWalk& victim, const LivePiece& piece, uint32_t i);
   std::deque<Origin>& OriginsOf(StreamId stream);
   Task SubmitFullBatches(StreamWriter& to);
   Task AwaitStreams();
@@ -74,6 +79,7 @@ class Survivors {
   std::array<std::deque<Origin>, 2> origins_;  // by stream: of its records that are not durable
   LiveBlocks landed_;                          // durable in their new places
   std::vector<Origin> landed_origins_;         // by piece
+  std::map<uint32_t, uint64_t> with_damage_;   // victims in which it was left, and their sequences
   uint64_t lookups_ = 0;
   uint64_t freed_before_bytes_ = 0;
   uint64_t freed_bytes_ = 0;       // in this round

@@ -336,6 +336,7 @@ void MetadataSession::Beat() {
     if (const auto health = disk->given().health()) *room.mutable_health() = *health;
     if (const auto space = disk->given().backing_space()) *room.mutable_backing() = *space;
     ReportJournal(drives_, *disk, room);
+    disk->scrubber().OnDamageFound(usage.damage_found);
     drives_.ReportKeys(disk->id(), room);
     ReportRefusedSessions(*disk, room);
   }

@@ -128,6 +128,18 @@ void Scrubber::OnOrder(const ScrubOrder& order) {
 void Scrubber::OnJournalLoss(uint64_t unreadable_bytes) {
   if (unreadable_bytes == journal_loss_bytes_ || kept_.scrub().began_seconds() != 0) return;
   journal_loss_bytes_ = unreadable_bytes;
+  StartUnasked();
+}
+
+// Blocks that are known to be lost are found again each time; another scrub would not repair them.
+void Scrubber::OnDamageFound(uint64_t count) {
+  const DiskScrub& scrub = kept_.scrub();
+  if (count == damage_found_ || scrub.began_seconds() != 0 || scrub.paused_seconds() != 0) return;
+  damage_found_ = count;
+  if (lost_.empty()) StartUnasked();
+}
+
+void Scrubber::StartUnasked() {
   ScrubOrder order;
   order.set_id(order_);
   order.set_action(SCRUB_ACTION_START);

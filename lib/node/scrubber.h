@@ -29,6 +29,8 @@ class Scrubber : private chunkstore::InspectOp {
   void OnOrder(const ScrubOrder& order);
   // So much of the journal has reached the disk as zeroes. If that is news, a scrub starts.
   void OnJournalLoss(uint64_t unreadable_bytes);
+  // The same for StoreUsage::damage_found, unless scrubs are paused.
+  void OnDamageFound(uint64_t count);
   void Report(DiskRoom& room) const;
   uint64_t found_ever() const { return kept_.scrub().found_ever(); }
   Comparer& comparer() { return comparer_; }
@@ -58,6 +60,7 @@ class Scrubber : private chunkstore::InspectOp {
   void GoOn();
   void Begin();
   void End();
+  void StartUnasked();
   void AskForHeals();
   void AddLost(const Flaw& flaw);
   bool IsDue() const;
@@ -77,6 +80,7 @@ class Scrubber : private chunkstore::InspectOp {
   std::vector<Flaw> lost_;
   uint64_t order_ = 0;
   uint64_t journal_loss_bytes_ = 0;  // that a scrub has been started for
+  uint64_t damage_found_ = 0;        // likewise
   Job job_ = Job::kNone;
   bool stopped_ = false;
   uint64_t unhealed_ = 0;  // of the step, as far as they are counted

@@ -2,6 +2,7 @@
 
 #include "gtest/gtest.h"
 #include "lib/base/limits.h"
+#include "lib/base/random.h"
 #include "lib/node/testing/node_fixture.h"
 
 namespace storpool::node {
@@ -11,8 +12,8 @@ constexpr uint64_t kSearchedBytes = 48u << 20;
 
 class ScrubberTest : public testing::Test {
  protected:
-  ScrubberTest() {
-    for (const uint16_t id : {1, 2, 3}) cluster.AddNode(id);
+  explicit ScrubberTest(uint64_t disk_bytes = uint64_t{1} << 30) {
+    for (const uint16_t id : {1, 2, 3}) cluster.AddNode(id, disk_bytes);
     cluster.RunFor(Duration::Millis(100));
     EXPECT_TRUE(cluster.NameAndOpen({1, 2, 3}));
     client = std::make_unique<TestClient>(cluster, 1);
@@ -257,6 +258,23 @@ TEST_F(ScrubberTest, BeginsByItselfWhenItIsDueUnlessItIsPaused) {
   const int64_t completed = Said(2).completed_seconds();
   cluster.RunFor(Duration::Seconds(60));
   EXPECT_EQ(Said(2).completed_seconds(), completed);
+}
+
+class SmallDiskScrubberTest : public ScrubberTest {
+ protected:
+  SmallDiskScrubberTest() : ScrubberTest(uint64_t{64} << 20) {}
+};
+
+TEST_F(SmallDiskScrubberTest, BeginsWhenGarbageCollectionFindsDamage) {
+  Damage(2);
+  Random random(1);
+  for (uint32_t i = 0; i < 1200; ++i) {
+    const auto block = static_cast<uint32_t>(16 * (1 + random.Below(320)));
+    ASSERT_EQ(client->Write(1, block, Bytes(i + 2, 16)), wire::Result::kOk);
+  }
+  cluster.RunFor(Duration::Seconds(20));
+  EXPECT_EQ(Said(2).healed(), 1u);
+  EXPECT_EQ(Said(1).completed_seconds(), 0);
 }
 
 }  // namespace

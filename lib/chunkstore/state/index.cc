@@ -161,7 +161,7 @@ bool Index::Settle(PatchKey key, Hold& hold) {
   return true;
 }
 
-bool Index::Move(Patch& moved, Hold& hold) {
+bool Index::Move(Patch& moved, std::optional<uint64_t> distance, Hold& hold) {
   steps_ += 1 + tree_.runs().size();
   if (!Settle(moved.key, hold) || !tree_.HasRoom() ||
       !tree_.Get(moved.key, moved.mask, hold, &old_)) {
@@ -171,7 +171,8 @@ bool Index::Move(Patch& moved, Hold& hold) {
     const IndexEntry& old = old_.entries[block];
     // A vote between mirrors replaces a block without changing its version (4.16).
     if (!old_.Has(block) || old.is_hole() || old.version() != moved.entries[block].version() ||
-        old.crc() != moved.entries[block].crc()) {
+        old.crc() != moved.entries[block].crc() ||
+        (distance && old.location() + *distance != moved.entries[block].location())) {
       moved.mask &= ~MaskOf(block);
     }
   }

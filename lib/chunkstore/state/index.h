@@ -92,8 +92,10 @@ class Index {
 
   // Takes what waits of one key into the tree.
   [[nodiscard]] bool Settle(PatchKey key, Hold& hold);
-  // Entries that have exactly the version of the patch's get its location (design 4.9).
-  [[nodiscard]] bool Move(Patch& moved, Hold& hold);
+  // Entries that have exactly the version of the patch's get its location (design 4.9). With a
+  // `distance`, only if they still lie so far before it: a heal must not give way to a damaged
+  // copy.
+  [[nodiscard]] bool Move(Patch& moved, std::optional<uint64_t> distance, Hold& hold);
   // The same without a lookup, for entries that the tree is known to have under this key, each
   // `distance` before its new location. The distance wraps around.
   [[nodiscard]] bool Relocate(const Patch& moved, uint64_t distance, Hold& hold);

@@ -57,6 +57,14 @@ class CrashDevice : public env::Device {
   void MakeUnreadable(uint64_t offset_bytes, uint64_t bytes) {
     unreadable_.emplace_back(offset_bytes, bytes);
   }
+  // As a drive does when its bad sectors are written.
+  void RemapSectors(const env::DeviceIo& write) {
+    uint64_t end = write.offset_bytes;
+    for (const env::IoSlice& slice : write.slices) end += slice.size_bytes;
+    std::erase_if(unreadable_, [&](const auto& bad) {
+      return write.offset_bytes <= bad.first && bad.first < end;
+    });
+  }
   // Writes for which it says so are answered, and not made.
   void LoseWrites(std::function<bool(const env::DeviceIo&)> which) { loses_ = std::move(which); }
   // Reads are answered when it is false again.
