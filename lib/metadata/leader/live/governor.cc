@@ -93,7 +93,9 @@ void Governor::MeasureLoad(const Traffic& heard, Duration span) {
   }
   if (is_quiet) quiet_load_ = phase_ == Phase::kListening ? load : (3 * quiet_load_ + load) / 4;
   load_ = std::max(load, quiet_load_);
-  has_load_fallen_ = quiet_load_ >= kLightLoadMin && load * kLoadFallFactor < quiet_load_;
+  if (is_quiet) was_light_ = load < kLightLoadMin;
+  has_load_fallen_ = quiet_load_ >= kLightLoadMin &&
+                     (load * kLoadFallFactor < quiet_load_ || (was_light_ && load < kLightLoadMin));
 }
 
 // One stall must not pass for what is usual; a figure that is measured on purpose counts in full.

@@ -55,7 +55,8 @@ class Governor {
   // Requests in flight without background work: as last measured, and as estimated for now.
   double quiet_load_ = 0;
   double load_ = 0;
-  bool has_load_fallen_ = false;  // to a small part of `quiet_load_`
+  bool was_light_ = false;        // in the last window without work; `quiet_load_` is an average
+  bool has_load_fallen_ = false;  // so `quiet_load_` is probably out of date
   Instant follow_load_at_;
   uint64_t rebuild_rate_ = 0;
   Instant work_until_;

@@ -134,6 +134,10 @@ TEST_F(GovernorTest, LoadIsJudgedByLatencyWithoutWork) {
   run(5, true, 100, 1);  // It has ended, and a lighter one is left.
   EXPECT_TRUE(governor.IsLoadLight(4));
   EXPECT_EQ(holds, 3);
+  run(30, false, 1000, 1);
+  run(2, false, 200, 1);  // Load becomes light just before work begins.
+  run(6, true, 200, 1);
+  EXPECT_TRUE(governor.IsLoadLight(4));
 }
 
 }  // namespace
