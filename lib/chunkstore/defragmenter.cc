@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "lib/base/crc32c.h"
+
 namespace storpool::chunkstore {
 namespace {
 
