@@ -1,6 +1,7 @@
 // The library inside its host program: signals, forks, callbacks, and a cluster that stands still.
 #include <atomic>
 #include <csignal>
+#include <filesystem>
 #include <future>
 #include <memory>
 #include <optional>
@@ -40,6 +41,18 @@ class HostProgramTest : public ApplianceFixture {
     return {.metadata = ReadFile(Path("address")), .cluster_file = Path("box/appliance/cluster")};
   }
 
+  // A signal takes effect later: on a busy machine the server could still answer a request.
+  void StopServer() const {
+    kill(server_, SIGSTOP);
+    const std::string threads = "/proc/" + std::to_string(server_) + "/task";
+    for (const auto& thread : std::filesystem::directory_iterator(threads)) {
+      Await([&] {
+        const std::string status = ReadFile((thread.path() / "status").string());
+        return status.empty() || status.find("(stopped)") != std::string::npos;
+      });
+    }
+  }
+
   pid_t server_ = 0;
 };
 
@@ -53,7 +66,7 @@ TEST_F(HostProgramTest, SignalsArriveWhileAnyCallWaits) {
   for (const auto& call : calls) {
     const auto wait = [&] {
       const Volume volume = Cluster::Connect(options)->GetVolume("db").value();
-      kill(server_, SIGSTOP);
+      StopServer();
       alarm(1);
       call(volume);
     };
@@ -111,7 +124,7 @@ TEST_F(HostProgramTest, ALateWriteIsAbandonedAndNeverFollowsTheNextOpen) {
   const Volume volume = Cluster::Connect(Serve())->GetVolume("db").value();
   auto device = volume.Open({.exclusive = true}).value();
   device.Write(0, Block('a')).value();
-  kill(server_, SIGSTOP);
+  StopServer();
   device.SetTimeout(300ms).value();
   EXPECT_THAT(device.Write(0, Block('b')), FailsWith(kTimedOut, "volume db has had no answer"));
   EXPECT_THAT(device.Write(0, Block('c')), FailsWith(kTimedOut, "open the volume again"));
@@ -130,7 +143,7 @@ TEST_F(HostProgramTest, ACloseThatTimesOutStillFreesTheLock) {
   const Volume volume = Cluster::Connect(options)->GetVolume("db").value();
   auto device = volume.Open({.exclusive = true}).value();
   device.SetTimeout(200ms).value();
-  kill(server_, SIGSTOP);
+  StopServer();
   EXPECT_THAT(device.Close(), FailsWith(kTimedOut, "detach db"));
   kill(server_, SIGCONT);
   const Volume other = Cluster::Connect(options)->GetVolume("db").value();
