@@ -94,7 +94,12 @@ class Dealer {
   bool ChooseBefore(size_t end, Row& row) const {
     if (end == 0) return spread_.Spans(row);
     std::set<uint32_t> passed;  // domains: where one disk leads to no row, none does
-    for (size_t i = end; i < row.size(); ++i) passed.insert(spread_.Domain(row[i]));
+    std::vector<const Disk*> chosen(row.size());
+    for (size_t i = end; i < row.size(); ++i) {
+      passed.insert(spread_.Domain(row[i]));
+      chosen[i] = spread_.Find(row[i]);
+    }
+    if (!spread_.FitsSites(chosen)) return false;
     for (const auto& [share, lot, id] : waiting_[end - 1]) {
       if (!passed.insert(spread_.Domain(id)).second) continue;
       row[end - 1] = id;

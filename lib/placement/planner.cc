@@ -141,6 +141,8 @@ std::optional<Row> Planner::Best(const Chain& chain, bool strangers) const {
   std::vector<Choice> all;
   Enumerate(chain, members, strangers, 0, {}, all);
   std::ranges::sort(all, [](const Choice& a, const Choice& b) { return a.Key() < b.Key(); });
+  // While a site is lost, its chains keep one place there, and get a second copy elsewhere.
+  if (policy_.sites > 1) std::ranges::stable_sort(all, {}, &Choice::strangers);
   std::vector<DiskId> barred = chain.barred;
   barred.insert(barred.end(), members.begin(), members.end());  // they stay where they are, or go
   for (const Choice& choice : all) {
@@ -272,9 +274,9 @@ bool Planner::SwapEnd(size_t i, Part end, Margin margin) {
   const size_t at = end == Part::kTail ? row.size() - 1 : 0;
   std::optional<size_t> best;
   for (size_t p = 0; p + 1 < row.size(); ++p) {
-    const bool may = spread_.RelievesEnd(end, row[at], row[p], margin) &&
-                     spread_.MayStay(row[p], end) &&
-                     spread_.MayStay(row[at], PartAt(p, row.size()));
+    const bool may =
+        spread_.RelievesEnd(end, row[at], row[p], margin) && spread_.MayStay(row[p], end) &&
+        spread_.MayStay(row[at], PartAt(p, row.size())) && spread_.MayTrade(row, at, p);
     if (may && (!best || spread_.RelievesEnd(end, row[*best], row[p], Margin::kNone))) best = p;
   }
   if (!best) return false;

@@ -22,6 +22,7 @@ struct Disk {
   bool takes = true;                  // it may be given more
   uint32_t room_chains = UINT32_MAX;  // how many more chains of the table fit
   uint32_t reactor = 0;               // its index within the node
+  std::string site = {};              // as messages name it, "site a"; empty: none
 };
 
 struct Group {
@@ -38,6 +39,10 @@ struct Policy {
   Level apart = Level::kFaultSet;  // no two mirrors share a domain of this level
   // A wider level that has two domains for three mirrors: each row uses both.
   std::optional<Level> spans = std::nullopt;
+  uint32_t sites = 0;  // each row uses at least so many
+  // A write then crosses between two sites twice, wherever its client is, instead of up to four
+  // times.
+  bool ends_in_two_sites = false;
 };
 
 // What other tables have put on a disk already, so that several tables stay balanced together.
@@ -61,15 +66,20 @@ inline const Group& GroupOf(const Policy& policy, Part part) {
   return part == Part::kAll ? policy.all : policy.tail;
 }
 
-// Disks that may fail together. A node that is in no fault set is one of its own.
+// Disks that may fail together. A node that is in no fault set is one of its own, and a fault set
+// lies within one site.
 inline std::string DomainOf(const Disk& disk, Level level = Level::kFaultSet) {
   if (level == Level::kDisk) return "disk " + std::to_string(disk.id.value());
-  if (level == Level::kFaultSet && !disk.fault_set.empty()) return "fault set " + disk.fault_set;
+  if (level == Level::kFaultSet && !disk.fault_set.empty()) {
+    return "fault set " + disk.fault_set + (disk.site.empty() ? "" : " of " + disk.site);
+  }
   return "node " + std::to_string(disk.node.value());
 }
 
 // Sets `apart` and `spans` to the best separation that `disks` allow. Disks that are down belong
 // among them, so that an outage never brings mirrors closer together.
 void FitToDomains(const std::vector<Disk>& disks, Policy& policy);
+// Likewise sets `sites` and `ends_in_two_sites`, to what the groups allow.
+void FitToSites(const std::vector<Disk>& disks, Policy& policy);
 
 }  // namespace storpool::placement

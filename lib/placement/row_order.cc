@@ -66,7 +66,7 @@ class Orderer {
 
   bool MaySwap(const Row& row, size_t a, size_t b) const {
     return spread_.InGroup(row[a], PartAt(b, row.size())) &&
-           spread_.InGroup(row[b], PartAt(a, row.size()));
+           spread_.InGroup(row[b], PartAt(a, row.size())) && spread_.MayTrade(row, a, b);
   }
 
   // Returns who stood at `from`.

@@ -1,6 +1,7 @@
 #include "lib/placement/spread.h"
 
 #include <algorithm>
+#include <string_view>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -75,7 +76,32 @@ bool Spread::MayStay(DiskId id, Part part) const {
   return d != nullptr && d->stays && InGroup(id, part);
 }
 
+bool Spread::FitsSites(const std::vector<const Disk*>& row) const {
+  if (policy_.sites < 2) return true;
+  std::set<std::string_view> sites;
+  for (const Disk* disk : row) {
+    if (disk != nullptr && !disk->site.empty()) sites.insert(disk->site);
+  }
+  const bool ends_clash = policy_.ends_in_two_sites && row.front() != nullptr &&
+                          row.back() != nullptr && row.front()->site == row.back()->site;
+  return !ends_clash && std::ssize(sites) + std::ranges::count(row, nullptr) >= policy_.sites;
+}
+
+bool Spread::MayTrade(Row row, size_t one, size_t other) const {
+  std::swap(row[one], row[other]);
+  return !policy_.ends_in_two_sites || Spans(row);
+}
+
 bool Spread::Spans(const Row& row, DiskId from, DiskId to) const {
+  if (policy_.sites > 1) {
+    const Disk unknown;
+    std::vector<const Disk*> disks;
+    for (const DiskId id : row) {
+      const Disk* disk = Find(id == from ? to : id);
+      disks.push_back(disk == nullptr ? &unknown : disk);
+    }
+    if (!FitsSites(disks)) return false;
+  }
   if (!policy_.spans) return true;
   std::set<std::string> domains;
   for (const DiskId id : row) {
@@ -152,6 +178,7 @@ std::vector<const Disk*> Spread::Candidates(Part part, bool empty,
 
 bool Spread::Choose(std::vector<const Disk*>& row, const std::vector<size_t>& order, size_t next,
                     std::set<std::string>& used, const std::vector<DiskId>& barred) const {
+  if (!FitsSites(row)) return false;
   if (next == order.size()) {
     if (!policy_.spans) return true;
     Row ids;
@@ -207,7 +234,9 @@ absl::Status Spread::Missing() const {
   }
   return absl::ResourceExhaustedError(
       absl::StrCat("replication ", replication, " needs disks on ", replication,
-                   " different nodes or fault sets; ", absl::StrJoin(groups, "; "),
+                   " different nodes or fault sets",
+                   policy_.sites < 2 ? "" : absl::StrCat(" in ", policy_.sites, " sites"), "; ",
+                   absl::StrJoin(groups, "; "),
                    full.empty() ? "" : "; out of space: disks " + absl::StrJoin(full, ", "),
                    "; add disks of other nodes with 'placementGroup NAME addDisk ID'"));
 }

@@ -45,8 +45,12 @@ class Spread {
   bool InGroup(DiskId id, Part part) const { return groups_[Index(part)].contains(id); }
   // It may stay in that part of a row.
   bool MayStay(DiskId id, Part part) const;
-  // Whether the row, with `from` replaced by `to`, meets Policy::spans.
+  // Whether the row, with `from` replaced by `to`, meets Policy::spans and the rules on sites.
   bool Spans(const Row& row, DiskId from = {}, DiskId to = {}) const;
+  // Only the rules on sites. A nullptr stands for a disk that is yet to be chosen.
+  bool FitsSites(const std::vector<const Disk*>& row) const;
+  // Whether the row meets those after these two positions have traded places.
+  bool MayTrade(Row row, size_t one, size_t other) const;
   const std::vector<const Disk*>& Of(Part part) const { return by_part_[Index(part)]; }
 
   void Add(const Row& row) { Change(row, 1); }
