@@ -13,6 +13,13 @@
 
 namespace storpool::env {
 
+// When a daemon that shares a log takes the lead.
+enum class LeadClaim {
+  kNever,     // unless it is the only daemon
+  kIfVacant,  // once the leader is silent
+  kAtOnce,    // also from a leader that runs
+};
+
 class ReplicatedLog {
  public:
   struct LogEntry {

@@ -52,5 +52,6 @@ inline constexpr uint32_t kHostAddressLevel = 5;
 // A disk that missed a restore keeps the writes that the cluster lacks.
 inline constexpr uint32_t kLateCopiesLevel = 5;
 inline constexpr uint32_t kDirectReadsLevel = 5;
+inline constexpr uint32_t kSitesLevel = 5;
 
 }  // namespace storpool::model

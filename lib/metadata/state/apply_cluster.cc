@@ -19,6 +19,7 @@
 #include "lib/metadata/state/recovery.h"
 #include "lib/metadata/state/restoring.h"
 #include "lib/metadata/state/security.h"
+#include "lib/metadata/state/sites.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volume_parts.h"
 #include "lib/model/cluster_level.h"
@@ -42,6 +43,10 @@ absl::Status CheckNode(const Records& r, const NodeJoined& c) {
   }
   SP_RETURN_IF_ERROR(CheckKnowsLevel(r, node.cluster_level_max()));
   SP_RETURN_IF_ERROR(CheckHostNotRemoved(r, c.host()));
+  if (IsWitness(r, c.host())) {
+    return InvalidParam(absl::StrCat("host ", c.host(), " is the witness, which has no disks; ",
+                                     "remove it and join it again with disks"));
+  }
   if (!node.fault_set().empty()) {
     SP_RETURN_IF_ERROR(AsInvalid(model::ValidateGroupName(node.fault_set())));
   }

@@ -11,6 +11,7 @@
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/find_by_name.h"
+#include "lib/metadata/state/sites.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volume_parts.h"
 #include "lib/model/names.h"
@@ -39,6 +40,10 @@ absl::Status CheckDisks(const Records& r, const UpdateGroup& c) {
     if (!r.disks.contains(id)) {
       return ObjectDoesNotExist(
           absl::StrCat("disk ", id, " does not exist; 'disk list' shows all"));
+    }
+    if (const Node* node = r.nodes.Find(r.disks.Find(id)->disk().node())) {
+      SP_RETURN_IF_ERROR(CheckHasSite(
+          r, node->host(), absl::StrCat("first run 'host ", node->host(), " site SITE'")));
     }
   }
   const PlacementGroup* group = FindGroup(r, c.name());

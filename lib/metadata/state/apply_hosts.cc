@@ -1,4 +1,4 @@
-// Racks, the removal of hosts, and the last step of a cluster shutdown.
+// Racks, sites, the removal of hosts, and the last step of a cluster shutdown.
 #include <string>
 #include <vector>
 
@@ -9,6 +9,7 @@
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/hosts.h"
 #include "lib/metadata/state/restoring.h"
+#include "lib/metadata/state/sites.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/model/names.h"
 
@@ -85,6 +86,7 @@ absl::Status TakeRemovalStep(Records& r, ChangeHost::Step step, Host& host, Outc
       SoftEjectHost(r, host.name(), Disk::SOFT_EJECT_ON, out);
       return absl::OkStatus();
     case ChangeHost::CANCEL_REMOVAL:
+      if (host.witness()) SP_RETURN_IF_ERROR(CheckNoOtherWitness(r, host.name()));
       if (host.state() == Host::REMOVING) SoftEjectHost(r, host.name(), Disk::SOFT_EJECT_OFF, out);
       host.set_state(Host::ACTIVE);
       host.clear_removal_forced();
@@ -130,6 +132,9 @@ absl::Status Apply(Records& r, const ChangeHost& c, Outcome& out) {
                                        "learns its address from its daemons"));
     }
     host.mutable_enrollment()->set_address(c.address());
+  } else if (c.has_site()) {
+    SP_RETURN_IF_ERROR(CheckSiteName(c.site()));
+    host.set_site(c.site());
   } else if (!c.has_rack()) {
     SP_RETURN_IF_ERROR(TakeRemovalStep(r, c.step(), host, out));
   } else if (c.rack().empty() || model::ValidateGroupName(c.rack()).ok()) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <string>
 #include <vector>
 
 #include "lib/base/check.h"
@@ -10,8 +11,10 @@
 #include "lib/metadata/state/chains.h"
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/find_by_name.h"
+#include "lib/metadata/state/hosts.h"
 #include "lib/metadata/state/placing.h"
 #include "lib/metadata/state/restoring.h"
+#include "lib/metadata/state/sites.h"
 #include "lib/metadata/state/table_size.h"
 #include "lib/placement/even.h"
 
@@ -45,6 +48,19 @@ std::vector<placement::Disk> DisksOfTemplate(const Records& r, const Template& t
     return !std::binary_search(group->disks().begin(), group->disks().end(), disk.id.value());
   });
   return disks;
+}
+
+// Also those that are down, but not those that are being removed.
+size_t HostsOfTemplate(const Records& r, const Template& t) {
+  const PlacementGroup* group = FindGroup(r, t.place_all());
+  if (group == nullptr) return 0;
+  std::set<std::string> hosts;
+  for (const uint32_t disk : group->disks()) {
+    const DiskRecord* record = r.disks.Find(disk);
+    const Node* node = record == nullptr ? nullptr : r.nodes.Find(record->disk().node());
+    if (node != nullptr && StateOfHost(r, node->host()) == Host::ACTIVE) hosts.insert(node->host());
+  }
+  return hosts.size();
 }
 
 bool ServesAllCopies(const Records& r, const Template& t) {
@@ -84,15 +100,23 @@ std::optional<AdvancePolicy> NextPolicyStep(const Records& r) {
   const auto disks = static_cast<uint32_t>(DisksOfTemplate(r, *t).size());
   AdvancePolicy step;
   step.set_replication(std::max(t->replication(), std::min(disks, kDefaultCopies)));
-  step.set_min_copies(t->min_copies());
+  const bool is_pair = r.cluster.automatic().had_witness() && HostsOfTemplate(r, *t) <= 2;
+  if (is_pair) step.set_replication(std::min(step.replication(), 2u));
+  const bool needs_last_copy = is_pair || Sites(r).all().size() == 2;
+  step.set_min_copies(needs_last_copy ? 0 : t->min_copies());
   // A table cannot grow, but while it is empty a larger one costs nothing.
   if (!r.lines_on.contains(t->table()) && disks > r.cluster.automatic().table_disks()) {
     step.set_table_disks(disks);
   }
   if (step.table_disks() != 0 || step.replication() != t->replication()) {
-    t->set_replication(step.replication());
-    return CheckPolicy(r, PolicyOfTemplate(*t)).ok() ? std::optional(step) : std::nullopt;
+    Template changed = *t;
+    changed.set_replication(step.replication());
+    if (CheckPolicy(r, PolicyOfTemplate(changed)).ok()) return step;
+    if (!needs_last_copy) return std::nullopt;
+    step.set_replication(t->replication());
+    step.clear_table_disks();
   }
+  if (needs_last_copy) return t->min_copies() == 0 ? std::nullopt : std::optional(step);
   if (t->replication() < kDefaultCopies || t->min_copies() != 0 || !ServesAllCopies(r, *t)) {
     return std::nullopt;
   }

@@ -1,7 +1,9 @@
 // The policy of a cluster made by `cluster create`: its default template follows the disks.
 //
 // Invariants: replication and minCopies only grow, and minCopies only once every chain serves three
-// copies. The policy leaves the template alone once the operator has changed its placement.
+// copies. The exceptions let a cluster outlive a host or site: two hosts with a witness keep two
+// copies, and in two sites there is no minCopies. The policy leaves the template alone once the
+// operator has changed its placement.
 #pragma once
 
 #include <cstdint>

@@ -111,6 +111,8 @@ uint32_t LevelOfFields(const Command& command) {
   needs(model::kProtectionLevel,
         command.change_security().has_disks() || !command.change_security().left_behind().empty());
   needs(model::kHostAddressLevel, command.change_host().has_address());
+  needs(model::kSitesLevel, command.change_host().has_site() || command.enroll_host().witness() ||
+                                !command.enroll_host().site().empty());
   needs(model::kHostsLevel,
         command.node_joined().host_slot() != 0 || command.client_joined().host_slot() != 0 ||
             !command.node_joined().host().empty() || !command.client_joined().host().empty());

@@ -11,6 +11,7 @@
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/hosts.h"
 #include "lib/metadata/state/restoring.h"
+#include "lib/metadata/state/sites.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/model/names.h"
 
@@ -49,6 +50,21 @@ absl::Status CheckNewcomer(const Records& r, const Host& host, const std::string
                                      other.name(), "'"));
   }
   return absl::OkStatus();
+}
+
+// `host` is its record so far.
+absl::Status CheckRole(const Records& r, const Host& host, const HostEnrollRequest& request) {
+  const std::string& name = host.name();
+  if (request.witness() && !request.disks().empty()) {
+    return InvalidParam("a witness has no disks; omit 'disks', or omit 'witness' to store data");
+  }
+  const bool has_other_role = !host.enrollment().disks().empty() || !DisksOfHost(r, name).empty();
+  if (request.witness() ? has_other_role : host.witness()) {
+    return ObjectExists(absl::StrCat(
+        "host ", name, host.witness() ? " is the witness, so add 'witness'" : " has disks",
+        "; to change its role, first run 'storpoolctl host ", name, " remove'"));
+  }
+  return request.witness() ? CheckNoOtherWitness(r, name) : absl::OkStatus();
 }
 
 // Node ids are scarce, so hosts without disks get the ids above them.
@@ -106,7 +122,14 @@ absl::StatusOr<Host> PlanEnrollment(const Records& r, const HostEnrollRequest& r
     host.mutable_enrollment()->set_address(request.address());
   }
   SP_RETURN_IF_ERROR(CheckNewcomer(r, host, request.address()));
+  SP_RETURN_IF_ERROR(CheckRole(r, host, request));
+  SP_RETURN_IF_ERROR(CheckSiteName(request.site()));
+  host.set_witness(request.witness());
   if (!request.rack().empty()) host.set_rack(request.rack());
+  if (!request.site().empty()) host.set_site(request.site());
+  if (!request.disks().empty() && host.site().empty()) {
+    SP_RETURN_IF_ERROR(CheckHasSite(r, host.name(), "add 'site NAME'"));
+  }
   Host::Enrollment& enrollment = *host.mutable_enrollment();
   const absl::StatusOr<uint32_t> id = ChooseHostId(r, enrollment.id(), !request.disks().empty());
   if (!id.ok()) return id.status();
@@ -120,6 +143,11 @@ absl::Status Apply(Records& r, const HostEnrollRequest& c, Outcome& out) {
   const absl::StatusOr<Host> host = PlanEnrollment(r, c);
   if (!host.ok()) return host.status();
   PutHost(r, *host, out);
+  if (c.witness() && r.cluster.has_automatic()) {
+    ClusterRecord cluster = r.cluster;
+    cluster.mutable_automatic()->set_had_witness(true);
+    PutCluster(r, cluster);
+  }
   BumpGeneration(r, out);
   return absl::OkStatus();
 }

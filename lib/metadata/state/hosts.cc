@@ -113,11 +113,12 @@ void PutNodeOnHost(Records& r, Node node, const std::string& host, Outcome& out)
       FindHost(r, host) == nullptr && std::ranges::none_of(r.nodes.all(), [&](const auto& one) {
         return one.second.host() == host;
       });
-  // A new hostname must not take the node out of its rack, and so move data.
-  if (former != nullptr && !former->rack().empty() && is_new_name) {
+  // A new hostname must not take the node out of its rack or site, and so move data.
+  if (former != nullptr && !(former->rack().empty() && former->site().empty()) && is_new_name) {
     Host renamed;
     renamed.set_name(host);
     renamed.set_rack(former->rack());
+    renamed.set_site(former->site());
     PutHost(r, renamed, out);
   }
   node.set_host(host);

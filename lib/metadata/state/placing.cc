@@ -6,6 +6,7 @@
 #include "lib/base/check.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/find_by_name.h"
+#include "lib/metadata/state/sites.h"
 
 namespace storpool::metadata {
 namespace {
@@ -22,12 +23,14 @@ std::vector<placement::Disk> DisksThatStay(const Records& r) {
   for (const auto& [key, host] : r.hosts.all()) {
     if (host.state() != Host::ACTIVE) leaving.insert(host.name());
   }
+  const Sites sites(r);
   std::vector<placement::Disk> disks;
   for (const auto& [id, record] : r.disks.all()) {
     const Node* node = r.nodes.Find(record.disk().node());
     if (node == nullptr || leaving.contains(node->host())) continue;
     disks.push_back({DiskId(static_cast<uint16_t>(id)), NodeId(static_cast<uint16_t>(node->id())),
                      node->fault_set()});
+    disks.back().site = sites.OfNode(node->id());
   }
   return disks;
 }
@@ -35,6 +38,7 @@ std::vector<placement::Disk> DisksThatStay(const Records& r) {
 }  // namespace
 
 std::vector<placement::Disk> PlaceableDisks(const Records& r) {
+  const Sites sites(r);
   std::vector<placement::Disk> disks;
   for (const auto& [id, record] : r.disks.all()) {
     if (record.disk().state() != Disk::UP || record.disk().soft_eject() != Disk::SOFT_EJECT_OFF) {
@@ -44,6 +48,7 @@ std::vector<placement::Disk> PlaceableDisks(const Records& r) {
     if (node == nullptr) continue;
     disks.push_back({DiskId(static_cast<uint16_t>(id)), NodeId(static_cast<uint16_t>(node->id())),
                      node->fault_set(), record.disk().size_bytes()});
+    disks.back().site = sites.OfNode(node->id());
   }
   return disks;
 }
@@ -77,7 +82,9 @@ absl::StatusOr<placement::Policy> PolicyOf(const Records& r, const Table& table)
   SP_RETURN_IF_ERROR(fill(table.place_head(), policy.head));
   SP_RETURN_IF_ERROR(fill(table.place_all(), policy.all));
   SP_RETURN_IF_ERROR(fill(table.place_tail(), policy.tail));
-  if (r.cluster.has_automatic()) placement::FitToDomains(DisksThatStay(r), policy);
+  const std::vector<placement::Disk> disks = DisksThatStay(r);
+  if (r.cluster.has_automatic()) placement::FitToDomains(disks, policy);
+  placement::FitToSites(disks, policy);
   return policy;
 }
 
