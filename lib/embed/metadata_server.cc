@@ -172,7 +172,8 @@ class MetadataServer::Impl {
           if (floating_ != nullptr) floating_->GiveUp();
           daemon_->LeadElsewhere(address);
         },
-        [this](const absl::Status& why) { OnHalt(why); }};
+        [this](const absl::Status& why) { OnHalt(why); },
+        [this](const std::string& leader_host) { return daemon_->ClaimToLead(leader_host); }};
     keys_.emplace(options_.folder, options_.state_folder, *options_.log);
     auto log = MetadataLog::Open(options_.folder, *store_, options_.listen, reactor, *options_.log,
                                  keys_->keyring(), events);

@@ -96,6 +96,12 @@ std::vector<Roster::Daemon> Roster::daemons() const {
   return result;
 }
 
+std::string Roster::HostOfLeader(const std::string& term_record) const {
+  metadata::LogTerm term;
+  const auto seen = term.ParseFromString(term_record) ? seen_.find(term.daemon()) : seen_.end();
+  return seen == seen_.end() ? "" : seen->second.condition.host;
+}
+
 absl::StatusOr<std::string> Roster::Removable(const std::string& daemon, bool force) const {
   const std::pair<const std::string, Seen>* found = nullptr;
   for (const auto& one : seen_) {

@@ -59,6 +59,8 @@ class Roster {
 
   // By name. Of the one that asks it is known that it runs.
   std::vector<Daemon> daemons() const;
+  // Empty if it is not known.
+  std::string HostOfLeader(const std::string& term_record) const;
 
   // Takes the records of a daemon away, if `term` still leads and it has not come back; and reads
   // its record otherwise. It only deletes, so that it is carried out in a store that is full.

@@ -224,10 +224,18 @@ void SharedLog::LookAgainWhenDue() {
   if (role_ == Role::kCatchesUp) return look_.StartIn(options_.retry);  // that was an old state
   const Instant now = reactor_.Now();
   if (role_ == Role::kFollows && !seen_.tail.empty() && appends_.open() == nullptr &&
-      (IsNobodys(seen_.term) || patience_.EndsAt() <= now)) {
+      WantsLead(now)) {
     return Take();
   }
+  if (candidacy_.abstains()) return look_.StartIn(options_.look);
   look_.StartAt(std::min(now + options_.look, std::max(now, patience_.EndsAt())));
+}
+
+bool SharedLog::WantsLead(Instant now) {
+  return candidacy_.Runs(
+      now, IsNobodys(seen_.term) || patience_.EndsAt() <= now,
+      [this] { return roster_.daemons().size(); },
+      [this] { return events_.claim(roster_.HostOfLeader(seen_.term)); });
 }
 
 // Nobody has to be waited for: there was no leader yet, or it was this daemon, in a former life, or
@@ -283,6 +291,7 @@ void SharedLog::OnTaken(absl::StatusOr<Result> result) {
   // Only this answer says what was there when nobody else could append any more.
   goal_ = ValueOf(result->found.at(0));
   role_ = Role::kCatchesUp;
+  candidacy_.OnTaken(reactor_.Now());
   beaten_at_ = beat_sent_at_;
   beat_.StartIn(options_.beat);
   LeadIfCaughtUp();

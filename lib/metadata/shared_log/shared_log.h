@@ -19,6 +19,7 @@
 #include "lib/env/replicated_log.h"
 #include "lib/env/shared_store.h"
 #include "lib/metadata/shared_log/appends.h"
+#include "lib/metadata/shared_log/candidacy.h"
 #include "lib/metadata/shared_log/log_keys.h"
 #include "lib/metadata/shared_log/name_claim.h"
 #include "lib/metadata/shared_log/patience.h"
@@ -60,6 +61,10 @@ class SharedLog final : public env::ReplicatedLog {
     std::function<void(const absl::Status& why)> on_halt;
     // Asked now and then, for the other daemons to know.
     std::function<Roster::Condition()> condition = [] { return Roster::Condition(); };
+    // Asked now and then while it follows. The leader's host is empty if it is not known.
+    std::function<env::LeadClaim(const std::string& leader_host)> claim = [](const std::string&) {
+      return env::LeadClaim::kIfVacant;
+    };
   };
 
   // All outlive the log. Nobody leads here before somebody has subscribed.
@@ -116,6 +121,7 @@ class SharedLog final : public env::ReplicatedLog {
   void OnLook(absl::StatusOr<env::SharedStore::Result> result);
   absl::Status ReadLook(const env::SharedStore::Result& result);
   void LookAgainWhenDue();
+  bool WantsLead(Instant now);
   bool IsNobodys(const std::string& term_record) const;
   void Give(const LogEntry& entry);
 
@@ -155,6 +161,7 @@ class SharedLog final : public env::ReplicatedLog {
   Leader leader_;
   Seen seen_;
   Patience patience_;
+  Candidacy candidacy_;
   Roster roster_;
   StoreProgress progress_;
   Retention retention_{options_.commands_kept, options_.bytes_kept};

@@ -181,7 +181,7 @@ class SharedMetadataLog final : public MetadataLog {
               if (std::exchange(file_.joins, false)) SaveFile();
               leader.here ? events_.lead_here(leader.term) : events_.lead_elsewhere(leader.address);
             },
-            events_.on_halt, [this] { return group_.OwnCondition(); }};
+            events_.on_halt, [this] { return group_.OwnCondition(); }, events_.claim};
   }
 
   // This daemon brings the log along. Until the store has it nobody leads.

@@ -26,6 +26,10 @@ class MetadataLog {
     std::function<void(const std::string& address)> lead_elsewhere;
     // It can be followed no longer.
     std::function<void(const absl::Status& why)> on_halt;
+    // As in shared_log::SharedLog::Events.
+    std::function<env::LeadClaim(const std::string& leader_host)> claim = [](const std::string&) {
+      return env::LeadClaim::kIfVacant;
+    };
   };
 
   // `address` is where others find this daemon. `store`, `reactor` and `sink` outlive the log.

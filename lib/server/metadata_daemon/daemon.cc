@@ -9,6 +9,7 @@
 #include "lib/health/metadata_health.h"
 #include "lib/metadata/state/backup.h"
 #include "lib/metadata/state/hosts.h"
+#include "lib/metadata/state/sites.h"
 
 namespace storpool::metadata {
 namespace {
@@ -145,6 +146,10 @@ bool Daemon::IsOrderedToStop() const {
 }
 
 bool Daemon::IsHostLeaving() const { return StateOfHost(state(), self_.host) != Host::ACTIVE; }
+
+env::LeadClaim Daemon::ClaimToLead(const std::string& leader_host) const {
+  return metadata::ClaimToLead(state().records(), self_.host, leader_host);
+}
 
 void Daemon::set_address(const std::string& address) {
   self_.address = address;

@@ -62,6 +62,7 @@ class Daemon {
   const std::vector<std::string>& addresses() const { return addresses_; }
   bool IsOrderedToStop() const;
   bool IsHostLeaving() const;
+  env::LeadClaim ClaimToLead(const std::string& leader_host) const;
 
   control::PeerHandler& peer_router() { return router_; }
   api::Commands& commands() { return guard_; }

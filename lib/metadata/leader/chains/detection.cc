@@ -1,6 +1,7 @@
 #include "lib/metadata/leader/chains/detection.h"
 
 #include <algorithm>
+#include <string>
 
 namespace storpool::metadata {
 namespace {
@@ -54,7 +55,21 @@ bool Detection::StallsAgain(const Facts& facts, Instant now) const {
          Witnessed(facts, now);
 }
 
-std::vector<uint32_t> Detection::Tick(const std::set<uint32_t>& up, Instant now) {
+bool Detection::IsOneSiteSilent(const std::set<uint32_t>& up, Instant now, const Sites& sites) {
+  std::set<std::string> silent;
+  bool hears_some = false;
+  for (const uint32_t id : up) {
+    if (Of(id).met && now - Of(id).heard < ejection_ / 2) {
+      hears_some = true;
+    } else {
+      silent.insert(sites.OfNode(id));
+    }
+  }
+  return hears_some && silent.size() == 1 && !silent.contains("");
+}
+
+std::vector<uint32_t> Detection::Tick(const std::set<uint32_t>& up, Instant now,
+                                      const Sites& sites) {
   // Stood still: what was said meanwhile was not heard, so all silences begin again (4.10).
   const bool stood_still = now - last_tick_ > ejection_ / 3;
   last_tick_ = now;
@@ -74,7 +89,7 @@ std::vector<uint32_t> Detection::Tick(const std::set<uint32_t>& up, Instant now)
     }
   }
   if (now - started_ < ejection_) silent.clear();
-  if (silent.size() * 3 > up.size()) {
+  if (silent.size() * 3 > up.size() && !IsOneSiteSilent(up, now, sites)) {
     std::erase_if(silent, [&](uint32_t id) { return now - Of(id).heard < ejection_ * 3; });
   }
   gone.insert(gone.end(), silent.begin(), silent.end());

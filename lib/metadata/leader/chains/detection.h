@@ -4,7 +4,8 @@
 // that time without such a witness; a reset that was followed by a refusal at once. Who falls
 // silent again and again, each time for less, is not heard for half as long again in all. Nobody is
 // ejected for silence in the first ejection time after start, nor after this process itself stood
-// still; when more than a third of the nodes fall silent together, it waits three times as long. A
+// still; when more than a third of the nodes fall silent together, it waits three times as long,
+// unless they are of one site and it hears the others. A
 // refusal is evidence at any age of this process, of a node that it has heard: one that it has not
 // may just be starting.
 #pragma once
@@ -15,6 +16,7 @@
 #include <vector>
 
 #include "lib/base/types.h"
+#include "lib/metadata/state/sites.h"
 
 namespace storpool::metadata {
 
@@ -29,7 +31,7 @@ class Detection {
   void Suspected(uint32_t node, Instant now);
 
   // The nodes of `up` that are gone now. Called every tick, with the time of the tick.
-  std::vector<uint32_t> Tick(const std::set<uint32_t>& up, Instant now);
+  std::vector<uint32_t> Tick(const std::set<uint32_t>& up, Instant now, const Sites& sites = {});
 
  private:
   struct Facts {
@@ -43,6 +45,7 @@ class Detection {
   Facts& Of(uint32_t node);
   bool Witnessed(const Facts& facts, Instant now) const;
   bool StallsAgain(const Facts& facts, Instant now) const;
+  bool IsOneSiteSilent(const std::set<uint32_t>& up, Instant now, const Sites& sites);
 
   const Duration ejection_;
   Instant started_;

@@ -67,7 +67,7 @@ void Ejection::EjectGone(Instant now) {
   for (const auto& [id, node] : state_.nodes()) {
     if (node.up()) up.insert(static_cast<uint32_t>(id));
   }
-  for (uint32_t id : detection_.Tick(up, now)) {
+  for (uint32_t id : detection_.Tick(up, now, Sites(state_.records()))) {
     if (!ejected_.insert(id).second) continue;
     if (context_.live.node(id).stopped || MaintenanceOf(state_, id) != nullptr) {
       context_.sink.Log(env::LogLevel::kInfo, "metadata",

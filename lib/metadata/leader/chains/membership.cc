@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/leader/live/mirror_state.h"
+#include "lib/metadata/leader/live/site_cuts.h"
 
 namespace storpool::metadata {
 
@@ -61,25 +62,8 @@ LiveMembers Membership::MembersNow(const ChangeMembers& change) const {
     if (heard && record.disk().state() == Disk::UP) live.present.insert(static_cast<uint32_t>(id));
   }
   for (const auto& out : change.disks_out()) live.lost.insert(out.disk());
-  live.company = CompanyNow();
+  live.company = CompanyOf(state_, context_.live.bad_links(), live.now);
   return live;
-}
-
-ChainCompany Membership::CompanyNow() const {
-  std::map<uint32_t, std::set<uint32_t>> unheard;
-  for (const auto& [client, nodes] : context_.live.bad_links().clients()) {
-    if (nodes.size() * 2 > state_.nodes().size()) continue;  // it is rather its own link
-    const auto& all = state_.attachments_by_client();
-    for (auto it = all.lower_bound({client, 0}); it != all.end() && it->first == client; ++it) {
-      const Volume* volume = state_.FindVolume(it->second);
-      const Line* line = volume == nullptr ? nullptr : state_.FindLine(volume->lineage());
-      while (line != nullptr) {  // A clone reads from the tables of its parents, too.
-        unheard[line->table()].insert(nodes.begin(), nodes.end());
-        line = line->has_foreign_parent() ? state_.FindLine(line->parent_lineage()) : nullptr;
-      }
-    }
-  }
-  return {context_.live.bad_links().nodes(), std::move(unheard)};
 }
 
 void Membership::Decide() {

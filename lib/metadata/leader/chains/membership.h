@@ -51,7 +51,6 @@ class Membership {
   void AddNames(ChangeMembers& change);
   void AddEnding(const LiveMembers& live, ChangeMembers& change);
   LiveMembers MembersNow(const ChangeMembers& change) const;
-  ChainCompany CompanyNow() const;
 
   const Context& context_;
   const State& state_;

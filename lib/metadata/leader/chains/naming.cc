@@ -75,6 +75,9 @@ Duration TimeForMoreComplaints(const ChainView& view, const std::vector<ChainMem
     if (!view.Present(m.disk())) continue;
     const uint32_t other = view.Up(m.disk())->disk().node();
     if (!links.AreApart(node, other)) continue;
+    // Between sites that time has passed already (site_cuts.h).
+    if (view.live.now - links.BadSince(std::minmax(node, other)) >= kComplaintSpreadMax) continue;
+    if (view.live.company.IsCutOff(other)) continue;
     const bool is_blamed = links.CountOf(other) > links.CountOf(node);
     time = std::max(time, is_blamed ? kComplaintSpread : kComplaintSpreadMax);
   }

@@ -32,6 +32,7 @@ void Forget(Links& links, Instant due, Instant now) {
 bool BadLinks::Complain(Link& link, std::string complaint, Instant now) {
   const bool was_good = !link.bad;
   if (was_good) {
+    link.bad_since = now;
     link.lasts = link.lasts == Duration() ? kLastsFirst : std::min(link.lasts * 2, kLastsMax);
   }
   link.bad = true;

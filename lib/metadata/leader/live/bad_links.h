@@ -40,9 +40,14 @@ class BadLinks {
   const std::string& ComplaintOf(uint32_t client, uint32_t node) const {
     return clients_.at({client, node}).complaint;
   }
+  Instant BadSince(const NodePair& nodes) const { return nodes_.at(nodes).bad_since; }
+  Instant BadSince(uint32_t client, uint32_t node) const {
+    return clients_.at({client, node}).bad_since;
+  }
 
  private:
   struct Link {
+    Instant bad_since;
     Instant last_complaint;
     Duration lasts;  // without another complaint
     bool bad = false;

@@ -25,7 +25,9 @@ size_t ChainCompany::Heard(uint32_t table, const std::set<uint32_t>& nodes) cons
 }
 
 std::set<uint32_t> ChainCompany::WhoLeaves(uint32_t table, const std::set<uint32_t>& nodes) const {
-  std::set<uint32_t> left, stay = nodes;
+  std::set<uint32_t> left, stay;
+  for (const uint32_t node : nodes) (cut_off_.contains(node) ? left : stay).insert(node);
+  if (stay.empty()) std::swap(left, stay);
   // Whom most complain of goes first: here, then in the whole cluster. Of two that are alike always
   // the same one, so that all their chains keep the same mirrors.
   const auto complaints = [&](uint32_t node) {
@@ -52,7 +54,10 @@ std::set<uint32_t> ChainCompany::WhoLeaves(uint32_t table, const std::set<uint32
 }
 
 bool ChainCompany::MayJoin(uint32_t table, uint32_t node, const std::set<uint32_t>& nodes) const {
-  if (std::ranges::any_of(nodes, [&](uint32_t other) { return Apart(node, other); })) return false;
+  const auto is_apart = [&](uint32_t other) {
+    return Apart(node, other) || cut_off_.contains(node) != cut_off_.contains(other);
+  };
+  if (std::ranges::any_of(nodes, is_apart)) return false;
   const size_t heard = Heard(table, nodes);
   return !IsUnheard(table, node) || heard == 0 || heard >= kEnds;
 }

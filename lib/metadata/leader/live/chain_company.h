@@ -20,12 +20,14 @@ class ChainCompany {
  public:
   ChainCompany() = default;
   // `apart`: nodes that do not hear each other. `unheard`: by table, nodes that some client of its
-  // volumes does not hear.
-  ChainCompany(std::set<NodePair> apart, std::map<uint32_t, std::set<uint32_t>> unheard)
-      : apart_(std::move(apart)), unheard_(std::move(unheard)) {}
+  // volumes does not hear. `cut_off`: nodes that serve only where no others can (site_cuts.h).
+  ChainCompany(std::set<NodePair> apart, std::map<uint32_t, std::set<uint32_t>> unheard,
+               std::set<uint32_t> cut_off = {})
+      : apart_(std::move(apart)), unheard_(std::move(unheard)), cut_off_(std::move(cut_off)) {}
 
   bool operator==(const ChainCompany&) const = default;
-  bool all_well() const { return apart_.empty() && unheard_.empty(); }
+  bool all_well() const { return apart_.empty() && unheard_.empty() && cut_off_.empty(); }
+  bool IsCutOff(uint32_t node) const { return cut_off_.contains(node); }
   // Clients do not hear it: it serves in the middle, or not at all.
   bool IsUnheard(uint32_t table, uint32_t node) const;
   // Of these nodes, which serve a chain of the table, those that have to leave it.
@@ -39,6 +41,7 @@ class ChainCompany {
 
   std::set<NodePair> apart_;
   std::map<uint32_t, std::set<uint32_t>> unheard_;
+  std::set<uint32_t> cut_off_;
 };
 
 }  // namespace storpool::metadata

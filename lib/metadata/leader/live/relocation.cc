@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/limits.h"
 #include "lib/metadata/state/placing.h"
+#include "lib/metadata/state/sites.h"
 #include "lib/placement/plan.h"
 
 namespace storpool::metadata {
@@ -55,6 +56,7 @@ uint64_t BytesOfChain(const StoredByChain& stored, uint32_t chain) {
 std::vector<placement::Disk> DisksFor(const State& state, const LiveView& live,
                                       uint64_t chain_bytes, const std::set<uint32_t>& gone,
                                       const std::set<uint32_t>& present) {
+  const Sites sites(state.records());
   std::vector<placement::Disk> disks;
   for (const auto& [id, record] : state.disks()) {
     const uint32_t disk = static_cast<uint32_t>(id);
@@ -64,6 +66,7 @@ std::vector<placement::Disk> DisksFor(const State& state, const LiveView& live,
     d.id = Id(disk);
     d.node = NodeId(static_cast<uint16_t>(node->id()));
     d.fault_set = node->fault_set();
+    d.site = sites.OfNode(node->id());
     d.size_bytes = record.disk().size_bytes();
     d.reactor = record.disk().reactor();
     const Disk::SoftEject soft_eject = record.disk().soft_eject();

@@ -30,6 +30,7 @@ ReadMap ReadMapOf(const State& state) {
     shown.set_id(node.id());
     shown.set_host(node.host());
     shown.set_rack(node.fault_set());
+    if (const Host* host = FindHost(state.records(), node.host())) shown.set_site(host->site());
   }
   return map;
 }
@@ -43,7 +44,7 @@ void ReadMaps::OnJoined(const PeerState& peer) {
 
 void ReadMaps::OnApplied(const Command& command) {
   may_differ_ = true;
-  racks_differ_ = racks_differ_ || command.has_change_host();
+  racks_differ_ = racks_differ_ || command.has_change_host() || command.has_enroll_host();
 }
 
 void ReadMaps::Tick() {
@@ -62,6 +63,7 @@ void ReadMaps::Send(const PeerState& peer) const {
   map.set_own_host(peer.hello.host());
   const Host* host = FindHost(context_.state.records(), map.own_host());
   const auto node = std::ranges::find(map.nodes(), map.own_host(), &ReadMap::Node::host);
+  if (host != nullptr) map.set_own_site(host->site());
   if (host != nullptr && !host->rack().empty()) {
     map.set_own_rack(host->rack());
   } else if (node != map.nodes().end() && !map.own_host().empty()) {

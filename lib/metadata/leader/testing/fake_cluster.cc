@@ -68,7 +68,8 @@ void FakeCluster::Init() {
   ASSERT_TRUE(Do(command).ok());
 }
 
-FakeNode& FakeCluster::AddNode(uint32_t id, std::vector<uint32_t> disk_ids) {
+FakeNode& FakeCluster::AddNode(uint32_t id, std::vector<uint32_t> disk_ids,
+                               const std::string& host) {
   if (disk_ids.empty()) disk_ids = {id * 10};
   auto node = std::make_unique<FakeNode>(*this, id);
   for (uint32_t disk : disk_ids) {
@@ -78,6 +79,7 @@ FakeNode& FakeCluster::AddNode(uint32_t id, std::vector<uint32_t> disk_ids) {
     here.set_size_bytes(uint64_t{10} << 30);
     here.set_device_class("file");
   }
+  node->host = host;
   FakeNode& added = *node;
   nodes_[id] = std::move(node);
   added.Start();

@@ -185,7 +185,7 @@ class FakeCluster {
   absl::StatusOr<CommandResult> Do(Command command);
   void Init();
   // With one disk each, id = node * 10, started.
-  FakeNode& AddNode(uint32_t id, std::vector<uint32_t> disk_ids = {});
+  FakeNode& AddNode(uint32_t id, std::vector<uint32_t> disk_ids = {}, const std::string& host = "");
   FakeClient& AddClient(uint32_t id);
   FakeNode& node(uint32_t id) { return *nodes_.at(id); }
   FakeClient& client(uint32_t id) { return *clients_.at(id); }

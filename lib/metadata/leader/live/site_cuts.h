@@ -1,0 +1,27 @@
+// Sites whose nodes do not reach each other although metadata hears both (design 6.19). Pure.
+//
+// Invariant: one whole site leaves the chains. Judged node by node, each chain would stay where
+// most of its copies are, and no client would reach all chains of its volume.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "lib/base/types.h"
+#include "lib/metadata/leader/live/bad_links.h"
+#include "lib/metadata/leader/live/chain_company.h"
+#include "lib/metadata/state/sites.h"
+#include "lib/metadata/state/state.h"
+
+namespace storpool::metadata {
+
+// The sites that leave the chains, each with one that it does not reach.
+std::map<std::string, std::string> CutOffSites(const State& state, const Sites& sites,
+                                               const BadLinks& links);
+
+// What follows from the bad links for chains. One between two sites counts only once the
+// complaints that would show a cut, and which site is at fault, have had time to arrive.
+ChainCompany CompanyOf(const State& state, const BadLinks& links, Instant now);
+
+}  // namespace storpool::metadata
