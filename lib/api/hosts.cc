@@ -1,4 +1,4 @@
-// Commands about hosts: list, rack, remove, forget.
+// Commands about hosts: list, rack, site, remove, forget.
 #include "lib/health/hosts.h"
 
 #include <algorithm>
@@ -75,13 +75,15 @@ void Admin::Call(const HostListRequest& request, Done<HostListAnswer> done) {
 void Admin::Call(const HostUpdateRequest& request, Done<ChangeAnswer> done) {
   const absl::StatusOr<HostInfo> info = InfoOfHost(ViewOfHosts(), request.name());
   if (!info.ok()) return done(info.status());
-  if (request.has_rack() != request.address().empty()) {
-    return done(metadata::InvalidParam("specify either a rack or an address"));
+  if (request.has_rack() + request.has_site() + !request.address().empty() != 1) {
+    return done(metadata::InvalidParam("specify either a rack, a site or an address"));
   }
   metadata::Command command;
   ChangeHost& change = *command.mutable_change_host();
   change.set_name(request.name());
-  request.has_rack() ? change.set_rack(request.rack()) : change.set_address(request.address());
+  if (request.has_rack()) change.set_rack(request.rack());
+  if (request.has_site()) change.set_site(request.site());
+  if (!request.address().empty()) change.set_address(request.address());
   Change(std::move(command), std::move(done));
 }
 

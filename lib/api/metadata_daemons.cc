@@ -9,6 +9,7 @@
 #include "lib/control/security_report.h"
 #include "lib/health/metadata_health.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/metadata/state/sites.h"
 
 namespace storpool::api {
 namespace {
@@ -38,6 +39,9 @@ MetadataStatusAnswer Admin::StatusOfMetadata() const {
       self_.group != nullptr ? self_.group->Status() : StatusOfOnlyDaemon(self_, leader_.term());
   const auto oldest_ms = static_cast<uint64_t>(leader_.proposals().UncommittedFor().millis());
   answer.set_uncommitted_ms(std::max(answer.uncommitted_ms(), oldest_ms));
+  for (MetadataStatusAnswer::Daemon& daemon : *answer.mutable_daemons()) {
+    daemon.set_witness(metadata::IsWitness(state().records(), daemon.host()));
+  }
   health::NoteStall(answer);
   return answer;
 }
@@ -51,6 +55,18 @@ void Admin::Call(const MetadataStatusRequest&, Done<MetadataStatusAnswer> done) 
 void Admin::Call(const MetadataRemoveRequest& request, Done<ChangeAnswer> done) {
   if (self_.group == nullptr) {
     return done(metadata::Busy("the only metadata daemon cannot be removed"));
+  }
+  const MetadataStatusAnswer now = StatusOfMetadata();
+  const auto& daemons = now.daemons();
+  const auto stays_to_lead = [&request](const MetadataStatusAnswer::Daemon& daemon) {
+    return !daemon.witness() && daemon.name() != request.daemon() &&
+           daemon.address() != request.daemon();
+  };
+  if (std::ranges::any_of(daemons, &MetadataStatusAnswer::Daemon::witness) &&
+      std::ranges::none_of(daemons, stays_to_lead)) {
+    return done(
+        metadata::Busy("only the witness would remain, which does not lead: add a daemon "
+                       "on a host with disks first"));
   }
   auto answer = [generation = generation(), done = std::move(done)](absl::Status status) mutable {
     if (absl::IsFailedPrecondition(status)) {

@@ -11,6 +11,7 @@
 #include "lib/api/join_support.h"
 #include "lib/api/join_token.h"
 #include "lib/health/findings.h"
+#include "lib/health/metadata_roles.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/automatic_policy.h"
 #include "lib/metadata/state/enrollment.h"
@@ -23,7 +24,6 @@ namespace {
 constexpr uint64_t kJoinTokenSeconds = 3600;
 constexpr uint64_t kJoinTokenSecondsMax = 7 * 24 * 3600;
 constexpr int kProbedPortsMax = 8;
-constexpr size_t kMetadataHostsWanted = 3;
 constexpr Duration kInvitationTime = Duration::Seconds(60);
 
 absl::StatusOr<JoinSupport::Credentials> CredentialsForJoin(JoinSupport* support,
@@ -32,42 +32,6 @@ absl::StatusOr<JoinSupport::Credentials> CredentialsForJoin(JoinSupport* support
   if (state.cluster_level() >= model::kHostsLevel) return support->LoadCredentials();
   return metadata::Busy(absl::StrCat("joining with a token needs feature level ",
                                      model::kHostsLevel, "; see 'storpoolctl help upgrade'"));
-}
-
-// The hosts that should take up the metadata role.
-struct RoleCandidates {
-  std::set<std::string> all;
-  std::set<std::string> preferred;  // in a rack without a daemon
-};
-
-// Two daemons are less available than one, so a second joins only on the way to three, or to take
-// over from a host that leaves.
-RoleCandidates MetadataCandidates(const metadata::Leader& leader,
-                                  const MetadataStatusAnswer& status) {
-  const metadata::Records& records = leader.state().records();
-  std::set<std::string> members, racks, standbys, in_other_racks;
-  size_t staying = 0;
-  for (const MetadataStatusAnswer::Daemon& daemon : status.daemons()) {
-    members.insert({daemon.address(), daemon.host()});
-    const Host* host = metadata::FindHost(records, daemon.host());
-    if (host != nullptr && host->state() != Host::ACTIVE) continue;
-    ++staying;
-    if (host != nullptr) racks.insert(host->rack());
-  }
-  for (const auto& [key, host] : records.hosts.all()) {
-    const Host::Enrollment& enrollment = host.enrollment();
-    if (host.state() != Host::ACTIVE || enrollment.disks().empty() ||
-        members.contains(enrollment.address()) || members.contains(host.name()) ||
-        !leader.live().node(enrollment.id()).up) {
-      continue;
-    }
-    standbys.insert(host.name());
-    if (!racks.contains(host.rack())) in_other_racks.insert(host.name());
-  }
-  const bool gains = staying == 0 || staying + standbys.size() >= kMetadataHostsWanted;
-  if (records.cluster.restoring()) return {};
-  if (members.empty() || staying >= kMetadataHostsWanted || !gains) return {};
-  return {standbys, in_other_racks.empty() ? standbys : in_other_racks};
 }
 
 }  // namespace
@@ -112,6 +76,11 @@ void Admin::Call(const HostEnrollRequest& request, Done<HostEnrollAnswer> done) 
     return done(metadata::InvalidParam(
         absl::StrCat("only a dry run checks ports, and at most ", kProbedPortsMax)));
   }
+  if (request.witness() && !StatusOfMetadata().etcd_is_own()) {
+    return done(metadata::InvalidParam(
+        "a witness votes in the etcd that the metadata daemons run, and these run none; with a "
+        "single daemon, stop it and run 'storpoolctl metadata share' first"));
+  }
   if (request.moves() && !request.dry_run()) {
     return done(metadata::InvalidParam("HostUpdate records a new address"));
   }
@@ -146,12 +115,14 @@ void Admin::Call(const HostEnrollRequest& request, Done<HostEnrollAnswer> done) 
 
 health::Findings Admin::OfStandbys(const MetadataStatusAnswer& status) const {
   health::Findings findings;
-  const std::set<std::string> hosts = MetadataCandidates(leader_, status).all;
+  const std::set<std::string> hosts = health::MetadataCandidates({leader_, status}).all;
   if (!status.etcd_is_own() || hosts.empty()) return findings;
   health::FindingDraft draft = findings.Add(
       Finding::WARNING, "metadata-standby", "metadata",
       absl::StrCat("metadata waits for a further daemon from ", absl::StrJoin(hosts, " or ")));
-  draft.Because("fewer than three daemons run, and these hosts can take up the role")
+  draft
+      .Because(
+          "fewer than three daemons run, or in too few sites, and these hosts can take up the role")
       .Until("three daemons vote, which normally takes seconds")
       .Remedy("wait", {"storpoolctl metadata status"});
   for (const std::string& host : hosts) {
@@ -170,7 +141,7 @@ void Admin::Call(const StandbyStatusRequest& request, Done<StandbyStatusAnswer> 
   StandbyStatusAnswer answer;
   answer.set_placing(metadata::NextPolicyStep(state().records()).has_value());
   if (!status.etcd_is_own()) return done(std::move(answer));
-  const auto [candidates, preferred] = MetadataCandidates(leader_, status);
+  const auto [candidates, preferred] = health::MetadataCandidates({leader_, status});
   const auto learns = [](const auto& member) { return member.learner(); };
   const bool is_joining =
       status.etcd_size() != status.daemons_size() || std::ranges::any_of(status.etcd(), learns);
@@ -181,7 +152,10 @@ void Admin::Call(const StandbyStatusRequest& request, Done<StandbyStatusAnswer> 
     invited_host_ = will_do ? request.host() : *preferred.begin();
     invited_until_ = clock_.Now() + kInvitationTime;
   }
-  answer.set_growing(is_joining || !candidates.empty());
+  const std::string retiring =
+      is_joining || !candidates.empty() ? "" : health::HostToRetire({leader_, status});
+  answer.set_retires(!retiring.empty() && request.host() == retiring);
+  answer.set_growing(is_joining || !candidates.empty() || !retiring.empty());
   answer.set_invited(!is_joining && request.host() == invited_host_ &&
                      candidates.contains(invited_host_));
   done(std::move(answer));

@@ -10,6 +10,7 @@
 #include "lib/health/findings_of_backups.h"
 #include "lib/health/hosts.h"
 #include "lib/health/security.h"
+#include "lib/health/sites.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/model/cluster_level.h"
@@ -69,6 +70,8 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
   const health::Hosts hosts = health::AllHosts(view);
   health::Findings all = health::OfRollback(leader_);  // It explains the others.
   all.Append(chains.dangers);
+  health::AddSites(view, hosts, *answer.mutable_capacity());
+  all.Append(health::OfSites(view, hosts, answer.capacity()));
   all.Append(health::OfStalledResyncs(leader_, now));
   for (const health::Findings& more :
        {health::OfMetadata(view.metadata), nodes, disks, kept, health::OfLostRanges(leader_),

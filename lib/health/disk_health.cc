@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/state/volume_parts.h"
+#include "lib/placement/policy.h"
 
 namespace storpool::health {
 namespace {
@@ -62,12 +63,15 @@ std::vector<std::string> GroupsOf(uint32_t disk, const metadata::State& state) {
   return names;
 }
 
-std::string FaultSetOfDisk(uint32_t disk, const metadata::State& state) {
+std::string FaultSetOfDisk(uint32_t disk, const metadata::State& state,
+                           const metadata::Sites& sites) {
   const metadata::DiskRecord* record = state.FindDisk(disk);
   const Node* node = record == nullptr ? nullptr : state.FindNode(record->disk().node());
   if (node == nullptr) return absl::StrCat("disk ", disk);
-  return node->fault_set().empty() ? absl::StrCat("node ", node->id())
-                                   : "fault set " + node->fault_set();
+  return placement::DomainOf({.id = {},
+                              .node = NodeId(static_cast<uint16_t>(node->id())),
+                              .fault_set = node->fault_set(),
+                              .site = sites.OfNode(node->id())});
 }
 
 uint32_t ChainsOnlyOn(uint32_t disk, const metadata::State& state) {

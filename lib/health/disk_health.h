@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "lib/metadata/leader/live/live_view.h"
+#include "lib/metadata/state/sites.h"
 #include "lib/metadata/state/state.h"
 #include "storpool/v1/control.pb.h"
 
@@ -22,7 +23,8 @@ DiskScrub WithNames(const DiskScrub& scrub, const metadata::State& state);
 std::vector<std::string> GroupsOf(uint32_t disk, const metadata::State& state);
 
 // "fault set NAME", or "node ID" for a node that is in none.
-std::string FaultSetOfDisk(uint32_t disk, const metadata::State& state);
+std::string FaultSetOfDisk(uint32_t disk, const metadata::State& state,
+                           const metadata::Sites& sites);
 
 // Chains that no disk but this serves and is up: without it nobody has what they hold.
 uint32_t ChainsOnlyOn(uint32_t disk, const metadata::State& state);

@@ -114,13 +114,14 @@ struct SpaceSum {
 void AddRebuildSpace(const metadata::Leader& leader, const PlacementGroup& group, uint32_t copies,
                      Findings& findings) {
   const metadata::State& state = leader.state();
+  const metadata::Sites sites(state.records());
   SpaceSum all;
   std::map<std::string, SpaceSum> fault_sets;
   std::map<std::pair<uint32_t, std::string>, SpaceSum> nodes;  // with their fault sets
   for (const uint32_t disk : group.disks()) {
     const DiskRoom* space = SpaceOfDisk(disk, state, leader.live());
     if (space == nullptr) continue;
-    const std::pair node(state.FindDisk(disk)->disk().node(), FaultSetOfDisk(disk, state));
+    const std::pair node(state.FindDisk(disk)->disk().node(), FaultSetOfDisk(disk, state, sites));
     for (SpaceSum* sum : {&all, &fault_sets[node.second], &nodes[node]}) {
       ++sum->disks;
       sum->stored_bytes += space->stored_bytes();

@@ -23,13 +23,14 @@ struct Crowding {
 };
 
 Crowding CrowdingOf(const metadata::State& state, const Table& table) {
+  const metadata::Sites sites(state.records());
   Crowding crowding;
   for (const uint32_t chain : state.ChainsOfTable(table.id())) {
     const metadata::ChainRecord& record = *state.FindChain(chain);
     const std::vector<ChainMember> mirrors = metadata::ServingMembers(record.config().named());
     std::set<std::string> used, shared;
     for (const ChainMember& mirror : mirrors) {
-      const auto [fault_set, is_first] = used.insert(FaultSetOfDisk(mirror.disk(), state));
+      const auto [fault_set, is_first] = used.insert(FaultSetOfDisk(mirror.disk(), state, sites));
       if (!is_first) shared.insert(*fault_set);
     }
     if (mirrors.size() < table.replication() || used.size() >= table.replication()) continue;

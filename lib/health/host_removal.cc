@@ -10,10 +10,12 @@
 #include "absl/strings/str_join.h"
 #include "lib/health/hosts.h"
 #include "lib/health/metadata_health.h"
+#include "lib/health/metadata_roles.h"
 #include "lib/metadata/leader/live/mirror_state.h"
 #include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/hosts.h"
 #include "lib/metadata/state/placing.h"
+#include "lib/metadata/state/sites.h"
 
 namespace storpool::health {
 namespace {
@@ -25,8 +27,9 @@ constexpr char kRelocatorIsOff[] =
 // The metadata daemons, as far as they matter to a host that leaves.
 struct Handover {
   const MetadataStatusAnswer::Daemon* leaving = nullptr;
-  int staying = 0;  // on hosts that are not being removed
-  int voting = 0;   // of those
+  int staying = 0;          // on hosts that are not being removed
+  int staying_to_lead = 0;  // of those, without a witness
+  int voting = 0;           // of those
   int needed = 0;
 };
 
@@ -40,6 +43,7 @@ Handover HandoverOf(const HostsView& view, const Host& host) {
     }
     if (metadata::StateOfHost(view.leader.state(), name) != Host::ACTIVE) continue;
     ++handover.staying;
+    handover.staying_to_lead += !daemon.witness();
     const bool votes = std::ranges::any_of(view.metadata.etcd(), [&](const auto& member) {
       return member.name() == daemon.name() && Votes(member);
     });
@@ -48,25 +52,24 @@ Handover HandoverOf(const HostsView& view, const Host& host) {
   return handover;
 }
 
-// Storage hosts that were set up by a join take up the metadata role when one is needed.
-int StandbyHosts(const HostsView& view) {
-  std::set<std::string> names;
-  for (const auto& [id, node] : view.leader.state().nodes()) {
-    const Host* host = metadata::FindHost(view.leader.state(), node.host());
-    if (host == nullptr || !node.up() || host->state() != Host::ACTIVE) continue;
-    if (!host->enrollment().disks().empty()) names.insert(host->name());
-  }
-  for (const auto& daemon : view.metadata.daemons()) names.erase(HostOfDaemon(view, daemon));
-  return static_cast<int>(names.size());
+int CountStandbys(const HostsView& view) { return static_cast<int>(StandbyHosts(view).size()); }
+
+// A witness alone cannot carry the service.
+bool HasOtherLeader(const HostsView& view, const Handover& handover) {
+  const auto may_lead = [&view](const std::string& host) {
+    return !metadata::IsWitness(view.leader.state().records(), host);
+  };
+  return handover.staying_to_lead > 0 || std::ranges::any_of(StandbyHosts(view), may_lead);
 }
 
 // Empty if there is none. Removing a daemon that is down takes no vote away.
 std::string ObstacleToHandover(const HostsView& view, const Handover& handover) {
   if (handover.leaving == nullptr || !handover.leaving->runs()) return "";
-  const int staying = handover.staying + StandbyHosts(view);
-  if (staying >= handover.needed) return "";
+  const int staying = handover.staying + CountStandbys(view);
   const std::string add = "add a host that runs metadata first; see 'help high availability'";
   if (staying == 0) return "no other host runs metadata: " + add;
+  if (!HasOtherLeader(view, handover)) return "only the witness would run metadata: " + add;
+  if (staying >= handover.needed) return "";
   return absl::StrCat("metadata would be left with ", staying, " of the ", kDaemonsForFailover,
                       " daemons that failover needs: accept that with ", "'force', or ", add);
 }
@@ -178,7 +181,7 @@ RemovalPlan PlanRemoval(const HostsView& view, const Host& host) {
     return plan;
   }
   progress.set_step(HostRemoval::HAND_OVER);
-  const int possible = std::min(kDaemonsForFailover, handover.staying + StandbyHosts(view));
+  const int possible = std::min(kDaemonsForFailover, handover.staying + CountStandbys(view));
   const int votes = std::max({handover.needed, possible, handover.staying / 2 + 1});
   if (std::string obstacle = ObstacleToHandover(view, handover); !obstacle.empty()) {
     progress.add_obstacles(std::move(obstacle));

@@ -1,0 +1,219 @@
+// Findings about sites that are lost, and about what would not outlive the loss of one.
+#include <algorithm>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/base/size.h"
+#include "lib/health/capacity.h"
+#include "lib/health/metadata_roles.h"
+#include "lib/health/sites.h"
+#include "lib/metadata/leader/live/site_cuts.h"
+#include "lib/metadata/state/find_by_name.h"
+#include "lib/metadata/state/maintenance.h"
+#include "lib/metadata/state/placing.h"
+#include "lib/metadata/state/recovery.h"
+#include "lib/metadata/state/sites.h"
+
+namespace storpool::health {
+namespace {
+
+constexpr char kMoveGuests[] =
+    "to run its guests in another site meanwhile, take their volumes from it";
+constexpr char kDetachByForce[] = "storpoolctl detach volume VOLUME all force yes";
+
+std::string SiteOfDisk(const metadata::State& state, const metadata::Sites& sites, uint32_t disk) {
+  const metadata::DiskRecord* record = state.FindDisk(disk);
+  return record == nullptr ? "" : sites.OfNode(record->disk().node());
+}
+
+void AddLostSites(const HostsView& view, const metadata::Sites& sites, const Capacity& capacity,
+                  Findings& findings) {
+  for (const SiteInfo& info : capacity.sites()) {
+    const std::string site = sites.OfHost(info.hosts(0));
+    if (info.status() != SiteInfo::DOWN || !sites.are_named() || !sites.all().contains(site)) {
+      continue;
+    }
+    findings.Add(Finding::DEGRADED, "site-down", site, site + " is down or cut off")
+        .Because(
+            absl::StrCat("metadata hears none of its hosts: ", absl::StrJoin(info.hosts(), ", ")))
+        .Until("its hosts are back; their copies then catch up by themselves")
+        .Remedy("restore its power or its network")
+        .Remedy(kMoveGuests, {kDetachByForce})
+        .Remedy("if it is permanently lost, remove each of its hosts",
+                {"storpoolctl host HOST remove force"});
+  }
+  for (const auto& [site, other] :
+       metadata::CutOffSites(view.leader.state(), sites, view.leader.live().bad_links())) {
+    findings
+        .Add(Finding::DEGRADED, "site-cut-off", site,
+             absl::StrCat(site, " does not reach ", other, ", and serves no volume meanwhile"))
+        .Because("their nodes reach metadata, but not each other")
+        .Until("the network between them works; its copies then catch up by themselves")
+        .Remedy("repair the network between them, and check firewalls, routes and the MTU")
+        .Remedy(kMoveGuests, {kDetachByForce});
+  }
+}
+
+void AddHostsWithoutSite(const metadata::Records& records, const Hosts& hosts, Findings& findings) {
+  std::vector<std::string> names, commands;
+  const std::set<std::string> storage = metadata::StorageHosts(records);
+  for (const std::string& name : storage) {
+    const auto info = hosts.find(name);
+    if (info != hosts.end() && !info->second.host().site().empty()) continue;
+    names.push_back(name);
+    commands.push_back(absl::StrCat("storpoolctl host ", name, " site SITE"));
+  }
+  if (names.empty() || names.size() == storage.size()) return;
+  findings
+      .Add(Finding::WARNING, "host-without-site", "cluster",
+           "copies are not spread over sites, because no site is set for " +
+               absl::StrJoin(names, ", "))
+      .Because("sites take effect only when every host with data has one")
+      .Until("all of those hosts have a site, or none has")
+      .Remedy("set their sites; data then moves at once", commands);
+}
+
+void AddSiteWithQuorum(const HostsView& view, const metadata::Sites& sites, Findings& findings) {
+  const bool is_external = !view.metadata.etcd().empty() && !view.metadata.etcd_is_own();
+  const std::string site = is_external || !sites.are_named() ? "" : SiteWithQuorum(view);
+  if (site.empty()) return;
+  FindingDraft draft = findings.Add(Finding::WARNING, "site-holds-quorum", site,
+                                    "there is no failover if " + site + " is lost");
+  draft.Because("the metadata daemons elsewhere are no majority")
+      .Until("metadata runs in three sites, or in two and on a witness");
+  const Host* witness = metadata::FindWitness(view.leader.state().records());
+  if (!view.metadata.etcd_is_own()) {
+    draft.Remedy("let further daemons join; see 'help high availability'");
+  } else if (!MetadataCandidates(view).all.empty() || !HostToRetire(view).empty()) {
+    draft.Remedy("wait; the daemons are being moved", {"storpoolctl metadata status"});
+  } else if (witness == nullptr && sites.all().size() == 2) {
+    draft.Remedy(
+        "join a witness in a third location: add 'witness' to the command that this prints",
+        {"storpoolctl cluster token"});
+  } else if (witness != nullptr && sites.all().contains(sites.OfHost(witness->name()))) {
+    draft.Remedy("move the witness to a third location, and then clear its site",
+                 {absl::StrCat("storpoolctl host ", witness->name(), " site -")});
+  } else {
+    draft.Remedy(
+        "start the hosts that are down; where hosts were set up by hand, add and remove "
+        "daemons until each site has one",
+        {"storpoolctl host list", "storpoolctl metadata status"});
+  }
+}
+
+// Chains that have all their copies, but in too few sites.
+void AddCrowdedChains(const metadata::Leader& leader, const metadata::Sites& sites,
+                      const Table& table, uint32_t wanted, Findings& findings) {
+  const metadata::State& state = leader.state();
+  uint32_t chains = 0;
+  for (const uint32_t chain : state.ChainsOfTable(table.id())) {
+    std::set<std::string> used;
+    uint32_t copies = 0;
+    for (const ChainMember& member : metadata::LastOpened(*state.FindChain(chain)).members()) {
+      if (member.role() != CHAIN_ROLE_SERVING) continue;
+      used.insert(SiteOfDisk(state, sites, member.disk()));
+      ++copies;
+    }
+    chains += copies >= table.replication() && used.size() < wanted;
+  }
+  if (chains == 0) return;
+  const std::string subject = metadata::NameOfTable(state, table);
+  FindingDraft draft =
+      findings.Add(Finding::DEGRADED, "mirrors-in-too-few-sites", subject,
+                   absl::StrCat(chains, " chains of ", subject, " have their copies in fewer than ",
+                                wanted, " sites"));
+  draft.Because("a site was named or has joined after the data was placed")
+      .Until("the copies have moved");
+  if (state.cluster().relocator_off()) {
+    draft.Remedy("let the relocator move them", {"storpoolctl relocator on"});
+  } else if (leader.live().relocation_blocked().empty()) {
+    draft.Remedy("wait; this command shows the time left", {"storpoolctl governor status"});
+  } else {
+    draft.Remedy("they cannot move now: " + leader.live().relocation_blocked(),
+                 {"storpoolctl site list"});
+  }
+}
+
+// With no more sites than copies, each site holds a copy of everything.
+void AddSmallSites(const metadata::Leader& leader, const metadata::Sites& sites,
+                   const PlacementGroup& group, uint32_t copies, Findings& findings) {
+  const metadata::State& state = leader.state();
+  std::map<std::string, uint64_t> usable;
+  uint64_t all_usable = 0, all_stored = 0;
+  for (const uint32_t disk : group.disks()) {
+    const DiskRoom* space = SpaceOfDisk(disk, state, leader.live());
+    if (space == nullptr) return;  // Its site would look smaller than it is.
+    usable[SiteOfDisk(state, sites, disk)] += space->usable_bytes();
+    all_usable += space->usable_bytes();
+    all_stored += space->stored_bytes();
+  }
+  if (usable.size() < 2 || usable.size() > copies) return;
+  for (const auto& [site, bytes] : usable) {
+    const uint64_t elsewhere = (all_usable - bytes) / (copies - 1), stored = all_stored / copies;
+    const bool is_short = stored > bytes / 100 * metadata::kDiskFillingPercent;
+    if (bytes >= elsewhere || (bytes * 2 > elsewhere && !is_short)) continue;
+    findings
+        .Add(Finding::WARNING, "site-too-small", site,
+             absl::StrCat(site, " has too little space in placement group ", group.name(),
+                          ": it limits volume data to ", FormatSize(bytes)))
+        .Because(absl::StrCat("it needs a copy of everything; ", FormatSize(stored),
+                              " are stored, and the other disks could hold ",
+                              FormatSize(elsewhere)))
+        .Until("it has space for its copies")
+        .Remedy("add disks there",
+                {absl::StrCat("storpoolctl placementGroup ", group.name(), " addDisk DISK_ID")});
+  }
+}
+
+void AddTablesOfSites(const metadata::Leader& leader, const metadata::Sites& sites,
+                      Findings& findings) {
+  const metadata::State& state = leader.state();
+  std::map<uint32_t, uint32_t> min_copies = metadata::MinCopiesOfTables(state);
+  std::map<std::string, uint32_t> copies_by_group;
+  for (const auto& [id, table] : state.tables()) {
+    const absl::StatusOr<placement::Policy> policy = metadata::PolicyOf(state, table);
+    if (!policy.ok() || policy->sites < 2) continue;
+    AddCrowdedChains(leader, sites, table, policy->sites, findings);
+    if (const auto groups = metadata::CopiesByGroupOf(table); groups.size() == 1) {
+      uint32_t& copies = copies_by_group[groups.begin()->first];
+      copies = std::max(copies, table.replication());
+    }
+    const Template* own = state.records().templates.Find(table.template_id());
+    const uint32_t needed = std::max(min_copies[table.id()], own ? own->min_copies() : 0);
+    if (needed < policy->sites) continue;
+    const std::string subject = metadata::NameOfTable(state, table);
+    findings
+        .Add(Finding::WARNING, "site-loss-stops-writes", subject,
+             absl::StrCat("writes to ", subject, " stop if one of ",
+                          absl::StrJoin(sites.all(), ", "), " is lost"))
+        .Because(absl::StrCat("its minCopies is ", needed, ", and its copies are in only ",
+                              policy->sites, " of them"))
+        .Until("minCopies is lower, or there is another site")
+        .Remedy("accept writes to the copies that remain",
+                {absl::StrCat("storpoolctl template ", own ? own->name() : "TEMPLATE",
+                              " update minCopies ", policy->sites - 1)});
+  }
+  for (const auto& [name, copies] : copies_by_group) {
+    AddSmallSites(leader, sites, *state.FindGroup(name), copies, findings);
+  }
+}
+
+}  // namespace
+
+Findings OfSites(const HostsView& view, const Hosts& hosts, const Capacity& capacity) {
+  const metadata::Records& records = view.leader.state().records();
+  const metadata::Sites sites(records);
+  Findings findings;
+  if (!capacity.sites().empty()) AddHostsWithoutSite(records, hosts, findings);
+  if (sites.empty()) return findings;
+  AddLostSites(view, sites, capacity, findings);
+  AddSiteWithQuorum(view, sites, findings);
+  AddTablesOfSites(view.leader, sites, findings);
+  return findings;
+}
+
+}  // namespace storpool::health

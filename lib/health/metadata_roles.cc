@@ -1,0 +1,116 @@
+#include "lib/health/metadata_roles.h"
+
+#include <algorithm>
+#include <map>
+
+#include "lib/health/metadata_health.h"
+#include "lib/metadata/state/hosts.h"
+#include "lib/metadata/state/sites.h"
+
+namespace storpool::health {
+namespace {
+
+// What fails together with a host. Hosts in no site fail alone.
+std::string PlaceOfHost(const metadata::Sites& sites, const std::string& host) {
+  const std::string site = sites.OfHost(host);
+  return site.empty() ? "host " + host : site;
+}
+
+bool CanStandBy(const Host& host) { return host.witness() || !host.enrollment().disks().empty(); }
+
+}  // namespace
+
+std::set<std::string> StandbyHosts(const HostsView& view) {
+  std::set<std::string> members, standbys;
+  for (const MetadataStatusAnswer::Daemon& daemon : view.metadata.daemons()) {
+    members.insert({daemon.address(), HostOfDaemon(view, daemon)});
+  }
+  const metadata::LiveView& live = view.leader.live();
+  for (const auto& [key, host] : view.leader.state().records().hosts.all()) {
+    const Host::Enrollment& enrollment = host.enrollment();
+    if (host.state() == Host::ACTIVE && CanStandBy(host) && !members.contains(host.name()) &&
+        !members.contains(enrollment.address()) &&
+        (host.witness() ? live.client(enrollment.id()) : live.node(enrollment.id())).up) {
+      standbys.insert(host.name());
+    }
+  }
+  return standbys;
+}
+
+// Two daemons are less available than one, so a second joins only on the way to three, or to take
+// over from a host that leaves. A fourth joins to take over from a site that has two.
+RoleCandidates MetadataCandidates(const HostsView& view) {
+  const metadata::Records& records = view.leader.state().records();
+  if (records.cluster.restoring() || view.metadata.daemons().empty()) return {};
+  const metadata::Sites sites(records);
+  std::set<std::string> places, racks;
+  size_t staying = 0, leaders = 0;
+  for (const MetadataStatusAnswer::Daemon& daemon : view.metadata.daemons()) {
+    const std::string name = HostOfDaemon(view, daemon);
+    const Host* host = metadata::FindHost(records, name);
+    if (host != nullptr && host->state() != Host::ACTIVE) continue;
+    ++staying;
+    leaders += host == nullptr || !host->witness();
+    places.insert(PlaceOfHost(sites, name.empty() ? daemon.address() : name));
+    if (host != nullptr) racks.insert(host->rack());
+  }
+  const std::set<std::string> standbys = StandbyHosts(view);
+  std::set<std::string> all = standbys, in_other_places, in_other_racks;
+  if (leaders == 0) {
+    std::erase_if(all, [&](const std::string& host) { return metadata::IsWitness(records, host); });
+  } else if (staying + standbys.size() < kMetadataDaemonsWanted) {
+    return {};
+  }
+  for (const std::string& name : all) {
+    if (places.contains(PlaceOfHost(sites, name))) continue;
+    in_other_places.insert(name);
+    if (!racks.contains(metadata::FindHost(records, name)->rack())) in_other_racks.insert(name);
+  }
+  if (staying >= kMetadataDaemonsWanted) {
+    const bool spreads = !sites.empty() && places.size() < kMetadataDaemonsWanted;
+    all = spreads ? in_other_places : std::set<std::string>();
+  }
+  if (all.empty()) return {};
+  if (in_other_places.empty()) return {all, all};
+  return {all, in_other_racks.empty() ? in_other_places : in_other_racks};
+}
+
+std::string SiteWithQuorum(const HostsView& view) {
+  const metadata::Sites sites(view.leader.state().records());
+  std::map<std::string, int> daemons;
+  for (const MetadataStatusAnswer::Daemon& daemon : view.metadata.daemons()) {
+    ++daemons[sites.OfHost(HostOfDaemon(view, daemon))];
+  }
+  std::string worst;
+  int most = 0;
+  for (const auto& [site, count] : daemons) {
+    if (site.empty() || count * 2 < view.metadata.daemons_size() || count <= most) continue;
+    worst = site;
+    most = count;
+  }
+  return worst;
+}
+
+std::string HostToRetire(const HostsView& view) {
+  const MetadataStatusAnswer& status = view.metadata;
+  const metadata::Records& records = view.leader.state().records();
+  const std::string site = SiteWithQuorum(view);
+  if (site.empty() || !status.etcd_is_own() ||
+      std::cmp_less_equal(status.daemons_size(), kMetadataDaemonsWanted) ||
+      std::ranges::count_if(status.etcd(), Votes) != status.daemons_size()) {
+    return "";
+  }
+  const metadata::Sites sites(records);
+  std::string chosen;
+  for (const MetadataStatusAnswer::Daemon& daemon : status.daemons()) {
+    const std::string name = HostOfDaemon(view, daemon);
+    const Host* host = metadata::FindHost(records, name);
+    if (host != nullptr && host->state() != Host::ACTIVE) return "";  // That daemon goes first.
+    if (host != nullptr && CanStandBy(*host) && !daemon.leads() && sites.OfHost(name) == site) {
+      chosen = std::max(chosen, name);
+    }
+  }
+  return chosen;
+}
+
+}  // namespace storpool::health
