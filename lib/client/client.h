@@ -139,6 +139,7 @@ class Client final : private control::MetadataLink::Handler,
   bool registered() const { return registered_; }
   // "location.cluster", once registered.
   const std::string& cluster_name() const { return cluster_name_; }
+  const std::string& site() const { return mirrors_.own_site(); }  // of its host; empty: none
   ClientFigures Figures() const;
   // None: metadata has not said.
   const std::optional<Readers>& readers() const { return readers_; }

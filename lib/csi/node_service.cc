@@ -396,6 +396,10 @@ absl::StatusOr<NodeGetInfoResponse> NodeService::GetInfo(const Nothing&) const {
   response.set_node_id(absl::StrCat(status->client()));
   response.set_max_volumes_per_node(kAttachmentsPerClientMax);
   *response.mutable_accessible_topology() = TopologyOf(status->cluster_name());
+  if (!status->site().empty()) {
+    (*response.mutable_accessible_topology()->mutable_segments())[kSiteTopologyKey] =
+        status->site();
+  }
   return response;
 }
 

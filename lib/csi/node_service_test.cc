@@ -59,6 +59,15 @@ class NodeServiceTest : public testing::Test, public env::LogSink, public Claims
   std::set<std::string> taken_;
 };
 
+TEST_F(NodeServiceTest, TheSiteOfItsHostIsATopologySegment) {
+  host_.status.set_cluster_name("local.one");
+  EXPECT_EQ(node_.GetInfo({}).value().accessible_topology().segments_size(), 1);
+  host_.status.set_site("east");
+  const Topology topology = node_.GetInfo({}).value().accessible_topology();
+  EXPECT_EQ(topology.segments().at("libstorpool.csi/site"), "east");
+  EXPECT_EQ(topology.segments().at("libstorpool.csi/cluster"), "local.one");
+}
+
 TEST_F(NodeServiceTest, PowerIsLostAtEachStepAndTheNextCallsEndWell) {
   int step = 0;
   for (bool was_cut = true; was_cut;) {

@@ -14,6 +14,8 @@ namespace storpool::csi {
 
 inline constexpr char kDriverName[] = "libstorpool.csi";
 inline constexpr char kTopologyKey[] = "libstorpool.csi/cluster";
+// Only machines have it, because a volume can be used in every site.
+inline constexpr char kSiteTopologyKey[] = "libstorpool.csi/site";
 // Of a volume's context, and of what a publish tells the node.
 inline constexpr char kMkfsOptionsKey[] = "mkfsOptions";
 inline constexpr char kFirstGenerationKey[] = "firstGeneration";

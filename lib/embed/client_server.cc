@@ -296,6 +296,7 @@ LocalStatusAnswer ClientServer::LocalStatus() const {
   ClientReactor& first = impl_->first();
   first.thread.Run([&] {
     answer.set_cluster_name(first.client->cluster_name());
+    answer.set_site(first.client->site());
     answer.set_hears_metadata(first.client->registered());
     answer.set_makes_devices(first.exports->devices().has_value());
   });

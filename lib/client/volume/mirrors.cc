@@ -36,6 +36,7 @@ Mirrors::Mirrors(env::Reactor& reactor, const directory::Directory& directory,
 
 void Mirrors::Apply(const ReadMap& map) {
   for (auto& [disk, mirror] : mirrors_) mirror.groups.clear();
+  own_site_ = map.own_site();
   for (const ReadMap::Node& node : map.nodes()) {
     const bool is_local = !map.own_host().empty() && node.host() == map.own_host();
     const bool is_in_rack = !map.own_rack().empty() && node.rack() == map.own_rack();
@@ -43,6 +44,7 @@ void Mirrors::Apply(const ReadMap& map) {
       const DiskId disk(static_cast<uint16_t>(id));
       Mirror& mirror = mirrors_[disk];
       mirror.disk = disk;
+      mirror.is_in_own_site = !own_site_.empty() && node.site() == own_site_;
       mirror.distance = is_local ? 0 : is_in_rack ? kRackDistance : kRemoteDistance;
       if (mirror.node_load != nullptr) *mirror.node_load -= mirror.load;
       mirror.node_load = &node_loads_[node.id()];
@@ -77,6 +79,20 @@ bool Mirrors::IsReachable(Mirror& mirror) {
   return false;
 }
 
+bool Mirrors::HasNearerThanTail(const model::ChainConfig& config) {
+  if (own_site_.empty()) return false;
+  const size_t serving = config.serving_count();
+  bool found = false;
+  for (size_t i = serving; i-- > 0;) {
+    const auto mirror = mirrors_.find(config.members[i].disk);
+    if (mirror == mirrors_.end() || !mirror->second.is_in_own_site) continue;
+    if (i + 1 == serving) return false;
+    IsReachable(mirror->second);  // It connects meanwhile.
+    found = true;
+  }
+  return found;
+}
+
 Mirrors::Choice Mirrors::Choose(const model::ChainConfig& config, Request& read) {
   const auto group = groups_.find(config.chain.table());
   if (group == groups_.end()) return {};
@@ -92,6 +108,10 @@ Mirrors::Choice Mirrors::Choose(const model::ChainConfig& config, Request& read)
   const auto is_outside = [&group](const Mirror* mirror) {
     return std::ranges::count(mirror->groups, group->second) == 0;
   };
+  const auto is_far = [this](Mirror* mirror) {
+    return !mirror->is_in_own_site || !IsReachable(*mirror);
+  };
+  if (!std::ranges::all_of(all, is_far)) drop_if(is_far);
   if (!std::ranges::all_of(all, is_outside)) drop_if(is_outside);
   drop_if([this](Mirror* mirror) { return !IsReachable(*mirror); });
 

@@ -1,4 +1,4 @@
-// Chooses the mirror for a direct read (design 5.13): by placement group, distance, load and
+// Chooses the mirror for a direct read (design 5.13): by site, placement group, distance, load and
 // latency. All volumes of a reactor share it.
 //
 // Invariant: it decides only how fast a read is answered. Any choice is safe.
@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <map>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -23,10 +24,11 @@ struct Mirror {
   DiskId disk;
   NodeConnection* connection = nullptr;  // nullptr: not looked up since the map changed
   std::vector<uint32_t> groups;          // indexes of ReadMap.groups
-  uint32_t distance = 0;                 // added to the load when mirrors are compared
-  uint32_t load = 0;                     // in flight
-  uint32_t* node_load = nullptr;         // of all mirrors of its node
-  Duration latency;                      // smoothed
+  bool is_in_own_site = false;
+  uint32_t distance = 0;          // added to the load when mirrors are compared
+  uint32_t load = 0;              // in flight
+  uint32_t* node_load = nullptr;  // of all mirrors of its node
+  Duration latency;               // smoothed
   bool has_refused = false;
 
   // A mirror that is avoided gets copies of reads, whose answers are only timed.
@@ -54,6 +56,9 @@ class Mirrors {
 
   void Apply(const ReadMap& map);
   void OnAddresses();
+  const std::string& own_site() const { return own_site_; }
+  // Whether the tail is in another site, and a serving mirror in the client's.
+  bool HasNearerThanTail(const model::ChainConfig& config);
 
   // Sets `mirror` and `patience` of the read, and counts it as in flight until Release.
   Choice Choose(const model::ChainConfig& config, Request& read);
@@ -75,6 +80,7 @@ class Mirrors {
   std::map<DiskId, Mirror> mirrors_;               // never erased: requests point to them
   absl::flat_hash_map<TableId, uint32_t> groups_;  // of the tables' tails
   std::map<uint32_t, uint32_t> node_loads_;        // likewise never erased
+  std::string own_site_;
   uint32_t repeat_credit_;
   env::Timer watch_;
 };

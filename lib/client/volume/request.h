@@ -89,6 +89,8 @@ struct Request : ListNode<Request> {
   NodeConnection* sent_to = nullptr;
   Mirror* mirror = nullptr;  // while it is out as a direct read
   Duration patience;         // then: after which it is late
+  // A read first asks a tail in another site for no more than a seed, once.
+  enum class Seeding : uint8_t { kNo, kNow, kOver } seeding = Seeding::kNo;
   uint32_t bad_answers = 0;  // to a read, which do not have its shape
   Checksums checksums;       // kWrite, kFill
   Buffer payload;            // kWrite, kFill
@@ -125,6 +127,7 @@ struct Request : ListNode<Request> {
     taught = LineVersion();
     oldest_layer = LayerId();
     sent_to = nullptr;
+    seeding = Seeding::kNo;
     bad_answers = 0;
     checksums = Checksums();
     payload = Buffer();

@@ -226,6 +226,7 @@ class Volume final : public block::BlockDevice,
   // False: the read has been sent to the tail instead.
   bool TakeDirectAnswer(Request* read, const wire::ReadAnswer& answer);
   void TakeSeed(const Request& read);
+  void ChooseMirrorAgain(Request* read);
 
   // Block status (volume_status.cc).
   void StartStatus(Call* call);

@@ -27,16 +27,22 @@ void Volume::ResetSeeds() { seeds_above_ = context_.read_ids.last(); }
 
 bool Volume::MayReadDirectly(const Request& read) const {
   const bool is_sealed = read.level > 0 || identity_.snapshot != LayerId();
-  return read.chain->seed().read_id > seeds_above_ &&
-         (is_sealed || context_.reactor.Now() < sole_writer_until_);
+  return is_sealed || context_.reactor.Now() < sole_writer_until_;
 }
 
 bool Volume::SendDirect(Request& read) {
   if (!AsksForDirect(read) || !MayReadDirectly(read)) return false;
   ChainSession& chain = *read.chain;
   const model::ChainConfig* config = chain.reads().Config();
-  if (config == nullptr || config->inherited || config->epoch != chain.seed().epoch) return false;
+  if (config == nullptr || config->inherited) return false;
+  if (config->epoch != chain.seed().epoch || chain.seed().read_id <= seeds_above_) {
+    if (read.seeding == Request::Seeding::kNo && context_.mirrors.HasNearerThanTail(*config)) {
+      read.seeding = Request::Seeding::kNow;
+    }
+    return false;
+  }
   if (read.level == 0 && chain.OverlapsStartedWrite(read)) return false;
+  if (read.seeding == Request::Seeding::kNow) read.seeding = Request::Seeding::kOver;
   const Mirrors::Choice choice = context_.mirrors.Choose(*config, read);
   if (choice.probe != nullptr) {
     wire::DirectRead probe{ReadRequestOf(read), choice.probe->disk, chain.known()};
@@ -54,7 +60,7 @@ bool Volume::SendDirect(Request& read) {
 bool Volume::TakeDirectAnswer(Request* read, const wire::ReadAnswer& answer) {
   context_.mirrors.OnAnswer(*read, answer.result);
   if (answer.result == wire::Result::kOk && answer.number > seeds_above_ &&
-      MayReadDirectly(*read)) {
+      read->chain->seed().read_id > seeds_above_ && MayReadDirectly(*read)) {
     ++direct_reads_;
     return true;
   }
@@ -75,10 +81,14 @@ void Volume::TakeSeed(const Request& read) {
 }
 
 void Volume::OnLateRead(Request* read) {
+  if (context_.reactor.Now() - read->sent_at > kPatience) return read->chain->reads().Repeat(read);
+  if (context_.mirrors.TakeRepeat()) ChooseMirrorAgain(read);
+}
+
+void Volume::ChooseMirrorAgain(Request* read) {
   Lane& lane = read->chain->reads();
-  if (context_.reactor.Now() - read->sent_at > kPatience) return lane.Repeat(read);
-  if (!context_.mirrors.TakeRepeat()) return;
   lane.TakeOut(read);
+  read->seeding = Request::Seeding::kOver;
   if (!SendDirect(*read)) lane.PutBack(read);
 }
 

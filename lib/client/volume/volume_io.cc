@@ -213,7 +213,7 @@ wire::ReadRequest Volume::ReadRequestOf(const Request& read) const {
   const bool newest = read.level == 0 && identity_.snapshot == LayerId();
   m.layer = newest ? LayerId() : line.layer;
   m.blocks = read.part.blocks();
-  m.states_only = StatesOnly(read);
+  m.states_only = StatesOnly(read) || read.seeding == Request::Seeding::kNow;
   m.seek = read.kind == RequestKind::kSeek;
   return m;
 }
@@ -255,6 +255,7 @@ void Volume::OnReadAnswer(Request* request, const wire::ReadAnswer& answer) {
     request->chain->OnServed(*request);
     request->chain->OnCommitted(answer.committed);
     if (request->mirror == nullptr) TakeSeed(*request);
+    if (request->seeding == Request::Seeding::kNow) return ChooseMirrorAgain(request);
   }
   if (request->kind == RequestKind::kSeek) return OnSeekAnswer(request, answer);
   if (request->level > 0) return OnParentAnswer(request, answer);
