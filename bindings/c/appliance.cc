@@ -153,6 +153,7 @@ int sp_appliance_set(sp_appliance* appliance, const char* key, const char* value
       {"cluster_name", &appliance->setup.cluster_name},
       {"hostname", &appliance->setup.name},
       {"rack", &appliance->setup.rack},
+      {"site", &appliance->setup.site},
       {"address", &appliance->setup.address},
       {"port", &appliance->port}};
   const auto found = settings.find(Text(key));
@@ -228,6 +229,16 @@ int sp_appliance_join_cluster(sp_appliance* appliance, const char* directory, co
   return Start(appliance, directory, [=] {
     embed::HostSetupOptions setup = appliance->setup;
     setup.token = Text(token);
+    return Appliance::OpenHost(appliance->options, setup);
+  });
+}
+
+int sp_appliance_join_as_witness(sp_appliance* appliance, const char* directory,
+                                 const char* token) {
+  return Start(appliance, directory, [=] {
+    embed::HostSetupOptions setup = appliance->setup;
+    setup.token = Text(token);
+    setup.witness = true;
     return Appliance::OpenHost(appliance->options, setup);
   });
 }

@@ -38,7 +38,7 @@ sp_appliance* sp_appliance_new(void);
  *
  * For sp_appliance_create_cluster() and sp_appliance_join_cluster(), which ignore "admin":
  *
- *     cluster_name, hostname, rack, address, port   as for "storpoolctl cluster create"
+ *     cluster_name, hostname, site, rack, address, port   as for "storpoolctl cluster create"
  *
  * The name of a new cluster is random unless it is set. It is part of iSCSI target names, so one
  * that is set must be unique among all clusters that an initiator sees.
@@ -101,6 +101,12 @@ int sp_appliance_recover(sp_appliance* appliance, const char* directory, int for
  */
 int sp_appliance_create_cluster(sp_appliance* appliance, const char* directory);
 int sp_appliance_join_cluster(sp_appliance* appliance, const char* directory, const char* token);
+
+/*
+ * Likewise, without drives: the host only votes in metadata, so that two hosts or two sites can
+ * fail over. It needs etcd in PATH. SP_EEXIST: the cluster has another witness.
+ */
+int sp_appliance_join_as_witness(sp_appliance* appliance, const char* directory, const char* token);
 
 #define SP_JOIN_TOKEN_MAX 4097
 

@@ -10,12 +10,15 @@ namespace {
 
 class HostsTest : public ApplianceFixture {
  protected:
+  static HostOptions Options(int number) {
+    return {.hostname = "box" + std::to_string(number),
+            .address = "127.58." + std::to_string(getpid() % 256) + "." + std::to_string(number),
+            .exports = {.nbd = "127.0.0.1:0"}};
+  }
+
   Result<Appliance> Start(int number) const {
-    const std::string name = "box" + std::to_string(number);
-    const HostOptions options{
-        .hostname = name,
-        .address = "127.58." + std::to_string(getpid() % 256) + "." + std::to_string(number),
-        .exports = {.nbd = "127.0.0.1:0"}};
+    const HostOptions options = Options(number);
+    const std::string& name = options.hostname;
     const std::vector<DiskPath> disks = {NewDisk(name + ".disk")};
     return number == 1 ? Appliance::CreateCluster(Path(name), disks, options)
                        : Appliance::JoinCluster(token_, Path(name), disks, options);
@@ -49,6 +52,32 @@ TEST_F(HostsTest, ThreeSurviveTheFirstAndRestartWithTheSameCall) {
   const Volume volume = third.cluster().GetVolume("db").value();
   EXPECT_EQ(ReadBlock(volume), Block('a'));
   EXPECT_EQ(ReadBlock(volume, 4_KiB), Block('b'));
+}
+
+TEST_F(HostsTest, TwoWithAWitnessSurviveTheFirst) {
+  std::optional<Appliance> first = Start(1).value();
+  token_ = first->CreateJoinToken().value();
+  const Appliance second = Start(2).value();
+  std::optional<Appliance> witness =
+      Appliance::JoinAsWitness(token_, Path("w"), Options(3)).value();
+  EXPECT_THAT(Appliance::JoinAsWitness(token_, Path("w2"), Options(4)),
+              FailsWith(ErrorCode::kExists, "box3 is the cluster's witness"));
+  witness.reset();
+  witness = Appliance::JoinAsWitness(token_, Path("w"), Options(3)).value();
+  EXPECT_EQ(second.cluster().ListTemplates().value().at(0).replication, 2u);
+  Await([&] { return second.cluster().GetHealth().value().healthy; });
+  first->cluster()
+      .EnsureVolume("db", 64_MiB, "default")
+      .value()
+      .Open()
+      .value()
+      .Write(0, Block('a'))
+      .value();
+  first.reset();
+
+  const Volume volume = second.cluster().GetVolume("db").value();
+  volume.Open().value().Write(4_KiB, Block('b')).value();
+  EXPECT_EQ(ReadBlock(volume), Block('a'));
 }
 
 TEST_F(HostsTest, ABadTokenChangesNothing) {

@@ -134,6 +134,11 @@ absl::StatusOr<Output> ShowCapacity(Session& session, const Arguments&) {
   const absl::StatusOr<StatusAnswer> status = StatusWithFindings(session);
   if (!status.ok()) return status.status();
   const Capacity& capacity = status->capacity();
+  std::string text;
+  for (const SiteInfo& site : capacity.sites()) {
+    absl::StrAppend(&text, "site ", site.name(), ": ", FormatSize(site.stored_bytes()), " of ",
+                    FormatSize(site.usable_bytes()), " stored\n");
+  }
   return Output{.data = json::JsonOf(capacity),
                 .generation = status->generation(),
                 .table = Table::Properties({{"usable", SizeCell(capacity.usable_bytes())},
@@ -142,7 +147,8 @@ absl::StatusOr<Output> ShowCapacity(Session& session, const Arguments&) {
                                             {"provisioned", SizeCell(capacity.provisioned_bytes())},
                                             {"growth a day", GrowthCell(capacity)},
                                             {"full in", TimeCell(capacity.has_full_in_seconds(),
-                                                                 capacity.full_in_seconds())}})};
+                                                                 capacity.full_in_seconds())}}),
+                .text = text};
 }
 
 std::string PaceSentence(const GovernorStatusAnswer& governor) {

@@ -1,4 +1,5 @@
-// host list, rack, remove, cancelRemove, forget; cluster shutdown.
+// host list, rack, site, remove, cancelRemove, forget; site list; cluster shutdown.
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -6,8 +7,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cli/commands/commands.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/size.h"
+#include "lib/json/health.h"
 #include "lib/json/hosts.h"
 #include "lib/rpc/channel.h"
 
@@ -34,25 +37,32 @@ std::string ProgressOfRemoval(const HostRemoval& removal) {
 absl::StatusOr<Output> ListHosts(Session& session, const Arguments&) {
   const absl::StatusOr<HostListAnswer> answer = session.admin.Call(HostListRequest());
   if (!answer.ok()) return answer.status();
-  Table table({{"host"},
-               {"status"},
-               {.title = "rack", .may_break = true},
-               {.title = "address", .may_break = true, .spare = 2},
-               {"metadata"},
-               {.title = "nodes", .may_break = true, .spare = 3},
-               {.title = "clients", .may_break = true, .spare = 4},
-               {"disks up", Table::Align::kRight},
-               {"size", Table::Align::kRight},
-               {.title = "used", .align = Table::Align::kRight, .spare = 1}});
+  std::vector<Table::Column> columns(
+      {{"host"},
+       {"status"},
+       {.title = "rack", .may_break = true},
+       {.title = "address", .may_break = true, .spare = 2},
+       {"metadata"},
+       {.title = "nodes", .may_break = true, .spare = 3},
+       {.title = "clients", .may_break = true, .spare = 4},
+       {"disks up", Table::Align::kRight},
+       {"size", Table::Align::kRight},
+       {.title = "used", .align = Table::Align::kRight, .spare = 1}});
+  const bool has_sites = std::ranges::any_of(
+      answer->hosts(), [](const HostInfo& info) { return !info.host().site().empty(); });
+  if (has_sites) columns.insert(columns.begin() + 2, {.title = "site", .may_break = true});
+  Table table(std::move(columns));
   Output output{.data = json::Json::array(), .generation = answer->generation()};
   for (const HostInfo& info : answer->hosts()) {
     const std::string& name = info.host().name();
     output.data.push_back(json::JsonOf(info));
-    table.AddRow({name, json::StatusWordOf(info), absl::StrJoin(info.racks(), " "),
-                  absl::StrJoin(info.addresses(), " "), json::MetadataRoleOf(info),
-                  absl::StrJoin(info.nodes(), " "), absl::StrJoin(info.clients(), " "),
-                  absl::StrCat(info.disks_up(), "/", info.disks_size()),
-                  SizeCell(info.usable_bytes()), SizeCell(info.stored_bytes())});
+    std::vector<Cell> row({name, json::StatusWordOf(info), absl::StrJoin(info.racks(), " "),
+                           absl::StrJoin(info.addresses(), " "), json::MetadataRoleOf(info),
+                           absl::StrJoin(info.nodes(), " "), absl::StrJoin(info.clients(), " "),
+                           absl::StrCat(info.disks_up(), "/", info.disks_size()),
+                           SizeCell(info.usable_bytes()), SizeCell(info.stored_bytes())});
+    if (has_sites) row.insert(row.begin() + 2, info.host().site());
+    table.AddRow(std::move(row));
     if (info.has_removal())
       absl::StrAppend(&output.text, "host ", name, ": ", ProgressOfRemoval(info.removal()), "\n");
   }
@@ -65,6 +75,32 @@ absl::StatusOr<Output> SetRack(Session& session, const Arguments& arguments) {
   request.set_name(arguments.Text("NAME"));
   request.set_rack(arguments.Text("RACK") == "-" ? "" : arguments.Text("RACK"));
   return ChangeOutput(session.admin.Call(request));
+}
+
+absl::StatusOr<Output> SetSite(Session& session, const Arguments& arguments) {
+  HostUpdateRequest request;
+  request.set_name(arguments.Text("NAME"));
+  request.set_site(arguments.Text("SITE") == "-" ? "" : arguments.Text("SITE"));
+  return ChangeOutput(session.admin.Call(request));
+}
+
+absl::StatusOr<Output> ListSites(Session& session, const Arguments&) {
+  SP_ASSIGN_OR_RETURN(const StatusAnswer status, session.admin.Call(StatusRequest()));
+  Table table({{"site"},
+               {"status"},
+               {.title = "hosts", .may_break = true},
+               {"metadata", Table::Align::kRight},
+               {"size", Table::Align::kRight},
+               {"used", Table::Align::kRight}});
+  Output output{.data = json::Json::array(), .generation = status.generation()};
+  for (const SiteInfo& site : status.capacity().sites()) {
+    output.data.push_back(json::JsonOf(site));
+    table.AddRow({site.name(), output.data.back()["status"].get<std::string>(),
+                  absl::StrJoin(site.hosts(), " "), absl::StrCat(site.metadata_daemons()),
+                  SizeCell(site.usable_bytes()), SizeCell(site.stored_bytes())});
+  }
+  output.table = std::move(table);
+  return output;
 }
 
 absl::StatusOr<HostInfo> AskForHost(Session& session, const std::string& name) {
@@ -178,11 +214,12 @@ absl::StatusOr<Output> ShutDownCluster(Session& session, const Arguments& argume
 std::vector<Command> HostCommands() {
   return {
       {.pattern = "host list",
-       .summary = "List the hosts with their racks, daemons and disks",
+       .summary = "List the hosts with their sites, racks, daemons and disks",
        .details = "A host is named by its hostname, or by the setting STORPOOL_HOST.",
        .terms = {{"degraded", "Some of its daemons or disks are down."},
                  {"removed", "Its daemons are refused; see host NAME forget."},
-                 {"size", "The raw space of its disks that are up."}},
+                 {"size", "The raw space of its disks that are up."},
+                 {"witness", "It has no disks, and votes in metadata without leading."}},
        .run = ListHosts},
       {.pattern = "host NAME rack RACK",
        .summary = "Put a host into a rack (failure domain)",
@@ -193,6 +230,21 @@ std::vector<Command> HostCommands() {
                   "racks, turn the relocator off meanwhile.",
        .example = "host host3 rack b",
        .run = SetRack},
+      {.pattern = "host NAME site SITE",
+       .summary = "Put a host into a site (the failure domain above racks)",
+       .values = {{.word = "SITE", .value = "SITE", .help = "Any name; - for none."}},
+       .details = "Once every host with data has a site, copies and metadata daemons spread over "
+                  "the sites, and data moves. Two sites need a witness; see help sites. A host "
+                  "without disks reads from the copies in its site.",
+       .example = "host host3 site east",
+       .run = SetSite},
+      {.pattern = "site list",
+       .summary = "List the sites with their hosts and space",
+       .terms = {{"down", "Metadata hears none of its hosts."},
+                 {"cut off", "It does not reach another site, and serves no volume meanwhile."},
+                 {"metadata", "How many metadata daemons it has."},
+                 {"size", "The raw space of its disks that are up."}},
+       .run = ListSites},
       {.pattern = "host NAME remove",
        .summary = "Drain a host and remove it from the cluster",
        .parameters = {{.word = "force",

@@ -26,11 +26,9 @@ const char* StatusOf(const EtcdMember& member) {
 }
 
 json::Json JsonOf(const Daemon& daemon) {
-  return {{"name", daemon.name()},
-          {"address", daemon.address()},
-          {"status", StatusOf(daemon)},
-          {"commandsBehind", daemon.commands_behind()},
-          {"host", daemon.host()}};
+  return {{"name", daemon.name()},      {"address", daemon.address()},
+          {"status", StatusOf(daemon)}, {"commandsBehind", daemon.commands_behind()},
+          {"host", daemon.host()},      {"witness", daemon.witness()}};
 }
 
 json::Json JsonOf(const EtcdMember& member) {
@@ -67,7 +65,7 @@ Table TableOf(const MetadataStatusAnswer& answer) {
                {.title = "name", .spare = 2},
                {"host"}});
   for (const Daemon& daemon : answer.daemons()) {
-    table.AddRow({"metadata", daemon.address(), StatusOf(daemon),
+    table.AddRow({daemon.witness() ? "witness" : "metadata", daemon.address(), StatusOf(daemon),
                   absl::StrCat(daemon.commands_behind()), "", "", "", "", daemon.name(),
                   daemon.host()});
   }

@@ -84,10 +84,11 @@ absl::Status DescribeNewHost(const embed::HostLayout& layout, const embed::HostC
   if (!metadata.ok()) return metadata.status();
   const int daemons = metadata->daemons_size();
   output.data["metadataHosts"] = daemons;
-  output.text =
-      absl::StrCat("Host ", config.name, " is in cluster ", config.cluster.name,
-                   ".\nMetadata runs on ", daemons, daemons == 1 ? " host" : " hosts",
-                   daemons < 3 ? "; high availability needs three hosts with disks.\n" : ".\n");
+  output.text = absl::StrCat(
+      "Host ", config.name, config.witness ? " is the witness of cluster " : " is in cluster ",
+      config.cluster.name, ".\nMetadata runs on ", daemons, daemons == 1 ? " host" : " hosts",
+      daemons < 3 ? "; high availability needs three hosts with disks, or two and a witness.\n"
+                  : ".\n");
   SP_RETURN_IF_ERROR(AddKeysToSave(*admin, config, output));
   if (!layout.user) {
     absl::StrAppend(&output.text, "To administer it:\n  export STORPOOL_CONFIG='", layout.settings,
@@ -164,6 +165,8 @@ absl::StatusOr<Output> CreateOrJoin(Session& session, const Arguments& arguments
   options.cluster_name = arguments.Text("name");
   options.name = arguments.Text("hostname");
   options.rack = arguments.Text("rack");
+  options.site = arguments.Text("site");
+  options.witness = arguments.Has("witness");
   options.address = arguments.Text("address");
   options.port = static_cast<int>(arguments.Number("port"));
   for (const Arguments::Value& disk : arguments.All("disks")) {
@@ -230,9 +233,10 @@ absl::StatusOr<Output> RunHost(Session& session, const Arguments& arguments,
   const absl::StatusOr<embed::HostConfig> config = embed::LoadHostConfig(layout);
   if (!config.ok()) return config.status();
   if (embed::UsesSystemd(layout)) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "systemd runs this host's daemons; use 'systemctl start ",
-        config->disks.empty() ? "" : "storpool_metadata storpool_node ", "storpool_client'"));
+    return absl::FailedPreconditionError(
+        absl::StrCat("systemd runs this host's daemons; use 'systemctl start ",
+                     config->runs_metadata() ? "storpool_metadata " : "",
+                     config->disks.empty() ? "" : "storpool_node ", "storpool_client'"));
   }
   const auto supervisor = MakeSupervisor(session.world, arguments, layout, /*logs_to_files=*/false);
   SP_RETURN_IF_ERROR(supervisor->Start(*config));
@@ -273,6 +277,20 @@ Parameter NoRestartParameter() {
           .help = "In the foreground: leaves a failed daemon stopped, for failure drills."};
 }
 
+Parameter ClusterNameParameter() {
+  return {.word = "name",
+          .value = "LOCATION.CLUSTER",
+          .help = "The cluster's name; default: local.one."};
+}
+
+Parameter WitnessParameter() {
+  return {.word = "witness",
+          .kind = Kind::kFlag,
+          .help =
+              "Instead of disks: only votes in metadata, so that two hosts or two sites can fail "
+              "over."};
+}
+
 std::vector<Parameter> SetupParameters(bool creates) {
   std::vector<Parameter> parameters = {
       {.word = "disks",
@@ -284,6 +302,9 @@ std::vector<Parameter> SetupParameters(bool creates) {
       {.word = "rack",
        .value = "RACK",
        .help = "The host's failure domain; default: the host alone."},
+      {.word = "site",
+       .value = "SITE",
+       .help = "The room or zone of the host, above racks; see help sites."},
       {.word = "address",
        .value = "IP",
        .help =
@@ -324,11 +345,7 @@ std::vector<Parameter> SetupParameters(bool creates) {
       HostDirectoryParameter(),
       NoRestartParameter(),
   };
-  if (creates) {
-    parameters.insert(parameters.begin() + 1, {.word = "name",
-                                               .value = "LOCATION.CLUSTER",
-                                               .help = "The cluster's name; default: local.one."});
-  }
+  parameters.insert(parameters.begin() + 1, creates ? ClusterNameParameter() : WitnessParameter());
   return parameters;
 }
 
@@ -355,8 +372,8 @@ std::vector<Command> SetupCommands() {
        .parameters = SetupParameters(/*creates=*/false),
        .may_dry_run = true,
        .details = "Works like cluster create. Copies spread to the new disks, and metadata runs on "
-                  "three hosts "
-                  "once three have disks. A host without disks only uses volumes.",
+                  "three hosts once three have disks, or two and a witness. Any other host without "
+                  "disks only uses volumes.",
        .run = OnThisHost<CreateOrJoin>},
       {.pattern = "cluster token",
        .summary = "Print the command with which other hosts join",

@@ -46,6 +46,11 @@ std::vector<Topic> DataTopics() {
        "A host's rack is the fault set (failure domain) of its nodes, and overrides storpool_node "
        "--fault_set. Mirrors are placed in different fault sets.",
        {"host NAME rack RACK", "host list", "volume NAME describe"}},
+      {{"sites", "witness", "two hosts", "zone", "stretched cluster"},
+       "A cluster outlives the loss of a site if it has three sites, or two and a witness: a small "
+       "host in a third location, joined with 'cluster join TOKEN witness'. Two hosts with a "
+       "witness outlive the loss of any one. See docs/operations/sites.md.",
+       {"cluster join TOKEN", "host NAME site SITE", "site list"}},
       {{"rollback", "roll back"},
        "To roll a volume back, detach it and revert it to a snapshot. If metadata itself went back "
        "to an older state, run explain.",

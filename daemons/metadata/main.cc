@@ -1,8 +1,10 @@
 // storpool_metadata: decides who is in the cluster and where everything lies; never touches data.
+#include <memory>
 #include <string>
 
 #include "absl/flags/flag.h"
 #include "absl/strings/str_cat.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/embed/metadata_server.h"
 #include "lib/env/address/rights.h"
@@ -55,18 +57,39 @@ constexpr char kUsage[] =
     "Manages cluster membership, volumes and data placement.\n"
     "  storpool_metadata --folder=FOLDER [--listen=HOST:PORT] [--http=HOST:PORT]";
 
-// False: the daemon was stopped while it stood by.
-absl::StatusOr<bool> AwaitRole(const storpool::embed::MetadataServerOptions& options) {
-  namespace embed = storpool::embed;
-  if (absl::GetFlag(FLAGS_standby).empty()) return true;
-  const auto cluster = embed::LoadClusterFile(absl::GetFlag(FLAGS_standby));
-  if (!cluster.ok()) return cluster.status();
+namespace embed = storpool::embed;
+
+absl::StatusOr<std::unique_ptr<embed::MetadataServer>> StartServer(
+    embed::MetadataServerOptions options) {
+  const bool http_by_default = options.http.empty();
+  if (http_by_default) options.http = kHttpAddress;
+  if (options.http == "none") options.http.clear();
+  auto metadata = embed::MetadataServer::Start(options);
+  if (absl::IsPermissionDenied(metadata.status()) && http_by_default) {
+    options.http = kHttpAddressUnprivileged;
+    metadata = embed::MetadataServer::Start(options);
+  }
+  if (!metadata.ok()) return metadata;
+  options.log->Log(storpool::env::LogLevel::kInfo, kProgram,
+                   absl::StrCat("listens at ", (*metadata)->address(), ", JSON API at ",
+                                options.http.empty() ? "none" : (*metadata)->http_address()));
+  return metadata;
+}
+
+// Returns when the daemon is to end.
+absl::Status RunAsStandby(const embed::MetadataServerOptions& options) {
+  SP_ASSIGN_OR_RETURN(const auto cluster, embed::LoadClusterFile(absl::GetFlag(FLAGS_standby)));
   SP_RETURN_IF_ERROR(
       embed::CheckGiven(absl::GetFlag(FLAGS_metadata), kProgram, "--metadata=HOST:PORT"));
-  return embed::AwaitMetadataRole({options.folder, options.listen, options.host, *cluster,
-                                   embed::SplitAddresses(absl::GetFlag(FLAGS_metadata)),
-                                   absl::GetFlag(FLAGS_state_folder), options.log,
-                                   embed::Ending::Pause});
+  const embed::StandbyOptions standby = {options.folder,
+                                         options.listen,
+                                         options.host,
+                                         cluster,
+                                         embed::SplitAddresses(absl::GetFlag(FLAGS_metadata)),
+                                         absl::GetFlag(FLAGS_state_folder),
+                                         options.log,
+                                         embed::Ending::Pause};
+  return embed::RunMetadataWhenNeeded(standby, [&options] { return StartServer(options); });
 }
 
 }  // namespace
@@ -102,20 +125,10 @@ int main(int argc, char** argv) {
       .on_stop = storpool::embed::Ending::Stop,
       .state_folder = storpool::embed::StateFolder(absl::GetFlag(FLAGS_state_folder)),
   };
-  const absl::StatusOr<bool> has_role = AwaitRole(options);
-  if (!has_role.ok()) return StartFailed(kProgram, has_role.status());
-  if (!*has_role) return 0;
-  const bool http_by_default = options.http.empty();
-  if (http_by_default) options.http = kHttpAddress;
-  if (options.http == "none") options.http.clear();
-  auto metadata = storpool::embed::MetadataServer::Start(options);
-  if (absl::IsPermissionDenied(metadata.status()) && http_by_default) {
-    options.http = kHttpAddressUnprivileged;
-    metadata = storpool::embed::MetadataServer::Start(options);
+  if (!absl::GetFlag(FLAGS_standby).empty()) {
+    const absl::Status ran = RunAsStandby(options);
+    return ran.ok() ? ending.exit_code() : StartFailed(kProgram, ran);
   }
-  if (!metadata.ok()) return StartFailed(kProgram, metadata.status());
-  log->Log(storpool::env::LogLevel::kInfo, kProgram,
-           absl::StrCat("listens at ", (*metadata)->address(), ", JSON API at ",
-                        options.http.empty() ? "none" : (*metadata)->http_address()));
-  return ending.Wait();
+  const auto metadata = StartServer(options);
+  return metadata.ok() ? ending.Wait() : StartFailed(kProgram, metadata.status());
 }

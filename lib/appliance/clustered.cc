@@ -95,11 +95,11 @@ class Clustered final : public Appliance, private HostDaemons {
                ClientId(static_cast<uint16_t>(config.id))};
     if (options_.disk_key.empty()) options_.disk_key = config.disk_key;
     SP_RETURN_IF_ERROR(StartExporter(AsMember(ClientOptions())));
-    if (config.disks.empty()) return absl::OkStatus();
+    if (!config.runs_metadata()) return absl::OkStatus();
     metadata_ = std::thread([this, metadata = MetadataOptions()] {
       if (const absl::Status status = RunMetadata(metadata); !status.ok()) Fail(status);
     });
-    return StartNode();
+    return config.disks.empty() ? absl::OkStatus() : StartNode();
   }
 
   static absl::Status NoDisks() {
@@ -152,19 +152,14 @@ class Clustered final : public Appliance, private HostDaemons {
       std::unique_lock lock(closing_mutex_);
       return !closing_.wait_for(lock, std::chrono::nanoseconds(time.nanos()), is_closing);
     };
-    const absl::StatusOr<bool> has_role =
-        AwaitMetadataRole({layout_.metadata(), config_.address, config_.name, config_.cluster,
-                           config_.metadata, layout_.state, options.log, pause});
-    if (!has_role.value_or(false)) return has_role.status();
     options.folder = layout_.metadata();
     options.listen = config_.address;
     options.host = config_.name;
     options.on_stop = AsMember(NodeServerOptions()).on_stop;
-    const auto server = MetadataServer::Start(options);
-    if (!server.ok()) return server.status();
-    std::unique_lock lock(closing_mutex_);
-    closing_.wait(lock, is_closing);
-    return absl::OkStatus();
+    return RunMetadataWhenNeeded(
+        {layout_.metadata(), config_.address, config_.name, config_.cluster, config_.metadata,
+         layout_.state, options.log, pause},
+        [&options] { return MetadataServer::Start(options); });
   }
 
   void Limit(KnownDisks& known) const override {

@@ -87,6 +87,13 @@ absl::Status Activation::SetRack(const std::string& rack) {
   return admin_->Ask(request).status();
 }
 
+absl::Status Activation::SetSite(const std::string& site) {
+  HostUpdateRequest request;
+  request.set_name(config_.name);
+  request.set_site(site);
+  return admin_->Ask(request).status();
+}
+
 absl::Status Activation::SetAddress(const std::string& address) {
   HostUpdateRequest request;
   request.set_name(config_.name);

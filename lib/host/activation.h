@@ -28,6 +28,7 @@ class Activation {
 
   absl::Status AwaitDaemons();
   absl::Status SetRack(const std::string& rack);
+  absl::Status SetSite(const std::string& site);
   absl::Status SetAddress(const std::string& address);
   absl::Status PlaceDisks();
   absl::Status AwaitMetadata();

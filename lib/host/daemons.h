@@ -1,4 +1,5 @@
-// The ways to run a host's daemons: a client, and with disks also a node and a metadata daemon.
+// The ways to run a host's daemons: a client, with disks also a node, and with disks or as a
+// witness a metadata daemon.
 //
 // Invariant: at most one runner has a host's daemons. Those other than systemd hold
 // TryLockDaemons.

@@ -89,11 +89,13 @@ absl::StatusOr<std::string> FormatHostConfig(const HostLayout& layout, const Hos
                {"STORPOOL_METADATA", absl::StrJoin(config.metadata, ",")},
                {"STORPOOL_STATE_FOLDER", layout.state},
                {"STORPOOL_CLIENT_CLUSTER", layout.cluster_file}});
-  if (!config.disks.empty()) {
+  if (config.runs_metadata()) {
     more.insert({{"STORPOOL_METADATA_FOLDER", layout.metadata()},
                  {"STORPOOL_METADATA_LISTEN", config.address},
-                 {"STORPOOL_METADATA_STANDBY", layout.cluster_file},
-                 {"STORPOOL_NODE_CLUSTER", layout.cluster_file},
+                 {"STORPOOL_METADATA_STANDBY", layout.cluster_file}});
+  }
+  if (!config.disks.empty()) {
+    more.insert({{"STORPOOL_NODE_CLUSTER", layout.cluster_file},
                  {"STORPOOL_NODE_DISKS", absl::StrJoin(config.disks, ",")},
                  {"STORPOOL_NODE_LISTEN", config.node_address}});
   }
@@ -127,6 +129,7 @@ absl::StatusOr<HostConfig> LoadHostConfig(const HostLayout& layout) {
                     .metadata = SplitAddresses(values["STORPOOL_METADATA"]),
                     .disk_key = values["STORPOOL_NODE_DISK_KEY"],
                     .metadata_folder = values["STORPOOL_METADATA_FOLDER"]};
+  config.witness = config.disks.empty() && !values["STORPOOL_METADATA_STANDBY"].empty();
   if (!absl::SimpleAtoi(values["SP_OURID"], &config.id) || config.name.empty() ||
       config.metadata.empty()) {
     return absl::InvalidArgumentError(absl::StrCat(

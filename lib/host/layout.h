@@ -54,10 +54,13 @@ struct HostConfig {
   uint32_t id = 0;
   std::string address;  // of its metadata daemon, or where that would listen
   std::string node_address;
-  std::vector<std::string> disks;  // none: it is a client only
+  std::vector<std::string> disks;  // none: it is a client only, or a witness
   std::vector<std::string> metadata;
   std::string disk_key = "";         // empty: its disks are not encrypted
   std::string metadata_folder = "";  // only as loaded
+  bool witness = false;
+
+  bool runs_metadata() const { return witness || !disks.empty(); }
 };
 
 // Both: kInvalidArgument if a value cannot be written into a settings file.

@@ -69,6 +69,10 @@ class Planner {
       : layout_(layout), options_(options), port_(options.port == 0 ? kHostPort : options.port) {}
 
   absl::StatusOr<HostPlan> Run() {
+    if (options_.witness && !options_.disks.empty()) {
+      return absl::InvalidArgumentError(
+          "a witness has no disks; omit 'disks', or omit 'witness' to store data");
+    }
     if (options_.token) {
       absl::StatusOr<JoinToken> token = api::ParseJoinToken(*options_.token);
       if (!token.ok()) return token.status();
@@ -80,6 +84,8 @@ class Planner {
   }
 
  private:
+  bool runs_metadata() const { return options_.witness || !options_.disks.empty(); }
+
   absl::Status InAnotherCluster(const std::string& evidence) const {
     return absl::AlreadyExistsError(absl::StrCat("this host is already in a cluster (", evidence,
                                                  "); take it out with '", layout_.Command("leave"),
@@ -108,6 +114,10 @@ class Planner {
         (options_.port != 0 && differs(Endpoint(ip, port_), config_.address))) {
       return InAnotherCluster(absl::StrCat(config_.cluster.name, ", as ", config_.name,
                                            ip.empty() ? "" : " at ", config_.address));
+    }
+    if (options_.witness != config_.witness) {
+      return InAnotherCluster(config_.cluster.name +
+                              (config_.witness ? ", as its witness" : ", but not as its witness"));
     }
     SP_RETURN_IF_ERROR(CheckHasKeys(config_, options_));
     for (const ApplianceDisk& disk : options_.disks) {
@@ -142,7 +152,8 @@ class Planner {
     const absl::StatusOr<FileSettings> settings = LoadSettings(layout_.settings, HostName());
     if (!settings.ok()) return settings.status();
     SP_RETURN_IF_ERROR(CheckUnused(*settings));
-    if (!options_.disks.empty()) {
+    config_.witness = options_.witness;
+    if (runs_metadata()) {
       SP_RETURN_IF_ERROR(env::FindEtcd().status());
       SP_RETURN_IF_ERROR(
           env::CheckSpaceForEtcd(PathExists(layout_.state) ? layout_.metadata() : layout_.state));
@@ -156,6 +167,8 @@ class Planner {
     config_.name = options_.name.empty() ? HostName() : options_.name;
     plan_.enroll.set_name(config_.name);
     plan_.enroll.set_rack(options_.rack);
+    plan_.enroll.set_site(options_.site);
+    plan_.enroll.set_witness(options_.witness);
     plan_.enroll.set_address(config_.address);
     for (const HostDisk& disk : plan_.disks) {
       config_.disks.push_back(disk.path);
@@ -276,12 +289,13 @@ class Planner {
     const bool is_usual = port_ == kHostPort;
     add_front_end("STORPOOL_CLIENT_NBD",
                   Endpoint(local, is_usual ? kUsualNbdPort : port_ + kNbdPortOffset));
-    if (options_.disks.empty()) return absl::OkStatus();
+    if (!runs_metadata()) return absl::OkStatus();
     add_front_end(
         "STORPOOL_METADATA_HTTP",
         Endpoint(local, is_usual && layout_.user ? kUsualHttpPort : port_ + kHttpPortOffset));
     add_front_end("STORPOOL_METADATA_METRICS", Endpoint(local, port_ + kDashboardPortOffset));
     for (const int offset : {0, kNodePortOffset, kEtcdPortOffset, kEtcdPortOffset + 1}) {
+      if (offset == kNodePortOffset && options_.witness) continue;
       listen_at_.push_back(at(offset));
       cluster_ports_.push_back(port_ + offset);
     }
@@ -301,7 +315,7 @@ class Planner {
     if (!services.ok()) return services.status();
     const auto metadata = admin->Ask(MetadataStatusRequest());
     if (!metadata.ok()) return metadata.status();
-    const bool needs_etcd = metadata->etcd_is_own() && !config_.disks.empty();
+    const bool needs_etcd = metadata->etcd_is_own() && runs_metadata();
     std::optional<std::string> oldest;
     for (const MetadataStatusAnswer::EtcdMember& member : metadata->etcd()) {
       if (!needs_etcd || !member.answers()) continue;

@@ -71,15 +71,18 @@ class Renumbering {
         options_.address.empty() && !former.empty() && ChooseAddress(former, "").ok();
     SP_ASSIGN_OR_RETURN(ip_, ChooseAddress(keeps ? former : options_.address,
                                            others.empty() ? "" : others.front()));
-    if (before_.disks.empty()) return absl::OkStatus();
+    if (!before_.runs_metadata()) return absl::OkStatus();
     config_.address = WithIp(before_.address, ip_);
-    config_.node_address = WithIp(before_.node_address, ip_);
+    std::vector<std::string> addresses = {config_.address};
+    if (!before_.witness) {
+      addresses.push_back(config_.node_address = WithIp(before_.node_address, ip_));
+    }
     if (ip_ == former) return absl::OkStatus();
     if (IsLoopbackIp(ip_) && !IsLoopbackIp(former)) {
       return absl::InvalidArgumentError("other hosts cannot reach " + ip_ +
                                         "; choose another address");
     }
-    return OccupyPorts({config_.address, config_.node_address}).status();
+    return OccupyPorts(addresses).status();
   }
 
   absl::Status PlanMetadata() {

@@ -72,8 +72,10 @@ class Setup {
 
   absl::Status Install() {
     const HostConfig& config = plan_.config;
-    const std::string who = absl::StrCat(
-        config.name, " (", plan_.ip, options_.rack.empty() ? "" : ", rack ", options_.rack, ")");
+    const std::string who =
+        absl::StrCat(config.name, " (", plan_.ip, options_.site.empty() ? "" : ", site ",
+                     options_.site, options_.rack.empty() ? "" : ", rack ", options_.rack,
+                     options_.witness ? ", witness" : "", ")");
     // First, because only the former address leads to it.
     if (!plan_.lost_daemon.empty()) {
       SP_RETURN_IF_ERROR(Step("Remove the metadata daemon of this host's former installation", [&] {
@@ -175,8 +177,10 @@ class Setup {
     const HostConfig& config = plan_.config;
     const bool is_new = !plan_.is_member || !PathExists(layout_.activated());
     Activation activation(layout_, config, daemons_);
-    const std::string daemons =
-        config.disks.empty() ? "" : absl::StrCat("the metadata daemon, node ", config.id, " and ");
+    const std::string daemons = !config.disks.empty()
+                                    ? absl::StrCat("the metadata daemon, node ", config.id, " and ")
+                                : config.witness ? "the metadata daemon and "
+                                                 : "";
     SP_RETURN_IF_ERROR(Step(absl::StrCat("Start ", daemons, "client ", config.id), [&] {
       if (is_new && !options_.token && PathExists(layout_.staging())) {
         SP_RETURN_IF_ERROR(env::RenameDurably(layout_.staging(), layout_.metadata()));
@@ -188,8 +192,14 @@ class Setup {
       SP_RETURN_IF_ERROR(Step("Set the rack to " + options_.rack,
                               [&] { return activation.SetRack(options_.rack); }));
     }
-    if (!is_new || config.disks.empty()) return absl::OkStatus();
-    SP_RETURN_IF_ERROR(Step("Add the disks to placement groups and the default template",
+    if (plan_.is_member && !options_.site.empty()) {
+      SP_RETURN_IF_ERROR(Step("Set the site to " + options_.site,
+                              [&] { return activation.SetSite(options_.site); }));
+    }
+    if (!is_new || !config.runs_metadata()) return absl::OkStatus();
+    SP_RETURN_IF_ERROR(Step(config.witness
+                                ? "Fit the default template to the hosts"
+                                : "Add the disks to placement groups and the default template",
                             [&] { return activation.PlaceDisks(); }));
     if (options_.token) {
       SP_RETURN_IF_ERROR(Step("Put metadata on three hosts, if there are three",

@@ -39,6 +39,8 @@ struct HostSetupOptions {
   std::function<void(const std::string& step)> on_step;
   // Told, before any step, where the host falls short of the cluster's protection.
   std::function<void(const std::string& text)> on_warning = nullptr;
+  std::string site = "";
+  bool witness = false;  // it joins without disks, to vote in metadata
 };
 
 absl::StatusOr<HostConfig> SetUpHost(const HostLayout& layout, const HostSetupOptions& options,

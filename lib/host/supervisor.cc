@@ -121,10 +121,8 @@ absl::Status Supervisor::Start(const HostConfig& config) {
   }
   for (const int number : {SIGINT, SIGTERM}) std::signal(number, [](int) { is_signalled = true; });
   std::signal(SIGPIPE, SIG_IGN);  // the daemons outlive the reader of this program's output
-  if (!config.disks.empty()) {
-    children_.push_back({kMetadataProgram, kMetadataCapabilities});
-    children_.push_back({kNodeProgram});
-  }
+  if (config.runs_metadata()) children_.push_back({kMetadataProgram, kMetadataCapabilities});
+  if (!config.disks.empty()) children_.push_back({kNodeProgram});
   children_.push_back({kClientProgram, kClientCapabilities});
   for (Child& child : children_) SP_RETURN_IF_ERROR(Spawn(child));
   return absl::OkStatus();

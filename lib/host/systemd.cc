@@ -81,7 +81,8 @@ class SystemdDaemons final : public HostDaemons {
   }
 
   absl::Status Start(const HostConfig& config) override {
-    if (!config.disks.empty()) units_ = {"storpool_metadata", "storpool_node"};
+    if (config.runs_metadata()) units_ = {"storpool_metadata"};
+    if (!config.disks.empty()) units_.emplace_back("storpool_node");
     units_.emplace_back("storpool_client");
     const std::string units = absl::StrJoin(units_, " ");
     // systemctl does not make its links durable.

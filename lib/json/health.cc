@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_replace.h"
 #include "lib/base/limits.h"
 #include "lib/json/fields.h"
 
@@ -50,7 +51,19 @@ Json JsonOf(const RaisedAlarm& alarm) {
           {"acknowledged", alarm.acknowledged()}};
 }
 
+Json JsonOf(const SiteInfo& site) {
+  const std::string& status = SiteInfo::Status_Name(site.status());
+  return {{"name", site.name()},
+          {"status", absl::StrReplaceAll(absl::AsciiStrToLower(status), {{"_", " "}})},
+          {"hosts", ArrayOf(site.hosts())},
+          {"metadataDaemons", site.metadata_daemons()},
+          {"usable", site.usable_bytes()},
+          {"stored", site.stored_bytes()}};
+}
+
 Json JsonOf(const Capacity& capacity) {
+  Json sites = Json::array();
+  for (const SiteInfo& site : capacity.sites()) sites.push_back(JsonOf(site));
   return {
       {"usable", capacity.usable_bytes()},
       {"stored", capacity.stored_bytes()},
@@ -59,7 +72,8 @@ Json JsonOf(const Capacity& capacity) {
       {"growthPerDay",
        NumberOrNull(capacity.growth_over_seconds() != 0, capacity.growth_bytes_per_day())},
       {"growthOverSeconds", capacity.growth_over_seconds()},
-      {"fullInSeconds", NumberOrNull(capacity.has_full_in_seconds(), capacity.full_in_seconds())}};
+      {"fullInSeconds", NumberOrNull(capacity.has_full_in_seconds(), capacity.full_in_seconds())},
+      {"sites", sites}};
 }
 
 Json JsonOf(const Rates& rates) {

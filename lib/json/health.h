@@ -14,6 +14,7 @@ std::string WordOf(Finding::Severity severity);
 
 Json JsonOf(const Finding& finding);
 Json JsonOf(const RaisedAlarm& alarm);
+Json JsonOf(const SiteInfo& site);
 Json JsonOf(const Capacity& capacity);
 Json JsonOf(const Rates& rates);
 Json JsonOf(const TrafficListAnswer& traffic);

@@ -12,6 +12,7 @@ std::string StatusWordOf(const HostInfo& info) {
 
 std::string MetadataRoleOf(const HostInfo& info) {
   if (info.metadata() == HostInfo::METADATA_NONE) return "";
+  if (info.host().witness() && info.metadata() == HostInfo::METADATA_FOLLOWER) return "witness";
   const std::string& name = HostInfo::Metadata_Name(info.metadata());
   return absl::AsciiStrToLower(name.substr(name.find('_') + 1));
 }
@@ -23,6 +24,8 @@ Json JsonOf(const HostInfo& info) {
                {"clients", ArrayOf(info.clients())}, {"disks", ArrayOf(info.disks())},
                {"disksUp", info.disks_up()},         {"usable", info.usable_bytes()},
                {"stored", info.stored_bytes()}};
+  json["site"] = info.host().site();
+  json["witness"] = info.host().witness();
   if (!info.has_removal()) return json;
   const HostRemoval& removal = info.removal();
   json["removal"] = {{"step", absl::AsciiStrToLower(HostRemoval::Step_Name(removal.step()))},

@@ -46,6 +46,15 @@ void AddHealth(const StatusAnswer& status, Exposition& out) {
             capacity.stored_bytes());
   out.Gauge({"cluster_provisioned_bytes", "Space that all volumes would use if fully written."}, {},
             capacity.provisioned_bytes());
+  for (const SiteInfo& site : capacity.sites()) {
+    const Exposition::Labels labels = {{"site", site.name()}};
+    out.Gauge({"site_up", "1 unless the site is down or cut off."}, labels,
+              site.status() == SiteInfo::UP || site.status() == SiteInfo::DEGRADED);
+    out.Gauge({"site_usable_bytes", "Usable capacity of the site's disks that are up."}, labels,
+              site.usable_bytes());
+    out.Gauge({"site_stored_bytes", "Data on the site's disks that are up."}, labels,
+              site.stored_bytes());
+  }
 }
 
 void AddMembers(const ServiceListAnswer& services, const DiskListAnswer& disks,

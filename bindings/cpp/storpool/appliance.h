@@ -90,6 +90,7 @@ struct HostOptions {
   std::string address = {};  // an IP address that the other hosts can reach
   uint16_t port = 0;
   ApplianceOptions exports = {};  // `admin` is ignored
+  std::string site = {};
 };
 
 // A copyable, thread-safe handle. The appliance shuts down cleanly when its last handle, and the
@@ -141,6 +142,15 @@ class Appliance {
                                        const HostOptions& options = {}) {
     return Start(disks, options, [&](sp_appliance* handle) {
       return sp_appliance_join_cluster(handle, directory.c_str(), token.c_str());
+    });
+  }
+  // Likewise a host that only votes in metadata, so that two hosts or two sites can fail over. It
+  // needs etcd in PATH.
+  static Result<Appliance> JoinAsWitness(const std::string& token,
+                                         const std::filesystem::path& directory,
+                                         const HostOptions& options = {}) {
+    return Start({}, options, [&](sp_appliance* handle) {
+      return sp_appliance_join_as_witness(handle, directory.c_str(), token.c_str());
     });
   }
   // For JoinCluster on any number of hosts. It gives full access to the cluster.
@@ -241,6 +251,7 @@ inline Result<Appliance> Appliance::Start(const std::vector<DiskPath>& disks,
       {"cluster_name", host.cluster_name},
       {"hostname", host.hostname},
       {"rack", host.rack},
+      {"site", host.site},
       {"address", host.address},
       {"port", std::to_string(host.port)},
       {"vhost", options.vhost},

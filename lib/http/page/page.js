@@ -82,18 +82,23 @@ function hostCard({name, status, metadata, clients, removal}, nodes, disks) {
 }
 
 // A host whose nodes are in several fault sets has a card in each. Nodes of an older release report no host.
-function showHosts(hosts, nodes, disks) {
+function showHosts(hosts, nodes, disks, sites) {
   const cards = [...hosts.filter((host) => host.status !== "removed"), {name: "", clients: []}].flatMap((host) => {
     const own = nodes.filter((node) => node.host === host.name);
     const racks = own.length || !host.name ? own.map((node) => node.faultSet) : [host.racks[0] ?? ""];
     return [...new Set(racks)].map((rack) => ({
-      rack, hasNodes: own.length > 0, name: host.name,
+      site: host.site ?? "", rack, hasNodes: own.length > 0, name: host.name,
       card: hostCard({status: "", ...host, name: host.name || "Host unknown"},
         own.filter((node) => node.faultSet === rack), disks),
     }));
-  }).sort((a, b) => compareText(a.rack, b.rack) || b.hasNodes - a.hasNodes || compareText(a.name, b.name));
-  update($("#disks"), cards.flatMap(({rack, card}, i) => (
-    rack && rack !== cards[i - 1]?.rack ? [make("h3", "", `Rack ${rack}`), card] : [card])));
+  }).sort((a, b) => compareText(a.site, b.site) || compareText(a.rack, b.rack) || b.hasNodes - a.hasNodes
+    || compareText(a.name, b.name));
+  update($("#disks"), cards.flatMap(({site, rack, card}, i) => {
+    const begun = site !== cards[i - 1]?.site && sites.find((one) => one.name === site);
+    return [
+      ...(begun ? [make("h3", "", `Site ${site}: ${begun.status}, ${size(begun.stored)} of ${size(begun.usable)} used`)] : []),
+      ...(rack && (begun || rack !== cards[i - 1]?.rack) ? [make("h3", "", `Rack ${rack}`)] : []), card];
+  }));
 }
 
 function showMetadata({daemons, members, voting, outlook}) {
@@ -116,7 +121,7 @@ function show({status, findings, capacity, governor, templates, hosts, nodes, di
   showPlot("#latency", "Latency, p99", samples, ["readP99Us", "writeP99Us"], micros);
   showWork(governor);
   showCapacity(templates, capacity);
-  showHosts(hosts, nodes, disks);
+  showHosts(hosts, nodes, disks, capacity.sites);
   showMetadata(metadata);
   showVolumes(volumes, volumesVersion);
 }

@@ -84,7 +84,8 @@ void AddDaemonWarnings(MetadataStatusAnswer& answer) {
                 "disks ('cluster token'), or add two daemons ('metadata add')",
                 "no other daemon has joined, so none can take over",
                 "further daemons have joined",
-                "join two more hosts with disks; this prints the command",
+                "join hosts until three have disks, or two and a third is a witness ('cluster join "
+                "TOKEN witness'); this prints the command",
                 {"storpoolctl cluster token"}},
                answer);
   } else if (std::ranges::count_if(answer.daemons(), &Daemon::runs) == 1) {
@@ -179,7 +180,7 @@ void AddFaultTolerance(MetadataStatusAnswer& answer) {
     AddWarning({"metadata has fewer than three votes in etcd: " + answer.outlook(),
                 "a third daemon is missing, or is still joining",
                 "three daemons vote",
-                "wait if one is joining; otherwise join another host with disks",
+                "wait if one is joining; otherwise join another host with disks, or a witness",
                 {"storpoolctl metadata status", "storpoolctl cluster token"}},
                answer);
   }

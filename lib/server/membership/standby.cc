@@ -1,9 +1,12 @@
 #include "lib/server/membership/standby.h"
 
+#include <filesystem>
+#include <system_error>
 #include <utility>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/control/leader_search.h"
 #include "lib/env/etcd/etcd_supervisor.h"
@@ -19,6 +22,7 @@
 #include "lib/server/membership/own_member.h"
 #include "lib/server/membership/ticket.h"
 #include "lib/server/metadata_store/metadata_folder.h"
+#include "lib/server/metadata_store/metadata_log_file.h"
 
 namespace storpool::embed {
 namespace {
@@ -27,6 +31,42 @@ constexpr int64_t kStandbyCallMs = 3000;
 constexpr int64_t kStandbyBackupMs = 60'000;
 constexpr Duration kPollWhileGrowing = Duration::Millis(500);
 constexpr Duration kPollWhileIdle = Duration::Seconds(2);
+constexpr Duration kPollWhileRunning = Duration::Seconds(5);
+constexpr int64_t kRetirementPollMs = 1000;  // It delays a stop.
+constexpr int64_t kRemovalMs = 15'000;
+
+std::string RetiringPath(const StandbyOptions& options) { return options.folder + "/retiring"; }
+
+bool IsRetiring(const StandbyOptions& options) {
+  std::error_code ignored;
+  return std::filesystem::exists(RetiringPath(options), ignored);
+}
+
+std::unique_ptr<rpc::AdminClient> ConnectAsStandby(const StandbyOptions& options) {
+  const ClusterFile cluster = LoadClusterFile(options.cluster.path).value_or(options.cluster);
+  return ConnectAsMember(cluster, options.metadata, options.state_folder);
+}
+
+StandbyStatusRequest StatusRequestOf(const StandbyOptions& options) {
+  StandbyStatusRequest request;
+  request.set_host(options.host.empty() ? env::NameHere() : options.host);
+  return request;
+}
+
+// The directory is kept for its audit log.
+absl::Status Retire(const StandbyOptions& options) {
+  SP_ASSIGN_OR_RETURN(const auto file, LoadMetadataLogFile(options.folder));
+  if (!file) return absl::FailedPreconditionError("its log is no longer shared");
+  MetadataRemoveRequest request;
+  request.set_daemon(file->daemon);
+  request.set_force(true);
+  const absl::Status removed = ConnectAsStandby(options)->Ask(request, kRemovalMs).status();
+  if (!removed.ok() && !absl::IsNotFound(removed)) return removed;
+  const std::string folder = AbsoluteFolder(options.folder), aside = folder + ".retired";
+  std::error_code ignored;  // What remains makes the next call fail.
+  std::filesystem::remove_all(aside, ignored);
+  return env::RenameDurably(folder, aside);
+}
 
 absl::Status TakeRole(const StandbyOptions& options, EtcdPlace etcd, rpc::AdminClient& admin) {
   const auto added = admin.Ask(MetadataAddRequest(), kStandbyCallMs);
@@ -56,11 +96,8 @@ absl::StatusOr<Duration> Offer(const StandbyOptions& options, const OwnMember& m
   SP_RETURN_IF_ERROR(env::FindEtcd().status());
   SP_RETURN_IF_ERROR(env::CheckCanListen(member.client_address));
   SP_RETURN_IF_ERROR(env::CheckCanListen(member.peer_address));
-  const ClusterFile cluster = LoadClusterFile(options.cluster.path).value_or(options.cluster);
-  const auto admin = ConnectAsMember(cluster, options.metadata, options.state_folder);
-  StandbyStatusRequest request;
-  request.set_host(options.host.empty() ? env::NameHere() : options.host);
-  const auto answer = admin->Ask(request, kStandbyCallMs);
+  const auto admin = ConnectAsStandby(options);
+  const auto answer = admin->Ask(StatusRequestOf(options), kStandbyCallMs);
   if (!answer.ok()) return answer.status();
   if (!answer->invited()) return answer->growing() ? kPollWhileGrowing : kPollWhileIdle;
   options.log->Log(env::LogLevel::kInfo, "standby", "taking up the metadata role");
@@ -100,6 +137,12 @@ absl::StatusOr<bool> AwaitMetadataRole(const StandbyOptions& options) {
   }
   const auto member = OwnMemberAt(env::HostOf(options.listen), port + kEtcdPortOffset);
   if (!member.ok()) return member.status();
+  // If that fails, the others may need this daemon's vote, so it runs again.
+  if (const absl::Status retired = IsRetiring(options) ? Retire(options) : absl::OkStatus();
+      !retired.ok()) {
+    options.log->Log(env::LogLevel::kWarning, "standby",
+                     absl::StrCat("cannot give up the metadata role yet: ", retired.message()));
+  }
   if (CheckNoStore(options.folder).ok()) {
     options.log->Log(env::LogLevel::kInfo, "standby",
                      absl::StrCat("there is no metadata in ", options.folder,
@@ -123,6 +166,19 @@ absl::StatusOr<bool> AwaitMetadataRole(const StandbyOptions& options) {
     wait = next.value_or(kPollWhileIdle);
   }
   return true;
+}
+
+bool AwaitRetirement(const StandbyOptions& options) {
+  while (options.pause(kPollWhileRunning)) {
+    const auto answer = ConnectAsStandby(options)->Ask(StatusRequestOf(options), kRetirementPollMs);
+    if (!answer.ok() || !(answer->retires() || IsRetiring(options))) continue;
+    const absl::Status noted = env::WriteFileDurably(RetiringPath(options), "");
+    options.log->Log(noted.ok() ? env::LogLevel::kInfo : env::LogLevel::kWarning, "standby",
+                     noted.ok() ? "giving up the metadata role to a host in another site"
+                                : std::string(noted.message()));
+    if (noted.ok()) return true;
+  }
+  return false;
 }
 
 }  // namespace storpool::embed

@@ -1,7 +1,9 @@
 // A metadata daemon without a store, which waits until the cluster needs it. It then does what
-// `metadata add` and `metadata join` do.
+// `metadata add` and `metadata join` do. It stands by again if the leader asks it to make way for a
+// daemon in another site.
 //
-// Invariant: the store appears whole or not at all, so a standby may be killed at any time.
+// Invariant: the store appears whole or not at all, and FOLDER/retiring is durable before the
+// daemon asks for its own removal. So it may be killed at any time.
 #pragma once
 
 #include <functional>
@@ -37,5 +39,18 @@ struct StandbyOptions {
 
 // True once the folder has a store; false if `pause` ended the wait. A restored store is shared.
 absl::StatusOr<bool> AwaitMetadataRole(const StandbyOptions& options);
+
+// While the daemon runs. True: stop it, and stand by again. False if `pause` ended the wait.
+bool AwaitRetirement(const StandbyOptions& options);
+
+// Until `pause` ends it. `start` returns the running daemon, or an error.
+absl::Status RunMetadataWhenNeeded(const StandbyOptions& options, const auto& start) {
+  for (;;) {
+    const absl::StatusOr<bool> has_role = AwaitMetadataRole(options);
+    if (!has_role.value_or(false)) return has_role.status();
+    const auto daemon = start();
+    if (!daemon.ok() || !AwaitRetirement(options)) return daemon.status();
+  }
+}
 
 }  // namespace storpool::embed

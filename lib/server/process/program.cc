@@ -116,7 +116,7 @@ int Ending::Wait() {
   const sigset_t signals = EndingSignals();
   int which = 0;
   sigwait(&signals, &which);
-  return failed_ ? 1 : 0;
+  return exit_code();
 }
 
 bool Ending::Pause(Duration time) {

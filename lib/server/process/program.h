@@ -21,6 +21,7 @@ class Ending {
   // The daemon serves: tells systemd so, and waits for one of the signals or for Fail. Returns the
   // exit code of the process: 0 or 1.
   int Wait();
+  int exit_code() const { return failed_ ? 1 : 0; }
   // Before Wait, for a daemon that is ready but idle: waits that long. False if it is to end.
   static bool Pause(Duration time);
   // Any thread: the daemon cannot go on. The reason goes to standard error.
