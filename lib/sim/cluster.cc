@@ -59,6 +59,7 @@ Cluster::Cluster(ClusterOptions options)
   site_.node_reactors = options_.node_reactors;
   site_.disks_fill_up = options_.disks_fill_up;
   site_.direct_reads = options_.direct_reads;
+  site_.layout = options_.layout;
   if (options_.scrubs) site_.scrub_every = Duration::Seconds(10);
   if (options_.cleaning) site_.used_segments_max = 14;
   if (options_.small_indexes) {
@@ -162,6 +163,7 @@ absl::Status Cluster::SetUp() {
   metadata::Command raise;
   raise.mutable_raise_cluster_level()->set_to(options_.level);
   if (options_.level != 0) SP_RETURN_IF_ERROR(metadata_.Do(raise).status());
+  SP_RETURN_IF_ERROR(NameSites());
   metadata::Command lock;
   lock.mutable_lock();
   if (options_.keyrings) SP_RETURN_IF_ERROR(metadata_.Do(lock).status());
@@ -183,6 +185,28 @@ absl::Status Cluster::SetUp() {
   if (!Await(kSetUpTime, [&] { return std::ranges::all_of(loads(), attached); })) {
     return absl::DeadlineExceededError("the volume was not attached");
   }
+  return absl::OkStatus();
+}
+
+absl::Status Cluster::NameSites() {
+  const Layout layout = options_.layout;
+  for (const auto& node : nodes_) {
+    if (layout != Layout::kTwoSites && layout != Layout::kThreeSites) break;
+    metadata::Command name;
+    name.mutable_change_host()->set_name(node->host());
+    name.mutable_change_host()->set_site(absl::StrCat("s", PlaceOf(layout, node->host())));
+    SP_RETURN_IF_ERROR(metadata_.Do(name).status());
+  }
+  if (!HasWitness(layout)) return absl::OkStatus();
+  metadata::Command enroll;
+  enroll.mutable_enroll_host()->set_name(kWitnessHost);
+  enroll.mutable_enroll_host()->set_address("metadata3");
+  enroll.mutable_enroll_host()->set_witness(true);
+  SP_RETURN_IF_ERROR(metadata_.Do(enroll).status());
+  // Unlike a real one, it had its daemon before it was enrolled, and may lead.
+  metadata_.CrashOne("metadata3");
+  Await(kSetUpTime, [this] { return metadata_.running(); });
+  metadata_.Start();
   return absl::OkStatus();
 }
 
@@ -304,6 +328,7 @@ void Cluster::Heal() {
   slowness_.clear();
   lateness_.clear();
   control_.EndLateness();
+  control_.EndCuts();
   world_.SetWallClockError(0);
   for (auto& [id, disk] : site_.disks) disk.is_full = false;
   network_.ClearFaults();

@@ -67,6 +67,7 @@ struct ClusterOptions {
   WorkloadOptions load{.volume_bytes = 5 * uint64_t{kChunkBytes}};
   bool verbose = false;
   Seams seams;
+  Layout layout = Layout::kNoSites;  // Any other needs three metadata daemons and level 5.
 };
 
 // Any but kNone.
@@ -141,6 +142,7 @@ class Cluster {
  private:
   Duration LinkDelay(const std::string& from, const std::string& to, size_t size_bytes);
   void MakeKeyrings();
+  absl::Status NameSites();
   absl::Status Configure();
 
   const ClusterOptions options_;

@@ -270,6 +270,23 @@ void ControlNetwork::CutOff(const std::string& host, bool cut) {
   } else {
     cut_.erase(host);
   }
+  PauseCutLinks();
+}
+
+void ControlNetwork::Cut(const std::string& host, const std::string& metadata_host, bool cut) {
+  if (cut) {
+    cut_pairs_.emplace(host, metadata_host);
+  } else {
+    cut_pairs_.erase({host, metadata_host});
+  }
+  PauseCutLinks();
+}
+
+void ControlNetwork::EndCuts() {
+  if (!std::exchange(cut_pairs_, {}).empty()) PauseCutLinks();
+}
+
+void ControlNetwork::PauseCutLinks() {
   for (auto& [id, link] : links_) {
     PeerEnd* peer = link->peer_;
     const bool paused = IsCut(link->host_, peer == nullptr ? link->host_ : peer->host_);

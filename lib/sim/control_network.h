@@ -57,6 +57,9 @@ class ControlNetwork {
   // No message passes between the host, which may be one of metadata's, and the other side, and
   // nobody is told.
   void CutOff(const std::string& host, bool cut);
+  // The same between a host and one daemon.
+  void Cut(const std::string& host, const std::string& metadata_host, bool cut);
+  void EndCuts();  // of that kind
 
   // Messages that are sent from now on take so much longer, in this direction only. One end is
   // kMetadata, which stands for every daemon.
@@ -81,8 +84,10 @@ class ControlNetwork {
     control::PeerHandler* handler = nullptr;
   };
   bool IsCut(const std::string& host, const std::string& metadata_host) const {
-    return cut_.contains(host) || cut_.contains(metadata_host);
+    return cut_.contains(host) || cut_.contains(metadata_host) ||
+           cut_pairs_.contains({host, metadata_host});
   }
+  void PauseCutLinks();
   Duration LatenessOf(const std::string& from, const std::string& to);
 
   World& world_;
@@ -90,6 +95,7 @@ class ControlNetwork {
   std::vector<std::string> metadata_hosts_ = {kMetadata};
   std::map<std::string, Place> metadata_;  // by host, those that run
   std::set<std::string> cut_;
+  std::set<std::pair<std::string, std::string>> cut_pairs_;
   std::map<std::pair<std::string, std::string>, Duration> lateness_;
   Instant late_until_;
   std::map<uint64_t, Link*> links_;     // by age

@@ -42,6 +42,10 @@ constexpr auto kFeatureRows = [] {
       {kScrubs, "scrubs", 25, "disks are scrubbed all the time; steps"},
       {kJournals, "journals", 45, "most disks have flash journals; writes to them", {}, kNewest},
       {kEncryption, "encryption", 55, "most disks are encrypted; disks unlocked", {}, kNewest},
+      {kWitness, "witness", 22, "two hosts and a witness, lost and cut apart; such faults", {},
+       {kOldLevel, kOneCopy}},
+      {kSites, "sites", 30, "two sites and a witness, or three sites, likewise; such faults", {},
+       {kOldLevel, kOneCopy, kWitness}},
 
       {kBursts, "bursts", 80, "light load, and a burst just before each fault; bursts"},
       {kSnapshots, "snapshots", 60, "snapshots are taken, read and deleted; snapshots read"},

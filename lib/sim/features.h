@@ -38,6 +38,8 @@ enum class Feature : uint8_t {
   kScrubs,
   kJournals,
   kEncryption,
+  kWitness,
+  kSites,
   // What its users and its operator do.
   kBursts,
   kSnapshots,

@@ -73,6 +73,7 @@ class SimMetadata::Daemon {
     life_ = std::make_unique<Life>(site, host_);
     metadata::Daemon::Settings settings;
     settings.self = {.address = host_, .version = "sim"};
+    if (site.layout != Layout::kNoSites) settings.self.host = MachineOf(site.layout, host_);
     if (const SimKeyring* keyring = site.KeyringOf(ControlNetwork::kMetadata)) {
       settings.self.keys = [keyring] { return keyring->keys(); };
     }
@@ -150,6 +151,16 @@ class SimMetadata::Daemon {
       SP_CHECK(is_clone());
       clone_status_.Update(why);
     };
+    if (const Site& site = metadata_.site_; site.layout != Layout::kNoSites) {
+      events.condition = [host = MachineOf(site.layout, host_)] {
+        return shared_log::Roster::Condition{.member_error = "", .host = host};
+      };
+      events.claim = [this, &site](const std::string& leader_host) {
+        env::LeadClaim claim = life_->daemon->ClaimToLead(leader_host);
+        if (site.seams.on_claim) site.seams.on_claim(claim);
+        return claim;
+      };
+    }
     life_->log = std::make_unique<shared_log::SharedLog>(*life_->reactor, *life_->store,
                                                          *life_->entropy, options, events);
     shared_log::SharedLog::Begin(*life_->store, kPrefix, *life_->entropy, {}, 0,
@@ -228,6 +239,21 @@ void SimMetadata::Crash(bool power_lost) { Choose().Crash(power_lost); }
 
 void SimMetadata::CrashAll(bool power_lost) {
   for (const auto& daemon : daemons_) daemon->Crash(power_lost);
+}
+
+void SimMetadata::CrashOne(const std::string& host) {
+  for (const auto& daemon : daemons_) {
+    if (daemon->host() == host) daemon->Crash(/*power_lost=*/true);
+  }
+}
+
+void SimMetadata::CutFromStore(const std::string& host, bool cut) {
+  if (store_) store_->CutOff(host, cut);
+}
+
+std::string SimMetadata::leader_host() const {
+  const Daemon* leading = Leading();
+  return leading == nullptr ? "" : leading->host();
 }
 
 void SimMetadata::StandStill(bool still) {

@@ -29,11 +29,14 @@ class SimMetadata {
   // One of them, more often than not the one that leads.
   void Crash(bool power_lost);
   void CrashAll(bool power_lost);
+  void CrashOne(const std::string& host);  // It loses power.
   // As Crash: the virtual machine of one is paused, and its clock with it; or all go on.
   void StandStill(bool still);
   // Of several: one is cut off from all others, from the store that they share, and from nodes and
   // clients; or none is.
   void CutOff(bool cut);
+  // Of several: this one loses only the store, until it has it back or CutOff is called.
+  void CutFromStore(const std::string& host, bool cut);
   // Of several: the store that they share takes so much longer.
   void SetStoreLatency(Duration latency);
 
@@ -49,6 +52,7 @@ class SimMetadata {
   bool ready() const;
   // The leader's machine is paused.
   bool paused() const;
+  std::string leader_host() const;  // empty if none leads
   metadata::Leader& leader();
   // The commands of people and tools, as the daemon gives them; what was asked of a life that has
   // ended is not answered.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/sim/site_faults.h"
 
 namespace storpool::sim {
 namespace {
@@ -81,6 +82,7 @@ void Nemesis::Strike() {
   if (Draws(Feature::kLateMessages, 2)) DelayMessages();
   if (Draws(Feature::kFullDisks, 4)) FillDisk();
   if (Draws(Feature::kClockJumps, 5)) ShiftClocks();
+  if (Draws(Feature::kWitness, 5) || Draws(Feature::kSites, 5)) return TroubleSite();
   if (Draws(Feature::kLinkFaults, 10)) return FailLinksOfHost();
   if (Draws(Feature::kSlowEtcd, 6)) SlowStore();
   if (cluster_.options().client_reactors > 1 && random_.OneIn(1, 6)) StallClientReactor();
@@ -259,6 +261,13 @@ void Nemesis::IsolateMachine(const SimClient& client, size_t node) {
   };
   set(true);
   Later(Between(3000, 9000), [set] { set(false); });
+}
+
+void Nemesis::TroubleSite() {
+  Count(features_.Has(Feature::kSites) ? Feature::kSites : Feature::kWitness);
+  const SiteFault fault = SiteFault::Draw(random_);
+  SetSiteFault(cluster_, fault, true);
+  Later(Span(), [this, fault] { SetSiteFault(cluster_, fault, false); });
 }
 
 void Nemesis::Drop() {

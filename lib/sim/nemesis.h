@@ -51,6 +51,7 @@ class Nemesis {
   void SlowStore();
   void FailLinksOfHost();
   void PauseMachine();
+  void TroubleSite();
 
   bool Draws(Feature feature, uint64_t one_in);
   void Count(Feature feature) { ++cluster_.site().work[feature]; }

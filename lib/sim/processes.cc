@@ -25,13 +25,6 @@ constexpr char kResyncLacksSpace[] = "is too full to be resynced";
 constexpr char kCloneSuffix[] = "-clone";
 constexpr uint16_t kClonedDiskOffset = 2000;  // keeps the faults of the original away
 
-// See ClusterOptions::direct_reads.
-std::string MachineOf(const std::string& host) {
-  const bool is_converged =
-      host.starts_with("client") && (host.back() == '1' || host.back() == '2');
-  return is_converged ? absl::StrCat("node", host.substr(host.size() - 1)) : host;
-}
-
 // The link of a process; silent once the process is dead.
 class SimLink final : public control::MetadataLink, private control::MetadataLink::Handler {
  public:
@@ -60,7 +53,9 @@ class SimLink final : public control::MetadataLink, private control::MetadataLin
     if (message.has_register_()) {
       changed.mutable_register_()->set_host_slot(Crc32c(host_.data(), host_.size()));
       changed.mutable_register_()->set_takes_security_orders(keyring_ != nullptr);
-      if (site_.direct_reads) changed.mutable_register_()->set_host(MachineOf(host_));
+      if (site_.direct_reads || site_.layout != Layout::kNoSites) {
+        changed.mutable_register_()->set_host(MachineOf(site_.layout, host_));
+      }
     }
     if (site_.seams.to_metadata) site_.seams.to_metadata(host_, changed);
     inner_->Send(changed);

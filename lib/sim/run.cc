@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "lib/model/cluster_level.h"
 #include "lib/sim/admin_commands.h"
 #include "lib/sim/admin_load.h"
@@ -20,6 +19,7 @@
 #include "lib/sim/nemesis.h"
 #include "lib/sim/rollbacks.h"
 #include "lib/sim/shared_volume.h"
+#include "lib/sim/site_faults.h"
 
 namespace storpool::sim {
 namespace {
@@ -55,11 +55,20 @@ ClusterOptions OptionsOf(const RunOptions& options, SharedVolume& shared) {
   cluster.volatile_cache = !random.OneIn(1, 8);
   cluster.nodes = random.OneIn(1, 5) ? 2 : 3;
   cluster.replication = static_cast<uint32_t>(cluster.nodes);
+  if (on.Has(kWitness)) {
+    cluster.layout = Layout::kTwoHosts;
+    cluster.nodes = 2;
+    cluster.replication = 2;
+  } else if (on.Has(kSites)) {
+    cluster.layout = random.OneIn(1, 3) ? Layout::kThreeSites : Layout::kTwoSites;
+    cluster.nodes = random.OneIn(1, 3) ? 3 : 4;
+    cluster.replication = 3;
+  }
   if (on.Has(kTwoCopies)) cluster.replication = 2;
   if (on.Has(kOneCopy)) cluster.replication = 1;
   if (on.Has(kTwoDisks)) cluster.disks_per_node = 2;
   if (!on.Has(kOldLevel)) cluster.level = model::kClusterLevelMax;
-  if (on.Has(kMetadataQuorum)) cluster.metadata_daemons = 3;
+  if (on.HasAny({kMetadataQuorum, kWitness, kSites})) cluster.metadata_daemons = 3;
   if (on.Has(kNodeReactors)) cluster.node_reactors = 3;
   if (on.Has(kClientReactors)) cluster.client_reactors = options.seed % 29 % 3 == 2 ? 3 : 2;
   if (on.Has(kJournals)) cluster.journal_bytes = uint64_t{26} << 20;  // the smallest
@@ -106,6 +115,7 @@ class OneRun {
       admin_.Look();
       shared_.Look(Has(kMoves));
       LookAtWaits();
+      if (first_leader_ != 0) led_.Update(CheckLeader(cluster_));
     });
   }
 
@@ -130,6 +140,7 @@ class OneRun {
     for (Workload* load : cluster_.loads()) load->Run(true);
     if (SnapshotLoad* snapshots = cluster_.snapshots()) snapshots->Run(true);
     if (CloneLoad* clones = cluster_.clones()) clones->Run(true);
+    if (Has(kWitness) || Has(kSites)) SP_RETURN_IF_ERROR(Named("site incident", SiteIncident()));
     if (Has(kIncident)) {
       const uint64_t kind =
           cluster_.world().random().Below(static_cast<uint64_t>(Incident::kCount));
@@ -152,6 +163,15 @@ class OneRun {
     SP_RETURN_IF_ERROR(Verdicts());
     SP_RETURN_IF_ERROR(ended);
     return Recover();
+  }
+
+  absl::Status SiteIncident() {
+    ++cluster_.site().work[Has(kSites) ? kSites : kWitness];
+    Random random = cluster_.world().random().Fork();
+    const uint64_t leaders = HasWitness(cluster_.options().layout) ? kPlaceCount - 1 : kPlaceCount;
+    SP_RETURN_IF_ERROR(MoveLeaderTo(cluster_, static_cast<int>(random.Below(leaders))));
+    SP_RETURN_IF_ERROR(RunSiteIncident(cluster_, SiteFault::Draw(random)));
+    return AwaitHealthyStatus(cluster_);
   }
 
   absl::Status Recover() {
@@ -329,6 +349,7 @@ class OneRun {
 
   absl::Status Verdicts() {
     // First what is nearest to the cause.
+    SP_RETURN_IF_ERROR(led_);
     SP_RETURN_IF_ERROR(keys_.verdict());
     SP_RETURN_IF_ERROR(cloned_.verdict());
     SP_RETURN_IF_ERROR(cluster_.site().ledger.verdict());
@@ -432,7 +453,7 @@ class OneRun {
   std::optional<Instant> healthy_since_;  // after the last fault
   Instant news_until_;
   uint64_t first_leader_ = 0;  // SimMetadata::life before the faults
-  absl::Status waited_;
+  absl::Status waited_, led_;
 };
 
 }  // namespace
@@ -441,46 +462,6 @@ RunReport Run(const RunOptions& options) {
   RunReport report;
   OneRun(options, report).Run();
   return report;
-}
-
-std::string ToString(const SnapshotCounts& s) {
-  return absl::StrFormat(
-      ", snapshots: asked %d, made %d, refused %d, unknown %d, read %d, again %d, sectors %d, "
-      "deleted %d, in resync %d",
-      s.asked, s.made, s.refused, s.unknown, s.checked, s.repeated, s.written, s.deleted,
-      s.deleted_in_resync);
-}
-
-std::string ToString(const CloneCounts& c) {
-  return absl::StrFormat(
-      ", clones: made %d, promoted %d, moved %d, snapshots %d, reverted %d, frozen %d, deleted "
-      "%d, read whole %d, refused %d",
-      c.made, c.promoted, c.moved, c.snapshots, c.reverted, c.frozen, c.deleted, c.read_whole,
-      c.refused);
-}
-
-std::string ToString(const RunCounts& r) {
-  std::string text = absl::StrFormat(
-      "operations %d, epochs %d, voided %d, resynced %d KiB, lease waits %d, confirmations %d, "
-      "repairs %d, media errors %d, longest %d ms, virtual %d s, trace %016x, health checks: old "
-      "requests %d, missing copies %d, stalled resyncs %d, unreadable volumes %d",
-      r.operations, r.epochs_opened, r.entries_voided, r.resync_bytes >> 10, r.lease_waits,
-      r.confirmations, r.repairs, r.media_errors, r.longest_request.millis(),
-      r.virtual_time.millis() / 1000, r.trace_hash, r.health.old_requests, r.health.missing_copies,
-      r.health.stalled_resyncs, r.health.unreadable_volumes);
-  if (r.snapshots.asked != 0) text += ToString(r.snapshots);
-  if (r.clones.made != 0) text += ToString(r.clones);
-  for (const auto& [what, asked] :
-       {std::pair("moves", r.moves.starts), {"cancels", r.moves.cancels}}) {
-    if (asked.all == 0) continue;
-    absl::StrAppendFormat(&text, ", %s: asked %d, while down %d, while full %d", what, asked.all,
-                          asked.while_down, asked.while_full);
-  }
-  text += ", work:";
-  for (const Feature feature : kAllFeatures) {
-    if (r.work[feature] != 0) absl::StrAppend(&text, " ", NameOf(feature), " ", r.work[feature]);
-  }
-  return text;
 }
 
 }  // namespace storpool::sim

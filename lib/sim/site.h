@@ -17,9 +17,11 @@
 #include "lib/env/log_sink.h"
 #include "lib/env/memory/memory_device.h"
 #include "lib/env/memory/memory_network.h"
+#include "lib/env/replicated_log.h"
 #include "lib/sim/control_network.h"
 #include "lib/sim/features.h"
 #include "lib/sim/keyring.h"
+#include "lib/sim/layout.h"
 #include "lib/sim/ledger.h"
 #include "lib/sim/portal_lan.h"
 #include "lib/sim/seeded_entropy.h"
@@ -81,6 +83,8 @@ struct Seams {
   std::function<void(DiskId disk, env::MemoryDisk& medium)> before_start;
   // May change what `status` says.
   std::function<void(StatusAnswer& status)> on_status = nullptr;
+  // May change whether a metadata daemon takes the lead.
+  std::function<void(env::LeadClaim& claim)> on_claim = nullptr;
 };
 
 // What passed, by what was seen of it from outside.
@@ -149,6 +153,7 @@ struct Site {
   std::map<std::string, SimKeyring> keyrings = {};
   bool disks_fill_up = false;  // ClusterOptions::disks_fill_up
   bool direct_reads = false;   // ClusterOptions::direct_reads
+  Layout layout = Layout::kNoSites;
   Work work = {};
 
   // nullptr if there are none. A cloned machine has that of its original.

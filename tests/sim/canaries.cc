@@ -278,6 +278,22 @@ class FreesWithoutRecord final : public StoreTap {
   }
 };
 
+// 6.19: the witness is a daemon like any other.
+Seams TheWitnessLeads() {
+  Seams seams;
+  seams.on_claim = [](env::LeadClaim& claim) { claim = env::LeadClaim::kIfVacant; };
+  return seams;
+}
+
+// 6.19: metadata does not find the sites of its nodes, so each chain stays with most of its copies.
+Seams SitesAreJudgedNodeByNode() {
+  Seams seams;
+  seams.to_metadata = [](const std::string&, ToMetadata& message) {
+    if (message.has_register_()) message.mutable_register_()->mutable_host()->append("-elsewhere");
+  };
+  return seams;
+}
+
 }  // namespace
 
 std::vector<Canary> Canaries() {
@@ -326,6 +342,8 @@ std::vector<Canary> Canaries() {
        ChangingAttachments([](Attachment& a) { a.clear_other_writers(); }),
        {kSecondWriters}},
       {"LeasesNeverExpire", "5.13", LeasesNeverExpire(), {kSecondWriters}},
+      {"TheWitnessLeads", "6.19", TheWitnessLeads(), {kWitness}},
+      {"SitesAreJudgedNodeByNode", "6.19", SitesAreJudgedNodeByNode(), {kSites}},
   };
 }
 
