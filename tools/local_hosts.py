@@ -71,14 +71,16 @@ class LocalHost:
                       "directory", self.directory]
         path = [*(os.path.dirname(program) for program in programs.values()), os.environ["PATH"]]
         self.environment = {**os.environ, "PATH": ":".join(path)}
+        self.launcher: list[str] = []  # before each command, such as nsenter
         self.popen: subprocess.Popen[str] | None = None
 
     def begin(self, *words: str) -> subprocess.Popen[str]:
         """Starts `storpoolctl -j cluster WORDS`, with its standard error in `self.log`."""
         with open(self.log, "w", encoding="utf-8") as log:
             self.popen = subprocess.Popen(
-                [self.ctl, "-j", "cluster", *words], stdin=subprocess.DEVNULL, text=True,
-                stdout=subprocess.PIPE, stderr=log, env=self.environment, start_new_session=True)
+                [*self.launcher, self.ctl, "-j", "cluster", *words], stdin=subprocess.DEVNULL,
+                text=True, stdout=subprocess.PIPE, stderr=log, env=self.environment,
+                start_new_session=True)
         return self.popen
 
     def start(self, *words: str) -> Any:

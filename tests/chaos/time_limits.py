@@ -12,6 +12,7 @@ import os
 LIMITS_S = {
     "I/O pause after a node is killed": 5,
     "I/O pause after a machine with the metadata leader is lost": 10,
+    "I/O pause after a site is lost or cut off": 8,
     "I/O pause during metadata failover": 2,
     "I/O latency of other disks during drive changes": 1,
     "metadata failover": 5,
