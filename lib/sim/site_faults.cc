@@ -79,6 +79,10 @@ SiteFault SiteFault::Draw(Random& random) {
   fault.kind = static_cast<Kind>(random.Below(static_cast<uint64_t>(Kind::kCount)));
   fault.place = static_cast<int>(random.Below(kPlaceCount));
   fault.other = (fault.place + 1 + static_cast<int>(random.Below(kPlaceCount - 1))) % kPlaceCount;
+  if (random.OneIn(1, 2)) {  // These two always have nodes.
+    fault.place = static_cast<int>(random.Below(2));
+    fault.other = 1 - fault.place;
+  }
   fault.is_one_way = fault.kind != Kind::kPowerLoss && random.OneIn(1, 3);
   if (fault.kind != Kind::kDataCut && random.OneIn(1, 2)) {
     fault.election = Duration::Millis(static_cast<int64_t>(random.Below(2500)));

@@ -25,6 +25,10 @@ TEST_P(CanaryTest, IsFound) {
     if (GetParam().name.starts_with("NoFlush") &&
         report.error.find("I8, healing") != std::string::npos)
       continue;
+    // Without sites, half of the nodes are also ejected late: that is not yet a divided volume.
+    if (GetParam().name.starts_with("Sites") &&
+        report.error.find("has waited") != std::string::npos)
+      continue;
     std::printf("%s is found by seed %llu: %s\n", GetParam().name.c_str(),
                 static_cast<unsigned long long>(seed), report.error.c_str());
     const std::regex name("[ ,](" + GetParam().violated + ")[:,]");
