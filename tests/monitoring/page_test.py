@@ -123,6 +123,10 @@ class PageTest(unittest.TestCase):
             cluster.wait("space is measured", lambda: "measured at" in self.texts("#measured")[0])
             self.assertEqual(self.texts("#disks h3, h3 + article :is(h4, strong)"),
                              ["Rack rack2", "host3", f"{MARKUP} (node 3)"])
+            cluster.ctl("host host3 site east")
+            cluster.wait("the site heads its rack", lambda: [
+                text.split(",")[0] for text in self.texts("#disks h3")
+            ] == ["Site east: up", "Rack rack2"])
             for button, first in (("size", f"vm{VOLUMES - 1}"), ("Next", f"vm{VOLUMES - 26}"),
                                   ("size", "vm1"), ("snapshots", "vm500"), ("used", VOLUME)):
                 self.click(button)
