@@ -219,7 +219,9 @@ std::vector<Command> HostCommands() {
        .terms = {{"degraded", "Some of its daemons or disks are down."},
                  {"removed", "Its daemons are refused; see host NAME forget."},
                  {"size", "The raw space of its disks that are up."},
-                 {"witness", "It has no disks, and votes in metadata without leading."}},
+                 {"witness",
+                  "It has no disks, and votes in metadata without leading. An idle witness is "
+                  "down, or not needed."}},
        .run = ListHosts},
       {.pattern = "host NAME rack RACK",
        .summary = "Put a host into a rack (failure domain)",

@@ -1,4 +1,5 @@
 // cluster create, join, token, run, renumber, leave: from bare hosts to a cluster.
+#include <algorithm>
 #include <functional>
 #include <memory>
 #include <string>
@@ -89,6 +90,11 @@ absl::Status DescribeNewHost(const embed::HostLayout& layout, const embed::HostC
       config.cluster.name, ".\nMetadata runs on ", daemons, daemons == 1 ? " host" : " hosts",
       daemons < 3 ? "; high availability needs three hosts with disks, or two and a witness.\n"
                   : ".\n");
+  const auto& all = metadata->daemons();
+  if (config.witness && daemons >= 3 &&
+      std::ranges::count(all, config.address, &MetadataStatusAnswer::Daemon::address) == 0) {
+    output.text += "The witness is idle: those hosts already fail independently.\n";
+  }
   SP_RETURN_IF_ERROR(AddKeysToSave(*admin, config, output));
   if (!layout.user) {
     absl::StrAppend(&output.text, "To administer it:\n  export STORPOOL_CONFIG='", layout.settings,

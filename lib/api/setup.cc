@@ -14,6 +14,8 @@
 #include "lib/health/metadata_roles.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/automatic_policy.h"
+#include "lib/metadata/state/cluster_level.h"
+#include "lib/metadata/state/command_level.h"
 #include "lib/metadata/state/enrollment.h"
 #include "lib/metadata/state/hosts.h"
 #include "lib/model/cluster_level.h"
@@ -70,6 +72,11 @@ void Admin::Call(const JoinTokenRedeemRequest& request, Done<JoinTokenRedeemAnsw
 }
 
 void Admin::Call(const HostEnrollRequest& request, Done<HostEnrollAnswer> done) {
+  metadata::Command command;
+  *command.mutable_enroll_host() = request;
+  // A dry run never reaches the log, which would refuse it.
+  const absl::Status known = metadata::CheckHasLevel(state().records(), metadata::LevelOf(command));
+  if (!known.ok()) return done(known);
   const absl::StatusOr<Host> planned = metadata::PlanEnrollment(state().records(), request);
   if (!planned.ok()) return done(planned.status());
   if (request.ports_size() > (request.dry_run() && self_.join_support ? kProbedPortsMax : 0)) {
@@ -86,8 +93,6 @@ void Admin::Call(const HostEnrollRequest& request, Done<HostEnrollAnswer> done) 
   }
   HostEnrollAnswer answer;
   if (!request.dry_run()) {
-    metadata::Command command;
-    *command.mutable_enroll_host() = request;
     NameRequest(done.caller(), command);
     return Change(std::move(command), [this, answer, name = request.name(), done = std::move(done)](
                                           const absl::StatusOr<ChangeAnswer>& changed) mutable {

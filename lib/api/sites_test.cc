@@ -39,7 +39,7 @@ class ClusterSitesTest : public SetupTest {
     request.mutable_disks()->Resize(static_cast<int>(disks), 0);
     const auto answer = Call<HostEnrollAnswer>(request);
     if (!answer.ok()) return answer.status();
-    cluster.AddClient(answer->enrollment().id());
+    cluster.AddClient(answer->enrollment().id(), name);
     Settle();
     return absl::OkStatus();
   }
@@ -105,6 +105,7 @@ TEST_F(ClusterSitesTest, AWitnessIsAloneAndWithoutDisks) {
   ASSERT_EQ(JoinWitness(), absl::OkStatus());
   EXPECT_THAT(JoinWitness("w2").message(), HasSubstr("host w is the cluster's witness"));
   EXPECT_THAT(Enroll("w", {0}).status().message(), HasSubstr("host w is the witness"));
+  EXPECT_THAT(Enroll("w", {}, "elsewhere").status().message(), HasSubstr("host w remove force"));
   const metadata::FakeNode& node = cluster.AddNode(9, {}, "w");
   cluster.Run(Duration::Seconds(1));
   EXPECT_THAT(node.refusal, HasSubstr("is the witness"));
@@ -218,6 +219,45 @@ TEST_F(ClusterSitesTest, ASilentSiteIsEjectedInTheOrdinaryTime) {
   EXPECT_EQ(metadata::ClaimToLead(records, "a", "c"), env::LeadClaim::kAtOnce);
   EXPECT_EQ(metadata::ClaimToLead(records, "a", "b"), env::LeadClaim::kIfVacant);
   EXPECT_EQ(metadata::ClaimToLead(records, "c", "a"), env::LeadClaim::kIfVacant);
+}
+
+TEST_F(ClusterSitesTest, TheRemovalOfALostHostNamesTheOthersOfItsSite) {
+  JoinInSites("xxyy");
+  for (const uint32_t node : {3, 4}) cluster.node(node).Kill(/*refused=*/true);
+  cluster.Run(Duration::Seconds(1));
+  ASSERT_EQ(Remove("c"), absl::OkStatus());
+  Settle();
+  EXPECT_THAT(Warnings(), HasSubstr("also need disk 401 of host d"));
+  ASSERT_EQ(Remove("d"), absl::OkStatus());
+  Join("e", 1, true, "y");
+  admin->ContinueRemovals();
+  Settle();
+  EXPECT_EQ(cluster.state().nodes().size(), 3u);
+}
+
+TEST_F(ClusterSitesTest, AWitnessIsNotMistakenForTheHostThatHasItsClientId) {
+  JoinInSites("xy");
+  ASSERT_EQ(JoinWitness(), absl::OkStatus());
+  EXPECT_THAT(Kinds(), Contains("metadata-standby"));
+  cluster.client(64).Kill(/*refused=*/true);
+  cluster.client(64).host = "other";
+  cluster.client(64).Start();
+  cluster.Run(Duration::Seconds(10));
+  ASSERT_TRUE(cluster.client(64).registered);
+  EXPECT_THAT(Kinds(), Not(Contains("metadata-standby")));
+}
+
+TEST_F(ApiTest, ADryRunOfAJoinKnowsTheFeatureLevel) {
+  metadata::Command raise;
+  raise.mutable_raise_cluster_level()->set_to(4);
+  ASSERT_TRUE(cluster.Do(raise).ok());
+  HostEnrollRequest request;
+  request.set_name("new");
+  request.set_address("new:7480");
+  request.set_dry_run(true);
+  EXPECT_TRUE(Call<HostEnrollAnswer>(request).ok());
+  request.set_site("x");
+  EXPECT_THAT(Call<HostEnrollAnswer>(request).status().message(), HasSubstr("feature level 5"));
 }
 
 TEST(SitesLevelTest, OlderProgramsNeverMeetASiteOrAWitness) {

@@ -46,8 +46,8 @@ void AddUnverifiedSecurity(Findings& findings) {
            "metadata was restored, and may have brought back deleted tokens, lost new ones, or "
            "switched encryption on the wire off")
       .Because(
-          "too few nodes have shown a metadata copy to check it against; that needs feature level "
-          "4")
+          "too few nodes have shown a metadata copy to check it against: half of them or more are "
+          "lost, or the feature level is below 4")
       .Until("you confirm that you have checked them")
       .Remedy("repeat the changes that were made after the backup, then confirm",
               {"storpoolctl token list", "storpoolctl metadata confirmRollback"});

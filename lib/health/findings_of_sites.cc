@@ -37,14 +37,17 @@ void AddLostSites(const HostsView& view, const metadata::Sites& sites, const Cap
     if (info.status() != SiteInfo::DOWN || !sites.are_named() || !sites.all().contains(site)) {
       continue;
     }
+    std::vector<std::string> removals;
+    for (const std::string& host : info.hosts()) {
+      removals.push_back(absl::StrCat("storpoolctl host ", host, " remove force noWait"));
+    }
     findings.Add(Finding::DEGRADED, "site-down", site, site + " is down or cut off")
         .Because(
             absl::StrCat("metadata hears none of its hosts: ", absl::StrJoin(info.hosts(), ", ")))
         .Until("its hosts are back; their copies then catch up by themselves")
         .Remedy("restore its power or its network")
         .Remedy(kMoveGuests, {kDetachByForce})
-        .Remedy("if it is permanently lost, remove each of its hosts",
-                {"storpoolctl host HOST remove force"});
+        .Remedy("if it is permanently lost, detach its volumes and remove all its hosts", removals);
   }
   for (const auto& [site, other] :
        metadata::CutOffSites(view.leader.state(), sites, view.leader.live().bad_links())) {
@@ -77,7 +80,8 @@ void AddHostsWithoutSite(const metadata::Records& records, const Hosts& hosts, F
       .Remedy("set their sites; data then moves at once", commands);
 }
 
-void AddSiteWithQuorum(const HostsView& view, const metadata::Sites& sites, Findings& findings) {
+void AddSiteWithQuorum(const HostsView& view, const Hosts& hosts, const metadata::Sites& sites,
+                       Findings& findings) {
   const bool is_external = !view.metadata.etcd().empty() && !view.metadata.etcd_is_own();
   const std::string site = is_external || !sites.are_named() ? "" : SiteWithQuorum(view);
   if (site.empty()) return;
@@ -97,6 +101,9 @@ void AddSiteWithQuorum(const HostsView& view, const metadata::Sites& sites, Find
   } else if (witness != nullptr && sites.all().contains(sites.OfHost(witness->name()))) {
     draft.Remedy("move the witness to a third location, and then clear its site",
                  {absl::StrCat("storpoolctl host ", witness->name(), " site -")});
+  } else if (witness != nullptr && hosts.at(witness->name()).status() == HostInfo::DOWN) {
+    draft.Remedy("start the witness, or remove it and join another",
+                 {absl::StrCat("storpoolctl host ", witness->name(), " remove force")});
   } else {
     draft.Remedy(
         "start the hosts that are down; where hosts were set up by hand, add and remove "
@@ -211,7 +218,7 @@ Findings OfSites(const HostsView& view, const Hosts& hosts, const Capacity& capa
   if (!capacity.sites().empty()) AddHostsWithoutSite(records, hosts, findings);
   if (sites.empty()) return findings;
   AddLostSites(view, sites, capacity, findings);
-  AddSiteWithQuorum(view, sites, findings);
+  AddSiteWithQuorum(view, hosts, sites, findings);
   AddTablesOfSites(view.leader, sites, findings);
   return findings;
 }

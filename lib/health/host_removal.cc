@@ -84,6 +84,9 @@ std::string ObstacleToDrain(const metadata::Leader& leader, const Host& host) {
   // The automatic policy lets copies share a host once fewer hosts stay than there are copies.
   const bool may_share = state.cluster().has_automatic();
   if (may_share && host.removal_forced()) return "";
+  const bool leaves_pair = state.cluster().automatic().had_witness() &&
+                           !state.cluster().automatic().overridden() &&
+                           metadata::StorageHosts(state.records()).size() == 3;
   std::set<uint32_t> present;
   for (const auto& [id, record] : state.disks()) {
     const Disk& disk = record.disk();
@@ -105,7 +108,9 @@ std::string ObstacleToDrain(const metadata::Leader& leader, const Host& host) {
     return absl::StrCat("the other hosts cannot take its data of ",
                         metadata::NameOfTable(state, *state.FindTable(table)), " (",
                         plan.missing[table], "): add a host or disks first",
-                        may_share ? ", or let copies share a host with 'force'" : "");
+                        leaves_pair ? ", or go down to two copies with 'force'"
+                        : may_share ? ", or let copies share a host with 'force'"
+                                    : "");
   }
   return "";
 }
@@ -123,9 +128,9 @@ void AddDrain(const metadata::Leader& leader, const std::string& host, HostRemov
     const bool down = metadata::IsDown(state, leader.live(), *chain);
     std::set<std::string> absent = AwaitedDisks(state, *chain);
     all_wait = all_wait && !absent.empty();
+    moves = moves || (!down && absent.empty() && metadata::IsMoving(*chain));
     awaited.merge(absent);
     is_down = is_down || down;
-    moves = moves || (!down && metadata::IsMoving(*chain));
   }
   progress.set_chains_left(static_cast<uint32_t>(chains.size()));
   for (const uint32_t disk : disks) {
@@ -138,11 +143,11 @@ void AddDrain(const metadata::Leader& leader, const std::string& host, HostRemov
     progress.add_obstacles(kRelocatorIsOff);
   } else if (!moves && is_down) {
     progress.add_obstacles("some of its chains are down: 'explain' shows what they need");
-  } else if (!moves && !blocked.empty()) {
-    progress.add_obstacles("its data cannot move (" + blocked + "): see 'explain'");
-  } else if (all_wait) {
+  } else if (all_wait || (!moves && !blocked.empty() && !awaited.empty())) {
     progress.add_obstacles(absl::StrCat("its chains also need ", absl::StrJoin(awaited, ", "),
                                         ": bring that back, or remove it first"));
+  } else if (!moves && !blocked.empty()) {
+    progress.add_obstacles("its data cannot move (" + blocked + "): see 'explain'");
   } else if (!awaited.empty()) {
     progress.set_waits_for(absl::StrCat("the return of ", absl::StrJoin(awaited, ", ")));
   }

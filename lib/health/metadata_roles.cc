@@ -26,11 +26,16 @@ std::set<std::string> StandbyHosts(const HostsView& view) {
     members.insert({daemon.address(), HostOfDaemon(view, daemon)});
   }
   const metadata::LiveView& live = view.leader.live();
+  // After a restore, another host may run a client with the id that was reserved for this one.
+  const auto is_up = [&live](const Host& host) {
+    const uint32_t id = host.enrollment().id();
+    return host.witness() ? live.client(id).up && live.client(id).host == host.name()
+                          : live.node(id).up;
+  };
   for (const auto& [key, host] : view.leader.state().records().hosts.all()) {
     const Host::Enrollment& enrollment = host.enrollment();
     if (host.state() == Host::ACTIVE && CanStandBy(host) && !members.contains(host.name()) &&
-        !members.contains(enrollment.address()) &&
-        (host.witness() ? live.client(enrollment.id()) : live.node(enrollment.id())).up) {
+        !members.contains(enrollment.address()) && is_up(host)) {
       standbys.insert(host.name());
     }
   }

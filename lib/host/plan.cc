@@ -133,10 +133,24 @@ class Planner {
                        "; add a disk with 'storpoolctl disk init' and 'storpoolctl disk add'"));
     }
     if (IsStillMember(layout_, config_, /*timeout_ms=*/1000).value_or(true))
-      return absl::OkStatus();
+      return config_.witness ? CheckIsStillWitness() : absl::OkStatus();
     return absl::FailedPreconditionError(absl::StrCat("this host was removed from cluster ",
                                                       config_.cluster.name, "; run '",
                                                       layout_.Command("leave"), "' first"));
+  }
+
+  // Restored metadata may be older than the join.
+  absl::Status CheckIsStillWitness() const {
+    HostListRequest request;
+    request.set_name(config_.name);
+    const auto list = ConnectAsHost(layout_, config_)->Ask(request, /*timeout_ms=*/1000);
+    if (!list.ok() || list->hosts().empty() || list->hosts(0).host().witness()) {
+      return absl::OkStatus();
+    }
+    return absl::FailedPreconditionError(absl::StrCat(
+        "cluster ", config_.cluster.name, " no longer knows this host as its witness; run ",
+        "'storpoolctl host ", config_.name, " remove', then '", layout_.Command("leave"),
+        "' here, and join again"));
   }
 
   absl::Status PlanNewcomer() {
@@ -330,10 +344,12 @@ class Planner {
           daemon.address() == former_address ? config_.address : daemon.address();
       if (std::ranges::count(config_.metadata, address) == 0) config_.metadata.push_back(address);
     }
-    SP_RETURN_IF_ERROR(CheckReachesCluster(*services, *metadata, needs_etcd));
     HostEnrollRequest trial = plan_.enroll;
     trial.set_dry_run(true);
     trial.set_moves(plan_.moves);
+    // A refusal says more than that the host to be replaced cannot be reached.
+    SP_RETURN_IF_ERROR(admin->Ask(trial).status());
+    SP_RETURN_IF_ERROR(CheckReachesCluster(*services, *metadata, needs_etcd));
     trial.mutable_ports()->Add(cluster_ports_.begin(), cluster_ports_.end());
     const auto answer = admin->Ask(trial);
     if (!answer.ok()) return answer.status();

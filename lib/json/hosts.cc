@@ -11,7 +11,8 @@ std::string StatusWordOf(const HostInfo& info) {
 }
 
 std::string MetadataRoleOf(const HostInfo& info) {
-  if (info.metadata() == HostInfo::METADATA_NONE) return "";
+  if (info.metadata() == HostInfo::METADATA_NONE)
+    return info.host().witness() ? "idle witness" : "";
   if (info.host().witness() && info.metadata() == HostInfo::METADATA_FOLLOWER) return "witness";
   const std::string& name = HostInfo::Metadata_Name(info.metadata());
   return absl::AsciiStrToLower(name.substr(name.find('_') + 1));

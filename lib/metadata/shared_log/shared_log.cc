@@ -44,7 +44,7 @@ absl::Status WhyUnknown(const std::vector<env::SharedStore::KeyValue>& tail) {
   }
   return absl::FailedPreconditionError(
       "this metadata daemon was removed ('metadata remove'): to add it again, delete its directory "
-      "and run 'metadata add'");
+      "and run 'metadata add'; if its host was removed, run 'cluster leave' there instead");
 }
 
 absl::Status NotKnown() {

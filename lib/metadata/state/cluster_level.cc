@@ -48,6 +48,13 @@ absl::Status CheckRaise(const Records& r, const RaiseClusterLevel& c) {
                            first, " forget'"));
 }
 
+absl::Status CheckHasLevel(const Records& r, uint32_t level) {
+  if (level <= ClusterLevel(r)) return absl::OkStatus();
+  return Busy(absl::StrCat("this needs feature level ", level,
+                           " of the cluster, which is at level ", ClusterLevel(r),
+                           "; 'metadata level' shows how to raise it"));
+}
+
 absl::Status CheckKnowsLevel(const Records& r, uint32_t known) {
   if (std::max(known, model::kClusterLevelMin) >= ClusterLevel(r)) return absl::OkStatus();
   return InvalidParam(

@@ -35,6 +35,11 @@ absl::Status CheckNewcomer(const Records& r, const Host& host, const std::string
   const auto runs_there = [&name](const auto& entry) { return entry.second.host() == name; };
   const bool has_daemons = std::ranges::any_of(r.nodes.all(), runs_there) ||
                            std::ranges::any_of(r.clients.all(), runs_there);
+  if (host.witness() && host.enrollment().address() != address) {
+    return ObjectExists(absl::StrCat("host ", name, " is the witness, at ",
+                                     host.enrollment().address(), "; to replace it, first run ",
+                                     "'storpoolctl host ", name, " remove force'"));
+  }
   if ((has_daemons || host.has_enrollment()) && host.enrollment().address() != address) {
     return ObjectExists(
         absl::StrCat("the cluster has another host named ", name,

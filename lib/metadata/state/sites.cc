@@ -93,7 +93,7 @@ absl::Status CheckNoOtherWitness(const Records& r, const std::string& host) {
   if (witness == nullptr || witness->name() == host) return absl::OkStatus();
   return ObjectExists(absl::StrCat("host ", witness->name(), " is the cluster's witness, and a ",
                                    "second one adds no safety; to replace it, first run ",
-                                   "'storpoolctl host ", witness->name(), " remove force noWait'"));
+                                   "'storpoolctl host ", witness->name(), " remove force'"));
 }
 
 absl::Status CheckSiteName(const std::string& name) {

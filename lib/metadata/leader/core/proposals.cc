@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/metadata/leader/core/live_checks.h"
+#include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/command_level.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/table_size.h"
@@ -46,9 +47,7 @@ absl::Status Proposals::PrepareLevel(const Command& command) {
     SP_RETURN_IF_ERROR(context_.state.CheckRaise(command.raise_cluster_level()));
     return log_.RequireLevel(level);
   }
-  return Busy(absl::StrCat("this needs feature level ", level,
-                           " of the cluster, which is at level ", context_.state.cluster_level(),
-                           "; 'metadata level' shows how to raise it"));
+  return CheckHasLevel(context_.state.records(), level);
 }
 
 void Proposals::Append(uint64_t number, std::string bytes, ProposalDone done) {

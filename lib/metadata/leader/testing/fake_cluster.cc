@@ -86,8 +86,9 @@ FakeNode& FakeCluster::AddNode(uint32_t id, std::vector<uint32_t> disk_ids,
   return added;
 }
 
-FakeClient& FakeCluster::AddClient(uint32_t id) {
+FakeClient& FakeCluster::AddClient(uint32_t id, const std::string& host) {
   clients_[id] = std::make_unique<FakeClient>(*this, id);
+  clients_[id]->host = host;
   clients_[id]->Start();
   return *clients_[id];
 }

@@ -186,7 +186,7 @@ class FakeCluster {
   void Init();
   // With one disk each, id = node * 10, started.
   FakeNode& AddNode(uint32_t id, std::vector<uint32_t> disk_ids = {}, const std::string& host = "");
-  FakeClient& AddClient(uint32_t id);
+  FakeClient& AddClient(uint32_t id, const std::string& host = "");
   FakeNode& node(uint32_t id) { return *nodes_.at(id); }
   FakeClient& client(uint32_t id) { return *clients_.at(id); }
   // Initialised, three nodes, group "default", template "t" of that replication.
