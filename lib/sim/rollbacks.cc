@@ -12,6 +12,7 @@ constexpr int kRollbacksPerRun = 2;
 constexpr Duration kRollbackPatience = Duration::Seconds(150);
 // Metadata has noticed every fault by then, and its copy has reached the disks.
 constexpr Duration kWitnessTime = Duration::Seconds(7);
+constexpr Duration kLastChangeTime = Duration::Seconds(2);  // for the copy alone
 
 }  // namespace
 
@@ -162,7 +163,15 @@ absl::Status Rollbacks::AwaitOperator() {
 }
 
 absl::Status Rollbacks::AwaitWitnesses() {
-  cluster_.Await(kWitnessTime, [] { return false; });
+  // A snapshot that waits for a disk ends only when that is back.
+  SimMetadata& metadata = cluster_.metadata();
+  const Instant began = cluster_.world().now();
+  Instant busy_at = began;
+  cluster_.Await(kRollbackPatience, [&] {
+    const Instant now = cluster_.world().now();
+    if (metadata.ready() && !metadata.leader().state().operations().empty()) busy_at = now;
+    return now - began >= kWitnessTime && now - busy_at >= kLastChangeTime;
+  });
   const absl::Status healthy = cluster_.AwaitHealthy(kRollbackPatience);
   if (healthy.ok()) return healthy;
   return absl::UnavailableError("I8, healing: " + std::string(healthy.message()));
