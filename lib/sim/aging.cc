@@ -61,7 +61,12 @@ class Aging {
     update.set_propagate(true);
     for (const std::string& name : cluster_.templates()) {
       update.set_name(name);
-      SP_RETURN_IF_ERROR(RunCommand(cluster_, update));
+      absl::Status updated = RunCommand(cluster_, update);
+      // With sites, the lead moves to where the only copies are (6.19).
+      if (!updated.ok() && cluster_.options().layout != Layout::kNoSites) {
+        updated = RunCommand(cluster_, update);
+      }
+      SP_RETURN_IF_ERROR(updated);
     }
     SP_RETURN_IF_ERROR(Write());
     return AwaitThat(cluster_, "the replication has changed",

@@ -9,6 +9,8 @@ namespace storpool::metadata {
 namespace {
 
 constexpr Duration kCutShowsWithin = Duration::Millis(2500);
+// With a third site, the choice of the one that leaves can still be undone.
+constexpr Duration kCutAmongThreeWaits = Duration::Seconds(1);
 
 using SitePair = std::pair<std::string, std::string>;
 
@@ -102,10 +104,11 @@ ChainCompany CompanyOf(const State& state, const BadLinks& links, Instant now) {
     if (site == other || site.empty() || other.empty()) return false;
     return cut_off.contains(site) || cut_off.contains(other) || now - since < kCutShowsWithin;
   };
+  const Duration cut_waits = sites.all().size() > 2 ? kCutAmongThreeWaits : kCutShowsWithin;
   std::set<std::string> due;
   for (const NodePair& ends : apart) {
     const SitePair pair(sites.OfNode(ends.first), sites.OfNode(ends.second));
-    if (pair.first == pair.second || now - links.BadSince(ends) < kCutShowsWithin) continue;
+    if (pair.first == pair.second || now - links.BadSince(ends) < cut_waits) continue;
     due.insert({pair.first, pair.second});
   }
   std::erase_if(apart, [&](const NodePair& ends) {
