@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
-#include <optional>
+#include <memory>
 #include <string>
 #include <tuple>
 #include <variant>
@@ -62,7 +62,8 @@ INSTANTIATE_TEST_SUITE_P(
 class TwoSitesTest : public testing::Test {
  protected:
   void Start(const ClusterOptions& options = OptionsWithSites(Layout::kTwoSites)) {
-    ASSERT_EQ(cluster_.emplace(options).SetUp(), absl::OkStatus());
+    cluster_ = std::make_unique<Cluster>(options);
+    ASSERT_EQ(cluster_->SetUp(), absl::OkStatus());
     ASSERT_EQ(MoveLeaderTo(*cluster_, 0), absl::OkStatus());
     cluster_->load().Run(true);
     Pass(1);
@@ -70,7 +71,7 @@ class TwoSitesTest : public testing::Test {
   void Pass(int seconds) {
     cluster_->Await(Duration::Seconds(seconds), [] { return false; });
   }
-  std::optional<Cluster> cluster_;
+  std::unique_ptr<Cluster> cluster_;
 };
 
 TEST_F(TwoSitesTest, TheSiteWithTheCurrentCopiesTakesTheLeadBack) {
