@@ -171,7 +171,14 @@ absl::StatusOr<bool> AwaitMetadataRole(const StandbyOptions& options) {
 bool AwaitRetirement(const StandbyOptions& options) {
   while (options.pause(kPollWhileRunning)) {
     const auto answer = ConnectAsStandby(options)->Ask(StatusRequestOf(options), kRetirementPollMs);
-    if (!answer.ok() || !(answer->retires() || IsRetiring(options))) continue;
+    if (!answer.ok()) continue;
+    // A removal that got as far as the etcd member shows as growth, and must be finished. Any other
+    // failed one is given up, or the daemon would stop again and again although it is needed.
+    if (!answer->retires() && !(answer->growing() && IsRetiring(options))) {
+      std::error_code ignored;  // The next poll tries again.
+      std::filesystem::remove(RetiringPath(options), ignored);
+      continue;
+    }
     const absl::Status noted = env::WriteFileDurably(RetiringPath(options), "");
     options.log->Log(noted.ok() ? env::LogLevel::kInfo : env::LogLevel::kWarning, "standby",
                      noted.ok() ? "giving up the metadata role to a host in another site"
