@@ -101,6 +101,16 @@ TEST_F(TwoSitesTest, TheSiteWithTheVolumesStaysAfterADataCut) {
   EXPECT_LT(cluster_->load().counts().longest, Duration::Seconds(8));
 }
 
+TEST_F(TwoSitesTest, TheHostThatItsOwnClientCannotReachLeaves) {
+  Start(OptionsWithSites(Layout::kTwoHosts));
+  for (const char* other : {"node2", "client1"}) {
+    cluster_->FailLink("node1", other, env::LinkFault::kNoRoute);
+  }
+  Pass(15);
+  EXPECT_LT(cluster_->load().OldestRequestAge(), Duration::Seconds(1));
+  EXPECT_LT(cluster_->load().counts().longest, Duration::Seconds(8));
+}
+
 TEST_F(TwoSitesTest, OneNodeWithoutItsUplinkLeavesAlone) {
   Start();
   for (const char* other : {"node2", "node4"}) {

@@ -5,9 +5,8 @@
 // silent again and again, each time for less, is not heard for half as long again in all. Nobody is
 // ejected for silence in the first ejection time after start, nor after this process itself stood
 // still; when more than a third of the nodes fall silent together, it waits three times as long,
-// unless they are of one site and it hears the others. A
-// refusal is evidence at any age of this process, of a node that it has heard: one that it has not
-// may just be starting.
+// unless they are of one site and it hears the others. A refusal is evidence at any age of this
+// process, of a node that it has heard: one that it has not may just be starting.
 #pragma once
 
 #include <cstdint>
