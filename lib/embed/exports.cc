@@ -92,7 +92,7 @@ VolumeId Exports::FindVolume(std::string_view name) const {
     const client::Volume& volume = *exported.volume;
     const bool meant =
         name == volume.name() || (name.starts_with('~') && name.substr(1) == volume.global_id());
-    if (meant && !exported.leaving) return id;
+    if (meant && exported.CanBeOpened()) return id;
   }
   return VolumeId();
 }
@@ -113,7 +113,7 @@ ClientServer::Device Exports::FindDevice(std::string_view name) {
 
 ClientServer::Device Exports::FindDevice(VolumeId id) {
   const auto it = volumes_.find(id);
-  return it == volumes_.end() || it->second.leaving ? nullptr : it->second.device;
+  return it != volumes_.end() && it->second.CanBeOpened() ? it->second.device : nullptr;
 }
 
 void Exports::AwaitRegistered(Duration timeout, Waiters::Done done) {
@@ -172,7 +172,7 @@ std::vector<std::string> Exports::List() {
   std::vector<std::string> names;
   if (server_.router() != nullptr) names = server_.router()->ListElsewhere();
   for (const auto& [id, exported] : volumes_) {
-    if (!exported.leaving) names.push_back(exported.volume->name());
+    if (exported.CanBeOpened()) names.push_back(exported.volume->name());
   }
   return names;
 }

@@ -85,6 +85,9 @@ class Exports final : public client::ClientEvents, public nbd::ExportDirectory {
     const client::Volume* volume;
     std::shared_ptr<block::SwitchDevice> device;
     bool leaving = false;  // its detach goes on: nothing new is started
+
+    // A session that a node has fenced fails its requests a tick before OnGone.
+    bool CanBeOpened() const { return !leaving && volume->ended().ok(); }
   };
 
   bool IsElsewhere(std::string_view name);

@@ -148,6 +148,15 @@ TEST_F(ExportsTest, AVolumeIsFoundByItsNameAndByItsGlobalId) {
   EXPECT_TRUE(exports_.List().empty());
 }
 
+// A program that is told of the fence may open the volume again at once.
+TEST_F(ExportsTest, AFencedVolumeIsNotFoundEvenBeforeTheClientClosesIt) {
+  Tell({{1, "db1", kMib}});
+  client_.FindVolume("db1")->End(absl::AbortedError("fenced"));
+  EXPECT_EQ(exports_.FindDevice("db1"), nullptr);
+  EXPECT_EQ(exports_.FindDevice(VolumeId(1)), nullptr);
+  EXPECT_TRUE(exports_.List().empty());
+}
+
 TEST_F(ExportsTest, TheAddressOfAVolumeIsAUri) {
   Tell({{1, "#tmp", kMib}, {2, "a_b-c.d:e@f", kMib}});
   EXPECT_EQ(LastReady(1).device(), "nbd://test:10809/%23tmp");
