@@ -29,12 +29,19 @@ struct ClusterKey {
 // Numbered as WireEncryption in security.proto.
 enum class WireMode : uint8_t { kOff, kOutgoing, kRequired };
 
+// Of a restricted host.
+struct HostIdentity {
+  uint32_t client = 0;
+  uint64_t serial = 0;  // 0: it is a full member
+};
+
 struct ClusterKeys {
   ClusterKey used;
   std::optional<ClusterKey> also_accepted = std::nullopt;
   // Rises whenever a secret stops being accepted. Older connections must then close.
   uint64_t retirements = 0;
   WireMode wire = WireMode::kOff;
+  HostIdentity host = {};  // if the process is of one; `used` is then its host key (host_keys.h)
 
   // The oldest first.
   std::vector<ClusterKey> accepted() const {

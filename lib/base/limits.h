@@ -142,4 +142,8 @@ static_assert(kSessionsPerFrame * 64 <= kFrameBodyBytesMax);
 static_assert(kChunkBasesPerFrame * 24 <= kFrameBodyBytesMax);
 static_assert(kNamedChainsPerFrame * 8 <= kFrameBodyBytesMax);
 
+// Of a line that a client teaches a node: its layers, and separately its removed ones.
+inline constexpr uint32_t kHintLayersMax = 128;
+inline constexpr uint32_t kSealedLineBytesMax = 8192;
+
 }  // namespace storpool

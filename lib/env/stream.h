@@ -72,6 +72,8 @@ class Stream {
   virtual void Close() = 0;
   virtual std::string peer_address() const = 0;
   virtual bool is_encrypted() const { return false; }
+  // Of the shared key with which an accepted stream is secured; empty if there is none.
+  virtual std::string key_name() const { return ""; }
 };
 
 class Listener {

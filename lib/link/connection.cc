@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
+#include "lib/base/host_keys.h"
 #include "lib/base/reactor_address.h"
 #include "lib/model/client_ids.h"
 
@@ -64,6 +65,16 @@ Connection::~Connection() {
 
 ClusterKeys Connection::keys() const {
   return local_.keyring == nullptr ? ClusterKeys{{local_.secret_key}} : local_.keyring->keys();
+}
+
+std::vector<ClusterKey> Connection::KeysForPeer() const {
+  const ClusterKeys now = keys();
+  std::vector<ClusterKey> all = {now.used};
+  if (now.also_accepted) all.push_back(*now.also_accepted);
+  if (peer_.serial == 0) return all;
+  const auto named = std::ranges::find(all, peer_.secret_number, &ClusterKey::number);
+  if (named == all.end()) return {};
+  return {{HostKeyOf(*named, peer_host()), named->number}};
 }
 
 // Every connection from before a retirement closes, whichever secret its peer proved: a holder of
@@ -135,6 +146,15 @@ absl::Status Connection::CheckPeer(const wire::Hello& hello) const {
         "it speaks protocols ", hello.protocol_min, " to ", hello.protocol_max, ", we speak ",
         local_.self.protocol_min, " to ", local_.self.protocol_max, ": upgrade the older one"));
   }
+  // Else a restricted host could relay the proof of another peer over its own TLS session.
+  const std::string key_name = stream_->key_name();
+  if (accepted_ && key_name.starts_with(kHostKeyNamePrefix) &&
+      key_name != NameOfHostKey({hello.client.value(), hello.serial}, hello.secret_number)) {
+    return absl::PermissionDeniedError("its hello is not that of the host whose TLS key it uses");
+  }
+  if (hello.serial != 0 && (!accepted_ || hello.node.value() > kNodeReactorsMax)) {
+    return absl::PermissionDeniedError("a restricted host can only connect as a client");
+  }
   const bool known =
       hello.is_client ? model::IsClientId(hello.client.value())
                       : hello.node.value() <= kNodeIdMax && hello.node_reactor() < kNodeReactorsMax;
@@ -146,6 +166,9 @@ absl::Status Connection::OnHello(const wire::Hello& hello) {
   SP_RETURN_IF_ERROR(CheckPeer(hello));
   if (accepted_ && state_ == State::kAwaitHello) {
     peer_ = hello;
+    if (KeysForPeer().empty()) {
+      return absl::PermissionDeniedError("its host key is of a secret that is not accepted");
+    }
     SendKeepAlives(kProbeBytes);
     SendHello(true);
     state_ = State::kAwaitProof;
@@ -157,8 +180,9 @@ absl::Status Connection::OnHello(const wire::Hello& hello) {
   const auto is_proved = [&](const ClusterKey& key) {
     return EqualDigests(hello.proof, ProofOf(key, hello, !accepted_));
   };
-  if (std::ranges::none_of(keys().accepted(), is_proved)) {
-    return absl::PermissionDeniedError("its cluster secret does not match");
+  if (std::ranges::none_of(KeysForPeer(), is_proved)) {
+    return absl::PermissionDeniedError(hello.serial == 0 ? "its cluster secret does not match"
+                                                         : "its host key does not match");
   }
   if (!accepted_) SendHello(true);
   BecomeReady();
@@ -194,7 +218,12 @@ void Connection::SendHello(bool with_proof) {
   wire::Hello hello = local_.self;
   hello.nonce = nonce_;
   hello.proof = {};
-  if (with_proof) hello.proof = ProofOf(keys().used, hello, accepted_);
+  if (const ClusterKeys now = keys(); now.host.serial != 0) {
+    hello.serial = now.host.serial;
+    hello.secret_number = now.used.number;
+  }
+  const std::vector<ClusterKey> usable = KeysForPeer();
+  if (with_proof && !usable.empty()) hello.proof = ProofOf(usable.front(), hello, accepted_);
   uint8_t head[wire::kFrameHeadBytesMax];
   wire::Payload payload;
   const size_t head_bytes = wire::Encode(hello, local_.pool, head, payload);

@@ -84,6 +84,9 @@ class Connection : private env::StreamHandler, private wire::FrameReader::Sink {
   bool Takes(wire::FrameType type) const { return wire::ProtocolOf(type) <= protocol_; }
   // The other side, once ready: who it has proved to be.
   const wire::Hello& peer() const { return peer_; }
+  // With serial 0 unless it is a restricted host.
+  HostIdentity peer_host() const { return {peer_.client.value(), peer_.serial}; }
+  ClusterKeys keys() const;  // of this process, now
   // For logs: "node 3 at 10.0.0.3:3761".
   std::string peer_name() const;
   size_t unsent_bytes() const { return stream_->unsent_bytes(); }
@@ -105,7 +108,8 @@ class Connection : private env::StreamHandler, private wire::FrameReader::Sink {
   void SendKeepAlives(size_t size_bytes);
   absl::Status OnHello(const wire::Hello& hello);
   absl::Status CheckPeer(const wire::Hello& hello) const;
-  ClusterKeys keys() const;
+  // Those that prove something on this connection; ours is made with the first. May be none.
+  std::vector<ClusterKey> KeysForPeer() const;
   absl::Status CheckKeyring() const;
   Digest ProofOf(const ClusterKey& key, const wire::Hello& who, bool by_acceptor) const;
   void BecomeReady();

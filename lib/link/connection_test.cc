@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "gtest/gtest.h"
+#include "lib/base/host_keys.h"
 #include "lib/base/random.h"
 #include "lib/env/memory/manual_reactor.h"
 #include "lib/env/memory/memory_network.h"
@@ -63,6 +64,16 @@ class ConnectionTest : public testing::Test {
     Connect({1, 1}, {1, 1});
   }
 
+  // As client `id` of a restricted host.
+  bool ConnectsAsHost(uint16_t id, const ClusterKeys& keys) {
+    local1_.self.is_client = true;
+    local1_.self.client = ClientId(id);
+    keys1.now = keys;
+    listener_ = nullptr;
+    Connect({5, 5}, {5, 5});
+    return two->ready();
+  }
+
   TestKeyring keys1, keys2;
 
  private:
@@ -94,6 +105,19 @@ TEST_F(ConnectionTest, MembersAtMostOnePhaseOfARotationApartConnect) {
       EXPECT_EQ(two->ready(), std::abs(i - j) <= 1) << i << " to " << j;
     }
   }
+}
+
+TEST_F(ConnectionTest, AHostKeyProvesOnlyItsOwnClientAndSerial) {
+  const ClusterKey old{SecretKey("old"), 1}, next{SecretKey("next"), 2};
+  const ClusterKey key{HostKeyOf(old, {7, 100}), 1};
+  keys2.now = {next, old};
+  EXPECT_TRUE(ConnectsAsHost(7, {.used = key, .host = {7, 100}}));
+  EXPECT_EQ(two->peer_host().serial, 100u);
+  EXPECT_FALSE(ConnectsAsHost(8, {.used = key, .host = {8, 100}}));
+  EXPECT_FALSE(ConnectsAsHost(7, {.used = key, .host = {7, 101}}));
+  EXPECT_FALSE(ConnectsAsHost(7, {.used = key})) << "as a full member";
+  keys2.now = {next};
+  EXPECT_FALSE(ConnectsAsHost(7, {.used = key, .host = {7, 100}}));
 }
 
 TEST_F(ConnectionTest, ARetirementClosesIt) {

@@ -53,5 +53,7 @@ inline constexpr uint32_t kHostAddressLevel = 5;
 inline constexpr uint32_t kLateCopiesLevel = 5;
 inline constexpr uint32_t kDirectReadsLevel = 5;
 inline constexpr uint32_t kSitesLevel = 5;
+inline constexpr uint32_t kProjectsLevel = 5;
+inline constexpr uint32_t kRestrictedHostsLevel = 5;
 
 }  // namespace storpool::model

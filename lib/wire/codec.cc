@@ -64,6 +64,8 @@ constexpr TypeInfo kTypes[] = {
     {FrameType::kNoticeBatch, "NoticeBatch"},
     {FrameType::kWriteClaim, "WriteClaim"},
     {FrameType::kDirectRead, "DirectRead"},
+    {FrameType::kGrant, "Grant"},
+    {FrameType::kSealedLine, "SealedLine"},
 };
 constexpr size_t kTypeCount = std::variant_size_v<Message>;
 static_assert(std::size(kTypes) == kTypeCount);
@@ -281,6 +283,8 @@ SP_ENCODE(VoteAnswer)
 SP_ENCODE(NoticeBatch)
 SP_ENCODE(WriteClaim)
 SP_ENCODE(DirectRead)
+SP_ENCODE(Grant)
+SP_ENCODE(SealedLine)
 #undef SP_ENCODE
 
 }  // namespace storpool::wire

@@ -57,6 +57,8 @@ enum class FrameType : uint8_t {
   kNoticeBatch = 41,
   kWriteClaim = 42,
   kDirectRead = 43,
+  kGrant = 44,
+  kSealedLine = 45,
   kKeepAlive = 255,  // says only that the sender lives; never a Message
 };
 
@@ -67,7 +69,7 @@ constexpr uint16_t ProtocolOf(FrameType type) {
   if (type == FrameType::kCompareRequest) return 2;
   if (type <= FrameType::kSummaryAnswer) return 3;
   if (type <= FrameType::kNoticeBatch) return 4;
-  if (type <= FrameType::kDirectRead) return 5;
+  if (type <= FrameType::kSealedLine) return 5;
   return UINT16_MAX;  // a newer type without a line above can never be sent
 }
 

@@ -20,6 +20,26 @@ void Fields(A& a, M& m) {
   a.Bytes(m.cluster), a.Bytes(m.nonce), a.Bytes(m.proof);
   a(m.is_client), a(m.node), a(m.client), a(m.process);
   a.List(m.disks, 18, false, [](A& l, auto& d) { l(d.disk), l(d.store), l(d.incarnation); });
+  bool is_restricted = m.serial != 0;
+  if constexpr (!A::kWriting) is_restricted = m.is_client && !a.AtEnd();
+  if (!is_restricted) return;
+  a(m.serial), a(m.secret_number);
+  if (m.serial == 0) a.Fail();
+}
+
+template <class A, Is<Grant> M>
+void Fields(A& a, M& m) {
+  auto& grant = m.grant;
+  SessionFields(a, grant.key.session);
+  a(grant.key.lineage), a(grant.key.layer), a(grant.writes), a(grant.table), a(grant.first_chains);
+  a.Bytes(m.seal);
+}
+
+template <class A, Is<SealedLine> M>
+void Fields(A& a, M& m) {
+  a.Bytes(m.seal);
+  a.List(m.line, 1, false, [](A& l, auto& byte) { l(byte); });
+  if (m.line.size() > kSealedLineBytesMax) a.Fail();
 }
 
 template <class A, Is<WriteRequest> M>

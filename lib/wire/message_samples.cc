@@ -108,6 +108,17 @@ class Sampler {
     Bytes(m.cluster), Bytes(m.nonce), Bytes(m.proof);
     m.disks.resize(random_.Below(4));
     for (DiskHere& d : m.disks) Set(d.disk, d.store, d.incarnation);
+    if (m.is_client && m.disks.empty()) Set(m.serial, m.secret_number);
+  }
+  void Make(Grant& m) {
+    m.grant.key.session = AnySession();
+    Set(m.grant.key.lineage, m.grant.key.layer, m.grant.writes, m.grant.table);
+    Set(m.grant.first_chains);
+    Bytes(m.seal);
+  }
+  void Make(SealedLine& m) {
+    m.line.resize(random_.Below(100));
+    Bytes(m.line), Bytes(m.seal);
   }
   void Make(WriteRequest& m) {
     Set(m.chain, m.epoch, m.number, m.answered_below, m.attempt, m.line_version);

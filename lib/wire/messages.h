@@ -27,37 +27,9 @@
 #include "lib/base/types.h"
 #include "lib/model/chain_config.h"
 #include "lib/model/line.h"
+#include "lib/wire/connection_messages.h"
 
 namespace storpool::wire {
-
-inline constexpr uint16_t kProtocolMin = 1;
-inline constexpr uint16_t kProtocolMax = 5;
-
-// ---- Connection ----------------------------------------------------------------------------
-
-struct DiskHere {
-  DiskId disk;
-  StoreId store;
-  Incarnation incarnation;
-};
-
-// The first frame in each direction (design 6.3). `proof` is a keyed digest of both nonces with
-// the cluster secret; a wrong one closes the connection.
-struct Hello {
-  uint16_t protocol_min = kProtocolMin, protocol_max = kProtocolMax;
-  std::array<uint8_t, 16> cluster = {};
-  std::array<uint8_t, 16> nonce = {};
-  std::array<uint8_t, 32> proof = {};  // zero in the first Hello of the connecting side
-  bool is_client = false;
-  NodeId node;      // !is_client
-  ClientId client;  // is_client
-  Incarnation process;
-  std::vector<DiskHere> disks;
-
-  // A node sends the index of its reactor in `client`.
-  uint32_t node_reactor() const { return client.value(); }
-  void set_node_reactor(uint32_t index) { client = ClientId(static_cast<uint16_t>(index)); }
-};
 
 // ---- Client and member ---------------------------------------------------------------------
 
@@ -484,6 +456,6 @@ using Message =
                  CreditAsk, CreditGrant, SyncOpen, SyncBegin, SyncStream, SyncScan, SyncChunkEnd,
                  SyncScanEnd, SyncAck, SyncEnd, RepairRead, RepairAnswer, CompareRequest,
                  SummaryAsk, SummaryAnswer, VoteNotice, VoteAsk, VoteAnswer, NoticeBatch,
-                 WriteClaim, DirectRead>;
+                 WriteClaim, DirectRead, Grant, SealedLine>;
 
 }  // namespace storpool::wire

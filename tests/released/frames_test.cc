@@ -37,6 +37,18 @@ class Values {
     set_(m.disks[0].disk, m.disks[0].store, m.disks[0].incarnation);
     return m;
   }
+  Message Of(Grant m) {
+    m.grant.key.session = OneSession();
+    set_(m.grant.key.lineage, m.grant.key.layer, m.grant.table, m.grant.first_chains);
+    m.grant.writes = true;
+    for (uint8_t& byte : m.seal) set_(byte);
+    return m;
+  }
+  Message Of(SealedLine m) {
+    m.line = {1, 2, 3};
+    for (uint8_t& byte : m.seal) set_(byte);
+    return m;
+  }
   Message Of(WriteRequest m) {
     set_(m.chain, m.epoch, m.number, m.answered_below, m.attempt, m.line_version);
     set_(m.lineage, m.chunk, m.layer);
@@ -370,6 +382,14 @@ TEST(ReleasedFrames, EachTypeIsUnderstoodAsReleased) {
     const Frame again = Encoded(*decoded, pool);
     EXPECT_EQ(again.head + again.payload, released);
   }
+}
+
+TEST(ReleasedFrames, HelloOfARestrictedHost) {
+  BufferPool pool;
+  Hello hello = std::get<Hello>(ValueOf(0, pool));
+  hello.serial = 0x0102030405060708;
+  hello.secret_number = 0x090a0b0c;
+  Golden().Expect("restricted-hello", GoldenPartOf(Encoded(hello, pool)));
 }
 
 TEST(ReleasedFrames, KeepAlive) {

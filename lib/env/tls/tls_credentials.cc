@@ -10,9 +10,12 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "lib/base/check.h"
 #include "lib/base/hex.h"
+#include "lib/base/host_keys.h"
 #include "lib/env/tls/openssl_objects.h"
 
 namespace storpool::env {
@@ -20,6 +23,24 @@ namespace {
 
 std::string NameOfKey(const ClusterKey& key) {
   return key.number == 1 ? "storpool member" : absl::StrCat("storpool member ", key.number);
+}
+
+std::string DataPathKey(const Digest& key) {
+  return std::string(AsText(KeyedDigest(key, "the key of the data path")));
+}
+
+// Empty unless `name` is that of a restricted host's key under one of the secrets.
+std::string DataPathKeyOfHost(const std::string& name, const std::vector<ClusterKey>& secrets) {
+  const std::vector<std::string> words = absl::StrSplit(name, ' ');
+  HostIdentity host;
+  if (words.size() != 4 || !absl::SimpleAtoi(words[1], &host.client) ||
+      !absl::SimpleAtoi(words[2], &host.serial) || host.serial == 0) {
+    return "";
+  }
+  for (const ClusterKey& secret : secrets) {
+    if (name == NameOfHostKey(host, secret.number)) return DataPathKey(HostKeyOf(secret, host));
+  }
+  return "";
 }
 
 int ChooseHttp2(SSL*, const uint8_t** chosen, uint8_t* chosen_bytes, const uint8_t* offered,
@@ -94,10 +115,14 @@ std::shared_ptr<const TlsCredentials> TlsCredentials::Showing(
 
 std::shared_ptr<const TlsCredentials> TlsCredentials::OfMembers(const ClusterKeys& keys) {
   const std::shared_ptr<TlsCredentials> made(new TlsCredentials(false));
-  for (const ClusterKey& key : keys.accepted()) {
-    made->keys_[NameOfKey(key)] = AsText(KeyedDigest(key.key, "the key of the data path"));
+  if (keys.host.serial == 0) {
+    made->secrets_ = keys.accepted();
+    for (const ClusterKey& key : made->secrets_) made->keys_[NameOfKey(key)] = DataPathKey(key.key);
+    made->offered_ = NameOfKey(keys.used);
+  } else {
+    made->offered_ = NameOfHostKey(keys.host, keys.used.number);
+    made->keys_[made->offered_] = DataPathKey(keys.used.key);
   }
-  made->offered_ = NameOfKey(keys.used);
   SSL_CTX_set_min_proto_version(made->context_, TLS1_3_VERSION);
   SP_CHECK(SSL_CTX_set_ciphersuites(made->context_, "TLS_AES_128_GCM_SHA256") == 1);
   SSL_CTX_set_psk_server_callback(made->context_, &TlsCredentials::FindKey);
@@ -157,9 +182,13 @@ unsigned TlsCredentials::FindKey(SSL* ssl, const char* name, unsigned char* key,
                                  unsigned key_bytes_max) {
   const auto* self = static_cast<const TlsCredentials*>(SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl)));
   const auto found = self->keys_.find(name);
-  if (found == self->keys_.end() || found->second.size() > key_bytes_max) return 0;
-  std::ranges::copy(found->second, key);
-  return static_cast<unsigned>(found->second.size());
+  const std::string bytes =
+      found != self->keys_.end() ? found->second : DataPathKeyOfHost(name, self->secrets_);
+  if (bytes.empty() || bytes.size() > key_bytes_max) return 0;
+  // The handshake goes on with the first key that is found, or fails.
+  if (auto* used = static_cast<std::string*>(SSL_get_app_data(ssl))) *used = name;
+  std::ranges::copy(bytes, key);
+  return static_cast<unsigned>(bytes.size());
 }
 
 unsigned TlsCredentials::OfferKey(SSL* ssl, const char* /*hint*/, char* name,

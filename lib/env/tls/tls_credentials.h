@@ -29,7 +29,8 @@ class TlsCredentials {
   // `authority`, in PEM form, unless that is empty.
   static std::shared_ptr<const TlsCredentials> Showing(
       std::shared_ptr<ServerCertificate> certificate, const std::string& authority);
-  // Either end of a connection between two that have the cluster's secret. Knows no dates.
+  // Either end of a connection between two that have the cluster's secret, or between one
+  // of those and a restricted host. Knows no dates.
   static std::shared_ptr<const TlsCredentials> OfMembers(const ClusterKeys& keys);
   TlsCredentials(const TlsCredentials&) = delete;
   TlsCredentials& operator=(const TlsCredentials&) = delete;
@@ -51,6 +52,7 @@ class TlsCredentials {
   ssl_ctx_st* context_;
   bool verifies_peers_;                      // by their certificates
   std::map<std::string, std::string> keys_;  // by name
+  std::vector<ClusterKey> secrets_;          // from which those of restricted hosts derive
   std::string offered_;                      // the name of the key that a client uses
 };
 

@@ -55,6 +55,7 @@ absl::Status TlsStream::Begin() {
   credentials_ = *std::move(credentials);
   ssl_ = SSL_new(credentials_->context());
   SP_CHECK(ssl_ != nullptr);
+  SSL_set_app_data(ssl_, &key_name_);
   SSL_set_bio(ssl_, NewBio(), NewBio());
   // Else a server that shows any certificate in place of the shared key would be taken.
   if (connecting_) SSL_set_verify(ssl_, SSL_VERIFY_PEER, nullptr);

@@ -57,6 +57,7 @@ class TlsStream final : public Stream, public StreamHandler {
   void Close() override;
   std::string peer_address() const override { return inner_->peer_address(); }
   bool is_encrypted() const override { return has_begun(); }
+  std::string key_name() const override { return key_name_; }
 
   void OnConnected() override;
   void OnBytes(std::span<const uint8_t> bytes) override;
@@ -87,6 +88,7 @@ class TlsStream final : public Stream, public StreamHandler {
   // Since TLS has begun.
   std::shared_ptr<const TlsCredentials> credentials_;
   ssl_st* ssl_ = nullptr;
+  std::string key_name_;               // The credentials set it, as the application data of `ssl_`.
   std::span<const uint8_t> incoming_;  // during OnBytes: what OpenSSL has not taken yet
   size_t gathered_bytes_ = 0;
   std::array<uint8_t, kRecordBytes> gathered_;  // plain text of the next record to send

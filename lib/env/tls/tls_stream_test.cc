@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "lib/base/host_keys.h"
 #include "lib/base/random.h"
 #include "lib/env/memory/manual_reactor.h"
 #include "lib/env/memory/memory_network.h"
@@ -245,8 +246,11 @@ class MembersTest : public TlsStreamTest {
     connected.stream = here.Connect("a:2", &connected);
     reactor_.AdvanceBy(Duration::Millis(10));
     EXPECT_EQ(accepted.heard.empty(), !connected.closed.ok());
+    key_name_ = accepted.stream->key_name();
     return accepted.heard;
   }
+
+  std::string key_name_;  // as the server saw it
 
   const Credentials ours_ = TlsCredentials::OfMembers({{SecretKey("ours")}});
 };
@@ -261,6 +265,17 @@ TEST_F(MembersTest, OnlyThoseOfOneSecretMeet) {
       {.keyring = std::make_shared<FixedKeyring>(SecretKey("theirs")), .name = "x"});
   ASSERT_TRUE(certificate.ok());
   EXPECT_EQ(Meet(TlsCredentials::Showing(*certificate, ""), kAtOnce, ours_), "");
+}
+
+TEST_F(MembersTest, AHostKeyOpensOnlyUnderItsOwnName) {
+  constexpr TlsStream::Begins kAtOnce = TlsStream::Begins::kAtOnce;
+  const ClusterKey key{HostKeyOf({SecretKey("ours")}, {7, 100})};
+  const Credentials host = TlsCredentials::OfMembers({.used = key, .host = {7, 100}});
+  EXPECT_EQ(Meet(ours_, kAtOnce, host), "a secret text");
+  EXPECT_EQ(key_name_, NameOfHostKey({7, 100}, 1));
+  EXPECT_EQ(Meet(ours_, kAtOnce, TlsCredentials::OfMembers({.used = key, .host = {8, 100}})), "");
+  EXPECT_EQ(Meet(ours_, kAtOnce, TlsCredentials::OfMembers({.used = key})), "");
+  EXPECT_EQ(Meet(host, kAtOnce, ours_), "") << "it poses as a node";
 }
 
 }  // namespace
