@@ -186,6 +186,21 @@ struct Script {
     Change<MetadataRemoveRequest>("daemon: 'm2'");
   }
 
+  void ChangeTenants() {
+    Change<ProjectCreateRequest>("name: 'p'");
+    Change<ProjectUpdateRequest>("name: 'p' settings { objects: 9 }");
+    Change<ProjectAssignRequest>("project: 'p' volume: 'v'");
+    Change<ProjectAssignRequest>("project: 'p' volume: 'v' remove: true");
+    Change<ProjectDeleteRequest>("name: 'p'");
+    const JoinTokenRedeemRequest::Restriction restriction;
+    const JoinTokenRedeemRequest claim = api::SignJoinClaim(
+        OtherDaemons::kSigningKey, cluster.clock.WallSeconds() + 600, &restriction);
+    Change<RestrictedJoinRequest>(absl::StrCat("name: 'guest' token_digest: '",
+                                               std::string(32, 'd'), "' claim {",
+                                               claim.DebugString(), "}"));
+    Change<HostRevokeRequest>("name: 'guest'");
+  }
+
   void ChangeHardware() {
     Change<HostEnrollRequest>("name: 'new' address: 'new:7480'");
     Change<HostUpdateRequest>("name: 'new' rack: 'r'");
@@ -219,6 +234,7 @@ struct Script {
     ChangeSettings();
     ChangeBackups();
     ChangeAccess();
+    ChangeTenants();
     ChangeHardware();
     Change<MetadataRescanRequest>();
     cluster.Run(Duration::Seconds(10));

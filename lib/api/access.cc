@@ -7,6 +7,7 @@
 #include "lib/api/keys.h"
 #include "lib/api/roles.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/metadata/state/projects.h"
 
 namespace storpool::api {
 
@@ -20,6 +21,10 @@ void Admin::Call(const AccessStatusRequest&, Done<AccessStatusAnswer> done) {
     if (!standing.ok()) return done(standing.status());
     answer.set_who(standing->who);
     answer.set_role(standing->role);
+    if (const Project* project = metadata::FindProject(state(), standing->project)) {
+      answer.set_project(project->name());
+      answer.set_prefix(project->prefix());
+    }
   }
   done(std::move(answer));
 }
@@ -61,12 +66,14 @@ void Admin::Call(const TokenCreateRequest& request, Done<TokenCreateAnswer> done
   if (seed.empty()) seed = absl::StrCat(self_.entropy->Next(), "-", self_.entropy->Next());
   const auto text_of = [key = state().cluster().secret(), seed](const AccessToken& token) {
     return MakeToken({reinterpret_cast<const uint8_t*>(key.data()), key.size()},
-                     absl::StrCat(seed, " ", token.created_seconds()));
+                     absl::StrCat(seed, " ", token.created_seconds()),
+                     token.project().empty() ? kTokenPrefix : kProjectTokenPrefix);
   };
   metadata::Command command;
   metadata::TokenRecord& record = *command.mutable_create_token();
   record.mutable_token()->set_name(request.name());
   record.mutable_token()->set_role(request.role());
+  record.mutable_token()->set_project(request.project());
   record.mutable_token()->set_created_seconds(clock_.WallSeconds());
   if (request.lifetime_seconds() != 0) {
     record.mutable_token()->set_expires_seconds(record.token().created_seconds() +

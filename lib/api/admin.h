@@ -33,6 +33,7 @@ namespace storpool {
 class Volume;
 }  // namespace storpool
 namespace storpool::metadata {
+class AttachmentRecord;
 class Command;
 class CommandResult;
 class Leader;
@@ -109,6 +110,7 @@ class Admin final : public Commands {
   void Call(const HostUpdateRequest& request, Done<ChangeAnswer> done);
   void Call(const HostRemoveRequest& request, Done<ChangeAnswer> done);
   void Call(const HostForgetRequest& request, Done<ChangeAnswer> done);
+  void Call(const HostRevokeRequest& request, Done<HostRevokeAnswer> done);
   void Call(const ClusterShutdownRequest& request, Done<ClusterShutdownAnswer> done);
 
   void Call(const DiskListRequest& request, Done<DiskListAnswer> done);
@@ -133,6 +135,12 @@ class Admin final : public Commands {
   void Call(const RelocatorSetRequest& request, Done<ChangeAnswer> done);
   void Call(const RelocatorDisksRequest& request, Done<RelocatorDisksAnswer> done);
   void Call(const TaskListRequest& request, Done<TaskListAnswer> done);
+
+  void Call(const ProjectListRequest& request, Done<ProjectListAnswer> done);
+  void Call(const ProjectCreateRequest& request, Done<ChangeAnswer> done);
+  void Call(const ProjectUpdateRequest& request, Done<ChangeAnswer> done);
+  void Call(const ProjectDeleteRequest& request, Done<ChangeAnswer> done);
+  void Call(const ProjectAssignRequest& request, Done<ChangeAnswer> done);
 
   void Call(const VolumeListRequest& request, Done<VolumeListAnswer> done);
   void Call(const SnapshotListRequest& request, Done<VolumeListAnswer> done);
@@ -188,6 +196,7 @@ class Admin final : public Commands {
 
   void Call(const JoinTokenCreateRequest& request, Done<JoinTokenCreateAnswer> done);
   void Call(const JoinTokenRedeemRequest& request, Done<JoinTokenRedeemAnswer> done);
+  void Call(const RestrictedJoinRequest& request, Done<RestrictedJoinAnswer> done);
   void Call(const HostEnrollRequest& request, Done<HostEnrollAnswer> done);
   void Call(const StandbyStatusRequest& request, Done<StandbyStatusAnswer> done);
 
@@ -214,6 +223,11 @@ class Admin final : public Commands {
   const metadata::State& state() const;
   const metadata::LiveView& live() const;
   health::HostsView ViewOfHosts() const;
+  absl::StatusOr<HostInfo> InfoOfHost(const std::string& name) const;
+  absl::StatusOr<JoinTokenRedeemRequest::Restriction> RestrictionOf(
+      const JoinTokenCreateRequest& request) const;
+  absl::Status CheckClaim(const JoinTokenRedeemRequest& claim, bool is_restricted) const;
+  StatusAnswer StatusOfProject(const std::string& project) const;
   health::Findings OfIscsi() const;
   health::Findings OfStandbys(const MetadataStatusAnswer& status) const;
   // In the order of `status`.
@@ -231,14 +245,18 @@ class Admin final : public Commands {
   void Update(const VolumeUpdateRequest& request, Done<ChangeAnswer> done);
   // `snapshot`: only one, or only a volume.
   absl::StatusOr<Volume> Find(const std::string& name, std::optional<bool> snapshot) const;
+  // Below, `project` is the caller's, and what it does not own is left out. Empty: it has none.
   // The client of this name, if there is one, else the id that was given.
-  absl::StatusOr<uint32_t> FindClient(const std::string& name, uint32_t id) const;
+  absl::StatusOr<uint32_t> FindClient(const std::string& name, uint32_t id,
+                                      const std::string& project) const;
   // By name; those without one first, by id.
-  std::vector<const Volume*> ByName(bool snapshots) const;
-  const Volume* ParentOf(const Volume& volume) const;
-  VolumeInfoAnswer Describe(const Volume& volume) const;
-  VolumeListAnswer Describe(const VolumePage& page) const;
-  void DescribeSnapshot(const Volume& snapshot, VolumeInfoAnswer& info) const;
+  std::vector<const Volume*> ByName(bool snapshots, const std::string& project) const;
+  const Volume* ParentOf(const Volume& volume, const std::string& project) const;
+  VolumeInfoAnswer Describe(const Volume& volume, const std::string& project) const;
+  VolumeListAnswer Describe(const VolumePage& page, const std::string& project) const;
+  Attachment Describe(const metadata::AttachmentRecord& record, const std::string& project) const;
+  void DescribeSnapshot(const Volume& snapshot, const std::string& project,
+                        VolumeInfoAnswer& info) const;
   // When an operation on snapshots is over, done or given up; 0: at once. kCancelled if `caller`
   // has gone before.
   void AfterOperation(uint64_t operation, metadata::Caller caller,
@@ -246,11 +264,13 @@ class Admin final : public Commands {
   absl::Status FailureOf(uint64_t operation) const;
   ChangesPosition Now() const;
   // All after the answer's position, which moves on.
-  void AddChanges(const ChangesRequest& request, ChangesAnswer& answer) const;
+  void AddChanges(const ChangesRequest& request, const std::string& project,
+                  ChangesAnswer& answer) const;
   // Those with this number and later ones.
   void AddServices(const ChangesRequest& request, uint64_t from, ChangesAnswer& answer) const;
   void AddAlarms(const ChangesRequest& request, uint64_t after, ChangesAnswer& answer) const;
-  storpool::Change AsItIs(const metadata::ChangeHistory::Change& changed) const;
+  storpool::Change AsItIs(const metadata::ChangeHistory::Change& changed,
+                          const std::string& project) const;
   // A time that is asked for as an age becomes one of the wall clock (0: never).
   template <class Request>
   absl::Status ResolveDeleteTime(Request& request) const;

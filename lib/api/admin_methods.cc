@@ -39,6 +39,7 @@ constexpr AdminMethod kAdminMethods[] = {
     {"HostUpdate", kAdmin, kLogged, kAlways, kSpace},
     {"HostRemove", kAdmin, kLogged, kAlways},
     {"HostForget", kAdmin, kLogged, kWithId},
+    {"HostRevoke", kAdmin, kFollowed, kWithId},
     {"ClusterShutdown", kAdmin, kDirect, kNever},
 
     {"DiskList", kRead, kQuery, kAlways},
@@ -58,6 +59,12 @@ constexpr AdminMethod kAdminMethods[] = {
     {"TemplateCreate", kAdmin, kLogged, kWithId, kSpace},
     {"TemplateUpdate", kAdmin, kLogged, kWithId, kSpace},
     {"TemplateDelete", kAdmin, kLogged, kWithId},
+
+    {"ProjectList", kRead, kQuery, kAlways},
+    {"ProjectCreate", kAdmin, kLogged, kWithId, kSpace},
+    {"ProjectUpdate", kAdmin, kLogged, kAlways, kSpace},
+    {"ProjectDelete", kAdmin, kLogged, kWithId},
+    {"ProjectAssign", kAdmin, kLogged, kAlways, kSpace},
 
     {"VolumeList", kRead, kQuery, kAlways},
     {"SnapshotList", kRead, kQuery, kAlways},
@@ -109,6 +116,7 @@ constexpr AdminMethod kAdminMethods[] = {
 
     {"JoinTokenCreate", kCredentials, kDirect, kAlways, kSpace},
     {"JoinTokenRedeem", kJoinToken, kDirect, kAlways},
+    {"RestrictedJoin", kJoinToken, kFollowed, kAlways},
     {"HostEnroll", kCredentials, kFollowed, kAlways},
     {"StandbyStatus", kAdmin, kQuery, kAlways},
 
@@ -133,6 +141,18 @@ constexpr AdminMethod kAdminMethods[] = {
     {"BackupJobChange", kOperate, kComposed, kWithId},
 };
 
+// clang-format off
+constexpr std::string_view kOpenToProjects[] = {
+    "Status", "ServiceList", "TaskList", "Changes", "DiskList", "PlacementGroupList",
+    "TemplateList", "ProjectList", "AccessStatus", "ClusterLevel",
+    "VolumeList", "SnapshotList", "VolumeCreate", "VolumeInfo", "VolumeDescribe", "VolumeUpdate",
+    "VolumeDelete", "VolumeStatus", "VolumeFreeze", "VolumeRevert", "VolumeRebase",
+    "SnapshotCreate", "SnapshotChanges", "SpaceList", "VolumeUndelete", "TrashList", "TrashPurge",
+    "Attach", "Detach", "AttachReconnect", "AttachList", "Reassign", "ClientStatus",
+    "IscsiList", "IscsiChange",
+};
+// clang-format on
+
 #define SP_ADMIN_METHOD(method, Request, Answer)                                             \
   static_assert(                                                                             \
       std::ranges::count(kAdminMethods, std::string_view(#method), &AdminMethod::name) == 1, \
@@ -142,6 +162,10 @@ constexpr AdminMethod kAdminMethods[] = {
 #undef SP_ADMIN_METHOD
 
 }  // namespace
+
+bool AdminMethod::is_open_to_projects() const {
+  return std::ranges::count(kOpenToProjects, name) > 0;
+}
 
 std::span<const AdminMethod> AllAdminMethods() { return kAdminMethods; }
 

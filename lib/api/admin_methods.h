@@ -75,6 +75,9 @@ struct AdminMethod {
   Log log = Log::kReserve;
 
   bool is_query() const { return effect == Effect::kQuery; }
+  // Its fields have classes (lib/metadata/state/project_scope.h), and its handler shows a project
+  // only its own objects.
+  bool is_open_to_projects() const;
 };
 
 std::span<const AdminMethod> AllAdminMethods();

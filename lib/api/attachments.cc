@@ -11,6 +11,7 @@
 #include "lib/api/pages.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/projects.h"
 
 namespace storpool::api {
 namespace {
@@ -42,7 +43,8 @@ absl::StatusOr<Key> ReadPage(const std::string& page) {
 void Admin::Call(const AttachRequest& asked, Done<AttachAnswer> done) {
   const absl::StatusOr<Volume> volume = state().FindAttachable(asked.volume(), asked.snapshot());
   if (!volume.ok()) return done(volume.status());
-  const absl::StatusOr<uint32_t> client = FindClient(asked.client_name(), asked.client());
+  const absl::StatusOr<uint32_t> client =
+      FindClient(asked.client_name(), asked.client(), done.caller().project());
   if (!client.ok()) return done(client.status());
   AttachRequest request = asked;
   request.set_client(*client);
@@ -93,7 +95,8 @@ void Admin::Call(const AttachRequest& asked, Done<AttachAnswer> done) {
 void Admin::Call(const DetachRequest& asked, Done<ChangeAnswer> done) {
   const absl::StatusOr<Volume> volume = state().FindAttachable(asked.volume(), asked.snapshot());
   if (!volume.ok()) return done(volume.status());
-  const absl::StatusOr<uint32_t> client = FindClient(asked.client_name(), asked.client());
+  const absl::StatusOr<uint32_t> client =
+      FindClient(asked.client_name(), asked.client(), done.caller().project());
   if (!client.ok()) return done(client.status());
   DetachRequest request = asked;
   request.set_client(*client);
@@ -160,6 +163,18 @@ void Admin::Call(const AttachReconnectRequest& request, Done<ChangeAnswer> done)
   done(std::move(answer));
 }
 
+Attachment Admin::Describe(const metadata::AttachmentRecord& record,
+                           const std::string& project) const {
+  Attachment shown = state().Shown(record);
+  if (!metadata::OwnsClient(state(), project, shown.client())) {
+    shown.clear_device();
+    return shown;
+  }
+  shown.set_block_device(live().block_device(shown.volume(), shown.client()));
+  shown.set_vhost_socket(live().vhost_socket(shown.volume(), shown.client()));
+  return shown;
+}
+
 void Admin::Call(const AttachListRequest& request, Done<AttachListAnswer> done) {
   absl::StatusOr<Volume> volume;
   if (!request.volume().empty()) {
@@ -168,6 +183,7 @@ void Admin::Call(const AttachListRequest& request, Done<AttachListAnswer> done) 
   }
   const absl::StatusOr<Key> last = ReadPage(request.page());
   if (!last.ok()) return done(last.status());
+  const std::string& project = done.caller().project();
   AttachListAnswer answer;
   const uint32_t room = request.page_size() == 0 ? UINT32_MAX : request.page_size();
   auto it = state().attachments().upper_bound(*last);
@@ -175,15 +191,14 @@ void Admin::Call(const AttachListRequest& request, Done<AttachListAnswer> done) 
     const auto& [key, record] = *it;
     if (request.client() != 0 && key.second != request.client()) continue;
     if (!request.volume().empty() && key.first != volume->id()) continue;
+    if (!metadata::Owns(project, state().FindVolume(key.first)->project())) continue;
     if (static_cast<uint32_t>(answer.attachments_size()) == room) {
       const Attachment& end = *answer.attachments().rbegin();
       answer.set_next_page(TextOf({absl::StrCat(end.volume()), end.client()}));
       break;
     }
-    Attachment& shown = *answer.add_attachments();
-    shown = state().Shown(record);
-    shown.set_block_device(live().block_device(shown.volume(), shown.client()));
-    shown.set_vhost_socket(live().vhost_socket(shown.volume(), shown.client()));
+    Attachment& shown = *answer.add_attachments() = Describe(record, project);
+    if (!metadata::OwnsClient(state(), project, shown.client())) continue;
     shown.set_host(metadata::HostOfClient(state(), live(), shown.client()));
   }
   answer.set_generation(generation());
@@ -210,15 +225,17 @@ ClientStatusAnswer::One StatusOf(uint32_t client, const metadata::State& state,
 }  // namespace
 
 void Admin::Call(const ClientStatusRequest& request, Done<ClientStatusAnswer> done) {
-  if (request.client() != 0 && state().FindClient(request.client()) == nullptr) {
+  const std::string project = done.caller().project();
+  if (request.client() != 0 && (state().FindClient(request.client()) == nullptr ||
+                                !metadata::OwnsClient(state(), project, request.client()))) {
     return done(metadata::ObjectDoesNotExist(
         absl::StrCat("client ", request.client(), " does not exist; see service list")));
   }
-  const auto all = [this, id = request.client()](const metadata::State& s,
-                                                 const metadata::LiveView& l) {
+  const auto all = [this, project, id = request.client()](const metadata::State& s,
+                                                          const metadata::LiveView& l) {
     ClientStatusAnswer answer;
     for (const auto& [client, record] : s.clients()) {
-      if (id != 0 && client != id) continue;
+      if ((id != 0 && client != id) || !metadata::OwnsClient(s, project, record.id())) continue;
       *answer.add_clients() = StatusOf(record.id(), s, l, clock_.Now());
     }
     answer.set_generation(generation());

@@ -6,6 +6,7 @@
 #include "lib/api/admin.h"
 #include "lib/api/services.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/metadata/state/projects.h"
 #include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::api {
@@ -42,13 +43,14 @@ bool SaysSomething(const ChangesAnswer& answer) {
 }  // namespace
 
 // Empty if it is gone: its ids alone are left.
-storpool::Change Admin::AsItIs(const metadata::ChangeHistory::Change& changed) const {
+storpool::Change Admin::AsItIs(const metadata::ChangeHistory::Change& changed,
+                               const std::string& project) const {
   const auto& [kind, id, client] = changed.object;
   storpool::Change change;
   if (kind == ChangeHistory::Kind::kVolume) {
     const Volume* volume = state().FindVolume(id);
     if (volume != nullptr && !volume->has_trash()) {
-      *change.mutable_volume() = Describe(*volume);
+      *change.mutable_volume() = Describe(*volume, project);
       return change;
     }
     Volume& gone = *change.mutable_volume()->mutable_volume();
@@ -59,9 +61,7 @@ storpool::Change Admin::AsItIs(const metadata::ChangeHistory::Change& changed) c
     Attachment& attachment = *change.mutable_attachment();
     const auto known = state().attachments().find({id, client});
     if (known != state().attachments().end()) {
-      attachment = state().Shown(known->second);
-      attachment.set_block_device(live().block_device(id, attachment.client()));
-      attachment.set_vhost_socket(live().vhost_socket(id, attachment.client()));
+      attachment = Describe(known->second, project);
       return change;
     }
     attachment.set_volume(id);
@@ -116,7 +116,8 @@ ChangesPosition Admin::Now() const {
   return now;
 }
 
-void Admin::AddChanges(const ChangesRequest& request, ChangesAnswer& answer) const {
+void Admin::AddChanges(const ChangesRequest& request, const std::string& project,
+                       ChangesAnswer& answer) const {
   ChangesPosition& at = *answer.mutable_position();
   const ChangesPosition now = Now();
   answer.set_generation(generation());
@@ -127,9 +128,11 @@ void Admin::AddChanges(const ChangesRequest& request, ChangesAnswer& answer) con
     return;
   }
   for (const ChangeHistory::Change& one : *changed) {
-    if (Wants(request, KindOf(one.object))) *answer.add_changes() = AsItIs(one);
+    if (!Wants(request, KindOf(one.object)) || !metadata::Owns(project, one.project)) continue;
+    *answer.add_changes() = AsItIs(one, project);
   }
   at.set_version(changed->size() < kChangesPerAnswer ? now.version() : changed->back().version);
+  if (!project.empty()) return;  // Services and alarms are the cluster's.
   const bool hears_all = clock_.WallSeconds() - live().started_seconds() >= kHearsAllSeconds;
   if (at.term() == now.term()) {
     if (at.services() != now.services()) AddServices(request, at.services() + 1, answer);
@@ -154,13 +157,14 @@ void Admin::Call(const ChangesRequest& request, Done<ChangesAnswer> done) {
     answer->mutable_position()->set_version(version.value_or(state().version()));
     answer->mutable_position()->set_term(0);  // which services came or went since, nobody knows
   }
-  if (!answer->list_anew()) AddChanges(request, *answer);
+  if (!answer->list_anew()) AddChanges(request, done.caller().project(), *answer);
   answer->set_generation(generation());
   if (SaysSomething(*answer) || request.wait_seconds() == 0) return done(std::move(*answer));
   metadata::Caller caller = done.caller();
+  const std::string project = caller.project();
   leader_.WaitUntil(
-      [this, request, answer](const metadata::State&, const metadata::LiveView&) {
-        AddChanges(request, *answer);
+      [this, request, project, answer](const metadata::State&, const metadata::LiveView&) {
+        AddChanges(request, project, *answer);
         return SaysSomething(*answer);
       },
       std::min(Duration::Seconds(request.wait_seconds()), kWaitMax),

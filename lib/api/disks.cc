@@ -8,6 +8,7 @@
 #include "lib/health/disk_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/projects.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::api {
@@ -66,6 +67,20 @@ absl::StatusOr<ScrubOrder> ScrubOrderFor(const DiskScrubRequest& request,
                    ": run 'storpoolctl disk ", target, " scrub start'"));
 }
 
+// All that a project learns of a disk. OpenStack's driver adds these up.
+DiskInfo SpaceOfDisk(const DiskInfo& whole) {
+  DiskInfo info;
+  info.mutable_disk()->set_id(whole.disk().id());
+  info.mutable_disk()->set_node(whole.disk().node());
+  info.mutable_disk()->set_state(whole.disk().state());
+  info.mutable_disk()->set_size_bytes(whole.disk().size_bytes());
+  info.set_usable_bytes(whole.usable_bytes());
+  info.set_stored_bytes(whole.stored_bytes());
+  info.set_free_bytes(whole.free_bytes());
+  info.set_left_generation(whole.left_generation());
+  return info;
+}
+
 }  // namespace
 
 void Admin::Call(const DiskListRequest&, Done<DiskListAnswer> done) {
@@ -115,6 +130,9 @@ void Admin::Call(const DiskListRequest&, Done<DiskListAnswer> done) {
     }
   }
   CountChains(state(), live(), answer);
+  if (!done.caller().project().empty()) {
+    for (DiskInfo& info : *answer.mutable_disks()) info = SpaceOfDisk(info);
+  }
   answer.set_generation(generation());
   done(std::move(answer));
 }
@@ -187,7 +205,14 @@ void Admin::Call(const DiskUpdateRequest& request, Done<ChangeAnswer> done) {
 
 void Admin::Call(const PlacementGroupListRequest& request, Done<PlacementGroupListAnswer> done) {
   PlacementGroupListAnswer answer;
+  const std::string& project = done.caller().project();
   for (const auto& [id, group] : state().groups()) {
+    const auto is_usable_on = [&, &name = group.name()](const auto& entry) {
+      const Template& t = entry.second;
+      return metadata::MayUseTemplate(state(), project, t.id()) &&
+             (t.place_all() == name || t.place_head() == name || t.place_tail() == name);
+    };
+    if (!project.empty() && std::ranges::none_of(state().templates(), is_usable_on)) continue;
     if (request.name().empty() || group.name() == request.name()) *answer.add_groups() = group;
   }
   if (!request.name().empty() && answer.groups().empty()) {

@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "lib/api/admin.h"
+#include "lib/api/roles.h"
 #include "lib/base/check.h"
+#include "lib/metadata/state/project_scope.h"
 #include "lib/metadata/state/requests.h"
 #include "lib/metadata/state/state.h"
 #include "lib/model/cluster_level.h"
@@ -40,8 +42,30 @@ const Methods& AllMethods() {
   return *all;
 }
 
-void Dispatch(Admin& admin, const Message& request, std::shared_ptr<Message> answer,
-              metadata::Caller caller, Commands::Ended ended) {
+// The ID that a request carries in a field of its own; empty if it has none.
+std::string RequestIdField(const Message& request) {
+  const auto* field = request.GetDescriptor()->FindFieldByName("request_id");
+  return field == nullptr ? "" : request.GetReflection()->GetString(request, field);
+}
+
+// A change that is resent may have deleted or renamed what it names.
+absl::Status CheckScopeOf(const metadata::Records& records, const Message& request,
+                          const metadata::Caller& caller) {
+  if (caller.project().empty()) return absl::OkStatus();
+  metadata::Command named;
+  NameRequest(RequestIdField(request), request, caller, named);
+  if (named.has_request() && MethodOf(request).resend == AdminMethod::Resend::kWithId) {
+    const auto done = metadata::FindDone(records, named.request());
+    if (done.ok() && *done != nullptr) return absl::OkStatus();
+  }
+  return metadata::CheckScope(records, caller.project(), request);
+}
+
+void Dispatch(Admin& admin, const metadata::Records& records, const Message& request,
+              std::shared_ptr<Message> answer, metadata::Caller caller, Commands::Ended ended) {
+  if (absl::Status allowed = CheckScopeOf(records, request, caller); !allowed.ok()) {
+    return ended(std::move(allowed));
+  }
   const auto method = AllMethods().find(request.GetDescriptor());
   SP_CHECK(method != AllMethods().end());
   method->second(admin, request, std::move(answer), std::move(caller), std::move(ended));
@@ -51,10 +75,17 @@ void Dispatch(Admin& admin, const Message& request, std::shared_ptr<Message> ans
 
 void Admin::Run(const Message& request, std::shared_ptr<Message> answer, metadata::Caller caller,
                 Ended ended) {
-  if (caller.request_id().empty() || MethodOf(request).is_query()) {
-    return Dispatch(*this, request, std::move(answer), std::move(caller), std::move(ended));
+  if (caller.visitor() != nullptr && caller.visitor()->key() == metadata::Visitor::TOKEN) {
+    const absl::StatusOr<Standing> standing =
+        Permit(*caller.visitor(), request, state(), clock_.WallSeconds());
+    if (!standing.ok()) return ended(standing.status());
+    caller = caller.InProject(standing->project);
   }
-  const std::string fingerprint = FingerprintOf(caller.request_id(), request);
+  if (caller.request_id().empty() || MethodOf(request).is_query()) {
+    return Dispatch(*this, state(), request, std::move(answer), std::move(caller),
+                    std::move(ended));
+  }
+  const std::string fingerprint = FingerprintOf(caller.request_id(), request) + caller.project();
   std::unique_ptr<Message> copy(request.New());
   copy->CopyFrom(request);
   auto run = [this, copy = std::move(copy), answer, caller = caller.WithRequestId(fingerprint)](
@@ -79,7 +110,7 @@ void Admin::RunAttempt(const Message& request, std::shared_ptr<Message> answer,
       return ended(absl::OkStatus());
     }
   }
-  Dispatch(*this, request, std::move(answer), std::move(caller), std::move(ended));
+  Dispatch(*this, state(), request, std::move(answer), std::move(caller), std::move(ended));
 }
 
 }  // namespace storpool::api

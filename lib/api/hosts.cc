@@ -18,7 +18,7 @@ namespace {
 
 using metadata::ChangeHost;
 
-absl::StatusOr<HostInfo> InfoOfHost(const health::HostsView& view, const std::string& name) {
+absl::StatusOr<HostInfo> FindInHosts(const health::HostsView& view, const std::string& name) {
   health::Hosts hosts = health::AllHosts(view);
   if (hosts.contains(name)) return std::move(hosts[name]);
   return metadata::ObjectDoesNotExist(
@@ -58,13 +58,17 @@ absl::Status CheckRemovable(const health::HostsView& view, const Host& host) {
 
 health::HostsView Admin::ViewOfHosts() const { return {leader_, StatusOfMetadata()}; }
 
+absl::StatusOr<HostInfo> Admin::InfoOfHost(const std::string& name) const {
+  return FindInHosts(ViewOfHosts(), name);
+}
+
 void Admin::Call(const HostListRequest& request, Done<HostListAnswer> done) {
   HostListAnswer answer;
   if (request.name().empty()) {
     for (auto& [name, info] : health::AllHosts(ViewOfHosts()))
       *answer.add_hosts() = std::move(info);
   } else {
-    absl::StatusOr<HostInfo> info = InfoOfHost(ViewOfHosts(), request.name());
+    absl::StatusOr<HostInfo> info = InfoOfHost(request.name());
     if (!info.ok()) return done(info.status());
     *answer.add_hosts() = *std::move(info);
   }
@@ -73,7 +77,7 @@ void Admin::Call(const HostListRequest& request, Done<HostListAnswer> done) {
 }
 
 void Admin::Call(const HostUpdateRequest& request, Done<ChangeAnswer> done) {
-  const absl::StatusOr<HostInfo> info = InfoOfHost(ViewOfHosts(), request.name());
+  const absl::StatusOr<HostInfo> info = InfoOfHost(request.name());
   if (!info.ok()) return done(info.status());
   if (request.has_rack() + request.has_site() + !request.address().empty() != 1) {
     return done(metadata::InvalidParam("specify either a rack, a site or an address"));
@@ -89,7 +93,7 @@ void Admin::Call(const HostUpdateRequest& request, Done<ChangeAnswer> done) {
 
 void Admin::Call(const HostRemoveRequest& request, Done<ChangeAnswer> done) {
   const health::HostsView view = ViewOfHosts();
-  const absl::StatusOr<HostInfo> info = InfoOfHost(view, request.name());
+  const absl::StatusOr<HostInfo> info = FindInHosts(view, request.name());
   if (!info.ok()) return done(info.status());
   Host host = info->host();
   if (request.cancel())
@@ -107,7 +111,7 @@ void Admin::Call(const HostRemoveRequest& request, Done<ChangeAnswer> done) {
 }
 
 void Admin::Call(const HostForgetRequest& request, Done<ChangeAnswer> done) {
-  const absl::StatusOr<HostInfo> info = InfoOfHost(ViewOfHosts(), request.name());
+  const absl::StatusOr<HostInfo> info = InfoOfHost(request.name());
   if (!info.ok()) return done(info.status());
   if (info->metadata() != HostInfo::METADATA_NONE && info->host().state() != Host::REMOVED) {
     return done(metadata::Busy(absl::StrCat("host ", request.name(), " runs metadata: use 'host ",

@@ -2,6 +2,7 @@
 #include "lib/metadata/state/iscsi.h"
 
 #include <algorithm>
+#include <functional>
 #include <set>
 #include <string>
 #include <utility>
@@ -12,6 +13,7 @@
 #include "lib/api/roles.h"
 #include "lib/health/findings.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/metadata/state/projects.h"
 
 namespace storpool::api {
 namespace {
@@ -37,6 +39,33 @@ bool IsChangingHands(uint64_t volume, const metadata::State& state) {
   return false;
 }
 
+template <class List>
+void KeepOnly(List& list, const auto& is_kept) {
+  list.erase(std::remove_if(list.begin(), list.end(), std::not_fn(is_kept)), list.end());
+}
+
+// Portals are shared; initiators, targets and their sessions are not.
+void HideOtherProjects(const metadata::State& state, const std::string& project,
+                       IscsiListAnswer& answer) {
+  auto& initiators = *answer.mutable_settings()->mutable_initiators();
+  auto& targets = *answer.mutable_settings()->mutable_targets();
+  KeepOnly(initiators, [&](const IscsiInitiator& one) { return one.project() == project; });
+  KeepOnly(targets, [&](const IscsiTarget& one) {
+    return state.FindVolume(one.volume())->project() == project;
+  });
+  for (IscsiTarget& target : targets) {
+    KeepOnly(*target.mutable_exports(), [&](const IscsiTarget::Export& one) {
+      return std::ranges::count(initiators, one.initiator(), &IscsiInitiator::id) > 0;
+    });
+  }
+  for (IscsiListAnswer::Controller& controller : *answer.mutable_controllers()) {
+    KeepOnly(*controller.mutable_report()->mutable_sessions(), [&](const auto& session) {
+      return std::ranges::count(initiators, session.initiator(), &IscsiInitiator::name) > 0 &&
+             std::ranges::count(targets, session.target(), &IscsiTarget::name) > 0;
+    });
+  }
+}
+
 }  // namespace
 
 void Admin::Call(const IscsiListRequest&, Done<IscsiListAnswer> done) {
@@ -56,6 +85,8 @@ void Admin::Call(const IscsiListRequest&, Done<IscsiListAnswer> done) {
     controller.set_up(leader_.controllers().IsHeard(id));
     *controller.mutable_report() = leader_.controllers().ReportOf(id);
   }
+  const std::string& project = done.caller().project();
+  if (!project.empty()) HideOtherProjects(state(), project, answer);
   answer.set_generation(generation());
   done(std::move(answer));
 }

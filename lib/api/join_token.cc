@@ -22,12 +22,20 @@ std::string ChecksumOf(const std::string& content) {
 
 }  // namespace
 
-JoinTokenRedeemRequest SignJoinClaim(std::string_view secret_key, int64_t expires_seconds) {
+JoinTokenRedeemRequest SignJoinClaim(std::string_view secret_key, int64_t expires_seconds,
+                                     const JoinTokenRedeemRequest::Restriction* restriction) {
   const Digest key = KeyedDigest(
       {reinterpret_cast<const uint8_t*>(secret_key.data()), secret_key.size()}, "join tokens");
   JoinTokenRedeemRequest claim;
   claim.set_expires_seconds(expires_seconds);
-  claim.set_signature(KeyedDigest(key, absl::StrCat(expires_seconds)).data(), kSignatureBytes);
+  std::string text = absl::StrCat(expires_seconds);
+  if (restriction != nullptr) {
+    *claim.mutable_restriction() = *restriction;
+    absl::StrAppend(&text, " restricted ", restriction->issued_version(), " ",
+                    restriction->project().size(), " ", restriction->project(),
+                    restriction->host());
+  }
+  claim.set_signature(KeyedDigest(key, text).data(), kSignatureBytes);
   return claim;
 }
 
@@ -35,7 +43,8 @@ absl::Status CheckJoinClaim(std::string_view secret_key, const JoinTokenRedeemRe
                             int64_t now_seconds) {
   constexpr char kRemedy[] = "; run 'storpoolctl cluster token' on a host of the cluster";
   const int64_t expires = claim.expires_seconds();
-  if (!IsSameKey(claim.signature(), SignJoinClaim(secret_key, expires).signature())) {
+  const auto* restriction = claim.has_restriction() ? &claim.restriction() : nullptr;
+  if (!IsSameKey(claim.signature(), SignJoinClaim(secret_key, expires, restriction).signature())) {
     return absl::UnauthenticatedError(
         absl::StrCat("this cluster did not issue the join token", kRemedy));
   }

@@ -13,7 +13,9 @@
 
 namespace storpool::api {
 
-JoinTokenRedeemRequest SignJoinClaim(std::string_view secret_key, int64_t expires_seconds);
+JoinTokenRedeemRequest SignJoinClaim(
+    std::string_view secret_key, int64_t expires_seconds,
+    const JoinTokenRedeemRequest::Restriction* restriction = nullptr);
 // kUnauthenticated if it is forged or has expired.
 absl::Status CheckJoinClaim(std::string_view secret_key, const JoinTokenRedeemRequest& claim,
                             int64_t now_seconds);

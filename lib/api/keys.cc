@@ -6,7 +6,6 @@
 namespace storpool::api {
 namespace {
 
-constexpr std::string_view kBeginning = "sptoken_";  // Scanners for leaked keys want one.
 constexpr size_t kDrawnBytes = 16;
 constexpr size_t kSealBytes = 8;
 
@@ -25,13 +24,16 @@ std::span<const uint8_t> BytesOf(std::string_view text) {
 
 }  // namespace
 
-std::string MakeToken(std::span<const uint8_t> secret_key, std::string_view seed) {
+std::string MakeToken(std::span<const uint8_t> secret_key, std::string_view seed,
+                      std::string_view prefix) {
   const Digest drawn = KeyedDigest(KeyedDigest(secret_key, "the text of tokens"), seed);
-  return Sealed(secret_key, std::string(kBeginning) + Hex(std::span(drawn).first(kDrawnBytes)));
+  return Sealed(secret_key, std::string(prefix) + Hex(std::span(drawn).first(kDrawnBytes)));
 }
 
 bool IsTokenOf(std::span<const uint8_t> secret_key, std::string_view text) {
-  return IsSameKey(text, Sealed(secret_key, text.substr(0, kBeginning.size() + 2 * kDrawnBytes)));
+  const size_t prefix =
+      (text.starts_with(kProjectTokenPrefix) ? kProjectTokenPrefix : kTokenPrefix).size();
+  return IsSameKey(text, Sealed(secret_key, text.substr(0, prefix + 2 * kDrawnBytes)));
 }
 
 std::string DigestOfToken(std::string_view token) {

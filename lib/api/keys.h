@@ -12,8 +12,14 @@
 
 namespace storpool::api {
 
+// Scanners for leaked keys want a prefix. A listener that cannot ask metadata tells kinds by it.
+inline constexpr std::string_view kTokenPrefix = "sptoken_";
+inline constexpr std::string_view kProjectTokenPrefix = "spproject_";
+inline constexpr std::string_view kHostTokenPrefix = "sphost_";  // It is random, without a seal.
+
 // `seed` must be secret and unpredictable.
-std::string MakeToken(std::span<const uint8_t> secret_key, std::string_view seed);
+std::string MakeToken(std::span<const uint8_t> secret_key, std::string_view seed,
+                      std::string_view prefix = kTokenPrefix);
 bool IsTokenOf(std::span<const uint8_t> secret_key, std::string_view text);
 // What is kept of it. A token is 128 random bits: nothing is gained by a hash that is slow.
 std::string DigestOfToken(std::string_view token);

@@ -8,6 +8,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/projects.h"
 #include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::api {
@@ -45,8 +46,9 @@ absl::StatusOr<PagePlace> ReadPlace(const std::string& text) {
   return place;
 }
 
-absl::StatusOr<VolumePage> PageOfVolumes(const metadata::State& state, const VolumeFilter& filter,
-                                         uint32_t page_size, const std::string& page,
+absl::StatusOr<VolumePage> PageOfVolumes(const metadata::State& state, const std::string& project,
+                                         const VolumeFilter& filter, uint32_t page_size,
+                                         const std::string& page,
                                          const std::function<bool(const Volume&)>& wanted) {
   const absl::StatusOr<PagePlace> after = ReadPlace(page);
   if (!after.ok()) return after.status();
@@ -55,11 +57,18 @@ absl::StatusOr<VolumePage> PageOfVolumes(const metadata::State& state, const Vol
     of = state.FindTemplate(filter.template_name());
     if (of == nullptr) return metadata::NoTemplate(filter.template_name());
   }
+  if (!filter.project().empty() && (!metadata::Owns(project, filter.project()) ||
+                                    metadata::FindProject(state, filter.project()) == nullptr)) {
+    return metadata::NoProject(filter.project());
+  }
   VolumePage found;
   std::vector<const Volume*>& all = found.volumes;
   const std::pair<std::string_view, uint64_t> last(after->name, after->id);
   for (const auto& [id, volume] : state.volumes()) {
     if (!wanted(volume) || (!page.empty() && PlaceOf(&volume) <= last)) continue;
+    if (!metadata::Sees(project, volume)) continue;
+    if (!metadata::Owns(filter.project(), volume.project())) continue;
+    if (filter.client() != 0 && !metadata::Owns(project, volume.project())) continue;
     if (!absl::StartsWith(volume.name(), filter.name_prefix())) continue;
     if (of != nullptr && volume.template_id() != of->id()) continue;
     if (filter.client() != 0 && !state.attachments().contains({id, filter.client()})) continue;

@@ -28,9 +28,11 @@ struct VolumePage {
   std::vector<const Volume*> volumes;  // by name; those without one first, by id
   std::string next;                    // empty: this was the last
 };
-// Of all for which `wanted` holds. An error names what the filter names and is not there.
-absl::StatusOr<VolumePage> PageOfVolumes(const metadata::State& state, const VolumeFilter& filter,
-                                         uint32_t page_size, const std::string& page,
+// Of all that `project` sees, and for which `wanted` holds.
+// An error names what the filter names and is not there.
+absl::StatusOr<VolumePage> PageOfVolumes(const metadata::State& state, const std::string& project,
+                                         const VolumeFilter& filter, uint32_t page_size,
+                                         const std::string& page,
                                          const std::function<bool(const Volume&)>& wanted);
 
 }  // namespace storpool::api

@@ -10,6 +10,7 @@
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/lines.h"
+#include "lib/metadata/state/projects.h"
 #include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::api {
@@ -27,12 +28,14 @@ bool Serves(const metadata::ChainRecord& record, uint32_t disk) {
 }
 
 // Deletions of snapshots, one a line, and fills of clones; in chunks.
-void AddLayerTasks(const metadata::Leader& leader, TaskListAnswer& answer) {
+void AddLayerTasks(const metadata::Leader& leader, const std::string& project,
+                   TaskListAnswer& answer) {
   const metadata::State& state = leader.state();
   uint64_t line = 0;
   for (const auto& [key, removed] : state.removed_layers()) {
     const Volume* snapshot = state.FindVolume(removed.snapshot());
     if (key.first == line || snapshot == nullptr) continue;
+    if (!metadata::Owns(project, snapshot->project())) continue;
     line = key.first;
     const metadata::LineProgress::Work work = leader.lines().WorkOn(line);
     Task& task = *answer.add_tasks();
@@ -43,7 +46,7 @@ void AddLayerTasks(const metadata::Leader& leader, TaskListAnswer& answer) {
   }
   for (const auto& [lineage, fill] : state.fills()) {
     const Volume* volume = state.FindVolume(fill.volume());
-    if (fill.done() || volume == nullptr) continue;
+    if (fill.done() || volume == nullptr || !metadata::Owns(project, volume->project())) continue;
     Task& task = *answer.add_tasks();
     task.set_kind("fill");
     task.set_name(metadata::NameOf(*volume));
@@ -154,8 +157,9 @@ void Admin::Call(const TaskListRequest&, Done<TaskListAnswer> done) {
     }
   }
   TaskListAnswer answer;
+  if (!done.caller().project().empty()) tasks.clear();  // They are of disks.
   for (auto& [key, task] : tasks) *answer.add_tasks() = std::move(task);
-  AddLayerTasks(leader_, answer);
+  AddLayerTasks(leader_, done.caller().project(), answer);
   answer.set_generation(generation());
   done(std::move(answer));
 }

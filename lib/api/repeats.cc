@@ -33,16 +33,20 @@ std::string FingerprintOf(const std::string& id, const google::protobuf::Message
 metadata::RequestKey RequestKeyOf(const metadata::Caller& caller) {
   metadata::RequestKey key;
   key.set_id(absl::BytesToHexString(DigestOfText(caller.request_id()).substr(0, 16)));
+  key.set_project(caller.project());
   return key;
 }
 
 void NameRequest(const metadata::Caller& caller, metadata::Command& command) {
+  command.set_project(caller.project());
   if (!caller.request_id().empty()) *command.mutable_request() = RequestKeyOf(caller);
 }
 
 void NameRequest(const std::string& id, const google::protobuf::Message& request,
                  const metadata::Caller& caller, metadata::Command& command) {
-  if (id.empty()) return NameRequest(caller, command);
+  NameRequest(caller, command);
+  if (id.empty()) return;
+  command.mutable_request()->set_project(caller.project());
   command.mutable_request()->set_id(id);
   command.mutable_request()->set_digest(DigestOfRequest(request));
 }

@@ -26,7 +26,7 @@ std::string FingerprintOf(const std::string& id, const google::protobuf::Message
 // What the log records. It does not reveal the caller's ID, from which tokens are derived.
 metadata::RequestKey RequestKeyOf(const metadata::Caller& caller);
 
-// Records the caller's request ID, if it has one, in the command.
+// Records the caller's project and request ID, if it has them, in the command.
 void NameRequest(const metadata::Caller& caller, metadata::Command& command);
 // For a request with the field `request_id`, whose value `id` takes precedence.
 void NameRequest(const std::string& id, const google::protobuf::Message& request,

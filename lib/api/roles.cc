@@ -53,7 +53,8 @@ absl::StatusOr<Standing> StandingOfToken(const std::string& digest,
           absl::StrCat("token ", record.token().name(),
                        " has expired: an admin can delete it and create another"));
     }
-    return Standing{"token " + record.token().name(), record.token().role()};
+    return Standing{"token " + record.token().name(), record.token().role(),
+                    record.token().project()};
   }
   return TokenDeleted();
 }
@@ -85,6 +86,10 @@ absl::StatusOr<Standing> StandingOf(const Visitor& visitor, const metadata::Reco
       return Standing{"the token of the folder", ACCESS_ROLE_ADMIN};
     case Visitor::SECRET:
       return Standing{"the cluster file", ACCESS_ROLE_ADMIN};
+    case Visitor::HOST:
+      return absl::UnauthenticatedError(
+          "a restricted host's token only connects its client: use a token of "
+          "'storpoolctl token NAME create'");
     default:
       return absl::UnauthenticatedError(
           absl::StrCat("this token or cluster file does not belong to cluster ", cluster,
@@ -103,6 +108,11 @@ absl::StatusOr<Standing> Permit(const Visitor& visitor, const google::protobuf::
   if (visitor.key() == Visitor::NONE && access == Access::kCredentials) {
     return WantsKey(
         absl::StrCat(command, " needs credentials for cluster ", records.cluster.name()));
+  }
+  if (!standing->project.empty() && !MethodOf(request).is_open_to_projects()) {
+    return absl::PermissionDeniedError(
+        absl::StrCat(standing->who, " belongs to project ", standing->project, ", and ", command,
+                     " concerns the whole cluster: use a token without a project"));
   }
   const AccessRole needed = ChangesPortals(request) ? ACCESS_ROLE_ADMIN : RoleFor(access);
   if (needed == ACCESS_ROLE_UNSPECIFIED) {

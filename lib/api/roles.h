@@ -23,6 +23,7 @@ inline constexpr char kInitialTokenName[] = "json-api:initial";
 struct Standing {
   std::string who;  // "token backup", "the cluster file"
   AccessRole role = ACCESS_ROLE_UNSPECIFIED;
+  std::string project = "";  // empty: none
 };
 
 // kUnauthenticated, with a remedy: the caller has no valid credentials.

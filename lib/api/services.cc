@@ -8,9 +8,13 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/admin.h"
+#include "lib/base/check.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/hosts.h"
 #include "lib/metadata/state/iscsi.h"
+#include "lib/metadata/state/projects.h"
+#include "lib/metadata/state/restricted_hosts.h"
 
 namespace storpool::api {
 
@@ -46,7 +50,8 @@ Service Shown(const metadata::ClientRecord& client, const metadata::LiveView& li
   return service;
 }
 
-absl::StatusOr<uint32_t> Admin::FindClient(const std::string& name, uint32_t id) const {
+absl::StatusOr<uint32_t> Admin::FindClient(const std::string& name, uint32_t id,
+                                           const std::string& project) const {
   if (name.empty()) return id;
   if (id != 0) {
     return metadata::InvalidParam(
@@ -55,6 +60,7 @@ absl::StatusOr<uint32_t> Admin::FindClient(const std::string& name, uint32_t id)
   uint32_t found = 0;
   for (const auto& [number, client] : state().clients()) {
     if (client.name() != name || client.lease() != 0) continue;  // a program, not a machine
+    if (!metadata::OwnsClient(state(), project, client.id())) continue;
     if (found != 0) {
       return metadata::InvalidParam(absl::StrCat("clients ", found, " and ", client.id(),
                                                  " are both named ", name,
@@ -63,9 +69,38 @@ absl::StatusOr<uint32_t> Admin::FindClient(const std::string& name, uint32_t id)
     found = client.id();
   }
   if (found != 0) return found;
+  if (const Host* host = metadata::FindHost(state(), name);
+      host != nullptr && metadata::Owns(project, host->project())) {
+    SP_RETURN_IF_ERROR(metadata::CheckNotRevoked(state(), host->restriction().client()));
+  }
   return metadata::ObjectDoesNotExist(
-      absl::StrCat("no client is named ", name, "; see service list"));
+      project.empty()
+          ? absl::StrCat("no client is named ", name, "; see service list")
+          : absl::StrCat("no client of project ", project, " is named ", name,
+                         "; an admin adds its host with 'project ", project, " add host NAME'"));
 }
+
+namespace {
+
+// Its own clients, and whether the servers are up: Proxmox VE's plugin asks for that.
+ServiceListAnswer ServicesOfProject(const metadata::State& state, const std::string& project,
+                                    const ServiceListAnswer& all) {
+  ServiceListAnswer answer;
+  for (const Service& service : all.services()) {
+    if (service.kind() == "client") {
+      if (metadata::OwnsClient(state, project, service.id())) *answer.add_services() = service;
+      continue;
+    }
+    Service& shown = *answer.add_services();
+    shown.set_kind(service.kind());
+    shown.set_id(service.id());
+    shown.set_up(service.up());
+    shown.set_active(service.active());
+  }
+  return answer;
+}
+
+}  // namespace
 
 void Admin::Call(const ServiceListRequest&, Done<ServiceListAnswer> done) {
   ServiceListAnswer answer;
@@ -89,6 +124,9 @@ void Admin::Call(const ServiceListRequest&, Done<ServiceListAnswer> done) {
     Service& shown = *answer.add_services() = Shown(client, live());
     shown.set_iscsi_controller(controllers.contains(id));
     add_clock(metadata::PeerKind::kClient, shown);
+  }
+  if (const std::string& project = done.caller().project(); !project.empty()) {
+    answer = ServicesOfProject(state(), project, answer);
   }
   answer.set_generation(generation());
   done(std::move(answer));

@@ -55,17 +55,34 @@ void Admin::Call(const JoinTokenCreateRequest& request, Done<JoinTokenCreateAnsw
     if (daemon.address() != self_.address) token.add_addresses(daemon.address());
   }
   token.set_authority_key(credentials->authority_key);
-  *token.mutable_claim() = SignJoinClaim(credentials->signing_key, answer.expires_seconds());
+  const bool is_restricted =
+      request.restricted() || !request.project().empty() || !request.host().empty();
+  const auto restriction =
+      is_restricted ? RestrictionOf(request) : JoinTokenRedeemRequest::Restriction();
+  if (!restriction.ok()) return done(restriction.status());
+  *token.mutable_claim() = SignJoinClaim(credentials->signing_key, answer.expires_seconds(),
+                                         is_restricted ? &*restriction : nullptr);
   answer.set_token(FormatJoinToken(token));
   done(std::move(answer));
 }
 
+absl::Status Admin::CheckClaim(const JoinTokenRedeemRequest& claim, bool is_restricted) const {
+  const auto credentials = CredentialsForJoin(self_.join_support, state());
+  if (!credentials.ok()) return credentials.status();
+  if (claim.has_restriction() != is_restricted) {
+    return absl::UnauthenticatedError(absl::StrCat(
+        "this join token is ", is_restricted ? "not " : "", "for restricted hosts; get another ",
+        "with 'storpoolctl cluster token", is_restricted ? " restricted'" : "'"));
+  }
+  return CheckJoinClaim(credentials->signing_key, claim, clock_.WallSeconds());
+}
+
 void Admin::Call(const JoinTokenRedeemRequest& request, Done<JoinTokenRedeemAnswer> done) {
+  if (absl::Status valid = CheckClaim(request, /*is_restricted=*/false); !valid.ok()) {
+    return done(valid);
+  }
   const auto credentials = CredentialsForJoin(self_.join_support, state());
   if (!credentials.ok()) return done(credentials.status());
-  const absl::Status valid =
-      CheckJoinClaim(credentials->signing_key, request, clock_.WallSeconds());
-  if (!valid.ok()) return done(valid);
   JoinTokenRedeemAnswer answer;
   answer.set_cluster_file(credentials->cluster_file);
   done(std::move(answer));

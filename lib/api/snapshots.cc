@@ -9,6 +9,7 @@
 #include "lib/api/repeats.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/projects.h"
 #include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::api {
@@ -96,7 +97,9 @@ void Admin::Call(const SpaceListRequest& request, Done<SpaceListAnswer> done) {
   std::vector<uint64_t> wanted;
   std::set<uint64_t> lineages;
   if (request.names().empty()) {
-    for (const Volume* volume : ByName(request.snapshots())) wanted.push_back(volume->id());
+    for (const Volume* volume : ByName(request.snapshots(), done.caller().project())) {
+      wanted.push_back(volume->id());
+    }
   }
   for (const std::string& name : request.names()) {
     const absl::StatusOr<Volume> volume = state().FindVolume(name, request.snapshots());

@@ -120,6 +120,7 @@ void Admin::NoteOnsets() {
 }
 
 void Admin::Call(const StatusRequest&, Done<StatusAnswer> done) {
+  if (!done.caller().project().empty()) return done(StatusOfProject(done.caller().project()));
   StatusAnswer answer;
   answer.set_cluster_name(state().cluster().name());
   answer.set_cluster(state().cluster().uuid());

@@ -1,4 +1,5 @@
 // Commands about templates.
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -7,6 +8,7 @@
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/projects.h"
 #include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::api {
@@ -53,9 +55,10 @@ void AddStored(const metadata::State& state, const metadata::ChainSizes& sizes,
   }
 }
 
-void AddVolumes(const metadata::State& state, TemplateInfo& info) {
+void AddVolumes(const metadata::State& state, const std::string& project, TemplateInfo& info) {
   for (const auto& [id, volume] : state.volumes()) {
     if (volume.template_id() != info.template_().id() || volume.has_trash()) continue;
+    if (!metadata::Owns(project, volume.project())) continue;
     if (!volume.snapshot()) {
       info.set_volumes(info.volumes() + 1);
       info.set_volumes_size_bytes(info.volumes_size_bytes() + volume.size_bytes());
@@ -65,9 +68,19 @@ void AddVolumes(const metadata::State& state, TemplateInfo& info) {
       info.set_snapshots_size_bytes(info.snapshots_size_bytes() + volume.size_bytes());
     }
   }
-  if (const Volume* parent = state.FindVolume(info.template_().parent())) {
+  const Volume* parent = state.FindVolume(info.template_().parent());
+  if (parent != nullptr && metadata::Sees(project, *parent)) {
     info.set_parent_name(metadata::NameOf(*parent));
   }
+}
+
+// Schedulers place volumes by these two figures.
+void LimitToQuota(const metadata::State& state, const Project& project, TemplateInfo& info) {
+  const uint64_t quota = project.quota().volume_bytes();
+  if (quota == 0) return;
+  const uint64_t used = std::min(quota, state.records().UseOf(project.name()).all.volume_bytes());
+  info.set_capacity_bytes(std::min(info.capacity_bytes(), quota));
+  info.set_free_bytes(std::min(info.free_bytes(), quota - used));
 }
 
 }  // namespace
@@ -75,14 +88,17 @@ void AddVolumes(const metadata::State& state, TemplateInfo& info) {
 void Admin::Call(const TemplateListRequest& request, Done<TemplateListAnswer> done) {
   TemplateListAnswer answer;
   const metadata::ChainSizes sizes(state(), live());
+  const std::string& project = done.caller().project();
   for (const auto& [id, t] : state().templates()) {
+    if (!metadata::MayUseTemplate(state(), project, t.id())) continue;
     if (!request.name().empty() && t.name() != request.name()) continue;
     TemplateInfo* info = answer.add_templates();
     *info->mutable_template_() = t;
     info->set_chains(state().FindTable(t.table())->chains());
-    AddVolumes(state(), *info);
+    AddVolumes(state(), project, *info);
     AddRoom(state(), live(), *info);
-    AddStored(state(), sizes, *info);
+    const Project* own = metadata::FindProject(state(), project);
+    own != nullptr ? LimitToQuota(state(), *own, *info) : AddStored(state(), sizes, *info);
   }
   if (!request.name().empty() && answer.templates().empty()) {
     return done(metadata::ObjectDoesNotExist(

@@ -4,13 +4,16 @@
 
 #include "lib/api/admin.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/metadata/state/projects.h"
 
 namespace storpool::api {
 
 void Admin::Call(const TrashListRequest&, Done<TrashListAnswer> done) {
   std::set<uint64_t> lineages;
   for (const auto& [version, id] : state().records().trash) {
-    lineages.insert(state().FindVolume(id)->lineage());
+    const Volume& volume = *state().FindVolume(id);
+    if (metadata::Owns(done.caller().project(), volume.project()))
+      lineages.insert(volume.lineage());
   }
   metadata::Caller caller = done.caller();
   auto report = [this, lineages,
@@ -19,6 +22,7 @@ void Admin::Call(const TrashListRequest&, Done<TrashListAnswer> done) {
     TrashListAnswer answer;
     for (const auto& [version, id] : state().records().trash) {
       const Volume& volume = *state().FindVolume(id);
+      if (!metadata::Owns(done.caller().project(), volume.project())) continue;
       TrashListAnswer::One& one = *answer.add_volumes();
       *one.mutable_volume() = state().Shown(volume);
       one.mutable_volume()->mutable_name()->erase(0, 1);  // the "*" of what is deleted

@@ -13,6 +13,7 @@
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/placing.h"
+#include "lib/metadata/state/projects.h"
 #include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::api {
@@ -101,12 +102,14 @@ bool KeepsSource(const metadata::State& state, const Volume& snapshot, const Vol
 }
 
 // Their names, by volume.
-std::map<uint64_t, std::vector<std::string>> SnapshotsKeepingSources(const metadata::State& state) {
+std::map<uint64_t, std::vector<std::string>> SnapshotsKeepingSources(const metadata::State& state,
+                                                                     const std::string& project) {
   std::map<uint64_t, std::vector<std::string>> names;
   for (const auto& [id, snapshot] : state.volumes()) {
     if (!snapshot.snapshot() || state.FindLayer(snapshot.lineage(), snapshot.layer()) == nullptr) {
       continue;
     }
+    if (!metadata::Sees(project, snapshot)) continue;
     const Volume* volume = state.FindVolume(snapshot.on_volume());
     if (volume != nullptr && KeepsSource(state, snapshot, *volume)) {
       names[volume->id()].push_back(metadata::NameOf(snapshot));
@@ -151,11 +154,12 @@ void AddWork(const metadata::Leader& leader, const Volume& volume, VolumeStatus&
 }  // namespace
 
 void Admin::Call(const VolumeStatusRequest& request, Done<VolumeStatusAnswer> done) {
+  const std::string& project = done.caller().project();
   std::vector<const Volume*> wanted;
   absl::StatusOr<Volume> one;
   if (request.name().empty()) {
-    wanted = ByName(false);
-    for (const Volume* snapshot : ByName(true)) wanted.push_back(snapshot);
+    wanted = ByName(false, project);
+    for (const Volume* snapshot : ByName(true, project)) wanted.push_back(snapshot);
   } else {
     one = Find(request.name(), KindAsked(request));
     if (!one.ok()) return done(one.status());
@@ -165,13 +169,13 @@ void Admin::Call(const VolumeStatusRequest& request, Done<VolumeStatusAnswer> do
   answer.set_generation(generation());
   const bool moves = std::ranges::any_of(
       state().chains(), [](const auto& chain) { return metadata::IsMoving(chain.second); });
-  if (!moves) {
+  if (!moves && project.empty()) {
     answer.set_moves_wait_for(state().cluster().relocator_off()
                                   ? "the relocator is off"
                                   : health::WhyMovesWait(state(), live()));
   }
   health::VolumeHealths healths(state(), live(), clock_.Now());
-  std::map<uint64_t, std::vector<std::string>> keeping = SnapshotsKeepingSources(state());
+  std::map<uint64_t, std::vector<std::string>> keeping = SnapshotsKeepingSources(state(), project);
   for (const Volume* volume : wanted) {
     VolumeStatus& status = *answer.add_volumes();
     status = StatusOf(state(), state().Shown(*volume), healths.Of(*volume));
@@ -186,7 +190,7 @@ void Admin::Call(const VolumeDescribeRequest& request, Done<VolumeDescribeAnswer
   if (!volume.ok()) return done(volume.status());
   VolumeDescribeAnswer answer;
   answer.set_generation(generation());
-  *answer.mutable_info() = Describe(*volume);
+  *answer.mutable_info() = Describe(*volume, done.caller().project());
   for (const uint32_t raw : state().ChainsOfTable(state().FindLine(volume->lineage())->table())) {
     VolumeDescribeAnswer::Row& row = *answer.add_chains();
     const metadata::ChainRecord* chain = state().FindChain(raw);

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/admin.h"
@@ -9,15 +10,37 @@
 #include "lib/api/repeats.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/volume_limits.h"
+#include "lib/metadata/state/projects.h"
 #include "lib/metadata/state/volume_parts.h"
 #include "lib/metadata/state/volume_version.h"
 
 namespace storpool::api {
 
-std::vector<const Volume*> Admin::ByName(bool snapshots) const {
+namespace {
+
+// Of a project that may use only some templates: its parent's if that is among them, else the
+// first.
+absl::StatusOr<std::string> TemplateInProject(const metadata::State& state, const Project& project,
+                                              const VolumeCreateRequest& request) {
+  const absl::StatusOr<Volume> parent =
+      state.FindVolume(request.parent().empty() ? request.base_on() : request.parent());
+  std::vector<uint32_t> ids(project.template_ids().begin(), project.template_ids().end());
+  if (parent.ok() && std::ranges::count(ids, parent->template_id()) > 0) {
+    ids.insert(ids.begin(), parent->template_id());
+  }
+  for (const uint32_t id : ids) {
+    if (const Template* found = state.FindTemplate(id)) return found->name();
+  }
+  return metadata::InvalidParam(absl::StrCat("the templates of project ", project.name(),
+                                             " were deleted; have an admin allow another"));
+}
+
+}  // namespace
+
+std::vector<const Volume*> Admin::ByName(bool snapshots, const std::string& project) const {
   std::vector<const Volume*> sorted;
   for (const auto& [id, volume] : state().volumes()) {
+    if (!metadata::Owns(project, volume.project())) continue;
     if (volume.snapshot() == snapshots && !volume.has_trash()) sorted.push_back(&volume);
   }
   std::ranges::stable_sort(sorted, {}, [](const Volume* v) { return std::string_view(v->name()); });
@@ -25,7 +48,7 @@ std::vector<const Volume*> Admin::ByName(bool snapshots) const {
 }
 
 // The nearest snapshot below it, in its own line or a foreign parent's; nullptr if there is none.
-const Volume* Admin::ParentOf(const Volume& volume) const {
+const Volume* Admin::ParentOf(const Volume& volume, const std::string& project) const {
   uint64_t lineage = volume.lineage();
   uint32_t layer = volume.snapshot() ? volume.layer() : state().NewestLayer(lineage);
   while (true) {
@@ -38,52 +61,58 @@ const Volume* Admin::ParentOf(const Volume& volume) const {
     }
     const metadata::LayerRecord* record = state().FindLayer(lineage, layer);
     if (record == nullptr) return nullptr;
-    if (record->snapshot() != 0) return state().FindVolume(record->snapshot());
+    const Volume* snapshot = state().FindVolume(record->snapshot());
+    if (snapshot != nullptr && metadata::Sees(project, *snapshot)) return snapshot;
   }
 }
 
-void Admin::DescribeSnapshot(const Volume& snapshot, VolumeInfoAnswer& info) const {
+void Admin::DescribeSnapshot(const Volume& snapshot, const std::string& project,
+                             VolumeInfoAnswer& info) const {
   const Volume* on = state().FindVolume(snapshot.on_volume());
-  if (on != nullptr && on->has_trash()) on = nullptr;
+  if (on != nullptr && (on->has_trash() || !metadata::Owns(project, on->project()))) on = nullptr;
   info.set_on_volume(on == nullptr ? "-" : metadata::NameOf(*on));
   if (on == nullptr) info.mutable_volume()->set_on_volume(0);
+  if (!metadata::Owns(project, snapshot.project())) return info.mutable_volume()->clear_project();
   const bool newer = state().NextNewer(snapshot.lineage(), snapshot.layer()) != 0;
   info.set_children(state().Clones(snapshot.lineage(), snapshot.layer()) + (newer ? 1 : 0));
 }
 
-VolumeInfoAnswer Admin::Describe(const Volume& volume) const {
+VolumeInfoAnswer Admin::Describe(const Volume& volume, const std::string& project) const {
   VolumeInfoAnswer info;
   *info.mutable_volume() = state().Shown(volume);
   info.set_version(metadata::VersionOf(volume));
-  *info.mutable_limits_in_force() = metadata::InForce(volume.limits(), volume.size_bytes());
+  *info.mutable_limits_in_force() = metadata::LimitsInForce(state(), volume);
   info.set_chunks(static_cast<uint32_t>((volume.size_bytes() + kChunkBytes - 1) / kChunkBytes));
   const Line* line = state().FindLine(volume.lineage());
   if (line != nullptr) *info.mutable_table() = *state().FindTable(line->table());
-  if (const Volume* parent = ParentOf(volume)) {
+  if (const Volume* parent = ParentOf(volume, project)) {
     info.set_parent_name(metadata::NameOf(*parent));
     info.set_parent_global_id(parent->global_id());
   }
   if (volume.snapshot()) {
-    DescribeSnapshot(volume, info);
+    DescribeSnapshot(volume, project, info);
     return info;
   }
   auto it = state().layers().lower_bound({volume.lineage(), 0});
   for (; it != state().layers().end() && it->first.first == volume.lineage(); ++it) {
-    if (it->second.snapshot() != 0) info.set_snapshots(info.snapshots() + 1);
+    const Volume* snapshot = state().FindVolume(it->second.snapshot());
+    if (snapshot == nullptr || !metadata::Sees(project, *snapshot)) continue;
+    info.set_snapshots(info.snapshots() + 1);
   }
   return info;
 }
 
 void Admin::Call(const VolumeListRequest& request, Done<VolumeListAnswer> done) {
+  const std::string& project = done.caller().project();
   const absl::StatusOr<VolumePage> page =
-      PageOfVolumes(state(), request.filter(), request.page_size(), request.page(),
+      PageOfVolumes(state(), project, request.filter(), request.page_size(), request.page(),
                     [](const Volume& volume) { return !volume.snapshot() && !volume.has_trash(); });
-  page.ok() ? done(Describe(*page)) : done(page.status());
+  page.ok() ? done(Describe(*page, project)) : done(page.status());
 }
 
-VolumeListAnswer Admin::Describe(const VolumePage& page) const {
+VolumeListAnswer Admin::Describe(const VolumePage& page, const std::string& project) const {
   VolumeListAnswer answer;
-  for (const Volume* volume : page.volumes) *answer.add_volumes() = Describe(*volume);
+  for (const Volume* volume : page.volumes) *answer.add_volumes() = Describe(*volume, project);
   answer.set_next_page(page.next);
   answer.set_generation(generation());
   return answer;
@@ -95,18 +124,19 @@ void Admin::Call(const SnapshotListRequest& request, Done<VolumeListAnswer> done
     volume = Find(request.volume(), KindAsked(request));
     if (!volume.ok()) return done(volume.status());
   }
+  const std::string& project = done.caller().project();
   const absl::StatusOr<VolumePage> page =
-      PageOfVolumes(state(), request.filter(), request.page_size(), request.page(),
+      PageOfVolumes(state(), project, request.filter(), request.page_size(), request.page(),
                     [&, all = request.volume().empty()](const Volume& one) {
                       return one.snapshot() && (all || state().IsAncestor(one, *volume));
                     });
-  page.ok() ? done(Describe(*page)) : done(page.status());
+  page.ok() ? done(Describe(*page, project)) : done(page.status());
 }
 
 void Admin::Call(const VolumeInfoRequest& request, Done<VolumeInfoAnswer> done) {
   const absl::StatusOr<Volume> volume = Find(request.name(), KindAsked(request));
   if (!volume.ok()) return done(volume.status());
-  VolumeInfoAnswer answer = Describe(*volume);
+  VolumeInfoAnswer answer = Describe(*volume, done.caller().project());
   answer.set_generation(generation());
   done(std::move(answer));
 }
@@ -131,6 +161,12 @@ absl::Status Admin::FailureOf(uint64_t operation) const {
 void Admin::Call(const VolumeCreateRequest& request, Done<VolumeCreateAnswer> done) {
   metadata::Command command;
   *command.mutable_create_volume()->mutable_create() = request;
+  const Project* project = metadata::FindProject(state(), done.caller().project());
+  if (project != nullptr && !project->template_ids().empty() && request.template_name().empty()) {
+    const absl::StatusOr<std::string> chosen = TemplateInProject(state(), *project, request);
+    if (!chosen.ok()) return done(chosen.status());
+    command.mutable_create_volume()->mutable_create()->set_template_name(*chosen);
+  }
   command.mutable_create_volume()->set_now_seconds(clock_.WallSeconds());
   NameRequest(request.request_id(), request, done.caller(), command);
   auto created = [this, done = std::move(done)](absl::StatusOr<metadata::CommandResult> r) mutable {

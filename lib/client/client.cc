@@ -72,6 +72,7 @@ Client::Client(ClientOptions options, env::Reactor& reactor, env::Network& netwo
         ended_.clear();
         ended_fills_.clear();
       }) {
+  if (options_.on_host_key) context_.grants = &grants_;
   local_.self.cluster = options_.cluster;
   local_.self.is_client = true;
   local_.self.client = options_.id;

@@ -55,6 +55,8 @@ struct ClientOptions {
   const Keyring* keyring = nullptr;  // outlives the client; on connections it replaces `secret`
   // Then it asks for no lease, and reads a volume directly only under its write lock (5.13).
   bool clock_may_stand_still = true;
+  // Set on a restricted host, whose `keyring` it must give the key. On the first reactor.
+  std::function<void(const HostKey&)> on_host_key = nullptr;
 };
 
 // What the owner of a client hears. Called on the reactor; may call the client and its volumes.
@@ -276,6 +278,7 @@ class Client final : private control::MetadataLink::Handler,
   Turns turns_{reactor_};
   Mirrors mirrors_{reactor_, directory_, connections_, read_ids_,
                    [](Request* read) { read->volume->OnLateRead(read); }};
+  HeldGrants grants_;
   VolumeContext context_;
   std::map<VolumeId, Attached> volumes_;
   std::map<LineageId, Instant> lines_asked_;  // again, when that was last

@@ -95,6 +95,10 @@ void Client::OnLinkMessage(const FromMetadata& message) {
   if (message.has_controller() && controller_ != nullptr) {
     return controller_->OnMessage(message.controller());
   }
+  if (message.has_host_key() && options_.on_host_key) {
+    return options_.on_host_key(message.host_key());
+  }
+  if (message.has_grants()) return grants_.Take(options_.id, message.grants());
   if (message.has_readers()) readers_ = message.readers();
   if (message.has_read_map()) return mirrors_.Apply(message.read_map());
   if (message.has_writer_lease()) return OnWriterLease(message.writer_lease());
@@ -181,6 +185,12 @@ void Client::OnSections(const Sections& sections) {
   }
   TakeChanges(all);
   if (all.attachments.empty()) return;
+  const AttachmentsSection* own = directory_.AttachmentsOf(options_.id);
+  if (options_.on_host_key && own != nullptr) {
+    grants_.KeepFor(*own, [this](const Session& session) {
+      return FindSession(session.volume, session.generation) != nullptr;
+    });
+  }
   replaced_at_.reset();
   SendHeartbeat();
 }

@@ -97,6 +97,7 @@ void ReactorGroup::OnLinkMessage(const FromMetadata& message) {
     case FromMetadata::kEndConnections:
     case FromMetadata::kReadMap:
     case FromMetadata::kWriterLease:
+    case FromMetadata::kGrants:
       return Broadcast(message);
     default:  // Fills, iSCSI and whatever else concerns the process as a whole.
       return members_.front()->DeliverMessage(message);

@@ -43,6 +43,8 @@ class Peer {
   virtual std::string remote_host() const { return ""; }
   // Whether its carrier has verified that it has a cluster secret that is accepted now.
   virtual bool is_authenticated() const { return false; }
+  // If it has shown a restricted host's token instead, which nobody has verified yet; else empty.
+  virtual std::string host_token_digest() const { return ""; }
 };
 
 // What carries links gives connections and messages to this; metadata implements it. A Peer stays

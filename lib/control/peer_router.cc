@@ -14,6 +14,7 @@ class PeerRouter::RoutedPeer final : public Peer {
   void Send(const FromMetadata& message) override { link_.Send(message); }
   std::string remote_host() const override { return link_.remote_host(); }
   bool is_authenticated() const override { return link_.is_authenticated(); }
+  std::string host_token_digest() const override { return link_.host_token_digest(); }
   void Close() override {
     const auto self = router_.peers_.extract(&link_);  // ends with this function
     link_.Close();

@@ -8,6 +8,7 @@
 #include "lib/embed/metadata_listeners.h"
 #include "lib/embed/metadata_store.h"
 #include "lib/env/posix/posix_entropy.h"
+#include "lib/env/tls/identity.h"
 #include "lib/rpc/leader_commands.h"
 #include "lib/server/config/token_file.h"
 #include "lib/server/listeners/host_link.h"
@@ -122,6 +123,10 @@ class MetadataServer::Impl {
     join_support_ = MakeJoinSupport(options_.folder, keys_->keyring(), reactor);
     settings.self.join_support = join_support_.get();
     settings.self.keys = [this] { return keys_->keyring()->keys(); };
+    settings.leader.keys = settings.self.keys;
+    settings.leader.authority_key = [](const ClusterKey& key) {
+      return env::ListenerAuthorityKey(key.key);
+    };
     settings.self.initial_token_seconds = [this] { return TokenFileSeconds(options_.folder); };
     settings.self.folder_to_share = [this] {
       return WasShared(options_.folder) ? std::optional(AbsoluteFolder(options_.folder))

@@ -150,9 +150,12 @@ Findings OfLinks(const metadata::Leader& leader) {
     AddBadLink(absl::StrCat("nodes ", one, " and ", other), links.ComplaintOf({one, other}),
                Subject("node", one), findings);
   }
-  for (const auto& [client, nodes] : links.clients()) {
-    AddBadLink(absl::StrCat("client ", client, " and node ", absl::StrJoin(nodes, ", ")),
-               links.ComplaintOf(client, *nodes.begin()), Subject("client", client), findings);
+  for (const metadata::BadLinks* of_clients : {&links, &leader.live().doubted_links()}) {
+    for (const auto& [client, nodes] : of_clients->clients()) {
+      AddBadLink(absl::StrCat("client ", client, " and node ", absl::StrJoin(nodes, ", ")),
+                 of_clients->ComplaintOf(client, *nodes.begin()), Subject("client", client),
+                 findings);
+    }
   }
   return findings;
 }

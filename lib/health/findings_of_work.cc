@@ -12,6 +12,7 @@
 #include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/move_source.h"
 #include "lib/metadata/state/placing.h"
+#include "lib/metadata/state/restricted_hosts.h"
 #include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::health {
@@ -87,12 +88,19 @@ void AddFill(const metadata::Leader& leader, const metadata::FillRecord& fill, c
   const auto is_up = [&](const auto& client) {
     return leader.live().client(client.second.id()).up;
   };
+  const auto can_copy = [&](const auto& client) {
+    return is_up(client) && metadata::RestrictedHostOfClient(state, client.second.id()) == nullptr;
+  };
   const VolumeHealth health = healths.Of(volume);
   if (std::ranges::none_of(state.clients(), is_up)) {
     waits("no client is running")
         .Because("clients do the copying")
         .Remedy("start a client", {"systemctl restart storpool_client"},
                 state.clients().empty() ? "" : Subject("client", state.clients().begin()->first));
+  } else if (std::ranges::none_of(state.clients(), can_copy)) {
+    waits("only restricted hosts run a client")
+        .Because("clients with the cluster secret do the copying")
+        .Remedy("start a client on a storage host", {"systemctl restart storpool_client"});
   } else if (health.worst.down > 0) {
     const std::string table = metadata::NameOfTable(state, *state.FindTable(health.worst_table));
     waits(WhatIsDown("of " + table, health.worst)).Remedy("bring those disks back");

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "lib/metadata/state/restricted_hosts.h"
+
 namespace storpool::health {
 namespace {
 
@@ -82,6 +84,8 @@ Hosts AllHosts(const HostsView& view) {
   for (const auto& [key, host] : view.leader.state().records().hosts.all()) {
     HostInfo& info = hosts[host.name()];
     *info.mutable_host() = host;
+    if (host.has_restriction()) info.mutable_host()->mutable_restriction()->clear_token_digest();
+    info.set_revoked(metadata::IsRevoked(view.leader.state(), host));
     AddOnce(host.rack(), *info.mutable_racks());
     if (host.state() == Host::REMOVING) *info.mutable_removal() = PlanRemoval(view, host).progress;
   }

@@ -8,6 +8,8 @@
 #include "absl/strings/str_join.h"
 #include "lib/control/security_report.h"
 #include "lib/metadata/leader/peers/host_orders.h"
+#include "lib/metadata/state/hosts.h"
+#include "lib/metadata/state/restricted_hosts.h"
 
 namespace storpool::health {
 namespace {
@@ -42,9 +44,21 @@ void AddRotationFinding(const SecurityStatusAnswer& status, Findings& findings) 
   }
 }
 
-void AddLeftBehindHosts(const SecurityStatusAnswer& status, Findings& findings) {
+void AddLeftBehindHosts(const metadata::State& state, const SecurityStatusAnswer& status,
+                        Findings& findings) {
   std::set<std::string> subjects;
   for (const SecurityStatusAnswer::Pending& one : status.left_behind()) {
+    if (const Host* host = metadata::FindHost(state, one.host()); host && host->has_restriction()) {
+      findings
+          .Add(Finding::WARNING, "secret-missed", "host " + one.host(),
+               absl::StrCat("restricted host ", one.host(), " has missed the rotation to secret ",
+                            status.secret_number(), ", and may not trust the new CA"))
+          .Because("the rotation was forced without it")
+          .Until("it has registered")
+          .Remedy("start it; if it does not register, join again with the token that this prints",
+                  {absl::StrCat("storpoolctl host ", one.host(), " rekey")});
+      continue;
+    }
     subjects.insert(one.host().empty() ? one.member() : "host " + one.host());
   }
   for (const std::string& subject : subjects) {
@@ -57,6 +71,33 @@ void AddLeftBehindHosts(const SecurityStatusAnswer& status, Findings& findings) 
         .Remedy("apply the cluster file of another host; running daemons follow by themselves",
                 {"storpoolctl secret apply FILE"}, subject);
   }
+}
+
+void AddRestrictedHostFindings(const metadata::Leader& leader, bool encrypts, Findings& findings) {
+  const metadata::Records& records = leader.state().records();
+  bool has_any = false;
+  for (const auto& [client, key] : records.restricted_clients) {
+    const Host& host = *records.hosts.Find(key);
+    if (metadata::IsRevoked(records, host)) continue;
+    has_any = true;
+    const metadata::PeerFacts facts = leader.live().client(host.restriction().client());
+    if (!facts.up || facts.is_restricted) continue;
+    findings
+        .Add(Finding::WARNING, "host-not-restricted", "host " + host.name(),
+             absl::StrCat("the client of restricted host ", host.name(),
+                          " still runs with the cluster secret"))
+        .Because("it has not been restarted since the host got its own token")
+        .Until("it has registered with that token")
+        .Remedy("restart it", {"systemctl restart storpool_client"}, "host " + host.name());
+  }
+  if (!has_any || encrypts) return;
+  findings
+      .Add(Finding::WARNING, "restricted-unencrypted", "cluster",
+           "a restricted host that can intercept the storage network can read and change the "
+           "data of others")
+      .Because("the data path is not encrypted")
+      .Until("it is encrypted")
+      .Remedy("encrypt it, which costs throughput", {"storpoolctl access encrypt on"});
 }
 
 }  // namespace
@@ -148,7 +189,8 @@ Findings OfSecurity(const HostsView& view, StatusAnswer& answer) {
   answer.set_unencrypted_connections(status.unencrypted_connections());
   Findings findings;
   AddRotationFinding(status, findings);
-  AddLeftBehindHosts(status, findings);
+  AddLeftBehindHosts(view.leader.state(), status, findings);
+  AddRestrictedHostFindings(view.leader, status.encrypts(), findings);
   if (status.encrypts() && status.wire() != WIRE_ENCRYPTION_REQUIRED) {
     findings
         .Add(Finding::WARNING, "encryption-pending", "cluster",

@@ -1,12 +1,21 @@
 #include "lib/node/clients.h"
 
+#include <algorithm>
+#include <optional>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/host_keys.h"
+#include "lib/control/convert.h"
+#include "lib/model/seals.h"
 #include "lib/node/chain_table.h"
 #include "lib/node/client_links.h"
+#include "lib/node/granted_requests.h"
 #include "lib/node/leases.h"
 #include "lib/node/lines.h"
+#include "lib/node/reports.h"
+#include "lib/node/revocations.h"
 
 namespace storpool::node {
 namespace {
@@ -16,6 +25,8 @@ namespace {
 constexpr uint64_t kBytesInUseMax = uint64_t{256} << 20;
 constexpr uint64_t kBytesUnsentMax = uint64_t{32} << 20;
 constexpr Duration kLookAgain = Duration::Millis(1);
+// Between two alarms about one restricted host, so that it cannot push out those of others.
+constexpr Duration kAlarmPause = Duration::Seconds(60);
 
 }  // namespace
 
@@ -24,11 +35,14 @@ class Clients::Client : public link::Connection::Handler {
   Client(Clients& clients, chain::ClientRef ref, std::unique_ptr<link::Connection> connection)
       : clients_(clients), ref_(ref), connection_(std::move(connection)) {
     connection_->set_handler(*this);
+    if (connection_->peer().serial != 0) granted_.emplace(connection_->peer_host());
   }
   ~Client() override = default;
 
   chain::ClientRef ref() const { return ref_; }
   link::Connection& connection() { return *connection_; }
+  // Of a restricted host only.
+  GrantedRequests& granted() { return *granted_; }  // NOLINT(bugprone-unchecked-optional-access)
   bool paused() const { return paused_; }
   void Pause() {
     if (!std::exchange(paused_, true)) connection_->PauseReading();
@@ -40,6 +54,7 @@ class Clients::Client : public link::Connection::Handler {
  private:
   void OnReady(link::Connection&) override {}
   void OnMessage(link::Connection&, wire::Message&& message) override {
+    if (granted_) return clients_.OnRestrictedMessage(*this, std::move(message));
     clients_.OnMessage(*this, std::move(message));
   }
   void OnClosed(link::Connection&, const absl::Status& reason) override {
@@ -49,21 +64,30 @@ class Clients::Client : public link::Connection::Handler {
   Clients& clients_;
   const chain::ClientRef ref_;
   std::unique_ptr<link::Connection> connection_;
+  std::optional<GrantedRequests> granted_;
   bool paused_ = false;
 };
 
 Clients::Clients(Services& services, ClientLinks& links, ChainTable& chains, Lines& lines,
-                 Leases& leases)
+                 Leases& leases, Reports& reports, const Revocations& revocations)
     : services_(services),
       links_(links),
       chains_(chains),
       lines_(lines),
       leases_(leases),
+      reports_(reports),
+      revocations_(revocations),
       resume_(services.reactor, [this] { ResumeReading(); }) {}
 
 Clients::~Clients() = default;
 
 void Clients::Adopt(std::unique_ptr<link::Connection> connection) {
+  if (revocations_.Refuses(connection->peer_host())) {
+    services_.Log(env::LogLevel::kWarning,
+                  absl::StrCat("refused ", connection->peer_name(), ": its host key is revoked"));
+    connection->Close();
+    return services_.graveyard.Bury(std::move(connection));
+  }
   const chain::ClientRef ref = ++last_ref_;
   services_.Log(env::LogLevel::kInfo, absl::StrCat(connection->peer_name(), " has connected"));
   // 5.8: nothing more is taken from the older one, not even what has arrived already.
@@ -92,6 +116,16 @@ void Clients::Forget(chain::ClientRef ref, const absl::Status& reason) {
   chains_.StepAll([ref](chain::Replica& r, Instant now, chain::Effects& out) {
     r.OnClientLost(ref, now, out);
   });
+}
+
+void Clients::CloseRevoked() {
+  std::vector<chain::ClientRef> revoked;
+  for (const auto& [ref, client] : clients_) {
+    if (revocations_.Refuses(client->connection().peer_host())) revoked.push_back(ref);
+  }
+  for (const chain::ClientRef ref : revoked) {
+    Forget(ref, absl::PermissionDeniedError("its host key is revoked"));
+  }
 }
 
 void Clients::StopReading() {
@@ -129,6 +163,63 @@ void Clients::OnMessage(Client& client, wire::Message&& message) {
            absl::DataLossError(absl::StrCat("it sent a ", wire::TypeName(wire::TypeOf(message)),
                                             ", which clients may not send")));
   }
+}
+
+absl::Status Clients::LearnSealed(const wire::SealedLine& sealed, const ClusterKeys& keys) {
+  const std::string bytes(sealed.line.begin(), sealed.line.end());
+  const auto has_sealed = [&](const ClusterKey& key) {
+    return IsSameSeal(sealed.seal, model::SealOfLine(key, bytes));
+  };
+  Line message;
+  if (std::ranges::none_of(keys.accepted(), has_sealed) || !message.ParseFromString(bytes)) {
+    return absl::PermissionDeniedError("showed a line that metadata has not sealed");
+  }
+  if (const absl::StatusOr<model::Line> line = control::ToModel(message); line.ok()) {
+    lines_.Learn(*line);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Clients::Screen(Client& client, const wire::Message& message) {
+  GrantedRequests& granted = client.granted();
+  const auto* write = std::get_if<wire::WriteRequest>(&message);
+  if (const auto* compare = std::get_if<wire::CompareRequest>(&message)) write = &compare->write;
+  if (write != nullptr) {
+    const ChainHost* head = chains_.HeadOf(write->chain);
+    return granted.Check(*write, head == nullptr ? nullptr : &head->replica().config().named);
+  }
+  if (const auto* read = std::get_if<wire::ReadRequest>(&message)) return granted.Check(*read);
+  if (const auto* direct = std::get_if<wire::DirectRead>(&message)) {
+    return granted.Check(direct->read);
+  }
+  if (const auto* claim = std::get_if<wire::WriteClaim>(&message)) return granted.Check(*claim);
+  if (const auto* grant = std::get_if<wire::Grant>(&message)) {
+    return granted.Add(*grant, client.connection().keys());
+  }
+  if (const auto* line = std::get_if<wire::SealedLine>(&message)) {
+    return LearnSealed(*line, client.connection().keys());
+  }
+  return absl::PermissionDeniedError(
+      absl::StrCat("sent a ", wire::TypeName(wire::TypeOf(message))));
+}
+
+void Clients::OnRestrictedMessage(Client& client, wire::Message&& message) {
+  const absl::Status allowed = Screen(client, message);
+  if (allowed.ok()) {
+    if (!std::holds_alternative<wire::Grant>(message) &&
+        !std::holds_alternative<wire::SealedLine>(message)) {
+      OnMessage(client, std::move(message));
+    }
+    return;
+  }
+  Instant& alarm_from = alarms_allowed_from_[client.connection().peer_host().client];
+  if (absl::IsPermissionDenied(allowed) && services_.reactor.Now() >= alarm_from) {
+    alarm_from = services_.reactor.Now() + kAlarmPause;
+    reports_.Alarm(absl::StrCat("restricted ", client.connection().peer_name(), " ",
+                                allowed.message(), ", and was disconnected; if its host may be ",
+                                "compromised, run 'host NAME revoke'"));
+  }
+  Forget(client.ref(), {allowed.code(), absl::StrCat("it ", allowed.message())});
 }
 
 wire::Result Clients::FindLine(LineageId lineage, LineVersion version, const model::Line** line) {

@@ -2,7 +2,8 @@
 //
 // Invariants: only the newest connection of a client's reactor is read; a request is handed to a
 // replica only with the line of its lineage; reading from clients, and only from them, pauses while
-// too much of their data is on its way (5.3f).
+// too much of their data is on its way (5.3f); a request of a restricted host goes on only
+// within its grants.
 #pragma once
 
 #include <map>
@@ -21,14 +22,19 @@ class ChainTable;
 class ClientLinks;
 class Leases;
 class Lines;
+class Reports;
+class Revocations;
 
 class Clients {
  public:
-  Clients(Services& services, ClientLinks& links, ChainTable& chains, Lines& lines, Leases& leases);
+  Clients(Services& services, ClientLinks& links, ChainTable& chains, Lines& lines, Leases& leases,
+          Reports& reports, const Revocations& revocations);
   ~Clients();
 
   // A connection that a client has made and proved.
   void Adopt(std::unique_ptr<link::Connection> connection);
+  // After a minimum serial has risen.
+  void CloseRevoked();
   // Takes no more requests; answers still go out.
   void StopReading();
   void Stop();
@@ -38,6 +44,10 @@ class Clients {
 
   void Forget(chain::ClientRef client, const absl::Status& reason);
   void OnMessage(Client& client, wire::Message&& message);
+  void OnRestrictedMessage(Client& client, wire::Message&& message);
+  // Takes a grant or a line, and checks a request. An error says what the host has done.
+  absl::Status Screen(Client& client, const wire::Message& message);
+  absl::Status LearnSealed(const wire::SealedLine& sealed, const ClusterKeys& keys);
   void OnWrite(Client& client, wire::WriteRequest&& request);
   void OnRead(Client& client, const wire::ReadRequest& request);
   void OnDirectRead(Client& client, const wire::DirectRead& request);
@@ -54,6 +64,9 @@ class Clients {
   ChainTable& chains_;
   Lines& lines_;
   Leases& leases_;
+  Reports& reports_;
+  const Revocations& revocations_;
+  std::map<uint32_t, Instant> alarms_allowed_from_;  // by restricted client
   chain::ClientRef last_ref_ = 0;
   bool reading_stopped_ = false;
   std::map<chain::ClientRef, std::shared_ptr<Client>> clients_;

@@ -8,11 +8,13 @@
 #include "lib/control/convert.h"
 #include "lib/model/client_ids.h"
 #include "lib/node/chain_table.h"
+#include "lib/node/clients.h"
 #include "lib/node/disk_host.h"
 #include "lib/node/drive_changes.h"
 #include "lib/node/lines.h"
 #include "lib/node/metadata_session.h"
 #include "lib/node/peers.h"
+#include "lib/node/revocations.h"
 
 namespace storpool::node {
 namespace {
@@ -120,6 +122,10 @@ void MetadataSession::OnSections(const Sections& sections) {
       peers_.OnDisks(section.disks());
       changes_.OnDisks(section.disks());
       KeepDisks(section.disks());
+      if (revocations_.Learn(section.disks().revocations())) {
+        clients_.CloseRevoked();
+        revocations_.KeepOnAll();
+      }
     }
     lines_.OnChanged(*changes);
   }

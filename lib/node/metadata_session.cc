@@ -16,6 +16,7 @@
 #include "lib/node/lines.h"
 #include "lib/node/peers.h"
 #include "lib/node/restore_report.h"
+#include "lib/node/revocations.h"
 #include "lib/node/space.h"
 
 namespace storpool::node {
@@ -104,7 +105,7 @@ MetadataSession::MetadataSession(Services& services, NodeIdentity identity, env:
                                  control::MetadataLink& link, directory::Directory& directory,
                                  Reports& reports, ChainTable& chains, Lines& lines, Space& space,
                                  ChangedBlocks& marks, Peers& peers, const Drives& drives,
-                                 DriveChanges& changes)
+                                 DriveChanges& changes, Revocations& revocations, Clients& clients)
     : services_(services),
       identity_(std::move(identity)),
       entropy_(entropy),
@@ -118,6 +119,8 @@ MetadataSession::MetadataSession(Services& services, NodeIdentity identity, env:
       peers_(peers),
       drives_(drives),
       changes_(changes),
+      revocations_(revocations),
+      clients_(clients),
       beat_every_(Duration::Millis(kHeartbeatMs)),
       beat_(services.reactor, [this] { Beat(); }),
       register_again_(services.reactor, [this] { Register(); }) {}
@@ -267,6 +270,7 @@ void MetadataSession::OnRegistered(const Registered& registered) {
   gone_chains_.clear();  // Ordered again, if they are still gone.
   registered_ = registered;
   lines_.KeepOnAll();
+  revocations_.KeepOnAll();
   SayLinesIfDue();
   ToMetadata message;
   Subscribe& subscribe = *message.mutable_subscribe();

@@ -24,11 +24,13 @@
 namespace storpool::node {
 
 class ChainTable;
+class Clients;
 class DiskHost;
 class DriveChanges;
 class Drives;
 class Lines;
 class Peers;
+class Revocations;
 class ChangedBlocks;
 class Space;
 
@@ -48,7 +50,8 @@ class MetadataSession : private control::MetadataLink::Handler {
   MetadataSession(Services& services, NodeIdentity identity, env::Entropy& entropy,
                   control::MetadataLink& link, directory::Directory& directory, Reports& reports,
                   ChainTable& chains, Lines& lines, Space& space, ChangedBlocks& marks,
-                  Peers& peers, const Drives& drives, DriveChanges& changes);
+                  Peers& peers, const Drives& drives, DriveChanges& changes,
+                  Revocations& revocations, Clients& clients);
 
   void SetProcess(Incarnation process) { identity_.process = process; }
   void SetAddress(std::string address) { identity_.address = std::move(address); }
@@ -104,6 +107,8 @@ class MetadataSession : private control::MetadataLink::Handler {
   Peers& peers_;
   const Drives& drives_;
   DriveChanges& changes_;
+  Revocations& revocations_;
+  Clients& clients_;
   Meter meter_{services_, chains_};
   MetadataCopyWriter metadata_copy_{chains_};
   std::optional<Readers> readers_;

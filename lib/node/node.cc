@@ -55,10 +55,10 @@ Node::Impl::Impl(NodeOptions options, env::Reactor& reactor, env::Network& netwo
       space_(services_, chains_, lines_, reports_),
       changed_blocks_(services_, chains_, lines_, reports_),
       peers_(services_, local_, network, peer_links_, chains_, leases_, reports_),
-      clients_(services_, client_links_, chains_, lines_, leases_),
+      clients_(services_, client_links_, chains_, lines_, leases_, reports_, revocations_),
       doorstep_(services_, local_, clients_, peers_),
       metadata_(services_, MakeIdentity(), entropy, metadata, directory_, reports_, chains_, lines_,
-                space_, changed_blocks_, peers_, drives_, changes_),
+                space_, changed_blocks_, peers_, drives_, changes_, revocations_, clients_),
       chain_context_{chains_, client_links_, reports_, leases_, *this},
       drives_(options_, services_,
               {.on_given_up = [this](size_t place,
@@ -258,6 +258,7 @@ absl::Status Node::Impl::AddDisk(size_t place, std::unique_ptr<chunkstore::Chunk
   chains_.Add(host);
   local_.self.disks.push_back(host.here());
   lines_.LoadFrom(host);
+  if (revocations_.LoadFrom(host)) clients_.CloseRevoked();
   host.LoadChains();
   host.BeginScrubs(options_.scrub_every);
   return absl::OkStatus();

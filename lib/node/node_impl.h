@@ -22,6 +22,7 @@
 #include "lib/node/metadata_session.h"
 #include "lib/node/node.h"
 #include "lib/node/peers.h"
+#include "lib/node/revocations.h"
 #include "lib/node/scan_queue.h"
 #include "lib/node/space.h"
 
@@ -99,6 +100,7 @@ class Node::Impl : private ChainEvents, private DriveChanges::Host {
   Space space_;
   ChangedBlocks changed_blocks_;
   Peers peers_;
+  Revocations revocations_{chains_, reports_};
   Clients clients_;
   Doorstep doorstep_;
   MetadataSession metadata_;

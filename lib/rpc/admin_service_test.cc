@@ -239,7 +239,8 @@ TEST_F(AdminServiceTest, ServesEachMethodByTheNameOfItsRequest) {
       return ReadBackup(*channel_, context, [](const std::string&) { return true; });
     });
     // These are served, and say that this fixture has no audit log and no cluster file.
-    if (method.name() == "AuditList" || method.name().starts_with("JoinToken")) {
+    if (method.name() == "AuditList" || method.name().starts_with("JoinToken") ||
+        method.name() == "RestrictedJoin") {
       EXPECT_FALSE(status.error_details().empty()) << method.full_name();
     } else {
       EXPECT_NE(status.error_code(), grpc::StatusCode::UNIMPLEMENTED) << method.full_name();

@@ -69,6 +69,9 @@ std::shared_ptr<const metadata::Visitor> Authenticator::Identify(
         !visitor->ParseFromString(HeaderOf(headers, kVisitorHeader))) {
       visitor->set_key(Visitor::WRONG);
     }
+  } else if (word.starts_with(api::kHostTokenPrefix)) {
+    visitor->set_key(Visitor::HOST);
+    visitor->set_token_digest(api::DigestOfToken(word));
   } else if (std::string digest = api::DigestOfToken(word); IsToken(word, digest)) {
     visitor->set_key(Visitor::TOKEN);
     visitor->set_token_digest(std::move(digest));

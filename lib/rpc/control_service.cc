@@ -19,6 +19,11 @@
 namespace storpool::rpc {
 namespace {
 
+// A host token is not verified before the leader has its first message, and its holder is not
+// trusted. So its stream is read a message at a time, and these are bounded.
+constexpr size_t kHostMessageBytesMax = 2 << 20;
+constexpr size_t kHostUnsentBytesMax = 64 << 20;
+
 // One stream. gRPC owns its life until OnDone, the reactor from then on.
 class PeerStream final : public grpc::ServerBidiReactor<grpc::ByteBuffer, FromMetadata>,
                          public control::Peer {
@@ -28,6 +33,7 @@ class PeerStream final : public grpc::ServerBidiReactor<grpc::ByteBuffer, FromMe
       : reactor_(reactor),
         handler_(handler),
         access_(access),
+        context_(context),
         visitor_(access.authenticator.Identify(context)),
         knows_tls_(context.client_metadata().contains(kTimeHeader)) {
     const std::string clock = ClockWarning(visitor_->from(), context.client_metadata());
@@ -43,12 +49,19 @@ class PeerStream final : public grpc::ServerBidiReactor<grpc::ByteBuffer, FromMe
   void Send(const FromMetadata& message) override {
     std::lock_guard lock(mutex_);
     if (closing_) return;
+    if (is_host() && (unsent_bytes_ += message.ByteSizeLong()) > kHostUnsentBytesMax) {
+      closing_ = true;
+      return context_.TryCancel();
+    }
     outgoing_.push_back(message);
     if (outgoing_.size() == 1) StartWrite(&outgoing_.front());
   }
 
   std::string remote_host() const override { return visitor_->from(); }
   bool is_authenticated() const override { return is_member(); }
+  std::string host_token_digest() const override {
+    return is_host() ? visitor_->token_digest() : "";
+  }
 
   void Close() override {
     closed_ = true;
@@ -62,6 +75,7 @@ class PeerStream final : public grpc::ServerBidiReactor<grpc::ByteBuffer, FromMe
       std::lock_guard lock(mutex_);
       return FinishAfterWrites();
     }
+    if (is_host()) return reactor_.Post([this] { DeliverOfHost(); });
     if (is_member()) {
       reactor_.Post([this, message = Parse(incoming_)] { Deliver(message); });
     } else {  // Only the reactor knows whether its messages may be parsed.
@@ -75,6 +89,7 @@ class PeerStream final : public grpc::ServerBidiReactor<grpc::ByteBuffer, FromMe
 
   void OnWriteDone(bool ok) override {
     std::lock_guard lock(mutex_);
+    if (is_host()) unsent_bytes_ -= outgoing_.front().ByteSizeLong();
     outgoing_.pop_front();
     if (!ok) {
       closing_ = true;
@@ -100,11 +115,12 @@ class PeerStream final : public grpc::ServerBidiReactor<grpc::ByteBuffer, FromMe
 
  private:
   bool is_member() const { return visitor_->key() == metadata::Visitor::SECRET; }
+  bool is_host() const { return visitor_->key() == metadata::Visitor::HOST; }
 
   std::optional<ToMetadata> Parse(grpc::ByteBuffer bytes) {
     ToMetadata message;
     if (!grpc::SerializationTraits<ToMetadata>::Deserialize(&bytes, &message).ok()) return {};
-    if (message.register_().has_node()) {
+    if (message.register_().has_node() && !is_host()) {
       std::lock_guard lock(mutex_);
       node_address_ = message.register_().node().address();
     }
@@ -117,6 +133,14 @@ class PeerStream final : public grpc::ServerBidiReactor<grpc::ByteBuffer, FromMe
     if (message.has_value()) return handler_.OnPeerMessage(this, *message);
     handler_.OnPeerGone(this, /*refused=*/false);
     Close();
+  }
+
+  // On the reactor.
+  void DeliverOfHost() {
+    Deliver(incoming_.Length() > kHostMessageBytesMax ? std::nullopt : Parse(incoming_));
+    incoming_.Clear();
+    std::lock_guard lock(mutex_);
+    if (!finished_) StartRead(&incoming_);
   }
 
   // On the reactor. One that knows TLS came in the clear by chance, while this daemon took the
@@ -149,13 +173,15 @@ class PeerStream final : public grpc::ServerBidiReactor<grpc::ByteBuffer, FromMe
   env::Reactor& reactor_;
   control::PeerHandler& handler_;
   const ControlService::Access& access_;
+  grpc::CallbackServerContext& context_;  // until OnDone
   const std::shared_ptr<const metadata::Visitor> visitor_;
   const bool knows_tls_;
-  bool closed_ = false;                  // reactor only
-  grpc::ByteBuffer incoming_;            // gRPC's reading thread only
-  std::mutex mutex_;                     // guards what follows
-  std::string node_address_;             // from an admitted peer only, because it is probed
-  std::deque<FromMetadata> outgoing_;    // the first one is being written
+  bool closed_ = false;                // reactor only
+  grpc::ByteBuffer incoming_;          // gRPC's reading thread, or DeliverOfHost
+  std::mutex mutex_;                   // guards what follows
+  std::string node_address_;           // from an admitted peer only, because it is probed
+  std::deque<FromMetadata> outgoing_;  // the first one is being written
+  size_t unsent_bytes_ = 0;            // of those, to a restricted host
   bool closing_ = false;
   bool finished_ = false;
 };

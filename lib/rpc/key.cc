@@ -35,6 +35,7 @@ Key Key::OfMember(std::shared_ptr<const Keyring> keyring, const std::string& aut
 
 std::string Key::CurrentAuthority() const {
   if (!authority_path.empty()) return env::LoadAuthorities(authority_path).value_or(authority);
+  if (follow_authority) return follow_authority();
   if (keyring == nullptr || host.empty()) return authority;
   const ClusterKeys keys = keyring->keys();
   const bool is_unchanged = !keys.also_accepted && api::MemberWord(keys.used.key) == word;

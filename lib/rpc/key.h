@@ -3,6 +3,7 @@
 // Invariant: credentials are sent only over TLS, to a server with a valid certificate.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -41,6 +42,7 @@ struct Key {
   // If set, `authority` and `word` are read anew from these files, and kept while those are
   // unusable.
   std::string authority_path = "", token_path = "";
+  std::function<std::string()> follow_authority = nullptr;  // if set, it replaces `authority`
 };
 
 }  // namespace storpool::rpc

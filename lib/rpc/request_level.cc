@@ -23,6 +23,12 @@ constexpr std::pair<std::string_view, NeededLevel> kNewerFields[] = {
     {"storpool.HostEnrollRequest.witness", {5, "a witness"}},
     {"storpool.HostUpdateRequest.site", {5, "a site"}},
     {"storpool.HostUpdateRequest.address", {5, "a host's new address"}},
+    {"storpool.JoinTokenCreateRequest.host", {5, "a restricted host"}},
+    {"storpool.JoinTokenCreateRequest.project", {5, "a restricted host"}},
+    {"storpool.JoinTokenCreateRequest.restricted", {5, "a restricted host"}},
+    {"storpool.TokenCreateRequest.project", {5, "a project"}},
+    {"storpool.VolumeFilter.project", {5, "a project"}},
+    {"storpool.VolumeUpdateRequest.is_public", {5, "public"}},
     {"storpool.VolumeUpdateRequest.cancel_move", {5, "cancelMove"}},
     {"storpool.VolumeUpdateRequest.discard_writes", {5, "discardWrites"}},
 };

@@ -52,6 +52,7 @@ void NodeConnection::OnReady(link::Connection&) {
   if (state_ != State::kOpening) return;
   state_ = State::kReady;
   was_ready_ = true;
+  shown_grants_.clear();
   timer_.Stop();
   last_message_ = local_.reactor.Now();
   failures_.OnReady(last_message_);

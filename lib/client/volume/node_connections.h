@@ -11,12 +11,14 @@
 #include <string>
 #include <string_view>
 
+#include "absl/container/flat_hash_set.h"
 #include "lib/client/volume/times.h"
 #include "lib/directory/directory.h"
 #include "lib/env/reactor.h"
 #include "lib/env/stream.h"
 #include "lib/link/connection.h"
 #include "lib/link/failure_streak.h"
+#include "lib/model/grant.h"
 
 namespace storpool::client {
 
@@ -50,6 +52,8 @@ class NodeConnection final : public link::Connection::Handler {
     link_->Send(message);
   }
   bool Takes(wire::FrameType type) const { return link_->Takes(type); }
+  // By a restricted host, since it became ready.
+  absl::flat_hash_set<model::GrantKey>& shown_grants() { return shown_grants_; }
   size_t unsent_bytes() const { return ready() ? link_->unsent_bytes() : 0; }
   // A request through it has been unanswered for long: if nothing at all has come for
   // kNodeSilenceMs the connection is given up (a host without power sends no reset).
@@ -73,6 +77,7 @@ class NodeConnection final : public link::Connection::Handler {
   NodeEvents& events_;
   State state_ = State::kIdle;
   std::unique_ptr<link::Connection> link_;
+  absl::flat_hash_set<model::GrantKey> shown_grants_;  // never iterated
   Instant not_before_;
   Instant last_message_;
   bool was_ready_ = false;

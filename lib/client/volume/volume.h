@@ -17,6 +17,7 @@
 #include "lib/client/volume/ancestry.h"
 #include "lib/client/volume/base_fill.h"
 #include "lib/client/volume/chain_session.h"
+#include "lib/client/volume/held_grants.h"
 #include "lib/client/volume/mirrors.h"
 #include "lib/client/volume/node_connections.h"
 #include "lib/client/volume/parent_read.h"
@@ -43,6 +44,7 @@ struct VolumeContext {
   Turns& turns;
   Mirrors& mirrors;
   env::LogSink& log;
+  const HeldGrants* grants = nullptr;  // of a restricted host
 };
 
 // What a volume is while one session lasts.
@@ -214,6 +216,8 @@ class Volume final : public block::BlockDevice,
   std::optional<absl::Status> TakeRead(Request* request, const wire::ReadAnswer& answer);
   std::optional<absl::Status> BadAnswer(Request* request, const absl::Status& bad);
   wire::ReadRequest ReadRequestOf(const Request& read) const;
+  // Of the lineage at this level of `lines_`. False: no request for it may be sent yet.
+  bool ShowGrant(size_t level, NodeConnection& to) const;
   ReadSink SinkOf(const Request& request) const;
   // What an answer that is not kOk means: an error, or nothing if the request stays and is sent
   // again. May end the session, and with it the request.

@@ -44,7 +44,8 @@ bool Volume::SendDirect(Request& read) {
   if (read.level == 0 && chain.OverlapsStartedWrite(read)) return false;
   if (read.seeding == Request::Seeding::kNow) read.seeding = Request::Seeding::kOver;
   const Mirrors::Choice choice = context_.mirrors.Choose(*config, read);
-  if (choice.probe != nullptr) {
+  if (choice.probe != nullptr &&
+      (context_.grants == nullptr || ShowGrant(read.level, *choice.probe->connection))) {
     wire::DirectRead probe{ReadRequestOf(read), choice.probe->disk, chain.known()};
     probe.read.epoch = config->epoch;
     probe.read.number = Mirrors::kProbeId;

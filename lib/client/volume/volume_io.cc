@@ -15,8 +15,6 @@ namespace {
 
 // A read whose answer has another shape is asked for again so often: another member may answer.
 constexpr uint32_t kBadAnswersMax = 3;
-// Of each kind, so that a hint fits a frame.
-constexpr size_t kHintLayersMax = 128;
 
 // Asks for memory that is read next. A caller's data lies in no cache, and the three strides of a
 // CRC-32C over a block defeat the processor's own look-ahead: a MiB takes 60 us so, 150 without.
@@ -162,7 +160,9 @@ void Volume::AddParts(Call* call, RequestKind kind, uint64_t size_bytes) {
 void Volume::Transmit(Request& request) {
   const Part& part = request.part;
   SP_CHECK(pause_state_ != PauseState::kPaused);  // 9.14: the session may be fenced by now
+  if (context_.grants != nullptr && !ShowGrant(request.level, *request.sent_to)) return;
   if (const uint64_t claim = claims_ ? request.chain->ClaimFor(request) : 0; claim != 0) {
+    if (context_.grants != nullptr && !ShowGrant(0, *request.sent_to)) return;
     request.sent_to->Send(
         wire::WriteClaim{request.chain->chain(), request.epoch, identity_.session, claim});
   }
@@ -196,6 +196,12 @@ void Volume::Transmit(Request& request) {
   if (request.mirror == nullptr) return request.sent_to->Send(ReadRequestOf(request));
   request.sent_to->Send(
       wire::DirectRead{ReadRequestOf(request), request.mirror->disk, request.chain->known()});
+}
+
+bool Volume::ShowGrant(size_t level, NodeConnection& to) const {
+  const Ancestor& line = lines_.lines[level];
+  return context_.grants->Show(
+      {identity_.session, line.lineage, level == 0 ? identity_.snapshot : line.layer}, to);
 }
 
 wire::ReadRequest Volume::ReadRequestOf(const Request& read) const {
@@ -326,7 +332,9 @@ std::optional<absl::Status> Volume::BadAnswer(Request* request, const absl::Stat
 // A member that is behind learns the line from us (9.3; metadata may be dead): its last changes,
 // which are all that it can lack for long. What does not fit a frame is left to metadata.
 void Volume::SendHint(const Request& request) {
-  const model::Line* line = context_.directory.FindLine(lines_.lines[request.level].lineage);
+  const LineageId lineage = lines_.lines[request.level].lineage;
+  if (context_.grants != nullptr) return context_.grants->Teach(lineage, *request.sent_to);
+  const model::Line* line = context_.directory.FindLine(lineage);
   if (line == nullptr) return;
   const wire::LineHint hint{line->Newest(kHintLayersMax)};
   if (hint.line.layers.size() > kHintLayersMax || hint.line.removed.size() > kHintLayersMax) return;

@@ -61,6 +61,7 @@ void Leader::OnApplied(const Command& command, const Outcome& outcome, uint64_t 
   if (outcome.status.ok()) reader_orders_.OnApplied(command);
   if (outcome.status.ok()) security_orders_.OnApplied(command);
   if (outcome.status.ok()) host_orders_.OnApplied(command);
+  if (outcome.status.ok()) restricted_peers_.OnApplied(command);
   read_maps_.OnApplied(command);
   rollback_guard_.OnApplied(command, outcome);
   if (command.has_begin_restore()) restoration_.Start(reactor_.Now());
@@ -152,6 +153,7 @@ void Leader::Tick() {
   if (rollback_guard_.halted_by() == nullptr) volume_moves_.Tick(now);
   security_orders_.Tick(now);
   reader_orders_.Tick();
+  restricted_peers_.Tick();
   read_maps_.Tick();
   slow_orders_.Tick(now);
   restoration_.Tick(now);

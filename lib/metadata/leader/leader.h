@@ -48,6 +48,7 @@
 #include "lib/metadata/leader/peers/read_maps.h"
 #include "lib/metadata/leader/peers/reader_orders.h"
 #include "lib/metadata/leader/peers/registration.h"
+#include "lib/metadata/leader/peers/restricted_peers.h"
 #include "lib/metadata/leader/peers/security_orders.h"
 #include "lib/metadata/leader/restore/metadata_copy_sender.h"
 #include "lib/metadata/leader/restore/restoration.h"
@@ -129,6 +130,7 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   const SlowDisks& slow_disks() const { return slow_orders_.slow_disks(); }
   const RollbackGuard& rollback_guard() const { return rollback_guard_; }
   const Proposals& proposals() const { return proposals_; }
+  const RestrictedPeers& restricted_hosts() const { return restricted_peers_; }
   const Fills& fills() const { return fills_; }
   const TrashPurger& trash_purger() const { return trash_purger_; }
   const env::Starvation& starvation() const { return starvation_; }
@@ -148,6 +150,8 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   void SendAlive(Instant now);
 
   // peer_messages.cc
+  void OnLinkGone(control::Peer* link, bool refused);
+  void OnLinkMessage(control::Peer* link, const ToMetadata& message);
   void OnNodeMessage(const PeerState& peer, const ToMetadata& message);
   void OnClientMessage(const PeerState& peer, const ToMetadata& message);
   void OnHeartbeat(const PeerState& peer, const Heartbeat& message);
@@ -176,6 +180,8 @@ class Leader : public control::PeerHandler, private Replica::Listener {
   SecurityOrders security_orders_{context_};
   ReaderOrders reader_orders_{context_};
   ReadMaps read_maps_{context_};
+  RestrictedPeers restricted_peers_{context_,
+                                    [this](control::Peer* link) { OnLinkGone(link, false); }};
   // Chains.
   Ejection ejection_{context_};
   DiskLosses disk_losses_{context_};

@@ -10,12 +10,17 @@
 
 namespace storpool::metadata {
 
-void Leader::OnPeer(control::Peer* peer) { peers_.Add(peer); }
+void Leader::OnPeer(control::Peer* peer) { peers_.Add(restricted_peers_.Add(peer)); }
 
 void Leader::OnPeerGone(control::Peer* peer, bool refused) {
-  const std::shared_ptr<PeerState> state = peers_.StateOf(peer);
+  OnLinkGone(restricted_peers_.LinkOf(peer), refused);
+  restricted_peers_.Remove(peer);
+}
+
+void Leader::OnLinkGone(control::Peer* link, bool refused) {
+  const std::shared_ptr<PeerState> state = peers_.StateOf(link);
   if (state == nullptr) return;
-  peers_.Remove(peer);
+  peers_.Remove(link);
   if (!state->registered) return;
   if (state->kind == PeerKind::kNode) {
     live_.SetUp(live_.FactsOfNode(state->id), false);
@@ -28,7 +33,13 @@ void Leader::OnPeerGone(control::Peer* peer, bool refused) {
 }
 
 void Leader::OnPeerMessage(control::Peer* peer, const ToMetadata& message) {
-  const std::shared_ptr<PeerState> state = peers_.StateOf(peer);
+  control::Peer* const link = restricted_peers_.LinkOf(peer);
+  if (link == peer) return OnLinkMessage(link, message);
+  if (const auto screened = restricted_peers_.Screen(peer, message)) OnLinkMessage(link, *screened);
+}
+
+void Leader::OnLinkMessage(control::Peer* link, const ToMetadata& message) {
+  const std::shared_ptr<PeerState> state = peers_.StateOf(link);
   if (state == nullptr) return;
   if (message.message_case() == ToMetadata::kRegister) {
     registration_.OnRegister(state, message.register_());
@@ -83,6 +94,8 @@ void Leader::OnNodeMessage(const PeerState& peer, const ToMetadata& message) {
       return changed_block_queries_.OnAnswer(message.marks());
     case ToMetadata::kSpace:
       return space_questions_.OnAnswer(peer.id, message.space());
+    case ToMetadata::kRevocations:
+      return restricted_peers_.OnKept(peer, message.revocations());
     case ToMetadata::kLeaving:
       live_.FactsOfNode(peer.id).stopped = true;
       return;
@@ -155,7 +168,7 @@ void Leader::OnJoined(const PeerState& peer) {
 void Leader::DisconnectPeers() {
   while (!peers_.all().empty()) {
     control::Peer* link = peers_.all().begin()->second->link;
-    OnPeerGone(link, /*refused=*/false);
+    OnLinkGone(link, /*refused=*/false);
     link->Close();
   }
 }

@@ -4,8 +4,11 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/projects.h"
+#include "lib/metadata/state/security.h"
 #include "lib/metadata/state/versions.h"
 
 namespace storpool::metadata {
@@ -29,10 +32,26 @@ uint64_t KeyOfToken(const Records& r, const std::string& name) {
   return 0;
 }
 
+absl::Status CheckProjectOfToken(const Records& r, const AccessToken& token) {
+  if (token.project().empty()) return absl::OkStatus();
+  if (FindProject(r, token.project()) == nullptr) return NoProject(token.project());
+  if (token.role() == ACCESS_ROLE_ADMIN) {
+    return InvalidParam("a token of a project can have the role read or operate, but not admin");
+  }
+  return CheckLockedFor(r, "a token of a project");
+}
+
 }  // namespace
 
 absl::Status Apply(Records& r, const AccessLockRequest& c, Outcome& out) {
   if (r.cluster.locked() != c.unlock()) return absl::OkStatus();
+  const auto has_project = [](const auto& one) { return !one.second.token().project().empty(); };
+  if (c.unlock() &&
+      (!r.restricted_clients.empty() || std::ranges::any_of(r.tokens.all(), has_project))) {
+    return Busy(
+        "an unlocked cluster gives everybody full access; first remove the restricted hosts, and "
+        "delete the tokens of projects");
+  }
   ClusterRecord record = r.cluster;
   record.set_locked(!c.unlock());
   PutCluster(r, record);
@@ -50,6 +69,7 @@ absl::Status Apply(Records& r, const TokenRecord& c, Outcome& out) {
     return InvalidParam(
         absl::StrCat("token ", token.name(), " needs a role: read, operate or admin"));
   }
+  SP_RETURN_IF_ERROR(CheckProjectOfToken(r, token));
   if (KeyOfToken(r, token.name()) != 0) {
     return ObjectExists(absl::StrCat("token ", token.name(),
                                      " already exists; if its secret is lost, delete it first"));

@@ -18,6 +18,7 @@
 #include "lib/metadata/state/fences.h"
 #include "lib/metadata/state/iscsi.h"
 #include "lib/metadata/state/moves.h"
+#include "lib/metadata/state/restricted_hosts.h"
 #include "lib/metadata/state/sessions.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volume_parts.h"
@@ -48,6 +49,7 @@ absl::Status CheckWriter(const Records& r, const Volume& volume, Rights rights) 
 }
 
 absl::Status CheckAttach(const Records& r, const Volume& volume, uint32_t client, Rights rights) {
+  SP_RETURN_IF_ERROR(CheckNotRevoked(r, client));
   if (!r.clients.contains(client)) {
     return Because("noSuchClient", InvalidParam("No such client registered"));
   }

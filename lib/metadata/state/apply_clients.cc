@@ -12,6 +12,7 @@
 #include "lib/metadata/state/fences.h"
 #include "lib/metadata/state/hosts.h"
 #include "lib/metadata/state/restoring.h"
+#include "lib/metadata/state/restricted_hosts.h"
 #include "lib/metadata/state/security.h"
 #include "lib/metadata/state/sessions.h"
 #include "lib/metadata/state/versions.h"
@@ -49,16 +50,6 @@ absl::StatusOr<uint32_t> IdOfJoining(const Records& r, const ClientJoined& c) {
   return id;
 }
 
-void EndSessionsOf(Records& r, uint32_t client, Outcome& out) {
-  for (const auto& [lineage, known] : r.fills.all()) {
-    if (known.client() != client) continue;
-    FillRecord fill = known;
-    fill.set_client(0);
-    r.fills.Put(lineage, std::move(fill));
-  }
-  FenceClient(r, client, out);
-}
-
 }  // namespace
 
 absl::Status Apply(Records& r, const ClientJoined& c, Outcome& out) {
@@ -66,9 +57,10 @@ absl::Status Apply(Records& r, const ClientJoined& c, Outcome& out) {
   if (!id.ok()) return id.status();
   SP_RETURN_IF_ERROR(CheckKnowsLevel(r, c.client().cluster_level_max()));
   SP_RETURN_IF_ERROR(CheckHostNotRemoved(r, c.host()));
-  NoLongerLeftBehind(r, absl::StrCat("client ", *id));
   const ClientRecord* known = r.clients.Find(*id);
   const bool new_life = known == nullptr || known->process() != c.process();
+  SP_RETURN_IF_ERROR(CheckSerial(r, c, *id, new_life));
+  NoLongerLeftBehind(r, absl::StrCat("client ", *id));
   ClientRecord record;
   record.set_id(*id);
   record.set_name(c.client().name());
@@ -96,12 +88,7 @@ absl::Status Apply(Records& r, const EndLease& c, Outcome& out) {
     ClientRecord record = *known;
     record.set_lease_ended(true);
     r.clients.Put(c.client(), std::move(record));
-    for (uint64_t volume : AttachedVolumes(r, c.client())) {
-      if (r.attachments.Find({volume, c.client()})->waits()) {
-        RemoveAttachment(r, volume, c.client(), out);
-      }
-    }
-    EndSessionsOf(r, c.client(), out);
+    DetachAllByForce(r, c.client(), out);
   }
   if (AttachedVolumes(r, c.client()).empty()) r.clients.Erase(c.client());
   BumpGeneration(r, out);

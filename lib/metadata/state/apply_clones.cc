@@ -12,6 +12,7 @@
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/line_changes.h"
 #include "lib/metadata/state/lines.h"
+#include "lib/metadata/state/projects.h"
 #include "lib/metadata/state/sessions.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volume_parts.h"
@@ -40,6 +41,7 @@ absl::Status Apply(Records& r, const RevertVolume& c, Outcome& out) {
   const uint64_t before = volume.lineage();
   const uint32_t newest = NewestLayer(r, before);
   if (revert.revert_size()) volume.set_size_bytes(snapshot->size_bytes());
+  SP_RETURN_IF_ERROR(CheckQuota(r, volume, *found));
   if (snapshot->lineage() == before && snapshot->layer() == NextOlder(r, before, newest)) {
     AddLayer(r, volume, volume.size_bytes(), out);
     RemoveLayer(r, before, newest, 0, out);

@@ -9,6 +9,7 @@
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/hosts.h"
 #include "lib/metadata/state/restoring.h"
+#include "lib/metadata/state/restricted_hosts.h"
 #include "lib/metadata/state/sites.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/model/names.h"
@@ -70,6 +71,7 @@ absl::Status FinishRemoval(Records& r, Host& host, Outcome& out) {
     if (service.has_node()) Apply(r, complete, out).IgnoreError();  // usually there is none
     SP_CHECK(Apply(r, service, out).ok());
   }
+  RevokeKey(r, host, out);
   host.Clear();
   host.set_name(name);
   host.set_state(Host::REMOVED);
@@ -104,6 +106,7 @@ absl::Status ForgetHost(Records& r, const std::string& name, Outcome& out) {
   }
   for (const auto& [key, host] : r.hosts.all()) {
     if (host.name() != name) continue;
+    RevokeKey(r, host, out);
     r.hosts.Erase(key);
     BumpGeneration(r, out);
     break;

@@ -17,6 +17,7 @@
 #include "lib/metadata/state/line_changes.h"
 #include "lib/metadata/state/lines.h"
 #include "lib/metadata/state/new_volume.h"
+#include "lib/metadata/state/projects.h"
 #include "lib/metadata/state/requests.h"
 #include "lib/metadata/state/sessions.h"
 #include "lib/metadata/state/snapshots.h"
@@ -132,6 +133,7 @@ absl::Status Apply(Records& r, const FreezeVolume& c, Outcome& out) {
   }
   Volume volume = *found;
   volume.set_snapshot(true);
+  SP_RETURN_IF_ERROR(CheckQuota(r, volume, *found));
   volume.set_layer(NewestLayer(r, volume.lineage()));
   volume.set_delete_at_seconds(c.freeze().delete_at_seconds());
   volume.set_lifetime_end_seconds(c.lifetime_end_seconds());

@@ -14,6 +14,7 @@
 #include "lib/metadata/state/line_changes.h"
 #include "lib/metadata/state/lines.h"
 #include "lib/metadata/state/moves.h"
+#include "lib/metadata/state/projects.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volume_limits.h"
 #include "lib/metadata/state/volume_parts.h"
@@ -25,6 +26,12 @@ namespace storpool::metadata {
 namespace {
 
 absl::Status UpdateSnapshotParts(const VolumeUpdateRequest& update, Volume& volume) {
+  if (update.has_is_public()) {
+    if (!volume.snapshot() || volume.transient()) {
+      return InvalidParam(absl::StrCat(Called(volume), " cannot be public; take a snapshot"));
+    }
+    volume.set_is_public(update.is_public());
+  }
   if (!update.has_bind() && !update.has_delete_at_seconds()) return absl::OkStatus();
   if (!volume.snapshot()) {
     return InvalidParam(absl::StrCat("volume ", NameOf(volume),
@@ -43,7 +50,9 @@ absl::Status CheckResize(const Records& r, const Volume& volume, uint64_t size_b
     return InvalidParam(absl::StrCat("snapshot ", NameOf(volume), " cannot be resized"));
   }
   SP_RETURN_IF_ERROR(CheckRoomForLayer(r, volume));
-  if (size_bytes > volume.size_bytes()) return absl::OkStatus();
+  Volume resized = volume;
+  resized.set_size_bytes(size_bytes);
+  if (size_bytes > volume.size_bytes()) return CheckQuota(r, resized, volume);
   if (!shrink_ok) {
     return InvalidParam(absl::StrCat("volume ", NameOf(volume), " has ", volume.size_bytes(),
                                      " bytes; to discard the data beyond ", size_bytes,
@@ -88,6 +97,7 @@ absl::Status Apply(Records& r, const UpdateVolume& c, Outcome& out) {
     SP_RETURN_IF_ERROR(CheckVolumeName(r, update.rename(), volume.snapshot()));
     volume.set_name(update.rename());
     volume.clear_auto_name();
+    SP_RETURN_IF_ERROR(CheckNameFitsOwner(r, volume));
   }
   SP_RETURN_IF_ERROR(CheckTags(update.tags(), ClusterLevel(r)));
   MergeTags(update.tags(), volume);

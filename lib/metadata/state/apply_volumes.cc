@@ -9,6 +9,7 @@
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/find_by_name.h"
 #include "lib/metadata/state/new_volume.h"
+#include "lib/metadata/state/projects.h"
 #include "lib/metadata/state/snapshots.h"
 #include "lib/metadata/state/trash.h"
 #include "lib/metadata/state/versions.h"
@@ -27,6 +28,7 @@ absl::Status CloneOfVolume(Records& r, const CreateVolume& c, Outcome& out) {
   if (!plan.ok()) return plan.status();
   Volume& snapshot = *plan->mutable_snapshots(0)->mutable_snapshot();
   snapshot.set_transient(true);
+  snapshot.set_project(OwnerOfNew(r, c.create().name()));
   *plan->mutable_clone() = c;
   if (c.create().name() == snapshot.name() && !snapshot.name().empty()) {
     return InvalidParam(absl::StrCat("a clone cannot be named ", snapshot.name()));
@@ -71,6 +73,7 @@ absl::Status Apply(Records& r, const CreateVolume& c, Outcome& out) {
   }
   absl::StatusOr<NewVolume> plan = PlanVolume(r, c, parent);
   if (!plan.ok()) return plan.status();
+  SP_RETURN_IF_ERROR(CheckQuotas(r, {&plan->volume, 1}));
   SP_RETURN_IF_ERROR(ChooseTable(r, *plan, out));
   PutNewVolume(r, *std::move(plan), r.cluster.next_volume(), out);
   BumpGeneration(r, out);

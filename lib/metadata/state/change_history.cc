@@ -5,14 +5,15 @@
 
 namespace storpool::metadata {
 
-void ChangeHistory::Changed(const Object& object, uint64_t version, std::string name) {
+void ChangeHistory::Changed(const Object& object, uint64_t version, std::string name,
+                            std::string project) {
   Last& last = objects_[object];
   by_version_.erase({last.version, object});
   by_version_.insert({version, object});
-  last = {version, std::move(name)};
+  last = {version, std::move(name), std::move(project)};
   if (by_version_.size() <= kRemembered) return;
   const auto oldest = by_version_.begin();
-  known_from_ = oldest->first;
+  known_from_ = std::max(known_from_, oldest->first);
   objects_.erase(oldest->second);
   by_version_.erase(oldest);
 }
@@ -39,7 +40,8 @@ std::optional<std::vector<ChangeHistory::Change>> ChangeHistory::After(uint64_t 
   for (auto it = by_version_.upper_bound({version, Object{Kind::kClient, UINT64_MAX, UINT64_MAX}});
        it != by_version_.end(); ++it) {
     if (changes.size() >= max && changes.back().version != it->first) break;
-    changes.push_back({it->first, it->second, objects_.at(it->second).name});
+    const Last& last = objects_.at(it->second);
+    changes.push_back({it->first, it->second, last.name, last.project});
   }
   return changes;
 }

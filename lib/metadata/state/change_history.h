@@ -31,12 +31,14 @@ class ChangeHistory {
   struct Change {
     uint64_t version = 0;
     Object object;
-    std::string name;  // of a volume or snapshot that is gone
+    std::string name;          // of a volume or snapshot that is gone
+    std::string project = "";  // of the volume
   };
 
   // All up to `version` (versions.h) is not known.
   void Begin(uint64_t version) { known_from_ = version; }
-  void Changed(const Object& object, uint64_t version, std::string name = {});
+  void Changed(const Object& object, uint64_t version, std::string name = {},
+               std::string project = {});
   // After each command: the generation of the configuration that it left.
   void Applied(uint64_t version, uint64_t generation);
 
@@ -51,6 +53,7 @@ class ChangeHistory {
   struct Last {
     uint64_t version = 0;
     std::string name;
+    std::string project;
   };
   uint64_t known_from_ = 0;
   std::map<Object, Last> objects_;

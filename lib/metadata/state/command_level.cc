@@ -32,6 +32,10 @@ uint32_t LevelOfKind(const Command& command) {
       return model::kLiveMovesLevel;
     case Command::kAdmitWriter:
       return model::kDirectReadsLevel;
+    case Command::kChangeProject:
+      return model::kProjectsLevel;
+    case Command::kChangeRestriction:
+      return model::kRestrictedHostsLevel;
     case Command::kChangeSecurity:
       return model::kKeysLevel;
     case Command::kUndeleteVolume:
@@ -110,6 +114,9 @@ uint32_t LevelOfFields(const Command& command) {
                                command.update_group().has_encrypted_only());
   needs(model::kProtectionLevel,
         command.change_security().has_disks() || !command.change_security().left_behind().empty());
+  needs(model::kProjectsLevel, !command.project().empty() || update.has_is_public() ||
+                                   !command.create_token().token().project().empty());
+  needs(model::kRestrictedHostsLevel, command.client_joined().serial() != 0);
   needs(model::kHostAddressLevel, command.change_host().has_address());
   needs(model::kSitesLevel, command.change_host().has_site() || command.enroll_host().witness() ||
                                 !command.enroll_host().site().empty());

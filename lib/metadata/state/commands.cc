@@ -1,6 +1,7 @@
 #include "lib/metadata/state/commands.h"
 
 #include "lib/base/check.h"
+#include "lib/metadata/state/project_scope.h"
 #include "lib/metadata/state/requests.h"
 #include "lib/metadata/state/restoring.h"
 
@@ -82,6 +83,10 @@ absl::Status ApplyToHosts(Records& r, const Command& command, Outcome& out) {
   switch (command.what_case()) {
     case Command::kChangeHost:
       return Apply(r, command.change_host(), out);
+    case Command::kChangeProject:
+      return Apply(r, command.change_project(), out);
+    case Command::kChangeRestriction:
+      return Apply(r, command.change_restriction(), out);
     case Command::kAdmitWriter:
       return Apply(r, command.admit_writer(), out);
     case Command::kStopDaemons:
@@ -96,6 +101,7 @@ absl::Status ApplyToHosts(Records& r, const Command& command, Outcome& out) {
 }
 
 absl::Status ApplyOne(Records& r, const Command& command, Outcome& out) {
+  if (!command.project().empty()) SP_RETURN_IF_ERROR(CheckScope(r, command.project(), command));
   switch (command.what_case()) {
     case Command::kInit:
       return Apply(r, command.init(), out);

@@ -38,6 +38,10 @@ absl::Status Apply(Records& r, const RaiseClusterLevel& c, Outcome& out);
 absl::Status Apply(Records& r, const ChangeHost& c, Outcome& out);
 absl::Status Apply(Records& r, const StopDaemons& c, Outcome& out);
 
+// apply_projects.cc, restricted_hosts.cc
+absl::Status Apply(Records& r, const ChangeProject& c, Outcome& out);
+absl::Status Apply(Records& r, const ChangeRestriction& c, Outcome& out);
+
 // apply_access.cc
 absl::Status Apply(Records& r, const AccessLockRequest& c, Outcome& out);
 absl::Status Apply(Records& r, const TokenRecord& c, Outcome& out);

@@ -32,6 +32,11 @@ absl::Status CheckNewcomer(const Records& r, const Host& host, const std::string
   if (host.state() == Host::REMOVING) {
     return Busy(absl::StrCat("host ", name, " is being removed; join when that has finished"));
   }
+  if (host.has_restriction()) {
+    return ObjectExists(absl::StrCat("the cluster has a restricted host named ", name,
+                                     "; add 'hostname NAME', or first run 'storpoolctl host ", name,
+                                     " remove'"));
+  }
   const auto runs_there = [&name](const auto& entry) { return entry.second.host() == name; };
   const bool has_daemons = std::ranges::any_of(r.nodes.all(), runs_there) ||
                            std::ranges::any_of(r.clients.all(), runs_there);
@@ -72,19 +77,6 @@ absl::Status CheckRole(const Records& r, const Host& host, const HostEnrollReque
   return request.witness() ? CheckNoOtherWitness(r, name) : absl::OkStatus();
 }
 
-// Node ids are scarce, so hosts without disks get the ids above them.
-absl::StatusOr<uint32_t> ChooseHostId(const Records& r, uint32_t former, bool has_disks) {
-  const uint32_t max = has_disks ? kNodeIdMax : kClientIdMax;
-  if (former != 0 && former <= max) return former;
-  std::set<uint32_t> taken;
-  for (const auto& [id, node] : r.nodes.all()) taken.insert(node.id());
-  for (const auto& [id, client] : r.clients.all()) taken.insert(client.id());
-  for (const auto& [key, host] : r.hosts.all()) taken.insert(host.enrollment().id());
-  if (const uint32_t id = FirstFreeId(taken, has_disks ? 1 : kNodeIdMax + 1, max)) return id;
-  return InsufficientResources(absl::StrCat("all ", max, has_disks ? " node" : " client",
-                                            " ids are in use; remove a host first"));
-}
-
 absl::Status ChooseDiskIds(const Records& r, const HostEnrollRequest& request,
                            Host::Enrollment& enrollment) {
   std::set<uint32_t> own(enrollment.disks().begin(), enrollment.disks().end());
@@ -112,13 +104,31 @@ absl::Status ChooseDiskIds(const Records& r, const HostEnrollRequest& request,
 
 }  // namespace
 
+// Node ids are scarce, so hosts without disks get the ids above them.
+absl::StatusOr<uint32_t> ChooseHostId(const Records& r, uint32_t former, bool has_disks) {
+  const uint32_t max = has_disks ? kNodeIdMax : kClientIdMax;
+  if (former != 0 && former <= max) return former;
+  std::set<uint32_t> taken;
+  for (const auto& [id, node] : r.nodes.all()) taken.insert(node.id());
+  for (const auto& [id, client] : r.clients.all()) taken.insert(client.id());
+  for (const auto& [key, host] : r.hosts.all()) {
+    taken.insert({host.enrollment().id(), host.restriction().client()});
+  }
+  if (const uint32_t id = FirstFreeId(taken, has_disks ? 1 : kNodeIdMax + 1, max)) return id;
+  return InsufficientResources(absl::StrCat("all ", max, has_disks ? " node" : " client",
+                                            " ids are in use; remove a host first"));
+}
+
+absl::Status CheckRackName(const std::string& rack) {
+  if (rack.empty() || model::ValidateGroupName(rack).ok()) return absl::OkStatus();
+  return InvalidParam(
+      absl::StrCat("\"", rack, "\" is not a valid rack name; use letters, digits, _ and -"));
+}
+
 absl::StatusOr<Host> PlanEnrollment(const Records& r, const HostEnrollRequest& request) {
   SP_RETURN_IF_ERROR(CheckNotRestoring(r));
   SP_RETURN_IF_ERROR(CheckHostName(request.name()));
-  if (!request.rack().empty() && !model::ValidateGroupName(request.rack()).ok()) {
-    return InvalidParam(absl::StrCat("\"", request.rack(),
-                                     "\" is not a valid rack name; use letters, digits, _ and -"));
-  }
+  SP_RETURN_IF_ERROR(CheckRackName(request.rack()));
   SP_RETURN_IF_ERROR(CheckHostAddress(request.address()));
   const Host* known = FindHost(r, request.name());
   Host host = known == nullptr || known->state() == Host::REMOVED ? Host() : *known;

@@ -14,4 +14,8 @@ inline constexpr uint32_t kDiskIdsPerHost = 100;  // by convention, node 3 has d
 // The host's record as the request would leave it.
 absl::StatusOr<Host> PlanEnrollment(const Records& r, const HostEnrollRequest& request);
 
+// `former`: the id that the host had, or 0.
+absl::StatusOr<uint32_t> ChooseHostId(const Records& r, uint32_t former, bool has_disks);
+absl::Status CheckRackName(const std::string& rack);  // An empty one passes.
+
 }  // namespace storpool::metadata

@@ -10,6 +10,7 @@
 #include "lib/metadata/state/chain_names.h"
 #include "lib/metadata/state/chains.h"
 #include "lib/metadata/state/cluster_level.h"
+#include "lib/metadata/state/restricted_hosts.h"
 #include "lib/metadata/state/sessions.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/model/chain_config.h"
@@ -145,7 +146,7 @@ void FenceClient(Records& r, uint32_t client, Outcome& out) {
     }
     return;
   }
-  const bool detaches = r.clients.Find(client)->lease_ended();
+  const bool detaches = LosesAllVolumes(r, *r.clients.Find(client));
   DropFencesOf(r, model::kAllVolumes.value(), client);
   FenceRecord fence;
   fence.set_purpose(detaches ? FenceRecord::FORCE_DETACH : FenceRecord::GRANT);
@@ -164,6 +165,27 @@ void FenceClient(Records& r, uint32_t client, Outcome& out) {
     }
   }
   for (uint32_t table : tables) AddFence(r, fence, table, out);
+}
+
+bool LosesAllVolumes(const Records& r, const ClientRecord& client) {
+  return client.lease_ended() || !CheckNotRevoked(r, client.id()).ok();
+}
+
+void EndSessionsOf(Records& r, uint32_t client, Outcome& out) {
+  for (const auto& [lineage, known] : r.fills.all()) {
+    if (known.client() != client) continue;
+    FillRecord fill = known;
+    fill.set_client(0);
+    r.fills.Put(lineage, std::move(fill));
+  }
+  FenceClient(r, client, out);
+}
+
+void DetachAllByForce(Records& r, uint32_t client, Outcome& out) {
+  for (uint64_t volume : AttachedVolumes(r, client)) {
+    if (r.attachments.Find({volume, client})->waits()) RemoveAttachment(r, volume, client, out);
+  }
+  EndSessionsOf(r, client, out);
 }
 
 // A chain that has opened needs no floor: its earlier epochs serve nothing.

@@ -38,4 +38,11 @@ void NameFenced(Records& r, Outcome& out);
 void SetFloors(const Records& r, Attachment& a);
 void DropFencesOf(Records& r, uint64_t volume, uint32_t client);
 
+// Its lease has ended, or its host is revoked: a client fence then detaches its volumes.
+bool LosesAllVolumes(const Records& r, const ClientRecord& client);
+// FenceClient, and its fills are given to others.
+void EndSessionsOf(Records& r, uint32_t client, Outcome& out);
+// Of a client for which LosesAllVolumes holds.
+void DetachAllByForce(Records& r, uint32_t client, Outcome& out);
+
 }  // namespace storpool::metadata

@@ -17,6 +17,7 @@
 #include "lib/metadata/state/jumps.h"
 #include "lib/metadata/state/line_changes.h"
 #include "lib/metadata/state/lines.h"
+#include "lib/metadata/state/projects.h"
 #include "lib/metadata/state/sessions.h"
 #include "lib/metadata/state/trash.h"
 #include "lib/metadata/state/versions.h"
@@ -43,7 +44,8 @@ void Reattach(Records& r, const ForgottenRecord& record, Outcome& out) {
     if (a.write_lock()) SetWriteLock(r, id, a.client(), out);
     // After restore mode, a leased id may have another holder.
     const ClientRecord& client = *r.clients.Find(a.client());
-    const bool is_gone = client.lease_ended() || (client.lease() != 0 && !r.cluster.restoring());
+    const bool is_gone =
+        LosesAllVolumes(r, client) || (client.lease() != 0 && !r.cluster.restoring());
     StartFence(r, id, a.client(), is_gone ? FenceRecord::FORCE_DETACH : FenceRecord::GRANT, out);
   }
 }
@@ -70,6 +72,7 @@ void Adopt(Records& r, ForgottenRecord record, Outcome& out) {
   const Records::Pair key(volume.lineage(), volume.layer());
   r.forgotten.Erase(key);
   if (!r.templates.contains(volume.template_id())) volume.clear_template_id();
+  if (FindProject(r, volume.project()) == nullptr) volume.clear_project();
   // Above every session from before the last restore.
   volume.set_next_generation(static_cast<uint32_t>(JumpsBefore(VersionNow(r))) * kGenerationJump +
                              1);
@@ -240,6 +243,7 @@ absl::Status Apply(Records& r, const ForgottenAdoptRequest& c, Outcome& out) {
       return NameInUse(volume);
     }
     SP_RETURN_IF_ERROR(CheckVolumeName(r, volume.name(), volume.snapshot()));
+    if (!c.rename().empty()) SP_RETURN_IF_ERROR(CheckNameFitsOwner(r, volume));
   }
   if (chosen.empty()) return c.all() ? absl::OkStatus() : NotAdoptable(r, c.name());
   for (ForgottenRecord& record : chosen) Adopt(r, std::move(record), out);

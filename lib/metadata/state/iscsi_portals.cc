@@ -5,6 +5,7 @@
 #include "lib/base/check.h"
 #include "lib/metadata/state/iscsi.h"
 #include "lib/metadata/state/iscsi_draft.h"
+#include "lib/metadata/state/restricted_hosts.h"
 #include "lib/model/client_ids.h"
 #include "lib/model/ip_network.h"
 
@@ -130,6 +131,9 @@ absl::Status IscsiDraft::CreatePortal(const IscsiCommand::Portal& portal) {
   }
   if (model::IsLeasedClientId(portal.controller())) {
     return InvalidParam("a controller needs a configured client id, not a leased one");
+  }
+  if (RestrictedHostOfClient(records_, portal.controller()) != nullptr) {
+    return InvalidParam("a controller needs the cluster secret, which a restricted host lacks");
   }
   if (portal.port() > UINT16_MAX) return InvalidParam("the port must be 1 to 65535");
   const std::optional<std::string> ip = model::CanonicalIp(portal.ip());

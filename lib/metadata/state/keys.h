@@ -18,6 +18,7 @@
 //   request/VERSION      RequestRecord, of the command that did it
 //   token/VERSION        TokenRecord, likewise
 //   iscsi/0              IscsiSettings       reservations/VOLUME  ScsiReservations
+//   project/NUMBER       Project             revocation/CLIENT    Revocation
 //   section/NAME         version of a section: log index of its last change (design 6.6); a line's
 //                        section has its line version and no record
 #pragma once

@@ -13,6 +13,7 @@
 #include "lib/metadata/state/iscsi.h"
 #include "lib/metadata/state/line_changes.h"
 #include "lib/metadata/state/placing.h"
+#include "lib/metadata/state/projects.h"
 #include "lib/metadata/state/volume_limits.h"
 #include "lib/metadata/state/volume_parts.h"
 #include "lib/model/cluster_level.h"
@@ -66,6 +67,9 @@ absl::StatusOr<NewVolume> PlanVolume(const Records& r, const CreateVolume& c,
   const Template* t = r.templates.Find(plan.volume.template_id());
   Volume& volume = plan.volume;
   volume.set_name(create.name());
+  // A clone of a volume is made by a later command, so its transient snapshot keeps the project.
+  const bool is_based_on = parent != nullptr && !create.base_on().empty();
+  volume.set_project(is_based_on ? parent->project() : OwnerOfNew(r, create.name()));
   volume.set_size_bytes(create.size_bytes());
   if (volume.size_bytes() == 0) {
     // A parent that is named gives its size; that of a template may be smaller than its volumes.

@@ -1,5 +1,6 @@
 #include "lib/metadata/state/records.h"
 
+#include <algorithm>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -9,6 +10,7 @@
 #include "lib/base/check.h"
 #include "lib/metadata/state/keys.h"
 #include "lib/metadata/state/lines.h"
+#include "lib/metadata/state/projects.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volume_parts.h"
 
@@ -18,8 +20,27 @@ namespace {
 using Kind = ChangeHistory::Kind;
 
 // What is loaded has not changed.
-void Remember(Records& r, const ChangeHistory::Object& object, std::string name = {}) {
-  if (r.log_index != 0) r.history.Changed(object, VersionNow(r), std::move(name));
+void Remember(Records& r, const ChangeHistory::Object& object, std::string name = {},
+              std::string project = {}) {
+  if (r.log_index == 0) return;
+  r.history.Changed(object, VersionNow(r), std::move(name), std::move(project));
+}
+
+void CountForProject(Records& r, const Volume& volume, int sign) {
+  if (volume.project().empty()) return;
+  Records::ProjectUse& use = r.project_uses[volume.project()];
+  AddAmounts(volume, sign, use.all);
+  if (volume.deleted()) AddAmounts(volume, sign, use.deleted);
+  if (use.all.objects() == 0) r.project_uses.erase(volume.project());
+}
+
+void CountForProject(Records& r, const OperationRecord& operation, int sign) {
+  for (const auto& one : operation.snapshots()) CountForProject(r, one.snapshot(), sign);
+  if (!operation.has_clone()) return;
+  Volume clone = operation.snapshots(0).snapshot();
+  clone.set_snapshot(false);
+  clone.set_size_bytes(std::max(clone.size_bytes(), operation.clone().create().size_bytes()));
+  CountForProject(r, clone, sign);
 }
 
 // But for what each session counts up.
@@ -44,6 +65,12 @@ void IndexService(Records& r, uint64_t id, const Record* before, const Record* n
 }
 
 void IndexVolume(Records& r, uint64_t id, const Volume* before, const Volume* now) {
+  if (before != nullptr) CountForProject(r, *before, -1);
+  if (now != nullptr) CountForProject(r, *now, 1);
+  // Its former project must forget it, and its new one learn of its attachments.
+  if (before != nullptr && now != nullptr && before->project() != now->project()) {
+    r.history.Begin(VersionNow(r));
+  }
   // For watchers and all other indexes, a volume in the trash does not exist.
   if (before != nullptr && before->has_trash()) {
     r.trash.erase({before->trash().deleted_version(), id});
@@ -55,7 +82,8 @@ void IndexVolume(Records& r, uint64_t id, const Volume* before, const Volume* no
   }
   if (before == nullptr && now == nullptr) return;
   if (before == nullptr || now == nullptr || !LooksTheSame(*before, *now)) {
-    Remember(r, {Kind::kVolume, id}, now == nullptr ? NameOf(*before) : "");
+    Remember(r, {Kind::kVolume, id}, now == nullptr ? NameOf(*before) : "",
+             (now == nullptr ? before : now)->project());
   }
   if (before != nullptr && !before->deleted()) {
     r.names.erase(before->name());
@@ -106,6 +134,7 @@ void IndexLayer(Records& r, Records::Pair key, const LayerRecord* before, const 
 void IndexOperation(Records& r, uint64_t id, const OperationRecord* before,
                     const OperationRecord* now) {
   if (before != nullptr) {
+    CountForProject(r, *before, -1);
     for (const auto& one : before->snapshots()) {
       r.operations_of.erase(one.snapshot().lineage());
       r.names.erase(one.snapshot().name());
@@ -114,6 +143,7 @@ void IndexOperation(Records& r, uint64_t id, const OperationRecord* before,
     if (before->has_move()) r.operations_of.erase(before->move().lineage());
   }
   if (now == nullptr) return;
+  CountForProject(r, *now, 1);
   if (now->has_move()) r.operations_of[now->move().lineage()] = id;
   for (const auto& one : now->snapshots()) {
     r.operations_of[one.snapshot().lineage()] = id;
@@ -126,7 +156,9 @@ void IndexOperation(Records& r, uint64_t id, const OperationRecord* before,
 void IndexAttachment(Records& r, Records::Pair key, const AttachmentRecord* /*before*/,
                      const AttachmentRecord* now) {
   const auto [volume, client] = key;
-  Remember(r, {Kind::kAttachment, volume, client});
+  const Volume* attached = r.volumes.Find(volume);
+  Remember(r, {Kind::kAttachment, volume, client}, "",
+           attached == nullptr ? "" : attached->project());
   if (now != nullptr) {
     r.attachments_by_client.insert({client, volume});
   } else {
@@ -143,14 +175,25 @@ void IndexAttachment(Records& r, Records::Pair key, const AttachmentRecord* /*be
 
 void IndexRequest(Records& r, uint64_t version, const RequestRecord* before,
                   const RequestRecord* now) {
-  if (before != nullptr) r.done.erase(before->request().id());
-  if (now != nullptr) r.done[now->request().id()] = version;
+  if (before != nullptr) r.done.erase({before->request().project(), before->request().id()});
+  if (now != nullptr) r.done[{now->request().project(), now->request().id()}] = version;
+}
+
+void IndexProject(Records& r, uint64_t key, const Project* before, const Project* now) {
+  if (before != nullptr) r.project_names.erase(before->name());
+  if (now != nullptr) r.project_names[now->name()] = key;
+}
+
+void IndexHost(Records& r, uint64_t key, const Host* before, const Host* now) {
+  if (before != nullptr) r.restricted_clients.erase({before->restriction().client(), key});
+  if (now == nullptr || !now->has_restriction()) return;
+  r.restricted_clients.insert({now->restriction().client(), key});
 }
 
 }  // namespace
 
 Records::Records()
-    : hosts("host/", batch),
+    : hosts("host/", batch, std::bind_front(IndexHost, std::ref(*this))),
       nodes("node/", batch, std::bind_front(IndexService<Node>, std::ref(*this))),
       disks("disk/", batch),
       clients("client/", batch, std::bind_front(IndexService<ClientRecord>, std::ref(*this))),
@@ -176,7 +219,14 @@ Records::Records()
       requests("request/", batch, std::bind_front(IndexRequest, std::ref(*this))),
       tokens("token/", batch),
       iscsi("iscsi/", batch),
-      reservations("reservations/", batch) {}
+      reservations("reservations/", batch),
+      projects("project/", batch, std::bind_front(IndexProject, std::ref(*this))),
+      revocations("revocation/", batch) {}
+
+Records::ProjectUse Records::UseOf(const std::string& name) const {
+  const auto use = project_uses.find(name);
+  return use == project_uses.end() ? ProjectUse() : use->second;
+}
 
 absl::Status Records::Load(const env::KeyValueStore& store) {
   SP_RETURN_IF_ERROR(hosts.Load(store));
@@ -206,6 +256,8 @@ absl::Status Records::Load(const env::KeyValueStore& store) {
   SP_RETURN_IF_ERROR(tokens.Load(store));
   SP_RETURN_IF_ERROR(iscsi.Load(store));
   SP_RETURN_IF_ERROR(reservations.Load(store));
+  SP_RETURN_IF_ERROR(projects.Load(store));
+  SP_RETURN_IF_ERROR(revocations.Load(store));
   const auto known = store.Get(kClusterKey);
   if (known.ok() && !cluster.ParseFromString(*known)) {
     return absl::DataLossError("metadata store: the cluster record is damaged; restore a backup");

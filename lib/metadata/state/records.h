@@ -36,6 +36,7 @@ struct Records {
   env::KeyValueBatch batch;   // of the command being applied, and what could not be written
   uint64_t log_index = 0;     // of the command being applied
   uint32_t table_chains = 0;  // of the command being applied
+  std::string project;        // of the command being applied
 
   ClusterRecord cluster;             // without a uuid: there is none yet
   Collection<uint64_t, Host> hosts;  // in order of creation
@@ -67,7 +68,9 @@ struct Records {
   Collection<uint64_t, TokenRecord> tokens;             // by version
   Collection<uint64_t, IscsiSettings> iscsi;            // one, 0
   Collection<uint64_t, ScsiReservations> reservations;  // by volume
-  std::map<std::string, uint64_t> sections;  // versions; those of lines have their line's
+  Collection<uint64_t, Project> projects;
+  Collection<uint64_t, Revocation> revocations;  // by client
+  std::map<std::string, uint64_t> sections;      // versions; those of lines have their line's
 
   // Of volumes and snapshots that have one, those in deletion not; and of those being made.
   std::map<std::string, uint64_t, std::less<>> names;
@@ -83,7 +86,16 @@ struct Records {
   std::set<std::tuple<uint64_t, uint32_t, uint64_t>> clones;         // parent's layer, lineage
   std::set<std::tuple<uint64_t, uint32_t, uint32_t>> layer_changes;  // lineage, changed, layer
 
-  std::map<std::string, uint64_t, std::less<>> done;  // requests, by id
+  std::map<std::pair<std::string, std::string>, uint64_t> done;  // requests, by project and id
+
+  struct ProjectUse {
+    ProjectAmounts all;  // with what is being made
+    ProjectAmounts deleted;
+  };
+  ProjectUse UseOf(const std::string& name) const;
+  std::map<std::string, ProjectUse> project_uses;
+  std::map<std::string, uint64_t, std::less<>> project_names;
+  std::set<Pair> restricted_clients;  // client, host
 
   AttachmentChanges attachment_changes;  // of the clients' sections
   ChangeHistory history;

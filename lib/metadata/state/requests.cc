@@ -11,7 +11,7 @@ absl::StatusOr<const RequestRecord*> FindDone(const Records& r, const RequestKey
     return InvalidParam(absl::StrCat("a request id must have 1 to ", kRequestIdBytesMax,
                                      " bytes: choose another one"));
   }
-  const auto known = r.done.find(request.id());
+  const auto known = r.done.find({request.project(), request.id()});
   if (known == r.done.end()) return nullptr;
   const RequestRecord* record = r.requests.Find(known->second);
   if (record->request().digest() == request.digest()) return record;

@@ -40,6 +40,12 @@ WireEncryption NextWireStep(const SecurityRecord& security) {
   return WireEncryption_IsValid(next) ? static_cast<WireEncryption>(next) : security.order().wire();
 }
 
+absl::Status CheckLockedFor(const Records& r, const std::string& what) {
+  if (r.cluster.locked()) return absl::OkStatus();
+  return Busy(absl::StrCat(what, " would be no limit while the cluster serves callers without ",
+                           "credentials; run 'storpoolctl access lock' first"));
+}
+
 void NoLongerLeftBehind(Records& r, const std::string& member) {
   if (std::ranges::count(r.cluster.security().left_behind(), member) == 0) return;
   ClusterRecord cluster = r.cluster;

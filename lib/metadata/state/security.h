@@ -22,4 +22,6 @@ void NoLongerLeftBehind(Records& r, const std::string& member);
 // Fails if the disk is not encrypted, and one of its placement groups demands that.
 absl::Status CheckDiskEncryption(const Records& r, const DiskRecord& disk);
 
+absl::Status CheckLockedFor(const Records& r, const std::string& what);
+
 }  // namespace storpool::metadata

@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
@@ -17,6 +18,7 @@
 #include "lib/metadata/state/line_changes.h"
 #include "lib/metadata/state/lines.h"
 #include "lib/metadata/state/new_volume.h"
+#include "lib/metadata/state/projects.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volume_parts.h"
 #include "lib/metadata/state/volumes.h"
@@ -54,6 +56,7 @@ Volume NewSnapshot(const Records& r, const Volume& volume, uint64_t id, const st
   snapshot.set_snapshot(true);
   if (volume.has_limits()) *snapshot.mutable_limits() = volume.limits();
   snapshot.set_on_volume(volume.id());
+  snapshot.set_project(volume.project());
   return snapshot;
 }
 
@@ -82,6 +85,7 @@ absl::StatusOr<OperationRecord> PlanSnapshots(const Records& r, const CreateSnap
     one.set_volume(volume->id());
     Volume& snapshot = *one.mutable_snapshot() =
         NewSnapshot(r, *volume, id++, wanted.name(), c.now_seconds());
+    snapshot.set_project(OwnerOfNew(r, snapshot.name()));
     SP_RETURN_IF_ERROR(CheckVolumeName(r, snapshot.name(), true));
     if (!snapshot.name().empty() && !names.insert(snapshot.name()).second) {
       return InvalidParam(absl::StrCat("two snapshots cannot both be ", snapshot.name()));
@@ -108,10 +112,13 @@ absl::Status StartSnapshots(Records& r, OperationRecord plan, Outcome& out) {
   if (plan.has_clone()) {
     absl::StatusOr<NewVolume> planned = PlanClone(r, plan);
     if (!planned.ok()) return planned.status();
-    // Else it is chosen by the sealing.
-    if (quiet) SP_RETURN_IF_ERROR(ChooseTable(r, *planned, out));
     clone = *std::move(planned);
   }
+  std::vector<Volume> added;
+  for (const auto& one : plan.snapshots()) added.push_back(one.snapshot());
+  if (clone) added.push_back(clone->volume);
+  SP_RETURN_IF_ERROR(CheckQuotas(r, added));
+  if (clone && quiet) SP_RETURN_IF_ERROR(ChooseTable(r, *clone, out));  // Else the sealing does.
   ClusterRecord cluster = r.cluster;
   for (OperationRecord::One& one : *plan.mutable_snapshots()) {
     const Volume volume = *r.volumes.Find(one.volume());

@@ -43,6 +43,7 @@ Outcome State::ApplyInMemory(uint64_t index, const Command& command, std::string
   const size_t left = records_.batch.changes().size();
   records_.log_index = index;
   records_.table_chains = command.table_chains();
+  records_.project = command.project();
   Outcome out;
   out.status = metadata::Apply(records_, command, out);
   if (out.status.ok()) NameFenced(records_, out);

@@ -11,6 +11,7 @@
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/lines.h"
+#include "lib/metadata/state/projects.h"
 #include "lib/metadata/state/restoring.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volumes.h"
@@ -24,6 +25,7 @@ absl::StatusOr<Volume> FindInTrash(const Records& r, const std::string& name) {
   size_t count = 0;
   for (const auto& [version, id] : r.trash) {
     const Volume* volume = r.volumes.Find(id);
+    if (!Owns(r.project, volume->project())) continue;
     if (name != volume->name() && name != "~" + volume->global_id()) continue;
     newest = volume;
     ++count;
@@ -72,6 +74,7 @@ absl::Status Apply(Records& r, const UndeleteVolume& c, Outcome& out) {
   if (!c.reported()) {
     SP_RETURN_IF_ERROR(CheckNotRestoring(r));  // The disks may report that it was purged.
     if (!request.rename().empty()) volume->set_name(request.rename());
+    SP_RETURN_IF_ERROR(CheckNameFitsOwner(r, *volume));
     if (r.names.contains(volume->name())) {
       return ObjectExists(absl::StrCat("the name ", volume->name(), " is in use; run 'volume ",
                                        request.name(), " undelete rename NEW'"));
@@ -87,7 +90,10 @@ absl::Status Apply(Records& r, const UndeleteVolume& c, Outcome& out) {
 absl::Status Apply(Records& r, const TrashPurgeRequest& c, Outcome& out) {
   if (c.all()) {
     if (!c.name().empty()) return InvalidParam("purge either one volume or all");
-    while (!r.trash.empty()) EraseVolume(r, r.trash.begin()->second, out);
+    const std::set<Records::Pair> trash = r.trash;  // Erasing changes the index.
+    for (const auto& [version, id] : trash) {
+      if (Owns(r.project, r.volumes.Find(id)->project())) EraseVolume(r, id, out);
+    }
   } else {
     const absl::StatusOr<Volume> volume = FindInTrash(r, c.name());
     if (!volume.ok()) return volume.status();

@@ -12,12 +12,6 @@
 namespace storpool::metadata {
 namespace {
 
-absl::Status NoSuch(std::string_view what, std::string_view name) {
-  return ObjectDoesNotExist(absl::StrCat(std::string(what), " '", std::string(name),
-                                         "' does not exist; '", std::string(what),
-                                         " list' shows all"));
-}
-
 // The number behind "location.cluster."; 0 if it is none of this cluster.
 uint64_t NumberOf(std::string_view global_id, const std::string& cluster) {
   if (!global_id.starts_with(cluster) || global_id.size() <= cluster.size() + 1) return 0;
@@ -35,6 +29,12 @@ uint64_t NumberOf(std::string_view global_id, const std::string& cluster) {
 
 }  // namespace
 
+absl::Status NoSuchVolume(std::string_view name, bool snapshot) {
+  const char* what = snapshot ? "snapshot" : "volume";
+  return ObjectDoesNotExist(
+      absl::StrCat(what, " '", std::string(name), "' does not exist; '", what, " list' shows all"));
+}
+
 absl::StatusOr<Volume> FindVolume(const Records& r, std::string_view name) {
   const Volume* found = nullptr;
   if (name.starts_with('~')) {
@@ -45,14 +45,14 @@ absl::StatusOr<Volume> FindVolume(const Records& r, std::string_view name) {
   } else if (const auto it = r.names.find(name); it != r.names.end()) {
     found = r.volumes.Find(it->second);
   }
-  if (found == nullptr) return NoSuch("volume", name);
+  if (found == nullptr) return NoSuchVolume(name, /*snapshot=*/false);
   return *found;
 }
 
 absl::StatusOr<Volume> FindVolume(const Records& r, std::string_view name, bool snapshot) {
   absl::StatusOr<Volume> found = FindVolume(r, name);
   const std::string_view what = snapshot ? "snapshot" : "volume";
-  if (!found.ok()) return NoSuch(what, name);
+  if (!found.ok()) return NoSuchVolume(name, snapshot);
   if (found->snapshot() == snapshot) return found;
   return ObjectDoesNotExist(absl::StrCat(std::string(what), " '", std::string(name),
                                          "' does not exist: that is a ",

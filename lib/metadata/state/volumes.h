@@ -10,6 +10,7 @@
 
 namespace storpool::metadata {
 
+absl::Status NoSuchVolume(std::string_view name, bool snapshot);
 // A volume or snapshot by name or "~globalId"; objectDoesNotExist with the name in it.
 absl::StatusOr<Volume> FindVolume(const Records& r, std::string_view name);
 // It must be a snapshot, or must be none.

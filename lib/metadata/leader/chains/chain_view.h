@@ -71,7 +71,7 @@ struct ChainView {
   uint32_t NodeOf(uint32_t disk) const;
   std::set<uint32_t> NodesOf(const std::vector<ChainMember>& members) const;
   bool IsUnheard(const ChainMember& m) const {
-    return live.company.IsUnheard(table(), NodeOf(m.disk()));
+    return live.company.IsAvoidedAtEnds(table(), NodeOf(m.disk()));
   }
   size_t PlaceNow(uint32_t disk) const;
 };

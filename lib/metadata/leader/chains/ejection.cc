@@ -43,7 +43,8 @@ void Ejection::OnSuspect(const PeerState& peer, const Suspect& message) {
   const uint32_t node = about->second.id();
   if (is_node && node == peer.id) return;
   if (is_node) detection_.Suspected(node, now);
-  BadLinks& links = context_.live.bad_links();
+  BadLinks& links =
+      peer.is_restricted() ? context_.live.doubted_links() : context_.live.bad_links();
   // Nodes complain seconds apart, so ignoring one complaint would make a bad link look repaired.
   const bool is_known = is_node && about->second.up() && links.AreApart(peer.id, node);
   if (!is_known && !BlamesLink(message, context_.live.node(node), context_.options.heartbeat, now))
@@ -60,6 +61,7 @@ void Ejection::OnSuspect(const PeerState& peer, const Suspect& message) {
 void Ejection::Tick(Instant now) {
   EjectGone(now);
   context_.live.bad_links().ForgetOld(now);
+  context_.live.doubted_links().ForgetOld(now);
 }
 
 void Ejection::EjectGone(Instant now) {

@@ -63,6 +63,7 @@ LiveMembers Membership::MembersNow(const ChangeMembers& change) const {
   }
   for (const auto& out : change.disks_out()) live.lost.insert(out.disk());
   live.company = CompanyOf(state_, context_.live.bad_links(), live.now);
+  AddDoubts(state_, context_.live.doubted_links(), live.company);
   return live;
 }
 

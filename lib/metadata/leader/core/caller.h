@@ -43,11 +43,20 @@ class Caller {
   }
   const std::string& request_id() const { return request_id_; }  // empty: none
 
+  // The same caller, confined to the objects of a project.
+  Caller InProject(std::string project) const {
+    Caller confined = *this;
+    confined.project_ = std::move(project);
+    return confined;
+  }
+  const std::string& project() const { return project_; }  // empty: none
+
  private:
   bool may_go_ = false;
   std::weak_ptr<const void> present_;
   std::shared_ptr<const Visitor> visitor_;
   std::string request_id_;
+  std::string project_;
 };
 
 }  // namespace storpool::metadata

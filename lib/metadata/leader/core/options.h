@@ -2,7 +2,10 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <string>
 
+#include "lib/base/cluster_keys.h"
 #include "lib/base/limits.h"
 #include "lib/base/types.h"
 #include "lib/env/key_value.h"
@@ -36,6 +39,9 @@ struct Options {
   uint64_t term = 1;  // of this leader; higher than that of any before
   // What belongs to this daemon alone and outlives the leader; nullptr: nothing does.
   env::KeyValueStore* own_store = nullptr;
+  // For restricted hosts. Without `keys` the cluster's first secret counts.
+  std::function<ClusterKeys()> keys = nullptr;
+  std::function<std::string(const ClusterKey&)> authority_key = nullptr;  // public, of its CA
 };
 
 }  // namespace storpool::metadata

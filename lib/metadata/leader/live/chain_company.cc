@@ -19,6 +19,11 @@ bool ChainCompany::IsUnheard(uint32_t table, uint32_t node) const {
   return it != unheard_.end() && it->second.contains(node);
 }
 
+bool ChainCompany::IsAvoidedAtEnds(uint32_t table, uint32_t node) const {
+  const auto it = doubted_.find(table);
+  return it != doubted_.end() ? it->second.contains(node) : IsUnheard(table, node);
+}
+
 size_t ChainCompany::Heard(uint32_t table, const std::set<uint32_t>& nodes) const {
   return static_cast<size_t>(
       std::ranges::count_if(nodes, [&](uint32_t node) { return !IsUnheard(table, node); }));

@@ -26,7 +26,16 @@ class ChainCompany {
       : apart_(std::move(apart)), unheard_(std::move(unheard)), cut_off_(std::move(cut_off)) {}
 
   bool operator==(const ChainCompany&) const = default;
-  bool all_well() const { return apart_.empty() && unheard_.empty() && cut_off_.empty(); }
+  bool all_well() const {
+    return apart_.empty() && unheard_.empty() && cut_off_.empty() && doubted_.empty();
+  }
+  // A restricted host says that it does not hear the node. That counts only for the order, and only
+  // in tables that have no complaint of a full member.
+  void Doubt(uint32_t table, uint32_t node) {
+    if (!unheard_.contains(table)) doubted_[table].insert(node);
+  }
+  // It is to serve in the middle of a chain.
+  bool IsAvoidedAtEnds(uint32_t table, uint32_t node) const;
   bool IsCutOff(uint32_t node) const { return cut_off_.contains(node); }
   // Clients do not hear it: it serves in the middle, or not at all.
   bool IsUnheard(uint32_t table, uint32_t node) const;
@@ -40,7 +49,7 @@ class ChainCompany {
   size_t Heard(uint32_t table, const std::set<uint32_t>& nodes) const;
 
   std::set<NodePair> apart_;
-  std::map<uint32_t, std::set<uint32_t>> unheard_;
+  std::map<uint32_t, std::set<uint32_t>> unheard_, doubted_;
   std::set<uint32_t> cut_off_;
 };
 

@@ -25,8 +25,9 @@
 namespace storpool::metadata {
 
 struct PeerFacts {
-  bool up = false;       // registered, and its link stands
-  bool stopped = false;  // of a node: it has said that it is being stopped
+  bool up = false;             // registered, and its link stands
+  bool stopped = false;        // of a node: it has said that it is being stopped
+  bool is_restricted = false;  // of a client: it has registered without the cluster secret
   Instant last_heard;
   Instant registered_at;
   Instant down_since;            // of a client that was up and is not any more
@@ -117,6 +118,8 @@ class LiveView {
   // Why the relocator cannot go on, or empty.
   const std::string& relocation_blocked() const { return relocation_blocked_; }
   const BadLinks& bad_links() const { return bad_links_; }
+  // What restricted hosts complain of. It can only reorder mirrors.
+  const BadLinks& doubted_links() const { return doubted_links_; }
   const Activities& activities() const { return activities_; }
   const Governor& governor() const { return governor_; }
   const TransferWatch& transfers() const { return transfers_; }
@@ -158,6 +161,7 @@ class LiveView {
   bool Acknowledge(uint64_t alarm);
   void SetRelocationBlocked(std::string why) { relocation_blocked_ = std::move(why); }
   BadLinks& bad_links() { return bad_links_; }
+  BadLinks& doubted_links() { return doubted_links_; }
   Activities& activities() { return activities_; }
   Governor& governor() { return governor_; }
   TransferWatch& transfers() { return transfers_; }
@@ -193,7 +197,7 @@ class LiveView {
   uint64_t alarms_raised_ = 0;
   uint64_t last_change_ = 0;
   std::string relocation_blocked_;
-  BadLinks bad_links_;
+  BadLinks bad_links_, doubted_links_;
   Activities activities_;
   Governor governor_;
   TransferWatch transfers_;

@@ -25,12 +25,14 @@ struct PeerState {
   PeerKind kind = PeerKind::kUnknown;
   uint32_t id = 0;
   uint64_t process = 0;
+  uint64_t serial = 0;      // of a restricted host's token
   bool registered = false;  // Registered was sent
   Register hello;           // until then: what it is being taken in with
   uint64_t term = 0;        // that it was told
   Subscriptions sections;
   Instant attachments_from;  // it is not told of its attachments again before
 
+  bool is_restricted() const { return serial != 0; }
   bool Is(PeerKind wanted, uint32_t wanted_id) const {
     return registered && kind == wanted && id == wanted_id;
   }

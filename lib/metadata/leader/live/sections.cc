@@ -9,7 +9,7 @@
 #include "lib/metadata/state/iscsi.h"
 #include "lib/metadata/state/maintenance.h"
 #include "lib/metadata/state/moves.h"
-#include "lib/metadata/state/volume_limits.h"
+#include "lib/metadata/state/projects.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
@@ -32,6 +32,9 @@ Section Disks(const State& state) {
   for (const auto& [id, record] : state.disks()) *content.add_disks() = record.disk();
   if (state.cluster_level() >= model::kRecoveryLevel) {
     content.set_cluster_level(state.cluster_level());
+  }
+  for (const auto& [client, revocation] : state.records().revocations.all()) {
+    *content.add_revocations() = revocation;
   }
   return section;
 }
@@ -113,7 +116,7 @@ Section Attachments(const State& state, uint32_t client, const std::set<uint64_t
     Volume& volume = *content.add_volumes();
     volume = state.Shown(*state.FindVolume(id));
     volume.clear_next_generation();  // other clients' sessions count it on
-    *volume.mutable_limits() = InForce(volume.limits(), volume.size_bytes());
+    *volume.mutable_limits() = LimitsInForce(state, volume);
     lines.insert(volume.lineage());
     for (uint64_t ancestor : state.Ancestors(volume.lineage())) lines.insert(ancestor);
   }
@@ -135,6 +138,19 @@ Section AttachmentsAbove(const State& state, uint32_t client, uint64_t known, Ta
     }
   }
   return Attachments(state, client, VolumesOf(state, client));
+}
+
+std::set<std::string> SectionsOfClient(const State& state, uint32_t client) {
+  std::set<std::string> names = {"disks", AttachmentsSectionName(client)};
+  for (const uint64_t volume : VolumesOf(state, client)) {
+    std::vector<uint64_t> lineages = state.Ancestors(state.FindVolume(volume)->lineage());
+    lineages.push_back(state.FindVolume(volume)->lineage());
+    for (const uint64_t lineage : lineages) {
+      names.insert(LineSectionName(lineage));
+      names.insert(absl::StrCat("table/", state.FindLine(lineage)->table()));
+    }
+  }
+  return names;
 }
 
 // Not worth the reader's state: up to so many layers it gets the whole line.
@@ -211,6 +227,14 @@ std::vector<Section> Subscriptions::TakeNews(const State& state,
   std::set<std::string> asked = std::exchange(added_, {});
   for (const std::string& name : changed) {
     if (sent_.contains(name)) asked.insert(name);
+  }
+  if (only_for_client != 0 && !asked.empty()) {
+    const std::set<std::string> allowed = SectionsOfClient(state, only_for_client);
+    std::erase_if(asked, [&allowed](const std::string& name) { return !allowed.contains(name); });
+    for (const std::string& name : allowed) {  // One may have been withheld so far.
+      if (sent_.contains(name) && !allowed_.contains(name)) asked.insert(name);
+    }
+    allowed_ = allowed;
   }
   std::vector<Section> news;
   for (const std::string& name : asked) {

@@ -58,8 +58,11 @@ class Subscriptions {
   size_t size() const { return sent_.size(); }
 
   TakesChanges takes_changes = TakesChanges::kNo;
+  // Not 0: it gets only the disks, this client's attachments, and their lines and tables.
+  uint32_t only_for_client = 0;
 
  private:
+  std::set<std::string> allowed_;  // by that, when it was last asked
   std::map<std::string, uint64_t> sent_;
   std::set<std::string> added_;
 };

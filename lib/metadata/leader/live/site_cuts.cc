@@ -132,4 +132,13 @@ ChainCompany CompanyOf(const State& state, const BadLinks& links, Instant now) {
   return {std::move(apart), std::move(unheard), std::move(leaving)};
 }
 
+void AddDoubts(const State& state, const BadLinks& doubted, ChainCompany& company) {
+  for (const auto& [client, nodes] : doubted.clients()) {
+    if (nodes.size() * 2 > state.nodes().size()) continue;
+    for (const uint32_t table : TablesOfClient(state, client)) {
+      for (const uint32_t node : nodes) company.Doubt(table, node);
+    }
+  }
+}
+
 }  // namespace storpool::metadata

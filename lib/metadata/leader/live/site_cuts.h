@@ -23,5 +23,7 @@ std::map<std::string, std::string> CutOffSites(const State& state, const Sites& 
 // What follows from the bad links for chains. One between two sites counts only once the
 // complaints that would show a cut, and which site is at fault, have had time to arrive.
 ChainCompany CompanyOf(const State& state, const BadLinks& links, Instant now);
+// The complaints of restricted hosts.
+void AddDoubts(const State& state, const BadLinks& doubted, ChainCompany& company);
 
 }  // namespace storpool::metadata

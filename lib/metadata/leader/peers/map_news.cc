@@ -110,6 +110,9 @@ void MapNews::Send(PeerState& peer, std::vector<Section> sections) {
     if (attachments > kFewAttachments) {
       peer.attachments_from = context_.Now() + kTimePerAttachment * attachments;
     }
+    if (peer.kind == PeerKind::kClient && section.has_disks()) {
+      section.mutable_disks()->clear_revocations();
+    }
     const size_t more = section.ByteSizeLong();
     if (bytes > 0 && bytes + more > kSectionBytesPerMessage) {
       peer.link->Send(message);

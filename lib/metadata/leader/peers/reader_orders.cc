@@ -12,7 +12,8 @@ void ReaderOrders::OnJoined(const PeerState& peer) const {
   readers.set_anybody(!context_.state.cluster().locked());
   const int64_t now_seconds = context_.reactor.clock().WallSeconds();
   for (const auto& [key, token] : context_.state.records().tokens.all()) {
-    if (!HasExpired(token.token(), now_seconds)) readers.add_token_digests(token.digest());
+    if (HasExpired(token.token(), now_seconds) || !token.token().project().empty()) continue;
+    readers.add_token_digests(token.digest());
   }
   context_.peers.Send(peer.kind, peer.id, message);
 }

@@ -11,6 +11,7 @@
 #include "lib/metadata/state/command_level.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/hosts.h"
+#include "lib/metadata/state/restricted_hosts.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
@@ -37,7 +38,7 @@ absl::Status Registration::CheckRegister(const PeerState& peer, const Register& 
   // The state has only the first secret, which proves nothing once a rotation has begun.
   const bool is_proved = !cluster.security().order().has_rotation() && !message.nonce().empty() &&
                          EqualDigests(proof, Bytes(message.proof()));
-  if (!is_proved && !peer.link->is_authenticated()) {
+  if (!is_proved && !peer.link->is_authenticated() && !peer.is_restricted()) {
     return absl::PermissionDeniedError(
         absl::StrCat("it does not know the secret of cluster ", cluster.name(),
                      "; copy the cluster file of this cluster to it"));
@@ -56,6 +57,9 @@ absl::Status Registration::CheckRegister(const PeerState& peer, const Register& 
 }
 
 void Registration::OnRegister(const std::shared_ptr<PeerState>& peer, const Register& message) {
+  // RestrictedLink has verified the token, and that the message is of its client.
+  const Host* restricted = RestrictedHostOfToken(state_, peer->link->host_token_digest());
+  peer->serial = restricted == nullptr ? 0 : restricted->restriction().serial();
   if (const absl::Status ok = CheckRegister(*peer, message); !ok.ok()) {
     Refuse(*peer, ok);
     return;
@@ -65,6 +69,7 @@ void Registration::OnRegister(const std::shared_ptr<PeerState>& peer, const Regi
   peer->hello = message;
   peer->kind = message.has_node() ? PeerKind::kNode : PeerKind::kClient;
   peer->id = message.has_node() ? message.node().id() : message.client().id();
+  if (const auto refused = rollback_guard_.RefusalOf(*peer)) return Refuse(*peer, *refused);
   if (DismissIfRemoved(state_, *peer) || !rollback_guard_.Admit(*peer)) return;
   if (message.client().leased()) return JoinWithLease(peer);
   if (const auto refused = id_guard_.Claim(*peer)) return Refuse(*peer, *refused);
@@ -87,6 +92,7 @@ void Registration::OnRegister(const std::shared_ptr<PeerState>& peer, const Regi
     command.mutable_client_joined()->set_process(message.process());
     command.mutable_client_joined()->set_host_slot(host_slot);
     command.mutable_client_joined()->set_host(host);
+    command.mutable_client_joined()->set_serial(peer->serial);
   }
   const std::weak_ptr<PeerState> weak = peer;
   const IdGuard::Claimant claim = IdGuard::ClaimantOf(*peer);
@@ -152,6 +158,7 @@ void Registration::Welcome(PeerState& peer) {
   if (peer.hello.client().takes_attachment_changes()) {
     peer.sections.takes_changes = TakesChanges::kYes;
   }
+  if (peer.is_restricted()) peer.sections.only_for_client = peer.id;
   refused_.erase({peer.kind, peer.id});
   PeerFacts& facts = peer.kind == PeerKind::kNode ? context_.live.FactsOfNode(peer.id)
                                                   : context_.live.FactsOfClient(peer.id);
@@ -161,6 +168,7 @@ void Registration::Welcome(PeerState& peer) {
   facts.up_since_seconds = context_.reactor.clock().WallSeconds();
   facts.version = peer.hello.version();
   facts.host = peer.hello.host();
+  facts.is_restricted = peer.is_restricted();
   facts.address = peer.kind == PeerKind::kNode ? peer.hello.node().address()
                                                : peer.hello.client().nbd_address();
   for (const DiskHere& disk : peer.hello.node().disks()) context_.live.SetHere(disk);

@@ -49,7 +49,7 @@ void SecurityOrders::Tick(Instant now) {
   }
   if (next == wire || now - began_ < context_.options.hear_clients) return;
   for (const auto& [arrival, peer] : context_.peers.all()) {
-    if (!peer->registered) continue;
+    if (!peer->registered || peer->is_restricted()) continue;  // It must not hold up the others.
     const PeerFacts facts = peer->kind == PeerKind::kNode ? context_.live.node(peer->id)
                                                           : context_.live.client(peer->id);
     if (facts.security.wire() != wire) return;

@@ -4,8 +4,11 @@
 
 #include "lib/base/check.h"
 #include "lib/env/memory/memory_key_value.h"
+#include "lib/metadata/state/hosts.h"
 #include "lib/metadata/state/lines.h"
 #include "lib/metadata/state/metadata_copy.h"
+#include "lib/metadata/state/projects.h"
+#include "lib/metadata/state/restricted_hosts.h"
 
 namespace storpool::metadata {
 namespace {
@@ -59,6 +62,54 @@ std::vector<RecordsFound> RecordsOfCopy(const Records& copy, const Records& own)
   return found;
 }
 
+void AddProjectChanges(const Records& copy, const Records& own, std::vector<Command>& commands) {
+  constexpr int kOwnersPerCommand = 1000;
+  const auto add = [&commands] {
+    return commands.emplace_back().mutable_change_project()->mutable_restored();
+  };
+  for (const auto& [key, project] : copy.projects.all()) {
+    const Project* known = FindProject(own, project.name());
+    if (known != nullptr && known->SerializeAsString() == project.SerializeAsString()) continue;
+    *add()->add_projects() = project;
+  }
+  RestoredProjects* owners = nullptr;
+  for (const auto& [id, volume] : copy.volumes.all()) {
+    const Volume* known = own.volumes.Find(id);
+    if (known == nullptr ||
+        (known->project() == volume.project() && known->is_public() == volume.is_public())) {
+      continue;
+    }
+    if (owners == nullptr || owners->owners_size() == kOwnersPerCommand) owners = add();
+    RestoredProjects::Owner& owner = *owners->add_owners();
+    owner.set_volume(id);
+    owner.set_project(volume.project());
+    owner.set_is_public(volume.is_public());
+  }
+}
+
+void AddHostChanges(const Records& copy, const Records& own, std::vector<Command>& commands) {
+  const auto add = [&commands] { return commands.emplace_back().mutable_change_restriction(); };
+  const auto add_if_changed = [&](const Host& found) {
+    const Host* known = FindHost(own, found.name());
+    const Host& before = known != nullptr ? *known : Host::default_instance();
+    if (before.project() != found.project() ||
+        before.restriction().serial() != found.restriction().serial()) {
+      *add()->mutable_restored() = found;
+    }
+  };
+  for (const auto& [key, host] : copy.hosts.all()) add_if_changed(host);
+  for (const auto& [key, host] : own.hosts.all()) {
+    Host forgotten;
+    forgotten.set_name(host.name());
+    if (FindHost(copy, host.name()) == nullptr) add_if_changed(forgotten);
+  }
+  for (const auto& [client, revocation] : copy.revocations.all()) {
+    if (revocation.min_serial() > MinSerialOf(own, revocation.client())) {
+      *add()->mutable_found() = revocation;
+    }
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<CopyContents> ReadMetadataCopy(const Ark& copy, const Records& own) {
@@ -67,6 +118,8 @@ absl::StatusOr<CopyContents> ReadMetadataCopy(const Ark& copy, const Records& ow
   SP_RETURN_IF_ERROR(LoadMetadataCopy(copy, store, records));
   SecurityOfCopy security{records.cluster.locked(), records.cluster.security(), {}};
   for (const auto& [key, token] : records.tokens.all()) security.tokens.push_back(token);
+  AddProjectChanges(records, own, security.tenant_changes);
+  AddHostChanges(records, own, security.tenant_changes);
   return CopyContents{LinesOfCopy(records, own), RecordsOfCopy(records, own), std::move(security)};
 }
 

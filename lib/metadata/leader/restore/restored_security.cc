@@ -47,6 +47,9 @@ std::vector<Command> CommandsToReach(const SecurityOfCopy& wanted, const State& 
   std::vector<Command> commands;
   const auto change = [&commands] { return commands.emplace_back().mutable_change_security(); };
   if (wanted.locked && !state.cluster().locked()) commands.emplace_back().mutable_lock();
+  if (state.cluster_level() >= model::kProjectsLevel) {
+    commands.insert(commands.end(), wanted.tenant_changes.begin(), wanted.tenant_changes.end());
+  }
   AddTokenChanges(wanted.tokens, state.records(), commands);
   if (found.initial_token_revoked()) change()->set_revoke_initial_token(true);
   AddRotationSteps(found.order().rotation(), own.order().rotation(), commands);

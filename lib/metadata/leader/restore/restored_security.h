@@ -1,5 +1,6 @@
-// Restore mode: takes tokens, the lock, encryption and the rotation from the newest metadata copy
-// on the disks, so that a restore does not undo them (docs/internals/restore.md).
+// Restore mode: takes tokens, projects, restricted hosts, the lock, encryption and the rotation
+// from the newest metadata copy on the disks, so that a restore does not undo them
+// (docs/internals/restore.md).
 //
 // Invariant: it uses the operator's own commands, and never unlocks or switches encryption off.
 #pragma once
@@ -18,6 +19,8 @@ struct SecurityOfCopy {
   bool locked = false;
   SecurityRecord security;
   std::vector<TokenRecord> tokens;
+  // Those that give projects, their members and restricted hosts the state of the copy.
+  std::vector<Command> tenant_changes = {};
 };
 
 class RestoredSecurity {

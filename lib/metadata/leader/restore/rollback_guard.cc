@@ -57,6 +57,18 @@ std::optional<Command> UpgradeOf(const State& state, const PeerState& peer) {
 
 }  // namespace
 
+std::optional<Refused> RollbackGuard::RefusalOf(const PeerState& peer) {
+  if (!peer.is_restricted() || state_.applied() < start_index_) return std::nullopt;
+  const std::string evidence = EvidenceOf(peer);
+  if (evidence.empty()) return std::nullopt;
+  Refused refused;
+  refused.set_reason(absl::StrCat(
+      "restricted host ", peer.hello.host(), " ", evidence,
+      "; if metadata was rolled back, run 'metadata rescan force yes', else revoke the host"));
+  if (suspected_by_.insert(peer.id).second) context_.AddAlarm("metadata", refused.reason());
+  return refused;
+}
+
 bool RollbackGuard::Admit(const PeerState& peer) {
   if (state_.applied() < start_index_) {  // The log is being replayed: every peer looks ahead.
     disconnects_ = true;
@@ -64,6 +76,7 @@ bool RollbackGuard::Admit(const PeerState& peer) {
   }
   if (const std::string evidence = EvidenceOf(peer); !evidence.empty()) Halt(peer, evidence);
   if (halt_) {
+    if (peer.is_restricted()) return false;
     if (auto upgrade = UpgradeOf(state_, peer)) context_.propose(*upgrade, [](const auto&) {});
     return false;
   }
@@ -93,7 +106,7 @@ std::string RollbackGuard::EvidenceOf(const PeerState& peer) const {
 }
 
 void RollbackGuard::OnSubscribe(const PeerState& peer, const Subscribe& message) {
-  if (state_.cluster().restoring()) return;
+  if (state_.cluster().restoring() || peer.is_restricted()) return;
   for (const SectionVersion& known : message.sections()) {
     const Line* line = state_.FindLine(LineageOfSection(known.section()));
     if (line == nullptr || line->dropped() || known.version() <= line->version()) continue;

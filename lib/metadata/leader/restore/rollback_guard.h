@@ -25,6 +25,8 @@ class RollbackGuard {
   RollbackGuard(const Context& context, uint64_t start_index)
       : context_(context), state_(context.state), start_index_(start_index) {}
 
+  // Before Admit. A restricted host that is ahead proves nothing, so only that host is refused.
+  std::optional<Refused> RefusalOf(const PeerState& peer);
   // False: the peer gets no answer, and registers again after TakeDisconnect.
   bool Admit(const PeerState& peer);
   void OnSubscribe(const PeerState& peer, const Subscribe& message);
@@ -61,6 +63,7 @@ class RollbackGuard {
   // Admitted by this leader, so they may have seen versions above StartVersion.
   std::set<std::pair<PeerKind, uint32_t>> admitted_peers_;
   std::set<uint32_t> admitted_disks_;
+  std::set<uint32_t> suspected_by_;  // restricted hosts that have caused an alarm
   std::optional<BeginRestore> halt_;
   std::deque<Deferred> deferred_;
   bool is_verified_ = false;  // by a node with disks

@@ -268,4 +268,19 @@ std::string FakeCluster::Dump() const {
   return dump;
 }
 
+// As if it followed the disks section.
+void FakeNode::KeepRevocations() {
+  ToMetadata message;
+  for (const auto& [client, revocation] : cluster_.state().records().revocations.all()) {
+    *message.mutable_revocations()->add_revocations() = revocation;
+  }
+  if (!message.has_revocations()) return;
+  const std::string told = absl::StrCat(term, message.SerializeAsString());
+  if (std::exchange(revocations_told_, told) == told) return;
+  for (const DiskHere& disk : disks) {
+    message.mutable_revocations()->set_disk(disk.id());
+    Say(message);
+  }
+}
+
 }  // namespace storpool::metadata

@@ -133,8 +133,10 @@ class FakeNode : public FakePeer {
   void TakeOpened(const ChainConfig& config);
   void ReportChainsAndCopy();
   void AnswerRaises();
+  void KeepRevocations();
   void AnswerMarks(const MarksOrder& order);
   std::map<uint32_t, NamedConfig> coordinating_;
+  std::string revocations_told_;
 };
 
 class FakeClient : public FakePeer {

@@ -379,6 +379,7 @@ void FakeNode::Pump() {
   if (!up_ || !registered) return;
   TryOpen();
   AnswerRaises();
+  KeepRevocations();
   if (promotes) Promote();
 }
 

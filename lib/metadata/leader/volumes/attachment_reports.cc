@@ -50,6 +50,7 @@ void OnAttachmentReady(const Context& context, const PeerState& peer,
   if (peer.kind != PeerKind::kClient) return;
   const auto found = context.state.attachments().find({message.volume(), peer.id});
   if (found == context.state.attachments().end()) {
+    if (peer.is_restricted()) return;  // It keeps what the metadata copy on the disks lists.
     if (message.attached() && !message.for_iscsi()) AttachAgain(context, peer.id, message);
     return;
   }

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/leader/live/move_checks.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/restricted_hosts.h"
 #include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::metadata {
@@ -23,6 +24,7 @@ uint32_t Fills::LeastBusyClient() const {
   std::map<uint32_t, uint32_t> fills;
   for (const auto& [id, client] : state_.clients()) {
     if (client.lease() != 0 && !fills.empty()) break;
+    if (RestrictedHostOfClient(state_, client.id()) != nullptr) continue;
     if (context_.live.client(client.id()).up && !client.lease_ended()) fills[client.id()] = 0;
   }
   for (const auto& [lineage, fill] : state_.fills()) {
@@ -58,6 +60,8 @@ void Fills::Decide() {
       if (failed != failed_.end() && context_.Now() < failed->second.rests_until) continue;
       const uint32_t client = LeastBusyClient();
       if (client != 0) Change(fill, client, 0, 0, false);
+    } else if (RestrictedHostOfClient(state_, fill.client()) != nullptr) {  // since it began
+      Change(fill, 0, 0, 0, false);
     } else if (!context_.live.client(fill.client()).up) {
       if (context_.Now() - context_.live.client(fill.client()).last_heard >=
           context_.options.ejection) {

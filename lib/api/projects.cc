@@ -1,0 +1,121 @@
+// Commands about projects, and the overview that a project's token gets in place of the cluster's.
+#include "lib/metadata/state/projects.h"
+
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "lib/api/admin.h"
+#include "lib/api/roles.h"
+#include "lib/health/volume_health.h"
+#include "lib/metadata/leader/leader.h"
+#include "lib/metadata/state/iscsi.h"
+
+namespace storpool::api {
+namespace {
+
+ProjectInfo InfoOfProject(const metadata::Records& r, const Project& project) {
+  ProjectInfo info;
+  *info.mutable_project() = project;
+  for (const uint32_t id : project.template_ids()) {
+    if (const Template* found = r.templates.Find(id)) info.add_templates(found->name());
+  }
+  const metadata::Records::ProjectUse use = r.UseOf(project.name());
+  *info.mutable_used() = use.all;
+  *info.mutable_deleted() = use.deleted;
+  for (const auto& [key, host] : r.hosts.all()) {
+    if (host.project() == project.name()) info.add_hosts(host.name());
+  }
+  for (const IscsiInitiator& initiator : metadata::IscsiOf(r).initiators()) {
+    if (initiator.project() == project.name()) info.add_initiators(initiator.name());
+  }
+  return info;
+}
+
+}  // namespace
+
+void Admin::Call(const ProjectListRequest& request, Done<ProjectListAnswer> done) {
+  const metadata::Records& records = state().records();
+  const std::string& own = done.caller().project();
+  const metadata::Visitor* visitor = done.caller().visitor();
+  const absl::StatusOr<Standing> standing =
+      visitor == nullptr ? Standing{"", ACCESS_ROLE_ADMIN}
+                         : StandingOf(*visitor, records, clock_.WallSeconds());
+  if (!standing.ok()) return done(standing.status());
+  ProjectListAnswer answer;
+  for (const auto& [name, key] : records.project_names) {
+    if (!metadata::Owns(own, name) || !metadata::Owns(request.name(), name)) continue;
+    ProjectInfo& info = *answer.add_projects() =
+        InfoOfProject(records, *records.projects.Find(key));
+    if (standing->role != ACCESS_ROLE_ADMIN) continue;  // as for TokenList
+    for (const auto& [version, record] : records.tokens.all()) {
+      if (record.token().project() == name) info.add_tokens(record.token().name());
+    }
+  }
+  if (!request.name().empty() && answer.projects().empty()) {
+    return done(metadata::NoProject(request.name()));
+  }
+  answer.set_generation(generation());
+  done(std::move(answer));
+}
+
+void Admin::Call(const ProjectCreateRequest& request, Done<ChangeAnswer> done) {
+  metadata::Command command;
+  *command.mutable_change_project()->mutable_create() = request;
+  Change(std::move(command), std::move(done));
+}
+
+void Admin::Call(const ProjectUpdateRequest& request, Done<ChangeAnswer> done) {
+  metadata::Command command;
+  *command.mutable_change_project()->mutable_update() = request;
+  Change(std::move(command), std::move(done));
+}
+
+void Admin::Call(const ProjectDeleteRequest& request, Done<ChangeAnswer> done) {
+  metadata::Command command;
+  *command.mutable_change_project()->mutable_remove() = request;
+  Change(std::move(command), std::move(done));
+}
+
+void Admin::Call(const ProjectAssignRequest& request, Done<ChangeAnswer> done) {
+  if (request.has_host()) {
+    if (const auto info = InfoOfHost(request.host()); !info.ok()) return done(info.status());
+  }
+  metadata::Command command;
+  *command.mutable_change_project()->mutable_assign() = request;
+  Change(std::move(command), std::move(done));
+}
+
+// Findings name the hosts and volumes of others.
+StatusAnswer Admin::StatusOfProject(const std::string& project) const {
+  StatusAnswer answer;
+  answer.set_cluster_name(state().cluster().name());
+  answer.set_cluster(state().cluster().uuid());
+  answer.set_generation(generation());
+  health::VolumeHealths healths(state(), live(), clock_.Now());
+  uint32_t not_up = 0;
+  for (const auto& [id, volume] : state().volumes()) {
+    if (volume.project() != project || volume.deleted()) continue;
+    answer.set_snapshots(answer.snapshots() + (volume.snapshot() ? 1 : 0));
+    answer.set_volumes(answer.volumes() + (volume.snapshot() ? 0 : 1));
+    not_up += healths.Of(volume).all.Word() == "up" ? 0 : 1;
+  }
+  for (const auto& [id, client] : state().clients()) {
+    if (!metadata::OwnsClient(state(), project, client.id())) continue;
+    answer.set_clients(answer.clients() + 1);
+    answer.set_clients_up(answer.clients_up() + (live().client(client.id()).up ? 1 : 0));
+  }
+  answer.set_healthy(not_up == 0);
+  if (not_up != 0) {
+    answer.add_reasons(
+        absl::StrCat(not_up, " volumes and snapshots are not up; see 'volume status'"));
+  }
+  answer.set_summary(absl::StrCat("project ", project, " of cluster ", answer.cluster_name(),
+                                  answer.healthy() ? " healthy: " : " not healthy: ",
+                                  answer.clients_up(), "/", answer.clients(), " clients up, ",
+                                  answer.volumes(), answer.volumes() == 1 ? " volume" : " volumes",
+                                  answer.healthy() ? "" : "; " + answer.reasons(0)));
+  return answer;
+}
+
+}  // namespace storpool::api

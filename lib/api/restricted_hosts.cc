@@ -1,0 +1,160 @@
+// Commands that admit and revoke restricted hosts.
+#include "lib/metadata/state/restricted_hosts.h"
+
+#include <set>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/api/admin.h"
+#include "lib/api/join_support.h"
+#include "lib/api/join_token.h"
+#include "lib/base/assign_or_return.h"
+#include "lib/base/check.h"
+#include "lib/metadata/leader/leader.h"
+#include "lib/metadata/state/cluster_level.h"
+#include "lib/metadata/state/projects.h"
+#include "lib/metadata/state/security.h"
+#include "lib/model/cluster_level.h"
+
+namespace storpool::api {
+namespace {
+
+struct RevocationProgress {
+  size_t volumes = 0;             // that are still attached
+  std::set<uint32_t> nodes_up;    // that have not confirmed
+  std::set<uint32_t> nodes_down;  // likewise
+
+  bool is_done() const { return volumes == 0 && nodes_up.empty(); }
+};
+
+RevocationProgress ProgressOfRevocation(const metadata::Leader& leader, uint32_t client,
+                                        uint64_t min_serial) {
+  const metadata::State& state = leader.state();
+  RevocationProgress progress{metadata::AttachedVolumes(state, client).size(), {}, {}};
+  for (const auto& [id, record] : state.disks()) {
+    const Disk& disk = record.disk();
+    if (leader.restricted_hosts().HasKept(disk.id(), min_serial)) continue;
+    if (disk.state() == Disk::UP) {
+      progress.nodes_up.insert(disk.node());
+    } else if (const Node* node = state.FindNode(disk.node()); node != nullptr && !node->up()) {
+      progress.nodes_down.insert(disk.node());
+    }
+  }
+  return progress;
+}
+
+RestrictedJoinAnswer DescribeRestrictedHost(const metadata::Leader& leader, const Host& host) {
+  RestrictedJoinAnswer answer;
+  answer.set_cluster(leader.state().cluster().uuid());
+  answer.set_cluster_name(leader.state().cluster().name());
+  answer.set_name(host.name());
+  answer.set_client(host.restriction().client());
+  const metadata::PeerFacts& client = leader.live().client(answer.client());
+  answer.set_client_is_up(client.up && client.is_restricted);
+  return answer;
+}
+
+absl::StatusOr<RestrictedJoinAnswer> DescribeHolder(const metadata::Leader& leader,
+                                                    const std::string& token_digest) {
+  const Host* host = metadata::RestrictedHostOfToken(leader.state(), token_digest);
+  if (host != nullptr && !metadata::IsRevoked(leader.state(), *host)) {
+    return DescribeRestrictedHost(leader, *host);
+  }
+  return metadata::ObjectDoesNotExist(
+      host != nullptr ? absl::StrCat("host ", host->name(), " is revoked")
+                      : std::string("this host was removed, or its token has been replaced"));
+}
+
+}  // namespace
+
+absl::StatusOr<JoinTokenRedeemRequest::Restriction> Admin::RestrictionOf(
+    const JoinTokenCreateRequest& request) const {
+  SP_RETURN_IF_ERROR(metadata::CheckHasLevel(state(), model::kRestrictedHostsLevel));
+  SP_RETURN_IF_ERROR(metadata::CheckLockedFor(state(), "a restricted host"));
+  const std::string& project = request.project();
+  if (!project.empty() && metadata::FindProject(state(), project) == nullptr) {
+    return metadata::NoProject(project);
+  }
+  JoinTokenRedeemRequest::Restriction restriction;
+  restriction.set_project(project);
+  restriction.set_host(request.host());
+  restriction.set_issued_version(state().version());
+  if (request.host().empty()) return restriction;
+  if (!project.empty()) return metadata::InvalidParam("a host keeps its project in a rekey");
+  SP_ASSIGN_OR_RETURN(const HostInfo info, InfoOfHost(request.host()));
+  if (info.metadata() != HostInfo::METADATA_NONE) {
+    return metadata::InvalidParam(absl::StrCat("host ", request.host(), " cannot be restricted: ",
+                                               "its metadata daemon needs the cluster secret"));
+  }
+  SP_RETURN_IF_ERROR(metadata::ClientToRestrict(state(), request.host()).status());
+  return restriction;
+}
+
+void Admin::Call(const RestrictedJoinRequest& request, Done<RestrictedJoinAnswer> done) {
+  if (const metadata::Visitor* visitor = done.caller().visitor();
+      visitor != nullptr && visitor->key() == metadata::Visitor::HOST && !request.has_claim()) {
+    return done(DescribeHolder(leader_, visitor->token_digest()));
+  }
+  if (absl::Status valid = CheckClaim(request.claim(), /*is_restricted=*/true); !valid.ok()) {
+    return done(valid);
+  }
+  // A daemon that has no record of its host yet still has that name.
+  if (request.claim().restriction().host().empty() &&
+      metadata::RestrictedHostOfToken(state(), request.token_digest()) == nullptr &&
+      InfoOfHost(request.name()).value_or(HostInfo()).metadata() != HostInfo::METADATA_NONE) {
+    return done(metadata::ObjectExists(
+        absl::StrCat("the cluster has a host named ", request.name(), "; add 'hostname NAME'")));
+  }
+  auto answer = [this, request](Done<RestrictedJoinAnswer>& to) {
+    const absl::StatusOr<Host> host = metadata::PlanRestrictedJoin(state(), request);
+    host.ok() ? to(DescribeRestrictedHost(leader_, *host)) : to(host.status());
+  };
+  if (request.dry_run() || !metadata::PlanRestrictedJoin(state(), request).ok()) {
+    return answer(done);
+  }
+  metadata::Command command;
+  RestrictedJoinRequest& join = *command.mutable_change_restriction()->mutable_join() = request;
+  join.mutable_claim()->clear_signature();
+  Change(std::move(command),
+         [answer, done = std::move(done)](const absl::StatusOr<ChangeAnswer>& changed) mutable {
+           changed.ok() ? answer(done) : done(changed.status());
+         });
+}
+
+void Admin::Call(const HostRevokeRequest& request, Done<HostRevokeAnswer> done) {
+  const absl::StatusOr<HostInfo> info = InfoOfHost(request.name());
+  if (!info.ok()) return done(info.status());
+  metadata::Command command;
+  command.mutable_change_restriction()->set_revoke(request.name());
+  const metadata::Caller caller = done.caller();
+  auto wait = [this, name = request.name(), client = info->host().restriction().client(),
+               done = std::move(done)](const absl::StatusOr<ChangeAnswer>& changed) mutable {
+    if (!changed.ok()) return done(changed.status());
+    const auto progress = [this, client, min_serial = metadata::MinSerialOf(state(), client)] {
+      return ProgressOfRevocation(leader_, client, min_serial);
+    };
+    metadata::Caller waiting = done.caller();
+    auto report = [this, name, progress, done = std::move(done)](const absl::Status&) mutable {
+      const RevocationProgress now = progress();
+      if (!now.is_done()) {
+        return done(metadata::BusyForNow(absl::StrCat(
+            "host ", name, " may still be able to write: ",
+            now.volumes != 0
+                ? absl::StrCat(now.volumes, " of its volumes are not fenced yet")
+                : absl::StrCat("node ", absl::StrJoin(now.nodes_up, ", "), " has not confirmed"),
+            "; the revocation goes on, and this command shows when it is done")));
+      }
+      HostRevokeAnswer answer;
+      answer.mutable_unconfirmed_nodes()->Add(now.nodes_down.begin(), now.nodes_down.end());
+      answer.set_generation(generation());
+      done(std::move(answer));
+    };
+    leader_.WaitUntil([progress](const auto&, const auto&) { return progress().is_done(); },
+                      kAnswerTime, std::move(report), std::move(waiting));
+  };
+  Change(std::move(command), {std::move(wait), caller});
+}
+
+}  // namespace storpool::api
