@@ -1,4 +1,5 @@
 // storpool_client: attaches volumes on this machine, as block devices and over NBD.
+#include <optional>
 #include <string>
 
 #include "absl/flags/flag.h"
@@ -14,13 +15,16 @@
 #include "lib/server/process/program.h"
 #include "lib/server/process/reactor_count.h"
 
-ABSL_FLAG(std::string, id, "", "id of this client, 1..4095; unique among running clients");
+ABSL_FLAG(
+    std::string, id, "",
+    "id of this client, 1..4095; unique among running clients. A restricted host's file has it");
 ABSL_FLAG(std::string, name, "", "display name of this client");
 ABSL_FLAG(std::string, host, "", "name of this host in the cluster; default: its hostname");
 ABSL_FLAG(std::string, state_folder, "",
           "directory that keeps the addresses learned from metadata; default: /var/lib/storpool if "
           "writable, else ~/.local/state/storpool");
-ABSL_FLAG(std::string, cluster, "", "cluster file, created by 'storpoolctl metadata init'");
+ABSL_FLAG(std::string, cluster, "",
+          "cluster file, created by 'storpoolctl metadata init'; or the file of a restricted host");
 ABSL_FLAG(std::string, metadata, std::string(storpool::embed::kMetadataAddress),
           "address of the metadata daemon, HOST:PORT[,HOST:PORT...]: tried in turn");
 ABSL_FLAG(std::string, nbd, "127.0.0.1:10809",
@@ -72,7 +76,12 @@ constexpr char kUsage[] =
 
 absl::StatusOr<storpool::embed::ClientServerOptions> Options() {
   storpool::embed::ClientServerOptions options;
-  const auto id = storpool::embed::TakeId(absl::GetFlag(FLAGS_id), 1, storpool::kClientIdMax);
+  const auto cluster = storpool::embed::LoadClientFile(absl::GetFlag(FLAGS_cluster));
+  const bool has_id_in_file =
+      absl::GetFlag(FLAGS_id).empty() && cluster.ok() && cluster->is_restricted();
+  const auto id = storpool::embed::TakeId(
+      has_id_in_file ? absl::StrCat(cluster->host.client) : absl::GetFlag(FLAGS_id), 1,
+      storpool::kClientIdMax);
   if (!id.ok()) return id.status();
   options.id = storpool::ClientId(*id);
   options.name = absl::GetFlag(FLAGS_name);
@@ -80,7 +89,6 @@ absl::StatusOr<storpool::embed::ClientServerOptions> Options() {
   options.state_folder = storpool::embed::StateFolder(absl::GetFlag(FLAGS_state_folder));
   SP_RETURN_IF_ERROR(
       storpool::embed::CheckGiven(absl::GetFlag(FLAGS_cluster), kProgram, "--cluster=FILE"));
-  auto cluster = storpool::embed::LoadClusterFile(absl::GetFlag(FLAGS_cluster));
   if (!cluster.ok()) return cluster.status();
   options.cluster = *cluster;
   options.metadata = storpool::embed::SplitAddresses(absl::GetFlag(FLAGS_metadata));
@@ -104,6 +112,37 @@ absl::StatusOr<storpool::embed::ClientServerOptions> Options() {
   return options;
 }
 
+// 'storpoolctl cluster join' has converted or rekeyed this host.
+bool HasNewToken(const storpool::embed::ClusterFile& loaded) {
+  const auto now = storpool::embed::LoadClientFile(loaded.path);
+  return now.ok() && now->uuid == loaded.uuid && now->host.token != loaded.host.token;
+}
+
+// Returns the exit code; none if the program has to restart.
+std::optional<int> Serve(storpool::embed::Ending& ending,
+                         const storpool::embed::ClientServerOptions& options) {
+  storpool::env::LogSink& log = *options.log;
+  const auto client = storpool::embed::ClientServer::Start(options);
+  if (!client.ok()) return StartFailed(kProgram, client.status());
+  const auto metrics = storpool::embed::ServeMetrics(**client, absl::GetFlag(FLAGS_metrics), log);
+  if (!metrics.ok()) return StartFailed(kProgram, metrics.status());
+  const auto local = storpool::embed::ServeLocally(**client, absl::GetFlag(FLAGS_socket));
+  if (!local.ok()) return StartFailed(kProgram, local.status());
+  log.Log(storpool::env::LogLevel::kInfo, kProgram,
+          absl::StrCat("client ", options.id.value(), " exports at ", (*client)->nbd_address()));
+  bool restarts = false;
+  const int code = ending.Wait([&] { return restarts = HasNewToken(options.cluster); });
+  // Metadata refuses the old token a moment before the file has the new one.
+  if (code != 0 && options.cluster.is_restricted() &&
+      ending.Pause(storpool::Duration::Seconds(1))) {
+    restarts = HasNewToken(options.cluster);
+  }
+  if (!restarts) return code;
+  log.Log(storpool::env::LogLevel::kInfo, kProgram,
+          "restarting, because this host has a new token");
+  return std::nullopt;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -120,13 +159,6 @@ int main(int argc, char** argv) {
     ending.Fail(absl::StrCat(kProgram, ": metadata refuses client ", options->id.value(), ": ",
                              std::string(reason)));
   };
-  const auto client = storpool::embed::ClientServer::Start(*options);
-  if (!client.ok()) return StartFailed(kProgram, client.status());
-  const auto metrics = storpool::embed::ServeMetrics(**client, absl::GetFlag(FLAGS_metrics), *log);
-  if (!metrics.ok()) return StartFailed(kProgram, metrics.status());
-  const auto local = storpool::embed::ServeLocally(**client, absl::GetFlag(FLAGS_socket));
-  if (!local.ok()) return StartFailed(kProgram, local.status());
-  log->Log(storpool::env::LogLevel::kInfo, kProgram,
-           absl::StrCat("client ", options->id.value(), " exports at ", (*client)->nbd_address()));
-  return ending.Wait();
+  const std::optional<int> code = Serve(ending, *options);
+  return code ? *code : StartFailed(kProgram, storpool::embed::RestartProgram(argv));
 }

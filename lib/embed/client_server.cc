@@ -7,12 +7,13 @@
 #include <map>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/client/client.h"
+#include "lib/embed/client_credentials.h"
 #include "lib/embed/client_reactors.h"
 #include "lib/embed/exports.h"
 #include "lib/embed/iscsi_exports.h"
 #include "lib/env/posix/posix_network.h"
-#include "lib/env/tls/identity.h"
 #include "lib/env/tls/peer_certificates.h"
 #include "lib/env/tls/tls_network.h"
 #include "lib/frontends/kernel/choice.h"
@@ -36,15 +37,13 @@ class ClientServer::Impl {
   ~Impl() { Stop(); }
 
   absl::Status Start() {
-    const absl::StatusOr<Encryption> encryption = ParseEncryption(options_.encryption);
-    if (!encryption.ok()) return encryption.status();
-    keyring_ = MakeKeyring(options_.cluster, *encryption, options_.state_folder, *options_.log);
+    SP_ASSIGN_OR_RETURN(credentials_, ClientCredentials::Of(options_));
     absl::Status status;
     for (const auto& one : reactors_.all()) {
       one->thread.Run([&] { status = OpenReactor(*one); });
       SP_RETURN_IF_ERROR(status);
     }
-    first().thread.Run([&] { status = OpenShared(*encryption); });
+    first().thread.Run([&] { status = OpenShared(); });
     SP_RETURN_IF_ERROR(status);
     if (options_.direct_reads && OptionsOfClient().clock_may_stand_still) {
       options_.log->Log(
@@ -76,7 +75,7 @@ class ClientServer::Impl {
   }
 
   const std::string& nbd_address() const { return nbd_address_; }
-  std::shared_ptr<const Keyring> keyring() const { return keyring_; }
+  std::shared_ptr<const Keyring> keyring() const { return credentials_.keyring; }
   ClientReactors& reactors() { return reactors_; }
   ClientReactor& first() const { return reactors_.first(); }
 
@@ -91,22 +90,23 @@ class ClientServer::Impl {
         .version = std::string(kVersion),
         .leased = options_.leased,
         .extend_heartbeat = [this](Heartbeat& heartbeat) { ReportCertificates(heartbeat); },
-        .keyring = keyring_.get(),
+        .keyring = credentials_.keyring.get(),
         .clock_may_stand_still = !options_.never_paused && env::PosixClock::MayStandStill(),
+        .on_host_key = credentials_.on_host_key,
     };
   }
 
   absl::StatusOr<std::unique_ptr<rpc::ControlLink>> MakeLink() {
-    const absl::StatusOr<rpc::LinkOptions> link = LinkOptionsOf(options_, keyring_);
+    const absl::StatusOr<rpc::LinkOptions> link = LinkOptionsOf(options_, credentials_.keyring);
     if (!link.ok()) return link.status();
     return std::make_unique<rpc::ControlLink>(first().thread.reactor(), *options_.log,
-                                              options_.metadata, key_, *link);
+                                              options_.metadata, credentials_.key, *link);
   }
 
   absl::Status OpenReactor(ClientReactor& one) {
     env::PosixReactor& reactor = one.thread.reactor();
     one.network = std::make_unique<env::PosixNetwork>(reactor, options_.log);
-    one.data_network = DataNetwork(*one.network, keyring_);
+    one.data_network = DataNetwork(*one.network, credentials_.keyring);
     const absl::StatusOr<kernel::Wish> devices = kernel::WishFor(options_.devices);
     if (!devices.ok()) return devices.status();
     if (*devices != kernel::Wish::kNone) SP_RETURN_IF_ERROR(OpenDriver(one, *devices));
@@ -122,10 +122,7 @@ class ClientServer::Impl {
   }
 
   // What the process has only once, on its first reactor.
-  absl::Status OpenShared(Encryption encryption) {
-    const auto key = MemberKey(options_.cluster, keyring_, encryption, options_.authority);
-    if (!key.ok()) return key.status();
-    key_ = *key;
+  absl::Status OpenShared() {
     env::PosixReactor& reactor = first().thread.reactor();
     env::Network& plain = *first().network;
     auto iscsi = IscsiExports::Start(
@@ -145,17 +142,6 @@ class ClientServer::Impl {
     return link.status();
   }
 
-  absl::StatusOr<env::CredentialsSource> CredentialsOfCluster() const {
-    const auto certificate = env::ServerCertificate::Make(
-        {.keyring = keyring_,
-         .name = absl::StrCat("client ", options_.id.value(), " of ", options_.cluster.name),
-         .log = options_.log});
-    if (!certificate.ok()) return certificate.status();
-    return env::CredentialsFor(keyring_, [shown = *certificate](const ClusterKeys& keys) {
-      return env::TlsCredentials::Showing(shown, env::ListenerAuthorities(keys.accepted()));
-    });
-  }
-
   void ReportCertificates(Heartbeat& heartbeat) {
     constexpr int kReportedMax = 16;  // the most urgent
     const int64_t now = std::time(nullptr);
@@ -170,9 +156,7 @@ class ClientServer::Impl {
   }
 
   absl::Status SecureNbd() {
-    const absl::StatusOr<env::CredentialsSource> credentials =
-        options_.nbd_tls == "cluster" ? CredentialsOfCluster()
-                                      : env::CredentialsAt(options_.nbd_tls);
+    const absl::StatusOr<env::CredentialsSource> credentials = credentials_.ForNbd(options_);
     if (!credentials.ok()) return credentials.status();
     tls_network_ =
         std::make_unique<env::TlsNetwork>(*first().network, guest_certificates_.Watch(*credentials),
@@ -241,8 +225,7 @@ class ClientServer::Impl {
   }
 
   const ClientServerOptions options_;
-  rpc::Key key_;
-  std::shared_ptr<HostKeyring> keyring_;
+  ClientCredentials credentials_;
   env::PeerCertificates guest_certificates_;
   std::string nbd_address_;
   ClientReactors reactors_;

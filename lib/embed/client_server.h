@@ -30,9 +30,9 @@ class Readers;
 namespace storpool::embed {
 
 struct ClientServerOptions {
-  ClientId id;       // 1..kClientIdMax; one process of this id at a time
-  std::string name;  // for people; empty: "client ID"
-  ClusterFile cluster;
+  ClientId id;                        // 1..kClientIdMax; one process of this id at a time
+  std::string name;                   // for people; empty: "client ID"
+  ClusterFile cluster;                // or, from LoadClientFile, that of a restricted host
   std::vector<std::string> metadata;  // "host:port" of each metadata daemon
   std::string nbd = "127.0.0.1:0";    // where to export volumes; empty: not at all
   env::LogSink* log = nullptr;        // outlives the client

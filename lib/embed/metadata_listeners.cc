@@ -117,9 +117,11 @@ absl::Status MetadataListeners::OpenMetrics() {
     http::ServeStatusPage(request.head, metadata::Caller(request.caller).As(std::move(visitor)),
                           thread_.reactor(), guarded_, std::move(reply));
   };
-  auto server = StartListener(
-      {options_.metrics, keys_.keyring(), options_.log,
-       [this](const std::string& token) { return IsLetIn(VisitorWith(token)); }, handle});
+  // Metrics and the dashboard show the whole cluster.
+  const auto admits = [this](const std::string& token) {
+    return !token.starts_with(api::kProjectTokenPrefix) && IsLetIn(VisitorWith(token));
+  };
+  auto server = StartListener({options_.metrics, keys_.keyring(), options_.log, admits, handle});
   if (!server.ok()) return server.status();
   metrics_ = *std::move(server);
   return absl::OkStatus();

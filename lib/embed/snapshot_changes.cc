@@ -19,6 +19,10 @@ struct SnapshotChanges::Connection {
   // On `thread`, because it reads files.
   absl::Status Ask(const ClientServerOptions& options, const SnapshotChangesRequest& request,
                    rpc::Deadline deadline, SnapshotChangesAnswer& answer) {
+    if (options.cluster.is_restricted()) {
+      return absl::InvalidArgumentError(
+          "a restricted host cannot list changes; attach the snapshot to a full member");
+    }
     if (admin == nullptr) {
       const auto key = MemberKey(options.cluster, options.state_folder,
                                  ParseEncryption(options.encryption).value_or(Encryption::kStrict),

@@ -11,12 +11,14 @@
 #include <vector>
 
 #include "absl/cleanup/cleanup.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "lib/base/check.h"
 #include "lib/base/hex.h"
+#include "lib/base/limits.h"
 #include "lib/base/saved_text.h"
 #include "lib/env/posix/durable_file.h"
 #include "lib/model/names.h"
@@ -25,6 +27,7 @@ namespace storpool::embed {
 namespace {
 
 constexpr size_t kSecretBytes = 32;
+constexpr size_t kAuthorityKeyBytes = 65;  // a point of P-256
 constexpr size_t kFileBytesMax = 4096;
 constexpr uint32_t kSecretNumberMax = 1'000'000;
 // Versions of RFC 9562: 4 is random, 8 is for a meaning of one's own.
@@ -52,6 +55,22 @@ std::string SecretLine(const std::string& secret, uint32_t number) {
                       number == 1 ? "" : absl::StrCat(" ", number), "\n");
 }
 
+bool AddHostLine(const std::string& key, const std::string& value, HostCredentials& host) {
+  if (key == "client") {
+    return absl::SimpleAtoi(value, &host.client) && host.client != 0 && host.client <= kClientIdMax;
+  }
+  if (key == "authority") return FromHex(value, kAuthorityKeyBytes, host.authority_key);
+  host.token = value;
+  return key == "token" && !value.empty() && std::ranges::all_of(value, absl::ascii_isgraph);
+}
+
+absl::StatusOr<ClusterFile> WithSecret(absl::StatusOr<ClusterFile> file, const std::string& path) {
+  if (!file.ok() || !file->is_restricted()) return file;
+  return absl::InvalidArgumentError(
+      absl::StrCat(path, " is the file of a restricted host: it has no cluster secret, and only ",
+                   "storpool_client can use it; use a token, or a host that is a full member"));
+}
+
 absl::Status Failed(int error, const char* what, const std::string& path) {
   return absl::ErrnoToStatus(error, absl::StrCat("cluster file ", path, ": cannot ", what));
 }
@@ -68,8 +87,13 @@ std::string FormatUuid(const ClusterUuid& uuid) {
 }
 
 std::string FormatClusterFile(const ClusterFile& file) {
-  return absl::StrCat("cluster ", FormatUuid(file.uuid), "\nname ", file.name, "\n",
-                      SecretLine(file.secret, file.secret_number),
+  const std::string head =
+      absl::StrCat("cluster ", FormatUuid(file.uuid), "\nname ", file.name, "\n");
+  if (file.is_restricted()) {
+    return absl::StrCat(head, "client ", file.host.client, "\ntoken ", file.host.token,
+                        "\nauthority ", absl::BytesToHexString(file.host.authority_key), "\n");
+  }
+  return absl::StrCat(head, SecretLine(file.secret, file.secret_number),
                       SecretLine(file.next_secret, file.secret_number + 1));
 }
 
@@ -99,6 +123,10 @@ std::string DrawSecret(env::Entropy& entropy) {
 }
 
 absl::StatusOr<ClusterFile> ParseClusterFile(std::string_view text, const std::string& path) {
+  return WithSecret(ParseClientFile(text, path), path);
+}
+
+absl::StatusOr<ClusterFile> ParseClientFile(std::string_view text, const std::string& path) {
   ClusterFile file;
   bool has_uuid = false;
   int number = 0;
@@ -121,12 +149,23 @@ absl::StatusOr<ClusterFile> ParseClusterFile(std::string_view text, const std::s
       good = model::ValidateClusterName(value).ok();
     } else if (key == "secret") {
       good = AddSecret(value, file);
+    } else {
+      good = AddHostLine(key, value, file.host);
     }
     if (!good) {
       return absl::InvalidArgumentError(
           absl::StrCat("cluster file ", path, ": line ", number,
                        " is not understood; copy the file again from the metadata directory"));
     }
+  }
+  if (file.host != HostCredentials()) {
+    if (has_uuid && !file.name.empty() && file.secret.empty() && file.is_restricted() &&
+        file.host.client != 0 && !file.host.authority_key.empty()) {
+      return file;
+    }
+    return absl::InvalidArgumentError(absl::StrCat(
+        path, " is not the whole file of a restricted host; delete it, and join with the token of ",
+        "'storpoolctl host NAME rekey'"));
   }
   if (has_uuid && !file.name.empty() && !file.secret.empty()) return file;
   return absl::InvalidArgumentError(
@@ -138,6 +177,10 @@ absl::StatusOr<ClusterFile> ParseClusterFile(std::string_view text, const std::s
 }
 
 absl::StatusOr<ClusterFile> LoadClusterFile(const std::string& path) {
+  return WithSecret(LoadClientFile(path), path);
+}
+
+absl::StatusOr<ClusterFile> LoadClientFile(const std::string& path) {
   const int fd = open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0 && errno == ENOENT) {
     return absl::NotFoundError(absl::StrCat(
@@ -161,7 +204,7 @@ absl::StatusOr<ClusterFile> LoadClusterFile(const std::string& path) {
   const ssize_t size = read(fd, text.data(), text.size());
   if (size < 0) return Failed(errno, "read", path);
   text.resize(static_cast<size_t>(size));
-  absl::StatusOr<ClusterFile> file = ParseClusterFile(text, path);
+  absl::StatusOr<ClusterFile> file = ParseClientFile(text, path);
   std::error_code ignored;
   if (file.ok()) file->path = std::filesystem::absolute(path, ignored);
   return file;

@@ -6,6 +6,12 @@
 //   secret 64 hexadecimal digits
 //
 // The secret of a rotation is followed by its number. During a rotation there are two such lines.
+//
+// A restricted host's file has these lines in place of the secret:
+//
+//   client 7
+//   token sphost_...
+//   authority the public key of the cluster's CA, in hexadecimal
 #pragma once
 
 #include <array>
@@ -23,6 +29,14 @@ namespace storpool::embed {
 
 using ClusterUuid = std::array<uint8_t, 16>;
 
+struct HostCredentials {
+  uint32_t client = 0;
+  std::string token;
+  std::string authority_key;  // as bytes; from when it joined
+
+  bool operator==(const HostCredentials&) const = default;
+};
+
 struct ClusterFile {
   ClusterUuid uuid = {};
   std::string name;    // "location.cluster"
@@ -30,6 +44,9 @@ struct ClusterFile {
   uint32_t secret_number = 1;
   std::string next_secret = "";  // has the next number; empty unless the secret is being rotated
   std::string path = "";         // from which it was loaded: daemons follow changes of that file
+  HostCredentials host = {};     // of a restricted host, which has no secret
+
+  bool is_restricted() const { return !host.token.empty(); }
 };
 
 // The keys of its secrets, the oldest first.
@@ -53,6 +70,9 @@ absl::StatusOr<ClusterFile> ParseClusterFile(std::string_view text, const std::s
 
 // kNotFound, kPermissionDenied with the way out; refuses a file that others may read.
 absl::StatusOr<ClusterFile> LoadClusterFile(const std::string& path);
+// These two also take a restricted host's file, which those above refuse.
+absl::StatusOr<ClusterFile> ParseClientFile(std::string_view text, const std::string& path);
+absl::StatusOr<ClusterFile> LoadClientFile(const std::string& path);
 // Drops the secrets below number `oldest` from the file, unless it has no other. It writes one
 // sector in place, because a daemon may not create files beside it.
 absl::Status DropRetiredSecret(const std::string& path, uint32_t oldest);

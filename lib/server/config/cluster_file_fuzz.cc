@@ -8,9 +8,9 @@
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   namespace embed = storpool::embed;
   const std::string_view text(reinterpret_cast<const char*>(data), size);
-  const auto file = embed::ParseClusterFile(text, "cluster");
+  const auto file = embed::ParseClientFile(text, "cluster");
   if (!file.ok()) return 0;
-  const auto again = embed::ParseClusterFile(embed::FormatClusterFile(*file), "cluster");
+  const auto again = embed::ParseClientFile(embed::FormatClusterFile(*file), "cluster");
   if (!again.ok() || again->uuid != file->uuid || again->name != file->name ||
       again->secret != file->secret) {
     std::abort();

@@ -33,6 +33,16 @@ TEST(ClusterFile, IsReadBackAsItWasMade) {
   EXPECT_EQ(stat.st_mode & 0777, 0600u);
 }
 
+TEST(ClusterFile, OfARestrictedHostServesOnlyAClient) {
+  const HostCredentials host = {7, "sphost_1", std::string(65, 'k')};
+  const std::string text = FormatClusterFile({.name = "sofia.one", .secret = "", .host = host});
+  EXPECT_EQ(ParseClientFile(text, "file").value().host, host);
+  EXPECT_NE(ParseClusterFile(text, "file").status().message().find("restricted host"),
+            std::string::npos);
+  EXPECT_FALSE(ParseClientFile(text.substr(0, text.find("authority")), "file").ok());
+  EXPECT_FALSE(ParseClientFile(text + "secret " + std::string(64, '0'), "file").ok());
+}
+
 TEST(ClusterFile, IsReadAsEditorsSaveIt) {
   const std::string text = FormatClusterFile({.name = "sofia.one", .secret = std::string(32, 's')});
   for (const std::string end : {"\r\n", " \t\n", "\n \n  "}) {

@@ -17,14 +17,17 @@ absl::StatusOr<Encryption> ParseEncryption(std::string_view text) {
       "encryption \"", std::string(text), "\" is not understood: auto, control, data or strict"));
 }
 
+WireMode WireModeOf(Encryption encryption) {
+  return encryption == Encryption::kStrict ? WireMode::kRequired
+         : encryption == Encryption::kData ? WireMode::kOutgoing
+                                           : WireMode::kOff;
+}
+
 std::shared_ptr<HostKeyring> MakeKeyring(const ClusterFile& cluster, Encryption encryption,
                                          const std::string& state_folder, env::LogSink& log) {
-  const WireMode wire = encryption == Encryption::kStrict ? WireMode::kRequired
-                        : encryption == Encryption::kData ? WireMode::kOutgoing
-                                                          : WireMode::kOff;
   return std::make_shared<HostKeyring>(
-      cluster,
-      HostKeyring::Options{state_folder, wire, /*may_block=*/false, &log, /*drops_retired=*/true});
+      cluster, HostKeyring::Options{state_folder, WireModeOf(encryption), /*may_block=*/false, &log,
+                                    /*drops_retired=*/true});
 }
 
 absl::StatusOr<rpc::Key> MemberKey(const ClusterFile& cluster,

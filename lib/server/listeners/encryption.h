@@ -37,6 +37,8 @@ inline constexpr char kAuthorityHelp[] =
 // "auto" or nothing, "control", "data", "strict".
 absl::StatusOr<Encryption> ParseEncryption(std::string_view text);
 
+WireMode WireModeOf(Encryption encryption);
+
 // For a node or client.
 std::shared_ptr<HostKeyring> MakeKeyring(const ClusterFile& cluster, Encryption encryption,
                                          const std::string& state_folder, env::LogSink& log);

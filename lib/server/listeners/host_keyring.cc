@@ -63,8 +63,9 @@ struct HostKeyring::State {
 
   std::string ReloadFile() {
     if (file_path.empty()) return "";
-    const absl::StatusOr<ClusterFile> file = LoadClusterFile(file_path);
+    const absl::StatusOr<ClusterFile> file = LoadClientFile(file_path);
     if (!file.ok()) return absl::IsNotFound(file.status()) ? "" : file.status().ToString();
+    if (file->is_restricted()) return "";  // The client restarts with it.
     const std::vector<ClusterKey> found = KeysOf(*file);
     if (file->uuid == uuid && found == secrets) return "";
     const auto replaces_used = [this](const ClusterKey& key) {

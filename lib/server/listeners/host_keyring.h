@@ -18,7 +18,14 @@
 
 namespace storpool::embed {
 
-class HostKeyring final : public Keyring {
+// Of a node or client.
+class OrderedKeyring : public Keyring {
+ public:
+  virtual void Follow(const SecurityOrder& order) = 0;
+  virtual SecurityReport Report() const = 0;
+};
+
+class HostKeyring final : public OrderedKeyring {
  public:
   struct Options {
     std::string state_folder = "";       // empty: orders are kept in memory only
@@ -33,8 +40,8 @@ class HostKeyring final : public Keyring {
 
   ClusterKeys keys() const override;
   void CountUnencrypted(int change) const override;
-  void Follow(const SecurityOrder& order);
-  SecurityReport Report() const;
+  void Follow(const SecurityOrder& order) override;
+  SecurityReport Report() const override;
 
  private:
   struct State;

@@ -1,6 +1,7 @@
 #include "lib/server/listeners/host_keyring.h"
 
 #include <filesystem>
+#include <thread>
 
 #include "gtest/gtest.h"
 #include "lib/api/keys.h"
@@ -8,6 +9,7 @@
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/env/tls/identity.h"
 #include "lib/rpc/key.h"
+#include "lib/server/listeners/restricted_keyring.h"
 
 namespace storpool::embed {
 namespace {
@@ -116,6 +118,34 @@ TEST_F(HostKeyringTest, AServerOfTheOldCaNeverGetsTheNewWord) {
   const std::vector<ClusterKey> keys = KeysOf(both);
   EXPECT_EQ(word_for_server_with(keys[0]), api::MemberWord(keys[0].key));
   EXPECT_TRUE(word_for_server_with(keys[1]).ends_with(api::MemberWord(keys[1].key)));
+}
+
+TEST_F(HostKeyringTest, ARestrictedHostReportsASecretOnlyOnceARestartWouldTrustIt) {
+  const std::vector<ClusterKey> secrets = KeysOf(both);
+  ClusterFile file = {.name = "sofia.one",
+                      .secret = "",
+                      .host = {7, "sphost_1", env::ListenerAuthorityKey(secrets[0].key)}};
+  HostKey given;
+  given.set_key(std::string(32, 'k'));
+  for (const ClusterKey& secret : secrets) {
+    given.add_fingerprints(secret.fingerprint());
+    given.add_authority_keys(env::ListenerAuthorityKey(secret.key));
+  }
+  const auto trusted_after_restart = [&] {
+    const std::string all = RestrictedKeyring(file, folder).KeyForMetadata().CurrentAuthority();
+    return all.find("BEGIN") == all.rfind("BEGIN") ? 1 : 2;
+  };
+  RestrictedKeyring unwritable(file, path + "/no folder"), keyring(file, folder);
+  unwritable.Follow(given);
+  keyring.Follow(given);
+  EXPECT_EQ(trusted_after_restart(), 1);
+  while (keyring.Report().also_accepted() != secrets[1].fingerprint()) {
+    EXPECT_EQ(unwritable.Report().also_accepted(), 0u);
+    std::this_thread::yield();
+  }
+  EXPECT_EQ(trusted_after_restart(), 2);
+  file.host.token = "sphost_2";
+  EXPECT_EQ(trusted_after_restart(), 1) << "a rekey forgets what was pushed before";
 }
 
 }  // namespace

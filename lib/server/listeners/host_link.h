@@ -24,7 +24,7 @@ void KeepAddresses(const std::string& folder, const ClusterUuid& cluster,
 // From NodeServerOptions or ClientServerOptions.
 template <class Options>
 absl::StatusOr<rpc::LinkOptions> LinkOptionsOf(const Options& options,
-                                               const std::shared_ptr<HostKeyring>& keyring) {
+                                               const std::shared_ptr<OrderedKeyring>& keyring) {
   const absl::StatusOr<std::string> host = NameOfHost(options.host);
   if (!host.ok()) return host.status();
   rpc::LinkOptions link{.host = *host, .on_stop = options.on_stop};

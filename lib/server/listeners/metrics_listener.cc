@@ -37,6 +37,10 @@ absl::StatusOr<std::unique_ptr<http::Server>> StartListener(MetricsListener list
   options.listen = std::string(address);
   options.connections_max = kMetricsConnectionsMax;
   options.log = &refusals->log;
+  if (is_secured && listener.keyring->keys().host.client != 0) {
+    return absl::InvalidArgumentError(
+        "--metrics: a restricted host cannot issue itself a certificate; use http://");
+  }
   if (is_secured) {
     auto certificate = env::ServerCertificate::Make({.keyring = listener.keyring,
                                                      .name = "metrics",
@@ -54,9 +58,10 @@ absl::StatusOr<std::unique_ptr<http::Server>> StartListener(MetricsListener list
     }
     // A browser asks without one first.
     if (!token.empty()) {
-      refusals->log.Log(env::LogLevel::kWarning, "access",
-                        absl::StrCat("refused metrics to ", head.from,
-                                     ": its token belongs to another cluster, or was deleted"));
+      refusals->log.Log(
+          env::LogLevel::kWarning, "access",
+          absl::StrCat("refused metrics to ", head.from,
+                       ": its token belongs to a project or to another cluster, or was deleted"));
     }
     return http::AskForToken();
   };
@@ -69,6 +74,7 @@ absl::StatusOr<std::unique_ptr<http::Server>> StartListener(MetricsListener list
 
 bool MayRead(const std::optional<Readers>& readers, const Keyring& keyring,
              const std::string& token) {
+  if (token.starts_with(api::kProjectTokenPrefix)) return false;
   if (!readers) return api::IsTokenOf(keyring.keys().used.key, token);
   return readers->anybody() ||
          std::ranges::count(readers->token_digests(), api::DigestOfToken(token)) > 0;

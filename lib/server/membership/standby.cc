@@ -18,6 +18,7 @@
 #include "lib/server/config/address_book.h"
 #include "lib/server/config/token_file.h"
 #include "lib/server/listeners/host_keyring.h"
+#include "lib/server/listeners/restricted_keyring.h"
 #include "lib/server/membership/metadata_sharing.h"
 #include "lib/server/membership/own_member.h"
 #include "lib/server/membership/ticket.h"
@@ -123,8 +124,9 @@ absl::Status ShareAgain(const StandbyOptions& options, const OwnMember& member) 
 std::unique_ptr<rpc::AdminClient> ConnectAsMember(const ClusterFile& cluster,
                                                   const std::vector<std::string>& metadata,
                                                   const std::string& state_folder) {
-  rpc::Key key = rpc::Key::OfMember(
-      std::make_shared<HostKeyring>(cluster, HostKeyring::Options{state_folder}));
+  rpc::Key key = cluster.is_restricted() ? RestrictedKeyring(cluster, state_folder).KeyForMetadata()
+                                         : rpc::Key::OfMember(std::make_shared<HostKeyring>(
+                                               cluster, HostKeyring::Options{state_folder}));
   key.says = "host setup";
   const AddressBook book(state_folder, FormatUuid(cluster.uuid), metadata);
   return std::make_unique<rpc::AdminClient>(control::MergeAddresses(book.learned(), metadata), key);

@@ -119,6 +119,20 @@ int Ending::Wait() {
   return exit_code();
 }
 
+int Ending::Wait(const std::function<bool()>& is_over) {
+  TellSystemd();
+  const sigset_t signals = EndingSignals();
+  const timespec second = {1, 0};
+  while (sigtimedwait(&signals, nullptr, &second) < 0 && !is_over()) {
+  }
+  return exit_code();
+}
+
+absl::Status RestartProgram(char** argv) {
+  execvp(argv[0], argv);
+  return absl::ErrnoToStatus(errno, absl::StrCat("cannot restart ", argv[0]));
+}
+
 bool Ending::Pause(Duration time) {
   TellSystemd();
   const sigset_t signals = EndingSignals();

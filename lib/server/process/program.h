@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,6 +22,8 @@ class Ending {
   // The daemon serves: tells systemd so, and waits for one of the signals or for Fail. Returns the
   // exit code of the process: 0 or 1.
   int Wait();
+  // Likewise, but also until `is_over`, which is asked every second.
+  int Wait(const std::function<bool()>& is_over);
   int exit_code() const { return failed_ ? 1 : 0; }
   // Before Wait, for a daemon that is ready but idle: waits that long. False if it is to end.
   static bool Pause(Duration time);
@@ -60,6 +63,9 @@ int StartFailed(std::string_view program, const absl::Status& why);
 
 extern const std::string_view kVersion;  // "0.1.0"
 inline constexpr std::string_view kMetadataAddress = "127.0.0.1:7480";
+
+// Replaces this process by a new run of its command line. Returns only if that fails.
+absl::Status RestartProgram(char** argv);
 
 // For a process that holds disk keys.
 void ForbidCoreDumps();
