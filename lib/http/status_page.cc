@@ -64,9 +64,10 @@ Run ShowBackups(BackupStatusAnswer status, int64_t now_seconds) {
 
 Run AskLeaderForMetrics(BackupStatusAnswer backups, int64_t now_seconds) {
   return AskAll<StatusAnswer, ServiceListAnswer, DiskListAnswer, GovernorStatusAnswer,
-                MaintenanceListAnswer, TemplateListAnswer, HostListAnswer>(
+                MaintenanceListAnswer, TemplateListAnswer, HostListAnswer, ProjectListAnswer>(
       std::tuple(StatusRequest(), ServiceListRequest(), DiskListRequest(), GovernorStatusRequest(),
-                 MaintenanceListRequest(), TemplateListRequest(), HostListRequest()),
+                 MaintenanceListRequest(), TemplateListRequest(), HostListRequest(),
+                 ProjectListRequest()),
       [backups = std::move(backups), now_seconds](const auto&... answers) {
         return metrics::TextOfLeader(answers...) + metrics::TextOfBackups(backups, now_seconds);
       });
@@ -93,10 +94,11 @@ Run AskFor(std::string_view path, const env::Clock& clock) {
   }
   if (path != "/state") return nullptr;
   return AskAll<StatusAnswer, DiskListAnswer, GovernorStatusAnswer, TrafficListAnswer,
-                ServiceListAnswer, TemplateListAnswer, MetadataStatusAnswer, HostListAnswer>(
+                ServiceListAnswer, TemplateListAnswer, MetadataStatusAnswer, HostListAnswer,
+                ProjectListAnswer>(
       std::tuple(StatusRequest(), DiskListRequest(), GovernorStatusRequest(), TrafficListRequest(),
                  ServiceListRequest(), TemplateListRequest(), MetadataStatusRequest(),
-                 HostListRequest()),
+                 HostListRequest(), ProjectListRequest()),
       json::DashboardState);
 }
 

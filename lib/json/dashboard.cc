@@ -10,6 +10,7 @@
 #include "lib/base/fullness.h"
 #include "lib/json/health.h"
 #include "lib/json/hosts.h"
+#include "lib/json/projects.h"
 #include "lib/json/services.h"
 
 namespace storpool::json {
@@ -84,7 +85,8 @@ Json DashboardMetadata(const MetadataStatusAnswer& metadata) {
 Json DashboardState(const StatusAnswer& status, const DiskListAnswer& disks,
                     const GovernorStatusAnswer& governor, const TrafficListAnswer& traffic,
                     const ServiceListAnswer& services, const TemplateListAnswer& templates,
-                    const MetadataStatusAnswer& metadata, const HostListAnswer& hosts) {
+                    const MetadataStatusAnswer& metadata, const HostListAnswer& hosts,
+                    const ProjectListAnswer& projects) {
   Json state = JsonOf(traffic);
   state["status"] = JsonOf(status);
   state["capacity"] = JsonOf(status.capacity());
@@ -93,6 +95,7 @@ Json DashboardState(const StatusAnswer& status, const DiskListAnswer& disks,
   for (const Finding& finding : status.findings()) state["findings"].push_back(JsonOf(finding));
   state["hosts"] = Json::array();
   for (const HostInfo& info : hosts.hosts()) state["hosts"].push_back(JsonOf(info));
+  state["projects"] = JsonOf(projects);
   state["disks"] = DashboardDisks(disks);
   state["nodes"] = DashboardNodes(services);
   state["templates"] = DashboardTemplates(templates);
@@ -120,6 +123,7 @@ Json DashboardVolumes(const VolumeListAnswer& volumes, const VolumeStatusAnswer&
                    {"status", status_of[volume.global_id()]},
                    {"size", volume.size_bytes()},
                    {"templateName", volume.template_name()},
+                   {"project", volume.project()},
                    {"snapshots", info.snapshots()},
                    {"clients", clients_of[volume.id()]},
                    {"tags", std::move(tags)}});

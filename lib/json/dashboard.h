@@ -10,7 +10,8 @@ namespace storpool::json {
 Json DashboardState(const StatusAnswer& status, const DiskListAnswer& disks,
                     const GovernorStatusAnswer& governor, const TrafficListAnswer& traffic,
                     const ServiceListAnswer& services, const TemplateListAnswer& templates,
-                    const MetadataStatusAnswer& metadata, const HostListAnswer& hosts);
+                    const MetadataStatusAnswer& metadata, const HostListAnswer& hosts,
+                    const ProjectListAnswer& projects);
 
 Json DashboardVolumes(const VolumeListAnswer& volumes, const VolumeStatusAnswer& statuses,
                       const AttachListAnswer& attachments);

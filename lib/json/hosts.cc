@@ -6,6 +6,7 @@ namespace storpool::json {
 
 std::string StatusWordOf(const HostInfo& info) {
   const Host::State state = info.host().state();
+  if (info.revoked() && state == Host::ACTIVE) return "revoked";
   return absl::AsciiStrToLower(state == Host::ACTIVE ? HostInfo::Status_Name(info.status())
                                                      : Host::State_Name(state));
 }
@@ -27,6 +28,8 @@ Json JsonOf(const HostInfo& info) {
                {"stored", info.stored_bytes()}};
   json["site"] = info.host().site();
   json["witness"] = info.host().witness();
+  json["restricted"] = info.host().has_restriction();
+  json["project"] = info.host().project();
   if (!info.has_removal()) return json;
   const HostRemoval& removal = info.removal();
   json["removal"] = {{"step", absl::AsciiStrToLower(HostRemoval::Step_Name(removal.step()))},

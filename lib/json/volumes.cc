@@ -100,6 +100,8 @@ Json JsonOf(const VolumeInfoAnswer& info, const std::string& cluster) {
   AddLimits(volume.limits(), json);
   json["tags"] = TagsOf(volume.tags());
   if (volume.snapshot()) AddSnapshotFields(info, json);
+  if (!volume.project().empty()) json["project"] = volume.project();
+  if (volume.is_public()) json["public"] = true;
   if (!cluster.empty()) {
     json["clusterName"] = cluster;
     json["clusterId"] = cluster;

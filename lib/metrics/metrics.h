@@ -17,7 +17,8 @@ std::string TextOf(const ClientFigures& client);
 std::string TextOfLeader(const StatusAnswer& status, const ServiceListAnswer& services,
                          const DiskListAnswer& disks, const GovernorStatusAnswer& governor,
                          const MaintenanceListAnswer& maintenance,
-                         const TemplateListAnswer& templates, const HostListAnswer& hosts);
+                         const TemplateListAnswer& templates, const HostListAnswer& hosts,
+                         const ProjectListAnswer& projects);
 std::string TextOfFollower();
 
 }  // namespace storpool::metrics

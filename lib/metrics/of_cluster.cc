@@ -86,9 +86,30 @@ void AddMembers(const ServiceListAnswer& services, const DiskListAnswer& disks,
 
 // Series of nodes and clients get no host label, which would break queries that match them with the
 // daemons' own series. The info series join them to their hosts.
+void AddProjects(const ProjectListAnswer& projects, Exposition& out) {
+  for (const ProjectInfo& info : projects.projects()) {
+    const std::string& name = info.project().name();
+    const ProjectAmounts &used = info.used(), &quota = info.project().quota();
+    const auto add_bytes = [&](const char* kind, uint64_t used_bytes, uint64_t quota_bytes) {
+      const Exposition::Labels labels = {{"project", name}, {"kind", kind}};
+      out.Gauge({"project_used_bytes", "Provisioned size that counts against the quota."}, labels,
+                used_bytes);
+      if (quota_bytes == 0) return;
+      out.Gauge({"project_quota_bytes", "The quota, if there is one."}, labels, quota_bytes);
+    };
+    add_bytes("volumes", used.volume_bytes(), quota.volume_bytes());
+    add_bytes("snapshots", used.snapshot_bytes(), quota.snapshot_bytes());
+    out.Gauge({"project_used_objects", "Volumes and snapshots, the trash included."},
+              {{"project", name}}, used.objects());
+    if (quota.objects() == 0) continue;
+    out.Gauge({"project_quota_objects", "The quota of those, if there is one."},
+              {{"project", name}}, quota.objects());
+  }
+}
+
 void AddHosts(const HostListAnswer& hosts, Exposition& out) {
   for (const HostInfo& info : hosts.hosts()) {
-    if (info.host().state() == Host::REMOVED) continue;
+    if (info.host().state() == Host::REMOVED || info.revoked()) continue;
     const std::string& name = info.host().name();
     const Exposition::Labels labels = {{"host", name}, {"rack", absl::StrJoin(info.racks(), ",")}};
     out.Gauge({"host_up", "1 while any daemon of the host runs."}, labels,
@@ -140,13 +161,15 @@ void AddWork(const GovernorStatusAnswer& governor, Exposition& out) {
 std::string TextOfLeader(const StatusAnswer& status, const ServiceListAnswer& services,
                          const DiskListAnswer& disks, const GovernorStatusAnswer& governor,
                          const MaintenanceListAnswer& maintenance,
-                         const TemplateListAnswer& templates, const HostListAnswer& hosts) {
+                         const TemplateListAnswer& templates, const HostListAnswer& hosts,
+                         const ProjectListAnswer& projects) {
   Exposition out;
   out.Gauge(kLeads, {}, 1);
   AddHealth(status, out);
   AddMembers(services, disks, maintenance, out);
   AddHosts(hosts, out);
   AddTemplates(templates, out);
+  AddProjects(projects, out);
   AddWork(governor, out);
   return out.Text();
 }

@@ -60,6 +60,15 @@ function showCapacity(templates, capacity) {
     size(capacity.stored)} of ${size(capacity.usable)} used${growth}.`);
 }
 
+function showProjects(projects) {
+  $("#projects").hidden = !projects.length;
+  const cells = ({used, quota}, key, format) => [
+    quota[key] ? `${format(used[key])} of ${format(quota[key])}` : format(used[key]), percentCell(used[key], quota[key])];
+  showTable("#projects", ["project", "volumes", "of quota", "snapshots", "of quota", "objects", "of quota", "hosts"],
+    projects.map((one) => [one.name, ...cells(one, "volumeBytes", size), ...cells(one, "snapshotBytes", size),
+      ...cells(one, "objects", String), one.hosts.length]));
+}
+
 function nodeRows(node, disks) {
   const id = `node ${node.id}`;
   return [
@@ -72,8 +81,9 @@ function nodeRows(node, disks) {
   ];
 }
 
-function hostCard({name, status, metadata, clients, removal}, nodes, disks) {
+function hostCard({name, status, metadata, clients, removal, restricted, project}, nodes, disks) {
   const facts = [metadata && `metadata ${metadata}`, clients.length && `client ${clients.join(", ")}`,
+    restricted && "restricted", project && `project ${project}`,
     removal?.remainingChains && `${size(removal.remainingBytes)} left to move`];
   return make("article", status,
     make("header", "controls", make("h4", "", name), make("span", "faint", facts.filter(Boolean).join("; ")),
@@ -109,7 +119,7 @@ function showMetadata({daemons, members, voting, outlook}) {
 }
 
 function show({status, findings, capacity, governor, templates, hosts, nodes, disks, metadata, volumes,
-  volumesVersion, samples}) {
+  volumesVersion, samples, projects}) {
   const worst = findings.find((finding) => finding.severity !== "note")?.severity ?? "good";
   showBanner(worst, `${status.clusterName} is ${status.healthy ? "" : "not "}healthy`, status.summary);
   showFindings(findings);
@@ -121,6 +131,7 @@ function show({status, findings, capacity, governor, templates, hosts, nodes, di
   showPlot("#latency", "Latency, p99", samples, ["readP99Us", "writeP99Us"], micros);
   showWork(governor);
   showCapacity(templates, capacity);
+  showProjects(projects);
   showHosts(hosts, nodes, disks, capacity.sites);
   showMetadata(metadata);
   showVolumes(volumes, volumesVersion);

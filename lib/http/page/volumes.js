@@ -58,7 +58,7 @@ async function listVolumes(version) {
   try {
     view.volumes = (await get("volumes", LIST_PATIENCE_MS)).sort((a, b) => compareText(a.name, b.name));
     for (const volume of view.volumes) {
-      volume.text = [volume.name, volume.templateName, volume.status, ...volume.tags].join(" ").toLowerCase();
+      volume.text = [volume.name, volume.templateName, volume.project, volume.status, ...volume.tags].join(" ").toLowerCase();
     }
     Object.assign(listing, {version, error: ""});
   } catch (error) {
