@@ -23,11 +23,16 @@ absl::StatusOr<Output> ShowAccess(Session& session, const Arguments&) {
   const absl::StatusOr<AccessStatusAnswer> answer = session.admin.Call(AccessStatusRequest());
   if (!answer.ok()) return answer.status();
   const std::string role = api::NameOfRole(answer->role());
-  return Output{
+  Output output{
       .data = {{"locked", answer->locked()}, {"who", answer->who()}, {"role", role}},
       .generation = answer->generation(),
       .text = absl::StrCat(answer->locked() ? "locked" : "not locked", "; you are connected as ",
                            answer->who(), ", with the role ", role, "\n")};
+  if (answer->project().empty()) return output;
+  output.data.update({{"project", answer->project()}, {"prefix", answer->prefix()}});
+  absl::StrAppend(&output.text, "you see only project ", answer->project(),
+                  ", whose new names begin with ", answer->prefix(), "\n");
+  return output;
 }
 
 absl::StatusOr<Output> ShowEncryption(Session& session, const Arguments&) {
@@ -112,7 +117,11 @@ absl::StatusOr<Output> MakeCertificate(Session& session, const Arguments& argume
 absl::StatusOr<Output> ListTokens(Session& session, const Arguments&) {
   const absl::StatusOr<TokenListAnswer> answer = session.admin.Call(TokenListRequest());
   if (!answer.ok()) return answer.status();
-  Table table({{"name"}, {"role"}, {"created (UTC)"}, {"expires (UTC)"}});
+  Table table({{"name"},
+               {"role"},
+               {"created (UTC)"},
+               {"expires (UTC)"},
+               {.title = "project", .shown = Table::Shown::kIfAny}});
   json::Json data = json::Json::array();
   for (const AccessToken& token : answer->tokens()) {
     const std::string role = api::NameOfRole(token.role());
@@ -120,9 +129,11 @@ absl::StatusOr<Output> ListTokens(Session& session, const Arguments&) {
     const int64_t expires = token.expires_seconds();
     table.AddRow(
         {token.name(), role, Cell(FormatMoment(created), absl::StrCat(created)),
-         expires == 0 ? Cell("never", "") : Cell(FormatMoment(expires), absl::StrCat(expires))});
+         expires == 0 ? Cell("never", "") : Cell(FormatMoment(expires), absl::StrCat(expires)),
+         token.project()});
     data.push_back({{"name", token.name()}, {"role", role}, {"creationTimestamp", created}});
     if (expires != 0) data.back()["expiryTimestamp"] = expires;
+    if (!token.project().empty()) data.back()["project"] = token.project();
   }
   return Output{.data = data, .generation = answer->generation(), .table = table};
 }
@@ -133,6 +144,7 @@ absl::StatusOr<Output> MakeToken(Session& session, const Arguments& arguments) {
   for (const AccessRole role : {ACCESS_ROLE_READ, ACCESS_ROLE_OPERATE, ACCESS_ROLE_ADMIN}) {
     if (api::NameOfRole(role) == arguments.Text("role")) request.set_role(role);
   }
+  request.set_project(arguments.Text("project"));
   request.set_lifetime_seconds(arguments.Number("valid"));
   if (arguments.Has("valid") && request.lifetime_seconds() == 0) {
     return UsageError("a token must be valid for at least a second");
@@ -211,19 +223,22 @@ std::vector<Command> TokenCommands() {
       {.pattern = "token NAME create",
        .summary = "Create an authentication token for gRPC, the JSON API and storpoolctl; it is "
                   "shown only once",
-       .parameters = {{.word = "role",
-                       .value = "read|operate|admin",
-                       .kind = Kind::kChoice,
-                       .help = "read is read-only; operate may change volumes, snapshots, "
-                               "attachments, keys and alarms; admin has full access.",
-                       .required = true,
-                       .choices = {"read", "operate", "admin"}},
-                      {.word = "valid",
-                       .value = "TIME",
-                       .kind = Kind::kDuration,
-                       .help =
-                           "For how long, such as 90d; default: for ever. Needs feature level 4."}},
-       .example = "token openstack create role operate",
+       .parameters =
+           {{.word = "role",
+             .value = "read|operate|admin",
+             .kind = Kind::kChoice,
+             .help = "read is read-only; operate may change volumes, snapshots, "
+                     "attachments, keys and alarms; admin has full access.",
+             .required = true,
+             .choices = {"read", "operate", "admin"}},
+            {.word = "valid",
+             .value = "TIME",
+             .kind = Kind::kDuration,
+             .help = "For how long, such as 90d; default: for ever. Needs feature level 4."},
+            {.word = "project",
+             .value = "PROJECT",
+             .help = "It sees and changes only this project's objects. Not with the role admin."}},
+       .example = "token openstack create role operate project cloud",
        .run = MakeToken},
       {.pattern = "token NAME delete NAME",
        .summary = "Revoke a token immediately; repeat its name to confirm",

@@ -18,19 +18,19 @@ constexpr char kDeclinedPayload[] = "storpoolctl.declined";
 
 std::vector<Command> AllCommands() {
   std::vector<Command> all;
-  for (auto commands : {ClusterCommands,        HealthCommands,          TopCommands,
-                        BenchCommands,          SetupCommands,           HostCommands,
-                        MaintenanceCommands,    RecoverCommands,         MachineCommands,
-                        MetadataCommands,       MetadataSharingCommands, MetadataStatusCommands,
-                        RollbackCommands,       DiskListCommands,        DiskCommands,
-                        DiskKeyCommands,        DriveCommands,           ScrubCommands,
-                        PlacementGroupCommands, TemplateCommands,        VolumeCommands,
-                        VolumeStatusCommands,   SpaceCommands,           VolumeChangeCommands,
-                        TrashCommands,          SnapshotCommands,        ImageCommands,
-                        AttachCommands,         RelocatorCommands,       AccessCommands,
-                        TokenCommands,          SecretCommands,          AuditCommands,
-                        IscsiListCommands,      IscsiPortalCommands,     IscsiInitiatorCommands,
-                        IscsiTargetCommands}) {
+  for (auto commands : {ClusterCommands,        HealthCommands,         TopCommands,
+                        BenchCommands,          SetupCommands,          JoinTokenCommands,
+                        HostCommands,           MaintenanceCommands,    RecoverCommands,
+                        MachineCommands,        MetadataCommands,       MetadataSharingCommands,
+                        MetadataStatusCommands, RollbackCommands,       DiskListCommands,
+                        DiskCommands,           DiskKeyCommands,        DriveCommands,
+                        ScrubCommands,          PlacementGroupCommands, TemplateCommands,
+                        VolumeCommands,         VolumeStatusCommands,   SpaceCommands,
+                        VolumeChangeCommands,   TrashCommands,          SnapshotCommands,
+                        ImageCommands,          AttachCommands,         RelocatorCommands,
+                        AccessCommands,         TokenCommands,          ProjectCommands,
+                        SecretCommands,         AuditCommands,          IscsiListCommands,
+                        IscsiPortalCommands,    IscsiInitiatorCommands, IscsiTargetCommands}) {
     std::vector<Command> some = commands();
     all.insert(all.end(), std::make_move_iterator(some.begin()),
                std::make_move_iterator(some.end()));

@@ -21,6 +21,8 @@ std::vector<Command> SetupCommands();
 std::vector<Command> MachineCommands();
 std::vector<Command> AccessCommands();
 std::vector<Command> TokenCommands();
+std::vector<Command> JoinTokenCommands();
+std::vector<Command> ProjectCommands();
 std::vector<Command> SecretCommands();
 std::vector<Command> AuditCommands();
 std::vector<Command> IscsiListCommands();
@@ -70,6 +72,11 @@ std::string DiskKeyOf(const Session& session, const Arguments& arguments);
 // Shows "what:  45 %" on a terminal; takes the bytes done and all bytes.
 std::function<void(uint64_t, uint64_t)> PercentTo(World& world, const std::string& what);
 std::function<void(const std::string&)> WarningsTo(World& world);
+// Adds the token, and the command by which a host uses it. `more`: the words after the token.
+void AddJoinCommand(const JoinTokenCreateAnswer& answer, const std::string& purpose,
+                    const std::string& more, Output& output);
+inline constexpr char kFullAccessWarning[] =
+    "The token gives full access to the cluster: keep it secret.\n";
 // Of a command without a server: no generation.
 Output LocalOutput(json::Json data, std::string text);
 

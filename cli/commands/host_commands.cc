@@ -37,32 +37,31 @@ std::string ProgressOfRemoval(const HostRemoval& removal) {
 absl::StatusOr<Output> ListHosts(Session& session, const Arguments&) {
   const absl::StatusOr<HostListAnswer> answer = session.admin.Call(HostListRequest());
   if (!answer.ok()) return answer.status();
-  std::vector<Table::Column> columns(
-      {{"host"},
-       {"status"},
-       {.title = "rack", .may_break = true},
-       {.title = "address", .may_break = true, .spare = 2},
-       {"metadata"},
-       {.title = "nodes", .may_break = true, .spare = 3},
-       {.title = "clients", .may_break = true, .spare = 4},
-       {"disks up", Table::Align::kRight},
-       {"size", Table::Align::kRight},
-       {.title = "used", .align = Table::Align::kRight, .spare = 1}});
-  const bool has_sites = std::ranges::any_of(
-      answer->hosts(), [](const HostInfo& info) { return !info.host().site().empty(); });
-  if (has_sites) columns.insert(columns.begin() + 2, {.title = "site", .may_break = true});
-  Table table(std::move(columns));
+  constexpr Table::Shown kIfAny = Table::Shown::kIfAny;
+  Table table({{"host"},
+               {"status"},
+               {.title = "site", .may_break = true, .shown = kIfAny},
+               {.title = "rack", .may_break = true},
+               {.title = "address", .may_break = true, .spare = 2},
+               {"metadata"},
+               {.title = "nodes", .may_break = true, .spare = 3},
+               {.title = "clients", .may_break = true, .spare = 4},
+               {"disks up", Table::Align::kRight},
+               {"size", Table::Align::kRight},
+               {.title = "used", .align = Table::Align::kRight, .spare = 1},
+               {.title = "restricted", .shown = kIfAny},
+               {.title = "project", .shown = kIfAny}});
   Output output{.data = json::Json::array(), .generation = answer->generation()};
   for (const HostInfo& info : answer->hosts()) {
     const std::string& name = info.host().name();
     output.data.push_back(json::JsonOf(info));
-    std::vector<Cell> row({name, json::StatusWordOf(info), absl::StrJoin(info.racks(), " "),
-                           absl::StrJoin(info.addresses(), " "), json::MetadataRoleOf(info),
-                           absl::StrJoin(info.nodes(), " "), absl::StrJoin(info.clients(), " "),
-                           absl::StrCat(info.disks_up(), "/", info.disks_size()),
-                           SizeCell(info.usable_bytes()), SizeCell(info.stored_bytes())});
-    if (has_sites) row.insert(row.begin() + 2, info.host().site());
-    table.AddRow(std::move(row));
+    table.AddRow({name, json::StatusWordOf(info), info.host().site(),
+                  absl::StrJoin(info.racks(), " "), absl::StrJoin(info.addresses(), " "),
+                  json::MetadataRoleOf(info), absl::StrJoin(info.nodes(), " "),
+                  absl::StrJoin(info.clients(), " "),
+                  absl::StrCat(info.disks_up(), "/", info.disks_size()),
+                  SizeCell(info.usable_bytes()), SizeCell(info.stored_bytes()),
+                  info.host().has_restriction() ? "yes" : "", info.host().project()});
     if (info.has_removal())
       absl::StrAppend(&output.text, "host ", name, ": ", ProgressOfRemoval(info.removal()), "\n");
   }
@@ -209,20 +208,26 @@ absl::StatusOr<Output> ShutDownCluster(Session& session, const Arguments& argume
       .code_tells = true};
 }
 
+Command HostListCommand() {
+  return {.pattern = "host list",
+          .summary = "List the hosts with their sites, racks, daemons and disks",
+          .details = "A host is named by its hostname, or by the setting STORPOOL_HOST.",
+          .terms = {{"degraded", "Some of its daemons or disks are down."},
+                    {"removed", "Its daemons are refused; see host NAME forget."},
+                    {"restricted", "It has no cluster secret, and reaches only its own volumes."},
+                    {"revoked", "It is restricted, and refused; see host NAME rekey."},
+                    {"size", "The raw space of its disks that are up."},
+                    {"witness",
+                     "It has no disks, and votes in metadata without leading. An idle witness is "
+                     "down, or not needed."}},
+          .run = ListHosts};
+}
+
 }  // namespace
 
 std::vector<Command> HostCommands() {
   return {
-      {.pattern = "host list",
-       .summary = "List the hosts with their sites, racks, daemons and disks",
-       .details = "A host is named by its hostname, or by the setting STORPOOL_HOST.",
-       .terms = {{"degraded", "Some of its daemons or disks are down."},
-                 {"removed", "Its daemons are refused; see host NAME forget."},
-                 {"size", "The raw space of its disks that are up."},
-                 {"witness",
-                  "It has no disks, and votes in metadata without leading. An idle witness is "
-                  "down, or not needed."}},
-       .run = ListHosts},
+      HostListCommand(),
       {.pattern = "host NAME rack RACK",
        .summary = "Put a host into a rack (failure domain)",
        .values = {{.word = "RACK",

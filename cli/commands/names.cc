@@ -28,8 +28,8 @@ std::vector<std::string> TemplateNames(AdminClient& admin) {
 
 std::vector<std::string> GroupNames(AdminClient& admin) {
   std::vector<std::string> names;
-  const absl::StatusOr<PlacementGroupListAnswer> answer = admin.Call(
-      PlacementGroupListRequest(), kNamesSeconds);
+  const absl::StatusOr<PlacementGroupListAnswer> answer =
+      admin.Call(PlacementGroupListRequest(), kNamesSeconds);
   if (!answer.ok()) return names;
   for (const PlacementGroup& group : answer->groups()) names.push_back(group.name());
   return names;
@@ -37,8 +37,7 @@ std::vector<std::string> GroupNames(AdminClient& admin) {
 
 std::vector<std::string> DiskNames(AdminClient& admin) {
   std::vector<std::string> names;
-  const absl::StatusOr<DiskListAnswer> answer =
-      admin.Call(DiskListRequest(), kNamesSeconds);
+  const absl::StatusOr<DiskListAnswer> answer = admin.Call(DiskListRequest(), kNamesSeconds);
   if (!answer.ok()) return names;
   for (const DiskInfo& info : answer->disks()) names.push_back(absl::StrCat(info.disk().id()));
   return names;
@@ -46,8 +45,7 @@ std::vector<std::string> DiskNames(AdminClient& admin) {
 
 std::vector<std::string> ClientNames(AdminClient& admin) {
   std::vector<std::string> names;
-  const absl::StatusOr<ServiceListAnswer> answer =
-      admin.Call(ServiceListRequest(), kNamesSeconds);
+  const absl::StatusOr<ServiceListAnswer> answer = admin.Call(ServiceListRequest(), kNamesSeconds);
   if (!answer.ok()) return names;
   for (const Service& service : answer->services()) {
     if (service.kind() == "client") names.push_back(absl::StrCat(service.id()));
@@ -63,17 +61,23 @@ std::vector<std::string> HostNames(AdminClient& admin) {
   return names;
 }
 
+std::vector<std::string> ProjectNames(AdminClient& admin) {
+  std::vector<std::string> names;
+  const absl::StatusOr<ProjectListAnswer> answer = admin.Call(ProjectListRequest(), kNamesSeconds);
+  if (!answer.ok()) return names;
+  for (const ProjectInfo& info : answer->projects()) names.push_back(info.project().name());
+  return names;
+}
+
 }  // namespace
 
 NameSource NamesOf(AdminClient& admin) {
   return [&admin](Names names) {
     switch (names) {
       case Names::kVolumes:
-        return VolumeNames(
-            admin.Call(VolumeListRequest(), kNamesSeconds));
+        return VolumeNames(admin.Call(VolumeListRequest(), kNamesSeconds));
       case Names::kSnapshots:
-        return VolumeNames(
-            admin.Call(SnapshotListRequest(), kNamesSeconds));
+        return VolumeNames(admin.Call(SnapshotListRequest(), kNamesSeconds));
       case Names::kTemplates:
         return TemplateNames(admin);
       case Names::kPlacementGroups:
@@ -82,6 +86,8 @@ NameSource NamesOf(AdminClient& admin) {
         return DiskNames(admin);
       case Names::kHosts:
         return HostNames(admin);
+      case Names::kProjects:
+        return ProjectNames(admin);
       case Names::kClients:
         return ClientNames(admin);
     }

@@ -63,7 +63,10 @@ absl::StatusOr<Output> InfoOutput(Session& session, const std::string& name, boo
       {"chunks", absl::StrCat(info.chunks())},
       {"created", FormatMoment(volume.created_seconds()) + " UTC"},
       {"tags", TagsText(volume.tags())}};
-  if (volume.limits().per_gib()) {
+  if (!volume.project().empty()) lines.emplace_back("project", volume.project());
+  if (volume.is_public()) lines.emplace_back("public", "yes");
+  if (volume.limits().per_gib() || in_force.iops() != volume.limits().iops() ||
+      in_force.bandwidth_bytes() != volume.limits().bandwidth_bytes()) {
     lines.insert(lines.end(),
                  {{"iops in force", IopsCell(in_force)}, {"bw in force", BandwidthCell(in_force)}});
   }

@@ -1,4 +1,4 @@
-// cluster create, join, token, run, renumber, leave: from bare hosts to a cluster.
+// cluster create, join, run, renumber, leave: from bare hosts to a cluster.
 #include <algorithm>
 #include <functional>
 #include <memory>
@@ -7,27 +7,27 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "absl/time/time.h"
+#include "absl/strings/str_join.h"
 #include "cli/commands/commands.h"
 #include "cli/commands/execute.h"
+#include "lib/api/join_token.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/embed/disks/disk_key.h"
 #include "lib/health/metadata_health.h"
+#include "lib/host/admission.h"
 #include "lib/host/leave.h"
 #include "lib/host/renumber.h"
 #include "lib/host/setup.h"
 #include "lib/host/supervisor.h"
+#include "lib/server/config/settings.h"
 #include "lib/server/process/program.h"
 
 namespace storpool::cli {
 namespace {
 
 // Gives the errors of a command that works on this host their names in StorPool's terms.
-template <auto kRun>
-absl::StatusOr<Output> OnThisHost(Session& session, const Arguments& arguments) {
-  const auto layout = embed::HostLayout::Of(arguments.Text("directory"));
-  absl::StatusOr<Output> output = layout.ok() ? kRun(session, arguments, *layout) : layout.status();
+absl::StatusOr<Output> WithNamedError(absl::StatusOr<Output> output) {
   switch (output.status().code()) {
     case absl::StatusCode::kFailedPrecondition:
     case absl::StatusCode::kNotFound:
@@ -40,6 +40,12 @@ absl::StatusOr<Output> OnThisHost(Session& session, const Arguments& arguments) 
   }
 }
 
+template <auto kRun>
+absl::StatusOr<Output> OnThisHost(Session& session, const Arguments& arguments) {
+  const auto layout = embed::HostLayout::Of(arguments.Text("directory"));
+  return WithNamedError(layout.ok() ? kRun(session, arguments, *layout) : layout.status());
+}
+
 std::shared_ptr<embed::Supervisor> MakeSupervisor(World& world, const Arguments& arguments,
                                                   const embed::HostLayout& layout,
                                                   bool logs_to_files) {
@@ -48,16 +54,10 @@ std::shared_ptr<embed::Supervisor> MakeSupervisor(World& world, const Arguments&
       layout, embed::Supervisor::Options{logs_to_files, !arguments.Has("noRestart"), report});
 }
 
-// `more`: words that the other hosts should repeat.
-void AddJoinCommand(const JoinTokenCreateAnswer& answer, const std::string& more, Output& output) {
-  output.data["token"] = answer.token();
-  output.data["tokenExpires"] = answer.expires_seconds();
-  absl::StrAppend(
-      &output.text, "To add a host, run this on it before ",
-      absl::FormatTime("%Y-%m-%d %H:%M UTC", absl::FromUnixSeconds(answer.expires_seconds()),
-                       absl::UTCTimeZone()),
-      ":\n  storpoolctl cluster join ", answer.token(), " disks DISK...", more,
-      "\nThe token gives full access to the cluster: keep it secret.\n");
+std::string JoinTokenOf(Session& session, const Arguments& arguments) {
+  std::string token = arguments.Text("TOKEN");
+  if (token == "-") std::getline(session.world.in, token = "");
+  return token;
 }
 
 absl::Status AddKeysToSave(rpc::AdminClient& admin, const embed::HostConfig& config,
@@ -114,10 +114,54 @@ absl::Status DescribeNewHost(const embed::HostLayout& layout, const embed::HostC
   // Hosts inherit encryption, but would keep their key in a file.
   const bool has_source =
       config.disk_key.starts_with("command:") || config.disk_key.starts_with("credential:");
-  if (token.ok())
-    AddJoinCommand(*token, has_source ? " diskKey " + health::ShellWord(config.disk_key) : "",
-                   output);
-  return token.status();
+  if (!token.ok()) return token.status();
+  AddJoinCommand(
+      *token, "add a host",
+      " disks DISK..." + (has_source ? " diskKey " + health::ShellWord(config.disk_key) : ""),
+      output);
+  output.text += kFullAccessWarning;
+  return absl::OkStatus();
+}
+
+void DescribeRestrictedHost(const std::string& name, const embed::ClusterFile& file,
+                            bool had_secret, Output& output) {
+  output.data["restricted"] = true;
+  output.text = absl::StrCat("Host ", name, " is a restricted host of cluster ", file.name,
+                             ", with client ", file.host.client, ".\n");
+  output.text += had_secret ? "Delete any other copy of the cluster file here. Once all hosts are "
+                              "converted, rotate the secret: see 'storpoolctl secret help'.\n"
+                            : "Attach volumes to it from a full member, or with a token.\n";
+}
+
+// For a host whose client is started by other means.
+absl::StatusOr<Output> JoinWithFile(Session& session, const Arguments& arguments) {
+  for (const char* word : {"disks", "witness", "address", "erase", "encrypt", "diskKey",
+                           "recoveryKey", "size", "port", "directory", "noRestart"}) {
+    if (arguments.Has(word))
+      return UsageError(absl::StrCat("'file' only writes that file; omit '", word, "'"));
+  }
+  SP_ASSIGN_OR_RETURN(const JoinToken token, api::ParseJoinToken(JoinTokenOf(session, arguments)));
+  RestrictedJoinRequest wish;
+  wish.set_name(arguments.Has("hostname") ? arguments.Text("hostname") : embed::HostName());
+  wish.set_rack(arguments.Text("rack"));
+  wish.set_site(arguments.Text("site"));
+  SP_ASSIGN_OR_RETURN(embed::Admission admission,
+                      embed::Admission::Plan(token, arguments.Text("file"), wish));
+  Output output = LocalOutput({{"dryRun", session.options.dry_run}},
+                              "All checks passed, and nothing was changed.\n");
+  if (!session.options.dry_run) {
+    SP_RETURN_IF_ERROR(admission.Carry(std::nullopt));
+    DescribeRestrictedHost(admission.name, admission.file, admission.replaces_secret, output);
+    absl::StrAppend(&output.text,
+                    "A client that runs with this file restarts by itself. To start one:\n",
+                    "  storpool_client --cluster=", health::ShellWord(admission.file.path),
+                    " --metadata=", absl::StrJoin(admission.metadata, ","), "\n");
+  }
+  output.data.update({{"cluster", admission.file.name},
+                      {"host", admission.name},
+                      {"id", admission.file.host.client},
+                      {"metadata", admission.metadata}});
+  return output;
 }
 
 // A command that takes steps on this host, and then has its daemons running.
@@ -166,8 +210,7 @@ class HostWork {
 absl::StatusOr<Output> CreateOrJoin(Session& session, const Arguments& arguments,
                                     const embed::HostLayout& layout) {
   embed::HostSetupOptions options;
-  if (arguments.Has("TOKEN")) options.token = arguments.Text("TOKEN");
-  if (options.token == "-") std::getline(session.world.in, options.token.emplace());
+  if (arguments.Has("TOKEN")) options.token = JoinTokenOf(session, arguments);
   options.cluster_name = arguments.Text("name");
   options.name = arguments.Text("hostname");
   options.rack = arguments.Text("rack");
@@ -189,11 +232,21 @@ absl::StatusOr<Output> CreateOrJoin(Session& session, const Arguments& arguments
   HostWork work(session, arguments, layout);
   options.on_step = std::bind_front(&HostWork::OnStep, &work);
   options.on_warning = WarningsTo(session.world);
+  const bool had_secret = embed::LoadClusterFile(layout.cluster_file).ok();
   SP_ASSIGN_OR_RETURN(const embed::HostConfig config,
                       embed::SetUpHost(layout, options, work.daemons()));
-  if (!options.dry_run)
+  if (options.dry_run) return work.Finish(config);
+  if (config.cluster.is_restricted()) {
+    DescribeRestrictedHost(config.name, config.cluster, had_secret, work.output);
+  } else {
     SP_RETURN_IF_ERROR(DescribeNewHost(layout, config, !options.token, work.output));
+  }
   return work.Finish(config);
+}
+
+absl::StatusOr<Output> JoinCluster(Session& session, const Arguments& arguments) {
+  return arguments.Has("file") ? WithNamedError(JoinWithFile(session, arguments))
+                               : OnThisHost<CreateOrJoin>(session, arguments);
 }
 
 absl::StatusOr<Output> Renumber(Session& session, const Arguments& arguments,
@@ -219,19 +272,6 @@ absl::StatusOr<Output> Renumber(Session& session, const Arguments& arguments,
                     "  storpoolctl cluster renumber metadata ", config.address, "\n");
   }
   return work.Finish(config);
-}
-
-absl::StatusOr<Output> IssueJoinToken(Session& session, const Arguments& arguments) {
-  JoinTokenCreateRequest request;
-  request.set_lifetime_seconds(arguments.Number("valid"));
-  if (arguments.Has("valid") && request.lifetime_seconds() == 0) {
-    return UsageError("a token must be valid for at least a second");
-  }
-  const absl::StatusOr<JoinTokenCreateAnswer> answer = session.admin.Call(request);
-  if (!answer.ok()) return answer.status();
-  Output output;
-  AddJoinCommand(*answer, "", output);
-  return output;
 }
 
 absl::StatusOr<Output> RunHost(Session& session, const Arguments& arguments,
@@ -297,6 +337,15 @@ Parameter WitnessParameter() {
               "over."};
 }
 
+Parameter HostFileParameter() {
+  return {.word = "file",
+          .value = "PATH",
+          .kind = Kind::kPath,
+          .help =
+              "For a restricted host that you configure yourself: only writes the file for "
+              "storpool_client --cluster."};
+}
+
 std::vector<Parameter> SetupParameters(bool creates) {
   std::vector<Parameter> parameters = {
       {.word = "disks",
@@ -352,6 +401,7 @@ std::vector<Parameter> SetupParameters(bool creates) {
       NoRestartParameter(),
   };
   parameters.insert(parameters.begin() + 1, creates ? ClusterNameParameter() : WitnessParameter());
+  if (!creates) parameters.push_back(HostFileParameter());
   return parameters;
 }
 
@@ -373,23 +423,14 @@ std::vector<Command> SetupCommands() {
        .summary = "Set up this host as a member of a cluster",
        .values = {{.word = "TOKEN",
                    .value = "TOKEN",
-                   .help =
-                       "From cluster create or cluster token; - reads it from standard input."}},
+                   .help = "From cluster create, cluster token or host NAME rekey; - reads it from "
+                           "standard input."}},
        .parameters = SetupParameters(/*creates=*/false),
        .may_dry_run = true,
        .details = "Works like cluster create. Copies spread to the new disks, and metadata runs on "
                   "three hosts once three have disks, or two and a witness. Any other host without "
-                  "disks only uses volumes.",
-       .run = OnThisHost<CreateOrJoin>},
-      {.pattern = "cluster token",
-       .summary = "Print the command with which other hosts join",
-       .parameters = {{.word = "valid",
-                       .value = "TIME",
-                       .kind = Kind::kDuration,
-                       .help = "For how long; default: 1h, at most 7d."}},
-       .details =
-           "Any number of hosts can use the token until it expires, or the secret is rotated.",
-       .run = IssueJoinToken},
+                  "disks only uses volumes. The token decides whether the host is restricted.",
+       .run = JoinCluster},
       {.pattern = "cluster run",
        .summary = "Run this host's daemons in the foreground, where there is no systemd",
        .parameters = {HostDirectoryParameter(), NoRestartParameter()},

@@ -66,6 +66,8 @@ std::vector<std::string> SomeNames(Names names) {
       return {"101", "201"};
     case Names::kHosts:
       return {"host1"};
+    case Names::kProjects:
+      return {"acme"};
     case Names::kClients:
       return {"1", "12"};
   }

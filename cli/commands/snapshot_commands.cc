@@ -12,11 +12,12 @@ namespace {
 using Align = Table::Align;
 using Shown = Table::Shown;
 
-// "T" transient, "A" named by itself, "B" bound, "M" migrating.
+// "T" transient, "A" named by itself, "B" bound, "M" migrating, "P" public.
 std::string Flags(const VolumeInfoAnswer& info) {
   const Volume& snapshot = info.volume();
   return absl::StrCat(snapshot.transient() ? "T" : "", snapshot.auto_name() ? "A" : "",
-                      snapshot.bound() ? "B" : "", info.migrating() ? "M" : "");
+                      snapshot.bound() ? "B" : "", info.migrating() ? "M" : "",
+                      snapshot.is_public() ? "P" : "");
 }
 
 absl::StatusOr<Output> ListSnapshots(Session& session, const Arguments& arguments) {
@@ -25,6 +26,7 @@ absl::StatusOr<Output> ListSnapshots(Session& session, const Arguments& argument
     request.set_volume(arguments.Text("NAME"));
     request.set_snapshot(false);
   }
+  if (arguments.Has("project")) request.mutable_filter()->set_project(arguments.Text("project"));
   const absl::StatusOr<VolumeListAnswer> answer = session.admin.Call(request);
   if (!answer.ok()) return answer.status();
   Table table({{"snapshot"},
@@ -42,7 +44,8 @@ absl::StatusOr<Output> ListSnapshots(Session& session, const Arguments& argument
                {.title = "bw", .align = Align::kRight, .spare = 9},
                {"flags"},
                {.title = "tags", .may_break = true, .spare = 6},
-               {"globalId", Align::kLeft, false, Shown::kPrograms}});
+               {"globalId", Align::kLeft, false, Shown::kPrograms},
+               {.title = "project", .shown = Shown::kIfAny, .spare = 1}});
   json::Json data = json::Json::array();
   for (const VolumeInfoAnswer& info : answer->volumes()) {
     data.push_back(json::JsonOf(info));
@@ -56,7 +59,7 @@ absl::StatusOr<Output> ListSnapshots(Session& session, const Arguments& argument
                   moment(snapshot.delete_at_seconds()), info.on_volume(), info.parent_name(),
                   snapshot.template_name(), IopsCell(snapshot.limits()),
                   BandwidthCell(snapshot.limits()), Flags(info), TagsText(snapshot.tags()),
-                  snapshot.global_id()});
+                  snapshot.global_id(), snapshot.project()});
   }
   return Output{.data = data, .generation = answer->generation(), .table = table};
 }
@@ -116,6 +119,7 @@ absl::StatusOr<Output> ChangeSnapshot(Session& session, const Arguments& argumen
   if (arguments.Has("rename")) request.set_rename(arguments.Text("rename"));
   if (arguments.Has("template")) request.set_template_name(arguments.Text("template"));
   if (arguments.Has("bind") || arguments.Has("unbind")) request.set_bind(arguments.Has("bind"));
+  if (arguments.Has("public")) request.set_is_public(arguments.Text("public") == "on");
   if (const auto limits = GivenLimits(arguments)) *request.mutable_limits() = *limits;
   TakeTags(arguments, *request.mutable_tags());
   if (absl::Status s = TakeExpiry(arguments, request); !s.ok()) return s;
@@ -151,6 +155,11 @@ Command UpdateCommand(std::string_view pattern) {
              .kind = Kind::kFlag,
              .help = "Delete it automatically with the last volume or snapshot derived from it."},
             {.word = "unbind", .kind = Kind::kFlag, .help = "It stays."},
+            {.word = "public",
+             .value = "on|off",
+             .kind = Kind::kChoice,
+             .help = "Whether every project may clone it, and so read it.",
+             .choices = {"on", "off"}},
             TagParameter()},
            LimitParameters(),
            ExpiryParameters()}),
@@ -186,8 +195,12 @@ std::vector<Command> SnapshotCommands() {
        .run = ListSnapshots},
       {.pattern = "snapshot list",
        .summary = "List the snapshots",
+       .parameters = {{.word = "project",
+                       .value = "PROJECT",
+                       .help = "Only those of this project."}},
        .details = "A * before the name means that it is being deleted. Flags: A anonymous, B "
-                  "bound, T transient (created for a clone, deleted automatically), M migrating.",
+                  "bound, T transient (created for a clone, deleted automatically), M migrating, P "
+                  "public.",
        .run = ListSnapshots},
       {.pattern = "snapshot NAME info", .summary = "Show one snapshot", .run = ShowSnapshot},
       {.pattern = "snapshot NAME describe",

@@ -90,6 +90,16 @@ std::vector<Topic> ClusterTopics() {
       {{"authentication", "auth", "security", "tls"},
        "A locked cluster requires TLS and either a token or the cluster file.",
        {"access status", "access lock", "token NAME create", "access authority"}},
+      {{"projects", "tenant", "quota", "multi tenancy"},
+       "A project owns volumes, snapshots, hosts and tokens, and has quotas. Its tokens see "
+       "nothing "
+       "else. See docs/operations/projects.md.",
+       {"project NAME create", "token NAME create", "project NAME add KIND OBJECT",
+        "project list"}},
+      {{"restricted", "untrusted", "compromised"},
+       "A restricted host has no cluster secret, and reaches only the volumes that are attached to "
+       "it. See docs/operations/restricted-hosts.md.",
+       {"cluster token", "host NAME rekey", "host NAME revoke"}},
       {{"encryption", "luks"},
        "Disks are encrypted when they are formatted with a key. Connections are encrypted by one "
        "setting.",

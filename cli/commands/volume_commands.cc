@@ -15,8 +15,10 @@ namespace {
 using Align = Table::Align;
 using Shown = Table::Shown;
 
-absl::StatusOr<Output> ListVolumes(Session& session, const Arguments&) {
-  const absl::StatusOr<VolumeListAnswer> answer = session.admin.Call(VolumeListRequest());
+absl::StatusOr<Output> ListVolumes(Session& session, const Arguments& arguments) {
+  VolumeListRequest request;
+  if (arguments.Has("project")) request.mutable_filter()->set_project(arguments.Text("project"));
+  const absl::StatusOr<VolumeListAnswer> answer = session.admin.Call(request);
   if (!answer.ok()) return answer.status();
   Table table({{"volume"},
                {"size", Align::kRight},
@@ -30,7 +32,8 @@ absl::StatusOr<Output> ListVolumes(Session& session, const Arguments&) {
                {.title = "template", .spare = 1},
                {"flags"},
                {.title = "tags", .may_break = true, .spare = 3},
-               {"globalId", Align::kLeft, false, Shown::kPrograms}});
+               {"globalId", Align::kLeft, false, Shown::kPrograms},
+               {.title = "project", .shown = Shown::kIfAny, .spare = 1}});
   json::Json data = json::Json::array();
   for (const VolumeInfoAnswer& info : answer->volumes()) {
     data.push_back(json::JsonOf(info));
@@ -39,7 +42,8 @@ absl::StatusOr<Output> ListVolumes(Session& session, const Arguments&) {
     table.AddRow({volume.name(), SizeCell(volume.size_bytes()), absl::StrCat(t.replication()),
                   t.place_head(), t.place_all(), t.place_tail(), IopsCell(volume.limits()),
                   BandwidthCell(volume.limits()), info.parent_name(), volume.template_name(),
-                  info.migrating() ? "M" : "", TagsText(volume.tags()), volume.global_id()});
+                  info.migrating() ? "M" : "", TagsText(volume.tags()), volume.global_id(),
+                  volume.project()});
   }
   return Output{.data = data, .generation = answer->generation(), .table = table};
 }
@@ -58,6 +62,9 @@ std::vector<Command> VolumeCommands() {
   return {
       {.pattern = "volume list",
        .summary = "List the volumes",
+       .parameters = {{.word = "project",
+                       .value = "PROJECT",
+                       .help = "Only those of this project."}},
        .details = "Flag M: the volume's chains are migrating to other disks.",
        .run = ListVolumes},
       {.pattern = "volume NAME info", .summary = "Show one volume", .run = ShowVolume},

@@ -92,6 +92,9 @@ Table Table::Properties(std::vector<std::pair<std::string, Cell>> values) {
 
 void Table::AddRow(std::vector<Cell> cells) {
   SP_CHECK(cells.size() == columns_.size());
+  for (size_t i = 0; i < cells.size(); ++i) {
+    if (!Exists(i) && !cells[i].text.empty()) columns_[i].shown = Shown::kAlways;
+  }
   rows_.push_back(std::move(cells));
 }
 
@@ -146,7 +149,7 @@ void Table::Spare(size_t columns, std::vector<Slot>& slots) const {
 std::vector<Table::Slot> Table::Fit(size_t columns) const {
   std::vector<Slot> slots;
   for (size_t i = 0; i < columns_.size(); ++i) {
-    if (columns_[i].shown != Shown::kPrograms) slots.push_back({i, WidthOf(i)});
+    if (columns_[i].shown != Shown::kPrograms && Exists(i)) slots.push_back({i, WidthOf(i)});
   }
   const auto too_wide = [&] { return columns != 0 && TotalOf(slots) > columns; };
   for (size_t at = slots.size(); at-- > 1 && too_wide();) {
@@ -255,12 +258,12 @@ std::string Table::Text(size_t columns) const {
 std::string Table::Csv() const {
   std::string text;
   for (size_t i = 0; i < columns_.size(); ++i) {
-    absl::StrAppend(&text, i == 0 ? "" : ",", CsvField(columns_[i].title));
+    if (Exists(i)) absl::StrAppend(&text, i == 0 ? "" : ",", CsvField(columns_[i].title));
   }
   text += '\n';
   for (const auto& cells : rows_) {
     for (size_t i = 0; i < cells.size(); ++i) {
-      absl::StrAppend(&text, i == 0 ? "" : ",", CsvField(cells[i].exact));
+      if (Exists(i)) absl::StrAppend(&text, i == 0 ? "" : ",", CsvField(cells[i].exact));
     }
     text += '\n';
   }
@@ -271,7 +274,7 @@ std::string Table::Raw() const {
   std::string text;
   for (const auto& cells : rows_) {
     for (size_t i = 0; i < cells.size(); ++i) {
-      absl::StrAppend(&text, i == 0 ? "" : "\t", RawField(cells[i].exact));
+      if (Exists(i)) absl::StrAppend(&text, i == 0 ? "" : "\t", RawField(cells[i].exact));
     }
     text += '\n';
   }

@@ -36,6 +36,7 @@ class Table {
   enum class Shown {
     kAlways,
     kPrograms,  // never to people: they read it elsewhere
+    kIfAny,     // to nobody while all its cells are empty
   };
   struct Column {
     std::string title;
@@ -65,6 +66,7 @@ class Table {
     size_t column;
     size_t width;
   };
+  bool Exists(size_t column) const { return columns_[column].shown != Shown::kIfAny; }
   size_t WidthOf(size_t column) const;
   // That of its cells, and of the longest word of its title.
   size_t NarrowWidthOf(size_t column) const;

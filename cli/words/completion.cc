@@ -19,7 +19,7 @@ std::optional<Names> NamesBehind(std::string_view before, std::string_view place
     std::string_view placeholder;
     Names names;
   };
-  static constexpr std::array<Rule, 18> kRules = {{
+  static constexpr std::array<Rule, 20> kRules = {{
       {"volume", "NAME", Names::kVolumes},
       {"groupSnapshot", "VOLUME", Names::kVolumes},
       {"baseOn", "VOLUME", Names::kVolumes},
@@ -33,6 +33,8 @@ std::optional<Names> NamesBehind(std::string_view before, std::string_view place
       {"placeHead", "GROUP", Names::kPlacementGroups},
       {"placeTail", "GROUP", Names::kPlacementGroups},
       {"host", "NAME", Names::kHosts},
+      {"project", "NAME", Names::kProjects},
+      {"project", "PROJECT", Names::kProjects},
       {"disk", "ID", Names::kDisks},
       {"addDisk", "ID", Names::kDisks},
       {"rmDisk", "ID", Names::kDisks},

@@ -21,6 +21,7 @@ enum class Names {
   kDisks,
   kClients,
   kHosts,
+  kProjects,
 };
 
 // Asks the cluster; nothing if it does not answer at once.

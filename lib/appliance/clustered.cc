@@ -49,7 +49,7 @@ class Clustered final : public Appliance, private HostDaemons {
       setup.recovery_key = options_.recovery_key;
       if (!setup.token && setup.cluster_name.empty()) setup.cluster_name = DrawClusterName();
     }
-    setup.front_ends = false;
+    setup.front_ends = setup.may_be_restricted = false;
     setup.on_step = [this](const std::string& step) { Log(env::LogLevel::kInfo, step); };
     setup.on_warning = [this](const std::string& text) { Log(env::LogLevel::kWarning, text); };
     SP_RETURN_IF_ERROR(SetUpHost(layout_, setup, *this).status());

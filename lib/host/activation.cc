@@ -71,6 +71,10 @@ absl::StatusOr<api::AnswerOf<Request>> Activation::Await(
 }
 
 absl::Status Activation::AwaitDaemons() {
+  if (config_.cluster.is_restricted()) {
+    const auto is_up = [](const RestrictedJoinAnswer& answer) { return answer.client_is_up(); };
+    return Await<RestrictedJoinRequest>("this host's client", is_up).status();
+  }
   const auto runs_here = [this](const Service& service) {
     return service.kind() != "metadata" && service.id() == config_.id && service.up();
   };

@@ -118,7 +118,7 @@ absl::StatusOr<HostConfig> LoadHostConfig(const HostLayout& layout) {
   }
   absl::StatusOr<FileSettings> files = LoadSettings(layout.settings, HostName());
   if (!files.ok()) return files.status();
-  absl::StatusOr<ClusterFile> cluster = LoadClusterFile(layout.cluster_file);
+  absl::StatusOr<ClusterFile> cluster = LoadClientFile(layout.cluster_file);
   if (!cluster.ok()) return cluster.status();
   Settings& values = files->values;
   HostConfig config{.cluster = *std::move(cluster),

@@ -74,6 +74,7 @@ absl::Status CheckNotOverridden(const HostLayout& layout, const Settings& settin
 // Sets these in `own_settings`, atomically, and keeps its other lines.
 absl::Status ChangeHostSettings(const HostLayout& layout, const Settings& changes);
 
+// A restricted host can only send an empty RestrictedJoinRequest.
 std::unique_ptr<rpc::AdminClient> ConnectAsHost(const HostLayout& layout, const HostConfig& config);
 
 bool PathExists(const std::string& path);

@@ -42,6 +42,12 @@ absl::Status MoveInto(const std::string& directory, const std::filesystem::path&
 
 absl::StatusOr<bool> IsStillMember(const HostLayout& layout, const HostConfig& config,
                                    int64_t timeout_ms) {
+  if (config.cluster.is_restricted()) {
+    const absl::Status known =
+        ConnectAsHost(layout, config)->Ask(RestrictedJoinRequest(), timeout_ms).status();
+    if (known.ok() || absl::IsNotFound(known)) return known.ok();
+    return known;
+  }
   const auto list = ConnectAsHost(layout, config)->Ask(HostListRequest(), timeout_ms);
   if (!list.ok()) return list.status();
   return std::ranges::any_of(list->hosts(), [&config](const HostInfo& info) {
@@ -50,8 +56,9 @@ absl::StatusOr<bool> IsStillMember(const HostLayout& layout, const HostConfig& c
 }
 
 absl::StatusOr<std::string> LeaveCluster(const HostLayout& layout, bool force) {
-  std::vector<std::string> paths = {layout.activated(), layout.staging(), layout.metadata(),
-                                    layout.own_settings, layout.cluster_file};
+  std::vector<std::string> paths = {layout.activated(),  layout.staging(),
+                                    layout.metadata(),   layout.own_settings,
+                                    layout.cluster_file, layout.cluster_file + ".new"};
   std::erase_if(paths, [](const std::string& path) { return !PathExists(path); });
   if (paths.empty()) return "";
   if (!force) SP_RETURN_IF_ERROR(CheckMayLeave(layout));

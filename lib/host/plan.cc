@@ -17,14 +17,13 @@
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/env/tls/identity.h"
 #include "lib/host/disk_keys.h"
+#include "lib/host/issuer.h"
 #include "lib/host/leave.h"
 #include "lib/host/network.h"
 #include "lib/metadata/state/enrollment.h"
 #include "lib/model/cluster_level.h"
 #include "lib/model/names.h"
-#include "lib/rpc/channel.h"
 #include "lib/server/config/settings.h"
-#include "lib/server/membership/port_probe.h"
 #include "lib/server/membership/standby.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
@@ -45,20 +44,8 @@ bool IsTokenFor(const JoinToken& token, const ClusterFile& cluster) {
 
 absl::StatusOr<ClusterFile> Redeem(const JoinToken& token,
                                    const std::vector<std::string>& addresses) {
-  const absl::StatusOr<std::string> authority = env::PinnedAuthority(token.authority_key());
-  if (!authority.ok()) return authority.status();
-  rpc::Key key;
-  key.word = "join";  // any word selects TLS
-  key.authority = *authority;
-  key.host = rpc::kHostForMembers;
-  key.is_member = true;  // a new host's clock is often wrong
-  if (absl::IsUnauthenticated(rpc::Dial(addresses.front(), Duration::Seconds(10), key).status())) {
-    return absl::UnauthenticatedError(
-        absl::StrCat("the server at ", addresses.front(),
-                     " is not of the cluster that issued the token; run 'storpoolctl cluster "
-                     "token' on a host of the cluster to join"));
-  }
-  const auto answer = rpc::AdminClient(addresses, key).Ask(token.claim());
+  SP_ASSIGN_OR_RETURN(const auto issuer, ConnectToIssuer(token, addresses));
+  const auto answer = issuer->Ask(token.claim());
   if (!answer.ok()) return answer.status();
   return ParseClusterFile(answer->cluster_file(), "the received cluster file");
 }
@@ -79,7 +66,13 @@ class Planner {
       token_ = *std::move(token);
     }
     plan_.is_member = PathExists(layout_.own_settings);
-    SP_RETURN_IF_ERROR(plan_.is_member ? CheckMember() : PlanNewcomer());
+    if (plan_.is_member) {
+      SP_ASSIGN_OR_RETURN(config_, LoadHostConfig(layout_));
+    }
+    if (config_.cluster.is_restricted() && !options_.may_be_restricted) return NeedsSecret();
+    SP_RETURN_IF_ERROR(token_ && token_->claim().has_restriction() ? PlanRestricted(*token_)
+                       : plan_.is_member                           ? CheckMember()
+                                                                   : PlanNewcomer());
     return plan_;
   }
 
@@ -92,10 +85,64 @@ class Planner {
                                                  "' first"));
   }
 
+  static absl::Status NeedsSecret() {
+    return absl::InvalidArgumentError(
+        "a restricted host runs only storpool_client: no disks, witness or appliance; for those, "
+        "use the token of a plain 'storpoolctl cluster token'");
+  }
+
+  absl::Status PlanRestricted(const JoinToken& token) {
+    if (runs_metadata() || config_.runs_metadata() || !options_.may_be_restricted)
+      return NeedsSecret();
+    if (options_.encrypts || !options_.disk_key.empty() || !options_.recovery_key.empty()) {
+      return absl::InvalidArgumentError("a restricted host has no disks to encrypt");
+    }
+    const std::string& rekeyed = token.claim().restriction().host();
+    const std::string& name = plan_.is_member ? config_.name : options_.name;
+    if (!rekeyed.empty() && !name.empty() && name != rekeyed) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("the token is for host ", rekeyed, ", not for ", name));
+    }
+    if (!rekeyed.empty() && !(options_.rack.empty() && options_.site.empty())) {
+      return absl::InvalidArgumentError("a host keeps its rack and site in a rekey; omit them");
+    }
+    if (Admission::HasMade(token, config_.cluster) ||
+        (rekeyed.empty() && token.authority_key() == config_.cluster.host.authority_key)) {
+      return CheckIsStillRestricted();
+    }
+    if (plan_.is_member && rekeyed.empty()) {
+      return InAnotherCluster(absl::StrCat(config_.cluster.name, ", as ", config_.name,
+                                           "; 'storpoolctl host ", config_.name,
+                                           " rekey' gives a token for it"));
+    }
+    RestrictedJoinRequest wish;
+    wish.set_name(options_.name.empty() ? HostName() : options_.name);
+    wish.set_rack(options_.rack);
+    wish.set_site(options_.site);
+    SP_ASSIGN_OR_RETURN(const Admission admission,
+                        Admission::Plan(token, layout_.cluster_file, wish));
+    plan_.admission = admission;
+    config_.cluster = admission.file;
+    if (plan_.is_member) return absl::OkStatus();
+    config_.name = admission.name;
+    config_.id = admission.file.host.client;
+    config_.metadata = admission.metadata;
+    SP_ASSIGN_OR_RETURN(const FileSettings settings, LoadSettings(layout_.settings, HostName()));
+    SP_RETURN_IF_ERROR(CheckUnused(settings));
+    SP_RETURN_IF_ERROR(ChooseAddresses(settings.values));
+    SP_RETURN_IF_ERROR(OccupyPorts(listen_at_).status());
+    return FormatHostConfig(layout_, config_, plan_.front_ends).status();
+  }
+
+  absl::Status CheckIsStillRestricted() const {
+    if (IsStillMember(layout_, config_, /*timeout_ms=*/1000).value_or(true))
+      return absl::OkStatus();
+    return absl::FailedPreconditionError(
+        absl::StrCat("this host was revoked or removed; join with the token of 'storpoolctl host ",
+                     config_.name, " rekey', or run '", layout_.Command("leave"), "'"));
+  }
+
   absl::Status CheckMember() {
-    absl::StatusOr<HostConfig> loaded = LoadHostConfig(layout_);
-    if (!loaded.ok()) return loaded.status();
-    config_ = *std::move(loaded);
     const auto differs = [](const std::string& given, const std::string& set) {
       return !given.empty() && !set.empty() && given != set;
     };
@@ -272,14 +319,7 @@ class Planner {
     if (PathExists(layout_.cluster_file) && !(cluster.ok() && IsTokenFor(token, *cluster))) {
       return InAnotherCluster("it has " + layout_.cluster_file);
     }
-    config_.metadata = {token.addresses().begin(), token.addresses().end()};
-    const std::vector<std::string> blocked = FindUnreachable(config_.metadata);
-    for (const std::string& address : blocked) std::erase(config_.metadata, address);
-    if (config_.metadata.empty()) {
-      return absl::UnavailableError(absl::StrCat(
-          BlockedError(blocked).message(),
-          "; if metadata has moved, get a new token with 'storpoolctl cluster token'"));
-    }
+    SP_ASSIGN_OR_RETURN(config_.metadata, ReachableAddresses(token));
     if (!cluster.ok()) cluster = Redeem(token, config_.metadata);
     if (cluster.ok()) config_.cluster = *cluster;
     return cluster.status();

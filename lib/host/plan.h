@@ -4,10 +4,12 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "lib/host/admission.h"
 #include "lib/host/disks.h"
 #include "lib/host/setup.h"
 #include "lib/server/metadata_store/metadata_log_file.h"
@@ -27,7 +29,8 @@ struct HostPlan {
   bool moves = false;         // it had another address then
   std::string recovery_key;   // the source for its disks; empty: none
   DiskProtection protection;  // of a new cluster
-  std::vector<std::string> warnings;  // where the host falls short of the cluster's protection
+  std::optional<Admission> admission;  // of a restricted host that gets a new file
+  std::vector<std::string> warnings;   // where the host falls short of the cluster's protection
 };
 
 absl::StatusOr<HostPlan> PlanHost(const HostLayout& layout, const HostSetupOptions& options);

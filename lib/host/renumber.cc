@@ -86,6 +86,10 @@ class Renumbering {
   }
 
   absl::Status PlanMetadata() {
+    if (before_.cluster.is_restricted()) {
+      const auto admin = ConnectAsHost(layout_, config_);
+      return admin->Ask(RestrictedJoinRequest(), kElectionPatienceMs).status();
+    }
     const bool has_store = !folder().empty() && HasStore(folder());
     if (has_store) {
       SP_ASSIGN_OR_RETURN(log_, LoadMetadataLogFile(folder()));
@@ -250,6 +254,7 @@ class Renumbering {
     SP_RETURN_IF_ERROR(daemons_.Start(config_));
     Activation activation(layout_, config_, daemons_);
     SP_RETURN_IF_ERROR(activation.AwaitDaemons());
+    if (config_.cluster.is_restricted()) return absl::OkStatus();
     if (!daemon_to_remove_.empty()) SP_RETURN_IF_ERROR(activation.AwaitMetadata());
     // The cluster needs the record only to recognize a host that is reinstalled.
     const auto admin = ConnectAsHost(layout_, config_);

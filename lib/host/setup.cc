@@ -52,7 +52,7 @@ class Setup {
     for (const std::string& warning : plan_.warnings) {
       if (options_.on_warning) options_.on_warning(warning);
     }
-    absl::Status status = plan_.is_member ? absl::OkStatus() : Install();
+    absl::Status status = plan_.is_member ? Rekey() : Install();
     if (status.ok()) status = Activate();
     if (status.ok()) return plan_.config;
     return absl::Status(status.code(),
@@ -70,12 +70,31 @@ class Setup {
     return absl::OkStatus();
   }
 
+  absl::Status Admit(Admission& admission) {
+    const std::optional<ServiceUser>& user = layout_.user;
+    SP_RETURN_IF_ERROR(
+        admission.Carry(user ? std::optional(std::pair(user->uid, user->gid)) : std::nullopt));
+    plan_.config.cluster = admission.file;
+    plan_.config.id = admission.file.host.client;
+    return absl::OkStatus();
+  }
+
+  // A client that runs notices the new file, and restarts.
+  absl::Status Rekey() {
+    std::optional<Admission>& admission = plan_.admission;
+    if (!admission) return absl::OkStatus();
+    return Step(
+        absl::StrCat("Replace the ", admission->replaces_secret ? "cluster secret" : "token",
+                     " in ", layout_.cluster_file, " by a new token of this host"),
+        [&] { return Admit(*admission); });
+  }
+
   absl::Status Install() {
     const HostConfig& config = plan_.config;
-    const std::string who =
-        absl::StrCat(config.name, " (", plan_.ip, options_.site.empty() ? "" : ", site ",
-                     options_.site, options_.rack.empty() ? "" : ", rack ", options_.rack,
-                     options_.witness ? ", witness" : "", ")");
+    const std::string who = absl::StrCat(
+        config.name, " (", plan_.ip, options_.site.empty() ? "" : ", site ", options_.site,
+        options_.rack.empty() ? "" : ", rack ", options_.rack, options_.witness ? ", witness" : "",
+        plan_.admission ? ", restricted" : "", ")");
     // First, because only the former address leads to it.
     if (!plan_.lost_daemon.empty()) {
       SP_RETURN_IF_ERROR(Step("Remove the metadata daemon of this host's former installation", [&] {
@@ -88,6 +107,7 @@ class Setup {
                                          config.cluster.name, " as host ", who),
                             [this] {
                               SP_RETURN_IF_ERROR(MakeDirectories());
+                              if (plan_.admission) return Admit(*plan_.admission);
                               return options_.token ? Enroll() : StageMetadata();
                             }));
     if (config.disk_key == layout_.disk_key()) {
@@ -188,6 +208,7 @@ class Setup {
       SP_RETURN_IF_ERROR(daemons_.Start(config));
       return activation.AwaitDaemons();
     }));
+    if (config.cluster.is_restricted()) return absl::OkStatus();
     if (plan_.is_member && !options_.rack.empty()) {
       SP_RETURN_IF_ERROR(Step("Set the rack to " + options_.rack,
                               [&] { return activation.SetRack(options_.rack); }));

@@ -41,6 +41,7 @@ struct HostSetupOptions {
   std::function<void(const std::string& text)> on_warning = nullptr;
   std::string site = "";
   bool witness = false;  // it joins without disks, to vote in metadata
+  bool may_be_restricted = true;
 };
 
 absl::StatusOr<HostConfig> SetUpHost(const HostLayout& layout, const HostSetupOptions& options,

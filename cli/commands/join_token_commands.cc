@@ -1,0 +1,109 @@
+// cluster token, host NAME rekey, host NAME revoke: which hosts may come in.
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/time/time.h"
+#include "cli/commands/commands.h"
+#include "lib/base/assign_or_return.h"
+
+namespace storpool::cli {
+namespace {
+
+absl::StatusOr<Output> IssueJoinToken(Session& session, const Arguments& arguments) {
+  JoinTokenCreateRequest request;
+  request.set_lifetime_seconds(arguments.Number("valid"));
+  if (arguments.Has("valid") && request.lifetime_seconds() == 0) {
+    return UsageError("a token must be valid for at least a second");
+  }
+  if (arguments.Has("project") && !arguments.Has("restricted")) {
+    return UsageError("only restricted hosts join a project; add 'restricted'");
+  }
+  request.set_restricted(arguments.Has("restricted") || arguments.Has("NAME"));
+  request.set_project(arguments.Text("project"));
+  request.set_host(arguments.Text("NAME"));
+  SP_ASSIGN_OR_RETURN(const JoinTokenCreateAnswer answer, session.admin.Call(request));
+  Output output;
+  if (!request.host().empty()) {
+    AddJoinCommand(answer, "give host " + request.host() + " a new token", "", output);
+    output.text += "Whoever uses it first gets that host's volumes: keep it secret.\n";
+  } else if (request.restricted()) {
+    AddJoinCommand(answer, "add a restricted host", "", output);
+    output.text += "The token admits any number of such hosts: keep it secret.\n";
+  } else {
+    AddJoinCommand(answer, "add a host", " disks DISK...", output);
+    output.text += kFullAccessWarning;
+  }
+  return output;
+}
+
+absl::StatusOr<Output> RevokeHost(Session& session, const Arguments& arguments) {
+  HostRevokeRequest request;
+  request.set_name(arguments.Text("NAME"));
+  if (!Confirmed(session, "Host " + request.name() + " loses all its volumes at once.")) {
+    return Declined();
+  }
+  SP_ASSIGN_OR_RETURN(const HostRevokeAnswer answer, session.admin.Call(request));
+  Output output{
+      .data = {{"ok", true}, {"unconfirmedNodes", json::ArrayOf(answer.unconfirmed_nodes())}},
+      .generation = answer.generation(),
+      .text = "OK\n"};
+  if (answer.unconfirmed_nodes().empty()) return output;
+  absl::StrAppend(&output.text, "node ", absl::StrJoin(answer.unconfirmed_nodes(), ", "),
+                  " is down, and learns of the revocation when it returns; the host cannot write "
+                  "through it\n");
+  return output;
+}
+
+Parameter ValidityParameter() {
+  return {.word = "valid",
+          .value = "TIME",
+          .kind = Kind::kDuration,
+          .help = "For how long; default: 1h, at most 7d."};
+}
+
+}  // namespace
+
+void AddJoinCommand(const JoinTokenCreateAnswer& answer, const std::string& purpose,
+                    const std::string& more, Output& output) {
+  output.data["token"] = answer.token();
+  output.data["tokenExpires"] = answer.expires_seconds();
+  absl::StrAppend(
+      &output.text, "To ", purpose, ", run this on it before ",
+      absl::FormatTime("%Y-%m-%d %H:%M UTC", absl::FromUnixSeconds(answer.expires_seconds()),
+                       absl::UTCTimeZone()),
+      ":\n  storpoolctl cluster join ", answer.token(), more, "\n");
+}
+
+std::vector<Command> JoinTokenCommands() {
+  return {
+      {.pattern = "cluster token",
+       .summary = "Print the command with which other hosts join",
+       .parameters = {ValidityParameter(),
+                      {.word = "restricted",
+                       .kind = Kind::kFlag,
+                       .help = "For hosts that only use volumes: they get no cluster secret, and "
+                               "reach only what is attached to them. Needs feature level 5."},
+                      {.word = "project",
+                       .value = "PROJECT",
+                       .help = "With restricted: the hosts belong to this project."}},
+       .details =
+           "Any number of hosts can use the token until it expires, or the secret is rotated.",
+       .run = IssueJoinToken},
+      {.pattern = "host NAME rekey",
+       .summary = "Print the command that restricts a host, or gives a restricted one a new token",
+       .parameters = {ValidityParameter()},
+       .details = "Nothing changes until that command runs on the host. Its client then restarts, "
+                  "and keeps its id and volumes. It also admits a revoked or reinstalled host "
+                  "again. If the host had the cluster secret, rotate that afterwards.",
+       .run = IssueJoinToken},
+      {.pattern = "host NAME revoke",
+       .summary = "End a restricted host's access, and detach its volumes by force",
+       .details = "Once it has returned, no write of that host succeeds. The host may be down. "
+                  "No rotation is needed. Undo it with host NAME rekey.",
+       .run = RevokeHost},
+  };
+}
+
+}  // namespace storpool::cli

@@ -1,0 +1,217 @@
+// project ...: tenants and their quotas.
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "cli/commands/commands.h"
+#include "cli/commands/policy.h"
+#include "lib/base/assign_or_return.h"
+#include "lib/base/limits.h"
+#include "lib/base/size.h"
+#include "lib/json/projects.h"
+
+namespace storpool::cli {
+namespace {
+
+Cell QuotaCell(uint64_t size_bytes) { return size_bytes == 0 ? Cell("-") : SizeCell(size_bytes); }
+Cell CountOrNone(uint64_t count) { return count == 0 ? "-" : absl::StrCat(count); }
+
+Cell MaxBandwidthCell(const Project& project) {
+  Limits limits;
+  limits.set_bandwidth_bytes(project.max_bandwidth_bytes());
+  return BandwidthCell(limits);
+}
+
+absl::StatusOr<Output> ListProjects(Session& session, const Arguments&) {
+  SP_ASSIGN_OR_RETURN(const ProjectListAnswer answer, session.admin.Call(ProjectListRequest()));
+  constexpr Table::Align kRight = Table::Align::kRight;
+  Table table({{"project"},
+               {.title = "prefix", .spare = 2},
+               {"volumes", kRight},
+               {"quota", kRight},
+               {"snapshots", kRight},
+               {"snapshot quota", kRight},
+               {"objects", kRight},
+               {"object quota", kRight},
+               {.title = "hosts", .align = kRight, .spare = 1}});
+  for (const ProjectInfo& info : answer.projects()) {
+    const ProjectAmounts &used = info.used(), &quota = info.project().quota();
+    table.AddRow({info.project().name(), info.project().prefix(), SizeCell(used.volume_bytes()),
+                  QuotaCell(quota.volume_bytes()), SizeCell(used.snapshot_bytes()),
+                  QuotaCell(quota.snapshot_bytes()), absl::StrCat(used.objects()),
+                  CountOrNone(quota.objects()), absl::StrCat(info.hosts_size())});
+  }
+  return Output{.data = json::JsonOf(answer), .generation = answer.generation(), .table = table};
+}
+
+absl::StatusOr<Output> ShowProject(Session& session, const Arguments& arguments) {
+  ProjectListRequest request;
+  request.set_name(arguments.Text("NAME"));
+  SP_ASSIGN_OR_RETURN(const ProjectListAnswer answer, session.admin.Call(request));
+  if (request.name().empty() || answer.projects().empty()) {
+    return UsageError("specify a project of 'project list'");
+  }
+  const ProjectInfo& info = answer.projects(0);
+  const Project& project = info.project();
+  const Table table = Table::Properties(
+      {{"project", project.name()},
+       {"prefix", project.prefix()},
+       {"volumes", SizeCell(info.used().volume_bytes())},
+       {"deleted volumes", SizeCell(info.deleted().volume_bytes())},
+       {"quota", QuotaCell(project.quota().volume_bytes())},
+       {"snapshots", SizeCell(info.used().snapshot_bytes())},
+       {"deleted snapshots", SizeCell(info.deleted().snapshot_bytes())},
+       {"snapshotQuota", QuotaCell(project.quota().snapshot_bytes())},
+       {"objects", absl::StrCat(info.used().objects())},
+       {"objectQuota", CountOrNone(project.quota().objects())},
+       {"maxIops", CountOrNone(project.max_iops())},
+       {"maxBw", MaxBandwidthCell(project)},
+       {"templates", project.template_ids().empty() ? "all" : absl::StrJoin(info.templates(), " ")},
+       {"hosts", absl::StrJoin(info.hosts(), " ")},
+       {"initiators", absl::StrJoin(info.initiators(), " ")},
+       {"tokens", absl::StrJoin(info.tokens(), " ")}});
+  return Output{.data = json::JsonOf(info), .generation = answer.generation(), .table = table};
+}
+
+// 0 would mean no limit, and whoever types it wants the opposite.
+absl::StatusOr<ProjectSettings> ProjectSettingsOf(const Arguments& arguments) {
+  for (const char* word : {"quota", "snapshotQuota", "objectQuota", "maxIops", "maxBw"}) {
+    if (!arguments.Has(word) || arguments.Number(word) != 0 || arguments.Text(word) == kNoLimit)
+      continue;
+    return UsageError(absl::StrCat(word, " must be above 0; - stands for no limit"));
+  }
+  ProjectSettings settings;
+  if (arguments.Has("quota")) settings.set_volume_bytes(arguments.Number("quota"));
+  if (arguments.Has("snapshotQuota"))
+    settings.set_snapshot_bytes(arguments.Number("snapshotQuota"));
+  if (arguments.Has("objectQuota")) settings.set_objects(arguments.Number("objectQuota"));
+  if (arguments.Has("maxIops")) settings.set_max_iops(arguments.Number("maxIops"));
+  if (arguments.Has("maxBw")) settings.set_max_bandwidth_bytes(arguments.Number("maxBw"));
+  for (const Arguments::Value& value : arguments.All("template")) {
+    value.text == kNoLimit ? settings.set_all_templates(true) : settings.add_templates(value.text);
+  }
+  return settings;
+}
+
+absl::StatusOr<Output> MakeProject(Session& session, const Arguments& arguments) {
+  ProjectCreateRequest request;
+  request.set_name(arguments.Text("NAME"));
+  request.set_prefix(arguments.Text("prefix"));
+  request.set_adopt(arguments.Has("adopt"));
+  SP_ASSIGN_OR_RETURN(*request.mutable_settings(), ProjectSettingsOf(arguments));
+  return ChangeOutput(session.admin.Call(request));
+}
+
+absl::StatusOr<Output> UpdateProject(Session& session, const Arguments& arguments) {
+  ProjectUpdateRequest request;
+  request.set_name(arguments.Text("NAME"));
+  SP_ASSIGN_OR_RETURN(*request.mutable_settings(), ProjectSettingsOf(arguments));
+  return ChangeOutput(session.admin.Call(request));
+}
+
+absl::StatusOr<Output> DeleteProject(Session& session, const Arguments& arguments) {
+  ProjectDeleteRequest request;
+  request.set_name(arguments.Text("NAME"));
+  return ChangeOutput(session.admin.Call(request));
+}
+
+template <bool kRemoves>
+absl::StatusOr<Output> AssignToProject(Session& session, const Arguments& arguments) {
+  ProjectAssignRequest request;
+  request.set_project(arguments.Text("NAME"));
+  request.set_remove(kRemoves);
+  const std::string kind = arguments.Text("KIND"), name = arguments.Text("OBJECT");
+  if (kind == "volume") request.set_volume(name);
+  if (kind == "snapshot") request.set_snapshot(name);
+  if (kind == "host") request.set_host(name);
+  if (kind == "initiator") request.set_initiator(name);
+  return ChangeOutput(session.admin.Call(request));
+}
+
+std::vector<Parameter> ProjectParameters() {
+  const auto limit = [](const char* word, const char* value, Kind kind, const char* help) {
+    return Parameter{
+        .word = word, .value = value, .kind = kind, .help = help, .choices = {kNoLimit}};
+  };
+  Parameter iops = limit("maxIops", "N", Kind::kNumber,
+                         "The most operations per second of each volume; - for no limit.");
+  iops.max = kIopsMax;
+  return {limit("quota", "SIZE", Kind::kSize, "The total size of its volumes; - for no limit."),
+          limit("snapshotQuota", "SIZE", Kind::kSize,
+                "The total size of its snapshots; - for no limit."),
+          limit("objectQuota", "N", Kind::kNumber,
+                "The number of its volumes and snapshots; - for no limit."),
+          iops,
+          limit("maxBw", "MB", Kind::kBandwidth,
+                "The most throughput of each volume, in MB per second or with a unit; - for no "
+                "limit."),
+          {.word = "template",
+           .value = "TEMPLATE",
+           .help = "The templates that its tokens may use, the default first; - for all.",
+           .repeated = true}};
+}
+
+std::vector<Parameter> AssignedValues() {
+  return {{.word = "KIND",
+           .value = "KIND",
+           .kind = Kind::kChoice,
+           .help = "volume (with its snapshots), snapshot, host or initiator.",
+           .choices = {"volume", "snapshot", "host", "initiator"}},
+          {.word = "OBJECT", .value = "OBJECT", .help = "Its name."}};
+}
+
+}  // namespace
+
+std::vector<Command> ProjectCommands() {
+  return {
+      {.pattern = "project list",
+       .summary = "List the projects with their use and quotas",
+       .details = "Quotas count provisioned sizes, without replication. The trash counts, and so "
+                  "does a deleted snapshot until it is gone.",
+       .run = ListProjects},
+      {.pattern = "project NAME info",
+       .summary = "Show one project with its limits, hosts and tokens",
+       .terms = {{"deleted volumes", "The part of volumes that is in the trash, or being erased."},
+                 {"deleted snapshots", "The part of snapshots that is deleted, but not yet gone."}},
+       .run = ShowProject},
+      {.pattern = "project NAME create",
+       .summary = "Create a project: a tenant whose tokens see only its own objects",
+       .parameters = Joined(
+           {{{.word = "prefix",
+              .value = "PREFIX",
+              .help = "The names of its volumes and snapshots begin with it; default: NAME-."},
+             {.word = "adopt",
+              .kind = Kind::kFlag,
+              .help = "Existing volumes and snapshots with that prefix join the project."}},
+            ProjectParameters()}),
+       .details = "Needs feature level 5. Without parameters it has no limits. See help projects.",
+       .example = "project acme create quota 10T template default",
+       .run = MakeProject},
+      {.pattern = "project NAME update",
+       .summary = "Change a project's quotas, QoS maxima or templates",
+       .parameters = ProjectParameters(),
+       .wants_parameter = true,
+       .details = "A quota below the use only prevents growth. QoS maxima apply at once.",
+       .example = "project acme update quota 20T maxIops 5000",
+       .run = UpdateProject},
+      {.pattern = "project NAME add KIND OBJECT",
+       .summary = "Give a volume, snapshot, host or iSCSI initiator to a project",
+       .values = AssignedValues(),
+       .details = "It keeps its name. A project's tokens attach and export only to its own hosts "
+                  "and initiators.",
+       .example = "project acme add host worker1",
+       .run = AssignToProject<false>},
+      {.pattern = "project NAME remove KIND OBJECT",
+       .summary = "Take a volume, snapshot, host or iSCSI initiator out of a project",
+       .values = AssignedValues(),
+       .details = "Nothing is deleted. A volume or snapshot whose name has the project's prefix "
+                  "must be renamed first.",
+       .run = AssignToProject<true>},
+      {.pattern = "project NAME delete NAME",
+       .summary = "Delete a project that has nothing left; repeat its name to confirm",
+       .run = DeleteProject},
+  };
+}
+
+}  // namespace storpool::cli
