@@ -42,16 +42,19 @@ std::string Padding(uint64_t size_bytes, uint64_t claimed_bytes) {
   return absl::StrCat(size_bytes - claimed_bytes);
 }
 
-std::string NameFor(const std::string& given) {
+absl::StatusOr<std::string> Inventory::NameFor(const std::string& given) const {
+  const absl::StatusOr<AccessStatusAnswer> access = cluster_.Call(AccessStatusRequest());
+  if (!access.ok()) return access.status();
+  const std::string& prefix = access->prefix();
   constexpr size_t kGivenBytesMax = 128;  // as CSI says; it leaves room for a number behind it
   if (given.size() <= kGivenBytesMax && model::ValidateVolumeName(given).ok() &&
       model::ValidateTag(given, given, false).ok()) {
-    return given;
+    return given.starts_with(prefix) ? given : prefix + given;
   }
   Sha256 digest;
   digest.Add(given);
   const Digest whole = digest.Finish();
-  return "csi-" + absl::BytesToHexString(std::string(AsText(whole)));
+  return prefix + "csi-" + absl::BytesToHexString(std::string(AsText(whole)));
 }
 
 absl::StatusOr<storpool::Volume> Inventory::Find(const std::string& id, Kind kind) const {

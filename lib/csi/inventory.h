@@ -32,8 +32,6 @@ void AddTag(google::protobuf::RepeatedPtrField<Tag>& tags, const std::string& na
 uint64_t ClaimedBytes(const storpool::Volume& volume);
 // The value of kPaddingTag. Empty, which removes the tag, if there is no padding or no request.
 std::string Padding(uint64_t size_bytes, uint64_t claimed_bytes);
-// The name that Kubernetes has given, or one made of it where we cannot have that.
-std::string NameFor(const std::string& given);
 
 class Inventory {
  public:
@@ -50,6 +48,9 @@ class Inventory {
   Cluster& cluster() const { return cluster_; }
   const std::string& instance() const { return instance_; }
 
+  // The name that Kubernetes has given, or one made of it where we cannot have that. It begins with
+  // the prefix of the token's project.
+  absl::StatusOr<std::string> NameFor(const std::string& given) const;
   // kFailedPrecondition: it is somebody else's.
   absl::StatusOr<storpool::Volume> Find(const std::string& id, Kind kind) const;
   // kAlreadyExists: the name is somebody else's, or of the other kind.

@@ -30,8 +30,9 @@ absl::Status Detach(Cluster& cluster, const std::string& volume_id, uint32_t cli
   ClientStatusRequest how;
   how.set_client(client);
   const absl::StatusOr<ClientStatusAnswer> clients = cluster.Call(how);
-  if (!clients.ok()) return clients.status();
-  if (clients->clients_size() != 1 || clients->clients(0).status() != "down") {
+  // A project does not see a host that has left it.
+  if (!clients.ok() && !absl::IsNotFound(clients.status())) return clients.status();
+  if (!clients.ok() || clients->clients_size() != 1 || clients->clients(0).status() != "down") {
     detach.set_timeout_seconds(kPlainDetachSeconds);
     const absl::Status plain = cluster.Call(detach).status();
     if (!absl::IsFailedPrecondition(plain) && !absl::IsAborted(plain)) return plain;

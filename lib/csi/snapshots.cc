@@ -4,6 +4,7 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/csi/parameters.h"
 
@@ -114,7 +115,7 @@ absl::StatusOr<SnapshotResponse> CreateSnapshot(const Inventory& inventory,
   SP_RETURN_IF_ERROR(Require({{"name", !request.name().empty()},
                               {"source_volume_id", !request.source_volume_id().empty()}}));
   SP_RETURN_IF_ERROR(CheckSnapshotClass(request.parameters()));
-  const std::string name = NameFor(request.name());
+  SP_ASSIGN_OR_RETURN(const std::string name, inventory.NameFor(request.name()));
   absl::StatusOr<storpool::Volume> snapshot = inventory.FindNamed(name, kSnapshots);
   if (absl::IsNotFound(snapshot.status())) {
     SnapshotCreateRequest create;
@@ -176,7 +177,7 @@ absl::StatusOr<GroupSnapshotResponse> CreateGroup(const Inventory& inventory,
   SP_RETURN_IF_ERROR(Require({{"name", !request.name().empty()},
                               {"source_volume_ids", !request.source_volume_ids().empty()}}));
   SP_RETURN_IF_ERROR(CheckSnapshotClass(request.parameters()));
-  const std::string name = NameFor(request.name());
+  SP_ASSIGN_OR_RETURN(const std::string name, inventory.NameFor(request.name()));
   const std::set<std::string> volumes(request.source_volume_ids().begin(),
                                       request.source_volume_ids().end());
   absl::StatusOr<GroupSnapshotResponse> group = FindGroup(inventory, name);

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/csi/parameters.h"
@@ -90,10 +91,10 @@ absl::StatusOr<uint64_t> SizeFor(const CreateVolumeRequest& request,
                                             " bytes: raise the limit of ", range.limit_bytes()));
 }
 
-absl::Status Make(const Inventory& inventory, const CreateVolumeRequest& request,
-                  const StorageClass& wanted) {
+absl::Status Make(const Inventory& inventory, const std::string& name,
+                  const CreateVolumeRequest& request, const StorageClass& wanted) {
   VolumeCreateRequest create;
-  create.set_name(NameFor(request.name()));
+  create.set_name(name);
   const auto source = TakeSource(inventory, request.volume_content_source(), create);
   if (!source.ok()) return source.status();
   if (source->size_bytes() == 0 || !wanted.template_name.empty()) {
@@ -149,10 +150,10 @@ absl::StatusOr<VolumeResponse> CreateVolume(const Inventory& inventory,
         absl::StrCat("none of the requested nodes is a client of cluster ", *cluster));
   }
   // First by its name: source or template may be gone since an answer was lost.
-  const std::string name = NameFor(request.name());
+  SP_ASSIGN_OR_RETURN(const std::string name, inventory.NameFor(request.name()));
   absl::StatusOr<storpool::Volume> volume = inventory.FindNamed(name, Inventory::Kind::kVolume);
   if (absl::IsNotFound(volume.status())) {
-    SP_RETURN_IF_ERROR(Make(inventory, request, *wanted));
+    SP_RETURN_IF_ERROR(Make(inventory, name, request, *wanted));
     volume = inventory.FindNamed(name, Inventory::Kind::kVolume);
   }
   if (absl::IsNotFound(volume.status()))

@@ -1,6 +1,6 @@
 # Required: the addresses of the metadata daemons, each HOST:PORT.
 metadata: []
-# Required: the output of `storpoolctl token NAME create role operate`.
+# Required: the output of `storpoolctl token NAME create role operate project PROJECT`.
 token: ""
 # Required: the CA certificate from `storpoolctl access authority`.
 authority: ""
