@@ -60,6 +60,7 @@ Cluster::Cluster(ClusterOptions options)
   site_.disks_fill_up = options_.disks_fill_up;
   site_.direct_reads = options_.direct_reads;
   site_.layout = options_.layout;
+  site_.clients_have_own_hosts = options_.clients_have_own_hosts;
   if (options_.scrubs) site_.scrub_every = Duration::Seconds(10);
   if (options_.cleaning) site_.used_segments_max = 14;
   if (options_.small_indexes) {
@@ -149,6 +150,8 @@ void Cluster::MakeKeyrings() {
   const SimKeyring& own = site_.keyrings.emplace(ControlNetwork::kMetadata, first).first->second;
   control_.set_authenticator(
       [this, &own](const std::string& host) { return own.Accepts(*site_.KeyringOf(host)); });
+  control_.set_host_tokens(
+      [this](const std::string& host) { return site_.KeyringOf(host)->token_digest(); });
 }
 
 absl::Status Cluster::SetUp() {

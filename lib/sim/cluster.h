@@ -67,7 +67,8 @@ struct ClusterOptions {
   WorkloadOptions load{.volume_bytes = 5 * uint64_t{kChunkBytes}};
   bool verbose = false;
   Seams seams;
-  Layout layout = Layout::kNoSites;  // Any other needs three metadata daemons and level 5.
+  Layout layout = Layout::kNoSites;     // Any other needs three metadata daemons and level 5.
+  bool clients_have_own_hosts = false;  // so that they can be restricted, which needs `keyrings`
 };
 
 // Any but kNone.

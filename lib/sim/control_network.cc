@@ -63,6 +63,7 @@ class ControlNetwork::PeerEnd final : public control::Peer {
   void Send(const FromMetadata& message) override;
   void Close() override;
   bool is_authenticated() const override;
+  std::string host_token_digest() const override { return token_digest_; }
 
   void OnMessage(std::string bytes);
   void LinkGone();  // its process has ended
@@ -73,6 +74,7 @@ class ControlNetwork::PeerEnd final : public control::Peer {
   Link* link_;
   const std::string host_;  // where it is
   const Place place_;
+  const std::string token_digest_;
   std::unique_ptr<Pipe> to_metadata_;
 
  private:
@@ -180,6 +182,7 @@ ControlNetwork::PeerEnd::PeerEnd(ControlNetwork& network, Link& link, std::strin
       link_(&link),
       host_(std::move(host)),
       place_(place),
+      token_digest_(network.token_digest_of_ ? network.token_digest_of_(link.host_) : ""),
       to_metadata_(std::make_unique<Pipe>(*place_.reactor, network.delay_)) {
   network_.peers_[id_] = this;
   to_metadata_->Push([this] { place_.handler->OnPeer(this); });
@@ -193,7 +196,8 @@ void ControlNetwork::PeerEnd::Send(const FromMetadata& message) {
 }
 
 bool ControlNetwork::PeerEnd::is_authenticated() const {
-  return link_ != nullptr && network_.is_member_ && network_.is_member_(link_->host_);
+  return link_ != nullptr && token_digest_.empty() && network_.is_member_ &&
+         network_.is_member_(link_->host_);
 }
 
 void ControlNetwork::PeerEnd::Close() {

@@ -44,6 +44,11 @@ class ControlNetwork {
     is_member_ = std::move(is_member);
   }
 
+  // The digest of the host token that a host shows; empty: it is a full member.
+  void set_host_tokens(std::function<std::string(const std::string& host)> digest_of) {
+    token_digest_of_ = std::move(digest_of);
+  }
+
   // Metadata is there, on its reactor; both must live until MetadataDown.
   void MetadataUp(env::Reactor& reactor, control::PeerHandler& handler,
                   const std::string& host = kMetadata);
@@ -105,6 +110,7 @@ class ControlNetwork {
   uint64_t messages_ = 0;
   bool reports_hosts_ = false;
   std::function<bool(const std::string& host)> is_member_;
+  std::function<std::string(const std::string& host)> token_digest_of_;
 };
 
 }  // namespace storpool::sim

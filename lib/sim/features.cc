@@ -71,6 +71,8 @@ constexpr auto kFeatureRows = [] {
       {kDirectReads, "direct-reads", 75, "clients read from the nearest mirror; direct reads"},
       {kWriteLocks, "write-locks", 40, "volumes are attached with their lock; direct reads",
        {kDirectReads}, kNewest},
+      {kRestrictedHosts, "restricted-hosts", 45, "clients are restricted, and rekeyed; new tokens",
+       {}, kNewest},
 
       {kNodeCrashes, "node-crashes", 70, "nodes are killed; kills"},
       {kPowerLosses, "power-losses", 70, "a node loses power; losses"},

@@ -60,6 +60,7 @@ enum class Feature : uint8_t {
   kDetaches,
   kDirectReads,
   kWriteLocks,
+  kRestrictedHosts,
   // Faults.
   kNodeCrashes,
   kPowerLosses,
@@ -129,12 +130,11 @@ class Features {
   bool operator==(const Features&) const = default;
 
  private:
-  static_assert(kAllFeatures.size() <= 64);
-  static constexpr uint64_t BitOf(Feature feature) {
-    return uint64_t{1} << static_cast<int>(feature);
-  }
+  using Bits = __uint128_t;
+  static_assert(kAllFeatures.size() <= 128);
+  static constexpr Bits BitOf(Feature feature) { return Bits{1} << static_cast<int>(feature); }
 
-  uint64_t bits_ = 0;
+  Bits bits_ = 0;
 };
 
 inline constexpr Features kBasicFaults = {

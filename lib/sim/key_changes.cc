@@ -52,7 +52,9 @@ void KeyChanges::Look() {
 void KeyChanges::CheckAllCanConnect() {
   for (const auto& [host, keyring] : cluster_.site().keyrings) {
     for (const auto& [other, others] : cluster_.site().keyrings) {
-      if (keyring.Accepts(others) || !verdict_.ok()) continue;
+      const bool meet = !others.is_restricted() &&
+                        (!keyring.is_restricted() || other == ControlNetwork::kMetadata);
+      if (!meet || keyring.Accepts(others) || !verdict_.ok()) continue;
       verdict_ = absl::InternalError(absl::StrCat("rotation: ", host, " refuses secret ",
                                                   others.keys().used.number, " of ", other));
     }

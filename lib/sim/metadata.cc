@@ -75,7 +75,7 @@ class SimMetadata::Daemon {
     settings.self = {.address = host_, .version = "sim"};
     if (site.layout != Layout::kNoSites) settings.self.host = MachineOf(site.layout, host_);
     if (const SimKeyring* keyring = site.KeyringOf(ControlNetwork::kMetadata)) {
-      settings.self.keys = [keyring] { return keyring->keys(); };
+      settings.leader.keys = settings.self.keys = [keyring] { return keyring->keys(); };
     }
     settings.elsewhere = [this](const std::string&) {
       return std::make_unique<AtLeader>(metadata_);

@@ -53,7 +53,9 @@ class SimLink final : public control::MetadataLink, private control::MetadataLin
     if (message.has_register_()) {
       changed.mutable_register_()->set_host_slot(Crc32c(host_.data(), host_.size()));
       changed.mutable_register_()->set_takes_security_orders(keyring_ != nullptr);
-      if (site_.direct_reads || site_.layout != Layout::kNoSites) {
+      if (site_.clients_have_own_hosts && message.register_().has_client()) {
+        changed.mutable_register_()->set_host(host_);
+      } else if (site_.direct_reads || site_.layout != Layout::kNoSites) {
         changed.mutable_register_()->set_host(MachineOf(site_.layout, host_));
       }
     }
@@ -357,15 +359,19 @@ struct SimClient::Life {
     }
     if (parts.size() > 1) group.emplace(reactors, metadata, Incarnation(first.entropy.Next()));
     // An id above the configured ones only names the host: metadata leases the real one.
-    const client::ClientOptions options{.id = id.value() > kClientIdMax ? ClientId() : id,
-                                        .name = host,
-                                        .cluster = site.cluster,
-                                        .secret = site.secret,
-                                        .nbd_address = "",
-                                        .version = "",
-                                        .leased = id.value() > kClientIdMax,
-                                        .keyring = site.KeyringOf(host),
-                                        .clock_may_stand_still = site.guests || !site.direct_reads};
+    client::ClientOptions options{.id = id.value() > kClientIdMax ? ClientId() : id,
+                                  .name = host,
+                                  .cluster = site.cluster,
+                                  .secret = site.secret,
+                                  .nbd_address = "",
+                                  .version = "",
+                                  .leased = id.value() > kClientIdMax,
+                                  .keyring = site.KeyringOf(host),
+                                  .clock_may_stand_still = site.guests || !site.direct_reads};
+    if (SimKeyring* keyring = site.KeyringOf(host);
+        keyring != nullptr && keyring->is_restricted()) {
+      options.on_host_key = [keyring](const HostKey& key) { keyring->Follow(key); };
+    }
     for (size_t i = 0; i < parts.size(); ++i) {
       Part& part = parts[i];
       clients.emplace_back(group ? group->OptionsOf(i, options) : options, *part.reactor,

@@ -119,6 +119,7 @@ class SimClient {
   std::unique_ptr<SimClient> Clone() const;
 
   const std::string& host() const { return host_; }
+  ClientId id() const { return id_; }
   void Start();
   void Crash();
   // As a node's.

@@ -17,6 +17,7 @@
 #include "lib/sim/incident.h"
 #include "lib/sim/key_changes.h"
 #include "lib/sim/nemesis.h"
+#include "lib/sim/restrictions.h"
 #include "lib/sim/rollbacks.h"
 #include "lib/sim/shared_volume.h"
 #include "lib/sim/site_faults.h"
@@ -84,12 +85,16 @@ ClusterOptions OptionsOf(const RunOptions& options, SharedVolume& shared) {
   cluster.cleaning = on.Has(kCleaning);
   cluster.hard_disks = on.Has(kHardDisks);
   cluster.encrypted = on.Has(kEncryption);
-  cluster.keyrings = on.Has(kRotation);
+  cluster.keyrings = on.HasAny({kRotation, kRestrictedHosts});
   cluster.disks_fill_up = cluster.load.may_lack_room = on.Has(kFullDisks);
   cluster.load.may_lose_reads = on.HasAny({kFailingDisks, kHungDisks, kBitRot});
   cluster.direct_reads = cluster.load.direct_reads = on.Has(kDirectReads);
   cluster.write_locks = on.Has(kWriteLocks);
   if (on.Has(kSecondWriters)) cluster.more_clients = shared.Users();
+  cluster.clients_have_own_hosts = on.Has(kRestrictedHosts);
+  if (on.Has(kRestrictedHosts)) {
+    cluster.more_clients.emplace_back([](const std::string&) { return nullptr; });
+  }
   cluster.verbose = options.verbose;
   cluster.seams = options.seams;
   return cluster;
@@ -112,6 +117,7 @@ class OneRun {
       health_.Look();
       growth_.Look();
       keys_.Look();
+      restrictions_.Look();
       admin_.Look();
       shared_.Look(Has(kMoves));
       LookAtWaits();
@@ -140,6 +146,7 @@ class OneRun {
     for (Workload* load : cluster_.loads()) load->Run(true);
     if (SnapshotLoad* snapshots = cluster_.snapshots()) snapshots->Run(true);
     if (CloneLoad* clones = cluster_.clones()) clones->Run(true);
+    if (Has(kRestrictedHosts)) SP_RETURN_IF_ERROR(restrictions_.Start());
     if (Has(kWitness) || Has(kSites)) SP_RETURN_IF_ERROR(Named("site incident", SiteIncident()));
     if (Has(kIncident)) {
       const uint64_t kind =
@@ -218,6 +225,7 @@ class OneRun {
   absl::Status RunFaults() {
     const auto run_for = [this](Duration time) {
       keys_.RunOutages(Has(kKeyServerOutages));
+      restrictions_.Run();
       nemesis_.RunFor(time, trouble_ ? &*trouble_ : nullptr, [this] { cluster_.Look(); });
     };
     const auto heal = [this] {
@@ -226,6 +234,7 @@ class OneRun {
       disk_death_.reset();
       if (trouble_) trouble_->End();
       cluster_.Heal();
+      rekeyed_.Update(restrictions_.Finish());
     };
     if (!Has(kRollbacks)) {
       run_for(options_.load_time);
@@ -351,6 +360,7 @@ class OneRun {
     // First what is nearest to the cause.
     SP_RETURN_IF_ERROR(led_);
     SP_RETURN_IF_ERROR(keys_.verdict());
+    SP_RETURN_IF_ERROR(rekeyed_);
     SP_RETURN_IF_ERROR(cloned_.verdict());
     SP_RETURN_IF_ERROR(cluster_.site().ledger.verdict());
     SP_RETURN_IF_ERROR(erasures_.verdict());
@@ -448,12 +458,13 @@ class OneRun {
   Growth growth_{cluster_, options_.features, options_.seed};
   AdminLoad admin_{cluster_, options_.features, options_.seed};
   KeyChanges keys_{cluster_, options_.seed};
+  Restrictions restrictions_{cluster_, options_.seed};
   std::optional<DiskTrouble> trouble_;
   std::optional<DiskDeath> disk_death_;
   std::optional<Instant> healthy_since_;  // after the last fault
   Instant news_until_;
   uint64_t first_leader_ = 0;  // SimMetadata::life before the faults
-  absl::Status waited_, led_;
+  absl::Status waited_, led_, rekeyed_;
 };
 
 }  // namespace

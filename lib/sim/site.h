@@ -155,6 +155,7 @@ struct Site {
   bool direct_reads = false;   // ClusterOptions::direct_reads
   Layout layout = Layout::kNoSites;
   Work work = {};
+  bool clients_have_own_hosts = false;  // as in ClusterOptions
 
   // nullptr if there are none. A cloned machine has that of its original.
   SimKeyring* KeyringOf(const std::string& host);
