@@ -15,6 +15,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/embed/cluster_file.h"
 #include "lib/env/posix/file_log.h"
@@ -185,6 +186,17 @@ absl::Status BenchCluster::StartClient() {
   options.nbd = "";
   options.encryption = options_.encryption;
   options.log = log_.get();
+  if (options_.is_restricted) {  // A conversion keeps the id.
+    options.host = "restricted";
+    SP_ASSIGN_OR_RETURN(client_, embed::ClientServer::Start(options));
+    SP_RETURN_IF_ERROR(client_->AwaitRegistered(Duration::Seconds(30)));
+    client_.reset();
+    SP_ASSIGN_OR_RETURN(const std::string rekey, Control({"-j", "host", options.host, "rekey"}));
+    const std::string token = nlohmann::json::parse(rekey)["data"]["token"];
+    const std::string path = options_.folder + "/host";
+    SP_RETURN_IF_ERROR(Control({"cluster", "join", token, "file", path}).status());
+    SP_ASSIGN_OR_RETURN(options.cluster, embed::LoadClientFile(path));
+  }
   auto client = embed::ClientServer::Start(options);
   if (!client.ok()) return client.status();
   client_ = *std::move(client);

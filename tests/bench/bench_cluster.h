@@ -21,7 +21,7 @@
 namespace storpool::bench {
 
 struct ClusterOptions {
-  std::string folder;  // for everything; made, and removed at the end
+  std::string folder;    // for everything; made, and removed at the end
   std::string programs;  // a folder with the daemons and storpoolctl; empty: those of this build
   std::vector<std::string> volumes = {"bench"};
   uint64_t volume_bytes = 0;  // of each
@@ -34,6 +34,7 @@ struct ClusterOptions {
   int disks_per_node = 1;
   std::string encryption = "auto";  // of the client in this process
   bool encrypts_disks = false;
+  bool is_restricted = false;  // the client in this process
 };
 
 class BenchCluster {

@@ -1,6 +1,7 @@
 #include "tests/bench/rows.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -11,6 +12,27 @@
 namespace storpool::bench {
 namespace {
 
+std::vector<Group> SecurityGroups() {
+  const Setup leases{.has_leases = true};
+  return {
+      {"tls",
+       {"TLS", {.has_leases = true, .has_tls = true}},
+       {"unencrypted", leases},
+       {{"read-4k-qd32", 0.7},
+        {"read-1m-qd8", 0.7},
+        {"write-4k-qd32", 0.7},
+        {"write-1m-qd8", 0.7}}},
+      {"restricted",
+       {"restricted host", {.has_leases = true, .is_restricted = true}},
+       {"full member", leases},
+       {{"read-4k-qd32", 0.97}, {"write-4k-qd32", 0.97}}},
+      {"at-rest",
+       {"encrypted disks", {.has_leases = true, .encrypts_disks = true}},
+       {"unencrypted", leases},
+       {{"read-4k-qd32", 0.85}, {"write-4k-qd32", 0.85}, {"read-1m-qd8"}, {"write-1m-qd8"}}},
+  };
+}
+
 std::vector<Group> AllGroups() {
   using enum Route;
   using enum Setup::Data;
@@ -19,7 +41,7 @@ std::vector<Group> AllGroups() {
   const Side vhost{"vhost-user-blk", usual, kVhost};
   const std::vector<Row> small = {{"read-4k-qd32"}, {"write-4k-qd32"}};
   const std::vector<Row> front_end = {{"read-4k-qd1"}, {"read-4k-qd32"}, {"write-4k-qd32"}};
-  return {
+  std::vector<Group> all = {
       {"guest", vhost, {"baseline", usual, kBaseline}, small},
       {"client",
        {"in-process client", leases},
@@ -45,17 +67,6 @@ std::vector<Group> AllGroups() {
        {"one reactor", {.has_leases = true, .reactors = 1}},
        {{"read-4k-qd128", 3.2}, {"write-4k-qd128", 2.8}},
        Metric::kPerBusiestThread},
-      {"tls",
-       {"TLS", {.has_leases = true, .has_tls = true}},
-       {"unencrypted", leases},
-       {{"read-4k-qd32", 0.7},
-        {"read-1m-qd8", 0.7},
-        {"write-4k-qd32", 0.7},
-        {"write-1m-qd8", 0.7}}},
-      {"at-rest",
-       {"encrypted disks", {.has_leases = true, .encrypts_disks = true}},
-       {"unencrypted", leases},
-       {{"read-4k-qd32", 0.85}, {"write-4k-qd32", 0.85}, {"read-1m-qd8"}, {"write-1m-qd8"}}},
       {"full",
        {"70% full", {.data = kAged}},
        {"fresh", usual},
@@ -80,6 +91,8 @@ std::vector<Group> AllGroups() {
         {"write-4k-qd32"},
         {"write-1m-qd8"}}},
   };
+  std::ranges::copy(SecurityGroups(), std::back_inserter(all));
+  return all;
 }
 
 // `name` is GROUP or GROUP/WORKLOAD.

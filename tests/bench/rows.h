@@ -23,6 +23,7 @@ struct Setup {
   bool encrypts_disks = false;
   int reactors = 0;  // 0: the default; otherwise each node also has four disks
   bool is_other_build = false;
+  bool is_restricted = false;  // the in-process client
 
   auto operator<=>(const Setup&) const = default;
 };

@@ -6,7 +6,7 @@ import unittest
 
 BENCH = ["tests/bench/cluster_bench", "--volume-mib=32", "--seconds=0.2", "--rounds=1"]
 GROUPS = {"guest", "client", "vhost", "nbd", "iscsi", "library", "confirmed", "mixed", "reactors",
-          "tls", "at-rest", "full", "index", "durable"}
+          "tls", "restricted", "at-rest", "full", "index", "durable"}
 
 
 class Rows(unittest.TestCase):

@@ -42,6 +42,7 @@ ClusterOptions Testbed::ClusterOfSetup() const {
     environment.emplace_back("STORPOOL_ENCRYPTION=strict");
   }
   cluster.encrypts_disks = setup_.encrypts_disks;
+  cluster.is_restricted = setup_.is_restricted;
   if (setup_.reactors > 0) {
     cluster.disks_per_node = 4;
     environment.push_back(absl::StrCat("STORPOOL_NODE_REACTORS=", setup_.reactors));

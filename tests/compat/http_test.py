@@ -10,6 +10,7 @@ import subprocess
 import unittest
 
 from tests.compat.fixture import PREFIX, ApiCluster
+from tests.integration.stubs import add_clients_to, make_token
 from tools.cluster import free_port
 
 OPENAPI = "docs/openapi.yaml"
@@ -176,6 +177,32 @@ class HttpTest(unittest.TestCase):
         disks = self.api.data("GET", "DisksList")
         group = self.api.data("GET", "PlacementGroupDescribe/default")["disks"]
         self.assertTrue(all("agCount" in disks[str(disk)] for disk in group))
+
+    def test_proxmox_with_a_project_token(self):
+        self.cluster.ctl("project pve create quota 2G template t")
+        add_clients_to(self.cluster, "pve", [self.cluster.client_id])
+        whole = self.api.data("GET", "DisksList")
+        self.addCleanup(setattr, self.api, "token", self.api.token)
+        self.api.token = make_token(self.cluster, "pve", "operate", "pve")
+        self.assertEqual(self.api.data("GET", "ServicesList")["clusterStatus"], "running")
+        disks = self.api.data("GET", "DisksList")
+        group = self.api.data("GET", "PlacementGroupDescribe/default")["disks"]
+        self.assertEqual([disks[str(disk)]["agCount"] for disk in group],
+                         [one["agCount"] for one in whole.values()])
+        new = {"template": "t", "size": 3 << 29, "tags": {"pve-vm": "100"}}
+        name = "~" + self.api.data("POST", "VolumeCreate", new)["globalId"]
+        self.assertIn("quota", self.api.error("POST", "VolumeCreate", new)["descr"])
+        for change in ("rw", "detach"):
+            self.api.data("POST", "VolumesReassignWait",
+                          [{"volume": name, change: [self.cluster.client_id]}])
+        made = self.api.data("POST", f"VolumeSnapshot/{name}", {"tags": {"pve-snap": "one"}})
+        for call in ("VolumesGetStatus", "VolumesAndSnapshotsList", "AttachmentsList",
+                     "VolumeTemplatesStatus", f"VolumeDescribe/{name}",
+                     f"ClientConfigWait/{self.cluster.client_id}"):
+            self.assertNotIn('"test"', json.dumps(self.api.data("GET", call)), call)
+        self.assertEqual(self.api.error("GET", "Volume/test")["name"], "objectDoesNotExist")
+        self.api.data("POST", f"SnapshotDelete/~{made['snapshotGlobalId']}")
+        self.api.data("POST", f"VolumeDelete/{name}")
 
     def test_cloudstack(self):
         headers = {"Content-Type": "application/json"}

@@ -26,8 +26,11 @@ class OpenNebulaTest(unittest.TestCase):
                        f"STORPOOL_STATE_FOLDER={self.etc}\n")
         [settings] = manual.blocks("docs/reference/json-api.md", "Settings for StorPool's clients")
         [credentials] = manual.blocks("docs/integrations/opennebula.md", "Give the add-on a token")
-        self.shell(settings.replace("10.0.0.9", self.api.host).replace("=81", f"={self.api.port}")
-                   + credentials, STORPOOL_CLUSTER=cluster.cluster_file)
+        [project] = manual.blocks("docs/integrations/opennebula.md", "Prepare the hosts")
+        [host] = [one["name"] for one in cluster.ctl_json("host list") if one["clients"]]
+        settings = settings.replace("10.0.0.9", self.api.host).replace("=81", f"={self.api.port}")
+        self.shell(project.replace("kvm1", host) + settings + credentials,
+                   STORPOOL_CLUSTER=cluster.cluster_file)
 
     def shell(self, script, **settings):
         return subprocess.check_output(
@@ -62,7 +65,7 @@ class OpenNebulaTest(unittest.TestCase):
         self.storpool("volume one-img-1-7-0 baseOn one-img-1")
         self.storpool("volume one-img-1-7-0 delete one-img-1-7-0")
         self.assertEqual({one["name"] for one in self.storpool("volume list")},
-                         {"test", "one-img-1"})
+                         {"one-img-1"})
 
 
 if __name__ == "__main__":

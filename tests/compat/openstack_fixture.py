@@ -10,6 +10,7 @@ import tempfile
 import unittest
 
 from tests.compat.fixture import WHEELS, ApiCluster
+from tests.integration.stubs import add_clients_to, make_token
 
 OPENSTACK_WHEELS = os.path.join(WHEELS, "openstack")
 OPENSTACK_PACKAGES = "tests/compat/openstack_packages.txt"
@@ -46,13 +47,16 @@ def own_etc():
 
 class OpenStackCluster(ApiCluster):
     """with OpenStackCluster() as running: besides .cluster there are .connector of os-brick,
-    .driver and .context of Cinder."""
+    .driver and .context of Cinder. These have a project token, as in the manual."""
 
     def __enter__(self):
         own_etc()
         super().__enter__()
         try:
-            self.configure()
+            self.cluster.ctl("project cloud create prefix os--")
+            add_clients_to(self.cluster, "cloud", [self.cluster.client_id])
+            self.project_token = make_token(self.cluster, "platform", "operate", "cloud")
+            self.configure(self.project_token)
             self.install()
             self.stand_in_for_the_block_device()
             self.start_os_brick()
@@ -68,11 +72,11 @@ class OpenStackCluster(ApiCluster):
             privileged.default.stop()
         super().__exit__(kind, value, trace)
 
-    def configure(self):
+    def configure(self, token):
         """As on a cluster of several hosts: one file, with a section for each host."""
         with open(CONF, "w", encoding="ascii") as f:
             f.write(f"SP_API_HTTP_HOST={self.host}\nSP_API_HTTP_PORT={self.port}\n"
-                    f"SP_AUTH_TOKEN={self.token}\n"
+                    f"SP_AUTH_TOKEN={token}\n"
                     f"[{platform.node()}]\nSP_OURID={self.cluster.client_id}\n"
                     f"[{OTHER_HOST}]\nSP_OURID={OTHER_CLIENT}\n")
 
@@ -117,8 +121,6 @@ class OpenStackCluster(ApiCluster):
         from cinder import context, objects
         from cinder.common import config  # registers the options that all of Cinder has
         from cinder.db import migration
-        from cinder.volume import configuration
-        from cinder.volume.drivers import storpool
         conf = config.CONF
         conf([], project="cinder", default_config_files=[])
         conf.set_override("connection", f"sqlite:///{self.folder}/cinder.sqlite", group="database")
@@ -126,8 +128,14 @@ class OpenStackCluster(ApiCluster):
         objects.register_all()
         migration.db_sync()
         self.context = context.RequestContext("user", "project", is_admin=True)
-        self.driver = storpool.StorPoolDriver(
+        self.driver = self.new_driver()
+
+    def new_driver(self):
+        from cinder.volume import configuration
+        from cinder.volume.drivers import storpool
+        driver = storpool.StorPoolDriver(
             configuration=configuration.Configuration(storpool.storpool_opts, "storpool"),
             host="control@storpool")
-        self.driver.do_setup(self.context)
-        self.driver.check_for_setup_error()
+        driver.do_setup(self.context)
+        driver.check_for_setup_error()
+        return driver

@@ -82,7 +82,7 @@ class Api(OpenStack):
         conf = storpool_utils.get_conf()
         self.assertEqual(int(conf["SP_OURID"]), self.client, f"{CONF} is read")
         self.api = storpool_utils.StorPoolAPI(
-            conf["SP_API_HTTP_HOST"], conf["SP_API_HTTP_PORT"], conf["SP_AUTH_TOKEN"])
+            conf["SP_API_HTTP_HOST"], conf["SP_API_HTTP_PORT"], running.token)
 
     def fails(self, name, call, *arguments):
         with self.assertRaises(self.utils.StorPoolAPIError) as raised:
@@ -321,6 +321,11 @@ class Cinder(OpenStack):
         self.driver.delete_volume(volume)
 
     def test_create_without_a_type(self):
+        with self.assertRaisesRegex(self.Failed, "project cloud may not use replication"):
+            self.created(template=None)
+        running.configure(running.token)
+        self.addCleanup(running.configure, running.project_token)
+        self.driver = running.new_driver()
         info = self.info(self.name(self.created(template=None)))
         self.assertEqual((info["size"], info["templateName"], info["replication"]), (GIB, "", 3))
 

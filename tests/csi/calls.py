@@ -88,11 +88,11 @@ class Caller:
 class Controller(Caller):
     """A process of its own, with a token of the role "operate"."""
 
-    def __init__(self, cluster: Cluster, number: int = 1) -> None:
+    def __init__(self, cluster: Cluster, number: int = 1, project: str | None = None) -> None:
         self.folder = tempfile.TemporaryDirectory(prefix="csi-", dir="/tmp")  # Its path is short.
         self.socket = f"{self.folder.name}/csi.sock"
         with open(f"{self.folder.name}/token", "w", encoding="ascii") as token:
-            print(make_token(cluster, f"csi{number}", "operate"), file=token)
+            print(make_token(cluster, f"csi{number}", "operate", project), file=token)
         self.command = [os.path.abspath(PROGRAM), f"--metadata={cluster.metadata_address}",
                         f"--token_file={token.name}", f"--authority={save_authority(cluster)}"]
         self.process = Process("controller", number, [

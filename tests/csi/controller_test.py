@@ -17,7 +17,7 @@ import nbd
 from tests.csi.calls import Controller, capability
 from tests.integration.aging import AgedCluster
 from tests.integration.fixture import RunningCluster
-from tests.integration.stubs import make_token, save_authority
+from tests.integration.stubs import add_clients_to, make_token, save_authority
 from tools.cluster import Cluster, CommandFailed, Process
 
 ROUNDS = int(os.environ.get("CSI_ROUNDS", "30"))
@@ -112,6 +112,31 @@ class ControllerTest(unittest.TestCase):
             self.cut_and_repeat(chance, "ControllerUnpublishVolume", **at)
             self.cut_and_repeat(chance, "DeleteVolume", volume_id=volume)
             self.cut_and_repeat(chance, "DeleteSnapshot", snapshot_id=snapshot)
+
+    def test_a_project_token_makes_and_sees_only_its_own(self) -> None:
+        self.cluster.ctl("project k8s create quota 100M template t")
+        tenant = Controller(self.cluster, 3, "k8s")
+        self.addCleanup(tenant.close)
+        foreign, own = self.one.create("pvc-foreign"), tenant.create("pvc-own")
+        self.assertEqual(tenant.create("pvc-own"), own)
+        self.assertEqual([one["name"] for one in self.cluster.ctl_json("volume list project k8s")],
+                         ["k8s-pvc-own"])
+        self.assertEqual([one.volume.volume_id for one in tenant.call("ListVolumes").entries],
+                         [own])
+        for code, refused in ((grpc.StatusCode.RESOURCE_EXHAUSTED, lambda: tenant.create("more")),
+                              (grpc.StatusCode.NOT_FOUND, lambda: tenant.publish(own, 2)),
+                              (grpc.StatusCode.NOT_FOUND, lambda: tenant.snapshot(foreign, "s"))):
+            with self.assertRaises(grpc.RpcError) as raised:
+                refused()
+            self.assertEqual(raised.exception.code(), code)
+        add_clients_to(self.cluster, "k8s", [2])
+        tenant.publish(own, 2)
+        [host] = self.cluster.ctl_json("project k8s info")["hosts"]
+        self.cluster.ctl("project k8s remove host", host)
+        tenant.unpublish(own, 2)
+        tenant.call("DeleteSnapshot", snapshot_id=tenant.snapshot(own, "snapshot-1"))
+        tenant.call("DeleteVolume", volume_id=own)
+        self.one.call("DeleteVolume", volume_id=foreign)
 
     def test_a_new_token_and_a_new_authority_need_no_restart(self) -> None:
         with RunningCluster(size_mib=32, disk_size="256M", replication=1, nodes=1) as cluster:

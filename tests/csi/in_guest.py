@@ -84,19 +84,43 @@ class InGuest(GuestTest):
         self.controller.unpublish(volume, worker.client)
 
     def test_the_judge(self) -> None:
-        port = free_port()
-        relay = self.enterContext(subprocess.Popen([
-            "socat", f"TCP-LISTEN:{port},bind=127.0.0.1,fork,reuseaddr,nodelay",
-            f"UNIX-CONNECT:{self.controller.socket}"]))
-        self.addCleanup(relay.kill)
+        self.cluster.ctl("project k8s create quota 10T template t")
+        self.cluster.ctl("project k8s add host worker11")
+        tenant = Controller(self.cluster, 2, "k8s")
+        self.addCleanup(tenant.close)
         self.one.guest.do("echo 'iops: \"50000\"' >/attributes; echo 'template: t' >/class")
         before = self.controller.call("ListVolumes")
+        ports = {False: self.relay(tenant), True: self.relay(self.controller)}
         for kind in ("xfs", "ext4", "block"):
             self.one.start_node_service(kind.replace("block", "ext4"))
             for dies in (False, True):
-                with self.subTest(kind=kind, a_node_dies=dies):
-                    self.judge(port, kind, dies)
+                with self.subTest(kind=kind, a_node_dies=dies, with_project=not dies):
+                    self.judge(ports[dies], kind, dies)
                     self.assertEqual(self.controller.call("ListVolumes"), before)
+
+    def relay(self, controller: Controller) -> int:
+        port = free_port()
+        relay = self.enterContext(subprocess.Popen([
+            "socat", f"TCP-LISTEN:{port},bind=127.0.0.1,fork,reuseaddr,nodelay",
+            f"UNIX-CONNECT:{controller.socket}"]))
+        self.addCleanup(relay.kill)
+        return port
+
+    def test_a_worker_is_converted_and_rekeyed_under_a_writing_pod(self) -> None:
+        for worker in (self.one, self.two):
+            volume = self.controller.create(f"converted-{worker.client}")
+            path = worker.use(self.give(worker, volume, "ext4"))
+            worker.guest.spawn("writer", f"sh -c 'while [ ! -e /tmp/enough ]; do "
+                                         f"date >>{path}/file; sync || touch /tmp/failed; done'")
+            for restarts in (1, 2):
+                worker.restrict()
+                worker.guest.do(
+                    f"until [ $(grep -c 'has a new token' /tmp/client.log) = {restarts} ]; "
+                    f"do usleep 100000; done; {FILLING} {restarts} >{path}/more; sync")
+            worker.guest.do("touch /tmp/enough; sleep 2; [ ! -e /tmp/failed ]\n"
+                            f"echo 3 >/proc/sys/vm/drop_caches; {FILLING} 2 | cmp - {path}/more")
+            self.assertNotIn("I/O error", worker.guest.do("dmesg | tail -n 20"))
+            self.take_back(worker, volume)
 
     def judge(self, port: int, kind: str, dies: bool) -> None:
         command = (f"csi-sanity -csi.endpoint={KUBELET}/csi.sock -ginkgo.no-color "

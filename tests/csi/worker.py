@@ -51,7 +51,16 @@ class Worker:
     def start_client(self) -> None:
         self.guest.spawn("client", f"storpool_client --id={self.client} --cluster=/etc/cluster "
                                    f"--metadata={self.cluster.metadata_address} --nbd= "
+                                   f"--host=worker{self.client} "
                                    f"--devices={self.devices} --socket=/run/storpool/client.sock")
+
+    def restrict(self) -> None:
+        """Converts the host, or gives it a new token. Its client restarts by itself."""
+        path = os.path.join(self.cluster.folder, f"worker{self.client}")
+        token = self.cluster.ctl_json("host", f"worker{self.client}", "rekey")["token"]
+        self.cluster.ctl("cluster", "join", token, "file", path)
+        with open(path, encoding="ascii") as file:
+            self.guest.do(f"umask 077; echo '{file.read()}' >/etc/new; mv /etc/new /etc/cluster")
 
     def start_node_service(self, file_system: str) -> None:
         self.guest.do("[ ! -e /tmp/csi.pid ] || { kill -KILL $(cat /tmp/csi.pid); usleep 300000; }")

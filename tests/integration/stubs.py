@@ -32,8 +32,15 @@ def save_authority(cluster):
     return path
 
 
-def make_token(cluster, name, role):
-    return cluster.ctl("token", name, "create", "role", role).strip()
+def make_token(cluster, name, role, project=None):
+    more = ("project", project) if project else ()
+    return cluster.ctl("token", name, "create", "role", role, *more).strip()
+
+
+def add_clients_to(cluster, project, clients):
+    for host in cluster.ctl_json("host", "list"):
+        if set(clients) & set(host["clients"]):
+            cluster.ctl("project", project, "add", "host", host["name"])
 
 
 def secure_channel(address, authority, token=None):

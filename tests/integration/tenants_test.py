@@ -1,0 +1,199 @@
+"""Projects and restricted hosts with real daemons, set up as the manual says."""
+import os
+import pathlib
+import signal
+import time
+import unittest
+import urllib.error
+import urllib.request
+
+import nbd
+
+from tests.chaos.load import VOLUME_MIB, Load
+from tests.integration.local_site import PATHS, SiteTest
+from tools.cluster import CommandFailed, Process
+
+BLOCK = 4096
+
+
+class TenantTest(SiteTest):
+    def join(self, token_words):
+        host = self.new_host()
+        host.client = host.start("join", self.data(token_words)["token"], *host.words)["id"]
+        return host
+
+    def attach(self, volume, host):
+        if self.tries(f"volume {volume} info").returncode != 0:
+            self.ctl(f"volume {volume} create size {VOLUME_MIB}M")
+        self.ctl(f"attach volume {volume} client {host.client}")
+        return f"nbd://{host.ip}:{self.port + 3}/{volume}"
+
+    def load(self, uri):
+        return self.enterContext(Load("v", uri, seed=1, per_second=200))
+
+    def assert_goes_on(self, load):
+        goal = load.answered + 200
+        self.until("I/O goes on", lambda: load.answered > goal or load.wrong)
+        self.assertEqual(load.wrong, [])
+
+    def assert_has_no_secret(self, host):
+        secret = pathlib.Path(self.hosts[0].directory, "cluster").read_text().split()[5]
+        for path in pathlib.Path(host.directory).iterdir():
+            self.assertNotIn(secret, path.read_text(), path)
+
+    def rekey(self, host):
+        token = self.data(f"host {host.name} rekey")["token"]
+        return self.ctl(f"cluster join {token} directory {host.directory}", host), token
+
+
+class ProjectTest(TenantTest):
+    def metrics(self, token):
+        request = urllib.request.Request(f"http://127.0.0.1:{self.port + 10}/metrics",
+                                         headers={"Authorization": f"Bearer {token}"})
+        with urllib.request.urlopen(request, timeout=30) as response:
+            return response.read().decode()
+
+    def test_a_tenant_has_its_own_host_volumes_and_quota(self):
+        self.cluster(1)
+        self.ctl("project acme create quota 96M maxIops 5000 template default")
+        self.ctl("volume plain create size 32M")
+        worker = self.join("cluster token restricted project acme")
+        self.assert_has_no_secret(worker)
+        self.assertIn("restricted host",
+                      self.refusal(f"--cluster={worker.directory}/cluster volume list", worker))
+        pathlib.Path(self.path("ca.pem")).write_text(self.ctl("access authority"))
+        token = self.ctl("token acme create role operate project acme").strip()
+        tenant = {"host": worker, "STORPOOL_TOKEN": token,
+                  "STORPOOL_AUTHORITY": self.path("ca.pem")}
+
+        self.assertIn("must begin with acme-", self.refusal("volume v create size 64M", **tenant))
+        self.ctl("volume acme-v create size 64M", **tenant)
+        self.assertRegex(self.refusal("volume acme-w create size 64M", **tenant), "96 MiB.*64 MiB")
+        self.assertNotIn("plain", self.ctl("volume list", **tenant))
+        self.assertIn("add host", self.refusal("attach volume acme-v client 1", **tenant))
+        self.ctl(f"attach volume acme-v client {worker.client}", **tenant)
+        self.ctl("project acme update quota 1M")
+        handle = nbd.NBD()
+        handle.connect_uri(f"nbd://{worker.ip}:{self.port + 3}/acme-v")
+        handle.pwrite(b"a" * BLOCK, 40 << 20)
+        self.assertEqual(handle.pread(BLOCK, 40 << 20), b"a" * BLOCK)
+        self.assertIn("project acme of cluster", self.ctl("status", **tenant))
+
+        self.assertEqual(self.data("project acme info")["used"]["volumeBytes"], 64 << 20)
+        self.assertRegex(self.metrics(self.ctl("token metrics create role read").strip()),
+                         r'storpool_project_used_bytes\{[^}]*"volumes"[^}]*\} 67108864')
+        self.assertRaises(urllib.error.HTTPError, self.metrics, token)
+        self.assertIn("has a host named host1", self.refusal(
+            f"cluster join {self.data('cluster token restricted')['token']} hostname host1 "
+            f"file {self.path('file')}"))
+
+
+class RestrictedHostTest(TenantTest):
+    def test_a_hypervisor_is_converted_under_load_and_outlives_a_rotation(self):
+        first, = self.cluster(1)
+        host = self.join("cluster token")
+        load = self.load(self.attach("v", host))
+        self.assert_goes_on(load)
+        for says in ("rotate the secret", "is a restricted host"):
+            load.client_dies = True
+            said, token = self.rekey(host)
+            self.assertIn(says, said)
+            self.until("it has reconnected", lambda: not load.client_dies)
+            self.assert_goes_on(load)
+        self.assertIn("was used", self.refusal(f"cluster join {token} file {self.path('thief')}"))
+        self.assert_has_no_secret(host)
+
+        self.ctl("access encrypt on")
+        self.rotate([first])
+        self.assert_goes_on(load)
+        metadata = first.daemons()["metadata"]
+        os.kill(metadata, signal.SIGSTOP)
+        time.sleep(3)
+        self.assert_goes_on(load)
+        os.kill(metadata, signal.SIGCONT)
+        self.assertEqual(load.complaints(), [])
+
+        load.client_dies = True  # It has to know the new CA from its own files.
+        self.stop(host)
+        self.run_again(host)
+        load.read_all()
+        self.until("all is read", load.quiet)
+        self.assertEqual(load.wrong, [])
+        self.assertEqual({kind for kind, _ in self.kinds()}, {"metadata", "too-few-hosts"})
+
+    def writer(self, uri):
+        handle = nbd.NBD()
+        handle.connect_uri(uri)
+        for chunk in range(64):
+            handle.pwrite(b"1" * BLOCK, chunk << 25)
+        return handle
+
+    def assert_no_write_lands(self, handle, client, reader):
+        """The stopped client has not heard of its revocation, and goes on with 64 writes."""
+        for chunk in range(64):
+            handle.aio_pwrite(b"2" * BLOCK, chunk << 25)
+        os.kill(client, signal.SIGCONT)
+        time.sleep(3)
+        handle = nbd.NBD()
+        handle.connect_uri(reader())
+        self.assertEqual({bytes(handle.pread(BLOCK, chunk << 25)) for chunk in range(64)},
+                         {b"1" * BLOCK})
+
+    def test_a_revocation_holds_with_a_node_down(self):
+        first, _, third = self.cluster(3)
+        first.client, host = 1, self.join("cluster token restricted")
+        handle, client = self.writer(self.attach("v", host)), host.daemons()["client"]
+        os.kill(client, signal.SIGSTOP)
+        self.stop(third)
+        self.assertEqual(self.data(f"host {host.name} revoke")["unconfirmedNodes"], [3])
+        self.run_again(third)
+        self.assert_no_write_lands(handle, client, lambda: self.attach("v", first))
+        self.assertIn("revoked", self.ctl("host list"))
+        self.assertIn("revoked", self.refusal(f"attach volume v client {host.client}"))
+        self.await_healthy()
+        self.rekey(host)
+        self.ctl("detach volume v all force yes")
+        self.writer(self.attach("v", host))
+
+    def test_a_revocation_outlives_a_restore_of_metadata(self):
+        first, = self.cluster(1)
+        first.client, host = 1, self.join("cluster token restricted")
+        handle, client = self.writer(self.attach("v", host)), host.daemons()["client"]
+        self.ctl(f"metadata backup {self.path('backup')}")
+        os.kill(client, signal.SIGSTOP)
+        self.ctl(f"host {host.name} revoke")
+        self.stop(first)
+        folder = first.directory + "/metadata"
+        os.rename(folder, self.path("lost"))
+        self.ctl(f"metadata restore {self.path('backup')} {folder}")
+        os.link(self.path("lost/cluster"), folder + "/cluster")
+        self.run_again(first)
+        self.until("the restore is over",
+                   lambda: self.tries("volume w create size 1M").returncode == 0)
+        self.until("it is detached", lambda: self.data("attach list") == [])
+        self.assert_no_write_lands(handle, client, lambda: self.attach("v", first))
+        self.assertIn("revoked", self.ctl("host list"))
+        self.stop(host)
+        with self.assertRaisesRegex(CommandFailed, "revoked"):
+            host.start("join", self.data("cluster token restricted")["token"], *host.words)
+        self.ctl(f"cluster leave directory {host.directory}", host)
+
+    def test_a_client_of_a_manual_setup_needs_only_its_file(self):
+        self.cluster(1)
+        token = self.data("cluster token restricted")["token"]
+        joined = self.data(f"cluster join {token} hostname guest file {self.path('file')}")
+        self.assertEqual(joined, self.data(f"cluster join {token} file {self.path('file')}"))
+        client = Process("client", 1, [
+            PATHS["storpool_client"], "--nbd=",
+            f"--cluster={self.path('file')}", f"--metadata={joined['metadata'][0]}",
+            f"--state_folder={self.folder}"], self.path("client.log"))
+        client.start()
+        self.addCleanup(client.stop)
+        self.until("it is up", lambda: ("guest", "up") in [
+            (one["name"], one["status"]) for one in self.data("host list")])
+        self.ctl("host guest remove")
+        self.until("it has ended", lambda: client.popen.poll() is not None)
+
+
+if __name__ == "__main__":
+    unittest.main()
