@@ -402,6 +402,46 @@ TEST(ProjectsTest, APublicSnapshotCanBeClonedButNotChanged) {
               HasSubstr("is public"));
 }
 
+TEST(ProjectsTest, ATemplateGivesNoWayToAnothersSnapshot) {
+  Tenants tenants;
+  tenants.Must("VolumeCreate", "name: 'other-v' size_bytes: 4096", "other");
+  tenants.Must("SnapshotCreate", "volumes { volume: 'other-v' name: 'other-s' }", "other");
+  tenants.Must("TemplateUpdate", "name: 't' parent: 'other-s'");
+  EXPECT_THAT(tenants.Refusal("VolumeCreate", "name: 'acme-c'"),
+              HasSubstr("make that snapshot public"));
+  tenants.Must("VolumeCreate", "name: 'other-c'", "other");
+  tenants.Must("VolumeUpdate", "name: 'other-s' snapshot: true is_public: true");
+  tenants.Must("VolumeCreate", "name: 'acme-c'", "acme");
+}
+
+// As the restore of a backup does at its end.
+TEST(ProjectsTest, AVolumeJoinsTheProjectOfItsNewName) {
+  Tenants tenants;
+  tenants.Must("ProjectUpdate", "name: 'acme' settings { volume_bytes: 4096 }");
+  tenants.Must("VolumeCreate", "name: 'plain' size_bytes: 4096 template_name: 't'");
+  const std::string rename = "name: 'plain' rename: 'acme-v'";
+  EXPECT_THAT(tenants.Refusal("VolumeUpdate", rename + " size_add_bytes: 4096", ""),
+              HasSubstr("quota"));
+  tenants.Must("VolumeUpdate", rename);
+  tenants.Must("VolumeInfo", "name: 'acme-v'", "acme");
+  EXPECT_THAT(tenants.Refusal("VolumeUpdate", "name: 'acme-v' rename: 'other-v'", ""),
+              HasSubstr("reserved"));
+}
+
+TEST(ProjectsTest, NothingMovesToAnotherProjectWithItsAttachments) {
+  Tenants tenants;
+  tenants.Must("VolumeCreate", "name: 'lent' size_bytes: 4096 template_name: 't'");
+  tenants.Must("Attach", "volume: 'lent' client: 1");
+  EXPECT_THAT(tenants.Refusal("ProjectAssign", "project: 'other' volume: 'lent'", ""),
+              HasSubstr("detach"));
+  tenants.Must("ProjectAssign", "project: 'acme' volume: 'lent'");
+  tenants.Must("ProjectAssign", "project: 'acme' host: 'acme-host' remove: true");
+  const std::string move = "project: 'other' host: 'acme-host'";
+  EXPECT_THAT(tenants.Refusal("ProjectAssign", move, ""), HasSubstr("detach"));
+  tenants.Must("Detach", "volume: 'lent' client: 1", "acme");
+  tenants.Must("ProjectAssign", move);
+}
+
 TEST(ProjectsTest, RequestIdsAndWatchesAreOfOneProject) {
   Tenants tenants;
   const uint64_t generation = tenants.cluster.state().cluster().generation();

@@ -70,7 +70,8 @@ std::string GroupKeyOf(const Volume& volume) {
   // OpenNebula and CloudStack tag the disks of a virtual machine with its id.
   for (const char* name : {"nvm", "cvm"}) {
     const std::string machine = TagValue(volume.tags(), name);
-    if (!machine.empty()) return absl::StrCat(name, "=", machine);
+    if (machine.empty()) continue;
+    return absl::StrCat(volume.project(), volume.project().empty() ? "" : "/", name, "=", machine);
   }
   return volume.global_id();
 }

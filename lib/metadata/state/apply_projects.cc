@@ -185,6 +185,40 @@ absl::Status CheckOwner(const ProjectAssignRequest& c, const std::string& object
       c.remove() ? "" : absl::StrCat("; first run 'project ", owner, " remove ", object, "'")));
 }
 
+// An attachment or export that would join two projects once the object of `c` has been added.
+absl::Status CheckJoinsNoOther(const Records& r, const ProjectAssignRequest& c,
+                               const std::vector<Volume>& added_volumes = {}) {
+  const auto check = [&](uint64_t id, const std::string& user, const std::string& owner,
+                         bool is_added) {
+    const Volume& volume = *r.volumes.Find(id);
+    const bool is_added_volume = std::ranges::count(added_volumes, id, &Volume::id) > 0;
+    const std::string& other = is_added ? volume.project() : owner;
+    if (c.remove() || !(is_added || is_added_volume) || other.empty() || other == c.project()) {
+      return absl::OkStatus();
+    }
+    return Busy(absl::StrCat(user, " can use ", Called(volume), ", and one of them belongs to ",
+                             "project ", other, "; detach or unexport it first"));
+  };
+  for (const auto& [key, record] : r.attachments.all()) {
+    const ClientRecord* client = r.clients.Find(key.second);
+    if (client == nullptr || record.attachment().for_iscsi()) continue;
+    const Host* host = FindHost(r, client->host());
+    SP_RETURN_IF_ERROR(check(key.first, "host " + client->host(),
+                             host == nullptr ? "" : host->project(),
+                             c.has_host() && c.host() == client->host()));
+  }
+  const auto& initiators = IscsiOf(r).initiators();
+  for (const IscsiTarget& target : IscsiOf(r).targets()) {
+    for (const IscsiTarget::Export& one : target.exports()) {
+      const auto to = std::ranges::find(initiators, one.initiator(), &IscsiInitiator::id);
+      if (to == initiators.end()) continue;
+      SP_RETURN_IF_ERROR(check(target.volume(), "initiator " + to->name(), to->project(),
+                               to->name() == absl::AsciiStrToLower(c.initiator())));
+    }
+  }
+  return absl::OkStatus();
+}
+
 absl::Status AssignVolume(Records& r, const ProjectAssignRequest& c, Outcome& out) {
   const absl::StatusOr<Volume> found =
       FindVolume(r, c.has_snapshot() ? c.snapshot() : c.volume(), c.has_snapshot());
@@ -203,6 +237,7 @@ absl::Status AssignVolume(Records& r, const ProjectAssignRequest& c, Outcome& ou
     if (!volume.deleted()) SP_RETURN_IF_ERROR(CheckNameFitsOwner(r, volume));
   }
   SP_RETURN_IF_ERROR(CheckQuotas(r, volumes));
+  SP_RETURN_IF_ERROR(CheckJoinsNoOther(r, c, volumes));
   for (Volume& volume : volumes) PutWithOwner(r, std::move(volume), NewOwner(c), out);
   return absl::OkStatus();
 }
@@ -214,6 +249,7 @@ absl::Status AssignHost(Records& r, const ProjectAssignRequest& c, Outcome& out)
   if (const Host* known = FindHost(r, c.host())) host = *known;
   SP_RETURN_IF_ERROR(CheckOwner(c, "host " + c.host(), host.project()));
   if (host.project() == NewOwner(c)) return absl::OkStatus();
+  SP_RETURN_IF_ERROR(CheckJoinsNoOther(r, c));
   host.set_name(c.host());
   host.set_project(NewOwner(c));
   PutHost(r, host, out);
@@ -232,6 +268,7 @@ absl::Status AssignInitiator(Records& r, const ProjectAssignRequest& c, Outcome&
   }
   SP_RETURN_IF_ERROR(CheckOwner(c, "initiator " + found->name(), found->project()));
   if (found->project() == NewOwner(c)) return absl::OkStatus();
+  SP_RETURN_IF_ERROR(CheckJoinsNoOther(r, c));
   found->set_project(NewOwner(c));
   r.iscsi.Put(0, std::move(settings));
   BumpGeneration(r, out);

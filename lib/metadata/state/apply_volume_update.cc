@@ -1,4 +1,5 @@
 // Volumes and snapshots changed: name, tags, limits, size. Their placement is in moves.h.
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -97,7 +98,8 @@ absl::Status Apply(Records& r, const UpdateVolume& c, Outcome& out) {
     SP_RETURN_IF_ERROR(CheckVolumeName(r, update.rename(), volume.snapshot()));
     volume.set_name(update.rename());
     volume.clear_auto_name();
-    SP_RETURN_IF_ERROR(CheckNameFitsOwner(r, volume));
+    SP_RETURN_IF_ERROR(FitOwnerToName(
+        r, std::max(update.size_bytes(), volume.size_bytes() + update.size_add_bytes()), volume));
   }
   SP_RETURN_IF_ERROR(CheckTags(update.tags(), ClusterLevel(r)));
   MergeTags(update.tags(), volume);

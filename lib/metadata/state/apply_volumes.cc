@@ -70,6 +70,11 @@ absl::Status Apply(Records& r, const CreateVolume& c, Outcome& out) {
     parent = &*found;
   } else if (const Template* t = FindTemplate(r, create.template_name())) {
     parent = r.volumes.Find(t->parent());  // 0: none
+    if (parent != nullptr && !Sees(r.project, *parent)) {
+      return absl::PermissionDeniedError(absl::StrCat(
+          "template ", t->name(), " clones a snapshot that is not of project ", r.project,
+          "; choose another template, or have an admin make that snapshot public"));
+    }
   }
   absl::StatusOr<NewVolume> plan = PlanVolume(r, c, parent);
   if (!plan.ok()) return plan.status();

@@ -14,6 +14,7 @@
 #include "lib/metadata/state/find_by_name.h"
 #include "lib/metadata/state/iscsi.h"
 #include "lib/metadata/state/projects.h"
+#include "lib/metadata/state/restricted_hosts.h"
 #include "lib/metadata/state/volume_parts.h"
 #include "lib/metadata/state/volumes.h"
 
@@ -271,6 +272,10 @@ class ScopeCheck {
 
   absl::Status CheckClient(uint32_t client) const {
     if (OwnsClient(r_, project_.name(), client)) return absl::OkStatus();
+    const Host* host = RestrictedHostOfClient(r_, client);
+    if (host != nullptr && host->project() == project_.name()) {
+      SP_RETURN_IF_ERROR(CheckNotRevoked(r_, client));
+    }
     return Because("noSuchClient",
                    InvalidParam(absl::StrCat("No such client registered in project ",
                                              project_.name(), "; an admin adds its host with ",

@@ -80,6 +80,14 @@ absl::Status CheckNameFitsOwner(const Records& r, const Volume& volume) {
                                    " another name, or keep it in that project"));
 }
 
+absl::Status FitOwnerToName(const Records& r, uint64_t size_bytes, Volume& volume) {
+  if (!volume.project().empty()) return CheckNameFitsOwner(r, volume);
+  volume.set_project(OwnerOfName(r, volume.name()));
+  Volume sized = volume;
+  sized.set_size_bytes(size_bytes);
+  return CheckQuotas(r, {&sized, 1});
+}
+
 bool OwnsClient(const Records& r, std::string_view project, uint32_t client) {
   if (project.empty()) return true;
   const ClientRecord* record = r.clients.Find(client);

@@ -26,6 +26,9 @@ std::string OwnerOfNew(const Records& r, std::string_view name);
 // Whether the volume, with its project, may have its name.
 absl::Status CheckNameFitsOwner(const Records& r, const Volume& volume);
 
+// After a rename. One without a project joins that of its name, if its size fits the quota.
+absl::Status FitOwnerToName(const Records& r, uint64_t size_bytes, Volume& volume);
+
 // In these, an empty `project` stands for a caller who has none, and so may use everything.
 inline bool Owns(std::string_view project, std::string_view owner) {
   return project.empty() || project == owner;

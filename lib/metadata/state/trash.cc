@@ -74,7 +74,7 @@ absl::Status Apply(Records& r, const UndeleteVolume& c, Outcome& out) {
   if (!c.reported()) {
     SP_RETURN_IF_ERROR(CheckNotRestoring(r));  // The disks may report that it was purged.
     if (!request.rename().empty()) volume->set_name(request.rename());
-    SP_RETURN_IF_ERROR(CheckNameFitsOwner(r, *volume));
+    SP_RETURN_IF_ERROR(FitOwnerToName(r, volume->size_bytes(), *volume));
     if (r.names.contains(volume->name())) {
       return ObjectExists(absl::StrCat("the name ", volume->name(), " is in use; run 'volume ",
                                        request.name(), " undelete rename NEW'"));

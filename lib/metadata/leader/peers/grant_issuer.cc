@@ -17,7 +17,7 @@ std::set<model::Grant> GrantsOfClient(const State& state, uint32_t client) {
   std::set<model::Grant> grants;
   for (const uint64_t id : AttachedVolumes(state, client)) {
     const Attachment& attachment = state.attachments().at({id, client}).attachment();
-    if (!attachment.granted()) continue;
+    if (!attachment.granted() || state.IsDetachFenced(id, client)) continue;
     const Volume& volume = *state.FindVolume(id);
     const Session session = {VolumeId(id), ClientId(static_cast<uint16_t>(client)),
                              Generation(attachment.generation())};

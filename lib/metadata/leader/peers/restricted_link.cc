@@ -107,10 +107,11 @@ std::optional<Refused> RestrictedLink::Refusal() const {
   if (own != nullptr && !IsRevoked(context_.state, *own)) return std::nullopt;
   Refused refused;
   refused.set_final(own != nullptr && !context_.state.cluster().restoring());
-  refused.set_reason(absl::StrCat(own == nullptr ? "this cluster does not know its host token"
-                                                 : "host " + own->name() + " is revoked",
-                                  "; run 'storpoolctl host ", own == nullptr ? "NAME" : own->name(),
-                                  " rekey', and join with the token that it prints"));
+  refused.set_reason(absl::StrCat(
+      own == nullptr ? "its host token is unknown, or has just been replaced"
+                     : "host " + own->name() + " is revoked",
+      "; to admit it again, run 'storpoolctl host ", own == nullptr ? "NAME" : own->name(),
+      " rekey', and join with the token that it prints"));
   return refused;
 }
 

@@ -110,6 +110,23 @@ void AddHostChanges(const Records& copy, const Records& own, std::vector<Command
   }
 }
 
+// The client id may have gone to another tenant's host since the volume was detached.
+void AddDetaches(const Records& copy, const Records& own, std::vector<Command>& commands) {
+  for (const auto& [key, record] : own.attachments.all()) {
+    const uint32_t client = record.attachment().client();
+    const AttachmentRecord* listed = copy.attachments.Find(key);
+    const bool is_restricted = RestrictedHostOfClient(copy, client) != nullptr ||
+                               RestrictedHostOfClient(own, client) != nullptr;
+    if (!is_restricted || (listed != nullptr && !listed->attachment().detaching())) continue;
+    const Volume& volume = *own.volumes.Find(key.first);
+    Detach& detach = *commands.emplace_back().mutable_detach();
+    detach.set_volume("~" + volume.global_id());
+    detach.set_snapshot(volume.snapshot());
+    detach.set_client(client);
+    detach.set_force(true);
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<CopyContents> ReadMetadataCopy(const Ark& copy, const Records& own) {
@@ -119,6 +136,7 @@ absl::StatusOr<CopyContents> ReadMetadataCopy(const Ark& copy, const Records& ow
   SecurityOfCopy security{records.cluster.locked(), records.cluster.security(), {}};
   for (const auto& [key, token] : records.tokens.all()) security.tokens.push_back(token);
   AddProjectChanges(records, own, security.tenant_changes);
+  AddDetaches(records, own, security.tenant_changes);
   AddHostChanges(records, own, security.tenant_changes);
   return CopyContents{LinesOfCopy(records, own), RecordsOfCopy(records, own), std::move(security)};
 }
