@@ -50,9 +50,9 @@ absl::StatusOr<Output> RevokeHost(Session& session, const Arguments& arguments) 
       .generation = answer.generation(),
       .text = "OK\n"};
   if (answer.unconfirmed_nodes().empty()) return output;
-  absl::StrAppend(&output.text, "node ", absl::StrJoin(answer.unconfirmed_nodes(), ", "),
-                  " is down, and learns of the revocation when it returns; the host cannot write "
-                  "through it\n");
+  absl::StrAppend(&output.text, "the host cannot write through the nodes that are down (",
+                  absl::StrJoin(answer.unconfirmed_nodes(), ", "),
+                  "), which learn of the revocation when they return\n");
   return output;
 }
 

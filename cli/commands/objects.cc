@@ -41,6 +41,13 @@ absl::StatusOr<VolumeDescribeAnswer> Described(Session& session, const std::stri
 
 }  // namespace
 
+absl::Status FilterByProject(Session& session, const Arguments& arguments, VolumeFilter& filter) {
+  ProjectListRequest request;
+  request.set_name(arguments.Text("project"));
+  filter.set_project(request.name());
+  return session.admin.Call(request).status();
+}
+
 absl::StatusOr<Output> InfoOutput(Session& session, const std::string& name, bool snapshot) {
   const absl::StatusOr<VolumeDescribeAnswer> answer = Described(session, name, snapshot);
   if (!answer.ok()) return answer.status();

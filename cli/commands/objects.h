@@ -6,8 +6,12 @@
 #include "absl/status/statusor.h"
 #include "cli/commands/session.h"
 #include "cli/output/output.h"
+#include "cli/words/command.h"
 
 namespace storpool::cli {
+
+// Takes over "project PROJECT". An older release would ignore the filter, and fails here.
+absl::Status FilterByProject(Session& session, const Arguments& arguments, VolumeFilter& filter);
 
 // "volume NAME info", "snapshot NAME info".
 absl::StatusOr<Output> InfoOutput(Session& session, const std::string& name, bool snapshot);

@@ -1,5 +1,6 @@
 // project ...: tenants and their quotas.
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -54,7 +55,7 @@ absl::StatusOr<Output> ShowProject(Session& session, const Arguments& arguments)
   }
   const ProjectInfo& info = answer.projects(0);
   const Project& project = info.project();
-  const Table table = Table::Properties(
+  std::vector<std::pair<std::string, Cell>> lines(
       {{"project", project.name()},
        {"prefix", project.prefix()},
        {"volumes", SizeCell(info.used().volume_bytes())},
@@ -69,9 +70,12 @@ absl::StatusOr<Output> ShowProject(Session& session, const Arguments& arguments)
        {"maxBw", MaxBandwidthCell(project)},
        {"templates", project.template_ids().empty() ? "all" : absl::StrJoin(info.templates(), " ")},
        {"hosts", absl::StrJoin(info.hosts(), " ")},
-       {"initiators", absl::StrJoin(info.initiators(), " ")},
-       {"tokens", absl::StrJoin(info.tokens(), " ")}});
-  return Output{.data = json::JsonOf(info), .generation = answer.generation(), .table = table};
+       {"initiators", absl::StrJoin(info.initiators(), " ")}});
+  // Only admins are told.
+  if (!info.tokens().empty()) lines.emplace_back("tokens", absl::StrJoin(info.tokens(), " "));
+  return Output{.data = json::JsonOf(info),
+                .generation = answer.generation(),
+                .table = Table::Properties(std::move(lines))};
 }
 
 // 0 would mean no limit, and whoever types it wants the opposite.

@@ -69,7 +69,13 @@ absl::StatusOr<Output> RotationOutput(Session& session, bool awaits_down) {
     output.work_goes_on = output.work_goes_on || one.up() || awaits_down;
   }
   for (const SecurityStatusAnswer::Pending& one : status.left_behind()) {
-    table.AddRow({one.host(), one.member(), "left behind: needs 'secret apply'"});
+    HostListRequest host;
+    host.set_name(one.host());
+    const HostListAnswer list = session.admin.Call(host).value_or(HostListAnswer());
+    const bool is_restricted = list.hosts_size() == 1 && list.hosts(0).host().has_restriction();
+    table.AddRow({one.host(), one.member(),
+                  is_restricted ? "left behind: needs 'host " + one.host() + " rekey'"
+                                : "left behind: needs 'secret apply'"});
     output.data["leftBehind"].push_back({{"host", one.host()}, {"daemon", one.member()}});
   }
   if (!status.pending().empty() || !status.left_behind().empty()) output.table = table;

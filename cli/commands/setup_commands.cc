@@ -303,8 +303,8 @@ absl::StatusOr<Output> LeaveHost(Session&, const Arguments& arguments,
   return LocalOutput({{"ok", true}, {"archive", *archive}},
                      archive->empty()
                          ? "OK\nthis host is in no cluster\n"
-                         : absl::StrCat("OK\nthe disks are unchanged; the configuration, with the "
-                                        "cluster's secret, is now in ",
+                         : absl::StrCat("OK\nthe disks are unchanged; the configuration, with its "
+                                        "credentials, is now in ",
                                         *archive, "\n"));
 }
 

@@ -4,6 +4,7 @@
 #include "cli/commands/objects.h"
 #include "cli/commands/policy.h"
 #include "cli/words/values.h"
+#include "lib/base/check.h"
 #include "lib/json/volumes.h"
 
 namespace storpool::cli {
@@ -26,7 +27,9 @@ absl::StatusOr<Output> ListSnapshots(Session& session, const Arguments& argument
     request.set_volume(arguments.Text("NAME"));
     request.set_snapshot(false);
   }
-  if (arguments.Has("project")) request.mutable_filter()->set_project(arguments.Text("project"));
+  if (arguments.Has("project")) {
+    SP_RETURN_IF_ERROR(FilterByProject(session, arguments, *request.mutable_filter()));
+  }
   const absl::StatusOr<VolumeListAnswer> answer = session.admin.Call(request);
   if (!answer.ok()) return answer.status();
   Table table({{"snapshot"},

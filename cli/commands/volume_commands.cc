@@ -6,6 +6,7 @@
 #include "cli/commands/policy.h"
 #include "cli/output/table.h"
 #include "cli/words/values.h"
+#include "lib/base/check.h"
 #include "lib/base/size.h"
 #include "lib/json/volumes.h"
 
@@ -17,7 +18,9 @@ using Shown = Table::Shown;
 
 absl::StatusOr<Output> ListVolumes(Session& session, const Arguments& arguments) {
   VolumeListRequest request;
-  if (arguments.Has("project")) request.mutable_filter()->set_project(arguments.Text("project"));
+  if (arguments.Has("project")) {
+    SP_RETURN_IF_ERROR(FilterByProject(session, arguments, *request.mutable_filter()));
+  }
   const absl::StatusOr<VolumeListAnswer> answer = session.admin.Call(request);
   if (!answer.ok()) return answer.status();
   Table table({{"volume"},

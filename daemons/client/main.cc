@@ -120,7 +120,7 @@ bool HasNewToken(const storpool::embed::ClusterFile& loaded) {
 
 // Returns the exit code; none if the program has to restart.
 std::optional<int> Serve(storpool::embed::Ending& ending,
-                         const storpool::embed::ClientServerOptions& options) {
+                         const storpool::embed::ClientServerOptions& options, char** argv) {
   storpool::env::LogSink& log = *options.log;
   const auto client = storpool::embed::ClientServer::Start(options);
   if (!client.ok()) return StartFailed(kProgram, client.status());
@@ -132,15 +132,12 @@ std::optional<int> Serve(storpool::embed::Ending& ending,
           absl::StrCat("client ", options.id.value(), " exports at ", (*client)->nbd_address()));
   bool restarts = false;
   const int code = ending.Wait([&] { return restarts = HasNewToken(options.cluster); });
-  // Metadata refuses the old token a moment before the file has the new one.
-  if (code != 0 && options.cluster.is_restricted() &&
-      ending.Pause(storpool::Duration::Seconds(1))) {
-    restarts = HasNewToken(options.cluster);
-  }
   if (!restarts) return code;
   log.Log(storpool::env::LogLevel::kInfo, kProgram,
           "restarting, because this host has a new token");
-  return std::nullopt;
+  if (!options.cluster.is_restricted()) return std::nullopt;
+  // Nodes refuse its former key, so what is under way cannot end, and is not waited for.
+  return StartFailed(kProgram, storpool::embed::RestartProgram(argv));
 }
 
 }  // namespace
@@ -159,6 +156,6 @@ int main(int argc, char** argv) {
     ending.Fail(absl::StrCat(kProgram, ": metadata refuses client ", options->id.value(), ": ",
                              std::string(reason)));
   };
-  const std::optional<int> code = Serve(ending, *options);
+  const std::optional<int> code = Serve(ending, *options, argv);
   return code ? *code : StartFailed(kProgram, storpool::embed::RestartProgram(argv));
 }

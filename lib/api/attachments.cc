@@ -167,7 +167,7 @@ Attachment Admin::Describe(const metadata::AttachmentRecord& record,
                            const std::string& project) const {
   Attachment shown = state().Shown(record);
   if (!metadata::OwnsClient(state(), project, shown.client())) {
-    shown.clear_device();
+    if (!shown.device().empty()) shown.set_device("-");  // It is ready, but not for this caller.
     return shown;
   }
   shown.set_block_device(live().block_device(shown.volume(), shown.client()));

@@ -1,6 +1,7 @@
 // Commands that admit and revoke restricted hosts.
 #include "lib/metadata/state/restricted_hosts.h"
 
+#include <algorithm>
 #include <set>
 #include <string>
 #include <utility>
@@ -26,13 +27,26 @@ struct RevocationProgress {
   std::set<uint32_t> nodes_up;    // that have not confirmed
   std::set<uint32_t> nodes_down;  // likewise
 
-  bool is_done() const { return volumes == 0 && nodes_up.empty(); }
+  // One of those may only be paused, and still have a write of the host to carry out.
+  bool has_chain_on_node_down = false;
+
+  bool is_done() const { return volumes == 0 && nodes_up.empty() && !has_chain_on_node_down; }
+  std::string Obstacle() const {
+    if (has_chain_on_node_down && nodes_up.empty()) {
+      return absl::StrCat("some chains cannot go on without the nodes that are down (",
+                          absl::StrJoin(nodes_down, ", "), "); start those");
+    }
+    return nodes_up.empty()
+               ? absl::StrCat(volumes, " of its volumes are not fenced yet")
+               : absl::StrCat("these nodes have not confirmed: ", absl::StrJoin(nodes_up, ", "));
+  }
 };
 
 RevocationProgress ProgressOfRevocation(const metadata::Leader& leader, uint32_t client,
                                         uint64_t min_serial) {
   const metadata::State& state = leader.state();
-  RevocationProgress progress{metadata::AttachedVolumes(state, client).size(), {}, {}};
+  RevocationProgress progress;
+  progress.volumes = metadata::AttachedVolumes(state, client).size();
   for (const auto& [id, record] : state.disks()) {
     const Disk& disk = record.disk();
     if (leader.restricted_hosts().HasKept(disk.id(), min_serial)) continue;
@@ -42,6 +56,17 @@ RevocationProgress ProgressOfRevocation(const metadata::Leader& leader, uint32_t
       progress.nodes_down.insert(disk.node());
     }
   }
+  const auto is_down = [&](const ChainMember& member) {
+    const metadata::DiskRecord* disk = state.FindDisk(member.disk());
+    return member.role() == CHAIN_ROLE_SERVING && disk != nullptr &&
+           progress.nodes_down.contains(disk->disk().node());
+  };
+  const auto is_unsettled = [&](const auto& chain) {
+    const ChainConfig& named = chain.second.config().named();
+    return !named.opened() || std::ranges::any_of(named.members(), is_down);
+  };
+  progress.has_chain_on_node_down =
+      !progress.nodes_down.empty() && std::ranges::any_of(state.chains(), is_unsettled);
   return progress;
 }
 
@@ -52,7 +77,7 @@ RestrictedJoinAnswer DescribeRestrictedHost(const metadata::Leader& leader, cons
   answer.set_name(host.name());
   answer.set_client(host.restriction().client());
   const metadata::PeerFacts& client = leader.live().client(answer.client());
-  answer.set_client_is_up(client.up && client.is_restricted);
+  answer.set_client_is_up(client.up);
   return answer;
 }
 
@@ -60,7 +85,9 @@ absl::StatusOr<RestrictedJoinAnswer> DescribeHolder(const metadata::Leader& lead
                                                     const std::string& token_digest) {
   const Host* host = metadata::RestrictedHostOfToken(leader.state(), token_digest);
   if (host != nullptr && !metadata::IsRevoked(leader.state(), *host)) {
-    return DescribeRestrictedHost(leader, *host);
+    RestrictedJoinAnswer answer = DescribeRestrictedHost(leader, *host);
+    if (!leader.live().client(answer.client()).is_restricted) answer.clear_client_is_up();
+    return answer;
   }
   return metadata::ObjectDoesNotExist(
       host != nullptr ? absl::StrCat("host ", host->name(), " is revoked")
@@ -139,12 +166,9 @@ void Admin::Call(const HostRevokeRequest& request, Done<HostRevokeAnswer> done) 
     auto report = [this, name, progress, done = std::move(done)](const absl::Status&) mutable {
       const RevocationProgress now = progress();
       if (!now.is_done()) {
-        return done(metadata::BusyForNow(absl::StrCat(
-            "host ", name, " may still be able to write: ",
-            now.volumes != 0
-                ? absl::StrCat(now.volumes, " of its volumes are not fenced yet")
-                : absl::StrCat("node ", absl::StrJoin(now.nodes_up, ", "), " has not confirmed"),
-            "; the revocation goes on, and this command shows when it is done")));
+        return done(metadata::BusyForNow(
+            absl::StrCat("host ", name, " may still be able to write: ", now.Obstacle(),
+                         "; the revocation goes on, and this command shows when it is done")));
       }
       HostRevokeAnswer answer;
       answer.mutable_unconfirmed_nodes()->Add(now.nodes_down.begin(), now.nodes_down.end());

@@ -96,6 +96,7 @@ ServiceListAnswer ServicesOfProject(const metadata::State& state, const std::str
     shown.set_id(service.id());
     shown.set_up(service.up());
     shown.set_active(service.active());
+    shown.set_up_since_seconds(service.up_since_seconds());
   }
   return answer;
 }

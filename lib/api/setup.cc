@@ -31,7 +31,11 @@ constexpr Duration kInvitationTime = Duration::Seconds(60);
 absl::StatusOr<JoinSupport::Credentials> CredentialsForJoin(JoinSupport* support,
                                                             const metadata::State& state) {
   if (support == nullptr) return absl::UnimplementedError("no host can join this metadata server");
-  if (state.cluster_level() >= model::kHostsLevel) return support->LoadCredentials();
+  if (state.cluster_level() >= model::kHostsLevel) {
+    absl::StatusOr<JoinSupport::Credentials> loaded = support->LoadCredentials();
+    if (!absl::IsFailedPrecondition(loaded.status())) return loaded;
+    return metadata::Busy(std::string(loaded.status().message()));
+  }
   return metadata::Busy(absl::StrCat("joining with a token needs feature level ",
                                      model::kHostsLevel, "; see 'storpoolctl help upgrade'"));
 }

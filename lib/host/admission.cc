@@ -34,9 +34,19 @@ std::string ChooseHostToken(const JoinToken& token, const std::string& path) {
                       absl::BytesToHexString(DrawSecret(entropy)), MarkOf(token));
 }
 
-absl::Status CheckMayReplace(const std::string& path, Admission& admission) {
-  if (!PathExists(path)) return absl::OkStatus();
-  SP_ASSIGN_OR_RETURN(const ClusterFile there, LoadClientFile(path));
+absl::Status CheckMayReplace(const std::string& path, bool is_running, Admission& admission) {
+  if (!PathExists(path)) {
+    if (!is_running) return absl::OkStatus();
+    return absl::FailedPreconditionError(
+        absl::StrCat("the client of host ", admission.name, " is running, but there is no ", path,
+                     "; give the path of its --cluster, or first stop or revoke it"));
+  }
+  const absl::StatusOr<ClusterFile> loaded = LoadClientFile(path);
+  if (!loaded.ok()) {
+    return absl::AlreadyExistsError(
+        absl::StrCat(path, " exists, and is not a cluster file that only its owner can read"));
+  }
+  const ClusterFile& there = *loaded;
   if (there.host.token == admission.file.host.token) return absl::OkStatus();
   if (there.uuid != admission.file.uuid) {
     return absl::AlreadyExistsError(
@@ -84,7 +94,7 @@ absl::StatusOr<Admission> Admission::Plan(const JoinToken& token, const std::str
   plan.file.name = answer.cluster_name();
   plan.file.host.client = answer.client();
   plan.name = answer.name();
-  SP_RETURN_IF_ERROR(CheckMayReplace(path, plan));
+  SP_RETURN_IF_ERROR(CheckMayReplace(path, answer.client_is_up(), plan));
   for (const std::string& address : token.addresses()) {
     if (std::ranges::count(plan.metadata, address) == 0) plan.metadata.push_back(address);
   }

@@ -8,15 +8,26 @@
 #include "lib/server/membership/port_probe.h"
 
 namespace storpool::embed {
+namespace {
+
+// That issues another of its kind.
+std::string CommandFor(const JoinToken& token) {
+  const std::string& host = token.claim().restriction().host();
+  if (!host.empty()) return absl::StrCat("storpoolctl host ", host, " rekey");
+  return absl::StrCat("storpoolctl cluster token",
+                      token.claim().has_restriction() ? " restricted" : "");
+}
+
+}  // namespace
 
 absl::StatusOr<std::vector<std::string>> ReachableAddresses(const JoinToken& token) {
   std::vector<std::string> addresses = {token.addresses().begin(), token.addresses().end()};
   const std::vector<std::string> blocked = FindUnreachable(addresses);
   for (const std::string& address : blocked) std::erase(addresses, address);
   if (!addresses.empty()) return addresses;
-  return absl::UnavailableError(
-      absl::StrCat(BlockedError(blocked).message(),
-                   "; if metadata has moved, get a new token with 'storpoolctl cluster token'"));
+  return absl::UnavailableError(absl::StrCat(BlockedError(blocked).message(),
+                                             "; if metadata has moved, get a new token with '",
+                                             CommandFor(token), "'"));
 }
 
 absl::StatusOr<std::unique_ptr<rpc::AdminClient>> ConnectToIssuer(
@@ -27,10 +38,10 @@ absl::StatusOr<std::unique_ptr<rpc::AdminClient>> ConnectToIssuer(
   key.host = rpc::kHostForMembers;
   key.is_member = true;  // a new host's clock is often wrong
   if (absl::IsUnauthenticated(rpc::Dial(addresses.front(), Duration::Seconds(10), key).status())) {
-    return absl::UnauthenticatedError(
-        absl::StrCat("the server at ", addresses.front(),
-                     " is not of the cluster that issued the token; run 'storpoolctl cluster "
-                     "token' on a host of the cluster to join"));
+    return absl::UnauthenticatedError(absl::StrCat(
+        "the server at ", addresses.front(),
+        " is not of the cluster that issued the token, or the secret was rotated since; run '",
+        CommandFor(token), "' on a host of the cluster to join"));
   }
   return std::make_unique<rpc::AdminClient>(addresses, key);
 }

@@ -44,6 +44,11 @@ class Verifier final : public tls::ExternalCertificateVerifier {
  private:
   const char* WayOut(const absl::Status& fault) const {
     if (absl::IsOutOfRange(fault)) return "";
+    if (!key_.host.empty() && key_.follow_authority) {
+      return ": it belongs to another cluster, or this restricted host has missed a rotation; "
+             "correct the metadata addresses, or join with the token of 'storpoolctl host NAME "
+             "rekey'";
+    }
     if (!key_.host.empty()) {
       return ": it belongs to another cluster, or the secret here is wrong; correct the metadata "
              "addresses, or copy the cluster file again";

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
+#include <filesystem>
 #include <fstream>
 #include <future>
 #include <random>
@@ -194,6 +195,7 @@ absl::Status BenchCluster::StartClient() {
     SP_ASSIGN_OR_RETURN(const std::string rekey, Control({"-j", "host", options.host, "rekey"}));
     const std::string token = nlohmann::json::parse(rekey)["data"]["token"];
     const std::string path = options_.folder + "/host";
+    std::filesystem::copy_file(ClusterFile(), path);
     SP_RETURN_IF_ERROR(Control({"cluster", "join", token, "file", path}).status());
     SP_ASSIGN_OR_RETURN(options.cluster, embed::LoadClientFile(path));
   }

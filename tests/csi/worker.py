@@ -4,6 +4,7 @@ That runs in the files of the image, and sees /dev, the client's socket and kube
 cluster file and no token. The programs that it runs are noted, and can be made to hang.
 """
 import os
+import shutil
 from collections.abc import Iterable
 from typing import Any
 
@@ -57,6 +58,8 @@ class Worker:
     def restrict(self) -> None:
         """Converts the host, or gives it a new token. Its client restarts by itself."""
         path = os.path.join(self.cluster.folder, f"worker{self.client}")
+        if not os.path.exists(path):
+            shutil.copy(self.cluster.cluster_file, path)
         token = self.cluster.ctl_json("host", f"worker{self.client}", "rekey")["token"]
         self.cluster.ctl("cluster", "join", token, "file", path)
         with open(path, encoding="ascii") as file:

@@ -77,6 +77,7 @@ class ProjectTest(TenantTest):
         handle.connect_uri(f"nbd://{worker.ip}:{self.port + 3}/acme-v")
         handle.pwrite(b"a" * BLOCK, 40 << 20)
         self.assertEqual(handle.pread(BLOCK, 40 << 20), b"a" * BLOCK)
+        self.assertIn("belongs to project acme", self.refusal("explain", **tenant))
         self.assertIn("project acme of cluster", self.ctl("status", **tenant))
 
         self.assertEqual(self.data("project acme info")["used"]["volumeBytes"], 64 << 20)
@@ -95,6 +96,8 @@ class RestrictedHostTest(TenantTest):
         load = self.load(self.attach("v", host))
         self.assert_goes_on(load)
         for says in ("rotate the secret", "is a restricted host"):
+            self.assertIn("is running, but there is no", self.refusal(
+                f"cluster join {self.data('host host2 rekey')['token']} file {self.path('typo')}"))
             load.client_dies = True
             said, token = self.rekey(host)
             self.assertIn(says, said)
@@ -102,6 +105,8 @@ class RestrictedHostTest(TenantTest):
             self.assert_goes_on(load)
         self.assertIn("was used", self.refusal(f"cluster join {token} file {self.path('thief')}"))
         self.assert_has_no_secret(host)
+        self.assertNotIn("could not be sent",
+                         pathlib.Path(host.directory, "storpool_client.log").read_text())
 
         self.ctl("access encrypt on")
         self.rotate([first])

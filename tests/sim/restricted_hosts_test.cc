@@ -322,6 +322,40 @@ TEST(RestrictedHostTest, ARestoreDoesNotReviveARevokedHost) {
   EXPECT_TRUE(IsRevivedByRestore(/*nodes_report=*/false));
 }
 
+// Its id, or the machine, may belong to another tenant by now.
+TEST(RestrictedHostTest, ARestoreGivesBackNoVolumeThatWasDetached) {
+  HostileHost host(/*is_restricted=*/true);
+  const uint64_t own = host.state().FindVolume("own")->id();
+  RollBackMetadata(host, [&] {
+    Revoke(host);
+    EXPECT_EQ(Restrict(host.cluster(), host.client()), absl::OkStatus());
+    AttachRequest attach;
+    attach.set_volume("shared");
+    attach.set_client(HostileHost::kClient);
+    EXPECT_EQ(RunCommand(host.cluster(), attach), absl::OkStatus());
+  });
+  host.grants.clear();
+  host.Wait(Duration::Seconds(30));
+  EXPECT_FALSE(host.state().attachments().contains({own, HostileHost::kClient}));
+  for (const wire::Grant& shown : host.grants)
+    EXPECT_NE(shown.grant.key.session.volume.value(), own);
+  EXPECT_TRUE(host.IsServed(host.Write("shared", "shared")));
+}
+
+// They would carry out the writes that wait in their sockets.
+TEST(RestrictedHostTest, ARevocationWaitsForPausedNodesThatHaveAllCopies) {
+  HostileHost host(/*is_restricted=*/true);
+  for (const auto& node : host.cluster().nodes()) node->StandStill(true);
+  host.Wait(Duration::Seconds(10));
+  HostRevokeRequest request;
+  request.set_name("client11");
+  const auto answer = AskApi(host.cluster().metadata(), host.cluster().events(), request);
+  ASSERT_TRUE(host.Happens([&] { return answer->came; }));
+  EXPECT_TRUE(absl::IsUnavailable(answer->status)) << answer->status;
+  host.cluster().Heal();
+  Revoke(host);
+}
+
 TEST(RestrictedHostTest, IoGoesOnWithoutMetadata) {
   Cluster cluster({.seed = 2,
                    .level = model::kClusterLevelMax,
