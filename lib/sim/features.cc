@@ -73,6 +73,7 @@ constexpr auto kFeatureRows = [] {
        {kDirectReads}, kNewest},
       {kRestrictedHosts, "restricted-hosts", 45, "clients are restricted, and rekeyed; new tokens",
        {}, kNewest},
+      {kProjects, "projects", 45, "volumes belong to projects; checks of their use", {}, kNewest},
 
       {kNodeCrashes, "node-crashes", 70, "nodes are killed; kills"},
       {kPowerLosses, "power-losses", 70, "a node loses power; losses"},

@@ -61,6 +61,7 @@ enum class Feature : uint8_t {
   kDirectReads,
   kWriteLocks,
   kRestrictedHosts,
+  kProjects,
   // Faults.
   kNodeCrashes,
   kPowerLosses,

@@ -17,6 +17,7 @@
 #include "lib/sim/incident.h"
 #include "lib/sim/key_changes.h"
 #include "lib/sim/nemesis.h"
+#include "lib/sim/projects.h"
 #include "lib/sim/restrictions.h"
 #include "lib/sim/rollbacks.h"
 #include "lib/sim/shared_volume.h"
@@ -139,6 +140,7 @@ class OneRun {
     cluster_.site().traffic = {};  // The counts are of the faults that follow.
     cluster_.site().work = {};
     first_leader_ = cluster_.metadata().life();
+    if (Has(kProjects)) SP_RETURN_IF_ERROR(CreateProjects(cluster_));
     if (Has(kTrash)) {
       SP_RETURN_IF_ERROR(SetTrashRetention(kTrashSeconds));
       cluster_.clones()->UseTrash();
@@ -361,6 +363,7 @@ class OneRun {
     SP_RETURN_IF_ERROR(led_);
     SP_RETURN_IF_ERROR(keys_.verdict());
     SP_RETURN_IF_ERROR(rekeyed_);
+    if (Has(kProjects)) SP_RETURN_IF_ERROR(CheckProjects(cluster_));
     SP_RETURN_IF_ERROR(cloned_.verdict());
     SP_RETURN_IF_ERROR(cluster_.site().ledger.verdict());
     SP_RETURN_IF_ERROR(erasures_.verdict());

@@ -1,0 +1,42 @@
+#include "lib/sim/projects.h"
+
+#include <map>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "lib/metadata/state/projects.h"
+#include "lib/sim/admin_commands.h"
+
+namespace storpool::sim {
+
+absl::Status CreateProjects(Cluster& cluster) {
+  for (const char* name : {"v", "c"}) {
+    ProjectCreateRequest request;
+    request.set_name(name);
+    request.set_prefix(name);
+    request.set_adopt(true);
+    SP_RETURN_IF_ERROR(RunCommand(cluster, request));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CheckProjects(Cluster& cluster) {
+  if (!cluster.metadata().ready()) return absl::OkStatus();
+  const metadata::State& state = cluster.metadata().leader().state();
+  if (!state.operations().empty() || state.cluster().restoring()) return absl::OkStatus();
+  std::map<std::string, ProjectAmounts> counted;
+  for (const auto& [id, volume] : state.volumes()) {
+    metadata::AddAmounts(volume, 1, counted[volume.project()]);
+    if (!volume.deleted()) SP_RETURN_IF_ERROR(metadata::CheckNameFitsOwner(state, volume));
+  }
+  for (const auto& [key, project] : state.records().projects.all()) {
+    const std::string used = state.records().UseOf(project.name()).all.ShortDebugString();
+    if (used == counted[project.name()].ShortDebugString()) continue;
+    return absl::InternalError(absl::StrCat("project ", project.name(), " is said to use ", used,
+                                            ", not ", counted[project.name()].ShortDebugString()));
+  }
+  ++cluster.site().work[Feature::kProjects];
+  return absl::OkStatus();
+}
+
+}  // namespace storpool::sim
