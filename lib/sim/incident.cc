@@ -31,13 +31,15 @@ absl::Status RestartClientWithManyVolumes(Cluster& cluster) {
   return absl::DeadlineExceededError("the restarted client has not got its volume back");
 }
 
-void FailLinks(Cluster& cluster, const std::string& host, bool all) {
+// Returns the other ends.
+std::vector<std::string> FailLinks(Cluster& cluster, const std::string& host, bool all) {
   Random& random = cluster.world().random();
   std::vector<std::string> others = cluster.hosts();
   std::erase(others, host);
   if (!all) others = {others[random.Below(others.size())]};
   const env::LinkFault fault = RandomLinkFault(random);
   for (const std::string& other : others) cluster.FailLink(host, other, fault);
+  return others;
 }
 
 absl::Status LetIncidentLast(Cluster& cluster, bool has_good_copy) {
@@ -101,7 +103,13 @@ absl::Status RunIncident(Cluster& cluster, Incident incident) {
     cluster.metadata().SetStoreLatency(kSlowStoreLatency);
     node.Crash(/*power_lost=*/false);
   } else {
-    FailLinks(cluster, node.host(), /*all=*/incident == Incident::kNodeUnreachable);
+    const std::vector<std::string> others =
+        FailLinks(cluster, node.host(), /*all=*/incident == Incident::kNodeUnreachable);
+    // A restricted host can have a mirror moved to the middle of a chain, but not removed.
+    const SimKeyring* keyring = cluster.site().KeyringOf(others.front());
+    if (others.size() == 1 && keyring != nullptr && keyring->is_restricted()) {
+      has_good_copy = cluster.options().replication > 2;
+    }
   }
   SP_RETURN_IF_ERROR(LetIncidentLast(cluster, has_good_copy));
   cluster.site().log.Add("incident", "has ended");

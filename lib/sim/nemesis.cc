@@ -238,7 +238,8 @@ void Nemesis::TroubleDaemon() {
 void Nemesis::TroubleMoreClients() {
   const size_t index = random_.Below(cluster_.more_clients().size());
   SimClient& client = cluster_.more_clients()[index];
-  if (cluster_.options().direct_reads && random_.OneIn(2, 3)) return IsolateMachine(client, index);
+  if (cluster_.options().direct_reads && random_.OneIn(2, 3))
+    return IsolateMachine(client, index % cluster_.nodes().size());
   const uint64_t dice = random_.Below(4);
   const bool trusts_its_clock = cluster_.options().direct_reads && !cluster_.options().guests;
   if (dice == 0) return trusts_its_clock ? client.Stall(0, Span()) : Pause(client);
