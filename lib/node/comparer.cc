@@ -4,6 +4,7 @@
 
 #include "lib/node/chain_table.h"
 #include "lib/node/disk_host.h"
+#include "lib/placement/locate.h"
 
 namespace storpool::node {
 namespace {
@@ -30,11 +31,15 @@ void Comparer::Stop() {
   judge_.Stop();
 }
 
-std::optional<Epoch> ServedEpoch(const DiskHost& disk, ChainId chain) {
+std::optional<Epoch> ServedEpoch(const DiskHost& disk, ChainId chain, const ChunkKey& chunk) {
   const ChainHost* host = disk.Find(chain);
   if (host == nullptr || disk.failed()) return std::nullopt;
   const chain::ReplicaStatus status = host->replica().status();
   if (status.role != chain::ReplicaStatus::Role::kServing || !status.opened) return std::nullopt;
+  const uint32_t chains = host->replica().config().named.split.chains;
+  if (chains != 0 && placement::Locate(chunk.lineage, chunk.chunk, chains) != chain.index()) {
+    return std::nullopt;
+  }
   return status.epoch;
 }
 
@@ -48,7 +53,7 @@ void Comparer::Summarize(const wire::SummaryAsk& ask, absl::AnyInvocable<void(Ch
       [this, ask, done = std::move(done)](absl::StatusOr<ChunkSummary> summary) mutable {
         if (stopped_) return;
         const bool counts =
-            summary.ok() && ServedEpoch(disk_, ask.common.chain) == ask.common.epoch;
+            summary.ok() && ServedEpoch(disk_, ask.common.chain, ask.chunk) == ask.common.epoch;
         done(counts ? *std::move(summary) : ChunkSummary());
       });
 }
@@ -61,7 +66,8 @@ void Comparer::OnAsk(const wire::SummaryAsk& ask) {
     std::swap(message.common.from, message.common.to);
     chains_.Send(ask.common.from, std::move(message));
   };
-  if (ServedEpoch(disk_, ask.common.chain) != ask.common.epoch || answering_ == kAnsweringMax) {
+  if (ServedEpoch(disk_, ask.common.chain, ask.chunk) != ask.common.epoch ||
+      answering_ == kAnsweringMax) {
     return answer({});
   }
   ++answering_;
@@ -84,7 +90,7 @@ void Comparer::Try() {
   ++tries_;
   ++ask_.number;
   tried_at_ = reactor_.clock().Now();
-  const std::optional<Epoch> epoch = ServedEpoch(disk_, ask_.common.chain);
+  const std::optional<Epoch> epoch = ServedEpoch(disk_, ask_.common.chain, ask_.chunk);
   reaches_all_ = epoch.has_value();
   judge_.StartIn(Duration());
   if (!epoch) return;

@@ -22,8 +22,9 @@ namespace storpool::node {
 class ChainTable;
 class DiskHost;
 
-// None: the disk does not serve an open epoch of the chain.
-std::optional<Epoch> ServedEpoch(const DiskHost& disk, ChainId chain);
+// None: the disk does not serve an open epoch of the chain, or a split has given the chunk to
+// another chain, whose mirrors may differ.
+std::optional<Epoch> ServedEpoch(const DiskHost& disk, ChainId chain, const ChunkKey& chunk);
 
 class Comparer {
  public:

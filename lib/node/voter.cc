@@ -93,7 +93,7 @@ void Voter::OnAsk(const wire::VoteAsk& ask) {
 }
 
 void Voter::Answer(const wire::VoteAsk& ask, ScanOp& scan) {
-  if (stopped_ || ServedEpoch(disk_, ask.common.chain) != ask.common.epoch ||
+  if (stopped_ || ServedEpoch(disk_, ask.common.chain, ask.chunk) != ask.common.epoch ||
       !context_.chains.Takes(ask.common.from, wire::FrameType::kVoteAnswer)) {
     return;
   }
@@ -200,7 +200,7 @@ Voter::Blocks Voter::Winners() const {
 }
 
 void Voter::Decide(const ScanOp& scan) {
-  if (ServedEpoch(disk_, compared_.chain) != compared_.epoch ||
+  if (ServedEpoch(disk_, compared_.chain, compared_.chunk) != compared_.epoch ||
       LineVersionOf(compared_.chunk) != compared_.line_version) {
     return AskFrom(UINT64_MAX);
   }
