@@ -318,7 +318,13 @@ class OneRun {
     if (cluster_.Await(Duration::Seconds(10), are_over) && cluster_.Await(kHealTime, are_copied)) {
       return {};
     }
-    return absl::DeadlineExceededError("9.14: a move does not end");
+    std::string text = "9.14: a move does not end";
+    if (!cluster_.metadata().ready()) return absl::DeadlineExceededError(text);
+    const metadata::State& state = cluster_.metadata().leader().state();
+    for (const auto& [id, one] : state.operations()) text += "; " + one.ShortDebugString();
+    for (const auto& [lineage, one] : state.fills()) text += "; fill " + one.ShortDebugString();
+    for (const auto& one : state.cluster().former_parents()) text += "; " + one.ShortDebugString();
+    return absl::DeadlineExceededError(text);
   }
 
   absl::Status AtRest() {
