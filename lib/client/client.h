@@ -170,8 +170,9 @@ class Client final : private control::MetadataLink::Handler,
   using SessionKey = std::pair<VolumeId, Generation>;
   struct Fill {
     FillOrder order;
-    std::unique_ptr<FillSession> session;  // once its lines are known
-    bool over = false;                     // it was fenced: a session never begins twice
+    std::unique_ptr<FillSession> session;   // once its lines are known
+    bool over = false;                      // it was fenced: a session never begins twice
+    std::optional<FillReport> last_report;  // of a fenced session; metadata may have missed it
   };
 
   // control::MetadataLink::Handler

@@ -15,6 +15,19 @@ void RunAsOrdered(const FillOrder& order, FillSession& session) {
   session.Run({.bytes_per_second = order.bytes_per_second(), .waits = order.waits()});
 }
 
+FillReport ReportOfFill(const FillOrder& order, FillSession& session) {
+  FillReport report;
+  report.set_volume(order.volume());
+  report.set_generation(order.generation());
+  report.set_next(session.next());
+  report.set_done(session.done());
+  const absl::Status& ended = session.volume().ended();
+  report.set_error(ended.ok() ? session.error() : std::string(ended.message()));
+  if (absl::IsAborted(ended))
+    report.set_error("a forced detach or a new attachment interrupted it");
+  return report;
+}
+
 }  // namespace
 
 // A line that cannot be used is asked for when the fill needs it.
@@ -77,17 +90,10 @@ void Client::StartFills() {
 }
 
 void Client::SayFilled(const Fill& fill) {
-  if (!registered_ || fill.session == nullptr) return;
+  if (!registered_ || (fill.session == nullptr && !fill.last_report)) return;
   ToMetadata message;
-  FillReport& report = *message.mutable_fill();
-  report.set_volume(fill.order.volume());
-  report.set_generation(fill.order.generation());
-  report.set_next(fill.session->next());
-  report.set_done(fill.session->done());
-  const absl::Status& ended = fill.session->volume().ended();
-  report.set_error(ended.ok() ? fill.session->error() : std::string(ended.message()));
-  if (absl::IsAborted(ended))
-    report.set_error("a forced detach or a new attachment interrupted it");
+  *message.mutable_fill() =
+      fill.last_report ? *fill.last_report : ReportOfFill(fill.order, *fill.session);
   metadata_.Send(message);
 }
 
@@ -96,7 +102,10 @@ void Client::EndFill(Fill& fill, const absl::Status& reason) {
   if (fill.session == nullptr) return;
   const bool fenced = !fill.session->volume().ended().ok();
   fill.session->volume().End(reason);
-  if (fenced) SayFilled(fill);  // else it is metadata that has ended it
+  if (fenced) {  // else it is metadata that has ended it
+    fill.last_report = ReportOfFill(fill.order, *fill.session);
+    SayFilled(fill);
+  }
   fill.over = true;
   ended_fills_.push_back(std::move(fill.session));
   reap_.StartIn(kTick);
