@@ -50,7 +50,7 @@ void AddLostSites(const HostsView& view, const metadata::Sites& sites, const Cap
         .Remedy("if it is permanently lost, detach its volumes and remove all its hosts", removals);
   }
   for (const auto& [site, other] :
-       metadata::CutOffSites(view.leader.state(), sites, view.leader.live().bad_links())) {
+       metadata::CutOffSites(view.leader.state(), sites, view.leader.live())) {
     findings
         .Add(Finding::DEGRADED, "site-cut-off", site,
              absl::StrCat(site, " does not reach ", other, ", and serves no volume meanwhile"))

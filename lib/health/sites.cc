@@ -31,7 +31,7 @@ void AddSites(const HostsView& view, const Hosts& hosts, Capacity& capacity) {
   }
   if (infos.empty()) return;
   const metadata::Sites sites(state.records());
-  const auto cut_off = metadata::CutOffSites(state, sites, view.leader.live().bad_links());
+  const auto cut_off = metadata::CutOffSites(state, sites, view.leader.live());
   for (auto& [name, info] : infos) {
     info.set_name(name);
     if (info.status() != SiteInfo::DOWN && cut_off.contains(sites.OfHost(info.hosts(0)))) {

@@ -62,8 +62,7 @@ LiveMembers Membership::MembersNow(const ChangeMembers& change) const {
     if (heard && record.disk().state() == Disk::UP) live.present.insert(static_cast<uint32_t>(id));
   }
   for (const auto& out : change.disks_out()) live.lost.insert(out.disk());
-  live.company = CompanyOf(state_, context_.live.bad_links(), live.now);
-  AddDoubts(state_, context_.live.doubted_links(), live.company);
+  live.company = CompanyOf(state_, context_.live, live.now);
   return live;
 }
 

@@ -39,9 +39,10 @@ std::set<uint32_t> ChainCompany::WhoLeaves(uint32_t table, const std::set<uint32
     const auto here = std::ranges::count_if(stay, [&](uint32_t o) { return Apart(node, o); });
     const auto all = std::ranges::count_if(
         apart_, [&](const NodePair& pair) { return pair.first == node || pair.second == node; });
-    const auto tables = std::ranges::count_if(
-        unheard_, [&](const auto& of_table) { return of_table.second.contains(node); });
-    return std::tuple(here, all, IsUnheard(table, node), tables, node);
+    const auto has_it = [&](const auto& of_table) { return of_table.second.contains(node); };
+    // Restricted hosts remove no mirror, but may tell which one, if one has to go.
+    return std::tuple(here, all, IsUnheard(table, node), std::ranges::count_if(unheard_, has_it),
+                      std::ranges::count_if(doubted_, has_it), node);
   };
   while (stay.size() > 1) {
     const uint32_t worst = *std::ranges::max_element(stay, {}, complaints);

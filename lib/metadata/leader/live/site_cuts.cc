@@ -55,50 +55,13 @@ std::set<uint32_t> TablesOfClient(const State& state, uint32_t client) {
   return tables;
 }
 
-}  // namespace
-
-std::map<std::string, std::string> CutOffSites(const State& state, const Sites& sites,
-                                               const BadLinks& links) {
-  std::set<SitePair> separated = SeparatedSites(state, sites, links);
-  if (separated.empty()) return {};
-  std::map<std::string, SiteCopies> copies = CopiesBySite(state.records(), sites);
-  std::map<std::string, int64_t> attachments;
-  for (const auto& [client, volume] : state.attachments_by_client()) {
-    ++attachments[SiteOfClient(state, sites, static_cast<uint32_t>(client))];
-  }
-  const auto unreached_by_clients = [&](const SitePair& cut) {
-    int64_t count = 0;
-    for (const auto& [client, nodes] : links.clients()) {
-      if (SiteOfClient(state, sites, client) == cut.second) continue;
-      count += std::ranges::count(nodes, cut.first, [&](uint32_t n) { return sites.OfNode(n); });
-    }
-    return count;
-  };
-  // A site that has left ranks lower for that alone, so the choice outlasts a change of the leader.
-  const auto dispensable = [&](const SitePair& cut) {
-    const std::string& site = cut.first;
-    return std::tuple(-int64_t{copies[site].only},
-                      std::ranges::count(separated, site, &SitePair::first),
-                      copies[site].current * 2 < copies[site].planned, unreached_by_clients(cut),
-                      -attachments[site], site);
-  };
-  std::map<std::string, std::string> cut_off;
-  while (!separated.empty()) {
-    const SitePair cut = *std::ranges::max_element(separated, {}, dispensable);
-    cut_off.insert(cut);
-    std::erase_if(separated, [&cut](const SitePair& ends) {
-      return ends.first == cut.first || ends.second == cut.first;
-    });
-  }
-  return cut_off;
-}
-
-ChainCompany CompanyOf(const State& state, const BadLinks& links, Instant now) {
+ChainCompany CompanyOfMembers(const State& state, const LiveView& live, Instant now) {
+  const BadLinks& links = live.bad_links();
   std::set<NodePair> apart = links.nodes();
   const std::map<uint32_t, std::set<uint32_t>> of_clients = links.clients();
   if (apart.empty() && of_clients.empty()) return {};
   const Sites sites(state.records());
-  const std::map<std::string, std::string> cut_off = CutOffSites(state, sites, links);
+  const std::map<std::string, std::string> cut_off = CutOffSites(state, sites, live);
   const auto is_ignored = [&](const std::string& site, uint32_t node, Instant since) {
     const std::string other = sites.OfNode(node);
     if (site == other || site.empty() || other.empty()) return false;
@@ -132,13 +95,54 @@ ChainCompany CompanyOf(const State& state, const BadLinks& links, Instant now) {
   return {std::move(apart), std::move(unheard), std::move(leaving)};
 }
 
-void AddDoubts(const State& state, const BadLinks& doubted, ChainCompany& company) {
-  for (const auto& [client, nodes] : doubted.clients()) {
+}  // namespace
+
+std::map<std::string, std::string> CutOffSites(const State& state, const Sites& sites,
+                                               const LiveView& live) {
+  std::set<SitePair> separated = SeparatedSites(state, sites, live.bad_links());
+  if (separated.empty()) return {};
+  std::map<std::string, SiteCopies> copies = CopiesBySite(state.records(), sites);
+  std::map<std::string, int64_t> attachments;
+  for (const auto& [client, volume] : state.attachments_by_client()) {
+    ++attachments[SiteOfClient(state, sites, static_cast<uint32_t>(client))];
+  }
+  const auto unreached_by_clients = [&](const SitePair& cut, const BadLinks& links) {
+    int64_t count = 0;
+    for (const auto& [client, nodes] : links.clients()) {
+      if (SiteOfClient(state, sites, client) == cut.second) continue;
+      count += std::ranges::count(nodes, cut.first, [&](uint32_t n) { return sites.OfNode(n); });
+    }
+    return count;
+  };
+  // A site that has left ranks lower for that alone, so the choice outlasts a change of the leader.
+  const auto dispensable = [&](const SitePair& cut) {
+    const std::string& site = cut.first;
+    return std::tuple(-int64_t{copies[site].only},
+                      std::ranges::count(separated, site, &SitePair::first),
+                      copies[site].current * 2 < copies[site].planned,
+                      unreached_by_clients(cut, live.bad_links()), -attachments[site],
+                      unreached_by_clients(cut, live.doubted_links()), site);
+  };
+  std::map<std::string, std::string> cut_off;
+  while (!separated.empty()) {
+    const SitePair cut = *std::ranges::max_element(separated, {}, dispensable);
+    cut_off.insert(cut);
+    std::erase_if(separated, [&cut](const SitePair& ends) {
+      return ends.first == cut.first || ends.second == cut.first;
+    });
+  }
+  return cut_off;
+}
+
+ChainCompany CompanyOf(const State& state, const LiveView& live, Instant now) {
+  ChainCompany company = CompanyOfMembers(state, live, now);
+  for (const auto& [client, nodes] : live.doubted_links().clients()) {
     if (nodes.size() * 2 > state.nodes().size()) continue;
     for (const uint32_t table : TablesOfClient(state, client)) {
       for (const uint32_t node : nodes) company.Doubt(table, node);
     }
   }
+  return company;
 }
 
 }  // namespace storpool::metadata
