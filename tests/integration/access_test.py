@@ -23,7 +23,7 @@ ROLES = {
         RelocatorStatus ServiceList SnapshotList SpaceList Status TaskList TemplateList
         VolumeDescribe VolumeInfo VolumeList VolumeStatus Watch TrafficList GovernorStatus
         SettingsList MaintenanceStatus MaintenanceList RecoverStatus SnapshotChanges
-        HostList ForgottenList TrashList SecurityStatus""",
+        HostList ForgottenList TrashList SecurityStatus ProjectList""",
     "operate": """AlarmClear Attach AttachReconnect Detach IscsiChange KeyValueChange Reassign
         SnapshotCreate VolumeCreate VolumeDelete VolumeFreeze VolumeRebase VolumeRevert
         VolumeUpdate AlarmAcknowledge VolumeUndelete TrashPurge""",
@@ -33,9 +33,10 @@ ROLES = {
         TokenList DiskScrub DiskAdd DiskRemove DiskLocate SettingsUpdate MaintenanceSet TrashConfirm
         HostUpdate HostRemove HostForget ClusterShutdown HostEnroll JoinTokenCreate StandbyStatus
         MaintenanceComplete ForgottenAdopt RollbackConfirm MetadataRescan Recover RecoverDiscard
-        SecretRotate AccessEncrypt DiskProtect""",
+        SecretRotate AccessEncrypt DiskProtect HostRevoke ProjectCreate ProjectUpdate ProjectDelete
+        ProjectAssign""",
 }
-BY_TICKET = {"MetadataJoin", "JoinTokenRedeem"}
+BY_TICKET = {"MetadataJoin", "JoinTokenRedeem", "RestrictedJoin"}
 CODE = grpc.StatusCode
 LIST_SERVICES = b"\x3a\x00"  # a request of reflection
 
