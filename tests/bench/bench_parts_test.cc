@@ -71,7 +71,7 @@ TEST(RowsTest, RowsAreSelectedByGroupOrWorkload) {
   EXPECT_EQ(CaseOf(tls.rows[1], tls.place)->Name(), "write-64k-qd4-r3-ext4");
   EXPECT_EQ(options->groups[1].rows.size(), 2u);
   EXPECT_EQ(options->bench.rounds, 7u);
-  EXPECT_EQ(ParseRowOptions({})->groups.back().name, "durable");
+  EXPECT_EQ(ParseRowOptions({})->groups.back().name, "at-rest");
   EXPECT_EQ(ParseRowOptions({"--against=/old"})->groups.front().name, "against");
   for (const char* bad : {"--row=", "--row=fast", "--row=nbd/read", "--row=nbd/read-12k-qd1",
                           "--row=index/read-1m-qd1", "--row=against",
