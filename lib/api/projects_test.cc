@@ -193,13 +193,15 @@ void NameEachObject(Message& part, const std::vector<std::string>& names,
 std::vector<std::string> Populate(Tenants& tenants, bool remain) {
   for (const std::string project : {"acme", "other"}) {
     for (const char* name : {"-v", "-w", "-trashed"}) {
-      tenants.Must("VolumeCreate", "size_bytes: 4096 name: '" + project + name + "'", project);
+      tenants.Must("VolumeCreate", absl::StrCat("size_bytes: 4096 name: '", project, name, "'"),
+                   project);
     }
     tenants.Must("SnapshotCreate",
                  absl::StrCat("volumes { volume: '", project, "-v' name: '", project, "-s' }"),
                  project);
     tenants.Must("IscsiChange", "commands { create_initiator { initiator: '" + project + "-i' } }");
-    tenants.Must("ProjectAssign", "project: '" + project + "' initiator: '" + project + "-i'");
+    tenants.Must("ProjectAssign",
+                 absl::StrCat("project: '", project, "' initiator: '", project, "-i'"));
   }
   tenants.Must("VolumeCreate", "name: 'plain' size_bytes: 4096 template_name: 't'");
   std::vector<std::string> names = {"other-i", "other-host", "other-template", "other"};

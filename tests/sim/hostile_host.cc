@@ -46,7 +46,7 @@ HostileHost::HostileHost(bool is_restricted)
   Wait(Duration::Seconds(5));
   reactor_ = cluster_.world().MakeReactor();
   network_ = cluster_.site().network.Attach(*reactor_, client().host());
-  local_.emplace(
+  local_ = std::make_unique<link::Local>(
       link::Local{*reactor_, pool_, entropy_, {}, {}, cluster_.site().KeyringOf(client().host())});
   local_->self.cluster = cluster_.site().cluster;
   local_->self.is_client = true;

@@ -70,7 +70,7 @@ class HostileHost final : private link::Connection::Handler {
   SeededEntropy entropy_{Random(1)};
   std::unique_ptr<env::ManualReactor> reactor_;
   std::unique_ptr<env::Network> network_;
-  std::optional<link::Local> local_;
+  std::unique_ptr<link::Local> local_;
   std::unique_ptr<link::Connection> connection_;
 };
 
