@@ -8,7 +8,7 @@ Messages and debuggers name the files and lines as they are in the tree.
 """
 
 # More would leave processors idle, and make the change of one file too dear.
-_FILES_MAX = 15
+_FILES_MAX = 30
 
 def _join(name, sources, suffix, print_file):
     """Returns what to compile. `print_file` is a command that prints $file."""
@@ -40,27 +40,26 @@ def joined_library(name, srcs, copts = [], **kwargs):
     )
 
 def joined_tests(name, tests, deps, srcs = []):
-    """GoogleTest programs that share their object files; each runs the tests of its own files.
+    """Tests that share one GoogleTest program; each runs the tests of its own files.
 
     Each file's unnamed namespace gets a name, so only the names of fixtures must be unique. A test
     that replaces a function of the program, such as operator new, needs a cc_test of its own.
 
     Args:
-      name: of the library with all tests.
-      tests: the attributes of each cc_test, by its name. Defaults: srcs NAME.cc, size small.
+      name: of the program with all tests.
+      tests: the attributes of each test, by its name. Defaults: srcs NAME.cc, size small.
       deps: of all tests.
       srcs: helpers of the tests.
     """
     files = {test: attributes.get("srcs", [test + ".cc"]) for test, attributes in tests.items()}
     sources = {file: None for of_test in files.values() for file in of_test}.keys()
     print_file = "sed \"s/^namespace {$$/namespace of_$$(basename $$file .cc) {/\" $$file"
-    native.cc_library(
+    native.cc_binary(
         name = name,
         testonly = True,
         srcs = srcs + _join(name, sources, "_test.cc", print_file),
         copts = _COPTS,
         deps = deps + ["//bazel:joined_main"],
-        alwayslink = True,
         visibility = ["//visibility:private"],
     )
     for test, attributes in tests.items():
@@ -68,4 +67,4 @@ def joined_tests(name, tests, deps, srcs = []):
         given.pop("srcs", None)
         names = [file.split("/")[-1] for file in files[test]]
         given["env"] = dict(given.get("env", {}), JOINED_TEST_FILES = " ".join(names))
-        native.cc_test(name = test, deps = [name], **given)
+        native.sh_test(name = test, srcs = [name], **given)

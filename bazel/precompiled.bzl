@@ -25,7 +25,7 @@ def _precompiled_header(ctx):
     if (ctx.var.get("precompiled") == "1" and toolchain.compiler == "compiler" and
         ctx.var["COMPILATION_MODE"] == "fastbuild"):
         ctx.actions.symlink(output = header, target_file = ctx.files.hdrs[0])
-        for suffix, flags in _variants(toolchain).items():
+        for suffix, flags in _variants(ctx, toolchain).items():
             outputs.append(_compile(ctx, toolchain, header, suffix, flags))
         ctx.actions.run_shell(
             mnemonic = "CppPrecompileDigest",
@@ -48,11 +48,14 @@ def _precompiled_header(ctx):
     )
     return [DefaultInfo(files = depset(outputs)), CcInfo(compilation_context = context)]
 
-def _variants(toolchain):
-    """After gcc 12, files below -O2 need a header of their own. gcc tries all in a directory."""
-    if any(["/12/include" in path for path in toolchain.built_in_include_directories]):
-        return {".gch": []}
-    return {".gch/default": [], ".gch/O1": ["-O1"]}
+def _variants(ctx, toolchain):
+    """-O0 needs a header of its own, and after gcc 12 so does -O1. gcc tries all in a directory."""
+    variants = {".gch/default": []}
+    if ctx.var.get("unoptimized") == "1":
+        variants[".gch/O0"] = ["-O0"]
+    if not any(["/12/include" in path for path in toolchain.built_in_include_directories]):
+        variants[".gch/O1"] = ["-O1"]
+    return variants
 
 def _compile(ctx, toolchain, header, suffix, flags):
     result = ctx.actions.declare_file(header.basename + suffix, sibling = header)
