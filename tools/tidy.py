@@ -37,7 +37,9 @@ INCLUDES = ["-iquote", ".", "-iquote", ".bazel/bin", "-isystem", ".bazel/bin/pro
 FIO_ENGINE, FIO = "bindings/fio/engine.c", WHEELS / "fio"
 FIO_OPTIONS = ["-std=gnu11", "-D_GNU_SOURCE", "-isystem", str(FIO), "-include", "config-host.h"]
 # The analyzer takes as long as all other checks together; the sanitizers look for the same defects.
-FAST = "--checks=-clang-analyzer-*"
+# The other check reads all headers of the system, for what the linker would report.
+FAST = "--checks=-clang-analyzer-*,-bugprone-forward-declaration-namespace"
+GROUP_FILES = 16  # Folders with fewer are checked together.
 PROGRAM = re.compile(r"\bint (main|LLVMFuzzerTestOneInput)\(")
 
 
@@ -108,26 +110,34 @@ def clang_tidy(unit: str, chosen: list[str]) -> tuple[bool, str]:
 
 
 def neighbours(units: list[str], chosen: list[str]) -> list[list[str]]:
-    """The C++ sources of each folder, its tests apart, the largest groups first."""
-    groups: dict[tuple[str, bool], list[str]] = {}
+    """The C++ sources of one folder or a few, tests apart, the largest groups first."""
+    alone = [unit for unit in units if unit not in chosen or not unit.endswith(".cc")
+             or PROGRAM.search((ROOT / unit).read_text())]
+    folders: dict[tuple[bool, str], list[str]] = {}
     for unit in units:
-        alone = (unit not in chosen or not unit.endswith(".cc")
-                 or PROGRAM.search((ROOT / unit).read_text()))
-        place = unit if alone else os.path.dirname(unit)
-        groups.setdefault((place, unit.endswith("_test.cc")), []).append(unit)
-    return sorted(groups.values(), key=len, reverse=True)
+        if unit not in alone:
+            folders.setdefault((unit.endswith("_test.cc"), os.path.dirname(unit)), []).append(unit)
+    groups: list[list[str]] = []
+    for _, files in sorted(folders.items()):
+        if groups and len(groups[-1]) + len(files) <= GROUP_FILES:
+            groups[-1] += files
+        else:
+            groups.append(files)
+    return sorted(groups, key=len, reverse=True) + [[unit] for unit in alone]
 
 
 def clang_tidy_all(units: list[str], chosen: list[str]) -> list[tuple[bool, str]]:
     """The result of each source. Most time goes into the headers that they share, so they are
-    read as one first. If that finds anything, if only a name used twice, each is read alone."""
-    if len(units) > 1:
-        with tempfile.NamedTemporaryFile("w", suffix=".cc") as joined:
-            joined.writelines((ROOT / unit).read_text() for unit in units)
-            joined.flush()
-            if clang_tidy(joined.name, [*chosen, joined.name])[0]:
-                return [(True, "")] * len(units)
-    return [clang_tidy(unit, chosen) for unit in units]
+    read as one first. If that finds anything, if only a name used twice, so is each half."""
+    if len(units) == 1:
+        return [clang_tidy(units[0], chosen)]
+    with tempfile.NamedTemporaryFile("w", suffix=".cc") as joined:
+        joined.writelines((ROOT / unit).read_text() for unit in units)
+        joined.flush()
+        if clang_tidy(joined.name, [*chosen, joined.name])[0]:
+            return [(True, "")] * len(units)
+    half = len(units) // 2
+    return clang_tidy_all(units[:half], chosen) + clang_tidy_all(units[half:], chosen)
 
 
 def report(name: str, result: tuple[bool, str]) -> bool:
