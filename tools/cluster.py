@@ -211,6 +211,7 @@ class Cluster:
         """Until condition() is true; an error names `what` and shows the last state."""
         end = time.monotonic() + timeout_s
         while True:
+            asked = time.monotonic()
             try:
                 if condition():
                     return
@@ -223,7 +224,8 @@ class Cluster:
                                        f"{process.popen.poll()}:\n{process.log_tail()}")
             if time.monotonic() > end:
                 raise TimeoutError(f"after {timeout_s} s still not: {what}. {last}")
-            time.sleep(poll_s)
+            # Most conditions start a program: on a busy machine, leave the processors to others.
+            time.sleep(min(max(poll_s, 3 * (time.monotonic() - asked)), 10 * poll_s))
 
     def wait_services(self):
         """Until metadata knows all running daemons and every disk of the running nodes: a node

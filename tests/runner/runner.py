@@ -12,6 +12,7 @@ import runpy
 import socket
 import struct
 import sys
+import time
 import unittest
 import xml.etree.ElementTree as ET
 from pathlib import Path
@@ -59,6 +60,14 @@ def cases_of(suite):
 
 class Result(unittest.TextTestResult):
     passed = ()
+
+    def startTest(self, test):
+        self.began = time.monotonic()
+        super().startTest(test)
+
+    def stopTest(self, test):
+        super().stopTest(test)
+        self.stream.writeln(f"{time.monotonic() - self.began:.0f} s: {name_of(test)}")
 
     def addSuccess(self, test):
         super().addSuccess(test)
