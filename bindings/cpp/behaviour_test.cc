@@ -66,9 +66,10 @@ class BehaviourTest : public ApplianceFixture, public testing::WithParamInterfac
     }
   }
 
-  // The two kinds run at the same time, in sandboxes that may give them the same process ID.
+  // Shards run at the same time and may have the same process ID, but their folders differ.
+  const size_t draw_ = std::hash<std::string>()(Path(""));
   const std::string network_ =
-      (IsClustered() ? "127.58." : "127.59.") + std::to_string(getpid() % 256) + ".";
+      "127." + std::to_string(128 + draw_ % 127) + "." + std::to_string(draw_ / 127 % 256) + ".";
   std::optional<Appliance> partner_;
 };
 

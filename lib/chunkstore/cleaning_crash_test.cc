@@ -216,7 +216,12 @@ class CleaningCrashTest : public testing::Test {
   std::optional<IndexLimits> limits_;
 };
 
-TEST_F(CleaningCrashTest, AtEveryDeviceOperation) {
+// The parameter is the number of crashes.
+class FullDiskCrashTest : public CleaningCrashTest, public testing::WithParamInterface<uint64_t> {};
+INSTANTIATE_TEST_SUITE_P(Short, FullDiskCrashTest, testing::Values(110));
+INSTANTIATE_TEST_SUITE_P(Long, FullDiskCrashTest, testing::Values(330));
+
+TEST_P(FullDiskCrashTest, AtEveryDeviceOperation) {
   StoreLife life(&disk_, pool_);
   ASSERT_TRUE(life.Open(limits_).ok());
   const uint64_t usable = life.store().usage().usable_bytes;
@@ -228,7 +233,7 @@ TEST_F(CleaningCrashTest, AtEveryDeviceOperation) {
     ledger.Commit(life, 4);
   }
   const uint64_t reads = life.device().counters().reads;
-  WorkAndDie(life, ledger, 330);
+  WorkAndDie(life, ledger, GetParam());
   EXPECT_GT(died_in_recovery_, deaths_ / 4);
   EXPECT_GT(life.device().counters().reads, reads) << "nothing was cleaned";
   EXPECT_GT(life.device().counters().discards, 0u);

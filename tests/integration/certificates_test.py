@@ -9,6 +9,7 @@ import urllib.request
 
 from tests.integration.fixture import (
     RunningCluster,
+    only_if_long,
     programs,
     restart,
     wait_for_line,
@@ -107,6 +108,7 @@ class CertificatesTest(unittest.TestCase):
             self.guest_asks(same_machine)
         self.assertIn("healthy", cluster.ctl(same_machine, "status"))  # Members need no name.
 
+    @only_if_long
     def test_the_operators_own(self):
         cluster = self.cluster
         own, later = (os.path.join(cluster.folder, name) for name in ("own", "later"))

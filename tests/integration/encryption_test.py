@@ -5,7 +5,14 @@ import unittest
 import nbd
 
 from tests.integration.capture import Capture
-from tests.integration.fixture import MIB, VOLUME, RunningCluster, restart, wait_for_line
+from tests.integration.fixture import (
+    MIB,
+    VOLUME,
+    RunningCluster,
+    only_if_long,
+    restart,
+    wait_for_line,
+)
 from tests.integration.load import Load
 
 MARKER = b"a guest's secret"
@@ -40,6 +47,7 @@ class EncryptionTest(unittest.TestCase):
                 cluster.wait("they are back", lambda: cluster.status()["unencryptedConnections"])
             cluster.wait("the client has followed", lambda: self.is_on_the_wire(cluster))
 
+    @only_if_long
     def test_in_two_rounds(self):
         with RunningCluster(size_mib=64) as cluster:
             with Load(cluster, self):

@@ -21,6 +21,11 @@ MIB = 1 << 20
 LONG = bool(os.environ.get("STORPOOL_TEST_LONG"))  # ./test.sh --all: repeat more rounds
 
 
+def only_if_long(test):
+    """Leaves a test to ./test.sh --all. Another test of the same feature must run by default."""
+    return test if LONG else None
+
+
 def programs():
     return {name: os.path.abspath(path) for name, path in PROGRAMS.items()}
 

@@ -4,7 +4,7 @@ import shutil
 import unittest
 
 from tests.integration.aging import AgedCluster
-from tests.integration.fixture import MIB, VOLUME, RunningCluster, wait_for_writes
+from tests.integration.fixture import MIB, VOLUME, RunningCluster, only_if_long, wait_for_writes
 from tests.integration.load import Load
 from tests.integration.offline import qemu_io, storpool_disk
 from tools.cluster import CommandFailed
@@ -147,6 +147,7 @@ class HybridTest(unittest.TestCase):
             shutil.copy(flash + ".away", flash)
             self.assertIn("overwrote", cluster.ctl(f"disk erase {flash}"))
 
+    @only_if_long
     def test_a_move_is_cancelled_under_load(self):
         with AgedCluster(size_mib=256) as cluster:
             hard = [add_hard_disk(cluster, node) for node in (1, 2)]

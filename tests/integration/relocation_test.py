@@ -4,8 +4,15 @@ import time
 import unittest
 
 from tests.chaos.time_limits import report_time
-from tests.integration.fixture import (LONG, VOLUME, RunningCluster, in_background, pause,
-                                       wait_for_writes)
+from tests.integration.fixture import (
+    LONG,
+    VOLUME,
+    RunningCluster,
+    in_background,
+    only_if_long,
+    pause,
+    wait_for_writes,
+)
 from tests.integration.stamps import StampWriter
 
 VOLUMES = 1000
@@ -65,7 +72,7 @@ class RelocationTest(unittest.TestCase):
                 self.assertEqual(cluster.nodes[number].stop(), 0)
             self.assertEqual(load.writer.verify(), [])
 
-    if LONG:  # The next two tests also move chains to other groups.
+    if LONG:  # The next test also moves chains to other groups.
         def test_another_group_under_load(self):
             with RunningCluster(size_mib=64, replication=2, nodes=4) as cluster:
                 load = Load(cluster, blocks=4096, seed=22)
@@ -104,6 +111,7 @@ class RelocationTest(unittest.TestCase):
             self.assertGreater(sum(reads[n] for n in (301, 401)), 0)
             self.assertEqual(sum(reads[n] for n in (101, 201)), 0)
 
+    @only_if_long
     def test_moves_between_the_disks_of_one_node(self):
         with RunningCluster(size_mib=64, disk_size="512M", disks_per_node=2) as cluster:
             hdd, ssd = (101, 201, 301), (102, 202, 302)
@@ -121,6 +129,7 @@ class RelocationTest(unittest.TestCase):
                        sum(disks(cluster)[n]["chains"] for n in hdd) == 256)
             load.end(self)
 
+    @only_if_long
     def test_a_volume_moves_to_another_template(self):
         with RunningCluster(size_mib=96, nodes=4) as cluster:
             group(cluster, "right", 301, 401)

@@ -5,8 +5,15 @@ import unittest
 
 import nbd
 
-from tests.integration.fixture import (LONG, VOLUME, RunningCluster, in_background, pause,
-                                       wait_for_writes)
+from tests.integration.fixture import (
+    LONG,
+    VOLUME,
+    RunningCluster,
+    in_background,
+    only_if_long,
+    pause,
+    wait_for_writes,
+)
 from tests.integration.stamps import StampWriter
 
 CLIENT_KILLS = 3 if LONG else 1
@@ -30,6 +37,7 @@ class RestartTest(unittest.TestCase):
             self.assertGreaterEqual(writer.reconnects, CLIENT_KILLS)
             self.assertEqual(writer.verify(), [])
 
+    @only_if_long
     def test_client_returns_to_a_volume_of_many_snapshots(self):
         with RunningCluster(size_mib=64) as cluster:
             for snapshot in range(70):

@@ -14,7 +14,14 @@ import urllib.request
 
 import nbd
 
-from tests.integration.fixture import VOLUME, RunningCluster, in_background, programs, restart
+from tests.integration.fixture import (
+    VOLUME,
+    RunningCluster,
+    in_background,
+    only_if_long,
+    programs,
+    restart,
+)
 from tests.integration.local_site import etcd_admits
 from tests.integration.own_authority import make_authority
 from tests.integration.stamps import StampWriter
@@ -176,6 +183,7 @@ class RotationTest(unittest.TestCase):
                      self.first.directory + "/metadata/cluster"):
             self.assertNotIn(old_secret, pathlib.Path(path).read_text())
 
+    @only_if_long
     def test_twice_with_encrypted_connections_a_restart_and_a_host_that_is_left_behind(self):
         late = self.hosts[1]
         late.start("join", self.join_token, *late.words)

@@ -1,8 +1,8 @@
 """For each state of states.py, `explain` names cause, remedy and what ends it; Prometheus raises
 its alerts; and a newcomer who does what it says comes to health, with all alerts ended.
 
-Arguments: names of states; without any, all of them, in some processes side by side. Those in
-VARIANTS are left to ./test.sh --all."""
+Arguments: names of states. Without any, those of SAMPLES, and with ./test.sh --all every state, in
+some processes side by side."""
 
 import contextlib
 import os
@@ -20,10 +20,9 @@ from tests.monitoring.states import CHUNKS, STATES, Scene
 from tools.cluster import Cluster, free_port
 
 HOSTS = ["metadata", "node1", "node2", "node3", "client1"]
-SIDE_BY_SIDE = 3
-# Another cause of the same finding, or an earlier stage of another state.
-VARIANTS = {"node_stopped", "client_cut_from_a_node", "no_room_for_a_mirror", "file_system_fills",
-            "disks_fill"}
+SIDE_BY_SIDE = 3 if LONG else 2
+SAMPLES = {"node_killed", "client_killed", "node_deaf_on_one_side", "disk_ejected", "disk_silent",
+           "block_lost_on_all_mirrors", "drain_blocked", "maintenance_overrun"}
 
 
 class SmallCluster(hosted_cluster.HostedCluster):
@@ -129,7 +128,7 @@ def play_all():
     told = set(re.findall(r"`([a-z-]+)`", text_of("docs/operations/troubleshooting.md")))
     assert {state.kind for state in STATES} <= told
     names = [state.make.__name__ for state in STATES]
-    names = [name for name in names if LONG or name not in VARIANTS]
+    names = [name for name in names if LONG or name in SAMPLES]
     parts = [subprocess.Popen([sys.executable, sys.argv[0], *names[i::SIDE_BY_SIDE]])
              for i in range(SIDE_BY_SIDE)]
     assert [part.wait() for part in parts] == [0] * SIDE_BY_SIDE

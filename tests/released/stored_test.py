@@ -161,7 +161,7 @@ class StoredTest(unittest.TestCase):
                 self.assert_whole(cluster, stored)
 
     def test_disks_of_a_cluster_that_was_stopped(self):
-        self.each_release("stopped_in_order")
+        self.each_release("stopped_in_order", chosen=releases.REPEATED)
 
     def test_disks_of_a_cluster_that_was_killed_under_writes(self):
         self.each_release("killed_under_writes")
@@ -173,7 +173,8 @@ class StoredTest(unittest.TestCase):
         self.each_release("locked_with_iscsi", without=releases.FIRST)
 
     def test_backup_with_tokens_and_iscsi_settings(self):
-        self.each_release("locked_with_iscsi", restored=True, without=releases.FIRST)
+        self.each_release("locked_with_iscsi", restored=True, without=releases.FIRST,
+                          chosen=releases.REPEATED)
 
     def test_metadata_in_etcd(self):
         self.each_release("metadata_in_etcd", without=releases.FIRST)

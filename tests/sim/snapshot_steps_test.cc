@@ -167,7 +167,7 @@ void DieAtEveryStep(const char* who, Victim victim, uint64_t seed) {
     ASSERT_LT(seed, last) << "no snapshot has " << kStepsMin << " steps";
   }
   const bool all = std::getenv("SNAPSHOT_STEPS") != nullptr;
-  const uint64_t runs_max = IsLongTest() ? 30 : 12;
+  const uint64_t runs_max = IsLongTest() ? 30 : 6;
   const uint64_t stride = all ? 1 : (steps + runs_max - 1) / runs_max;
   uint64_t runs = 0;
   SnapshotCounts sum;

@@ -1,6 +1,7 @@
 #!/bin/bash
-# The Debian packages hold what they should, and making them again gives the same bytes. Arguments:
-# the script that makes them, the release. (tests/packages installs them on a fresh machine.)
+# The Debian packages hold what they should. With ./test.sh --all, lintian also accepts them, and
+# making them again gives the same bytes. Arguments: the script that makes them, the release.
+# (tests/packages installs them on a fresh machine.)
 set -uo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
@@ -23,10 +24,7 @@ holds() {
 }
 
 make=$1 version=$2
-for out in a b; do
-  "$make" --system-libraries --out="$folder/$out" >/dev/null || fail "it ends with $?"
-done
-diff -r "$folder/a" "$folder/b" || fail "the same sources make other packages"
+"$make" --system-libraries --out="$folder/a" >/dev/null || fail "it ends with $?"
 
 units=usr/lib/systemd/system
 holds storpool etc/storpool.conf usr/bin/storpool{,ctl,_confget,_disk,_metadata,_node,_client} \
@@ -56,5 +54,9 @@ for library in libgrpc++ librocksdb libaio libstdc++; do
   dpkg-deb -f "$folder/a/storpool_$version"_*.deb Depends | grep -qF "$library" ||
     fail "storpool does not depend on $library"
 done
-lintian --allow-root --fail-on error --tag-display-limit 0 "$folder"/a/*.deb || fail "lintian"
+if [[ -n ${STORPOOL_TEST_LONG:-} ]]; then
+  lintian --allow-root --fail-on error --tag-display-limit 0 "$folder"/a/*.deb || fail "lintian"
+  "$make" --system-libraries --out="$folder/b" >/dev/null || fail "it ends with $?"
+  diff -r "$folder/a" "$folder/b" || fail "the same sources make other packages"
+fi
 exit $failed
