@@ -18,6 +18,9 @@ Installs missing Debian packages and runs the tests. Without options it runs the
   tsan      the thread sanitizer on a node and a client with several reactors each
   canary    the sanitizers, compiler warnings and linters must each report a planted defect
 
+The sanitizers need two more builds. To end within an hour, the script skips them if the phases
+before took over 30 minutes, as a first build on two cores does. The next run then includes them.
+
   --changed [BASE]  lint, and the unit and cluster tests that depend on files changed since BASE
                     (default: main), committed or not. Tests beside the changed files run first;
                     the run ends after the first phase of tests that fails.
@@ -57,18 +60,23 @@ if [[ $tier == changed ]] && ! git rev-parse --quiet --verify "$base^{commit}" >
 fi
 
 groups=(build volume test)
-[[ $tier == quick || $tier == changed ]] || groups+=(sanitize tidy)
+[[ $tier == quick || $tier == changed ]] || groups+=(tidy)
 tools/install.sh "${groups[@]}" || exit 2
 tools/wheels.sh || echo "test.sh: without these packages tests/compat and tidy fail" >&2
 tools/build_cache.py || exit 2
+
 # Warnings are errors only with the compilers of Debian 12, which CI uses.
-mkdir -p .cache
-{
-  clang=$(command -v clang-16 || command -v clang-19 || command -v clang) &&
-    echo "build:llvm --repo_env=CC=$clang"
-  [[ $(gcc -dumpversion) == 12 ]] ||
-    echo "build:strict --per_file_copt=.*,-tests/canary@-Wno-error"
-} >.cache/compilers.bazelrc
+describe_compilers() {
+  local clang
+  mkdir -p .cache
+  {
+    clang=$(command -v clang-16 || command -v clang-19 || command -v clang) &&
+      echo "build:llvm --repo_env=CC=$clang"
+    [[ $(gcc -dumpversion) == 12 ]] ||
+      echo "build:strict --per_file_copt=.*,-tests/canary@-Wno-error"
+  } >.cache/compilers.bazelrc
+}
+describe_compilers
 
 scratch=$(mktemp -d)
 stop() {
@@ -80,7 +88,6 @@ stop() {
 trap stop EXIT
 
 flags=(--keep_going --test_output=summary --test_summary=none)
-startup=()
 canary_flags=
 if [[ ! -t 1 ]]; then
   flags+=(--curses=no --color=no --show_progress_rate_limit=5 --show_timestamps=false)
@@ -104,7 +111,7 @@ phase() {
   shift
   echo
   echo "=== $name: bazel test $*"
-  bazel "${startup[@]}" test "${flags[@]}" --build_event_json_file="$events" "$@"
+  bazel test "${flags[@]}" --build_event_json_file="$events" "$@"
   status=$?
   ((status != 8)) || exit 130  # interrupted
   result=$(tools/bazel_results.py "$events" 60)
@@ -213,7 +220,8 @@ sanitized=("${sanitized_always[@]}")
 unsanitized=-nosan,-fuzz,-slow,-slow_san
 tsan=(--config=tsan_fast //tests/threads/...)
 canaries=()
-tidy="tools/tidy.py --unreleased"
+embed=()
+tidy=(tools/tidy.py --unreleased)
 if [[ $tier == all ]]; then
   flags+=(--test_env=STORPOOL_TEST_LONG=1)
   gcc=(--config=strict)
@@ -224,7 +232,8 @@ if [[ $tier == all ]]; then
   mapfile -t threaded < <(threaded_targets)
   tsan=(--config=tsan //tests/threads/... "${threaded[@]}")
   canaries=(--all)
-  tidy=tools/tidy.py
+  embed=(--whole)
+  tidy=(tools/tidy.py)
 fi
 
 run_changed() {
@@ -247,33 +256,32 @@ compile_apart() {
     echo "ok   every file compiles by itself"
 }
 
+run_sanitizers() {
+  local options=(--symlink_prefix=/ --build_tests_only)
+  tools/install.sh sanitize || exit 2
+  describe_compilers
+  phase san "${options[@]}" --config=san --test_tag_filters="$unsanitized" -- "${sanitized[@]}"
+  phase tsan "${options[@]}" --test_tag_filters=-nosan "${tsan[@]}"
+}
+
 run_full() {
-  local second_bazel build san
+  # tidy needs the generated headers in .bazel/bin. The next phase reports what fails to build.
+  bazel build "${gcc[@]}" --keep_going //proto/... //third_party/... &>/dev/null
+  begin tidy "${tidy[@]}"
   run_unit
-  # A Bazel server runs one command at a time, so the sanitizers use another output base.
-  second_bazel=(--batch --output_base="$(bazel info output_base 2>/dev/null)/sanitized")
-  san=(--config=san --symlink_prefix=/ --build_tests_only --test_tag_filters="$unsanitized"
-    -- "${sanitized[@]}")
-  tsan=(--symlink_prefix=/ --build_tests_only --test_tag_filters=-nosan "${tsan[@]}")
-  build="bazel ${second_bazel[*]@Q} build --keep_going"
-  # tidy needs the generated headers in .bazel/bin. The later phases report what fails to build.
-  begin tidy bash -c "$tidy; status=\$?
-    { $build ${san[*]@Q}; $build ${tsan[*]@Q}; } &>/dev/null; exit \$status"
   run_cluster
-  if [[ $tier == all ]]; then
-    checks embed tests/workspace/build.sh --whole
-  else
-    checks embed tests/workspace/build.sh
-  fi
+  checks embed tests/workspace/build.sh "${embed[@]}"
   finish tidy  # before .bazel/bin points to another compiler's output
-  startup=("${second_bazel[@]}")
-  phase san "${san[@]}"
-  phase tsan "${tsan[@]}"
-  startup=()
   if [[ $tier == all ]]; then
+    run_sanitizers
     phase timed "${gcc[@]}" --config=timed //...
     checks apart compile_apart
     phase fuzz --config=fuzz --build_tests_only --test_tag_filters=fuzz //lib/...
+  elif ((SECONDS <= 30 * 60)); then
+    run_sanitizers
+    canaries=(--sanitizers)
+  else
+    summary+=("SKIPPED san, tsan: $((SECONDS / 60)) minutes have passed; run ./test.sh again")
   fi
   CANARY_FLAGS=$canary_flags checks canary tests/canary/run.sh "${canaries[@]}"
 }
