@@ -37,8 +37,7 @@ INCLUDES = ["-iquote", ".", "-iquote", ".bazel/bin", "-isystem", ".bazel/bin/pro
 FIO_ENGINE, FIO = "bindings/fio/engine.c", WHEELS / "fio"
 FIO_OPTIONS = ["-std=gnu11", "-D_GNU_SOURCE", "-isystem", str(FIO), "-include", "config-host.h"]
 # The analyzer takes as long as all other checks together; the sanitizers look for the same defects.
-# The other check reads all headers of the system, for what the linker would report.
-FAST = "--checks=-clang-analyzer-*,-bugprone-forward-declaration-namespace"
+FAST = "--checks=-clang-analyzer-*"
 GROUP_FILES = 16  # Folders with fewer are checked together.
 PROGRAM = re.compile(r"\bint (main|LLVMFuzzerTestOneInput)\(")
 
