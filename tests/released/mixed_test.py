@@ -11,14 +11,7 @@ from pathlib import Path
 
 import nbd
 
-from tests.integration.fixture import (
-    MIB,
-    VOLUME,
-    RunningCluster,
-    only_if_long,
-    programs,
-    wait_for_writes,
-)
+from tests.integration.fixture import MIB, VOLUME, RunningCluster, programs, wait_for_writes
 from tests.integration.load import Load
 from tests.released import interface, releases
 from tools.cluster import Cluster, CommandFailed, Process
@@ -127,7 +120,7 @@ class MixedTest(unittest.TestCase):
             cluster.wait_healthy()
 
     def test_mirrors_of_two_releases(self):
-        self.with_each_release(self.resync_both_ways, {"node1"}, nodes=2,
+        self.with_each_release(self.resync_both_ways, {"node1"}, releases.ALL, nodes=2,
                                replication=2)
 
     def test_mirrors_of_two_releases_with_released_metadata_and_client(self):
@@ -230,7 +223,6 @@ class MixedTest(unittest.TestCase):
     def test_released_storpoolctl(self):
         self.with_each_release(self.answers_of_released_storpoolctl, set(), disk_size="256M")
 
-    @only_if_long
     def test_storpoolctl_with_released_metadata(self):
         self.with_each_release(self.answers_of_released_metadata, {"metadata"}, disk_size="256M")
 
