@@ -128,6 +128,7 @@ def play_all():
     told = set(re.findall(r"`([a-z-]+)`", text_of("docs/operations/troubleshooting.md")))
     assert {state.kind for state in STATES} <= told
     names = [state.make.__name__ for state in STATES]
+    assert SAMPLES.issubset(names)
     names = [name for name in names if LONG or name in SAMPLES]
     parts = [subprocess.Popen([sys.executable, sys.argv[0], *names[i::SIDE_BY_SIDE]])
              for i in range(SIDE_BY_SIDE)]
