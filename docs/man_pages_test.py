@@ -47,6 +47,11 @@ ABOUT = {
         "Writes a backup to a new sparse file. "
         "With \\-\\-partial it saves what is left of a damaged backup, lists the missing ranges, "
         "and exits with 3 if there are any."),
+    "storpool_pod": (
+        "runs a host of a libstorpool cluster in a Kubernetes pod",
+        "The Helm chart starts it. It creates or joins the cluster, supervises the daemons, and "
+        "keeps the chart's Secrets. After SIGTERM a storage host goes on serving until the cluster "
+        "can spare it."),
     "storpool_csi": (
         "volumes of a libstorpool cluster for Kubernetes",
         "A Container Storage Interface (CSI) driver. The controller creates and attaches "

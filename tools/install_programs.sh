@@ -8,9 +8,9 @@ usage() {
 Usage: bazel run //:install -- [--prefix=/usr/local] [--destdir=FOLDER] [--remove]
 
 Installs storpoolctl (also as storpool), storpool_confget (also as storpool_confshow),
-storpool_disk, the daemons storpool_metadata, storpool_node, storpool_client, storpool_bridge and
-storpool_csi, their manual pages, completion for bash and zsh, units for systemd, manifests for
-Kubernetes, and share/storpool/storpool.conf, to be copied to /etc; libstorpool.so and
+storpool_disk, the daemons storpool_metadata, storpool_node, storpool_client, storpool_bridge,
+storpool_csi and storpool_pod, their manual pages, completion for bash and zsh, units for systemd,
+manifests for Kubernetes, and share/storpool/storpool.conf, to be copied to /etc; libstorpool.so and
 libstorpool_appliance.so with their C and C++ headers and files for CMake and pkg-config; and the
 .proto files of the API.
 
@@ -91,8 +91,10 @@ for daemon in metadata node client bridge; do
   file 644 "docs/man/storpool_$daemon.8" "share/man/man8/storpool_$daemon.8"
   naming_prefix "daemons/system/storpool_$daemon.service" "$units/storpool_$daemon.service"
 done
-file 755 daemons/csi/storpool_csi bin/storpool_csi
-file 644 docs/man/storpool_csi.8 share/man/man8/storpool_csi.8
+for daemon in csi pod; do
+  file 755 "daemons/$daemon/storpool_$daemon" "bin/storpool_$daemon"
+  file 644 "docs/man/storpool_$daemon.8" "share/man/man8/storpool_$daemon.8"
+done
 for manifest in daemons/csi/{kubernetes/*.yaml,chart/*.*,chart/templates/*}; do
   file 644 "$manifest" "share/storpool/${manifest#daemons/csi/}"
 done
@@ -134,5 +136,5 @@ if [[ -n $remove ]]; then
 else
   echo "installed below $to: storpoolctl (also storpool), storpool_confget, storpool_confshow," \
     "storpool_disk, storpool_metadata, storpool_node, storpool_client, storpool_bridge," \
-    "storpool_csi, libstorpool"
+    "storpool_csi, storpool_pod, libstorpool"
 fi

@@ -16,7 +16,7 @@ cd / || exit 1
 for program in storpoolctl storpool; do
   "$at/bin/$program" --help >/dev/null || fail "$program --help ends with $?"
 done
-for program in storpool_metadata storpool_node storpool_client storpool_bridge storpool_csi; do
+for program in storpool_{metadata,node,client,bridge,csi,pod}; do
   [[ $("$at/bin/$program" --version) == "$program $2" ]] || fail "$program is not release $2"
 done
 for program in {bin,sbin}/storpool_conf{get,show}; do

@@ -1,6 +1,6 @@
-"""Makes the image of storpool_csi, without a network or a container engine.
+"""Makes the image of the Helm chart, without a network or a container engine.
 
-It has the program of our package, and those that it runs and their libraries from the packages of
+It has the programs of our package, and those that they run and their libraries from the packages of
 this machine. The same files give the same image, byte for byte. The archive is read by ctr, podman,
 docker and skopeo.
 """
@@ -11,14 +11,20 @@ import io
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tarfile
 import tempfile
 
 PROGRAM = "/usr/bin/storpool_csi"
-TOOLS = {"util-linux": ["blkid"], "e2fsprogs": ["e2fsck", "mke2fs", "resize2fs"],
-         "xfsprogs": ["mkfs.xfs", "xfs_growfs"]}
+OWN = ("storpool_csi", "storpool_pod", "storpool_metadata", "storpool_node", "storpool_client",
+       "storpool_disk", "storpoolctl")
+TOOLS = {"util-linux": ["blkdiscard", "blkid", "wipefs"],
+         "e2fsprogs": ["e2fsck", "mke2fs", "resize2fs"],
+         "xfsprogs": ["mkfs.xfs", "xfs_growfs"], "etcd-server": ["etcd"], "kmod": ["modprobe"],
+         "smartmontools": ["smartctl"]}
+CURL = "libcurl.so.4"  # loaded at run time, so ldd does not list it
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
 
@@ -26,16 +32,20 @@ def said_by(*words: str) -> str:
     return subprocess.run(words, stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
 
 
-def files_for(program: str) -> dict[str, str]:
-    """Where each file of the image is here."""
-    files = {PROGRAM: program}
+def files_for(programs: dict[str, str]) -> dict[str, str]:
+    """Where each file of the image is here. `programs` has the paths of our own, by name."""
+    files = {f"/usr/bin/{name}": path for name, path in programs.items()}
     for package, names in TOOLS.items():
         for name in names:
-            found = list(filter(os.path.exists, (f"/usr/sbin/{name}", f"/sbin/{name}")))
+            found = shutil.which(name, path="/usr/sbin:/sbin:/usr/bin")
             if not found:
                 raise FileNotFoundError(f"{name} is missing: apt-get install {package}")
-            files[f"/usr/sbin/{name}"] = found[0]
-    libraries = set(re.findall(r"(/\S+) \(0x", said_by("ldd", *files.values())))
+            files[f"/usr/sbin/{name}"] = found
+    curl = re.findall(rf"=> (\S+/{CURL})\b", said_by("/sbin/ldconfig", "--print-cache"))[:1]
+    if not curl:
+        raise FileNotFoundError(f"{CURL} is missing: apt-get install curl")
+    needed = said_by("ldd", *curl, *files.values())
+    libraries = {*curl, *re.findall(r"(/\S+) \(0x", needed)}
     files |= {path: path for path in (*libraries, "/etc/mke2fs.conf")}
     owners = said_by("dpkg-query", "--search",
                      *(f"*/{os.path.basename(path)}" for path in libraries))
@@ -114,7 +124,7 @@ def main() -> None:
     try:
         with tempfile.TemporaryDirectory() as folder:
             said_by("dpkg-deb", "--extract", options.package, folder)
-            files = files_for(folder + PROGRAM)
+            files = files_for({name: f"{folder}/usr/bin/{name}" for name in OWN})
             notices = glob.glob(f"{folder}/usr/share/doc/storpool/*")
             layer = layer_of(files | {path.removeprefix(folder): path for path in notices})
         version = said_by("dpkg-deb", "--field", options.package, "Version")

@@ -29,6 +29,9 @@ ABSL_FLAG(bool, probe, false,
           "probes");
 ABSL_FLAG(std::string, metadata, std::string(storpool::embed::kMetadataAddress),
           "controller: address of the metadata daemon, HOST:PORT[,HOST:PORT...]: tried in turn");
+ABSL_FLAG(std::string, metadata_file, "",
+          "controller: file with those addresses, in place of --metadata; it may change at any "
+          "time");
 ABSL_FLAG(std::string, token_file, "",
           "controller: file with the token from 'storpoolctl token NAME create role operate'");
 ABSL_FLAG(std::string, authority, "",
@@ -66,8 +69,15 @@ absl::StatusOr<std::unique_ptr<Cluster>> ClusterOfFlags() {
       embed::CheckGiven(absl::GetFlag(FLAGS_authority), kProgram, "--authority=FILE"));
   SP_RETURN_IF_ERROR(embed::CheckGiven(instance, kProgram, "--instance=NAME"));
   SP_RETURN_IF_ERROR(model::ValidateTag(kInstanceTag, instance, true));
-  const std::vector<std::string> addresses = embed::SplitAddresses(absl::GetFlag(FLAGS_metadata));
-  if (addresses.empty()) return absl::InvalidArgumentError("--metadata names no address");
+  const std::string path = absl::GetFlag(FLAGS_metadata_file);
+  const auto addresses = [path, fixed = absl::GetFlag(FLAGS_metadata)] {
+    std::ifstream file(path);
+    return embed::SplitAddresses(
+        path.empty() ? fixed : std::string(std::istreambuf_iterator<char>(file), {}));
+  };
+  if (addresses().empty()) {
+    return absl::InvalidArgumentError((path.empty() ? "--metadata" : path) + " names no address");
+  }
   rpc::Key key;
   key.word = rpc::ReadToken(key.token_path = token_file);
   if (key.word.empty()) {

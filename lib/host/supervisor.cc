@@ -36,7 +36,7 @@ constexpr uint32_t kClientCapabilities = 1u << CAP_SYS_ADMIN | 1u << CAP_SYS_RES
 constexpr std::chrono::seconds kRestartDelay{3};
 constexpr Duration kStopTimeout = Duration::Seconds(60);
 
-std::atomic<bool> is_signalled = false;
+std::atomic<bool> has_signal = false;
 
 // As under systemd, the daemons take their settings from the files alone.
 std::vector<std::string> DaemonEnvironment() {
@@ -111,6 +111,13 @@ std::optional<std::string> Supervisor::RunAsNode(const std::vector<std::string>&
   return result.ok() ? std::optional(result->output) : std::nullopt;
 }
 
+void Supervisor::CatchSignals() {
+  for (const int number : {SIGINT, SIGTERM}) std::signal(number, [](int) { has_signal = true; });
+  std::signal(SIGPIPE, SIG_IGN);  // the daemons outlive the reader of this program's output
+}
+
+bool Supervisor::is_signalled() { return has_signal; }
+
 absl::Status Supervisor::Start(const HostConfig& config) {
   auto lock = TryLockDaemons(layout_);
   if (!lock.ok() || *lock == nullptr) return lock.status();
@@ -119,8 +126,7 @@ absl::Status Supervisor::Start(const HostConfig& config) {
     SP_RETURN_IF_ERROR(MakeOpenDirectory(kRun));
     SP_RETURN_IF_ERROR(layout_.Give(kRun));
   }
-  for (const int number : {SIGINT, SIGTERM}) std::signal(number, [](int) { is_signalled = true; });
-  std::signal(SIGPIPE, SIG_IGN);  // the daemons outlive the reader of this program's output
+  CatchSignals();
   if (config.runs_metadata()) children_.push_back({kMetadataProgram, kMetadataCapabilities});
   if (!config.disks.empty()) children_.push_back({kNodeProgram});
   children_.push_back({kClientProgram, kClientCapabilities});
@@ -171,19 +177,22 @@ void Supervisor::Poll(Child& child) {
 }
 
 absl::Status Supervisor::Check() {
-  if (is_signalled) return absl::CancelledError("interrupted");
+  if (is_signalled()) return absl::CancelledError("interrupted");
   for (Child& child : children_) {
     Poll(child);
     // The first start may meet the dying daemons of an interrupted command.
     if (!child.has_ended && child.failures < 2) continue;
+    if (!options_.logs_to_files) {
+      return absl::FailedPreconditionError(child.program + " does not run; see its log above");
+    }
     return absl::FailedPreconditionError(absl::StrCat(
         child.program, " does not run: ", LastLineOf(LogOf(child)), " (see ", LogOf(child), ")"));
   }
   return absl::OkStatus();
 }
 
-bool Supervisor::Run() {
-  for (bool is_needed = true; is_needed && !is_signalled;) {
+bool Supervisor::Run(const std::function<bool()>& is_over) {
+  for (bool is_needed = true; is_needed && !is_over();) {
     std::this_thread::sleep_for(std::chrono::milliseconds(200));
     is_needed = false;
     for (Child& child : children_) {

@@ -37,8 +37,11 @@ class Supervisor final : public HostDaemons {
   absl::Status Check() override;
 
   bool has_daemons() const { return !children_.empty(); }
-  // Blocks until a signal comes or all daemons have ended. False if one of them ended by failing.
-  bool Run();
+  // From now on SIGINT and SIGTERM only set `is_signalled`. Start does this too.
+  static void CatchSignals();
+  static bool is_signalled();
+  // Blocks until `is_over` or all daemons have ended. False if one of them ended by failing.
+  bool Run(const std::function<bool()>& is_over = is_signalled);
 
  private:
   struct Child {

@@ -8,6 +8,9 @@
 
 namespace storpool::model {
 
+// In Kubernetes a machine is two hosts: NAME has the disks, and NAME-client the volumes' devices.
+inline constexpr char kClientHostSuffix[] = "-client";
+
 absl::Status ValidateHostName(std::string_view name);
 // A valid name for a machine with this hostname, which may be any bytes.
 std::string ToHostName(std::string_view hostname);

@@ -88,7 +88,8 @@ class Caller:
 class Controller(Caller):
     """A process of its own, with a token of the role "operate"."""
 
-    def __init__(self, cluster: Cluster, number: int = 1, project: str | None = None) -> None:
+    def __init__(self, cluster: Cluster, number: int = 1, project: str | None = None,
+                 flags: tuple[str, ...] = ()) -> None:
         self.folder = tempfile.TemporaryDirectory(prefix="csi-", dir="/tmp")  # Its path is short.
         self.socket = f"{self.folder.name}/csi.sock"
         with open(f"{self.folder.name}/token", "w", encoding="ascii") as token:
@@ -96,7 +97,7 @@ class Controller(Caller):
         self.command = [os.path.abspath(PROGRAM), f"--metadata={cluster.metadata_address}",
                         f"--token_file={token.name}", f"--authority={save_authority(cluster)}"]
         self.process = Process("controller", number, [
-            *self.command, "--services=controller", f"--endpoint=unix://{self.socket}"],
+            *self.command, *flags, "--services=controller", f"--endpoint=unix://{self.socket}"],
             f"{cluster.folder}/controller{number}.log")
         self.process.start()
         super().__init__(f"unix:{self.socket}")

@@ -48,6 +48,19 @@ class ControllerTest(unittest.TestCase):
     def tearDown(self) -> None:
         self.assertEqual([one["name"] for one in self.cluster.ctl_json("volume", "list")], ["test"])
         self.assertEqual(len(self.cluster.ctl_json("attach", "list")), 1)
+
+    def test_it_follows_the_addresses_in_a_file(self) -> None:
+        addresses = pathlib.Path(self.cluster.folder, "addresses")
+        addresses.write_text(self.cluster.metadata_address, "ascii")
+        controller = Controller(self.cluster, 9, flags=(f"--metadata_file={addresses}",))
+        self.addCleanup(controller.close)
+        addresses.write_text("127.0.0.1:1", "ascii")
+        with self.assertRaisesRegex(grpc.RpcError, "127.0.0.1:1 "):
+            controller.call("ListVolumes")
+        addresses.write_text(f"{self.cluster.metadata_address}\n", "ascii")
+        controller.call("ListVolumes")
+        addresses.unlink()
+        controller.call("ListVolumes")
         self.cluster.wait("no snapshot is left",
                           lambda: not self.cluster.ctl_json("snapshot", "list"))
 

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import yaml
 
-from daemons.csi.image import said_by
+from daemons.csi.image import OWN, said_by
 from daemons.csi.manifests import CHECKSUMS, checksums
 
 PROGRAM = "daemons/csi/storpool_csi"
@@ -78,7 +78,9 @@ class ManifestsTest(unittest.TestCase):
         folder = self.enterContext(tempfile.TemporaryDirectory())
         for path in ("DEBIAN", "usr/bin", "usr/share/doc/storpool"):
             os.makedirs(f"{folder}/p/{path}", 0o755)
-        shutil.copy(PROGRAM, f"{folder}/p/usr/bin")
+        for name in OWN:  # One real program is enough, and the others are large.
+            shutil.copy(PROGRAM if name == "storpool_csi" else "/bin/true",
+                        f"{folder}/p/usr/bin/{name}")
         for path in ("DEBIAN/control", "usr/share/doc/storpool/copyright"):
             with open(f"{folder}/p/{path}", "w", encoding="utf-8") as file:
                 file.write(f"Package: storpool\nVersion: {VERSION}\nArchitecture: all\n")
@@ -99,7 +101,8 @@ class ManifestsTest(unittest.TestCase):
         entry = json.loads(blob(manifest["config"]))["config"]["Entrypoint"][0]
         with tarfile.open(fileobj=io.BytesIO(blob(manifest["layers"][0]))) as layer:
             layer.extractall(f"{folder}/root")
-        for program in (f"{folder}/root{entry}", *glob.glob(f"{folder}/root/usr/sbin/*")):
+        for program in (f"{folder}/root{entry}", *glob.glob(f"{folder}/root/usr/sbin/*"),
+                        glob.glob(f"{folder}/root/lib/*/libcurl.so.4")[0]):
             for library in re.findall(r"(/\S+) \(0x", said_by("ldd", program)):
                 self.assertTrue(os.path.exists(f"{folder}/root{library}"), library)
         self.assertIn(VERSION, said_by(f"{folder}/root{entry}", "--version"))

@@ -34,7 +34,7 @@ class Worker:
         self.cluster, self.client, self.devices = cluster, client, devices
         layer = os.path.join(cluster.folder, "layer.tar")
         with open(layer, "wb") as file:
-            file.write(layer_of(files_for(PROGRAM)))
+            file.write(layer_of(files_for({"storpool_csi": PROGRAM})))
         self.guest = SmallGuest("6.12", "nbd ublk_drv xfs", [
             f"{layer}:/layer.tar", f"{cluster.programs['storpool_client']}:/bin/storpool_client",
             f"{cluster.cluster_file}:/etc/cluster", "/usr/sbin/e2fsck:/sbin/e2fsck", *files],

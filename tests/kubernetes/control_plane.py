@@ -17,7 +17,9 @@ from tests.runner.runner import CLONE_NEWNET
 from tools.cluster import Cluster, CommandFailed, Process
 
 BRIDGE, ADDRESS = "br0", "10.0.0.1"  # The address is the manual's first metadata host.
+API_SERVICE = "10.96.0.1"
 WORKER = "worker"
+NODES = (WORKER, "node1", "node2", "node3", "node4")
 SERVICE_ACCOUNT = "system:serviceaccount:storpool:storpool-csi"
 
 
@@ -27,7 +29,8 @@ def enter_network() -> None:
     for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
         del os.environ[name]
     subprocess.run(f"ip link set lo up && ip link add {BRIDGE} up type bridge && "
-                   f"ip address add {ADDRESS}/24 dev {BRIDGE}", shell=True, check=True)
+                   f"ip address add {ADDRESS}/24 dev {BRIDGE} && "
+                   f"ip address add {API_SERVICE} dev {BRIDGE}", shell=True, check=True)
 
 
 class OnBridge(Cluster):
@@ -57,7 +60,7 @@ class ControlPlane:
     def __init__(self, cache: Path, directory: Path, storage: Cluster) -> None:
         self.cache, self.directory, self.storage = cache, directory, storage
         self.processes: dict[str, Process] = {}
-        self.tokens = {"admin": secrets.token_hex(), WORKER: secrets.token_hex()}
+        self.tokens = {name: secrets.token_hex() for name in ("admin", *NODES)}
         self.environment = {
             "PATH": f"{directory}/bin:{cache}/programs/bin:/usr/bin:/bin", "HOME": str(directory),
             "KUBECONFIG": f"{directory}/admin.kubeconfig"}
@@ -101,7 +104,7 @@ class ControlPlane:
         return self.write(f"{user}.kubeconfig", {
             "apiVersion": "v1", "kind": "Config", "current-context": "test",
             "clusters": [{"name": "test", "cluster": {
-                "server": f"https://{ADDRESS}:6443", "certificate-authority-data": authority}}],
+                "server": f"https://{ADDRESS}", "certificate-authority-data": authority}}],
             "users": [{"name": user, "user": {"token": token}}],
             "contexts": [{"name": "test", "context": {"cluster": "test", "user": user}}]})
 
@@ -110,7 +113,7 @@ class ControlPlane:
                    f"--cluster={self.storage.cluster_file} "
                    f'--metadata={self.storage.metadata_address} "$@"\n').chmod(0o755)
         self.shell("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 "
-                   f"-subj /CN=test -addext subjectAltName=IP:{ADDRESS} "
+                   f"-subj /CN=test -addext subjectAltName=IP:{ADDRESS},IP:{API_SERVICE} "
                    "-keyout server.key -out server.pem")
         admin = f"--kubeconfig={self.kubeconfig('admin', self.tokens['admin'])}"
         self.spawn("etcd", "/usr/bin/etcd", f"--data-dir={self.directory}/etcd")
@@ -127,8 +130,9 @@ class ControlPlane:
         self.spawn("snapshot-controller", self.cache / "sidecars/snapshot-controller", admin)
 
     def start_api_server(self) -> None:
-        tokens = self.write("tokens.csv", f"{self.tokens['admin']},admin,1,system:masters\n"
-                            f"{self.tokens[WORKER]},system:node:{WORKER},2,system:nodes\n")
+        tokens = self.write("tokens.csv", f"{self.tokens['admin']},admin,1,system:masters\n" +
+                            "".join(f"{self.tokens[name]},system:node:{name},{name},system:nodes\n"
+                                    for name in NODES))
         policy = self.write("audit.json", {
             "apiVersion": "audit.k8s.io/v1", "kind": "Policy", "omitStages": ["RequestReceived"],
             "rules": [{"level": "Metadata", "users": [SERVICE_ACCOUNT]}]})
@@ -136,7 +140,7 @@ class ControlPlane:
         self.spawn(
             "api-server", self.cache / "programs/bin/kube-apiserver",
             "--etcd-servers=http://127.0.0.1:2379", f"--advertise-address={ADDRESS}",
-            f"--bind-address={ADDRESS}", f"--tls-cert-file={certificate}",
+            "--secure-port=443", f"--tls-cert-file={certificate}",
             f"--tls-private-key-file={key}", f"--service-account-key-file={certificate}",
             f"--service-account-signing-key-file={key}", "--service-account-issuer=test",
             "--service-cluster-ip-range=10.96.0.0/24", f"--token-auth-file={tokens}",

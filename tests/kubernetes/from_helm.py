@@ -3,103 +3,45 @@
     bazel run //tests/kubernetes:from_helm [-- WithoutKubelet | WithKubelet]
 """
 import re
-import shutil
-import subprocess
-import tempfile
-import time
 import unittest
 import urllib.request
-from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 import yaml  # type: ignore[import]
 
 from daemons.csi import manifests
 from tests.docs.manual import blocks
-from tests.kernel.small_guest import GuestTest
 from tests.kubernetes import controller_pod
-from tests.kubernetes.control_plane import WORKER, ControlPlane, StorageCluster, enter_network
-from tests.kubernetes.worker import SHELL_IMAGE, TAINT, Worker
+from tests.kubernetes.control_plane import WORKER, ControlPlane
+from tests.kubernetes.harness import (
+    SIDECARS,
+    KubernetesTest,
+    claim,
+    from_manual,
+    main,
+    pod,
+    snapshot_of,
+    snapshot_source,
+    start_kubernetes,
+)
+from tests.kubernetes.node import TAINT
+from tests.kubernetes.worker import Worker
 from tools.cluster import CommandFailed
 
 PAGE = "docs/integrations/kubernetes.md"
-SIDECARS = ("provisioner", "attacher", "resizer", "snapshotter")
 kubernetes: ControlPlane
-
-
-def from_manual(commands: str) -> str:
-    return commands.replace("/usr/share/storpool/", "./").replace("REGISTRY", "localhost")
 
 
 def setUpModule() -> None:
     global kubernetes  # noqa: PLW0603
-    cache = subprocess.run("tests/kubernetes/programs.sh", stdout=subprocess.PIPE, text=True,
-                           check=True).stdout.strip()
-    enter_network()
-    storage = unittest.enterModuleContext(StorageCluster(size_mib=32))
-    # Not in Bazel's directory, whose path is too long for a socket.
-    directory = Path(unittest.enterModuleContext(tempfile.TemporaryDirectory(dir="/tmp")))
-    for name in ("chart", "kubernetes"):
-        shutil.copytree(f"daemons/csi/{name}", directory / name)
-    kubernetes = ControlPlane(Path(cache), directory, storage)
-    unittest.addModuleCleanup(kubernetes.stop)
-    kubernetes.start()
+    kubernetes = start_kubernetes()
 
 
-def claim(name: str, size: str, storage_class: str = "storpool", mode: str = "ReadWriteOnce",
-          **spec: Any) -> Any:
-    return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name},
-            "spec": {"storageClassName": storage_class, "accessModes": [mode],
-                     "resources": {"requests": {"storage": size}}, **spec}}
-
-
-def snapshot_of(name: str) -> Any:
-    return {"apiVersion": "snapshot.storage.k8s.io/v1", "kind": "VolumeSnapshot",
-            "metadata": {"name": name},
-            "spec": {"volumeSnapshotClassName": "storpool",
-                     "source": {"persistentVolumeClaimName": name}}}
-
-
-def snapshot_source(name: str) -> Any:
-    return {"apiGroup": "snapshot.storage.k8s.io", "kind": "VolumeSnapshot", "name": name}
-
-
-def pod(name: str, claims: list[str], raw: str, script: str = ":") -> Any:
-    """Has each of the claims mounted at /NAME, and the claim `raw` as the device /raw."""
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": {
-        "tolerations": [TAINT], "automountServiceAccountToken": False,
-        "volumes": [{"name": one, "persistentVolumeClaim": {"claimName": one}}
-                    for one in (*claims, raw)],
-        "containers": [{
-            "name": "shell", "image": SHELL_IMAGE,
-            "command": ["sh", "-ec", f"trap exit TERM; ({script}; sleep 99999) & wait $!"],
-            "volumeMounts": [{"name": one, "mountPath": f"/{one}"} for one in claims],
-            "volumeDevices": [{"name": raw, "devicePath": "/raw"}]}]}}
-
-
-class Installed(GuestTest):
+class Installed(KubernetesTest):
     """Each subclass installs the chart, and ends by checking RBAC and removing everything."""
 
-    began = time.monotonic()
-
-    def logs(self) -> str:
-        return "\n".join([*(f"--- {name}\n{process.log_tail(8)}"
-                            for name, process in kubernetes.processes.items()),
-                          kubernetes.shell("kubectl get -A pods,pvc,volumesnapshots\n"
-                                           "kubectl events -A --types=Warning | tail -n 30")])
-
-    def wait(self, what: str, condition: Callable[[], object], limit_s: float = 300) -> None:
-        kubernetes.storage.wait(what, condition, limit_s, poll_s=2)
-        print(f"{time.monotonic() - self.began:4.0f} s: {what}", flush=True)
-
-    def wait_status(self, what: str, path: str, value: str) -> None:
-        self.wait(f"{what} has {path}={value}", lambda: set(kubernetes.shell(
-            f"kubectl get {what} --no-headers -o 'custom-columns=:.status.{path}'").split())
-            == {value})
-
     def install(self) -> None:
-        kubernetes.shell(from_manual(blocks(PAGE, "Install the driver")[2]))
+        kubernetes.shell(from_manual(blocks(PAGE, "Install the driver")[0]))
         controller_pod.start(kubernetes)
         self.addCleanup(kubernetes.stop, "driver", *SIDECARS)
         xfs = kubernetes.get("storageclass/storpool")
@@ -126,6 +68,9 @@ class Installed(GuestTest):
         (kubernetes.directory / "audit").write_bytes(b"")
         kubernetes.shell(blocks(PAGE, "Upgrade or remove the driver")[1])
         kubernetes.shell("kubectl delete storageclass/xfs")
+        for host in kubernetes.storage.ctl_json("project", "k8s", "info")["hosts"]:
+            kubernetes.storage.ctl(f"host {host} remove")
+        kubernetes.storage.ctl("project k8s delete k8s")
         self.wait("the chart's objects are gone", lambda: "storpool" not in kubernetes.shell(
             "kubectl get -A -o name csidrivers,storageclasses,volumeattributesclasses,"
             "volumesnapshotclasses,clusterroles,clusterrolebindings,roles,rolebindings,"
@@ -256,8 +201,8 @@ class WithKubelet(Installed):
         self.install()
         self.start_worker()
         self.start_writer()
-        for step in (self.restore_and_clone, self.restart_kubelet, self.grow, self.change_limits,
-                     self.list_orphans, self.check_no_restarts):
+        for step in (self.restore_and_clone, self.restart_kubelet, self.restart_client, self.grow,
+                     self.change_limits, self.list_orphans, self.check_no_restarts):
             with self.subTest(step.__name__):
                 step()
         self.delete_claims()
@@ -265,12 +210,8 @@ class WithKubelet(Installed):
         self.check_rbac_and_uninstall()
 
     def start_worker(self) -> None:
-        node = kubernetes.get("-n storpool daemonset/storpool-csi-node")["spec"]["template"]
-        self.worker.start(node["spec"]["containers"][1]["image"])
-        settings, image, _ = blocks(PAGE, "Install the driver")
-        self.worker.do(settings.replace("systemctl restart storpool_client", ""))
-        self.worker.start_client()
-        self.worker.do(image.splitlines()[-1])
+        self.worker.start()
+        self.worker.do(blocks(PAGE, "The image")[0].splitlines()[-1])
         self.worker.start_kubelet()
         self.wait("the driver is registered", lambda: kubernetes.get(
             f"csinode/{WORKER}")["spec"]["drivers"], 600)
@@ -332,6 +273,11 @@ class WithKubelet(Installed):
         before = count()
         self.wait("the pod still writes", lambda: count() > before + 3)
 
+    def restart_client(self) -> None:
+        kubernetes.shell("kubectl -n storpool delete secret storpool-client\n"
+                         "kubectl -n storpool delete pods -l app=storpool-client")
+        self.run_in("writer", "echo 7 | dd of=/db/f7 conv=fsync")
+
     def grow(self) -> None:
         for name, size in (("decimal", "2G"), ("small", "1Gi"), ("block", "128Mi")):
             kubernetes.shell(f"kubectl patch pvc/{name} "
@@ -348,7 +294,7 @@ class WithKubelet(Installed):
                          "-p 'spec: {volumeAttributesClassName: storpool-modest}'")
         self.wait_status("pvc/db", "currentVolumeAttributesClassName", "storpool-modest")
         volume = kubernetes.get("pvc/db")["spec"]["volumeName"]
-        self.assertEqual(kubernetes.storage.ctl_json("volume", volume, "info")["iops"], 1000)
+        self.assertEqual(kubernetes.storage.ctl_json("volume", f"k8s-{volume}", "info")["iops"], 1000)
 
     def list_orphans(self) -> None:
         """Also runs the controller's own container under kubelet, with its Secret and probe."""
@@ -358,10 +304,10 @@ class WithKubelet(Installed):
         template["spec"] |= {"containers": [driver], "tolerations": [TAINT]}
         kubernetes.apply({"apiVersion": "v1", "kind": "Pod", **template})
         self.wait_status("-n storpool pod/controller", "phase", "Running")
-        kubernetes.storage.ctl("volume orphan create size 1M template t tag csi=kubernetes")
+        kubernetes.storage.ctl("volume k8s-orphan create size 1M template t tag csi=kubernetes")
         orphans = kubernetes.shell(blocks(PAGE, "Volume ownership")[0])
-        kubernetes.storage.ctl("volume orphan delete orphan")
-        self.assertRegex(orphans, r"^volume orphan \S+$")
+        kubernetes.storage.ctl("volume k8s-orphan delete k8s-orphan")
+        self.assertRegex(orphans, r"^volume k8s-orphan \S+$")
         for name in ("pod/controller", "daemonset/storpool-csi-node"):
             kubernetes.shell(f"kubectl -n storpool exec {name} -c driver -- " +
                              " ".join(driver["livenessProbe"]["exec"]["command"]))
@@ -379,7 +325,4 @@ class WithKubelet(Installed):
 
 
 if __name__ == "__main__":
-    try:
-        unittest.main(verbosity=2)
-    finally:
-        unittest.case.doModuleCleanups()  # unittest skips them after Ctrl-C.
+    main()

@@ -29,7 +29,8 @@ class DirectReadsTest(unittest.TestCase):
     def test_reads_are_local_until_the_host_is_busy_or_a_second_writer_comes(self):
         with MonitoredCluster(size_mib=BLOCKS // 256) as cluster:
             age(cluster, "t")
-            restart(cluster, cluster.client, never_paused=True)
+            # Named as in Kubernetes. The other test has the same host name as the node.
+            restart(cluster, cluster.client, never_paused=True, host="host1-client")
             cluster.ctl("attach", "volume", VOLUME, "client", "1")
             self.fio(cluster, "write", 32)
             # On a busy machine the local node is sometimes slow, and is then avoided.

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: storpool
-description: CSI driver for libstorpool, distributed block storage
+description: libstorpool, distributed block storage, and its CSI driver
 type: application
 version: 0.2.0
 appVersion: 0.2.0

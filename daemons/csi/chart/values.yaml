@@ -1,11 +1,55 @@
-# Required: the addresses of the metadata daemons, each HOST:PORT.
+# Either run the storage cluster in Kubernetes:
+cluster:
+  enabled: false
+  # By node name. Each has `drives` or `witness: true`, and optionally `site`, `rack` and `address`.
+  # A node annotation storage.libstorpool.csi/KEY does the same. A size stands for a file.
+  #   node1: {drives: [/dev/disk/by-id/nvme-A, /dev/disk/by-id/nvme-B]}
+  #   node2: {drives: [20G]}
+  nodes: {}
+  # LOCATION.CLUSTER. Name and port cannot be changed later.
+  name: local.one
+  # The first of the thirteen ports that a node may use.
+  port: 7480
+  # Without it, a worker could read or alter the traffic of others. It costs about 40% of the IOPS.
+  encryptTraffic: true
+  # Must not tolerate node.kubernetes.io/unschedulable, or a drained node gets its pod back.
+  tolerations:
+    - {operator: Exists, effect: NoExecute}
+    - {operator: Exists, key: node-role.kubernetes.io/control-plane}
+    - {operator: Exists, key: node.kubernetes.io/disk-pressure}
+    - {operator: Exists, key: node.kubernetes.io/memory-pressure}
+  resources:
+    requests: {cpu: 250m, memory: 512Mi}
+
+# Or use an outside cluster. The addresses of its metadata daemons, each HOST:PORT.
 metadata: []
-# Required: the output of `storpoolctl token NAME create role operate project PROJECT`.
+# The output of `storpoolctl token NAME create role operate project PROJECT`.
 token: ""
-# Required: the CA certificate from `storpoolctl access authority`.
+# The CA certificate from `storpoolctl access authority`.
 authority: ""
 # Replaces those three: a Secret with the keys metadata, token and authority.pem.
 existingSecret: ""
+
+# The chart runs the workers' clients for its own cluster, and for an outside one that gives a token.
+client:
+  # From `storpoolctl cluster token restricted`. Only new workers need it.
+  joinToken: ""
+  # Replaces it: a Secret with the key token.
+  existingSecret: ""
+  # In addition to node.nodeSelector, to leave out the nodes whose client comes from the package.
+  nodeSelector: {}
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+
+# Where the storage pods and the clients keep their state on each node. It must survive a reboot.
+directory: /var/lib/storpool-kubernetes
+# Keys of storpool.conf for those pods, such as STORPOOL_NODE_DISK_MEMORY: 1G.
+settings: {}
+
+serviceMonitor:
+  # Needs cluster.enabled and the Prometheus Operator.
+  enabled: false
+  labels: {}
 
 # Kubernetes clusters that share one storage cluster each need a different value.
 instance: kubernetes
@@ -38,7 +82,7 @@ controller:
     requests: {cpu: 10m, memory: 32Mi}
 
 node:
-  # Must select only nodes that run storpool_client.
+  # The nodes that can use volumes. Each needs a client, from this chart or from the package.
   nodeSelector: {kubernetes.io/os: linux}
   tolerations:
     - operator: Exists

@@ -14,10 +14,10 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "lib/backup/posix/http_client.h"
 #include "lib/backup/posix/s3_protocol.h"
 #include "lib/backup/posix/stores.h"
 #include "lib/base/assign_or_return.h"
+#include "lib/env/curl/http_client.h"
 
 namespace storpool::backup {
 namespace {
@@ -28,7 +28,7 @@ constexpr std::chrono::seconds kRetryTimeMax(10);
 constexpr std::chrono::milliseconds kFirstRetryPause(50);
 constexpr int kRedirectsMax = 4;
 
-absl::Status StatusOfAnswer(const HttpAnswer& answer) {
+absl::Status StatusOfAnswer(const env::HttpAnswer& answer) {
   const int status = answer.status;
   if (status >= 200 && status < 300) return absl::OkStatus();
   const std::string code = ErrorCodeOf(answer.body);
@@ -79,7 +79,7 @@ class BucketStore final : public ObjectStore {
       : url_(std::move(url)),
         settings_(settings),
         place_{url_.authority, settings.region.empty() ? "us-east-1" : settings.region},
-        http_(settings.ca_file, settings.proxy) {}
+        http_({settings.ca_file, settings.proxy, kStoredBytesMax}) {}
 
   absl::Status Put(const std::string& name, const std::string& bytes) override {
     S3Request request = {"PUT", PathOf(name)};
@@ -155,8 +155,8 @@ class BucketStore final : public ObjectStore {
                                      request.path, ": ", why.message())};
   }
 
-  absl::StatusOr<HttpAnswer> SendTo(const std::string& scheme, const Place& place,
-                                    S3Request request, const std::string* body) {
+  absl::StatusOr<env::HttpAnswer> SendTo(const std::string& scheme, const Place& place,
+                                         S3Request request, const std::string* body) {
     request.headers["host"] = place.authority;
     request.headers["x-amz-content-sha256"] = "UNSIGNED-PAYLOAD";  // Content-MD5 is signed.
     request.headers["x-amz-date"] = TimeOfRequest();
@@ -165,32 +165,33 @@ class BucketStore final : public ObjectStore {
     }
     const S3Credentials credentials = {settings_.access_key_id, settings_.secret_access_key,
                                        place.region};
-    HttpRequest http = {request.method,
-                        scheme + place.authority + TargetOf(request),
-                        {"authorization: " + AuthorizationOf(request, credentials)},
-                        body};
+    env::HttpRequest http = {request.method,
+                             scheme + place.authority + TargetOf(request),
+                             {"authorization: " + AuthorizationOf(request, credentials)},
+                             body};
     for (const auto& [name, value] : request.headers) {
       http.headers.push_back(absl::StrCat(name, ": ", value));
     }
+    http.wanted_header = "x-amz-bucket-region";
     return http_.Send(http);
   }
 
   // A signature covers host, path and region, so each redirect needs a new one.
-  absl::StatusOr<HttpAnswer> SendAndFollow(S3Request request, const std::string* body) {
+  absl::StatusOr<env::HttpAnswer> SendAndFollow(S3Request request, const std::string* body) {
     std::string scheme = url_.scheme;
     std::unique_lock lock(mutex_);
     Place place = place_;
     lock.unlock();
     bool is_lasting = true;
     for (int redirects = 0; redirects <= kRedirectsMax; ++redirects) {
-      SP_ASSIGN_OR_RETURN(HttpAnswer answer, SendTo(scheme, place, request, body));
+      SP_ASSIGN_OR_RETURN(env::HttpAnswer answer, SendTo(scheme, place, request, body));
       if (answer.status < 300 && redirects > 0) {
         lock.lock();
         place_ = {is_lasting ? place.authority : place_.authority, place.region};
       }
       if (answer.status < 300 || answer.status > 400) return answer;
       const Place before = place;
-      const std::string region = RegionOf(answer.body, answer.bucket_region);
+      const std::string region = RegionOf(answer.body, answer.header);
       if (!region.empty()) place.region = region;
       if (answer.redirect_url.empty()) {
         if (answer.status != 400) place.authority = EndpointFor(answer.body, place.authority);
@@ -222,7 +223,7 @@ class BucketStore final : public ObjectStore {
                                    const std::string* body = nullptr) {
     const auto give_up = std::chrono::steady_clock::now() + kRetryTimeMax;
     for (int attempt = 1;; ++attempt) {
-      absl::StatusOr<HttpAnswer> answer = SendAndFollow(request, body);
+      absl::StatusOr<env::HttpAnswer> answer = SendAndFollow(request, body);
       const absl::Status status = answer.ok() ? StatusOfAnswer(*answer) : answer.status();
       if (status.ok()) return std::move(answer->body);
       if (!absl::IsUnavailable(status) || attempt == kRequestAttemptsMax ||
@@ -238,7 +239,7 @@ class BucketStore final : public ObjectStore {
   std::atomic<size_t> root_bytes_ = 0;  // 0: not known yet
   std::mutex mutex_;
   Place place_;  // guarded by mutex_
-  HttpClient http_;
+  env::HttpClient http_;
 };
 
 }  // namespace

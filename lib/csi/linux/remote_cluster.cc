@@ -2,6 +2,7 @@
 
 #include <map>
 #include <mutex>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "lib/rpc/admin_client.h"
@@ -37,12 +38,14 @@ rpc::AdminClient::Connect LastingConnections(const std::vector<std::string>& add
 
 class RemoteCluster final : public Cluster {
  public:
-  RemoteCluster(const std::vector<std::string>& addresses, const rpc::Key& key)
-      : admin_(addresses, {LastingConnections(addresses, key), {kConnectLimit}}) {}
+  RemoteCluster(std::function<std::vector<std::string>()> addresses, rpc::Key key)
+      : find_addresses_(std::move(addresses)), key_(std::move(key)) {
+    Connect();
+  }
 
   absl::Status Ask(const google::protobuf::Message& request,
                    google::protobuf::Message& answer) override {
-    rpc::CallOutcome outcome = admin_.Send(request, answer, {.answer = kAnswerLimit});
+    rpc::CallOutcome outcome = Connect()->Send(request, answer, {.answer = kAnswerLimit});
     if (outcome.ok()) return absl::OkStatus();
     if (outcome.was_sent && !outcome.is_from_metadata) {
       outcome.error.set_descr(absl::StrCat("metadata at ", outcome.address,
@@ -60,16 +63,30 @@ class RemoteCluster final : public Cluster {
   }
 
  private:
-  rpc::AdminClient admin_;
-  std::mutex mutex_;
-  std::string name_;  // guarded by mutex_
+  std::shared_ptr<rpc::AdminClient> Connect() {
+    const std::vector<std::string> addresses = find_addresses_();
+    const std::lock_guard lock(mutex_);
+    if (!addresses.empty() && std::exchange(addresses_, addresses) != addresses) {
+      admin_ = std::make_shared<rpc::AdminClient>(
+          addresses,
+          rpc::AdminClient::Options{LastingConnections(addresses, key_), {kConnectLimit}});
+    }
+    return admin_;
+  }
+
+  const std::function<std::vector<std::string>()> find_addresses_;
+  const rpc::Key key_;
+  std::mutex mutex_;  // guards the rest
+  std::vector<std::string> addresses_;
+  std::shared_ptr<rpc::AdminClient> admin_;
+  std::string name_;
 };
 
 }  // namespace
 
-std::unique_ptr<Cluster> MakeRemoteCluster(const std::vector<std::string>& addresses,
+std::unique_ptr<Cluster> MakeRemoteCluster(std::function<std::vector<std::string>()> addresses,
                                            const rpc::Key& key) {
-  return std::make_unique<RemoteCluster>(addresses, key);
+  return std::make_unique<RemoteCluster>(std::move(addresses), key);
 }
 
 }  // namespace storpool::csi

@@ -1,6 +1,7 @@
 // Metadata over gRPC, for the controller. Any thread.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -10,7 +11,9 @@
 
 namespace storpool::csi {
 
-std::unique_ptr<Cluster> MakeRemoteCluster(const std::vector<std::string>& addresses,
+// `addresses` is asked before each call. Its first answer must not be empty; a later empty one is
+// ignored.
+std::unique_ptr<Cluster> MakeRemoteCluster(std::function<std::vector<std::string>()> addresses,
                                            const rpc::Key& key);
 
 }  // namespace storpool::csi

@@ -1,7 +1,11 @@
+{{- define "storpool.image" -}}
+"{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+{{- end }}
+
 {{/* The start of the driver's container. Takes the root context. */}}
 {{- define "storpool.driver" -}}
 - name: driver
-  image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+  image: {{ include "storpool.image" . }}
   imagePullPolicy: {{ .Values.imagePullPolicy }}
   livenessProbe:
     exec:

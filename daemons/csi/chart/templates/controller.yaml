@@ -13,7 +13,7 @@ spec:
   template:
     metadata:
       labels: {app: storpool-csi-controller}
-      {{- if not .Values.existingSecret }}
+      {{- if not (or .Values.existingSecret (.Values.cluster).enabled) }}
       annotations:
         # The driver reads the Secret only when it starts, so a change must replace the pods.
         checksum/secret: {{ include (print .Template.BasePath "/secret.yaml") . | sha256sum | quote }}
@@ -37,9 +37,13 @@ spec:
             - --endpoint=unix:///csi/csi.sock
           # The other options are in the environment, so that kubectl exec uses them too.
           env:
+            {{- if (.Values.cluster).enabled }}
+            - {name: STORPOOL_CSI_METADATA_FILE, value: /key/metadata}
+            {{- else }}
             - name: STORPOOL_CSI_METADATA
               valueFrom:
                 secretKeyRef: {name: {{ quote $secret }}, key: metadata}
+            {{- end }}
             - {name: STORPOOL_CSI_TOKEN_FILE, value: /key/token}
             - {name: STORPOOL_CSI_AUTHORITY, value: /key/authority.pem}
             - {name: STORPOOL_CSI_INSTANCE, value: {{ quote .Values.instance }}}

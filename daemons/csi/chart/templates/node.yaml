@@ -16,6 +16,16 @@ spec:
       automountServiceAccountToken: false
       priorityClassName: system-node-critical
       {{- include "storpool.placement" (list . .Values.node) | nindent 6 }}
+      {{- if include "storpool.runsClients" . }}
+      initContainers:
+        - name: wait-for-client
+          image: {{ include "storpool.image" . }}
+          imagePullPolicy: {{ .Values.imagePullPolicy }}
+          command: [storpool_pod, --role=wait]
+          resources: {{- toYaml .Values.node.resources | nindent 12 }}
+          volumeMounts:
+            - {name: client, mountPath: /run/storpool}
+      {{- end }}
       containers:
         {{- include "storpool.driver" . | nindent 8 }}
           resources: {{- toYaml .Values.node.resources | nindent 12 }}
@@ -49,7 +59,7 @@ spec:
           hostPath: {path: /dev, type: Directory}
         # The directory, because the client recreates its socket at each start.
         - name: client
-          hostPath: {path: /run/storpool, type: Directory}
+          hostPath: {path: /run/storpool, type: Directory{{ if include "storpool.runsClients" . }}OrCreate{{ end }}}
         # Holds sparse files as large as a volume. tmpfs does not limit a file's length.
         - name: scratch
           emptyDir: {medium: Memory}

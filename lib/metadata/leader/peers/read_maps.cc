@@ -5,8 +5,10 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/strip.h"
 #include "lib/metadata/state/hosts.h"
 #include "lib/model/cluster_level.h"
+#include "lib/model/host_name.h"
 
 namespace storpool::metadata {
 namespace {
@@ -60,8 +62,10 @@ void ReadMaps::Send(const PeerState& peer) const {
   if (!peer.registered || !peer.hello.client().takes_read_map()) return;
   FromMetadata message;
   ReadMap& map = *message.mutable_read_map() = map_;
-  map.set_own_host(peer.hello.host());
-  const Host* host = FindHost(context_.state.records(), map.own_host());
+  const std::string machine(absl::StripSuffix(peer.hello.host(), model::kClientHostSuffix));
+  const bool has_node = std::ranges::count(map.nodes(), machine, &ReadMap::Node::host) > 0;
+  map.set_own_host(has_node ? machine : peer.hello.host());
+  const Host* host = FindHost(context_.state.records(), peer.hello.host());
   const auto node = std::ranges::find(map.nodes(), map.own_host(), &ReadMap::Node::host);
   if (host != nullptr) map.set_own_site(host->site());
   if (host != nullptr && !host->rack().empty()) {

@@ -1,9 +1,10 @@
-// HTTP requests by libcurl, which is loaded when first needed: directories work without it.
+// HTTP requests by libcurl, which is loaded when first needed: all else works without it.
 //
 // Invariant: it contacts only the host of the URL or the configured proxy. It follows no redirect
 // and ignores the proxy variables of the environment.
 #pragma once
 
+#include <cstddef>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -12,36 +13,40 @@
 
 #include "absl/status/statusor.h"
 
-namespace storpool::backup {
+namespace storpool::env {
 
 struct HttpRequest {
   std::string method;
   std::string url;
   std::vector<std::string> headers = {};  // "name: value"
   const std::string* body = nullptr;
+  std::string wanted_header = "";  // of the answer, in lower case
 };
 
 struct HttpAnswer {
   int status = 0;
   std::string body;
   std::string redirect_url;
-  std::string bucket_region;  // the header x-amz-bucket-region
+  std::string header;  // the value of HttpRequest::wanted_header, in lower case
 };
 
 class HttpClient {
  public:
-  // Either may be empty.
-  HttpClient(std::string ca_file, std::string proxy)
-      : ca_file_(std::move(ca_file)), proxy_(std::move(proxy)) {}
+  struct Options {
+    std::string ca_file, proxy;  // either may be empty
+    size_t answer_bytes_max = 0;
+    long seconds_max = 0;  // of a request; 0: as long as it makes progress
+  };
 
-  // Any thread; blocks. kUnavailable: a retry may help. kDataLoss: the answer exceeds
-  // kStoredBytesMax.
+  explicit HttpClient(Options options) : options_(std::move(options)) {}
+
+  // Any thread; blocks. kUnavailable: a retry may help. kDataLoss: the answer is too large.
   absl::StatusOr<HttpAnswer> Send(const HttpRequest& request);
 
  private:
-  const std::string ca_file_, proxy_;
+  const Options options_;
   std::mutex mutex_;
   std::vector<std::shared_ptr<void>> idle_;  // handles with their connections; guarded by mutex_
 };
 
-}  // namespace storpool::backup
+}  // namespace storpool::env

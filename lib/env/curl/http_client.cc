@@ -1,14 +1,13 @@
-#include "lib/backup/posix/http_client.h"
+#include "lib/env/curl/http_client.h"
 
 #include <curl/curl.h>
 #include <dlfcn.h>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "lib/backup/repository/object_store.h"
 #include "lib/base/check.h"
 
-namespace storpool::backup {
+namespace storpool::env {
 namespace {
 
 constexpr long kConnectSeconds = 10, kStalledSeconds = 60, kTransferBufferBytes = 256L << 10;
@@ -49,18 +48,25 @@ const Curl* LoadCurl() {
   return is_loaded ? &curl : nullptr;
 }
 
-size_t AppendToBody(char* data, size_t, size_t size, void* body) {
-  std::string& text = *static_cast<std::string*>(body);
-  if (text.size() + size > kStoredBytesMax) return 0;
-  text.append(data, size);
+struct Reception {
+  HttpAnswer answer;
+  size_t bytes_max = 0;
+  std::string header_prefix;
+};
+
+size_t AppendToBody(char* data, size_t, size_t size, void* context) {
+  Reception& reception = *static_cast<Reception*>(context);
+  if (reception.answer.body.size() + size > reception.bytes_max) return 0;
+  reception.answer.body.append(data, size);
   return size;
 }
 
-size_t TakeHeader(char* data, size_t, size_t size, void* answer) {
-  const std::string prefix = "x-amz-bucket-region:", line = absl::AsciiStrToLower({data, size});
-  if (line.starts_with(prefix)) {
-    static_cast<HttpAnswer*>(answer)->bucket_region =
-        std::string(absl::StripAsciiWhitespace(line.substr(prefix.size())));
+size_t TakeHeader(char* data, size_t, size_t size, void* context) {
+  Reception& reception = *static_cast<Reception*>(context);
+  const std::string line = absl::AsciiStrToLower({data, size});
+  if (line.starts_with(reception.header_prefix)) {
+    reception.answer.header =
+        std::string(absl::StripAsciiWhitespace(line.substr(reception.header_prefix.size())));
   }
   return size;
 }
@@ -70,7 +76,7 @@ absl::Status StatusOfCurl(const Curl& curl, CURLcode code) {
   switch (code) {
     case CURLE_WRITE_ERROR:
     case CURLE_FILESIZE_EXCEEDED:
-      return absl::DataLossError("it is larger than any object of a repository");
+      return absl::DataLossError("it is larger than any valid answer");
     case CURLE_PEER_FAILED_VERIFICATION:
       return absl::InvalidArgumentError(
           "the server's certificate is not trusted, or is for another name; check URL and CA_FILE");
@@ -95,7 +101,7 @@ absl::Status StatusOfProxy(long status) {
 
 absl::StatusOr<HttpAnswer> HttpClient::Send(const HttpRequest& request) {
   const Curl* const curl = LoadCurl();
-  if (curl == nullptr) return absl::InvalidArgumentError("S3 needs libcurl.so.4; install libcurl");
+  if (curl == nullptr) return absl::InvalidArgumentError("libcurl.so.4 is missing; install libcurl");
   std::shared_ptr<void> owner;
   if (const std::lock_guard lock(mutex_); !idle_.empty()) {
     owner = std::move(idle_.back());
@@ -106,25 +112,27 @@ absl::StatusOr<HttpAnswer> HttpClient::Send(const HttpRequest& request) {
   SP_CHECK(handle != nullptr);
   curl_slist* headers = nullptr;
   for (const std::string& line : request.headers) headers = curl->append(headers, line.c_str());
-  HttpAnswer answer;
+  Reception reception = {{}, options_.answer_bytes_max, request.wanted_header + ":"};
+  HttpAnswer& answer = reception.answer;
   curl->set(handle, CURLOPT_URL, request.url.c_str());
   curl->set(handle, CURLOPT_CUSTOMREQUEST, request.method.c_str());
   curl->set(handle, CURLOPT_HTTPHEADER, headers);
   curl->set(handle, CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
-  curl->set(handle, CURLOPT_PROXY, proxy_.c_str());
+  curl->set(handle, CURLOPT_PROXY, options_.proxy.c_str());
   curl->set(handle, CURLOPT_NOPROXY, "");
   curl->set(handle, CURLOPT_NOSIGNAL, 1L);
   curl->set(handle, CURLOPT_CONNECTTIMEOUT, kConnectSeconds);
+  curl->set(handle, CURLOPT_TIMEOUT, options_.seconds_max);
   curl->set(handle, CURLOPT_LOW_SPEED_LIMIT, 1L);
   curl->set(handle, CURLOPT_LOW_SPEED_TIME, kStalledSeconds);
   curl->set(handle, CURLOPT_BUFFERSIZE, kTransferBufferBytes);
   curl->set(handle, CURLOPT_UPLOAD_BUFFERSIZE, kTransferBufferBytes);
-  curl->set(handle, CURLOPT_MAXFILESIZE_LARGE, static_cast<curl_off_t>(kStoredBytesMax));
+  curl->set(handle, CURLOPT_MAXFILESIZE_LARGE, static_cast<curl_off_t>(reception.bytes_max));
   curl->set(handle, CURLOPT_WRITEFUNCTION, AppendToBody);
-  curl->set(handle, CURLOPT_WRITEDATA, &answer.body);
+  curl->set(handle, CURLOPT_WRITEDATA, &reception);
   curl->set(handle, CURLOPT_HEADERFUNCTION, TakeHeader);
-  curl->set(handle, CURLOPT_HEADERDATA, &answer);
-  if (!ca_file_.empty()) curl->set(handle, CURLOPT_CAINFO, ca_file_.c_str());
+  curl->set(handle, CURLOPT_HEADERDATA, &reception);
+  if (!options_.ca_file.empty()) curl->set(handle, CURLOPT_CAINFO, options_.ca_file.c_str());
   if (request.body != nullptr) {
     curl->set(handle, CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(request.body->size()));
     curl->set(handle, CURLOPT_POSTFIELDS, request.body->data());
@@ -141,7 +149,7 @@ absl::StatusOr<HttpAnswer> HttpClient::Send(const HttpRequest& request) {
   curl->free_list(headers);
   if (tunnel_status >= 300) return StatusOfProxy(tunnel_status);
   if (status == kProxyAuthenticationRequired) return StatusOfProxy(status);
-  if (code == CURLE_COULDNT_CONNECT && !proxy_.empty()) {
+  if (code == CURLE_COULDNT_CONNECT && !options_.proxy.empty()) {
     return absl::UnavailableError("cannot connect to the proxy; check PROXY");
   }
   // A server that refuses an upload may close the connection before the upload has ended.
@@ -149,7 +157,7 @@ absl::StatusOr<HttpAnswer> HttpClient::Send(const HttpRequest& request) {
   if (code != CURLE_OK && !was_refused) return StatusOfCurl(*curl, code);
   const std::lock_guard lock(mutex_);
   idle_.push_back(std::move(owner));
-  return answer;
+  return std::move(answer);
 }
 
-}  // namespace storpool::backup
+}  // namespace storpool::env

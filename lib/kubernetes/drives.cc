@@ -1,0 +1,60 @@
+#include "lib/kubernetes/drives.h"
+
+#include <algorithm>
+#include <set>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
+#include "lib/base/assign_or_return.h"
+#include "lib/base/check.h"
+#include "lib/env/posix/durable_file.h"
+#include "lib/host/growth.h"
+#include "lib/kubernetes/files.h"
+#include "lib/kubernetes/member.h"
+
+namespace storpool::kubernetes {
+namespace {
+
+std::string RecordPath(const embed::HostLayout& layout) { return layout.state + "/drives"; }
+
+absl::Status Record(const embed::HostLayout& layout, const std::set<std::string>& paths) {
+  const std::string text = absl::StrJoin(paths, "\n");
+  if (ReadText(RecordPath(layout)) == text) return absl::OkStatus();
+  return env::WriteFileDurably(RecordPath(layout), text + "\n");
+}
+
+std::set<std::string> PathsOf(const std::vector<embed::ApplianceDisk>& drives) {
+  std::set<std::string> paths;
+  for (const embed::ApplianceDisk& drive : drives) paths.insert(drive.path);
+  return paths;
+}
+
+}  // namespace
+
+absl::Status RecordDrives(const embed::HostLayout& layout,
+                          const std::vector<embed::ApplianceDisk>& drives) {
+  return Record(layout, PathsOf(drives));
+}
+
+absl::Status AddNewDrives(const embed::HostLayout& layout, const embed::HostConfig& config,
+                          const std::vector<embed::ApplianceDisk>& drives, env::LogSink& log) {
+  if (!embed::PathExists(layout.activated())) {
+    SP_RETURN_IF_ERROR(embed::PlaceHostDisks(layout, config, config.disks));
+    SP_RETURN_IF_ERROR(env::WriteFileDurably(layout.activated(), ""));
+  }
+  std::set<std::string> taken = absl::StrSplit(ReadText(RecordPath(layout)), '\n');
+  std::erase_if(taken, [named = PathsOf(drives)](auto& path) { return !named.contains(path); });
+  SP_RETURN_IF_ERROR(Record(layout, taken));
+  absl::Status first_error;
+  for (const embed::ApplianceDisk& drive : drives) {
+    if (taken.contains(drive.path)) continue;
+    const absl::Status added = embed::AddHostDisk(layout, drive, StepsTo(log));
+    first_error.Update(added);
+    if (added.ok()) taken.insert(drive.path);
+    SP_RETURN_IF_ERROR(Record(layout, taken));
+  }
+  return first_error;
+}
+
+}  // namespace storpool::kubernetes

@@ -1,0 +1,25 @@
+// Adds the drives that the chart's values name to a running host. Blocks.
+//
+// Invariant: a path that the host has taken is never inspected or formatted again while the values
+// name it, because a name such as /dev/sdb may lead to another drive after a reboot.
+#pragma once
+
+#include <vector>
+
+#include "absl/status/status.h"
+#include "lib/embed/disks/appliance_disks.h"
+#include "lib/env/log_sink.h"
+#include "lib/host/layout.h"
+
+namespace storpool::kubernetes {
+
+// Before `cluster create` or `cluster join` gets these drives.
+absl::Status RecordDrives(const embed::HostLayout& layout,
+                          const std::vector<embed::ApplianceDisk>& drives);
+
+// Formats the new ones, if they are blank, and puts them into placement groups. Also completes an
+// interrupted setup. kUnavailable: repeat it.
+absl::Status AddNewDrives(const embed::HostLayout& layout, const embed::HostConfig& config,
+                          const std::vector<embed::ApplianceDisk>& drives, env::LogSink& log);
+
+}  // namespace storpool::kubernetes

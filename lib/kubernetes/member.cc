@@ -1,0 +1,75 @@
+#include "lib/kubernetes/member.h"
+
+#include "absl/strings/str_cat.h"
+#include "lib/base/assign_or_return.h"
+#include "lib/base/check.h"
+#include "lib/env/posix/durable_file.h"
+#include "lib/host/leave.h"
+#include "lib/kubernetes/files.h"
+
+namespace storpool::kubernetes {
+namespace {
+
+bool IsRemoved(const embed::HostLayout& layout, const embed::HostConfig& config) {
+  constexpr int64_t kTimeoutMs = 1000;
+  if (config.cluster.is_restricted()) {
+    return !embed::IsStillMember(layout, config, kTimeoutMs).value_or(true);
+  }
+  // Restored metadata may not know a storage host, and still needs its disks.
+  HostListRequest request;
+  request.set_name(config.name);
+  const auto list = embed::ConnectAsHost(layout, config)->Ask(request, kTimeoutMs);
+  return list.ok() && !list->hosts().empty() && list->hosts(0).host().state() == Host::REMOVED;
+}
+
+}  // namespace
+
+absl::Status WritePodSettings(const PodOptions& options, const embed::HostLayout& layout,
+                              const embed::Settings& defaults) {
+  std::string text = "# Written at each start of the pod. Use the chart's value \"settings\".\n";
+  for (const auto& [key, value] : defaults) {
+    SP_ASSIGN_OR_RETURN(const std::string line, embed::SettingLine(key, value));
+    text += line;
+  }
+  embed::FileSettings checked;
+  SP_RETURN_IF_ERROR(embed::AddSettings(options.settings, "the value settings", "", checked));
+  absl::StrAppend(&text, options.settings);
+  absl::StripTrailingAsciiWhitespace(&text);
+  const std::string path = PodSettingsPath(layout);
+  if (ReadText(path) == text) return absl::OkStatus();  // also on a full file system
+  SP_RETURN_IF_ERROR(embed::MakeOpenDirectory(layout.settings + ".d"));
+  return env::WriteFileDurably(path, text + "\n");
+}
+
+std::function<void(const std::string& step)> StepsTo(env::LogSink& log) {
+  return [&log](const std::string& step) { log.Log(env::LogLevel::kInfo, kComponent, step); };
+}
+
+embed::HostSetupOptions SetupOptionsFor(const std::string& name, env::LogSink& log) {
+  embed::HostSetupOptions setup;
+  setup.name = name;
+  setup.front_ends = false;
+  setup.on_step = StepsTo(log);
+  setup.on_warning = [&log](const std::string& text) {
+    log.Log(env::LogLevel::kWarning, kComponent, text);
+  };
+  return setup;
+}
+
+absl::Status CheckNotRemoved(const embed::HostLayout& layout, const embed::HostConfig& config) {
+  if (!IsRemoved(layout, config)) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(
+      "host ", config.name, " was removed from its cluster, or revoked; take the node out of the ",
+      "chart's values, or let it join again: once 'storpoolctl host ", config.name,
+      " remove' has finished, run 'storpoolctl host ", config.name, " forget', and in this pod '",
+      layout.Command("leave force"), "'"));
+}
+
+absl::Status WithWayToLeave(const embed::HostLayout& layout, const absl::Status& cause) {
+  if (cause.ok()) return cause;
+  return absl::AlreadyExistsError(
+      absl::StrCat(cause.message(), "; correct the chart's values, or give up that cluster: run '",
+                   layout.Command("leave force"), "' in this pod"));
+}
+
+}  // namespace storpool::kubernetes

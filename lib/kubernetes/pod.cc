@@ -1,0 +1,174 @@
+#include "lib/kubernetes/pod.h"
+
+#include <atomic>
+#include <chrono>
+#include <cstdio>
+#include <filesystem>
+#include <fstream>
+#include <thread>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
+#include "lib/host/supervisor.h"
+#include "lib/kubernetes/files.h"
+#include "lib/kubernetes/member.h"
+
+namespace storpool::kubernetes {
+namespace {
+
+using embed::Supervisor;
+using std::chrono::seconds;
+using std::chrono::steady_clock;
+
+constexpr char kReady[] = "ready";
+constexpr seconds kBusyPause{1}, kProblemPause{5}, kIdlePause{10};
+constexpr seconds kWaitMax{180};  // after this, a wait without daemons counts as a problem
+
+// `refusal` is "disk PATH ...". storpoolctl erases only what belongs to a cluster.
+std::string CommandsToErase(const absl::Status& refusal) {
+  const std::vector<std::string> words = absl::StrSplit(refusal.message(), ' ');
+  const std::string path = words.size() > 1 ? words[1] : "";
+  if (!absl::StrContains(refusal.message(), "is not empty")) {
+    return absl::StrCat("'storpoolctl disk erase ", path, " force yes'");
+  }
+  return absl::StrCat("'wipefs -a ", path, "' and 'blkdiscard -zl 1M ", path, "'");
+}
+
+// Setup gives its remedies as words of the command line.
+std::string InChartTerms(const absl::Status& status) {
+  return absl::StrReplaceAll(
+      status.message(),
+      {{"; repeat the command to continue", ""},
+       {"add 'erase' to destroy that data",
+        "destroy that data: run " + CommandsToErase(status) + " in this pod"},
+       {"add 'port PORT' to move this host's ports", "set cluster.port"},
+       {"add 'site NAME'", "give this node a site in cluster.nodes"},
+       {"add 'hostname NAME', or ", ""},
+       {"'lsblk' lists the drives", "correct cluster.nodes, or the node's annotation"}});
+}
+
+bool IsWait(const absl::Status& status) {
+  return absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) ||
+         absl::IsCancelled(status);
+}
+
+class Pod {
+ public:
+  Pod(Role& role, const embed::HostLayout& layout, std::string folder, env::LogSink& log)
+      : role_(role), layout_(layout), folder_(std::move(folder)), log_(log) {}
+
+  int Run() {
+    Supervisor::CatchSignals();
+    Show(absl::UnavailableError("starting"));
+    LinkSettings();
+    const auto began = steady_clock::now();
+    while (!Supervisor::is_signalled()) {
+      Supervisor supervisor(layout_, {.report = StepsTo(log_)});
+      absl::Status status = role_.Start(supervisor);
+      if (supervisor.has_daemons()) return Supervise(supervisor);
+      if (status.ok()) status = absl::UnavailableError("another process runs this host's daemons");
+      Show(status);
+      if ((!IsWait(status) || steady_clock::now() > began + kWaitMax) && IsUnreported()) {
+        return Report();
+      }
+      Pause(IsWait(status) ? kBusyPause : kProblemPause);
+    }
+    return 0;
+  }
+
+ private:
+  // storpoolctl needs a settings file that exists, also before the host is set up.
+  void LinkSettings() const {
+    const std::string links = folder_ + "/storpool.conf.d";
+    std::ofstream(folder_ + "/storpool.conf").close();
+    std::error_code exists;
+    std::filesystem::create_directory(links, exists);
+    std::filesystem::create_symlink(layout_.settings, links + "/host.conf", exists);
+    std::filesystem::create_symlink(PodSettingsPath(layout_), links + "/pod.conf", exists);
+  }
+
+  // The daemons die with the thread that has started them, so this one stays with them.
+  int Supervise(Supervisor& supervisor) {
+    std::atomic<int> code = -1;
+    const std::jthread tender([&] { code = Tend(); });
+    supervisor.Run([&code] { return code >= 0; });
+    have_daemons_ended_ = true;
+    return std::max(code.load(), 0);
+  }
+
+  int Tend() {
+    bool was_ready = false, must_report = false;
+    absl::Status obstacle;
+    while (!have_daemons_ended_) {
+      if (const bool is_deleted = Supervisor::is_signalled(); is_deleted || must_report) {
+        const absl::Status before = std::exchange(obstacle, role_.PrepareStop());
+        if (obstacle.ok()) return is_deleted ? 0 : Report();
+        if (is_deleted && obstacle != before) {
+          log_.Log(env::LogLevel::kWarning, kComponent,
+                   absl::StrCat("waiting to stop: ", obstacle.message(),
+                                "; 'kubectl delete pod --now' stops it regardless"));
+        }
+      }
+      const absl::Status status = role_.Tend();
+      // An unready pod is replaced out of turn, so the trouble of other hosts must not count.
+      if (!was_ready || !IsWait(status)) Show(status);
+      was_ready = was_ready || status.ok();
+      must_report = !was_ready && !IsWait(status) && IsUnreported();
+      Pause(status.ok() ? kIdlePause : IsWait(status) || must_report ? kBusyPause : kProblemPause);
+    }
+    return 0;
+  }
+
+  // After a signal, the work is only to stop.
+  void Pause(seconds time) const {
+    const auto now = steady_clock::now();
+    const bool was_signalled = Supervisor::is_signalled();
+    for (const auto end = now + (was_signalled ? kBusyPause : time);
+         steady_clock::now() < end && !have_daemons_ended_ &&
+         was_signalled == Supervisor::is_signalled();) {
+      std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    }
+  }
+
+  void Show(const absl::Status& status) {
+    std::string text = status.ok() ? kReady : InChartTerms(status);
+    absl::StripAsciiWhitespace(&text);
+    if (std::exchange(shown_, text) == text) return;
+    const bool is_problem = !status.ok() && !IsWait(status);
+    log_.Log(is_problem ? env::LogLevel::kError : env::LogLevel::kInfo, kComponent, text);
+    std::ofstream(folder_ + "/state.new") << text;
+    std::rename((folder_ + "/state.new").c_str(), (folder_ + "/state").c_str());
+  }
+
+  bool IsUnreported() const { return ReadText(folder_ + "/reported") != shown_; }
+
+  int Report() const {
+    for (const char* name : {"/reported", "/message"}) std::ofstream(folder_ + name) << shown_;
+    return 1;
+  }
+
+  Role& role_;
+  const embed::HostLayout& layout_;
+  const std::string folder_;
+  env::LogSink& log_;
+  std::string shown_;
+  std::atomic<bool> have_daemons_ended_ = false;
+};
+
+}  // namespace
+
+int RunPod(Role& role, const embed::HostLayout& layout, const std::string& folder,
+           env::LogSink& log) {
+  return Pod(role, layout, folder, log).Run();
+}
+
+absl::Status ProbePod(const std::string& folder) {
+  const std::string state = ReadText(folder + "/state");
+  if (state == kReady) return absl::OkStatus();
+  return absl::UnavailableError(state.empty() ? "starting" : state);
+}
+
+}  // namespace storpool::kubernetes

@@ -1,0 +1,127 @@
+#include "lib/kubernetes/restart.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/base/assign_or_return.h"
+#include "lib/base/check.h"
+#include "lib/env/posix/host.h"
+#include "lib/health/metadata_health.h"
+#include "lib/kubernetes/member.h"
+
+namespace storpool::kubernetes {
+namespace {
+
+constexpr char kRestartDescription[] = "restart of its pod";
+constexpr uint64_t kRestartSeconds = 30 * 60;  // so long its data is not rebuilt elsewhere
+constexpr int kIdleChecksMax = 5;
+constexpr uint32_t kChecksPerTurn = 5;
+
+bool LacksCopies(const StatusAnswer& status) {
+  return status.chains_degraded() + status.chains_down() > 0;
+}
+
+bool OthersHaveMetadata(const MetadataStatusAnswer& metadata, const std::string& own) {
+  const auto is_own = [&own](const auto& one) {
+    return env::HostOf(one.address()) == env::HostOf(own);
+  };
+  return std::ranges::all_of(metadata.daemons(),
+                             [&](const auto& daemon) { return daemon.runs() || is_own(daemon); }) &&
+         std::ranges::all_of(metadata.etcd(), [&](const auto& member) {
+           return health::Votes(member) || is_own(member);
+         });
+}
+
+const Maintenance* FindMaintenance(const MaintenanceListAnswer& list, uint32_t node) {
+  const auto node_of = [](const auto& one) { return one.maintenance().node(); };
+  const auto found = std::ranges::find(list.nodes(), node, node_of);
+  return found == list.nodes().end() ? nullptr : &found->maintenance();
+}
+
+}  // namespace
+
+absl::StatusOr<std::string> Departure::Check(rpc::AdminClient& admin,
+                                             const embed::HostConfig& config) {
+  const uint32_t futile_before = std::exchange(futile_checks_, 0);
+  SP_ASSIGN_OR_RETURN(const auto status, admin.Ask(StatusRequest(), kCallMs));
+  SP_ASSIGN_OR_RETURN(const auto metadata, admin.Ask(MetadataStatusRequest(), kCallMs));
+  SP_ASSIGN_OR_RETURN(const auto list, admin.Ask(MaintenanceListRequest(), kCallMs));
+  const bool is_listed = FindMaintenance(list, config.id) != nullptr;
+  const bool others_run = list.nodes_size() == (is_listed ? 1 : 0) &&
+                          status.nodes_up() == status.nodes() &&
+                          OthersHaveMetadata(metadata, config.address);
+  if (config.witness) {
+    if (others_run) return "";
+    return absl::FailedPreconditionError("another host is down or in maintenance");
+  }
+  MaintenanceStatusRequest question;
+  question.set_node(config.id);
+  MaintenanceMargins& margins = *question.mutable_margins();
+  margins.set_copies_lacking_max(1);
+  if (!is_listed) margins.set_nodes_max(1);
+  if (metadata.daemons_size() >= 3) margins.set_metadata_spare_min(0);
+  const absl::StatusOr<MaintenanceStatusAnswer> answer = admin.Ask(question, kCallMs);
+  if (absl::IsNotFound(answer.status())) return "";  // its node has never run, or was removed
+  SP_RETURN_IF_ERROR(answer.status());
+  if (!answer->may_stop()) {
+    const std::string obstacles = absl::StrJoin(answer->obstacles(), "; ");
+    if (others_run && !LacksCopies(status) && !answer->passes_by_itself()) {
+      futile_checks_ = futile_before + 1;
+    }
+    // Without a maintenance to exclude each other, hosts differ in how long they wait.
+    if (futile_checks_ > kChecksPerTurn * config.id || status.nodes() == 1) return obstacles;
+    return absl::FailedPreconditionError(obstacles);
+  }
+  if (is_listed) return "";
+  MaintenanceSetRequest request;
+  request.set_node(config.id);
+  request.set_duration_seconds(kRestartSeconds);
+  request.set_description(kRestartDescription);
+  *request.mutable_margins() = margins;
+  const absl::Status set = admin.Ask(request, kCallMs).status();
+  if (set.ok()) return "";
+  return absl::FailedPreconditionError(set.message());
+}
+
+absl::Status Return::Check(rpc::AdminClient& admin, const embed::HostConfig& config) {
+  HostListRequest request;
+  request.set_name(config.name);
+  SP_ASSIGN_OR_RETURN(const auto hosts, admin.Ask(request, kCallMs));
+  if (std::ranges::count(hosts.hosts(), HostInfo::METADATA_DOWN, &HostInfo::metadata) > 0) {
+    return absl::UnavailableError("waiting for storpool_metadata to start; see this pod's log");
+  }
+  if (config.witness) return absl::OkStatus();
+  SP_ASSIGN_OR_RETURN(const auto services, admin.Ask(ServiceListRequest(), kCallMs));
+  if (std::ranges::none_of(services.services(), [&config](const Service& service) {
+        return service.kind() == "server" && service.id() == config.id && service.up();
+      })) {
+    return absl::UnavailableError("waiting for storpool_node to start; see this pod's log");
+  }
+  SP_RETURN_IF_ERROR(CheckCopies(admin, config.id));
+  SP_ASSIGN_OR_RETURN(const auto list, admin.Ask(MaintenanceListRequest(), kCallMs));
+  const Maintenance* own = FindMaintenance(list, config.id);
+  if (own == nullptr || own->description() != kRestartDescription) return absl::OkStatus();
+  MaintenanceCompleteRequest complete;
+  complete.set_node(config.id);
+  return admin.Ask(complete, kCallMs).status();
+}
+
+// Copies that are missing elsewhere, or on a dead drive, must not keep this host unready.
+absl::Status Return::CheckCopies(rpc::AdminClient& admin, uint32_t node) {
+  SP_ASSIGN_OR_RETURN(const auto disks, admin.Ask(DiskListRequest(), kCallMs));
+  SP_ASSIGN_OR_RETURN(const auto status, admin.Ask(StatusRequest(), kCallMs));
+  bool is_syncing = false;
+  for (const DiskInfo& info : disks.disks()) {
+    if (info.disk().node() != node) continue;
+    if (info.has_opened_percent()) return absl::UnavailableError("waiting for its disks to open");
+    is_syncing = is_syncing || info.chains_syncing() > 0;
+  }
+  idle_checks_ = is_syncing ? 0 : idle_checks_ + 1;
+  if (!LacksCopies(status) || idle_checks_ > kIdleChecksMax) return absl::OkStatus();
+  return absl::UnavailableError(
+      "waiting for its copies to catch up; 'storpoolctl governor status' shows the progress");
+}
+
+}  // namespace storpool::kubernetes

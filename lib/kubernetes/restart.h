@@ -1,0 +1,38 @@
+// Lets the storage hosts stop one at a time, whoever deletes their pods. Blocks.
+//
+// Invariant: a host stops only once metadata has put it into maintenance, which it does for one
+// node at a time and while no other copy of its data is missing. The exception is a cluster that is
+// complete and still cannot spare the host, where waiting would not help.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "lib/host/layout.h"
+
+namespace storpool::kubernetes {
+
+class Departure {
+ public:
+  // Call it about once a second. Returns a warning, or nothing, once the host may stop.
+  // kFailedPrecondition says what it waits for; other errors mean that metadata has not answered.
+  absl::StatusOr<std::string> Check(rpc::AdminClient& admin, const embed::HostConfig& config);
+
+ private:
+  uint32_t futile_checks_ = 0;  // in a row: the cluster was complete, and needed this host's copies
+};
+
+// Ends the maintenance once the host serves again and has caught up.
+class Return {
+ public:
+  // kUnavailable says what it waits for.
+  absl::Status Check(rpc::AdminClient& admin, const embed::HostConfig& config);
+
+ private:
+  absl::Status CheckCopies(rpc::AdminClient& admin, uint32_t node);
+
+  int idle_checks_ = 0;  // in a row: copies were missing, but not on their way to this host
+};
+
+}  // namespace storpool::kubernetes

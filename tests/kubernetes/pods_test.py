@@ -1,0 +1,218 @@
+"""The commands that the chart renders for its storage and client pods."""
+import itertools
+import json
+import re
+import shutil
+import tempfile
+import time
+import unittest
+from pathlib import Path
+
+from tests.integration.fixture import in_background, only_if_long
+from tests.integration.stamps import StampWriter
+from tests.kubernetes.local_pods import Api, Pod
+
+THIRD = "node3 drives=512M"
+
+
+class PodsTest(unittest.TestCase):
+    def setUp(self):
+        # Not in Bazel's directory, whose path is too long for a socket.
+        self.api = Api(Path(self.enterContext(tempfile.TemporaryDirectory(dir="/tmp"))))
+        self.addCleanup(self.api.server_close)
+        self.addCleanup(self.api.shutdown)
+        self.pods = [Pod(self.api, "storage", number) for number in (1, 2, 3)]
+        self.client = Pod(self.api, "client", 1)
+        for pod in (*self.pods, self.client):
+            self.addCleanup(pod.kill)
+
+    def wait(self, condition):
+        end = time.monotonic() + 120
+        while not condition():
+            self.assertLess(time.monotonic(), end, "\n".join(
+                f"--- {pod.node}\n{pod.read('log')[-3000:]}" for pod in (*self.pods, self.client)))
+            time.sleep(0.05)
+
+    def wait_ready(self, *pods):
+        self.wait(lambda: all(pod.read("state") == "ready" for pod in pods))
+
+    def start(self, *pods):
+        for pod in pods:
+            pod.kill()
+            pod.start()
+        self.wait_ready(*pods)
+
+    def ask(self, words):
+        return json.loads(self.pods[0].run(f"storpoolctl -Bj {words}"))["data"]
+
+    def check_is_one_cluster(self):
+        self.assertEqual({(pod.directory / "cluster").read_text() for pod in self.pods},
+                         {self.api.value("storpool-cluster", "cluster")})
+        self.assertEqual(sum(pod.read("log").count("Create cluster") for pod in self.pods), 1)
+
+    def problem_of(self, pod):
+        """It ends once with the message, and then stays with the same one."""
+        pod.kill()
+        pod.start()
+        self.wait(pod.has_ended)
+        message = pod.read("message")
+        self.assertEqual(pod.process.returncode, 1)
+        self.assertIn(message, pod.read("log"))
+        pod.kill()
+        pod.start()
+        self.wait(lambda: pod.read("state") == message)
+        self.assertEqual((pod.probe().returncode, pod.has_ended()), (1, False))
+        self.assertIn(message, pod.probe().stderr)
+        return message
+
+    def restart_all_at_once(self, pods):
+        """Returns how many nodes were stopped at a time, at most."""
+        waiting, most_down = list(pods), 0
+        for pod in pods:
+            pod.terminate()
+        while waiting:
+            self.wait(lambda: any(pod.has_ended() for pod in waiting))
+            time.sleep(2)  # Another could follow.
+            ended = [pod for pod in waiting if pod.has_ended()]
+            most_down = max(most_down, len(ended))
+            for pod in ended:
+                self.assertEqual(pod.process.returncode, 0)
+                waiting.remove(pod)
+                pod.kill()
+                pod.start()
+        self.wait_ready(*pods)
+        return most_down
+
+    def write(self):
+        self.ask("volume v create size 1G")
+        self.ask("attach volume v client 64")
+        self.writer = StampWriter(f"nbd://{self.client.ip}/v", 256, 1, depth=1, stride=4 << 20)
+        self.writing = in_background(self.writer.run)
+        self.addCleanup(setattr, self.writer, "stop", True)
+        self.wait(lambda: self.writer.writes > 100)
+
+    def check_writes(self):
+        self.writer.stop = True
+        self.writing.result()
+        self.assertEqual(self.writer.verify(), [])
+
+    def test_pods_form_one_cluster_and_stop_one_at_a_time(self):
+        used = self.pods[1].directory / "disk1"
+        used.parent.mkdir()
+        used.write_bytes(b"data" * 2**24)
+        for pod in (self.pods[0], self.pods[2], self.client):
+            pod.start()
+        self.assertRegex(self.problem_of(self.pods[1]), "disk1 is not empty.*wipefs -a /")
+        self.assertEqual(used.read_bytes(), b"data" * 2**24)
+        self.assertEqual(list(self.api.folder.glob("*/*/disk1")), [used])
+        used.unlink()
+        self.wait_ready(*self.pods, self.client)
+        self.assertEqual(self.client.probe().returncode, 0)
+        self.check_is_one_cluster()
+        self.write()
+        self.api.secrets.clear()
+        self.pods[2].edits = {THIRD: THIRD + ",512M"}
+        self.assertEqual(self.restart_all_at_once(self.pods), 1)
+        self.check_writes()
+        self.check_is_one_cluster()
+        self.assertEqual(len(self.ask("placementGroup default list")["disks"]), 4)
+        self.assertFalse(self.ask("maintenance list")["nodes"])
+        self.assertEqual(len(self.api.value("storpool-csi", "metadata").split(",")), 3)
+        self.api.is_installed = False
+        for pod in self.pods:
+            pod.terminate()
+        self.wait(lambda: all(pod.has_ended() for pod in self.pods))
+
+    @only_if_long
+    def test_any_order_makes_one_cluster(self):
+        for order in (None, *itertools.permutations(range(3))):
+            with self.subTest(order):
+                for pod in [self.pods[index] for index in order] if order else self.pods:
+                    pod.start()
+                    self.wait(lambda pod=pod, order=order: not order or pod.read("state")
+                              not in ("", "starting"))
+                self.wait_ready(*self.pods)
+                self.check_is_one_cluster()
+            self.doCleanups()
+            self.setUp()
+
+    @only_if_long
+    def test_setup_survives_being_killed_at_each_step(self):
+        for step in ("Create cluster", "Format ", "Write ", "Start the", "Add the disks"):
+            with self.subTest(step):
+                for pod in self.pods:
+                    pod.start()
+                self.wait(lambda step=step: any(step in pod.read("log") for pod in self.pods))
+                for pod in self.pods:
+                    pod.kill()
+                self.api.secrets.clear()
+                self.start(*self.pods)
+                self.assertEqual(len(self.ask("placementGroup default list")["disks"]), 3)
+            self.doCleanups()
+            self.setUp()
+
+    @only_if_long
+    def test_hosts_start_without_kubernetes_and_at_a_new_address(self):
+        self.start(*self.pods, self.client)
+        self.write()
+        self.api.is_down = True
+        shutil.rmtree(self.api.folder / "storpool-client")
+        for pod in (*self.pods, self.client):
+            pod.kill()
+        self.start(*self.pods, self.client)
+        self.pods[2].ip = "127.0.0.9"
+        self.start(self.pods[2])
+        self.wait(lambda: self.ask("status")["healthy"])
+        self.check_writes()
+
+    @only_if_long
+    def test_a_node_of_another_cluster_is_left_alone(self):
+        stray = self.pods[2]
+        stray.edits = {f"--nodes=node1 drives=512M\\nnode2 drives=512M\\n{THIRD}": f"--nodes={THIRD}"}
+        self.start(stray, self.client)
+        stray.kill()
+        self.api.secrets.clear()
+        for pod in self.pods[:2]:
+            pod.edits = {f"node2 drives=512M\\n{THIRD}": "node2 drives=512M"}
+        self.start(*self.pods[:2])
+        stray.edits = {}
+        before = (stray.directory / "disk1").stat().st_mtime_ns
+        for pod in (stray, self.client):
+            message = self.problem_of(pod)
+            self.assertIn("belongs to another cluster", message)
+            pod.run(re.findall("'(storpoolctl.*?)'", message)[0])
+        self.wait(stray.has_ended)
+        self.assertEqual((stray.directory / "disk1").stat().st_mtime_ns, before)
+        stray.run(re.findall("'(storpoolctl.*?)'", stray.read("message"))[0])
+        self.start(stray)
+        self.wait_ready(self.client)
+
+    @only_if_long
+    def test_a_witness_and_single_copies_also_take_turns(self):
+        for pod in self.pods:
+            pod.edits = {THIRD: "node3 witness"}
+        self.start(*self.pods, self.client)
+        self.write()
+        self.assertEqual(self.restart_all_at_once(self.pods), 1)
+        self.ask("template one create replication 1")
+        self.ask("volume one create size 1G template one")
+        self.assertEqual(self.restart_all_at_once(self.pods[:2]), 1)
+        self.assertIn("stopping, although", self.pods[0].read("log"))
+        self.check_writes()
+
+    @only_if_long
+    def test_a_pod_waits_while_another_host_is_lost(self):
+        self.start(*self.pods, self.client)
+        self.write()
+        self.pods[1].kill()
+        self.pods[0].terminate()
+        time.sleep(20)
+        self.assertFalse(self.pods[0].has_ended())
+        self.assertIn("waiting to stop", self.pods[0].read("log"))
+        self.start(self.pods[1])
+        self.wait(self.pods[0].has_ended)
+        self.check_writes()
+
+
+if __name__ == "__main__":
+    unittest.main()
