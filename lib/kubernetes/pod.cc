@@ -96,6 +96,8 @@ class Pod {
     const std::jthread tender([&] { code = Tend(); });
     supervisor.Run([&code] { return code >= 0; });
     have_daemons_ended_ = true;
+    // The command that has ended them, such as `host remove`, may run in this container.
+    if (code < 0) std::this_thread::sleep_for(kIdlePause);
     return std::max(code.load(), 0);
   }
 
