@@ -23,7 +23,7 @@ OWN = ("storpool_csi", "storpool_pod", "storpool_metadata", "storpool_node", "st
 TOOLS = {"util-linux": ["blkdiscard", "blkid", "wipefs"],
          "e2fsprogs": ["e2fsck", "mke2fs", "resize2fs"],
          "xfsprogs": ["mkfs.xfs", "xfs_growfs"], "etcd-server": ["etcd"], "kmod": ["modprobe"],
-         "smartmontools": ["smartctl"]}
+         "smartmontools": ["smartctl"], "sed": ["sed"]}
 CURL = "libcurl.so.4"  # loaded at run time, so ldd does not list it
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 
@@ -37,7 +37,7 @@ def files_for(programs: dict[str, str]) -> dict[str, str]:
     files = {f"/usr/bin/{name}": path for name, path in programs.items()}
     for package, names in TOOLS.items():
         for name in names:
-            found = shutil.which(name, path="/usr/sbin:/sbin:/usr/bin")
+            found = shutil.which(name, path="/usr/sbin:/sbin:/usr/bin:/bin")
             if not found:
                 raise FileNotFoundError(f"{name} is missing: apt-get install {package}")
             files[f"/usr/sbin/{name}"] = found

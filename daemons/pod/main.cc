@@ -45,7 +45,7 @@ constexpr char kProgram[] = "storpool_pod";
 constexpr char kUsage[] =
     "Runs a storage host or a client in a pod. The Helm chart starts it.\n"
     "  storpool_pod --role=storage|client --directory=DIR --node=NAME --node_ip=IP ...\n"
-    "  storpool_pod --role=probe|wait";
+    "  storpool_pod --role=wait";
 
 absl::StatusOr<std::string> ApiOfEnvironment() {
   const char* host = std::getenv("KUBERNETES_SERVICE_HOST");
@@ -59,7 +59,7 @@ absl::StatusOr<std::string> ApiOfEnvironment() {
 
 absl::StatusOr<int> Run(const std::string& role_name) {
   if (role_name != "storage" && role_name != "client") {
-    return absl::InvalidArgumentError("give --role=storage, client, probe or wait");
+    return absl::InvalidArgumentError("give --role=storage, client or wait");
   }
   PodOptions options = {.node = absl::GetFlag(FLAGS_node),
                         .node_ip = absl::GetFlag(FLAGS_node_ip),
@@ -99,10 +99,6 @@ int main(int argc, char** argv) {
   using storpool::embed::StartFailed;
   storpool::embed::ParseFlags(kubernetes::kProgram, kubernetes::kUsage, argc, argv);
   const std::string role = absl::GetFlag(FLAGS_role);
-  if (role == "probe") {
-    const absl::Status ready = kubernetes::ProbePod(absl::GetFlag(FLAGS_status_folder));
-    return ready.ok() ? 0 : StartFailed(kubernetes::kProgram, ready);
-  }
   if (role == "wait") {
     kubernetes::AwaitClient();
     return 0;

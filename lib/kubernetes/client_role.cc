@@ -64,7 +64,8 @@ class ClientRole final : public Role {
       : options_(options), layout_(layout), log_(log) {}
 
   absl::Status Start(embed::HostDaemons& daemons) override {
-    SP_RETURN_IF_ERROR(PrepareMachine());
+    if (!is_prepared_) SP_RETURN_IF_ERROR(PrepareMachine());
+    is_prepared_ = true;
     if (!embed::PathExists(layout_.own_settings)) return Join(daemons);
     SP_ASSIGN_OR_RETURN(const embed::HostConfig config, embed::LoadHostConfig(layout_));
     SP_RETURN_IF_ERROR(CheckIsClusterOfToken(config));
@@ -164,6 +165,7 @@ class ClientRole final : public Role {
   const embed::HostLayout& layout_;
   env::LogSink& log_;
   std::string socket_, accepted_token_;
+  bool is_prepared_ = false;
 };
 
 }  // namespace
@@ -174,7 +176,8 @@ std::unique_ptr<Role> MakeClientRole(const PodOptions& options, const embed::Hos
 }
 
 void AwaitClient() {
-  while (AskClientAt(kClientSocket).value_or(LocalStatusAnswer()).cluster_name().empty()) {
+  while (!embed::PathExists(kClientSocket) ||
+         AskClientAt(kClientSocket).value_or(LocalStatusAnswer()).cluster_name().empty()) {
     std::this_thread::sleep_for(std::chrono::seconds(1));
   }
 }

@@ -24,7 +24,7 @@ using std::chrono::seconds;
 using std::chrono::steady_clock;
 
 constexpr char kReady[] = "ready";
-constexpr seconds kBusyPause{1}, kProblemPause{5}, kIdlePause{10};
+constexpr seconds kBusyPause{1}, kProblemPause{5}, kEndPause{10}, kIdlePause{30};
 constexpr seconds kWaitMax{180};  // after this, a wait without daemons counts as a problem
 
 // `refusal` is "disk PATH ...". storpoolctl erases only what belongs to a cluster.
@@ -97,7 +97,7 @@ class Pod {
     supervisor.Run([&code] { return code >= 0; });
     have_daemons_ended_ = true;
     // The command that has ended them, such as `host remove`, may run in this container.
-    if (code < 0) std::this_thread::sleep_for(kIdlePause);
+    if (code < 0) std::this_thread::sleep_for(kEndPause);
     return std::max(code.load(), 0);
   }
 
@@ -139,16 +139,21 @@ class Pod {
     std::string text = status.ok() ? kReady : InChartTerms(status);
     absl::StripAsciiWhitespace(&text);
     if (std::exchange(shown_, text) == text) return;
-    const bool is_problem = !status.ok() && !IsWait(status);
-    log_.Log(is_problem ? env::LogLevel::kError : env::LogLevel::kInfo, kComponent, text);
+    is_problem_ = !status.ok() && !IsWait(status);
+    log_.Log(is_problem_ ? env::LogLevel::kError : env::LogLevel::kInfo, kComponent, text);
     std::ofstream(folder_ + "/state.new") << text;
     std::rename((folder_ + "/state.new").c_str(), (folder_ + "/state").c_str());
   }
 
-  bool IsUnreported() const { return ReadText(folder_ + "/reported") != shown_; }
+  // A further restart could interrupt the remedy.
+  bool IsUnreported() const {
+    const std::string reported = ReadText(folder_ + "/reported");
+    return reported.empty() || (reported == "wait" && is_problem_);
+  }
 
   int Report() const {
-    for (const char* name : {"/reported", "/message"}) std::ofstream(folder_ + name) << shown_;
+    std::ofstream(folder_ + "/reported") << (is_problem_ ? "problem" : "wait");
+    std::ofstream(folder_ + "/message") << shown_;
     return 1;
   }
 
@@ -157,6 +162,7 @@ class Pod {
   const std::string folder_;
   env::LogSink& log_;
   std::string shown_;
+  bool is_problem_ = false;  // `shown_` is one
   std::atomic<bool> have_daemons_ended_ = false;
 };
 
@@ -165,12 +171,6 @@ class Pod {
 int RunPod(Role& role, const embed::HostLayout& layout, const std::string& folder,
            env::LogSink& log) {
   return Pod(role, layout, folder, log).Run();
-}
-
-absl::Status ProbePod(const std::string& folder) {
-  const std::string state = ReadText(folder + "/state");
-  if (state == kReady) return absl::OkStatus();
-  return absl::UnavailableError(state.empty() ? "starting" : state);
 }
 
 }  // namespace storpool::kubernetes

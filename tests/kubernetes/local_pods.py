@@ -130,7 +130,8 @@ class Pod:
 
     def probe(self) -> subprocess.CompletedProcess[str]:
         words = CONTAINERS[self.role]["readinessProbe"]["exec"]["command"]
-        return subprocess.run(self.command(words), capture_output=True, text=True, check=False)
+        return subprocess.run([word.replace("/run/pod", str(self.status)) for word in words],
+                              capture_output=True, text=True, check=False)
 
     def run(self, command: str) -> str:
         """A storpoolctl command, as by kubectl exec."""

@@ -223,7 +223,8 @@ class OneGuest(OwnCluster):
 
     def install(self) -> None:
         first, second, *_ = INSTALL.splitlines()
-        self.shell(f"{first}\n{second}\n--set 'cluster.nodes.{WORKER}.drives={{{DRIVE}}}'")
+        self.shell(f"{first}\n{second}\n--set 'cluster.nodes.{WORKER}.drives={{{DRIVE}}}' "
+                   "--set readinessSeconds=30")  # A probe takes seconds in the emulator.
         self.wait_ready("deploy/storpool-storage", "daemonset/storpool-client",
                         "daemonset/storpool-csi-node")
         controller_pod.start(self.kubernetes)

@@ -62,7 +62,7 @@ class PodsTest(unittest.TestCase):
         pod.start()
         self.wait(lambda: pod.read("state") == message)
         self.assertEqual((pod.probe().returncode, pod.has_ended()), (1, False))
-        self.assertIn(message, pod.probe().stderr)
+        self.assertIn(message, pod.probe().stdout)
         return message
 
     def restart_all_at_once(self, pods):
@@ -181,11 +181,10 @@ class PodsTest(unittest.TestCase):
             message = self.problem_of(pod)
             self.assertIn("belongs to another cluster", message)
             pod.run(re.findall("'(storpoolctl.*?)'", message)[0])
-        self.wait(stray.has_ended)
+        self.wait(lambda: "disk erase" in stray.read("state"))
         self.assertEqual((stray.directory / "disk1").stat().st_mtime_ns, before)
-        stray.run(re.findall("'(storpoolctl.*?)'", stray.read("message"))[0])
-        self.start(stray)
-        self.wait_ready(self.client)
+        stray.run(re.findall("'(storpoolctl.*?)'", stray.read("state"))[0])
+        self.wait_ready(stray, self.client)
 
     @only_if_long
     def test_a_witness_and_single_copies_also_take_turns(self):

@@ -51,7 +51,8 @@ mkdir -p "$cache"
   flock 9
   refresh programs "${conda[*]}"
   refresh runtime "${debian[*]}"
-  refresh sidecars "$(cat "$here"/sidecars/{go.mod,registrar/main.go} | sha256sum)"
+  sources=$(cat "$here"/sidecars/{go.mod,registrar/main.go} | sha256sum)
+  refresh sidecars "$sources"
   # guest.sh downloads its kernel on first use, which it cannot do in the tests' network namespace.
   compgen -G "${GUEST_CACHE:-/var/tmp/storpool-guest}/linux-image-6.12*-amd64" >/dev/null ||
     "$here/../kernel/guest.sh" true

@@ -59,5 +59,12 @@ class Worker(Node):
         script = f"export PATH=/usr/bin:/usr/sbin:/bin\n{script}"
         return self.guest.do(f"chroot /.. /bin/sh -ec {shlex.quote(script)}", 600)
 
+    def start_kubelet(self) -> None:
+        """The daemons have time limits, so their pods get the processor before kubelet does."""
+        super().start_kubelet()
+        self.do("until [ -e /sys/fs/cgroup/kubepods/burstable ]; do sleep 3; done")
+        self.spawn("weights", "sh -c 'cd /sys/fs/cgroup; while sleep 10; do "
+                   "echo 2000 >kubepods/cpu.weight; done'")
+
     def logs(self) -> str:
         return f"{super().logs()}\n{self.do('dmesg | tail')}"

@@ -45,6 +45,8 @@ client:
 directory: /var/lib/storpool-kubernetes
 # Keys of storpool.conf for those pods, such as STORPOOL_NODE_DISK_MEMORY: 1G.
 settings: {}
+# Between their readiness probes.
+readinessSeconds: 10
 
 serviceMonitor:
   # Needs cluster.enabled and the Prometheus Operator.

@@ -34,8 +34,8 @@ spec:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
           readinessProbe:
             exec:
-              command: [storpool_pod, --config=/dev/null, --role=probe]
-            periodSeconds: 5
+              command: [sed, "/^ready$/!q1", /run/pod/state]  # prints it, and fails unless it is "ready"
+            periodSeconds: 10
             timeoutSeconds: 15
           terminationMessagePath: /run/pod/message
           terminationMessagePolicy: FallbackToLogsOnError
@@ -155,8 +155,8 @@ spec:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
           readinessProbe:
             exec:
-              command: [storpool_pod, --config=/dev/null, --role=probe]
-            periodSeconds: 5
+              command: [sed, "/^ready$/!q1", /run/pod/state]  # prints it, and fails unless it is "ready"
+            periodSeconds: 10
             timeoutSeconds: 15
           terminationMessagePath: /run/pod/message
           terminationMessagePolicy: FallbackToLogsOnError

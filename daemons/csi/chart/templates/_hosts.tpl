@@ -72,8 +72,8 @@ containers:
       - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
     readinessProbe:
       exec:
-        command: [storpool_pod, --config=/dev/null, --role=probe]
-      periodSeconds: 5
+        command: [sed, "/^ready$/!q1", /run/pod/state]  # prints it, and fails unless it is "ready"
+      periodSeconds: {{ $root.Values.readinessSeconds }}
       timeoutSeconds: 15
     terminationMessagePath: /run/pod/message
     terminationMessagePolicy: FallbackToLogsOnError
