@@ -74,8 +74,10 @@ absl::Status AddHostDisk(const HostLayout& layout, const ApplianceDisk& drive,
   request.set_node(config.id);
   request.set_path(path);
   const absl::Status added = admin->Ask(request).status();
-  if (!added.ok() && !absl::IsAlreadyExists(added)) return added;
-  return PlaceHostDisks(layout, config, {path});
+  const absl::Status placed = PlaceHostDisks(layout, config, {path});
+  if (placed.ok() || added.ok()) return placed;
+  // A node that is not running opens it when it starts.
+  return absl::UnavailableError(absl::StrCat(placed.message(), ": ", added.message()));
 }
 
 absl::Status PlaceHostDisks(const HostLayout& layout, const HostConfig& config,

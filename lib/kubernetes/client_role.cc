@@ -130,8 +130,8 @@ class ClientRole final : public Role {
     if (absl::StrContains(joined.message(), "the cluster has a host named")) {
       return absl::AlreadyExistsError(absl::StrCat(
           "the cluster already has a host ", setup.name, "; if that was this node before it lost ",
-          "its files, run 'storpoolctl host ", setup.name, " remove' and 'storpoolctl host ",
-          setup.name, " forget'"));
+          "its files, detach its volumes by force, then run 'storpoolctl host ", setup.name,
+          " remove' and 'storpoolctl host ", setup.name, " forget'"));
     }
     if (!absl::IsUnauthenticated(joined) || options_.has_storage_pods) return joined;
     return absl::UnauthenticatedError(

@@ -8,7 +8,10 @@
 #include "absl/strings/str_split.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/embed/disks/disk_init.h"
+#include "lib/env/posix/background_call.h"
 #include "lib/env/posix/durable_file.h"
+#include "lib/host/disks.h"
 #include "lib/host/growth.h"
 #include "lib/kubernetes/files.h"
 #include "lib/kubernetes/member.h"
@@ -30,7 +33,39 @@ std::set<std::string> PathsOf(const std::vector<embed::ApplianceDisk>& drives) {
   return paths;
 }
 
+std::set<std::string> TakenPaths(const embed::HostLayout& layout) {
+  return absl::StrSplit(ReadText(RecordPath(layout)), '\n', absl::SkipEmpty());
+}
+
+std::set<std::string> FindReplacements(const embed::HostLayout& layout,
+                                       const embed::HostConfig& config,
+                                       const std::vector<embed::ApplianceDisk>& drives) {
+  const auto is_there = [&config](const std::string& path) {
+    const auto identity = embed::ReadDiskIdentity(path);
+    return identity.ok() && identity->has_value() && (*identity)->cluster == config.cluster.uuid;
+  };
+  std::set<std::string> blank;
+  if (std::ranges::count_if(config.disks, is_there) >= std::ssize(drives)) return blank;
+  for (const embed::ApplianceDisk& drive : drives) {
+    if (is_there(drive.path)) continue;
+    const auto found = embed::InspectHostDisks({drive}, config.cluster.uuid, layout);
+    if (found.ok() && found->front().contents.empty()) blank.insert(drive.path);
+  }
+  return blank;
+}
+
 }  // namespace
+
+absl::Status NoticeReplacedDrives(const embed::HostLayout& layout, const embed::HostConfig& config,
+                                  const std::vector<embed::ApplianceDisk>& drives) {
+  // A drive that hangs must not keep the host from starting.
+  env::BackgroundCall<std::set<std::string>> search(
+      [=] { return FindReplacements(layout, config, drives); });
+  if (!search.HasEnded(Duration::Seconds(90))) return absl::OkStatus();
+  std::set<std::string> taken = TakenPaths(layout);
+  for (const std::string& path : search.Take()) taken.erase(path);
+  return Record(layout, taken);
+}
 
 absl::Status RecordDrives(const embed::HostLayout& layout,
                           const std::vector<embed::ApplianceDisk>& drives) {
@@ -43,7 +78,7 @@ absl::Status AddNewDrives(const embed::HostLayout& layout, const embed::HostConf
     SP_RETURN_IF_ERROR(embed::PlaceHostDisks(layout, config, config.disks));
     SP_RETURN_IF_ERROR(env::WriteFileDurably(layout.activated(), ""));
   }
-  std::set<std::string> taken = absl::StrSplit(ReadText(RecordPath(layout)), '\n');
+  std::set<std::string> taken = TakenPaths(layout);
   std::erase_if(taken, [named = PathsOf(drives)](auto& path) { return !named.contains(path); });
   SP_RETURN_IF_ERROR(Record(layout, taken));
   absl::Status first_error;

@@ -1,7 +1,7 @@
 // Adds the drives that the chart's values name to a running host. Blocks.
 //
-// Invariant: a path that the host has taken is never inspected or formatted again while the values
-// name it, because a name such as /dev/sdb may lead to another drive after a reboot.
+// Invariant: a path that the host has taken is formatted again only if it is blank and one of the
+// host's disks is gone, because a name such as /dev/sdb may lead to another drive after a reboot.
 #pragma once
 
 #include <vector>
@@ -16,6 +16,10 @@ namespace storpool::kubernetes {
 // Before `cluster create` or `cluster join` gets these drives.
 absl::Status RecordDrives(const embed::HostLayout& layout,
                           const std::vector<embed::ApplianceDisk>& drives);
+
+// Before the daemons start: makes a blank drive that replaces a lost one count as new.
+absl::Status NoticeReplacedDrives(const embed::HostLayout& layout, const embed::HostConfig& config,
+                                  const std::vector<embed::ApplianceDisk>& drives);
 
 // Formats the new ones, if they are blank, and puts them into placement groups. Also completes an
 // interrupted setup. kUnavailable: repeat it.

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <filesystem>
 #include <fstream>
+#include <mutex>
 #include <thread>
 #include <utility>
 
@@ -25,7 +26,9 @@ using std::chrono::steady_clock;
 
 constexpr char kReady[] = "ready";
 constexpr seconds kBusyPause{1}, kProblemPause{5}, kEndPause{10}, kIdlePause{30};
-constexpr seconds kWaitMax{180};  // after this, a wait without daemons counts as a problem
+constexpr seconds kFirstPause{2};    // shows a daemon that fails at its start
+constexpr seconds kFailureTime{15};  // a daemon that ends twice within it keeps failing
+constexpr seconds kWaitMax{180};     // after this, a wait without daemons counts as a problem
 
 // `refusal` is "disk PATH ...". storpoolctl erases only what belongs to a cluster.
 std::string CommandsToErase(const absl::Status& refusal) {
@@ -66,7 +69,7 @@ class Pod {
     LinkSettings();
     const auto began = steady_clock::now();
     while (!Supervisor::is_signalled()) {
-      Supervisor supervisor(layout_, {.report = StepsTo(log_)});
+      Supervisor supervisor(layout_, {.report = std::bind_front(&Pod::NoteEnd, this)});
       absl::Status status = role_.Start(supervisor);
       if (supervisor.has_daemons()) return Supervise(supervisor);
       if (status.ok()) status = absl::UnavailableError("another process runs this host's daemons");
@@ -104,6 +107,7 @@ class Pod {
   int Tend() {
     bool was_ready = false, must_report = false;
     absl::Status obstacle;
+    Pause(kFirstPause);
     while (!have_daemons_ended_) {
       if (const bool is_deleted = Supervisor::is_signalled(); is_deleted || must_report) {
         const absl::Status before = std::exchange(obstacle, role_.PrepareStop());
@@ -114,7 +118,8 @@ class Pod {
                                 "; 'kubectl delete pod --now' stops it regardless"));
         }
       }
-      const absl::Status status = role_.Tend();
+      absl::Status status = role_.Tend();
+      if (status.ok() || IsWait(status)) status = CheckDaemons(std::move(status));
       // An unready pod is replaced out of turn, so the trouble of other hosts must not count.
       if (!was_ready || !IsWait(status)) Show(status);
       was_ready = was_ready || status.ok();
@@ -122,6 +127,22 @@ class Pod {
       Pause(status.ok() ? kIdlePause : IsWait(status) || must_report ? kBusyPause : kProblemPause);
     }
     return 0;
+  }
+
+  void NoteEnd(const std::string& text) {
+    log_.Log(env::LogLevel::kWarning, kComponent, text);
+    const std::lock_guard lock(mutex_);
+    const auto now = steady_clock::now();
+    is_failing_ = now - std::exchange(ended_at_, now) < kFailureTime;
+    ended_ = text.substr(0, text.find(' '));
+  }
+
+  // Metadata may still count a daemon as running that has just failed again.
+  absl::Status CheckDaemons(absl::Status otherwise) {
+    const std::lock_guard lock(mutex_);
+    if (steady_clock::now() - ended_at_ > kFailureTime) return otherwise;
+    if (!is_failing_) return absl::UnavailableError("waiting for " + ended_ + " to start again");
+    return absl::FailedPreconditionError(ended_ + " keeps failing; this pod's log has the cause");
   }
 
   // After a signal, the work is only to stop.
@@ -164,6 +185,10 @@ class Pod {
   std::string shown_;
   bool is_problem_ = false;  // `shown_` is one
   std::atomic<bool> have_daemons_ended_ = false;
+  std::mutex mutex_;   // guards the rest
+  std::string ended_;  // the daemon that has ended last
+  steady_clock::time_point ended_at_;
+  bool is_failing_ = false;
 };
 
 }  // namespace

@@ -48,10 +48,11 @@ absl::StatusOr<std::string> Departure::Check(rpc::AdminClient& admin,
   SP_ASSIGN_OR_RETURN(const auto status, admin.Ask(StatusRequest(), kCallMs));
   SP_ASSIGN_OR_RETURN(const auto metadata, admin.Ask(MetadataStatusRequest(), kCallMs));
   SP_ASSIGN_OR_RETURN(const auto list, admin.Ask(MaintenanceListRequest(), kCallMs));
+  SP_ASSIGN_OR_RETURN(const auto standby, admin.Ask(StandbyStatusRequest(), kCallMs));
   const bool is_listed = FindMaintenance(list, config.id) != nullptr;
   const bool others_run = list.nodes_size() == (is_listed ? 1 : 0) &&
                           status.nodes_up() == status.nodes() &&
-                          OthersHaveMetadata(metadata, config.address);
+                          OthersHaveMetadata(metadata, config.address) && !standby.growing();
   if (config.witness) {
     if (others_run) return "";
     return absl::FailedPreconditionError("another host is down or in maintenance");
@@ -61,7 +62,7 @@ absl::StatusOr<std::string> Departure::Check(rpc::AdminClient& admin,
   MaintenanceMargins& margins = *question.mutable_margins();
   margins.set_copies_lacking_max(1);
   if (!is_listed) margins.set_nodes_max(1);
-  if (metadata.daemons_size() >= 3) margins.set_metadata_spare_min(0);
+  if (metadata.daemons_size() > 1 || standby.growing()) margins.set_metadata_spare_min(0);
   const absl::StatusOr<MaintenanceStatusAnswer> answer = admin.Ask(question, kCallMs);
   if (absl::IsNotFound(answer.status())) return "";  // its node has never run, or was removed
   SP_RETURN_IF_ERROR(answer.status());

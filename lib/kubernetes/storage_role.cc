@@ -75,9 +75,11 @@ class StorageRole final : public Role {
     has_met_cluster_ = true;
     Warn(roster.ok() ? Publish(*admin, config, *roster, *metadata) : roster.status());
     SP_RETURN_IF_ERROR(CheckNotRemoved(layout_, config));
-    if (!has_returned_) SP_RETURN_IF_ERROR(return_.Check(*admin, config));
-    has_returned_ = true;
-    return ApplyValues(*admin, config);
+    // A node whose only drive was replaced starts only with the new one.
+    const absl::Status applied = ApplyValues(*admin, config);
+    const absl::Status returned = has_returned_ ? absl::OkStatus() : return_.Check(*admin, config);
+    has_returned_ = returned.ok();
+    return applied.ok() ? returned : applied;
   }
 
   absl::Status PrepareStop() override {
@@ -176,6 +178,7 @@ class StorageRole final : public Role {
     SP_RETURN_IF_ERROR(
         CheckCluster(config.cluster, Report(embed::FormatUuid(config.cluster.uuid))));
     SP_RETURN_IF_ERROR(CheckNotRemoved(layout_, config));
+    SP_RETURN_IF_ERROR(NoticeReplacedDrives(layout_, config, own_.drives));
     if (env::HostOf(config.address) == ip_) return daemons.Start(config);
     const embed::RenumberOptions renumber = {
         .address = ip_, .metadata = {}, .on_step = StepsTo(log_)};
@@ -214,7 +217,10 @@ class StorageRole final : public Role {
         config.address != embed::Endpoint(ip_, options_.port)) {
       return absl::FailedPreconditionError(absl::StrCat(
           "this host is ", config.witness ? "the witness" : "a host with drives", " at ",
-          config.address, ", and keeps its role and port; restore them in the chart's values"));
+          config.address,
+          ", and keeps its role and port; restore them in the chart's values, or run 'storpoolctl "
+          "host ",
+          config.name, " remove' and follow this pod's next message"));
     }
     if (!has_place_) {
       HostUpdateRequest rack, site;

@@ -81,6 +81,8 @@ AdminClient::Options LibraryOptions(const std::vector<std::string>& configured, 
     options.connect_limits.push_back(
         std::min(options.connect_limits.back() * 2, Duration::Seconds(20)));
   }
+  // With no other address to try, giving up early only repeats the handshake on a busy host.
+  options.connect_limit_of_only = options.connect_limits.back();
   options.learn = [configured](const std::string&, const std::string& all) {
     return control::MergeAddresses(absl::StrSplit(all, ' '), configured);
   };

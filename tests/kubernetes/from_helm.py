@@ -294,7 +294,7 @@ class WithKubelet(Installed):
                          "-p 'spec: {volumeAttributesClassName: storpool-modest}'")
         self.wait_status("pvc/db", "currentVolumeAttributesClassName", "storpool-modest")
         volume = kubernetes.get("pvc/db")["spec"]["volumeName"]
-        self.assertEqual(kubernetes.storage.ctl_json("volume", f"k8s-{volume}", "info")["iops"], 1000)
+        self.assertEqual(kubernetes.storage.ctl_json(f"volume k8s-{volume} info")["iops"], 1000)
 
     def list_orphans(self) -> None:
         """Also runs the controller's own container under kubelet, with its Secret and probe."""

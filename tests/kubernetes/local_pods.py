@@ -84,7 +84,8 @@ class Pod:
     """`edits` replace pieces of its arguments, as other values would."""
 
     def __init__(self, api: Api, role: str, number: int) -> None:
-        self.api, self.role, self.node, self.ip = api, role, f"node{number}", f"127.0.0.{number + 1}"
+        self.api, self.role = api, role
+        self.node, self.ip = f"node{number}", f"127.0.0.{number + 1}"
         self.root = api.folder / self.node
         self.directory, self.status = self.root / role, self.root / f"{role}-pod"
         self.status.mkdir(parents=True)

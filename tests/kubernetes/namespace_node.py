@@ -17,13 +17,15 @@ from tools.cluster import CommandFailed
 
 BOOT = """
 mount --bind "$1" "$1"; cd "$1"; mkdir -p dev proc sys run tmp old
-mount -t proc proc proc; mount -t sysfs -o ro sys sys; mount -t tmpfs run run; mount -t tmpfs dev dev
+mount -t proc proc proc; mount -t sysfs -o ro sys sys
+mount -t tmpfs run run; mount -t tmpfs dev dev
 cp -a /dev/null /dev/zero /dev/full /dev/random /dev/urandom /dev/tty dev/
 mkdir dev/pts dev/shm dev/mqueue; mount -t devpts -o newinstance pts dev/pts
 ln -s pts/ptmx dev/ptmx; touch dev/kmsg
 for setting in vm/overcommit_memory=1 vm/panic_on_oom=0 kernel/panic=10 kernel/panic_on_oops=1 \\
     kernel/keys/root_maxkeys=1000000 kernel/keys/root_maxbytes=25000000; do
-  file=$(mktemp -p run); echo "${setting#*=}" >"$file"; mount --bind "$file" "proc/sys/${setting%=*}"
+  file=$(mktemp -p run); echo "${setting#*=}" >"$file"
+  mount --bind "$file" "proc/sys/${setting%=*}"
 done
 if [ -n "$2" ]; then
   mount -t tmpfs cgroup sys/fs/cgroup

@@ -3,6 +3,7 @@
     bazel run //tests/kubernetes:own_cluster [-- FourNodes | OneGuest]
 """
 import base64
+import functools
 import json
 import re
 import threading
@@ -58,8 +59,8 @@ class OwnCluster(KubernetesTest):
 
     def wait_ready(self, *workloads: str) -> None:
         for name in workloads or ("deploy/storpool-storage", "daemonset/storpool-client"):
-            self.wait(f"{name} is ready", lambda name=name: self.kubernetes.succeeds(  # type: ignore
-                f"kubectl -n storpool rollout status --timeout=10s {name}"), 900)
+            command = f"kubectl -n storpool rollout status --timeout=10s {name}"
+            self.wait(f"{name} is ready", functools.partial(self.kubernetes.succeeds, command), 900)
 
     def wait_problem(self, app: str, node: str, pattern: str) -> str:
         """Until the pod's status and its log have the text, and the pod runs again."""
@@ -69,8 +70,9 @@ class OwnCluster(KubernetesTest):
             one = self.pods(app).get(node, {})
             status = one.get("status", {}).get("containerStatuses", [{}])[0]
             found[0] = status.get("lastState", {}).get("terminated", {}).get("message", "")
-            return bool(re.search(pattern, found[0]) and "running" in status["state"] and
-                        found[0] in self.shell(f"kubectl -n storpool logs {one['metadata']['name']}"))
+            if not re.search(pattern, found[0]) or "running" not in status["state"]:
+                return False
+            return found[0] in self.shell(f"kubectl -n storpool logs {one['metadata']['name']}")
         self.wait(f"the {app} pod on {node} says {pattern}", is_shown)
         return found[0]
 
@@ -144,6 +146,9 @@ class FourNodes(OwnCluster):
         self.shell(UPGRADE + self.SETTINGS)
         self.wait_healthy()
         self.assertEqual(len(self.ask("metadata status")["daemons"]), 3)
+        for value, refusal in (("directory=/other", "must stay"), ("cluster.nam=a", "nam")):
+            with self.assertRaisesRegex(CommandFailed, f"Error: (?s:.*){refusal}"):
+                self.shell(f"{UPGRADE} --set {value}")
 
     def secret(self, name: str, key: str) -> str:
         data = self.kubernetes.get(f"-n storpool secret/{name}")["data"]
@@ -151,8 +156,9 @@ class FourNodes(OwnCluster):
 
     def check_dashboard(self) -> None:
         token = self.shell(blocks(PAGE, "Dashboard")[0].splitlines()[0])
-        addresses = self.shell("kubectl -n storpool get endpointslices -o jsonpath='{..addresses[0]}'"
-                               " -l kubernetes.io/service-name=storpool-dashboard").split()
+        addresses = self.shell(
+            "kubectl -n storpool get endpointslices -o jsonpath='{..addresses[0]}'"
+            " -l kubernetes.io/service-name=storpool-dashboard").split()
         self.assertEqual(sorted(addresses), [node.address for node in self.nodes[:3]])
         for address in addresses:
             with urllib.request.urlopen(urllib.request.Request(
@@ -224,7 +230,7 @@ class OneGuest(OwnCluster):
     def install(self) -> None:
         first, second, *_ = INSTALL.splitlines()
         self.shell(f"{first}\n{second}\n--set 'cluster.nodes.{WORKER}.drives={{{DRIVE}}}' "
-                   "--set readinessSeconds=30")  # A probe takes seconds in the emulator.
+                   "--set readinessSeconds=45")  # A probe takes seconds in the emulator.
         self.wait_ready("deploy/storpool-storage", "daemonset/storpool-client",
                         "daemonset/storpool-csi-node")
         controller_pod.start(self.kubernetes)

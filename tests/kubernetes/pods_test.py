@@ -168,7 +168,7 @@ class PodsTest(unittest.TestCase):
     @only_if_long
     def test_a_node_of_another_cluster_is_left_alone(self):
         stray = self.pods[2]
-        stray.edits = {f"--nodes=node1 drives=512M\\nnode2 drives=512M\\n{THIRD}": f"--nodes={THIRD}"}
+        stray.edits = {"node1 drives=512M\\nnode2 drives=512M\\n": ""}
         self.start(stray, self.client)
         stray.kill()
         self.api.secrets.clear()
@@ -198,6 +198,37 @@ class PodsTest(unittest.TestCase):
         self.assertEqual(self.restart_all_at_once(self.pods[:2]), 1)
         self.assertIn("stopping, although", self.pods[0].read("log"))
         self.check_writes()
+
+    @only_if_long
+    def test_a_hosts_only_drive_is_replaced(self):
+        self.start(*self.pods, self.client)
+        self.write()
+        pod = self.pods[1]
+        pod.kill()
+        (pod.directory / "disk1").unlink()
+        (pod.status / "reported").write_text("problem")  # The container has restarted already.
+        self.start(pod)
+        self.wait(lambda: not any(one["severity"] != "note" and "chains" in one["text"]
+                                  for one in self.ask("explain")))
+        self.assertEqual(self.ask("volume v info")["replication"], 3)
+        self.assertEqual(len(self.ask("placementGroup default list")["disks"]), 4)
+        self.check_writes()
+
+    @only_if_long
+    def test_a_failing_daemon_is_named_and_keeps_the_others_running(self):
+        self.start(*self.pods)
+        broken = self.pods[2]
+        broken.edits = {"--settings=": "--settings=STORPOOL_METADATA_LOG_LEVEL=wrong"}
+        (broken.status / "reported").write_text("problem")
+        broken.kill()
+        broken.start()
+        self.wait(lambda: "storpool_metadata keeps failing" in broken.read("state"))
+        self.wait(lambda: "down" in str(self.ask("metadata status")["daemons"]))
+        self.ask(f"metadata remove {broken.ip}:7480")
+        self.pods[1].terminate()
+        time.sleep(30)
+        self.assertFalse(self.pods[1].has_ended())
+        self.assertRegex(self.pods[1].read("log"), "waiting to stop: .*metadata")
 
     @only_if_long
     def test_a_pod_waits_while_another_host_is_lost(self):

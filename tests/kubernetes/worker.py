@@ -60,11 +60,11 @@ class Worker(Node):
         return self.guest.do(f"chroot /.. /bin/sh -ec {shlex.quote(script)}", 600)
 
     def start_kubelet(self) -> None:
-        """The daemons have time limits, so their pods get the processor before kubelet does."""
+        """The daemons have time limits, so their pods get more of the processor than usual."""
         super().start_kubelet()
         self.do("until [ -e /sys/fs/cgroup/kubepods/burstable ]; do sleep 3; done")
         self.spawn("weights", "sh -c 'cd /sys/fs/cgroup; while sleep 10; do "
-                   "echo 2000 >kubepods/cpu.weight; done'")
+                   "echo 150 >kubepods/cpu.weight; done'")
 
     def logs(self) -> str:
         return f"{super().logs()}\n{self.do('dmesg | tail')}"

@@ -101,7 +101,7 @@ absl::Status StatusOfProxy(long status) {
 
 absl::StatusOr<HttpAnswer> HttpClient::Send(const HttpRequest& request) {
   const Curl* const curl = LoadCurl();
-  if (curl == nullptr) return absl::InvalidArgumentError("libcurl.so.4 is missing; install libcurl");
+  if (curl == nullptr) return absl::InvalidArgumentError("libcurl.so.4 is missing; install it");
   std::shared_ptr<void> owner;
   if (const std::lock_guard lock(mutex_); !idle_.empty()) {
     owner = std::move(idle_.back());

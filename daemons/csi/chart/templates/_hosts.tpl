@@ -56,6 +56,12 @@
 {{- $root := first . -}}
 {{- $role := last . -}}
 {{- $directory := printf "%s/%s" (clean $root.Values.directory) $role -}}
+{{- $installed := lookup "apps/v1" (ternary "Deployment" "DaemonSet" (eq $role "storage")) $root.Release.Namespace (printf "storpool-%s" $role) -}}
+{{- range dig "spec" "template" "spec" "volumes" list $installed -}}
+  {{- if and (eq .name "state") (ne .hostPath.path $directory) -}}
+    {{- fail (printf "the hosts have their state in %s, so directory must stay; to move it, uninstall, move it on every node, and install again" (dir .hostPath.path)) -}}
+  {{- end -}}
+{{- end -}}
 hostNetwork: true
 shareProcessNamespace: true  # The sandbox collects orphaned processes.
 enableServiceLinks: false  # Their variables would look like settings.
