@@ -114,7 +114,8 @@ absl::StatusOr<Output> ShowDashboardAddress(Session& session, const Arguments&) 
   const std::string address = session.world.Setting("STORPOOL_METADATA_METRICS");
   const std::string login =
       "Log in with any user name, and a token as the password. To create one:\n"
-      "  storpoolctl token dashboard create role read\n";
+      "  storpoolctl token dashboard create role read\n"
+      "With the role operate or admin, the dashboard also offers actions.\n";
   if (address.empty()) {
     return LocalOutput({{"url", nullptr}},
                        "This host's settings name no dashboard. On a metadata host, add to "

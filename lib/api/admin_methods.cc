@@ -144,7 +144,7 @@ constexpr AdminMethod kAdminMethods[] = {
 // clang-format off
 constexpr std::string_view kOpenToProjects[] = {
     "Status", "ServiceList", "TaskList", "Changes", "DiskList", "PlacementGroupList",
-    "TemplateList", "ProjectList", "AccessStatus", "ClusterLevel",
+    "TemplateList", "ProjectList", "AccessStatus", "ClusterLevel", "TrafficList",
     "VolumeList", "SnapshotList", "VolumeCreate", "VolumeInfo", "VolumeDescribe", "VolumeUpdate",
     "VolumeDelete", "VolumeStatus", "VolumeFreeze", "VolumeRevert", "VolumeRebase",
     "SnapshotCreate", "SnapshotChanges", "SpaceList", "VolumeUndelete", "TrashList", "TrashPurge",

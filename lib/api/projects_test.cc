@@ -121,6 +121,7 @@ const std::multimap<std::string, std::string> kPlausibleRequests = {
     {"ServiceList", ""},
     {"PlacementGroupList", ""},
     {"TaskList", ""},
+    {"TrafficList", ""},
     {"Changes", ""},
     {"DiskList", ""},
     {"TemplateList", ""},

@@ -11,12 +11,13 @@
 #include "lib/health/volume_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/live/transfers.h"
+#include "lib/metadata/state/projects.h"
 #include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::api {
 namespace {
 
-constexpr size_t kBusiestMax = 100;
+constexpr uint32_t kBusiestDefault = 100, kBusiestMax = 1000;
 
 struct WorkSum {
   const char* kind;
@@ -107,9 +108,15 @@ void Admin::Call(const GovernorStatusRequest&, Done<GovernorStatusAnswer> done) 
   done(std::move(answer));
 }
 
-void Admin::Call(const TrafficListRequest&, Done<TrafficListAnswer> done) {
+void Admin::Call(const TrafficListRequest& request, Done<TrafficListAnswer> done) {
+  const std::string project = done.caller().project();
+  const absl::StatusOr<Volume> only =
+      request.volume().empty() ? Volume() : Find(request.volume(), std::nullopt);
+  if (!only.ok()) return done(only.status());
   TrafficListAnswer answer;
-  for (const auto& sample : live().activities().samples()) *answer.add_samples() = sample;
+  if (project.empty() && request.volume().empty()) {
+    for (const auto& sample : live().activities().samples()) *answer.add_samples() = sample;
+  }
   std::map<uint64_t, Rates> rates = live().activities().Volumes(clock_.Now());
   std::map<uint64_t, std::vector<uint32_t>> clients;
   for (const auto& [key, record] : state().attachments())
@@ -117,13 +124,17 @@ void Admin::Call(const TrafficListRequest&, Done<TrafficListAnswer> done) {
   std::vector<std::tuple<uint64_t, bool, uint64_t>> order;  // how idle, detached, id
   for (const auto& [id, volume] : state().volumes()) {
     if (volume.deleted() || (volume.snapshot() && !clients.contains(id))) continue;
+    if (!metadata::Owns(project, volume.project())) continue;
+    if (!request.volume().empty() && id != only->id()) continue;
     const auto used = rates.find(id);
     const uint64_t requests =
         used == rates.end() ? 0
                             : used->second.reads_per_second() + used->second.writes_per_second();
     order.emplace_back(UINT64_MAX - requests, !clients.contains(id), id);
   }
-  const auto end = order.begin() + static_cast<ptrdiff_t>(std::min(order.size(), kBusiestMax));
+  const size_t wanted =
+      request.volumes_max() == 0 ? kBusiestDefault : std::min(request.volumes_max(), kBusiestMax);
+  const auto end = order.begin() + static_cast<ptrdiff_t>(std::min(order.size(), wanted));
   std::ranges::partial_sort(order, end);
   order.erase(end, order.end());
   health::VolumeHealths healths(state(), live(), clock_.Now());
@@ -131,6 +142,7 @@ void Admin::Call(const TrafficListRequest&, Done<TrafficListAnswer> done) {
     const Volume& volume = *state().FindVolume(id);
     TrafficListAnswer::OfVolume& one = *answer.add_volumes();
     one.set_name(metadata::NameOf(volume));
+    one.set_global_id(volume.global_id());
     one.set_size_bytes(volume.size_bytes());
     one.set_template_name(state().Shown(volume).template_name());
     one.set_status(std::string(healths.Of(volume).all.Word()));

@@ -5,18 +5,21 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/api/keys.h"
+#include "lib/api/unanswered.h"
 #include "lib/base/check.h"
 #include "lib/env/posix/host.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/env/tls/identity.h"
 #include "lib/http/monitoring.h"
-#include "lib/http/status_page.h"
+#include "lib/rpc/admin_client.h"
 #include "lib/rpc/key.h"
 #include "lib/server/config/token_file.h"
 #include "lib/server/listeners/metrics_listener.h"
 
 namespace storpool::embed {
 namespace {
+
+constexpr int64_t kAuditReadMs = 3000;
 
 absl::Status ReadAuditPage(const AuditFile& file, const AuditListRequest& request,
                            AuditListAnswer& answer) {
@@ -110,18 +113,38 @@ metadata::Visitor MetadataListeners::VisitorWith(const std::string& token) const
   return visitor;
 }
 
+void MetadataListeners::ReadAuditAt(const std::string& address, const AuditListRequest& request,
+                                    api::Done<AuditListAnswer> done) {
+  if (audit_reader_ == nullptr) return done(api::NoLeader());
+  audit_reader_->reactor().Post([this, address, request, done = std::move(done)]() mutable {
+    if (done.caller().gone()) return;
+    rpc::AdminClient daemon({address}, rpc::Key::OfMember(keys_.keyring()));
+    done(daemon.Ask(request, kAuditReadMs));
+  });
+}
+
 absl::Status MetadataListeners::OpenMetrics() {
+  if (options_.metrics.empty()) return absl::OkStatus();
+  thread_.Run([this] {
+    audit_reader_ = std::make_unique<ReactorThread>("audit reader");
+    dashboard_ = std::make_unique<dashboard::Dashboard>(
+        thread_.reactor(), guarded_, daemon_.commands(),
+        std::bind_front(&MetadataListeners::ReadAuditAt, this));
+  });
   const auto handle = [this](const http::Request& request, http::Reply reply) {
-    auto visitor = std::make_shared<metadata::Visitor>(VisitorWith(http::TokenOf(request.head)));
+    const std::string token = http::TokenOf(request.head);
+    if (token.starts_with(api::kProjectTokenPrefix) && http::PathOf(request.head) == "/metrics") {
+      return reply([] { return http::AskForToken(); });  // They show the whole cluster.
+    }
+    auto visitor = std::make_shared<metadata::Visitor>(VisitorWith(token));
     visitor->set_from(request.head.from);
-    http::ServeStatusPage(request.head, metadata::Caller(request.caller).As(std::move(visitor)),
-                          thread_.reactor(), guarded_, std::move(reply));
+    visitor->set_says("dashboard");
+    dashboard_->Serve(request, metadata::Caller(request.caller).As(std::move(visitor)),
+                      std::move(reply));
   };
-  // Metrics and the dashboard show the whole cluster.
-  const auto admits = [this](const std::string& token) {
-    return !token.starts_with(api::kProjectTokenPrefix) && IsLetIn(VisitorWith(token));
-  };
-  auto server = StartListener({options_.metrics, keys_.keyring(), options_.log, admits, handle});
+  const auto admits = [this](const std::string& token) { return IsLetIn(VisitorWith(token)); };
+  auto server = StartListener(
+      {options_.metrics, keys_.keyring(), options_.log, admits, handle, dashboard::CheckHead});
   if (!server.ok()) return server.status();
   metrics_ = *std::move(server);
   return absl::OkStatus();
@@ -170,8 +193,14 @@ void MetadataListeners::CloseConnections() {
 }
 
 void MetadataListeners::Shut() {
-  thread_.Run([this] { open_grpc_ = nullptr; });
   metrics_.reset();
+  std::unique_ptr<ReactorThread> audit_reader;  // Its end may wait for this daemon's answer.
+  thread_.Run([&] {
+    open_grpc_ = nullptr;
+    audit_reader = std::move(audit_reader_);
+    if (dashboard_ != nullptr) dashboard_->StopRecording();
+  });
+  audit_reader.reset();
   floating_http_.reset();
   http_.reset();
   grpc_.reset();

@@ -10,6 +10,7 @@
 
 #include "absl/status/status.h"
 #include "lib/api/guarded_commands.h"
+#include "lib/dashboard/dashboard.h"
 #include "lib/embed/metadata_keys.h"
 #include "lib/embed/metadata_server.h"
 #include "lib/env/posix/sparing_log.h"
@@ -46,6 +47,8 @@ class MetadataListeners {
  private:
   absl::Status OpenHttp(const std::optional<env::InterfaceAddress>& floating);
   absl::Status OpenMetrics();
+  void ReadAuditAt(const std::string& address, const AuditListRequest& request,
+                   api::Done<AuditListAnswer> done);
   metadata::Visitor VisitorWith(const std::string& token) const;
   bool IsLetIn(const metadata::Visitor& visitor);
 
@@ -64,6 +67,9 @@ class MetadataListeners {
   std::unique_ptr<GrpcServer> grpc_;
   GrpcServer* open_grpc_ = nullptr;  // the same, for the daemon's thread
   std::unique_ptr<http::JsonApi> json_api_;
+  // Both only with --metrics, and for the daemon's thread.
+  std::unique_ptr<dashboard::Dashboard> dashboard_;
+  std::unique_ptr<ReactorThread> audit_reader_;
   std::unique_ptr<http::Server> http_, floating_http_, metrics_;
 };
 

@@ -137,6 +137,10 @@ class StreamConnection final : public Connection,
     request_.head.target = Text(header.target());
     request_.head.authorization = Text(header[beast::http::field::authorization]);
     request_.head.user_agent = Text(header[beast::http::field::user_agent]);
+    request_.head.host = Text(header[beast::http::field::host]);
+    request_.head.origin = Text(header[beast::http::field::origin]);
+    request_.head.fetch_site = Text(header["Sec-Fetch-Site"]);
+    request_.head.request_id = Text(header["Storpool-Request-Id"]);
     if (std::optional<Response> refusal = plan_.options->admit(request_.head)) {
       return Send(*std::move(refusal));
     }

@@ -17,10 +17,12 @@ enum class Method { kGet, kPost, kOther };
 
 struct Head {
   Method method = Method::kOther;
-  std::string target;         // path and query, as sent
-  std::string authorization;  // the header of that name
+  std::string target;           // path and query, as sent
+  std::string authorization;    // the header of that name
   std::string user_agent = "";  // likewise
   std::string from = "";        // the address of who has sent it
+  // The headers Host, Origin, Sec-Fetch-Site and Storpool-Request-Id.
+  std::string host = "", origin = "", fetch_site = "", request_id = "";
 };
 
 struct Request {

@@ -131,6 +131,23 @@ Json DashboardVolumes(const VolumeListAnswer& volumes, const VolumeStatusAnswer&
   return all;
 }
 
+Json DashboardClones(const VolumeListAnswer& volumes, const VolumeListAnswer& snapshots) {
+  std::map<std::string, const VolumeInfoAnswer*> by_id;
+  for (const VolumeInfoAnswer& info : snapshots.volumes()) by_id[info.volume().global_id()] = &info;
+  Json all = Json::array();
+  for (const VolumeInfoAnswer& info : volumes.volumes()) {
+    auto parent = by_id.find(info.parent_global_id());
+    while (parent != by_id.end() && parent->second->volume().on_volume() == info.volume().id()) {
+      parent = by_id.find(parent->second->parent_global_id());
+    }
+    if (parent == by_id.end()) continue;
+    const Volume& volume = info.volume();
+    all.push_back({{"name", volume.name().empty() ? "~" + volume.global_id() : volume.name()},
+                   {"origin", parent->first}});
+  }
+  return all;
+}
+
 Json DashboardSpace(const SpaceListAnswer& space) {
   Json used = Json::array();
   for (const SpaceListAnswer::One& one : space.all())

@@ -1,4 +1,5 @@
-// The data of the dashboard. Its form is private to lib/http/page, and is not part of the JSON API.
+// The data of the dashboard. Its form is private to lib/dashboard/page, and not part of the JSON
+// API.
 #pragma once
 
 #include "lib/json/json.h"
@@ -15,6 +16,9 @@ Json DashboardState(const StatusAnswer& status, const DiskListAnswer& disks,
 
 Json DashboardVolumes(const VolumeListAnswer& volumes, const VolumeStatusAnswer& statuses,
                       const AttachListAnswer& attachments);
+
+// Each clone, with the global id of the snapshot from which it was made.
+Json DashboardClones(const VolumeListAnswer& volumes, const VolumeListAnswer& snapshots);
 
 Json DashboardSpace(const SpaceListAnswer& space);
 

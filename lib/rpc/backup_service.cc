@@ -3,8 +3,6 @@
 #include <type_traits>
 #include <utility>
 
-#include "absl/strings/escaping.h"
-#include "lib/api/repeats.h"
 #include "lib/backup/admin/calls.h"
 #include "lib/rpc/command_error.h"
 
@@ -23,10 +21,7 @@ void BackupService::Run(UnaryCall& call) {
     call.Answer(*answer, budget_.Add(answer->ByteSizeLong()));
   };
   if (!charge.ok()) return end(charge.status());
-  if (!caller.request_id().empty()) {
-    const std::string fingerprint = api::FingerprintOf(caller.request_id(), request);
-    caller = caller.WithRequestId(absl::BytesToHexString(fingerprint.substr(0, 12)));
-  }
+  caller = backup::CallerFor(request, caller);
   if constexpr (std::is_same_v<Request, BackupScheduleChangeRequest>) {
     request.mutable_schedule()->set_created_seconds(reactor_.clock().WallSeconds());
   }

@@ -18,6 +18,8 @@ class WithMetrics(Cluster):
     def _process(self, role: str, number: int, command: list[str],
                  disks: Sequence[str] = ()) -> Process:
         process: Process = super()._process(role, number, command, disks)
+        if role == "bridge":
+            return process
         address = self.metrics[name_of(process)] = f"127.0.0.1:{self._port()}"
         process.set_flags(metrics=address, host=f"host{number or 1}")
         return process

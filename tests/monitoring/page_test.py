@@ -1,46 +1,22 @@
-"""The status page in headless Chromium. `bazel run` of it draws the pictures of the guide anew."""
+"""The dashboard's overview in Chromium, with a read-only token."""
 
 import contextlib
 import http.client
 import json
-import os
-import shutil
+import re
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-
-from selenium import webdriver
-from selenium.webdriver.chrome.service import Service
 
 from tests.chaos.time_limits import report_time
 from tests.integration.fixture import LONG, VOLUME, restart
 from tests.integration.load import Load
 from tests.integration.offline import qemu_io
+from tests.monitoring.browser import MARKUP, WORKSPACE, BrowserTest, browser
 from tests.monitoring.monitored import MonitoredCluster
 from tests.monitoring.prometheus import make_token
 
-WORKSPACE = os.environ.get("BUILD_WORKSPACE_DIRECTORY")
 VOLUMES = 10000 if LONG else 600
-MARKUP = "<img src=x onerror=alert(1)> & <b>ü</b>"
-
-
-@contextlib.contextmanager
-def browser(folder):
-    options = webdriver.ChromeOptions()
-    options.binary_location = shutil.which("chromium")
-    for flag in ("headless", "disable-gpu", "disable-quic", "no-first-run", "disable-sync",
-                 "disable-background-networking", "disable-component-update", "no-proxy-server",
-                 "disable-dev-shm-usage", "host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
-                 f"user-data-dir={folder}/chromium",
-                 *(["no-sandbox"] if os.geteuid() == 0 else [])):
-        options.add_argument(f"--{flag}")
-    options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
-    service = Service(shutil.which("chromedriver"), env={**os.environ, "HOME": folder})
-    driver = webdriver.Chrome(service=service, options=options)
-    try:
-        yield driver
-    finally:
-        driver.quit()
 
 
 def create_volume(cluster, name, size):
@@ -52,22 +28,7 @@ def create_volume(cluster, name, size):
         assert answer.status == 200, answer.read()
 
 
-class PageTest(unittest.TestCase):
-    def texts(self, selector):
-        return self.driver.execute_script(
-            "return [...document.querySelectorAll(arguments[0])].map(e => e.textContent)", selector)
-
-    def resize(self, width, height):
-        self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {
-            "width": width, "height": height, "deviceScaleFactor": 1, "mobile": False})
-
-    def draw(self, name):
-        if WORKSPACE:
-            self.driver.save_screenshot(os.path.join(WORKSPACE, "docs", "pictures", name))
-
-    def click(self, text):
-        self.driver.find_element("xpath", f"//button[.='{text}']").click()
-
+class PageTest(BrowserTest):
     def log_in(self, cluster):
         said = cluster.ctl("dashboard",
                            settings={"STORPOOL_METADATA_METRICS": cluster.metrics["metadata"]})
@@ -98,9 +59,7 @@ class PageTest(unittest.TestCase):
             loaded = self.driver.execute_script(
                 "return performance.getEntriesByType('resource').map(e => new URL(e.name).host)")
             self.assertEqual(set(loaded), {address})
-            # Chromium's own start page logs that there is no network.
-            self.assertEqual([entry for entry in self.driver.get_log("browser")
-                              if not entry["message"].startswith("chrome://")], [])
+            self.assertEqual(self.console_errors(), [])
             cluster.metadata.kill()
             cluster.wait("the page says that it is old",
                          lambda: self.texts(".stale #verdict") == ["Metadata does not answer"])
@@ -119,7 +78,7 @@ class PageTest(unittest.TestCase):
             self.resize(1200, 900)
             self.log_in(cluster)
             cluster.wait("all are listed",
-                         lambda: self.texts("#range")[0].endswith(f"25 of {VOLUMES}"))
+                         lambda: self.texts("#volumes .range") == [f"1–25 of {VOLUMES}"])
             cluster.wait("space is measured", lambda: "measured at" in self.texts("#measured")[0])
             self.assertEqual(self.texts("#disks h3, h3 + article :is(h4, strong)"),
                              ["Rack rack2", "host3", f"{MARKUP} (node 3)"])
@@ -132,10 +91,13 @@ class PageTest(unittest.TestCase):
                 self.click(button)
                 self.assertEqual(self.texts("#volumes td")[0], first, button)
             self.assertEqual(self.texts("#volumes td")[3], "3 MiB")
-            self.driver.find_element("id", "search").send_keys("VM Sales")
+            self.driver.find_element("css selector", "#volumes input").send_keys("VM Sales")
             self.assertEqual(self.texts("#volumes td:first-child"), ["vm77"])
             cluster.ctl("volume vm77 delete vm77")
-            cluster.wait("the list follows", lambda: self.texts("#range") == ["No volumes"])
+            cluster.wait("the list follows",
+                         lambda: self.texts("#volumes .range") == ["Nothing found"])
+            self.driver.get(self.driver.current_url + "#/volume/vm500")
+            cluster.wait("its page shows", lambda: self.texts("#snapshots tbody tr"))
 
     def top_shows_the_load(self, cluster):
         cluster.ctl("volume idle create size 1G template t")
@@ -154,8 +116,8 @@ class PageTest(unittest.TestCase):
             cluster.wait(f"{figure} shows writes", lambda figure=figure: any(
                 digit in self.texts(f"{figure} span.write")[0] for digit in "123456789"))
             points = self.driver.execute_script(
-                f"return document.querySelector('{figure} polyline.write').getAttribute('points')")
-            peak = 100 - min(float(point.split(",")[1]) for point in points.split())
+                f"return document.querySelector('{figure} path.write').getAttribute('d')")
+            peak = 100 - min(map(float, re.findall(r",([\d.]+)", points)))
             self.assertTrue(38 <= peak <= 100, peak)  # The axis ends at the next round number.
             self.assertEqual(len(set(self.texts(f"{figure} .y-axis small"))), 3)
         self.assertEqual(self.texts("#volumes td")[:3], ["test", "up", "256 MiB"])
@@ -163,9 +125,21 @@ class PageTest(unittest.TestCase):
         capacity = cluster.ctl_json("template", "status")[0]["stored"]["capacity"]
         self.assertEqual(self.texts("#templates td")[3], f"{capacity / 2**20:.0f} MiB")
         time.sleep(120 if WORKSPACE else 0)
+        self.click("24 hours")
+        cluster.wait("the day shows writes and space", lambda: all(
+            re.search("[1-9]", "".join(self.texts(shown)))
+            for shown in ("#requests span.write", "#space span.read")))
+        self.click("5 minutes")
         self.click("Measure again")
         cluster.wait("used space shows", lambda: self.texts("#volumes td")[3] not in ("-", "0 B"))
+        self.driver.execute_script("scrollTo(0, 0)")
         self.draw("page.png")
+        self.driver.find_element("link text", VOLUME).click()
+        cluster.wait("the volume's own load shows", lambda: self.texts("#facts") and re.search(
+            "[1-9]", "".join(self.texts("#requests span.write"))))
+        time.sleep(60 if WORKSPACE else 0)
+        self.draw("page-volume.png")
+        self.driver.back()
 
     def a_killed_node_shows(self, cluster):
         began = time.monotonic()

@@ -29,6 +29,10 @@ void Call(api::Commands& commands, const BackupJobInfoRequest& request,
 void Call(api::Commands& commands, const BackupJobChangeRequest& request,
           api::Done<BackupChangeAnswer> done);
 
+// The caller for one of those: a request ID that is reused for another request matches nothing.
+metadata::Caller CallerFor(const google::protobuf::Message& request,
+                           const metadata::Caller& caller);
+
 inline constexpr uint32_t kUntilDone = UINT32_MAX;
 // Creates a job and waits for it. A job that is still active after `seconds` counts as a success.
 void RunJob(api::Commands& commands, const BackupJobCreateRequest& request, uint32_t seconds,

@@ -2,7 +2,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "lib/api/repeats.h"
 #include "lib/backup/admin/calls.h"
 #include "lib/backup/admin/steps.h"
 #include "lib/backup/state/jobs.h"
@@ -216,6 +218,13 @@ void Call(api::Commands& commands, const BackupJobChangeRequest& request,
   const auto steps = Begin(commands, std::move(done));
   steps.ChangeState([request](State& state) { return ChangeJob(request, state); },
                     [steps](const State&) { steps.answer({}); });
+}
+
+metadata::Caller CallerFor(const google::protobuf::Message& request,
+                           const metadata::Caller& caller) {
+  if (caller.request_id().empty()) return caller;
+  const std::string fingerprint = api::FingerprintOf(caller.request_id(), request);
+  return caller.WithRequestId(absl::BytesToHexString(fingerprint.substr(0, 12)));
 }
 
 void RunJob(api::Commands& commands, const BackupJobCreateRequest& request, uint32_t seconds,

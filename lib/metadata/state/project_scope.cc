@@ -36,6 +36,8 @@ constexpr ClassifiedFields kClassifiedFields[] = {
     {"ProjectListRequest", kPlain, "name"},
     {"PlacementGroupListRequest", kPlain, "name"},
     {"TemplateListRequest", kTemplate, "name"},
+    {"TrafficListRequest", kPlain, "volumes_max"},
+    {"TrafficListRequest", kOwnVolume, "volume"},
 
     {"VolumeFilter", kPlain, "name_prefix tags client project"},
     {"VolumeFilter", kTemplate, "template_name"},

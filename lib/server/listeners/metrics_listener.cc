@@ -49,10 +49,12 @@ absl::StatusOr<std::unique_ptr<http::Server>> StartListener(MetricsListener list
     if (!certificate.ok()) return certificate.status();
     options.certificate = *std::move(certificate);
   }
-  options.admit = [refusals, admits = std::move(listener.admits)](
-                      const http::Head& head) -> std::optional<http::Response> {
+  options.admit =
+      [refusals, admits = std::move(listener.admits),
+       check = std::move(listener.check)](const http::Head& head) -> std::optional<http::Response> {
     const std::string token = http::TokenOf(head);
     if (admits(token)) {
+      if (check) return check(head);
       if (head.method == http::Method::kGet) return std::nullopt;
       return http::PlainResponse(405, "this endpoint is read-only");
     }

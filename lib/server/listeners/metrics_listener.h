@@ -29,6 +29,8 @@ struct MetricsListener {
   // Both on the listener's thread. The token may be empty.
   std::function<bool(const std::string& token)> admits;
   std::function<void(http::Request request, http::Reply reply)> handle;
+  // Refuses a request with a valid token by its header. None: all but GET are refused.
+  std::function<std::optional<http::Response>(const http::Head& head)> check = nullptr;
 };
 
 // nullptr without an address. Errors name the address and the way out.
@@ -43,16 +45,16 @@ template <class Member>
 absl::StatusOr<std::unique_ptr<http::Server>> ServeMetrics(Member& member,
                                                            const std::string& address,
                                                            env::LogSink& log) {
-  return StartListener(
-      {address, member.keyring(), &log,
-       [&member](const std::string& token) {
-         return MayRead(member.readers(), *member.keyring(), token);
-       },
-       [&member](const http::Request& request, http::Reply reply) {
-         reply([&member, head = request.head] {
-           return MetricsOrNotFound(head, [&member] { return metrics::TextOf(member.Figures()); });
-         });
-       }});
+  return StartListener({address, member.keyring(), &log,
+                        [&member](const std::string& token) {
+                          return MayRead(member.readers(), *member.keyring(), token);
+                        },
+                        [&member](const http::Request& request, http::Reply reply) {
+                          reply([&member, head = request.head] {
+                            return MetricsOrNotFound(
+                                head, [&member] { return metrics::TextOf(member.Figures()); });
+                          });
+                        }});
 }
 
 }  // namespace storpool::embed

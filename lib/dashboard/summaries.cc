@@ -1,46 +1,23 @@
-#include "lib/http/status_page.h"
+#include "lib/dashboard/summaries.h"
 
-#include <algorithm>
-#include <array>
-#include <memory>
-#include <string_view>
 #include <tuple>
 #include <utility>
 
 #include "lib/backup/admin/calls.h"
-#include "lib/http/call.h"
-#include "lib/http/monitoring.h"
 #include "lib/json/backups.h"
 #include "lib/json/dashboard.h"
 #include "lib/metrics/metrics.h"
 #include "lib/metrics/of_backups.h"
 
-namespace storpool::http {
+namespace storpool::dashboard {
 namespace {
 
-struct PageFile {
-  std::string_view path;
-  const char* type;
-  const char* text;
-};
-
-constexpr std::array<PageFile, 3> kPageFiles = {{
-    {
-        "/",
-        "text/html; charset=utf-8",
-#include "lib/http/page/index.html.inc"
-    },
-    {
-        "/page.css",
-        "text/css; charset=utf-8",
-#include "lib/http/page/page.css.inc"
-    },
-    {
-        "/page.js",
-        "text/javascript; charset=utf-8",
-#include "lib/http/page/page.js.inc"
-    },
-}};
+using http::Ask;
+using http::AskAll;
+using http::Finish;
+using http::Render;
+using http::Run;
+using json::Json;
 
 // Continues with what `then` makes of the status of backups.
 Run WithBackups(const env::Clock& clock, Run (*then)(BackupStatusAnswer, int64_t now_seconds)) {
@@ -73,7 +50,6 @@ Run AskLeaderForMetrics(BackupStatusAnswer backups, int64_t now_seconds) {
       });
 }
 
-// The text travels as a string of JSON.
 Run AskForMetrics(const env::Clock& clock) {
   return [&clock](api::Commands& commands, Finish finish) {
     if (!commands.runs_here())
@@ -82,8 +58,9 @@ Run AskForMetrics(const env::Clock& clock) {
   };
 }
 
-// nullptr: the path needs nothing from metadata.
-Run AskFor(std::string_view path, const env::Clock& clock) {
+}  // namespace
+
+Run AskForSummary(std::string_view path, const env::Clock& clock) {
   if (path == "/metrics") return AskForMetrics(clock);
   if (path == "/backups") return WithBackups(clock, ShowBackups);
   if (path == "/space") return Ask<SpaceListAnswer>(SpaceListRequest(), json::DashboardSpace);
@@ -91,6 +68,10 @@ Run AskFor(std::string_view path, const env::Clock& clock) {
     return AskAll<VolumeListAnswer, VolumeStatusAnswer, AttachListAnswer>(
         std::tuple(VolumeListRequest(), VolumeStatusRequest(), AttachListRequest()),
         json::DashboardVolumes);
+  }
+  if (path == "/clones") {
+    return AskAll<VolumeListAnswer, VolumeListAnswer>(
+        std::tuple(VolumeListRequest(), SnapshotListRequest()), json::DashboardClones);
   }
   if (path != "/state") return nullptr;
   return AskAll<StatusAnswer, DiskListAnswer, GovernorStatusAnswer, TrafficListAnswer,
@@ -102,39 +83,4 @@ Run AskFor(std::string_view path, const env::Clock& clock) {
       json::DashboardState);
 }
 
-Response ResponseOf(absl::StatusOr<Render> render) {
-  if (!render.ok()) return PlainResponse(503, std::string(render.status().message()));
-  const Json json = (*render)();
-  return json.is_string() ? MetricsResponse(json.get<std::string>())
-                          : Response{200, json::JsonText(json)};
-}
-
-Response ResponseOf(std::string_view path) {
-  const auto* file = std::ranges::find(kPageFiles, path, &PageFile::path);
-  if (file == kPageFiles.end())
-    return PlainResponse(404, "only the dashboard at / and /metrics are served here");
-  return {200,
-          file->text,
-          file->type,
-          {{"Content-Security-Policy", "default-src 'self'; img-src data:"}}};
-}
-
-}  // namespace
-
-void ServeStatusPage(const Head& head, metadata::Caller caller, env::Reactor& reactor,
-                     api::Commands& commands, Reply reply) {
-  const std::string_view path = PathOf(head);
-  Run run = AskFor(path, reactor.clock());
-  if (run == nullptr) {
-    return reply([response = ResponseOf(path)] { return response; });
-  }
-  auto answer = [reply = std::move(reply)](absl::StatusOr<Render> render) mutable {
-    reply([render = std::move(render)]() mutable { return ResponseOf(std::move(render)); });
-  };
-  reactor.Post([&commands, run = std::move(run),
-                finish = Finish(std::move(answer), std::move(caller))]() mutable {
-    run(commands, std::move(finish));
-  });
-}
-
-}  // namespace storpool::http
+}  // namespace storpool::dashboard

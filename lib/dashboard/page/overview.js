@@ -1,0 +1,72 @@
+// The first page: findings, load, capacity, hosts and metadata. A project sees only its own part.
+
+/** @param {ShownFinding} finding @param {ShownFinding[]} details */
+function explanationOf(finding, details) {
+  /** @param {string} word @param {string} text */
+  const line = (word, text) => make("p", "", make("b", "", `${word}: `), text);
+  const remedies = finding.remedies.flatMap(({machine, host, text, commands}, i) => [
+    line(i ? "Or" : "Remedy", (machine && `at ${machine}${host && !machine.startsWith("host ") ? ` on ${host}` : ""}, `) + text),
+    commands.length > 0 && make("pre", "", commands.join("\n"))]);
+  return make("details", {class: finding.severity, "data-key": `${finding.kind} ${finding.subject}`},
+    make("summary", "", make("b", "", `${finding.severity}: `), make("span", "", finding.text)),
+    line("Since", moment(finding.since)), line("Cause", finding.cause), line("Ends when", finding.endsWhen),
+    details.map((detail) => line("Detail", detail.text)), remedies);
+}
+
+/** @param {(finding: ShownFinding) => boolean} isShown */
+function findingsSection(isShown) {
+  const all = clusterState()?.findings ?? [];
+  return make("section", {id: "findings", "aria-label": "Findings"}, all.filter(isShown).map((finding) => explanationOf(
+    finding, all.filter((one) => finding.kind === "host-down" && one.detailOf === finding.subject))));
+}
+
+/** @param {State} state */
+function capacitySection({templates, capacity: {stored, usable, growthPerDay, fullInSeconds}}) {
+  const day = new Date(Date.now() + 1000 * (fullInSeconds ?? 0)).toLocaleDateString(undefined, {dateStyle: "long"});
+  let growth = growthPerDay === null ? "The growth is not known yet." : "It does not grow.";
+  if (growthPerDay && fullInSeconds !== null) {
+    growth = `It grows by ${size(growthPerDay)} per day, so the first disk is full ${
+      fullInSeconds > 3650 * 86400 ? "in more than ten years" : `on ${day}, in ${duration(fullInSeconds)}`}.`;
+  }
+  return section("templates", "Capacity",
+    table(["template", "full", "available", "capacity", "copies", "provisioned", "volumes", "snapshots"], templates.map((one) => [
+      one.name, percentCell(one.capacity - one.available, one.capacity), size(one.available), size(one.capacity),
+      one.replication, size(one.provisioned), one.volumes, one.snapshots])),
+    make("p", {id: "capacity", class: "faint"},
+      `Templates on the same disks share their available space. Raw: ${size(stored)} of ${size(usable)} used. ${growth}`));
+}
+
+function projectsSection() {
+  const projects = ask("ProjectList", {}, 5000)?.projects ?? [];
+  /** @param {ProjectInfo} info @param {"volumeBytes" | "snapshotBytes" | "objects"} key @param {Format} format */
+  const cells = ({used, project: {quota}}, key, format) => [
+    quota[key] ? `${format(used[key])} of ${format(quota[key])}` : format(used[key]), percentCell(used[key], quota[key])];
+  return projects.length > 0 && section("projects", "Projects",
+    table(["project", "volumes", "of quota", "snapshots", "of quota", "objects", "of quota", "hosts"], projects.map((one) => [
+      one.project.name, ...cells(one, "volumeBytes", size), ...cells(one, "snapshotBytes", size), ...cells(one, "objects", String),
+      one.hosts.length])));
+}
+
+/** @param {State["metadata"]} metadata */
+const metadataSection = ({daemons, members, voting, outlook}) => section("metadata", "Metadata",
+  table(["host", "status", "role", "address", "commands behind"], daemons.map((daemon) => [
+    link("host", daemon.host), stateCell(daemon.up ? "up" : "down"), daemon.up ? (daemon.leader ? "leader" : "follower") : "-",
+    daemon.address, daemon.up ? daemon.commandsBehind : "-"])),
+  note(`Quorum: ${members ? `${voting} of ${members} etcd members vote; ` : ""}${outlook}`));
+
+/** @returns {Content[]} */
+function overviewPage() {
+  if (isTenant()) return [projectsSection(), volumesSection()];
+  const state = clusterState();
+  if (!state) return [];
+  const {status: {alarms}, governor: {work}} = state;
+  return [
+    findingsSection((finding) => !finding.detailOf),
+    alarms.length > 0 && section("alarms", "Alarms", make("ul", "", alarms.slice(-10).map(
+      (alarm) => make("li", "", `${moment(alarm.time)}, ${alarm.from}: ${alarm.text}`)))),
+    work.length > 0 && section("work", "Background work", table(["work", "done", "time left", "left", "rate", "disks"], work.map((one) => [
+      one.kind, percentCell(one.doneBytes, one.doneBytes + one.remainingBytes), duration(one.remainingSeconds),
+      size(one.remainingBytes), speed(one.bytesPerSecond), one.disks]))),
+    loadSection("Client load", "cluster", state.samples), capacitySection(state), projectsSection(), hostsSection(state),
+    metadataSection(state.metadata), oldestBackupsSection(), volumesSection()];
+}
