@@ -41,7 +41,7 @@ Call CallOf(User user, const std::vector<std::string>& addresses) {
       return admin->Call(request, answer, rpc::DeadlineIn(60'000));
     };
   }
-  return [cluster = std::shared_ptr(csi::MakeRemoteCluster(addresses, {}))](
+  return [cluster = std::shared_ptr(csi::MakeRemoteCluster([addresses] { return addresses; }, {}))](
              const Message& request, Message& answer) { return cluster->Ask(request, answer); };
 }
 
