@@ -10,6 +10,7 @@ import time
 import unittest
 import urllib.error
 import urllib.request
+from pathlib import Path
 
 from selenium.webdriver.common.keys import Keys
 
@@ -266,10 +267,12 @@ class ActionsTest(BrowserTest):
         self.address = cluster.metrics[f"metadata{follower.number or ''}"]
         self.sign_in("alice role admin")
         self.open("volume/test", "Snapshot")
-        # The snapshot is in the log, but its answer waits for the client.
+        # The leader begins the snapshot, and waits for the client.
         os.kill(cluster.client.pid, signal.SIGSTOP)
         self.submit()
-        cluster.wait("it has begun", lambda: self.names("snapshot"), poll_s=0.01)
+        audit = Path(cluster.folder_of(leader.number), "audit.log")
+        cluster.wait("it has begun", lambda: "SnapshotCreate" in audit.read_text(), poll_s=0.01)
+        time.sleep(0.3)
         leader.kill()
         os.kill(cluster.client.pid, signal.SIGCONT)
         self.wait("it says that it retries", lambda: "Trying again" in self.texts("#outcome")[0])
