@@ -45,6 +45,7 @@ const Maintenance* FindMaintenance(const MaintenanceListAnswer& list, uint32_t n
 absl::StatusOr<std::string> Departure::Check(rpc::AdminClient& admin,
                                              const embed::HostConfig& config) {
   const uint32_t futile_before = std::exchange(futile_checks_, 0);
+  const uint32_t clear_before = std::exchange(clear_checks_, 0);
   SP_ASSIGN_OR_RETURN(const auto status, admin.Ask(StatusRequest(), kCallMs));
   SP_ASSIGN_OR_RETURN(const auto metadata, admin.Ask(MetadataStatusRequest(), kCallMs));
   SP_ASSIGN_OR_RETURN(const auto list, admin.Ask(MaintenanceListRequest(), kCallMs));
@@ -53,8 +54,15 @@ absl::StatusOr<std::string> Departure::Check(rpc::AdminClient& admin,
   const bool others_run = list.nodes_size() == (is_listed ? 1 : 0) &&
                           status.nodes_up() == status.nodes() &&
                           OthersHaveMetadata(metadata, config.address) && !standby.growing();
+  // A witness has no node to put into maintenance, so it and the nodes watch each other first.
+  const auto watch = [&]() -> absl::StatusOr<std::string> {
+    if (clear_checks_ = clear_before + 1; clear_checks_ > kChecksPerTurn) return "";
+    return absl::FailedPreconditionError("checking that no other host is stopping");
+  };
+  const bool has_witness =
+      std::ranges::any_of(metadata.daemons(), &MetadataStatusAnswer::Daemon::witness);
   if (config.witness) {
-    if (others_run) return "";
+    if (others_run) return watch();
     return absl::FailedPreconditionError("another host is down or in maintenance");
   }
   MaintenanceStatusRequest question;
@@ -75,14 +83,14 @@ absl::StatusOr<std::string> Departure::Check(rpc::AdminClient& admin,
     if (futile_checks_ > kChecksPerTurn * config.id || status.nodes() == 1) return obstacles;
     return absl::FailedPreconditionError(obstacles);
   }
-  if (is_listed) return "";
+  if (is_listed) return has_witness ? watch() : "";
   MaintenanceSetRequest request;
   request.set_node(config.id);
   request.set_duration_seconds(kRestartSeconds);
   request.set_description(kRestartDescription);
   *request.mutable_margins() = margins;
   const absl::Status set = admin.Ask(request, kCallMs).status();
-  if (set.ok()) return "";
+  if (set.ok()) return has_witness ? watch() : "";
   return absl::FailedPreconditionError(set.message());
 }
 

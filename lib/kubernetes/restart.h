@@ -21,6 +21,7 @@ class Departure {
 
  private:
   uint32_t futile_checks_ = 0;  // in a row: the cluster was complete, and needed this host's copies
+  uint32_t clear_checks_ = 0;   // in a row: nothing spoke against stopping
 };
 
 // Ends the maintenance once the host serves again and has caught up.

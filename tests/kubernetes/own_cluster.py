@@ -1,6 +1,6 @@
 """The chart's own storage cluster in a real Kubernetes, with the manual's commands.
 
-    bazel run //tests/kubernetes:own_cluster [-- FourNodes | OneGuest]
+    bazel run //tests/kubernetes:own_cluster [-- Values | FourNodes | OneGuest]
 """
 import base64
 import functools
@@ -82,6 +82,31 @@ class OwnCluster(KubernetesTest):
             "-n storpool pods,secrets")["items"])
 
 
+class Values(OwnCluster):
+    """No pod runs."""
+
+    def test_values_and_annotations_are_checked(self) -> None:
+        self.kubernetes.apply(*({"apiVersion": "v1", "kind": "Node", "metadata": {
+            "name": f"node{number}"}} for number in (1, 2, 3, 4)))
+        self.shell(f"{INSTALL}\nkubectl annotate node node4 storage.libstorpool.csi/witness=true "
+                   f"storage.libstorpool.csi/site=c\n{UPGRADE}")
+        self.assertIn("node4 witness site=c",
+                      str(self.kubernetes.get("-n storpool deploy/storpool-storage")))
+        for value, refusal in {
+                "directory=/other": "must stay", "cluster.encryptTrafic=false": "encryptTrafic",
+                "cluster.name=prod": "cluster/name", "cluster.nodes.node9.site=a": "not a node",
+                "cluster.nodes.node1.drives=sdb": "neither a path", "token=x": "outside one"
+        }.items():
+            with self.assertRaisesRegex(CommandFailed, f"Error: (?s:.*){refusal}"):
+                self.shell(f"{UPGRADE} --set {value}")
+        rendered = self.shell(INSTALL.replace("install", "template --kube-version 1.34.0")
+                              + " --set serviceMonitor.enabled=true")
+        self.assertEqual(re.findall(r"(?m)^kind: (Service|ServiceMonitor)$", rendered),
+                         ["Service"] * 3 + ["ServiceMonitor"])
+        self.shell("helm uninstall storpool --namespace storpool; kubectl delete nodes --all\n"
+                   "kubectl -n storpool delete pods --all --force\nkubectl delete ns storpool")
+
+
 class FourNodes(OwnCluster):
     """Three storage nodes and a worker. Their clients serve NBD, because they have no devices."""
 
@@ -122,7 +147,7 @@ class FourNodes(OwnCluster):
         self.reinstall()
         self.assertEqual(writer.verify(), [])
         self.uninstall()
-        self.shell("kubectl delete namespace storpool --wait=false; kubectl delete nodes --all")
+        self.shell("kubectl delete namespace storpool; kubectl delete nodes --all")
 
     def count_stopped_nodes(self) -> None:
         while not self.is_over.wait(0.1):
@@ -146,9 +171,6 @@ class FourNodes(OwnCluster):
         self.shell(UPGRADE + self.SETTINGS)
         self.wait_healthy()
         self.assertEqual(len(self.ask("metadata status")["daemons"]), 3)
-        for value, refusal in (("directory=/other", "must stay"), ("cluster.nam=a", "nam")):
-            with self.assertRaisesRegex(CommandFailed, f"Error: (?s:.*){refusal}"):
-                self.shell(f"{UPGRADE} --set {value}")
 
     def secret(self, name: str, key: str) -> str:
         data = self.kubernetes.get(f"-n storpool secret/{name}")["data"]

@@ -206,12 +206,13 @@ class PodsTest(unittest.TestCase):
         pod = self.pods[1]
         pod.kill()
         (pod.directory / "disk1").unlink()
+        (old,) = next(one["disks"] for one in self.ask("host list") if one["name"] == pod.node)
         (pod.status / "reported").write_text("problem")  # The container has restarted already.
         self.start(pod)
-        self.wait(lambda: not any(one["severity"] != "note" and "chains" in one["text"]
-                                  for one in self.ask("explain")))
+        self.ask(f"disk {old} forget")
+        self.wait(lambda: self.ask("status")["healthy"])
         self.assertEqual(self.ask("volume v info")["replication"], 3)
-        self.assertEqual(len(self.ask("placementGroup default list")["disks"]), 4)
+        self.assertEqual(len(self.ask("placementGroup default list")["disks"]), 3)
         self.check_writes()
 
     @only_if_long
@@ -223,7 +224,7 @@ class PodsTest(unittest.TestCase):
         broken.kill()
         broken.start()
         self.wait(lambda: "storpool_metadata keeps failing" in broken.read("state"))
-        self.wait(lambda: "down" in str(self.ask("metadata status")["daemons"]))
+        self.wait(lambda: any(one["metadata"] == "down" for one in self.ask("host list")))
         self.ask(f"metadata remove {broken.ip}:7480")
         self.pods[1].terminate()
         time.sleep(30)
