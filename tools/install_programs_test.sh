@@ -23,10 +23,11 @@ for program in {bin,sbin}/storpool_conf{get,show}; do
   [[ $("$at/$program" --help) == "Usage: ${program#*/} "* ]] || fail "$program is another program"
 done
 [[ $("$at/bin/storpool" --complete volu) == volume* ]] || fail "storpool completes nothing"
-for page in storpoolctl storpool storpool_{metadata,node,client,bridge,csi,confget,confshow}; do
+for page in storpoolctl storpool storpool_{metadata,node,client,bridge,csi,pod,confget,confshow}; do
   grep -q '^\.TH ' "$at/share/man/man8/$page.8" || fail "no manual page $page"
 done
-(cd "$at/share/storpool" && sha256sum --quiet --check) <"$OLDPWD/daemons/csi/manifests.sha256" ||
+grep -v testdata/ "$OLDPWD/daemons/csi/manifests.sha256" |
+  (cd "$at/share/storpool" && sha256sum --quiet --check) ||
   fail "the Helm chart or the manifests are incomplete"
 grep -q '^complete .* storpool$' "$at/share/bash-completion/completions/storpool" ||
   fail "no completion for bash"

@@ -22,7 +22,9 @@ MATCHER_P(Named, name, "") { return arg.name() == name; }
 
 class ClusterTest : public ApplianceFixture {
  protected:
-  const Appliance box_ = Open().value();
+  // On smaller disks, what the chains of a second template reserve makes them full.
+  const Appliance box_ =
+      Appliance::Open(Path("box"), {{Path("a"), 256_MiB}, {Path("b"), 256_MiB}}).value();
   const Cluster cluster_ = box_.cluster();
   Volume volume_ = EnsureDb(box_);
 };
