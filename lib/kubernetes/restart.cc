@@ -75,7 +75,7 @@ absl::StatusOr<std::string> Departure::Check(rpc::AdminClient& admin,
   if (absl::IsNotFound(answer.status())) return "";  // its node has never run, or was removed
   SP_RETURN_IF_ERROR(answer.status());
   if (!answer->may_stop()) {
-    const std::string obstacles = absl::StrJoin(answer->obstacles(), "; ");
+    std::string obstacles = absl::StrJoin(answer->obstacles(), "; ");
     if (others_run && !LacksCopies(status) && !answer->passes_by_itself()) {
       futile_checks_ = futile_before + 1;
     }

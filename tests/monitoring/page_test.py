@@ -78,7 +78,7 @@ class PageTest(BrowserTest):
             self.resize(1200, 900)
             self.log_in(cluster)
             cluster.wait("all are listed",
-                         lambda: self.texts("#volumes .range") == [f"1–25 of {VOLUMES}"])
+                         lambda: self.texts("#volumes .range") == [f"1\u201325 of {VOLUMES}"])
             cluster.wait("space is measured", lambda: "measured at" in self.texts("#measured")[0])
             self.assertEqual(self.texts("#disks h3, h3 + article :is(h4, strong)"),
                              ["Rack rack2", "host3", f"{MARKUP} (node 3)"])
