@@ -3,6 +3,7 @@
 #include <string>
 
 #include "absl/flags/flag.h"
+#include "absl/strings/numbers.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/env/posix/file_log.h"
@@ -50,11 +51,12 @@ constexpr char kUsage[] =
 absl::StatusOr<std::string> ApiOfEnvironment() {
   const char* host = std::getenv("KUBERNETES_SERVICE_HOST");
   const char* port = std::getenv("KUBERNETES_SERVICE_PORT");
-  if (host == nullptr || port == nullptr) {
+  int number = 0;
+  if (host == nullptr || port == nullptr || !absl::SimpleAtoi(port, &number)) {
     return absl::FailedPreconditionError(
         "KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set; run this in a pod");
   }
-  return "https://" + embed::Endpoint(host, std::atoi(port));
+  return "https://" + embed::Endpoint(host, number);
 }
 
 absl::StatusOr<int> Run(const std::string& role_name) {
