@@ -98,6 +98,29 @@ TEST_F(ClusterSitesTest, TwoHostsWithAWitnessKeepTwoCopiesUntilAThirdJoins) {
   EXPECT_THAT(HostsPerChain(), ElementsAre(3));
 }
 
+TEST_F(ClusterSitesTest, ForgettingTheOnlyDiskOfAThirdHostKeepsThreeCopies) {
+  Join("a", 1);
+  Join("b", 1);
+  ASSERT_EQ(JoinWitness(), absl::OkStatus());
+  Join("c", 1);
+  ASSERT_TRUE(cluster.CreateVolume("v", "").ok());
+  Settle();
+  const uint32_t disk = cluster.state().disks().rbegin()->first;
+  DiskEjectRequest eject;
+  eject.set_disk(disk);
+  ASSERT_TRUE(Call<ChangeAnswer>(eject).ok());
+  Settle();
+  DiskForgetRequest forget;
+  forget.set_disk(disk);
+  ASSERT_EQ(Call<ChangeAnswer>(forget).status(), absl::OkStatus());
+  Settle();
+  EXPECT_EQ(Default().replication(), 3u);
+  EXPECT_FALSE(Call<StatusAnswer>(StatusRequest())->healthy());
+  ASSERT_EQ(Remove("c"), absl::OkStatus());
+  Settle();
+  EXPECT_EQ(Default().replication(), 2u);
+}
+
 TEST_F(ClusterSitesTest, AWitnessIsAloneAndWithoutDisks) {
   Join("a", 1);
   EXPECT_THAT(JoinWitness("w", 1).message(), HasSubstr("a witness has no disks"));

@@ -50,15 +50,21 @@ std::vector<placement::Disk> DisksOfTemplate(const Records& r, const Template& t
   return disks;
 }
 
-// Also those that are down, but not those that are being removed.
+// Also those that are down, but not those that are being removed. A host that waits for its only
+// disk to be replaced keeps a third copy from being given up, but does not ask for one.
 size_t HostsOfTemplate(const Records& r, const Template& t) {
   const PlacementGroup* group = FindGroup(r, t.place_all());
   if (group == nullptr) return 0;
+  std::set<uint32_t> with_disks, in_group;
+  for (const auto& [id, record] : r.disks.all()) {
+    with_disks.insert(record.disk().node());
+    if (std::ranges::binary_search(group->disks(), id)) in_group.insert(record.disk().node());
+  }
   std::set<std::string> hosts;
-  for (const uint32_t disk : group->disks()) {
-    const DiskRecord* record = r.disks.Find(disk);
-    const Node* node = record == nullptr ? nullptr : r.nodes.Find(record->disk().node());
-    if (node != nullptr && StateOfHost(r, node->host()) == Host::ACTIVE) hosts.insert(node->host());
+  for (const auto& [id, node] : r.nodes.all()) {
+    const bool waits = !with_disks.contains(id) && t.replication() == kDefaultCopies;
+    if (!in_group.contains(id) && !waits) continue;
+    if (StateOfHost(r, node.host()) == Host::ACTIVE) hosts.insert(node.host());
   }
   return hosts.size();
 }
