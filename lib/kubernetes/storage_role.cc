@@ -16,7 +16,7 @@
 #include "lib/kubernetes/member.h"
 #include "lib/kubernetes/nodes.h"
 #include "lib/kubernetes/publisher.h"
-#include "lib/kubernetes/restart.h"
+#include "lib/kubernetes/restart/restart.h"
 #include "lib/kubernetes/roster.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
@@ -27,6 +27,13 @@ constexpr char kDeployment[] = "storpool-storage";
 // For the Services: a standby has no dashboard, and a witness no node.
 constexpr char kMetadataLabel[] = "libstorpool.csi/metadata";
 constexpr char kDrivesLabel[] = "libstorpool.csi/drives";
+
+PodHost PodHostOf(const embed::HostConfig& config, rpc::AdminClient& admin) {
+  const auto call = [&admin](const auto& request, auto& answer) {
+    return admin.Call(request, answer, rpc::DeadlineIn(kCallMs));
+  };
+  return {config.name, config.id, config.address, config.witness, call};
+}
 
 class StorageRole final : public Role {
  public:
@@ -77,7 +84,8 @@ class StorageRole final : public Role {
     SP_RETURN_IF_ERROR(CheckNotRemoved(layout_, config));
     // A node whose only drive was replaced starts only with the new one.
     const absl::Status applied = ApplyValues(*admin, config);
-    const absl::Status returned = has_returned_ ? absl::OkStatus() : return_.Check(*admin, config);
+    const absl::Status returned =
+        has_returned_ ? absl::OkStatus() : return_.Check(PodHostOf(config, *admin));
     has_returned_ = returned.ok();
     return applied.ok() ? returned : applied;
   }
@@ -86,7 +94,7 @@ class StorageRole final : public Role {
     const absl::StatusOr<embed::HostConfig> config = embed::LoadHostConfig(layout_);
     if (!config.ok() || api_.IsUninstalled()) return absl::OkStatus();
     const absl::StatusOr<std::string> warning =
-        departure_.Check(*embed::ConnectAsHost(layout_, *config), *config);
+        departure_.Check(PodHostOf(*config, *embed::ConnectAsHost(layout_, *config)));
     if (!warning.value_or("").empty()) {
       log_.Log(env::LogLevel::kWarning, kComponent, "stopping, although " + *warning);
     }

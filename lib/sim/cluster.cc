@@ -61,6 +61,8 @@ Cluster::Cluster(ClusterOptions options)
   site_.direct_reads = options_.direct_reads;
   site_.layout = options_.layout;
   site_.clients_have_own_hosts = options_.clients_have_own_hosts;
+  site_.pods = options_.pods;
+  site_.dashboards = options_.dashboards;
   if (options_.scrubs) site_.scrub_every = Duration::Seconds(10);
   if (options_.cleaning) site_.used_segments_max = 14;
   if (options_.small_indexes) {

@@ -74,6 +74,8 @@ constexpr auto kFeatureRows = [] {
       {kRestrictedHosts, "restricted-hosts", 45, "clients are restricted, and rekeyed; new tokens",
        {}, kNewest},
       {kProjects, "projects", 45, "volumes belong to projects; checks of their use", {}, kNewest},
+      {kPods, "pods", 25, "hosts are pods, and all are deleted at once (pods.h); restarts", {},
+       kNewest},
 
       {kNodeCrashes, "node-crashes", 70, "nodes are killed; kills"},
       {kPowerLosses, "power-losses", 70, "a node loses power; losses"},
@@ -114,6 +116,9 @@ constexpr auto kFeatureRows = [] {
       {kSecondWriters, "second-writers", 70,
        "two clients share, migrate and take a volume; commands while both have it",
        {kDirectReads}, {kOldLevel, kRollbacks}},
+      // A rollback takes back the changes that it checks.
+      {kDashboard, "dashboard", 35, "a user views and changes volumes in the dashboard; changes",
+       {}, {kOldLevel, kRollbacks}},
   });
   // clang-format on
 }();

@@ -62,6 +62,7 @@ enum class Feature : uint8_t {
   kWriteLocks,
   kRestrictedHosts,
   kProjects,
+  kPods,
   // Faults.
   kNodeCrashes,
   kPowerLosses,
@@ -92,6 +93,7 @@ enum class Feature : uint8_t {
   kTokens,
   kIncident,
   kSecondWriters,
+  kDashboard,
   kCount,
 };
 

@@ -5,8 +5,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/api/guarded_commands.h"
 #include "lib/api/unanswered.h"
 #include "lib/base/check.h"
+#include "lib/dashboard/dashboard.h"
 #include "lib/env/memory/memory_key_value.h"
 #include "lib/env/memory/memory_log.h"
 #include "lib/metadata/shared_log/shared_log.h"
@@ -61,6 +63,7 @@ class SimMetadata::Daemon {
   bool running() const { return life_ != nullptr; }
   bool leads() const { return running() && life_->daemon->leader() != nullptr; }
   metadata::Daemon& daemon() const { return *life_->daemon; }
+  dashboard::Dashboard& dashboard() const { return *life_->dashboard; }
   uint64_t term() const { return term_; }
   bool is_clone() const { return name_ != host_; }
   const absl::Status& clone_status() const { return clone_status_; }
@@ -91,6 +94,7 @@ class SimMetadata::Daemon {
     site.log.Add(host_, "starts");
     SP_CHECK(life_->daemon->Start().ok());
     if (!metadata_.store_) Lead(term_ + 1);
+    if (site.dashboards) StartDashboard();
     site.control.MetadataUp(*life_->reactor, life_->daemon->peer_router(), host_);
   }
 
@@ -127,9 +131,21 @@ class SimMetadata::Daemon {
     std::unique_ptr<SeededEntropy> entropy;   // of several
     std::unique_ptr<env::SharedStore> store;  // of several
     std::unique_ptr<env::ReplicatedLog> log;
+    std::unique_ptr<api::GuardedCommands> guarded;  // These two outlive the daemon's last answer.
+    std::unique_ptr<dashboard::Dashboard> dashboard;
     std::unique_ptr<metadata::Daemon> daemon;
     bool paused = false;
   };
+
+  void StartDashboard() {
+    metadata::Daemon& daemon = *life_->daemon;
+    life_->guarded = std::make_unique<api::GuardedCommands>(
+        daemon.commands(),
+        [&daemon]() -> const metadata::Records& { return daemon.state().records(); },
+        api::Audit(life_->reactor->clock(), [](std::string_view) {}), nullptr, life_->sink);
+    life_->dashboard = std::make_unique<dashboard::Dashboard>(*life_->reactor, *life_->guarded,
+                                                              daemon.commands(), nullptr);
+  }
 
   void ShareLog() {
     SP_CHECK(metadata_.store_.has_value());
@@ -303,6 +319,8 @@ bool SimMetadata::paused() const {
 metadata::Leader& SimMetadata::leader() { return *Leading()->daemon().leader(); }
 
 api::Admin& SimMetadata::admin() { return *Leading()->daemon().admin(); }
+
+dashboard::Dashboard& SimMetadata::dashboard() { return Leading()->dashboard(); }
 
 uint64_t SimMetadata::life() const {
   const Daemon* leading = Leading();

@@ -15,6 +15,10 @@
 #include "lib/sim/site.h"
 #include "lib/sim/store_service.h"
 
+namespace storpool::dashboard {
+class Dashboard;
+}
+
 namespace storpool::sim {
 
 class SimMetadata {
@@ -57,6 +61,7 @@ class SimMetadata {
   // The commands of people and tools, as the daemon gives them; what was asked of a life that has
   // ended is not answered.
   api::Admin& admin();
+  dashboard::Dashboard& dashboard();  // if the site has them
   // Grows whenever another process or daemon leads.
   uint64_t life() const;
 

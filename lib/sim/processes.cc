@@ -14,6 +14,7 @@
 #include "lib/chunkstore/journal_changes.h"
 #include "lib/client/reactor_group.h"
 #include "lib/frontends/iscsi/controller/controller.h"
+#include "lib/model/host_name.h"
 #include "lib/sim/full_disk.h"
 #include "lib/sim/wire_tap.h"
 
@@ -55,6 +56,9 @@ class SimLink final : public control::MetadataLink, private control::MetadataLin
       changed.mutable_register_()->set_takes_security_orders(keyring_ != nullptr);
       if (site_.clients_have_own_hosts && message.register_().has_client()) {
         changed.mutable_register_()->set_host(host_);
+      } else if (site_.pods && site_.layout == Layout::kNoSites) {
+        const char* suffix = message.register_().has_client() ? model::kClientHostSuffix : "";
+        changed.mutable_register_()->set_host(MachineOf(site_.layout, host_) + suffix);
       } else if (site_.direct_reads || site_.layout != Layout::kNoSites) {
         changed.mutable_register_()->set_host(MachineOf(site_.layout, host_));
       }

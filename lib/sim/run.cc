@@ -11,12 +11,14 @@
 #include "lib/sim/aging.h"
 #include "lib/sim/checkers.h"
 #include "lib/sim/cloned_machine.h"
+#include "lib/sim/dashboard_user.h"
 #include "lib/sim/disk_death.h"
 #include "lib/sim/disk_trouble.h"
 #include "lib/sim/growth.h"
 #include "lib/sim/incident.h"
 #include "lib/sim/key_changes.h"
 #include "lib/sim/nemesis.h"
+#include "lib/sim/pods.h"
 #include "lib/sim/projects.h"
 #include "lib/sim/restrictions.h"
 #include "lib/sim/rollbacks.h"
@@ -96,6 +98,8 @@ ClusterOptions OptionsOf(const RunOptions& options, SharedVolume& shared) {
   if (on.Has(kRestrictedHosts)) {
     cluster.more_clients.emplace_back([](const std::string&) { return nullptr; });
   }
+  cluster.pods = on.Has(kPods);
+  cluster.dashboards = on.Has(kDashboard);
   cluster.verbose = options.verbose;
   cluster.seams = options.seams;
   return cluster;
@@ -120,6 +124,7 @@ class OneRun {
       keys_.Look();
       restrictions_.Look();
       admin_.Look();
+      page_.Look();
       shared_.Look(Has(kMoves));
       LookAtWaits();
       if (first_leader_ != 0) led_.Update(CheckLeader(cluster_));
@@ -156,7 +161,9 @@ class OneRun {
       SP_RETURN_IF_ERROR(Named("incident", RunIncident(cluster_, static_cast<Incident>(kind))));
       SP_RETURN_IF_ERROR(Named("after the incident", AwaitHealthyStatus(cluster_)));
     }
+    if (Has(kPods)) SP_RETURN_IF_ERROR(Named("pods", RestartPods(cluster_, options_.seed)));
     if (Has(kSecondWriters)) SP_RETURN_IF_ERROR(shared_.Start(cluster_));
+    if (Has(kDashboard)) SP_RETURN_IF_ERROR(page_.Start());
     if (Has(kCancelledMoves)) SP_RETURN_IF_ERROR(SetBackgroundLimit(kCopyBytesPerSecond));
     growth_.Run(true);
     if (Has(kRotation)) keys_.StartRotations();
@@ -194,6 +201,7 @@ class OneRun {
                                    [this] { return SetBackgroundLimit(0).ok(); }));
     }
     if (Has(kSecondWriters)) SP_RETURN_IF_ERROR(shared_.Finish());
+    if (Has(kDashboard)) SP_RETURN_IF_ERROR(page_.Finish());
     healthy_since_ = cluster_.world().now();
     news_until_ = *healthy_since_ + kNewsTime;
     if (trouble_) AttachAgain();
@@ -376,6 +384,7 @@ class OneRun {
     SP_RETURN_IF_ERROR(watch_.verdict());
     SP_RETURN_IF_ERROR(waited_);
     SP_RETURN_IF_ERROR(shared_.verdict());
+    SP_RETURN_IF_ERROR(page_.verdict());
     for (Workload* load : cluster_.loads()) SP_RETURN_IF_ERROR(load->verdict());
     if (const SnapshotLoad* s = cluster_.snapshots()) SP_RETURN_IF_ERROR(s->verdict());
     if (const CloneLoad* c = cluster_.clones()) SP_RETURN_IF_ERROR(c->verdict());
@@ -468,6 +477,7 @@ class OneRun {
   AdminLoad admin_{cluster_, options_.features, options_.seed};
   KeyChanges keys_{cluster_, options_.seed};
   Restrictions restrictions_{cluster_, options_.seed};
+  DashboardUser page_{cluster_, options_.seed};
   std::optional<DiskTrouble> trouble_;
   std::optional<DiskDeath> disk_death_;
   std::optional<Instant> healthy_since_;  // after the last fault

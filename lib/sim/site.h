@@ -85,6 +85,10 @@ struct Seams {
   std::function<void(StatusAnswer& status)> on_status = nullptr;
   // May change whether a metadata daemon takes the lead.
   std::function<void(env::LeadClaim& claim)> on_claim = nullptr;
+  // May change an admin command of a pod.
+  std::function<void(google::protobuf::Message& request)> from_pod = nullptr;
+  // May change the id with which the dashboard's page sends a change.
+  std::function<void(std::string& request_id)> from_page = nullptr;
 };
 
 // What passed, by what was seen of it from outside.
@@ -155,7 +159,7 @@ struct Site {
   bool direct_reads = false;   // ClusterOptions::direct_reads
   Layout layout = Layout::kNoSites;
   Work work = {};
-  bool clients_have_own_hosts = false;  // as in ClusterOptions
+  bool clients_have_own_hosts = false, pods = false, dashboards = false;  // as in ClusterOptions
 
   // nullptr if there are none. A cloned machine has that of its original.
   SimKeyring* KeyringOf(const std::string& host);

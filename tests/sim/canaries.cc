@@ -294,6 +294,23 @@ Seams SitesAreJudgedNodeByNode() {
   return seams;
 }
 
+// A pod asks for its maintenance without any margin.
+Seams PodsIgnoreEachOther() {
+  Seams seams;
+  seams.from_pod = [](google::protobuf::Message& request) {
+    if (auto* ask = dynamic_cast<MaintenanceStatusRequest*>(&request)) ask->clear_margins();
+    if (auto* set = dynamic_cast<MaintenanceSetRequest*>(&request)) set->clear_margins();
+  };
+  return seams;
+}
+
+// The page repeats a change without its id.
+Seams PageOmitsIds() {
+  Seams seams;
+  seams.from_page = [](std::string& request_id) { request_id = "none"; };
+  return seams;
+}
+
 }  // namespace
 
 std::vector<Canary> Canaries() {
@@ -344,6 +361,8 @@ std::vector<Canary> Canaries() {
       {"LeasesNeverExpire", "5.13", LeasesNeverExpire(), {kSecondWriters}},
       {"TheWitnessLeads", "6.19", TheWitnessLeads(), {kWitness}},
       {"SitesAreJudgedNodeByNode", "6.19", SitesAreJudgedNodeByNode(), {kSites}},
+      {"PodsIgnoreEachOther", "pods", PodsIgnoreEachOther(), {kPods}},
+      {"PageOmitsIds", "dashboard", PageOmitsIds(), {kDashboard}},
   };
 }
 

@@ -6,18 +6,30 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "lib/host/layout.h"
+#include "google/protobuf/message.h"
 
 namespace storpool::kubernetes {
+
+struct PodHost {
+  std::string name;
+  uint32_t id = 0;
+  std::string address;  // of its metadata daemon, if it has one
+  bool witness = false;
+  // Sends an admin command, and waits for the answer.
+  std::function<absl::Status(const google::protobuf::Message& request,
+                             google::protobuf::Message& answer)>
+      call;
+};
 
 class Departure {
  public:
   // Call it about once a second. Returns a warning, or nothing, once the host may stop.
   // kFailedPrecondition says what it waits for; other errors mean that metadata has not answered.
-  absl::StatusOr<std::string> Check(rpc::AdminClient& admin, const embed::HostConfig& config);
+  absl::StatusOr<std::string> Check(const PodHost& host);
 
  private:
   uint32_t futile_checks_ = 0;  // in a row: the cluster was complete, and needed this host's copies
@@ -28,10 +40,10 @@ class Departure {
 class Return {
  public:
   // kUnavailable says what it waits for.
-  absl::Status Check(rpc::AdminClient& admin, const embed::HostConfig& config);
+  absl::Status Check(const PodHost& host);
 
  private:
-  absl::Status CheckCopies(rpc::AdminClient& admin, uint32_t node);
+  absl::Status CheckCopies(const PodHost& host);
 
   int idle_checks_ = 0;  // in a row: copies were missing, but not on their way to this host
 };
