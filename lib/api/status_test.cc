@@ -50,6 +50,23 @@ TEST_F(StatusTest, TheStatusMissesOnlyWhoHasSomething) {
   EXPECT_EQ(missed->reasons(0), "client 1 is down: start it, or check its log");
 }
 
+TEST_F(StatusTest, TheSummaryNamesUnavailableDataFirst) {
+  for (const uint32_t copies : {2, 1}) {
+    TemplateCreateRequest create;
+    create.set_name(copies == 1 ? "one" : "unused");
+    create.set_replication(copies);
+    ASSERT_TRUE(Call<ChangeAnswer>(create).ok());
+  }
+  ASSERT_TRUE(cluster.CreateVolume("single", "one").ok());
+  cluster.Run(Duration::Seconds(5));
+  cluster.node(1).Kill(true);
+  cluster.Run(Duration::Seconds(5));
+  EXPECT_NE(Status()->summary().find("template one are down"), std::string::npos)
+      << Status()->summary();
+  const StatusAnswer status = Status().value();
+  EXPECT_EQ(std::ranges::count(status.findings(), "last-copy", &Finding::kind), 0);
+}
+
 TEST_F(StatusTest, ASilentClientIsUnhealthyOnlyIfItHasVolumes) {
   Attach(1);
   cluster.client(1).mute = cluster.client(2).mute = true;

@@ -185,7 +185,7 @@ void AddDangers(const TableCase& c, uint32_t min_copies, Findings& findings) {
     draft.Remedy("allow writes with fewer copies",
                  {"storpoolctl template NAME update minCopies 1"});
   }
-  if (health.last_copies > 0) {
+  if (health.last_copies > 0 && c.leader.state().records().lines_on.contains(c.table.id())) {
     ExplainLack(
         c, health.missing_disks,
         findings
@@ -251,15 +251,23 @@ ChainFindings OfChains(const metadata::Leader& leader, const Findings& causes, I
                        StatusAnswer& answer) {
   ChainFindings findings;
   std::map<uint32_t, uint32_t> min_copies = metadata::MinCopiesOfTables(leader.state());
+  std::vector<std::pair<const Table*, TableHealth>> tables;
   for (const auto& [id, table] : leader.state().tables()) {
-    const TableHealth health = HealthOfTable(table, leader.state(), leader.live());
+    tables.emplace_back(&table, HealthOfTable(table, leader.state(), leader.live()));
+  }
+  // The summary quotes the first finding: data that is unavailable, and last a table without data.
+  std::ranges::stable_sort(tables, std::greater(), [&leader](const auto& one) {
+    return std::pair(leader.state().records().lines_on.contains(one.first->id()),
+                     one.second.down > 0);
+  });
+  for (const auto& [table, health] : tables) {
     answer.set_chains(answer.chains() + health.chains);
     answer.set_chains_open(answer.chains_open() + health.open);
     answer.set_chains_degraded(answer.chains_degraded() + health.degraded);
     answer.set_chains_syncing(answer.chains_syncing() + health.syncing);
     answer.set_chains_down(answer.chains_down() + health.down);
-    const TableCase one{leader, causes, table, health, now};
-    AddDangers(one, min_copies[table.id()], findings.dangers);
+    const TableCase one{leader, causes, *table, health, now};
+    AddDangers(one, min_copies[table->id()], findings.dangers);
     AddOthers(one, findings.others);
   }
   return findings;
