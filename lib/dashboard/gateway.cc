@@ -99,8 +99,8 @@ absl::StatusOr<GatewayCall> ReadGatewayCall(std::string_view method, const std::
                 TemplateListRequest, TrafficListRequest, HostListRequest, DiskListRequest,
                 DiskUpdateRequest, MaintenanceListRequest, MaintenanceStatusRequest,
                 MaintenanceSetRequest, MaintenanceCompleteRequest, VolumeDescribeRequest,
-                VolumeStatusRequest, SpaceListRequest, AttachListRequest, SnapshotListRequest,
-                VolumeCreateRequest, VolumeUpdateRequest, VolumeRevertRequest, VolumeDeleteRequest,
+                VolumeStatusRequest, SpaceListRequest, AttachListRequest, VolumeCreateRequest,
+                VolumeUpdateRequest, VolumeRevertRequest, VolumeDeleteRequest,
                 VolumeUndeleteRequest, SnapshotCreateRequest, TrashListRequest, TrashPurgeRequest,
                 BackupStatusRequest, BackupListRequest, BackupJobCreateRequest>());
   const auto reader = readers.find(std::string(method) + "Request");

@@ -69,9 +69,9 @@ Run AskForSummary(std::string_view path, const env::Clock& clock) {
         std::tuple(VolumeListRequest(), VolumeStatusRequest(), AttachListRequest()),
         json::DashboardVolumes);
   }
-  if (path == "/clones") {
+  if (path == "/snapshots") {
     return AskAll<VolumeListAnswer, VolumeListAnswer>(
-        std::tuple(VolumeListRequest(), SnapshotListRequest()), json::DashboardClones);
+        std::tuple(VolumeListRequest(), SnapshotListRequest()), json::DashboardSnapshots);
   }
   if (path != "/state") return nullptr;
   return AskAll<StatusAnswer, DiskListAnswer, GovernorStatusAnswer, TrafficListAnswer,

@@ -80,6 +80,16 @@ Json DashboardMetadata(const MetadataStatusAnswer& metadata) {
           {"outlook", metadata.outlook()}};
 }
 
+std::string ShownName(const Volume& volume) {
+  return volume.name().empty() ? "~" + volume.global_id() : volume.name();
+}
+
+Json TextsOfTags(const Volume& volume) {
+  Json tags = Json::array();
+  for (const Tag& tag : volume.tags()) tags.push_back(tag.name() + "=" + tag.value());
+  return tags;
+}
+
 }  // namespace
 
 Json DashboardState(const StatusAnswer& status, const DiskListAnswer& disks,
@@ -116,9 +126,8 @@ Json DashboardVolumes(const VolumeListAnswer& volumes, const VolumeStatusAnswer&
   Json all = Json::array();
   for (const VolumeInfoAnswer& info : volumes.volumes()) {
     const Volume& volume = info.volume();
-    Json tags = Json::array();
-    for (const Tag& tag : volume.tags()) tags.push_back(tag.name() + "=" + tag.value());
-    all.push_back({{"name", volume.name().empty() ? "~" + volume.global_id() : volume.name()},
+    all.push_back({{"name", ShownName(volume)},
+                   {"id", volume.id()},
                    {"globalId", volume.global_id()},
                    {"status", status_of[volume.global_id()]},
                    {"size", volume.size_bytes()},
@@ -126,24 +135,40 @@ Json DashboardVolumes(const VolumeListAnswer& volumes, const VolumeStatusAnswer&
                    {"project", volume.project()},
                    {"snapshots", info.snapshots()},
                    {"clients", clients_of[volume.id()]},
-                   {"tags", std::move(tags)}});
+                   {"tags", TextsOfTags(volume)}});
   }
   return all;
 }
 
-Json DashboardClones(const VolumeListAnswer& volumes, const VolumeListAnswer& snapshots) {
+Json DashboardSnapshots(const VolumeListAnswer& volumes, const VolumeListAnswer& snapshots) {
   std::map<std::string, const VolumeInfoAnswer*> by_id;
   for (const VolumeInfoAnswer& info : snapshots.volumes()) by_id[info.volume().global_id()] = &info;
-  Json all = Json::array();
+  std::map<std::string, std::vector<std::string>> clones_of;
   for (const VolumeInfoAnswer& info : volumes.volumes()) {
     auto parent = by_id.find(info.parent_global_id());
     while (parent != by_id.end() && parent->second->volume().on_volume() == info.volume().id()) {
       parent = by_id.find(parent->second->parent_global_id());
     }
-    if (parent == by_id.end()) continue;
-    const Volume& volume = info.volume();
-    all.push_back({{"name", volume.name().empty() ? "~" + volume.global_id() : volume.name()},
-                   {"origin", parent->first}});
+    if (parent != by_id.end()) clones_of[parent->first].push_back(ShownName(info.volume()));
+  }
+  Json all = Json::array();
+  for (const VolumeInfoAnswer& info : snapshots.volumes()) {
+    const Volume& snapshot = info.volume();
+    all.push_back({{"name", ShownName(snapshot)},
+                   {"globalId", snapshot.global_id()},
+                   {"version", info.version()},
+                   {"id", snapshot.id()},
+                   {"lineage", snapshot.lineage()},
+                   {"onVolume", snapshot.on_volume()},
+                   {"volumeName", info.on_volume()},
+                   {"sizeBytes", snapshot.size_bytes()},
+                   {"createdSeconds", snapshot.created_seconds()},
+                   {"deleteAtSeconds", snapshot.delete_at_seconds()},
+                   {"bound", snapshot.bound()},
+                   {"deleted", snapshot.deleted()},
+                   {"project", snapshot.project()},
+                   {"tags", TextsOfTags(snapshot)},
+                   {"clones", clones_of[snapshot.global_id()]}});
   }
   return all;
 }

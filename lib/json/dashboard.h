@@ -17,8 +17,8 @@ Json DashboardState(const StatusAnswer& status, const DiskListAnswer& disks,
 Json DashboardVolumes(const VolumeListAnswer& volumes, const VolumeStatusAnswer& statuses,
                       const AttachListAnswer& attachments);
 
-// Each clone, with the global id of the snapshot from which it was made.
-Json DashboardClones(const VolumeListAnswer& volumes, const VolumeListAnswer& snapshots);
+// Each snapshot, with the volumes that were cloned from it.
+Json DashboardSnapshots(const VolumeListAnswer& volumes, const VolumeListAnswer& snapshots);
 
 Json DashboardSpace(const SpaceListAnswer& space);
 

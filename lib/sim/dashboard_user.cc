@@ -57,7 +57,7 @@ DashboardUser::Request DashboardUser::AnyView() {
   const std::array<Request, 12> views = {{
       {kViewer, "/state"},
       {kViewer, "/volumes"},
-      {kViewer, "/clones"},
+      {kViewer, "/snapshots"},
       {kViewer, "/metrics"},
       {kViewer, "/history/cluster"},
       {kViewer, "/api/TrafficList", R"({"volume": "v"})"},

@@ -23,8 +23,8 @@ from tests.monitoring.browser import MARKUP, BrowserTest, browser
 from tests.monitoring.monitored import WithMetrics
 
 PICTURES = os.environ.get("PAGE_PICTURES")
-PAGES = ("", "volumes", "hosts", "backups", "backups/db", "trash", "audit", "volume/db",
-         "volume/db-1", "host/host1", "host/host2", "disk/101", "disk/201")
+PAGES = ("", "volumes", "snapshots", "hosts", "backups", "backups/db", "trash", "audit",
+         "volume/db", "volume/db-1", "host/host1", "host/host2", "disk/101", "disk/201")
 
 
 class WithEverything(BridgedCluster, WithMetrics):
@@ -206,8 +206,62 @@ class ActionsTest(BrowserTest):
         self.fill(confirmation="db")
         self.submit()
         self.wait("the refusal shows", lambda: "attached" in self.texts("#outcome")[0])
+        self.driver.switch_to.active_element.send_keys(Keys.ESCAPE)
+        self.check_changes_behind_dialogs()
+        self.check_what_goes_with_a_volume()
         self.check_other_origins()
         self.check_other_tokens()
+
+    def submit_after(self, commands, outcome, **values):
+        """Somebody else runs the commands while the dialog is open."""
+        self.fill(**values)
+        for command in commands:
+            self.ctl(command)
+        self.submit()
+        self.wait(f"it says {outcome}", lambda: outcome in "".join(
+            self.texts("dialog[open] #outcome, #notice")))
+        self.driver.switch_to.active_element.send_keys(Keys.ESCAPE)
+
+    def check_changes_behind_dialogs(self):
+        for command in ("volume r create size 1M template t", "volume r snapshot r-1"):
+            self.ctl(command)
+        replace = ("volume r delete r skipTrash", "volume r create parent r-1")
+        self.open("volume/r", "Revert")
+        self.submit_after(replace, "does not exist", confirmation="r")
+        for text, values in (("Move", {"template": "two"}), ("Resize", {"size": "2M"}),
+                             ("Limit", {"iops": "9"}), ("Snapshot", {}), ("Clone", {})):
+            self.driver.refresh()
+            self.open("volume/r", text, "#facts")
+            if text == "Move":
+                self.assertEqual(self.texts("#warning"), ["Its 3 copies become 2."])
+            self.submit_after(replace, "does not exist", **values)
+        self.driver.refresh()
+        self.open("volume/r", "Limit")
+        self.submit_after(["volume r update bw 10M"], "were set", iops="100")
+        info = self.ask("volume r info")
+        self.assertEqual((info["iops"], info["bw"]), (100, 10 * 1024))
+        self.driver.refresh()
+        self.open("volume/r", "Delete", "#facts")
+        self.wait("it promises the trash", lambda: "24 h" in self.texts("#loss")[0])
+        self.submit_after(["mgmtConfig trashRetention 0"], "Read it again", confirmation="r")
+        self.assertIn("r", self.names("volume"))
+        self.ctl("mgmtConfig trashRetention 24h")
+
+    def check_what_goes_with_a_volume(self):
+        for command in ("snapshot r-2", "snapshot r-3", "revert r-2", "snapshot r-bound bound"):
+            self.ctl(f"volume r {command}")
+        self.driver.refresh()
+        self.wait("those that the revert has left are listed",
+                  lambda: self.texts("#snapshots a") == ["r-bound", "r-3", "r-2"])
+        self.act("volume/r", "Delete", "#facts", "r", "from them: r-bound.")
+        self.act("trash", "Purge", confirm="r", loses="from them: r-bound.")
+        self.visit("snapshots")
+        self.wait("those without a volume are listed", lambda: [
+            name for name in self.texts("#snapshots td:first-child a") if name.startswith("r-")
+        ] == ["r-3", "r-2", "r-1"])
+        self.open("backups/db", "Restore")
+        self.fill(name="db")
+        self.wait("it objects", lambda: self.texts("#warning") == ["The name db is in use."])
 
     def check_other_origins(self):
         token = self.ctl("token script create role admin").strip()

@@ -1,7 +1,8 @@
-// The changes that the pages offer. Each gives the same request as its storpoolctl line.
+// The changes that the pages offer. Each gives the same request as its storpoolctl line, but names
+// the volume by its id or version: the name may mean another one by the time that the user confirms.
 
 const UNITS = "BKMGTP";
-const SIZE = {pattern: " *\\d+(\\.\\d+)? *([KMGTPkmgtp]i?[Bb]?|[Bb]) *", hint: "With a unit, such as 100G"};
+const SIZE = {pattern: " *\\d{1,15}(\\.\\d+)? *([KMGTPkmgtp]i?[Bb]?|[Bb]) *", hint: "With a unit, such as 100G"};
 /** @type {Record<string, number>} */
 const MAINTENANCE_SECONDS = {"30m": 1800, "2h": 7200, "8h": 28800, "24h": 86400};
 
@@ -27,6 +28,10 @@ const sizeWord = (text) => text.replaceAll(" ", "") || "SIZE";
 /** @param {string} value @returns {Field} */
 const newName = (value) => ({label: "Name", value, pattern: " *[\\w.:\\-]+ *", hint: "Letters, digits and _ - . :"});
 const templateNames = () => ask("TemplateList", {}, 10000)?.templates.map((one) => one.template.name);
+/** @param {{globalId: string}} volume */
+const idOf = ({globalId}) => `~${globalId}`;
+/** @param {string} name of a new volume */
+const obstacleToName = (name) => [allVolumes(), allSnapshots()].some((all) => all?.some((one) => one.name === name)) && `The name ${name} is in use.`;
 /** @param {string} name @returns {Pick<Plan, "done" | "next">} */
 const created = (name) => ({done: `Volume ${name} was created.`, next: addressOf("volume", name)});
 
@@ -40,83 +45,115 @@ const createVolume = (templates) => ({
     call: call("VolumeCreate", {name, sizeBytes: bytesOf(text), templateName: template}), ...created(name)}),
 });
 
-/** @param {Volume} source a volume or a snapshot @returns {Action} */
-const cloneVolume = ({name: source, snapshot}) => ({
+/** @param {Pick<Volume, "name" | "globalId" | "snapshot">} source @returns {Action} */
+const cloneVolume = ({name: source, globalId, snapshot}) => ({
   title: `Clone ${source}`,
   fields: {name: newName(`${source.replace(/[^\w.:-]/g, "-")}-clone`)},
   plan: ({name}) => ({
     words: ["volume", name || "NAME", "create", snapshot ? "parent" : "baseOn", source],
-    call: call("VolumeCreate", {name, ...(snapshot ? {parent: source} : {baseOn: source})}), ...created(name)}),
+    call: call("VolumeCreate", {name, [snapshot ? "parent" : "baseOn"]: idOf({globalId})}), ...created(name)}),
 });
 
 /** @param {VolumeInfoAnswer} info @returns {Action} */
-const resizeVolume = ({volume: {name, sizeBytes: before}, version}) => ({
+const resizeVolume = ({volume, volume: {name, sizeBytes: before}, version}) => ({
   title: `Resize ${name}`,
   fields: {size: {label: "Size", value: exactSize(before), ...SIZE}},
   plan({size: text}) {
     const sizeBytes = bytesOf(text), shrinkOk = sizeBytes < before;
     return {
       words: ["volume", name, "update", "size", sizeWord(text), ...(shrinkOk ? ["shrinkOk"] : [])],
-      call: call("VolumeUpdate", {name, sizeBytes, shrinkOk, runIfVersionIs: shrinkOk ? version : ""}),
+      call: call("VolumeUpdate", {name: idOf(volume), sizeBytes, shrinkOk, runIfVersionIs: shrinkOk ? version : ""}),
+      warning: shrinkOk && Boolean(ask("AttachList", {volume: name})?.attachments.length) && "It is attached, and may be in use.",
       done: `Volume ${name} has ${size(sizeBytes)} now.`,
       loss: shrinkOk ? {name, text: `The last ${size(before - sizeBytes)} of ${name} will be lost. Shrink its file system first.`} : undefined};
   },
 });
 
 /** @param {Volume} volume @returns {Action} */
-const takeSnapshot = ({name: volume}) => ({
+const takeSnapshot = ({name: volume, globalId}) => ({
   title: `Snapshot ${volume}`,
   fields: {name: {...newName(""), isOptional: true, hint: "Empty: the volume's name, @ and a number"}},
   plan: ({name}) => ({words: ["volume", volume, "snapshot", ...(name ? [name] : [])],
-    call: call("SnapshotCreate", {volumes: [{volume, name}]}), done: `A snapshot of ${volume} was taken.`}),
+    call: call("SnapshotCreate", {volumes: [{volume: idOf({globalId}), name}]}), done: `A snapshot of ${volume} was taken.`}),
 });
 
-/** @param {Volume} volume @param {Volume} snapshot @returns {Action} */
-const revertVolume = ({name}, snapshot) => ({
+/**
+ * Bound snapshots end with the last volume or snapshot that descends from them.
+ * @param {(snapshot: ListedSnapshot) => boolean} isAtRisk
+ */
+function lossOfBound(isAtRisk) {
+  const names = allSnapshots()?.filter((one) => one.bound && !one.deleted && isAtRisk(one)).map((one) => one.name) ?? [];
+  const list = `${names.slice(0, 5).join(", ")}${names.length > 5 ? ` and ${names.length - 5} more` : ""}`;
+  return names.length ? ` Bound snapshots will be lost too, unless something else descends from them: ${list}.` : "";
+}
+
+/** @param {Volume} volume @param {ListedSnapshot} snapshot @returns {Action} */
+const revertVolume = ({name, id, globalId}, snapshot) => ({
   title: `Revert ${name} to ${snapshot.name}`,
-  text: () => "The volume must be detached. It keeps its size and its snapshots.",
+  text: () => "The volume must be detached. It keeps its size.",
   plan: () => ({words: ["volume", name, "revert", snapshot.name],
-    call: call("VolumeRevert", {name, toSnapshot: snapshot.name}), done: `Volume ${name} was reverted to ${snapshot.name}.`,
-    loss: {name, text: `Everything written to ${name} since ${moment(snapshot.createdSeconds)} will be lost, unless a later snapshot has it.`}}),
+    call: call("VolumeRevert", {name: idOf({globalId}), toSnapshot: idOf(snapshot)}), done: `Volume ${name} was reverted to ${snapshot.name}.`,
+    loss: {name, text: `Everything written to ${name} since ${moment(snapshot.createdSeconds)} will be lost, unless a later snapshot has it.${
+      lossOfBound((one) => one.onVolume === id && one.id !== snapshot.id)}`}}),
 });
 
-/** @param {Volume} volume @param {string[]} templates @returns {Action} */
-const moveVolume = ({name}, templates) => ({
+/** @param {VolumeInfoAnswer} info @param {string[]} templates @returns {Action} */
+const moveVolume = ({volume, volume: {name}, table: {replication}}, templates) => ({
   title: `Move ${name}`,
-  text: () => "It gets the template's copies, disks and limits. Its data is copied in the background, and it stays usable.",
+  text: () => "It gets the template's copies and disks, and keeps its limits. Its data is copied in the background, and it stays usable.",
   fields: {template: {label: "Template", choices: templates}},
-  plan: ({template}) => ({words: ["volume", name, "update", "template", template],
-    call: call("VolumeUpdate", {name, templateName: template}), done: `The move of ${name} to ${template} has been started.`}),
+  plan({template}) {
+    const copies = ask("TemplateList", {}, 10000)?.templates.find((one) => one.template.name === template)?.template.replication ?? replication;
+    return {
+      words: ["volume", name, "update", "template", template],
+      call: call("VolumeUpdate", {name: idOf(volume), templateName: template}), done: `The move of ${name} to ${template} has been started.`,
+      warning: copies < replication && `Its ${replication} copies become ${copies}.${copies === 1 ? " The loss of one disk then loses data." : ""}`};
+  },
 });
 
 /** @param {Volume} volume @returns {Action} */
-const limitVolume = ({name, limits}) => ({
-  title: `Limit ${name}`,
-  text: () => `An empty field means no limit.${limits.perGib ? " These limits are for each GiB of its size." : ""}`,
-  fields: {
-    iops: {label: "IOPS", value: String(limits.iops || ""), isOptional: true, pattern: " *[1-9]\\d* *"},
-    bw: {label: "Throughput per second", value: limits.bandwidthBytes ? exactSize(limits.bandwidthBytes) : "", isOptional: true,
-      ...SIZE, hint: "With a unit, such as 200M"}},
-  plan: ({iops, bw}) => ({words: ["volume", name, "update", "iops", iops || "-", "bw", bw ? sizeWord(bw) : "-"],
-    call: call("VolumeUpdate", {name, limits: {iops: Number(iops), bandwidthBytes: bw ? bytesOf(bw) : 0}}),
-    done: `The limits of ${name} were set.`}),
-});
-
-/** @param {Volume} volume */
-function lossOfDeletion({name, snapshot, sizeBytes}) {
-  if (snapshot) return `The snapshot ${name} will be lost for good. Volumes that were cloned from it keep their data.`;
-  const seconds = ask("TrashList", {}, 30000)?.retentionSeconds;
-  return `All data of ${name} (${size(sizeBytes)}) will be lost ${seconds ? `after ${duration(seconds)} in the trash, or sooner if space runs out`
-    : `for good${seconds === 0 ? ", because the cluster has no trash" : ", unless the cluster has a trash"}`}. Its snapshots and backups stay.`;
+function limitVolume({name, globalId, project, limits}) {
+  const before = {iops: String(limits.iops || ""), bw: limits.bandwidthBytes ? exactSize(limits.bandwidthBytes) : ""};
+  return {
+    title: `Limit ${name}`,
+    text: () => `An empty field means no limit${project ? " but its project's" : ""}.${limits.perGib ? " These limits are for each GiB of its size." : ""}`,
+    fields: {
+      iops: {label: "IOPS", value: before.iops, isOptional: true, pattern: " *[1-9]\\d* *"},
+      bw: {label: "Throughput per second", value: before.bw, isOptional: true, ...SIZE, hint: "With a unit, such as 200M"}},
+    // What the user has not touched is left to others.
+    plan({iops, bw}) {
+      const setsBw = bw !== before.bw, setsIops = iops !== before.iops || !setsBw;
+      return {
+        words: ["volume", name, "update", ...(setsIops ? ["iops", iops || "-"] : []), ...(setsBw ? ["bw", bw ? sizeWord(bw) : "-"] : [])],
+        call: call("VolumeUpdate", {name: idOf({globalId}),
+          limits: {...(setsIops && {iops: Number(iops)}), ...(setsBw && {bandwidthBytes: bw ? bytesOf(bw) : 0})}}),
+        done: `The limits of ${name} were set.`};
+    }};
 }
 
-/** @param {VolumeInfoAnswer} info @param {string} [next] @returns {Action} */
-const deleteVolume = ({volume, volume: {name, snapshot}, version}, next) => ({
-  title: `Delete ${name}`,
-  plan: () => ({words: [snapshot ? "snapshot" : "volume", name, "delete", name],
-    call: call("VolumeDelete", {name, snapshot, runIfVersionIs: version}), next,
-    done: `${snapshot ? "Snapshot" : "Volume"} ${name} was deleted.`, loss: {name, text: lossOfDeletion(volume)}}),
-});
+/** @typedef {Pick<Volume, "name" | "id" | "lineage" | "snapshot" | "sizeBytes">} Deleted */
+
+/** @param {Deleted} volume */
+function lossOfDeletion({name, id, lineage, snapshot, sizeBytes}) {
+  if (snapshot) {
+    return `The snapshot ${name} will be lost for good. Volumes that were cloned from it keep their data.${
+      lossOfBound((one) => one.lineage === lineage && one.id < id)}`;
+  }
+  const seconds = ask("TrashList", {}, 30000)?.retentionSeconds;
+  return `All data of ${name} (${size(sizeBytes)}) will be lost ${seconds ? `after ${duration(seconds)} in the trash, or sooner if space runs out`
+    : `for good${seconds === 0 ? ", because the cluster has no trash" : ", unless the cluster has a trash"}`}.${
+    lossOfBound((one) => one.onVolume === id || one.clones.includes(name)) || " Its snapshots stay."} Its backups stay.`;
+}
+
+/** @param {Deleted} volume @param {string} version @param {string} [next] @returns {Action} */
+function deleteVolume(volume, version, next) {
+  const {name, snapshot} = volume;
+  return {
+    title: `Delete ${name}`,
+    plan: () => ({words: [snapshot ? "snapshot" : "volume", name, "delete", name],
+      call: call("VolumeDelete", {name, snapshot, runIfVersionIs: version}), next,
+      done: `${snapshot ? "Snapshot" : "Volume"} ${name} was deleted.`, loss: {name, text: lossOfDeletion(volume)}})};
+}
 
 /** @param {Volume} volume in the trash @returns {Action} */
 const undeleteVolume = ({name: former, globalId}) => ({
@@ -124,14 +161,16 @@ const undeleteVolume = ({name: former, globalId}) => ({
   fields: {name: newName(former)},
   plan: ({name}) => ({words: ["volume", `~${globalId}`, "undelete", ...(name === former ? [] : ["rename", name || "NAME"])],
     call: call("VolumeUndelete", {name: `~${globalId}`, rename: name === former ? "" : name}),
-    done: `Volume ${name} is back.`, next: addressOf("volume", name)}),
+    obstacle: obstacleToName(name), done: `Volume ${name} is back.`, next: addressOf("volume", name)}),
 });
 
 /** @param {Volume} volume in the trash @returns {Action} */
-const purgeVolume = ({name, globalId, sizeBytes}) => ({
+const purgeVolume = ({name, lineage, globalId, sizeBytes}) => ({
   title: `Purge ${name}`,
   plan: () => ({words: ["trash", "purge", `~${globalId}`], call: call("TrashPurge", {name: `~${globalId}`}),
-    done: `Volume ${name} was purged.`, loss: {name: name || `~${globalId}`, text: `All data of ${name} (${size(sizeBytes)}) will be lost for good.`}}),
+    done: `Volume ${name} was purged.`, loss: {name: name || `~${globalId}`,
+      text: `All data of ${name} (${size(sizeBytes)}) will be lost for good.${
+        lossOfBound((one) => one.lineage === lineage) || " So will any bound snapshot that only it descends from."}`}}),
 });
 
 /** @param {Volume} volume @param {string[]} locations @returns {Action} */
@@ -139,7 +178,7 @@ const backUpVolume = ({name}, locations) => ({
   title: `Start a backup of ${name}`,
   fields: {location: {label: "Location", choices: locations}},
   plan: ({location}) => ({words: ["volume", name, "backup", location],
-    call: call("BackupJobCreate", {kind: "BACKUP", location, volumes: [name]}), done: `The backup of ${name} has been started.`}),
+    call: call("BackupJobCreate", {kind: "BACKUP", location, volumes: [name]}), done: `The backup of ${name} has been requested.`}),
 });
 
 /** @param {BackupInfo} backup @returns {Action} */
@@ -147,8 +186,8 @@ const restoreBackup = ({id, location, volume, createdSeconds}) => ({
   title: `Restore ${volume} as of ${moment(createdSeconds)}`,
   text: () => "This makes a new volume, which appears when it is complete.",
   fields: {name: newName(`${volume}-restored`)},
-  plan: ({name}) => ({words: ["backup", "restore", location, id, name || "NAME"], next: "#/backups",
-    call: call("BackupJobCreate", {kind: "RESTORE", location, backup: id, target: {name}}), done: `The restore to ${name} has been started.`}),
+  plan: ({name}) => ({words: ["backup", "restore", location, id, name || "NAME"], next: "#/backups", obstacle: obstacleToName(name),
+    call: call("BackupJobCreate", {kind: "RESTORE", location, backup: id, target: {name}}), done: `The restore to ${name} has been requested.`}),
 });
 
 /** @param {number} disk @param {boolean} drains @returns {Action} */
@@ -157,7 +196,7 @@ const drainDisk = (disk, drains) => ({
   text: () => (drains ? "Its data moves to other disks, if they have room. Volumes keep all their copies meanwhile." : "Data moves back to it."),
   plan: () => ({words: ["disk", disk, drains ? "softEject" : "softEjectCancel"],
     call: call("DiskUpdate", {disk, softEject: drains ? "SOFT_EJECT_ON" : "SOFT_EJECT_OFF"}),
-    done: `Disk ${disk} is ${drains ? "being" : "no longer"} drained.`}),
+    done: drains ? `Disk ${disk} is marked for draining. This page shows the progress, or what prevents it.` : `Disk ${disk} is no longer drained.`}),
 });
 
 /** @param {number} node @returns {Action} */

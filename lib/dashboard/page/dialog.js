@@ -10,6 +10,8 @@ const REQUEST_IDS_LEVEL = 5;
  * @property {{method: string, request: object}} call
  * @property {string} done
  * @property {{text: string, name: string}} [loss] the user must type the name
+ * @property {string | false} [warning]
+ * @property {string | false} [obstacle] why it cannot be done
  * @property {string} [next] the address to go to
  */
 /** @typedef {{title: string, text?: () => Content, fields?: Record<string, Field>, plan: (values: Record<string, string>) => Plan}} Action */
@@ -29,7 +31,7 @@ function commandLine(words) {
 }
 
 /** @param {string} text @param {() => Action} action @param {"OPERATE" | "ADMIN"} role */
-const offer = (text, action, role = "OPERATE") => may(role) && button(text, () => openDialog(action()), {class: "action"});
+const offer = (text, action, role = "OPERATE") => may(role) && button(text, () => openDialog(action()), {class: "action", "data-key": text});
 
 /** @param {Action} action */
 function openDialog(action) {
@@ -53,31 +55,33 @@ function drawDialog() {
   const attempt = opened, {title, text, fields = {}} = attempt.action;
   /** @param {string} name */
   const typed = (name) => /** @type {HTMLInputElement | null} */ (dialog.querySelector(`[name=${name}]`))?.value.trim();
-  const plan = attempt.action.plan(Object.fromEntries(Object.entries(fields).map(
-    ([name, field]) => [name, typed(name) ?? field.value ?? field.choices?.[0] ?? ""])));
-  const isReady = !attempt.isRunning && (!plan.loss || typed("confirmation") === plan.loss.name);
+  const values = Object.fromEntries(Object.entries(fields).map(([name, field]) => [name, typed(name) ?? field.value ?? field.choices?.[0] ?? ""]));
+  const plan = attempt.action.plan(values);
+  const isReady = !attempt.isRunning && !plan.obstacle && (!plan.loss || typed("confirmation") === plan.loss.name);
   /** @param {Event} event */
   const onsubmit = (event) => {
     event.preventDefault();
-    if (isReady) carryOut(attempt, plan);
+    if (isReady) carryOut(attempt, plan, values);
   };
   update(dialog, make("form", {oninput: drawDialog, onsubmit},
     make("h2", {id: "action"}, title), make("div", {id: "about"}, text?.()),
     Object.entries(fields).map(([name, field]) => fieldOf(name, field)),
+    (plan.obstacle || plan.warning) && make("p", {id: "warning", role: "alert"}, plan.obstacle || plan.warning),
     plan.loss && make("p", {id: "loss", role: "alert"}, plan.loss.text),
     plan.loss && fieldOf("confirmation", {label: `Type ${plan.loss.name} to confirm`}),
     make("pre", {id: "command"}, commandLine(plan.words)),
-    make("p", {id: "outcome", role: "alert"}, attempt.status),
+    make("p", {id: "outcome", role: "alert", class: attempt.isRunning && "faint"}, attempt.status),
     make("p", {id: "buttons", class: "controls"},
       make("button", {class: plan.loss ? "danger" : "primary", "aria-disabled": String(!isReady)}, title.split(" ")[0]),
       button(attempt.isRunning || attempt.mayBeDone ? "Close" : "Cancel", () => dialog.close()))));
 }
 
 /**
- * Repeats the request through a failover of metadata. Its id keeps it from being done twice.
- * @param {NonNullable<typeof opened>} attempt @param {Plan} plan
+ * Sends the request if what the user has read still holds, and repeats it through a failover of
+ * metadata. Its id keeps it from being done twice.
+ * @param {NonNullable<typeof opened>} attempt @param {Plan} plan @param {Record<string, string>} values
  */
-async function carryOut(attempt, plan) {
+async function carryOut(attempt, plan, values) {
   const hasIds = (ask("ClusterLevel", {}, 60000)?.level ?? 0) >= REQUEST_IDS_LEVEL;
   /** @param {string} status */
   const show = (status, isRunning = true) => {
@@ -87,13 +91,18 @@ async function carryOut(attempt, plan) {
     draw();
   };
   show("Working…");
+  /** @param {Plan} one */
+  const termsOf = ({loss, warning, obstacle}) => [loss?.text, warning, obstacle].filter(Boolean);
+  if (termsOf(await afresh(() => attempt.action.plan(values))).some((text) => !termsOf(plan).includes(text))) {
+    return show("Nothing was done, because the text above has just changed. Read it again.", false);
+  }
   for (const endMs = performance.now() + RETRY_MS; ; await new Promise((resolve) => setTimeout(resolve, 500))) {
     try {
-      const {info} = await send(`api/${plan.call.method}`, plan.call.request, {id: hasIds ? attempt.id : "none"});
+      const {info, bridgeRuns} = await send(`api/${plan.call.method}`, plan.call.request, {id: hasIds ? attempt.id : "none"});
       if (opened === attempt && dialog.open && plan.next) history.pushState(null, "", plan.next);
       if (opened === attempt) dialog.close();
       show("", false);
-      notice = [plan.done, info].filter(Boolean).join(" Note: ");
+      notice = [plan.done, info, bridgeRuns === false && "it waits for a storpool_bridge; none is running."].filter(Boolean).join(" Note: ");
       return draw();
     } catch (failure) {
       const {message} = /** @type {Error} */ (failure), isUnknown = !(failure instanceof Refusal);

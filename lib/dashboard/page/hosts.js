@@ -87,7 +87,7 @@ function hostPage(name) {
 
 /** @param {DriveHealth} health */
 function healthFacts({absent, isFailing, concerns, wearPercent, mediaErrors, temperatureCelsius, powerOnHours}) {
-  if (absent) return note("The drive reports nothing, or the disk is out.");
+  if (absent) return note("No report. Files and most virtual drives have none.");
   return facts({Verdict: make("b", isFailing ? "critical" : "good", isFailing ? "failing" : "passed"), Concerns: concerns.join("; "),
     Wear: wearPercent !== null && `${wearPercent} %`, "Media errors": mediaErrors,
     Temperature: temperatureCelsius !== null && `${temperatureCelsius} °C`, "Powered on": powerOnHours !== null && duration(3600 * powerOnHours)});
@@ -129,7 +129,7 @@ function diskPage(id) {
       Serial: device.serial, Description: disk.description})),
     findingsSection((finding) => finding.subject === `disk ${id}`),
     loadSection("Load", subject, recentSamples(subject, disk.state === "UP" ? info.rates : undefined)),
-    section("smart", "SMART", healthFacts(info.health)), section("journal", "Journal", journalFacts(info)),
+    section("smart", "SMART", status === "out" ? note("Not known while the disk is out.") : healthFacts(info.health)), section("journal", "Journal", journalFacts(info)),
     section("encryption", "Encryption", device.encrypted ? facts({
       State: info.locked ? make("b", "critical", "locked: its node has no key") : "encrypted",
       "Recovery key": !keys.absent && (keys.hasRecoveryKey ? "set" : "none"), "At the next start": keys.fault}) : note("Not encrypted.")),

@@ -4,6 +4,7 @@
 const PAGES = {
   "": {draw: overviewPage, title: "Overview", isForProjects: true},
   volumes: {draw: () => [volumesSection()], title: "Volumes", isForProjects: true},
+  snapshots: {draw: () => [snapshotsSection()], title: "Snapshots", isForProjects: true},
   hosts: {draw: () => [clusterState()].map((state) => state && hostsSection(state)), title: "Hosts"},
   backups: {draw: backupsPage, title: "Backups"},
   trash: {draw: trashPage, title: "Trash", isForProjects: true},
@@ -34,7 +35,7 @@ function navigation(shown) {
     ...Object.entries(PAGES).filter(([, page]) => page.title && (page.isForProjects || !isTenant())).map(
       ([name, {title}]) => make("a", {href: `#/${name}`, "data-key": name || "overview", "aria-current": name === shown && "page"}, title)),
     make("span", {id: "who", class: "faint"}, who?.startsWith("token ") && `${who}, ${wordOf(role).split(" ").pop()}${project && `, project ${project}`}`),
-    button("Use a token", openSignIn, {id: "sign-in"}), sessionStorage.getItem("token") && button("Sign out", signOut)];
+    button("Use a token", openSignIn, {id: "sign-in"}), sessionStorage.getItem("token") && button("Forget the token", signOut)];
 }
 
 /** @returns {[string, string, string]} the class, the verdict and the summary */

@@ -73,5 +73,5 @@ function loadSection(title, subject, lastMinutes) {
       plot("latency", "Latency, p99", samples, {reads: "readP99Us", writes: "writeP99Us"}, micros),
       isDay && !subject.startsWith("volume") && plot("space", "Raw space", samples, {used: "stored", size: "usable"}, size, 1024)),
     isDay && note(samples.length ? `Averages of five minutes, from ${moment(samples[0].time)} to ${
-      moment(samples[samples.length - 1].time + SPANS[shownSpan].step)}.` : "Nothing has been recorded yet."));
+      moment(Math.min(samples[samples.length - 1].time + SPANS[shownSpan].step, Date.now() / 1000))}.` : "Nothing has been recorded yet."));
 }

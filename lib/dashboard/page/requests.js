@@ -26,15 +26,18 @@ async function send(path, body, {id = "none", patienceMs = PATIENCE_MS, token = 
   if (answer.status === 401) throw new Refusal("The token is not valid, or not any more.", 401);
   const text = await answer.text();
   if (!text.startsWith('{"')) throw new Error(text);
-  throw answer.status === 504 ? new Error(JSON.parse(text).error.descr) : new Refusal(JSON.parse(text).error.descr, answer.status);
+  const {name, descr} = JSON.parse(text).error;
+  if (name === "runIfVersionIsMismatch") throw new Refusal("Somebody has changed it meanwhile. Close this dialog, and look at it again.", 409);
+  throw answer.status === 504 ? new Error(descr) : new Refusal(descr, answer.status);
 }
 
-/** @typedef {{value?: unknown, error?: Error, startedMs: number, usedMs: number, isBusy: boolean, timer?: number}} Answer */
+/** @typedef {{value?: unknown, error?: Error, startedMs: number, askedMs?: number, usedMs: number, isBusy: boolean}} Answer */
 /** @type {Map<string, Answer>} */
 const answers = new Map();
 /** @type {Set<Error>} of what the present drawing has used */
 const failures = new Set();
 let changedMs = 0;
+let outdatedUses = 0;  // of answers from before `changedMs`
 
 /**
  * The latest answer, or undefined before the first. It is fetched again when it is older than
@@ -51,12 +54,25 @@ function latest(key, everyMs, fetcher) {
     Object.assign(answer, {isBusy: true, startedMs: now});
     fetcher().then((value) => ({value, error: undefined}), (error) => ({error, ...(error.status < 500 && {value: undefined})}))
       .then((outcome) => {
-        Object.assign(answer, outcome, {isBusy: false});
+        Object.assign(answer, outcome, {isBusy: false, askedMs: now});
         drawSoon();
       });
   }
+  if ((answer.askedMs ?? -Infinity) < changedMs) outdatedUses++;
   if (answer.error) failures.add(answer.error);
   return /** @type {Value | undefined} */ (answer.value);
+}
+
+/**
+ * What `compute` gives once all the answers that it uses have been fetched again.
+ * @template Value @param {() => Value} compute
+ */
+async function afresh(compute) {
+  for (changedMs = performance.now(); ; await new Promise((resolve) => setTimeout(resolve, 50))) {
+    outdatedUses = 0;
+    const value = compute();
+    if (!outdatedUses) return value;
+  }
 }
 
 function forgetUnused() {
@@ -75,6 +91,8 @@ const clusterState = () => (isTenant() ? undefined : latest("state", 1000, () =>
 
 const access = () => ask("AccessStatus", {}, 10000);
 const isTenant = () => access()?.project !== "";
+/** @param {{project: string}} object false for another's public snapshot */
+const isOwn = ({project}) => !isTenant() || project === access()?.project;
 
 /**
  * Whether to offer an action. Another site could trick the user into clicks in a frame.

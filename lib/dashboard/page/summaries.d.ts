@@ -39,8 +39,14 @@ interface State {
 }
 
 interface ListedVolume {
-  name: string; globalId: string; status: string; size: number; templateName: string; project: string;
-  snapshots: number; clients: number[]; tags: string[];
+  name: string; id: number; globalId: string; status: string; size: number; templateName: string; project: string;
+  clients: number[]; tags: string[];
+}
+
+interface ListedSnapshot {
+  name: string; globalId: string; version: string; id: number; lineage: number; onVolume: number; volumeName: string;
+  sizeBytes: number; createdSeconds: number; deleteAtSeconds: number; bound: boolean; deleted: boolean; project: string;
+  tags: string[]; clones: string[];
 }
 
 interface BackupSummary {

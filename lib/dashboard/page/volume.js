@@ -13,18 +13,18 @@ const deviceCell = ({blockDevice, vhostSocket, device}) => make("td", "text", bl
 function volumeActions(info) {
   const {volume} = info, others = templateNames()?.filter((name) => name !== volume.templateName) ?? [];
   if (volume.deleted) return [];
-  const last = [offer("Clone", () => cloneVolume(volume)), offer("Delete", () => deleteVolume(info, "#/volumes"))];
+  const last = [offer("Clone", () => cloneVolume(volume)), isOwn(volume) && offer("Delete", () => deleteVolume(volume, info.version, "#/volumes"))];
   if (volume.snapshot) return last;
   const locations = backupStatus()?.locations.map((location) => location.name) ?? [];
   return [
     offer("Resize", () => resizeVolume(info)), offer("Snapshot", () => takeSnapshot(volume)), offer("Limit", () => limitVolume(volume)),
-    others.length > 0 && offer("Move", () => moveVolume(volume, others)),
+    others.length > 0 && offer("Move", () => moveVolume(info, others)),
     locations.length > 0 && offer("Back up", () => backUpVolume(volume, locations)), ...last];
 }
 
 /** @param {VolumeInfoAnswer} info @param {VolumeStatus} [status] */
 function volumeFacts({volume, table: {replication}, limitsInForce, parentName, onVolume}, status) {
-  const space = ask("SpaceList", {names: [volume.name], snapshots: volume.snapshot}, 15000)?.all[0];
+  const space = isOwn(volume) && ask("SpaceList", {names: [volume.name], snapshots: volume.snapshot}, 15000)?.all[0];
   return facts({
     Status: status && [make("b", status.status.split(" ").slice(-1)[0], status.status), status.reason && `: ${status.reason}`],
     Work: status && [status.migrating && "moving", status.chainsToMove > 0 && `${status.chainsToMove} of ${status.chains} chains left`,
@@ -34,6 +34,11 @@ function volumeFacts({volume, table: {replication}, limitsInForce, parentName, o
     "Snapshot of": onVolume !== "-" && link("volume", onVolume), Parent: link("volume", parentName), Project: volume.project,
     Created: moment(volume.createdSeconds), "Global id": volume.globalId, Tags: tagsText(volume.tags)});
 }
+
+/** @param {VolumeInfoAnswer} info @param {VolumeStatus} [status] */
+const factsSection = (info, status) => make("section", {id: "facts"},
+  make("div", "controls", make("h2", "", `${info.volume.snapshot ? "Snapshot" : "Volume"} ${info.volume.name}`), volumeActions(info)),
+  volumeFacts(info, status));
 
 /** @param {VolumeDescribeAnswer} description */
 function copiesSection({info: {volume}, chains, firstChain}) {
@@ -57,24 +62,13 @@ function copiesSection({info: {volume}, chains, firstChain}) {
   })));
 }
 
-/** @param {Volume} volume @param {VolumeInfoAnswer[]} snapshots */
-function snapshotsSection(volume, snapshots) {
-  const [controls, shown] = listing(`snapshots ${volume.globalId}`, snapshots, (one) => `${one.volume.name} ${tagsText(one.volume.tags)}`, "Name or tag");
-  return section("snapshots", "Snapshots", controls, table(["snapshot", "taken", "size", actionsCell()], shown.map((info) => [
-    [link("volume", info.volume.name), info.volume.deleteAtSeconds > 0 && note(`until ${moment(info.volume.deleteAtSeconds)}`)],
-    moment(info.volume.createdSeconds), size(info.volume.sizeBytes),
-    actionsCell(offer("Revert", () => revertVolume(volume, info.volume)), offer("Clone", () => cloneVolume(info.volume)),
-      offer("Delete", () => deleteVolume(info)))]), "None."));
-}
-
-/** @param {Volume} volume @param {Volume[]} origins its snapshots, or itself */
-function clonesSection(volume, origins) {
-  const names = new Map(origins.map((one) => [one.globalId, one.name]));
-  /** @type {{name: string, origin: string}[] | undefined} */
-  const all = origins.length ? latest("clones", 30000, () => send("clones")) : [];
-  const [controls, shown] = listing(`clones ${volume.globalId}`, all?.filter((one) => names.has(one.origin)) ?? [], (one) => one.name, "Name");
+/** @param {Volume} volume or a snapshot */
+function clonesSection(volume) {
+  const all = allSnapshots()?.filter((one) => (volume.snapshot ? one.id : one.onVolume) === volume.id)
+    .flatMap((one) => one.clones.map((name) => ({name, origin: one.name}))).sort((a, b) => compareText(a.name, b.name));
+  const [controls, shown] = listing(`clones ${volume.globalId}`, all ?? [], (one) => one.name, "Name");
   return section("clones", "Clones", controls, table(["volume", "from snapshot"],
-    shown.map((one) => [link("volume", one.name), names.get(one.origin)]), all ? "None." : "Loading…"));
+    shown.map((one) => [link("volume", one.name), one.origin]), all ? "None." : "Loading…"));
 }
 
 /** @param {string} name @returns {Content[]} */
@@ -82,17 +76,14 @@ function volumePage(name) {
   const description = ask("VolumeDescribe", {name});
   if (!description) return [];
   const {info, info: {volume}} = description, subject = `volume/${volume.globalId}`;
-  const family = ask("SnapshotList", {volume: name}, 5000)?.volumes ?? [];
-  const own = family.filter((one) => one.volume.onVolume === volume.id).sort((a, b) => b.volume.id - a.volume.id);
+  if (!isOwn(volume)) return [factsSection(info)];
   const attachments = ask("AttachList", {volume: name})?.attachments ?? [];
   const rates = ask("TrafficList", {volume: name}, 1000)?.volumes.find((one) => one.name === volume.name)?.rates;
   return [
-    make("section", {id: "facts"}, make("div", "controls", make("h2", "", `${volume.snapshot ? "Snapshot" : "Volume"} ${volume.name}`), volumeActions(info)),
-      volumeFacts(info, ask("VolumeStatus", {name})?.volumes[0])),
+    factsSection(info, ask("VolumeStatus", {name})?.volumes[0]),
     (!volume.snapshot || attachments.length > 0) && loadSection("Load", subject, recentSamples(subject, rates)),
     section("attachments", "Attachments", table(["client", "host", "access", "device"], attachments.map((one) => [
       one.client, isTenant() ? one.host : link("host", one.host), wordOf(one.rights), deviceCell(one)]), "None.")),
-    !volume.snapshot && snapshotsSection(volume, own.filter((one) => !one.volume.deleted)),
-    clonesSection(volume, volume.snapshot ? [volume] : own.map((one) => one.volume)),
+    !volume.snapshot && snapshotsSection(volume), clonesSection(volume),
     !volume.snapshot && backupsSection(volume.name), copiesSection(description)];
 }
