@@ -41,8 +41,9 @@
  * FORK
  *     A child of fork() can connect if the parent had freed all its connected clusters before the
  *     fork. Otherwise connecting, and every call on an inherited handle, returns SP_EUNAVAILABLE.
- *     Until it exits or calls exec(), it holds an appliance's directory, disks and ports, so fork
- *     workers before opening one.
+ *     If the parent has ever connected, only one of the two may use the library at a time, or both
+ *     can crash. Until the child exits or calls exec(), it holds an appliance's directory, disks
+ * and ports. So fork workers before the first use.
  *
  * ERRORS
  *     Functions return SP_OK (0), or one of the negative numbers of enum sp_error: sp_strerror()

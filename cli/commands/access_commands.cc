@@ -228,7 +228,7 @@ std::vector<Command> TokenCommands() {
              .value = "read|operate|admin",
              .kind = Kind::kChoice,
              .help = "read is read-only; operate may change volumes, snapshots, "
-                     "attachments, keys and alarms; admin has full access.",
+                     "attachments, backups, keys and alarms; admin has full access.",
              .required = true,
              .choices = {"read", "operate", "admin"}},
             {.word = "valid",

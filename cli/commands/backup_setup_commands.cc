@@ -76,6 +76,7 @@ std::vector<Parameter> LocationParameters(const Parameter& own) {
            .help = "Limit for uploads and downloads together, in MB/s; - for none.",
            .choices = {kNoLimit}},
           {.word = "follow",
+           .value = "[on|off]",
            .kind = Kind::kFlag,
            .help = "Keep the newest backups of other clusters ready as snapshots.",
            .choices = {"on", "off"}},

@@ -15,12 +15,12 @@ constexpr std::string_view kNever = "-";  // as FormatMoment writes it
 }  // namespace
 
 const PlacementHelp kOfNewTemplate = {
-    .replication = "Mirrors (replicas) of each block, 1 to 3, always on different nodes.",
+    .replication = "Mirrors (replicas) of each block, 1 to 3, as far apart as possible.",
     .all = "The placement group of the mirrors; default: \"default\".",
     .head = "The placement group of the first mirror; default: placeAll.",
     .tail = "The placement group of the last mirror, which serves reads; default: placeAll."};
 const PlacementHelp kOfTemplate = {
-    .replication = "Mirrors of each block, 1 to 3, always on different nodes; default: unchanged.",
+    .replication = "Mirrors of each block, 1 to 3, as far apart as possible; default: unchanged.",
     .all =
         "The placement group of the middle mirrors; default: unchanged. placeHead and placeTail do "
         "not follow it.",
@@ -28,7 +28,7 @@ const PlacementHelp kOfTemplate = {
     .tail = "The placement group of the last mirror, which serves reads; default: unchanged."};
 const PlacementHelp kOfNewVolume = {
     .replication =
-        "Mirrors of each block, 1 to 3, always on different nodes; default: from the template or "
+        "Mirrors of each block, 1 to 3, as far apart as possible; default: from the template or "
         "parent.",
     .all =
         "The placement group of the mirrors; default: from the template or parent, otherwise "
@@ -41,7 +41,7 @@ const PlacementHelp kOfNewVolume = {
         "parent, otherwise placeAll."};
 const PlacementHelp kOfVolume = {
     .replication =
-        "Mirrors of each block, 1 to 3, always on different nodes; default: from the given "
+        "Mirrors of each block, 1 to 3, as far apart as possible; default: from the given "
         "template, otherwise unchanged.",
     .all =
         "The placement group of the middle mirrors; default: from the given template, otherwise "
@@ -53,7 +53,7 @@ const PlacementHelp kOfVolume = {
         "The placement group of the last mirror, which serves reads; default: from the given "
         "template, otherwise unchanged."};
 const PlacementHelp kOfEither = {
-    .replication = "Mirrors of each block, 1 to 3, always on different nodes.",
+    .replication = "Mirrors of each block, 1 to 3, as far apart as possible.",
     .all = "The placement group of the mirrors.",
     .head = "The placement group of the first mirror.",
     .tail = "The placement group of the last mirror, which serves reads."};

@@ -144,7 +144,7 @@ absl::StatusOr<Output> RebaseSnapshot(Session& session, const Arguments& argumen
 Parameter ReuseServer() {
   return {.word = "reuseServer",
           .kind = Kind::kFlag,
-          .help = "Accepted for StorPool compatibility; mirrors are always on different nodes."};
+          .help = "Accepted for StorPool compatibility; it has no effect on placement."};
 }
 
 // Of create and update both, with help of their own.
