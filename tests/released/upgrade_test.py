@@ -173,7 +173,8 @@ class UpgradeTest(SiteTest):
             self.ctl(f"host {host.name} site {site}")
         token = re.search(r"spjoin_\S+", self.ctl("cluster token"))[0]
         self.set_up(self.new_host(), "join", token, "site", "west")
-        self.assertEqual([disk["encrypted"] for disk in self.data("disk list").values()], [True] * 4)
+        disks = self.data("disk list").values()
+        self.assertEqual([disk["encrypted"] for disk in disks], [True] * 4)
         witness = self.new_host()
         witness.start("join", token, "witness", *witness.words)
         self.await_calm()
