@@ -57,6 +57,12 @@ std::string RecoverySummary(const RecoverAnswer& answer, bool done) {
                  : "Recovery ends the sessions of these volumes.\n";
     text += "Their file systems need a check (fsck) before they are used again.\n";
   }
+  for (const RecoverAnswer::AffectedVolume& volume : answer.volumes()) {
+    if (!volume.can_discard_move()) continue;
+    absl::StrAppend(&text, "Volume ", volume.name(), " is moving, and its former place is intact. ",
+                    "To lose only the writes made since: detach it, then 'volume ", volume.name(),
+                    " cancelMove discardWrites yes'.\n");
+  }
   if (done)
     return text + "'storpoolctl volume status --watch' waits until all mirrors are rebuilt.\n";
   for (const std::string& obstacle : answer.obstacles()) text += "Blocked: " + obstacle + "\n";
@@ -86,6 +92,7 @@ absl::StatusOr<Output> RecoverDownChains(Session& session, const Arguments& argu
                        {"loss", loss.exact},
                        {"time", volume.at_seconds()},
                        {"lostBytes", volume.lost_bytes()},
+                       {"canDiscardMove", volume.can_discard_move()},
                        {"clients", JsonArrayOf(volume.clients())}});
   }
   Output output{.data = {{"chains", answer->chains()},

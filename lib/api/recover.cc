@@ -13,6 +13,7 @@
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/live/mirror_state.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/move_source.h"
 #include "lib/metadata/state/recovery.h"
 #include "lib/metadata/state/volume_parts.h"
 
@@ -50,6 +51,7 @@ AffectedVolume EffectOn(const metadata::State& state, const Volume& volume,
     }
   }
   affected.set_lost_bytes(std::min(lost_bytes, volume.size_bytes()));
+  affected.set_can_discard_move(metadata::IsSavedByDiscard(state.records(), volume));
   auto it = state.attachments().lower_bound({volume.id(), 0});
   for (; it != state.attachments().end() && it->first.first == volume.id(); ++it) {
     affected.add_clients(it->second.attachment().client());

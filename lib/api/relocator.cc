@@ -80,7 +80,7 @@ void Admin::Call(const RelocatorStatusRequest&, Done<RelocatorStatusAnswer> done
   }
   for (const auto& [id, volume] : state().volumes()) {
     const auto moves = [&tables](uint32_t table) { return tables.contains(table); };
-    if (std::ranges::any_of(metadata::TablesRead(state().records(), volume.lineage()), moves)) {
+    if (std::ranges::any_of(metadata::TablesRead(state().records(), volume), moves)) {
       answer.set_volumes_to_relocate(answer.volumes_to_relocate() + 1);
     }
   }
@@ -100,7 +100,7 @@ void Admin::Call(const RelocatorDisksRequest& request, Done<RelocatorDisksAnswer
   if (!request.volume().empty()) {
     const absl::StatusOr<Volume> volume = Find(request.volume(), KindAsked(request));
     if (!volume.ok()) return done(volume.status());
-    tables = metadata::TablesRead(state().records(), volume->lineage());
+    tables = metadata::TablesRead(state().records(), *volume);
   }
   const metadata::ChainSizes sizes(state(), live());
   std::map<uint32_t, RelocatorDisksAnswer::One> all;

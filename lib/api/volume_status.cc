@@ -1,6 +1,7 @@
 // How volumes and snapshots are, and where they lie.
 #include <algorithm>
 #include <map>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -14,6 +15,7 @@
 #include "lib/metadata/leader/live/relocation.h"
 #include "lib/metadata/state/placing.h"
 #include "lib/metadata/state/projects.h"
+#include "lib/metadata/state/recovery.h"
 #include "lib/metadata/state/volume_parts.h"
 
 namespace storpool::api {
@@ -176,9 +178,13 @@ void Admin::Call(const VolumeStatusRequest& request, Done<VolumeStatusAnswer> do
   }
   health::VolumeHealths healths(state(), live(), clock_.Now());
   std::map<uint64_t, std::vector<std::string>> keeping = SnapshotsKeepingSources(state(), project);
+  const std::set<uint32_t> lost = metadata::ChainsWithLostRanges(state().records());
   for (const Volume* volume : wanted) {
     VolumeStatus& status = *answer.add_volumes();
     status = StatusOf(state(), state().Shown(*volume), healths.Of(*volume));
+    if (status.reason().empty() && metadata::HasLostRanges(state().records(), *volume, lost)) {
+      status.set_reason("some ranges were lost, and fail reads; see 'explain'");
+    }
     AddWork(leader_, *volume, status);
     AddKeptSource(keeping[volume->id()], status);
   }

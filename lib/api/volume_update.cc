@@ -146,6 +146,7 @@ void Admin::Update(const VolumeUpdateRequest& request, Done<ChangeAnswer> done) 
       }
       const auto fill = state().fills().find(volume->lineage());
       const bool returns = fill != state().fills().end() && fill->second.returns() &&
+                           !fill->second.done() && !volume->snapshot() &&
                            (r.operation() != 0 || request.has_template_name());
       if (request.discard_writes()) {
         answer.set_info(DescribeDiscard(state(), *volume));

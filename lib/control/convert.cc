@@ -1,5 +1,6 @@
 #include "lib/control/convert.h"
 
+#include <algorithm>
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -139,6 +140,10 @@ absl::StatusOr<model::Line> ToModel(const Line& message) {
     line.foreign_parent =
         model::ForeignParent{LineageId(message.parent_lineage()), LayerId(message.parent_layer()),
                              message.parent_size_bytes()};
+    const Line::Filled& filled = message.filled();
+    line.filled_from = LayerId(filled.layer());
+    line.parent_after_fill = {LineageId(filled.parent_lineage()), LayerId(filled.parent_layer()),
+                              std::min(filled.parent_size_bytes(), message.parent_size_bytes())};
   }
   SP_RETURN_IF_ERROR(line.Validate());
   return line;

@@ -153,6 +153,11 @@ void Directory::Merge(const model::Line& line, Changes& changes) {
     model::Line& known = it->second;
     if (line.version < known.version) return;
     if (line.version == known.version) {
+      if (line.filled_from > known.filled_from) {  // A node's hint was faster than metadata.
+        known.filled_from = line.filled_from;
+        known.parent_after_fill = line.parent_after_fill;
+        changes.lines.push_back(line.lineage);
+      }
       if (!line.whole() || line == known || (line.dropped && known.dropped)) return;
       changes.alarms.push_back(absl::StrCat("lineage ", line.lineage.value(),
                                             " has two lines of version ", line.version.value()));

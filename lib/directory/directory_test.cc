@@ -181,6 +181,17 @@ TEST(DirectoryTest, TakesOverWhatHasChangedInALine) {
   EXPECT_EQ(other.FindLine(LineageId(10)), nullptr);
 }
 
+TEST(DirectoryTest, LearnsOfAFillAfterAHintOfTheSameVersion) {
+  Directory directory;
+  const model::Line hint = LineOf(3);
+  model::Line filled = hint;
+  filled.filled_from = LayerId(1);
+  directory.Apply(hint);
+  EXPECT_EQ(directory.Apply(filled).lines.size(), 1u);
+  EXPECT_TRUE(directory.Apply(hint).empty());
+  EXPECT_EQ(directory.FindLine(hint.lineage)->filled_from, LayerId(1));
+}
+
 TEST(DirectoryTest, AttachmentsBelongToTheClientInTheirName) {
   Directory directory;
   Section section;

@@ -10,6 +10,7 @@
 #include "lib/health/findings.h"
 #include "lib/health/volume_health.h"
 #include "lib/metadata/leader/live/relocation.h"
+#include "lib/metadata/state/hosts.h"
 #include "lib/metadata/state/move_source.h"
 #include "lib/metadata/state/placing.h"
 #include "lib/metadata/state/restricted_hosts.h"
@@ -42,6 +43,19 @@ Moves MovesOf(const metadata::State& state) {
   return moves;
 }
 
+// The disk's own node, unless that is leaving with its host.
+uint32_t NodeForReplacement(const metadata::State& state, const Disk& disk) {
+  const auto stays = [&state](const Node& node) {
+    return metadata::StateOfHost(state, node.host()) == Host::ACTIVE;
+  };
+  const Node* own = state.FindNode(disk.node());
+  if (own == nullptr || stays(*own)) return disk.node();
+  for (const auto& [id, node] : state.nodes()) {
+    if (node.up() && stays(node)) return node.id();
+  }
+  return disk.node();
+}
+
 // False: nothing holds it up.
 bool AddDrain(const metadata::Leader& leader, const Disk& disk, uint32_t chains, bool stands,
               Findings& findings) {
@@ -64,9 +78,17 @@ bool AddDrain(const metadata::Leader& leader, const Disk& disk, uint32_t chains,
            absl::StrCat(subject, " cannot be drained: ", why))
       .Because("no disk can take its chains: " + why)
       .Until(ends)
-      .RemedyByDisk(disk.node(), GroupsOf(disk.id(), leader.state()))
+      .RemedyByDisk(NodeForReplacement(leader.state(), disk), GroupsOf(disk.id(), leader.state()))
       .Remedy("keep the disk", {absl::StrCat("storpoolctl ", subject, " softEjectCancel")});
   return true;
+}
+
+void AddDiscardRemedy(const metadata::State& state, const Volume& volume, FindingDraft& draft) {
+  if (!metadata::IsSavedByDiscard(state.records(), volume)) return;
+  const std::string name = metadata::NameOf(volume);
+  draft.Remedy("if that place is lost, return to the former one and lose the writes made since",
+               {absl::StrCat("storpoolctl detach volume ", name, " all force yes"),
+                absl::StrCat("storpoolctl volume ", name, " cancelMove discardWrites yes")});
 }
 
 void AddFill(const metadata::Leader& leader, const metadata::FillRecord& fill, const Volume& volume,
@@ -103,7 +125,8 @@ void AddFill(const metadata::Leader& leader, const metadata::FillRecord& fill, c
         .Remedy("start a client on a storage host", {"systemctl restart storpool_client"});
   } else if (health.worst.down > 0) {
     const std::string table = metadata::NameOfTable(state, *state.FindTable(health.worst_table));
-    waits(WhatIsDown("of " + table, health.worst)).Remedy("bring those disks back");
+    FindingDraft draft = waits(WhatIsDown("of " + table, health.worst));
+    AddDiscardRemedy(state, volume, draft.Remedy("bring those disks back"));
   } else if (const uint32_t disk = leader.fills().ShortDiskOf(fill.lineage());
              disk != 0 && state.FindDisk(disk) != nullptr) {
     FindingDraft draft = waits(absl::StrCat("disk ", disk, " is nearly full"));
@@ -113,7 +136,8 @@ void AddFill(const metadata::Leader& leader, const metadata::FillRecord& fill, c
     draft.Remedy("cancel the move",
                  {absl::StrCat("storpoolctl volume ", metadata::NameOf(volume), " cancelMove")});
   } else if (const std::string error = leader.fills().ErrorOf(fill.lineage()); !error.empty()) {
-    waits(error).Remedy("fix the cause; the copy is retried every 5 s");
+    FindingDraft draft = waits(error);
+    AddDiscardRemedy(state, volume, draft.Remedy("fix the cause; the copy is retried every 5 s"));
   } else {
     findings
         .Add(Finding::NOTE, "clone-fills", subject,

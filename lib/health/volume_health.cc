@@ -54,7 +54,7 @@ uint32_t VolumeHealths::UnheardChains(uint32_t table) const {
 
 VolumeHealth VolumeHealths::Of(const Volume& volume) {
   VolumeHealth health;
-  for (const uint32_t table : metadata::TablesRead(state_.records(), volume.lineage())) {
+  for (const uint32_t table : metadata::TablesRead(state_.records(), volume)) {
     const auto [one, is_new] = tables_.try_emplace(table);
     if (is_new) {
       one->second = HealthOfTable(*state_.FindTable(table), state_, live_);

@@ -42,6 +42,8 @@ Line Line::Since(LineVersion known) const {
              .removed = removed,
              .foreign_parent = foreign_parent,
              .dropped = dropped,
+             .filled_from = filled_from,
+             .parent_after_fill = parent_after_fill,
              .view = nullptr};
   // Of 10,000 layers one or two have changed: the others are not even copied.
   std::ranges::copy_if(layers, std::back_inserter(delta.layers), [known](const Layer& l) {

@@ -56,6 +56,10 @@ struct Line {
   std::vector<RemovedLayer> removed;  // sorted by layer
   std::optional<ForeignParent> foreign_parent;
   bool dropped = false;  // "gone", never zeroes
+  // Not 0: a fill is complete from this layer on, where `parent_after_fill` replaces the foreign
+  // parent. Only metadata sends the two; a reader without them finds the same data in more steps.
+  LayerId filled_from{};
+  ForeignParent parent_after_fill{};
 
   // How blocks are looked up in it; shared by everybody who does. Made by MakeView, for whole
   // lines.
@@ -81,7 +85,7 @@ struct Line {
   // are at most sizes, sizes at most kVolumeBytesMax; only a dropped or partial line may have no
   // layer.
   absl::Status Validate() const;
-  // The view is not compared: it follows from the rest.
+  // The view follows from the rest, and not every copy knows of a fill: neither is compared.
   bool operator==(const Line& o) const;
 };
 

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/chain/state.h"
+#include "lib/metadata/state/lines.h"
 #include "lib/sim/admin_commands.h"
 
 namespace storpool::sim {
@@ -63,14 +64,13 @@ void HealthChecker::CheckVolumesOn(const std::set<uint32_t>& dead_tables) {
                                    });
   const metadata::State& state = cluster_.metadata().leader().state();
   for (const auto& [id, volume] : state.volumes()) {
-    for (const Line* line = state.FindLine(volume.lineage()); line != nullptr;
-         line = line->has_foreign_parent() ? state.FindLine(line->parent_lineage()) : nullptr) {
-      if (!dead_tables.contains(line->table()) || !words.contains(volume.global_id())) continue;
+    for (const uint32_t table : metadata::TablesRead(state.records(), volume)) {
+      if (!dead_tables.contains(table) || !words.contains(volume.global_id())) continue;
       ++counts_.unreadable_volumes;
       if (words[volume.global_id()] != "up") continue;
       verdict_ = absl::InternalError(absl::StrCat("health: ", volume.name(), " is shown as up at ",
                                                   (cluster_.world().now() - Instant()).millis(),
-                                                  " ms, but table ", line->table(), " is down"));
+                                                  " ms, but table ", table, " is down"));
     }
   }
 }

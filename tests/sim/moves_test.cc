@@ -102,6 +102,31 @@ class MovesTest : public testing::Test {
   bool AwaitGone(uint64_t lineage) {
     return scene_.Await([&] { return scene_.state().FindLine(lineage) == nullptr; });
   }
+  // Stops the nodes, gives their disks up, and returns what `recover` says of "m".
+  RecoverAnswer::AffectedVolume Lose(const std::vector<int>& nodes) {
+    scene_.Stop(nodes);
+    for (const int node : nodes) scene_.Forget(Disk(node));
+    return scene_.Preview("m");
+  }
+  // Recovery needs a disk in the group.
+  void RecoverOnThird(const std::string& group) {
+    PlacementGroupUpdateRequest add;
+    add.set_name(group);
+    for (const int node : {5, 6}) add.add_add_disks(Disk(node));
+    ASSERT_EQ(scene_.Call(add).status(), absl::OkStatus());
+    scene_.Run(5);
+    ASSERT_EQ(scene_.Recover(), absl::OkStatus());
+    scene_.Run(10);
+  }
+  absl::Status RevertTo(const std::string& snapshot) {
+    VolumeRevertRequest request;
+    request.set_name("m");
+    request.set_to_snapshot(snapshot);
+    scene_.Detach("m");
+    const absl::Status status = scene_.Call(request).status();
+    scene_.Attach("m");
+    return status;
+  }
   VolumeStatus Shown(const std::string& name = "m") {
     VolumeStatusRequest request;
     request.set_name(name);
@@ -240,6 +265,87 @@ TEST_F(MovesTest, AfterTheLossOfItsDestinationAVolumeReturnsWithoutItsLastWrites
   EXPECT_EQ(ReadAt(kBulkAt + kBulkBytes - kMib), 77);
 }
 
+TEST_F(MovesTest, AVolumeWhoseDestinationWasRecoveredEmptyCanStillReturn) {
+  ASSERT_NO_FATAL_FAILURE(BeginSlowMove());
+  scene_.WriteRound(2, "m");
+  ASSERT_EQ(Cancel(), absl::OkStatus());
+  ASSERT_EQ(MoveTo("new"), absl::OkStatus());
+  EXPECT_TRUE(Lose({3, 4}).can_discard_move());
+  EXPECT_TRUE(absl::StrContains(scene_.FindingOf("fill-waits").value().DebugString(),
+                                "volume m cancelMove discardWrites yes"));
+  ASSERT_NO_FATAL_FAILURE(RecoverOnThird("new"));
+  EXPECT_TRUE(Shown().reason().starts_with("some ranges were lost")) << Shown().reason();
+  scene_.Detach("m");
+  ASSERT_EQ(Cancel(/*discard_writes=*/true), absl::OkStatus());
+  scene_.Attach("m");
+  EXPECT_TRUE(scene_.Holds({1}, "m"));
+  EXPECT_EQ(ReadAt(kBulkAt + kBulkBytes - kMib), 77);
+}
+
+// A snapshot is taken during a move, or else during its return. It keeps the place that is left.
+class LeftPlaceTest : public MovesTest, public testing::WithParamInterface<bool> {
+ protected:
+  void SetUp() override {
+    ASSERT_NO_FATAL_FAILURE(BeginSlowMove());
+    scene_.WriteRound(2, "m");
+    ASSERT_EQ(GetParam() ? Cancel() : absl::OkStatus(), absl::OkStatus());
+    Snapshot("during");
+    ASSERT_TRUE(AwaitCopies());
+    ASSERT_EQ(Shown().source_kept_by().size(), 1);
+  }
+  static std::vector<int> Left() { return GetParam() ? std::vector{3, 4} : std::vector{1, 2}; }
+  void ExpectWhole(const std::string& volume = "m") {
+    EXPECT_EQ(Shown(volume).status(), "up");
+    EXPECT_TRUE(scene_.Holds({1, 2}, volume));
+    EXPECT_EQ(scene_.Read(0, (kBulkAt + kBulkBytes) / kBlockBytes - 1, volume), 77);
+    EXPECT_EQ(scene_.Read(2, 500, volume), 0);
+  }
+};
+
+TEST_P(LeftPlaceTest, OnlyTheSnapshotNeedsIt) {
+  Snapshot("after");
+  scene_.Stop(Left());
+  ExpectWhole();
+  EXPECT_EQ(Shown("during").status(), "down");
+  ASSERT_EQ(scene_.Do(block::BlockOp::kWrite, 3 * kChunkBytes + kMib, 512, 9, "m"),
+            absl::OkStatus());
+  ASSERT_EQ(RevertTo("after"), absl::OkStatus());
+  ExpectWhole();
+  VolumeCreateRequest clone;
+  clone.set_name("clone");
+  clone.set_parent("after");
+  ASSERT_EQ(scene_.Call(clone).status(), absl::OkStatus());
+  scene_.Attach("clone");
+  ExpectWhole("clone");
+  const uint64_t lineage = Get().lineage();
+  ASSERT_EQ(MoveTo("third"), absl::OkStatus());
+  ASSERT_NE(Get().lineage(), lineage);
+  ASSERT_TRUE(AwaitCopies());
+  ExpectWhole();
+}
+
+TEST_P(LeftPlaceTest, ItsRecoveryLeavesTheVolumeAlone) {
+  EXPECT_EQ(Lose(Left()).name(), "");
+  EXPECT_EQ(scene_.Preview("during").loss(), RecoverAnswer::RANGES);
+  ASSERT_NO_FATAL_FAILURE(RecoverOnThird(GetParam() ? "new" : "old"));
+  ExpectWhole();
+}
+
+TEST_P(LeftPlaceTest, ARevertToTheSnapshotCopiesAgain) {
+  VolumeRebaseRequest rebase;
+  rebase.set_name("during");
+  rebase.set_snapshot(true);
+  EXPECT_TRUE(Says(scene_.Call(rebase).status(), "needs its parent"));
+  scene_.WriteRound(3, "m");
+  ASSERT_EQ(RevertTo("during"), absl::OkStatus());
+  ExpectWhole();
+  ASSERT_TRUE(AwaitCopies());
+  scene_.Stop(Left());
+  ExpectWhole();
+}
+
+INSTANTIATE_TEST_SUITE_P(Returns, LeftPlaceTest, testing::Bool());
+
 // Whether the first move is cancelled before the second begins.
 class SecondMoveTest : public MovesTest, public testing::WithParamInterface<bool> {};
 
@@ -342,6 +448,27 @@ TEST_F(MovesTest, AVolumeIsAsHealthyAsTheWorstTableThatItReads) {
   }
   EXPECT_TRUE(absl::StrContains(scene_.FindingOf("fill-waits").value_or(Finding()).text(),
                                 "chains of template old are down"));
+}
+
+TEST_F(MovesTest, ABlockedDrainNamesTheSnapshotThatKeepsAPlace) {
+  Snapshot("before");
+  ASSERT_EQ(MoveTo("new"), absl::OkStatus());
+  ASSERT_TRUE(AwaitCopies());
+  VolumeUpdateRequest update;
+  update.set_name("before");
+  update.set_snapshot(true);
+  update.set_template_name("new");
+  ASSERT_EQ(scene_.Call(update).status(), absl::OkStatus());
+  TemplateDeleteRequest remove;
+  remove.set_name("old");
+  ASSERT_EQ(scene_.Call(remove).status(), absl::OkStatus());
+  PlacementGroupUpdateRequest group;
+  group.set_name("old");
+  group.add_remove_disks(Disk(1));
+  ASSERT_EQ(scene_.Call(group).status(), absl::OkStatus());
+  scene_.Run(10);
+  const std::string& why = scene_.cluster().metadata().leader().live().relocation_blocked();
+  EXPECT_TRUE(why.ends_with("or move or delete snapshot before")) << why;
 }
 
 TEST_F(MovesTest, AFinishedMoveNamesTheSnapshotsThatKeepItsSource) {

@@ -16,7 +16,8 @@ const model::Layer* FindLayer(const model::Line& line, LayerId id) {
 // One that is not known yet may be another.
 bool Ancestry::HasParentOf(const Ancestry& other) const {
   if (lines.size() > 1 && other.lines.size() > 1) {
-    return lines[1].lineage == other.lines[1].lineage && lines[1].layer == other.lines[1].layer;
+    const Ancestor &a = lines[1], &b = other.lines[1];
+    return a.lineage == b.lineage && a.layer == b.layer && a.size_bytes == b.size_bytes;
   }
   return !lines.front().has_parent && !other.lines.front().has_parent;
 }
@@ -48,9 +49,12 @@ Ancestry AncestryOf(const directory::Directory& directory, LineageId lineage, La
     out.lines.push_back(
         {lineage, line->table, line->version, read->id, visible_bytes, chains, has_parent});
     if (!has_parent || out.lines.size() > kForeignParentsMax) return out;
-    visible_bytes = std::min(visible_bytes, line->foreign_parent->size_bytes);
-    lineage = line->foreign_parent->lineage;
-    layer = line->foreign_parent->layer;
+    const bool is_filled = line->filled_from != LayerId() && read->id >= line->filled_from;
+    const model::ForeignParent& parent =
+        is_filled ? line->parent_after_fill : *line->foreign_parent;
+    visible_bytes = std::min(visible_bytes, parent.size_bytes);
+    lineage = parent.lineage;
+    layer = parent.layer;
   }
 }
 

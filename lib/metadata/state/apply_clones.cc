@@ -46,8 +46,11 @@ absl::Status Apply(Records& r, const RevertVolume& c, Outcome& out) {
     AddLayer(r, volume, volume.size_bytes(), out);
     RemoveLayer(r, before, newest, 0, out);
     r.volumes.Put(volume.id(), volume);
-    if (r.fills.contains(before))
-      StartFill(r, volume);  // what was copied to the newest layer is gone
+    const Line& line = *r.lines.Find(before);
+    if (!line.has_filled() || snapshot->layer() < line.filled().layer()) {
+      UnmarkFilled(r, before, out);  // What was copied to the newest layer is gone.
+      if (r.fills.contains(before)) StartFill(r, volume);
+    }
   } else {
     Line line;
     line.set_table(r.lines.Find(before)->table());
@@ -74,16 +77,18 @@ absl::Status Apply(Records& r, const RebaseVolume& c, Outcome& out) {
   }
   const Line& line = *r.lines.Find(volume->lineage());
   const FillRecord* fill = r.fills.Find(line.lineage());
-  if (fill != nullptr && fill->returns()) {
-    return Busy(absl::StrCat(Called(*volume), " is still returning from a cancelled move; see '",
-                             "volume ", NameOf(*volume), " status'"));
-  }
-  if (!line.has_foreign_parent() || fill != nullptr) {
+  const bool fills_it = fill != nullptr && (fill->volume() == volume->id() ||
+                                            (fill->done() && volume->layer() >= fill->layer()));
+  if (!line.has_foreign_parent() || (fills_it && !fill->returns())) {
     return absl::OkStatus();  // it is so already, or will be
   }
   if (volume->snapshot()) {
-    return InvalidParam(
-        absl::StrCat("snapshot ", NameOf(*volume), " cannot be rebased; rebase its volume"));
+    return InvalidParam(absl::StrCat(Called(*volume), " cannot be rebased: it needs its parent ",
+                                     "until it is deleted; rebase its volume, or a clone of it"));
+  }
+  if (fill != nullptr && !fill->done()) {
+    return Busy(absl::StrCat(Called(*volume), " is still returning from a cancelled move; see '",
+                             "volume ", NameOf(*volume), " status'"));
   }
   if (OldestLayer(r, line.lineage()) != NewestLayer(r, line.lineage())) {
     return Busy(absl::StrCat("volume ", NameOf(*volume),

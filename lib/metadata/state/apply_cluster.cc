@@ -1,5 +1,6 @@
 // The cluster itself, nodes and clients.
 #include <algorithm>
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -11,6 +12,7 @@
 #include "lib/base/types.h"
 #include "lib/metadata/state/chains.h"
 #include "lib/metadata/state/cluster_level.h"
+#include "lib/metadata/state/collecting.h"
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/disks.h"
 #include "lib/metadata/state/errors.h"
@@ -301,6 +303,9 @@ absl::Status Apply(Records& r, const RaiseClusterLevel& c, Outcome& out) {
     for (const auto& [id, client] : r.clients.all()) TouchAttachments(r, id, out);  // They compare.
   }
   if (c.to() >= model::kRecoveryLevel) Touch(r, "disks", out);  // tells nodes the level
+  if (c.to() >= model::kCancelMoveLevel) {
+    for (const auto& [lineage, fill] : std::map(r.fills.all())) CutParent(r, lineage, out);
+  }
   BumpGeneration(r, out);
   return absl::OkStatus();
 }

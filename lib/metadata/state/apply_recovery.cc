@@ -13,6 +13,7 @@
 #include "lib/metadata/state/commands.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/fences.h"
+#include "lib/metadata/state/line_changes.h"
 #include "lib/metadata/state/recovery.h"
 #include "lib/metadata/state/sessions.h"
 #include "lib/metadata/state/versions.h"
@@ -107,6 +108,7 @@ void RestartFill(Records& r, uint64_t lineage, Outcome& out) {
   fill.clear_next();
   fill.clear_done();
   r.fills.Put(lineage, fill);
+  UnmarkFilled(r, lineage, out);
   out.events.fills.insert(lineage);
 }
 

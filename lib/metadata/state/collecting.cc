@@ -4,10 +4,12 @@
 #include <vector>
 
 #include "lib/metadata/state/chains.h"
+#include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/line_changes.h"
 #include "lib/metadata/state/lines.h"
 #include "lib/metadata/state/move_source.h"
 #include "lib/metadata/state/versions.h"
+#include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {
 namespace {
@@ -48,6 +50,23 @@ bool GoesByItself(const Records& r, const Volume& snapshot, Why why) {
   }
   const bool newer = NextNewer(r, snapshot.lineage(), snapshot.layer()) != 0;
   return Clones(r, snapshot.lineage(), snapshot.layer()) == 0 && (snapshot.transient() || !newer);
+}
+
+// The layers that have the whole copy stop reading the parent, which older ones still need.
+void MarkFilled(Records& r, const FillRecord& fill, Outcome& out) {
+  const uint64_t lineage = fill.lineage();
+  if (ClusterLevel(r) < model::kCancelMoveLevel || r.lines.Find(lineage)->has_filled()) return;
+  BumpLine(r, lineage, out);
+  Line line = *r.lines.Find(lineage);
+  Line returned = line;
+  const bool returns = fill.returns() && SkipTo(r, fill.source().lineage(), returned);
+  Line::Filled& filled = *line.mutable_filled();
+  filled.set_layer(fill.layer());
+  filled.set_parent_lineage(returned.parent_lineage());
+  filled.set_parent_layer(returned.parent_layer());
+  filled.set_parent_size_bytes(returns ? returned.parent_size_bytes() : 0);
+  r.lines.Put(lineage, line);
+  TouchVolume(r, line.volume(), out);
 }
 
 }  // namespace
@@ -136,13 +155,15 @@ void RemoveLayer(Records& r, uint64_t lineage, uint32_t layer, uint32_t into, Ou
   r.removed.Put({lineage, layer}, removed);
 }
 
-// When it is filled, and no readable layer is older than the end of the fill (9.4).
+// Removed only when no readable layer is older than the end of the fill (9.4).
 void CutParent(Records& r, uint64_t lineage, Outcome& out) {
   const FillRecord* fill = r.fills.Find(lineage);
-  if (fill == nullptr || !fill->done() || OldestLayer(r, lineage) < fill->layer()) return;
+  if (fill == nullptr || !fill->done()) return;
+  if (OldestLayer(r, lineage) < fill->layer()) return MarkFilled(r, *fill, out);
   BumpLine(r, lineage, out);
   const Line before = *r.lines.Find(lineage);
   Line line = before;
+  line.clear_filled();
   if (!fill->returns() || !SkipTo(r, fill->source().lineage(), line)) {
     return ForgetParent(r, lineage, out);
   }
@@ -181,6 +202,7 @@ void ForgetParent(Records& r, uint64_t lineage, Outcome& out) {
   line.clear_parent_lineage();
   line.clear_parent_layer();
   line.clear_parent_size_bytes();
+  line.clear_filled();
   r.lines.Put(lineage, line);
   TouchVolume(r, line.volume(), out);
   Collect(r, parent, layer, Why::kOther, out);

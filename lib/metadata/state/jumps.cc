@@ -39,6 +39,7 @@ void Jump(Volume& volume) {
 void Jump(Line& line) {
   line.set_version(line.version() + kLineVersionJump);
   line.set_since(line.version());  // what was given out since the backup is not in our history
+  line.clear_filled();
 }
 
 // A later revert may have freed what it had copied.

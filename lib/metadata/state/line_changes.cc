@@ -93,6 +93,14 @@ void StartFill(Records& r, const Volume& volume) {
   r.fills.Put(line.lineage(), fill);
 }
 
+void UnmarkFilled(Records& r, uint64_t lineage, Outcome& out) {
+  Line line = *r.lines.Find(lineage);
+  if (!line.has_filled()) return;
+  line.clear_filled();
+  r.lines.Put(lineage, std::move(line));
+  BumpLine(r, lineage, out);
+}
+
 void FillIfFarFromBase(Records& r, const Volume& volume) {
   // Half of the row is left for the clones that are made while this one copies.
   if (ClusterLevel(r) >= model::kContainersLevel &&

@@ -18,6 +18,8 @@ void EraseLine(Records& r, uint64_t lineage, Outcome& out);
 
 absl::Status SetParent(const Records& r, Line& line, const Volume& parent);
 void StartFill(Records& r, const Volume& volume);
+// Before a complete fill begins anew: all layers of the line read its foreign parent again.
+void UnmarkFilled(Records& r, uint64_t lineage, Outcome& out);
 // Of a line that has just begun: at the end of a long row of clones it frees itself (design 9.4).
 void FillIfFarFromBase(Records& r, const Volume& volume);
 

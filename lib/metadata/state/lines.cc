@@ -115,11 +115,29 @@ std::vector<uint64_t> Ancestors(const Records& r, uint64_t lineage) {
   return result;
 }
 
-std::vector<uint32_t> TablesRead(const Records& r, uint64_t lineage) {
+std::vector<uint64_t> LineagesRead(const Records& r, uint64_t lineage, uint32_t layer) {
+  std::vector<uint64_t> lineages;
+  while (const Line* line = r.lines.Find(lineage)) {
+    lineages.push_back(lineage);
+    const bool is_filled = line->has_filled() && layer >= line->filled().layer();
+    if (!line->has_foreign_parent() || (is_filled && line->filled().parent_size_bytes() == 0)) {
+      break;
+    }
+    lineage = is_filled ? line->filled().parent_lineage() : line->parent_lineage();
+    layer = is_filled ? line->filled().parent_layer() : line->parent_layer();
+  }
+  return lineages;
+}
+
+std::vector<uint64_t> LineagesRead(const Records& r, const Volume& volume) {
+  return LineagesRead(r, volume.lineage(), volume.snapshot() ? volume.layer() : UINT32_MAX);
+}
+
+std::vector<uint32_t> TablesRead(const Records& r, const Volume& volume) {
   std::vector<uint32_t> tables;
-  for (const Line* line = r.lines.Find(lineage); line != nullptr;
-       line = line->has_foreign_parent() ? r.lines.Find(line->parent_lineage()) : nullptr) {
-    if (std::ranges::count(tables, line->table()) == 0) tables.push_back(line->table());
+  for (const uint64_t lineage : LineagesRead(r, volume)) {
+    const uint32_t table = r.lines.Find(lineage)->table();
+    if (std::ranges::count(tables, table) == 0) tables.push_back(table);
   }
   return tables;
 }

@@ -30,8 +30,11 @@ Line DeletedLine(uint64_t lineage);
 uint32_t Clones(const Records& r, uint64_t lineage, uint32_t layer);
 // Of its foreign parents, nearest first.
 std::vector<uint64_t> Ancestors(const Records& r, uint64_t lineage);
-// The tables that a lineage's reads may go to: its own, then those of its foreign parents.
-std::vector<uint32_t> TablesRead(const Records& r, uint64_t lineage);
+// Where reads of a layer may go: its lineage, then the foreign parents that no fill has replaced.
+std::vector<uint64_t> LineagesRead(const Records& r, uint64_t lineage, uint32_t layer);
+std::vector<uint64_t> LineagesRead(const Records& r, const Volume& volume);
+// The tables of those, each once.
+std::vector<uint32_t> TablesRead(const Records& r, const Volume& volume);
 // Whether the volume holds what has grown out of this snapshot.
 bool IsAncestor(const Records& r, const Volume& snapshot, const Volume& volume);
 

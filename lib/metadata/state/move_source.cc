@@ -16,15 +16,18 @@
 namespace storpool::metadata {
 namespace {
 
-bool HasMirrorOfEveryChain(const Records& r, uint32_t table) {
+// Every chain of its table has a mirror that is there, and none was recovered without its data.
+bool IsIntact(const Records& r, uint64_t lineage) {
   const auto is_there = [&r](const ChainMember& m) {
     const DiskRecord* disk = r.disks.Find(m.disk());
     return m.role() == CHAIN_ROLE_SERVING && disk != nullptr && disk->disk().state() == Disk::UP &&
            disk->disk().store() == m.store();
   };
-  return std::ranges::all_of(ChainsOfTable(r, table), [&](uint32_t chain) {
-    const auto& members = LastOpened(*r.chains.Find(chain)).members();
-    return members.empty() || std::ranges::any_of(members, is_there);
+  return std::ranges::all_of(ChainsOfTable(r, r.lines.Find(lineage)->table()), [&](uint32_t chain) {
+    const ChainRecord& record = *r.chains.Find(chain);
+    const auto& members = LastOpened(record).members();
+    return lineage >= record.config().named().recovery().lost_below() &&
+           (members.empty() || std::ranges::any_of(members, is_there));
   });
 }
 
@@ -51,12 +54,18 @@ MoveSource LastIntactPlace(const Records& r, const Volume& volume, const MoveSou
   const std::vector<uint64_t> parents = Ancestors(r, volume.lineage());
   MoveSource last = source;
   for (auto it = std::ranges::find(parents, source.lineage()); it != parents.begin();) {
-    const Table& table = *r.tables.Find(r.lines.Find(*--it)->table());
-    if (!HasMirrorOfEveryChain(r, table.id())) break;
+    if (!IsIntact(r, *--it)) break;
     last.set_lineage(*it);
-    last.set_template_id(table.template_id());
+    last.set_template_id(r.tables.Find(r.lines.Find(*it)->table())->template_id());
   }
   return last;
+}
+
+bool IsSavedByDiscard(const Records& r, const Volume& volume) {
+  const std::optional<MoveSource> source = SourceOfMove(r, volume);
+  const auto is_intact = [&r](uint64_t lineage) { return IsIntact(r, lineage); };
+  return source && !std::ranges::all_of(LineagesRead(r, volume), is_intact) &&
+         std::ranges::all_of(LineagesRead(r, source->lineage(), UINT32_MAX), is_intact);
 }
 
 // Each return adds a parent, so a long row of them is ended by a whole copy.

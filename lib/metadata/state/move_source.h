@@ -17,6 +17,8 @@ std::optional<MoveSource> SourceOfMove(const Records& r, const Volume& volume);
 // Where a volume goes back to if its latest writes are given up: the newest lineage before its own
 // whose disks, and those of all parents as far as `source`, are there. Else `source`.
 MoveSource LastIntactPlace(const Records& r, const Volume& volume, const MoveSource& source);
+// Whether a place that the volume has reached in its move is down or lost, and its source is not.
+bool IsSavedByDiscard(const Records& r, const Volume& volume);
 // Whether a move to this table only has to copy what has changed since the volume left it.
 bool IsReturn(const Records& r, const Volume& volume, uint32_t table);
 // Makes `ancestor` the line's parent, in place of those in between. False: it is no ancestor.

@@ -90,9 +90,7 @@ void NoteSkippedEpochs(Records& r) {
 std::vector<ChainShare> SharesOn(const Records& r, const Volume& volume,
                                  const std::set<uint32_t>& chains) {
   std::vector<ChainShare> shares;
-  std::vector<uint64_t> lineages = Ancestors(r, volume.lineage());
-  lineages.push_back(volume.lineage());
-  for (const uint64_t lineage : lineages) {
+  for (const uint64_t lineage : LineagesRead(r, volume)) {
     const Table& table = *r.tables.Find(r.lines.Find(lineage)->table());
     const uint32_t first = FirstChainOf(lineage, table.chains());
     const uint64_t stripe_bytes = uint64_t{table.chains()} * kChunkBytes;

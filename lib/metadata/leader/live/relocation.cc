@@ -4,13 +4,30 @@
 #include <tuple>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "lib/base/limits.h"
+#include "lib/metadata/state/lines.h"
 #include "lib/metadata/state/placing.h"
 #include "lib/metadata/state/sites.h"
+#include "lib/metadata/state/volume_parts.h"
 #include "lib/placement/plan.h"
 
 namespace storpool::metadata {
 namespace {
+
+// A table without a template is in no list, and ends with its last user.
+std::string RemedyByUsers(const State& state, const Table& table) {
+  constexpr size_t kNamesShown = 3;
+  if (state.records().templates.contains(table.template_id())) return "";
+  std::vector<std::string> names;
+  size_t count = 0;
+  for (const auto& [id, volume] : state.volumes()) {
+    const bool reads = std::ranges::count(TablesRead(state.records(), volume), table.id()) > 0;
+    if (reads && ++count <= kNamesShown) names.push_back(Called(volume));
+  }
+  if (count > kNamesShown) names.push_back(absl::StrCat(count - kNamesShown, " more"));
+  return count == 0 ? "" : ", or move or delete " + absl::StrJoin(names, ", ");
+}
 
 // The newest config that was opened; of a chain that never was, the named one.
 const ChainConfig& Standing(const ChainRecord& record) {
@@ -108,7 +125,9 @@ void PlanOne(const State& state, const Table& table, const std::vector<placement
     if (index < chains.size()) chains[index].barred.push_back(Id(former.disk()));
   }
   const placement::Plan next = placement::PlanTable(disks, *policy, chains, elsewhere);
-  if (!next.missing.ok()) plan.missing[table.id()] = std::string(next.missing.message());
+  if (!next.missing.ok()) {
+    plan.missing[table.id()] = std::string(next.missing.message()) + RemedyByUsers(state, table);
+  }
   for (uint32_t i = 0; i < chains.size(); ++i) {
     if (next.rows[i] == chains[i].wanted) continue;
     const uint32_t raw = table.id() << 16 | i;

@@ -5,6 +5,8 @@
 #include <tuple>
 #include <utility>
 
+#include "lib/metadata/state/lines.h"
+
 namespace storpool::metadata {
 namespace {
 
@@ -46,11 +48,8 @@ std::set<uint32_t> TablesOfClient(const State& state, uint32_t client) {
   const auto& all = state.attachments_by_client();
   for (auto it = all.lower_bound({client, 0}); it != all.end() && it->first == client; ++it) {
     const Volume* volume = state.FindVolume(it->second);
-    const Line* line = volume == nullptr ? nullptr : state.FindLine(volume->lineage());
-    while (line != nullptr) {
-      tables.insert(line->table());
-      line = line->has_foreign_parent() ? state.FindLine(line->parent_lineage()) : nullptr;
-    }
+    if (volume == nullptr) continue;
+    for (const uint32_t table : TablesRead(state.records(), *volume)) tables.insert(table);
   }
   return tables;
 }
