@@ -153,7 +153,8 @@ void Admin::Call(const ServiceForgetRequest& request, Done<ChangeAnswer> done) {
   auto warn = [was_awaited, done = std::move(done)](absl::StatusOr<ChangeAnswer> answer) mutable {
     if (answer.ok() && was_awaited) {
       answer->set_info(
-          "the restore goes on without this node: volumes lose the writes that only it had");
+          "the restore goes on without this node: volumes lose the writes that only it had; if "
+          "its host ran metadata, that daemon must not start on its old directory");
     }
     done(std::move(answer));
   };

@@ -50,6 +50,10 @@ class Findings {
   std::deque<Finding> all_;
 };
 
+// Ends the advice to start a host that may not have run since metadata was restored.
+inline constexpr char kOldMetadataCaution[] =
+    "; but if it ran metadata before the restore, first move that daemon's directory aside";
+
 // "node 3".
 std::string Subject(const char* what, uint64_t id);
 // "in 9 min 58 s other disks take its chains", for a disk that is out.

@@ -54,8 +54,10 @@ Finding HostDown(const Finding& node, const Finding* secret) {
       .Until(node.ends())
       .Since(node.since_seconds());
   if (secret != nullptr) draft.Remedy(secret->remedies(0));
+  const bool needs_caution = node.remedies(0).text().ends_with(kOldMetadataCaution);
   draft
-      .Remedy("switch it on, or fix its network, and start its daemons",
+      .Remedy(absl::StrCat("switch it on, or fix its network, and start its daemons",
+                           needs_caution ? kOldMetadataCaution : ""),
               {"systemctl restart storpool_metadata storpool_node storpool_client"}, subject)
       .Remedy("if its address has changed", {"storpoolctl cluster renumber"}, subject)
       .Remedy("if it is permanently lost", {absl::StrCat("storpoolctl ", subject, " remove")});

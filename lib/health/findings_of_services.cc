@@ -8,6 +8,7 @@
 #include "absl/strings/str_join.h"
 #include "lib/base/size.h"
 #include "lib/health/findings.h"
+#include "lib/metadata/state/jumps.h"
 #include "lib/metadata/state/maintenance.h"
 
 namespace storpool::health {
@@ -36,6 +37,9 @@ void AddNodeDown(const metadata::Leader& leader, uint32_t node, const std::vecto
     since = std::max(since, leader.state().FindDisk(disk)->down_since_seconds());
   }
   forget.push_back(absl::StrCat("storpoolctl service ", subject, " forget"));
+  const bool may_have_missed_restore =
+      metadata::JumpsBefore(leader.state().cluster().version_base()) > 0 &&
+      leader.live().node(node).registered_at == Instant();
   findings
       .Add(Finding::DEGRADED, "node-down", subject,
            subject + (maintenance != nullptr ? " is down for maintenance"
@@ -43,7 +47,8 @@ void AddNodeDown(const metadata::Leader& leader, uint32_t node, const std::vecto
       .Because(WhyNodeIsDown(leader.live(), node))
       .Until("the node is back; " + WhenRebuilt(leader, disks.front(), now))
       .Since(since)
-      .Remedy("restart it; if that fails, see 'journalctl -u storpool_node'",
+      .Remedy(absl::StrCat("restart it; if that fails, see 'journalctl -u storpool_node'",
+                           may_have_missed_restore ? kOldMetadataCaution : ""),
               {"systemctl restart storpool_node"}, subject)
       .Remedy("if it is permanently lost, forget it", forget);
 }

@@ -167,6 +167,17 @@ void RestoreWithoutTheNewestCopies(RecoveryScene& scene) {
   scene.Run(15);
 }
 
+TEST(RecoveryTest, TheAdviceToStartANodeThatMissedARestoreWarnsOfItsOldMetadata) {
+  RecoveryScene scene({});
+  const auto advice = [&] { return scene.FindingOf("node-down").value().remedies(0).text(); };
+  scene.Stop({1});
+  EXPECT_THAT(advice(), testing::Not(HasSubstr("restore")));
+  scene.Start({1});
+  ASSERT_TRUE(scene.Heals());
+  RestoreWithoutTheNewestCopies(scene);
+  EXPECT_THAT(advice(), HasSubstr("if it ran metadata before the restore"));
+}
+
 TEST(RecoveryTest, CopiesThatMissedARestoreAreKeptAside) {
   for (const bool forgets_disks : {false, true}) {
     RecoveryScene scene({.level = model::kLateCopiesLevel});
