@@ -20,6 +20,7 @@ namespace {
 
 // A leader is lost after two of these without a word. Two, since this process may have stood still
 // itself: then it hears between them what has come meanwhile.
+constexpr Duration kPauseAfterRefusal = Duration::Seconds(1);
 constexpr Duration kSilence = Duration::Seconds(1);
 constexpr int kSilencesMax = 2;
 
@@ -205,7 +206,8 @@ void ControlLink::Send(const ToMetadata& message) {
 
 void ControlLink::SearchOn() {
   next_ = search_.Next(reactor_.Now());
-  retry_.StartIn(next_.pause);
+  const bool rests = std::exchange(was_refused_, false);
+  retry_.StartIn(rests ? std::max(next_.pause, kPauseAfterRefusal) : next_.pause);
 }
 
 void ControlLink::Connect(bool in_clear) {
@@ -266,6 +268,7 @@ void ControlLink::OnMessage(uint64_t call, const FromMetadata& message) {
     if (verdict_ != nullptr) Warn(verdict_->Get().fault);
   }
   leads_ = true;
+  was_refused_ = message.has_refused();
   if (message.has_alive() || silence_.active()) {
     silences_ = 0;
     silence_.StartIn(kSilence);

@@ -78,12 +78,13 @@ class ControlLink final : public control::MetadataLink {
   // Of that call, unless it is in the clear.
   std::shared_ptr<Verdict> verdict_;
   Instant called_;
-  std::string warned_;  // last
+  std::string warned_;                             // last
   bool was_taken_in_ = !options_.learned.empty();  // if only in an earlier life
   bool is_stopping_ = false;
   bool up_ = false;
-  bool leads_ = false;    // who is at the other end
-  std::string left_for_;  // why this end has given up the call
+  bool was_refused_ = false;  // by the last message
+  bool leads_ = false;        // who is at the other end
+  std::string left_for_;      // why this end has given up the call
   // Posted functions outlive the link; they look here first.
   std::shared_ptr<ControlLink*> self_;
 };

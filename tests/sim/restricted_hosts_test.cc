@@ -241,6 +241,35 @@ TEST(RestrictedHostTest, ReportsOfMembersAndOtherIdsDisconnectIt) {
   EXPECT_FALSE(IsVictimHarmed(host));
 }
 
+TEST(RestrictedHostTest, ARemovedHostIsToldToStop) {
+  HostileHost host(/*is_restricted=*/true);
+  const std::string name =
+      metadata::RestrictedHostOfClient(host.state(), HostileHost::kClient)->name();
+  host.change_sent = [&name](const std::string& from, ToMetadata& message) {
+    if (from != "client11" || !message.has_register_()) return;
+    message.mutable_register_()->set_host(name);
+    message.mutable_register_()->set_takes_stop_order(true);
+  };
+  metadata::Command revoke;
+  revoke.mutable_change_restriction()->set_revoke(name);
+  ASSERT_EQ(host.cluster().metadata().Do(revoke).status(), absl::OkStatus());
+  for (const auto step :
+       {metadata::ChangeHost::BEGIN_REMOVAL, metadata::ChangeHost::FINISH_REMOVAL}) {
+    host.Wait(Duration::Seconds(5));
+    metadata::Command remove;
+    remove.mutable_change_host()->set_name(name);
+    remove.mutable_change_host()->set_step(step);
+    ASSERT_EQ(host.cluster().metadata().Do(remove).status(), absl::OkStatus());
+  }
+  host.client().Crash();
+  host.client().Start();
+  EXPECT_TRUE(host.Happens([&] {
+    return host.HasHeard([](const FromMetadata& message) {
+      return message.stop().reason().find("was removed from the cluster") != std::string::npos;
+    });
+  }));
+}
+
 TEST(RestrictedHostTest, EveryControlMessageHasAClass) {
   const auto expect_classified = [](const auto& message) {
     const google::protobuf::Descriptor& kinds = *message.descriptor();

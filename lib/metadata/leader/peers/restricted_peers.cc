@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/limits.h"
+#include "lib/metadata/state/hosts.h"
 #include "lib/metadata/state/restricted_hosts.h"
 
 namespace storpool::metadata {
@@ -49,6 +50,13 @@ std::optional<ToMetadata> RestrictedPeers::Screen(control::Peer* carrier,
                                                   const ToMetadata& message) {
   RestrictedLink& link = *links_.at(carrier);
   if (const std::optional<Refused> refused = link.Refusal()) {
+    // The removal has erased its token, so only its own word tells which host it was.
+    const absl::Status allowed = CheckHostNotRemoved(state_, message.register_().host());
+    if (!allowed.ok() && message.register_().takes_stop_order()) {
+      FromMetadata order;
+      order.mutable_stop()->set_reason(std::string(allowed.message()));
+      link.Send(order);
+    }
     Dismiss(link, *refused);
     return std::nullopt;
   }
