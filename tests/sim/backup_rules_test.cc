@@ -191,6 +191,20 @@ TEST_F(BackupRulesTest, ARestoredVolumeCanKeepItsTagsAndLimits) {
   EXPECT_THAT(Ids(site_, "same"), SizeIs(1));
 }
 
+TEST_F(BackupRulesTest, ARestoreThatExceedsAQuotaFailsBeforeItDownloads) {
+  Do<ClusterLevelRaiseRequest>(site_, "");
+  Do<ProjectCreateRequest>(site_, "name: 'p' settings { volume_bytes: 4096 snapshot_bytes: 4096 }");
+  const std::string restore = "kind: RESTORE backup: '" + BackUp(site_) + "' ";
+  const std::string target = "target { name: 'p-a' }";
+  const size_t volumes = site_.admin().Volumes().value().size();
+  EXPECT_THAT(Try(site_, restore + target), StartsWith("project p would exceed its quota"));
+  EXPECT_THAT(Try(site_, restore + "as_snapshot: true " + target),
+              StartsWith("project p would exceed its snapshotQuota"));
+  EXPECT_THAT(site_.admin().Volumes().value(), SizeIs(volumes));
+  Do<ProjectUpdateRequest>(site_, "name: 'p' settings { volume_bytes: 0 }");
+  Run(site_, restore + target);
+}
+
 TEST_F(BackupRulesTest, RestoredMetadataNeitherRepeatsARestoreNorDeletesItsVolume) {
   Write(site_, "a", 0, kBytes);
   const BackupJob job =

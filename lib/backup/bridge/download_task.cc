@@ -14,9 +14,36 @@
 #include "lib/backup/state/jobs.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
+#include "lib/base/size.h"
 
 namespace storpool::backup {
 namespace {
+
+// The work volume joins the project only by its final name, after the whole download.
+absl::Status CheckQuotaOfTarget(const Slice& slice, uint64_t size_bytes) {
+  const BackupJobCreateRequest& request = slice.job.request();
+  const std::string& name = request.target().name();
+  // Older metadata has no projects, and the renaming checks the quota in any case.
+  const ProjectListAnswer all =
+      slice.cluster.Call(ProjectListRequest()).value_or(ProjectListAnswer());
+  for (const ProjectInfo& one : all.projects()) {
+    if (!name.starts_with(one.project().prefix()) || name.find('@') != std::string::npos) continue;
+    const ProjectAmounts &quota = one.project().quota(), &used = one.used();
+    const auto exceeds = [](uint64_t limit, uint64_t sum) { return limit != 0 && sum > limit; };
+    const char* word = exceeds(quota.objects(), used.objects() + 1) ? "objectQuota" : nullptr;
+    if (request.as_snapshot()) {
+      if (exceeds(quota.snapshot_bytes(), used.snapshot_bytes() + size_bytes))
+        word = "snapshotQuota";
+    } else if (exceeds(quota.volume_bytes(), used.volume_bytes() + size_bytes)) {
+      word = "quota";
+    }
+    if (word == nullptr) continue;
+    return absl::ResourceExhaustedError(absl::StrCat(
+        "project ", one.project().name(), " would exceed its ", word, " with the ",
+        FormatSize(size_bytes), " of ", name, "; see 'project ", one.project().name(), " info'"));
+  }
+  return absl::OkStatus();
+}
 
 absl::Status ResolveRestore(const Slice& slice) {
   const BackupJobCreateRequest& request = slice.job.request();
@@ -30,6 +57,7 @@ absl::Status ResolveRestore(const Slice& slice) {
     SP_RETURN_IF_ERROR(slice.location.Refresh(/*thorough=*/true));
   }
   SP_ASSIGN_OR_RETURN(const BackupInfo info, FindBackup(slice.location.series(), request.backup()));
+  SP_RETURN_IF_ERROR(CheckQuotaOfTarget(slice, info.size_bytes()));
   BackupJob::Item& item = *slice.job.add_items();
   item.set_volume(info.volume());
   item.set_backup(info.id());
