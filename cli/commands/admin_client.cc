@@ -64,6 +64,8 @@ const char* NameOf(absl::StatusCode code) {
       return "notSupported";
     case absl::StatusCode::kUnauthenticated:
       return "unauthorized";
+    case absl::StatusCode::kPermissionDenied:
+      return "forbidden";
     default:
       return "internalError";
   }
