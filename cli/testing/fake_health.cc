@@ -105,6 +105,7 @@ RecoverAnswer PlannedRecovery() {
     volume.set_name("db" + std::to_string(answer.volumes_size()));
     volume.set_loss(loss);
     if (loss == RecoverAnswer::RANGES) {
+      volume.set_can_discard_move(true);
       volume.set_lost_bytes(64 << 20);
     } else if (loss != RecoverAnswer::NOTHING) {
       volume.set_at_seconds(kFakeNowSeconds - 60);
