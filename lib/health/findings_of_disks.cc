@@ -6,6 +6,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "lib/base/fullness.h"
 #include "lib/base/size.h"
 #include "lib/health/disk_health.h"
 #include "lib/health/findings.h"
@@ -42,7 +43,10 @@ Finding::Remedy Replacement(const Disk& disk) {
 void AddFullness(const metadata::State& state, const Disk& disk, const DiskRoom& room,
                  Findings& findings) {
   const uint32_t percent = metadata::UsedPercent(room);
-  if (percent < metadata::kDiskFillingPercent) return;
+  // On a small disk the chains' reserves leave nothing free before the data reaches that share.
+  const uint32_t percent_unreserved = storpool::UsedPercent(room.stored_bytes() + room.free_bytes(),
+                                                            room.stored_bytes(), room.free_bytes());
+  if (std::max(percent, percent_unreserved) < metadata::kDiskFillingPercent) return;
   const std::string subject = Subject("disk", disk.id());
   const Finding::Severity severity = percent == 100            ? Finding::CRITICAL
                                      : percent >= kFullPercent ? Finding::DEGRADED
@@ -55,7 +59,9 @@ void AddFullness(const metadata::State& state, const Disk& disk, const DiskRoom&
           "volumes and snapshots use ", FormatSize(room.stored_bytes()), " of its ",
           FormatSize(room.usable_bytes()), ", and ", FormatSize(room.free_bytes()),
           " are neither used nor reserved; without free space, writes to unallocated blocks fail"))
-      .Until(absl::StrCat("it is less than ", metadata::kDiskFillingPercent, " % full"))
+      .Until(absl::StrCat(
+          "it is less than ", metadata::kDiskFillingPercent, " % full",
+          percent < metadata::kDiskFillingPercent ? ", not counting reserved space" : ""))
       .RemedyByDisk(disk.node(), GroupsOf(disk.id(), state))
       .Remedy("delete or trim unneeded data; these commands show what uses the space",
               {"storpoolctl volume usedSpace", "storpoolctl snapshot space"});
