@@ -112,6 +112,11 @@ TEST(ToGrpc, CutsWhatDoesNotFitIntoHeaders) {
   EXPECT_TRUE(sent.error_message().ends_with("\u00e9...")) << sent.error_message();
 }
 
+TEST(ToGrpc, LeavesNoPartOfACommand) {
+  const std::string text = "run:\n  first\n  chown -R /" + std::string(2000, 'x');
+  EXPECT_EQ(ToGrpc(metadata::Busy(text)).error_message(), "run:\n  first\n...");
+}
+
 TEST(ErrorOf, MakesOneForErrorsFromElsewhere) {
   const ApiError away = ErrorOf({grpc::StatusCode::UNAVAILABLE, "connection refused"});
   EXPECT_EQ(away.name(), "internalError");

@@ -19,6 +19,8 @@ void Cut(std::string& descr) {
   if (descr.size() <= kDescrBytesMax) return;
   size_t end = kDescrBytesMax - sizeof(kCut);
   while (end > 0 && (static_cast<uint8_t>(descr[end]) & 0xc0) == 0x80) --end;  // whole letters
+  // A line may be a command, and part of a command may do something else.
+  if (const size_t line = descr.rfind('\n', end - 1); line != std::string::npos) end = line + 1;
   descr.resize(end);
   descr += kCut;
 }

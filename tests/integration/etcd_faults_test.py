@@ -19,6 +19,8 @@ from tools.cluster import CommandFailed
 
 class EtcdFaultsTest(unittest.TestCase):
     def setUp(self):
+        # An error has room for its commands only if the paths in them are of an ordinary length.
+        self.enterContext(mock.patch.dict(os.environ, TEST_TMPDIR="/tmp"))
         self.cluster = self.enterContext(SharedMetadataCluster(size_mib=64))
         self.ports = [port_pair() for _ in range(3)]
         self.io("write -P 7 0 4k")
