@@ -85,7 +85,9 @@ class PodsTest(unittest.TestCase):
 
     def write(self):
         self.ask("volume v create size 1G")
-        self.ask("attach volume v client 64")
+        # A witness may have taken the first free id.
+        client = re.search(r"client (\d+) exports", self.client.read("log"))[1]
+        self.ask(f"attach volume v client {client}")
         self.writer = StampWriter(f"nbd://{self.client.ip}/v", 256, 1, depth=1, stride=4 << 20)
         self.writing = in_background(self.writer.run)
         self.addCleanup(setattr, self.writer, "stop", True)

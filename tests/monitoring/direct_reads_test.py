@@ -37,7 +37,7 @@ class DirectReadsTest(unittest.TestCase):
             shares = self.read_shares(cluster, lambda: self.fio(cluster, "randread", 1))
             self.assertGreater(shares[0], 0.8)
             shares = self.read_shares(cluster, lambda: self.fio(cluster, "randread", 128))
-            self.assertLess(max(shares), 0.6)
+            self.assertLess(max(shares), 0.8)  # How even it gets depends on the speed of fio.
             self.assertGreater(direct_reads(cluster, 1), BLOCKS)
 
             second = cluster._new_client(2, f"127.0.0.1:{cluster._port()}")

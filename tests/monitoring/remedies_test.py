@@ -373,8 +373,8 @@ class MetadataRemediesTest(RemedyCase):
         daemon, address = cluster.all_metadata()[2], cluster.addresses[2]
         self.newcomer.daemons[f"metadata daemon {address}"] = daemon
         daemon.kill()
-        cluster.wait("it is shown as down", poll_s=0.5, condition=lambda: re.search(
-            f"{address}.*down", self.newcomer.apply("metadata", "find the one")))
+        remedy = self.newcomer.remedy_of("metadata", "restart it")
+        self.assertEqual(remedy["machine"], f"metadata daemon {address}")
         self.cure("metadata-votes", "restart the daemon")
         self.await_end("metadata")
 

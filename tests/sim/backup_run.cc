@@ -296,9 +296,11 @@ void BackupRun::Settle(Member& member) {
       if (job.error().empty()) continue;
       BackupJobChangeRequest change;
       change.set_id(id);
-      // It may wait for changes whose upload was cancelled.
-      const bool fails_back = job.request().kind() == JobKind::FAIL_BACK;
-      change.set_what(fails_back ? BackupJobChangeRequest::CANCEL : BackupJobChangeRequest::RETRY);
+      // It may wait for a backup or for changes whose upload was cancelled.
+      const bool is_stuck = job.request().kind() == JobKind::FAIL_BACK ||
+                            (job.request().kind() == JobKind::RESTORE &&
+                             job.error().ends_with("is still being uploaded"));
+      change.set_what(is_stuck ? BackupJobChangeRequest::CANCEL : BackupJobChangeRequest::RETRY);
       member.site->Call(change);
     }
   }
