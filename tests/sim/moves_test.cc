@@ -271,7 +271,7 @@ TEST_F(MovesTest, AVolumeWhoseDestinationWasRecoveredEmptyCanStillReturn) {
   ASSERT_EQ(Cancel(), absl::OkStatus());
   ASSERT_EQ(MoveTo("new"), absl::OkStatus());
   EXPECT_TRUE(Lose({3, 4}).can_discard_move());
-  EXPECT_TRUE(absl::StrContains(scene_.FindingOf("fill-waits").value().DebugString(),
+  EXPECT_TRUE(absl::StrContains(scene_.FindingOf("fill-waits").value_or(Finding()).DebugString(),
                                 "volume m cancelMove discardWrites yes"));
   ASSERT_NO_FATAL_FAILURE(RecoverOnThird("new"));
   EXPECT_TRUE(Shown().reason().starts_with("some ranges were lost")) << Shown().reason();
