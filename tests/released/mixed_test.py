@@ -207,7 +207,8 @@ class MixedTest(unittest.TestCase):
         if cluster.release == "90b4f6d":  # It would ignore these options.
             for words in ("token short create role read valid 1h", "mgmtConfig trashRetention 1h",
                           "placementGroup default encryptedOnly on"):
-                with self.assertRaisesRegex(CommandFailed, "needs feature level 4|too old for"):
+                why = "too old for the trash" if "trash" in words else "needs feature level 4"
+                with self.assertRaisesRegex(CommandFailed, why):
                     cluster.ctl(with_file, *words.split())
         self.assert_answers(cluster, cluster.programs["storpoolctl"])
 
