@@ -1,6 +1,7 @@
 // Disks that are to go: what is said until nothing of value is on them.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <string>
 
 #include "lib/api/testing/api_fixture.h"
@@ -55,6 +56,19 @@ TEST_F(DisksTest, SoftEjectIsWorkUntilTheDiskHasNoChains) {
   cluster.Run(Duration::Seconds(60));
   EXPECT_EQ(Relocator().chains_to_move(), 0u) << Relocator().blocked();
   EXPECT_EQ(Call<DiskListAnswer>(DiskListRequest())->disks(0).chains(), 0u);
+}
+
+TEST_F(DisksTest, ADiskWarnsBeforeTheReservesOfItsChainsMakeItFull) {
+  const auto warns_with = [this](uint64_t reserved_percent) {
+    const uint64_t one_percent = cluster.node(1).disks[0].size_bytes() / 100;
+    cluster.node(1).stored_bytes = 60 * one_percent;
+    cluster.node(1).reserved_bytes = reserved_percent * one_percent;
+    cluster.Run(Duration::Seconds(3));
+    const StatusAnswer status = Status();
+    return std::ranges::count(status.findings(), "disk-filling", &Finding::kind) > 0;
+  };
+  EXPECT_FALSE(warns_with(25));
+  EXPECT_TRUE(warns_with(35));
 }
 
 TEST_F(DisksTest, ADiskThatIsBeingOpenedSaysHowFarAndItsNodeIsUp) {

@@ -275,6 +275,18 @@ TEST_F(HostsTest, ABlockedRemovalWarnsAndCanBeCancelled) {
   EXPECT_FALSE(cluster.state().ChainsOfDisk(40).empty());
 }
 
+TEST_F(HostsTest, ABlockedDrainAsksForADiskOnAHostThatStays) {
+  cluster.node(2).opens = false;
+  ASSERT_EQ(Remove("h4"), "");
+  cluster.node(2).Kill(/*refused=*/true);
+  Run(10);
+  DiskForgetRequest forget;
+  forget.set_disk(20);
+  ASSERT_EQ(Do(forget), "");
+  Run(10);
+  EXPECT_THAT(FindingOf("drain-blocked").DebugString(), HasSubstr("disk add PATH server 1"));
+}
+
 TEST_F(HostsTest, MetadataLeavesOnlyOnceItsReplacementVotes) {
   group_.Add("h4");
   group_.status.mutable_etcd(3)->set_learner(true);

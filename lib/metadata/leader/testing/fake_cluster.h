@@ -104,6 +104,7 @@ class FakeNode : public FakePeer {
   std::map<uint64_t, Line> lines;                                               // ordered
   int layers_ordered = 0;                                                       // in all orders
   uint64_t stored_bytes = 0;       // on each of its disks
+  uint64_t reserved_bytes = 0;     // by the chains of each
   uint32_t write_us = 0;           // that each of its disks takes
   uint64_t grown_bytes = 0;        // of each of its disks
   std::optional<DiskScrub> scrub;  // of each of its disks; none: it is of a release without

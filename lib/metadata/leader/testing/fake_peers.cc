@@ -140,7 +140,7 @@ void FakeNode::FillBeat(storpool::Heartbeat& beat) {
     room.set_incarnation(disk.incarnation());
     room.set_usable_bytes(disk.size_bytes());
     room.set_stored_bytes(stored_bytes);
-    room.set_free_bytes(disk.size_bytes() - stored_bytes);
+    room.set_free_bytes(disk.size_bytes() - stored_bytes - reserved_bytes);
     room.set_write_us(write_us);
     room.set_grown_bytes(grown_bytes);
     if (scrub.has_value()) *room.mutable_scrub() = *scrub;
