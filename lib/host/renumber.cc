@@ -39,7 +39,7 @@ class Renumbering {
   absl::StatusOr<HostConfig> Run() {
     SP_ASSIGN_OR_RETURN(before_, LoadHostConfig(layout_));
     SP_ASSIGN_OR_RETURN(const auto lock, LockHost(layout_));
-    SP_RETURN_IF_ERROR(CheckDaemonsAreStopped(layout_));
+    if (!options_.dry_run) SP_RETURN_IF_ERROR(CheckDaemonsAreStopped(layout_));
     SP_RETURN_IF_ERROR(daemons_.CheckInstalled());
     for (const std::string& path : before_.disks) {
       SP_RETURN_IF_ERROR(CheckDiskWouldOpen(path, before_.disk_key));
@@ -212,8 +212,10 @@ class Renumbering {
     } else if (becomes_ == Folder::kIsSetAside) {
       SP_RETURN_IF_ERROR(Step("Move " + folder() + " aside", [&] { return SetAside(); }));
     }
-    SP_RETURN_IF_ERROR(Step(absl::StrCat("Write ", layout_.own_settings, ", with the address ", ip_,
-                                         " and metadata at ", changes_["STORPOOL_METADATA"]),
+    // The cluster keeps no address of a restricted host.
+    const std::string own = config_.cluster.is_restricted() ? "" : "the address " + ip_ + " and ";
+    SP_RETURN_IF_ERROR(Step(absl::StrCat("Write ", layout_.own_settings, ", with ", own,
+                                         "metadata at ", changes_["STORPOOL_METADATA"]),
                             [&] { return ChangeHostSettings(layout_, changes_); }));
     return Step("Start the daemons", [&] { return Start(); });
   }

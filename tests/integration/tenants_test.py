@@ -59,6 +59,8 @@ class ProjectTest(TenantTest):
         self.ctl("volume plain create size 32M")
         worker = self.join("cluster token restricted project acme")
         self.assert_has_no_secret(worker)
+        self.assertIn(", with metadata at ", self.ctl(
+            f"--dry-run cluster renumber directory {worker.directory}", worker))
         self.assertIn("restricted host",
                       self.refusal(f"--cluster={worker.directory}/cluster volume list", worker))
         pathlib.Path(self.path("ca.pem")).write_text(self.ctl("access authority"))
