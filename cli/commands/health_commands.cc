@@ -202,8 +202,10 @@ absl::StatusOr<Output> ShowGovernor(Session& session, const Arguments&) {
   std::string progress;
   for (const GovernorStatusAnswer::Work& work : answer->work()) {
     const Cell time = TimeCell(work.has_left_seconds(), work.left_seconds());
-    table.AddRow({work.kind(), absl::StrCat(work.disks()), SizeCell(work.done_bytes()),
-                  SizeCell(work.left_bytes()), SizeCell(work.bytes_per_second()), time});
+    // Cleaning has no beginning to count from.
+    const Cell done = work.kind() == "cleaning" ? Cell("-", "0") : SizeCell(work.done_bytes());
+    table.AddRow({work.kind(), absl::StrCat(work.disks()), done, SizeCell(work.left_bytes()),
+                  SizeCell(work.bytes_per_second()), time});
     absl::StrAppend(&progress, progress.empty() ? "" : "; ", work.kind(), ": ",
                     FormatSize(work.left_bytes()), " left, ", time.text);
   }

@@ -34,6 +34,12 @@ std::string ProgressOfRemoval(const HostRemoval& removal) {
   return text;
 }
 
+// Only disks that are up report their space.
+template <class Info>
+Cell SpaceCell(const Info& info, uint64_t bytes) {
+  return info.usable_bytes() == 0 ? Cell("-", "0") : SizeCell(bytes);
+}
+
 absl::StatusOr<Output> ListHosts(Session& session, const Arguments&) {
   const absl::StatusOr<HostListAnswer> answer = session.admin.Call(HostListRequest());
   if (!answer.ok()) return answer.status();
@@ -60,7 +66,7 @@ absl::StatusOr<Output> ListHosts(Session& session, const Arguments&) {
                   json::MetadataRoleOf(info), absl::StrJoin(info.nodes(), " "),
                   absl::StrJoin(info.clients(), " "),
                   absl::StrCat(info.disks_up(), "/", info.disks_size()),
-                  SizeCell(info.usable_bytes()), SizeCell(info.stored_bytes()),
+                  SpaceCell(info, info.usable_bytes()), SpaceCell(info, info.stored_bytes()),
                   info.host().has_restriction() ? "yes" : "", info.host().project()});
     if (info.has_removal())
       absl::StrAppend(&output.text, "host ", name, ": ", ProgressOfRemoval(info.removal()), "\n");
@@ -96,7 +102,7 @@ absl::StatusOr<Output> ListSites(Session& session, const Arguments&) {
     output.data.push_back(json::JsonOf(site));
     table.AddRow({site.name(), output.data.back()["status"].get<std::string>(),
                   absl::StrJoin(site.hosts(), " "), absl::StrCat(site.metadata_daemons()),
-                  SizeCell(site.usable_bytes()), SizeCell(site.stored_bytes())});
+                  SpaceCell(site, site.usable_bytes()), SpaceCell(site, site.stored_bytes())});
   }
   output.table = std::move(table);
   return output;

@@ -63,7 +63,10 @@ absl::StatusOr<Output> RotationOutput(Session& session, bool awaits_down) {
                 .progress = summary};
   Table table({{"host"}, {"daemon"}, {"status"}});
   for (const SecurityStatusAnswer::Pending& one : status.pending()) {
-    table.AddRow({one.host(), one.member(), one.up() ? "up" : "down"});
+    if (std::ranges::count(status.left_behind(), one.member(),
+                           &SecurityStatusAnswer::Pending::member) == 0) {
+      table.AddRow({one.host(), one.member(), one.up() ? "up" : "down"});
+    }
     output.data["pending"].push_back(
         {{"host", one.host()}, {"daemon", one.member()}, {"up", one.up()}});
     output.work_goes_on = output.work_goes_on || one.up() || awaits_down;

@@ -40,6 +40,10 @@ GovernorStatusAnswer WorkOfGovernor() {
   work.set_left_bytes(10 * kGiB);
   work.set_bytes_per_second(kGiB / 16);
   work.set_left_seconds(160);
+  GovernorStatusAnswer::Work& cleaning = *answer.add_work();
+  cleaning.set_kind("cleaning");
+  cleaning.set_disks(1);
+  cleaning.set_left_bytes(kGiB);
   answer.mutable_rebuild_deadline()->set_left_seconds(600);
   answer.mutable_rebuild_deadline()->set_min_bytes_per_second(kGiB / 128);
   return answer;

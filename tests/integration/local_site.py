@@ -114,11 +114,11 @@ class SiteTest(unittest.TestCase):
         host.start("renumber", "address", ip, *words, "directory", host.directory)
         host.words[host.words.index(host.ip)] = host.ip = ip
 
-    def rotate(self, hosts, force=""):
+    def rotate(self, hosts):
         new = self.path("cluster.new")
         self.ctl(f"secret rotate start {new}")
         for host in hosts:
             self.ctl(f"secret apply {new}", host)
-        self.ctl(f"secret rotate switch {force}")
-        self.ctl(f"secret rotate retire {force}")
+        self.ctl("secret rotate switch")
+        self.ctl("secret rotate retire")
         os.remove(new)

@@ -118,7 +118,10 @@ class SecretsTest(SiteTest):
         self.ctl(f"secret rotate start {self.path('cluster.new')}")
         self.assertIn("abandoned", self.refusal(f"secret apply {abandoned}"))
         self.stop(second)
-        self.rotate([first], "force yes")
+        self.ctl(f"secret apply {self.path('cluster.new')}")
+        self.ctl("secret rotate switch force yes")
+        self.assertEqual(self.ctl("secret rotate status").count("node 2"), 1)
+        self.ctl("secret rotate retire force yes")
         self.assertIn("abandoned", self.refusal(f"secret apply {abandoned}"))
         self.run_again(second)
         self.await_finding("secret-missed", "host host2")
@@ -254,6 +257,8 @@ class AddressesTest(SiteTest):
             first.popen, running = None, first.popen
             self.renumber(first, "127.0.0.11")
         first.popen = running
+        self.assertIn("with the address 127.0.0.11", self.ctl(
+            f"--dry-run cluster renumber address 127.0.0.11 directory {first.directory}"))
         for host in self.hosts:
             self.stop(host)
         self.renumber(first, "127.0.0.11")
