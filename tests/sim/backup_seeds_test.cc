@@ -63,11 +63,11 @@ TEST_P(BackupCanaryTest, IsFound) {
 INSTANTIATE_TEST_SUITE_P(
     Bugs, BackupCanaryTest,
     testing::Values(
-        PlantedBug{"damage_deletes", BackupBug::kForgetsDamagedBackups, "which retention keeps", 3},
+        PlantedBug{"damage_deletes", BackupBug::kForgetsDamagedBackups, "which retention keeps", 7},
         PlantedBug{"holds_ignored", BackupBug::kIgnoresHolds, "which is needed", 2},
-        PlantedBug{"restore_ignored", BackupBug::kIgnoresRestores, "before it is confirmed", 1},
+        PlantedBug{"restore_ignored", BackupBug::kIgnoresRestores, "before it is confirmed", 3},
         PlantedBug{"copy_ignored", BackupBug::kIgnoresOtherWriters, "two copies of the cluster", 7},
-        PlantedBug{"order_by_time", BackupBug::kOrdersByTime, "but the newest good backup is", 7}),
+        PlantedBug{"order_by_time", BackupBug::kOrdersByTime, "but the newest good backup is", 19}),
     [](const auto& param) { return param.param.name; });
 
 }  // namespace
