@@ -69,8 +69,7 @@ std::string AtNode(const std::string& volume_id) { return volume_id + " on this 
 
 template <class Request, class Answer, class Subject>
 void Driver::Add(const std::string& path, const Answer& answer, Subject subject) {
-  methods_["/csi.v1." + path] = [this, answer, subject](const std::string& bytes,
-                                                        const Send& send) {
+  methods_["/csi.v1." + path] = [=, this](const std::string& bytes, const Send& send) {
     Request request;
     if (!request.ParseFromString(bytes)) return Garbled();
     std::string claimed;
