@@ -19,8 +19,8 @@ constexpr int64_t kTimeoutMs = 20000;
 
 class AttachmentsTest : public testing::Test {
  protected:
-  absl::Status Attach(std::vector<std::string> addresses, int64_t timeout_ms = kTimeoutMs) {
-    AdminClient admin(std::move(addresses));
+  absl::Status Attach(const std::vector<std::string>& addresses, int64_t timeout_ms = kTimeoutMs) {
+    AdminClient admin(addresses);
     return Attachments(admin, ClientId(1)).Attach("v", Access::kReadWrite, DeadlineIn(timeout_ms));
   }
 
