@@ -56,7 +56,7 @@ class ControllerTest(unittest.TestCase):
         self.addCleanup(controller.close)
         addresses.write_text("127.0.0.1:1", "ascii")
         with self.assertRaisesRegex(grpc.RpcError, "127.0.0.1:1 "):
-            controller.call("ListVolumes")
+            controller.once("ListVolumes")
         addresses.write_text(f"{self.cluster.metadata_address}\n", "ascii")
         controller.call("ListVolumes")
         addresses.unlink()
