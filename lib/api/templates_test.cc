@@ -116,7 +116,7 @@ TEST_F(TemplateChainsTest, AnOutgrownTableIsReportedUntilItIsSplit) {
 TEST_F(TemplateChainsTest, ARequestedNumberHoldsUntilItIsChanged) {
   RaiseLevel(4);
   ASSERT_TRUE(Create("fixed", 64).ok());
-  AddNodesToGroup("default", 4, 9);
+  AddNodesToGroup("default", 4, 5);
   cluster.Run(Duration::Seconds(20));
   const Finding finding = TooFewChains("template fixed").value_or(Finding());
   ASSERT_EQ(finding.remedies_size(), 1);

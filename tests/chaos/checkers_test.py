@@ -14,6 +14,7 @@ from tests.chaos.features import FEATURES, draw
 from tests.chaos.health import HealthWatch
 from tests.chaos.ledger import ZEROES, Ledger, content
 from tests.chaos.load import Load, longest_stretch_s
+from tests.integration.fixture import only_if_long
 
 
 class LedgerTest(unittest.TestCase):
@@ -145,6 +146,7 @@ class PlantedTest(unittest.TestCase):
                          r"volume \w+: read of .*: sector \d+ has .*; it may have write \d+")
 
     @unittest.mock.patch.object(HealthWatch, "says_healthy", lambda _: True)
+    @only_if_long
     def test_a_long_wait_and_an_untrue_healthy_are_found(self):
         with unittest.mock.patch.dict(chaos.KINDS, {"planted": stand_still_without_excuse}):
             printed = self.play("planted", Load)

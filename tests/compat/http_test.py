@@ -10,6 +10,7 @@ import subprocess
 import unittest
 
 from tests.compat.fixture import PREFIX, ApiCluster
+from tests.integration.fixture import only_if_long
 from tests.integration.stubs import add_clients_to, make_token
 from tools.cluster import free_port
 
@@ -117,6 +118,7 @@ class HttpTest(unittest.TestCase):
         self.assertEqual(names, {"objectExists"})
         self.api.data("POST", "VolumeDelete/race")
 
+    @only_if_long
     def test_ten_thousand_connections(self):
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
         wanted = min(CROWD, hard - 200)

@@ -29,6 +29,7 @@ def disk_of(cluster, number):
 
 
 class HybridTest(unittest.TestCase):
+    @only_if_long
     def test_an_attached_volume_moves_to_a_hybrid_template_while_a_node_is_killed(self):
         with AgedCluster(size_mib=512) as cluster:
             hard = [add_hard_disk(cluster, node) for node in (1, 2)]

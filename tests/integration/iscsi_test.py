@@ -7,11 +7,11 @@ import unittest
 
 from tests.integration.aging import AgedCluster
 from tests.integration.fixture import (
-    LONG,
     MIB,
     VOLUME,
     RunningCluster,
     in_background,
+    only_if_long,
     wait_for_line,
 )
 from tests.integration.iscsi import (
@@ -78,6 +78,7 @@ class IscsiTest(unittest.TestCase):
         cls.floating = [make_portal_group(cls.cluster, [1]),
                         make_portal_group(cls.cluster, [1], "second", "127.0.2")]
 
+    @only_if_long
     def test_the_suite_also_while_a_node_dies(self):
         cluster = self.cluster
         cluster.ctl("volume judged create size 512M template t")
@@ -99,8 +100,7 @@ class IscsiTest(unittest.TestCase):
             self.assertGreaterEqual(len(verdicts), 230)  # libiscsi 1.19; later ones have more
             self.assertEqual({name: verdict for name, verdict in verdicts.items()
                               if verdict != documented(name)}, {})
-        if LONG:
-            assert_documented(all_runs())
+        assert_documented(all_runs())
         used_s = cluster.nodes[2].cpu_seconds()
         judging = in_background(all_runs)
         cluster.wait("it works", lambda: cluster.nodes[2].cpu_seconds() > used_s + .2)
@@ -108,6 +108,14 @@ class IscsiTest(unittest.TestCase):
         self.addCleanup(cluster.nodes[2].start)
         self.assertTrue(judging.running())
         assert_documented(judging.result())
+
+    def test_the_suites_for_data_and_reservations(self):
+        self.cluster.ctl("volume sampled create size 512M template t")
+        url = url_of(self.floating[0], export(self.cluster, "sampled", JUDGES))
+        for suite in ("Inquiry", "Read16", "Write16", "Unmap", "ProutRegister", "ProutPreempt"):
+            verdicts = judge(suite, url)
+            self.assertIn("passed", verdicts.values(), suite)
+            self.assertEqual(verdicts, {name: documented(name) for name in verdicts})
 
     def test_an_export_is_for_its_initiator_from_his_networks_by_its_group(self):
         cluster, (portal, other_portal) = self.cluster, self.floating

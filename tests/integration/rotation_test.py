@@ -131,6 +131,7 @@ class RotationTest(unittest.TestCase):
             thief.kill()
             thief.wait()
 
+    @only_if_long
     def test_under_load_with_a_metadata_daemon_killed_in_each_phase(self):
         for host in self.hosts[1:3]:
             self.set_up(host, "join", self.join_token)

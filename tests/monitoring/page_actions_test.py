@@ -16,7 +16,7 @@ from selenium.webdriver.common.keys import Keys
 
 from tests.backup.fixture import BridgedCluster
 from tests.integration.aging import AgedCluster
-from tests.integration.fixture import MIB, RunningCluster, only_if_long, programs
+from tests.integration.fixture import LONG, MIB, RunningCluster, only_if_long, programs
 from tests.integration.load import Load
 from tests.integration.shared_metadata import SharedMetadata
 from tests.monitoring.browser import MARKUP, BrowserTest, browser
@@ -207,8 +207,9 @@ class ActionsTest(BrowserTest):
         self.submit()
         self.wait("the refusal shows", lambda: "attached" in self.texts("#outcome")[0])
         self.driver.switch_to.active_element.send_keys(Keys.ESCAPE)
-        self.check_changes_behind_dialogs()
-        self.check_what_goes_with_a_volume()
+        if LONG:
+            self.check_changes_behind_dialogs()
+            self.check_what_goes_with_a_volume()
         self.check_other_origins()
         self.check_other_tokens()
 
@@ -312,6 +313,7 @@ class ActionsTest(BrowserTest):
         self.wait("only its own is listed", lambda: self.texts("#volumes a") == ["acme-own"])
         self.assertEqual(self.texts(".problem, #disks"), [])
 
+    @only_if_long
     def test_an_action_is_done_once_through_a_failover(self):
         self.start(of_kind(WithThreeDaemons))
         cluster = self.cluster

@@ -9,7 +9,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.chaos.time_limits import report_time
-from tests.integration.fixture import LONG, VOLUME, restart
+from tests.integration.fixture import LONG, VOLUME, only_if_long, restart
 from tests.integration.load import Load
 from tests.integration.offline import qemu_io
 from tests.monitoring.browser import MARKUP, WORKSPACE, BrowserTest, browser
@@ -64,6 +64,7 @@ class PageTest(BrowserTest):
             cluster.wait("the page says that it is old",
                          lambda: self.texts(".stale #verdict") == ["Metadata does not answer"])
 
+    @only_if_long
     def test_many_volumes(self):
         with MonitoredCluster() as cluster, browser(cluster.folder) as self.driver:
             with ThreadPoolExecutor(8) as pool:

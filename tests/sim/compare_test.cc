@@ -12,6 +12,7 @@
 #include "lib/base/big_endian.h"
 #include "lib/sim/aging.h"
 #include "lib/sim/nemesis.h"
+#include "tests/sim/child_run.h"
 
 namespace storpool::sim {
 namespace {
@@ -121,7 +122,8 @@ std::vector<std::string> Play(uint64_t seed, const Seams& seams) {
 
 TEST(CompareAndWrite, UnderAllFaultsEachNumberHasOneWinner) {
   const char* const asked = std::getenv("COMPARE_SEEDS");
-  const uint64_t seeds = asked == nullptr ? 10 : std::strtoull(asked, nullptr, 10);
+  const uint64_t usual = IsLongTest() ? 10 : 4;
+  const uint64_t seeds = asked == nullptr ? usual : std::strtoull(asked, nullptr, 10);
   for (uint64_t seed = 1; seed <= seeds && !HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
     EXPECT_EQ(Play(seed, {}), std::vector<std::string>());

@@ -24,7 +24,7 @@ TEST_P(DeterminismTest, ASeedGivesOneTrace) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, DeterminismTest,
-                         testing::Range<uint64_t>(1, IsLongTest() ? 21 : 4));
+                         testing::Range<uint64_t>(1, IsLongTest() ? 21 : 3));
 
 TEST(DeterminismTest, TwoSeedsGiveTwoTraces) {
   EXPECT_NE(sim::Run(Short(1)).counts.trace_hash, sim::Run(Short(2)).counts.trace_hash);

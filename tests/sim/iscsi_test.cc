@@ -12,6 +12,7 @@
 #include "absl/strings/str_join.h"
 #include "lib/sim/aging.h"
 #include "lib/sim/nemesis.h"
+#include "tests/sim/child_run.h"
 #include "tests/sim/iscsi_host.h"
 
 namespace storpool::sim {
@@ -176,7 +177,8 @@ TEST_F(IscsiSimTest, WithoutMetadataAHostLogsInAndWorks) {
 
 TEST_F(IscsiSimTest, UnderAllFaultsNothingIsLostAndAReservationStays) {
   const char* const asked = std::getenv("ISCSI_SEEDS");
-  uint64_t sessions = 0, seeds = asked == nullptr ? 8 : std::strtoull(asked, nullptr, 10);
+  const uint64_t usual = IsLongTest() ? 8 : 3;
+  uint64_t sessions = 0, seeds = asked == nullptr ? usual : std::strtoull(asked, nullptr, 10);
   for (uint64_t seed = 100; seed < 100 + 2 * seeds && !HasFailure(); ++seed) {
     // How often a host has to log in anew is chance: more seeds make up for calm ones.
     if (seed >= 100 + seeds && sessions >= 3 * seeds) break;

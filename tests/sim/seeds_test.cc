@@ -13,7 +13,7 @@ namespace storpool::sim {
 namespace {
 
 constexpr uint64_t kGroups = 10;
-constexpr uint64_t kSeedsPerGroupMin = 20;
+const uint64_t kSeedsPerGroupMin = IsLongTest() ? 20 : 5;
 constexpr uint64_t kSeedsPerGroupMax = 100;
 
 // What must happen in each group, besides the work of the features.

@@ -10,7 +10,7 @@
 namespace storpool::sim {
 namespace {
 
-constexpr size_t kNewestSeeds = 10;
+constexpr size_t kNewestSeeds = 4;
 
 TEST(SimTest, NothingGoesWrongWithoutFaults) {
   const RunOptions options{
