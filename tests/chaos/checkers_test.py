@@ -145,8 +145,8 @@ class PlantedTest(unittest.TestCase):
         self.assertRegex(self.play("kill-metadata", Forgetful),
                          r"volume \w+: read of .*: sector \d+ has .*; it may have write \d+")
 
-    @unittest.mock.patch.object(HealthWatch, "says_healthy", lambda _: True)
     @only_if_long
+    @unittest.mock.patch.object(HealthWatch, "says_healthy", lambda _: True)
     def test_a_long_wait_and_an_untrue_healthy_are_found(self):
         with unittest.mock.patch.dict(chaos.KINDS, {"planted": stand_still_without_excuse}):
             printed = self.play("planted", Load)
