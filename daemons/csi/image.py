@@ -47,9 +47,10 @@ def files_for(programs: dict[str, str]) -> dict[str, str]:
     needed = said_by("ldd", *curl, *files.values())
     libraries = {*curl, *re.findall(r"(/\S+) \(0x", needed)}
     files |= {path: path for path in (*libraries, "/etc/mke2fs.conf")}
-    owners = said_by("dpkg-query", "--search",
-                     *(f"*/{os.path.basename(path)}" for path in libraries))
-    for package in {*re.findall(r"(?m)^([\w.+-]+):", owners), *TOOLS}:
+    # One pattern, because dpkg compares each with every installed file.
+    owners = re.findall(r"(?m)^([\w.+-]+):.*/(.+)$", said_by("dpkg-query", "--search", "*.so*"))
+    basenames = {os.path.basename(path) for path in libraries}
+    for package in {*(owner for owner, name in owners if name in basenames), *TOOLS}:
         files |= {path: path for path in glob.glob(f"/usr/share/doc/{package}/copyright")}
     return files
 
