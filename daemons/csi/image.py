@@ -50,6 +50,8 @@ def files_for(programs: dict[str, str]) -> dict[str, str]:
     # One pattern, because dpkg compares each with every installed file.
     owners = re.findall(r"(?m)^([\w.+-]+):.*/(.+)$", said_by("dpkg-query", "--search", "*.so*"))
     basenames = {os.path.basename(path) for path in libraries}
+    if unowned := basenames - {name for _, name in owners}:
+        raise FileNotFoundError(f"no Debian package has {min(unowned)}, so its licence is unknown")
     for package in {*(owner for owner, name in owners if name in basenames), *TOOLS}:
         files |= {path: path for path in glob.glob(f"/usr/share/doc/{package}/copyright")}
     return files

@@ -11,11 +11,12 @@ import sys
 import tarfile
 import tempfile
 import unittest
+import unittest.mock
 from pathlib import Path
 
 import yaml
 
-from daemons.csi.image import OWN, said_by
+from daemons.csi.image import OWN, files_for, said_by
 from daemons.csi.manifests import CHECKSUMS, checksums
 
 PROGRAM = "daemons/csi/storpool_csi"
@@ -67,6 +68,13 @@ class ManifestsTest(unittest.TestCase):
     def test_the_node_service_gets_no_key(self) -> None:
         self.assertFalse(self.node["automountServiceAccountToken"])
         self.assertNotRegex(yaml.dump(self.node), "(?i)secret|/etc|/var/lib/storpool")
+
+    def test_a_library_without_a_package_is_refused(self) -> None:
+        def with_a_stranger(*words: str) -> str:
+            return said_by(*words) + ("\n/opt/libstranger.so (0x1)" if words[0] == "ldd" else "")
+        with unittest.mock.patch("daemons.csi.image.said_by", with_a_stranger), \
+                self.assertRaisesRegex(FileNotFoundError, "no Debian package has libstranger.so"):
+            files_for({})
 
     def make_image(self, folder: str) -> bytes:
         subprocess.run([sys.executable, "daemons/csi/image.py", f"{folder}/p.deb",
