@@ -5,7 +5,7 @@ import unittest
 
 from tests.chaos.time_limits import report_time
 from tests.integration.fixture import (LONG, MIB, VOLUME, RunningCluster, in_background,
-                                       only_if_long, wait_for_writes)
+                                       wait_for_writes)
 from tests.integration.stamps import StampWriter
 from tools import nbd_copy
 
@@ -45,7 +45,6 @@ class FailoverTest(unittest.TestCase):
                     killer.kill_and_bring_back(number)
                 killer.end(self)
 
-    @only_if_long
     def test_nodes_with_several_disks(self):
         with RunningCluster(size_mib=256, disk_size="512M", disks_per_node=2) as cluster:
             used = [d for d in cluster.ctl_json("disk", "list").values() if d["chains"] > 0]

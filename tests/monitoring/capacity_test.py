@@ -5,7 +5,7 @@ import unittest
 
 import nbd
 
-from tests.integration.fixture import LONG, VOLUME, RunningCluster, only_if_long, programs, restart
+from tests.integration.fixture import LONG, VOLUME, RunningCluster, programs, restart
 from tests.monitoring.newcomer import Newcomer, findings_of
 from tools.cluster import Cluster
 
@@ -122,7 +122,6 @@ class CapacityTest(unittest.TestCase):
                             " placeTail ssd propagate")
                 self.assert_available_fits(cluster)
 
-    @only_if_long
     def test_three_unequal_racks(self):
         with Layout(("384M", "a"), ("384M", "a"), ("2G", "b"), ("4G", "c")) as cluster:
             self.assert_available_fits(cluster)
