@@ -9,14 +9,14 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.chaos.time_limits import report_time
-from tests.integration.fixture import LONG, VOLUME, only_if_long, restart
+from tests.integration.fixture import VOLUME, only_if_long, restart
 from tests.integration.load import Load
 from tests.integration.offline import qemu_io
 from tests.monitoring.browser import MARKUP, WORKSPACE, BrowserTest, browser
 from tests.monitoring.monitored import MonitoredCluster
 from tests.monitoring.prometheus import make_token
 
-VOLUMES = 10000 if LONG else 600
+VOLUMES = 10000
 
 
 def create_volume(cluster, name, size):
