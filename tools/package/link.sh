@@ -15,9 +15,9 @@ contained=(libabsl-dev libboost1.74-dev libbsd-dev libc-ares-dev libedit-dev lib
   libssl-dev libstdc++-12-dev nlohmann-json3-dev prometheus-cpp-dev libbz2-dev liblz4-dev
   libzstd-dev)
 archives=(-l:lib{grpc++_reflection,grpc++,grpc,gpr,upb,address_sorting,cares}.a
-  -l:lib{snappy,edit,tinfo,bsd,md}.a)
+  -l:lib{snappy,bz2,lz4,zstd,edit,tinfo,bsd,md}.a)
 # Programs can link Debian's own builds of protobuf and RocksDB, which are better optimized.
-for_programs=(-pie -l:lib{protobuf,rocksdb,bz2,lz4,zstd}.a)
+for_programs=(-pie -l:lib{protobuf,rocksdb}.a)
 for_libraries=(-shared "-Wl,-Bsymbolic,-z,defs,-z,nodelete"
   "-Wl,--version-script=bindings/c/libstorpool.map")
 while read -r directory; do
