@@ -110,6 +110,7 @@ class InGuest(GuestTest):
         for worker in (self.one, self.two):
             volume = self.controller.create(f"converted-{worker.client}")
             path = worker.use(self.give(worker, volume, "ext4"))
+            worker.guest.do("dmesg -c")  # other cases cause I/O errors
             worker.guest.spawn("writer", f"sh -c 'while [ ! -e /tmp/enough ]; do "
                                          f"date >>{path}/file; sync || touch /tmp/failed; done'")
             for restarts in (1, 2):
@@ -119,7 +120,7 @@ class InGuest(GuestTest):
                     f"do usleep 100000; done; {FILLING} {restarts} >{path}/more; sync")
             worker.guest.do("touch /tmp/enough; sleep 2; [ ! -e /tmp/failed ]\n"
                             f"echo 3 >/proc/sys/vm/drop_caches; {FILLING} 2 | cmp - {path}/more")
-            self.assertNotIn("I/O error", worker.guest.do("dmesg | tail -n 20"))
+            self.assertNotIn("I/O error", worker.guest.do("dmesg"))
             self.take_back(worker, volume)
 
     def judge(self, port: int, kind: str, dies: bool) -> None:

@@ -39,11 +39,14 @@ class Worker:
             f"{layer}:/layer.tar", f"{cluster.programs['storpool_client']}:/bin/storpool_client",
             f"{cluster.cluster_file}:/etc/cluster", "/usr/sbin/e2fsck:/sbin/e2fsck", *files],
             ports=[CSI_PORT, MIGRATION_PORT], shares_loopback=True)
+        self.own_cluster_file = os.path.join(cluster.folder, f"worker{client}")
         self.node = Caller(f"127.0.0.1:{self.guest.ports[CSI_PORT]}")
 
     def start(self) -> None:
         self.guest.start()
         self.guest.do(POD)
+        if os.path.exists(self.own_cluster_file):  # the guest keeps no file through a power cut
+            self.install_cluster_file()
         self.start_client()
         self.guest.spawn("socat", f"socat TCP-LISTEN:{CSI_PORT},fork,reuseaddr,nodelay "
                                   f"UNIX-CONNECT:{KUBELET}/csi.sock")
@@ -57,12 +60,15 @@ class Worker:
 
     def restrict(self) -> None:
         """Converts the host, or gives it a new token. Its client restarts by itself."""
-        path = os.path.join(self.cluster.folder, f"worker{self.client}")
+        path = self.own_cluster_file
         if not os.path.exists(path):
             shutil.copy(self.cluster.cluster_file, path)
         token = self.cluster.ctl_json("host", f"worker{self.client}", "rekey")["token"]
         self.cluster.ctl("cluster", "join", token, "file", path)
-        with open(path, encoding="ascii") as file:
+        self.install_cluster_file()
+
+    def install_cluster_file(self) -> None:
+        with open(self.own_cluster_file, encoding="ascii") as file:
             self.guest.do(f"umask 077; echo '{file.read()}' >/etc/new; mv /etc/new /etc/cluster")
 
     def start_node_service(self, file_system: str) -> None:
