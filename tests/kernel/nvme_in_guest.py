@@ -18,6 +18,7 @@ FILES = ["cli/storpoolctl:/bin/storpoolctl", "cli/disk/storpool_disk:/bin/storpo
          "lib/env/conformance/device_test:/bin/device_test",
          "lib/env/nvme/drive_test:/bin/drive_test", f"{shutil.which('nbdcopy')}:/bin/nbdcopy",
          "/usr/bin/setpriv:/bin/setpriv.real"]
+DEVICE_TEST = "JOINED_TEST_FILES=device_test.cc device_test"  # bazel/joined.bzl
 MODULES = "nvme vfio-pci vfio_iommu_type1"
 CLUSTER = "cluster /tmp/metadata/cluster"
 # What no disk takes is sent again and again, and an emulated network carries little.
@@ -93,9 +94,9 @@ class WithIommu(OnKernel):
     def test_the_device_suite(self) -> None:
         for address in (SMALL, LARGE):
             name = self.give_back(address)
-            self.passes(f"OVERWRITE_DISK=/dev/ng{name[4:]}@1M+4M device_test", 7)
+            self.passes(f"OVERWRITE_DISK=/dev/ng{name[4:]}@1M+4M {DEVICE_TEST}", 7)
             self.guest.do(f"storpool_disk bind {address}")
-            self.passes(f"OVERWRITE_DISK=nvme:{address}@1M+4M device_test", 7)
+            self.passes(f"OVERWRITE_DISK=nvme:{address}@1M+4M {DEVICE_TEST}", 7)
 
     def test_a_bad_sector_and_ranges(self) -> None:
         name = self.give_back(BAD)
