@@ -99,7 +99,7 @@ def one_machine(machine: Machine) -> None:
     expect(set(owners.split()), {"storpool"}, "the user of the daemons")
 
     step("nodes have no rights, and ask the helper about their drives")
-    machine.run("(storpoolctl disk 101 locate 2>&1 || true) | grep 'no lamp at the bay'; "
+    machine.run("(storpoolctl disk 101 locate 2>&1 || true) | grep 'no LED for the bay'; "
                 "test $(systemctl show --property=NAccepted --value storpool_drives.socket) -ge 4")
 
 
