@@ -136,9 +136,9 @@ void DiskTrouble::Rot() {
   const DiskId drive = rotten_disk_->journal ? JournalOf(rotten_disk_->id) : rotten_disk_->id;
   const std::deque<BatchWritten>& written = cluster_.site().disks[drive].written;
   std::vector<const BatchWritten*> known;
-  // A mirror that serves may not have got a write yet, and the only copy may be committed later.
+  // A mirror that serves may not have got a write yet, and voids a pending one if it leaves (5.5f).
   const auto has_copy = [this](const std::pair<ChainId, Version>& entry) {
-    return cluster_.site().ledger.IsDurableElsewhere(rotten_disk_->id, entry.first, entry.second);
+    return cluster_.site().ledger.IsCommittedElsewhere(rotten_disk_->id, entry.first, entry.second);
   };
   for (const BatchWritten& batch : written) {
     if (batch.payload_blocks > 0 && IsWitnessed(written, batch) &&

@@ -47,13 +47,14 @@ Ledger::Member& Ledger::MemberOf(DiskId disk, ChainId chain) {
   return *member;
 }
 
-bool Ledger::IsDurableElsewhere(DiskId disk, ChainId chain, Version version) const {
-  return std::ranges::any_of(members_, [&](const auto& member) {
-    const auto [other, of] = member.first;
-    const auto held = member.second.held.find(version);
-    return other != disk && of == chain && held != member.second.held.end() &&
-           IsDurable(other, held->second);
-  });
+bool Ledger::IsCommittedElsewhere(DiskId disk, ChainId chain, Version version) const {
+  for (const auto& [key, member] : members_) {
+    if (key.first == disk || key.second != chain) continue;
+    const auto later = std::find_if(member.held.find(version), member.held.end(),
+                                    [&](const auto& e) { return e.second.committed >= version; });
+    if (later != member.held.end() && IsDurable(key.first, later->second)) return true;
+  }
+  return false;
 }
 
 bool Ledger::NeverServesAlone(DiskId disk) const {
@@ -133,8 +134,8 @@ void Ledger::Recovered(DiskId disk, bool damaged, const std::map<ChainId, ChainR
                               " again, which was voided or gone when it last recovered"));
       }
       // What recovery hands out has no checksums: whoever appended it knows what it is.
-      member.held.try_emplace(version,
-                              Held{0, 0, entry->place.lineage, entry->place.layer, entry->kind});
+      member.held.try_emplace(
+          version, Held{0, 0, entry->place.lineage, entry->place.layer, entry->kind, committed});
       member.gone.erase(version);
     }
     for (auto& [version, position] : member.gone) {
@@ -150,8 +151,8 @@ void Ledger::Recovered(DiskId disk, bool damaged, const std::map<ChainId, ChainR
 void Ledger::Appended(DiskId disk, ChainId chain, const Entry& entry, uint64_t position) {
   if (entry.arrival != Arrival::kPending) return;
   Member& member = MemberOf(disk, chain);
-  member.held[entry.version] = {IdentityOf(entry), position, entry.place.lineage, entry.place.layer,
-                                entry.kind};
+  member.held[entry.version] = {IdentityOf(entry), position,   entry.place.lineage,
+                                entry.place.layer, entry.kind, member.store_committed};
   member.gone.erase(entry.version);
   if (entry.number != 0) {
     Version& version = chains_[chain].requests[{entry.session, entry.number}];

@@ -77,7 +77,8 @@ class Ledger {
   void LookAt(DiskId disk, const chain::ReplicaState& replica);
   void LookDone();
 
-  bool IsDurableElsewhere(DiskId disk, ChainId chain, Version version) const;
+  // Whether another disk has the version below a W that survives a power cut.
+  bool IsCommittedElsewhere(DiskId disk, ChainId chain, Version version) const;
   // In the last opened config of any chain, or in one that may still open.
   bool NeverServesAlone(DiskId disk) const;
   const absl::Status& verdict() const { return verdict_; }
@@ -93,6 +94,7 @@ class Ledger {
     LineageId lineage;
     LayerId layer;
     EntryKind kind = EntryKind::kData;
+    Version committed = {};  // the store's W, which is written along with the entry (5.3d)
   };
   // One chain on one disk.
   struct Member {

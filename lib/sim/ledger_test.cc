@@ -79,5 +79,18 @@ TEST_F(LedgerTest, AWriteThatAllHaveMayBeAcknowledged) {
   EXPECT_TRUE(ledger_.verdict().ok()) << ledger_.verdict();
 }
 
+TEST_F(LedgerTest, ACopyIsCommittedOnceALaterRecordIsDurable) {
+  Store(kOther);
+  ledger_.Committed(kOther, kChain, kWritten);
+  Entry later;
+  later.version = Version::FromRaw(kWritten.raw() + 1);
+  ledger_.Appended(kOther, kChain, later, 2);
+  EXPECT_FALSE(ledger_.IsCommittedElsewhere(kHead, kChain, kWritten));
+  ledger_.Durable(kOther, 2);
+  EXPECT_TRUE(ledger_.IsCommittedElsewhere(kHead, kChain, kWritten));
+  EXPECT_FALSE(ledger_.IsCommittedElsewhere(kHead, kChain, later.version));
+  EXPECT_FALSE(ledger_.IsCommittedElsewhere(kOther, kChain, kWritten));
+}
+
 }  // namespace
 }  // namespace storpool::sim
