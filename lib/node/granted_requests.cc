@@ -45,7 +45,9 @@ absl::Status GrantedRequests::Check(const wire::WriteRequest& write,
     return NotGranted("write", write.session, write.chain);
   }
   // The head refuses another epoch by itself; the client may then know another size of the table.
-  if (config == nullptr || config->epoch != write.epoch || config->inherited) {
+  // Until a split's children open it names no epoch, and a new member has adopted none.
+  if (config == nullptr || config->epoch != write.epoch || config->epoch == Epoch() ||
+      config->inherited) {
     return absl::OkStatus();
   }
   const uint32_t chains = std::max(config->split.chains, found->second.first_chains);
