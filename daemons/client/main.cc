@@ -131,7 +131,8 @@ std::optional<int> Serve(storpool::embed::Ending& ending,
   log.Log(storpool::env::LogLevel::kInfo, kProgram,
           absl::StrCat("client ", options.id.value(), " exports at ", (*client)->nbd_address()));
   bool restarts = false;
-  const int code = ending.Wait([&] { return restarts = HasNewToken(options.cluster); });
+  const int code = ending.Wait([&] { return restarts = HasNewToken(options.cluster); },
+                               [&] { return (*client)->HasStarted(); });
   if (!restarts) return code;
   log.Log(storpool::env::LogLevel::kInfo, kProgram,
           "restarting, because this host has a new token");

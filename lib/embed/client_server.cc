@@ -360,6 +360,14 @@ std::string ClientServer::NameOf(const std::string& name) {
   return own;
 }
 
+bool ClientServer::HasStarted() {
+  bool all = true;
+  for (const auto& reactor : impl_->reactors().all()) {
+    reactor->thread.Run([&] { all = all && reactor->exports->has_started(); });
+  }
+  return all;
+}
+
 absl::Status ClientServer::AwaitRegistered(Duration timeout) {
   return impl_->first().AwaitExports([timeout](Exports& exports, Waiters::Done done) {
     exports.AwaitRegistered(timeout, std::move(done));

@@ -175,6 +175,9 @@ class ClientServer {
   // Readable when Drive has work. Any thread.
   int descriptor() const;
 
+  // Whether the volumes that were attached at its start can be opened. Not from a reactor's thread.
+  bool HasStarted();
+
   // Both wait for at most `timeout` (negative: for ever); not from the reactor's own thread.
   // Until metadata has taken this client in. kPermissionDenied if it never will; kDeadlineExceeded
   // with what it has said last.

@@ -201,6 +201,7 @@ void Exports::OnAttached(client::Volume& volume, block::BlockDevice& limited) {
                     volume.first_generation());
   }
   OfferToGuests(volumes_.at(volume.session().volume));
+  unopened_.erase(volume.global_id());
   waiters_.Check();
 }
 
@@ -242,6 +243,11 @@ void Exports::OnReconnect(client::Volume& volume) {
 }
 
 void Exports::OnAttachments(const std::set<std::string>& global_ids) {
+  if (!knows_attachments_) {
+    unopened_ = global_ids;
+    for (const auto& [id, exported] : volumes_) unopened_.erase(exported.volume->global_id());
+  }
+  std::erase_if(unopened_, [&](const std::string& id) { return !global_ids.contains(id); });
   if (!std::exchange(knows_attachments_, true) && devices_.has_value()) {
     // Every reactor has found all devices of the previous process.
     for (const kernel::Devices::Present& left : devices_->List()) {

@@ -50,6 +50,8 @@ class Exports final : public client::ClientEvents, public nbd::ExportDirectory {
   std::string GlobalIdOf(std::string_view name) const;  // empty: there is none
   std::string NameOf(std::string_view name) const;      // likewise
   absl::Status NotAttached(std::string_view name) const;
+  // Whether it knows which volumes were attached at its start, and has opened those that still are.
+  bool has_started() const { return knows_attachments_ && unopened_.empty(); }
   // None: volumes are no block devices here.
   const std::optional<kernel::Devices>& devices() const { return devices_; }
 
@@ -106,6 +108,7 @@ class Exports final : public client::ClientEvents, public nbd::ExportDirectory {
   std::optional<kernel::Devices> devices_;
   std::unique_ptr<vhost::Server> vhost_;
   bool knows_attachments_ = false;
+  std::set<std::string> unopened_;  // global ids, of the first attachments that it heard of
   bool registered_ = false;
   std::string refusal_;  // the last one
   bool refused_finally_ = false;

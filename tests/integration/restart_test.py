@@ -1,7 +1,9 @@
 """Processes that come back: client, metadata, everything at once. What was acknowledged stays."""
 import os
 import shutil
+import socket
 import unittest
+from unittest import mock
 
 import nbd
 
@@ -36,6 +38,27 @@ class RestartTest(unittest.TestCase):
             print(f"{writer.writes} writes, {writer.reconnects} reconnects")
             self.assertGreaterEqual(writer.reconnects, CLIENT_KILLS)
             self.assertEqual(writer.verify(), [])
+
+    def test_client_tells_systemd_once_its_volumes_are_open(self):
+        with RunningCluster(size_mib=64) as cluster, \
+                socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+            systemd.bind("")
+            name = "@" + systemd.getsockname()[1:].decode()
+            for reactors in (1, 3):
+                cluster.client.kill()
+                cluster.metadata.kill()
+                cluster.client.set_flags(reactors=reactors)
+                with mock.patch.dict(os.environ, NOTIFY_SOCKET=name):
+                    cluster.client.start()
+                systemd.settimeout(2)
+                self.assertRaises(TimeoutError, systemd.recv, 64)
+                cluster.metadata.start()
+                systemd.settimeout(25)  # after 30 s it gives up waiting
+                self.assertEqual(systemd.recv(64), b"READY=1")
+                guest = nbd.NBD()
+                guest.connect_uri(f"nbd://{cluster.nbd_address}/{VOLUME}")
+                self.assertEqual(guest.pread(4096, 0), bytes(4096))
+                guest.shutdown()
 
     @only_if_long
     def test_client_returns_to_a_volume_of_many_snapshots(self):

@@ -128,6 +128,15 @@ int Ending::Wait(const std::function<bool()>& is_over) {
   return exit_code();
 }
 
+int Ending::Wait(const std::function<bool()>& is_over, const std::function<bool()>& is_ready) {
+  const sigset_t signals = EndingSignals();
+  const timespec tenth = {0, 100'000'000};
+  for (int tenths = 0; tenths < 300 && !is_ready(); ++tenths) {
+    if (sigtimedwait(&signals, nullptr, &tenth) >= 0 || is_over()) return exit_code();
+  }
+  return Wait(is_over);
+}
+
 absl::Status RestartProgram(char** argv) {
   execvp(argv[0], argv);
   return absl::ErrnoToStatus(errno, absl::StrCat("cannot restart ", argv[0]));
