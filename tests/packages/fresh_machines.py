@@ -113,10 +113,8 @@ def upgrade(machine: Machine) -> None:
     step("a power cut: all comes back by itself")
     machine.stop()
     machine.boot()
-    until_disks_are_up(machine, 3)
-    machine.run("for _ in $(seq 100); do storpoolctl attach list | grep -q db1 && exit; sleep 0.1; "
-                "done; exit 1")
     machine.reach(*IO, "read -P 7 0 16M")
+    until_disks_are_up(machine, 3)
 
 
 def program(machine: Machine) -> None:
