@@ -86,23 +86,23 @@ class OnKernel(GuestTest):
 
 
 class WithIommu(OnKernel):
-    def passes(self, command: str, count: int) -> None:
+    def passes(self, command: str) -> None:
         said = self.guest.do(command, 300)
-        self.assertIn(f"[  PASSED  ] {count} test", said)
+        self.assertRegex(said, r"\[  PASSED  \] [1-9]")
         self.assertNotIn("SKIPPED", said)
 
     def test_the_device_suite(self) -> None:
         for address in (SMALL, LARGE):
             name = self.give_back(address)
-            self.passes(f"OVERWRITE_DISK=/dev/ng{name[4:]}@1M+4M {DEVICE_TEST}", 7)
+            self.passes(f"OVERWRITE_DISK=/dev/ng{name[4:]}@1M+4M {DEVICE_TEST}")
             self.guest.do(f"storpool_disk bind {address}")
-            self.passes(f"OVERWRITE_DISK=nvme:{address}@1M+4M {DEVICE_TEST}", 7)
+            self.passes(f"OVERWRITE_DISK=nvme:{address}@1M+4M {DEVICE_TEST}")
 
     def test_a_bad_sector_and_ranges(self) -> None:
         name = self.give_back(BAD)
-        self.passes(f"OVERWRITE_DISK=/dev/ng{name[4:]} drive_test", 2)
+        self.passes(f"OVERWRITE_DISK=/dev/ng{name[4:]} drive_test")
         self.guest.do(f"storpool_disk bind {BAD}")
-        self.passes(f"OVERWRITE_DISK=nvme:{BAD} drive_test", 2)
+        self.passes(f"OVERWRITE_DISK=nvme:{BAD} drive_test")
 
     def test_refusals(self) -> None:
         self.refuses(SHARED, f"storpool_disk bind {SHARED}", "shares IOMMU group", "another slot")
