@@ -86,23 +86,23 @@ class OnKernel(GuestTest):
 
 
 class WithIommu(OnKernel):
-    def passes(self, command: str) -> None:
+    def passes(self, command: str, count: int) -> None:
         said = self.guest.do(command, 300)
-        self.assertRegex(said, r"\[  PASSED  \] [1-9]")
+        self.assertIn(f"[  PASSED  ] {count} test", said)
         self.assertNotIn("SKIPPED", said)
 
     def test_the_device_suite(self) -> None:
         for address in (SMALL, LARGE):
             name = self.give_back(address)
-            self.passes(f"OVERWRITE_DISK=/dev/ng{name[4:]}@1M+4M {DEVICE_TEST}")
+            self.passes(f"OVERWRITE_DISK=/dev/ng{name[4:]}@1M+4M {DEVICE_TEST}", 8)
             self.guest.do(f"storpool_disk bind {address}")
-            self.passes(f"OVERWRITE_DISK=nvme:{address}@1M+4M {DEVICE_TEST}")
+            self.passes(f"OVERWRITE_DISK=nvme:{address}@1M+4M {DEVICE_TEST}", 8)
 
     def test_a_bad_sector_and_ranges(self) -> None:
         name = self.give_back(BAD)
-        self.passes(f"OVERWRITE_DISK=/dev/ng{name[4:]} drive_test")
+        self.passes(f"OVERWRITE_DISK=/dev/ng{name[4:]} drive_test", 2)
         self.guest.do(f"storpool_disk bind {BAD}")
-        self.passes(f"OVERWRITE_DISK=nvme:{BAD} drive_test")
+        self.passes(f"OVERWRITE_DISK=nvme:{BAD} drive_test", 2)
 
     def test_refusals(self) -> None:
         self.refuses(SHARED, f"storpool_disk bind {SHARED}", "shares IOMMU group", "another slot")
