@@ -1,3 +1,3 @@
 """The release, in this one place: programs, packages and pkg-config take it from here."""
 
-VERSION = "0.2.0"
+VERSION = "0.3.0"

@@ -27,7 +27,7 @@ from tests.lint import released  # noqa: E402  below the root
 from tests.lint.source_tree import SourceTree  # noqa: E402
 
 WHEELS = Path(os.environ.get("STORPOOL_WHEELS", "/var/tmp/storpool-wheels"))
-LATEST_RELEASE = "8d6c3c7"
+LATEST_RELEASE = "d4d8588"
 PLANTED = "tests/canary/"  # Defects that tests/canary/run.sh names as FILE.
 KEPT = re.compile(r"tests/released/[0-9a-f]{7,}/")  # Programs of a release stay as they were.
 # Other people's headers lie below /usr/include, so these options are all that a source needs.

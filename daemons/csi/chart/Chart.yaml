@@ -2,6 +2,6 @@ apiVersion: v2
 name: storpool
 description: libstorpool, distributed block storage, and its CSI driver
 type: application
-version: 0.2.0
-appVersion: 0.2.0
+version: 0.3.0
+appVersion: 0.3.0
 kubeVersion: ">=1.34.0-0"

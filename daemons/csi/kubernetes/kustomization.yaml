@@ -11,7 +11,7 @@ resources:
 # Give each image the newName under which your nodes find it. The csi-* images are the sidecars of
 # Kubernetes SIG Storage.
 images:
-  - {name: storpool-csi, newName: localhost/storpool-csi, newTag: 0.2.0}
+  - {name: storpool-csi, newName: localhost/storpool-csi, newTag: 0.3.0}
   - {name: csi-node-driver-registrar, newTag: v2.15.0}
   - {name: csi-provisioner, newTag: v6.3.0}
   - {name: csi-attacher, newTag: v4.12.0}

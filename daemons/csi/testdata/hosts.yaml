@@ -24,7 +24,7 @@ spec:
       priorityClassName: system-node-critical
       containers:
         - name: client
-          image: "localhost/storpool-csi:0.2.0"
+          image: "localhost/storpool-csi:0.3.0"
           imagePullPolicy: IfNotPresent
           command: [storpool_pod, --config=/dev/null]
           env:
@@ -145,7 +145,7 @@ spec:
       priorityClassName: system-node-critical
       containers:
         - name: storage
-          image: "localhost/storpool-csi:0.2.0"
+          image: "localhost/storpool-csi:0.3.0"
           imagePullPolicy: IfNotPresent
           command: [storpool_pod, --config=/dev/null]
           env:
