@@ -1,9 +1,9 @@
-"""Headers that gcc reads once for many files: half the time of a build goes into them.
+"""Headers that the compiler reads once for many files: half the time of a build goes into them.
 
 .bazelrc has every file of ours include "precompiled.h" first, a test "precompiled_test.h". There
 are several of these; the compiler finds the one of the highest rank among those that a target
 depends on. Each library of third_party brings the lowest; a target that uses none names
-//third_party:precompiled itself. What a file uses it includes itself all the same: clang and
+//third_party:precompiled itself. What a file uses it includes itself all the same:
 optimized builds get an empty header, and so do builds of this workspace with other flags.
 
 gcc does not report the files in a precompiled header as dependencies, so Bazel would keep objects
@@ -19,10 +19,11 @@ def _precompiled_header(ctx):
     header = ctx.actions.declare_file("%s/%s" % (ctx.attr.name, ctx.attr.header))
     digest = ctx.actions.declare_file(header.basename + ".sum", sibling = header)
     outputs = [header, digest]
+    sources = ctx.files.hdrs if toolchain.compiler == "clang.sh" else []  # clang reads them again.
 
-    # gcc takes a precompiled header only with the flags that it was made with. Those of the other
-    # modes differ between programs and shared libraries.
-    if (ctx.var.get("precompiled") == "1" and toolchain.compiler == "compiler" and
+    # A precompiled header is taken only with the flags that it was made with. Those of the other
+    # modes differ between programs and shared libraries. "compiler" is Bazel's name for gcc.
+    if (ctx.var.get("precompiled") == "1" and toolchain.compiler in ["compiler", "clang.sh"] and
         ctx.var["COMPILATION_MODE"] == "fastbuild"):
         ctx.actions.symlink(output = header, target_file = ctx.files.hdrs[0])
         for suffix, flags in _variants(ctx, toolchain).items():
@@ -41,7 +42,7 @@ def _precompiled_header(ctx):
     # gcc looks in the folders of -iquote first, then in those of -I, then in those of -isystem.
     folder = depset([header.dirname])
     context = cc_common.create_compilation_context(
-        headers = depset(outputs),
+        headers = depset(outputs + sources),
         system_includes = folder if ctx.attr.rank == 0 else depset(),
         includes = folder if ctx.attr.rank == 1 else depset(),
         quote_includes = folder if ctx.attr.rank == 2 else depset(),
@@ -50,6 +51,10 @@ def _precompiled_header(ctx):
 
 def _variants(ctx, toolchain):
     """-O0 needs a header of its own, and after gcc 12 so does -O1. gcc tries all in a directory."""
+    if toolchain.compiler == "clang.sh":
+        # Without a timestamp the result is the same in each clone, and can be cached.
+        flags = ["-fpch-instantiate-templates", "-Xclang", "-fno-pch-timestamp"]
+        return {".gch/O0": flags + ["-O0"], ".gch/optimized": flags + ["-O1"]}
     variants = {".gch/default": []}
     if ctx.var.get("unoptimized") == "1":
         variants[".gch/O0"] = ["-O0"]
@@ -87,11 +92,8 @@ def _compile(ctx, toolchain, header, suffix, flags):
             action_name = ACTION_NAMES.cpp_compile,
             variables = variables,
         ),
-        env = cc_common.get_environment_variables(
-            feature_configuration = features,
-            action_name = ACTION_NAMES.cpp_compile,
-            variables = variables,
-        ),
+        # clang records absolute paths, which must be valid in every later sandbox.
+        env = dict(ctx.configuration.default_shell_env, PWD = "/proc/self/cwd"),
         inputs = depset([header] + ctx.files.hdrs, transitive = [toolchain.all_files]),
         outputs = [result],
     )
