@@ -28,7 +28,7 @@ class BazelResultsTest(unittest.TestCase):
         self.events.append({"id": {"targetConfigured": {"label": label}},
                             "configured": {"targetKind": kind}})
 
-    def ran(self, label, status, xml=None, log=None, run=1):
+    def ran(self, label, status, xml=None, log=None, run=1, millis=0):
         outputs = []
         for name, text in (("test.xml", xml), ("test.log", log)):
             if text is not None:
@@ -37,7 +37,8 @@ class BazelResultsTest(unittest.TestCase):
                     out.write(text)
                 outputs.append({"name": name, "uri": "file://" + path.replace(" ", "%20")})
         self.events.append({"id": {"testResult": {"label": label, "run": run}},
-                            "testResult": {"status": status, "testActionOutput": outputs}})
+                            "testResult": {"status": status, "testActionOutput": outputs,
+                                           "testAttemptDurationMillis": str(millis)}})
 
     def completed(self, label, success):
         self.events.append({"id": {"targetCompleted": {"label": label}},
@@ -59,6 +60,17 @@ class BazelResultsTest(unittest.TestCase):
                  '<skipped message="a.cc:1&#x0A;needs root"/></testcase></testsuite>')
         self.assertEqual(self.finish(),
                          (0, ["SKIPPED //a:t T.One: a.cc:1 needs root", "0 passed, 0 failed"]))
+
+    def test_a_part_that_the_log_names_as_skipped_is_listed(self):
+        self.ran("//a:t", "PASSED", GOOD_XML, log="[ SKIPPED ] One\nSKIPPED lintian: use --all\n")
+        self.assertEqual(self.finish(),
+                         (0, ["SKIPPED //a:t lintian: use --all", "2 passed, 0 failed"]))
+
+    def test_times_are_summed_for_each_test_and_the_longest_comes_last(self):
+        for label, run, millis in (("//a:t", 1, 3000), ("//a:t", 2, 4000), ("//a:u", 1, 5000)):
+            self.ran(label, "PASSED", GOOD_XML, "CPU seconds: 1.0 user, 0.5 system\n", run, millis)
+        self.assertEqual([line.split() for line in self.finish()[1][1:-1]], [
+            ["1.5", "5.0", "//a:u"], ["3.0", "7.0", "//a:t"], ["4.5", "12.0", "in", "all"]])
 
     def test_counts_cases_and_not_those_that_are_off(self):
         self.configured("//a:t")

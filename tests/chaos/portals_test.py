@@ -12,7 +12,13 @@ import unittest
 from tests.chaos import network
 from tests.chaos.hosted_cluster import HOSTS, HostedCluster, running
 from tests.chaos.time_limits import report_time
-from tests.integration.fixture import LONG, end_in_order, in_background, programs, wait_for_line
+from tests.integration.fixture import (
+    end_in_order,
+    in_background,
+    only_if_long,
+    programs,
+    wait_for_line,
+)
 from tests.integration.iscsi import SECRET, USER, export, make_portal_group, target_info, url_of
 from tests.integration.libiscsi import HOST, SECTOR, Session
 
@@ -117,9 +123,11 @@ class PortalsTest(unittest.TestCase):
 
 class Ipv6PortalsTest(PortalsTest):
     STEM = network.NETWORK6
-    if not LONG:  # The remaining test also moves the address.
-        test_a_daemon_is_killed_and_the_next_one_stopped = None
-        test_the_address_of_another_machine_is_left_to_it = None
+    # The remaining test also moves the address.
+    test_a_daemon_is_killed_and_the_next_one_stopped = only_if_long(
+        PortalsTest.test_a_daemon_is_killed_and_the_next_one_stopped)
+    test_the_address_of_another_machine_is_left_to_it = only_if_long(
+        PortalsTest.test_the_address_of_another_machine_is_left_to_it)
 
     def test_discovery_and_an_initiator_network(self):
         cluster, target = self.cluster, target_info(self.cluster, "lun")["name"]

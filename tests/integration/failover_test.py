@@ -4,8 +4,8 @@ import signal
 import unittest
 
 from tests.chaos.time_limits import report_time
-from tests.integration.fixture import (LONG, MIB, VOLUME, RunningCluster, in_background,
-                                       wait_for_writes)
+from tests.integration.fixture import (MIB, VOLUME, RunningCluster, in_background,
+                                       only_if_long, wait_for_writes)
 from tests.integration.stamps import StampWriter
 from tools import nbd_copy
 
@@ -37,13 +37,13 @@ class Killer:
 
 
 class FailoverTest(unittest.TestCase):
-    if LONG:  # The next test does the same with two disks on each node.
-        def test_writes_go_on_through_restarts_of_every_node(self):
-            with RunningCluster(size_mib=64) as cluster:
-                killer = Killer(cluster, blocks=2048, seed=1)
-                for number in (2, 1, 3):
-                    killer.kill_and_bring_back(number)
-                killer.end(self)
+    @only_if_long  # The next test does the same with two disks on each node.
+    def test_writes_go_on_through_restarts_of_every_node(self):
+        with RunningCluster(size_mib=64) as cluster:
+            killer = Killer(cluster, blocks=2048, seed=1)
+            for number in (2, 1, 3):
+                killer.kill_and_bring_back(number)
+            killer.end(self)
 
     def test_nodes_with_several_disks(self):
         with RunningCluster(size_mib=256, disk_size="512M", disks_per_node=2) as cluster:

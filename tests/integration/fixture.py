@@ -7,6 +7,7 @@ import sys
 import tempfile
 import threading
 import time
+import unittest
 
 from tools.cluster import Cluster
 
@@ -19,11 +20,14 @@ PROGRAMS = {
 VOLUME = "test"
 MIB = 1 << 20
 LONG = bool(os.environ.get("STORPOOL_TEST_LONG"))  # ./test.sh --all: repeat more rounds
+NEEDS_LONG = "takes long; run ./test.sh --all"
+# Leaves a case to ./test.sh --all. Another case of the same feature must run by default.
+only_if_long = unittest.skipUnless(LONG, NEEDS_LONG)
 
 
-def only_if_long(test):
-    """Leaves a test to ./test.sh --all. Another test of the same feature must run by default."""
-    return test if LONG else None
+def report_left_out(what):
+    """Lists a part of a test as skipped (tools/bazel_results.py), for a test that needs LONG."""
+    print(f"\nSKIPPED {what}: {NEEDS_LONG}", flush=True)
 
 
 def programs():

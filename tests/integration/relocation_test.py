@@ -5,7 +5,6 @@ import unittest
 
 from tests.chaos.time_limits import report_time
 from tests.integration.fixture import (
-    LONG,
     VOLUME,
     RunningCluster,
     in_background,
@@ -72,20 +71,20 @@ class RelocationTest(unittest.TestCase):
                 self.assertEqual(cluster.nodes[number].stop(), 0)
             self.assertEqual(load.writer.verify(), [])
 
-    if LONG:  # The next test also moves chains to other groups.
-        def test_another_group_under_load(self):
-            with RunningCluster(size_mib=64, replication=2, nodes=4) as cluster:
-                load = Load(cluster, blocks=4096, seed=22)
-                group(cluster, "right", 301, 401)
-                cluster.ctl("template", "t", "update", "placeAll", "right", "placeHead", "right",
-                            "placeTail", "right", "propagate", "yes")
-                wait_moved(cluster, lambda: all(
-                    disk["chains"] == (64 if number in (301, 401) else 0)
-                    for number, disk in disks(cluster).items()))
-                load.end(self)
-                for number in (1, 2):  # nothing is left there that anybody needs
-                    self.assertEqual(cluster.nodes[number].stop(), 0)
-                self.assertEqual(load.writer.verify(), [])
+    @only_if_long  # The next test also moves chains to other groups.
+    def test_another_group_under_load(self):
+        with RunningCluster(size_mib=64, replication=2, nodes=4) as cluster:
+            load = Load(cluster, blocks=4096, seed=22)
+            group(cluster, "right", 301, 401)
+            cluster.ctl("template", "t", "update", "placeAll", "right", "placeHead", "right",
+                        "placeTail", "right", "propagate", "yes")
+            wait_moved(cluster, lambda: all(
+                disk["chains"] == (64 if number in (301, 401) else 0)
+                for number, disk in disks(cluster).items()))
+            load.end(self)
+            for number in (1, 2):  # nothing is left there that anybody needs
+                self.assertEqual(cluster.nodes[number].stop(), 0)
+            self.assertEqual(load.writer.verify(), [])
 
     def test_reads_come_from_the_disks_of_place_tail(self):
         with RunningCluster(size_mib=64, replication=2, nodes=4) as cluster:

@@ -5,7 +5,7 @@ import unittest
 
 import nbd
 
-from tests.integration.fixture import LONG, VOLUME, RunningCluster, programs, restart
+from tests.integration.fixture import VOLUME, RunningCluster, only_if_long, programs, restart
 from tests.monitoring.newcomer import Newcomer, findings_of
 from tools.cluster import Cluster
 
@@ -109,18 +109,19 @@ class CapacityTest(unittest.TestCase):
             self.assertEqual([one for one in extents if not one[2] & nbd.STATE_HOLE],
                              [(offset, PIECE, 0) for offset in written])
 
-    if LONG:  # More layouts for the check of the next test.
-        def test_unequal_disks(self):
-            with Layout(("512M", ""), ("512M", ""), ("4G", "")) as cluster:
-                self.assert_available_fits(cluster)
+    @only_if_long  # More layouts for the check of the next test.
+    def test_unequal_disks(self):
+        with Layout(("512M", ""), ("512M", ""), ("4G", "")) as cluster:
+            self.assert_available_fits(cluster)
 
-        def test_a_hybrid_with_a_small_tail(self):
-            with Layout(("4G", ""), ("4G", ""), ("512M", "")) as cluster:
-                cluster.ctl("placementGroup ssd create addDisk 301")
-                cluster.ctl("placementGroup hdd create addDisk 101 addDisk 201")
-                cluster.ctl("template t update replication 2 placeHead hdd placeAll hdd"
-                            " placeTail ssd propagate")
-                self.assert_available_fits(cluster)
+    @only_if_long
+    def test_a_hybrid_with_a_small_tail(self):
+        with Layout(("4G", ""), ("4G", ""), ("512M", "")) as cluster:
+            cluster.ctl("placementGroup ssd create addDisk 301")
+            cluster.ctl("placementGroup hdd create addDisk 101 addDisk 201")
+            cluster.ctl("template t update replication 2 placeHead hdd placeAll hdd"
+                        " placeTail ssd propagate")
+            self.assert_available_fits(cluster)
 
     def test_three_unequal_racks(self):
         with Layout(("384M", "a"), ("384M", "a"), ("2G", "b"), ("4G", "c")) as cluster:

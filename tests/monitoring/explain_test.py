@@ -13,7 +13,7 @@ import tempfile
 import time
 
 from tests.chaos import hosted_cluster, network
-from tests.integration.fixture import LONG, VOLUME, programs
+from tests.integration.fixture import LONG, VOLUME, programs, report_left_out
 from tests.monitoring.newcomer import Newcomer, findings_of
 from tests.monitoring.prometheus import RULES, Prometheus, make_token, name_of
 from tests.monitoring.states import CHUNKS, STATES, Scene
@@ -129,7 +129,9 @@ def play_all():
     assert {state.kind for state in STATES} <= told
     names = [state.make.__name__ for state in STATES]
     assert SAMPLES.issubset(names)
-    names = [name for name in names if LONG or name in SAMPLES]
+    if not LONG:
+        report_left_out(f"{len(names) - len(SAMPLES)} of {len(names)} states")
+        names = [name for name in names if name in SAMPLES]
     parts = [subprocess.Popen([sys.executable, sys.argv[0], *names[i::SIDE_BY_SIDE]])
              for i in range(SIDE_BY_SIDE)]
     assert [part.wait() for part in parts] == [0] * SIDE_BY_SIDE

@@ -16,7 +16,14 @@ from selenium.webdriver.common.keys import Keys
 
 from tests.backup.fixture import BridgedCluster
 from tests.integration.aging import AgedCluster
-from tests.integration.fixture import LONG, MIB, RunningCluster, only_if_long, programs
+from tests.integration.fixture import (
+    LONG,
+    MIB,
+    RunningCluster,
+    only_if_long,
+    programs,
+    report_left_out,
+)
 from tests.integration.load import Load
 from tests.integration.shared_metadata import SharedMetadata
 from tests.monitoring.browser import MARKUP, BrowserTest, browser
@@ -210,6 +217,8 @@ class ActionsTest(BrowserTest):
         if LONG:
             self.check_changes_behind_dialogs()
             self.check_what_goes_with_a_volume()
+        else:
+            report_left_out("changes behind open dialogs, and what is deleted with a volume")
         self.check_other_origins()
         self.check_other_tokens()
 

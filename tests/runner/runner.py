@@ -58,6 +58,11 @@ def cases_of(suite):
         yield from cases_of(test) if isinstance(test, unittest.TestSuite) else [test]
 
 
+def skip_reason(case):
+    """The reason that a decorator of unittest gave for skipping the case, or None."""
+    return getattr(getattr(case, case._testMethodName), "__unittest_skip_why__", None)
+
+
 class Result(unittest.TextTestResult):
     passed = ()
 
@@ -82,8 +87,12 @@ class Runner(unittest.TextTestRunner):
         shard = int(os.environ.get("TEST_SHARD_INDEX", "0"))
         shards = int(os.environ.get("TEST_TOTAL_SHARDS", "1"))
         cases = [case for case in cases_of(test) if wanted in name_of(case)]
+        # Skipped cases neither count for a shard's share nor have their class set up.
+        left_out = [(case, reason) for case in cases if (reason := skip_reason(case))]
+        cases = [case for case in cases if not skip_reason(case)]
         self.verbosity = 2
         result = super().run(unittest.TestSuite(cases[shard::shards]))
+        result.skipped += left_out[shard::shards]
         failed = result.failures + result.errors
         write_report([(name_of(case), None, "") for case in result.passed] +
                      [(name_of(case), "failure", "") for case, _ in failed] +

@@ -39,6 +39,14 @@ class RunnerTest(unittest.TestCase):
         self.assertEqual([self.run_program(CASES, TEST_TOTAL_SHARDS="2", TEST_SHARD_INDEX=shard)
                           for shard in "01"], [(0, A | C), (1, B)])
 
+    def test_a_case_that_is_left_out_is_reported_without_setting_up_its_class(self):
+        program = ("class T(unittest.TestCase):\n"
+                   "    setUpClass = classmethod(lambda cls: sys.exit(3))\n"
+                   "    @unittest.skip('takes long')\n"
+                   "    def test_c(self): pass\n"
+                   "unittest.main()")
+        self.assertEqual(self.run_program(program), (0, C))
+
     def test_filter(self):
         self.assertEqual(self.run_program(CASES, TESTBRIDGE_TEST_ONLY="test_a"), (0, A))
 

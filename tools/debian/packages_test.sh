@@ -58,5 +58,7 @@ if [[ -n ${STORPOOL_TEST_LONG:-} ]]; then
   lintian --allow-root --fail-on error --tag-display-limit 0 "$folder"/a/*.deb || fail "lintian"
   "$make" --system-libraries --out="$folder/b" >/dev/null || fail "it ends with $?"
   diff -r "$folder/a" "$folder/b" || fail "the same sources make other packages"
+else
+  echo "SKIPPED lintian, and a second build with equal results: takes long; run ./test.sh --all"
 fi
 exit $failed
