@@ -6,29 +6,30 @@ cd "$(dirname "$(realpath "$0")")" || exit 2
 
 usage() {
   cat <<'END'
-Usage: ./test.sh [--changed [BASE] | --quick | --all] [--help]
+Usage: ./test.sh [--checks | --with-checks | --changed [BASE] | --all] [--help]
 
-Installs missing Debian packages and runs the tests. Without options it runs these phases:
+Installs missing Debian packages. Without options, or with --quick, it runs the tests:
   lint      the project's rules for the source tree
   unit      unit tests, short simulations, and a few bugs planted in the simulator
   cluster   tests with real daemons, several at a time
+
+With --checks it runs the checks instead, which need three more builds:
   tidy      clang-tidy, ruff and mypy on new files and on changes since the latest release
   embed     a program in another Bazel workspace that uses this one
-  san       address and undefined-behaviour sanitizers on the code that handles data
+  gcc       the programs and libraries compiled by gcc; the tests use clang
+  san       address and undefined-behaviour sanitizers on the code that handles data, and on
+            the C and C++ APIs
   tsan      the thread sanitizer on a node and a client with several reactors each
   canary    the sanitizers, compiler warnings and linters must each report a planted defect
 
-The sanitizers need two more builds. To end within an hour, the script skips them if the phases
-before took over 30 minutes, as a first build on two cores does. The next run then includes them.
-
+  --with-checks     the tests and the checks, as .ci/run does
   --changed [BASE]  lint, and the unit and cluster tests that depend on files changed since BASE
                     (default: main), committed or not. Tests beside the changed files run first;
                     the run ends after the first phase of tests that fails.
-  --quick           lint, unit and cluster only
-  --all             fully optimized; also the tests tagged slow, long simulations, all of the
-                    simulator's planted bugs, more rounds, backups to MinIO (skipped without
-                    micromamba), the benchmarks' build, sanitizers on all of lib/, the thread
-                    sanitizer on all code that has threads, and:
+  --all             the tests and the checks, fully optimized by gcc; also the tests tagged slow,
+                    long simulations, all of the simulator's planted bugs, more rounds, backups to
+                    MinIO (skipped without micromamba), the benchmarks' build, sanitizers on all of
+                    lib/, the thread sanitizer on all code that has threads, and:
     timed   limits on elapsed time, one test at a time; needs an otherwise idle machine
     fuzz    every fuzz test for a few seconds
     apart   every source file compiled by itself
@@ -39,17 +40,17 @@ Environment:
   STORPOOL_CACHE_GIB  the size of the build cache that your clones share (default: 20; 0: none)
   STORPOOL_SKIP_INSTALL=1  install no packages, on systems other than Debian 12 and 13
 
-Prints the end of each failed test's log, each skipped test with the reason, and finally
-"N passed, N failed". Exit code: 0 if all passed, 1 if anything failed or did not build, 2 if the
-tests could not be started.
+Prints each test's CPU and elapsed time, the end of each failed test's log, whatever was skipped
+with the way to run it, and finally "N passed, N failed". Exit code: 0 if all passed, 1 if anything
+failed or did not build, 2 if the tests could not be started.
 END
 }
 
-tier=default
+tier=tests
 base=main
 case $#:${1:-} in
-  0:) ;;
-  1:--quick | 1:--all | 1:--changed) tier=${1#--} ;;
+  0: | 1:--quick) ;;
+  1:--checks | 1:--with-checks | 1:--all | 1:--changed) tier=${1#--} ;;
   2:--changed) tier=changed base=$2 ;;
   *:--help | *:-h) usage; exit 0 ;;
   *) usage >&2; exit 2 ;;
@@ -60,23 +61,17 @@ if [[ $tier == changed ]] && ! git rev-parse --quiet --verify "$base^{commit}" >
 fi
 
 groups=(build volume test)
-[[ $tier == quick || $tier == changed ]] || groups+=(tidy)
+[[ $tier == tests || $tier == changed ]] || groups+=(tidy sanitize)
 tools/install.sh "${groups[@]}" || exit 2
 tools/wheels.sh || echo "test.sh: without these packages tests/compat and tidy fail" >&2
 tools/build_cache.py || exit 2
 
 # Warnings are errors only with the compilers of Debian 12, which CI uses.
-describe_compilers() {
-  local clang
-  mkdir -p .cache
-  {
-    clang=$(command -v clang-16 || command -v clang-19 || command -v clang) &&
-      echo "build:llvm --repo_env=CC=$clang"
-    [[ $(gcc -dumpversion) == 12 ]] ||
-      echo "build:strict --per_file_copt=.*,-tests/canary@-Wno-error"
-  } >.cache/compilers.bazelrc
-}
-describe_compilers
+mkdir -p .cache
+{
+  [[ $(gcc -dumpversion) == 12 ]] ||
+    echo "build:strict --per_file_copt=.*,-tests/canary@-Wno-error"
+} >.cache/compilers.bazelrc
 
 scratch=$(mktemp -d)
 stop() {
@@ -173,10 +168,11 @@ threaded_targets() {
   done
 }
 
-# Where bytes from the disk and the wire are read, and where they are kept; --all takes more.
+# Where bytes from the disk and the wire are read, where they are kept, and where callers pass
+# pointers; --all takes more.
 sanitized_always=(//lib/base/... //lib/block/... //lib/chain/... //lib/chunkstore/...
   //lib/client/... //lib/env/... //lib/frontends/... //lib/offline/... //lib/node/...
-  //lib/wire/... -//lib/env/address/... -//lib/env/etcd/...)
+  //lib/wire/... //bindings/... -//lib/env/address/... -//lib/env/etcd/...)
 # Not the tests of fakes, bookkeeping and facts about the host: each costs a second compilation.
 sanitized_always+=(-//lib/env/memory/... -//lib/base:{latencies,random}_test
   -//lib/block:{memory_block_device,misbehaving_devices}_test
@@ -213,22 +209,20 @@ for pid in $(leftovers); do
   kill -KILL "$pid" 2>/dev/null
 done
 
-gcc=(--config=fast)
+plain=(--config=fast)
 unit=(--test_tag_filters=-cluster,-slow --build_tag_filters=-cluster,-slow)
 cluster=(--config=cluster --test_env=RELEASED_PROGRAMS)
-sanitized=("${sanitized_always[@]}")
-unsanitized=-nosan,-fuzz,-slow,-slow_san
+san=(--config=san_fast --test_tag_filters=-nosan,-fuzz,-slow,-slow_san -- "${sanitized_always[@]}")
 tsan=(--config=tsan_fast //tests/threads/...)
 canaries=()
 embed=()
 tidy=(tools/tidy.py --unreleased)
 if [[ $tier == all ]]; then
   flags+=(--test_env=STORPOOL_TEST_LONG=1)
-  gcc=(--config=strict)
+  plain=(--config=strict)
   unit=(--test_tag_filters=-cluster --build_tag_filters=-cluster)
   cluster+=(--test_tag_filters=cluster)
-  sanitized=(//lib/... //tests/sim/...)
-  unsanitized=-nosan,-fuzz
+  san=(--config=san --test_tag_filters=-nosan,-fuzz //lib/... //bindings/... //tests/sim/...)
   mapfile -t threaded < <(threaded_targets)
   tsan=(--config=tsan //tests/threads/... "${threaded[@]}")
   canaries=(--all)
@@ -244,56 +238,71 @@ run_changed() {
   for name in nearest unit cluster; do
     mapfile -t targets < <(sed -n "s/^$name //p" "$scratch/affected")
     [[ $name != cluster ]] || options=("${cluster[@]}")
-    ((${#targets[@]} == 0)) || phase "$name" "${gcc[@]}" "${options[@]}" "${targets[@]}" || return
+    ((${#targets[@]} == 0)) || phase "$name" "${plain[@]}" "${options[@]}" "${targets[@]}" || return
   done
 }
 
-run_unit() { phase unit "${gcc[@]}" "${unit[@]}" -- //... -//tests/lint/...; }
-run_cluster() { phase cluster "${gcc[@]}" "${cluster[@]}" //...; }
+run_lint() { phase lint "${plain[@]}" //tests/lint/...; }
 
-compile_apart() {
-  bazel build "${flags[@]}" "${gcc[@]}" --config=apart //... &&
-    echo "ok   every file compiles by itself"
+run_tests() {
+  phase unit "${plain[@]}" "${unit[@]}" -- //... -//tests/lint/...
+  phase cluster "${plain[@]}" "${cluster[@]}" //...
 }
 
-run_sanitizers() {
-  local options=(--symlink_prefix=/ --build_tests_only)
-  tools/install.sh sanitize || exit 2
-  describe_compilers
-  phase san "${options[@]}" --config=san --test_tag_filters="$unsanitized" -- "${sanitized[@]}"
-  phase tsan "${options[@]}" --test_tag_filters=-nosan "${tsan[@]}"
-}
+# compile WHAT ARGUMENT...: one run of bazel build, as a check.
+compile() { bazel build "${flags[@]}" --symlink_prefix=/ "${@:2}" && echo "ok   $1"; }
 
-run_full() {
-  # tidy needs the generated headers in .bazel/bin. The next phase reports what fails to build.
-  bazel build "${gcc[@]}" --keep_going //proto/... //third_party/... &>/dev/null
+begin_tidy() {
+  # It needs the generated headers in .bazel/bin. Other phases report what fails to build.
+  bazel build "${plain[@]}" --keep_going //proto/... //third_party/... &>/dev/null
   begin tidy "${tidy[@]}"
-  run_unit
-  run_cluster
+}
+
+run_checks() {
+  local options=(--symlink_prefix=/ --build_tests_only)
   checks embed tests/workspace/build.sh "${embed[@]}"
-  finish tidy  # before .bazel/bin points to another compiler's output
-  if [[ $tier == all ]]; then
-    run_sanitizers
-    phase timed "${gcc[@]}" --config=timed //...
-    checks apart compile_apart
-    phase fuzz --config=fuzz --build_tests_only --test_tag_filters=fuzz //lib/...
-  elif ((SECONDS <= 30 * 60)); then
-    run_sanitizers
-    canaries=(--sanitizers)
-  else
-    summary+=("SKIPPED san, tsan: $((SECONDS / 60)) minutes have passed; run ./test.sh again")
-  fi
+  [[ $tier == all ]] || checks gcc compile "gcc compiles the programs" --config=gcc_fast //:install
+  phase san "${options[@]}" "${san[@]}"
+  phase tsan "${options[@]}" --test_tag_filters=-nosan "${tsan[@]}"
+  finish tidy
   CANARY_FLAGS=$canary_flags checks canary tests/canary/run.sh "${canaries[@]}"
 }
 
-phase lint "${gcc[@]}" //tests/lint/...
+run_release_checks() {
+  phase timed "${plain[@]}" --config=timed //...
+  checks apart compile "every file compiles by itself" "${plain[@]}" --config=apart //...
+  phase fuzz --config=fuzz --build_tests_only --test_tag_filters=fuzz //lib/...
+}
+
+# What this run has left out, apart from the cases that the phases have listed.
+list_skipped() {
+  local suite
+  [[ $tier != changed ]] || echo "SKIPPED tests that the changes do not affect: run ./test.sh"
+  [[ $tier != checks ]] || echo "SKIPPED lint, unit, cluster: run ./test.sh"
+  [[ $tier != tests && $tier != changed ]] ||
+    echo "SKIPPED tidy, embed, gcc, san, tsan, canary: run ./test.sh --checks"
+  if [[ $tier != all ]]; then
+    bazel query 'attr(tags, "\bslow\b", tests(//...))' 2>/dev/null | sort |
+      sed 's|.*|SKIPPED &: takes long; run ./test.sh --all|'
+    echo "SKIPPED timed, fuzz, apart, more rounds, sanitizers on more tests: run ./test.sh --all"
+  fi
+  for suite in kernel csi kubernetes packages; do
+    echo "SKIPPED tests/$suite in guests or fresh systems: see tests/$suite/README.md"
+  done
+  echo "SKIPPED the protocol models: run tests/model/check.sh"
+}
+
 case $tier in
-  changed) run_changed ;;
-  quick) run_unit; run_cluster ;;
-  *) run_full ;;
+  changed) run_lint; run_changed ;;
+  tests) run_lint; run_tests ;;
+  checks) begin_tidy; run_checks ;;
+  with-checks) run_lint; begin_tidy; run_tests; run_checks ;;
+  all) run_lint; begin_tidy; run_tests; run_checks; run_release_checks ;;
 esac
 check_leftovers
 
+echo
+list_skipped
 echo
 printf '%s\n' "${summary[@]}"
 echo "$passed passed, $failed failed"

@@ -50,14 +50,14 @@ def _precompiled_header(ctx):
     return [DefaultInfo(files = depset(outputs)), CcInfo(compilation_context = context)]
 
 def _variants(ctx, toolchain):
-    """-O0 needs a header of its own, and after gcc 12 so does -O1. gcc tries all in a directory."""
+    """Flags by file name. gcc tries all in the directory; clang.sh chooses one for clang."""
     if toolchain.compiler == "clang.sh":
         # Without a timestamp the result is the same in each clone, and can be cached.
         flags = ["-fpch-instantiate-templates", "-Xclang", "-fno-pch-timestamp"]
         return {".gch/O0": flags + ["-O0"], ".gch/optimized": flags + ["-O1"]}
     variants = {".gch/default": []}
-    if ctx.var.get("unoptimized") == "1":
-        variants[".gch/O0"] = ["-O0"]
+
+    # After gcc 12, the -O1 of tests needs a header of its own.
     if not any(["/12/include" in path for path in toolchain.built_in_include_directories]):
         variants[".gch/O1"] = ["-O1"]
     return variants

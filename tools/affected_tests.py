@@ -41,7 +41,7 @@ def changed_targets(labels: set[str], files: list[str], deleted: set[str]) -> se
         packages[package_of(label)].add(label)
     targets = set()
     for file in files:
-        if file in (".bazelrc", "WORKSPACE") or file.endswith(".bzl"):
+        if file in (".bazelrc", "WORKSPACE") or file.endswith(".bzl") or "bazel/clang/" in file:
             return labels
         path = PurePath(file)
         package = next((one for one in path.parents if one in packages), PurePath())
