@@ -2,8 +2,9 @@
 // metadata (Register) and to other members (Hello). The secret itself never travels.
 #pragma once
 
+#include <openssl/sha.h>
+
 #include <array>
-#include <cstddef>
 #include <cstdint>
 #include <span>
 #include <string_view>
@@ -12,6 +13,7 @@ namespace storpool {
 
 using Digest = std::array<uint8_t, 32>;
 
+// Allocates nothing, so the data path may use it.
 class Sha256 {
  public:
   Sha256();
@@ -20,12 +22,7 @@ class Sha256 {
   Digest Finish();  // Once.
 
  private:
-  void Block(const uint8_t* block);
-
-  std::array<uint32_t, 8> state_;
-  std::array<uint8_t, 64> partial_;
-  size_t partial_bytes_ = 0;
-  uint64_t total_bytes_ = 0;
+  SHA256_CTX context_;
 };
 
 // HMAC-SHA-256.
