@@ -128,7 +128,8 @@ void Nemesis::NodeDown(size_t n, bool power, Duration downtime) {
 }
 
 void Nemesis::KillNode(bool power) {
-  NodeDown(random_.Below(cluster_.nodes().size()), power, Span());
+  const Duration time = Span();
+  NodeDown(random_.Below(cluster_.nodes().size()), power, time);
 }
 
 void Nemesis::KillMetadata() {
@@ -333,8 +334,8 @@ void Nemesis::FillDisk() {
 
 void Nemesis::ShiftClocks() {
   Count(Feature::kClockJumps);
-  const int64_t hours =
-      (1 + static_cast<int64_t>(random_.Below(48))) * (random_.OneIn(1, 3) ? -1 : 1);
+  int64_t hours = 1 + static_cast<int64_t>(random_.Below(48));
+  if (random_.OneIn(1, 3)) hours = -hours;
   cluster_.site().log.Add("nemesis", absl::StrCat("shifts the time of day by ", hours, " hours"));
   cluster_.world().SetWallClockError(hours * 3600);
   Later(Span(), [this] { cluster_.world().SetWallClockError(0); });

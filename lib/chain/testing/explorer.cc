@@ -77,7 +77,8 @@ void Explorer::Step() {
     const DiskId from = AnyDisk(), to = AnyDisk();
     for (uint64_t n = random_.Below(4); n > 0; --n) world_.Deliver(from, to);
   } else if (dice < 700) {
-    world_.MakeDurable(AnyDisk(), 1 + random_.Below(4));
+    const uint64_t count = 1 + random_.Below(4);
+    world_.MakeDurable(AnyDisk(), count);
   } else if (dice < 800) {
     world_.StoreTask(AnyDisk());
   } else if (dice < 930) {
@@ -99,7 +100,8 @@ void Explorer::Step() {
       if (!world_.alive(d)) world_.Start(d);
     }
   } else if (dice < 998) {
-    world_.Cut(AnyDisk(), AnyDisk());
+    const DiskId second = AnyDisk();
+    world_.Cut(AnyDisk(), second);
   } else {
     const DiskId a = AnyDisk(), b = AnyDisk();
     if (a != b) world_.Connect(a, b);
