@@ -118,7 +118,9 @@ absl::Status CheckRoomForLayer(const Records& r, const Volume& volume) {
   if (behind != r.behind.end() && behind->first == volume.id()) {
     return BusyForNow(absl::StrCat("client ", behind->second,
                                    " has not applied the last change of volume ", NameOf(volume),
-                                   " yet; try again"));
+                                   " yet; try again, or if the client is down, start it or run "
+                                   "'detach ",
+                                   Called(volume), " client ", behind->second, " force yes'"));
   }
   if (NewestLayer(r, lineage) < kLayersMax) return absl::OkStatus();
   const auto count = [lineage](const auto& all) {

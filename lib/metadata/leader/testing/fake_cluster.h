@@ -153,7 +153,8 @@ class FakeClient : public FakePeer {
   bool holds = true;            // when it is told to
   bool times_out = false;       // and goes on before the release
   bool drains = true;
-  uint64_t pause_us = 1500;  // what it says of each hold
+  uint64_t never_drained = 0;  // a hold to which it does not report the drain
+  uint64_t pause_us = 1500;    // what it says of each hold
   bool fills = true;
   std::string fill_error;               // what it says of every fill instead
   std::map<uint64_t, uint32_t> layers;  // by volume: what its session writes

@@ -469,7 +469,8 @@ void FakeClient::Pump() {
   for (auto& [key, said] : ended_) {
     ToMetadata answer;
     *answer.mutable_snapshot_released() = said;
-    answer.mutable_snapshot_released()->set_drained(said.held() || drains);
+    answer.mutable_snapshot_released()->set_drained(said.held() ||
+                                                    (drains && said.id() != never_drained));
     Say(answer);
   }
 }

@@ -1,6 +1,7 @@
 #include "lib/metadata/leader/volumes/hold_orders.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "lib/metadata/leader/live/sections.h"
 
@@ -66,6 +67,20 @@ void AnswerOver(const Context& context, uint64_t id, uint32_t client) {
   FromMetadata over;
   over.mutable_snapshot_over()->set_id(id);
   context.peers.Send(PeerKind::kClient, client, over);
+}
+
+bool IsClientLost(const Context& context, uint32_t client, Instant since) {
+  const PeerFacts facts = context.live.client(client);
+  return !facts.up && context.Now() - std::max(since, facts.last_heard) >= context.options.ejection;
+}
+
+void RenewSessionOf(const Context& context, const Attachment& attachment) {
+  Command command;
+  RenewSession& renew = *command.mutable_renew_session();
+  renew.set_volume(attachment.volume());
+  renew.set_client(attachment.client());
+  renew.set_generation(attachment.generation());
+  context.propose(std::move(command), [](absl::StatusOr<CommandResult>) {});
 }
 
 HeldSession* FindHeld(Holds& holds, uint64_t id, uint64_t volume, uint32_t client,

@@ -24,6 +24,12 @@ void ResendHolds(const Context& context, const Holds& holds, uint32_t client);
 // Of a hold that is not known: it is over.
 void AnswerOver(const Context& context, uint64_t id, uint32_t client);
 
+// Whether the client is down, and has been silent for too long after `since`. Its fence fails its
+// requests, so a link that is down for a moment must not count, as all are under a new leader.
+bool IsClientLost(const Context& context, uint32_t client, Instant since);
+// Fences a session that cannot be held. The next one writes the newest layer.
+void RenewSessionOf(const Context& context, const Attachment& attachment);
+
 // nullptr if it is not held, or is another session by now.
 HeldSession* FindHeld(Holds& holds, uint64_t id, uint64_t volume, uint32_t client,
                       uint32_t generation);

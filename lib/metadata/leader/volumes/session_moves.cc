@@ -1,7 +1,10 @@
 #include "lib/metadata/leader/volumes/session_moves.h"
 
 #include <algorithm>
+#include <string>
 #include <utility>
+
+#include "lib/metadata/state/moves.h"
 
 namespace storpool::metadata {
 namespace {
@@ -13,31 +16,60 @@ constexpr uint64_t kMoveIds = uint64_t{1} << 63;
 
 bool SessionMoves::IsMove(uint64_t id) { return (id & kMoveIds) != 0; }
 
+void SessionMoves::OnRefused(const Command& command) {
+  const auto want = [this](const std::string& name) {
+    const absl::StatusOr<Volume> volume = state_.FindVolume(name, /*snapshot=*/false);
+    if (volume.ok()) wanted_.insert(volume->id());
+  };
+  for (const auto& one : command.create_snapshots().create().volumes()) want(one.volume());
+  if (command.has_create_volume()) want(command.create_volume().create().base_on());
+  if (!command.has_update_volume()) return;
+  const VolumeUpdateRequest& update = command.update_volume().update();
+  const absl::StatusOr<Volume> volume = state_.FindVolume(update.name(), update.snapshot());
+  if (volume.ok() && DestinationOf(state_.records(), update, *volume)) wanted_.insert(volume->id());
+}
+
 void SessionMoves::Decide() {
   const Instant now = context_.Now();
+  std::erase_if(moves_, [&](const auto& move) {
+    const bool is_over = IsOver(move.second, now);
+    if (is_over) SendOver(context_, move.first, move.second);
+    return is_over;
+  });
   for (const auto& [volume, client] : state_.behind()) {
     Step(volume, static_cast<uint32_t>(client), now);
   }
-  std::erase_if(moves_, [&](const auto& move) {
-    const HeldSession& session = move.second.sessions.front();
-    const uint64_t volume = session.volume;
-    const auto known = state_.attachments().find({volume, session.client});
-    const bool behind = state_.behind().contains({volume, session.client}) &&
-                        known->second.attachment().generation() == session.generation;
-    if (!behind) SendOver(context_, move.first, move.second);
-    return !behind;
-  });
+  wanted_.clear();
+}
+
+// A session that is still behind then gets a new hold.
+bool SessionMoves::IsOver(const Hold& hold, Instant now) const {
+  const HeldSession& session = hold.sessions.front();
+  const Records::Pair key(session.volume, session.client);
+  if (!state_.behind().contains(key) ||
+      state_.attachments().at(key).attachment().generation() != session.generation) {
+    return true;
+  }
+  // One batch of the log can move the session and add the next layer.
+  if (state_.NewestLayer(state_.FindVolume(session.volume)->lineage()) != session.layer)
+    return true;
+  // A client reports the drain to only one hold, and ignores a hold that it has answered.
+  return session.answered && !session.drained && now - *hold.sent >= context_.options.hold_time * 2;
 }
 
 void SessionMoves::Step(uint64_t volume, uint32_t client, Instant now) {
   const Volume& known = *state_.FindVolume(volume);
   if (state_.HasOperation(known.lineage())) return;
   const Attachment& a = state_.attachments().at({volume, client}).attachment();
-  if (!a.granted() || !context_.live.client(client).up) return;  // its fence comes, or it does
+  if (!a.granted()) return;  // It is granted in the newest layer.
+  if (!context_.live.client(client).up) {
+    if (wanted_.contains(volume) && IsClientLost(context_, client, started_))
+      RenewSessionOf(context_, a);
+    return;
+  }
   auto it = std::find_if(moves_.begin(), moves_.end(), [&](const auto& move) {
     const HeldSession& session = move.second.sessions.front();
-    return session.volume == volume && session.client == client &&
-           session.generation == a.generation();
+    return session.volume == volume && session.client == client;
   });
   if (it == moves_.end()) {
     const uint64_t id = kMoveIds | (context_.options.term << 32 | next_move_++);

@@ -1,10 +1,12 @@
 // Moves sessions that may write an older layer than the newest, and that no operation holds: by the
 // same hold as for a snapshot, of the session alone, and without a seal (design 9.3).
 //
-// Invariant: a session counts as moved when it has no request out to an older layer.
+// Invariants: a session counts as moved when it has no request out to an older layer. Until then
+// its volume is busy, so every such session of a running client has a hold for the newest layer.
 #pragma once
 
 #include <cstdint>
+#include <set>
 
 #include "lib/base/types.h"
 #include "lib/metadata/leader/core/context.h"
@@ -21,17 +23,24 @@ class SessionMoves {
   // Whether the hold of this id is one of these.
   static bool IsMove(uint64_t id);
 
+  // Of a command that was refused as busy. A snapshot, a clone or a change of placement fences a
+  // client that is lost, also if that client is the reason for the refusal. Nothing else does: the
+  // client may only be cut off from metadata, and still serve I/O.
+  void OnRefused(const Command& command);
   void Decide();
   void OnClientHere(uint32_t client) { ResendHolds(context_, moves_, client); }
   void OnHeld(uint32_t client, const SnapshotHeld& message);
   void OnReleased(uint32_t client, const SnapshotReleased& message);
 
  private:
+  bool IsOver(const Hold& hold, Instant now) const;
   void Step(uint64_t volume, uint32_t client, Instant now);
 
   const Context& context_;
   const State& state_;
-  Holds moves_;  // of one session each
+  const Instant started_ = context_.Now();
+  Holds moves_;                // of one session each
+  std::set<uint64_t> wanted_;  // the volumes of OnRefused, until the next Decide
   uint64_t next_move_ = 1;
 };
 

@@ -79,12 +79,12 @@ bool Snapshots::MayHold(const OperationRecord& operation, Hold& hold) {
       const Attachment& a = writer->attachment();
       if (!a.granted()) {
         ready = false;  // its fence is under way
-      } else if (const PeerFacts client = context_.live.client(a.client()); !client.up) {
+      } else if (!context_.live.client(a.client()).up) {
         ready = false;
-        // Its fence fails what it has under way: not for a link that is down for a moment, as all
-        // are when metadata has just begun.
-        const Instant since = std::max(hold.since, client.last_heard);
-        if (context_.Now() - since >= context_.options.ejection) Renew(a, hold);
+        if (IsClientLost(context_, a.client(), hold.since) &&
+            hold.renewed.insert({a.volume(), a.generation()}).second) {
+          RenewSessionOf(context_, a);
+        }
       } else {
         HeldSession& session = hold.sessions.emplace_back();
         session.volume = one.volume();
@@ -96,16 +96,6 @@ bool Snapshots::MayHold(const OperationRecord& operation, Hold& hold) {
   }
   if (!ready) hold.sessions.clear();
   return ready;
-}
-
-void Snapshots::Renew(const Attachment& a, Hold& hold) {
-  if (!hold.renewed.insert({a.volume(), a.generation()}).second) return;
-  Command command;
-  RenewSession& renew = *command.mutable_renew_session();
-  renew.set_volume(a.volume());
-  renew.set_client(a.client());
-  renew.set_generation(a.generation());
-  context_.propose(std::move(command), [](absl::StatusOr<CommandResult>) {});
 }
 
 void Snapshots::Seal(uint64_t operation, Hold& hold) {

@@ -35,7 +35,6 @@ class Snapshots {
  private:
   void Step(const OperationRecord& operation, Instant now);
   bool MayHold(const OperationRecord& operation, Hold& hold);
-  void Renew(const Attachment& a, Hold& hold);
   void Seal(uint64_t operation, Hold& hold);
   std::string WhoIsLate(const OperationRecord& operation, const Hold& hold) const;
   void GiveUp(uint64_t operation, Hold& hold);

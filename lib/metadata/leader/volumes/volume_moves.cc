@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/leader/live/move_checks.h"
+#include "lib/metadata/leader/volumes/hold_orders.h"
 #include "lib/metadata/state/move_source.h"
 #include "lib/metadata/state/moves.h"
 #include "lib/metadata/state/volume_parts.h"
@@ -96,10 +97,7 @@ std::string VolumeMoves::WhyNotPaused(const VolumeMove& move, const Progress& pr
   for (; it != state_.attachments().end() && it->first.first == move.volume(); ++it) {
     const Attachment& a = it->second.attachment();
     if (!a.granted() || progress.paused.contains({a.client(), a.generation()})) continue;
-    // Not for a link that is down for a moment, as all are under a new leader.
-    const PeerFacts client = context_.live.client(a.client());
-    const Duration silence = context_.Now() - std::max(progress.since, client.last_heard);
-    if (!client.up && silence >= context_.options.ejection) continue;
+    if (IsClientLost(context_, a.client(), progress.since)) continue;
     return absl::StrCat("the requests of client ", a.client(),
                         " did not end in time, because of that client or a node; see status");
   }
