@@ -24,7 +24,7 @@ ChildReport RunInChild(const RunOptions& options);
 void RunInChildren(size_t jobs, const std::function<std::optional<RunOptions>()>& next,
                    const std::function<void(const RunOptions&, const ChildReport&)>& report);
 
-// Under ./test.sh --all, tests repeat more.
+// Under ./test.sh --all, tests repeat more. A case that runs only then calls GTEST_SKIP otherwise.
 bool IsLongTest();
 
 // "bazel run //tests/sim -- --seed=7 --verbose"
