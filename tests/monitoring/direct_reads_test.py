@@ -1,4 +1,8 @@
-"""Where real daemons send direct reads, by their metrics. The client shares a host with node 1."""
+"""Where real daemons send direct reads, by their metrics. The client shares a host with node 1.
+
+How reads spread under load depends on the speed of each process, so tests/sim/direct_reads_test.cc
+checks that in virtual time.
+"""
 import subprocess
 import unittest
 
@@ -26,18 +30,20 @@ class DirectReadsTest(unittest.TestCase):
         print([round(one / sum(more), 4) for one in more])
         return [one / sum(more) for one in more]
 
-    def test_reads_are_local_until_the_host_is_busy_or_a_second_writer_comes(self):
+    def test_reads_prefer_the_local_node_and_are_direct_until_a_second_writer_comes(self):
         with MonitoredCluster(size_mib=BLOCKS // 256) as cluster:
             age(cluster, "t")
             # Named as in Kubernetes. The other test has the same host name as the node.
             restart(cluster, cluster.client, never_paused=True, host="host1-client")
             cluster.ctl("attach", "volume", VOLUME, "client", "1")
             self.fio(cluster, "write", 32)
-            # On a busy machine the local node is sometimes slow, and is then avoided.
+            # A client that did not know its host would read a third from each node. On a busy
+            # machine the local node is sometimes slow, and is then avoided.
             shares = self.read_shares(cluster, lambda: self.fio(cluster, "randread", 1))
             self.assertGreater(shares[0], 0.8)
+            # Under load every mirror answers, and fio verifies what it returns.
             shares = self.read_shares(cluster, lambda: self.fio(cluster, "randread", 128))
-            self.assertLess(max(shares), 0.8)  # How even it gets depends on the speed of fio.
+            self.assertGreater(min(shares), 0)
             self.assertGreater(direct_reads(cluster, 1), BLOCKS)
 
             second = cluster._new_client(2, f"127.0.0.1:{cluster._port()}")
