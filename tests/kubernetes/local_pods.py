@@ -83,8 +83,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
 class Pod:
     """`edits` replace pieces of its arguments, as other values would."""
 
-    def __init__(self, api: Api, role: str, number: int) -> None:
-        self.api, self.role = api, role
+    def __init__(self, api: Api, role: str, number: int,
+                 paths: dict[str, str] = PROGRAMS) -> None:
+        self.api, self.role, self.programs = api, role, paths
         self.node, self.ip = f"node{number}", f"127.0.0.{number + 1}"
         self.root = api.folder / self.node
         self.directory, self.status = self.root / role, self.root / f"{role}-pod"
@@ -99,12 +100,13 @@ class Pod:
                          "/join": self.api.folder / "storpool-client", "$(POD)": self.node,
                          "$(NODE)": self.node, "$(NODE_IP)": self.ip, **self.edits}.items():
             text = text.replace(old, str(new))
-        return [PROGRAMS["storpool_pod"], *json.loads(text)[1:]]
+        return [self.programs["storpool_pod"], *json.loads(text)[1:]]
 
     def start(self) -> None:
         container = CONTAINERS[self.role]
+        folders = map(os.path.dirname, self.programs.values())
         environment = {
-            "PATH": ":".join([*map(os.path.dirname, PROGRAMS.values()), "/usr/sbin", "/usr/bin"]),
+            "PATH": ":".join([*folders, "/usr/sbin", "/usr/bin"]),
             "KUBERNETES_SERVICE_HOST": "127.0.0.1",
             "KUBERNETES_SERVICE_PORT": str(self.api.server_port)}
         with open(self.status / "log", "ab") as log:
@@ -136,7 +138,7 @@ class Pod:
 
     def run(self, command: str) -> str:
         """A storpoolctl command, as by kubectl exec."""
-        done = subprocess.run([PROGRAMS["storpoolctl"], *command.split()[1:]], text=True,
+        done = subprocess.run([self.programs["storpoolctl"], *command.split()[1:]], text=True,
                               env={"STORPOOL_CONFIG": f"{self.status}/storpool.conf"},
                               capture_output=True, timeout=180, check=False)
         assert done.returncode == 0, f"{command}: {done.stdout}{done.stderr}"

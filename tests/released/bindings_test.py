@@ -7,10 +7,12 @@ import sys
 import tempfile
 import unittest
 import zipfile
+from pathlib import Path
 
 from tests.integration.fixture import RunningCluster
 from tests.integration.stubs import make_token, save_authority
 from tests.released import releases
+from tools.cluster import Process
 
 WHEELS = os.environ.get("STORPOOL_WHEELS", "/var/tmp/storpool-wheels")
 
@@ -28,6 +30,16 @@ class BindingsTest(unittest.TestCase):
                 run(path, cluster)
 
     def run_python(self, path, cluster):
+        folder = Path(cluster.folder)
+        (folder / "repository").mkdir()
+        (folder / "safe.conf").touch(0o600)
+        (folder / "safe.conf").write_text(f"URL={folder}/repository\n", encoding="ascii")
+        bridge = Process("bridge", 0, [
+            releases.current_programs()["storpool_bridge"], f"--cluster={cluster.cluster_file}",
+            f"--metadata={cluster.metadata_address}", f"--locations={folder}"],
+            str(folder / "bridge.log"))
+        bridge.start()
+        self.addCleanup(bridge.kill)
         subprocess.run([sys.executable, "-B", path, cluster.metadata_address, cluster.cluster_file],
                        env={"PYTHONPATH": self.work}, check=True)
 
@@ -49,7 +61,8 @@ class BindingsTest(unittest.TestCase):
     def run_go(self, path, cluster):
         shutil.copyfile(path, f"{self.work}/main.go")
         self.go("run", "-gcflags=libstorpool/...=-N -l", ".", cluster.metadata_address,
-                make_token(cluster, "go", "operate"), save_authority(cluster))
+                make_token(cluster, "go", "operate"), save_authority(cluster),
+                make_token(cluster, "go-admin", "admin"))
 
     def test_go(self):
         subprocess.run(["bindings/go/export.sh", f"{self.work}/libstorpool"], check=True)

@@ -3,7 +3,8 @@ how storpoolctl answers."""
 import re
 import subprocess
 
-DAEMONS = ("storpool_metadata", "storpool_node", "storpool_client", "storpool_bridge")
+DAEMONS = ("storpool_metadata", "storpool_node", "storpool_client", "storpool_bridge",
+           "storpool_csi", "storpool_pod")
 OPENAPI = "docs/openapi.yaml"
 
 

@@ -52,17 +52,17 @@ class InterfaceTest(unittest.TestCase):
                 self.assertNotEqual(answer.get("error", {}).get("name"), "unknownCall",
                                     f"{line} is a JSON call of release {release}")
 
-    def test_answers_of_storpoolctl(self):
-        for release in releases.REPEATED:  # each has the commands of those before it
-            lines = releases.lines("answers.txt")[release]
-            with RunningCluster(size_mib=64, disk_size="256M") as cluster:
-                cluster.wait_healthy()
-                now = interface.answers_again(programs()["storpoolctl"], cluster, lines)
-            # What was not supported may have been built.
-            now = [then if then.startswith("2 notSupported ") and one.startswith("0 ") else one
-                   for one, then in zip(now, lines, strict=True)]
-            self.assertEqual(now, lines, f"scripts for release {release} know another exit code, "
-                             "or another error (EXIT ERROR WORDS)")
+    @releases.repeated()  # Each has the commands of those before it.
+    def test_answers_of_storpoolctl(self, release):
+        lines = releases.lines("answers.txt")[release]
+        with RunningCluster(size_mib=64, disk_size="256M") as cluster:
+            cluster.wait_healthy()
+            now = interface.answers_again(programs()["storpoolctl"], cluster, lines)
+        # What was not supported may have been built.
+        now = [then if then.startswith("2 notSupported ") and one.startswith("0 ") else one
+               for one, then in zip(now, lines, strict=True)]
+        self.assertEqual(now, lines, f"scripts for release {release} know another exit code, "
+                         "or another error (EXIT ERROR WORDS)")
 
     def test_settings(self):
         """Those of the environment and of storpool.conf have the same names."""

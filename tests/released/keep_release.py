@@ -5,10 +5,12 @@
 PROGRAMS is a folder with the programs of releases.PROGRAMS as they were built from COMMIT, which is
 checked out. All goes to tests/released/COMMIT."""
 import os
+import shutil
 import sys
 
 from tests.integration.fixture import RunningCluster
-from tests.released import interface, releases, stored_clusters
+from tests.released import interface, releases, stored_clusters, stored_level_5
+from tests.runner.runner import isolate_network
 from tools.cluster import Cluster
 
 
@@ -30,6 +32,7 @@ def answers(programs):
 
 
 def main(programs, commit):
+    isolate_network()
     programs, target = releases.programs_in(programs), os.path.join(releases.FOLDER, commit)
     os.makedirs(target, exist_ok=True)
     for name, lines in {
@@ -41,7 +44,10 @@ def main(programs, commit):
     }.items():
         with open(os.path.join(target, name), "w", encoding="utf-8") as f:
             f.write("\n".join(lines) + "\n")
-    stored_clusters.keep(programs, target)
+    for name in ("values.yaml", "values.schema.json"):
+        shutil.copyfile(f"daemons/csi/chart/{name}", os.path.join(target, f"chart_{name}"))
+    stored_clusters.keep(programs, target,
+                         (stored_level_5.projects, stored_level_5.sites, stored_level_5.pods))
 
 
 if __name__ == "__main__":

@@ -86,25 +86,25 @@ def snapshot_and_clone(cluster):
 
 
 class MixedTest(unittest.TestCase):
-    def with_each_release(self, scenario, released, chosen=releases.REPEATED, **more):
+    def run_with(self, release, scenario, released, **more):
         """scenario(cluster), where the daemons named in `released` are of cluster.release."""
-        def run(release, its_programs):
-            with MixedCluster(its_programs, released, **more) as cluster:
-                cluster.release = release
-                cluster.wait_healthy()
-                scenario(cluster)
-        releases.for_each(self, chosen, run)
+        with MixedCluster(releases.programs_of(release), released, **more) as cluster:
+            cluster.release = release
+            cluster.wait_healthy()
+            scenario(cluster)
 
     def lose_a_node(self, cluster):
         with Load(cluster, self) as load:
             load.kill_and_bring_back(2)
             snapshot_and_clone(cluster)
 
-    def test_released_metadata(self):
-        self.with_each_release(self.lose_a_node, {"metadata"})
+    @releases.repeated()
+    def test_released_metadata(self, release):
+        self.run_with(release, self.lose_a_node, {"metadata"})
 
-    def test_released_nodes_and_client(self):
-        self.with_each_release(self.lose_a_node, {"node1", "node2", "node3", "client1"})
+    @releases.repeated()
+    def test_released_nodes_and_client(self, release):
+        self.run_with(release, self.lose_a_node, {"node1", "node2", "node3", "client1"})
 
     def resync_both_ways(self, cluster):
         """There are two mirrors: what one has missed only the other can give."""
@@ -119,13 +119,14 @@ class MixedTest(unittest.TestCase):
             cluster.wait_services()
             cluster.wait_healthy()
 
-    def test_mirrors_of_two_releases(self):
-        self.with_each_release(self.resync_both_ways, {"node1"}, releases.ALL, nodes=2,
-                               replication=2)
+    @releases.ForEach()
+    def test_mirrors_of_two_releases(self, release):
+        self.run_with(release, self.resync_both_ways, {"node1"}, nodes=2, replication=2)
 
-    def test_mirrors_of_two_releases_with_released_metadata_and_client(self):
-        self.with_each_release(self.resync_both_ways, {"node1", "metadata", "client1"}, nodes=2,
-                               replication=2)
+    @releases.repeated()
+    def test_mirrors_of_two_releases_with_released_metadata_and_client(self, release):
+        self.run_with(release, self.resync_both_ways, {"node1", "metadata", "client1"}, nodes=2,
+                      replication=2)
 
     def scrub_and_change_drives(self, cluster):
         with Load(cluster, self):
@@ -138,8 +139,9 @@ class MixedTest(unittest.TestCase):
                 cluster.ctl("disk", "101", "remove")
             self.assertTrue(cluster.status()["healthy"])
 
-    def test_a_released_node_is_asked_nothing_new(self):
-        self.with_each_release(self.scrub_and_change_drives, {"node1"}, [releases.FIRST])
+    @releases.ForEach([releases.FIRST])
+    def test_a_released_node_is_asked_nothing_new(self, release):
+        self.run_with(release, self.scrub_and_change_drives, {"node1"})
 
     def upgrade(self, cluster):
         from_first = cluster.release == releases.FIRST
@@ -177,9 +179,10 @@ class MixedTest(unittest.TestCase):
                 cluster.wait_services()
             self.assertEqual(load.writer.reconnects, 0)
 
-    def test_rolling_upgrade_by_maintenance_check(self):
-        self.with_each_release(self.roll, {"node1", "node2", "metadata", "client1"}, nodes=2,
-                               replication=2)
+    @releases.repeated()
+    def test_rolling_upgrade_by_maintenance_check(self, release):
+        self.run_with(release, self.roll, {"node1", "node2", "metadata", "client1"}, nodes=2,
+                      replication=2)
 
     def released_programs_are_told(self, cluster):
         for program, *words in (("storpoolctl", "status"),
@@ -191,9 +194,9 @@ class MixedTest(unittest.TestCase):
             self.assertNotEqual(done.returncode, 0)
             self.assertRegex(done.stderr, "is locked.*(upgrade programs|install the release)")
 
-    def test_upgrade_and_lock_under_writes(self):
-        self.with_each_release(self.upgrade, {"node1", "node2", "node3", "metadata", "client1"},
-                               releases.ALL)
+    @releases.ForEach()
+    def test_upgrade_and_lock_under_writes(self, release):
+        self.run_with(release, self.upgrade, {"node1", "node2", "node3", "metadata", "client1"})
 
     def answers_of_released_storpoolctl(self, cluster):
         self.assert_answers(cluster, cluster.released_programs["storpoolctl"])
@@ -221,11 +224,13 @@ class MixedTest(unittest.TestCase):
                          f"one of storpoolctl and metadata is of {release}, and scripts for it "
                          "know another exit code, or another error (EXIT ERROR WORDS)")
 
-    def test_released_storpoolctl(self):
-        self.with_each_release(self.answers_of_released_storpoolctl, set(), disk_size="256M")
+    @releases.repeated()
+    def test_released_storpoolctl(self, release):
+        self.run_with(release, self.answers_of_released_storpoolctl, set(), disk_size="256M")
 
-    def test_storpoolctl_with_released_metadata(self):
-        self.with_each_release(self.answers_of_released_metadata, {"metadata"}, disk_size="256M")
+    @releases.repeated()
+    def test_storpoolctl_with_released_metadata(self, release):
+        self.run_with(release, self.answers_of_released_metadata, {"metadata"}, disk_size="256M")
 
     def back_up_through_an_upgrade(self, cluster):
         """Both bridges back up; the released one restores, and its disk tool reads the disk."""
@@ -258,9 +263,9 @@ class MixedTest(unittest.TestCase):
             self.assertEqual((folder / image).read_bytes().rstrip(b"\0"),
                              b"0" * BLOCK + b"1" * BLOCK, image)
 
-    def test_released_bridge_and_disk_tool(self):
-        self.with_each_release(self.back_up_through_an_upgrade, set(), releases.FROM_LEVEL_4,
-                               nodes=1, replication=1)
+    @releases.ForEach(releases.FROM_LEVEL_4)
+    def test_released_bridge_and_disk_tool(self, release):
+        self.run_with(release, self.back_up_through_an_upgrade, set(), nodes=1, replication=1)
 
 
 if __name__ == "__main__":

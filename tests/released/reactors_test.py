@@ -38,7 +38,9 @@ class ReactorsTest(unittest.TestCase):
         for node in nodes:
             self.restart(cluster, node, load)
 
-    def upgrade(self, release, programs):
+    @releases.repeated()
+    def test_rolling_upgrade(self, release):
+        programs = releases.programs_of(release)
         released = {"node1", "node2", "node3", "metadata", "client1"}
         with TwoDisksPerNode(programs, released) as cluster, Load(cluster, self) as load:
             cluster.wait_healthy()
@@ -61,9 +63,6 @@ class ReactorsTest(unittest.TestCase):
             self.assertEqual(load.writer.reconnects, reconnects)
             servers = [s for s in cluster.ctl_json("service", "list") if s["kind"] == "server"]
             self.assertEqual(len(servers), len(nodes))
-
-    def test_rolling_upgrade(self):
-        releases.for_each(self, releases.REPEATED, self.upgrade)
 
 
 if __name__ == "__main__":

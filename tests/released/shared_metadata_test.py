@@ -23,11 +23,10 @@ class ReleasedCluster(MixedCluster):
 
 
 class SharedMetadataTest(unittest.TestCase):
-    def test_from_one_of_a_release_to_three(self):
-        def run(_release, its_programs):
-            with ReleasedCluster(its_programs, EVERYBODY) as cluster:
-                self.share_and_lose_the_leader(cluster)
-        releases.for_each(self, releases.REPEATED, run)
+    @releases.repeated()
+    def test_from_one_of_a_release_to_three(self, release):
+        with ReleasedCluster(releases.programs_of(release), EVERYBODY) as cluster:
+            self.share_and_lose_the_leader(cluster)
 
     def share_and_lose_the_leader(self, cluster):
         writer = StampWriter(cluster.nbd_uri(VOLUME), blocks=2048, seed=7)

@@ -31,9 +31,10 @@ ETCD_PORT = 9470  # stored with the metadata; free_port() never returns it
 # fields of the answers that are of that moment only
 PASSING = ("stored", "device", "ready", "currentControllerId", "secondsLeft", "storedSize")
 # not the daemons' logs
-KEPT = ("metadata", "backup", "disk*", "journal*", "*key", "old-cluster", "locations", "repository")
-# RocksDB's diary names folders and machines, and nobody reads it again.
-DIARY = "metadata/store/LOG*"
+KEPT = ("metadata", "backup", "disk*", "journal*", "*key", "old-cluster", "locations", "repository",
+        "security-*", "worker", "revoked", "host?", "host?.disk", "node?/storage", "node?/client")
+# Logs name folders and machines, and nobody reads them again.
+LOGS = ("*/store/LOG*", "storpool_*.log")
 
 
 def lasting(answer):
@@ -342,6 +343,7 @@ def level_4(folder, programs):
         stored["lists"] = {words: lasting(cluster.ctl_json(*words.split())) for words in (
             "placementGroup list", "mgmtConfig list", "location list", "schedule list",
             "backup list", "trash list")}
+        stored["level"] = cluster.ctl_json("metadata", "level")["level"]
         killed_during_a_move(store)
     finally:
         cluster.kill_all()
@@ -361,19 +363,25 @@ def made(make, folder, programs):
 
 def pack(folder, archive):
     kept = [path for name in KEPT for path in glob.glob(f"*/{name}", root_dir=folder)]
-    subprocess.run(["tar", "--create", f"--file={archive}", "--sparse", "--sort=name",
-                    "--owner=0", "--group=0", "--numeric-owner", f"--exclude={DIARY}",
-                    f"--directory={folder}", *sorted(kept)], check=True)
+    with tempfile.TemporaryDirectory() as copy:
+        # Hosts and etcd preallocate files, whose zeroes each test would have to decompress.
+        subprocess.run(["cp", "--archive", "--sparse=always", f"{folder}/.", copy], check=True)
+        subprocess.run(["tar", "--create", f"--file={archive}", "--sparse", "--sort=name",
+                        "--owner=0", "--group=0", "--numeric-owner",
+                        *(f"--exclude={name}" for name in LOGS),
+                        f"--directory={copy}", *sorted(kept)], check=True)
     subprocess.run(["xz", "-9e", "--force", archive], check=True)
 
 
-def keep(programs, target):
-    """Puts stored.tar.xz, and stored.json which says what is in it, into the folder `target`."""
+def keep(programs, target, more):
+    """Puts stored.tar.xz, and stored.json which says what is in it, into the folder `target`.
+    `more` has functions like level_4."""
     with tempfile.TemporaryDirectory(prefix="stored-") as folder:
         clusters = {make.__name__: made(make, os.path.join(folder, make.__name__), programs)
                     for make in (stopped_in_order, killed_under_writes, locked_with_iscsi,
                                  metadata_in_etcd)}
-        clusters["level_4"] = level_4(os.path.join(folder, "level_4"), programs)
+        for make in (level_4, *more):
+            clusters[make.__name__] = make(os.path.join(folder, make.__name__), programs)
         pack(folder, os.path.join(os.path.abspath(target), "stored.tar"))
     with open(os.path.join(target, "stored.json"), "w", encoding="utf-8") as f:
         json.dump(clusters, f, indent=1)

@@ -1,7 +1,7 @@
 """What the programs of a release have stored opens whole with those of today: the disks of a
 cluster that was stopped, of one that was killed under writes, a backup of metadata, tokens, iSCSI
 settings and a log in etcd. Each is read again after the feature level is raised. From level 4 on,
-a further cluster has that level's features."""
+further clusters have each level's features."""
 import contextlib
 import json
 import os
@@ -19,6 +19,7 @@ from tests.integration.stubs import save_authority
 from tests.released import releases
 from tests.released.content import SECTOR, Content, pattern
 from tests.released.level_4_cluster import DESTINATION, ENCRYPTED, JOURNALED, SOURCE, Level4Cluster
+from tests.released.level_5_clusters import PodsCluster, ProjectsCluster, SitesCluster
 from tools.cluster import Cluster, CommandFailed
 
 
@@ -27,18 +28,26 @@ def unpacked(release, name, layout=Cluster):
     """A stored cluster with today's programs, not yet started, and what it must hold."""
     stored = json.loads(Path(releases.FOLDER, release, "stored.json").read_bytes())[name]
     folder = tempfile.mkdtemp(prefix="stored-", dir=os.environ.get("TEST_TMPDIR"))
-    cluster = layout(os.path.join(folder, name), releases.current_programs())
-    try:
+    with contextlib.ExitStack() as cleanup:
+        cleanup.callback(shutil.rmtree, folder)
         subprocess.run(["tar", "--extract", f"--file={releases.FOLDER}/{release}/stored.tar.xz",
                         "--no-same-owner", f"--directory={folder}", name], check=True)
-        yield cluster, stored
-    except BaseException:
-        for process in cluster.processes():
-            print(f"--- {process.role} {process.number}\n{process.log_tail(30)}", flush=True)
-        raise
-    finally:
-        cluster.kill_all()
-        shutil.rmtree(folder)
+        cluster = layout(os.path.join(folder, name), releases.current_programs())
+        cleanup.callback(cluster.kill_all)
+        try:
+            yield cluster, stored
+        except BaseException:
+            print_logs(folder)
+            raise
+
+
+def print_logs(folder):
+    for log in sorted([*Path(folder).glob("**/[a-z]*.log"), *Path(folder).glob("**/*-pod/log")]):
+        print(f"--- {log}", *log.read_text("utf-8", "replace").splitlines()[-30:], sep="\n")
+
+
+def level_of(cluster):
+    return cluster.ctl_json("metadata", "level")["level"]
 
 
 def restore(cluster):
@@ -73,17 +82,20 @@ class StoredTest(unittest.TestCase):
     def assert_holds(self, cluster, name, stored, is_snapshot):
         kind, mode = ("snapshot", "ro") if is_snapshot else ("volume", "rw")
         cluster.ctl("attach", kind, name, "client", str(cluster.client_id), "mode", mode)
+        self.assert_reads(cluster.nbd_uri(name), stored)
+
+    def assert_reads(self, uri, stored):
         content = Content.from_runs(stored["size_bytes"], stored["sectors"])
         self.assertEqual(content.sha256(), stored["sha256"], "the patterns of content.py changed")
         device = nbd.NBD()
-        device.connect_uri(cluster.nbd_uri(name))
+        device.connect_uri(uri)
         self.assertEqual(device.get_size(), stored["size_bytes"])
         for first, wanted in content.pieces():
             found = bytes(device.pread(len(wanted), first * SECTOR))
             if found != wanted:
                 sector = next(i for i in range(0, len(wanted), SECTOR)
                               if found[i:i + SECTOR] != wanted[i:i + SECTOR])
-                self.fail(f"{kind} {name} was stored by a release and reads differently from "
+                self.fail(f"{uri} was stored by a release and reads differently from "
                           f"sector {first + sector // SECTOR} on: {found[sector:sector + 32]}, "
                           f"not {wanted[sector:sector + 32]}")
         device.shutdown()
@@ -99,7 +111,7 @@ class StoredTest(unittest.TestCase):
 
     def assert_whole(self, cluster, stored):
         self.assert_lists(cluster, stored)
-        self.assertEqual(cluster.ctl_json("metadata", "level")["level"], stored.get("level", 1))
+        self.assertEqual(level_of(cluster), stored.get("level", 1))
         self.assert_usable(cluster, stored)
         cluster.ctl("metadata", "level", "raise")
         cluster.stop()
@@ -144,40 +156,42 @@ class StoredTest(unittest.TestCase):
             return False
         cluster.wait("the target accepts a login", reads)
 
-    def each_release(self, name, restored=False, without=None, chosen=releases.ALL):
-        for release in chosen:
-            if release == without:
-                continue
-            with self.subTest(release=release), unpacked(release, name) as (cluster, stored):
-                if restored:
-                    restore(cluster)
-                cluster.start()
-                if restored and release in releases.BELOW_LEVEL_4 and name == "locked_with_iscsi":
-                    # The disks have no metadata copy against which to check the tokens.
-                    cluster.wait("the restored tokens are reported", lambda cluster=cluster: (
-                        "metadata confirmRollback" in cluster.ctl("explain")))
-                    cluster.ctl("metadata", "confirmRollback")
-                cluster.wait_healthy()
-                self.assert_whole(cluster, stored)
+    def assert_opens(self, release, name, restored=False):
+        with unpacked(release, name) as (cluster, stored):
+            if restored:
+                restore(cluster)
+            cluster.start()
+            if restored and release in releases.BELOW_LEVEL_4 and name == "locked_with_iscsi":
+                # The disks have no metadata copy against which to check the tokens.
+                cluster.wait("the restored tokens are reported",
+                             lambda: "metadata confirmRollback" in cluster.ctl("explain"))
+                cluster.ctl("metadata", "confirmRollback")
+            cluster.wait_healthy()
+            self.assert_whole(cluster, stored)
 
-    def test_disks_of_a_cluster_that_was_stopped(self):
-        self.each_release("stopped_in_order", chosen=releases.REPEATED)
+    @releases.repeated()
+    def test_disks_of_a_cluster_that_was_stopped(self, release):
+        self.assert_opens(release, "stopped_in_order")
 
-    def test_disks_of_a_cluster_that_was_killed_under_writes(self):
-        self.each_release("killed_under_writes")
+    @releases.ForEach()
+    def test_disks_of_a_cluster_that_was_killed_under_writes(self, release):
+        self.assert_opens(release, "killed_under_writes")
 
-    def test_backup_of_metadata(self):
-        self.each_release("stopped_in_order", restored=True, chosen=releases.REPEATED)
+    @releases.repeated()
+    def test_backup_of_metadata(self, release):
+        self.assert_opens(release, "stopped_in_order", restored=True)
 
-    def test_tokens_and_iscsi_settings(self):
-        self.each_release("locked_with_iscsi", without=releases.FIRST)
+    @releases.ForEach(releases.WITH_TOKENS)
+    def test_tokens_and_iscsi_settings(self, release):
+        self.assert_opens(release, "locked_with_iscsi")
 
-    def test_backup_with_tokens_and_iscsi_settings(self):
-        self.each_release("locked_with_iscsi", restored=True, without=releases.FIRST,
-                          chosen=releases.REPEATED)
+    @releases.repeated(releases.WITH_TOKENS)
+    def test_backup_with_tokens_and_iscsi_settings(self, release):
+        self.assert_opens(release, "locked_with_iscsi", restored=True)
 
-    def test_metadata_in_etcd(self):
-        self.each_release("metadata_in_etcd", without=releases.FIRST)
+    @releases.ForEach(releases.WITH_TOKENS)
+    def test_metadata_in_etcd(self, release):
+        self.assert_opens(release, "metadata_in_etcd")
 
     def assert_encryption_and_journals(self, cluster):
         """Before the nodes start. Each of these disks has the only copy of a volume."""
@@ -236,24 +250,94 @@ class StoredTest(unittest.TestCase):
             self.assert_holds(cluster, f"restored{number}", volume, is_snapshot=False)
         cluster.ctl("backup", "verify", "offsite", "data")
 
-    def test_features_of_level_4(self):
-        for release in releases.FROM_LEVEL_4:
-            with (self.subTest(release=release),
-                  unpacked(release, "level_4", Level4Cluster) as (cluster, stored)):
-                moving = stored["volumes"]["moving"]["size_bytes"]
-                self.assert_encryption_and_journals(cluster)
-                self.assert_move_is_unfinished(cluster, moving)
-                cluster.start()
-                cluster.wait_healthy()
-                self.assertEqual(cluster.ctl_json("metadata", "level")["level"], 4)
-                self.assert_lists(cluster, stored)
-                self.assert_move_finishes(cluster, moving)
-                cluster.ctl("volume", "deleted", "undelete")
-                for name, volume in {**stored["volumes"], **stored["trash"]}.items():
-                    self.assert_holds(cluster, name, volume, is_snapshot=False)
-                self.assert_split(cluster, stored["wide"])
-                self.assert_rotated(cluster)
-                self.assert_restores(cluster, stored["backups"])
+    @releases.ForEach(releases.FROM_LEVEL_4)
+    def test_features_of_level_4(self, release):
+        with unpacked(release, "level_4", Level4Cluster) as (cluster, stored):
+            moving = stored["volumes"]["moving"]["size_bytes"]
+            self.assert_encryption_and_journals(cluster)
+            self.assert_move_is_unfinished(cluster, moving)
+            cluster.start()
+            cluster.wait_healthy()
+            self.assertEqual(level_of(cluster), stored.get("level", 4))
+            self.assert_lists(cluster, stored)
+            self.assert_move_finishes(cluster, moving)
+            cluster.ctl("volume", "deleted", "undelete")
+            for name, volume in {**stored["volumes"], **stored["trash"]}.items():
+                self.assert_holds(cluster, name, volume, is_snapshot=False)
+            self.assert_split(cluster, stored["wide"])
+            self.assert_rotated(cluster)
+            self.assert_restores(cluster, stored["backups"])
+
+    def assert_projects(self, cluster, tokens):
+        authority = save_authority(cluster)
+
+        def as_tenant(project, words):
+            return cluster.ctl("-j", *words.split(), settings={
+                "STORPOOL_TOKEN": tokens[project], "STORPOOL_AUTHORITY": authority})
+
+        for project, words, names in (("acme", "volume list", {"acme-db", "legacy"}),
+                                      ("acme", "snapshot list", {"acme-monday", "image"}),
+                                      ("beta", "volume list", {"b_data"}),
+                                      ("beta", "snapshot list", {"image"})):
+            listed = json.loads(as_tenant(project, words))["data"]
+            self.assertEqual({one["name"] for one in listed}, names)
+        for words, error in (("volume acme-more create size 4M", "insufficientResources.*10 MiB"),
+                             ("volume legacy snapshot acme-more", "insufficientResources.*6 MiB"),
+                             ("volume more create size 1M", "must begin with acme-")):
+            with self.assertRaisesRegex(CommandFailed, error):
+                as_tenant("acme", words)
+
+    def assert_restricted_hosts(self, cluster, volume):
+        """The stored token of one host still reaches its volume, and the other stays revoked."""
+        self.assert_reads(f"nbd://{cluster.worker_address}/acme-db", volume)
+        revoked = cluster.restricted_client("revoked")
+        revoked.start()
+        self.addCleanup(revoked.kill)
+        self.assertNotEqual(revoked.popen.wait(60), 0)
+        self.assertIn("host revoked is revoked", revoked.log_tail())
+
+    def assert_projects_open(self, release, restored):
+        with unpacked(release, "projects", ProjectsCluster) as (cluster, stored):
+            if restored:
+                restore(cluster)
+            cluster.start()
+            cluster.wait_healthy()
+            self.assert_whole(cluster, stored)
+            self.assert_projects(cluster, stored["project_tokens"])
+            self.assert_restricted_hosts(cluster, stored["volumes"]["acme-db"])
+
+    @releases.ForEach(releases.FROM_LEVEL_5)
+    def test_projects_and_restricted_hosts(self, release):
+        self.assert_projects_open(release, restored=False)
+
+    @releases.ForEach(releases.FROM_LEVEL_5)
+    def test_backup_with_projects_and_restricted_hosts(self, release):
+        self.assert_projects_open(release, restored=True)
+
+    def assert_hosts_whole(self, cluster, stored):
+        self.assert_lists(cluster, stored)
+        self.assertEqual(level_of(cluster), stored["level"])
+        self.assert_usable(cluster, stored)
+        cluster.ctl("metadata", "level", "raise")
+
+    @releases.ForEach(releases.FROM_LEVEL_5)
+    def test_sites_and_a_witness(self, release):
+        with unpacked(release, "sites", SitesCluster) as (cluster, stored):
+            cluster.start()
+            self.assert_hosts_whole(cluster, stored)
+            for host in cluster.east:  # West goes on only with a copy and the witness's vote.
+                host.kill()
+            self.assert_reads(cluster.nbd_uri("db"), stored["volumes"]["db"])
+
+    @releases.ForEach(releases.FROM_LEVEL_5)
+    def test_pods(self, release):
+        with unpacked(release, "pods", PodsCluster) as (cluster, stored):
+            cluster.add_secrets(stored["secrets"])
+            self.assertIn("this installation had a cluster", cluster.message_of_a_blank_node())
+            cluster.start()
+            self.assert_hosts_whole(cluster, stored)
+            for name in ("storpool-csi", "storpool-monitoring"):
+                self.assertEqual(cluster.secrets()[name]["token"], stored["secrets"][name]["token"])
 
 
 if __name__ == "__main__":

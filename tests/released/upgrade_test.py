@@ -1,5 +1,5 @@
-"""Hosts of the latest release, with journals, encrypted disks and a backup schedule, are upgraded
-one at a time under verified writes. Then the level is raised, and each of its features is used."""
+"""Hosts of a release, with journals, encrypted disks and a backup schedule, are upgraded one at a
+time under verified writes. Then the level is raised, and each feature of level 5 is used."""
 import json
 import os
 import re
@@ -102,8 +102,6 @@ class UpgradeTest(SiteTest):
         self.bridge.terminate()
         self.bridge.wait()
         self.start_bridge(programs)
-        self.assertIn("level 5", self.refusal("project acme create"))
-        self.ctl("metadata level raise")
 
     def use_backups(self):
         first = self.data("backup list volume old")[0]["id"]
@@ -183,13 +181,17 @@ class UpgradeTest(SiteTest):
         self.await_writes()
         self.assert_old_data("old")
 
-    def test_upgrade_and_new_features(self):
-        self.set_up_release(releases.programs_of(releases.ALL[-1]))
+    @releases.ForEach(releases.FROM_LEVEL_4)
+    def test_upgrade_and_new_features(self, release):
+        self.set_up_release(releases.programs_of(release))
         self.writer = StampWriter(self.uri("db"), blocks=2048, seed=1, depth=2)
         running = in_background(self.writer.run)
         try:
             self.await_writes()
             self.upgrade(releases.current_programs())
+            if release not in releases.FROM_LEVEL_5:
+                self.assertIn("level 5", self.refusal("project acme create"))
+            self.ctl("metadata level raise")
             self.use_backups()
             self.use_trash_and_moves()
             self.use_projects_and_restriction()
