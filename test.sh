@@ -14,12 +14,12 @@ Installs missing Debian packages. Without options, or with --quick, it runs the 
   cluster   tests with real daemons, several at a time
 
 With --checks it runs the checks instead, which need three more builds:
-  tidy      clang-tidy, ruff and mypy on new files and on changes since the latest release
-  embed     a program in another Bazel workspace that uses this one
-  gcc       the programs and libraries compiled by gcc; the tests use clang
   san       address and undefined-behaviour sanitizers on the code that handles data, and on
             the C and C++ APIs
   tsan      the thread sanitizer on a node and a client with several reactors each
+  embed     a program in another Bazel workspace that uses this one
+  gcc       the programs and libraries compiled by gcc; the tests use clang
+  tidy      clang-tidy, ruff and mypy on new files and on changes since the latest release
   canary    the sanitizers, compiler warnings and linters must each report a planted defect
 
   --with-checks     the tests and the checks, as .ci/run does
@@ -260,10 +260,10 @@ begin_tidy() {
 
 run_checks() {
   local options=(--symlink_prefix=/ --build_tests_only)
-  checks embed tests/workspace/build.sh "${embed[@]}"
-  [[ $tier == all ]] || checks gcc compile "gcc compiles the programs" --config=gcc_fast //:install
   phase san "${options[@]}" "${san[@]}"
   phase tsan "${options[@]}" --test_tag_filters=-nosan "${tsan[@]}"
+  checks embed tests/workspace/build.sh "${embed[@]}"
+  [[ $tier == all ]] || checks gcc compile "gcc compiles the programs" --config=gcc_fast //:install
   finish tidy
   CANARY_FLAGS=$canary_flags checks canary tests/canary/run.sh "${canaries[@]}"
 }
@@ -280,7 +280,7 @@ list_skipped() {
   [[ $tier != changed ]] || echo "SKIPPED tests that the changes do not affect: run ./test.sh"
   [[ $tier != checks ]] || echo "SKIPPED lint, unit, cluster: run ./test.sh"
   [[ $tier != tests && $tier != changed ]] ||
-    echo "SKIPPED tidy, embed, gcc, san, tsan, canary: run ./test.sh --checks"
+    echo "SKIPPED san, tsan, embed, gcc, tidy, canary: run ./test.sh --checks"
   if [[ $tier != all ]]; then
     bazel query 'attr(tags, "\bslow\b", tests(//...))' 2>/dev/null | sort |
       sed 's|.*|SKIPPED &: takes long; run ./test.sh --all|'
