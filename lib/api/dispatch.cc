@@ -4,8 +4,10 @@
 #include <utility>
 
 #include "lib/api/admin.h"
+#include "lib/api/reconnects.h"
 #include "lib/api/roles.h"
 #include "lib/base/check.h"
+#include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/project_scope.h"
 #include "lib/metadata/state/requests.h"
 #include "lib/metadata/state/state.h"
@@ -61,14 +63,20 @@ absl::Status CheckScopeOf(const metadata::Records& records, const Message& reque
   return metadata::CheckScope(records, caller.project(), request);
 }
 
-void Dispatch(Admin& admin, const metadata::Records& records, const Message& request,
-              std::shared_ptr<Message> answer, metadata::Caller caller, Commands::Ended ended) {
-  if (absl::Status allowed = CheckScopeOf(records, request, caller); !allowed.ok()) {
-    return ended(std::move(allowed));
-  }
-  const auto method = AllMethods().find(request.GetDescriptor());
-  SP_CHECK(method != AllMethods().end());
-  method->second(admin, request, std::move(answer), std::move(caller), std::move(ended));
+void Dispatch(Admin& admin, metadata::Leader& leader, const env::Clock& clock,
+              const Message& request, const std::shared_ptr<Message>& answer,
+              const metadata::Caller& caller, Commands::Ended ended) {
+  // The scope is checked after the wait, in which a name may have passed to another project.
+  const auto handler = [&admin, &leader, answer, caller](const Message& asked,
+                                                         Commands::Ended done) {
+    if (absl::Status allowed = CheckScopeOf(leader.state(), asked, caller); !allowed.ok()) {
+      return done(std::move(allowed));
+    }
+    const auto method = AllMethods().find(asked.GetDescriptor());
+    SP_CHECK(method != AllMethods().end());
+    method->second(admin, asked, answer, caller, std::move(done));
+  };
+  RunAcrossReconnects(leader, clock, request, caller, handler, std::move(ended));
 }
 
 }  // namespace
@@ -82,8 +90,7 @@ void Admin::Run(const Message& request, std::shared_ptr<Message> answer, metadat
     caller = caller.InProject(standing->project);
   }
   if (caller.request_id().empty() || MethodOf(request).is_query()) {
-    return Dispatch(*this, state(), request, std::move(answer), std::move(caller),
-                    std::move(ended));
+    return Dispatch(*this, leader_, clock_, request, answer, caller, std::move(ended));
   }
   const std::string fingerprint = FingerprintOf(caller.request_id(), request) + caller.project();
   std::unique_ptr<Message> copy(request.New());
@@ -110,7 +117,7 @@ void Admin::RunAttempt(const Message& request, std::shared_ptr<Message> answer,
       return ended(absl::OkStatus());
     }
   }
-  Dispatch(*this, state(), request, std::move(answer), std::move(caller), std::move(ended));
+  Dispatch(*this, leader_, clock_, request, answer, caller, std::move(ended));
 }
 
 }  // namespace storpool::api

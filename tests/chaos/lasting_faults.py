@@ -9,7 +9,6 @@ from tests.chaos.load import PATIENCE_S
 from tests.chaos.network import NETWORK, OWN_NUMBER
 from tests.chaos.slow_etcd import log_in_etcd
 from tests.integration.fixture import pause
-from tools.cluster import CommandFailed
 
 LENGTH_S = OLD_REQUEST_S + NOTICE_S + 3
 MEDIA_ERROR_MS = 7000
@@ -111,11 +110,6 @@ def restart_crowded_client(scene):
                             for name in names for command in commands)
         cluster.ctl("-f", script)
 
-    def delete_volumes():
-        names = [one["name"] for one in cluster.ctl_json("volume", "list")]
-        for_each_volume([name for name in names if name.startswith("idle")],
-                        "detach volume {0} all", "volume {0} delete {0}")
-
     for_each_volume([f"idle{number}" for number in range(IDLE_VOLUMES)],
                     "volume {0} create size 1G template three", "attach volume {0} client {1}")
     with excused(loads):
@@ -126,14 +120,9 @@ def restart_crowded_client(scene):
     cluster.wait_services()
     cluster.wait("all volumes are attached again",
                  lambda: all(one["ready"] for one in cluster.ctl_json("attach", "list")))
-    try:
-        delete_volumes()
-    except CommandFailed as failed:
-        # The manual says to repeat a detach that meets the retirement of a secret.
-        if "rotation" not in cluster.features or "is down" not in str(failed):
-            raise
-        cluster.wait_services()
-        delete_volumes()
+    names = [one["name"] for one in cluster.ctl_json("volume", "list")]
+    for_each_volume([name for name in names if name.startswith("idle")],
+                    "detach volume {0} all", "volume {0} delete {0}")
 
 
 KINDS = {
