@@ -296,12 +296,10 @@ void BackupRun::Settle(Member& member) {
       if (job.error().empty()) continue;
       BackupJobChangeRequest change;
       change.set_id(id);
-      // It may wait for a backup or for changes whose upload was cancelled.
-      const bool is_stuck = job.request().kind() == JobKind::FAIL_BACK ||
-                            (job.request().kind() == JobKind::RESTORE &&
-                             job.error().ends_with("is still being uploaded"));
-      change.set_what(is_stuck ? BackupJobChangeRequest::CANCEL : BackupJobChangeRequest::RETRY);
+      change.set_what(BackupJobChangeRequest::RETRY);
       member.site->Call(change);
+      // A job that waits for an upload that has stalled ends only after a time.
+      member.site->cluster().world().RunFor(Duration::Seconds(steps < 20 ? 0 : 30));
     }
   }
   CheckRestores(member);

@@ -19,11 +19,10 @@ void DeleteNext(const ChangeSteps& steps, std::vector<BackupJobCreateRequest> le
   BackupJobCreateRequest request = std::move(left.back());
   left.pop_back();
   request.set_kind(JobKind::DELETE);
-  const bool is_delayed = request.at_seconds() != 0 || request.after_seconds() != 0;
   const auto go_on = [steps, left](const absl::StatusOr<BackupJobAnswer>& job) {
     job.ok() ? DeleteNext(steps, left) : steps.fail(job.status());
   };
-  RunJob(steps.commands, request, is_delayed ? 1 : kDeletionSeconds, {go_on, steps.caller});
+  RunJob(steps.commands, request, IsDelayed(request) ? 1 : kDeletionSeconds, {go_on, steps.caller});
 }
 
 // Cancels the uploads of the export, if forced to. Returns whether there were any.

@@ -18,11 +18,15 @@ namespace {
 constexpr Duration kUpkeepEvery = Duration::Seconds(30);
 constexpr Duration kPollMin = Duration::Millis(50), kPollMax = Duration::Seconds(1);
 constexpr int64_t kRetrySecondsMax = 300;
+// With the waits between them, so many failures in a row take about kUploadStalledSeconds.
+constexpr uint32_t kFailuresOfStalledJob = 10;
 
-bool IsRetried(const BackupJob& job, const absl::Status& error) {
+bool IsRetried(const State& state, const BackupJob& job, const absl::Status& error) {
   if (IsPlan(job.request())) return false;
+  const bool has_lost_schedule =
+      !job.schedule().empty() && !state.schedules.contains(job.schedule());
   // Nobody is there to ask again, so these wait until the operator has fixed the cause.
-  if (IsAutomatic(job)) {
+  if (IsAutomatic(job) && !has_lost_schedule) {
     return !absl::IsNotFound(error) && !absl::IsDataLoss(error) && !absl::IsAlreadyExists(error);
   }
   return absl::IsUnavailable(error) || absl::IsDeadlineExceeded(error) ||
@@ -46,6 +50,20 @@ bool MustWaitFor(const BackupJob& job, const BackupJob& earlier) {
     }
   }
   return false;
+}
+
+// The turn of a job that must wait. It shows the error of a blocker that keeps failing.
+absl::StatusOr<bool> WaitBehind(const BackupJob& blocker, const BackupJob& job) {
+  if (!HasOutcome(blocker)) return false;
+  // An upload would meet the same fault, and nobody would repeat a delayed deletion.
+  const bool gives_up =
+      blocker.failures() >= kFailuresOfStalledJob && !IsUpload(job) && !IsDelayed(job.request());
+  return absl::Status(gives_up ? absl::StatusCode::kAborted : absl::StatusCode::kUnavailable,
+                      absl::StrCat("job ", blocker.id(), " (", KindText(blocker),
+                                   ") must end first, but keeps failing: ", blocker.error(),
+                                   "; correct that and run 'backup job ", blocker.id(),
+                                   " retry', or run 'backup job ", blocker.id(), " cancel'",
+                                   gives_up ? "; then repeat this command" : ""));
 }
 
 std::string JobText(const State& state, const BackupJob& job) {
@@ -199,12 +217,24 @@ absl::Status Bridge::Follow(const std::vector<Copy>& copies) {
   return status;
 }
 
+// The first job that must end before this one runs, or nullptr.
+const BackupJob* Bridge::BlockerOf(const BackupJob& job) const {
+  for (const auto& [id, earlier] : cluster_.state().jobs) {
+    if (id >= job.id()) break;
+    if (!MustWaitFor(job, earlier)) continue;
+    if (!IsDownload(job)) return &earlier;
+    // The upload may be at a later member of the group.
+    const auto backup =
+        FindBackup(locations_.at(job.location_key()).series(), job.request().backup());
+    return backup.ok() && IsGood(*backup) ? nullptr : &earlier;
+  }
+  return nullptr;
+}
+
 std::optional<BackupJob> Bridge::NextJob() const {
-  const auto& jobs = cluster_.state().jobs;
   const BackupJob* next = nullptr;
   uint64_t next_turn = UINT64_MAX;
-  for (auto it = jobs.begin(); it != jobs.end(); ++it) {
-    const BackupJob& job = it->second;
+  for (const auto& [id, job] : cluster_.state().jobs) {
     const auto location = locations_.find(job.location_key());
     if (!IsActive(job) || location == locations_.end()) continue;
     // A wall clock that was set back must not hold a job for longer than the longest wait.
@@ -214,10 +244,8 @@ std::optional<BackupJob> Bridge::NextJob() const {
                               location->second.free_at() > cluster_.host().clock().Now();
     const uint64_t turn = last_turns_.contains(job.id()) ? last_turns_.at(job.id()) : 0;
     if (is_throttled || turn >= next_turn) continue;
-    if (std::any_of(jobs.begin(), it,
-                    [&](const auto& one) { return MustWaitFor(job, one.second); })) {
-      continue;
-    }
+    const BackupJob* blocker = BlockerOf(job);
+    if (blocker != nullptr && !HasOutcome(*blocker) && job.error().empty()) continue;
     next = &job;
     next_turn = turn;
   }
@@ -225,6 +253,7 @@ std::optional<BackupJob> Bridge::NextJob() const {
 }
 
 absl::StatusOr<bool> Bridge::RunTask(const Slice& slice) {
+  if (const BackupJob* blocker = BlockerOf(slice.job)) return WaitBehind(*blocker, slice.job);
   const JobKind::Kind kind = slice.job.request().kind();
   std::unique_ptr<Task>& task = tasks_[slice.job.id()];
   if (task != nullptr) return task->Run(slice);
@@ -273,7 +302,7 @@ absl::Status Bridge::Finish(BackupJob& job, const absl::Status& outcome) {
     job.set_error_code(static_cast<int>(outcome.code()));
     job.set_failures(job.failures() + 1);
     absl::StrAppend(&report, " has failed: ", job.error());
-    if (IsRetried(job, outcome)) {
+    if (IsRetried(cluster_.state(), job, outcome)) {
       const int64_t wait = std::min(int64_t{1} << std::min(job.failures(), 16u), kRetrySecondsMax);
       job.set_not_before_seconds(cluster_.now_seconds() + wait);
       absl::StrAppend(&report, "; retrying in ", wait, " s");

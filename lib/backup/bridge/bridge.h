@@ -34,6 +34,7 @@ class Bridge {
   absl::Status Follow(const std::vector<Copy>& copies);
   absl::Status DetachUnused();
   std::string UpkeepSignature() const;
+  const BackupJob* BlockerOf(const BackupJob& job) const;
   std::optional<BackupJob> NextJob() const;
   absl::StatusOr<bool> RunTask(const Slice& slice);
   absl::Status RunSlice(BackupJob job);

@@ -207,8 +207,14 @@ class DownloadTask final : public Task {
     SP_ASSIGN_OR_RETURN(const Series series, repository_->ReadSeries(slice.item().series()));
     const BackupInfo* info = series.Find(slice.item().backup());
     const std::string subject = "backup " + slice.item().backup();
-    if (info == nullptr) return absl::NotFoundError(subject + " was deleted");
-    if (info->unfinished()) return absl::UnavailableError(subject + " is still being uploaded");
+    if (info == nullptr) {
+      return absl::NotFoundError(
+          subject + " was deleted, or its upload was given up; 'backup list' shows the others");
+    }
+    if (info->unfinished()) {
+      SP_RETURN_IF_ERROR(slice.location.Refresh());
+      return WhyIncomplete(slice, *info, subject, "restore another one from 'backup list'");
+    }
     // It holds the cluster's secret, which only the role admin may read.
     if (IsMetadata(*info) || info->origin_series().ends_with("/metadata")) {
       return absl::InvalidArgumentError(

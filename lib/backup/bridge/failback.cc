@@ -153,6 +153,7 @@ class FailBackPlan {
         newest = info;
       }
     }
+    SP_RETURN_IF_ERROR(CheckIsAwaited(step.name, newest));
     if (newest == nullptr) {
       return absl::NotFoundError(absl::StrCat("no changes of volume ", step.name,
                                               " were sent back; run 'site sendBack' at the other "
@@ -164,10 +165,32 @@ class FailBackPlan {
           newest->series().substr(0, 8), "' or 'cluster ", rival->series().substr(0, 8), "'"));
     }
     if (newest->unfinished() || !groups_.IsWhole(*newest)) {
-      return absl::UnavailableError(absl::StrCat("the changes of volume ", step.name,
-                                                 " or its group are still being uploaded"));
+      const std::string line = AwaitedLine(step.name, newest->id());
+      if (!IsPlan(request_) && std::ranges::count(slice_.job.results(), line) == 0) {
+        AddResult(slice_.job, line);
+      }
+      return WhyIncomplete(slice_, *newest, "what was sent back of volume " + step.name,
+                           "run 'site sendBack' there again, or add 'force' to use the last "
+                           "complete changes");
     }
     step.changes = *newest;
+    return absl::OkStatus();
+  }
+
+  static std::string AwaitedLine(const std::string& name, const std::string& backup) {
+    return absl::StrCat("volume ", name, " has waited for backup ", backup);
+  }
+
+  // A job that has waited for changes must not go on with older ones once those are gone.
+  absl::Status CheckIsAwaited(const std::string& name, const BackupInfo* changes) const {
+    for (const std::string& line : slice_.job.results()) {
+      if (!line.starts_with(AwaitedLine(name, ""))) continue;
+      if (changes != nullptr && line == AwaitedLine(name, changes->id())) continue;
+      return absl::AbortedError(
+          line +
+          ", whose upload was cancelled or replaced; complete a 'site sendBack' at the other "
+          "site, then run 'site failBack' again");
+    }
     return absl::OkStatus();
   }
 

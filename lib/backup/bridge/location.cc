@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "lib/backup/bridge/copies.h"
 #include "lib/backup/state/jobs.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
@@ -65,6 +66,28 @@ absl::Status Location::ReadHolds(const std::string& series) {
   return absl::OkStatus();
 }
 
+void Location::WatchUploads() {
+  const std::map<std::string, LastCommit> before = std::exchange(last_commits_, {});
+  if (!status_.ok()) return;  // The uploader may be cut off as well.
+  for (const auto& [name, series] : series_) {
+    for (const BackupInfo& info : series.index.backups()) {
+      uint64_t& number = last_commits_[Groups::KeyOf(info)].number;
+      number = std::max(number, info.number());
+    }
+  }
+  for (auto& [group, commit] : last_commits_) {
+    const auto known = before.find(group);
+    const bool is_same = known != before.end() && known->second.number == commit.number;
+    commit.seen_at = is_same ? known->second.seen_at : cluster_.host().clock().Now();
+  }
+}
+
+bool Location::HasStalled(const BackupInfo& info) const {
+  const auto commit = last_commits_.find(Groups::KeyOf(info));
+  return commit != last_commits_.end() && cluster_.host().clock().Now() - commit->second.seen_at >=
+                                              Duration::Seconds(kUploadStalledSeconds);
+}
+
 uint32_t Location::CountDamaged() const {
   uint32_t damaged = 0;
   for (const auto& [name, series] : series_) {
@@ -92,6 +115,7 @@ absl::Status Location::Refresh(bool thorough) {
                               status.ok() ? "readable again" : status.message()));
   }
   status_ = status;
+  WatchUploads();
   next_refresh_ = cluster_.host().clock().Now() + Duration::Seconds(settings_.poll_seconds);
   BackupLocation reported = record();
   Report(reported);

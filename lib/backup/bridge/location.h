@@ -24,6 +24,9 @@ namespace storpool::backup {
 // The numbers of some backups' manifests.
 using BackupNumbers = std::set<uint64_t>;
 
+// An upload commits every few seconds, and is retried at most five minutes apart.
+inline constexpr int64_t kUploadStalledSeconds = 900;
+
 class Location {
  public:
   Location(Cluster& cluster, std::string key) : cluster_(cluster), key_(std::move(key)) {}
@@ -50,6 +53,10 @@ class Location {
   bool IsOwn(const std::string& series) const { return ClusterOf(series) == cluster_.uuid(); }
   // Whether this cluster's snapshot of that number is the one that was backed up.
   bool IsOfThisBranch(uint64_t order) const { return BranchOf(order) == record().branch(); }
+
+  // Whether the upload of this backup and its group has committed nothing for
+  // kUploadStalledSeconds in which the location was readable. It uses no clock of the uploader.
+  bool HasStalled(const BackupInfo& info) const;
 
   const Holds& holds() const { return holds_; }
   // What at another cluster needs this backup; empty if nothing does.
@@ -89,6 +96,7 @@ class Location {
   absl::Status Open(const LocationSettings& settings);
   absl::Status Read(bool thorough);
   absl::Status ReadHolds(const std::string& series);
+  void WatchUploads();
   uint32_t CountDamaged() const;
   void Report(BackupLocation& record) const;
   absl::Status ChangeRecord(const std::function<absl::Status(BackupLocation&)>& change);
@@ -111,6 +119,11 @@ class Location {
   Holds holds_;
   // The cluster that has sent back changes, by the series and id of their origin.
   std::map<std::pair<std::string, std::string>, std::string> senders_;
+  struct LastCommit {
+    uint64_t number = 0;  // of the newest manifest
+    Instant seen_at;      // for the first time
+  };
+  std::map<std::string, LastCommit> last_commits_;  // by group
   bool was_read_ = false;
   absl::Status status_;  // of the last refresh
   Instant next_refresh_;

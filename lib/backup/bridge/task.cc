@@ -187,10 +187,6 @@ class DeleteTask final : public Task {
     return {IsDelayed(request) ? absl::StatusCode::kUnavailable : absl::StatusCode::kAborted,
             absl::StrCat("backup ", info.id(), " is needed by ", need)};
   }
-
-  static bool IsDelayed(const BackupJobCreateRequest& request) {
-    return request.at_seconds() != 0 || request.after_seconds() != 0;
-  }
 };
 
 }  // namespace
@@ -223,6 +219,30 @@ absl::Status CheckDoubts(const BackupJob& job, const std::vector<std::string>& d
   return absl::AbortedError(absl::StrCat(
       doubts.front(), doubts.size() > 1 ? absl::StrCat(" (and ", doubts.size() - 1, " more)") : "",
       "; add 'plan' to see what each volume would get, and 'force' to accept that"));
+}
+
+absl::Status WhyIncomplete(const Slice& slice, const BackupInfo& info, const std::string& subject,
+                           const std::string& remedy) {
+  const auto ended = [&](const auto&... why) {
+    return absl::AbortedError(absl::StrCat(subject, " is incomplete: ", why..., remedy));
+  };
+  bool is_known_to_run = false;  // It may only be waiting for its turn.
+  if (slice.location.IsOwn(info.series())) {
+    const BackupJob* upload = FindUpload(slice.cluster.state(), slice.location.key(), info);
+    if (upload == nullptr) return ended("its upload was cancelled; ");
+    if (!IsActive(*upload)) {
+      return ended("its upload has failed: ", upload->error(), "; run 'backup job ", upload->id(),
+                   " retry' and repeat this command, or ");
+    }
+    is_known_to_run = upload->error().empty();
+  }
+  const std::string patience = FormatSeconds(kUploadStalledSeconds);
+  if (!is_known_to_run && slice.location.HasStalled(info)) {
+    return ended("its upload has not advanced for ", patience, "; see 'backup status' at cluster ",
+                 info.series().substr(0, 8), " and repeat this command once it goes on, or ");
+  }
+  return absl::UnavailableError(absl::StrCat(
+      subject, " is still being uploaded, and this job fails if that stalls for ", patience));
 }
 
 std::unique_ptr<Task> MakeTask(JobKind::Kind kind) {

@@ -34,6 +34,11 @@ struct Slice {
 // Of a failover or failback: kAborted if there are any, and the job is not forced.
 absl::Status CheckDoubts(const BackupJob& job, const std::vector<std::string>& doubts);
 
+// Why a job cannot use this backup yet, which is unfinished or lacks members of its group, as just
+// read. kUnavailable while its upload can go on; else kAborted, with `remedy` at the end.
+absl::Status WhyIncomplete(const Slice& slice, const BackupInfo& info, const std::string& subject,
+                           const std::string& remedy);
+
 class Task {
  public:
   virtual ~Task() = default;

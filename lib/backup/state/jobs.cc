@@ -41,6 +41,10 @@ bool IsPlan(const BackupJobCreateRequest& request) {
   return request.kind() == JobKind::PLAN_FAIL_OVER || request.kind() == JobKind::PLAN_FAIL_BACK;
 }
 
+bool IsDelayed(const BackupJobCreateRequest& request) {
+  return request.at_seconds() != 0 || request.after_seconds() != 0;
+}
+
 bool IsAbout(const BackupJob& job, const BackupInfo& info) {
   if (job.items().empty()) return HasId(info, job.request().backup());
   return std::ranges::any_of(job.items(), [&](const BackupJob::Item& item) {
@@ -48,12 +52,19 @@ bool IsAbout(const BackupJob& job, const BackupInfo& info) {
   });
 }
 
+const BackupJob* FindUpload(const State& state, const std::string& location_key,
+                            const BackupInfo& info) {
+  const BackupJob* found = nullptr;
+  for (const auto& [id, job] : state.jobs) {
+    if (job.state() == BackupJob::DONE || !IsUpload(job)) continue;
+    if (job.location_key() != location_key || !IsAbout(job, info)) continue;
+    if (found == nullptr || !IsActive(*found)) found = &job;
+  }
+  return found;
+}
+
 bool IsAbandoned(const State& state, const std::string& location_key, const BackupInfo& info) {
-  return info.unfinished() && std::ranges::none_of(state.jobs, [&](const auto& entry) {
-           const BackupJob& job = entry.second;
-           return job.state() != BackupJob::DONE && IsUpload(job) &&
-                  job.location_key() == location_key && IsAbout(job, info);
-         });
+  return info.unfinished() && FindUpload(state, location_key, info) == nullptr;
 }
 
 bool NeedsBridgeLevel(const BackupJobCreateRequest& request) {

@@ -14,8 +14,13 @@ bool IsAutomatic(const BackupJob& job);
 bool IsUpload(const BackupJob& job);
 bool IsDownload(const BackupJob& job);
 bool IsPlan(const BackupJobCreateRequest& request);
+// Of a deletion.
+bool IsDelayed(const BackupJobCreateRequest& request);
 // Whether the job names this backup, which is at the job's location.
 bool IsAbout(const BackupJob& job, const BackupInfo& info);
+// Of a backup of this cluster: the job that can finish it, an active one first; or nullptr.
+const BackupJob* FindUpload(const State& state, const std::string& location_key,
+                            const BackupInfo& info);
 // Of a backup of this cluster: whether it is unfinished, and no job can finish it.
 bool IsAbandoned(const State& state, const std::string& location_key, const BackupInfo& info);
 
