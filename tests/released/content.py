@@ -36,8 +36,11 @@ class Content:
         self.seeds[first:first + count] = [seed] * count
 
     def data(self, first, count):
+        seeds = self.seeds[first:first + count]
+        if not any(seeds):  # as most of a stored volume
+            return bytes(len(seeds) * SECTOR)
         return b"".join(bytes(SECTOR) if seed == ZEROES else pattern(seed, sector)
-                        for sector, seed in enumerate(self.seeds[first:first + count], first))
+                        for sector, seed in enumerate(seeds, first))
 
     def pieces(self):
         """(first sector, bytes) of the whole, in pieces of at most 1 MiB."""

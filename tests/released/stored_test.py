@@ -3,6 +3,7 @@ cluster that was stopped, of one that was killed under writes, a backup of metad
 settings and a log in etcd. Each is read again after the feature level is raised. From level 4 on,
 further clusters have each level's features."""
 import contextlib
+import hashlib
 import json
 import os
 import shutil
@@ -31,6 +32,7 @@ def unpacked(release, name, layout=Cluster):
     with contextlib.ExitStack() as cleanup:
         cleanup.callback(shutil.rmtree, folder)
         subprocess.run(["tar", "--extract", f"--file={releases.FOLDER}/{release}/stored.tar.xz",
+                        "--occurrence",  # Stops decompressing after this cluster.
                         "--no-same-owner", f"--directory={folder}", name], check=True)
         cluster = layout(os.path.join(folder, name), releases.current_programs())
         cleanup.callback(cluster.kill_all)
@@ -86,11 +88,14 @@ class StoredTest(unittest.TestCase):
 
     def assert_reads(self, uri, stored):
         content = Content.from_runs(stored["size_bytes"], stored["sectors"])
-        self.assertEqual(content.sha256(), stored["sha256"], "the patterns of content.py changed")
+        pieces, digest = list(content.pieces()), hashlib.sha256()
+        for _, data in pieces:
+            digest.update(data)
+        self.assertEqual(digest.hexdigest(), stored["sha256"], "the patterns of content.py changed")
         device = nbd.NBD()
         device.connect_uri(uri)
         self.assertEqual(device.get_size(), stored["size_bytes"])
-        for first, wanted in content.pieces():
+        for first, wanted in pieces:
             found = bytes(device.pread(len(wanted), first * SECTOR))
             if found != wanted:
                 sector = next(i for i in range(0, len(wanted), SECTOR)
