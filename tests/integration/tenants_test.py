@@ -1,6 +1,9 @@
 """Projects and restricted hosts with real daemons, set up as the manual says."""
+import contextlib
+import json
 import os
 import pathlib
+import re
 import signal
 import time
 import unittest
@@ -135,26 +138,69 @@ class RestrictedHostTest(TenantTest):
             handle.pwrite(b"1" * BLOCK, chunk << 25)
         return handle
 
-    def assert_no_write_lands(self, handle, client, reader):
-        """The stopped client has not heard of its revocation, and goes on with 64 writes."""
-        for chunk in range(64):
-            handle.aio_pwrite(b"2" * BLOCK, chunk << 25)
-        os.kill(client, signal.SIGCONT)
-        time.sleep(3)
+    def stop_unheard(self, client):
+        """Ends its connection to metadata too, where news of a revocation would wait for it."""
+        os.kill(client, signal.SIGSTOP)
+        hosts = self.hosts[:-1]  # The last one is the client's.
+        for host in hosts:
+            os.kill(host.daemons()["metadata"], signal.SIGKILL)
+
+        def are_only_others_up():
+            listed = self.tries("-j host list")
+            return listed.returncode == 0 and len(hosts) == sum(
+                one["status"] == "up" for one in json.loads(listed.stdout)["data"])
+        self.until("metadata is back without the client", are_only_others_up)
+
+    def assert_no_write_lands(self, handle, client, confirmed, reader):
+        """The stopped client goes on with 64 writes. Metadata is stopped meanwhile, so the client
+        cannot hear of its revocation, and only the nodes can refuse it. The nodes of `confirmed`
+        know of the revocation."""
+        hosts = self.hosts[:-1]  # The last one is the client's.
+        self.until("all daemons run", lambda: all(
+            {"metadata", "node"} <= host.daemons().keys() for host in hosts))
+
+        def has_refused(host):  # After `cluster run` the node logs to that command's output.
+            log = host.said() + pathlib.Path(host.directory, "storpool_node.log").read_text()
+            return re.search("refused client .*: its host key is revoked", log)
+        self.assertFalse(any(map(has_refused, hosts)))
+        writes = {handle.aio_pwrite(b"2" * BLOCK, chunk << 25) for chunk in range(64)}
+
+        def have_all_failed():
+            with contextlib.suppress(nbd.Error):  # The client may have ended.
+                while handle.aio_in_flight() > 0 and handle.poll(0):
+                    pass
+            for write in list(writes):
+                try:
+                    self.assertFalse(handle.aio_command_completed(write), "a write succeeded")
+                except nbd.Error:
+                    writes.remove(write)
+            return not writes
+
+        def is_refused_by_all():
+            self.assertFalse(have_all_failed(), "the client has given up by itself")
+            return all(map(has_refused, confirmed))
+
+        with contextlib.ExitStack() as stopped:
+            for metadata in [host.daemons()["metadata"] for host in hosts]:
+                os.kill(metadata, signal.SIGSTOP)
+                stopped.callback(os.kill, metadata, signal.SIGCONT)
+            os.kill(client, signal.SIGCONT)
+            self.until("the nodes have refused the writing client", is_refused_by_all)
+        self.until("every write has failed", have_all_failed)
         handle = nbd.NBD()
         handle.connect_uri(reader())
         self.assertEqual({bytes(handle.pread(BLOCK, chunk << 25)) for chunk in range(64)},
                          {b"1" * BLOCK})
 
     def test_a_revocation_holds_with_a_node_down(self):
-        first, _, third = self.cluster(3)
+        first, second, third = self.cluster(3)
         first.client, host = 1, self.join("cluster token restricted")
         handle, client = self.writer(self.attach("v", host)), host.daemons()["client"]
-        os.kill(client, signal.SIGSTOP)
+        self.stop_unheard(client)
         self.stop(third)
         self.assertEqual(self.data(f"host {host.name} revoke")["unconfirmedNodes"], [3])
         self.run_again(third)
-        self.assert_no_write_lands(handle, client, lambda: self.attach("v", first))
+        self.assert_no_write_lands(handle, client, [first, second], lambda: self.attach("v", first))
         self.assertIn("revoked", self.ctl("host list"))
         self.assertIn("revoked", self.refusal(f"attach volume v client {host.client}"))
         self.await_healthy()
@@ -167,7 +213,7 @@ class RestrictedHostTest(TenantTest):
         first.client, host = 1, self.join("cluster token restricted")
         handle, client = self.writer(self.attach("v", host)), host.daemons()["client"]
         self.ctl(f"metadata backup {self.path('backup')}")
-        os.kill(client, signal.SIGSTOP)
+        self.stop_unheard(client)
         self.ctl(f"host {host.name} revoke")
         self.stop(first)
         folder = first.directory + "/metadata"
@@ -178,7 +224,7 @@ class RestrictedHostTest(TenantTest):
         self.until("the restore is over",
                    lambda: self.tries("volume w create size 1M").returncode == 0)
         self.until("it is detached", lambda: self.data("attach list") == [])
-        self.assert_no_write_lands(handle, client, lambda: self.attach("v", first))
+        self.assert_no_write_lands(handle, client, [first], lambda: self.attach("v", first))
         self.assertIn("revoked", self.ctl("host list"))
         self.stop(host)
         with self.assertRaisesRegex(CommandFailed, "revoked"):
