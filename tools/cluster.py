@@ -10,6 +10,7 @@ import signal
 import socket
 import subprocess
 import time
+from collections.abc import Callable
 
 
 class CommandFailed(Exception):
@@ -31,6 +32,20 @@ def free_port():
                 continue
             return port
     raise RuntimeError("no TCP port of loopback is free")
+
+
+def wait_until(what: str, condition: Callable[[], object], timeout_s: float = 60,
+               poll_s: float = 0.1, state: Callable[[], object] = str) -> None:
+    """Until condition() is true; an error names `what` and shows state()."""
+    end = time.monotonic() + timeout_s
+    while True:
+        asked = time.monotonic()
+        if condition():
+            return
+        if time.monotonic() > end:
+            raise TimeoutError(f"after {timeout_s} s still not: {what}. {state()}")
+        # Most conditions start a program: on a busy machine, leave the processors to others.
+        time.sleep(min(max(poll_s, 3 * (time.monotonic() - asked)), 10 * poll_s))
 
 
 class Process:
@@ -208,13 +223,14 @@ class Cluster:
     # ---- waiting -----------------------------------------------------------------------------
 
     def wait(self, what, condition, timeout_s=60, poll_s=0.1):
-        """Until condition() is true; an error names `what` and shows the last state."""
-        end = time.monotonic() + timeout_s
-        while True:
-            asked = time.monotonic()
+        """Until condition() is true. A command may fail meanwhile, but no daemon."""
+        last = ""
+
+        def holds():
+            nonlocal last
             try:
                 if condition():
-                    return
+                    return True
                 last = ""
             except (CommandFailed, subprocess.TimeoutExpired) as failed:
                 last = str(failed)
@@ -222,10 +238,8 @@ class Cluster:
                 if process.popen is not None and process.popen.poll() not in (None, 0, -9, -15):
                     raise RuntimeError(f"{process.role} {process.number} ended by itself with "
                                        f"{process.popen.poll()}:\n{process.log_tail()}")
-            if time.monotonic() > end:
-                raise TimeoutError(f"after {timeout_s} s still not: {what}. {last}")
-            # Most conditions start a program: on a busy machine, leave the processors to others.
-            time.sleep(min(max(poll_s, 3 * (time.monotonic() - asked)), 10 * poll_s))
+            return False
+        wait_until(what, holds, timeout_s, poll_s, lambda: last)
 
     def wait_services(self):
         """Until metadata knows all running daemons and every disk of the running nodes: a node
@@ -235,10 +249,12 @@ class Cluster:
             up = [s for s in services if s["up"]]
             roles = [p.role for p in self.processes() if p.running()]
             wanted = len(roles) - max(roles.count("metadata") - 1, 0)  # only the leader is listed
+            if len(up) < wanted:
+                return False
             known = {int(disk["id"]) for disk in self.ctl_json("disk", "list").values()}
             disks = {disk for node, process in self.nodes.items() if process.running()
                      for _, disk in self.disks_of(node)}
-            return len(up) >= wanted and disks <= known
+            return disks <= known
         self.wait("all daemons and their disks are known to metadata", all_up)
 
     def status(self):

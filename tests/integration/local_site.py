@@ -7,10 +7,10 @@ import socket
 import ssl
 import subprocess
 import tempfile
-import time
 import unittest
 
 from tests.integration.fixture import PROGRAMS
+from tools.cluster import wait_until
 from tools.local_hosts import LocalHost, free_ports
 
 PATHS = {name: os.path.abspath(path) for name, path in PROGRAMS.items()}
@@ -81,11 +81,7 @@ class SiteTest(unittest.TestCase):
         return json.loads(self.ctl("-j " + words, host))["data"]
 
     def until(self, what, condition):
-        end = time.monotonic() + 180
-        while not condition():
-            if time.monotonic() > end:
-                self.fail(f"still not: {what}\n{self.tries('explain')}")
-            time.sleep(0.3)
+        wait_until(what, condition, 180, state=lambda: self.tries("explain"))
 
     def findings(self):
         done = self.tries("-j explain")

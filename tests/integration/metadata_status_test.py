@@ -1,18 +1,8 @@
 """What is said of metadata's own daemons and of etcd, and how one that is lost for good leaves."""
-import time
 import unittest
 
 from tests.integration.shared_metadata import SharedMetadataCluster
-from tools.cluster import CommandFailed
-
-
-def wait_for(condition, timeout_s=60):
-    """Until condition() is true; unlike Cluster.wait it minds no daemon that ends."""
-    end = time.monotonic() + timeout_s
-    while not condition():
-        if time.monotonic() > end:
-            raise TimeoutError
-        time.sleep(0.2)
+from tools.cluster import CommandFailed, wait_until
 
 
 class MetadataStatusTest(unittest.TestCase):
@@ -41,15 +31,15 @@ class MetadataStatusTest(unittest.TestCase):
             self.refuses(cluster, cluster.addresses[leader.number], "'force' stops it")
             self.refuses(cluster, "10.0.0.9:7480", "there is no metadata daemon")
             lost.kill()
-            wait_for(lambda: statuses("daemons") == ["away", "follows", "leads"])
+            wait_until("one is away", lambda: statuses("daemons") == ["away", "follows", "leads"])
             line = cluster.ctl("status")
             self.assertIn(" healthy: ", line)
             self.assertIn(f"warning: the metadata daemon at {address} is down", line)
 
             cluster.ctl("metadata", "remove", address)
-            wait_for(lambda: statuses("daemons") == ["follows", "leads"])
+            wait_until("two are left", lambda: statuses("daemons") == ["follows", "leads"])
             lost.start()
-            wait_for(lambda: lost.popen.poll() is not None)
+            wait_until("it has ended", lambda: lost.popen.poll() is not None)
             self.assertIn("was removed", lost.log_tail())
             self.assertEqual(statuses("daemons"), ["follows", "leads"])
 
