@@ -65,8 +65,10 @@ class Caller:
 
     def stream(self, method: str, limit_s: float = 120, **fields: Any) -> list[Any]:
         service, request, response = METHODS[method].split()
+        # Without wait_for_ready, gRPC notices a driver that has started only every 5 s.
         answers = self.channel.unary_stream(f"/csi.v1.{service}/{method}")(
-            getattr(self.messages, request)(**fields).SerializeToString(), timeout=limit_s)
+            getattr(self.messages, request)(**fields).SerializeToString(), timeout=limit_s,
+            wait_for_ready=True)
         return [getattr(self.messages, response).FromString(answer) for answer in answers]
 
     def once(self, method: str, limit_s: float = 120, **fields: Any) -> Any:
