@@ -1,14 +1,14 @@
 """Hosts of `cluster create` and `cluster join` in network namespaces, grouped into sites."""
 import contextlib
-import itertools
+import json
 import os
 import pathlib
 import signal
-import time
+import subprocess
 
 from tests.chaos import network
 from tests.integration.local_site import SiteTest
-from tools.local_hosts import Adopted, command_of
+from tools.local_hosts import Adopted
 
 WITNESS = "witness"
 # By site, the numbers of its hosts. Two hosts with a witness name no sites.
@@ -51,36 +51,54 @@ class NamespacesTest(SiteTest):
                 if "token" in host.result:
                     words = ["join", host.result["token"]]
 
+    def host_at(self, address):
+        return next(host for host in self.hosts if address.startswith(host.ip + ":"))
+
     def site_of(self, address):
-        return next(site for site, hosts in self.sites.items()
-                    if any(address.startswith(host.ip + ":") for host in hosts))
+        return next(site for site, hosts in self.sites.items() if self.host_at(address) in hosts)
 
-    def leader(self, kind):
-        """The address of the one that leads among "daemons" or "etcd", or None."""
-        status = self.data("metadata status")
-        return next((one["address"] for one in status[kind] if one["status"] == "leads"), None)
+    def metadata_leads_in(self, site):
+        """If not, pauses the daemons elsewhere until that of the site has taken over."""
+        daemons = self.data("metadata status")["daemons"]
+        wanted = next(one for one in daemons if self.site_of(one["address"]) == site)
+        if wanted["status"] == "leads":
+            return True
+        with contextlib.ExitStack() as paused:
+            for daemon in daemons:
+                if daemon is not wanted:
+                    pid = self.host_at(daemon["address"]).daemons()["metadata"]
+                    os.kill(pid, signal.SIGSTOP)
+                    paused.callback(os.kill, pid, signal.SIGCONT)
+            self.until(f"metadata in {site} answers", lambda: self.tries(
+                "volume list", self.host_at(wanted["address"])).returncode == 0)
+        return False
 
-    def move_leader(self, kind, site):
-        """Pauses each leader elsewhere until another takes over. Returns whether it had to."""
-        for tries in itertools.count():
-            self.until(f"one of {kind} leads", lambda: self.leader(kind))
-            address = self.leader(kind)
-            if address is None or self.site_of(address) == site:
-                return tries > 0
-            self.assertLess(tries, 40, f"none of {kind} in {site} comes to lead")
-            host = next(one for one in self.hosts if address.startswith(one.ip + ":"))
-            pid = host.daemons()["metadata"]
-            if kind == "etcd":
-                pid = next(one for one in descendants(pid) if command_of(one))
-            os.kill(pid, signal.SIGSTOP)
-            time.sleep(1.2 if kind == "etcd" else 3)
-            os.kill(pid, signal.SIGCONT)
-            time.sleep(1)
+    def etcd_leads_in(self, site):
+        """If not, asks etcd to move the lead there. `metadata status` would show it only later."""
+        members = [one["address"] for one in self.data("metadata status")["etcd"]]
+        wanted = next(one for one in members if self.site_of(one) == site)
+        files = self.host_at(wanted).directory + "/metadata/etcd"
+
+        def etcdctl(addresses, *words):
+            return subprocess.run(
+                ["etcdctl", "--endpoints=" + ",".join(f"https://{one}" for one in addresses),
+                 f"--cacert={files}/authority.pem", f"--cert={files}/certificate.pem",
+                 f"--key={files}/key.pem", "--write-out=json", *words],
+                env={"PATH": os.environ["PATH"]}, stdout=subprocess.PIPE, check=False)
+
+        asked = etcdctl([wanted], "endpoint", "status")
+        if asked.returncode != 0:
+            return False
+        status = json.loads(asked.stdout)[0]["Status"]
+        member = status["header"]["member_id"]
+        if status.get("leader") == member:
+            return True
+        etcdctl(members, "move-leader", f"{member:x}")
+        return False
 
     def place_leaders(self, metadata, etcd):
-        self.move_leader("daemons", metadata)
-        while self.move_leader("etcd", etcd) and self.move_leader("daemons", metadata):
-            pass
+        self.until(f"metadata leads in {metadata} and etcd in {etcd}",
+                   lambda: self.metadata_leads_in(metadata) and self.etcd_leads_in(etcd))
 
     @contextlib.contextmanager
     def lost(self, hosts):

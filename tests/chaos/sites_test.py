@@ -174,13 +174,13 @@ class TwoSitesTest(LoadedTest):
         self.assertLess(sent, MIB / 2)  # less than any one of the reads
 
 
-if ALL_ROUNDS:
-    class ThreeSitesTest(LoadedTest):
-        def test_any_one_may_be_lost(self):
-            self.lay_out("three sites")
-            self.assertEqual(self.sites_of_daemons(), ["a", "b", "c"])
-            self.start_loads()
-            self.run_all_rounds()
+class ThreeSitesTest(LoadedTest):
+    @unittest.skipUnless(ALL_ROUNDS, "takes long; ./test.sh --all runs it as sites_rounds_test")
+    def test_any_one_may_be_lost(self):
+        self.lay_out("three sites")
+        self.assertEqual(self.sites_of_daemons(), ["a", "b", "c"])
+        self.start_loads()
+        self.run_all_rounds()
 
 
 if __name__ == "__main__":
