@@ -18,9 +18,14 @@ def browser(folder):
     for flag in ("headless", "disable-gpu", "disable-quic", "no-first-run", "disable-sync",
                  "disable-background-networking", "disable-component-update", "no-proxy-server",
                  "disable-dev-shm-usage", "host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+                 # Unseen pages of its own, which would take much of its processor time.
+                 "disable-extensions", "disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,"
+                 "InitialWebUI,PreloadTopChromeWebUI,SpareRendererForSitePerProcess",
                  f"user-data-dir={folder}/chromium",
                  *(["no-sandbox"] if os.geteuid() == 0 else [])):
         options.add_argument(f"--{flag}")
+    options.add_experimental_option(
+        "prefs", {"session.restore_on_startup": 4, "session.startup_urls": ["about:blank"]})
     options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
     service = Service(shutil.which("chromedriver"), env={**os.environ, "HOME": folder})
     driver = webdriver.Chrome(service=service, options=options)

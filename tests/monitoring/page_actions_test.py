@@ -6,12 +6,15 @@ import json
 import os
 import shlex
 import signal
+import tempfile
 import time
 import unittest
 import urllib.error
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from selenium.common.exceptions import StaleElementReferenceException
 from selenium.webdriver.common.keys import Keys
 
 from tests.backup.fixture import BridgedCluster
@@ -53,8 +56,12 @@ def of_kind(kind, base=RunningCluster, **options):
 
 class ActionsTest(BrowserTest):
     def start(self, fixture):
-        self.cluster = self.enterContext(fixture)
-        self.driver = self.enterContext(browser(self.cluster.folder))
+        folder = self.enterContext(tempfile.TemporaryDirectory(
+            dir=os.environ.get("TEST_TMPDIR"), ignore_cleanup_errors=True))
+        with ThreadPoolExecutor(1) as pool:
+            driver = pool.submit(self.enterContext, browser(folder))
+            self.cluster = self.enterContext(fixture)
+        self.driver = driver.result()
         self.address = self.cluster.metrics["metadata"]
         self.ctl, self.ask = self.cluster.ctl, self.cluster.ctl_json
         self.by_command = False
@@ -83,10 +90,18 @@ class ActionsTest(BrowserTest):
         self.wait("the page is drawn", lambda: self.texts(f"main > [data-key='#/{page}']"))
 
     def open(self, page, text, within="main"):
+        def press():
+            action = self.driver.execute_script(
+                "return [...document.querySelectorAll(arguments[0])]"
+                ".find(e => e.textContent == arguments[1])", f"{within} .action", text)
+            try:
+                if action:
+                    action.send_keys(Keys.ENTER)
+            except StaleElementReferenceException:  # New data have arrived meanwhile.
+                return False
+            return action
         self.visit(page)
-        self.wait(f"{page} offers {text}", lambda: text in self.texts(f"{within} .action"))
-        next(one for one in self.driver.find_elements("css selector", f"{within} .action")
-             if one.text == text).send_keys(Keys.ENTER)
+        self.wait(f"{page} offers {text}", press)
 
     def fill(self, **values):
         for name, value in values.items():
@@ -95,9 +110,8 @@ class ActionsTest(BrowserTest):
                 field.clear()
                 field.send_keys(value)
                 continue
-            field.send_keys(Keys.HOME)
-            for _ in range(self.texts(f"[name={name}] option").index(value)):
-                field.send_keys(Keys.DOWN)
+            steps = self.texts(f"[name={name}] option").index(value)
+            field.send_keys(Keys.HOME, Keys.DOWN * steps)
 
     def submit(self):
         self.driver.find_element("css selector", "#buttons button").send_keys(Keys.ENTER)
