@@ -71,13 +71,21 @@ def known(line):
 
 
 def script():
-    """Says each command before it is run, and waits for the daemons that are started."""
+    """Says each command before it is run, and waits for the daemons that are started. Daemons on
+    consecutive lines start side by side, as they do when the lines are pasted."""
     lines = ["set -eu", "trap 'kill $(jobs -p) 2>/dev/null; wait' EXIT"]
     for page in PAGES:
+        starting = []
         for number, line in commands(page):
             quoted = line.replace("'", "'\\''")
-            lines += [f"echo '{page}:{number}: {quoted}'", line, *known(line)]
-        lines.append("until_healthy")
+            said = [f"echo '{page}:{number}: {quoted}'", line]
+            if line.startswith("storpool_") and known(line):
+                lines += said
+                starting += known(line)
+            else:
+                lines += [*starting, *said, *known(line)]
+                starting = []
+        lines += [*starting, "until_healthy"]
     return "\n".join(lines)
 
 
