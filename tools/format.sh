@@ -9,6 +9,8 @@ if [[ ${1:-} == --check ]]; then
   shift
 fi
 files=("$@")
-((${#files[@]})) || mapfile -t files < <(git ls-files '*.h' '*.cc' '*.c')
-((${#files[@]})) || { echo "format.sh: no files" >&2; exit 1; }
+((${#files[@]})) || mapfile -t files < <(git ls-files)
+# clang-format would take any other file for C++, and destroy it.
+mapfile -t files < <(printf '%s\n' "${files[@]}" | grep -E '\.(h|cc|c)$')
+((${#files[@]})) || { echo "format.sh: no C or C++ files" >&2; exit 1; }
 exec "$(command -v clang-format-16 || echo clang-format-19)" "${mode[@]}" "${files[@]}"
