@@ -131,21 +131,35 @@ bool DiskTrouble::OthersServe() const {
   return true;
 }
 
-void DiskTrouble::Rot() {
-  if (!OthersServe()) return;  // somebody else must have the block
-  const DiskId drive = rotten_disk_->journal ? JournalOf(rotten_disk_->id) : rotten_disk_->id;
-  const std::deque<BatchWritten>& written = cluster_.site().disks[drive].written;
-  std::vector<const BatchWritten*> known;
-  // A mirror that serves may not have got a write yet, and voids a pending one if it leaves (5.5f).
-  const auto has_copy = [this](const std::pair<ChainId, Version>& entry) {
-    return cluster_.site().ledger.IsCommittedElsewhere(rotten_disk_->id, entry.first, entry.second);
+// A mirror that serves may not have got a write yet, and voids a pending one if it leaves (5.5f).
+std::vector<const BatchWritten*> DiskTrouble::BatchesToRot(bool with_pending_copies) const {
+  const DiskId disk = rotten_disk_->id;
+  const Ledger& ledger = cluster_.site().ledger;
+  const auto is_pending = [&](const std::pair<ChainId, Version>& entry) {
+    return with_pending_copies && ledger.IsPendingElsewhere(disk, entry.first, entry.second);
   };
+  const auto has_copy = [&](const std::pair<ChainId, Version>& entry) {
+    return ledger.IsCommittedElsewhere(disk, entry.first, entry.second) || is_pending(entry);
+  };
+  const std::deque<BatchWritten>& written =
+      cluster_.site().disks[rotten_disk_->journal ? JournalOf(disk) : disk].written;
+  std::vector<const BatchWritten*> batches;
   for (const BatchWritten& batch : written) {
     if (batch.payload_blocks > 0 && IsWitnessed(written, batch) &&
-        std::ranges::all_of(batch.pending, has_copy)) {
-      known.push_back(&batch);
+        std::ranges::all_of(batch.pending, has_copy) &&
+        std::ranges::any_of(batch.pending, is_pending) == with_pending_copies) {
+      batches.push_back(&batch);
     }
   }
+  return batches;
+}
+
+void DiskTrouble::Rot() {
+  if (!OthersServe()) return;  // somebody else must have the block
+  std::vector<const BatchWritten*> known;
+  if (features_.Has(Feature::kPendingRot)) known = BatchesToRot(/*with_pending_copies=*/true);
+  if (!known.empty()) Count(Feature::kPendingRot);
+  if (known.empty()) known = BatchesToRot(/*with_pending_copies=*/false);
   if (known.empty()) return;
   Count(Feature::kBitRot);
   const BatchWritten& batch = *known[random_.Below(known.size())];
@@ -205,6 +219,8 @@ void DiskTrouble::End() {
     state.fail_next = 0;
     state.bad_sectors.clear();
   }
+  // The only copy of a block may have rotted, which would keep its resync from ever ending (5.6).
+  if (features_.Has(Feature::kPendingRot)) Unrot();
 }
 
 void DiskTrouble::Unrot() {

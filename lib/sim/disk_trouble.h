@@ -3,8 +3,8 @@
 //
 // Invariants: it draws from a seed of its own, so that runs without it stay as they are. Bits rot
 // on one disk of a run only, in blocks that it has surely written, and only while others serve with
-// it, also during a resync: what they have must be enough, and nothing wrong may ever be read
-// (4.12).
+// it, also during a resync: what they have must be enough, unless it is still pending there
+// (Feature::kPendingRot). Nothing wrong may ever be read (4.12).
 #pragma once
 
 #include <array>
@@ -38,6 +38,7 @@ class DiskTrouble {
   void Silence(DiskId disk);
   // In every chain in which the disk that rots serves, another disk does too.
   bool OthersServe() const;
+  std::vector<const BatchWritten*> BatchesToRot(bool with_pending_copies) const;
   void Rot();
   void StopNode(SimNode& node);
   void Detach();

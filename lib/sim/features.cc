@@ -102,6 +102,9 @@ constexpr auto kFeatureRows = [] {
       {kFullDisks, "full-disks", 30, "a disk has no free space; reservations denied"},
       {kBitRot, "bit-rot", 40, "bits flip on one disk; blocks"},
       {kBadSectors, "bad-sectors", 90, "rotten sectors become unreadable; sectors", {kBitRot}},
+      {kPendingRot, "pending-rot", 60,
+       "also in acknowledged writes that are pending on the other mirrors; such blocks",
+       {kBitRot}, {kOneCopy}},
       // The disk that dies may hold the only good copy of a rotten block.
       {kDiskDeath, "disk-death", 45, "a disk is replaced by an empty one; once", {},
        {kOneCopy, kBitRot}},

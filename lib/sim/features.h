@@ -87,6 +87,7 @@ enum class Feature : uint8_t {
   kFullDisks,
   kBitRot,
   kBadSectors,
+  kPendingRot,
   kDiskDeath,
   kClonedMachine,
   kRollbacks,

@@ -57,6 +57,18 @@ bool Ledger::IsCommittedElsewhere(DiskId disk, ChainId chain, Version version) c
   return false;
 }
 
+bool Ledger::IsPendingElsewhere(DiskId disk, ChainId chain, Version version) const {
+  const auto holds = [&](const auto& one) {
+    return one.first.first != disk && one.first.second == chain &&
+           one.second.held.contains(version);
+  };
+  const auto known = chains_.find(chain);
+  if (known == chains_.end()) return false;
+  const auto highest = known->second.acknowledged.find(version.epoch());
+  return highest != known->second.acknowledged.end() && version <= highest->second &&
+         std::ranges::any_of(members_, holds) && !IsCommittedElsewhere(disk, chain, version);
+}
+
 bool Ledger::NeverServesAlone(DiskId disk) const {
   for (const auto& [id, chain] : chains_) {
     const Epoch opened = chain.openings.empty() ? Epoch() : chain.openings.rbegin()->first;

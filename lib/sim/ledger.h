@@ -79,6 +79,8 @@ class Ledger {
 
   // Whether another disk has the version below a W that survives a power cut.
   bool IsCommittedElsewhere(DiskId disk, ChainId chain, Version version) const;
+  // Whether it was acknowledged, and other disks have it, but only as a pending entry.
+  bool IsPendingElsewhere(DiskId disk, ChainId chain, Version version) const;
   // In the last opened config of any chain, or in one that may still open.
   bool NeverServesAlone(DiskId disk) const;
   const absl::Status& verdict() const { return verdict_; }

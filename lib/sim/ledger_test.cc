@@ -79,6 +79,20 @@ TEST_F(LedgerTest, AWriteThatAllHaveMayBeAcknowledged) {
   EXPECT_TRUE(ledger_.verdict().ok()) << ledger_.verdict();
 }
 
+TEST_F(LedgerTest, ACopyIsPendingFromItsAcknowledgementUntilItIsCommitted) {
+  Store(kHead);
+  Store(kOther);
+  EXPECT_FALSE(ledger_.IsPendingElsewhere(kHead, kChain, kWritten));
+  Answer();
+  EXPECT_TRUE(ledger_.IsPendingElsewhere(kHead, kChain, kWritten));
+  ledger_.Committed(kOther, kChain, kWritten);
+  Entry later;
+  later.version = Version::FromRaw(kWritten.raw() + 1);
+  ledger_.Appended(kOther, kChain, later, 2);
+  ledger_.Durable(kOther, 2);
+  EXPECT_FALSE(ledger_.IsPendingElsewhere(kHead, kChain, kWritten));
+}
+
 TEST_F(LedgerTest, ACopyIsCommittedOnceALaterRecordIsDurable) {
   Store(kOther);
   ledger_.Committed(kOther, kChain, kWritten);
