@@ -54,7 +54,8 @@ bool SessionMoves::IsOver(const Hold& hold, Instant now) const {
   if (state_.NewestLayer(state_.FindVolume(session.volume)->lineage()) != session.layer)
     return true;
   // A client reports the drain to only one hold, and ignores a hold that it has answered.
-  return session.answered && !session.drained && now - *hold.sent >= context_.options.hold_time * 2;
+  return hold.sent && session.answered && !session.drained &&
+         now - *hold.sent >= context_.options.hold_time * 2;
 }
 
 void SessionMoves::Step(uint64_t volume, uint32_t client, Instant now) {
