@@ -14,7 +14,6 @@
 #include "lib/base/check.h"
 #include "lib/base/hex.h"
 #include "lib/base/limits.h"
-#include "lib/embed/disks/appliance_disks.h"
 #include "lib/embed/disks/disk_encryption.h"
 #include "lib/host/disk_keys.h"
 #include "lib/host/supervisor.h"
@@ -61,9 +60,8 @@ std::string GiveKeyToNode(World& world, const std::string& path, const std::stri
   const auto layout = embed::HostLayout::Of(
       file == embed::kSettingsPath ? "" : std::filesystem::path(file).parent_path().string());
   const auto config = layout.ok() ? embed::LoadHostConfig(*layout) : layout.status();
-  const auto identity = embed::ReadDiskIdentity(path);
-  const std::optional disk = identity.ok() ? *identity : std::nullopt;
-  if (!config.ok() || config->disks.empty() || !disk || disk->cluster != config->cluster.uuid) {
+  const embed::Occupant disk = embed::DiskAt(path);
+  if (!config.ok() || config->disks.empty() || disk.cluster != config->cluster.uuid) {
     if (std::ranges::count(embed::SplitPaths(setting), source) > 0) return "";
     return absl::StrCat("add ", source,
                         " to STORPOOL_NODE_DISK_KEY, and let the node's user read it; "
@@ -71,8 +69,8 @@ std::string GiveKeyToNode(World& world, const std::string& path, const std::stri
   }
   embed::Supervisor supervisor(*layout, {});
   const auto systemd = embed::UsesSystemd(*layout) ? embed::MakeSystemdDaemons() : nullptr;
-  const absl::Status used = embed::UseDiskKey(*layout, *config, source, disk->disk.value(),
-                                              systemd ? *systemd : supervisor);
+  const absl::Status used =
+      embed::UseDiskKey(*layout, *config, source, disk.disk, systemd ? *systemd : supervisor);
   if (used.ok()) return "this host's node uses that key from now on; save it off this host\n";
   WarningsTo(world)(
       absl::StrCat(used.message(), "; then repeat this command, or the disk stays locked"));
@@ -125,19 +123,23 @@ absl::StatusOr<Output> Protection(Session& session, const Arguments& arguments) 
 
 absl::Status CheckIsForgotten(Session& session, const std::string& path,
                               const embed::Occupant& found) {
-  const uint64_t store = found.is_journal ? 0 : found.id;
   constexpr char kOtherwise[] = "; with \"force yes\" it is erased anyway";
   const absl::StatusOr<StatusAnswer> status = session.admin.Call(StatusRequest());
   if (!status.ok()) return WithNote(status.status(), kOtherwise);
-  if (store != 0 && std::string(found.cluster.begin(), found.cluster.end()) != status->cluster()) {
-    return BusyError(absl::StrCat("it is disk ", found.disk, " of another cluster", kOtherwise));
+  if (found.cluster &&
+      std::string(found.cluster->begin(), found.cluster->end()) != status->cluster()) {
+    return BusyError(absl::StrCat("it is ", found.is_journal ? "the journal of " : "", "disk ",
+                                  found.disk, " of another cluster", kOtherwise));
   }
+  bool is_ours = found.cluster.has_value();
   const absl::StatusOr<DiskListAnswer> disks = session.admin.Call(DiskListRequest());
   if (!disks.ok()) return WithNote(disks.status(), kOtherwise);
   for (const DiskInfo& info : disks->disks()) {
-    if (info.disk().id() != found.disk || (store != 0 && info.disk().store() != store)) continue;
+    if (info.disk().id() != found.disk) continue;
+    if (!found.is_journal && is_ours && info.disk().store() != found.id) continue;
     if (found.is_journal && info.disk().state() == Disk::UP &&
         !embed::Overlap(info.device().journal(), path)) {
+      is_ours = is_ours || found.IsJournalOf(info.disk().store());
       break;  // The disk runs without it.
     }
     return BusyError(absl::StrCat(
@@ -147,7 +149,10 @@ absl::Status CheckIsForgotten(Session& session, const std::string& path,
                          : "",
         kOtherwise));
   }
-  return absl::OkStatus();
+  if (is_ours) return absl::OkStatus();
+  return BusyError(absl::StrCat("it may belong to another cluster: it is ",
+                                found.is_journal ? "a journal that names none" : "a damaged disk",
+                                kOtherwise));
 }
 
 absl::StatusOr<Output> EraseStoppedDisk(Session& session, const Arguments& arguments) {

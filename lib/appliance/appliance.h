@@ -107,7 +107,6 @@ class Appliance {
   absl::StatusOr<KnownDisks> ListKnownDisks();
   absl::Status Prepare(const AssignedDisk& disk, const KnownDisks& known);
   absl::Status Protect();
-  absl::Status Place(const std::map<std::string, std::vector<uint32_t>>& groups);
   absl::Status PlaceNewDisks();
   absl::Status DetachPredecessor();
   std::string locations() const { return options_.directory + "/locations"; }

@@ -8,10 +8,13 @@
 #include "lib/appliance/appliance.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
-#include "lib/embed/disks/disk_encryption.h"
 #include "lib/embed/disks/disk_init.h"
+#include "lib/embed/disks/disk_key.h"
+#include "lib/embed/disks/drive_contents.h"
+#include "lib/embed/disks/drive_intake.h"
 #include "lib/env/posix/durable_file.h"
 #include "lib/env/posix/posix_entropy.h"
+#include "lib/host/activation.h"
 #include "lib/host/disk_keys.h"
 
 namespace storpool::embed {
@@ -70,26 +73,21 @@ absl::StatusOr<KnownDisks> Appliance::ListKnownDisks() {
 }
 
 absl::Status Appliance::Prepare(const AssignedDisk& disk, const KnownDisks& known) {
-  env::PosixEntropy entropy;
-  DiskInitOptions init{.path = disk.drive.path, .disk = disk.id, .cluster = cluster_.uuid};
-  init.journal = disk.drive.journal;
-  init.key = options_.disk_key;
+  DiskInitOptions init{.path = disk.drive.path,
+                       .disk = disk.id,
+                       .cluster = cluster_.uuid,
+                       .journal = disk.drive.journal,
+                       .key = options_.disk_key,
+                       .recovery_key = options_.recovery_key};
   if (disk.is_blank) {
-    if (!init.key.empty()) init.recovery_key = known.recovery_key;
-    if (!options_.recovery_key.empty() && init.recovery_key.empty()) {
-      init.recovery_key = options_.recovery_key;
-    }
-    return InitDisk(init, entropy).status();
+    if (!init.key.empty() && !known.recovery_key.empty()) init.recovery_key = known.recovery_key;
+    return TakeInDrive(DriveAction::kFormat, init);
   }
-  const auto keys = KeysOnDisk(init.path);
-  if (keys && !OpensDisk(*keys, init.key) && OpensDisk(*keys, options_.recovery_key)) {
-    SP_RETURN_IF_ERROR(CreateKeyFile().status());
-    SP_RETURN_IF_ERROR(ChangeDiskKey(init.path, options_.recovery_key, FirstKeySource(init.key),
-                                     chunkstore::KeySlot::kNode, entropy));
-  } else if (keys && !keys->has_recovery_slot() && !options_.recovery_key.empty()) {
-    SP_RETURN_IF_ERROR(ChangeDiskKey(init.path, init.key, options_.recovery_key,
-                                     chunkstore::KeySlot::kRecovery, entropy));
-  }
+  const DriveAction action =
+      ActionForOwnDisk(disk.keys, init.key, init.recovery_key, /*replaces_recovery_key=*/false);
+  if (action == DriveAction::kSetKey) SP_RETURN_IF_ERROR(CreateKeyFile().status());
+  SP_RETURN_IF_ERROR(TakeInDrive(action, init));
+  env::PosixEntropy entropy;
   const auto own = known.own.find(disk.id.value());
   const bool has_it = own != known.own.end() && Overlap(own->second.journal, init.journal);
   return init.journal.empty() || has_it ? absl::OkStatus() : SetDiskJournal(init, entropy, nullptr);
@@ -150,19 +148,11 @@ absl::StatusOr<uint32_t> Appliance::AddDisk(const ApplianceDisk& drive,
   paths.is_added[disk.drive.path] = true;
   SP_RETURN_IF_ERROR(paths.Save());
   SP_RETURN_IF_ERROR(Serve(disk));
-  for (const std::string& group : groups) SP_RETURN_IF_ERROR(Place({{group, {disk.id.value()}}}));
+  for (const std::string& group : groups) {
+    SP_RETURN_IF_ERROR(PlaceInGroups(*admin_, {{group, {disk.id.value()}}}));
+  }
   SP_RETURN_IF_ERROR(PlaceNewDisks());
   return disk.id.value();
-}
-
-absl::Status Appliance::Place(const std::map<std::string, std::vector<uint32_t>>& groups) {
-  for (const auto& [name, disks] : groups) {
-    PlacementGroupUpdateRequest request;
-    request.set_name(name);
-    request.mutable_add_disks()->Add(disks.begin(), disks.end());
-    if (!disks.empty()) SP_RETURN_IF_ERROR(admin_->Ask(request).status());
-  }
-  return absl::OkStatus();
 }
 
 absl::Status Appliance::PlaceNewDisks() {
@@ -171,11 +161,7 @@ absl::Status Appliance::PlaceNewDisks() {
   for (const DiskInfo& info : list.disks()) {
     if (!info.placement_groups().empty()) placed.insert(info.disk().id());
   }
-  auto groups = Groups(list);
-  for (auto& [name, disks] : groups) {
-    std::erase_if(disks, [&placed](uint32_t disk) { return placed.contains(disk); });
-  }
-  return Place(groups);
+  return PlaceInGroups(*admin_, Groups(list), [&](uint32_t disk) { return placed.contains(disk); });
 }
 
 // So that later disks inherit it, and findings name those that fall short.

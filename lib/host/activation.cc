@@ -19,9 +19,8 @@ constexpr std::chrono::milliseconds kActivationPoll{250};
 
 }  // namespace
 
-std::map<std::string, std::vector<uint32_t>> GroupsForNode(const DiskListAnswer& list,
-                                                           uint32_t node) {
-  std::map<std::string, std::vector<uint32_t>> groups;
+DisksByGroup GroupsForNode(const DiskListAnswer& list, uint32_t node) {
+  DisksByGroup groups;
   std::vector<uint32_t> flash, hard;
   std::set<uint32_t> other_nodes;
   bool others_use_flash = false;
@@ -42,6 +41,18 @@ std::map<std::string, std::vector<uint32_t>> GroupsForNode(const DiskListAnswer&
   if (chosen.empty() && other_nodes.size() < kReplicationMax) chosen = wants_flash ? hard : flash;
   if (!chosen.empty()) groups[kDefaultGroup] = chosen;
   return groups;
+}
+
+absl::Status PlaceInGroups(rpc::AdminClient& admin, DisksByGroup groups,
+                           const std::function<bool(uint32_t disk)>& is_left_out) {
+  for (auto& [name, disks] : groups) {
+    if (is_left_out) std::erase_if(disks, is_left_out);
+    PlacementGroupUpdateRequest request;
+    request.set_name(name);
+    request.mutable_add_disks()->Add(disks.begin(), disks.end());
+    if (!disks.empty()) SP_RETURN_IF_ERROR(admin.Ask(request).status());
+  }
+  return absl::OkStatus();
 }
 
 std::string Activation::FindReason() {
@@ -113,12 +124,7 @@ absl::Status Activation::PlaceDisks() {
     return std::ranges::count_if(answer.disks(), serves_here) >= std::ssize(config_.disks);
   });
   if (!list.ok()) return list.status();
-  for (const auto& [name, disks] : GroupsForNode(*list, config_.id)) {
-    PlacementGroupUpdateRequest request;
-    request.set_name(name);
-    request.mutable_add_disks()->Add(disks.begin(), disks.end());
-    SP_RETURN_IF_ERROR(admin_->Ask(request).status());
-  }
+  SP_RETURN_IF_ERROR(PlaceInGroups(*admin_, GroupsForNode(*list, config_.id)));
   const auto is_settled = [](const StandbyStatusAnswer& answer) { return !answer.placing(); };
   return Await<StandbyStatusRequest>("the default template", is_settled).status();
 }

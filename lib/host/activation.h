@@ -15,10 +15,14 @@
 
 namespace storpool::embed {
 
+using DisksByGroup = std::map<std::string, std::vector<uint32_t>>;
+
 // The groups for the disks of `node`: that of their class, and "default". To keep reads evenly
 // fast, "default" holds either flash or hard disks, unless it needs this node to span three.
-std::map<std::string, std::vector<uint32_t>> GroupsForNode(const DiskListAnswer& list,
-                                                           uint32_t node);
+DisksByGroup GroupsForNode(const DiskListAnswer& list, uint32_t node);
+// Adds the disks to their groups, except those for which `is_left_out`, if given, is true.
+absl::Status PlaceInGroups(rpc::AdminClient& admin, DisksByGroup groups,
+                           const std::function<bool(uint32_t disk)>& is_left_out = nullptr);
 
 class Activation {
  public:

@@ -50,16 +50,13 @@ absl::Status CheckNodeReadsKey(const std::string& source, const ClusterUuid& clu
 
 // A disk of this cluster stays as it is, unless the options demand more, or it is locked.
 absl::Status PlanKeptDisk(const HostSetupOptions& options, HostDisk& disk, HostPlan& plan) {
+  disk.action = ActionForOwnDisk(disk.keys, plan.config.disk_key, plan.recovery_key,
+                                 /*replaces_recovery_key=*/!options.recovery_key.empty());
   std::string fault;
-  if (!disk.keys) {
-    if (options.encrypts || !options.disk_key.empty())
-      fault = ", but is not encrypted; omit 'encrypt'";
-  } else if (OpensDisk(*disk.keys, plan.config.disk_key)) {
-    disk.gets_recovery_key = options.recovery_key.empty()
-                                 ? !plan.recovery_key.empty() && !disk.keys->has_recovery_slot()
-                                 : !OpensDisk(*disk.keys, options.recovery_key);
-  } else if (OpensDisk(*disk.keys, options.recovery_key)) {
-    disk.gets_key = true;
+  if (!disk.keys && (options.encrypts || !options.disk_key.empty())) {
+    fault = ", but is not encrypted; omit 'encrypt'";
+  } else if (disk.action != DriveAction::kKeepLocked) {
+    return absl::OkStatus();
   } else if (!options.recovery_key.empty()) {
     fault =
         absl::StrCat(", and ", options.recovery_key, " does not open it; name its recovery key");
@@ -68,11 +65,10 @@ absl::Status PlanKeptDisk(const HostSetupOptions& options, HostDisk& disk, HostP
                          FirstKeySource(plan.config.disk_key),
                          ", add 'diskKey SOURCE' or its 'recoveryKey SOURCE'");
   }
-  if (fault.empty()) return absl::OkStatus();
   disk.id = 0;
   if (options.erase) return absl::OkStatus();
-  return absl::InvalidArgumentError(absl::StrCat("disk ", disk.path, " ", disk.contents, fault,
-                                                 ", or add 'erase' to destroy its data"));
+  return absl::InvalidArgumentError(absl::StrCat("disk ", disk.path, " ", disk.verdict.Describe(),
+                                                 fault, ", or add 'erase' to destroy its data"));
 }
 
 // A new cluster takes the recovery key of its first host.
@@ -103,16 +99,6 @@ absl::Status PlanRecoveryKey(const HostSetupOptions& options, const DiskProtecti
 }
 
 }  // namespace
-
-bool OpensDisk(const chunkstore::KeyHeader& keys, const std::string& sources) {
-  return UnsealDiskKey({{keys, keys}}, sources).ok();
-}
-
-std::optional<chunkstore::KeyHeader> KeysOnDisk(const std::string& path) {
-  const auto contents = ReadDriveContents(env::ParseDiskPlace(path).value_or(env::DiskPlace{path}));
-  const Occupant* disk = contents.ok() ? contents->Only() : nullptr;
-  return disk == nullptr ? std::nullopt : disk->keys;
-}
 
 absl::Status PlanDiskKeys(const HostLayout& layout, const HostSetupOptions& options,
                           const DiskProtection& inherited, const std::string& configured,
@@ -183,7 +169,7 @@ absl::Status CheckHasKeys(const HostConfig& config, const HostSetupOptions& opti
   }
   if (options.recovery_key.empty()) return absl::OkStatus();
   for (const std::string& path : config.disks) {
-    const std::optional<chunkstore::KeyHeader> found = KeysOnDisk(path);
+    const std::optional<chunkstore::KeyHeader> found = DiskAt(path).keys;
     if (!found) continue;
     const chunkstore::KeyHeader& keys = *found;
     // The recovery key has usually left the host.
@@ -195,7 +181,7 @@ absl::Status CheckHasKeys(const HostConfig& config, const HostSetupOptions& opti
 }
 
 absl::Status CheckDiskWouldOpen(const std::string& path, const std::string& sources) {
-  const std::optional<chunkstore::KeyHeader> keys = KeysOnDisk(path);
+  const std::optional<chunkstore::KeyHeader> keys = DiskAt(path).keys;
   const absl::Status opens =
       keys ? UnsealDiskKey({{keys, keys}}, sources).status() : absl::OkStatus();
   if (opens.ok()) return opens;

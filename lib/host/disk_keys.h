@@ -4,7 +4,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
@@ -23,9 +22,6 @@ absl::Status CheckDiskKeys(const HostLayout& layout, const HostPlan& plan, HostD
 // Fails if `options` ask a host that is set up for keys that it does not have.
 absl::Status CheckHasKeys(const HostConfig& config, const HostSetupOptions& options);
 
-// Also of a disk that is in use. None if it is not encrypted, or cannot be read.
-std::optional<chunkstore::KeyHeader> KeysOnDisk(const std::string& path);
-bool OpensDisk(const chunkstore::KeyHeader& keys, const std::string& sources);
 // Fails if the disk is encrypted, and none of `sources` has its key.
 absl::Status CheckDiskWouldOpen(const std::string& path, const std::string& sources);
 

@@ -12,11 +12,7 @@
 #include "lib/base/check.h"
 #include "lib/base/size.h"
 #include "lib/chunkstore/usable_size.h"
-#include "lib/embed/disks/disk_encryption.h"
-#include "lib/embed/disks/disk_init.h"
-#include "lib/embed/disks/drive_contents.h"
 #include "lib/env/nvme/any_disk.h"
-#include "lib/env/posix/posix_entropy.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
 namespace storpool::embed {
@@ -101,38 +97,15 @@ absl::Status CheckCanCreate(const HostDisk& disk, std::map<dev_t, uint64_t>& pla
                                          FormatSize(free_bytes), " free; choose a smaller size"));
 }
 
-absl::Status ReadKeyHeader(HostDisk& disk) {
-  env::PosixReactor reactor;
-  SP_ASSIGN_OR_RETURN(const auto device, env::nvme::OpenAnyDevice(reactor, disk.path));
-  const absl::StatusOr<chunkstore::KeyArea> area = AwaitKeyArea(reactor, *device);
-  if (area.ok()) disk.keys = area->header();
-  return absl::IsNotFound(area.status()) ? absl::OkStatus() : area.status();
-}
-
 absl::Status ReadContents(HostDisk& disk, const ClusterUuid& cluster) {
-  const absl::StatusOr<DriveContents> contents = ReadDriveContents(PlaceOf(disk.path));
-  const auto identity = ReadDiskIdentity(disk.path);
-  if (contents.ok() && contents->occupants.size() > 1 && identity.ok()) {
-    disk.contents = contents->Describe(cluster);
-    return absl::OkStatus();
+  SP_ASSIGN_OR_RETURN(disk.verdict, JudgeDrive(disk.path, cluster));
+  if (const Occupant* own = disk.verdict.OwnDisk()) {
+    disk.id = own->disk;
+    disk.keys = own->keys;
   }
-  if (absl::IsDataLoss(identity.status()) || absl::IsUnimplemented(identity.status())) {
-    disk.contents = "holds a damaged disk, or one of a newer release";
-    return absl::OkStatus();
-  }
-  if (!identity.ok()) return identity.status();
-  if (const auto& store = *identity) {
-    if (store->cluster == cluster) disk.id = store->disk.value();
-    if (disk.id != 0) SP_RETURN_IF_ERROR(ReadKeyHeader(disk));
-    disk.contents = store->cluster == cluster
-                        ? absl::StrCat("was disk ", disk.id, " of this cluster")
-                        : "belongs to another cluster, " + FormatUuid(store->cluster);
-    return absl::OkStatus();
-  }
-  if (!contents.ok()) return contents.status();
-  disk.contents = contents->Describe(cluster);
-  if (contents->Cut() == nullptr || contents->Only() != nullptr) return absl::OkStatus();
-  return BadDisk(disk.path, disk.contents + "; choose another range, or run 'disk erase' on that");
+  if (disk.verdict.kind != DriveVerdict::Kind::kPart) return absl::OkStatus();
+  return BadDisk(disk.path,
+                 disk.verdict.Describe() + "; choose another range, or run 'disk erase' on that");
 }
 
 }  // namespace
@@ -183,26 +156,15 @@ absl::Status FormatHostDisk(const HostDisk& disk, uint32_t id, const HostConfig&
   if (disk.create_bytes != 0) {
     SP_RETURN_IF_ERROR(MakeOpenDirectory(fs::path(disk.path).parent_path()));
     std::vector<std::string> created;
-    SP_RETURN_IF_ERROR(CreateDiskFiles({disk.path, disk.create_bytes}, created));
+    SP_RETURN_IF_ERROR(CreateMissingFile(disk.path, disk.create_bytes, created));
   }
-  env::PosixEntropy entropy;
-  if (disk.id == id && disk.gets_key) {
-    SP_RETURN_IF_ERROR(ChangeDiskKey(disk.path, recovery_key, FirstKeySource(config.disk_key),
-                                     chunkstore::KeySlot::kNode, entropy));
-  }
-  if (disk.id == id && disk.gets_recovery_key) {
-    SP_RETURN_IF_ERROR(ChangeDiskKey(disk.path, config.disk_key, recovery_key,
-                                     chunkstore::KeySlot::kRecovery, entropy));
-  }
-  if (disk.id != id) {
-    const DiskInitOptions options{.path = disk.path,
+  SP_RETURN_IF_ERROR(TakeInDrive(disk.id == id ? disk.action : DriveAction::kFormat,
+                                 {.path = disk.path,
                                   .disk = DiskId(static_cast<uint16_t>(id)),
                                   .cluster = config.cluster.uuid,
-                                  .force = !disk.contents.empty(),
+                                  .force = !disk.verdict.is_blank(),
                                   .key = config.disk_key,
-                                  .recovery_key = recovery_key};
-    SP_RETURN_IF_ERROR(InitDisk(options, entropy).status());
-  }
+                                  .recovery_key = recovery_key}));
   std::error_code ignored;
   const std::string file = PlaceOf(disk.path).path;
   return fs::is_regular_file(file, ignored) ? layout.Give(file) : absl::OkStatus();

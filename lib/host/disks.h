@@ -11,6 +11,8 @@
 #include "absl/status/statusor.h"
 #include "lib/chunkstore/format/key_header.h"
 #include "lib/embed/disks/appliance_disks.h"
+#include "lib/embed/disks/drive_intake.h"
+#include "lib/embed/disks/drive_verdict.h"
 #include "lib/host/layout.h"
 
 namespace storpool::embed {
@@ -19,11 +21,9 @@ struct HostDisk {
   std::string path;           // absolute, and stable across reboots where the system allows it
   uint64_t create_bytes = 0;  // not 0: the file is yet to be created
   uint32_t id = 0;            // that it has in this cluster already; 0: none
-  std::string contents = {};  // completes "disk PATH ..."; empty if it is blank
-  // Of a disk that has an id. The rest is what setup does to it if it keeps that id.
-  std::optional<chunkstore::KeyHeader> keys = {};  // none: it is not encrypted
-  bool gets_key = false;                           // the recovery key authorizes that
-  bool gets_recovery_key = false;
+  DriveVerdict verdict = {};
+  std::optional<chunkstore::KeyHeader> keys = {};  // of a disk of this cluster that is encrypted
+  DriveAction action = DriveAction::kKeep;         // if it keeps its id
 };
 
 // The path without symbolic links, so that two names of one disk compare equal.

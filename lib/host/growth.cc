@@ -90,15 +90,8 @@ absl::Status PlaceHostDisks(const HostLayout& layout, const HostConfig& config,
     if (info == nullptr) return absl::UnavailableError("waiting for the node to open " + path);
     ids.insert(info->disk().id());
   }
-  for (auto& [name, disks] : GroupsForNode(list, config.id)) {
-    std::erase_if(disks, [&ids](uint32_t id) { return !ids.contains(id); });
-    if (disks.empty()) continue;
-    PlacementGroupUpdateRequest request;
-    request.set_name(name);
-    request.mutable_add_disks()->Add(disks.begin(), disks.end());
-    SP_RETURN_IF_ERROR(admin->Ask(request).status());
-  }
-  return absl::OkStatus();
+  return PlaceInGroups(*admin, GroupsForNode(list, config.id),
+                       [&ids](uint32_t id) { return !ids.contains(id); });
 }
 
 }  // namespace storpool::embed

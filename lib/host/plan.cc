@@ -421,10 +421,9 @@ absl::Status TakeEnrollment(const Host::Enrollment& enrollment, bool erase, Host
   }
   for (size_t i = 0; i < plan.disks.size(); ++i) {
     const HostDisk& disk = plan.disks[i];
-    if (erase || disk.contents.empty() || disk.id == plan.disk_ids[i]) continue;
-    return absl::AlreadyExistsError(
-        absl::StrCat("disk ", disk.path, " ", disk.contents,
-                     "; choose another one, or add 'erase' to destroy that data"));
+    if (erase || disk.verdict.is_blank() || disk.id == plan.disk_ids[i]) continue;
+    return disk.verdict.Refusal(disk.path,
+                                "choose another one, or add 'erase' to destroy that data");
   }
   return absl::OkStatus();
 }

@@ -28,13 +28,13 @@ constexpr uint64_t kTrashRetentionSeconds = 24 * 3600;
 std::string DescribeFormatting(const HostDisk& disk, uint32_t id, const HostPlan& plan) {
   if (disk.id == id) {
     return absl::StrCat("Keep ", disk.path, disk.keys ? " as encrypted disk " : " as disk ", id,
-                        disk.gets_key            ? ", and give it this host's key"
-                        : disk.gets_recovery_key ? ", and set its recovery key"
-                                                 : "");
+                        disk.action == DriveAction::kSetKey ? ", and give it this host's key"
+                        : disk.action == DriveAction::kSetRecoveryKey ? ", and set its recovery key"
+                                                                      : "");
   }
   return absl::StrCat("Format ", disk.path,
                       plan.config.disk_key.empty() ? " as disk " : " as encrypted disk ", id,
-                      disk.contents.empty() ? "" : ", although it " + disk.contents);
+                      disk.verdict.is_blank() ? "" : ", although it " + disk.verdict.Describe());
 }
 
 class Setup {

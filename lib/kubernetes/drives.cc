@@ -8,7 +8,6 @@
 #include "absl/strings/str_split.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
-#include "lib/embed/disks/disk_init.h"
 #include "lib/env/posix/background_call.h"
 #include "lib/env/posix/durable_file.h"
 #include "lib/host/disks.h"
@@ -41,15 +40,13 @@ std::set<std::string> FindReplacements(const embed::HostLayout& layout,
                                        const embed::HostConfig& config,
                                        const std::vector<embed::ApplianceDisk>& drives) {
   const auto is_there = [&config](const std::string& path) {
-    const auto identity = embed::ReadDiskIdentity(path);
-    return identity.ok() && identity->has_value() && (*identity)->cluster == config.cluster.uuid;
+    return embed::DiskAt(path).cluster == config.cluster.uuid;
   };
   std::set<std::string> blank;
   if (std::ranges::count_if(config.disks, is_there) >= std::ssize(drives)) return blank;
   for (const embed::ApplianceDisk& drive : drives) {
-    if (is_there(drive.path)) continue;
     const auto found = embed::InspectHostDisks({drive}, config.cluster.uuid, layout);
-    if (found.ok() && found->front().contents.empty()) blank.insert(drive.path);
+    if (found.ok() && found->front().verdict.is_blank()) blank.insert(drive.path);
   }
   return blank;
 }

@@ -24,6 +24,18 @@ uint32_t JournalCrc(JournalTable table) {
   return Crc32c(rows, Crc32c(&table.header, sizeof table.header));
 }
 
+// Follows the rows. Older releases ignore it, and overwrite it with zeroes.
+struct JournalOwner {
+  std::array<uint8_t, 16> cluster = {};
+  uint32_t crc = 0;  // of the header, then the cluster
+};
+static_assert(sizeof(JournalHeader) + kJournalSlotsMax * sizeof(uint32_t) + sizeof(JournalOwner) <=
+              kJournalCopyBytes);
+
+uint32_t OwnerCrc(const JournalHeader& header, const std::array<uint8_t, 16>& cluster) {
+  return Crc32c(cluster.data(), cluster.size(), Crc32c(&header, sizeof header));
+}
+
 std::optional<JournalTable> DecodeJournalCopy(std::span<const uint8_t> bytes) {
   JournalTable table;
   std::memcpy(&table.header, bytes.data(), sizeof table.header);
@@ -64,6 +76,7 @@ absl::StatusOr<JournalTable> MakeJournalTable(const Superblock& disk, const env:
   header.id = id;
   header.segment_bytes = disk.segment_bytes;
   header.disk = disk.disk;
+  std::ranges::copy(disk.cluster, table.cluster.begin());
   const uint64_t least = header.OffsetOf(kJournalSlotsMin);
   if (flash.size_bytes < least) {
     return absl::InvalidArgumentError(
@@ -80,11 +93,24 @@ std::span<uint8_t> EncodeJournalTable(const JournalTable& table, std::span<uint8
   JournalHeader header = table.header;
   header.crc = JournalCrc(table);
   const size_t row_bytes = table.segments.size() * sizeof(uint32_t);
-  copy = copy.first(RoundUp(sizeof header + row_bytes, kBlockBytes));
+  const JournalOwner owner{table.cluster, OwnerCrc(header, table.cluster)};
+  copy = copy.first(RoundUp(sizeof header + row_bytes + sizeof owner, kBlockBytes));
   std::ranges::fill(copy, 0);
   std::memcpy(copy.data(), &header, sizeof header);
-  std::memcpy(copy.data() + sizeof header, table.segments.data(), row_bytes);
+  if (row_bytes > 0) std::memcpy(copy.data() + sizeof header, table.segments.data(), row_bytes);
+  std::memcpy(copy.data() + sizeof header + row_bytes, &owner, sizeof owner);
   return copy;
+}
+
+std::optional<std::array<uint8_t, 16>> ClusterOfJournal(std::span<const uint8_t> copy) {
+  JournalHeader header;
+  JournalOwner owner;
+  if (copy.size() < kJournalCopyBytes) return std::nullopt;
+  std::memcpy(&header, copy.data(), sizeof header);
+  const size_t rows = header.generation == 0 ? 0 : std::min(header.slots, kJournalSlotsMax);
+  std::memcpy(&owner, copy.data() + sizeof header + rows * sizeof(uint32_t), sizeof owner);
+  if (owner.crc != OwnerCrc(header, owner.cluster)) return std::nullopt;
+  return owner.cluster;
 }
 
 absl::StatusOr<JournalTable> DecodeJournalTable(std::span<const uint8_t> both_copies,
@@ -114,6 +140,7 @@ absl::StatusOr<JournalTable> DecodeJournalTable(std::span<const uint8_t> both_co
   if (header.size_bytes() > flash.size_bytes) return refuse("is smaller than it was");
   if (!FitsDisk(*table, disk)) return refuse("names segments that the disk does not have");
   SP_RETURN_IF_ERROR(CheckJournalSectors(disk, flash));
+  std::ranges::copy(disk.cluster, table->cluster.begin());
   return *std::move(table);
 }
 

@@ -4,7 +4,9 @@
 // Invariant: a decoded table names only segments of its disk, each at most once.
 #pragma once
 
+#include <array>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -39,8 +41,9 @@ static_assert(sizeof(JournalHeader) + kJournalSlotsMax * sizeof(uint32_t) <= kJo
 
 struct JournalTable {
   JournalHeader header;
-  std::vector<uint32_t> segments;  // by slot; kNoSegment: free
-  int copy = 0;                    // from which it was read
+  std::vector<uint32_t> segments;        // by slot; kNoSegment: free
+  int copy = 0;                          // from which it was read
+  std::array<uint8_t, 16> cluster = {};  // of its disk
 };
 
 // An empty one for this disk. The error says why the device does not fit.
@@ -48,6 +51,9 @@ absl::StatusOr<JournalTable> MakeJournalTable(const Superblock& disk, const env:
                                               uint64_t id);
 // `copy` has kJournalCopyBytes. Returns the part to write, whole blocks.
 std::span<uint8_t> EncodeJournalTable(const JournalTable& table, std::span<uint8_t> copy);
+// What a copy of the table says; none if it is damaged, or was last written by release 0.2.0 or
+// older. A header of generation 0 has no rows: it only marks an encrypted journal.
+std::optional<std::array<uint8_t, 16>> ClusterOfJournal(std::span<const uint8_t> copy);
 // The newer intact one of two copies, if it belongs to this disk and neither is stale. An
 // unreadable copy is passed as zeroes. Errors name the journal and the remedy.
 absl::StatusOr<JournalTable> DecodeJournalTable(std::span<const uint8_t> both_copies,

@@ -2,38 +2,26 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
-#include <memory>
-#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
-#include "lib/base/limits.h"
-#include "lib/chunkstore/chunk_store.h"
-#include "lib/chunkstore/usable_size.h"
-#include "lib/embed/disks/disk_encryption.h"
-#include "lib/embed/disks/drive_contents.h"
-#include "lib/env/nvme/any_disk.h"
+#include "lib/embed/disks/drive_verdict.h"
 #include "lib/env/posix/descriptor.h"
 #include "lib/env/posix/disk_file.h"
-#include "lib/env/posix/posix_reactor.h"
 
 namespace storpool::embed {
 namespace {
 
-constexpr Duration kDiskTimeout = Duration::Seconds(60);
-
-absl::Status AboutDisk(const std::string& path, const absl::Status& status) {
-  return {status.code(), absl::StrCat("disk ", path, ": ", status.message())};
-}
+constexpr char kChooseAnother[] = "choose another disk, or erase this one if its data can go";
 
 absl::Status Occupied(const std::string& path, const std::string& how) {
-  return absl::AlreadyExistsError(absl::StrCat(
-      "disk ", path, " ", how, "; choose another disk, or erase this one if its data can go"));
+  return absl::AlreadyExistsError(absl::StrCat("disk ", path, " ", how, "; ", kChooseAnother));
 }
 
 absl::StatusOr<AssignedDisk> Inspect(const ApplianceDisk& drive, const ClusterUuid& cluster,
@@ -42,20 +30,17 @@ absl::StatusOr<AssignedDisk> Inspect(const ApplianceDisk& drive, const ClusterUu
   if (path.find('\n') != std::string::npos) {
     return absl::InvalidArgumentError("the path of a disk cannot have a line break");
   }
-  SP_ASSIGN_OR_RETURN(const env::DiskPlace place, env::ParseDiskPlace(path));
-  SP_RETURN_IF_ERROR(CreateDiskFiles({path, drive.create_bytes}, created));
+  SP_RETURN_IF_ERROR(env::ParseDiskPlace(path).status());
+  SP_RETURN_IF_ERROR(CreateMissingFile(path, drive.create_bytes, created));
   SP_RETURN_IF_ERROR(CheckGrowsOverNothing(path));
-  SP_ASSIGN_OR_RETURN(const auto store, ReadDiskIdentity(path));
-  if (store && store->cluster != cluster) {
-    return Occupied(path, "belongs to another cluster, " + FormatUuid(store->cluster));
-  }
-  if (!store) {
-    SP_ASSIGN_OR_RETURN(const DriveContents contents, ReadDriveContents(place));
-    if (!contents.is_blank()) return Occupied(path, contents.Describe(cluster));
-    if (drive.is_own_only) return absl::NotFoundError("disk " + path + " is blank now");
-  }
-  SP_RETURN_IF_ERROR(CreateDiskFiles({drive.journal, drive.journal_create_bytes}, created));
-  return store ? AssignedDisk{drive, store->disk, store->store} : AssignedDisk{drive, {}, {}, true};
+  SP_ASSIGN_OR_RETURN(const DriveVerdict verdict, JudgeDrive(path, cluster));
+  SP_RETURN_IF_ERROR(AboutDisk(path, verdict.fault));
+  const Occupant* own = verdict.OwnDisk();
+  if (!own && !verdict.is_blank()) return verdict.Refusal(path, kChooseAnother);
+  if (!own && drive.is_own_only) return absl::NotFoundError("disk " + path + " is blank now");
+  SP_RETURN_IF_ERROR(CreateMissingFile(drive.journal, drive.journal_create_bytes, created));
+  if (!own) return AssignedDisk{drive, {}, {}, /*is_blank=*/true};
+  return AssignedDisk{drive, DiskId(own->disk), StoreId(own->id), /*is_blank=*/false, own->keys};
 }
 
 // No failure of a drive looks like this, so leaving the drive out would hide the caller's mistake.
@@ -109,52 +94,20 @@ absl::Status NumberBlankDisks(const KnownDisks& known, std::vector<AssignedDisk>
 
 }  // namespace
 
-absl::StatusOr<std::optional<chunkstore::StoreIdentity>> ReadDiskIdentity(const std::string& path) {
-  using Answer = absl::StatusOr<chunkstore::StoreIdentity>;
-  Answer answer = absl::DeadlineExceededError("it does not answer; check the system log");
-  bool answered = false;
-  env::PosixReactor reactor;
-  const auto device = env::nvme::OpenAnyDevice(reactor, path);
-  if (!device.ok()) return device.status();
-  const auto usable = chunkstore::UsableSize((*device)->info().size_bytes);
-  if (!usable.ok()) return AboutDisk(path, usable.status());
-  chunkstore::ChunkStore::Identify(**device, reactor, reactor.pool(), [&](Answer found) {
-    answer = std::move(found);
-    answered = true;
-  });
-  reactor.RunUntil([&answered] { return answered; }, kDiskTimeout);
-  if (answer.ok()) return *answer;
-  if (answered) {
-    if (const auto area = AwaitKeyArea(reactor, **device); area.ok()) {
-      chunkstore::StoreIdentity identity;
-      identity.cluster = area->header().cluster;
-      identity.disk = DiskId(area->header().disk);
-      identity.store = StoreId(area->header().store);
-      return identity;
-    }
+absl::Status CreateMissingFile(const std::string& path, uint64_t size_bytes,
+                               std::vector<std::string>& created) {
+  if (size_bytes == 0) return absl::OkStatus();
+  if (struct stat facts = {}; lstat(path.c_str(), &facts) == 0) {
+    if (!S_ISREG(facts.st_mode) || facts.st_size > 0) return absl::OkStatus();
+    unlink(path.c_str());  // left empty by an interrupted start
   }
-  if (absl::IsNotFound(answer.status())) return std::nullopt;
-  return AboutDisk(path, answer.status());
-}
-
-absl::Status CreateDiskFiles(const ApplianceDisk& drive, std::vector<std::string>& created) {
-  for (const auto& [path, size_bytes] : {std::pair(drive.path, drive.create_bytes),
-                                         std::pair(drive.journal, drive.journal_create_bytes)}) {
-    struct stat facts = {};
-    if (size_bytes == 0) continue;
-    if (lstat(path.c_str(), &facts) == 0) {
-      if (!S_ISREG(facts.st_mode) || facts.st_size > 0) continue;
-      unlink(path.c_str());  // left empty by an interrupted start
-    }
-    SP_RETURN_IF_ERROR(env::CreateDiskFile(path, size_bytes, /*sparse=*/true));
-    created.push_back(path);
-    // Reserves the space without the minutes that writing it would take.
-    const env::Descriptor file(open(path.c_str(), O_WRONLY | O_CLOEXEC));
-    const int error =
-        file.fd() < 0 ? errno : posix_fallocate(file.fd(), 0, static_cast<off_t>(size_bytes));
-    if (error != 0) return absl::ErrnoToStatus(error, "cannot allocate the disk file " + path);
-  }
-  return absl::OkStatus();
+  SP_RETURN_IF_ERROR(env::CreateDiskFile(path, size_bytes, /*sparse=*/true));
+  created.push_back(path);
+  // Reserves the space without the minutes that writing it would take.
+  const env::Descriptor file(open(path.c_str(), O_WRONLY | O_CLOEXEC));
+  const int error =
+      file.fd() < 0 ? errno : posix_fallocate(file.fd(), 0, static_cast<off_t>(size_bytes));
+  return absl::ErrnoToStatus(error, "cannot allocate the disk file " + path);
 }
 
 absl::StatusOr<std::vector<AssignedDisk>> AssignDisks(const std::vector<ApplianceDisk>& drives,

@@ -13,7 +13,7 @@
 
 #include "absl/status/statusor.h"
 #include "lib/base/types.h"
-#include "lib/chunkstore/chunk_store.h"
+#include "lib/chunkstore/format/key_header.h"
 #include "lib/env/log_sink.h"
 #include "lib/server/config/cluster_file.h"
 
@@ -49,13 +49,12 @@ struct AssignedDisk {
   DiskId id;
   StoreId store = {};
   bool is_blank = false;
+  std::optional<chunkstore::KeyHeader> keys = {};
 };
 
-// The identity of the store on a device; none if it has no store but is large enough for one.
-absl::StatusOr<std::optional<chunkstore::StoreIdentity>> ReadDiskIdentity(const std::string& path);
-
-// Creates the missing files of a drive and appends their paths to `created`, also if it fails.
-absl::Status CreateDiskFiles(const ApplianceDisk& drive, std::vector<std::string>& created);
+// Unless `size_bytes` is 0. Appends a file that it has made to `created`, also if it fails.
+absl::Status CreateMissingFile(const std::string& path, uint64_t size_bytes,
+                               std::vector<std::string>& created);
 
 // Creates missing files likewise, reads the ids of the cluster's disks and chooses ids for blank
 // ones. A drive that cannot be used is logged and left out if a known disk can be the cause;

@@ -1,7 +1,6 @@
 #include "lib/embed/disks/disk_encryption.h"
 
 #include <algorithm>
-#include <cstring>
 #include <memory>
 #include <utility>
 
@@ -44,35 +43,12 @@ absl::Status FlushDrive(env::PosixReactor& reactor, env::Device& device) {
   return RunRequest(reactor, device, env::DeviceIo::Op::kFlush, 0, {});
 }
 
-absl::Status AboutPath(const std::string& path, const absl::Status& status) {
-  return {status.code(), absl::StrCat("disk ", path, ": ", status.message())};
-}
-
 absl::StatusOr<std::unique_ptr<env::RealDevice>> OpenStoppedDisk(env::PosixReactor& reactor,
                                                                  const std::string& path) {
   auto device = env::nvme::OpenAnyDevice(reactor, path);
   if (!env::IsInUse(device.status())) return device;
   return absl::FailedPreconditionError(absl::StrCat(
       path, " is in use: stop its node, or release it with 'storpoolctl disk ID remove'"));
-}
-
-absl::Status CheckErasable(const DriveContents& contents, bool force) {
-  if (const Occupant* cut = contents.Cut()) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "it has only a part of ", contents.Describe(*cut), "; name a range that has all of it"));
-  }
-  if (contents.Named() != nullptr) return absl::OkStatus();
-  if (!contents.occupants.empty()) {
-    if (force) return absl::OkStatus();
-    return absl::FailedPreconditionError(absl::StrCat(
-        "it ", contents.Describe(), ", and may hold more; name one range, as PATH@OFFSET+SIZE, or ",
-        "add \"force yes\" to destroy all that it holds"));
-  }
-  if (contents.is_blank() && force) return absl::OkStatus();
-  return absl::NotFoundError(
-      absl::StrCat("it holds neither a disk nor a journal",
-                   contents.is_blank() ? "; if it once did, \"force yes\" overwrites what is left"
-                                       : ", and " + contents.foreign));
 }
 
 }  // namespace
@@ -107,15 +83,19 @@ absl::StatusOr<std::optional<UnlockedDisk>> UnlockDisk(env::PosixReactor& reacto
   return absl::PermissionDeniedError(absl::StrCat("it is locked: ", key.status().message()));
 }
 
-absl::Status MarkAsJournal(env::PosixReactor& reactor, env::Device& flash, uint16_t disk) {
+absl::Status MarkAsJournal(env::PosixReactor& reactor, env::Device& flash,
+                           const chunkstore::KeyHeader& disk) {
   constexpr uint32_t kSlotBytes = 1 << 20;  // only to state the size
-  const chunkstore::JournalHeader marker{
-      .slots = static_cast<uint32_t>(flash.info().size_bytes / kSlotBytes - 1),
-      .segment_bytes = kSlotBytes,
-      .disk = disk};
-  const Buffer block = reactor.pool().AllocateZeroed(chunkstore::kSuperblockBytes);
-  std::memcpy(block.data(), &marker, sizeof marker);
-  SP_RETURN_IF_ERROR(RunRequest(reactor, flash, env::DeviceIo::Op::kWrite, 0, block.span()));
+  const chunkstore::JournalTable marker{
+      .header = {.slots = static_cast<uint32_t>(flash.info().size_bytes / kSlotBytes - 1),
+                 .id = disk.store,
+                 .segment_bytes = kSlotBytes,
+                 .disk = disk.disk},
+      .segments = {},
+      .cluster = disk.cluster};
+  const Buffer copy = reactor.pool().Allocate(chunkstore::kJournalCopyBytes);
+  SP_RETURN_IF_ERROR(RunRequest(reactor, flash, env::DeviceIo::Op::kWrite, 0,
+                                chunkstore::EncodeJournalTable(marker, copy.span())));
   return FlushDrive(reactor, flash);
 }
 
@@ -165,19 +145,19 @@ absl::Status ChangeDiskKey(const std::string& path, const std::string& sources,
   env::PosixReactor reactor;
   SP_ASSIGN_OR_RETURN(const auto device, OpenStoppedDisk(reactor, path));
   const absl::StatusOr<chunkstore::KeyArea> area = AwaitKeyArea(reactor, *device);
-  if (!area.ok()) return AboutPath(path, area.status());
+  if (!area.ok()) return AboutDisk(path, area.status());
   chunkstore::KeyHeader header = area->header();
   // The new key also lets a change be repeated.
   absl::StatusOr<env::XtsKey> disk_key = UnsealDiskKey(*area, new_source);
   if (!disk_key.ok()) disk_key = UnsealDiskKey(*area, sources);
   if (!disk_key.ok()) {
-    return AboutPath(
+    return AboutDisk(
         path, {disk_key.status().code(), absl::StrCat(disk_key.status().message(),
                                                       "; name one of its keys with 'key SOURCE'")});
   }
   SP_RETURN_IF_ERROR(SealDiskKey(*disk_key, new_source, slot, header, entropy));
   ++header.generation;
-  return AboutPath(path, StoreKeyArea(reactor, *device, *area, header));
+  return AboutDisk(path, StoreKeyArea(reactor, *device, *area, header));
 }
 
 absl::StatusOr<DriveContents> EraseDisk(
@@ -189,12 +169,12 @@ absl::StatusOr<DriveContents> EraseDisk(
   env::PosixReactor reactor;
   SP_ASSIGN_OR_RETURN(const auto device, OpenStoppedDisk(reactor, path));
   SP_RETURN_IF_ERROR(contents.status());
-  SP_RETURN_IF_ERROR(AboutPath(path, CheckErasable(*contents, force)));
+  SP_RETURN_IF_ERROR(AboutDisk(path, Judge(contents, {}).CheckErasable(force)));
   SP_RETURN_IF_ERROR(allow(*contents));
   const Occupant* named = contents->Named();
   const uint64_t size_bytes = named && named->is_encrypted ? env::kKeyAreaBytes : UINT64_MAX;
   SP_RETURN_IF_ERROR(
-      AboutPath(path, Overwrite(reactor, *device, size_bytes, /*may_discard=*/false, progress)));
+      AboutDisk(path, Overwrite(reactor, *device, size_bytes, /*may_discard=*/false, progress)));
   return contents;
 }
 

@@ -10,7 +10,7 @@
 
 #include "absl/status/statusor.h"
 #include "lib/embed/disks/disk_key.h"
-#include "lib/embed/disks/drive_contents.h"
+#include "lib/embed/disks/drive_verdict.h"
 #include "lib/env/posix/posix_reactor.h"
 
 namespace storpool::embed {
@@ -32,7 +32,8 @@ absl::StatusOr<std::optional<UnlockedDisk>> UnlockDisk(env::PosixReactor& reacto
                                                        const std::string& sources);
 
 // Marks the key area of an encrypted journal, so that the device is not taken for blank.
-absl::Status MarkAsJournal(env::PosixReactor& reactor, env::Device& flash, uint16_t disk);
+absl::Status MarkAsJournal(env::PosixReactor& reactor, env::Device& flash,
+                           const chunkstore::KeyHeader& disk);
 // Durably zeroes the first `size_bytes`, from the end, so that a disk is recognized until the last
 // write. With `may_discard` a drive that can is only asked to forget all but the key area.
 absl::Status Overwrite(env::PosixReactor& reactor, env::Device& device, uint64_t size_bytes,

@@ -19,7 +19,7 @@
 #include "lib/chunkstore/format/journal.h"
 #include "lib/chunkstore/journal_changes.h"
 #include "lib/embed/disks/disk_encryption.h"
-#include "lib/embed/disks/drive_contents.h"
+#include "lib/embed/disks/drive_verdict.h"
 #include "lib/env/encrypted_device.h"
 #include "lib/env/nvme/any_disk.h"
 #include "lib/env/posix/disk_place.h"
@@ -43,28 +43,19 @@ absl::StatusOr<Result> Await(env::PosixReactor& reactor, const DiskInitOptions& 
       absl::StrCat(Named(options), " does not answer; check the system log"));
 }
 
-absl::StatusOr<chunkstore::StoreIdentity> Identify(env::Device& device, env::PosixReactor& reactor,
-                                                   const DiskInitOptions& options) {
-  using Answer = absl::StatusOr<chunkstore::StoreIdentity>;
-  const auto found = std::make_shared<std::optional<Answer>>();
-  chunkstore::ChunkStore::Identify(device, reactor, reactor.pool(),
-                                   [found](Answer answer) { *found = std::move(answer); });
-  absl::StatusOr<Answer> answer = Await(reactor, options, found);
-  return answer.ok() ? *std::move(answer) : answer.status();
-}
-
 void Warn(const DiskInitOptions& options, const std::string& text) {
   if (options.warn) options.warn(text);
 }
 
 // Completes "disk PATH ...".
-std::string WhatIsThere(const DriveContents& contents, const ClusterUuid& cluster) {
-  const Occupant* named = contents.Named();
-  if (named == nullptr || named->is_journal || named->id == 0) return contents.Describe(cluster);
+std::string WhatIsThere(const DriveVerdict& verdict) {
+  const Occupant* named = verdict.contents.Named();
+  if (named == nullptr || verdict.kind != DriveVerdict::Kind::kDisk) {
+    return verdict.contents.Describe(verdict.cluster);
+  }
   return absl::StrCat("is ", named->is_encrypted ? "an encrypted disk, " : "", "disk ", named->disk,
-                      named->cluster == cluster
-                          ? " of this cluster"
-                          : " of another cluster, " + FormatUuid(named->cluster),
+                      verdict.OwnDisk() ? " of this cluster"
+                                        : " of another cluster, " + FormatUuid(*named->cluster),
                       " already");
 }
 
@@ -150,47 +141,42 @@ class Target {
     if (!made.ok()) return made.status();
     made_ = *made;
     // Before the open, because a PCI drive cannot be open as a whole and as a range at once.
-    if (is_new && !made_) contents_ = ReadDriveContents(*place);
+    if (is_new && !made_) verdict_ = Judge(ReadDriveContents(*place), options_.cluster);
     auto device = env::nvme::OpenAnyDevice(reactor, options_.path);
     if (device.ok()) device_ = *std::move(device);
     return device.status();
   }
   // What begins with the place is replaced as a whole, even if it is larger.
   absl::Status CheckUnused() const {
-    if (!contents_.ok()) return options_.force ? absl::OkStatus() : contents_.status();
-    const Occupant* cut = contents_->Cut();
-    if (cut != nullptr && cut->offset_bytes != contents_->place.offset_bytes) {
+    if (verdict_.kind == DriveVerdict::Kind::kPart) {
       return absl::AlreadyExistsError(absl::StrCat(
-          Named(options_), " overlaps ", contents_->Describe(*cut, options_.cluster),
+          Named(options_), " overlaps ", contents().Describe(*contents().Cut(), options_.cluster),
           "; choose another range, or erase that one first with 'storpoolctl disk erase'"));
     }
-    if (contents_->is_blank() || options_.force) return absl::OkStatus();
+    if (verdict_.is_blank() || options_.force) return absl::OkStatus();
+    if (verdict_.kind == DriveVerdict::Kind::kUnreadable) return verdict_.fault;
     return absl::AlreadyExistsError(
-        absl::StrCat(Named(options_), " ", WhatIsThere(*contents_, options_.cluster),
+        absl::StrCat(Named(options_), " ", WhatIsThere(verdict_),
                      "; choose another one, or add \"force yes\" to destroy that data"));
   }
-  // The journal that it holds, if it holds nothing else.
-  const Occupant* OnlyJournal() const {
-    const Occupant* only = contents_.ok() ? contents_->Only() : nullptr;
-    return only != nullptr && only->is_journal ? only : nullptr;
-  }
-  bool holds_several() const { return contents_.ok() && contents_->occupants.size() > 1; }
+  const DriveContents& contents() const { return verdict_.contents; }
+  bool holds_several() const { return contents().occupants.size() > 1; }
   // What follows goes through the cipher.
   void Encrypt(env::PosixReactor& reactor, std::unique_ptr<env::SectorCipher> cipher) {
     encrypted_ =
         std::make_unique<env::EncryptedDevice>(*device_, std::move(cipher), reactor.pool());
   }
   void WarnOfLoss() const {
-    if (!contents_.ok() || contents_->is_blank() || !options_.force) return;
-    Warn(options_, absl::StrCat("taking over ", options_.path, ", which ",
-                                WhatIsThere(*contents_, options_.cluster), "; that data is lost"));
+    if (contents().is_blank() || !options_.force) return;
+    Warn(options_, absl::StrCat("taking over ", options_.path, ", which ", WhatIsThere(verdict_),
+                                "; that data is lost"));
   }
   // Former plaintext must not stay on an encrypted device, nor former keys on any.
   absl::Status RemoveFormerContents(env::PosixReactor& reactor) const {
     WarnOfLoss();
-    const bool has_remains = encrypted_ && contents_.ok() && contents_->has_journal_remains;
+    const bool has_remains = encrypted_ && contents().has_journal_remains;
     if (made_ || !(options_.force || has_remains)) return absl::OkStatus();
-    if (contents_.ok()) SP_RETURN_IF_ERROR(OverwriteHeaders(reactor, *device_, *contents_));
+    SP_RETURN_IF_ERROR(OverwriteHeaders(reactor, *device_, contents()));
     if (encrypted_ == nullptr && !AwaitKeyArea(reactor, *device_).ok()) return absl::OkStatus();
     return encrypted_ == nullptr ? Overwrite(reactor, *device_, env::kKeyAreaBytes)
                                  : Overwrite(reactor, *device_, UINT64_MAX, /*may_discard=*/true,
@@ -207,7 +193,7 @@ class Target {
  private:
   const DiskInitOptions options_;
   bool made_ = false, is_kept_ = false;
-  absl::StatusOr<DriveContents> contents_ = DriveContents();
+  DriveVerdict verdict_;
   std::unique_ptr<env::RealDevice> device_;
   std::unique_ptr<env::EncryptedDevice> encrypted_;
 };
@@ -235,8 +221,7 @@ absl::Status ChangeJournal(env::PosixReactor& reactor, const Target& disk, const
   start(chunkstore::JournalChange{disk.device(), flash.device(), reactor.pool(),
                                   [&result](absl::Status status) { result = std::move(status); }});
   while (!result) reactor.Turn(Duration::Seconds(1));
-  if (result->ok()) return *result;
-  return absl::Status(result->code(), absl::StrCat("disk ", disk.path(), ": ", result->message()));
+  return AboutDisk(disk.path(), *result);
 }
 
 absl::Status AddJournal(env::PosixReactor& reactor, const Target& disk, const Target& flash,
@@ -248,10 +233,12 @@ absl::Status AddJournal(env::PosixReactor& reactor, const Target& disk, const Ta
 
 absl::StatusOr<chunkstore::StoreIdentity> IdentityOf(env::PosixReactor& reactor,
                                                      const Target& disk) {
-  auto identity = Identify(disk.device(), reactor, {.path = disk.path()});
-  if (identity.ok()) return identity;
-  return absl::Status(identity.status().code(),
-                      absl::StrCat("disk ", disk.path(), ": ", identity.status().message()));
+  using Answer = absl::StatusOr<chunkstore::StoreIdentity>;
+  const auto found = std::make_shared<std::optional<Answer>>();
+  chunkstore::ChunkStore::Identify(disk.device(), reactor, reactor.pool(),
+                                   [found](Answer answer) { *found = std::move(answer); });
+  SP_ASSIGN_OR_RETURN(const Answer identity, Await(reactor, {.path = disk.path()}, found));
+  return identity.ok() ? identity : AboutDisk(disk.path(), identity.status());
 }
 
 using Unlocked = std::optional<UnlockedDisk>;  // none: it is not encrypted
@@ -266,10 +253,7 @@ absl::StatusOr<Unlocked> OpenExistingDisk(env::PosixReactor& reactor, Target& di
   }
   SP_RETURN_IF_ERROR(status);
   const absl::StatusOr<Unlocked> unlocked = UnlockDisk(reactor, disk.raw(), key);
-  if (!unlocked.ok()) {
-    return absl::Status(unlocked.status().code(),
-                        absl::StrCat("disk ", disk.path(), ": ", unlocked.status().message()));
-  }
+  if (!unlocked.ok()) return AboutDisk(disk.path(), unlocked.status());
   if (const Unlocked& keys = *unlocked) disk.Encrypt(reactor, CiphersOf(keys->key).disk);
   return *unlocked;
 }
@@ -283,7 +267,7 @@ absl::Status OpenJournalDevice(env::PosixReactor& reactor, Target& flash, const 
 
 absl::Status MarkIfEncrypted(env::PosixReactor& reactor, const Target& flash,
                              const Unlocked& keys) {
-  return keys ? MarkAsJournal(reactor, flash.raw(), keys->area.header().disk) : absl::OkStatus();
+  return keys ? MarkAsJournal(reactor, flash.raw(), keys->area.header()) : absl::OkStatus();
 }
 
 // The keys of a new disk.
@@ -312,8 +296,7 @@ absl::Status RemoveJournal(env::PosixReactor& reactor, const Target& disk, const
       !opened.ok()) {
     const absl::Status why =
         absl::IsNotFound(opened) ? absl::NotFoundError("no such file") : opened;
-    return absl::FailedPreconditionError(
-        absl::StrCat("disk ", disk.path(), ": ", chunkstore::JournalMissing(path, why).message()));
+    return AboutDisk(disk.path(), chunkstore::JournalMissing(path, why));
   }
   chunkstore::JournalRemoval removal{.accepts_loss = options.force, .progress = progress};
   const absl::Status removed =
@@ -410,18 +393,18 @@ absl::Status SetDiskJournal(const DiskInitOptions& options, env::Entropy& entrop
     if (renamed.ok()) return MarkIfEncrypted(reactor, flash, keys);
     if (!absl::IsFailedPrecondition(renamed) || former == flash.path()) return renamed;
   }
-  const uint64_t id = NewJournalId(identity.store, entropy);
   // An interrupted command may have left it.
-  const Occupant* left = flash.OnlyJournal();
-  if (left == nullptr || left->id >> 32 != id >> 32) SP_RETURN_IF_ERROR(flash.CheckUnused());
+  const Occupant* left = flash.contents().Only();
+  if (!left || !left->IsJournalOf(identity.store.value())) SP_RETURN_IF_ERROR(flash.CheckUnused());
   SP_RETURN_IF_ERROR(AddJournal(reactor, disk, flash, 0, /*only_check=*/true));
   if (!former.empty()) {
     SP_RETURN_IF_ERROR(RemoveJournal(reactor, disk, former, keys, options, progress));
   }
   flash.Keep();
   SP_RETURN_IF_ERROR(flash.RemoveFormerContents(reactor));
-  SP_RETURN_IF_ERROR(AddJournal(reactor, disk, flash, id));
-  return MarkIfEncrypted(reactor, flash, keys);
+  // First, so that a journal in use never looks blank.
+  SP_RETURN_IF_ERROR(MarkIfEncrypted(reactor, flash, keys));
+  return AddJournal(reactor, disk, flash, NewJournalId(identity.store, entropy));
 }
 
 absl::StatusOr<std::string> RemoveDiskJournal(const DiskInitOptions& options,

@@ -46,6 +46,9 @@ absl::Status SealDiskKey(const env::XtsKey& disk_key, const std::string& source,
 // each.
 absl::StatusOr<env::XtsKey> UnsealDiskKey(const chunkstore::KeyArea& area,
                                           const std::string& sources);
+inline bool OpensDisk(const chunkstore::KeyHeader& keys, const std::string& sources) {
+  return UnsealDiskKey({{keys, keys}}, sources).ok();
+}
 env::DiskCiphers CiphersOf(const env::XtsKey& disk_key);
 
 }  // namespace storpool::embed

@@ -41,6 +41,24 @@ struct Extent {
   uint64_t end = 0;
 };
 
+std::span<const uint8_t> BytesOf(const std::string& text) {
+  return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
+}
+
+// The newer intact copy of the key header.
+std::optional<chunkstore::KeyHeader> KeysAt(const Drive& drive, uint64_t offset_bytes,
+                                            uint64_t store) {
+  std::optional<chunkstore::KeyHeader> newest;
+  for (const uint64_t at : chunkstore::kKeyHeaderOffsets) {
+    const auto block = drive.read(offset_bytes + at, chunkstore::kSuperblockBytes);
+    const auto keys = block.ok() ? chunkstore::DecodeKeyHeader(BytesOf(*block)) : block.status();
+    if (keys.ok() && keys->store == store && (!newest || keys->generation > newest->generation)) {
+      newest = *keys;
+    }
+  }
+  return newest;
+}
+
 // The disk or journal whose header this is, but for its offset. A bad sector in somebody else's
 // range is no reason to refuse this one.
 std::optional<Occupant> HeaderAt(const Drive& drive, uint64_t offset_bytes) {
@@ -49,42 +67,46 @@ std::optional<Occupant> HeaderAt(const Drive& drive, uint64_t offset_bytes) {
   chunkstore::JournalHeader journal;
   std::memcpy(&journal, block->data(), sizeof journal);
   if (journal.magic == chunkstore::JournalHeader::kMagic) {
+    const std::string table = drive.read(offset_bytes, chunkstore::kJournalCopyBytes).value_or("");
     return Occupant{.is_journal = true,
                     .disk = journal.disk,
                     .id = journal.id,
+                    .cluster = chunkstore::ClusterOfJournal(BytesOf(table)),
                     .size_bytes = std::min(journal.size_bytes(), drive.info.size_bytes),
                     .spare_bytes = std::max<uint64_t>(journal.segment_bytes, 2 * kMib)};
   }
   chunkstore::Superblock superblock;
-  const absl::Status decoded = chunkstore::DecodeSuperblock(
-      {reinterpret_cast<const uint8_t*>(block->data()), block->size()}, &superblock);
+  const absl::Status decoded = chunkstore::DecodeSuperblock(BytesOf(*block), &superblock);
   if (absl::IsNotFound(decoded)) return std::nullopt;
-  Occupant disk{.disk = superblock.disk};
+  Occupant disk{.disk = superblock.disk, .fault = decoded};
   if (absl::IsDataLoss(decoded)) return disk;
   disk.is_encrypted = superblock.extension.features == chunkstore::SuperblockExtension::kEncrypted;
-  const auto keys =
-      chunkstore::DecodeKeyHeader({reinterpret_cast<const uint8_t*>(block->data()), block->size()});
-  if (keys.ok()) disk.keys = *keys;
+  if (disk.is_encrypted) disk.keys = KeysAt(drive, offset_bytes, superblock.store);
+  if (disk.keys) disk.fault = absl::OkStatus();
   disk.id = superblock.store;
-  std::ranges::copy(superblock.cluster, disk.cluster.begin());
+  std::ranges::copy(superblock.cluster, disk.cluster.emplace().begin());
   if (decoded.ok() && superblock.has_journal()) disk.journal = superblock.journal.path();
   disk.size_bytes = std::min(superblock.size_bytes, drive.info.size_bytes);
   disk.spare_bytes = std::max<uint64_t>(superblock.segment_bytes, kMib);
   return disk;
 }
 
-// The first header of what fills the range may be damaged. Then its second one tells.
-std::optional<Occupant> DamagedOccupantOf(const Drive& drive, Extent range) {
+// What begins where the range does. If its first header is damaged, the second one tells.
+std::optional<Occupant> OccupantAtStart(const Drive& drive, Extent range) {
   const uint64_t size_bytes = range.end - range.begin;
-  if (size_bytes < 2 * kMib) return std::nullopt;
   std::optional<Occupant> found = HeaderAt(drive, range.begin);
-  for (const uint64_t at :
-       {uint64_t{chunkstore::kJournalCopyBytes}, chunkstore::kKeyHeaderOffsets[1],
-        chunkstore::SuperblockOffset(size_bytes, 1)}) {
-    const std::optional<Occupant> second = HeaderAt(drive, range.begin + at);
-    if (second && (second->is_journal ? at == chunkstore::kJournalCopyBytes
-                                      : second->size_bytes == size_bytes)) {
-      found = second;
+  if (!found || found->size_bytes == 0) {
+    if (size_bytes < 2 * kMib) return std::nullopt;
+    const auto header = [&](uint64_t at) { return HeaderAt(drive, range.begin + at); };
+    const auto journal = header(chunkstore::kJournalCopyBytes);
+    if (journal && journal->is_journal) found = journal;
+    // An encrypted disk may have grown. A third copy shows that it begins at the second.
+    const auto keys = header(chunkstore::kKeyHeaderOffsets[1]);
+    if (keys && keys->is_encrypted && !header(2 * chunkstore::kKeyHeaderOffsets[1])) found = keys;
+    const auto last = header(chunkstore::SuperblockOffset(size_bytes, 1));
+    if (last && !last->is_journal &&
+        (last->id == 0 ? !found : size_bytes - last->size_bytes < kBlockBytes)) {
+      found = last;
     }
   }
   if (!found) return found;
@@ -123,8 +145,7 @@ std::vector<Occupant> FindOccupants(const Drive& drive, Extent range) {
       found.push_back(*one);
       taken_until = at;
     }
-    one = HeaderAt(drive, at);
-    if (at == range.begin && (!one || one->size_bytes == 0)) one = DamagedOccupantOf(drive, range);
+    one = at == range.begin ? OccupantAtStart(drive, range) : HeaderAt(drive, at);
     if (!one || one->size_bytes == 0) continue;
     if (at >= range.end) break;
     one->offset_bytes = at;
@@ -184,17 +205,18 @@ absl::StatusOr<std::string> FindForeignData(const Drive& drive, const env::DiskP
   return is_zero ? "" : "is not empty: it holds unknown data";
 }
 
-Extent ExtentOf(const Drive& drive, const env::DiskPlace& place) {
-  return {place.offset_bytes,
-          place.is_range() ? place.offset_bytes + place.size_bytes : drive.info.size_bytes};
-}
-
-absl::StatusOr<DriveContents> Inspect(const Drive& drive, const env::DiskPlace& place) {
-  const Extent range = ExtentOf(drive, place);
+absl::StatusOr<DriveContents> Inspect(const Drive& drive, const env::DiskPlace& place,
+                                      DriveSearch search) {
+  const Extent range{place.offset_bytes, place.is_range() ? place.offset_bytes + place.size_bytes
+                                                          : drive.info.size_bytes};
   DriveContents contents;
   contents.place = {place.path, range.begin, range.end - range.begin};
   // It cannot become a disk anyway.
   if (drive.info.size_bytes == 0 || range.end > drive.info.size_bytes) return contents;
+  if (search == DriveSearch::kStart) {
+    if (const auto first = OccupantAtStart(drive, range)) contents.occupants = {*first};
+    return contents;
+  }
   contents.occupants = FindOccupants(drive, range);
   const bool is_ours = !contents.occupants.empty();
   if (is_ours && contents.occupants.front().offset_bytes <= range.begin) return contents;
@@ -203,18 +225,7 @@ absl::StatusOr<DriveContents> Inspect(const Drive& drive, const env::DiskPlace& 
   return contents;
 }
 
-using Inspection = absl::StatusOr<DriveContents> (*)(const Drive&, const env::DiskPlace&);
-
-// Empty unless the place begins with a disk that has room to grow.
-absl::StatusOr<DriveContents> InspectIfGrowing(const Drive& drive, const env::DiskPlace& place) {
-  const Extent range = ExtentOf(drive, place);
-  const std::optional<Occupant> first = HeaderAt(drive, range.begin);
-  const bool grows = first && !first->is_journal && first->id != 0 &&
-                     first->size_bytes + first->spare_bytes <= range.end - range.begin;
-  return grows ? Inspect(drive, place) : DriveContents();
-}
-
-absl::StatusOr<DriveContents> InspectFile(const env::DiskPlace& place, Inspection inspect) {
+absl::StatusOr<DriveContents> InspectFile(const env::DiskPlace& place, DriveSearch search) {
   std::error_code ignored;
   std::string path = std::filesystem::weakly_canonical(place.path, ignored);
   // An NVMe character device cannot be read, but its block device can.
@@ -236,10 +247,10 @@ absl::StatusOr<DriveContents> InspectFile(const env::DiskPlace& place, Inspectio
     if (got == static_cast<ssize_t>(size_bytes)) return bytes;
     return absl::ErrnoToStatus(got < 0 ? errno : EIO, "cannot read " + path);
   };
-  return inspect(drive, place);
+  return Inspect(drive, place, search);
 }
 
-absl::StatusOr<DriveContents> InspectPciDrive(const env::DiskPlace& place) {
+absl::StatusOr<DriveContents> InspectPciDrive(const env::DiskPlace& place, DriveSearch search) {
   env::PosixReactor reactor;
   // Outlives the device, which may never answer.
   struct Read final : env::DeviceIo {
@@ -263,7 +274,7 @@ absl::StatusOr<DriveContents> InspectPciDrive(const env::DiskPlace& place) {
     SP_RETURN_IF_ERROR(io.status.value_or(absl::DeadlineExceededError(place.path + " hangs")));
     return std::string(io.bytes.data(), io.bytes.data() + size_bytes);
   };
-  return Inspect({(*device)->info(), read}, place);
+  return Inspect({(*device)->info(), read}, place, search);
 }
 
 }  // namespace
@@ -292,12 +303,12 @@ const Occupant* DriveContents::Cut() const {
 
 std::string DriveContents::Describe(const Occupant& one,
                                     const std::optional<ClusterUuid>& own) const {
-  const bool is_foreign = own && !one.is_journal && one.id != 0 && one.cluster != *own;
+  const bool is_foreign = own && !one.is_journal && one.cluster && one.cluster != own;
   return absl::StrCat(one.is_journal ? "the journal of " : "", one.is_encrypted ? "encrypted " : "",
                       !one.is_journal && one.id == 0 ? "damaged " : "", "disk ", one.disk, " at ",
                       place.path, "@", one.offset_bytes / kMib, "M+",
                       chunkstore::RoundUp(one.size_bytes, kMib) / kMib, "M",
-                      is_foreign ? " (of another cluster, " + FormatUuid(one.cluster) + ")" : "");
+                      is_foreign ? " (of another cluster, " + FormatUuid(*one.cluster) + ")" : "");
 }
 
 std::string DriveContents::Describe(const std::optional<ClusterUuid>& own) const {
@@ -309,15 +320,28 @@ std::string DriveContents::Describe(const std::optional<ClusterUuid>& own) const
                       foreign);
 }
 
-absl::StatusOr<DriveContents> ReadDriveContents(const env::DiskPlace& place) {
-  return env::nvme::IsPciDrive(place.path) ? InspectPciDrive(place) : InspectFile(place, Inspect);
+absl::StatusOr<DriveContents> ReadDriveContents(const env::DiskPlace& place, DriveSearch search) {
+  return env::nvme::IsPciDrive(place.path) ? InspectPciDrive(place, search)
+                                           : InspectFile(place, search);
+}
+
+Occupant DiskAt(const std::string& place) {
+  const auto start = ReadDriveContents(env::ParseDiskPlace(place).value_or(env::DiskPlace{place}),
+                                       DriveSearch::kStart);
+  const Occupant* first = start.ok() ? start->Only() : nullptr;
+  return first == nullptr || first->is_journal ? Occupant() : *first;
 }
 
 // What cannot be read here is for the opening to report. A PCI drive has one owner at a time.
 absl::Status CheckGrowsOverNothing(const std::string& place) {
   const absl::StatusOr<env::DiskPlace> parsed = env::ParseDiskPlace(place);
   if (!parsed.ok() || env::nvme::IsPciDrive(parsed->path)) return absl::OkStatus();
-  const absl::StatusOr<DriveContents> contents = InspectFile(*parsed, InspectIfGrowing);
+  absl::StatusOr<DriveContents> contents = InspectFile(*parsed, DriveSearch::kStart);
+  const Occupant* first = contents.ok() ? contents->Only() : nullptr;
+  if (first && !first->is_journal &&
+      first->size_bytes + first->spare_bytes <= contents->place.size_bytes && first->id != 0) {
+    contents = InspectFile(*parsed, DriveSearch::kAll);
+  }
   if (!contents.ok() || contents->occupants.size() < 2) return absl::OkStatus();
   return absl::AlreadyExistsError(
       absl::StrCat(place, " ", contents->Describe(),

@@ -22,13 +22,17 @@ struct Occupant {
   bool is_journal = false;
   bool is_encrypted = false;  // only known of disks
   uint16_t disk = 0;
-  uint64_t id = 0;           // of the store or the journal; 0: it is too damaged to say
-  ClusterUuid cluster = {};  // of a disk that has an id
-  std::string journal = {};  // of a disk that is not encrypted
+  uint64_t id = 0;  // of the store or the journal; 0: it is too damaged to say
+  std::optional<ClusterUuid> cluster = {};  // none: it is damaged, or an older journal
+  std::string journal = {};                 // of a disk that is not encrypted
   uint64_t offset_bytes = 0;
   uint64_t size_bytes = 0;
   uint64_t spare_bytes = 0;  // it may leave less than this unused at the end of its place
   std::optional<chunkstore::KeyHeader> keys = {};  // of an encrypted disk, unless they are damaged
+  absl::Status fault = {};  // why no node of this release could open the disk
+
+  // Whether this journal was made for that store, which may have replaced it since.
+  bool IsJournalOf(uint64_t store) const { return is_journal && id >> 32 == store >> 32; }
 };
 
 struct DriveContents {
@@ -51,8 +55,13 @@ struct DriveContents {
   std::string Describe(const std::optional<ClusterUuid>& own = {}) const;
 };
 
-// Blocks. On a hard disk it can take a minute.
-absl::StatusOr<DriveContents> ReadDriveContents(const env::DiskPlace& place);
+// kStart finds only an occupant that begins where the place does, so it proves no place blank.
+enum class DriveSearch : uint8_t { kAll, kStart };
+// Blocks. On a hard disk kAll can take a minute.
+absl::StatusOr<DriveContents> ReadDriveContents(const env::DiskPlace& place,
+                                                DriveSearch search = DriveSearch::kAll);
+// The disk that begins at the place, also if it is in use. Without one, its fields are empty.
+Occupant DiskAt(const std::string& place);
 // kAlreadyExists if the disk at the start of the place would grow over another occupant when it is
 // opened. Quick if that disk fills the place.
 absl::Status CheckGrowsOverNothing(const std::string& place);

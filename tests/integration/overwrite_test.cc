@@ -1,0 +1,411 @@
+// Crosses every kind of drive content with every command and call that formats or erases. A refusal
+// must leave every byte as it was.
+#include <fcntl.h>
+#include <gtest/gtest.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <functional>
+#include <map>
+#include <sstream>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "cli/commands/run.h"
+#include "lib/appliance/appliance.h"
+#include "lib/base/check.h"
+#include "lib/chunkstore/format/journal.h"
+#include "lib/embed/disks/disk_init.h"
+#include "lib/embed/disks/disk_key.h"
+#include "lib/embed/disks/drive_contents.h"
+#include "lib/env/nvme/any_disk.h"
+#include "lib/env/posix/file_log.h"
+#include "lib/env/posix/posix_entropy.h"
+#include "lib/host/growth.h"
+#include "lib/json/json.h"
+#include "lib/rpc/channel.h"
+#include "lib/server/config/settings.h"
+
+namespace storpool::embed {
+namespace {
+
+constexpr uint64_t kMib = 1 << 20, kDriveBytes = 64 * kMib;
+constexpr uint16_t kServingDisk = 101;
+constexpr ClusterUuid kOtherCluster = {7};
+
+// What it takes to overwrite a drive.
+enum Needs { kNothing, kForce, kNever };
+
+struct Content {
+  const char* name;
+  Needs to_format, to_set_up, to_erase;
+  std::function<void(std::string& path)> make;  // on a blank file; it may append a range
+  bool is_own_disk = false;                     // then a host may also keep it
+  bool is_open = false;                         // in another program
+};
+
+struct Way {
+  const char* name;
+  Needs Content::*needs;
+  bool has_force;
+  std::function<absl::Status(const std::string& path, bool force)> run;
+  bool takes_ranges = true;
+};
+
+std::string FileOf(const std::string& path) { return path.substr(0, path.find('@')); }
+
+// The blocks that are not zero, by offset, and an empty one at the end.
+std::map<off_t, std::string> BytesOf(const std::string& path) {
+  const std::string zeroes(64 << 10, '\0');
+  const env::Descriptor file(open(FileOf(path).c_str(), O_RDONLY | O_CLOEXEC));
+  std::map<off_t, std::string> parts = {{lseek(file.fd(), 0, SEEK_END), ""}};
+  for (off_t at = 0; (at = lseek(file.fd(), at, SEEK_DATA)) >= 0;) {
+    const off_t end = lseek(file.fd(), at, SEEK_HOLE);
+    at -= at % std::ssize(zeroes);
+    for (std::string block = zeroes; at < end; at += std::ssize(block)) {
+      SP_CHECK(pread(file.fd(), block.data(), block.size(), at) == std::ssize(block));
+      if (block != zeroes) parts[at] = block;
+    }
+  }
+  return parts;
+}
+
+std::string ReadAt(const std::string& path, uint64_t offset_bytes, size_t size_bytes) {
+  std::string bytes(size_bytes, '\0');
+  std::ifstream(path)
+      .seekg(static_cast<std::streamoff>(offset_bytes))
+      .read(bytes.data(), static_cast<std::streamsize>(size_bytes));
+  return bytes;
+}
+
+void WriteAt(const std::string& path, uint64_t offset_bytes, const std::string& bytes) {
+  std::fstream(path).seekp(static_cast<std::streamoff>(offset_bytes)) << bytes;
+}
+
+// Setup ends here, once it has formatted its disks.
+class NoDaemons final : public HostDaemons {
+  absl::Status Start(const HostConfig&) override { return absl::CancelledError("formatted"); }
+  absl::Status Check() override { return absl::OkStatus(); }
+};
+
+class OverwriteTest : public testing::TestWithParam<size_t> {
+ protected:
+  void SetUp() override {
+    std::filesystem::create_directory(folder_);
+    ASSERT_EQ(CreateKeyFileIfMissing(key_, entropy_), absl::OkStatus());
+    const ApplianceOptions options = OptionsOf({Blank(4 * kDriveBytes)});
+    auto host = Appliance::OpenHost(options, NewHost());
+    ASSERT_EQ(host.status(), absl::OkStatus());
+    host_ = *std::move(host);
+    layout_ = HostLayout::Of(options.directory).value();
+    const HostConfig config = LoadHostConfig(layout_).value();
+    cluster_ = config.cluster.uuid;
+    serving_disk_ = config.disks.front();
+    ASSERT_EQ(Ctl("cluster token"), absl::OkStatus());
+    token_ = json::Json::parse(said_)["data"]["token"].get<std::string>();
+  }
+
+  void TearDown() override {
+    host_.reset();
+    std::filesystem::remove_all(folder_);
+  }
+
+  std::string NewPath() { return absl::StrCat(folder_, "/", ++paths_); }
+
+  std::string Blank(uint64_t size_bytes = kDriveBytes) {
+    const std::string path = NewPath();
+    std::ofstream(path).flush();
+    std::filesystem::resize_file(path, size_bytes);
+    return path;
+  }
+
+  // Each has a loopback address in a network that this run has drawn.
+  HostSetupOptions NewHost() {
+    HostSetupOptions setup;
+    setup.name = absl::StrCat("host", ++hosts_);
+    setup.address = absl::StrCat(network_, hosts_);
+    setup.front_ends = false;
+    setup.on_step = [](const std::string&) {};
+    return setup;
+  }
+
+  ApplianceOptions OptionsOf(const ApplianceDisk& drive) {
+    ApplianceOptions options;
+    options.directory = NewPath();
+    options.disks = {drive};
+    options.log = log_.get();
+    return options;
+  }
+
+  absl::Status Ctl(const std::string& words, bool force = false) {
+    std::istringstream in;
+    std::ostringstream out, err;
+    cli::World world{.in = in,
+                     .out = out,
+                     .err = err,
+                     .settings = LoadSettings(layout_.settings, "host1").value().values,
+                     .entropy = entropy_,
+                     .connect = std::ref(redialer_),
+                     .now_seconds = [] { return int64_t{time(nullptr)}; },
+                     .sleep = nullptr,
+                     .open_editor = nullptr,
+                     .run_apart = nullptr};
+    const int code =
+        cli::Run(absl::StrSplit("-Bj " + words + (force ? " force yes" : ""), ' '), world);
+    said_ = out.str();
+    return code == 0 ? absl::OkStatus() : absl::UnknownError(said_ + err.str());
+  }
+
+  absl::Status SetUpWith(const std::string& path, bool erase, std::optional<std::string> token) {
+    HostSetupOptions setup = NewHost();
+    setup.disks = {{path}};
+    setup.erase = erase;
+    setup.token = std::move(token);
+    NoDaemons daemons;
+    const absl::Status done = SetUpHost(HostLayout::Of(NewPath()).value(), setup, daemons).status();
+    return absl::IsCancelled(done) ? absl::OkStatus() : done;
+  }
+
+  // Returns the path of the disk.
+  std::string Make(DiskInitOptions options) {
+    if (options.path.empty()) {
+      options.path = NewPath();
+      options.size_bytes = kDriveBytes;
+      options.sparse = true;
+    }
+    if (options.disk == DiskId()) options.disk = DiskId(--last_disk_);
+    EXPECT_EQ(InitDisk(options, entropy_).status(), absl::OkStatus());
+    return options.path;
+  }
+
+  // As release 0.2.0 writes a journal, without its cluster.
+  static void RemoveCluster(const std::string& path) {
+    for (const uint64_t copy : {0u, chunkstore::kJournalCopyBytes}) {
+      chunkstore::JournalHeader header;
+      ReadAt(path, copy, sizeof header).copy(reinterpret_cast<char*>(&header), sizeof header);
+      const uint64_t rows = header.generation == 0 ? 0 : header.slots;
+      WriteAt(path, copy + sizeof header + 4 * rows, std::string(20, '\0'));
+    }
+  }
+
+  std::vector<Content> BlankAndForeign() {
+    return {
+        {"blank", kNothing, kNothing, kForce, [](auto&) {}},
+        {"unknown data", kForce, kForce, kNever, [](auto& path) { WriteAt(path, 9000, "notes"); }},
+        {"a RAID member", kForce, kForce, kNever,
+         [](auto& path) { WriteAt(path, kDriveBytes - (64 << 10), "\xfc\x4e\x2b\xa9"); }},
+        {"a range of a partitioned drive", kForce, kForce, kNever,
+         [](auto& path) {
+           std::filesystem::resize_file(path, 2 * kDriveBytes);
+           WriteAt(path, 446, {"\0\0\0\0\x83\0\0\0\0\x08\0\0\0\0\x01\0", 16});
+           WriteAt(path, 510, "\x55\xaa");
+           path += "@64M+64M";
+         }},
+        {"open in another program", kNever, kNever, kNever, [](auto&) {}, false, true},
+    };
+  }
+
+  std::vector<Content> Disks() {
+    const auto disk = [this](const ClusterUuid& cluster, const std::string& key = "") {
+      return [=, this](std::string& path) { Make({.path = path, .cluster = cluster, .key = key}); };
+    };
+    const uint64_t last = chunkstore::SuperblockOffset(kDriveBytes, 1);
+    return {
+        {"a forgotten disk", kForce, kForce, kNothing, disk(cluster_), true},
+        {"a forgotten encrypted disk", kForce, kForce, kNothing, disk(cluster_, key_), true},
+        {"a disk that the cluster has", kForce, kForce, kForce,
+         [this](auto& path) {
+           std::filesystem::resize_file(path, 4 * kDriveBytes);
+           WriteAt(path, 0, ReadAt(serving_disk_, 0, chunkstore::kSuperblockBytes));
+         },
+         true},
+        {"another cluster's disk", kForce, kForce, kForce, disk(kOtherCluster)},
+        {"another cluster's encrypted disk", kForce, kForce, kForce, disk(kOtherCluster, key_)},
+        {"a disk without its first header", kForce, kForce, kForce,
+         [=](auto& path) {
+           disk(kOtherCluster)(path);
+           WriteAt(path, 0, std::string(chunkstore::kSuperblockBytes, '\0'));
+         }},
+        {"a grown encrypted disk without its first header", kForce, kForce, kForce,
+         [=, this](auto& path) {
+           disk(kOtherCluster, key_)(path);
+           WriteAt(path, 0, std::string(chunkstore::kSuperblockBytes, '\0'));
+           std::filesystem::resize_file(path, kDriveBytes + 8 * kMib);
+         }},
+        {"a disk with both headers damaged", kForce, kForce, kForce,
+         [=](auto& path) {
+           disk(kOtherCluster)(path);
+           for (const uint64_t at : {uint64_t{0}, last}) WriteAt(path, at + 24, "damage");
+         }},
+        {"a disk of a newer release", kForce, kNever, kForce,
+         [=](auto& path) {
+           disk(kOtherCluster)(path);
+           std::string block = ReadAt(path, 0, chunkstore::kSuperblockBytes);
+           const std::span bytes(reinterpret_cast<uint8_t*>(block.data()), block.size());
+           chunkstore::Superblock superblock;
+           ASSERT_EQ(chunkstore::DecodeSuperblock(bytes, &superblock), absl::OkStatus());
+           superblock.format_version = chunkstore::kFormatVersionMax + 1;
+           chunkstore::EncodeSuperblock(superblock, bytes);
+           WriteAt(path, 0, block);
+         }},
+    };
+  }
+
+  std::vector<Content> Journals() {
+    const auto journal = [this](const DiskInitOptions& disk, bool is_released = false) {
+      return [=, this](std::string& path) {
+        DiskInitOptions options = disk;
+        options.journal = path;
+        Make(options);
+        if (is_released) RemoveCluster(path);
+      };
+    };
+    const DiskInitOptions own{.cluster = cluster_}, other{.cluster = kOtherCluster};
+    const DiskInitOptions namesake{.disk = DiskId(kServingDisk), .cluster = kOtherCluster};
+    return {
+        {"a forgotten disk's journal", kForce, kForce, kNothing, journal(own)},
+        {"a forgotten disk's encrypted journal", kForce, kForce, kNothing,
+         journal({.cluster = cluster_, .key = key_})},
+        {"another cluster's journal", kForce, kForce, kForce, journal(other)},
+        {"another cluster's encrypted journal", kForce, kForce, kForce,
+         journal({.cluster = kOtherCluster, .key = key_})},
+        {"a journal without cluster", kForce, kForce, kForce, journal(other, true)},
+        {"the same, of a disk with an id of ours", kForce, kForce, kForce, journal(namesake, true)},
+        {"the same, that our disk no longer has", kForce, kForce, kNothing,
+         [this](auto& path) {
+           const chunkstore::JournalHeader header{.slots = 31,
+                                                  .id = DiskAt(serving_disk_).id ^ 1,
+                                                  .generation = 1,
+                                                  .segment_bytes = 2 * kMib,
+                                                  .disk = kServingDisk};
+           WriteAt(path, 0, {reinterpret_cast<const char*>(&header), sizeof header});
+         }},
+    };
+  }
+
+  // Of a drive that has a journal at 16M+32M and a disk at 48M+64M, both of another cluster.
+  std::vector<Content> Ranges() {
+    const auto range = [this](const char* name) {
+      return [=, this](std::string& path) {
+        std::filesystem::resize_file(path, 112 * kMib + kDriveBytes);
+        Make({.path = path + "@48M+64M", .cluster = kOtherCluster, .journal = path + "@16M+32M"});
+        path += name;
+      };
+    };
+    return {
+        {"a journal and a disk", kForce, kForce, kForce, range("@0+112M")},
+        {"the range of a disk", kForce, kForce, kForce, range("@48M+64M")},
+        {"a range that cuts a journal", kNever, kNever, kNever, range("@32M+80M")},
+        {"a range that cuts a disk", kNever, kNever, kNever, range("@0+80M")},
+        {"a blank range beside them", kNothing, kNothing, kForce, range("@112M+64M")},
+    };
+  }
+
+  std::vector<Way> Commands() {
+    return {
+        {"disk init", &Content::to_format, true,
+         [this](auto& path, bool force) { return Ctl("disk init " + path + " id 9", force); }},
+        {"disk init ... journal", &Content::to_format, true,
+         [this](auto& path, bool force) {
+           return Ctl("disk init " + NewPath() + " id 9 size 64M sparse journal " + path, force);
+         }},
+        {"disk journal set", &Content::to_format, true,
+         [this](auto& path, bool force) {
+           return Ctl("disk journal set " + Make({.cluster = cluster_}) + " " + path, force);
+         }},
+        {"disk erase", &Content::to_erase, true,
+         [this](auto& path, bool force) { return Ctl("disk erase " + path, force); }},
+        {"storpool_disk salvage", &Content::to_format, false,
+         [source = Make({.cluster = cluster_})](auto& path, bool) {
+           const std::string command =
+               absl::StrCat("cli/disk/storpool_disk salvage ", source, " ", path);
+           const int status = std::system(command.c_str());
+           EXPECT_TRUE(WIFEXITED(status) && WEXITSTATUS(status) <= 1) << status;
+           return status == 0 ? absl::OkStatus() : absl::UnknownError(command);
+         },
+         /*takes_ranges=*/false},
+    };
+  }
+
+  // What setup, pods and the C API call. They come last, because a host keeps its own disks.
+  std::vector<Way> Calls() {
+    return {
+        {"cluster create", &Content::to_set_up, true,
+         [this](auto& path, bool erase) { return SetUpWith(path, erase, std::nullopt); }},
+        {"cluster join", &Content::to_set_up, true,
+         [this](auto& path, bool erase) { return SetUpWith(path, erase, token_); }},
+        {"a pod's new drive", &Content::to_set_up, false,
+         [this](auto& path, bool) { return AddHostDisk(layout_, {path}, [](auto&) {}); }},
+        {"Appliance::Open", &Content::to_set_up, false,
+         [this](auto& path, bool) { return Appliance::Open(OptionsOf({path})).status(); }},
+        {"Appliance::AddDisk", &Content::to_set_up, false,
+         [this](auto& path, bool) { return host_->AddDisk({path}).status(); }},
+        {"Appliance::AddDisk, as journal", &Content::to_format, false,
+         [this](auto& path, bool) {
+           return host_->AddDisk({Blank(), 0, path}).status();
+         }},
+    };
+  }
+
+  // On a copy of `sample`: without force, and then with force unless that has overwritten it.
+  void Try(const Content& content, const std::string& sample, const Way& way) {
+    const auto before = BytesOf(sample);
+    const std::string file = Blank(static_cast<uint64_t>(before.rbegin()->first));
+    for (const auto& [at, bytes] : before) WriteAt(file, static_cast<uint64_t>(at), bytes);
+    const std::string path = file + sample.substr(FileOf(sample).size());
+    const auto held = content.is_open ? env::nvme::OpenAnyDevice(reactor_, path).value() : nullptr;
+    const Needs needs = way.takes_ranges || path == file ? content.*way.needs : kNever;
+    const uint64_t store = DiskAt(path).id;
+    for (const bool force : {false, true}) {
+      if (force && !way.has_force) break;
+      const absl::Status status = way.run(path, force);
+      SCOPED_TRACE(absl::StrCat(way.name, force ? " by force: " : ": ", content.name));
+      if (content.is_own_disk && way.needs == &Content::to_set_up && !force && status.ok()) {
+        EXPECT_EQ(DiskAt(path).id, store);
+        break;
+      }
+      const bool is_allowed = needs == kNothing || (needs == kForce && force);
+      EXPECT_EQ(status.ok(), is_allowed) << status;
+      const bool erases_blank = way.needs == &Content::to_erase && content.to_format == kNothing;
+      EXPECT_EQ(BytesOf(path) != before, is_allowed && !erases_blank);
+      if (status.ok()) break;
+    }
+    std::filesystem::remove(file);
+  }
+
+  const std::string folder_ = absl::StrCat(testing::TempDir(), "overwrite", getpid());
+  const std::string key_ = folder_ + "/key";
+  const std::unique_ptr<env::FileLog> log_ = env::FileLog::ToStderr(env::LogLevel::kError);
+  env::PosixEntropy entropy_;
+  const std::string network_ =
+      absl::StrCat("127.", 1 + entropy_.Next() % 254, ".", entropy_.Next() % 256, ".");
+  env::PosixReactor reactor_;
+  rpc::Redialer redialer_;
+  int paths_ = 0, hosts_ = 0;
+  uint16_t last_disk_ = kDiskIdMax;
+  std::unique_ptr<Appliance> host_;
+  HostLayout layout_;
+  ClusterUuid cluster_ = {};
+  std::string serving_disk_, token_, said_;
+};
+
+// The parameter chooses a group of contents, so that the groups can run side by side.
+TEST_P(OverwriteTest, EveryContentWithEveryWay) {
+  const std::vector<Way> ways[] = {Commands(), Calls()};
+  const std::vector<Content> groups[] = {BlankAndForeign(), Disks(), Journals(), Ranges()};
+  for (const Content& content : groups[GetParam()]) {
+    std::string sample = Blank();
+    content.make(sample);
+    for (const std::vector<Way>& some : ways) {
+      for (const Way& way : some) Try(content, sample, way);
+    }
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(Groups, OverwriteTest, testing::Range<size_t>(0, 4));
+
+}  // namespace
+}  // namespace storpool::embed
