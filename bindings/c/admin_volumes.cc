@@ -1,8 +1,9 @@
 // storpool_admin.h: volumes and snapshots.
-#include "absl/strings/str_replace.h"
+#include "absl/strings/str_cat.h"
 #include "bindings/c/arguments.h"
 #include "bindings/c/extent_merger.h"
 #include "bindings/c/storpool_admin.h"
+#include "lib/model/names.h"
 
 namespace storpool::capi {
 namespace {
@@ -45,6 +46,21 @@ int Delete(sp_cluster* cluster, const char* name, bool snapshot) {
   return Command(cluster, request);
 }
 
+// Metadata's refusal to shrink names the option of the command line. Any other refusal stays.
+int ExplainShrinking(sp_cluster* cluster, const char* name, uint64_t size) {
+  const std::string refusal = sp_last_message();
+  VolumeInfoAnswer info;
+  if (Stat(cluster, name, info) != SP_OK || info.volume().snapshot() ||
+      size >= info.volume().size_bytes()) {
+    return Report(SP_EINVAL, refusal);
+  }
+  const Volume& volume = info.volume();
+  return Report(SP_EINVAL,
+                absl::StrCat("volume ", volume.name().empty() ? name : volume.name(), " has ",
+                             volume.size_bytes(), " bytes; to discard the data beyond ", size,
+                             " permanently, set allow_shrink"));
+}
+
 }  // namespace
 
 extern "C" {
@@ -75,8 +91,9 @@ int sp_volume_resize(sp_cluster* cluster, const char* name, uint64_t size, int a
   request.set_size_bytes(size);
   request.set_shrink_ok(allow_shrink != 0);
   if (const int error = Command(cluster, request)) {
-    return Report(error,
-                  absl::StrReplaceAll(sp_last_message(), {{"add shrinkOk", "set allow_shrink"}}));
+    const bool may_be_shrinking =
+        error == SP_EINVAL && allow_shrink == 0 && model::ValidateVolumeSize(size).ok();
+    return may_be_shrinking ? ExplainShrinking(cluster, name, size) : error;
   }
   // Lets the caller's open handles learn the size. The resize has succeeded either way.
   ClientStatusRequest catch_up;

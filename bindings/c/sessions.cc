@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_replace.h"
 #include "bindings/c/errors.h"
 #include "bindings/c/volume.h"
 #include "lib/base/check.h"
@@ -36,7 +35,7 @@ absl::Status Detach(sp_volume& volume) {
         "detach ", volume.name,
         ": metadata or the volume's disks have not answered; the library keeps trying"));
   }
-  return {status.code(), absl::StrReplaceAll(status.message(), {{volume.identity, volume.name}})};
+  return status;
 }
 
 absl::Status EndUse(sp_volume& volume) {

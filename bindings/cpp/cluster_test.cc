@@ -58,7 +58,9 @@ TEST_F(ClusterTest, CreatesResizesAndFollowsARename) {
   device.Write(1_GiB - 4_KiB, Block('x')).value();
   device.Close().value();
   EXPECT_FALSE(device.Trim(0, 4_KiB));
-  EXPECT_THAT(volume_.Resize(32_MiB), FailsWith(kInvalidArgument, "shrink"));
+  EXPECT_THAT(volume_.Resize(32_MiB), FailsWith(kInvalidArgument,
+                                                "db has 1073741824 bytes; to discard the data "
+                                                "beyond 33554432 permanently, set allow_shrink"));
   volume_.Resize(32_MiB, {.allow_shrink = true}).value();
 
   cluster_.Call("VolumeUpdate", R"({"name": "db", "rename": "former"})").value();

@@ -89,7 +89,7 @@ DiskExit ForEach(DiskSession& session, const std::vector<std::string>& paths,
   DiskExit worst = kAllWell;
   for (const std::string& path : paths) {
     DiskSession alone(session.prints_json(), session.key());  // So that memory is that of one disk.
-    const absl::StatusOr<offline::OfflineDisk*> disk = alone.OpenDisk(path);
+    const absl::StatusOr<offline::OfflineDisk*> disk = alone.Open(path);
     const DiskExit failure = absl::IsDataLoss(disk.status()) ? kDamageFound : kFailed;
     if (&path != &paths.front() && work == ShowOne && !session.prints_json())
       session.Print({}, "\n");

@@ -154,7 +154,7 @@ void PrintBatch(DiskSession& session, uint32_t segment, const offline::FoundBatc
 }  // namespace
 
 DiskExit DumpDisk(DiskSession& session, const std::vector<std::string>& words) {
-  const absl::StatusOr<offline::OfflineDisk*> disk = session.OpenDisk(words[0]);
+  const absl::StatusOr<offline::OfflineDisk*> disk = session.Open(words[0]);
   if (!disk.ok()) return session.Complain(disk.status());
   uint32_t first = 0, end = (*disk)->superblock().segments;
   if (words.size() > 1) {

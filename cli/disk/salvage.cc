@@ -79,7 +79,7 @@ std::string RepairsText(const offline::SalvageReport& report) {
 
 DiskExit SalvageDisk(DiskSession& session, const std::vector<std::string>& words) {
   const std::string& path = words[1];
-  const absl::StatusOr<offline::OfflineDisk*> source = session.OpenDisk(words[0]);
+  const absl::StatusOr<offline::OfflineDisk*> source = session.Open(words[0]);
   if (!source.ok()) return session.Complain(source.status());
   const absl::StatusOr<offline::SalvageReport> report = SalvageTo(session, **source, path);
   if (!report.ok()) {

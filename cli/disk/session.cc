@@ -6,28 +6,18 @@
 #include <iostream>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/size.h"
 
 namespace storpool::cli {
 
 DiskSession::DiskSession(bool prints_json, std::string key)
-    : OfflineDisks(std::move(key)), prints_json_(prints_json) {}
-
-absl::StatusOr<offline::OfflineDisk*> DiskSession::OpenDisk(const std::string& path) {
-  absl::StatusOr<offline::OfflineDisk*> disk = Open(path);
-  if (!absl::IsPermissionDenied(disk.status()) ||
-      !absl::StrContains(disk.status().message(), "key"))
-    return disk;
-  return absl::PermissionDeniedError(
-      absl::StrCat(disk.status().message(), "; --key=SOURCE names a key"));
-}
+    : OfflineDisks(std::move(key), "; --key=SOURCE names a key"), prints_json_(prints_json) {}
 
 std::vector<offline::OfflineDisk*> DiskSession::RecoverAll(const std::vector<std::string>& paths) {
   std::vector<offline::OfflineDisk*> disks;
   for (const std::string& path : paths) {
-    const absl::StatusOr<offline::OfflineDisk*> disk = OpenDisk(path);
+    const absl::StatusOr<offline::OfflineDisk*> disk = Open(path);
     const absl::Status status = disk.ok() ? (*disk)->Recover() : disk.status();
     if (status.ok()) {
       disks.push_back(*disk);

@@ -20,7 +20,6 @@ class DiskSession : public embed::OfflineDisks {
   DiskSession(bool prints_json, std::string key);
 
   bool prints_json() const { return prints_json_; }
-  absl::StatusOr<offline::OfflineDisk*> OpenDisk(const std::string& path);
   // Those that open and recover; of the others it complains.
   std::vector<offline::OfflineDisk*> RecoverAll(const std::vector<std::string>& paths);
   // On a terminal one line that changes, else a line every ten seconds.

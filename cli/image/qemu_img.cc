@@ -13,9 +13,11 @@
 namespace storpool::cli {
 namespace {
 
-// Returns what it has printed.
+// Returns what it has printed. `if_damaged` replaces its complaint about an image that it has
+// opened.
 absl::StatusOr<std::string> RunQemuImg(std::vector<std::string> words, const CopyProgress& progress,
-                                       const std::set<int>& good_codes = {0}) {
+                                       const std::set<int>& good_codes = {0},
+                                       const std::string& if_damaged = "") {
   const absl::StatusOr<std::string> program = env::FindProgram("qemu-img");
   if (!program.ok()) {
     return absl::UnimplementedError(
@@ -32,6 +34,9 @@ absl::StatusOr<std::string> RunQemuImg(std::vector<std::string> words, const Cop
   if (!result.ok()) return result.status();
   const std::string& output = result->output;
   if (good_codes.contains(result->exit_code)) return output;
+  if (!if_damaged.empty() && !absl::StrContains(output, "Could not open")) {
+    return absl::InvalidArgumentError(if_damaged);
+  }
   const size_t error = output.find("qemu-img: ");
   if (error == std::string::npos)
     return absl::InternalError("qemu-img failed: " + result->how_it_ended);
@@ -62,11 +67,10 @@ absl::StatusOr<ImageFacts> InspectImage(const QemuImage& image) {
 
 absl::Status CheckImage(const QemuImage& image) {
   // 3: only space is wasted. 63: the format has no check.
-  const absl::Status status =
-      RunQemuImg({"check", "-q", "-f", image.format, image.location}, {}, {0, 3, 63}).status();
-  if (status.ok() || absl::StrContains(status.message(), "Could not open")) return status;
-  return absl::InvalidArgumentError(
-      image.location + " is incomplete or damaged: copy it again, or see 'qemu-img check'");
+  const std::string if_damaged =
+      image.location + " is incomplete or damaged: copy it again, or see 'qemu-img check'";
+  return RunQemuImg({"check", "-q", "-f", image.format, image.location}, {}, {0, 3, 63}, if_damaged)
+      .status();
 }
 
 absl::Status ConvertImage(const QemuImage& source, const QemuImage& target,

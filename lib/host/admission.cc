@@ -13,6 +13,8 @@
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/host/issuer.h"
 #include "lib/host/layout.h"
+#include "lib/host/setup.h"
+#include "lib/metadata/state/errors.h"
 
 namespace storpool::embed {
 namespace {
@@ -65,6 +67,14 @@ absl::Status CheckMayReplace(const std::string& path, bool is_running, Admission
   return absl::OkStatus();
 }
 
+// The code tells, so that released daemons, which give no reason, are understood too.
+absl::StatusOr<RestrictedJoinAnswer> AskToJoin(rpc::AdminClient& issuer,
+                                               const RestrictedJoinRequest& request) {
+  absl::StatusOr<RestrictedJoinAnswer> answer = issuer.Ask(request);
+  if (!absl::IsAlreadyExists(answer.status())) return answer;
+  return metadata::Because(kHostNameTaken, answer.status());
+}
+
 }  // namespace
 
 bool Admission::HasMade(const JoinToken& token, const ClusterFile& file) {
@@ -88,7 +98,7 @@ absl::StatusOr<Admission> Admission::Plan(const JoinToken& token, const std::str
   RestrictedJoinRequest trial = plan.request;
   trial.set_dry_run(true);
   SP_ASSIGN_OR_RETURN(const auto issuer, ConnectToIssuer(token, plan.metadata));
-  SP_ASSIGN_OR_RETURN(const RestrictedJoinAnswer answer, issuer->Ask(trial));
+  SP_ASSIGN_OR_RETURN(const RestrictedJoinAnswer answer, AskToJoin(*issuer, trial));
   std::copy_n(answer.cluster().begin(), std::min(answer.cluster().size(), plan.file.uuid.size()),
               plan.file.uuid.begin());
   plan.file.name = answer.cluster_name();
@@ -109,7 +119,7 @@ absl::Status Admission::Carry(std::optional<std::pair<uid_t, gid_t>> owner) {
   };
   SP_RETURN_IF_ERROR(write());
   SP_ASSIGN_OR_RETURN(const auto issuer, ConnectToIssuer(token, metadata));
-  SP_ASSIGN_OR_RETURN(const RestrictedJoinAnswer answer, issuer->Ask(request));
+  SP_ASSIGN_OR_RETURN(const RestrictedJoinAnswer answer, AskToJoin(*issuer, request));
   // Another host may have taken the planned id.
   if (std::exchange(file.host.client, answer.client()) != answer.client()) {
     SP_RETURN_IF_ERROR(write());

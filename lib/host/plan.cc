@@ -21,6 +21,7 @@
 #include "lib/host/leave.h"
 #include "lib/host/network.h"
 #include "lib/metadata/state/enrollment.h"
+#include "lib/metadata/state/errors.h"
 #include "lib/model/cluster_level.h"
 #include "lib/model/names.h"
 #include "lib/server/config/settings.h"
@@ -422,8 +423,11 @@ absl::Status TakeEnrollment(const Host::Enrollment& enrollment, bool erase, Host
   for (size_t i = 0; i < plan.disks.size(); ++i) {
     const HostDisk& disk = plan.disks[i];
     if (erase || disk.verdict.is_blank() || disk.id == plan.disk_ids[i]) continue;
-    return disk.verdict.Refusal(disk.path,
-                                "choose another one, or add 'erase' to destroy that data");
+    const absl::Status refusal =
+        disk.verdict.Refusal(disk.path, "choose another one, or add 'erase' to destroy that data");
+    const bool is_others =
+        disk.verdict.kind == DriveVerdict::Kind::kDisk && !disk.verdict.OwnDisk();
+    return is_others ? metadata::Because(kDiskOfOtherCluster, refusal) : refusal;
   }
   return absl::OkStatus();
 }

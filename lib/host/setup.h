@@ -21,6 +21,10 @@ namespace storpool::embed {
 inline constexpr int kHostPort = 7480;
 inline constexpr int kHostPortMax = 65525;  // a host uses some of the ten ports after its first
 
+// Reasons of refusals, for rpc::HasReason.
+inline constexpr char kHostNameTaken[] = "hostNameTaken";  // only of a restricted host
+inline constexpr char kDiskOfOtherCluster[] = "diskOfOtherCluster";
+
 // What is empty or 0 is chosen.
 struct HostSetupOptions {
   std::optional<std::string> token;  // none: create a cluster

@@ -4,7 +4,6 @@
 #include <chrono>
 #include <thread>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "lib/api/join_token.h"
 #include "lib/base/assign_or_return.h"
@@ -127,7 +126,7 @@ class ClientRole final : public Role {
           "'storpoolctl cluster token restricted'");
     }
     const absl::Status joined = embed::SetUpHost(layout_, setup, daemons).status();
-    if (absl::StrContains(joined.message(), "the cluster has a host named")) {
+    if (rpc::HasReason(joined, embed::kHostNameTaken)) {
       return absl::AlreadyExistsError(absl::StrCat(
           "the cluster already has a host ", setup.name, "; if that was this node before it lost ",
           "its files, detach its volumes by force, then run 'storpoolctl host ", setup.name,

@@ -4,7 +4,6 @@
 #include <set>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
@@ -163,7 +162,7 @@ class StorageRole final : public Role {
     const absl::Status checked =
         trial.witness ? absl::OkStatus() : embed::SetUpHost(layout_, trial, daemons).status();
     is_blank_ = checked.ok();
-    if (!absl::StrContains(checked.message(), "belongs to another cluster")) return checked;
+    if (!rpc::HasReason(checked, embed::kDiskOfOtherCluster)) return checked;
     return absl::AlreadyExistsError(absl::StrCat(
         checked.message(), ". But if it holds this installation's data, leave it: this node joins ",
         "with it once the other storage pods run, if the value directory is as it was"));

@@ -2,7 +2,6 @@
 
 #include <set>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/offline/awaited.h"
@@ -45,7 +44,7 @@ absl::Status VerifyRecovery(OfflineDisk& disk, const Tell& tell) {
   const absl::Status recovered = disk.Recover();
   const chunkstore::Superblock& super = disk.superblock();
   if (absl::IsDataLoss(recovered)) {
-    const bool is_page = absl::StrContains(recovered.message(), " of table ");
+    const bool is_page = chunkstore::NeedsIndexRepair(recovered);
     const chunkstore::StreamPosition& contents =
         super.root.streams[static_cast<int>(chunkstore::StreamId::kIndex)];
     const uint32_t segment = super.root.index_segment;

@@ -23,7 +23,7 @@
 namespace storpool::rpc {
 namespace {
 
-constexpr char kReasonPayload[] = "storpool/reason";
+constexpr char kReasonPayload[] = "storpool.reason";  // as metadata::Because sets it
 using std::chrono::milliseconds;
 using std::chrono::steady_clock;
 

@@ -12,6 +12,7 @@
 #include <map>
 #include <sstream>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "cli/commands/run.h"
@@ -166,6 +167,8 @@ class OverwriteTest : public testing::TestWithParam<size_t> {
     setup.token = std::move(token);
     NoDaemons daemons;
     const absl::Status done = SetUpHost(HostLayout::Of(NewPath()).value(), setup, daemons).status();
+    EXPECT_EQ(rpc::HasReason(done, kDiskOfOtherCluster),
+              absl::StrContains(done.message(), "belongs to another cluster"));
     return absl::IsCancelled(done) ? absl::OkStatus() : done;
   }
 

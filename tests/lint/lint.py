@@ -17,7 +17,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(HERE)))
 
 # pylint: disable=wrong-import-position
 from tests.lint import (  # noqa: E402
-    citations, layers, links, real_world, released, source_tree, style, tree_rules)
+    citations, layers, links, messages, real_world, released, source_tree, style, tree_rules)
 
 ALLOWED = "tests/lint/allowed.txt"
 
@@ -51,6 +51,7 @@ def run(root):
     findings += links.check(tree)
     findings += released.check(tree)
     findings += citations.check(tree)
+    findings += messages.check(tree)
     used = {(f.rule, f.path) for f in findings}
     notes += [source_tree.Finding(ALLOWED, 1, "allowed", f"{rule} {path} is no longer needed")
               for rule, path in sorted(allowed - used)]

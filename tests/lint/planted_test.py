@@ -5,7 +5,7 @@ import tempfile
 import unittest
 
 from tests.lint import (
-    citations, layers, links, lint, real_world, released, source_tree, style, tree_rules)
+    citations, layers, links, lint, messages, real_world, released, source_tree, style, tree_rules)
 
 TABLE = """# the table
 base:
@@ -33,7 +33,10 @@ CLEAN = {
                          'const char* kText = "std::thread open(getenv(";\n'
                          "int Use(Reader& reader) { return reader.read() + reader.open(); }\n"
                          "int Later() { auto send = [] { return 1; }; return send(); }\n",
-    "lib/chain/step_test.cc": "#include <thread>\nstd::thread helper;\n",
+    "lib/chain/step_test.cc": "#include <thread>\nstd::thread helper;\n"
+                              'bool b = absl::StrContains(s.message(), "full");\n',
+    "lib/chain/failure.cc": 'auto t = absl::StrCat("disk: ", s.message());\n'
+                            'bool b = error.reason() == "leaseEnded";\n',
     "docs/internals/disk.md": "## 4. One disk\n**4.2.** Batch.\n",
     "docs/internals/chain.md": "**5.5c.** Level.\n**R8.** Or else.\n",
     "docs/internals/disk-format.md": "## 4. Tables\n## 6. Recovery\n",
@@ -96,6 +99,13 @@ PLANTED = [
     ("test-mode", {"lib/chain/step.cc": "bool X() { return env.isSimulated(); }\n"}),
     ("test-mode", {"lib/chain/step.cc": "bool X() { return is_testing; }\n"}),
     ("test-mode", {"lib/chain/step.cc": "#ifdef SP_UNIT_TEST\n"}),
+    ("message-words", {"lib/chain/step.cc": 'int b = StrContains(r.status().message(), "a");\n'}),
+    ("message-words", {"lib/chain/step.cc": 'int b = std::string(s.message()).ends_with("a");\n'}),
+    ("message-words", {"lib/chain/step.cc": 'int b = error->descr().find("a");\n'}),
+    ("message-words", {"lib/chain/step.cc": 'int b = s.message() == "a";\n'}),
+    ("message-words", {"lib/chain/step.cc": "auto t = StrReplaceAll(\n  s.message(), {});\n"}),
+    ("message-words", {"lib/chain/step.cc": "int F() {\n  const std::string why(s.message());\n"
+                                            '  return why.starts_with("a");\n}\n'}),
     ("function-length", {"lib/chain/step.cc": LONG_FUNCTION}),
     ("function-length", {"lib/chain/step.cc": "A::A(int a) : a_(a), b_{2} " + LONG_FUNCTION[9:]}),
     ("function-length", {"lib/chain/step_test.cc": "TEST(A, B) {" + LONG_FUNCTION[14:]}),
@@ -240,8 +250,8 @@ class PlantedTest(unittest.TestCase):
 
     def test_every_rule_has_a_planted_violation(self):
         rules = set(real_world.NEVER) | set(real_world.LOGIC)
-        for module in (citations, layers, links, lint, real_world, released, source_tree, style,
-                       tree_rules):
+        for module in (citations, layers, links, lint, messages, real_world, released, source_tree,
+                       style, tree_rules):
             with open(module.__file__, encoding="utf-8") as text:
                 rules |= set(re.findall(r'inding\([^\n]*\s*"([a-z-]+)",', text.read()))
         tested = {rule for rule, _ in PLANTED} | {"dead-file", "header-length"}

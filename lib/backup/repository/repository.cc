@@ -4,6 +4,7 @@
 #include <set>
 #include <vector>
 
+#include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "lib/backup/repository/envelope.h"
 #include "lib/backup/repository/markers.h"
@@ -13,6 +14,8 @@
 
 namespace storpool::backup {
 namespace {
+
+constexpr char kMissingMark[] = "storpool.missing-object";
 
 using Numbers = std::map<std::string, std::set<uint64_t>>;  // by series
 
@@ -90,9 +93,7 @@ void MarkDamaged(RunKey run, Index& index) {
 
 bool IsDamage(const absl::Status& status) { return absl::IsDataLoss(status); }
 
-bool IsMissing(const absl::Status& status) {
-  return IsDamage(status) && std::string(status.message()).ends_with(" is missing");
-}
+bool IsMissing(const absl::Status& status) { return status.GetPayload(kMissingMark).has_value(); }
 
 absl::Status Repository::Scan(bool thorough, AllSeries& known) {
   SP_ASSIGN_OR_RETURN(Numbers indexes, ListNumbers(*store_, kIndexes));
@@ -241,7 +242,9 @@ absl::StatusOr<std::string> Repository::Get(const std::string& name) {
 absl::StatusOr<std::string> Repository::Read(const std::string& name, uint64_t* stored_bytes) {
   absl::StatusOr<std::string> stored = Get(name);
   if (absl::IsNotFound(stored.status())) {
-    return absl::DataLossError(absl::StrCat("object ", name, " is missing"));
+    absl::Status missing = absl::DataLossError(absl::StrCat("object ", name, " is missing"));
+    missing.SetPayload(kMissingMark, absl::Cord());
+    return missing;
   }
   if (!stored.ok()) return stored.status();
   if (stored_bytes != nullptr) *stored_bytes = stored->size();

@@ -7,10 +7,12 @@
 
 namespace storpool::embed {
 
-OfflineDisks::OfflineDisks(std::string key)
-    : key_(std::move(key)), loop_{reactor_, pool_, [this](const std::function<bool()>& is_done) {
-                                    while (!is_done()) reactor_.Turn(Duration::Seconds(1));
-                                  }} {}
+OfflineDisks::OfflineDisks(std::string key, std::string if_locked)
+    : key_(std::move(key)),
+      if_locked_(std::move(if_locked)),
+      loop_{reactor_, pool_, [this](const std::function<bool()>& is_done) {
+              while (!is_done()) reactor_.Turn(Duration::Seconds(1));
+            }} {}
 
 env::Device& OfflineDisks::Decrypted(env::Device& raw, std::unique_ptr<env::SectorCipher> cipher) {
   if (cipher == nullptr) return raw;
@@ -24,8 +26,10 @@ absl::StatusOr<offline::OfflineDisk*> OfflineDisks::Open(const std::string& path
   env::Device& raw = *devices_.emplace_back(*std::move(device));
   const auto unlocked = UnlockDisk(reactor_, raw, key_);
   if (!unlocked.ok()) {
-    return absl::Status(unlocked.status().code(),
-                        absl::StrCat(path, ": ", unlocked.status().message()));
+    return absl::Status(
+        unlocked.status().code(),
+        absl::StrCat(path, ": ", unlocked.status().message(),
+                     absl::IsPermissionDenied(unlocked.status()) ? if_locked_ : ""));
   }
   unlocked_ = *unlocked;
   env::DiskCiphers ciphers = unlocked_ ? CiphersOf(unlocked_->key) : env::DiskCiphers();

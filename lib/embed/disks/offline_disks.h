@@ -15,8 +15,8 @@ namespace storpool::embed {
 
 class OfflineDisks {
  public:
-  // `key`: the sources of keys for encrypted disks.
-  explicit OfflineDisks(std::string key);
+  // `key`: the sources of keys for encrypted disks. `if_locked` is added to that error.
+  explicit OfflineDisks(std::string key, std::string if_locked = "");
 
   env::PosixReactor& reactor() { return reactor_; }
   const std::string& key() const { return key_; }
@@ -29,7 +29,7 @@ class OfflineDisks {
  private:
   env::Device& Decrypted(env::Device& raw, std::unique_ptr<env::SectorCipher> cipher);
 
-  const std::string key_;
+  const std::string key_, if_locked_;
   std::optional<UnlockedDisk> unlocked_;
   env::PosixReactor reactor_;
   BufferPool pool_;

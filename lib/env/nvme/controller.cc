@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/env/nvme/binding.h"
+#include "lib/env/posix/disk_file.h"
 
 namespace storpool::env::nvme {
 namespace {
@@ -245,8 +246,7 @@ absl::StatusOr<Controller::Seat*> Controller::TakeSeat(const DiskPlace& place) {
     return other.is_taken && other.begin_bytes < end && place.offset_bytes < other.end_bytes;
   };
   if (std::ranges::any_of(seats_, overlaps)) {
-    return absl::FailedPreconditionError(
-        "it is in use as another disk: name ranges that do not overlap");
+    return InUseError("it is in use as another disk: name ranges that do not overlap");
   }
   const auto seat = std::ranges::find(seats_, false, &Seat::is_taken);
   if (seat == seats_.end()) {

@@ -47,8 +47,9 @@ absl::StatusOr<DeviceMaker> OpenByVfio(const std::string& place, const DiskOptio
   if (!address.ok()) return address.status();
   absl::StatusOr<Controller::Taken> taken = Controller::Take(*address, *range);
   if (!taken.ok()) {
-    return absl::Status(taken.status().code(),
-                        absl::StrCat("cannot open disk ", place, ": ", taken.status().message()));
+    const std::string why =
+        absl::StrCat("cannot open disk ", place, ": ", taken.status().message());
+    return IsInUse(taken.status()) ? InUseError(why) : absl::Status(taken.status().code(), why);
   }
   NvmeDevice::Options made = {.name = place,
                               .way = "vfio-pci",

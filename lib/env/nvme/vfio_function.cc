@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "lib/env/posix/disk_file.h"
 
 namespace storpool::env::nvme {
 
@@ -19,8 +20,7 @@ absl::StatusOr<std::unique_ptr<VfioFunction>> VfioFunction::Open(const std::stri
   const int error = errno;
   std::unique_ptr<VfioFunction> function(new VfioFunction(container, fd));
   if (fd < 0 && error == EBUSY) {
-    return absl::FailedPreconditionError(
-        "it is in use by another process: stop it, or specify another disk");
+    return InUseError("it is in use by another process: stop it, or specify another disk");
   }
   if (fd < 0)
     return absl::ErrnoToStatus(error, absl::StrCat(group, " is for root and the group disk"));

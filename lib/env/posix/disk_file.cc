@@ -19,7 +19,7 @@
 #include <string_view>
 #include <utility>
 
-#include "absl/strings/match.h"
+#include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
@@ -28,6 +28,8 @@
 
 namespace storpool::env {
 namespace {
+
+constexpr char kInUseMark[] = "storpool.in-use";
 
 constexpr size_t kFillBytes = 1 << 20;
 
@@ -102,9 +104,9 @@ absl::Status InspectFile(const std::string& path, const struct stat& file, Opene
 
 absl::Status OpenError(const std::string& path, int error) {
   if (error == EBUSY) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        path,
-        " is in use (mounted, or held by another process): release it or specify another disk"));
+    return InUseError(
+        path +
+        " is in use (mounted, or held by another process): release it or specify another disk");
   }
   if (error == EINVAL) {
     return absl::FailedPreconditionError(absl::StrCat(
@@ -125,8 +127,7 @@ absl::Status Lock(int fd, const DiskPlace& place, const std::string& text, bool 
   lock.l_len = static_cast<off_t>(place.size_bytes);  // 0: to the end, wherever that is
   if (fcntl(fd, F_OFD_SETLK, &lock) == 0) return absl::OkStatus();
   if (errno != EAGAIN && errno != EACCES) return absl::ErrnoToStatus(errno, text);
-  return absl::FailedPreconditionError(
-      absl::StrCat(text, " is in use by another process: stop it, or specify another disk"));
+  return InUseError(text + " is in use by another process: stop it, or specify another disk");
 }
 
 // A range of a drive cannot claim all of it: other ranges are others'. It can see that nobody has.
@@ -188,8 +189,12 @@ absl::StatusOr<OpenedDisk> OpenDisk(const std::string& text, const DiskOptions& 
   return disk;
 }
 
-bool IsInUse(const absl::Status& status) {
-  return absl::IsFailedPrecondition(status) && absl::StrContains(status.message(), " is in use");
+bool IsInUse(const absl::Status& status) { return status.GetPayload(kInUseMark).has_value(); }
+
+absl::Status InUseError(const std::string& text) {
+  absl::Status status = absl::FailedPreconditionError(text);
+  status.SetPayload(kInUseMark, absl::Cord());
+  return status;
 }
 
 std::optional<FileSpace> SpaceOfFile(const std::string& place) {

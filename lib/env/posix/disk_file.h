@@ -43,6 +43,7 @@ absl::StatusOr<OpenedDisk> OpenDisk(const std::string& place, const DiskOptions&
 
 // Whether opening failed because something else holds the disk.
 bool IsInUse(const absl::Status& status);
+absl::Status InUseError(const std::string& text);
 
 struct FileSpace {
   uint64_t size_bytes = 0;  // of the file system, without what is reserved for root

@@ -54,7 +54,7 @@ absl::Status LogGuard::Admit(const api::AdminMethod& method) const {
 }
 
 absl::Status LogGuard::WithCause(const absl::Status& outcome) const {
-  if (!api::IsUnanswered(outcome) || outcome.message() != api::NoLeader().message()) return outcome;
+  if (!api::IsUnanswered(outcome) || !absl::IsUnavailable(outcome)) return outcome;
   const MetadataStatusAnswer status = status_();
   if (!health::IsStalled(status)) return outcome;
   return api::MarkUnanswered(BusyForNow("metadata has no leader; " + Explain(status)));
