@@ -76,6 +76,11 @@ TEST_F(HostProgramTest, SignalsArriveWhileAnyCallWaits) {
 }
 
 TEST_F(HostProgramTest, AForkedChildExits) {
+#ifdef __has_feature
+#if __has_feature(address_sanitizer)
+  GTEST_SKIP() << "a child can inherit the sanitizer's allocator locked; ./test.sh runs this case";
+#endif
+#endif
   static int status = 0;
   std::atexit([] { status != 0 ? _exit(status) : void(); });
   const auto box = Open().value();
