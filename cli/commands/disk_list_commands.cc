@@ -65,7 +65,7 @@ std::string ReasonOf(const DiskInfo& info) {
 std::string NewRoomOf(const DiskInfo& info) {
   if (info.grown_bytes() == 0) return "";
   return absl::StrCat(FormatSize(info.grown_bytes()), "; restart node ", info.disk().node(),
-                      " to use it ('systemctl restart storpool_node')");
+                      " to use it");
 }
 
 // Empty: its drive does not say.

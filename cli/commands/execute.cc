@@ -16,6 +16,8 @@
 #include "cli/words/parser.h"
 #include "cli/words/rewording.h"
 #include "lib/json/changes.h"
+#include "lib/json/health.h"
+#include "lib/remedy/remedy.h"
 #include "lib/server/process/program.h"
 
 namespace storpool::cli {
@@ -27,8 +29,14 @@ constexpr std::array<int64_t, 5> kRetrySeconds = {1, 2, 4, 8, 16};
 // The error as a line for people on stderr, and with -j in the API's form on stdout.
 void Report(const ApiError& error, Form form, World& world, const std::string& where) {
   world.err << where << "Error: " << error.name() << ": " << error.descr() << "\n";
+  for (const Finding::Remedy& remedy : error.remedies()) {
+    if (!remedy.commands().empty()) world.err << "  " << remedy::Format(remedy, "    ") << "\n";
+  }
   if (form != Form::kJson) return;
-  world.out << json::JsonText(json::JsonOf(error)) << "\n";
+  json::Json body = json::JsonOf(error);
+  for (const Finding::Remedy& remedy : error.remedies())
+    body["error"]["remedies"].push_back(json::JsonOf(remedy));
+  world.out << json::JsonText(body) << "\n";
 }
 
 // Tables print global ids without the ~ that tells them from names: "there is no local.one.1".

@@ -9,6 +9,7 @@
 #include "cli/words/values.h"
 #include "lib/base/size.h"
 #include "lib/json/health.h"
+#include "lib/remedy/remedy.h"
 
 namespace storpool::cli {
 namespace {
@@ -44,14 +45,8 @@ std::string ExplanationOf(const Finding& finding, const StatusAnswer& status, in
   }
   word = "remedy:    ";
   for (const Finding::Remedy& remedy : finding.remedies()) {
-    const std::string host = remedy.host().empty() || remedy.machine().starts_with("host ")
-                                 ? ""
-                                 : " on " + remedy.host();
     absl::StrAppend(&text, "  ", std::exchange(word, "or:        "),
-                    remedy.machine().empty() ? "" : "at " + remedy.machine() + host + ", ",
-                    remedy.text(), "\n");
-    for (const std::string& command : remedy.commands())
-      absl::StrAppend(&text, "               ", command, "\n");
+                    remedy::Format(remedy, "               "), "\n");
   }
   return text;
 }

@@ -14,12 +14,12 @@
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/embed/disks/disk_key.h"
-#include "lib/health/metadata_health.h"
 #include "lib/host/admission.h"
 #include "lib/host/leave.h"
 #include "lib/host/renumber.h"
 #include "lib/host/setup.h"
 #include "lib/host/supervisor.h"
+#include "lib/remedy/remedy.h"
 #include "lib/server/config/settings.h"
 #include "lib/server/process/program.h"
 
@@ -117,7 +117,7 @@ absl::Status DescribeNewHost(const embed::HostLayout& layout, const embed::HostC
   if (!token.ok()) return token.status();
   AddJoinCommand(
       *token, "add a host",
-      " disks DISK..." + (has_source ? " diskKey " + health::ShellWord(config.disk_key) : ""),
+      " disks DISK..." + (has_source ? " diskKey " + remedy::ShellWord(config.disk_key) : ""),
       output);
   output.text += kFullAccessWarning;
   return absl::OkStatus();
@@ -154,7 +154,7 @@ absl::StatusOr<Output> JoinWithFile(Session& session, const Arguments& arguments
     DescribeRestrictedHost(admission.name, admission.file, admission.replaces_secret, output);
     absl::StrAppend(&output.text,
                     "A client that runs with this file restarts by itself. To start one:\n",
-                    "  storpool_client --cluster=", health::ShellWord(admission.file.path),
+                    "  storpool_client --cluster=", remedy::ShellWord(admission.file.path),
                     " --metadata=", absl::StrJoin(admission.metadata, ","), "\n");
   }
   output.data.update({{"cluster", admission.file.name},

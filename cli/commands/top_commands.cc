@@ -121,7 +121,7 @@ absl::StatusOr<Output> ShowDashboardAddress(Session& session, const Arguments&) 
                        "This host's settings name no dashboard. On a metadata host, add to "
                        "/etc/storpool.conf:\n"
                        "  STORPOOL_METADATA_METRICS=127.0.0.1:7490\n"
-                       "Run 'systemctl restart storpool_metadata', and open "
+                       "Restart its metadata daemon, and open "
                        "http://127.0.0.1:7490/ there.\n" +
                            login);
   }

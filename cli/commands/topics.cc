@@ -108,7 +108,7 @@ std::vector<Topic> ClusterTopics() {
        "Run doctor on each machine to check its settings and that it can reach the nodes' ports.",
        {"doctor", "service list"}},
       {{"reboot", "shut down"},
-       "Put a node into maintenance before you stop it with systemctl. One command stops the "
+       "Put a node into maintenance before you stop it. One command stops the "
        "whole cluster.",
        {"cluster shutdown", "maintenance set node ID", "maintenance check node ID",
         "maintenance complete node ID"}},

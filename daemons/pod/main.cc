@@ -10,6 +10,7 @@
 #include "lib/host/network.h"
 #include "lib/host/setup.h"
 #include "lib/kubernetes/pod.h"
+#include "lib/remedy/remedy.h"
 #include "lib/server/process/program.h"
 
 ABSL_FLAG(
@@ -18,6 +19,8 @@ ABSL_FLAG(
     "ready; wait: end once this node's client has heard from metadata");
 ABSL_FLAG(std::string, directory, "", "the host's files, as for 'storpoolctl cluster create'");
 ABSL_FLAG(std::string, node, "", "name of this Kubernetes node");
+ABSL_FLAG(std::string, kubernetes_namespace, "",
+          "namespace of this pod, for the commands of remedies");
 ABSL_FLAG(std::string, node_ip, "", "address of this Kubernetes node");
 ABSL_FLAG(std::string, settings, "", "KEY=VALUE lines for the daemons, as in storpool.conf");
 ABSL_FLAG(int, port, storpool::embed::kHostPort, "first port of the storage hosts");
@@ -82,6 +85,10 @@ absl::StatusOr<int> Run(const std::string& role_name) {
   SP_RETURN_IF_ERROR(embed::CheckGiven(options.node, kProgram, "--node=NAME"));
   SP_RETURN_IF_ERROR(embed::CheckGiven(options.node_ip, kProgram, "--node_ip=IP"));
   SP_ASSIGN_OR_RETURN(const embed::HostLayout layout, embed::HostLayout::Of(directory));
+  Runner& runner = remedy::RunnerOfProcess();
+  runner.set_kind(role_name == "storage" ? Runner::STORAGE_POD : Runner::CLIENT_POD);
+  runner.set_kubernetes_namespace(absl::GetFlag(FLAGS_kubernetes_namespace));
+  runner.set_kubernetes_node(options.node);
   const auto log = env::FileLog::ToStderr(env::LogLevel::kInfo);
   std::unique_ptr<Role> role;
   if (role_name == "storage") {

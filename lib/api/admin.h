@@ -73,6 +73,7 @@ class Admin final : public Commands {
     std::function<std::optional<int64_t>()> initial_token_seconds = nullptr;
     // Its directory, if that was restored from several daemons and is not shared again yet.
     std::function<std::optional<std::string>()> folder_to_share = nullptr;
+    Runner runner = {};
   };
 
   // `leader` and `clock` outlive the Admin.
@@ -233,6 +234,7 @@ class Admin final : public Commands {
   // In the order of `status`.
   health::Findings FindAll(StatusAnswer& answer) const;
   void AddFindings(StatusAnswer& answer);
+  void Render(Finding::Remedy& remedy) const;  // for its host
   // What the state cannot know: who is silent just now, and where metadata runs.
   void AddLiveObstacles(const MaintenanceStatusRequest& request,
                         MaintenanceStatusAnswer& answer) const;

@@ -111,8 +111,7 @@ TEST_F(DisksTest, NewRoomIsAWarningUntilItIsTaken) {
   EXPECT_TRUE(Status().healthy());
   ASSERT_EQ(Status().warnings_size(), 1);
   EXPECT_EQ(Status().warnings(0),
-            "the device of disk 10 was enlarged by 2 TiB: restart node 1 to use the new space "
-            "('systemctl restart storpool_node')");
+            "the device of disk 10 was enlarged by 2 TiB: restart node 1 to use the new space");
   cluster.node(1).grown_bytes = 0;
   RestartFirstNode();
   EXPECT_EQ(Status().warnings_size(), 0);

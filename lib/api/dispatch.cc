@@ -12,6 +12,7 @@
 #include "lib/metadata/state/requests.h"
 #include "lib/metadata/state/state.h"
 #include "lib/model/cluster_level.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::api {
 namespace {
@@ -89,6 +90,13 @@ void Admin::Run(const Message& request, std::shared_ptr<Message> answer, metadat
     if (!standing.ok()) return ended(standing.status());
     caller = caller.InProject(standing->project);
   }
+  ended = [this, is_tenant = !caller.project().empty(),
+           tell = std::move(ended)](const absl::Status& outcome) mutable {
+    // A tenant cannot run the commands, and must not learn the hosts.
+    tell(remedy::RenderForHosts(outcome, [&](Finding::Remedy& remedy) {
+      is_tenant ? remedy.clear_commands() : Render(remedy);
+    }));
+  };
   if (caller.request_id().empty() || MethodOf(request).is_query()) {
     return Dispatch(*this, leader_, clock_, request, answer, caller, std::move(ended));
   }

@@ -10,6 +10,7 @@
 
 #include "lib/api/metadata_group.h"
 #include "lib/api/testing/api_fixture.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::api {
 namespace {
@@ -158,6 +159,49 @@ TEST_F(HostsTest, ANewLeaderNamesAHostThatIsDown) {
   EXPECT_THAT(down.text(), HasSubstr("(host h4)"));
   EXPECT_EQ(down.remedies(0).host(), "h4");
   EXPECT_EQ(Call<DiskListAnswer>(DiskListRequest())->disks(3).host(), "h4");
+}
+
+TEST_F(HostsTest, ARemedyIsRenderedForWhatRunsItsDaemon) {
+  cluster.node(4).runner.set_kind(Runner::STORAGE_POD);
+  cluster.node(4).runner.set_kubernetes_namespace("ns");
+  cluster.node(4).runner.set_kubernetes_node("worker");
+  cluster.client(2).runner.set_kind(Runner::LIBRARY);
+  Restart(cluster.node(4), "h4");
+  Restart(cluster.client(2), "h4");
+
+  ServiceForgetRequest forget;
+  forget.set_client(2);
+  std::optional<absl::Status> refusal;
+  static_cast<Commands&>(*admin).Call(
+      forget, [&](absl::StatusOr<ChangeAnswer> answer) { refusal = answer.status(); });
+  Run(1);
+  ASSERT_EQ(remedy::RemediesOf(refusal.value()).size(), 1) << *refusal;
+  EXPECT_EQ(remedy::Format(remedy::RemediesOf(*refusal)[0], ""),
+            "at client 2 on h4, stop it first\n# stop the program that embeds it");
+
+  cluster.node(4).Kill(/*refused=*/true);
+  Run(2);
+  const Finding::Remedy restart = FindingOf("node-down").remedies(0);
+  EXPECT_THAT(restart.commands(),
+              ElementsAre(testing::MatchesRegex("kubectl -n ns delete .*=worker")));
+  EXPECT_THAT(restart.text(), HasSubstr("kubectl -n ns logs"));
+  EXPECT_EQ(restart.steps(0).action(), RemedyStep::RESTART);
+  EXPECT_EQ(restart.steps(0).host(), "h4");
+}
+
+TEST_F(HostsTest, ANewLeaderAssumesItsOwnRunnerForAHostThatIsDown) {
+  cluster.node(4).Kill(/*refused=*/true);
+  cluster.client(2).Kill(/*refused=*/true);
+  cluster.RestartLeader();
+  Admin::Self self{"h2:7480", "0", &group_};
+  self.runner.set_kind(Runner::STORAGE_POD);
+  self.runner.set_kubernetes_node("h2");
+  admin = std::make_unique<Admin>(cluster.leader(), cluster.reactor.clock(), self);
+  Run(20);
+  const Finding down = FindingOf("host-down");
+  ASSERT_FALSE(down.remedies().empty());
+  EXPECT_THAT(down.remedies(0).commands(),
+              ElementsAre(testing::MatchesRegex("kubectl .*nodeName=h4")));
 }
 
 TEST_F(HostsTest, AHostThatIsDownIsOneFindingWithDetails) {

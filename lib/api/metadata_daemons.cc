@@ -10,6 +10,7 @@
 #include "lib/health/metadata_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/sites.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::api {
 namespace {
@@ -42,12 +43,16 @@ MetadataStatusAnswer Admin::StatusOfMetadata() const {
   for (MetadataStatusAnswer::Daemon& daemon : *answer.mutable_daemons()) {
     daemon.set_witness(metadata::IsWitness(state().records(), daemon.host()));
   }
+  *answer.mutable_runner() = self_.runner;
   health::NoteStall(answer);
   return answer;
 }
 
 void Admin::Call(const MetadataStatusRequest&, Done<MetadataStatusAnswer> done) {
   MetadataStatusAnswer answer = StatusOfMetadata();
+  for (Finding& finding : *answer.mutable_findings()) {
+    for (Finding::Remedy& remedy : *finding.mutable_remedies()) Render(remedy);
+  }
   answer.set_generation(generation());
   done(std::move(answer));
 }
@@ -82,9 +87,13 @@ void Admin::Call(const MetadataRemoveRequest& request, Done<ChangeAnswer> done) 
 
 void Admin::Call(const MetadataAddRequest&, Done<MetadataAddAnswer> done) {
   if (self_.group == nullptr) {
-    return done(
-        metadata::Busy("metadata is not set up for high availability: stop storpool_metadata and "
-                       "run 'metadata share FOLDER' so that other daemons can join"));
+    return done(remedy::Advise(
+        metadata::Busy("metadata is not set up for high availability"),
+        remedy::Make(
+            "stop storpool_metadata and run 'metadata share FOLDER' so that other daemons can join",
+            health::WhileStopped({"storpoolctl metadata share FOLDER"}),
+            "metadata daemon " + self_.address),
+        ": "));
   }
   absl::StatusOr<std::string> ticket = self_.group->MakeTicket();
   if (!ticket.ok()) return done(ticket.status());

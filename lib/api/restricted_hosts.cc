@@ -18,6 +18,7 @@
 #include "lib/metadata/state/projects.h"
 #include "lib/metadata/state/security.h"
 #include "lib/model/cluster_level.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::api {
 namespace {
@@ -131,8 +132,9 @@ void Admin::Call(const RestrictedJoinRequest& request, Done<RestrictedJoinAnswer
   if (request.claim().restriction().host().empty() &&
       metadata::RestrictedHostOfToken(state(), request.token_digest()) == nullptr &&
       InfoOfHost(request.name()).value_or(HostInfo()).metadata() != HostInfo::METADATA_NONE) {
-    return done(metadata::ObjectExists(
-        absl::StrCat("the cluster has a host named ", request.name(), "; add 'hostname NAME'")));
+    return done(
+        remedy::Advise(metadata::ObjectExists("the cluster has a host named " + request.name()),
+                       remedy::Option("{}", {"hostname", "NAME"})));
   }
   auto answer = [this, request](Done<RestrictedJoinAnswer>& to) {
     const absl::StatusOr<Host> host = metadata::PlanRestrictedJoin(state(), request);

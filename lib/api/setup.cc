@@ -12,6 +12,7 @@
 #include "lib/api/join_token.h"
 #include "lib/base/check.h"
 #include "lib/health/findings.h"
+#include "lib/health/metadata_health.h"
 #include "lib/health/metadata_roles.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/automatic_policy.h"
@@ -21,6 +22,7 @@
 #include "lib/metadata/state/hosts.h"
 #include "lib/metadata/state/security.h"
 #include "lib/model/cluster_level.h"
+#include "lib/remedy/remedy.h"
 
 namespace storpool::api {
 namespace {
@@ -153,13 +155,11 @@ health::Findings Admin::OfStandbys(const MetadataStatusAnswer& status) const {
       .Because(
           "fewer than three daemons run, or in too few sites, and these hosts can take up the role")
       .Until("three daemons vote, which normally takes seconds")
-      .Remedy("wait", {"storpoolctl metadata status"});
+      .Remedy("wait", {remedy::Do::WAIT, "storpoolctl metadata status"});
   for (const std::string& host : hosts) {
-    draft.Remedy(
-        "see 'journalctl -u storpool_metadata'; move a directory from before a restore aside",
-        {"systemctl stop storpool_metadata", "mv -T METADATA_FOLDER METADATA_FOLDER.former",
-         "systemctl start storpool_metadata"},
-        "host " + host);
+    remedy::Steps steps = health::WhileStopped({"mv -T METADATA_FOLDER METADATA_FOLDER.former"});
+    steps.insert(steps.begin(), remedy::Step(remedy::Do::READ_LOG, {remedy::kMetadata}));
+    draft.Remedy("see {}; move a directory from before a restore aside", steps, "host " + host);
   }
   return findings;
 }

@@ -14,6 +14,7 @@
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/model/cluster_level.h"
+#include "lib/remedy/remedy.h"
 
 namespace storpool::api {
 namespace {
@@ -37,12 +38,12 @@ health::Findings OfListeners(const metadata::State& state,
         findings.Add(Finding::WARNING, "not-locked", "cluster",
                      "the cluster is not locked: anyone who can reach metadata "
                      "has full access without authentication; 'access lock'");
-    std::vector<std::string> commands = {"storpoolctl access lock"};
+    remedy::Steps steps = {"storpoolctl access lock"};
     if (state.cluster_level() < model::kClusterLevelMax)
-      commands.insert(commands.begin(), "storpoolctl metadata level raise");
+      steps.insert(steps.begin(), "storpoolctl metadata level raise");
     draft.Because("it was created by an older release, or unlocked on purpose")
         .Until("it is locked")
-        .Remedy("lock it once all programs are upgraded and control planes have tokens", commands);
+        .Remedy("lock it once all programs are upgraded and control planes have tokens", steps);
   }
   for (const std::string& warning : of_certificate) {
     findings.Add(Finding::WARNING, "certificate", "metadata", warning)
@@ -93,7 +94,14 @@ health::Findings Admin::FindAll(StatusAnswer& answer) const {
   all.Append(health::OfFaultSets(leader_));
   all.Append(health::OfTables(leader_));
   all.Append(health::OfRequests(leader_, causes, now));  // A symptom comes after its causes.
-  return health::WithDownHosts(hosts, health::WithHostNames(view, hosts, all));
+  const health::Machines machines(view, hosts);
+  return health::WithDownHosts(machines, hosts, health::WithHostNames(machines, hosts, all));
+}
+
+void Admin::Render(Finding::Remedy& remedy) const {
+  const health::HostsView view = ViewOfHosts();
+  const health::Hosts hosts = health::AllHosts(view);
+  health::Machines(view, hosts).Render(remedy);
 }
 
 void Admin::AddFindings(StatusAnswer& answer) {

@@ -16,6 +16,7 @@
 #include "lib/host/activation.h"
 #include "lib/host/disks.h"
 #include "lib/metadata/state/enrollment.h"
+#include "lib/remedy/refusal.h"
 #include "lib/server/membership/standby.h"
 #include "lib/server/process/headroom.h"
 
@@ -52,7 +53,8 @@ class Clustered final : public Appliance, private HostDaemons {
     setup.front_ends = setup.may_be_restricted = false;
     setup.on_step = [this](const std::string& step) { Log(env::LogLevel::kInfo, step); };
     setup.on_warning = [this](const std::string& text) { Log(env::LogLevel::kWarning, text); };
-    SP_RETURN_IF_ERROR(SetUpHost(layout_, setup, *this).status());
+    SP_RETURN_IF_ERROR(remedy::RenderForCaller(SetUpHost(layout_, setup, *this).status(),
+                                               remedy::RunnerOfProcess()));
     SP_ASSIGN_OR_RETURN(const MetadataStatusAnswer status, admin_->Ask(MetadataStatusRequest()));
     access_.metadata.clear();
     for (const auto& daemon : status.daemons()) access_.metadata.push_back(daemon.address());

@@ -1,6 +1,7 @@
 #include "lib/base/digest.h"
 
 #include <gtest/gtest.h>
+#include <openssl/crypto.h>
 
 #include <string>
 #include <vector>
@@ -41,6 +42,16 @@ TEST(DigestTest, PiecesGiveTheSameAsTheWhole) {
     hash.Add(std::string_view(text).substr(cut));
     EXPECT_EQ(Hex(hash.Finish()), Of(text));
   }
+}
+
+// OpenSSL lets its allocator be replaced only until it has allocated something.
+TEST(DigestTest, OpenSslAllocatesNothing) {
+  Of("abc");
+  CRYPTO_malloc_fn allocate = nullptr;
+  CRYPTO_realloc_fn reallocate = nullptr;
+  CRYPTO_free_fn release = nullptr;
+  CRYPTO_get_mem_functions(&allocate, &reallocate, &release);
+  EXPECT_EQ(CRYPTO_set_mem_functions(allocate, reallocate, release), 1);
 }
 
 TEST(DigestTest, KeyedDigestOfRfc4231) {

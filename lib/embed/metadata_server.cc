@@ -9,6 +9,7 @@
 #include "lib/embed/metadata_store.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/env/tls/identity.h"
+#include "lib/remedy/remedy.h"
 #include "lib/rpc/leader_commands.h"
 #include "lib/server/config/token_file.h"
 #include "lib/server/listeners/host_link.h"
@@ -117,6 +118,7 @@ class MetadataServer::Impl {
     // How long snapshots live is remembered by who leads all the time.
     if (log_->group() == nullptr) settings.leader.own_store = &store_->daemon();
     settings.self.version = kVersion;
+    settings.self.runner = remedy::RunnerOfProcess();
     SP_RETURN_IF_ERROR(Identify(settings.self));
     settings.self.group = log_->group();
     settings.self.entropy = &entropy_;

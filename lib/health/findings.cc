@@ -20,27 +20,19 @@ FindingDraft& FindingDraft::Since(int64_t seconds) {
   return *this;
 }
 
-FindingDraft& FindingDraft::Remedy(std::string text, const std::vector<std::string>& commands,
-                                   std::string machine) {
-  Finding::Remedy& remedy = *finding_.add_remedies();
-  remedy.set_text(std::move(text));
-  for (const std::string& command : commands) remedy.add_commands(command);
-  remedy.set_machine(std::move(machine));
-  return *this;
-}
-
 FindingDraft& FindingDraft::Remedy(const Finding::Remedy& remedy) {
   *finding_.add_remedies() = remedy;
   return *this;
 }
 
 FindingDraft& FindingDraft::RemedyByDisk(uint32_t node, const std::vector<std::string>& groups) {
-  std::vector<std::string> commands = {"storpoolctl disk init PATH id NEW_ID",
-                                       absl::StrCat("storpoolctl disk add PATH server ", node)};
+  Steps steps = {Do::SUPPLY_DRIVE,
+                 "storpoolctl disk init PATH id NEW_ID",
+                 {"storpoolctl disk add PATH server $0", node}};
   for (const std::string& group : groups) {
-    commands.push_back(absl::StrCat("storpoolctl placementGroup ", group, " addDisk NEW_ID"));
+    steps.emplace_back("storpoolctl placementGroup $0 addDisk NEW_ID", group);
   }
-  return Remedy("add a disk", commands, Subject("node", node));
+  return Remedy("add a disk", steps, Subject("node", node));
 }
 
 FindingDraft& FindingDraft::RemedyByLimit(const metadata::State& state) {

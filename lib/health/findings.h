@@ -14,9 +14,13 @@
 
 #include "lib/health/chain_health.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/remedy/remedy.h"
 #include "storpool/v1/admin.pb.h"
 
 namespace storpool::health {
+
+using remedy::Do;
+using remedy::Steps;
 
 // Adds to one finding.
 class FindingDraft {
@@ -26,8 +30,10 @@ class FindingDraft {
   FindingDraft& Because(std::string cause);
   FindingDraft& Until(std::string ends);
   FindingDraft& Since(int64_t seconds);
-  FindingDraft& Remedy(std::string text, const std::vector<std::string>& commands = {},
-                       std::string machine = "");
+  // As remedy::Make.
+  FindingDraft& Remedy(std::string text, const Steps& steps = {}, const std::string& machine = "") {
+    return Remedy(remedy::Make(std::move(text), steps, machine));
+  }
   FindingDraft& Remedy(const Finding::Remedy& remedy);
   // By a further disk of this node, in these groups.
   FindingDraft& RemedyByDisk(uint32_t node, const std::vector<std::string>& groups);

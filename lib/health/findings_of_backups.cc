@@ -39,7 +39,7 @@ void AddBridge(const metadata::Leader& leader, const backup::State& state, Findi
       .Because("it has stopped, or was never started")
       .Until("a bridge connects to metadata")
       .Remedy("start it on a host that has the locations' files",
-              {"systemctl enable --now storpool_bridge"});
+              {{Do::ENABLE, {remedy::kBridge}}});
 }
 
 void AddLocation(const BackupLocation& location, const std::vector<BackupNewest>& newest,
@@ -49,7 +49,8 @@ void AddLocation(const BackupLocation& location, const std::vector<BackupNewest>
     findings.Add(Finding::WARNING, "backup-location", subject, subject + " cannot be read")
         .Because(location.error())
         .Until("the bridge can read it")
-        .Remedy("correct the cause, then check it", {"storpoolctl " + subject + " refresh"});
+        .Remedy("correct the cause, then check it",
+                {Do::BY_HAND, {"storpoolctl location $0 refresh", location.name()}});
   }
   if (location.paused()) {
     findings
@@ -60,7 +61,7 @@ void AddLocation(const BackupLocation& location, const std::vector<BackupNewest>
         .Remedy(
             "adopt forgotten volumes, check the schedules, and make sure that no copy of this "
             "cluster uses it; then resume it",
-            {"storpoolctl schedule list", "storpoolctl " + subject + " resume"});
+            {"storpoolctl schedule list", {"storpoolctl location $0 resume", location.name()}});
   }
   uint64_t damaged = 0;
   for (const BackupNewest& one : newest) {
@@ -74,7 +75,7 @@ void AddLocation(const BackupLocation& location, const std::vector<BackupNewest>
       .Because("objects that they need are missing or damaged")
       .Until("their objects are back, or they expire or are deleted")
       .Remedy("list the objects; put them back and verify again, or back up the volumes again",
-              {"storpoolctl backup verify " + location.name()});
+              {{"storpoolctl backup verify $0", location.name()}});
 }
 
 void AddFailedJobs(const backup::State& state, Findings& findings) {
@@ -93,7 +94,7 @@ void AddFailedJobs(const backup::State& state, Findings& findings) {
         .Because(job.error())
         .Until("it succeeds, is cancelled, or a later backup replaces it")
         .Remedy("correct the cause, then retry it",
-                {absl::StrCat("storpoolctl backup job ", job.id(), " retry")});
+                {{"storpoolctl backup job $0 retry", job.id()}});
   }
 }
 
@@ -155,7 +156,7 @@ void AddPausedSchedule(const BackupSchedule& schedule, Findings& findings) {
       .Because("metadata was restored, so what it keeps may be outdated")
       .Until("it is resumed, or set again")
       .Remedy("check what it keeps, then resume it",
-              {"storpoolctl schedule list", "storpoolctl " + subject + " resume"});
+              {"storpoolctl schedule list", {"storpoolctl schedule $0 resume", schedule.name()}});
 }
 
 void AddInterrupted(const Volume& volume, Findings& findings) {

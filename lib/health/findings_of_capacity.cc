@@ -88,7 +88,7 @@ void AddUnusedDisks(const metadata::State& state, Findings& findings) {
         .Because("only the disks of placement groups receive data, also in a rebuild")
         .Until("it is added to a group, or removed")
         .Remedy("add it to a placement group",
-                {absl::StrCat("storpoolctl placementGroup GROUP addDisk ", id)});
+                {{"storpoolctl placementGroup GROUP addDisk $0", id}});
   }
 }
 

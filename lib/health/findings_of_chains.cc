@@ -114,7 +114,8 @@ void ExplainLack(const TableCase& c, const std::set<uint32_t>& disks, FindingDra
   } else if (!explained) {
     draft.Because("their new mirrors do not have all data yet")
         .RemedyByLimit(c.leader.state())
-        .Remedy("wait; this command shows the time left", {"storpoolctl governor status"});
+        .Remedy("wait; this command shows the time left",
+                {Do::WAIT, "storpoolctl governor status"});
   }
 }
 
@@ -217,7 +218,7 @@ void AddSyncing(const TableCase& c, Findings& findings) {
       .Until(absl::StrCat("the resync completes; about ", FormatSize(c.health.syncing_bytes),
                           " are left", TimeToRedundancy(c)))
       .RemedyByLimit(c.leader.state())
-      .Remedy("wait; this command shows the time left", {"storpoolctl governor status"});
+      .Remedy("wait; this command shows the time left", {Do::WAIT, "storpoolctl governor status"});
 }
 
 void AddOthers(const TableCase& c, Findings& findings) {
@@ -229,7 +230,7 @@ void AddOthers(const TableCase& c, Findings& findings) {
         .Because("a mirror has joined or left, and the mirrors are reconciling their last writes")
         .Until("the chains reopen, normally within seconds; their I/O waits")
         .Remedy("wait; if it persists, the alarms name the disk that is holding it up",
-                {"storpoolctl alarm list"});
+                {Do::WAIT, "storpoolctl alarm list"});
   }
   if (health.syncing > 0) return AddSyncing(c, findings);
   // With two copies by design, alerts that match these kinds apply beside last-copy.

@@ -22,22 +22,21 @@ namespace {
 constexpr uint32_t kFullPercent = 90;
 
 Finding::Remedy Replacement(const Disk& disk) {
-  Finding::Remedy remedy;
-  remedy.add_commands("storpoolctl disk init PATH id NEW_ID");
-  remedy.add_commands(absl::StrCat("storpoolctl disk ", disk.id(), " replace PATH"));
-  remedy.set_machine(Subject("node", disk.node()));
+  const std::string node = Subject("node", disk.node());
+  Steps steps = {Do::SUPPLY_DRIVE,
+                 "storpoolctl disk init PATH id NEW_ID",
+                 {"storpoolctl disk $0 replace PATH", disk.id()}};
+  // A node cannot release a drive that has outstanding requests.
   if (disk.state() != Disk::UP) {
-    // A node cannot release a drive that has outstanding requests.
-    remedy.set_text("replace the drive; if it hangs, pull it first");
-    return remedy;
+    return remedy::Make("replace the drive; if it hangs, pull it first", steps, node);
   }
   // A disk that is up is only drained by 'replace', and keeps its findings until it is removed.
-  remedy.set_text(
-      "replace the drive; once the old disk is empty, remove it, also from STORPOOL_NODE_DISKS");
-  remedy.add_commands("storpoolctl relocator status --watch");
-  remedy.add_commands(absl::StrCat("storpoolctl disk ", disk.id(), " remove"));
-  remedy.add_commands(absl::StrCat("storpoolctl disk ", disk.id(), " forget"));
-  return remedy;
+  steps.insert(steps.end(), {"storpoolctl relocator status --watch",
+                             {"storpoolctl disk $0 remove", disk.id()},
+                             {"storpoolctl disk $0 forget", disk.id()}});
+  return remedy::Make(
+      "replace the drive; once the old disk is empty, remove it, also from STORPOOL_NODE_DISKS",
+      steps, node);
 }
 
 void AddFullness(const metadata::State& state, const Disk& disk, const DiskRoom& room,
@@ -73,12 +72,12 @@ void AddNewRoom(const Disk& disk, const DiskRoom& room, Findings& findings) {
       .Add(Finding::WARNING, "disk-enlarged", Subject("disk", disk.id()),
            absl::StrCat("the device of disk ", disk.id(), " was enlarged by ",
                         FormatSize(room.grown_bytes()), ": restart node ", disk.node(),
-                        " to use the new space ('systemctl restart storpool_node')"))
+                        " to use the new space"))
       .Because("a disk reads the size of its device only when it is opened")
       .Until("its node has restarted")
       .Remedy("restart its node once that is safe",
-              {absl::StrCat("storpoolctl --watch maintenance check node ", disk.node()),
-               "systemctl restart storpool_node"},
+              {{"storpoolctl --watch maintenance check node $0", disk.node()},
+               {Do::RESTART, {remedy::kNode}}},
               Subject("node", disk.node()));
 }
 
@@ -101,12 +100,12 @@ void AddLostBlocks(uint32_t disk, const DiskScrub& scrub, Findings& findings) {
                             : "a scrub found corrupt data, and no available mirror has a good copy")
       .Until("a mirror with a good copy returns, or the blocks are overwritten, trimmed or deleted")
       .Remedy("restore the blocks from a backup of the volume; this command lists them",
-              {absl::StrCat("storpoolctl disk ", disk, " scrub")});
+              {{"storpoolctl disk $0 scrub", disk}});
 }
 
 void AddScrubFindings(const Disk& disk, const DiskScrub& scrub, Findings& findings) {
   const std::string subject = Subject("disk", disk.id());
-  const std::string scrub_again = absl::StrCat("storpoolctl ", subject, " scrub start");
+  const remedy::Step scrub_again("storpoolctl disk $0 scrub start", disk.id());
   if (scrub.damaged_pages() > 0) {
     findings
         .Add(Finding::DEGRADED, "index-damaged", subject,
@@ -138,8 +137,8 @@ void AddScrubFindings(const Disk& disk, const DiskScrub& scrub, Findings& findin
         .Remedy(
             "find out which copy is right (docs/operations/disaster-recovery.md), and repair each "
             "other disk from it",
-            {absl::StrCat("storpoolctl disk WRONG_DISK repair from RIGHT_DISK volume ",
-                          difference.first().volume())});
+            {{"storpoolctl disk WRONG_DISK repair from RIGHT_DISK volume $0",
+              difference.first().volume()}});
   }
   AddLostBlocks(disk.id(), scrub, findings);
 }
@@ -205,13 +204,13 @@ void AddRefusedSessions(const metadata::State& state, const metadata::DiskRecord
                               "other copy had the writes"))
         .Until("the volume is attached anew, which accepts the older data")
         .Remedy("stop its guest, detach it, then check its file system or restore a backup",
-                {absl::StrCat("storpoolctl detach volume ", name, " ", client, " force yes")});
+                {{"storpoolctl detach volume $0 client $1 force yes", name, session.client()}});
   }
 }
 
 void AddSlowNodeRemedy(uint32_t node, FindingDraft draft) {
-  draft.Remedy("find what stalls the node: swapping, a CPU quota, or an overloaded hypervisor", {},
-               Subject("node", node));
+  draft.Remedy("find what stalls the node: swapping, a CPU quota, or an overloaded hypervisor",
+               {Do::REPAIR_HOST}, Subject("node", node));
 }
 
 void AddSlowButKept(const metadata::Leader& leader, Findings& findings) {
@@ -275,7 +274,7 @@ void AddLockedDisk(const metadata::Leader& leader, const metadata::DiskRecord& r
       .Remedy("restore the key or key server that STORPOOL_NODE_DISK_KEY names", {},
               Subject("node", disk.node()))
       .Remedy("if the key is lost, stop the node and set a new one with the recovery key",
-              {"storpoolctl disk key change PATH NEW_KEY key RECOVERY_KEY"},
+              {Do::BY_HAND, "storpoolctl disk key change PATH NEW_KEY key RECOVERY_KEY"},
               Subject("node", disk.node()));
 }
 
@@ -290,8 +289,9 @@ void AddNewDisksThatDoNotOpen(const metadata::Leader& leader, Findings& findings
         .Because(why)
         .Until("it opens, or is removed")
         .Remedy("release it, remove the cause, and add it again",
-                {absl::StrCat("storpoolctl ", disk, " remove"),
-                 absl::StrCat("storpoolctl disk add PATH server ", where.first)});
+                {{"storpoolctl disk $0 remove", where.second},
+                 Do::BY_HAND,
+                 {"storpoolctl disk add PATH server $0", where.first}});
   }
 }
 
@@ -323,24 +323,24 @@ void AddDiskOut(const metadata::Leader& leader, const metadata::DiskRecord& reco
       .Until("the disk is back, replaced or forgotten; " + WhenRebuilt(leader, disk.id(), now))
       .Since(record.down_since_seconds());
   if (by_operator) {
-    draft.Remedy("return it to service", {absl::StrCat("storpoolctl ", subject, " return")});
+    draft.Remedy("return it to service", {{"storpoolctl disk $0 return", disk.id()}});
   } else if (is_locked) {  // `disk add` has failed, so its node does not try again.
     draft.Remedy("add its key to STORPOOL_NODE_DISK_KEY, and add the disk again",
-                 {absl::StrCat("storpoolctl disk add PATH server ", disk.node())}, node);
+                 {Do::BY_HAND, {"storpoolctl disk add PATH server $0", disk.node()}}, node);
     return;
   } else if (IsJournalReason(reason)) {
     return AddJournalRemedies(record, /*has_last_copies=*/last_copies > 0, draft);
   } else {
     draft.Remedy("check the drive (cable, bay, 'dmesg'), then restart the node to test it",
-                 {"systemctl restart storpool_node"}, node);
+                 {Do::REPAIR_HOST, {Do::RESTART, {remedy::kNode}}}, node);
   }
   if (last_copies > 0) {
     draft.Remedy("if it does not open, stop the node, make a repaired copy, and use that instead",
-                 {"storpool_disk salvage PATH NEW_PATH"}, node);
+                 {Do::BY_HAND, "storpool_disk salvage PATH NEW_PATH"}, node);
     return;
   }
   draft.Remedy(Replacement(disk))
-      .Remedy("continue without it", {absl::StrCat("storpoolctl ", subject, " forget")});
+      .Remedy("continue without it", {{"storpoolctl disk $0 forget", disk.id()}});
 }
 
 }  // namespace
@@ -370,7 +370,7 @@ Findings OfDisks(const metadata::Leader& leader, Instant now, StatusAnswer& answ
                absl::StrCat("disk ", id, " is ", ReasonOf(record, state, live)))
           .Because("its node has started and is replaying the disk's log or upgrading its format")
           .Until("it is open")
-          .Remedy("wait");
+          .Remedy("wait", {Do::WAIT});
     } else if (const std::string* why = live.locked(disk)) {
       AddLockedDisk(leader, record, *why, now, findings);
     } else if (const Node* node = state.FindNode(disk.node()); node == nullptr || node->up()) {

@@ -42,15 +42,15 @@ Crowding CrowdingOf(const metadata::State& state, const Table& table) {
 }
 
 void RemedyByFaultSet(const Table& table, FindingDraft& draft) {
-  std::vector<std::string> commands;
+  Steps steps = {Do::SUPPLY_DRIVE};
   for (const std::string& group :
        std::set{table.place_head(), table.place_all(), table.place_tail()}) {
-    commands.push_back(absl::StrCat("storpoolctl placementGroup ", group, " addDisk DISK_ID"));
+    steps.push_back({"storpoolctl placementGroup $0 addDisk DISK_ID", group});
   }
   draft
       .Remedy(absl::StrCat("add a disk of another fault set: ", table.replication(),
                            " fault sets with free space are needed"),
-              commands)
+              steps)
       .Remedy("if a host is in the wrong rack, correct that with 'host NAME rack RACK'",
               {"storpoolctl host list"});
 }
@@ -102,7 +102,8 @@ Findings OfFaultSets(const metadata::Leader& leader) {
     if (state.cluster().relocator_off()) {
       draft.Remedy("let the relocator move them", {"storpoolctl relocator on"});
     } else if (crowding.is_moving || leader.live().relocation_blocked().empty()) {
-      draft.Remedy("wait; this command shows the time left", {"storpoolctl governor status"});
+      draft.Remedy("wait; this command shows the time left",
+                   {Do::WAIT, "storpoolctl governor status"});
     } else {
       RemedyByFaultSet(table, draft);
     }

@@ -10,12 +10,14 @@
 namespace storpool::health {
 namespace {
 
-// Remedies are pasted into a shell.
-std::string WordOrPlaceholder(const std::string& name) {
+// A guest chooses its own name, which must not be taken for an option.
+remedy::Step IssueCertificate(const std::string& name) {
   const auto is_plain = [](unsigned char c) {
     return absl::ascii_isalnum(c) || c == '.' || c == '_' || c == '-' || c == '@';
   };
-  return !name.empty() && name[0] != '-' && std::ranges::all_of(name, is_plain) ? name : "NAME";
+  if (name.empty() || name[0] == '-' || !std::ranges::all_of(name, is_plain))
+    return "storpoolctl access certificate NAME DIRECTORY";
+  return {"storpoolctl access certificate $0 DIRECTORY", name};
 }
 
 void AddGuestCertificate(uint64_t client, const GuestCertificate& certificate, Findings& findings) {
@@ -36,8 +38,7 @@ void AddGuestCertificate(uint64_t client, const GuestCertificate& certificate, F
     return;
   }
   draft.Remedy("issue a new certificate" + then,
-               {absl::StrCat("storpoolctl access certificate ",
-                             WordOrPlaceholder(certificate.name()), " DIRECTORY")});
+               {IssueCertificate(certificate.name()), Do::BY_HAND});
 }
 
 }  // namespace

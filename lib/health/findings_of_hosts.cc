@@ -11,21 +11,6 @@
 namespace storpool::health {
 namespace {
 
-std::map<std::string, std::string> HostsBySubject(const HostsView& view, const Hosts& hosts) {
-  std::map<std::string, std::string> names;
-  for (const auto& [name, info] : hosts) {
-    names["host " + name] = name;
-    for (const uint32_t id : info.nodes()) names[Subject("node", id)] = name;
-    for (const uint32_t id : info.clients()) names[Subject("client", id)] = name;
-    for (const uint32_t id : info.disks()) names[Subject("disk", id)] = name;
-  }
-  for (const MetadataStatusAnswer::Daemon& daemon : view.metadata.daemons()) {
-    names[daemon.address()] = HostOfDaemon(view, daemon);
-    names["metadata daemon " + daemon.address()] = names[daemon.address()];
-  }
-  return names;
-}
-
 // With a single daemon, that daemon's finding says all.
 bool IsWholeHostDown(const HostInfo& info) {
   const int daemons =
@@ -41,7 +26,7 @@ std::string HostToRemedy(const Finding& finding) {
 }
 
 // `node` is its "node-down"; `secret` its "secret-missed", or nullptr.
-Finding HostDown(const Finding& node, const Finding* secret) {
+Finding HostDown(const Machines& machines, const Finding& node, const Finding* secret) {
   const std::string &name = node.host(), subject = "host " + name;
   const bool is_planned = node.text().find("for maintenance") != std::string::npos;
   Findings made;
@@ -58,14 +43,13 @@ Finding HostDown(const Finding& node, const Finding* secret) {
   draft
       .Remedy(absl::StrCat("switch it on, or fix its network, and start its daemons",
                            needs_caution ? kOldMetadataCaution : ""),
-              {"systemctl restart storpool_metadata storpool_node storpool_client"}, subject)
+              {Do::REPAIR_HOST, {Do::RESTART, {remedy::kMetadata, remedy::kNode, remedy::kClient}}},
+              subject)
       .Remedy("if its address has changed", {"storpoolctl cluster renumber"}, subject)
-      .Remedy("if it is permanently lost", {absl::StrCat("storpoolctl ", subject, " remove")});
+      .Remedy("if it is permanently lost", {{"storpoolctl host $0 remove", name}});
   Finding finding = made.all().front();
   finding.set_host(name);
-  for (Finding::Remedy& remedy : *finding.mutable_remedies()) {
-    if (!remedy.machine().empty()) remedy.set_host(name);
-  }
+  for (Finding::Remedy& remedy : *finding.mutable_remedies()) machines.Render(remedy);
   return finding;
 }
 
@@ -88,20 +72,17 @@ Findings OfHostRemovals(const Hosts& hosts) {
         .Until("other hosts have its data and its metadata role")
         .Remedy(is_blocked ? "clear the obstacle; this command then shows the progress"
                            : "wait; this command shows the progress",
-                {absl::StrCat("storpoolctl ", subject, " remove")})
-        .Remedy("keep the host", {absl::StrCat("storpoolctl ", subject, " cancelRemove")});
+                {{"storpoolctl host $0 remove", name}})
+        .Remedy("keep the host", {{"storpoolctl host $0 cancelRemove", name}});
   }
   return findings;
 }
 
-Findings WithHostNames(const HostsView& view, const Hosts& hosts, const Findings& findings) {
-  std::map<std::string, std::string> names = HostsBySubject(view, hosts);
+Findings WithHostNames(const Machines& machines, const Hosts& hosts, const Findings& findings) {
   Findings named;
   for (Finding finding : findings.all()) {
-    finding.set_host(names[finding.subject()]);
-    for (Finding::Remedy& remedy : *finding.mutable_remedies()) {
-      remedy.set_host(names[remedy.machine()]);
-    }
+    finding.set_host(machines.HostOf(finding.subject()));
+    for (Finding::Remedy& remedy : *finding.mutable_remedies()) machines.Render(remedy);
     // At the end, so that scripts which match the text keep working.
     if (hosts.size() > 1 && !finding.host().empty() && !finding.subject().starts_with("host "))
       absl::StrAppend(finding.mutable_text(), " (host ", finding.host(), ")");
@@ -110,7 +91,7 @@ Findings WithHostNames(const HostsView& view, const Hosts& hosts, const Findings
   return named;
 }
 
-Findings WithDownHosts(const Hosts& hosts, const Findings& findings) {
+Findings WithDownHosts(const Machines& machines, const Hosts& hosts, const Findings& findings) {
   std::map<std::string, const Finding*> down, without_secret;  // by host
   for (const Finding& finding : findings.all()) {
     const auto host = hosts.find(finding.host());
@@ -123,7 +104,8 @@ Findings WithDownHosts(const Hosts& hosts, const Findings& findings) {
   Findings grouped;
   for (Finding finding : findings.all()) {
     if (const std::string name = HostToRemedy(finding); down.contains(name)) {
-      if (added.insert(name).second) grouped.Append(HostDown(*down[name], without_secret[name]));
+      if (added.insert(name).second)
+        grouped.Append(HostDown(machines, *down[name], without_secret[name]));
       finding.set_detail_of("host " + name);
     }
     grouped.Append(std::move(finding));

@@ -16,8 +16,6 @@ void AddSmallJournal(const metadata::DiskRecord& record, const DiskJournal& jour
   if (journal.spilled_bytes() == 0) return;
   const uint32_t disk = record.disk().id();
   const uint64_t enough_bytes = 2 * (journal.size_bytes() + journal.spilled_bytes());
-  Finding::Remedy larger = JournalReplacement(record);
-  larger.set_text("give the disk a larger journal, such as " + FormatSize(enough_bytes));
   findings
       .Add(Finding::WARNING, "journal-too-small", Subject("disk", disk),
            absl::StrCat("the journal of disk ", disk, " has no space for ",
@@ -25,7 +23,8 @@ void AddSmallJournal(const metadata::DiskRecord& record, const DiskJournal& jour
                         " of its index, which is read from the hard disk"))
       .Because("the index grows with the data, the more so the smaller the writes are")
       .Until("the index fits")
-      .Remedy(larger);
+      .Remedy(JournalReplacement(
+          record, "give the disk a larger journal, such as " + FormatSize(enough_bytes)));
 }
 
 void AddAgingJournal(const metadata::DiskRecord& record, const DiskJournal& journal,
@@ -56,31 +55,31 @@ bool IsJournalReason(const std::string& reason) {
   return absl::StrContains(reason, model::kJournalReason);
 }
 
-Finding::Remedy JournalReplacement(const metadata::DiskRecord& record) {
+Finding::Remedy JournalReplacement(const metadata::DiskRecord& record, std::string text) {
   const Disk& disk = record.disk();
-  Finding::Remedy remedy;
-  remedy.set_text("give the disk another journal, or record a new path of its own");
-  remedy.add_commands(absl::StrCat("storpoolctl disk ", disk.id(), " remove"));
-  remedy.add_commands("storpoolctl disk journal set PATH JOURNAL");
-  remedy.add_commands(absl::StrCat("storpoolctl disk add PATH server ", disk.node()));
-  remedy.set_machine(Subject("node", disk.node()));
-  return remedy;
+  return remedy::Make(std::move(text),
+                      {Do::SUPPLY_DRIVE,
+                       {"storpoolctl disk $0 remove", disk.id()},
+                       "storpoolctl disk journal set PATH JOURNAL",
+                       {"storpoolctl disk add PATH server $0", disk.node()}},
+                      Subject("node", disk.node()));
 }
 
 void AddJournalRemedies(const metadata::DiskRecord& record, bool has_last_copies,
                         FindingDraft draft) {
-  const std::string disk = Subject("disk", record.disk().id());
+  const uint32_t disk = record.disk().id();
   const std::string node = Subject("node", record.disk().node());
   draft
       .Remedy(absl::StrCat("check the drive of its journal ", record.device().journal(),
                            " (cable, bay, 'dmesg'), then restart the node to test it"),
-              {"systemctl restart storpool_node"}, node)
+              {Do::REPAIR_HOST, {Do::RESTART, {remedy::kNode}}}, node)
       .Remedy(JournalReplacement(record));
   if (has_last_copies) return;
   draft.Remedy("if the journal is lost, make the same hard disk a new disk with a new journal",
-               {absl::StrCat("storpoolctl ", disk, " remove"),
+               {Do::SUPPLY_DRIVE,
+                {"storpoolctl disk $0 remove", disk},
                 "storpoolctl disk init PATH id NEW_ID journal JOURNAL force yes",
-                absl::StrCat("storpoolctl ", disk, " replace PATH")},
+                {"storpoolctl disk $0 replace PATH", disk}},
                node);
 }
 

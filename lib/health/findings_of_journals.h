@@ -10,7 +10,9 @@ namespace storpool::health {
 
 // Of a disk that is out.
 bool IsJournalReason(const std::string& reason);
-Finding::Remedy JournalReplacement(const metadata::DiskRecord& record);
+Finding::Remedy JournalReplacement(
+    const metadata::DiskRecord& record,
+    std::string text = "give the disk another journal, or record a new path of its own");
 // For a disk that is out because of its journal.
 void AddJournalRemedies(const metadata::DiskRecord& record, bool has_last_copies,
                         FindingDraft draft);

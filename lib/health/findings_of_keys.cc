@@ -10,7 +10,6 @@
 #include "absl/strings/str_join.h"
 #include "lib/health/capacity.h"
 #include "lib/health/findings.h"
-#include "lib/health/metadata_health.h"
 #include "lib/metadata/state/placing.h"
 
 namespace storpool::health {
@@ -29,7 +28,7 @@ void AddUnencryptedDisks(const metadata::State& state, Findings& findings) {
              subject + " is not encrypted, although the cluster's disks are to be")
         .Because("it was formatted without a key")
         .Until("it is formatted with a key, or forgotten")
-        .Remedy(kEncryptDisk, {absl::StrCat("storpoolctl ", subject, " softEject")})
+        .Remedy(kEncryptDisk, {{"storpoolctl disk $0 softEject", record.disk().id()}})
         .Remedy("stop requiring encryption", {"storpoolctl disk protection encrypt off"});
   }
 }
@@ -56,17 +55,15 @@ void AddMixedTables(const metadata::State& state, Findings& findings) {
                           absl::StrJoin(plain, ", ")))
         .Because("its placement groups have disks with and without a key")
         .Until("all of them are encrypted, or none")
-        .Remedy(kEncryptDisk, {absl::StrCat("storpoolctl disk ", *plain.begin(), " softEject")});
+        .Remedy(kEncryptDisk, {{"storpoolctl disk $0 softEject", *plain.begin()}});
   }
 }
 
-// `change`: the words that follow 'disk key change PATH'.
-std::vector<std::string> KeyChangeCommands(const metadata::DiskRecord& record,
-                                           const std::string& change) {
-  const std::string path = ShellWord(record.device().path());
-  return {absl::StrCat("storpoolctl disk ", record.disk().id(), " remove"),
-          absl::StrCat("storpoolctl disk key change ", path, " ", change),
-          absl::StrCat("storpoolctl disk add ", path, " server ", record.disk().node())};
+// A key can be changed only while no node has the disk.
+Steps WhileReleased(const metadata::DiskRecord& record, const remedy::Step& change) {
+  return {{"storpoolctl disk $0 remove", record.disk().id()},
+          change,
+          {"storpoolctl disk add $0 server $1", record.device().path(), record.disk().node()}};
 }
 
 void AddUnreadableKey(const metadata::DiskRecord& record, const DiskKeys& keys,
@@ -81,10 +78,12 @@ void AddUnreadableKey(const metadata::DiskRecord& record, const DiskKeys& keys,
       .Remedy("restore the key or key server that STORPOOL_NODE_DISK_KEY names", {}, node);
   if (keys.has_recovery_key()) {
     draft.Remedy("if the key is lost, set a new one with the recovery key",
-                 KeyChangeCommands(record, "NEW_KEY key RECOVERY_KEY"), node);
+                 WhileReleased(record, {"storpoolctl disk key change $0 NEW_KEY key RECOVERY_KEY",
+                                        record.device().path()}),
+                 node);
   } else {
     draft.Remedy("if the key is lost, keep the node running until the disk is drained",
-                 {absl::StrCat("storpoolctl ", subject, " softEject")});
+                 {{"storpoolctl disk $0 softEject", record.disk().id()}});
   }
 }
 
@@ -92,8 +91,11 @@ void AddUnreadableKey(const metadata::DiskRecord& record, const DiskKeys& keys,
 void AddMissingRecoveryKey(const metadata::DiskRecord& record, const DiskKeys& keys,
                            const std::string& wanted, Findings& findings) {
   const std::string subject = Subject("disk", record.disk().id());
-  const std::string source =
-      wanted.empty() ? "RECOVERY_KEY" : "public:" + absl::BytesToHexString(wanted);
+  const std::string& path = record.device().path();
+  const auto change =
+      wanted.empty() ? remedy::Step("storpoolctl disk key change $0 RECOVERY_KEY recovery", path)
+                     : remedy::Step("storpoolctl disk key change $0 public:$1 recovery", path,
+                                    absl::BytesToHexString(wanted));
   findings
       .Add(Finding::WARNING, "recovery-key-missing", subject,
            subject + (keys.has_recovery_key()
@@ -102,7 +104,7 @@ void AddMissingRecoveryKey(const metadata::DiskRecord& record, const DiskKeys& k
       .Because(wanted.empty() ? "other disks have one, and it was formatted without"
                               : "it was not formatted with the cluster's recovery key")
       .Until("it has that key")
-      .Remedy("release the disk, and set the key", KeyChangeCommands(record, source + " recovery"),
+      .Remedy("release the disk, and set the key", WhileReleased(record, change),
               Subject("node", record.disk().node()));
 }
 

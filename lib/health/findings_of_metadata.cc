@@ -17,11 +17,9 @@ void AddLogStall(const MetadataStatusAnswer& status, Findings& findings) {
                                           : status.log_error())
       .Until("the log commits again; until then no chain can fail over");
   const auto leader = std::ranges::find_if(status.daemons(), &MetadataStatusAnswer::Daemon::leads);
-  for (Finding::Remedy& remedy : RemediesForStall(status)) {
-    if (leader != status.daemons().end() && !remedy.commands().empty())
-      remedy.set_machine("metadata daemon " + leader->address());
-    draft.Remedy(remedy);
-  }
+  const std::string machine =
+      leader == status.daemons().end() ? "" : "metadata daemon " + leader->address();
+  for (const Finding::Remedy& remedy : RemediesForStall(status, machine)) draft.Remedy(remedy);
 }
 
 void AddMissingVotes(const MetadataStatusAnswer& status, Findings& findings) {
@@ -39,10 +37,11 @@ void AddMissingVotes(const MetadataStatusAnswer& status, Findings& findings) {
     if (why.empty()) continue;
     causes.push_back(std::move(why));
     draft
-        .Remedy("fix the cause and restart the daemon; see 'journalctl -u storpool_metadata'",
-                {"systemctl restart storpool_metadata"}, "metadata daemon " + daemon.address())
+        .Remedy("fix the cause and restart the daemon; see {}",
+                {{Do::READ_LOG, {remedy::kMetadata}}, {Do::RESTART, {remedy::kMetadata}}},
+                "metadata daemon " + daemon.address())
         .Remedy("if its host is permanently lost, remove the daemon",
-                {absl::StrCat("storpoolctl metadata remove ", daemon.name(), " force")});
+                {{"storpoolctl metadata remove $0 force", daemon.name()}});
   }
   if (causes.empty()) {
     causes.emplace_back("an etcd member is down, cut off, or catching up");

@@ -29,7 +29,7 @@ Findings OfKeptCopies(const metadata::Leader& leader) {
         .Because("the chains continued without this disk, which may have writes that they lack")
         .Until("the copies are discarded; the disk cannot rejoin these chains before")
         .Remedy("save what you need with storpool_disk export, then discard the copies",
-                {absl::StrCat("storpoolctl recover discard disk ", id, " force yes")});
+                {{"storpoolctl recover discard disk $0 force yes", id}});
   }
   return findings;
 }

@@ -115,7 +115,7 @@ void AddSilentClient(const std::string& client, uint64_t silent_ms, Findings& fi
       .Because("the process hangs, or its host is off or unreachable")
       .Until("it sends heartbeats again, or has no volumes attached")
       .Remedy("check its host and network; if the process hangs, restart it",
-              {"systemctl restart storpool_client"}, client);
+              {{Do::RESTART, {remedy::kClient}}}, client);
 }
 
 // A stall is no such case: it has its own finding, which ends with it.

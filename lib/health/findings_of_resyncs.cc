@@ -49,14 +49,14 @@ void ExplainStall(const metadata::Leader& leader, const Disk& target,
     const metadata::DiskRecord* source = leader.state().FindDisk(id);
     if (source == nullptr || !links.AreApart(source->disk().node(), target.node())) continue;
     draft.Because(links.ComplaintOf(std::minmax({source->disk().node(), target.node()})))
-        .Remedy("fix the network between them; this command tests it", {"storpoolctl doctor"},
-                Subject("node", source->disk().node()));
+        .Remedy("fix the network between them; this command tests it",
+                {Do::REPAIR_NETWORK, "storpoolctl doctor"}, Subject("node", source->disk().node()));
     return;
   }
   if (const std::string why = WhyNotReadmitted(leader, target.id(), now); !why.empty()) {
     draft.Because(why).Remedy(
         "wait, since another restart prolongs this; the alarms say why it went out",
-        {"storpoolctl alarm list"});
+        {Do::WAIT, "storpoolctl alarm list"});
     return;
   }
   std::string cause =
@@ -69,8 +69,8 @@ void ExplainStall(const metadata::Leader& leader, const Disk& target,
       .Remedy("fix what the alarms and other findings report about these disks and their nodes",
               {"storpoolctl alarm list"})
       .Remedy("restart the disk's node once that is safe, which restarts its resyncs",
-              {absl::StrCat("storpoolctl --watch maintenance check node ", target.node()),
-               "systemctl restart storpool_node"},
+              {{"storpoolctl --watch maintenance check node $0", target.node()},
+               {Do::RESTART, {remedy::kNode}}},
               Subject("node", target.node()));
 }
 

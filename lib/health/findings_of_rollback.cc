@@ -23,7 +23,7 @@ void AddHalted(const metadata::Rollback& rollback, Findings& findings) {
       .Remedy(
           "stop metadata and all nodes, rebuild metadata from the disks, and start it on the new "
           "directory",
-          {"install -D -m 600 CLUSTER_FILE NEW_FOLDER/cluster",
+          {Do::BY_HAND, "install -D -m 600 CLUSTER_FILE NEW_FOLDER/cluster",
            "storpool_disk rebuild-metadata NEW_FOLDER DISKS"});
 }
 
@@ -54,12 +54,12 @@ void AddUnverifiedSecurity(Findings& findings) {
 }
 
 void RemedyByRescan(const metadata::State& state, FindingDraft& draft) {
-  std::vector<std::string> commands = {"storpoolctl metadata rescan force yes"};
+  Steps steps = {"storpoolctl metadata rescan force yes"};
   if (state.cluster_level() < model::kRecoveryLevel) {
-    commands.insert(commands.begin(), "storpoolctl metadata level raise");
+    steps.insert(steps.begin(), "storpoolctl metadata level raise");
   }
   draft.Remedy("with all nodes up, rescan the disks, which restarts all sessions; then adopt",
-               commands);
+               steps);
 }
 
 // Below level 4 a volume cannot follow its data to another table.

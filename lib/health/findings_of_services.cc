@@ -30,13 +30,13 @@ void AddNodeDown(const metadata::Leader& leader, uint32_t node, const std::vecto
                  Instant now, Findings& findings) {
   const std::string subject = Subject("node", node);
   const Maintenance* maintenance = metadata::MaintenanceOf(leader.state(), node);
-  std::vector<std::string> forget;
+  Steps forget;
   int64_t since = 0;
   for (const uint32_t disk : disks) {
-    forget.push_back(absl::StrCat("storpoolctl disk ", disk, " forget"));
+    forget.push_back({"storpoolctl disk $0 forget", disk});
     since = std::max(since, leader.state().FindDisk(disk)->down_since_seconds());
   }
-  forget.push_back(absl::StrCat("storpoolctl service ", subject, " forget"));
+  forget.push_back({"storpoolctl service node $0 forget", node});
   const bool may_have_missed_restore =
       metadata::JumpsBefore(leader.state().cluster().version_base()) > 0 &&
       leader.live().node(node).registered_at == Instant();
@@ -47,9 +47,9 @@ void AddNodeDown(const metadata::Leader& leader, uint32_t node, const std::vecto
       .Because(WhyNodeIsDown(leader.live(), node))
       .Until("the node is back; " + WhenRebuilt(leader, disks.front(), now))
       .Since(since)
-      .Remedy(absl::StrCat("restart it; if that fails, see 'journalctl -u storpool_node'",
+      .Remedy(absl::StrCat("restart it; if that fails, see {}",
                            may_have_missed_restore ? kOldMetadataCaution : ""),
-              {"systemctl restart storpool_node"}, subject)
+              {{Do::RESTART, {remedy::kNode}}, {Do::READ_LOG, {remedy::kNode}}}, subject)
       .Remedy("if it is permanently lost, forget it", forget);
 }
 
@@ -65,7 +65,7 @@ void AddNodeSilent(const metadata::PeerFacts& facts, uint32_t node, Instant now,
       .Because(facts.up ? "its heartbeats have stopped"
                         : "it is not connected to the metadata leader")
       .Until("it answers or is declared down, within seconds")
-      .Remedy("wait");
+      .Remedy("wait", {Do::WAIT});
 }
 
 void AddStarved(const std::string& subject, const std::string& unit, uint32_t percent,
@@ -76,9 +76,7 @@ void AddStarved(const std::string& subject, const std::string& unit, uint32_t pe
            absl::StrCat(subject, " is starved: it waits for a CPU ", percent, " % of the time"))
       .Because("other programs use its cores, or its cgroup is throttled")
       .Until("it gets enough CPU time")
-      .Remedy("reserve cores for the daemons",
-              {"storpoolctl cg conf", "systemctl daemon-reload", "systemctl restart " + unit},
-              subject);
+      .Remedy("reserve cores for the daemons", {Do::RESERVE_CORES, {Do::RESTART, {unit}}}, subject);
 }
 
 void AddDuplicate(const std::string& subject, const std::string& origin, const std::string& unit,
@@ -90,7 +88,7 @@ void AddDuplicate(const std::string& subject, const std::string& origin, const s
       .Because("a machine was cloned, or two machines have the same configuration")
       .Until("the second process has been stopped for a minute")
       .Remedy("stop the second process; it needs an identity of its own before it can join",
-              {"systemctl disable --now " + unit}, origin);
+              {{Do::DISABLE, {unit}}}, origin);
 }
 
 void AddBadLink(const std::string& ends, const std::string& complaint, const std::string& machine,
@@ -101,7 +99,7 @@ void AddBadLink(const std::string& ends, const std::string& complaint, const std
       .Because("both can reach metadata, but connections between the two fail; " + complaint)
       .Until("no failure has been reported for 6 s (up to a minute if the link is flapping)")
       .Remedy("fix the network between them (firewall, routes, MTU, cables); this command tests it",
-              {"storpoolctl doctor"}, machine)
+              {Do::REPAIR_NETWORK, "storpoolctl doctor"}, machine)
       .Remedy("if a host's address has changed, run there", {"storpoolctl cluster renumber"});
 }
 
@@ -140,10 +138,10 @@ Findings OfClients(const metadata::Leader& leader, StatusAnswer& answer) {
              subject + " is down: start it, or check its log")
         .Because("it has volumes attached but is not connected to metadata")
         .Until("the client is back, or has no volumes attached")
-        .Remedy("restart it; if that fails, see 'journalctl -u storpool_client'",
-                {"systemctl restart storpool_client"}, subject)
+        .Remedy("restart it; if that fails, see {}",
+                {{Do::RESTART, {remedy::kClient}}, {Do::READ_LOG, {remedy::kClient}}}, subject)
         .Remedy("detach its volumes by force; 'attach list' shows them",
-                {absl::StrCat("storpoolctl detach volume NAME ", subject, " force yes")});
+                {{"storpoolctl detach volume NAME client $0 force yes", id}});
   }
   return findings;
 }
@@ -210,7 +208,7 @@ Findings OfMaintenance(const metadata::Leader& leader, Instant now) {
                  (one.description().empty() ? "" : ": " + one.description()))
         .Until("it is completed; until then, checks of other nodes treat this node as stopped")
         .Since(one.started_seconds())
-        .Remedy("end the maintenance", {"storpoolctl maintenance complete " + subject});
+        .Remedy("end the maintenance", {{"storpoolctl maintenance complete node $0", one.node()}});
   }
   return findings;
 }
@@ -246,17 +244,18 @@ Findings OfRestoration(const metadata::Leader& leader) {
       .Until("every known node has registered, or is forgotten");
   if (absent == nodes.end()) {
     draft.Remedy(
-        "wait until their disks are open; unlock a locked disk, or restart its node without it");
+        "wait until their disks are open; unlock a locked disk, or restart its node without it",
+        {Do::WAIT});
     return findings;
   }
   const std::string node = Subject("node", *absent);
-  draft.Remedy("start it", {"systemctl restart storpool_node"}, node)
+  draft.Remedy("start it", {{Do::RESTART, {remedy::kNode}}}, node)
       .Remedy(
           "if it runs and logs a wrong secret, give both it and metadata the newest cluster file; "
           "with an older one, metadata accepts a retired secret",
           {"storpoolctl secret apply FILE"})
       .Remedy("only if it is permanently lost, forget it: volumes lose the writes that only it had",
-              {absl::StrCat("storpoolctl service ", node, " forget")});
+              {{"storpoolctl service node $0 forget", *absent}});
   return findings;
 }
 

@@ -37,15 +37,15 @@ void AddLostSites(const HostsView& view, const metadata::Sites& sites, const Cap
     if (info.status() != SiteInfo::DOWN || !sites.are_named() || !sites.all().contains(site)) {
       continue;
     }
-    std::vector<std::string> removals;
+    Steps removals;
     for (const std::string& host : info.hosts()) {
-      removals.push_back(absl::StrCat("storpoolctl host ", host, " remove force noWait"));
+      removals.push_back({"storpoolctl host $0 remove force noWait", host});
     }
     findings.Add(Finding::DEGRADED, "site-down", site, site + " is down or cut off")
         .Because(
             absl::StrCat("metadata hears none of its hosts: ", absl::StrJoin(info.hosts(), ", ")))
         .Until("its hosts are back; their copies then catch up by themselves")
-        .Remedy("restore its power or its network")
+        .Remedy("restore its power or its network", {Do::REPAIR_HOST, Do::REPAIR_NETWORK})
         .Remedy(kMoveGuests, {kDetachByForce})
         .Remedy("if it is permanently lost, detach its volumes and remove all its hosts", removals);
   }
@@ -56,19 +56,21 @@ void AddLostSites(const HostsView& view, const metadata::Sites& sites, const Cap
              absl::StrCat(site, " does not reach ", other, ", and serves no volume meanwhile"))
         .Because("their nodes reach metadata, but not each other")
         .Until("the network between them works; its copies then catch up by themselves")
-        .Remedy("repair the network between them, and check firewalls, routes and the MTU")
+        .Remedy("repair the network between them, and check firewalls, routes and the MTU",
+                {Do::REPAIR_NETWORK})
         .Remedy(kMoveGuests, {kDetachByForce});
   }
 }
 
 void AddHostsWithoutSite(const metadata::Records& records, const Hosts& hosts, Findings& findings) {
-  std::vector<std::string> names, commands;
+  std::vector<std::string> names;
+  Steps steps;
   const std::set<std::string> storage = metadata::StorageHosts(records);
   for (const std::string& name : storage) {
     const auto info = hosts.find(name);
     if (info != hosts.end() && !info->second.host().site().empty()) continue;
     names.push_back(name);
-    commands.push_back(absl::StrCat("storpoolctl host ", name, " site SITE"));
+    steps.push_back({"storpoolctl host $0 site SITE", name});
   }
   if (names.empty() || names.size() == storage.size()) return;
   findings
@@ -77,7 +79,7 @@ void AddHostsWithoutSite(const metadata::Records& records, const Hosts& hosts, F
                absl::StrJoin(names, ", "))
       .Because("sites take effect only when every host with data has one")
       .Until("all of those hosts have a site, or none has")
-      .Remedy("set their sites; data then moves at once", commands);
+      .Remedy("set their sites; data then moves at once", steps);
 }
 
 void AddSiteWithQuorum(const HostsView& view, const Hosts& hosts, const metadata::Sites& sites,
@@ -93,17 +95,17 @@ void AddSiteWithQuorum(const HostsView& view, const Hosts& hosts, const metadata
   if (!view.metadata.etcd_is_own()) {
     draft.Remedy("let further daemons join; see 'help high availability'");
   } else if (!MetadataCandidates(view).all.empty() || !HostToRetire(view).empty()) {
-    draft.Remedy("wait; the daemons are being moved", {"storpoolctl metadata status"});
+    draft.Remedy("wait; the daemons are being moved", {Do::WAIT, "storpoolctl metadata status"});
   } else if (witness == nullptr && sites.all().size() == 2) {
     draft.Remedy(
         "join a witness in a third location: add 'witness' to the command that this prints",
         {"storpoolctl cluster token"});
   } else if (witness != nullptr && sites.all().contains(sites.OfHost(witness->name()))) {
     draft.Remedy("move the witness to a third location, and then clear its site",
-                 {absl::StrCat("storpoolctl host ", witness->name(), " site -")});
+                 {{"storpoolctl host $0 site -", witness->name()}});
   } else if (witness != nullptr && hosts.at(witness->name()).status() == HostInfo::DOWN) {
     draft.Remedy("start the witness, or remove it and join another",
-                 {absl::StrCat("storpoolctl host ", witness->name(), " remove force")});
+                 {{"storpoolctl host $0 remove force", witness->name()}});
   } else {
     draft.Remedy(
         "start the hosts that are down; where hosts were set up by hand, add and remove "
@@ -138,7 +140,8 @@ void AddCrowdedChains(const metadata::Leader& leader, const metadata::Sites& sit
   if (state.cluster().relocator_off()) {
     draft.Remedy("let the relocator move them", {"storpoolctl relocator on"});
   } else if (leader.live().relocation_blocked().empty()) {
-    draft.Remedy("wait; this command shows the time left", {"storpoolctl governor status"});
+    draft.Remedy("wait; this command shows the time left",
+                 {Do::WAIT, "storpoolctl governor status"});
   } else {
     draft.Remedy("they cannot move now: " + leader.live().relocation_blocked(),
                  {"storpoolctl site list"});
@@ -171,8 +174,9 @@ void AddSmallSites(const metadata::Leader& leader, const metadata::Sites& sites,
                               " are stored, and the other disks could hold ",
                               FormatSize(elsewhere)))
         .Until("it has space for its copies")
-        .Remedy("add disks there",
-                {absl::StrCat("storpoolctl placementGroup ", group.name(), " addDisk DISK_ID")});
+        .Remedy(
+            "add disks there",
+            {Do::SUPPLY_DRIVE, {"storpoolctl placementGroup $0 addDisk DISK_ID", group.name()}});
   }
 }
 
@@ -201,8 +205,10 @@ void AddTablesOfSites(const metadata::Leader& leader, const metadata::Sites& sit
                               policy->sites, " of them"))
         .Until("minCopies is lower, or there is another site")
         .Remedy("accept writes to the copies that remain",
-                {absl::StrCat("storpoolctl template ", own ? own->name() : "TEMPLATE",
-                              " update minCopies ", policy->sites - 1)});
+                {own ? remedy::Step("storpoolctl template $0 update minCopies $1", own->name(),
+                                    policy->sites - 1)
+                     : remedy::Step("storpoolctl template TEMPLATE update minCopies $0",
+                                    policy->sites - 1)});
   }
   for (const auto& [name, copies] : copies_by_group) {
     AddSmallSites(leader, sites, *state.FindGroup(name), copies, findings);

@@ -67,18 +67,18 @@ std::string LostSpaceText(const metadata::State& state, const Table& table) {
                       "%) of the space for volume data is unusable");
 }
 
-std::vector<std::string> CommandsForSplit(const metadata::State& state, const Table& table) {
-  std::vector<std::string> commands;
+Steps StepsToSplit(const metadata::State& state, const Table& table) {
+  Steps steps;
   if (state.cluster_level() < model::kSplitsLevel) {
-    commands.emplace_back("storpoolctl metadata level raise");
+    steps.emplace_back("storpoolctl metadata level raise");
   }
-  if (state.cluster().relocator_off()) commands.emplace_back("storpoolctl relocator on");
+  if (state.cluster().relocator_off()) steps.emplace_back("storpoolctl relocator on");
   const Template* owner = state.records().templates.Find(table.template_id());
   if (table.requested_chains() != 0 && owner != nullptr) {
-    commands.push_back(absl::StrCat("storpoolctl template ", owner->name(), " chains auto"));
+    steps.push_back({"storpoolctl template $0 chains auto", owner->name()});
   }
-  if (commands.empty()) commands.emplace_back("storpoolctl relocator status");
-  return commands;
+  if (steps.empty()) steps.emplace_back("storpoolctl relocator status");
+  return steps;
 }
 
 }  // namespace
@@ -106,7 +106,7 @@ Findings OfTables(const metadata::Leader& leader) {
         .Remedy(
             "chains are split automatically from feature level 4, while the relocator is on, the "
             "template has no fixed number of chains, and all its disks are up",
-            CommandsForSplit(state, table));
+            StepsToSplit(state, table));
   }
   return findings;
 }

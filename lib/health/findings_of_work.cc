@@ -68,7 +68,7 @@ bool AddDrain(const metadata::Leader& leader, const Disk& disk, uint32_t chains,
              absl::StrCat("the soft eject of ", subject, " is paused"))
         .Because("an operator has paused it")
         .Until(ends)
-        .Remedy("resume it", {absl::StrCat("storpoolctl ", subject, " softEject")});
+        .Remedy("resume it", {{"storpoolctl disk $0 softEject", disk.id()}});
     return true;
   }
   if (!stands) return false;
@@ -79,7 +79,7 @@ bool AddDrain(const metadata::Leader& leader, const Disk& disk, uint32_t chains,
       .Because("no disk can take its chains: " + why)
       .Until(ends)
       .RemedyByDisk(NodeForReplacement(leader.state(), disk), GroupsOf(disk.id(), leader.state()))
-      .Remedy("keep the disk", {absl::StrCat("storpoolctl ", subject, " softEjectCancel")});
+      .Remedy("keep the disk", {{"storpoolctl disk $0 softEjectCancel", disk.id()}});
   return true;
 }
 
@@ -87,8 +87,8 @@ void AddDiscardRemedy(const metadata::State& state, const Volume& volume, Findin
   if (!metadata::IsSavedByDiscard(state.records(), volume)) return;
   const std::string name = metadata::NameOf(volume);
   draft.Remedy("if that place is lost, return to the former one and lose the writes made since",
-               {absl::StrCat("storpoolctl detach volume ", name, " all force yes"),
-                absl::StrCat("storpoolctl volume ", name, " cancelMove discardWrites yes")});
+               {{"storpoolctl detach volume $0 all force yes", name},
+                {"storpoolctl volume $0 cancelMove discardWrites yes", name}});
 }
 
 void AddFill(const metadata::Leader& leader, const metadata::FillRecord& fill, const Volume& volume,
@@ -117,12 +117,12 @@ void AddFill(const metadata::Leader& leader, const metadata::FillRecord& fill, c
   if (std::ranges::none_of(state.clients(), is_up)) {
     waits("no client is running")
         .Because("clients do the copying")
-        .Remedy("start a client", {"systemctl restart storpool_client"},
+        .Remedy("start a client", {{Do::RESTART, {remedy::kClient}}},
                 state.clients().empty() ? "" : Subject("client", state.clients().begin()->first));
   } else if (std::ranges::none_of(state.clients(), can_copy)) {
     waits("only restricted hosts run a client")
         .Because("clients with the cluster secret do the copying")
-        .Remedy("start a client on a storage host", {"systemctl restart storpool_client"});
+        .Remedy("start a client on a storage host", {{Do::RESTART, {remedy::kClient}}});
   } else if (health.worst.down > 0) {
     const std::string table = metadata::NameOfTable(state, *state.FindTable(health.worst_table));
     FindingDraft draft = waits(WhatIsDown("of " + table, health.worst));
@@ -134,7 +134,7 @@ void AddFill(const metadata::Leader& leader, const metadata::FillRecord& fill, c
         .Remedy("delete or trim unneeded data", {"storpoolctl volume usedSpace"});
     if (!moves) return;
     draft.Remedy("cancel the move",
-                 {absl::StrCat("storpoolctl volume ", metadata::NameOf(volume), " cancelMove")});
+                 {{"storpoolctl volume $0 cancelMove", metadata::NameOf(volume)}});
   } else if (const std::string error = leader.fills().ErrorOf(fill.lineage()); !error.empty()) {
     FindingDraft draft = waits(error);
     AddDiscardRemedy(state, volume, draft.Remedy("fix the cause; the copy is retried every 5 s"));
@@ -146,7 +146,7 @@ void AddFill(const metadata::Leader& leader, const metadata::FillRecord& fill, c
         .Because("it was rebased, or given another template; it can be used meanwhile")
         .Until(ends)
         .RemedyByLimit(state)
-        .Remedy("wait", {"storpoolctl --watch task list"});
+        .Remedy("wait", {Do::WAIT, "storpoolctl --watch task list"});
   }
 }
 
@@ -181,7 +181,8 @@ Findings OfMoves(const metadata::Leader& leader) {
                          stands ? "; they are blocked because " + blocked : ""))
         .Until("all chains have moved")
         .RemedyByLimit(state)
-        .Remedy("wait; this command shows the remaining time", {"storpoolctl governor status"});
+        .Remedy("wait; this command shows the remaining time",
+                {Do::WAIT, "storpoolctl governor status"});
   }
   return findings;
 }

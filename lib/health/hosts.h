@@ -25,6 +25,23 @@ Hosts AllHosts(const HostsView& view);
 // Empty if unknown.
 std::string HostOfDaemon(const HostsView& view, const MetadataStatusAnswer::Daemon& daemon);
 
+// machines.cc
+// Knows the host of each subject, such as "disk 101", and what runs the daemons there.
+class Machines {
+ public:
+  // Both outlive it.
+  Machines(const HostsView& view, const Hosts& hosts);
+  std::string HostOf(const std::string& subject) const;  // empty if unknown
+  void Render(Finding::Remedy& remedy) const;
+
+ private:
+  Runner RunnerOf(const std::string& machine, const std::string& host) const;
+
+  const HostsView& view_;
+  const Hosts& hosts_;
+  std::map<std::string, std::string> names_;  // by subject
+};
+
 // host_removal.cc
 // Why a removal that began now could not end, each with its remedy.
 std::vector<std::string> ObstaclesToRemoval(const HostsView& view, const Host& host);
@@ -37,10 +54,10 @@ RemovalPlan PlanRemoval(const HostsView& view, const Host& host);
 
 // findings_of_hosts.cc
 Findings OfHostRemovals(const Hosts& hosts);
-// Adds the hosts of subjects and remedies; to the texts only if there are several hosts.
-Findings WithHostNames(const HostsView& view, const Hosts& hosts, const Findings& findings);
+// Adds the hosts of subjects, to the texts only if there are several hosts, and renders remedies.
+Findings WithHostNames(const Machines& machines, const Hosts& hosts, const Findings& findings);
 // Adds "host-down" for each host whose daemons are all down, and marks what follows from that as
 // its details. Critical findings stay on their own. `findings` have their host names.
-Findings WithDownHosts(const Hosts& hosts, const Findings& findings);
+Findings WithDownHosts(const Machines& machines, const Hosts& hosts, const Findings& findings);
 
 }  // namespace storpool::health

@@ -3,15 +3,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "absl/strings/ascii.h"
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_replace.h"
 #include "lib/base/size.h"
 
 namespace storpool::health {
 namespace {
 
+using remedy::Do;
 using Daemon = MetadataStatusAnswer::Daemon;
 using Member = MetadataStatusAnswer::EtcdMember;
 
@@ -57,28 +55,22 @@ void NoteStall(MetadataStatusAnswer& status) {
                    FormatSeconds(status.uncommitted_ms() / 1000)));
 }
 
-std::vector<Finding::Remedy> RemediesForStall(const MetadataStatusAnswer& status) {
-  std::vector<Finding::Remedy> remedies(1);
-  if (!std::ranges::all_of(status.etcd(), &Member::answers)) {
-    std::string text = status.etcd_is_own() ? "start storpool_metadata, or fix the network, for"
-                                            : "start etcd, or fix the network, for";
-    for (const Member& member : status.etcd()) {
-      if (!member.answers()) absl::StrAppend(&text, " ", member.address());
-    }
-    remedies[0].set_text(text);
-  } else {
-    remedies[0].set_text(
-        "check the logs, disk latency, free space and network of the metadata hosts");
+std::vector<Finding::Remedy> RemediesForStall(const MetadataStatusAnswer& status,
+                                              const std::string& machine) {
+  std::string silent;
+  for (const Member& member : status.etcd()) {
+    if (!member.answers()) absl::StrAppend(&silent, " ", member.address());
   }
+  std::vector remedies = {remedy::Make(
+      silent.empty() ? "check the logs, disk latency, free space and network of the metadata hosts"
+                     : absl::StrCat("start ", status.etcd_is_own() ? remedy::kMetadata : "etcd",
+                                    ", or fix the network, for", silent),
+      {Do::REPAIR_HOST, Do::REPAIR_NETWORK})};
   if (status.folder().empty()) return remedies;
-  Finding::Remedy& restore = remedies.emplace_back();
-  restore.set_text(
+  remedies.push_back(remedy::Make(
       "only if etcd cannot be brought back: make sure that all other metadata daemons stay off, "
-      "and continue from this one alone");
-  restore.add_commands("systemctl stop storpool_metadata");
-  for (std::string& command : RestoreCommands(status.folder()))
-    restore.add_commands(std::move(command));
-  restore.add_commands("systemctl start storpool_metadata");
+      "and continue from this one alone",
+      WhileStopped(RestoreSteps(status.folder())), machine));
   return remedies;
 }
 
@@ -86,10 +78,9 @@ std::string ExplainStall(MetadataStatusAnswer status) {
   NoteStall(status);
   std::string text = status.outlook();
   if (!status.log_error().empty()) absl::StrAppend(&text, " (", status.log_error(), ")");
-  for (const Finding::Remedy& remedy : RemediesForStall(status)) {
-    absl::StrAppend(&text, "\n  - ", remedy.text());
-    for (const std::string& command : remedy.commands())
-      absl::StrAppend(&text, "\n      ", command);
+  for (Finding::Remedy& remedy : RemediesForStall(status, "")) {
+    remedy::Render(status.runner(), "", remedy);
+    absl::StrAppend(&text, "\n  - ", remedy::Format(remedy, "      "));
   }
   return text;
 }
@@ -122,11 +113,16 @@ std::string WhySpaceIsReserved(const MetadataStatusAnswer& status) {
   return "";
 }
 
-std::vector<std::string> RestoreCommands(const std::string& folder) {
-  const std::string path = ShellWord(folder), old = path + ".old";
-  return {absl::StrCat("mv -T ", path, " ", old),
-          absl::StrCat("storpoolctl metadata restore ", old, " ", path),
-          absl::StrCat("chown -R --reference=", old, " ", path)};
+remedy::Steps WhileStopped(remedy::Steps steps) {
+  steps.insert(steps.begin(), remedy::Step(Do::STOP, {remedy::kMetadata}));
+  steps.push_back({Do::START, {remedy::kMetadata}});
+  return steps;
+}
+
+remedy::Steps RestoreSteps(const std::string& folder) {
+  return {{"mv -T $0 $0.old", folder},
+          {"storpoolctl metadata restore $0.old $0", folder},
+          {"chown -R --reference=$0.old $0", folder}};
 }
 
 void AddWarning(const MetadataWarning& warning, MetadataStatusAnswer& status) {
@@ -138,30 +134,20 @@ void AddWarning(const MetadataWarning& warning, MetadataStatusAnswer& status) {
   finding.set_text(warning.text);
   finding.set_cause(warning.cause);
   finding.set_ends(warning.ends);
-  Finding::Remedy& remedy = *finding.add_remedies();
-  remedy.set_text(warning.remedy);
-  remedy.mutable_commands()->Add(warning.commands.begin(), warning.commands.end());
-  if (!warning.daemon.empty()) remedy.set_machine("metadata daemon " + warning.daemon);
+  *finding.add_remedies() =
+      remedy::Make(warning.remedy, warning.steps,
+                   warning.daemon.empty() ? "" : "metadata daemon " + warning.daemon);
 }
 
 void AddShareWarning(const std::string& folder, MetadataStatusAnswer& status) {
-  const std::string path = ShellWord(folder);
-  AddWarning({"metadata has only one daemon since its restore: 'metadata share' lets others join",
-              "a restored daemon runs alone",
-              absl::StrCat("its log is shared again, or you delete ", path, "/was-shared"),
-              "share its log, then add two daemons (docs/operations/high-availability.md)",
-              {"systemctl stop storpool_metadata",
-               "runuser -u storpool -- storpoolctl metadata share " + path,
-               "systemctl start storpool_metadata"},
-              status.daemons(0).address()},
-             status);
-}
-
-std::string ShellWord(const std::string& text) {
-  const bool is_plain = std::ranges::all_of(text, [](char c) {
-    return absl::ascii_isalnum(static_cast<unsigned char>(c)) || absl::StrContains("/._-", c);
-  });
-  return is_plain ? text : absl::StrCat("'", absl::StrReplaceAll(text, {{"'", R"('\'')"}}), "'");
+  const std::string path = remedy::ShellWord(folder);
+  AddWarning(
+      {"metadata has only one daemon since its restore: 'metadata share' lets others join",
+       "a restored daemon runs alone",
+       absl::StrCat("its log is shared again, or you delete ", path, "/was-shared"),
+       "share its log, then add two daemons (docs/operations/high-availability.md)",
+       WhileStopped({{"storpoolctl metadata share $0", folder}}), status.daemons(0).address()},
+      status);
 }
 
 }  // namespace storpool::health

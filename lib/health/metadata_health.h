@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/remedy/remedy.h"
 #include "storpool/v1/admin.pb.h"
 
 namespace storpool::health {
@@ -21,8 +22,9 @@ std::string WhyNoVote(const MetadataStatusAnswer& status,
 // and the `outlook`.
 bool IsStalled(const MetadataStatusAnswer& status);
 void NoteStall(MetadataStatusAnswer& status);
-// The least drastic one first. Their commands run on the host of the daemon that gave `status`.
-std::vector<Finding::Remedy> RemediesForStall(const MetadataStatusAnswer& status);
+// The least drastic one first. `machine` is that of the daemon that gave `status`.
+std::vector<Finding::Remedy> RemediesForStall(const MetadataStatusAnswer& status,
+                                              const std::string& machine);
 // The cause and the remedies, for an error message.
 std::string ExplainStall(MetadataStatusAnswer status);
 
@@ -32,20 +34,19 @@ std::string DescribeSpace(const MetadataStatusAnswer::Daemon& daemon);
 // A sentence if the space left for the log must be kept for failovers; else empty.
 std::string WhySpaceIsReserved(const MetadataStatusAnswer& status);
 
-// Shell commands that turn the stopped daemon of `folder` into the only one.
-std::vector<std::string> RestoreCommands(const std::string& folder);
+// `steps`, with the metadata daemon stopped meanwhile.
+remedy::Steps WhileStopped(remedy::Steps steps);
+// These turn the stopped daemon of `folder` into the only one.
+remedy::Steps RestoreSteps(const std::string& folder);
 
 // Adds it to `warnings` and `findings`. With `daemon`, the remedy is for that one's machine.
 struct MetadataWarning {
   std::string text, cause, ends, remedy;
-  std::vector<std::string> commands = {};
+  remedy::Steps steps = {};
   std::string daemon = "";  // its address
 };
 void AddWarning(const MetadataWarning& warning, MetadataStatusAnswer& status);
 // The only daemon has been restored into `folder`, in place of several.
 void AddShareWarning(const std::string& folder, MetadataStatusAnswer& status);
-
-// Quotes `text` if a shell would not take it as one literal word.
-std::string ShellWord(const std::string& text);
 
 }  // namespace storpool::health

@@ -27,20 +27,20 @@ void AddRotationFinding(const SecurityStatusAnswer& status, Findings& findings) 
   const SecretRotation::Phase phase = status.rotation().phase();
   const bool is_complete = status.pending().empty();
   if (phase == SecretRotation::NONE || (phase == SecretRotation::RETIRE && is_complete)) return;
-  const std::string next = phase == SecretRotation::ADD ? "storpoolctl secret rotate switch"
-                                                        : "storpoolctl secret rotate retire";
+  const std::string next = phase == SecretRotation::ADD ? "switch" : "retire";
   FindingDraft draft = findings.Add(
       Finding::WARNING, "secret-rotation", "cluster",
       absl::StrCat("the cluster secret is being rotated: ",
-                   is_complete ? "continue with '" + next + "'" : DescribeRotation(status)));
+                   is_complete ? "continue with 'storpoolctl secret rotate " + next + "'"
+                               : DescribeRotation(status)));
   draft.Because("the old secret still gives full access").Until("all daemons refuse it");
   if (is_complete) {
-    draft.Remedy("begin the next phase", {next});
+    draft.Remedy("begin the next phase", {{"storpoolctl secret rotate $0", next}});
   } else if (phase == SecretRotation::ADD) {
     draft.Remedy("apply the new cluster file on these hosts", {"storpoolctl secret apply FILE"});
   } else {
     draft.Remedy("wait, and start the daemons that are down",
-                 {"storpoolctl secret rotate status --watch"});
+                 {Do::WAIT, "storpoolctl secret rotate status --watch"});
   }
 }
 
@@ -56,7 +56,7 @@ void AddLeftBehindHosts(const metadata::State& state, const SecurityStatusAnswer
           .Because("the rotation was forced without it")
           .Until("it has registered")
           .Remedy("start it; if it does not register, join again with the token that this prints",
-                  {absl::StrCat("storpoolctl host ", one.host(), " rekey")});
+                  {{"storpoolctl host $0 rekey", one.host()}});
       continue;
     }
     subjects.insert(one.host().empty() ? one.member() : "host " + one.host());
@@ -88,7 +88,7 @@ void AddRestrictedHostFindings(const metadata::Leader& leader, bool encrypts, Fi
                           " still runs with the cluster secret"))
         .Because("it has not been restarted since the host got its own token")
         .Until("it has registered with that token")
-        .Remedy("restart it", {"systemctl restart storpool_client"}, "host " + host.name());
+        .Remedy("restart it", {{Do::RESTART, {remedy::kClient}}}, "host " + host.name());
   }
   if (!has_any || encrypts) return;
   findings
@@ -197,7 +197,7 @@ Findings OfSecurity(const HostsView& view, StatusAnswer& answer) {
              "nodes still accept unencrypted connections")
         .Because("encryption was switched on, and not all nodes and clients have followed")
         .Until("all of them that are up encrypt")
-        .Remedy("wait a few seconds", {"storpoolctl access encrypt"});
+        .Remedy("wait a few seconds", {Do::WAIT, "storpoolctl access encrypt"});
   }
   return findings;
 }

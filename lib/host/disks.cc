@@ -13,6 +13,7 @@
 #include "lib/base/size.h"
 #include "lib/chunkstore/usable_size.h"
 #include "lib/env/nvme/any_disk.h"
+#include "lib/remedy/refusal.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
 namespace storpool::embed {
@@ -75,7 +76,7 @@ absl::Status CheckNodeCanOpen(const std::string& path, const ServiceUser& user) 
 // `planned` has the bytes that earlier files will take, by file system.
 absl::Status CheckCanCreate(const HostDisk& disk, std::map<dev_t, uint64_t>& planned) {
   if (disk.path.starts_with("/dev/") && !disk.path.starts_with("/dev/shm/")) {
-    return BadDisk(disk.path, "does not exist; 'lsblk' lists the drives");
+    return remedy::Advise(BadDisk(disk.path, "does not exist"), remedy::Option("{}", {"disks"}));
   }
   if (disk.create_bytes == 0 || PlaceOf(disk.path).is_range()) {
     return BadDisk(disk.path, "does not exist; add 'size SIZE' to create a file");

@@ -15,6 +15,7 @@
 #include "absl/strings/str_join.h"
 #include "lib/env/posix/host.h"
 #include "lib/env/posix/socket_address.h"
+#include "lib/remedy/refusal.h"
 #include "lib/server/membership/port_probe.h"
 
 namespace storpool::embed {
@@ -106,9 +107,10 @@ absl::StatusOr<std::vector<std::unique_ptr<env::Descriptor>>> OccupyPorts(
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
     if (bind(fd, address->raw(), address->size_bytes) == 0 && listen(fd, SOMAXCONN) == 0) continue;
     if (errno != EADDRINUSE) return absl::ErrnoToStatus(errno, "cannot listen at " + text);
-    return absl::FailedPreconditionError(absl::StrCat(
-        text, " is in use; stop the program that listens there ('ss -ltnp' names it), or add ",
-        "'port PORT' to move this host's ports"));
+    return remedy::Advise(absl::FailedPreconditionError(text + " is in use"),
+                          remedy::Option("stop the program that listens there ('ss -ltnp' names "
+                                         "it), or {} to move this host's ports",
+                                         {"port", "PORT"}));
   }
   return listeners;
 }

@@ -24,6 +24,7 @@
 #include "lib/metadata/state/errors.h"
 #include "lib/model/cluster_level.h"
 #include "lib/model/names.h"
+#include "lib/remedy/refusal.h"
 #include "lib/server/config/settings.h"
 #include "lib/server/membership/standby.h"
 #include "lib/server/metadata_store/metadata_folder.h"
@@ -423,8 +424,12 @@ absl::Status TakeEnrollment(const Host::Enrollment& enrollment, bool erase, Host
   for (size_t i = 0; i < plan.disks.size(); ++i) {
     const HostDisk& disk = plan.disks[i];
     if (erase || disk.verdict.is_blank() || disk.id == plan.disk_ids[i]) continue;
-    const absl::Status refusal =
-        disk.verdict.Refusal(disk.path, "choose another one, or add 'erase' to destroy that data");
+    const bool is_foreign = disk.verdict.kind == DriveVerdict::Kind::kForeign;
+    const absl::Status refusal = remedy::Advise(
+        absl::AlreadyExistsError(absl::StrCat("disk ", disk.path, " ", disk.verdict.Describe())),
+        remedy::Option(
+            "choose another one, or {} to destroy that data",
+            {"erase", disk.path, is_foreign ? remedy::kForeignData : remedy::kClusterData}));
     const bool is_others =
         disk.verdict.kind == DriveVerdict::Kind::kDisk && !disk.verdict.OwnDisk();
     return is_others ? metadata::Because(kDiskOfOtherCluster, refusal) : refusal;

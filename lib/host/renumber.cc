@@ -17,6 +17,7 @@
 #include "lib/host/disk_keys.h"
 #include "lib/host/network.h"
 #include "lib/model/cluster_level.h"
+#include "lib/remedy/refusal.h"
 #include "lib/server/config/settings.h"
 #include "lib/server/membership/metadata_sharing.h"
 #include "lib/server/metadata_store/metadata_store.h"
@@ -49,8 +50,7 @@ class Renumbering {
     SP_RETURN_IF_ERROR(PlanSettings());
     const absl::Status status = Carry();
     if (status.ok()) return config_;
-    return absl::Status(status.code(),
-                        absl::StrCat(status.message(), "; repeat the command to continue"));
+    return remedy::Advise(status, remedy::Make("{} to continue", {remedy::Do::REPEAT}));
   }
 
  private:

@@ -16,6 +16,7 @@
 #include "lib/host/activation.h"
 #include "lib/host/disk_keys.h"
 #include "lib/host/plan.h"
+#include "lib/remedy/refusal.h"
 #include "lib/server/membership/metadata_sharing.h"
 #include "lib/server/metadata_store/metadata_store.h"
 #include "storpool/v1/metadata.pb.h"
@@ -55,8 +56,7 @@ class Setup {
     absl::Status status = plan_.is_member ? Rekey() : Install();
     if (status.ok()) status = Activate();
     if (status.ok()) return plan_.config;
-    return absl::Status(status.code(),
-                        absl::StrCat(status.message(), "; repeat the command to continue"));
+    return remedy::Advise(status, remedy::Make("{} to continue", {remedy::Do::REPEAT}));
   }
 
  private:

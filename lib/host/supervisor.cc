@@ -16,10 +16,13 @@
 #include <string_view>
 #include <thread>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/env/posix/run_program.h"
+#include "lib/remedy/remedy.h"
 #include "lib/server/metadata_store/metadata_folder.h"
+#include "lib/server/process/program.h"
 
 namespace storpool::embed {
 namespace {
@@ -151,8 +154,15 @@ absl::Status Supervisor::Spawn(Child& child) {
     umask(0077);
     return !user || BecomeUser(*user, is_node ? user->disk_gid : user->gid, child.capabilities);
   };
+  Runner runner = remedy::RunnerOfProcess();
+  if (!remedy::IsPod(runner)) runner.set_kind(Runner::CLUSTER_RUN);
+  runner.set_directory(layout_.user ? "" : layout_.state);
+  std::vector<std::string> environment = DaemonEnvironment();
+  environment.insert(
+      environment.begin(),
+      absl::StrCat(kRunnerVariable, "=", absl::BytesToHexString(runner.SerializeAsString())));
   auto process = env::ChildProcess::Start({*path, "--config=" + layout_.settings},
-                                          {DaemonEnvironment(), prepare, kStopTimeout, log.fd()});
+                                          {environment, prepare, kStopTimeout, log.fd()});
   if (!process.ok()) return process.status();
   child.process = *std::move(process);
   return absl::OkStatus();

@@ -26,14 +26,25 @@ std::string WordOf(Finding::Severity severity) {
   return absl::AsciiStrToLower(Finding::Severity_Name(severity));
 }
 
+Json JsonOf(const Finding::Remedy& remedy) {
+  Json steps = Json::array();
+  for (const RemedyStep& step : remedy.steps()) {
+    steps.push_back({{"action", absl::AsciiStrToLower(RemedyStep::Action_Name(step.action()))},
+                     {"words", ArrayOf(step.words())},
+                     {"placeholders", ArrayOf(step.placeholders())},
+                     {"machine", step.machine()},
+                     {"host", step.host()}});
+  }
+  return {{"text", remedy.text()},
+          {"commands", ArrayOf(remedy.commands())},
+          {"machine", remedy.machine()},
+          {"host", remedy.host()},
+          {"steps", std::move(steps)}};
+}
+
 Json JsonOf(const Finding& finding) {
   Json remedies = Json::array();
-  for (const Finding::Remedy& remedy : finding.remedies()) {
-    remedies.push_back({{"text", remedy.text()},
-                        {"commands", ArrayOf(remedy.commands())},
-                        {"machine", remedy.machine()},
-                        {"host", remedy.host()}});
-  }
+  for (const Finding::Remedy& remedy : finding.remedies()) remedies.push_back(JsonOf(remedy));
   Json json = {{"kind", finding.kind()},         {"subject", finding.subject()},
                {"host", finding.host()},         {"severity", WordOf(finding.severity())},
                {"text", finding.text()},         {"since", finding.since_seconds()},

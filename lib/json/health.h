@@ -12,6 +12,7 @@ namespace storpool::json {
 // "note", "warning", "degraded", "critical".
 std::string WordOf(Finding::Severity severity);
 
+Json JsonOf(const Finding::Remedy& remedy);
 Json JsonOf(const Finding& finding);
 Json JsonOf(const RaisedAlarm& alarm);
 Json JsonOf(const SiteInfo& site);

@@ -133,8 +133,8 @@ class ClientRole final : public Role {
           " remove' and 'storpoolctl host ", setup.name, " forget'"));
     }
     if (!absl::IsUnauthenticated(joined) || options_.has_storage_pods) return joined;
-    return absl::UnauthenticatedError(
-        absl::StrCat(joined.message(), ", and put it into client.joinToken or its Secret"));
+    return absl::UnauthenticatedError(absl::StrCat(
+        InChartTerms(joined).message(), ", and put it into client.joinToken or its Secret"));
   }
 
   // A rotation changes the CA too, so only the token's servers can tell.

@@ -6,6 +6,7 @@
 #include "lib/env/posix/durable_file.h"
 #include "lib/host/leave.h"
 #include "lib/kubernetes/files.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::kubernetes {
 namespace {
@@ -63,6 +64,10 @@ absl::Status CheckNotRemoved(const embed::HostLayout& layout, const embed::HostC
       "chart's values, or let it join again: once 'storpoolctl host ", config.name,
       " remove' has finished, run 'storpoolctl host ", config.name, " forget', and in this pod '",
       layout.Command("leave force"), "'"));
+}
+
+absl::Status InChartTerms(const absl::Status& status) {
+  return remedy::RenderForCaller(status, remedy::RunnerOfProcess());
 }
 
 absl::Status WithWayToLeave(const embed::HostLayout& layout, const absl::Status& cause) {

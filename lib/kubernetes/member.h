@@ -31,6 +31,8 @@ embed::HostSetupOptions SetupOptionsFor(const std::string& name, env::LogSink& l
 // Fails if the cluster says that it has removed or revoked the host, but not if it is silent.
 absl::Status CheckNotRemoved(const embed::HostLayout& layout, const embed::HostConfig& config);
 
+// Setup words its remedies for the command line. Call it before quoting the message in another.
+absl::Status InChartTerms(const absl::Status& status);
 // Adds the remedy to `cause`, which says that the host belongs to another cluster.
 absl::Status WithWayToLeave(const embed::HostLayout& layout, const absl::Status& cause);
 

@@ -9,10 +9,8 @@
 #include <thread>
 #include <utility>
 
-#include "absl/strings/match.h"
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_replace.h"
-#include "absl/strings/str_split.h"
 #include "lib/host/supervisor.h"
 #include "lib/kubernetes/files.h"
 #include "lib/kubernetes/member.h"
@@ -29,29 +27,6 @@ constexpr seconds kBusyPause{1}, kProblemPause{5}, kEndPause{10}, kIdlePause{30}
 constexpr seconds kFirstPause{2};    // shows a daemon that fails at its start
 constexpr seconds kFailureTime{15};  // a daemon that ends twice within it keeps failing
 constexpr seconds kWaitMax{180};     // after this, a wait without daemons counts as a problem
-
-// `refusal` is "disk PATH ...". storpoolctl erases only what belongs to a cluster.
-std::string CommandsToErase(const absl::Status& refusal) {
-  const std::vector<std::string> words = absl::StrSplit(refusal.message(), ' ');
-  const std::string path = words.size() > 1 ? words[1] : "";
-  if (!absl::StrContains(refusal.message(), "is not empty")) {
-    return absl::StrCat("'storpoolctl disk erase ", path, " force yes'");
-  }
-  return absl::StrCat("'wipefs -a ", path, "' and 'blkdiscard -zl 1M ", path, "'");
-}
-
-// Setup gives its remedies as words of the command line.
-std::string InChartTerms(const absl::Status& status) {
-  return absl::StrReplaceAll(
-      status.message(),
-      {{"; repeat the command to continue", ""},
-       {"add 'erase' to destroy that data",
-        "destroy that data: run " + CommandsToErase(status) + " in this pod"},
-       {"add 'port PORT' to move this host's ports", "set cluster.port"},
-       {"add 'site NAME'", "give this node a site in cluster.nodes"},
-       {"add 'hostname NAME', or ", ""},
-       {"'lsblk' lists the drives", "correct cluster.nodes, or the node's annotation"}});
-}
 
 bool IsWait(const absl::Status& status) {
   return absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) ||
@@ -157,7 +132,7 @@ class Pod {
   }
 
   void Show(const absl::Status& status) {
-    std::string text = status.ok() ? kReady : InChartTerms(status);
+    std::string text(status.ok() ? kReady : InChartTerms(status).message());
     absl::StripAsciiWhitespace(&text);
     if (std::exchange(shown_, text) == text) return;
     is_problem_ = !status.ok() && !IsWait(status);

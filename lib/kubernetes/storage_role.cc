@@ -164,7 +164,8 @@ class StorageRole final : public Role {
     is_blank_ = checked.ok();
     if (!rpc::HasReason(checked, embed::kDiskOfOtherCluster)) return checked;
     return absl::AlreadyExistsError(absl::StrCat(
-        checked.message(), ". But if it holds this installation's data, leave it: this node joins ",
+        InChartTerms(checked).message(),
+        ". But if it holds this installation's data, leave it: this node joins ",
         "with it once the other storage pods run, if the value directory is as it was"));
   }
 
@@ -191,8 +192,9 @@ class StorageRole final : public Role {
         .address = ip_, .metadata = {}, .on_step = StepsTo(log_)};
     const absl::Status moved = embed::RenumberHost(layout_, renumber, daemons).status();
     if (moved.ok()) return moved;
-    return absl::Status(moved.code(), absl::StrCat("'", layout_.Command("renumber address " + ip_),
-                                                   "' fails in this pod: ", moved.message()));
+    return absl::Status(moved.code(),
+                        absl::StrCat("'", layout_.Command("renumber address " + ip_),
+                                     "' fails in this pod: ", InChartTerms(moved).message()));
   }
 
   absl::Status Publish(rpc::AdminClient& admin, const embed::HostConfig& config,

@@ -14,6 +14,7 @@
 #include "lib/control/leader_search.h"
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/model/cluster_level.h"
+#include "lib/remedy/refusal.h"
 #include "lib/rpc/admin_call.h"
 #include "lib/rpc/api_error.h"
 #include "lib/rpc/channel.h"
@@ -330,7 +331,7 @@ absl::Status AdminClient::InWords(const CallOutcome& outcome, const std::string&
     if (!outcome.error.reason().empty()) {
       status.SetPayload(kReasonPayload, absl::Cord(outcome.error.reason()));
     }
-    return status;
+    return remedy::WithRemedies(status, outcome.error.remedies());
   }
   return absl::DeadlineExceededError(absl::StrCat(
       what, ": metadata at ",

@@ -52,6 +52,7 @@ std::string RichStatus(grpc::StatusCode code, const ApiError& error) {
 // Of two messages one behind the other a reader takes the fields whose types it knows: those of
 // numbers 1 and 3 differ between the two, and number 2 is the sentence in both, so it is said once.
 grpc::Status StatusOf(grpc::StatusCode code, ApiError error) {
+  if (error.ByteSizeLong() > kDescrBytesMax) error.clear_remedies();
   Cut(*error.mutable_descr());
   const std::string descr = error.descr();
   std::string details = RichStatus(code, error);

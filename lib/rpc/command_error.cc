@@ -6,6 +6,7 @@
 #include "absl/strings/cord.h"
 #include "lib/api/unanswered.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/remedy/refusal.h"
 #include "lib/rpc/api_error.h"
 
 namespace storpool::rpc {
@@ -25,6 +26,7 @@ grpc::Status ToGrpc(const absl::Status& status) {
   error.set_name(std::string(metadata::ErrorName(status)));
   error.set_reason(metadata::ErrorReason(status));
   error.set_descr(std::string(status.message()));
+  *error.mutable_remedies() = remedy::RemediesOf(status);
   error.set_transient(status.code() == absl::StatusCode::kUnavailable);
   error.set_unanswered(api::IsUnanswered(status));
   return StatusOf(code, std::move(error));

@@ -13,6 +13,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/control/outbox.h"
+#include "lib/remedy/remedy.h"
 #include "lib/rpc/headers.h"
 
 namespace storpool::rpc {
@@ -193,6 +194,7 @@ void ControlLink::Send(const ToMetadata& message) {
   Register& who = *hello.mutable_register_();
   if (search_.HasOthers()) who.set_knows_alive(true);
   who.set_host(options_.host);
+  *who.mutable_runner() = remedy::RunnerOfProcess();
   who.set_takes_addresses(true);
   who.set_takes_stop_order(options_.on_stop != nullptr);
   who.set_takes_security_orders(options_.on_security_order != nullptr);

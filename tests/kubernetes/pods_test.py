@@ -93,6 +93,21 @@ class PodsTest(unittest.TestCase):
         self.addCleanup(setattr, self.writer, "stop", True)
         self.wait(lambda: self.writer.writes > 100)
 
+    def check_remedy_for_client(self):
+        def remedies():
+            return [one["remedies"][0] for one in self.ask("explain")
+                    if one["kind"] == "client-down"]
+
+        client = re.search(r"client (\d+) exports", self.client.read("log"))[1]
+        self.ask("volume idle create size 1G")
+        self.ask(f"attach volume idle client {client}")
+        self.client.kill()
+        self.wait(remedies)
+        self.assertRegex(remedies()[0]["commands"][0],
+                         r"^kubectl -n [a-z]+ delete pod -l app=storpool-client .*nodeName=node1$")
+        self.assertNotRegex(json.dumps(self.ask("explain")), "systemctl|journalctl")
+        self.start(self.client)
+
     def check_writes(self):
         self.writer.stop = True
         self.writing.result()
@@ -111,6 +126,7 @@ class PodsTest(unittest.TestCase):
         self.wait_ready(*self.pods, self.client)
         self.assertEqual(self.client.probe().returncode, 0)
         self.check_is_one_cluster()
+        self.check_remedy_for_client()
         self.write()
         self.api.secrets.clear()
         self.pods[2].edits = {THIRD: THIRD + ",512M"}

@@ -23,6 +23,9 @@ _REGISTRY = re.compile(
     r"|(?:deb|security|snapshot)\.debian\.org|(?:repo1?\.)?maven\.org|(?:gh|g|mc)cr\.io|docker\.io"
     r"|[\w.-]*artifactory[\w.-]*\.\w+|[\w-]+(?:\.[\w-]+)*\.internal)\b")
 _STAND_INS = "third_party/stubs/"
+# Besides the renderer: what runs, configures or has detected systemd.
+_ABOUT_SYSTEMD = ("lib/remedy/render.cc", "lib/host/systemd.cc", "cli/commands/machine_commands.cc",
+                  "cli/commands/setup_commands.cc")
 
 
 def check(tree):
@@ -38,6 +41,7 @@ def check(tree):
         if source.is_header:
             findings += _header(source)
     findings += _daemons(tree)
+    findings += _systemd_commands(tree)
     return findings, notes
 
 
@@ -93,6 +97,16 @@ def _header(source):
     if not opening or not opening[0].startswith(("//", "/*")):
         yield Finding(source.path, 1, "opening-comment",
                       "a header opens with what it is for and what always holds")
+
+
+def _systemd_commands(tree):
+    for source in tree.cpp("lib", "cli", "bindings", "daemons"):
+        if source.is_test or "/testing/" in source.path or source.path in _ABOUT_SYSTEMD:
+            continue
+        for number, line in enumerate(source.lines, 1):
+            if re.search(r'"[^"]*\b(?:systemctl|journalctl)\b', line):
+                yield Finding(source.path, number, "systemd-command",
+                              "not every host has systemd; use a step of lib/remedy")
 
 
 def _daemons(tree):

@@ -47,6 +47,7 @@ spec:
             - "--directory=/var/lib/storpool-kubernetes/client"
             - --node=$(NODE)
             - --node_ip=$(NODE_IP)
+            - --kubernetes_namespace=default
             - --port=7480
             - --metrics=false
             - "--settings=STORPOOL_CLIENT_DEVICES=\"none\"\nSTORPOOL_CLIENT_NBD=\"$(NODE_IP):10809\"\nSTORPOOL_CLIENT_SOCKET=\"/run/storpool/client.sock\"\n"
@@ -168,6 +169,7 @@ spec:
             - "--directory=/var/lib/storpool-kubernetes/storage"
             - --node=$(NODE)
             - --node_ip=$(NODE_IP)
+            - --kubernetes_namespace=default
             - --port=7480
             - --metrics=false
             - "--settings="

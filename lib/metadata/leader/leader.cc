@@ -9,6 +9,7 @@
 #include "lib/metadata/leader/chains/chain_orders.h"
 #include "lib/metadata/leader/chains/drop_orders.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::metadata {
 
@@ -183,9 +184,11 @@ absl::StatusOr<uint64_t> Leader::OrderScrub(const Disk& disk, const ScrubOrder& 
     return BusyForNow(absl::StrCat("disk ", disk.id(), " is not up; see disk list"));
   }
   if (!room->has_scrub()) {
-    return absl::UnimplementedError(
-        absl::StrCat("node ", disk.node(),
-                     " runs a release that does not scrub: restart it with the installed release"));
+    return remedy::Advise(
+        absl::UnimplementedError(
+            absl::StrCat("node ", disk.node(), " runs a release that does not scrub")),
+        remedy::AtNode(disk.node(), remedy::Do::RESTART, "restart it with the installed release"),
+        ": ");
   }
   FromMetadata message;
   ScrubOrder& order = *message.mutable_scrub() = wanted;
@@ -201,9 +204,11 @@ absl::Status Leader::EndConnections(uint64_t volume, uint32_t client) {
     return BusyForNow(absl::StrCat("client ", client, " does not answer; see service list"));
   }
   if (!peer->hello.client().ends_connections()) {
-    return Busy(absl::StrCat("client ", client,
-                             " runs a release that cannot end connections: restart it with ",
-                             "the installed release, or reconnect its guests"));
+    return remedy::Advise(
+        Busy(absl::StrCat("client ", client, " runs a release that cannot end connections")),
+        remedy::AtClient(client, remedy::Do::RESTART,
+                         "restart it with the installed release, or reconnect its guests"),
+        ": ");
   }
   FromMetadata message;
   message.mutable_end_connections()->set_volume(volume);

@@ -11,6 +11,7 @@
 #include "lib/metadata/state/security.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/model/names.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::metadata {
 namespace {
@@ -59,20 +60,23 @@ absl::Status Apply(Records& r, const EjectDisk& c, Outcome& out) {
   const Node* node = r.nodes.Find(record.disk().node());
   const bool up = node != nullptr && node->up();
   SP_RETURN_IF_ERROR(CheckDiskEncryption(r, record));
+  const auto restart = [id = record.disk().node()](const char* verb, const char* more) {
+    return remedy::AtNode(id, remedy::Do::RESTART, absl::StrCat(verb, " node ", id, more));
+  };
   if (!record.ejected_by_operator()) {
     if (record.disk().state() == Disk::UP) return absl::OkStatus();
     if (record.disk().state() == Disk::DOWN) {
-      return Busy(absl::StrCat("disk ", c.disk(), " is down, not ejected: ",
-                               up ? "restart" : "start", " node ", record.disk().node()));
+      return remedy::Advise(Busy(absl::StrCat("disk ", c.disk(), " is down, not ejected")),
+                            restart(up ? "restart" : "start", ""), ": ");
     }
-    return Busy(absl::StrCat("disk ", c.disk(), " was ejected automatically (",
-                             record.disk().state_reason(), "); restart node ", record.disk().node(),
-                             ", which tests it"));
+    return remedy::Advise(Busy(absl::StrCat("disk ", c.disk(), " was ejected automatically (",
+                                            record.disk().state_reason(), ")")),
+                          restart("restart", ", which tests it"));
   }
   if (record.failed_incarnation() == record.disk().incarnation()) {
-    return Busy(absl::StrCat("disk ", c.disk(), " has failed meanwhile (",
-                             record.disk().state_reason(), "); restart node ", record.disk().node(),
-                             ", which tests it, then return it to service"));
+    return remedy::Advise(Busy(absl::StrCat("disk ", c.disk(), " has failed meanwhile (",
+                                            record.disk().state_reason(), ")")),
+                          restart("restart", ", which tests it, then return it to service"));
   }
   record.set_ejected_by_operator(false);
   // It is as its node left it: nothing was read or written meanwhile.

@@ -15,6 +15,7 @@
 #include "lib/metadata/state/versions.h"
 #include "lib/metadata/state/volume_parts.h"
 #include "lib/model/names.h"
+#include "lib/remedy/remedy.h"
 
 namespace storpool::metadata {
 namespace {
@@ -42,8 +43,10 @@ absl::Status CheckDisks(const Records& r, const UpdateGroup& c) {
           absl::StrCat("disk ", id, " does not exist; 'disk list' shows all"));
     }
     if (const Node* node = r.nodes.Find(r.disks.Find(id)->disk().node())) {
-      SP_RETURN_IF_ERROR(CheckHasSite(
-          r, node->host(), absl::StrCat("first run 'host ", node->host(), " site SITE'")));
+      SP_RETURN_IF_ERROR(
+          CheckHasSite(r, node->host(),
+                       remedy::Make(absl::StrCat("first run 'host ", node->host(), " site SITE'"),
+                                    {{"storpoolctl host $0 site SITE", node->host()}})));
     }
   }
   const PlacementGroup* group = FindGroup(r, c.name());

@@ -14,6 +14,7 @@
 #include "lib/metadata/state/sites.h"
 #include "lib/metadata/state/versions.h"
 #include "lib/model/names.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::metadata {
 namespace {
@@ -33,9 +34,10 @@ absl::Status CheckNewcomer(const Records& r, const Host& host, const std::string
     return Busy(absl::StrCat("host ", name, " is being removed; join when that has finished"));
   }
   if (host.has_restriction()) {
-    return ObjectExists(absl::StrCat("the cluster has a restricted host named ", name,
-                                     "; add 'hostname NAME', or first run 'storpoolctl host ", name,
-                                     " remove'"));
+    return remedy::Advise(
+        ObjectExists("the cluster has a restricted host named " + name),
+        remedy::Option(absl::StrCat("{}, or first run 'storpoolctl host ", name, " remove'"),
+                       {"hostname", "NAME"}));
   }
   const auto runs_there = [&name](const auto& entry) { return entry.second.host() == name; };
   const bool has_daemons = std::ranges::any_of(r.nodes.all(), runs_there) ||
@@ -46,12 +48,13 @@ absl::Status CheckNewcomer(const Records& r, const Host& host, const std::string
                                      "'storpoolctl host ", name, " remove force'"));
   }
   if ((has_daemons || host.has_enrollment()) && host.enrollment().address() != address) {
-    return ObjectExists(
-        absl::StrCat("the cluster has another host named ", name,
-                     "; if this is that host, wait until it shows as down, and name its drives; "
-                     "otherwise add 'hostname NAME', or remove the other one with 'storpoolctl "
-                     "host ",
-                     name, has_daemons ? " remove'" : " forget'"));
+    return remedy::Advise(
+        ObjectExists("the cluster has another host named " + name),
+        remedy::Option(
+            absl::StrCat("if this is that host, wait until it shows as down, and name its drives; "
+                         "otherwise {}, or remove the other one with 'storpoolctl host ",
+                         name, has_daemons ? " remove'" : " forget'"),
+            {"hostname", "NAME"}));
   }
   for (const auto& [key, other] : r.hosts.all()) {
     if (other.name() == name || other.enrollment().address() != address) continue;
@@ -143,7 +146,7 @@ absl::StatusOr<Host> PlanEnrollment(const Records& r, const HostEnrollRequest& r
   if (!request.rack().empty()) host.set_rack(request.rack());
   if (!request.site().empty()) host.set_site(request.site());
   if (!request.disks().empty() && host.site().empty()) {
-    SP_RETURN_IF_ERROR(CheckHasSite(r, host.name(), "add 'site NAME'"));
+    SP_RETURN_IF_ERROR(CheckHasSite(r, host.name(), remedy::Option("{}", {"site", "NAME"})));
   }
   Host::Enrollment& enrollment = *host.mutable_enrollment();
   const absl::StatusOr<uint32_t> id = ChooseHostId(r, enrollment.id(), !request.disks().empty());

@@ -8,6 +8,7 @@
 #include "lib/metadata/state/restricted_hosts.h"
 #include "lib/model/client_ids.h"
 #include "lib/model/ip_network.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::metadata {
 namespace {
@@ -125,9 +126,10 @@ absl::Status IscsiDraft::CreatePortal(const IscsiCommand::Portal& portal) {
   const auto group = Group(portal.portal_group());
   if (!group.ok()) return group.status();
   if (!records_.clients.contains(portal.controller())) {
-    return ObjectDoesNotExist(
-        absl::StrCat("there is no client ", portal.controller(),
-                     " to be a controller; start storpool_client with that id"));
+    return remedy::Advise(ObjectDoesNotExist(absl::StrCat(
+                              "there is no client ", portal.controller(), " to be a controller")),
+                          remedy::AtClient(portal.controller(), remedy::Do::START,
+                                           "start storpool_client with that id"));
   }
   if (model::IsLeasedClientId(portal.controller())) {
     return InvalidParam("a controller needs a configured client id, not a leased one");

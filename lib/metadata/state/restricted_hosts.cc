@@ -21,6 +21,7 @@
 #include "lib/metadata/state/security.h"
 #include "lib/metadata/state/sites.h"
 #include "lib/metadata/state/versions.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::metadata {
 namespace {
@@ -49,9 +50,12 @@ absl::StatusOr<Host> PlanNewRestrictedHost(const Records& r, const RestrictedJoi
   SP_RETURN_IF_ERROR(CheckHostName(name));
   SP_RETURN_IF_ERROR(CheckHostNotRemoved(r, name));
   if (IsHostNameTaken(r, name)) {
-    return ObjectExists(absl::StrCat("the cluster has a host named ", name, "; add 'hostname NAME'",
-                                     " or, if this is that host, use the token of 'storpoolctl ",
-                                     "host ", name, " rekey'"));
+    return remedy::Advise(
+        ObjectExists("the cluster has a host named " + name),
+        remedy::Option(
+            absl::StrCat("{} or, if this is that host, use the token of 'storpoolctl host ", name,
+                         " rekey'"),
+            {"hostname", "NAME"}));
   }
   if (!project.empty() && FindProject(r, project) == nullptr) return NoProject(project);
   SP_RETURN_IF_ERROR(CheckRackName(request.rack()));

@@ -11,6 +11,7 @@
 #include "lib/metadata/state/placing.h"
 #include "lib/metadata/state/recovery.h"
 #include "lib/model/names.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::metadata {
 namespace {
@@ -107,11 +108,14 @@ absl::Status CheckSiteName(const std::string& name) {
       "end, but not 'list'");
 }
 
-absl::Status CheckHasSite(const Records& r, const std::string& host, const std::string& remedy) {
+absl::Status CheckHasSite(const Records& r, const std::string& host,
+                          const Finding::Remedy& advice) {
   const Sites sites(r);
   if (!sites.are_named() || !sites.OfHost(host).empty()) return absl::OkStatus();
-  return InvalidParam(absl::StrCat("host ", host, " needs a site, because copies are spread ",
-                                   "over ", absl::StrJoin(sites.all(), " and "), "; ", remedy));
+  return remedy::Advise(
+      InvalidParam(absl::StrCat("host ", host, " needs a site, because copies are spread ", "over ",
+                                absl::StrJoin(sites.all(), " and "))),
+      advice);
 }
 
 std::map<std::string, SiteCopies> CopiesBySite(const Records& r, const Sites& sites) {

@@ -46,7 +46,7 @@ bool IsWitness(const Records& r, std::string_view host);
 absl::Status CheckNoOtherWitness(const Records& r, const std::string& host);
 absl::Status CheckSiteName(const std::string& name);
 // Refuses to let a host store data without a site while named sites are in effect.
-absl::Status CheckHasSite(const Records& r, const std::string& host, const std::string& remedy);
+absl::Status CheckHasSite(const Records& r, const std::string& host, const Finding::Remedy& advice);
 
 // Counts the chains of the tables that span sites.
 struct SiteCopies {

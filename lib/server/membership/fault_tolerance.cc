@@ -7,12 +7,14 @@
 #include "lib/base/size.h"
 #include "lib/env/etcd/host_checks.h"
 #include "lib/health/metadata_health.h"
+#include "lib/remedy/remedy.h"
 
 namespace storpool::embed {
 namespace {
 
 using health::AddWarning;
 using health::Votes;
+using remedy::Do;
 using Daemon = MetadataStatusAnswer::Daemon;
 using Member = MetadataStatusAnswer::EtcdMember;
 
@@ -50,8 +52,9 @@ std::string WhatMayBeLost(int64_t daemons, int64_t members) {
 }
 
 void AddDaemonWarnings(MetadataStatusAnswer& answer) {
-  constexpr char kRestart[] = "systemctl restart storpool_metadata";
-  constexpr char kSeeLog[] = "fix the cause that 'journalctl -u storpool_metadata' shows";
+  constexpr char kSeeLog[] = "fix the cause that {} shows";
+  const remedy::Step restart(Do::RESTART, {remedy::kMetadata}),
+      log(Do::READ_LOG, {remedy::kMetadata});
   std::string down;
   for (const Daemon& daemon : answer.daemons()) {
     const std::string& at = daemon.address();
@@ -63,18 +66,18 @@ void AddDaemonWarnings(MetadataStatusAnswer& answer) {
                   "its process has exited or hangs, or its host is off or unreachable",
                   "it is back, or removed",
                   "restart it",
-                  {kRestart},
+                  {restart},
                   at},
                  answer);
     } else if (const std::string why = health::WhyNoVote(answer, daemon); !why.empty()) {
-      AddWarning({why, why, "its etcd member votes", kSeeLog, {}, at}, answer);
+      AddWarning({why, why, "its etcd member votes", kSeeLog, {log, Do::BY_HAND}, at}, answer);
     } else if (!CanTakeOver(daemon)) {
       AddWarning(
           {absl::StrCat(which, " is ", daemon.commands_behind(), " commands behind: check its log"),
            "it does not keep up with the log",
            "it has caught up",
            kSeeLog,
-           {},
+           {log, Do::BY_HAND},
            at},
           answer);
     }
@@ -94,7 +97,7 @@ void AddDaemonWarnings(MetadataStatusAnswer& answer) {
                 "the log is trimmed only as far as two daemons have stored it",
                 "a second daemon runs",
                 "restart it",
-                {kRestart},
+                {restart},
                 down},
                answer);
   }
@@ -144,7 +147,7 @@ void AddEtcdWarnings(MetadataStatusAnswer& answer) {
                   "it is down, or cut off from the leader",
                   "it answers, or is removed",
                   is_own ? "start the metadata daemon, which runs it" : "start it",
-                  {},
+                  {is_own ? remedy::Step(Do::START, {remedy::kMetadata}) : Do::BY_HAND},
                   is_own ? daemon->address() : ""},
                  answer);
     }

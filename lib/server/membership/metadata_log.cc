@@ -15,6 +15,7 @@
 #include "lib/metadata/shared_log/shared_log.h"
 #include "lib/metadata/state/keys.h"
 #include "lib/metadata/state/state.h"
+#include "lib/remedy/remedy.h"
 #include "lib/server/config/token_file.h"
 #include "lib/server/listeners/host_keyring.h"
 #include "lib/server/membership/etcd_place.h"
@@ -62,19 +63,21 @@ absl::Status CheckNotMoved(const std::string& folder, const MetadataLogFile& fil
   const absl::Status listens = env::CheckCanListen(own.peer_address);
   if (!absl::IsNotFound(listens)) return absl::OkStatus();
   const bool others_have_quorum = file.etcd.members.size() >= (file.enters ? 1u : 3u);
-  const std::string path = health::ShellWord(folder);
-  const std::vector<std::string> rejoin = {
-      absl::StrCat("storpoolctl metadata remove ", file.daemon, " force"),
-      "storpoolctl metadata add", absl::StrCat("mv -T ", path, " ", path, ".old"),
-      absl::StrCat("storpoolctl metadata join TICKET folder ", path),
-      absl::StrCat("chown -R --reference=", path, ".old ", path)};
+  const remedy::Steps rejoin = {{"storpoolctl metadata remove $0 force", file.daemon},
+                                "storpoolctl metadata add",
+                                {"mv -T $0 $0.old", folder},
+                                {"storpoolctl metadata join TICKET folder $0", folder},
+                                {"chown -R --reference=$0.old $0", folder}};
+  const remedy::Remedy by_hand =
+      others_have_quorum
+          ? remedy::Make("join again", rejoin)
+          : remedy::Make("stop all metadata daemons and continue from this one alone",
+                         health::RestoreSteps(folder));
   return absl::FailedPreconditionError(absl::StrCat(
       listens.message(),
       ". If the address has changed permanently, run 'storpoolctl cluster renumber'; on a host "
       "that was set up by hand, ",
-      others_have_quorum ? "join again"
-                         : "stop all metadata daemons and continue from this one alone",
-      ": ", absl::StrJoin(others_have_quorum ? rejoin : health::RestoreCommands(folder), "; ")));
+      by_hand.text(), ": ", absl::StrJoin(by_hand.commands(), "; ")));
 }
 
 // The log of a cluster is found by its uuid.

@@ -67,7 +67,10 @@ absl::Status Daemon::Start() {
 
 MetadataStatusAnswer Daemon::Status() const {
   if (led_ != nullptr) return led_->admin.StatusOfMetadata();
-  return self_.group == nullptr ? MetadataStatusAnswer() : self_.group->Status();
+  MetadataStatusAnswer status =
+      self_.group == nullptr ? MetadataStatusAnswer() : self_.group->Status();
+  *status.mutable_runner() = self_.runner;
+  return status;
 }
 
 void Daemon::LogStall() {

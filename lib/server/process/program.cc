@@ -13,12 +13,14 @@
 
 #include "absl/flags/parse.h"
 #include "absl/flags/usage.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/synchronization/mutex.h"
 #include "lib/base/saved_text.h"
 #include "lib/env/posix/descriptor_budget.h"
+#include "lib/remedy/remedy.h"
 #include "lib/server/config/flag_settings.h"
 
 namespace storpool::embed {
@@ -194,6 +196,11 @@ void ParseFlags(std::string_view program, std::string_view usage, int argc, char
   // graph of all locks first.
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   env::RaiseDescriptorLimit();
+  const char* const runner = std::getenv(kRunnerVariable);
+  if (runner == nullptr ||
+      !remedy::RunnerOfProcess().ParseFromString(absl::HexStringToBytes(runner))) {
+    remedy::RunnerOfProcess().set_kind(Runner::SYSTEMD);
+  }
   absl::SetProgramUsageMessage(std::string(usage));
   // --config decides where the other flags get their defaults, so it cannot be one of them.
   const auto takes_config = [](std::string_view word) {

@@ -40,6 +40,9 @@ class Ending {
   std::atomic<bool> failed_ = false;
 };
 
+// A Runner in hexadecimal, from the program that has started this daemon. Without it: systemd.
+inline constexpr char kRunnerVariable[] = "LIBSTORPOOL_RUNNER";
+
 // Takes the settings of the machine (flag_settings.h), then the command line. --help says `usage`
 // and the flags of daemons/, --version the release; both end the program, with exit code 0. What is
 // not understood ends it with 1, and is named.

@@ -91,6 +91,7 @@ containers:
       - {{ printf "--directory=%s" $directory | quote }}
       - --node=$(NODE)
       - --node_ip=$(NODE_IP)
+      - --kubernetes_namespace={{ $root.Release.Namespace }}
       - --port={{ $root.Values.cluster.port }}
       - --metrics={{ $root.Values.serviceMonitor.enabled }}
       {{- $settings := "" }}

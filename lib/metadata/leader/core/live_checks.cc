@@ -10,6 +10,7 @@
 #include "lib/metadata/leader/live/move_checks.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/volume_parts.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::metadata {
 namespace {
@@ -18,9 +19,10 @@ absl::Status CheckDown(const LiveView& live, const ForgetService& forget) {
   const bool up =
       forget.has_client() ? live.client(forget.client()).up : live.node(forget.node()).up;
   if (!up) return absl::OkStatus();
-  return Busy(absl::StrCat(forget.has_client() ? "client " : "node ",
-                           forget.has_client() ? forget.client() : forget.node(),
-                           " is up; stop it first"));
+  const remedy::Remedy stop =
+      forget.has_client() ? remedy::AtClient(forget.client(), remedy::Do::STOP, "stop it first")
+                          : remedy::AtNode(forget.node(), remedy::Do::STOP, "stop it first");
+  return remedy::Advise(Busy(stop.machine() + " is up"), stop);
 }
 
 absl::Status CheckCanLeave(const State& state, const LiveView& live, const std::string& name,

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::metadata {
 namespace {
@@ -19,9 +20,10 @@ absl::StatusOr<uint64_t> DriveOrders::Send(uint32_t node, DriveOrder order) {
     return BusyForNow(absl::StrCat("node ", node, " does not answer; see service list"));
   }
   if (!peer->hello.takes_drive_orders()) {
-    return absl::UnimplementedError(absl::StrCat(
-        "node ", node,
-        " runs a release that cannot add or remove drives: restart it with the installed release"));
+    return remedy::Advise(
+        absl::UnimplementedError(
+            absl::StrCat("node ", node, " runs a release that cannot add or remove drives")),
+        remedy::AtNode(node, remedy::Do::RESTART, "restart it with the installed release"), ": ");
   }
   // A node may still be answering the leader before this one.
   const uint64_t first = static_cast<uint64_t>(context_.reactor.clock().WallSeconds()) << 20;

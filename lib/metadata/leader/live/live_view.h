@@ -34,6 +34,7 @@ struct PeerFacts {
   int64_t up_since_seconds = 0;  // since 1970
   std::string version;
   std::string host;
+  Runner runner;
   std::string address;  // of a client: where it exports volumes
   // Of a client: the version of its attachments that it has, and the cluster's generation when it
   // had the newest last.

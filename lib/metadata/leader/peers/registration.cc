@@ -168,6 +168,9 @@ void Registration::Welcome(PeerState& peer) {
   facts.up_since_seconds = context_.reactor.clock().WallSeconds();
   facts.version = peer.hello.version();
   facts.host = peer.hello.host();
+  constexpr size_t kRunnerBytesMax = 1024;  // It is repeated in each remedy.
+  facts.runner =
+      peer.hello.runner().ByteSizeLong() > kRunnerBytesMax ? Runner() : peer.hello.runner();
   facts.is_restricted = peer.is_restricted();
   facts.address = peer.kind == PeerKind::kNode ? peer.hello.node().address()
                                                : peer.hello.client().nbd_address();

@@ -7,6 +7,7 @@
 #include "lib/metadata/state/errors.h"
 #include "lib/metadata/state/restoring.h"
 #include "lib/model/cluster_level.h"
+#include "lib/remedy/refusal.h"
 
 namespace storpool::metadata {
 namespace {
@@ -169,9 +170,10 @@ void RollbackGuard::Tick(Instant now) {
   while (!deferred_.empty() && deferred_.front().until <= now) {
     ProposalDone done = std::move(deferred_.front().done);
     deferred_.pop_front();
-    done(
+    done(remedy::Advise(
         BusyForNow("no node has registered since metadata started, so it cannot verify that its "
-                   "state is current; start a node, and try again"));
+                   "state is current"),
+        remedy::Make("start a node, and try again", {{remedy::Do::START, {remedy::kNode}}})));
   }
 }
 

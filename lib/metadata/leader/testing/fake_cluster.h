@@ -46,7 +46,8 @@ class FakePeer : public control::Peer {
   bool mute = false;  // hears, but says nothing
   bool knows_alive = false;
   bool uses_tls = false;
-  std::string host;         // empty: it is of a release without hosts
+  std::string host;  // empty: it is of a release without hosts
+  Runner runner;
   std::string stop_reason;  // of the last order to stop
   uint64_t host_slot = 0;
   int signs_of_life = 0;  // that it got

@@ -35,20 +35,20 @@ void FakePeer::Connect() {
   registered = false;
   inbox_.clear();
   cluster_.leader().OnPeer(this);
-  Register hello = Hello();
+  ToMetadata message;
+  Register& hello = *message.mutable_register_() = Hello();
   hello.set_cluster(kUuid);
   hello.set_process(host_slot << 48 | process_ << 16 | id_ | 1 << 12);
   hello.set_nonce("nonce");
   hello.set_knows_alive(knows_alive);
   hello.set_host_slot(host_slot);
   hello.set_host(host);
+  *hello.mutable_runner() = runner;
   hello.set_takes_addresses(!host.empty());
   hello.set_takes_stop_order(!host.empty());
   hello.set_seen_term(term);
   hello.set_seen_version(seen_version);
   hello.set_proof(std::string(AsText(ProofOf(SecretKey(secret), "nonce"))));
-  ToMetadata message;
-  *message.mutable_register_() = hello;
   cluster_.leader().OnPeerMessage(this, message);
 }
 

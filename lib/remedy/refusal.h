@@ -1,0 +1,27 @@
+// Errors that carry their remedies as a payload.
+//
+// Invariant: the message has the text of each remedy, so a reader may ignore the payload.
+#pragma once
+
+#include <functional>
+
+#include "absl/status/status.h"
+#include "lib/remedy/remedy.h"
+
+namespace storpool::remedy {
+
+using Remedies = google::protobuf::RepeatedPtrField<Remedy>;
+
+// `cause`, with `separator` and the remedy's text appended to its message.
+absl::Status Advise(const absl::Status& cause, const Remedy& remedy, const char* separator = "; ");
+
+Remedies RemediesOf(const absl::Status& status);
+// For a status whose message already has their texts.
+absl::Status WithRemedies(absl::Status status, const Remedies& remedies);
+
+// Lets `render` word the remedies that are done at a daemon's host, and updates the message.
+absl::Status RenderForHosts(const absl::Status& status, const std::function<void(Remedy&)>& render);
+// Likewise those that change the refused request, for its sender.
+absl::Status RenderForCaller(const absl::Status& status, const Runner& caller);
+
+}  // namespace storpool::remedy
