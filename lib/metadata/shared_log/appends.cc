@@ -27,6 +27,7 @@ absl::Status Appends::Add(std::vector<std::string>& commands, Done& done) {
 const Appends::Open& Appends::OpenNext(const Lead& lead, const std::string& tail,
                                        const env::ReplicatedLog::Position& last) {
   SP_CHECK(!open_ && !waiting_.empty());
+  SP_CHECK(!lead.term.empty());  // the comparison below is what keeps a former leader out
   metadata::LogTail next;
   SP_CHECK(next.ParseFromString(tail));
   metadata::LogPiece piece;

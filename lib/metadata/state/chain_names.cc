@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/base/check.h"
 #include "lib/base/types.h"
 #include "lib/metadata/state/chains.h"
 #include "lib/metadata/state/versions.h"
@@ -32,6 +33,14 @@ std::vector<Raise> RaisesFor(const ChainRecord& chain,
   return result;
 }
 
+// Its raises are sorted, as those of RaisesFor.
+bool Carries(const NamedConfig& config, const Raise& raise) {
+  const auto key = [](const Raise& one) { return std::pair(one.volume(), one.client()); };
+  const auto found = std::ranges::lower_bound(config.raises(), key(raise), {}, key);
+  return found != config.raises().end() && key(*found) == key(raise) &&
+         found->generation() >= raise.generation();
+}
+
 }  // namespace
 
 void NameMembers(Records& r, ChainRecord record, std::vector<ChainMember> members, Outcome& out) {
@@ -47,6 +56,9 @@ void NameMembers(Records& r, ChainRecord record, std::vector<ChainMember> member
   }
   for (const Raise& raise : RaisesFor(record, r.fences.all(), chain >> 16)) {
     *config.add_raises() = raise;
+  }
+  for (const auto& [id, fence] : r.fences.all()) {
+    SP_CHECK(fence.table() != chain >> 16 || Carries(config, fence.raise()));  // S2
   }
   config.mutable_named()->set_chain(chain);
   config.mutable_named()->set_epoch(epoch);

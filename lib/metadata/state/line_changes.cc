@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
 #include "lib/base/limits.h"
 #include "lib/metadata/state/chain_tables.h"
 #include "lib/metadata/state/cluster_level.h"
@@ -57,6 +58,7 @@ void BeginLine(Records& r, Line line, Volume& volume, Outcome& out) {
 }
 
 void EraseLine(Records& r, uint64_t lineage, Outcome& out) {
+  SP_CHECK(!r.drops.contains(lineage));  // no disk has yet to apply the deletion
   const uint32_t table = r.lines.Find(lineage)->table();
   r.lines.Erase(lineage);
   // In a lost range an absent line is unknown, not deleted, so the deletion needs a record.

@@ -151,6 +151,7 @@ void FinishSnapshots(Records& r, const OperationRecord& record, std::optional<Ne
                      Outcome& out) {
   for (const auto& one : record.snapshots()) {
     const Volume& snapshot = one.snapshot();
+    SP_CHECK(WritersBelow(r, one.volume(), one.next_layer()).empty());  // none writes a snapshot
     LayerRecord layer = *r.layers.Find({snapshot.lineage(), snapshot.layer()});
     layer.set_sealed(true);
     layer.set_snapshot(snapshot.id());

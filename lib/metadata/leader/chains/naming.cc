@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "lib/base/check.h"
 #include "lib/metadata/leader/live/mirror_state.h"
 #include "lib/metadata/state/chains.h"
 #include "lib/metadata/state/recovery.h"
@@ -90,6 +91,20 @@ Duration TimeForMoreComplaints(const ChainView& view, const std::vector<ChainMem
 bool HasOpenedStore(const ChainView& view, uint32_t disk) {
   const ChainMember* was = FindMember(view.last_opened(), disk);
   return was != nullptr && view.Usable(*was);
+}
+
+// Only responsive members serve, and one of them has served in the last opened config (5.5e).
+void CheckContinues(const ChainView& view, const NameChain& name) {
+  if (!view.named().opened() && !view.record.config().has_last_opened()) return;
+  const ChainConfig& opened = view.named().opened() ? view.named() : view.last_opened();
+  const std::vector<ChainMember> served = ServingMembers(opened);
+  bool has_former = false;
+  for (const ChainMember& m : name.members()) {
+    if (m.role() != CHAIN_ROLE_SERVING) continue;
+    SP_CHECK(view.Present(m.disk()));
+    has_former = has_former || HasMember(served, m.disk());
+  }
+  SP_CHECK(has_former);
 }
 
 // A member with uncertain chunks fails a level-out only in favour of a better one (4.19).
@@ -400,7 +415,9 @@ std::vector<NameChain> NamingMemory::Plan(const State& state, const LiveMembers&
     } else {
       name = PlanFirst(view, chain);
     }
-    if (name) names.push_back(*std::move(name));
+    if (!name) continue;
+    CheckContinues(view, *name);
+    names.push_back(*std::move(name));
   }
   return names;
 }
