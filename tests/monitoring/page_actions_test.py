@@ -213,6 +213,13 @@ class ActionsTest(BrowserTest):
         self.wait("the reason shows", lambda: MARKUP in self.texts("#facts")[0])
         self.act("host/host2", "Complete maintenance")
         self.assertFalse(self.ask("maintenance list")["nodes"])
+        self.wait("node 2 may stop", lambda: self.ctl("maintenance set node 2 duration 1h"))
+        self.visit("")
+        finding = "#findings [data-key='maintenance node 2']"
+        self.wait("its finding shows", lambda: self.texts(finding))
+        self.driver.find_element("css selector", f"{finding} summary").click()
+        self.act("", "Complete the maintenance of node 2", finding)
+        self.assertFalse(self.ask("maintenance list")["nodes"])
 
     def test_each_action_and_who_may_use_it(self):
         self.prepare()

@@ -1,12 +1,23 @@
 // The first page: findings, load, capacity, hosts and metadata. A project sees only its own part.
 
+// A button for a step of a remedy, if the page can take it.
+/** @param {ShownStep} step */
+function buttonOfStep({action, words}) {
+  /** @type {Record<string, (id: number) => Action>} */
+  const actions = {"maintenance complete node #": completeMaintenance,
+    "disk # softEject": (id) => drainDisk(id, true), "disk # softEjectCancel": (id) => drainDisk(id, false)};
+  const known = action === "storpoolctl" && actions[words.join(" ").replace(/\d+/, "#")];
+  const own = known && known(Number(words.find((word) => /^\d+$/.test(word))));
+  return own && offer(own.title, () => own, "ADMIN");
+}
+
 /** @param {ShownFinding} finding @param {ShownFinding[]} details */
 function explanationOf(finding, details) {
   /** @param {string} word @param {string} text */
   const line = (word, text) => make("p", "", make("b", "", `${word}: `), text);
-  const remedies = finding.remedies.flatMap(({machine, host, text, commands}, i) => [
+  const remedies = finding.remedies.flatMap(({machine, host, text, commands, steps}, i) => [
     line(i ? "Or" : "Remedy", (machine && `at ${machine}${host && !machine.startsWith("host ") ? ` on ${host}` : ""}, `) + text),
-    commands.length > 0 && make("pre", "", commands.join("\n"))]);
+    commands.length > 0 && make("pre", "", commands.join("\n")), ...steps.map(buttonOfStep)]);
   return make("details", {class: finding.severity, "data-key": `${finding.kind} ${finding.subject}`},
     make("summary", "", make("b", "", `${finding.severity}: `), make("span", "", finding.text)),
     line("Since", moment(finding.since)), line("Cause", finding.cause), line("Ends when", finding.endsWhen),

@@ -4,10 +4,12 @@
 interface Load { reads: number; writes: number; readBytes: number; writtenBytes: number; readP99Us: number; writeP99Us: number }
 interface Sample extends Load { time: number; stored?: number; usable?: number }
 
+interface ShownStep { action: string; words: string[] }
+
 interface ShownFinding {
   kind: string; subject: string; host: string; severity: string; text: string; since: number; cause: string;
   endsWhen: string; detailOf?: string;
-  remedies: {text: string; commands: string[]; machine: string; host: string}[];
+  remedies: {text: string; commands: string[]; machine: string; host: string; steps: ShownStep[]}[];
 }
 
 interface ShownHost {
