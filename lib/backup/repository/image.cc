@@ -20,6 +20,9 @@ absl::StatusOr<std::vector<ByteRange>> ChangeCursor::Within(ByteRange window) {
       const uint64_t begin = std::max(at, range.offset_bytes()) / kBlockBytes * kBlockBytes;
       const uint64_t end = std::min(window.end, (last / kBlockBytes + 1) * kBlockBytes);
       if (last < at || begin >= end) continue;
+      if (!ranges.empty() && end < ranges.back().end) {
+        return absl::InternalError("metadata lists the snapshot's changes out of order");
+      }
       if (ranges.empty() || ranges.back().end < begin) ranges.push_back({begin, end});
       ranges.back().end = end;
     }

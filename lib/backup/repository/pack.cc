@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/big_endian.h"
+#include "lib/base/check.h"
 
 namespace storpool::backup {
 namespace {
@@ -29,6 +30,9 @@ bool IsZeroBlock(std::string_view block) {
 }
 
 void PackBuilder::Add(uint32_t block, std::string_view data) {
+  // Otherwise the backup would succeed, and its restore would find the pack damaged.
+  SP_CHECK(block < kBlocksPerSpan && (data.empty() || data.size() == kBlockBytes));
+  SP_CHECK(extents_.empty() || extents_.back().first_block + extents_.back().blocks <= block);
   if (extents_.empty() || extents_.back().zero != data.empty() ||
       extents_.back().first_block + extents_.back().blocks != block) {
     extents_.push_back({.first_block = block, .zero = data.empty()});

@@ -88,6 +88,7 @@ std::vector<bool> Retained(const BackupRetention& retention, const std::vector<i
   KeepNewestOfEach(DayOf, retention.daily(), times, kept);
   KeepNewestOfEach(WeekOf, retention.weekly(), times, kept);
   KeepNewestOfEach(MonthOf, retention.monthly(), times, kept);
+  SP_CHECK(kept.empty() || kept.back());  // the newest is never deleted
   return kept;
 }
 
