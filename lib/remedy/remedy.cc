@@ -28,8 +28,10 @@ Step::Step(RemedyStep::Action action, const std::vector<std::string>& words) {
 
 void Step::Parse(const char* pattern, const std::vector<std::string>& values) {
   std::vector<std::pair<std::string, std::string>> slots;
-  for (const std::string& value : values)
+  slots.reserve(values.size());
+  for (const std::string& value : values) {
     slots.emplace_back(absl::StrCat("$", slots.size()), value);
+  }
   absl::string_view rest = pattern;
   message.set_action(absl::ConsumePrefix(&rest, "storpoolctl ") ? RemedyStep::STORPOOLCTL
                                                                 : RemedyStep::PROGRAM);
