@@ -63,7 +63,6 @@ void Leader::OnApplied(const Command& command, const Outcome& outcome, uint64_t 
   if (outcome.status.ok()) security_orders_.OnApplied(command);
   if (outcome.status.ok()) host_orders_.OnApplied(command);
   if (outcome.status.ok()) restricted_peers_.OnApplied(command);
-  if (absl::IsUnavailable(outcome.status)) session_moves_.OnRefused(command);
   read_maps_.OnApplied(command);
   rollback_guard_.OnApplied(command, outcome);
   if (command.has_begin_restore()) restoration_.Start(reactor_.Now());

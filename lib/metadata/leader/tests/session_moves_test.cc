@@ -55,10 +55,23 @@ class SessionMovesTest : public SnapshotsTest {
     EXPECT_EQ(LineOf("v").layers_size(), 2);
     EXPECT_TRUE(client().unfinished.empty());
   }
-  void ExpectThatARetrySucceedsWithoutTheClient(const Command& command) {
+  // The client may only be cut off from metadata, and still serve I/O.
+  void ExpectThatOnlyTheRemedyFencesALostClient(const Command& command) {
+    const uint32_t generation = At("v", 1).generation();
     client().Kill(false);
-    cluster.Run(cluster.options.ejection);
-    EXPECT_EQ(ErrorName(cluster.Do(command).status()), "busy");
+    cluster.Run(Duration::Seconds(20));
+    const absl::Status refusal = cluster.Do(command).status();
+    EXPECT_NE(refusal.message().find("run 'detach volume v client 1 force yes'"), std::string::npos)
+        << refusal;
+    cluster.Run(Duration::Seconds(5));
+    EXPECT_EQ(At("v", 1).generation(), generation);
+
+    Command remedy;
+    auto& detach = *remedy.mutable_detach();
+    detach.set_volume("v");
+    detach.set_client(1);
+    detach.set_force(true);
+    ASSERT_EQ(cluster.Do(remedy).status(), absl::OkStatus());
     cluster.Run(Duration::Seconds(1));
     EXPECT_EQ(cluster.Do(command).status(), absl::OkStatus());
   }
@@ -83,47 +96,28 @@ TEST_F(SessionMovesTest, AClientThatDoesNotReportTheDrainIsAskedAgain) {
   ExpectThatASnapshotSucceeds();
 }
 
-TEST_F(SessionMovesTest, ASnapshotFencesALostClient) {
-  ExpectThatARetrySucceedsWithoutTheClient(CreateSnapshot());
+TEST_F(SessionMovesTest, ARefusedSnapshotFencesNobody) {
+  ExpectThatOnlyTheRemedyFencesALostClient(CreateSnapshot());
 }
 
-TEST_F(SessionMovesTest, ACloneFencesALostClient) {
+TEST_F(SessionMovesTest, ARefusedCloneFencesNobody) {
   Command command;
   command.mutable_create_volume()->mutable_create()->set_name("clone");
   command.mutable_create_volume()->mutable_create()->set_base_on("v");
-  ExpectThatARetrySucceedsWithoutTheClient(command);
+  ExpectThatOnlyTheRemedyFencesALostClient(command);
 }
 
-TEST_F(SessionMovesTest, AChangeOfPlacementFencesALostClient) {
+TEST_F(SessionMovesTest, ARefusedChangeOfPlacementFencesNobody) {
   Command command;
   command.mutable_raise_cluster_level()->set_to(model::kLiveMovesLevel);
   ASSERT_EQ(cluster.Do(command).status(), absl::OkStatus());
   command.mutable_update_volume()->mutable_update()->set_name("v");
   command.mutable_update_volume()->mutable_update()->set_replication(2);
-  ExpectThatARetrySucceedsWithoutTheClient(command);
+  ExpectThatOnlyTheRemedyFencesALostClient(command);
 }
 
-// It may only be cut off from metadata, and still serve I/O.
-TEST_F(SessionMovesTest, NeitherTimeNorAResizeFencesALostClient) {
-  const uint32_t generation = At("v", 1).generation();
-  client().Kill(false);
-  cluster.Run(Duration::Seconds(20));
-  const absl::Status refusal = cluster.Do(Resize(uint64_t{1} << 31)).status();
-  EXPECT_NE(refusal.message().find("run 'detach volume v client 1 force yes'"), std::string::npos)
-      << refusal;
-  cluster.Run(Duration::Seconds(5));
-  EXPECT_EQ(At("v", 1).generation(), generation);
-}
-
-TEST_F(SessionMovesTest, ANewLeaderGivesTheClientTimeToRegister) {
-  const uint32_t generation = At("v", 1).generation();
-  cluster.Run(Duration::Seconds(10));
-  client().Kill(false);
-  cluster.RestartLeader();
-  cluster.Run(Duration::Millis(200));
-  EXPECT_EQ(ErrorName(cluster.Snapshot({"v"}).status()), "busy");
-  cluster.Run(Duration::Seconds(5));
-  EXPECT_EQ(At("v", 1).generation(), generation);
+TEST_F(SessionMovesTest, ARefusedResizeFencesNobody) {
+  ExpectThatOnlyTheRemedyFencesALostClient(Resize(uint64_t{1} << 31));
 }
 
 }  // namespace

@@ -1,10 +1,7 @@
 #include "lib/metadata/leader/volumes/session_moves.h"
 
 #include <algorithm>
-#include <string>
 #include <utility>
-
-#include "lib/metadata/state/moves.h"
 
 namespace storpool::metadata {
 namespace {
@@ -16,19 +13,6 @@ constexpr uint64_t kMoveIds = uint64_t{1} << 63;
 
 bool SessionMoves::IsMove(uint64_t id) { return (id & kMoveIds) != 0; }
 
-void SessionMoves::OnRefused(const Command& command) {
-  const auto want = [this](const std::string& name) {
-    const absl::StatusOr<Volume> volume = state_.FindVolume(name, /*snapshot=*/false);
-    if (volume.ok()) wanted_.insert(volume->id());
-  };
-  for (const auto& one : command.create_snapshots().create().volumes()) want(one.volume());
-  if (command.has_create_volume()) want(command.create_volume().create().base_on());
-  if (!command.has_update_volume()) return;
-  const VolumeUpdateRequest& update = command.update_volume().update();
-  const absl::StatusOr<Volume> volume = state_.FindVolume(update.name(), update.snapshot());
-  if (volume.ok() && DestinationOf(state_.records(), update, *volume)) wanted_.insert(volume->id());
-}
-
 void SessionMoves::Decide() {
   const Instant now = context_.Now();
   std::erase_if(moves_, [&](const auto& move) {
@@ -39,7 +23,6 @@ void SessionMoves::Decide() {
   for (const auto& [volume, client] : state_.behind()) {
     Step(volume, static_cast<uint32_t>(client), now);
   }
-  wanted_.clear();
 }
 
 // A session that is still behind then gets a new hold.
@@ -63,11 +46,7 @@ void SessionMoves::Step(uint64_t volume, uint32_t client, Instant now) {
   if (state_.HasOperation(known.lineage())) return;
   const Attachment& a = state_.attachments().at({volume, client}).attachment();
   if (!a.granted()) return;  // It is granted in the newest layer.
-  if (!context_.live.client(client).up) {
-    if (wanted_.contains(volume) && IsClientLost(context_, client, started_))
-      RenewSessionOf(context_, a);
-    return;
-  }
+  if (!context_.live.client(client).up) return;
   auto it = std::find_if(moves_.begin(), moves_.end(), [&](const auto& move) {
     const HeldSession& session = move.second.sessions.front();
     return session.volume == volume && session.client == client;

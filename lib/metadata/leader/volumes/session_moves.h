@@ -3,10 +3,10 @@
 //
 // Invariants: a session counts as moved when it has no request out to an older layer. Until then
 // its volume is busy, so every such session of a running client has a hold for the newest layer.
+// A client that is down is never fenced here: it may only be cut off from metadata, and serve I/O.
 #pragma once
 
 #include <cstdint>
-#include <set>
 
 #include "lib/base/types.h"
 #include "lib/metadata/leader/core/context.h"
@@ -23,10 +23,6 @@ class SessionMoves {
   // Whether the hold of this id is one of these.
   static bool IsMove(uint64_t id);
 
-  // Of a command that was refused as busy. A snapshot, a clone or a change of placement fences a
-  // client that is lost, also if that client is the reason for the refusal. Nothing else does: the
-  // client may only be cut off from metadata, and still serve I/O.
-  void OnRefused(const Command& command);
   void Decide();
   void OnClientHere(uint32_t client) { ResendHolds(context_, moves_, client); }
   void OnHeld(uint32_t client, const SnapshotHeld& message);
@@ -38,9 +34,7 @@ class SessionMoves {
 
   const Context& context_;
   const State& state_;
-  const Instant started_ = context_.Now();
-  Holds moves_;                // of one session each
-  std::set<uint64_t> wanted_;  // the volumes of OnRefused, until the next Decide
+  Holds moves_;  // of one session each
   uint64_t next_move_ = 1;
 };
 
