@@ -2,6 +2,7 @@
 #include "cli/commands/backup_commands.h"
 
 #include <limits>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -31,7 +32,11 @@ absl::StatusOr<BackupJobAnswer> AwaitBackupJob(Session& session, BackupJobAnswer
   BackupJobInfoRequest request;
   request.set_id(answer.job().id());
   absl::Status problem;
+  bool has_named_wait = false;
   for (int idle = 0; !backup::HasOutcome(answer.job()) && idle < kSecondsWithoutBridge;) {
+    if (backup::WaitsForUpload(answer.job()) && !std::exchange(has_named_wait, true)) {
+      world.err << "job " << request.id() << " waits: " << answer.job().error() << "\n";
+    }
     if (world.err_is_terminal) world.err << ProgressOfJob(answer.job()) << "\x1b[K\r" << std::flush;
     world.sleep(1);
     absl::StatusOr<BackupJobAnswer> next = session.admin.Call(request);

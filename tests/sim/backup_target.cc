@@ -60,6 +60,7 @@ class BackupTarget::View final : public backup::ObjectStore {
  private:
   // Never twice in a row: the real stores retry, so what keeps failing is damage.
   bool Fails() {
+    if (target_.is_down_) return true;
     const uint64_t one_in = target_.failures_one_in_;
     calm_ =
         calm_ == 0 && one_in != 0 && target_.random_.OneIn(1, one_in) ? 8 : std::max(calm_ - 1, 0);

@@ -42,6 +42,8 @@ class BackupTarget {
   void Heal();
   // One in so many requests fails; 0: none. Some of the writes among them land later.
   void SetFailures(uint64_t one_in, bool late_writes);
+  // Every request fails.
+  void SetDown(bool is_down) { is_down_ = is_down; }
   // Returns how many there were.
   size_t LandLateWrites();
   // From now on nothing fits unless something is deleted first; or all does.
@@ -51,6 +53,7 @@ class BackupTarget {
  private:
   class View;
 
+  bool is_down_ = false;
   Random random_;
   SeededEntropy entropy_;
   Objects objects_, lost_;

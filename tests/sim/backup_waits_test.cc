@@ -58,10 +58,20 @@ class BackupWaitsTest : public BackupScene {
     second_.Change("big", backup::Transfer::Op::kWrite, content_);
     return Begin(second_, "kind: SEND_BACK volumes: 'big'");
   }
-  BackupJob BeginFailBack() {
+  // The second site has sent back "big" and "a" together, and has written to both since.
+  void SendBackBoth() {
+    Run(site_, "kind: BACKUP volumes: ['big', 'a']");
+    Run(second_, "kind: FAIL_OVER");
+    Run(second_, "kind: SEND_BACK volumes: ['big', 'a']");
+    second_.Change("big", backup::Transfer::Op::kWrite, content_);
+    Write(second_, "a");
+  }
+  BackupJob BeginFailBack(const std::vector<std::string>& volumes = {"big"}) {
     const BackupJob job =
-        Await(site_, site_.Submit(backup::JobKind::FAIL_BACK, {"big"}), kInterval);
+        Await(site_, site_.Submit(backup::JobKind::FAIL_BACK, volumes), kInterval);
     EXPECT_THAT(job.error(), HasSubstr("still being uploaded"));
+    EXPECT_FALSE(backup::HasOutcome(job)) << "a wait is no failure";
+    EXPECT_FALSE(backup::NeedsAttention(job));
     return job;
   }
 
@@ -90,7 +100,8 @@ TEST_F(BackupWaitsTest, ARestoreWaitsForASlowUploadWhateverTheClocksSay) {
   site_.cluster().world().SetWallClockError(-90000);
   const BackupJob restore = Restore(second_, BeginUpload());
   for (int round = 0; round < 3; ++round) {
-    EXPECT_TRUE(backup::IsActive(Await(second_, restore, kStalled / 2)));
+    EXPECT_TRUE(backup::WaitsForUpload(Await(second_, restore, kStalled / 2)));
+    EXPECT_THAT(second_.FindingKinds(), IsEmpty());
     second_.cluster().world().SetWallClockError(7200 * round);
     site_.Step();
   }
@@ -102,9 +113,9 @@ TEST_F(BackupWaitsTest, ARestoreWaitsForASlowUploadWhateverTheClocksSay) {
 TEST_F(BackupWaitsTest, AnOutageOfTheLocationIsNoStalledUpload) {
   const BackupJob restore = Restore(second_, BeginUpload());
   Await(second_, restore, kInterval);
-  target_.SetFailures(1, /*late_writes=*/false);
+  target_.SetDown(true);
   Await(second_, restore, kStalled);
-  target_.SetFailures(0, /*late_writes=*/false);
+  target_.SetDown(false);
   EXPECT_THAT(Await(second_, restore, kStalled / 2).error(), HasSubstr("still being uploaded"));
 }
 
@@ -139,6 +150,7 @@ TEST_F(BackupWaitsTest, JobsBehindAnUploadThatKeepsFailingSayWhyAndEnd) {
   EXPECT_THAT(Await(site_, later, kInterval).error(), HasSubstr(cause));
   for (const BackupJob& job : {restore, deletion}) {
     EXPECT_THAT(FailureOf(site_, job, kStalled * 2), HasSubstr(cause));
+    EXPECT_TRUE(backup::NeedsAttention(site_.JobNow(job))) << "its warning must not just end";
   }
   // The finished member of the group needs no upload.
   EXPECT_EQ(Await(site_, Restore(site_, upload, 0), kInterval).state(), BackupJob::DONE);
@@ -175,9 +187,45 @@ TEST_F(BackupWaitsTest, AFailBackTakesNoOlderChangesWhenItsOwnAreCancelled) {
   const BackupJob fail_back = BeginFailBack();
   Change(second_, upload, "CANCEL");
   Pass(second_);
-  EXPECT_THAT(FailureOf(site_, fail_back, kStalled / 2), HasSubstr("was cancelled or replaced"));
+  EXPECT_THAT(FailureOf(site_, fail_back, kStalled / 2), HasSubstr("was cancelled"));
+  EXPECT_THAT(Try(site_, "kind: PLAN_FAIL_BACK volumes: 'big'"), HasSubstr("needs force"));
+  EXPECT_THAT(Try(site_, "kind: FAIL_BACK volumes: 'big'"), HasSubstr("was cancelled"));
   Run(second_, "kind: SEND_BACK volumes: 'big'");
-  Run(site_, "kind: FAIL_BACK volumes: 'big'");
+  Change(site_, fail_back, "RETRY");
+  EXPECT_EQ(Await(site_, fail_back, kStalled).state(), BackupJob::DONE);
+  EXPECT_TRUE(site_.Read("big") == content_);
+}
+
+TEST_F(BackupWaitsTest, AFailBackRemembersTheUploadOfEachOfItsVolumes) {
+  site_.Create("other", content_.size_bytes, {});
+  Run(site_, "kind: BACKUP volumes: 'other'");
+  BeginSecondSendBack();
+  Run(second_, "kind: SEND_BACK volumes: 'other'");
+  for (const char* name : {"big", "other"}) {
+    second_.Change(name, backup::Transfer::Op::kWrite, content_);
+  }
+  second_.Submit(backup::JobKind::SEND_BACK, {"big"});
+  const BackupJob upload = Begin(second_, "kind: SEND_BACK volumes: 'other'");
+  const BackupJob fail_back = BeginFailBack({"big", "other"});
+  Change(second_, upload, "CANCEL");
+  Pass(second_);
+  EXPECT_THAT(FailureOf(site_, fail_back, kStalled / 2), HasSubstr("volume other after backup"));
+}
+
+TEST_F(BackupWaitsTest, AFailBackWaitsForAGroupThatHasNotReachedItsVolume) {
+  SendBackBoth();
+  Begin(second_, "kind: SEND_BACK volumes: ['big', 'a']");
+  const BackupJob fail_back = BeginFailBack({"a"});
+  second_.Work();
+  EXPECT_EQ(Await(site_, fail_back, kStalled).state(), BackupJob::DONE);
+  EXPECT_TRUE(Read(site_, "a") == Read(second_, "a"));
+}
+
+TEST_F(BackupWaitsTest, AGroupStaysCompleteWhenOneMemberIsSentBackAgain) {
+  SendBackBoth();
+  Run(second_, "kind: SEND_BACK volumes: 'big'");
+  Pass(second_);
+  Run(site_, "kind: FAIL_BACK volumes: ['big', 'a']");
   EXPECT_TRUE(site_.Read("big") == content_);
 }
 

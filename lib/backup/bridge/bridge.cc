@@ -18,6 +18,7 @@ namespace {
 constexpr Duration kUpkeepEvery = Duration::Seconds(30);
 constexpr Duration kPollMin = Duration::Millis(50), kPollMax = Duration::Seconds(1);
 constexpr int64_t kRetrySecondsMax = 300;
+constexpr int64_t kUploadPollSeconds = 10;
 // With the waits between them, so many failures in a row take about kUploadStalledSeconds.
 constexpr uint32_t kFailuresOfStalledJob = 10;
 
@@ -288,7 +289,21 @@ absl::Status Bridge::RunSlice(BackupJob job) {
   }
   tasks_.erase(job.id());
   upkeep_signature_.clear();
+  if (IsWaiting(done.status()) && !IsPlan(job.request())) return Postpone(job, done.status());
   return absl::IsCancelled(done.status()) ? done.status() : Finish(job, done.status());
+}
+
+// A wait is no failure: it raises no finding, and whoever waits for the job goes on waiting.
+absl::Status Bridge::Postpone(BackupJob& job, const absl::Status& why) {
+  const std::string message(why.message());
+  if (job.error() != message) {
+    cluster_.Log(env::LogLevel::kInfo, JobText(cluster_.state(), job) + " waits: " + message);
+  }
+  job.set_error(message);
+  job.set_error_code(static_cast<int>(why.code()));
+  job.clear_failures();
+  job.set_not_before_seconds(cluster_.now_seconds() + kUploadPollSeconds);
+  return cluster_.Save(job);
 }
 
 absl::Status Bridge::Finish(BackupJob& job, const absl::Status& outcome) {

@@ -38,6 +38,7 @@ class Bridge {
   std::optional<BackupJob> NextJob() const;
   absl::StatusOr<bool> RunTask(const Slice& slice);
   absl::Status RunSlice(BackupJob job);
+  absl::Status Postpone(BackupJob& job, const absl::Status& why);
   absl::Status Finish(BackupJob& job, const absl::Status& outcome);
   void LogProblem(const absl::Status& status);
 

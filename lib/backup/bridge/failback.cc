@@ -68,18 +68,27 @@ class FailBackPlan {
         if (IsSentBack(info) && !info.unfinished()) groups_.Add(info);
       }
     }
+    absl::Status waiting;  // All volumes are examined, so that each records what it waits for.
     for (int i = 0; i < request_.volumes_size(); ++i) {
       FailBackStep step = {request_.volumes(i), {}, {}, i};
       SP_ASSIGN_OR_RETURN(step.volume, FindTarget(i));
-      SP_RETURN_IF_ERROR(ChooseChanges(step));
+      const absl::Status chosen = ChooseChanges(step);
+      if (!chosen.ok() && !IsWaiting(chosen)) return chosen;
+      waiting.Update(chosen);
+      if (!chosen.ok()) continue;
       SP_ASSIGN_OR_RETURN(const bool was_applied, WasApplied(step));
       const std::string already = absl::StrCat("volume ", step.name, " has failed back to backup ",
                                                step.changes.id(), " already");
       if (was_applied) (request_.force() ? doubts : notes).push_back(already);
+      if (HasWaitedForNewer(step)) {
+        doubts.push_back(absl::StrCat("a 'site sendBack' of volume ", step.name, " after backup ",
+                                      step.changes.id(), " was cancelled; run it again"));
+      }
       if (was_applied && !request_.force()) continue;
       AddDoubts(step);
       steps.push_back(std::move(step));
     }
+    SP_RETURN_IF_ERROR(waiting);
     if (steps.empty()) {
       return absl::AlreadyExistsError(
           notes.front() +
@@ -122,6 +131,21 @@ class FailBackPlan {
             std::ranges::count(volumes_, NumberOfSeries(origin), &Volume::id) == 0);
   }
 
+  // With all of its group. A member that was sent back again later may have been replaced.
+  bool IsComplete(const BackupInfo& changes) const {
+    const auto has_arrived = [&](uint64_t volume) {
+      const AllSeries& all = slice_.location.series();
+      const auto series = all.find(SeriesOf(ClusterOf(changes.series()), volume, true));
+      return series != all.end() &&
+             std::ranges::any_of(series->second.index.backups(), [&](const BackupInfo& one) {
+               return !one.unfinished() && one.order() >= NumberOfGlobalId(changes.group());
+             });
+    };
+    if (changes.unfinished()) return false;
+    if (changes.group_volumes().empty()) return groups_.IsWhole(changes);
+    return std::ranges::all_of(changes.group_volumes(), has_arrived);
+  }
+
   std::vector<const BackupInfo*> Candidates(const FailBackStep& step) const {
     std::vector<const BackupInfo*> own, former;
     for (const auto& [name, series] : slice_.location.series()) {
@@ -129,7 +153,7 @@ class FailBackPlan {
       for (const BackupInfo& info : series.index.backups()) {
         if (info.origin_series().empty()) continue;
         // With force, what is still being uploaded does not count.
-        if (request_.force() && (info.unfinished() || !groups_.IsWhole(info))) continue;
+        if (request_.force() && !IsComplete(info)) continue;
         if (IsOfThisVolume(info, step.volume)) own.push_back(&info);
         if (IsOfFormerVolume(info, step.name)) former.push_back(&info);
       }
@@ -153,7 +177,6 @@ class FailBackPlan {
         newest = info;
       }
     }
-    SP_RETURN_IF_ERROR(CheckIsAwaited(step.name, newest));
     if (newest == nullptr) {
       return absl::NotFoundError(absl::StrCat("no changes of volume ", step.name,
                                               " were sent back; run 'site sendBack' at the other "
@@ -164,12 +187,13 @@ class FailBackPlan {
           "two clusters have sent back volume ", step.name, ": choose with 'cluster ",
           newest->series().substr(0, 8), "' or 'cluster ", rival->series().substr(0, 8), "'"));
     }
-    if (newest->unfinished() || !groups_.IsWhole(*newest)) {
-      const std::string line = AwaitedLine(step.name, newest->id());
-      if (!IsPlan(request_) && std::ranges::count(slice_.job.results(), line) == 0) {
-        AddResult(slice_.job, line);
-      }
-      return WhyIncomplete(slice_, *newest, "what was sent back of volume " + step.name,
+    if (const BackupInfo* upload = request_.force() ? nullptr : IncompleteUploadOf(*newest)) {
+      BackupInfo::Position& awaited = *slice_.job.mutable_targets(step.index)->mutable_awaited();
+      if (awaited.series() != newest->series()) awaited.Clear();
+      awaited.set_series(newest->series());
+      // No member of a group is older than its first.
+      awaited.set_order(std::max(awaited.order(), NumberOfGlobalId(upload->group())));
+      return WhyIncomplete(slice_, *upload, "what was sent back of volume " + step.name,
                            "run 'site sendBack' there again, or add 'force' to use the last "
                            "complete changes");
     }
@@ -177,21 +201,34 @@ class FailBackPlan {
     return absl::OkStatus();
   }
 
-  static std::string AwaitedLine(const std::string& name, const std::string& backup) {
-    return absl::StrCat("volume ", name, " has waited for backup ", backup);
+  // A member of an incomplete group that has these changes, or will have later ones of their
+  // volume; or nullptr. Members are uploaded one after another, and each lists all of them.
+  const BackupInfo* IncompleteUploadOf(const BackupInfo& changes) const {
+    const BackupInfo* found = nullptr;
+    for (const auto& [name, series] : slice_.location.series()) {
+      if (ClusterOf(name) != ClusterOf(changes.series())) continue;
+      const auto is_the_volume = [&](uint64_t volume) {
+        return SeriesOf(ClusterOf(name), volume, true) == changes.series();
+      };
+      for (const BackupInfo& info : series.index.backups()) {
+        if (!IsSentBack(info) || info.order() < (found ? found : &changes)->order()) continue;
+        if (&info != &changes && std::ranges::none_of(info.group_volumes(), is_the_volume))
+          continue;
+        if (!IsComplete(info)) found = &info;
+      }
+    }
+    return found;
   }
 
-  // A job that has waited for changes must not go on with older ones once those are gone.
-  absl::Status CheckIsAwaited(const std::string& name, const BackupInfo* changes) const {
-    for (const std::string& line : slice_.job.results()) {
-      if (!line.starts_with(AwaitedLine(name, ""))) continue;
-      if (changes != nullptr && line == AwaitedLine(name, changes->id())) continue;
-      return absl::AbortedError(
-          line +
-          ", whose upload was cancelled or replaced; complete a 'site sendBack' at the other "
-          "site, then run 'site failBack' again");
-    }
-    return absl::OkStatus();
+  // Whether this job or an earlier one has. A cancelled upload leaves no trace at the location.
+  bool HasWaitedForNewer(const FailBackStep& step) const {
+    const auto is_newer = [&](const BackupJob::Target& target) {
+      return target.awaited().series() == step.changes.series() &&
+             target.awaited().order() > step.changes.order();
+    };
+    return std::ranges::any_of(slice_.cluster.state().jobs, [&](const auto& job) {
+      return std::ranges::any_of(job.second.targets(), is_newer);
+    });
   }
 
   absl::StatusOr<bool> WasApplied(const FailBackStep& step) const {

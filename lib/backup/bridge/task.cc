@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <string>
 
+#include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/civil_time.h"
 #include "lib/backup/bridge/retention.h"
@@ -15,6 +16,8 @@
 
 namespace storpool::backup {
 namespace {
+
+constexpr char kWaitingPayload[] = "storpool/waits-for-upload";
 
 class RefreshTask final : public Task {
  public:
@@ -241,8 +244,14 @@ absl::Status WhyIncomplete(const Slice& slice, const BackupInfo& info, const std
     return ended("its upload has not advanced for ", patience, "; see 'backup status' at cluster ",
                  info.series().substr(0, 8), " and repeat this command once it goes on, or ");
   }
-  return absl::UnavailableError(absl::StrCat(
+  absl::Status waiting = absl::UnavailableError(absl::StrCat(
       subject, " is still being uploaded, and this job fails if that stalls for ", patience));
+  waiting.SetPayload(kWaitingPayload, absl::Cord());
+  return waiting;
+}
+
+bool IsWaiting(const absl::Status& status) {
+  return status.GetPayload(kWaitingPayload).has_value();
 }
 
 std::unique_ptr<Task> MakeTask(JobKind::Kind kind) {

@@ -35,9 +35,11 @@ struct Slice {
 absl::Status CheckDoubts(const BackupJob& job, const std::vector<std::string>& doubts);
 
 // Why a job cannot use this backup yet, which is unfinished or lacks members of its group, as just
-// read. kUnavailable while its upload can go on; else kAborted, with `remedy` at the end.
+// read. IsWaiting while its upload can go on; else kAborted, with `remedy` at the end.
 absl::Status WhyIncomplete(const Slice& slice, const BackupInfo& info, const std::string& subject,
                            const std::string& remedy);
+// Whether nothing has failed: the job only waits for an upload.
+bool IsWaiting(const absl::Status& status);
 
 class Task {
  public:

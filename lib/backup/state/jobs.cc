@@ -27,6 +27,10 @@ bool IsAutomatic(const BackupJob& job) {
   return !job.schedule().empty() || job.request().kind() == JobKind::FOLLOW;
 }
 
+bool WaitsForUpload(const BackupJob& job) {
+  return IsActive(job) && !job.error().empty() && job.failures() == 0;
+}
+
 bool IsUpload(const BackupJob& job) {
   const JobKind::Kind kind = job.request().kind();
   return kind == JobKind::BACKUP || kind == JobKind::METADATA || kind == JobKind::SEND_BACK;
@@ -166,7 +170,7 @@ std::string SubjectText(const BackupJob& job) {
 }
 
 std::string StateText(const BackupJob& job) {
-  if (IsActive(job) && !job.error().empty()) return "retrying";
+  if (IsActive(job) && !job.error().empty() && !WaitsForUpload(job)) return "retrying";
   return absl::AsciiStrToLower(BackupJob::State_Name(job.state()));
 }
 
@@ -180,7 +184,9 @@ int PercentDone(const BackupJob& job) {
 
 bool NeedsAttention(const BackupJob& job) {
   if (IsActive(job)) return HasOutcome(job);
-  return job.state() == BackupJob::FAILED && (IsUpload(job) || IsAutomatic(job));
+  // A warning about a job that kept failing must not end as if the job had succeeded.
+  return job.state() == BackupJob::FAILED &&
+         (IsUpload(job) || IsAutomatic(job) || job.failures() > kFailuresReported);
 }
 
 bool HasOutcome(const BackupJob& job) {

@@ -11,6 +11,8 @@ namespace storpool::backup {
 bool IsActive(const BackupJob& job);
 // Started by a schedule, or by following a location.
 bool IsAutomatic(const BackupJob& job);
+// Its error then names that upload, and nothing has failed.
+bool WaitsForUpload(const BackupJob& job);
 bool IsUpload(const BackupJob& job);
 bool IsDownload(const BackupJob& job);
 bool IsPlan(const BackupJobCreateRequest& request);
