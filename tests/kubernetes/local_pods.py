@@ -106,6 +106,8 @@ class Pod:
         container = CONTAINERS[self.role]
         folders = map(os.path.dirname, self.programs.values())
         environment = {
+            **{one["name"]: one["value"] for one in container["env"]
+               if one["name"].startswith("STORPOOL_POD_")},
             "PATH": ":".join([*folders, "/usr/sbin", "/usr/bin"]),
             "KUBERNETES_SERVICE_HOST": "127.0.0.1",
             "KUBERNETES_SERVICE_PORT": str(self.api.server_port)}

@@ -29,6 +29,8 @@ spec:
           command: [storpool_pod, --config=/dev/null]
           env:
             - {name: STORPOOL_CONFIG, value: /run/pod/storpool.conf}  # for storpoolctl
+            # No flag, which the image of 0.2.0 would refuse.
+            - {name: STORPOOL_POD_KUBERNETES_NAMESPACE, value: "default"}
             - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: NODE_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -47,7 +49,6 @@ spec:
             - "--directory=/var/lib/storpool-kubernetes/client"
             - --node=$(NODE)
             - --node_ip=$(NODE_IP)
-            - --kubernetes_namespace=default
             - --port=7480
             - --metrics=false
             - "--settings=STORPOOL_CLIENT_DEVICES=\"none\"\nSTORPOOL_CLIENT_NBD=\"$(NODE_IP):10809\"\nSTORPOOL_CLIENT_SOCKET=\"/run/storpool/client.sock\"\n"
@@ -151,6 +152,8 @@ spec:
           command: [storpool_pod, --config=/dev/null]
           env:
             - {name: STORPOOL_CONFIG, value: /run/pod/storpool.conf}  # for storpoolctl
+            # No flag, which the image of 0.2.0 would refuse.
+            - {name: STORPOOL_POD_KUBERNETES_NAMESPACE, value: "default"}
             - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: NODE_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -169,7 +172,6 @@ spec:
             - "--directory=/var/lib/storpool-kubernetes/storage"
             - --node=$(NODE)
             - --node_ip=$(NODE_IP)
-            - --kubernetes_namespace=default
             - --port=7480
             - --metrics=false
             - "--settings="

@@ -73,6 +73,8 @@ containers:
     command: [storpool_pod, --config=/dev/null]
     env:
       - {name: STORPOOL_CONFIG, value: /run/pod/storpool.conf}  # for storpoolctl
+      # No flag, which the image of 0.2.0 would refuse.
+      - {name: STORPOOL_POD_KUBERNETES_NAMESPACE, value: {{ $root.Release.Namespace | quote }}}
       - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
       - {name: NODE_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
       - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
@@ -91,7 +93,6 @@ containers:
       - {{ printf "--directory=%s" $directory | quote }}
       - --node=$(NODE)
       - --node_ip=$(NODE_IP)
-      - --kubernetes_namespace={{ $root.Release.Namespace }}
       - --port={{ $root.Values.cluster.port }}
       - --metrics={{ $root.Values.serviceMonitor.enabled }}
       {{- $settings := "" }}
