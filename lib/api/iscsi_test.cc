@@ -54,6 +54,23 @@ class IscsiApiTest : public ApiTest {
   }
 };
 
+TEST_F(IscsiApiTest, ARefusalForALateControllerNamesARemedyThatWorks) {
+  cluster.Run(Duration::Seconds(2));
+  cluster.client(Controller()).holds = false;
+  VolumeUpdateRequest shrink;
+  shrink.set_name("v");
+  shrink.set_size_bytes(1 << 20);
+  shrink.set_shrink_ok(true);
+  ASSERT_EQ(Call<ChangeAnswer>(shrink).status(), absl::OkStatus());
+  SnapshotCreateRequest snapshot;
+  snapshot.add_volumes()->set_volume("v");
+  EXPECT_THAT(Call<SnapshotCreateAnswer>(snapshot).status().ToString(),
+              HasSubstr("'iscsi config unexport'"));
+  ASSERT_EQ(Change({std::string("delete_export ") + kExport}), absl::OkStatus());
+  cluster.Run(Duration::Seconds(2));
+  EXPECT_EQ(Call<SnapshotCreateAnswer>(snapshot).status(), absl::OkStatus());
+}
+
 TEST_F(IscsiApiTest, AWrongCommandSaysWhyAndUndoesThoseBeforeIt) {
   const std::string before = Settings().DebugString();
   const std::string chap = R"(set_chap { initiator: "host" chap { username: "u" )";

@@ -118,11 +118,13 @@ absl::Status CheckRoomForLayer(const Records& r, const Volume& volume) {
   }
   const auto behind = r.behind.lower_bound({volume.id(), 0});
   if (behind != r.behind.end() && behind->first == volume.id()) {
-    return BusyForNow(absl::StrCat("client ", behind->second,
-                                   " has not applied the last change of volume ", NameOf(volume),
-                                   " yet; try again, or if the client is down, start it or run "
-                                   "'detach ",
-                                   Called(volume), " client ", behind->second, " force yes'"));
+    const std::string remedy = r.targets_served.contains(*behind)
+                                   ? "withdraw the volume's exports with 'iscsi config unexport'"
+                                   : absl::StrCat("run 'detach ", Called(volume), " client ",
+                                                  behind->second, " force yes'");
+    return BusyForNow(absl::StrCat(
+        "client ", behind->second, " has not applied the last change of volume ", NameOf(volume),
+        " yet; try again, or if the client is down, start it or ", remedy));
   }
   if (NewestLayer(r, lineage) < kLayersMax) return absl::OkStatus();
   const auto count = [lineage](const auto& all) {
