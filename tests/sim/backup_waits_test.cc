@@ -188,15 +188,15 @@ TEST_F(BackupWaitsTest, AFailBackTakesNoOlderChangesWhenItsOwnAreCancelled) {
   Change(second_, upload, "CANCEL");
   Pass(second_);
   EXPECT_THAT(FailureOf(site_, fail_back, kStalled / 2), HasSubstr("was cancelled"));
-  EXPECT_THAT(Try(site_, "kind: PLAN_FAIL_BACK volumes: 'big'"), HasSubstr("needs force"));
-  EXPECT_THAT(Try(site_, "kind: FAIL_BACK volumes: 'big'"), HasSubstr("was cancelled"));
   Run(second_, "kind: SEND_BACK volumes: 'big'");
+  Pass(second_);
+  EXPECT_THAT(target_.Names("send/"), IsEmpty());
   Change(site_, fail_back, "RETRY");
   EXPECT_EQ(Await(site_, fail_back, kStalled).state(), BackupJob::DONE);
   EXPECT_TRUE(site_.Read("big") == content_);
 }
 
-TEST_F(BackupWaitsTest, AFailBackRemembersTheUploadOfEachOfItsVolumes) {
+TEST_F(BackupWaitsTest, AFailBackChecksTheUploadOfEachOfItsVolumes) {
   site_.Create("other", content_.size_bytes, {});
   Run(site_, "kind: BACKUP volumes: 'other'");
   BeginSecondSendBack();
@@ -209,7 +209,7 @@ TEST_F(BackupWaitsTest, AFailBackRemembersTheUploadOfEachOfItsVolumes) {
   const BackupJob fail_back = BeginFailBack({"big", "other"});
   Change(second_, upload, "CANCEL");
   Pass(second_);
-  EXPECT_THAT(FailureOf(site_, fail_back, kStalled / 2), HasSubstr("volume other after backup"));
+  EXPECT_THAT(FailureOf(site_, fail_back, kStalled / 2), HasSubstr("volume other is incomplete"));
 }
 
 TEST_F(BackupWaitsTest, AFailBackWaitsForAGroupThatHasNotReachedItsVolume) {
@@ -219,6 +219,58 @@ TEST_F(BackupWaitsTest, AFailBackWaitsForAGroupThatHasNotReachedItsVolume) {
   second_.Work();
   EXPECT_EQ(Await(site_, fail_back, kStalled).state(), BackupJob::DONE);
   EXPECT_TRUE(Read(site_, "a") == Read(second_, "a"));
+}
+
+TEST_F(BackupWaitsTest, ACancelledGroupKeepsEveryLaterFailBackFromOlderChanges) {
+  SendBackBoth();
+  Change(second_, Begin(second_, "kind: SEND_BACK volumes: ['big', 'a']"), "CANCEL");
+  Pass(second_);
+  for (const std::string name : {"big", "a"}) {
+    const std::string volumes = " volumes: '" + name + "'";
+    EXPECT_THAT(Try(site_, "kind: PLAN_FAIL_BACK" + volumes), HasSubstr("was cancelled"));
+    EXPECT_THAT(Try(site_, "kind: FAIL_BACK" + volumes), HasSubstr("was cancelled"));
+    EXPECT_THAT(Try(site_, "kind: FAIL_BACK force: true" + volumes), HasSubstr("forced: a later"));
+  }
+}
+
+TEST_F(BackupWaitsTest, AFailBackWaitsForASendBackThatIsQueued) {
+  const BackupJob early = BeginSecondSendBack();
+  second_.Change("big", backup::Transfer::Op::kWrite, content_);
+  second_.Submit(backup::JobKind::SEND_BACK, {"big"});
+  while (backup::IsActive(second_.JobNow(early))) second_.Step();
+  const BackupJob fail_back = BeginFailBack();
+  second_.Work();
+  EXPECT_EQ(Await(site_, fail_back, kStalled).state(), BackupJob::DONE);
+  EXPECT_TRUE(site_.Read("big") == content_);
+}
+
+TEST_F(BackupWaitsTest, AFailBackNeedsNoMemberOfItsGroupThatWasReleased) {
+  SendBackBoth();
+  const BackupJob upload = Run(second_, "kind: SEND_BACK volumes: ['big', 'a']");
+  Run(second_, "kind: DELETE backup: '" + upload.items(1).backup() + "'");
+  EXPECT_THAT(Try(site_, "kind: PLAN_FAIL_BACK force: true volumes: 'big'"),
+              HasSubstr("would get backup " + upload.items(0).backup()));
+  Run(site_, "kind: FAIL_BACK volumes: 'big'");
+  EXPECT_TRUE(site_.Read("big") == content_);
+}
+
+TEST_F(BackupWaitsTest, AFailBackThatWasOvertakenChangesNothing) {
+  BeginSecondSendBack();
+  second_.Work();
+  const BackupJob early = Begin(site_, "kind: FAIL_BACK volumes: 'big'");
+  for (const std::string& pack : target_.Names("pack/bbbbbbbb")) {
+    target_.MakeUnreadable(pack, absl::StatusCode::kPermissionDenied);
+  }
+  FailureOf(site_, early, kInterval);
+  target_.Heal();
+  // Its hold keeps the second site from deleting the early changes.
+  Begin(site_, "kind: RESTORE backup: '" + early.items(0).backup() + "' target { name: 'r' }");
+  second_.Change("big", backup::Transfer::Op::kWrite, content_);
+  Run(second_, "kind: SEND_BACK volumes: 'big'");
+  Run(site_, "kind: FAIL_BACK volumes: 'big'");
+  Change(site_, early, "RETRY");
+  EXPECT_THAT(FailureOf(site_, early, kStalled), HasSubstr("by another job meanwhile"));
+  EXPECT_TRUE(site_.Read("big") == content_);
 }
 
 TEST_F(BackupWaitsTest, AGroupStaysCompleteWhenOneMemberIsSentBackAgain) {

@@ -163,6 +163,7 @@ std::string Bridge::UpkeepSignature() const {
     if (job.state() == BackupJob::RUNNING || job.state() == BackupJob::FAILED) {
       absl::StrAppend(&signature, " ", id, job.error().empty());
     }
+    if (job.request().kind() == JobKind::SEND_BACK) absl::StrAppend(&signature, " send ", id);
   }
   return signature;
 }
@@ -189,7 +190,9 @@ absl::Status Bridge::KeepUp() {
   for (auto& [key, location] : locations_) {
     if (!may_delete || !location.is_readable()) continue;
     status.Update(KeepHolds(cluster_, location, inventory));
-    if (!location.record().paused()) status.Update(TidyRepository(cluster_, location, inventory));
+    if (location.record().paused()) continue;
+    status.Update(KeepSendMarks(cluster_, location, inventory));
+    status.Update(TidyRepository(cluster_, location, inventory));
   }
   const absl::Status published = catalog_.Publish(locations_, inventory.volumes);
   if (!cluster_.leads()) return absl::OkStatus();

@@ -40,6 +40,11 @@ Applied AppliedTo(const Volume& volume) {
   return applied;
 }
 
+bool HasFailedBackTo(const Volume& volume, const BackupInfo& changes) {
+  const Applied applied = AppliedTo(volume);
+  return applied.origin_series == changes.origin_series() && AgeOf(changes) <= applied.age;
+}
+
 absl::Status CheckUnused(Cluster& cluster, const Volume& volume, const BackupJob::Target& target) {
   SP_RETURN_IF_ERROR(cluster.CheckDetached(volume));
   if (volume.next_generation() == target.next_generation()) return absl::OkStatus();
@@ -68,7 +73,7 @@ class FailBackPlan {
         if (IsSentBack(info) && !info.unfinished()) groups_.Add(info);
       }
     }
-    absl::Status waiting;  // All volumes are examined, so that each records what it waits for.
+    absl::Status waiting;  // It does not wait for one volume if another cannot succeed.
     for (int i = 0; i < request_.volumes_size(); ++i) {
       FailBackStep step = {request_.volumes(i), {}, {}, i};
       SP_ASSIGN_OR_RETURN(step.volume, FindTarget(i));
@@ -80,10 +85,6 @@ class FailBackPlan {
       const std::string already = absl::StrCat("volume ", step.name, " has failed back to backup ",
                                                step.changes.id(), " already");
       if (was_applied) (request_.force() ? doubts : notes).push_back(already);
-      if (HasWaitedForNewer(step)) {
-        doubts.push_back(absl::StrCat("a 'site sendBack' of volume ", step.name, " after backup ",
-                                      step.changes.id(), " was cancelled; run it again"));
-      }
       if (was_applied && !request_.force()) continue;
       AddDoubts(step);
       steps.push_back(std::move(step));
@@ -146,25 +147,26 @@ class FailBackPlan {
     return std::ranges::all_of(changes.group_volumes(), has_arrived);
   }
 
-  std::vector<const BackupInfo*> Candidates(const FailBackStep& step) const {
+  std::vector<const BackupInfo*> Candidates(const FailBackStep& step, bool needs_group) const {
     std::vector<const BackupInfo*> own, former;
     for (const auto& [name, series] : slice_.location.series()) {
       if (slice_.location.IsOwn(name) || !name.starts_with(request_.cluster())) continue;
       for (const BackupInfo& info : series.index.backups()) {
         if (info.origin_series().empty()) continue;
         // With force, what is still being uploaded does not count.
-        if (request_.force() && !IsComplete(info)) continue;
+        if (request_.force() && (needs_group ? !IsComplete(info) : info.unfinished())) continue;
         if (IsOfThisVolume(info, step.volume)) own.push_back(&info);
         if (IsOfFormerVolume(info, step.name)) former.push_back(&info);
       }
     }
+    if (own.empty() && former.empty() && needs_group) return Candidates(step, false);
     return own.empty() ? former : own;
   }
 
   absl::Status ChooseChanges(FailBackStep& step) {
     const BackupInfo* newest = nullptr;
     const BackupInfo* rival = nullptr;  // of another cluster, and neither older nor newer
-    for (const BackupInfo* info : Candidates(step)) {
+    for (const BackupInfo* info : Candidates(step, /*needs_group=*/true)) {
       if (newest == nullptr) newest = info;
       const bool has_same_origin = info->origin_series() == newest->origin_series();
       if (has_same_origin && AgeOf(*info).first != AgeOf(*newest).first) {
@@ -187,55 +189,49 @@ class FailBackPlan {
           "two clusters have sent back volume ", step.name, ": choose with 'cluster ",
           newest->series().substr(0, 8), "' or 'cluster ", rival->series().substr(0, 8), "'"));
     }
-    if (const BackupInfo* upload = request_.force() ? nullptr : IncompleteUploadOf(*newest)) {
-      BackupInfo::Position& awaited = *slice_.job.mutable_targets(step.index)->mutable_awaited();
-      if (awaited.series() != newest->series()) awaited.Clear();
-      awaited.set_series(newest->series());
-      // No member of a group is older than its first.
-      awaited.set_order(std::max(awaited.order(), NumberOfGlobalId(upload->group())));
-      return WhyIncomplete(slice_, *upload, "what was sent back of volume " + step.name,
-                           "run 'site sendBack' there again, or add 'force' to use the last "
-                           "complete changes");
-    }
     step.changes = *newest;
+    const absl::Status is_last = CheckIsLast(step);
+    if (is_last.ok() || !request_.force()) return is_last;
+    doubts.push_back("a later 'site sendBack' of volume " + step.name + " is incomplete");
     return absl::OkStatus();
   }
 
-  // A member of an incomplete group that has these changes, or will have later ones of their
-  // volume; or nullptr. Members are uploaded one after another, and each lists all of them.
-  const BackupInfo* IncompleteUploadOf(const BackupInfo& changes) const {
-    const BackupInfo* found = nullptr;
-    for (const auto& [name, series] : slice_.location.series()) {
-      if (ClusterOf(name) != ClusterOf(changes.series())) continue;
-      const auto is_the_volume = [&](uint64_t volume) {
-        return SeriesOf(ClusterOf(name), volume, true) == changes.series();
-      };
-      for (const BackupInfo& info : series.index.backups()) {
-        if (!IsSentBack(info) || info.order() < (found ? found : &changes)->order()) continue;
-        if (&info != &changes && std::ranges::none_of(info.group_volumes(), is_the_volume))
-          continue;
-        if (!IsComplete(info)) found = &info;
-      }
+  // Whether the changes are complete, and no later `site sendBack` of their volume was given.
+  absl::Status CheckIsLast(const FailBackStep& step) const {
+    const BackupInfo& changes = step.changes;
+    const std::string subject = "what was sent back of volume " + step.name;
+    const std::string remedy =
+        "run 'site sendBack' there again, or add 'force' to use the last complete changes";
+    const SendMark* mark = FindSendMark(slice_.location.send_marks(), changes.series());
+    const bool is_marked =
+        mark != nullptr &&
+        (mark->order > changes.order() || (mark->order == changes.order() && changes.unfinished()));
+    if (is_marked && !mark->is_running) {
+      return absl::AbortedError(absl::StrCat(
+          subject, " is incomplete: its upload was cancelled or has failed at cluster ",
+          changes.series().substr(0, 8), "; ", remedy));
     }
-    return found;
+    if (!is_marked && !changes.unfinished() && !IsInLaterGroup(changes)) return absl::OkStatus();
+    BackupInfo all_uploads;  // It may be queued behind another.
+    all_uploads.set_series(changes.series());
+    return WhyIncomplete(slice_, all_uploads, subject, remedy);
   }
 
-  // Whether this job or an earlier one has. A cancelled upload leaves no trace at the location.
-  bool HasWaitedForNewer(const FailBackStep& step) const {
-    const auto is_newer = [&](const BackupJob::Target& target) {
-      return target.awaited().series() == step.changes.series() &&
-             target.awaited().order() > step.changes.order();
+  // Release 0.2.0 sets no marks, but each member of a group lists all of them.
+  bool IsInLaterGroup(const BackupInfo& changes) const {
+    const auto is_later = [&](const BackupInfo& info) {
+      return IsSentBack(info) && NumberOfGlobalId(info.group()) > changes.order() &&
+             std::ranges::count(info.group_volumes(), NumberOfSeries(changes.series())) > 0;
     };
-    return std::ranges::any_of(slice_.cluster.state().jobs, [&](const auto& job) {
-      return std::ranges::any_of(job.second.targets(), is_newer);
+    return std::ranges::any_of(slice_.location.series(), [&](const auto& series) {
+      return ClusterOf(series.first) == ClusterOf(changes.series()) &&
+             std::ranges::any_of(series.second.index.backups(), is_later);
     });
   }
 
   absl::StatusOr<bool> WasApplied(const FailBackStep& step) const {
     const BackupInfo& changes = step.changes;
-    const Applied applied = AppliedTo(step.volume);
-    if (applied.origin_series == changes.origin_series() && AgeOf(changes) <= applied.age)
-      return true;
+    if (HasFailedBackTo(step.volume, changes)) return true;
     // Release 8d6c3c7 has set no tag, and a restore of metadata undoes it.
     for (const Volume& snapshot : snapshots_) {
       if (step.volume.id() == 0 || TagValue(snapshot.tags(), kCopyIdTag) != changes.id() ||
@@ -395,6 +391,7 @@ absl::Status ResolveFailBack(const Slice& slice) {
     item.set_volume_id(step.volume.id());
     item.set_backup(step.changes.id());
     item.set_series(step.changes.series());
+    item.set_failed_back(TagValue(step.volume.tags(), kFailedBackTag));
   }
   *slice.job.mutable_items() = items;
   for (const std::string& doubt : plan.doubts) AddResult(slice.job, "forced: " + doubt);
@@ -420,7 +417,15 @@ absl::StatusOr<bool> ApplyFailBack(const Slice& slice) {
     const BackupInfo* changes = slice.location.Find(item.series(), item.backup());
     if (changes == nullptr) return absl::NotFoundError("backup " + item.backup() + " was deleted");
     left.emplace_back(i, *changes);
-    if (item.volume_id() != 0) SP_RETURN_IF_ERROR(FindUnused(slice, i).status());
+    if (item.volume_id() == 0) continue;
+    SP_ASSIGN_OR_RETURN(const VolumeInfoAnswer now, FindUnused(slice, i));
+    if (now.parent_global_id() == item.work().global_id()) continue;  // This job has reverted it.
+    // Another job may have overtaken this one, which must not undo that.
+    if (HasFailedBackTo(now.volume(), *changes) &&
+        TagValue(now.volume().tags(), kFailedBackTag) != item.failed_back()) {
+      return absl::AlreadyExistsError(absl::StrCat("volume ", now.volume().name(),
+                                                   " has failed back by another job meanwhile"));
+    }
   }
   for (const auto& [index, changes] : left) {
     const absl::Status status = Apply(slice, index, changes);

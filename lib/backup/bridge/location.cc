@@ -45,6 +45,8 @@ absl::Status Location::Open(const LocationSettings& settings) {
 absl::Status Location::Read(bool thorough) {
   SP_ASSIGN_OR_RETURN(const LocationSettings settings, cluster_.host().ReadSettings(key_));
   if (repository_ == nullptr || settings != settings_) SP_RETURN_IF_ERROR(Open(settings));
+  // First, because a mark is deleted after its upload has been committed.
+  SP_ASSIGN_OR_RETURN(send_marks_, ListSendMarks(repository_->store()));
   SP_RETURN_IF_ERROR(repository_->Scan(thorough || !was_read_, series_));
   SP_ASSIGN_OR_RETURN(claims_, ListClaims(repository_->store(), cluster_.uuid()));
   SP_RETURN_IF_ERROR(ReadHolds(""));
@@ -69,12 +71,19 @@ absl::Status Location::ReadHolds(const std::string& series) {
 void Location::WatchUploads() {
   const std::map<std::string, LastCommit> before = std::exchange(last_commits_, {});
   if (!status_.ok()) return;  // The uploader may be cut off as well.
+  const auto add_sent_back = [this](const std::string& series, uint64_t number) {
+    BackupInfo any;
+    any.set_series(series);
+    last_commits_[Groups::KeyOf(any)].number += number;
+  };
   for (const auto& [name, series] : series_) {
     for (const BackupInfo& info : series.index.backups()) {
       uint64_t& number = last_commits_[Groups::KeyOf(info)].number;
       number = std::max(number, info.number());
+      if (IsSentBack(info)) add_sent_back(name, info.number());
     }
   }
+  for (const SendMark& mark : send_marks_) add_sent_back(mark.series, mark.order);
   for (auto& [group, commit] : last_commits_) {
     const auto known = before.find(group);
     const bool is_same = known != before.end() && known->second.number == commit.number;
@@ -171,6 +180,20 @@ absl::Status Location::AddHold(const Hold& hold) {
 absl::Status Location::DeleteHold(const Hold& hold) {
   SP_RETURN_IF_ERROR(repository_->store().Delete(HoldName(hold)));
   holds_.erase(hold);
+  return absl::OkStatus();
+}
+
+absl::Status Location::SetSendMarks(const SendMarks& wanted) {
+  for (const SendMark& mark : wanted) {
+    if (send_marks_.contains(mark)) continue;
+    SP_RETURN_IF_ERROR(repository_->store().Put(SendMarkName(mark), ""));
+    send_marks_.insert(mark);
+  }
+  for (const SendMark& mark : SendMarks(send_marks_)) {
+    if (!IsOwn(mark.series) || wanted.contains(mark)) continue;
+    SP_RETURN_IF_ERROR(repository_->store().Delete(SendMarkName(mark)));
+    send_marks_.erase(mark);
+  }
   return absl::OkStatus();
 }
 

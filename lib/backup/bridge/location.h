@@ -56,6 +56,7 @@ class Location {
 
   // Whether the upload of this backup and its group has committed nothing for
   // kUploadStalledSeconds in which the location was readable. It uses no clock of the uploader.
+  // Without a group, `info` stands for all that the cluster of its series sends back.
   bool HasStalled(const BackupInfo& info) const;
 
   const Holds& holds() const { return holds_; }
@@ -66,6 +67,10 @@ class Location {
   Hold HoldOn(const BackupInfo& info, bool is_origin) const;
   absl::Status AddHold(const Hold& hold);
   absl::Status DeleteHold(const Hold& hold);
+
+  const SendMarks& send_marks() const { return send_marks_; }
+  // Replaces those of this cluster.
+  absl::Status SetSendMarks(const SendMarks& wanted);
 
   // Remembers an audited series of another cluster, and tells that cluster of its damaged runs.
   absl::Status ReportDamage(const Series& series);
@@ -117,10 +122,11 @@ class Location {
   AllSeries series_;
   std::set<uint64_t> claims_;  // of this cluster's uuid
   Holds holds_;
+  SendMarks send_marks_;
   // The cluster that has sent back changes, by the series and id of their origin.
   std::map<std::pair<std::string, std::string>, std::string> senders_;
   struct LastCommit {
-    uint64_t number = 0;  // of the newest manifest
+    uint64_t number = 0;  // changes with each commit
     Instant seen_at;      // for the first time
   };
   std::map<std::string, LastCommit> last_commits_;  // by group

@@ -76,6 +76,35 @@ absl::Status KeepHolds(const Cluster& cluster, Location& location, const Invento
               ": other clusters cannot be told which backups this one needs: ", status.message())};
 }
 
+absl::Status KeepSendMarks(const Cluster& cluster, Location& location, const Inventory& inventory) {
+  SendMarks begun, wanted;
+  for (const SendMark& mark : location.send_marks()) {
+    if (location.IsOwn(mark.series)) begun.insert({mark.series, mark.order, /*is_running=*/false});
+  }
+  for (const auto& [id, job] : cluster.state().jobs) {
+    if (job.request().kind() != JobKind::SEND_BACK || job.state() == BackupJob::DONE) continue;
+    if (job.location_key() != location.key()) continue;
+    for (const BackupJob::Item& item : job.items()) {
+      begun.insert({SeriesOf(cluster.uuid(), item.volume_id(), /*changes_only=*/true),
+                    NumberOfGlobalId(item.backup()), IsActive(job)});
+    }
+  }
+  for (const SendMark& mark : begun) {
+    if (&mark != FindSendMark(begun, mark.series)) continue;
+    uint64_t complete = 0;  // the order of the newest complete changes
+    if (const auto it = location.series().find(mark.series); it != location.series().end()) {
+      for (const BackupInfo& info : it->second.index.backups()) {
+        if (!info.unfinished()) complete = std::max(complete, info.order());
+      }
+    }
+    const bool is_released =
+        complete == 0 &&
+        std::ranges::count(inventory.volumes, NumberOfSeries(mark.series), &Volume::id) == 0;
+    if (complete < mark.order && !is_released) wanted.insert(mark);
+  }
+  return location.SetSendMarks(wanted);
+}
+
 absl::Status TidyRepository(const Cluster& cluster, Location& location,
                             const Inventory& inventory) {
   std::map<std::string, std::vector<std::string>> schedules;

@@ -1,5 +1,6 @@
 #include "lib/backup/repository/markers.h"
 
+#include <iterator>
 #include <optional>
 
 #include "absl/strings/numbers.h"
@@ -9,7 +10,8 @@
 namespace storpool::backup {
 namespace {
 
-constexpr char kClaims[] = "writer/", kHolds[] = "hold/", kReports[] = "damaged-";
+constexpr char kClaims[] = "writer/", kHolds[] = "hold/", kSendMarks[] = "send/",
+               kReports[] = "damaged-";
 
 }  // namespace
 
@@ -51,6 +53,27 @@ absl::StatusOr<Holds> ListHolds(ObjectStore& store, const std::string& series) {
 const Hold* FindHold(const Holds& holds, const std::string& series, uint64_t number) {
   const auto it = holds.lower_bound({series, number, false, ""});
   return it != holds.end() && it->series == series && it->number == number ? &*it : nullptr;
+}
+
+std::string SendMarkName(const SendMark& mark) {
+  return ObjectName(kSendMarks, mark.series, mark.order) +
+         (mark.is_running ? "-running" : "-stopped");
+}
+
+absl::StatusOr<SendMarks> ListSendMarks(ObjectStore& store) {
+  SendMarks marks;
+  SP_RETURN_IF_ERROR(store.List(kSendMarks, [&](const std::string& name, uint64_t) {
+    const std::optional<ParsedName> parsed = ParseName(name);
+    if (!parsed.has_value()) return;
+    const SendMark mark = {parsed->series, parsed->run.number, name.ends_with("-running")};
+    if (name == SendMarkName(mark)) marks.insert(mark);
+  }));
+  return marks;
+}
+
+const SendMark* FindSendMark(const SendMarks& marks, const std::string& series) {
+  const auto it = marks.upper_bound({series, UINT64_MAX, true});
+  return it != marks.begin() && std::prev(it)->series == series ? &*std::prev(it) : nullptr;
 }
 
 std::string ReportName(const std::string& series, RunKey run) {

@@ -35,6 +35,20 @@ absl::StatusOr<Holds> ListHolds(ObjectStore& store, const std::string& series);
 // One of those on this backup, or nullptr.
 const Hold* FindHold(const Holds& holds, const std::string& series, uint64_t number);
 
+// A `site sendBack` was given and is not complete, so the changes before it are outdated.
+struct SendMark {
+  std::string series;
+  uint64_t order = 0;       // of the backup that it makes
+  bool is_running = false;  // or queued; else it was cancelled or has failed
+  auto operator<=>(const SendMark&) const = default;
+};
+using SendMarks = std::set<SendMark>;
+
+std::string SendMarkName(const SendMark& mark);
+absl::StatusOr<SendMarks> ListSendMarks(ObjectStore& store);
+// The newest of this series, or nullptr.
+const SendMark* FindSendMark(const SendMarks& marks, const std::string& series);
+
 // A report tells the writer of a series that another cluster has found a run damaged.
 std::string ReportName(const std::string& series, RunKey run);
 absl::StatusOr<std::set<RunKey>> ListReports(ObjectStore& store, const std::string& series);
