@@ -65,11 +65,11 @@ absl::Status CheckScopeOf(const metadata::Records& records, const Message& reque
 }
 
 void Dispatch(Admin& admin, metadata::Leader& leader, const env::Clock& clock,
-              const Message& request, const std::shared_ptr<Message>& answer,
+              const Message& request, std::shared_ptr<Message> answer,
               const metadata::Caller& caller, Commands::Ended ended) {
   // The scope is checked after the wait, in which a name may have passed to another project.
-  const auto handler = [&admin, &leader, answer, caller](const Message& asked,
-                                                         Commands::Ended done) {
+  const auto handler = [&admin, &leader, answer = std::move(answer), caller](const Message& asked,
+                                                                             Commands::Ended done) {
     if (absl::Status allowed = CheckScopeOf(leader.state(), asked, caller); !allowed.ok()) {
       return done(std::move(allowed));
     }
@@ -98,7 +98,7 @@ void Admin::Run(const Message& request, std::shared_ptr<Message> answer, metadat
     }));
   };
   if (caller.request_id().empty() || MethodOf(request).is_query()) {
-    return Dispatch(*this, leader_, clock_, request, answer, caller, std::move(ended));
+    return Dispatch(*this, leader_, clock_, request, std::move(answer), caller, std::move(ended));
   }
   const std::string fingerprint = FingerprintOf(caller.request_id(), request) + caller.project();
   std::unique_ptr<Message> copy(request.New());
@@ -125,7 +125,7 @@ void Admin::RunAttempt(const Message& request, std::shared_ptr<Message> answer,
       return ended(absl::OkStatus());
     }
   }
-  Dispatch(*this, leader_, clock_, request, answer, caller, std::move(ended));
+  Dispatch(*this, leader_, clock_, request, std::move(answer), caller, std::move(ended));
 }
 
 }  // namespace storpool::api

@@ -171,12 +171,12 @@ TEST_F(HostsTest, ARemedyIsRenderedForWhatRunsItsDaemon) {
 
   ServiceForgetRequest forget;
   forget.set_client(2);
-  std::optional<absl::Status> refusal;
+  absl::Status refusal;
   static_cast<Commands&>(*admin).Call(
       forget, [&](absl::StatusOr<ChangeAnswer> answer) { refusal = answer.status(); });
   Run(1);
-  ASSERT_EQ(remedy::RemediesOf(refusal.value()).size(), 1) << *refusal;
-  EXPECT_EQ(remedy::Format(remedy::RemediesOf(*refusal)[0], ""),
+  ASSERT_EQ(remedy::RemediesOf(refusal).size(), 1) << refusal;
+  EXPECT_EQ(remedy::Format(remedy::RemediesOf(refusal)[0], ""),
             "at client 2 on h4, stop it first\n# stop the program that embeds it");
 
   cluster.node(4).Kill(/*refused=*/true);
