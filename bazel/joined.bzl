@@ -39,7 +39,7 @@ def joined_library(name, srcs, copts = [], **kwargs):
         **kwargs
     )
 
-def joined_tests(name, tests, deps, srcs = []):
+def joined_tests(name, tests, deps, srcs = [], directory = ""):
     """Tests that share one GoogleTest program; each runs the tests of its own files.
 
     Each file's unnamed namespace gets a name, so only the names of fixtures must be unique. A test
@@ -50,8 +50,10 @@ def joined_tests(name, tests, deps, srcs = []):
       tests: the attributes of each test, by its name. Defaults: srcs NAME.cc, size small.
       deps: of all tests.
       srcs: helpers of the tests.
+      directory: of the tests that give no srcs, if it is not that of the package.
     """
-    files = {test: attributes.get("srcs", [test + ".cc"]) for test, attributes in tests.items()}
+    pattern = directory + "/%s.cc" if directory else "%s.cc"
+    files = {test: attributes.get("srcs", [pattern % test]) for test, attributes in tests.items()}
     sources = {file: None for of_test in files.values() for file in of_test}.keys()
     print_file = "sed \"s/^namespace {$$/namespace of_$$(basename $$file .cc) {/\" $$file"
     native.cc_binary(

@@ -22,7 +22,7 @@
 
 namespace {
 
-namespace embed = storpool::embed;
+namespace server = storpool::server;
 
 constexpr char kConfgetUsage[] = R"(Usage: storpool_confget [-S] [-s HOST] [-f FILE] [KEY...]
 Prints all settings, or the named ones, as KEY=VALUE lines.
@@ -44,8 +44,8 @@ struct Options {
   std::string program;
   Format format = Format::kPlain;
   bool whole_names = true;
-  std::string host = embed::HostName();
-  std::string path = embed::SettingsPath();
+  std::string host = server::HostName();
+  std::string path = server::SettingsPath();
   std::vector<std::string> keys;
 };
 
@@ -81,11 +81,11 @@ bool IsSameHost(const std::string& a, const std::string& b) {
 
 // "storpoolctl cluster join" writes this host's name and id outside any section. OpenNebula asks
 // here for the id of a hypervisor, and given ours would attach its disks to this host instead.
-void DropOwnIdentity(const Options& options, embed::FileSettings& files) {
-  absl::StatusOr<embed::FileSettings> shared = embed::LoadSettings(options.path, "");
+void DropOwnIdentity(const Options& options, server::FileSettings& files) {
+  absl::StatusOr<server::FileSettings> shared = server::LoadSettings(options.path, "");
   if (!shared.ok() || !shared->values.contains("STORPOOL_HOST") ||
       IsSameHost(options.host, shared->values["STORPOOL_HOST"]) ||
-      IsSameHost(options.host, embed::HostName())) {
+      IsSameHost(options.host, server::HostName())) {
     return;
   }
   for (const char* key : {"SP_OURID", "STORPOOL_HOST"}) {
@@ -120,7 +120,7 @@ void Print(const Options& options, const std::string& key, const std::string& va
 }
 
 // Returns whether each key that was asked for is set.
-bool PrintSettings(const Options& options, const embed::Settings& settings) {
+bool PrintSettings(const Options& options, const server::Settings& settings) {
   if (options.keys.empty()) {
     for (const auto& [key, value] : settings) Print(options, key, value);
   }
@@ -142,17 +142,17 @@ bool PrintSettings(const Options& options, const embed::Settings& settings) {
 int main(int argc, char** argv) {
   Options options;
   if (const std::optional<int> code = ParseOptions(argc, argv, options)) return *code;
-  absl::StatusOr<embed::FileSettings> files = embed::LoadSettings(options.path, options.host);
+  absl::StatusOr<server::FileSettings> files = server::LoadSettings(options.path, options.host);
   if (!files.ok()) {
     std::cerr << options.program << ": " << files.status().message() << "\n";
     return 2;
   }
-  embed::DoubtNames(embed::SharedSettings(), *files);
+  server::DoubtNames(server::SharedSettings(), *files);
   for (const std::string& doubt : files->doubts) {
     std::cerr << options.program << ": " << doubt << "\n";
   }
   DropOwnIdentity(options, *files);
-  embed::Settings settings = std::move(files->values);
-  embed::AddEnvironment(environ, settings);
+  server::Settings settings = std::move(files->values);
+  server::AddEnvironment(environ, settings);
   return PrintSettings(options, settings) ? 0 : 1;
 }

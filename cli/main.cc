@@ -27,7 +27,7 @@ std::string UserHere() {
   const char* name = std::getenv("SUDO_USER");
   if (name == nullptr) name = std::getenv("USER");
   const std::string user = name != nullptr ? name : "uid" + std::to_string(getuid());
-  return absl::CHexEscape(user + "@" + storpool::embed::HostName());
+  return absl::CHexEscape(user + "@" + storpool::server::HostName());
 }
 
 // What a terminal says, or 0 if `fd` is none.
@@ -50,15 +50,15 @@ int main(int argc, char** argv) {
   signal(SIGXFSZ, SIG_IGN);      // a file that may not grow is an error of that file
   // gRPC would say in its own words what an error says in ours.
   if (std::getenv("GRPC_VERBOSITY") == nullptr) gpr_set_log_function([](gpr_log_func_args*) {});
-  absl::StatusOr<storpool::embed::FileSettings> files =
-      storpool::embed::LoadSettings(storpool::embed::SettingsPath(), storpool::embed::HostName());
+  absl::StatusOr<storpool::server::FileSettings> files = storpool::server::LoadSettings(
+      storpool::server::SettingsPath(), storpool::server::HostName());
   if (!files.ok()) {
     std::cerr << "Error: invalidParam: " << files.status().message() << "\n";
     return storpool::cli::kUsage;
   }
-  storpool::embed::DoubtNames(storpool::embed::SharedSettings(), *files);
+  storpool::server::DoubtNames(storpool::server::SharedSettings(), *files);
   for (const std::string& doubt : files->doubts) std::cerr << "storpoolctl: " << doubt << "\n";
-  storpool::embed::AddEnvironment(environ, files->values);
+  storpool::server::AddEnvironment(environ, files->values);
   storpool::env::PosixEntropy entropy;
   storpool::rpc::Redialer redialer;
   storpool::cli::World world{

@@ -28,13 +28,13 @@
 struct sp_appliance {
   struct Running {
     storpool::capi::GrpcUse grpc;
-    std::unique_ptr<storpool::embed::Appliance> servers;
+    std::unique_ptr<storpool::appliance::Appliance> servers;
     sp_cluster cluster;
   };
 
   storpool::capi::HostLog log;
-  storpool::embed::ApplianceOptions options;
-  storpool::embed::HostSetupOptions setup;
+  storpool::appliance::ApplianceOptions options;
+  storpool::host::HostSetupOptions setup;
   std::string port, memory;
   std::unique_ptr<Running> running;
 };
@@ -42,7 +42,7 @@ struct sp_appliance {
 namespace storpool::capi {
 namespace {
 
-using embed::Appliance;
+using appliance::Appliance;
 
 constexpr int64_t kConnectMs = 60'000;
 
@@ -84,7 +84,7 @@ absl::Status Connect(sp_appliance::Running& running) {
 int Start(sp_appliance* appliance, const char* directory, const Opener& open) {
   if (const int error = RequireClosed(appliance)) return error;
   if (IsForked()) return Report(ForkedError());
-  embed::ApplianceOptions& options = appliance->options;
+  appliance::ApplianceOptions& options = appliance->options;
   if (!appliance->port.empty() && !absl::SimpleAtoi(appliance->port, &appliance->setup.port)) {
     return Report(SP_EINVAL, "the port is not a number: " + appliance->port);
   }
@@ -97,7 +97,7 @@ int Start(sp_appliance* appliance, const char* directory, const Opener& open) {
   options.directory = Text(directory);
   options.log = &appliance->log;
   return Report(Shielded([&] {
-    SP_RETURN_IF_ERROR(embed::CheckHeadroom(0));  // for gRPC
+    SP_RETURN_IF_ERROR(server::CheckHeadroom(0));  // for gRPC
     auto running = std::make_unique<sp_appliance::Running>();
     SP_ASSIGN_OR_RETURN(running->servers, open());
     SP_RETURN_IF_ERROR(Connect(*running));
@@ -107,7 +107,7 @@ int Start(sp_appliance* appliance, const char* directory, const Opener& open) {
   }));
 }
 
-embed::ApplianceDisk DriveOf(const sp_drive& drive) {
+embed::HostDrive DriveOf(const sp_drive& drive) {
   return {Text(drive.path), drive.create_size, Text(drive.journal), drive.journal_create_size};
 }
 
@@ -138,7 +138,7 @@ sp_appliance* sp_appliance_new(void) { return new (std::nothrow) sp_appliance; }
 
 int sp_appliance_set(sp_appliance* appliance, const char* key, const char* value) {
   if (const int error = RequireClosed(appliance)) return error;
-  embed::ApplianceOptions& options = appliance->options;
+  appliance::ApplianceOptions& options = appliance->options;
   const std::map<std::string, std::string*> settings = {
       {"admin", &options.admin},
       {"nbd", &options.nbd},
@@ -227,7 +227,7 @@ int sp_appliance_create_cluster(sp_appliance* appliance, const char* directory) 
 
 int sp_appliance_join_cluster(sp_appliance* appliance, const char* directory, const char* token) {
   return Start(appliance, directory, [=] {
-    embed::HostSetupOptions setup = appliance->setup;
+    host::HostSetupOptions setup = appliance->setup;
     setup.token = Text(token);
     return Appliance::OpenHost(appliance->options, setup);
   });
@@ -236,7 +236,7 @@ int sp_appliance_join_cluster(sp_appliance* appliance, const char* directory, co
 int sp_appliance_join_as_witness(sp_appliance* appliance, const char* directory,
                                  const char* token) {
   return Start(appliance, directory, [=] {
-    embed::HostSetupOptions setup = appliance->setup;
+    host::HostSetupOptions setup = appliance->setup;
     setup.token = Text(token);
     setup.witness = true;
     return Appliance::OpenHost(appliance->options, setup);
@@ -271,7 +271,7 @@ const char* sp_appliance_nbd_address(const sp_appliance* appliance) {
 
 int sp_appliance_export(sp_appliance* appliance, const char* name) {
   if (const int error = RequireOpen(appliance)) return error;
-  const embed::ApplianceOptions& options = appliance->options;
+  const appliance::ApplianceOptions& options = appliance->options;
   if (options.nbd.empty() && options.iscsi.empty() && options.vhost.empty()) {
     return Report(SP_EINVAL,
                   "cannot export: open the appliance with an nbd or iscsi address, or with vhost");
@@ -306,12 +306,12 @@ int sp_appliance_add_location(sp_appliance* appliance, const sp_location* locati
   if (location == nullptr || Text(location->url).empty()) return Missing("url");
   const std::string url = location->url, name = Text(location->name);
   const std::map<std::string, std::string> settings = {
-      {"URL", url.find("://") == std::string::npos ? embed::AbsolutePath(url) : url},
-      {"KEY_FILE", embed::AbsolutePath(Text(location->key_file))},
+      {"URL", url.find("://") == std::string::npos ? appliance::AbsolutePath(url) : url},
+      {"KEY_FILE", appliance::AbsolutePath(Text(location->key_file))},
       {"AWS_ACCESS_KEY_ID", Text(location->access_key_id)},
       {"AWS_SECRET_ACCESS_KEY", Text(location->secret_access_key)},
       {"AWS_REGION", Text(location->region)},
-      {"CA_FILE", embed::AbsolutePath(Text(location->ca_file))}};
+      {"CA_FILE", appliance::AbsolutePath(Text(location->ca_file))}};
   sp_appliance::Running& running = *appliance->running;
   bool has_changed = false;
   const absl::Status saved = Shielded([&] {

@@ -25,6 +25,7 @@
 #include "lib/server/process/program.h"
 
 namespace embed = storpool::embed;
+namespace server = storpool::server;
 using storpool::ClientId;
 using storpool::capi::Attachments;
 using storpool::capi::DeadlineIn;
@@ -55,7 +56,7 @@ void sp_cluster::Disconnect() {
 absl::Status sp_cluster::Set(std::string_view key, const std::string& value) {
   if (admin_ != nullptr) return absl::InvalidArgumentError("set before sp_cluster_connect");
   if (key == "metadata") {
-    metadata_ = embed::SplitAddresses(value);
+    metadata_ = server::SplitAddresses(value);
     if (metadata_.empty()) return absl::InvalidArgumentError("metadata: no address in the value");
   } else if (key == "client") {
     int id = 0;
@@ -68,7 +69,7 @@ absl::Status sp_cluster::Set(std::string_view key, const std::string& value) {
   } else if (key == "cluster") {
     cluster_file_ = value;
   } else if (key == "encryption") {
-    SP_RETURN_IF_ERROR(embed::ParseEncryption(value).status());
+    SP_RETURN_IF_ERROR(server::ParseEncryption(value).status());
     encryption_ = value;
   } else if (key == "authority") {
     authority_ = value;
@@ -79,7 +80,7 @@ absl::Status sp_cluster::Set(std::string_view key, const std::string& value) {
     }
   } else if (key == "log") {
     if (value == "none") return log_.set_second(nullptr), absl::OkStatus();
-    const auto level = embed::ParseLogLevel(value);
+    const auto level = server::ParseLogLevel(value);
     if (!level.ok()) return level.status();
     log_.set_second(storpool::env::FileLog::ToStderr(*level));
   } else if (key == "timeout") {
@@ -96,7 +97,7 @@ absl::Status sp_cluster::Set(std::string_view key, const std::string& value) {
     }
     caller_drives_ = value == "caller";
   } else if (key == "poll") {
-    SP_RETURN_IF_ERROR(embed::ParsePolling(value).status());
+    SP_RETURN_IF_ERROR(server::ParsePolling(value).status());
     poll_ = value;
   } else if (key == "never_paused") {
     if (!absl::SimpleAtob(value, &never_paused_)) {
@@ -134,7 +135,7 @@ absl::Status sp_cluster::Connect(int64_t timeout_ms) {
   }
   if (storpool::capi::IsForked()) return storpool::capi::ForkedError();
   return Shielded([&] {
-    SP_RETURN_IF_ERROR(embed::CheckHeadroom(0));  // for gRPC
+    SP_RETURN_IF_ERROR(server::CheckHeadroom(0));  // for gRPC
     grpc_.emplace();
     absl::Status status = token_.empty() ? Start(timeout_ms) : StartWithToken(timeout_ms);
     if (!status.ok()) Disconnect();
@@ -163,8 +164,8 @@ absl::Status sp_cluster::Start(int64_t timeout_ms) {
   if (!file.ok()) {
     return absl::InvalidArgumentError(std::string(file.status().message()));
   }
-  auto key = embed::MemberKey(*file, state_folder, embed::ParseEncryption(encryption_).value(),
-                              authority_);
+  auto key = server::MemberKey(*file, state_folder, server::ParseEncryption(encryption_).value(),
+                               authority_);
   if (!key.ok()) return key.status();
   embed::ClientServerOptions options;
   options.id = id_;
@@ -172,7 +173,7 @@ absl::Status sp_cluster::Start(int64_t timeout_ms) {
   options.name = client_name;
   if (options.leased && options.name.empty()) {
     options.name =
-        absl::StrCat(embed::HostName(), ":", program_invocation_short_name, "[", getpid(), "]");
+        absl::StrCat(server::HostName(), ":", program_invocation_short_name, "[", getpid(), "]");
   }
   options.cluster = *file;
   options.metadata = metadata_;

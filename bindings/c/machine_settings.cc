@@ -21,7 +21,7 @@ bool IsReadableFile(const std::string& path) {
 
 // Falls back on the files of the machine's daemons. An unreadable one is the last resort, so that
 // the error names it.
-std::string FindClusterFile(embed::Settings& settings) {
+std::string FindClusterFile(server::Settings& settings) {
   if (!settings["STORPOOL_CLUSTER"].empty()) return settings["STORPOOL_CLUSTER"];
   const std::string directory = settings["STORPOOL_METADATA_FOLDER"];
   std::string found;
@@ -40,11 +40,11 @@ absl::StatusOr<std::map<std::string, std::string>> MachineSettings(const std::st
   if (!config_file.empty() && !IsReadableFile(config_file)) {
     return absl::InvalidArgumentError("cannot read the configuration file " + config_file);
   }
-  auto files = embed::LoadSettings(config_file.empty() ? embed::SettingsPath() : config_file,
-                                   embed::HostName());
+  auto files = server::LoadSettings(config_file.empty() ? server::SettingsPath() : config_file,
+                                    server::HostName());
   if (!files.ok()) return files.status();
-  embed::Settings& settings = files->values;
-  if (config_file.empty() && environ != nullptr) embed::AddEnvironment(environ, settings);
+  server::Settings& settings = files->values;
+  if (config_file.empty() && environ != nullptr) server::AddEnvironment(environ, settings);
   std::map<std::string, std::string> keys = {
       {"metadata", settings["STORPOOL_METADATA"]},
       {"cluster", FindClusterFile(settings)},
@@ -54,13 +54,13 @@ absl::StatusOr<std::map<std::string, std::string>> MachineSettings(const std::st
       {"never_paused", settings["STORPOOL_CLIENT_NEVER_PAUSED"]},
       {"client", "auto"}};
   if (const auto cluster = embed::LoadClusterFile(keys["cluster"]); cluster.ok()) {
-    const std::vector<std::string> configured = embed::SplitAddresses(keys["metadata"]);
-    const embed::AddressBook book(embed::StateFolder(settings["STORPOOL_STATE_FOLDER"]),
-                                  embed::FormatUuid(cluster->uuid), configured);
+    const std::vector<std::string> configured = server::SplitAddresses(keys["metadata"]);
+    const server::AddressBook book(server::StateFolder(settings["STORPOOL_STATE_FOLDER"]),
+                                   embed::FormatUuid(cluster->uuid), configured);
     keys["metadata"] = absl::StrJoin(control::MergeAddresses(book.learned(), configured), ",");
   }
   std::erase_if(keys, [](const auto& entry) { return entry.second.empty(); });
-  keys.emplace("metadata", embed::kMetadataAddress);
+  keys.emplace("metadata", server::kMetadataAddress);
   return keys;
 }
 

@@ -82,8 +82,8 @@ absl::StatusOr<Output> UnlockCluster(Session& session, const Arguments&) {
 
 // Both of a rotation, unless this host has retired the old one.
 std::string AuthoritiesOf(const embed::ClusterFile& cluster, const World& world) {
-  const embed::HostKeyring keyring(cluster,
-                                   {embed::StateFolder(world.Setting("STORPOOL_STATE_FOLDER"))});
+  const server::HostKeyring keyring(cluster,
+                                    {server::StateFolder(world.Setting("STORPOOL_STATE_FOLDER"))});
   return env::ListenerAuthorities(keyring.keys().accepted());
 }
 

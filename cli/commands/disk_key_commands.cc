@@ -56,21 +56,22 @@ absl::StatusOr<Output> CheckDiskKey(Session&, const Arguments& arguments) {
 
 // Returns a line that says whether the node has the key now.
 std::string GiveKeyToNode(World& world, const std::string& path, const std::string& source) {
-  const std::string setting = world.Setting("STORPOOL_NODE_DISK_KEY"), file = embed::SettingsPath();
-  const auto layout = embed::HostLayout::Of(
-      file == embed::kSettingsPath ? "" : std::filesystem::path(file).parent_path().string());
-  const auto config = layout.ok() ? embed::LoadHostConfig(*layout) : layout.status();
+  const std::string setting = world.Setting("STORPOOL_NODE_DISK_KEY"),
+                    file = server::SettingsPath();
+  const auto layout = host::HostLayout::Of(
+      file == server::kSettingsPath ? "" : std::filesystem::path(file).parent_path().string());
+  const auto config = layout.ok() ? host::LoadHostConfig(*layout) : layout.status();
   const embed::Occupant disk = embed::DiskAt(path);
   if (!config.ok() || config->disks.empty() || disk.cluster != config->cluster.uuid) {
-    if (std::ranges::count(embed::SplitPaths(setting), source) > 0) return "";
+    if (std::ranges::count(server::SplitPaths(setting), source) > 0) return "";
     return absl::StrCat("add ", source,
                         " to STORPOOL_NODE_DISK_KEY, and let the node's user read it; "
                         "the node needs no restart\n");
   }
-  embed::Supervisor supervisor(*layout, {});
-  const auto systemd = embed::UsesSystemd(*layout) ? embed::MakeSystemdDaemons() : nullptr;
+  host::Supervisor supervisor(*layout, {});
+  const auto systemd = host::UsesSystemd(*layout) ? host::MakeSystemdDaemons() : nullptr;
   const absl::Status used =
-      embed::UseDiskKey(*layout, *config, source, disk.disk, systemd ? *systemd : supervisor);
+      host::UseDiskKey(*layout, *config, source, disk.disk, systemd ? *systemd : supervisor);
   if (used.ok()) return "this host's node uses that key from now on; save it off this host\n";
   WarningsTo(world)(
       absl::StrCat(used.message(), "; then repeat this command, or the disk stays locked"));

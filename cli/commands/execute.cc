@@ -122,7 +122,7 @@ int Help(const Options& options, const std::vector<Command>& commands,
 int Perform(const Options& options, const std::vector<Command>& commands,
             const std::vector<Word>& words, World& world, const std::string& where) {
   if (options.version) {
-    world.out << "storpoolctl " << embed::kVersion << "\n";
+    world.out << "storpoolctl " << server::kVersion << "\n";
     return kOk;
   }
   const bool asks = !words.empty() && words[0].text == "help";

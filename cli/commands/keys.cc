@@ -47,10 +47,10 @@ absl::StatusOr<rpc::Key> KeyOfFile(const absl::StatusOr<embed::ClusterFile>& fil
                                    const World& world) {
   // A file that is missing is no object of the cluster that is: exit codes tell these apart.
   if (!file.ok()) return absl::InvalidArgumentError(file.status().message());
-  const auto encryption = embed::ParseEncryption(world.Setting("STORPOOL_ENCRYPTION"));
+  const auto encryption = server::ParseEncryption(world.Setting("STORPOOL_ENCRYPTION"));
   if (!encryption.ok()) return encryption.status();
-  return embed::MemberKey(*file, embed::StateFolder(world.Setting("STORPOOL_STATE_FOLDER")),
-                          *encryption, world.Setting("STORPOOL_AUTHORITY"));
+  return server::MemberKey(*file, server::StateFolder(world.Setting("STORPOOL_STATE_FOLDER")),
+                           *encryption, world.Setting("STORPOOL_AUTHORITY"));
 }
 
 absl::StatusOr<rpc::Key> KeyOfToken(const std::string& token, const World& world) {
@@ -98,15 +98,15 @@ absl::StatusOr<rpc::Key> KeyThatFits(const AdminClient::Lock& lock, const World&
 }
 
 // Without a credential the cluster is not known, so nothing is kept for it.
-std::shared_ptr<embed::AddressBook> AddressBookOf(const Options& options, const World& world) {
+std::shared_ptr<server::AddressBook> AddressBookOf(const Options& options, const World& world) {
   std::string credential = options.cluster.empty() ? world.Setting("STORPOOL_TOKEN") : "";
   if (credential.empty()) {
     const auto file = ClusterFileOf(options, world);
     if (file.ok()) credential = embed::FormatUuid(file->uuid);
   }
   const std::string folder =
-      credential.empty() ? "" : embed::StateFolder(world.Setting("STORPOOL_STATE_FOLDER"));
-  return std::make_shared<embed::AddressBook>(folder, credential, options.metadata);
+      credential.empty() ? "" : server::StateFolder(world.Setting("STORPOOL_STATE_FOLDER"));
+  return std::make_shared<server::AddressBook>(folder, credential, options.metadata);
 }
 
 }  // namespace
@@ -129,9 +129,9 @@ AdminClient AdminOf(const Options& options, World& world) {
               << "; the change may have been made. Asking again..." << std::endl;
   };
   if (options.names_metadata) return {options.metadata, world.connect, find, hooks};  // only these
-  const std::shared_ptr<embed::AddressBook> book = AddressBookOf(options, world);
+  const std::shared_ptr<server::AddressBook> book = AddressBookOf(options, world);
   hooks.learn = [book, &options](const std::string& answered, const std::string& all) {
-    book->Keep(embed::ParseAddressList(absl::StrCat(answered, " ", all)));
+    book->Keep(server::ParseAddressList(absl::StrCat(answered, " ", all)));
     return control::MergeAddresses(book->learned(), options.metadata);
   };
   return {control::MergeAddresses(book->learned(), options.metadata), world.connect, find, hooks};
@@ -154,8 +154,8 @@ std::vector<std::string> ClusterFilePaths(const World& world) {
 }
 
 control::SecurityNote SecurityNoteOf(const embed::ClusterFile& cluster, const World& world) {
-  return embed::ReadSecurityNote(embed::StateFolder(world.Setting("STORPOOL_STATE_FOLDER")),
-                                 cluster.uuid);
+  return server::ReadSecurityNote(server::StateFolder(world.Setting("STORPOOL_STATE_FOLDER")),
+                                  cluster.uuid);
 }
 
 absl::StatusOr<embed::ClusterFile> ClusterFileOf(const Options& options, const World& world) {

@@ -20,7 +20,7 @@ namespace storpool::cli {
 namespace {
 
 // The address by which other machines find this one, for the member of etcd that it is to have.
-absl::StatusOr<embed::EtcdPlace> OwnEtcd(Session& session, const Arguments& arguments) {
+absl::StatusOr<server::EtcdPlace> OwnEtcd(Session& session, const Arguments& arguments) {
   SP_RETURN_IF_ERROR(env::FindEtcd().status());
   const std::string listen = session.world.Setting("STORPOOL_METADATA_LISTEN");
   std::string host = listen.substr(0, listen.rfind(':'));
@@ -31,9 +31,9 @@ absl::StatusOr<embed::EtcdPlace> OwnEtcd(Session& session, const Arguments& argu
         "other machines must be able to reach this one: set STORPOOL_METADATA_LISTEN=HOST:7480 in "
         "/etc/storpool.conf to its address in their network, or add 'address HOST'");
   }
-  absl::StatusOr<embed::OwnMember> own =
-      embed::OwnMemberAt(host, arguments.Has("port") ? static_cast<int>(arguments.Number("port"))
-                                                     : embed::kOwnMemberPort);
+  absl::StatusOr<server::OwnMember> own =
+      server::OwnMemberAt(host, arguments.Has("port") ? static_cast<int>(arguments.Number("port"))
+                                                      : server::kOwnMemberPort);
   if (!own.ok()) return own.status();
   for (const std::string& address : {own->client_address, own->peer_address}) {
     const absl::Status listens = env::CheckCanListen(address);
@@ -43,37 +43,37 @@ absl::StatusOr<embed::EtcdPlace> OwnEtcd(Session& session, const Arguments& argu
                                ? "; correct STORPOOL_METADATA_LISTEN, or add 'address HOST'"
                                : "; stop what uses it, or add 'port PORT'"));
   }
-  embed::EtcdPlace place;
+  server::EtcdPlace place;
   place.own = *std::move(own);
   return place;
 }
 
 // How this machine proves itself to an etcd that somebody else runs.
-absl::StatusOr<embed::EtcdPlace> ForeignEtcd(std::vector<std::string> members,
-                                             const Arguments& arguments) {
-  embed::EtcdPlace place{std::move(members), arguments.Text("ca"), arguments.Text("certificate"),
-                         arguments.Text("key")};
+absl::StatusOr<server::EtcdPlace> ForeignEtcd(std::vector<std::string> members,
+                                              const Arguments& arguments) {
+  server::EtcdPlace place{std::move(members), arguments.Text("ca"), arguments.Text("certificate"),
+                          arguments.Text("key")};
   if (arguments.Has("certificate") != arguments.Has("key") ||
       (arguments.Has("certificate") && !arguments.Has("ca"))) {
     return absl::InvalidArgumentError("ca, certificate and key must be given together");
   }
-  SP_RETURN_IF_ERROR(embed::CheckEtcd(place));
+  SP_RETURN_IF_ERROR(server::CheckEtcd(place));
   return place;
 }
 
-absl::StatusOr<embed::EtcdPlace> PlaceToShare(Session& session, const Arguments& arguments) {
+absl::StatusOr<server::EtcdPlace> PlaceToShare(Session& session, const Arguments& arguments) {
   if (!arguments.Has("etcd")) return OwnEtcd(session, arguments);
   absl::StatusOr<std::vector<std::string>> members =
-      embed::ParseEtcdMembers(arguments.Text("etcd"));
+      server::ParseEtcdMembers(arguments.Text("etcd"));
   if (!members.ok()) return members.status();
   return ForeignEtcd(*std::move(members), arguments);
 }
 
 absl::StatusOr<Output> Share(Session& session, const Arguments& arguments) {
-  const absl::StatusOr<embed::EtcdPlace> place = PlaceToShare(session, arguments);
+  const absl::StatusOr<server::EtcdPlace> place = PlaceToShare(session, arguments);
   if (!place.ok()) return place.status();
   const std::string folder = arguments.Text("FOLDER");
-  SP_RETURN_IF_ERROR(embed::ShareMetadata(folder, *place, session.world.entropy));
+  SP_RETURN_IF_ERROR(server::ShareMetadata(folder, *place, session.world.entropy));
   return LocalOutput(
       {{"ok", true}, {"folder", folder}},
       "OK\n"
@@ -83,7 +83,7 @@ absl::StatusOr<Output> Share(Session& session, const Arguments& arguments) {
 absl::StatusOr<Output> Unshare(Session& session, const Arguments& arguments) {
   const std::string folder = arguments.Text("FOLDER");
   const auto log = env::FileLog::ToStderr(env::LogLevel::kWarning);
-  SP_RETURN_IF_ERROR(embed::UnshareMetadata(folder, session.world.entropy, *log));
+  SP_RETURN_IF_ERROR(server::UnshareMetadata(folder, session.world.entropy, *log));
   return LocalOutput({{"ok", true}, {"folder", folder}}, "OK\nstart storpool_metadata again\n");
 }
 
@@ -105,7 +105,7 @@ absl::StatusOr<metadata::MetadataWelcome> Enter(AdminClient& there,
   request.set_ticket_id(ticket.id());
   const absl::StatusOr<MetadataJoinAnswer> answer = there.Call(request);
   if (!answer.ok()) return answer.status();
-  return embed::OpenWelcome(ticket, answer->sealed());
+  return server::OpenWelcome(ticket, answer->sealed());
 }
 
 absl::StatusOr<std::string> BackupFrom(AdminClient& there) {
@@ -129,12 +129,12 @@ absl::StatusOr<std::string> FolderToJoin(Session& session, const Arguments& argu
 
 absl::StatusOr<Output> Join(Session& session, const Arguments& arguments) {
   const absl::StatusOr<metadata::MetadataTicket> ticket =
-      embed::ParseTicket(arguments.Text("TICKET"));
+      server::ParseTicket(arguments.Text("TICKET"));
   if (!ticket.ok()) return ticket.status();
   // What can be wrong on this machine is found before the ticket is used.
   const absl::StatusOr<std::string> folder = FolderToJoin(session, arguments);
   if (!folder.ok()) return folder.status();
-  absl::StatusOr<embed::EtcdPlace> place = embed::EtcdPlace();
+  absl::StatusOr<server::EtcdPlace> place = server::EtcdPlace();
   if (ticket->etcd_is_own()) place = OwnEtcd(session, arguments);
   if (!place.ok()) return place.status();
   if (ticket->etcd_is_own()) SP_RETURN_IF_ERROR(env::CheckEtcdCanJoin(ticket->etcd_version()));
@@ -152,9 +152,10 @@ absl::StatusOr<Output> Join(Session& session, const Arguments& arguments) {
                         rpc::Key::OfMember(SecretKey(cluster->secret)));
   const absl::StatusOr<std::string> backup = BackupFrom(as_member);
   if (!backup.ok()) return backup.status();
-  SP_RETURN_IF_ERROR(env::WriteFileDurably(embed::TokenFilePath(*folder), welcome->token() + "\n"));
   SP_RETURN_IF_ERROR(
-      embed::JoinMetadata(*folder, *cluster, *backup, *place, session.world.entropy));
+      env::WriteFileDurably(server::TokenFilePath(*folder), welcome->token() + "\n"));
+  SP_RETURN_IF_ERROR(
+      server::JoinMetadata(*folder, *cluster, *backup, *place, session.world.entropy));
   return LocalOutput({{"ok", true}, {"folder", *folder}},
                      absl::StrCat("OK\nnow start storpool_metadata here, on ", *folder,
                                   ", and add its address to STORPOOL_METADATA everywhere\n"));

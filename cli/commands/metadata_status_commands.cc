@@ -88,7 +88,7 @@ std::string TextOf(const MetadataStatusAnswer& answer) {
   for (const std::string& warning : answer.warnings()) {
     absl::StrAppend(&text, "  warning: ", warning, "\n");
   }
-  if (const std::string note = embed::EtcdUpgradeNote(answer); !note.empty()) {
+  if (const std::string note = server::EtcdUpgradeNote(answer); !note.empty()) {
     absl::StrAppend(&text, "  note: ", note, "\n");
   }
   return text;

@@ -16,8 +16,8 @@ namespace {
 
 Options BaseOptions(const World& world) {
   Options base;
-  base.metadata = embed::SplitAddresses(world.Setting("STORPOOL_METADATA"));
-  if (base.metadata.empty()) base.metadata = {std::string(embed::kMetadataAddress)};
+  base.metadata = server::SplitAddresses(world.Setting("STORPOOL_METADATA"));
+  if (base.metadata.empty()) base.metadata = {std::string(server::kMetadataAddress)};
   return base;
 }
 

@@ -42,16 +42,16 @@ absl::StatusOr<Output> WithNamedError(absl::StatusOr<Output> output) {
 
 template <auto kRun>
 absl::StatusOr<Output> OnThisHost(Session& session, const Arguments& arguments) {
-  const auto layout = embed::HostLayout::Of(arguments.Text("directory"));
+  const auto layout = host::HostLayout::Of(arguments.Text("directory"));
   return WithNamedError(layout.ok() ? kRun(session, arguments, *layout) : layout.status());
 }
 
-std::shared_ptr<embed::Supervisor> MakeSupervisor(World& world, const Arguments& arguments,
-                                                  const embed::HostLayout& layout,
-                                                  bool logs_to_files) {
+std::shared_ptr<host::Supervisor> MakeSupervisor(World& world, const Arguments& arguments,
+                                                 const host::HostLayout& layout,
+                                                 bool logs_to_files) {
   const auto report = [&world](const std::string& line) { world.err << line << std::endl; };
-  return std::make_shared<embed::Supervisor>(
-      layout, embed::Supervisor::Options{logs_to_files, !arguments.Has("noRestart"), report});
+  return std::make_shared<host::Supervisor>(
+      layout, host::Supervisor::Options{logs_to_files, !arguments.Has("noRestart"), report});
 }
 
 std::string JoinTokenOf(Session& session, const Arguments& arguments) {
@@ -60,7 +60,7 @@ std::string JoinTokenOf(Session& session, const Arguments& arguments) {
   return token;
 }
 
-absl::Status AddKeysToSave(rpc::AdminClient& admin, const embed::HostConfig& config,
+absl::Status AddKeysToSave(rpc::AdminClient& admin, const host::HostConfig& config,
                            Output& output) {
   if (config.disk_key.empty()) return absl::OkStatus();
   SP_ASSIGN_OR_RETURN(const SecurityStatusAnswer security, admin.Ask(SecurityStatusRequest()));
@@ -76,9 +76,9 @@ absl::Status AddKeysToSave(rpc::AdminClient& admin, const embed::HostConfig& con
   return absl::OkStatus();
 }
 
-absl::Status DescribeNewHost(const embed::HostLayout& layout, const embed::HostConfig& config,
+absl::Status DescribeNewHost(const host::HostLayout& layout, const host::HostConfig& config,
                              bool with_token, Output& output) {
-  const auto admin = embed::ConnectAsHost(layout, config);
+  const auto admin = host::ConnectAsHost(layout, config);
   const auto templates = admin->Ask(TemplateListRequest());
   if (!templates.ok()) return templates.status();
   const auto metadata = admin->Ask(MetadataStatusRequest());
@@ -142,11 +142,11 @@ absl::StatusOr<Output> JoinWithFile(Session& session, const Arguments& arguments
   }
   SP_ASSIGN_OR_RETURN(const JoinToken token, api::ParseJoinToken(JoinTokenOf(session, arguments)));
   RestrictedJoinRequest wish;
-  wish.set_name(arguments.Has("hostname") ? arguments.Text("hostname") : embed::HostName());
+  wish.set_name(arguments.Has("hostname") ? arguments.Text("hostname") : server::HostName());
   wish.set_rack(arguments.Text("rack"));
   wish.set_site(arguments.Text("site"));
-  SP_ASSIGN_OR_RETURN(embed::Admission admission,
-                      embed::Admission::Plan(token, arguments.Text("file"), wish));
+  SP_ASSIGN_OR_RETURN(host::Admission admission,
+                      host::Admission::Plan(token, arguments.Text("file"), wish));
   Output output = LocalOutput({{"dryRun", session.options.dry_run}},
                               "All checks passed, and nothing was changed.\n");
   if (!session.options.dry_run) {
@@ -167,15 +167,15 @@ absl::StatusOr<Output> JoinWithFile(Session& session, const Arguments& arguments
 // A command that takes steps on this host, and then has its daemons running.
 class HostWork {
  public:
-  HostWork(Session& session, const Arguments& arguments, const embed::HostLayout& layout)
+  HostWork(Session& session, const Arguments& arguments, const host::HostLayout& layout)
       : output(LocalOutput({{"dryRun", session.options.dry_run}},
                            "All checks passed, and nothing was changed. The plan:\n")),
         session_(session),
         layout_(layout),
         supervisor_(MakeSupervisor(session.world, arguments, layout, /*logs_to_files=*/true)),
-        systemd_(embed::UsesSystemd(layout) ? embed::MakeSystemdDaemons() : nullptr) {}
+        systemd_(host::UsesSystemd(layout) ? host::MakeSystemdDaemons() : nullptr) {}
 
-  embed::HostDaemons& daemons() { return systemd_ ? *systemd_ : *supervisor_; }
+  host::HostDaemons& daemons() { return systemd_ ? *systemd_ : *supervisor_; }
 
   void OnStep(const std::string& step) {
     output.data["steps"].push_back(step);
@@ -184,7 +184,7 @@ class HostWork {
     if (!session_.options.dry_run) session_.world.err << line << std::flush;
   }
 
-  Output Finish(const embed::HostConfig& config) {
+  Output Finish(const host::HostConfig& config) {
     output.data.update({{"cluster", config.cluster.name},
                         {"host", config.name},
                         {"id", config.id},
@@ -202,14 +202,14 @@ class HostWork {
 
  private:
   Session& session_;
-  const embed::HostLayout& layout_;
-  const std::shared_ptr<embed::Supervisor> supervisor_;
-  const std::unique_ptr<embed::HostDaemons> systemd_;
+  const host::HostLayout& layout_;
+  const std::shared_ptr<host::Supervisor> supervisor_;
+  const std::unique_ptr<host::HostDaemons> systemd_;
 };
 
 absl::StatusOr<Output> CreateOrJoin(Session& session, const Arguments& arguments,
-                                    const embed::HostLayout& layout) {
-  embed::HostSetupOptions options;
+                                    const host::HostLayout& layout) {
+  host::HostSetupOptions options;
   if (arguments.Has("TOKEN")) options.token = JoinTokenOf(session, arguments);
   options.cluster_name = arguments.Text("name");
   options.name = arguments.Text("hostname");
@@ -226,15 +226,15 @@ absl::StatusOr<Output> CreateOrJoin(Session& session, const Arguments& arguments
   options.disk_key = embed::AbsoluteKeySource(arguments.Text("diskKey"));
   options.recovery_key = arguments.Text("recoveryKey");
   options.dry_run = session.options.dry_run;
-  if (embed::UsesSystemd(layout) && arguments.Has("noRestart")) {
+  if (host::UsesSystemd(layout) && arguments.Has("noRestart")) {
     return UsageError("noRestart is for hosts without systemd");
   }
   HostWork work(session, arguments, layout);
   options.on_step = std::bind_front(&HostWork::OnStep, &work);
   options.on_warning = WarningsTo(session.world);
   const bool had_secret = embed::LoadClusterFile(layout.cluster_file).ok();
-  SP_ASSIGN_OR_RETURN(const embed::HostConfig config,
-                      embed::SetUpHost(layout, options, work.daemons()));
+  SP_ASSIGN_OR_RETURN(const host::HostConfig config,
+                      host::SetUpHost(layout, options, work.daemons()));
   if (options.dry_run) return work.Finish(config);
   if (config.cluster.is_restricted()) {
     DescribeRestrictedHost(config.name, config.cluster, had_secret, work.output);
@@ -250,19 +250,19 @@ absl::StatusOr<Output> JoinCluster(Session& session, const Arguments& arguments)
 }
 
 absl::StatusOr<Output> Renumber(Session& session, const Arguments& arguments,
-                                const embed::HostLayout& layout) {
+                                const host::HostLayout& layout) {
   if (arguments.Has("alone") && arguments.Has("metadata")) {
     return UsageError("with 'alone' metadata runs on this host; omit 'metadata'");
   }
   HostWork work(session, arguments, layout);
-  const embed::RenumberOptions options = {
+  const host::RenumberOptions options = {
       .address = arguments.Text("address"),
-      .metadata = embed::SplitAddresses(arguments.Text("metadata")),
+      .metadata = server::SplitAddresses(arguments.Text("metadata")),
       .alone = arguments.Has("alone"),
       .dry_run = session.options.dry_run,
       .on_step = std::bind_front(&HostWork::OnStep, &work)};
-  SP_ASSIGN_OR_RETURN(const embed::HostConfig config,
-                      embed::RenumberHost(layout, options, work.daemons()));
+  SP_ASSIGN_OR_RETURN(const host::HostConfig config,
+                      host::RenumberHost(layout, options, work.daemons()));
   work.output.data.update({{"address", config.address}, {"metadata", config.metadata}});
   if (options.dry_run) return work.Finish(config);
   work.output.text =
@@ -275,10 +275,10 @@ absl::StatusOr<Output> Renumber(Session& session, const Arguments& arguments,
 }
 
 absl::StatusOr<Output> RunHost(Session& session, const Arguments& arguments,
-                               const embed::HostLayout& layout) {
-  const absl::StatusOr<embed::HostConfig> config = embed::LoadHostConfig(layout);
+                               const host::HostLayout& layout) {
+  const absl::StatusOr<host::HostConfig> config = host::LoadHostConfig(layout);
   if (!config.ok()) return config.status();
-  if (embed::UsesSystemd(layout)) {
+  if (host::UsesSystemd(layout)) {
     return absl::FailedPreconditionError(
         absl::StrCat("systemd runs this host's daemons; use 'systemctl start ",
                      config->runs_metadata() ? "storpool_metadata " : "",
@@ -297,8 +297,8 @@ absl::StatusOr<Output> RunHost(Session& session, const Arguments& arguments,
 }
 
 absl::StatusOr<Output> LeaveHost(Session&, const Arguments& arguments,
-                                 const embed::HostLayout& layout) {
-  const absl::StatusOr<std::string> archive = embed::LeaveCluster(layout, arguments.Has("force"));
+                                 const host::HostLayout& layout) {
+  const absl::StatusOr<std::string> archive = host::LeaveCluster(layout, arguments.Has("force"));
   if (!archive.ok()) return archive.status();
   return LocalOutput({{"ok", true}, {"archive", *archive}},
                      archive->empty()
@@ -396,7 +396,7 @@ std::vector<Parameter> SetupParameters(bool creates) {
        .kind = Kind::kNumber,
        .help = "The first of the eleven ports that the host may use; default: 7480.",
        .min = 1,
-       .max = embed::kHostPortMax},
+       .max = host::kHostPortMax},
       HostDirectoryParameter(),
       NoRestartParameter(),
   };

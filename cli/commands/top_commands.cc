@@ -125,7 +125,7 @@ absl::StatusOr<Output> ShowDashboardAddress(Session& session, const Arguments&) 
                        "http://127.0.0.1:7490/ there.\n" +
                            login);
   }
-  const std::string here = "//" + embed::HostName() + ":";
+  const std::string here = "//" + server::HostName() + ":";
   const std::string url = absl::StrReplaceAll(
       absl::StrCat(absl::StrContains(address, "://") ? "" : "http://", address, "/"),
       {{"//0.0.0.0:", here}, {"//[::]:", here}});

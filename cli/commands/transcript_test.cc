@@ -313,7 +313,7 @@ TEST_F(Transcript, AMetadataDaemonThatIsAloneIsOneLine) {
 
 TEST_F(Transcript, TheReleaseIsSaidWithoutACluster) {
   EXPECT_EQ(RunArguments({"--version"}), kOk);
-  EXPECT_EQ(out_.str(), absl::StrCat("storpoolctl ", std::string(embed::kVersion), "\n"));
+  EXPECT_EQ(out_.str(), absl::StrCat("storpoolctl ", std::string(server::kVersion), "\n"));
   EXPECT_TRUE(connected_.empty());
 }
 

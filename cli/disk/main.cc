@@ -96,9 +96,9 @@ DiskExit Misused(const std::string& why) {
 }
 
 std::string ConfiguredKey() {
-  auto files = embed::LoadSettings(embed::SettingsPath(), embed::HostName());
-  embed::Settings settings = files.ok() ? files->values : embed::Settings();
-  embed::AddEnvironment(environ, settings);
+  auto files = server::LoadSettings(server::SettingsPath(), server::HostName());
+  server::Settings settings = files.ok() ? files->values : server::Settings();
+  server::AddEnvironment(environ, settings);
   return settings["STORPOOL_NODE_DISK_KEY"];
 }
 
@@ -113,7 +113,7 @@ DiskExit Run(std::vector<std::string> words) {
   for (const std::string& word : words) {
     if (!word.starts_with('-')) continue;
     if (word == "--version") {
-      std::cout << "storpool_disk " << embed::kVersion << "\n";
+      std::cout << "storpool_disk " << server::kVersion << "\n";
     } else if (word == "--help" || word == "-h") {
       std::cout << kUsage;
     } else {

@@ -12,7 +12,7 @@
 #include "lib/base/digest.h"
 #include "lib/embed/metadata_store.h"
 #include "lib/env/posix/durable_file.h"
-#include "lib/metadata/state/metadata_copy.h"
+#include "lib/metadata/state/restore/metadata_copy.h"
 #include "lib/offline/summary.h"
 
 namespace storpool::cli {

@@ -21,7 +21,7 @@ absl::Status Unknown(const std::string& argument) {
 
 absl::Status TakeAddresses(const std::string& text, Options& options) {
   const std::vector<std::string> before =
-      std::exchange(options.metadata, embed::SplitAddresses(text));
+      std::exchange(options.metadata, server::SplitAddresses(text));
   options.names_metadata |= options.metadata != before;
   if (!options.metadata.empty()) return absl::OkStatus();
   return absl::InvalidArgumentError("--metadata needs an address: HOST:PORT[,HOST:PORT]");

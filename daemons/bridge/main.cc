@@ -16,19 +16,19 @@
 ABSL_FLAG(std::string, locations, "/etc/storpool/locations",
           "directory with a file NAME.conf for each location: its URL, credentials and key file");
 ABSL_FLAG(std::string, cluster, "", "cluster file, created by 'storpoolctl metadata init'");
-ABSL_FLAG(std::string, metadata, std::string(storpool::embed::kMetadataAddress),
+ABSL_FLAG(std::string, metadata, std::string(storpool::server::kMetadataAddress),
           "address of the metadata daemon, HOST:PORT[,HOST:PORT...]: tried in turn");
 ABSL_FLAG(std::string, host, "", "name of this host in the cluster; default: its hostname");
 ABSL_FLAG(std::string, state_folder, "",
           "directory that keeps the addresses learned from metadata; default: /var/lib/storpool if "
           "writable, else ~/.local/state/storpool");
-ABSL_FLAG(std::string, encryption, "auto", storpool::embed::kEncryptionHelp);
-ABSL_FLAG(std::string, authority, "", storpool::embed::kAuthorityHelp);
+ABSL_FLAG(std::string, encryption, "auto", storpool::server::kEncryptionHelp);
+ABSL_FLAG(std::string, authority, "", storpool::server::kAuthorityHelp);
 ABSL_FLAG(std::string, log_level, "info", "debug, info, warning or error");
 
 namespace {
 
-using storpool::embed::StartFailed;
+using storpool::server::StartFailed;
 constexpr char kProgram[] = "storpool_bridge";
 constexpr char kUsage[] =
     "Runs the backups, restores and schedules of a cluster, and follows another site.\n"
@@ -36,15 +36,15 @@ constexpr char kUsage[] =
 
 absl::StatusOr<storpool::embed::ClientServerOptions> Options() {
   SP_RETURN_IF_ERROR(
-      storpool::embed::CheckGiven(absl::GetFlag(FLAGS_cluster), kProgram, "--cluster=FILE"));
+      storpool::server::CheckGiven(absl::GetFlag(FLAGS_cluster), kProgram, "--cluster=FILE"));
   const auto cluster = storpool::embed::LoadClusterFile(absl::GetFlag(FLAGS_cluster));
   if (!cluster.ok()) return cluster.status();
   storpool::embed::ClientServerOptions options;
   options.cluster = *cluster;
-  options.metadata = storpool::embed::SplitAddresses(absl::GetFlag(FLAGS_metadata));
+  options.metadata = storpool::server::SplitAddresses(absl::GetFlag(FLAGS_metadata));
   if (options.metadata.empty()) return absl::InvalidArgumentError("--metadata names no address");
   options.host = absl::GetFlag(FLAGS_host);
-  options.state_folder = storpool::embed::StateFolder(absl::GetFlag(FLAGS_state_folder));
+  options.state_folder = storpool::server::StateFolder(absl::GetFlag(FLAGS_state_folder));
   options.encryption = absl::GetFlag(FLAGS_encryption);
   options.authority = absl::GetFlag(FLAGS_authority);
   return options;
@@ -56,16 +56,16 @@ int main(int argc, char** argv) {
   if (argc > 1 && argv[1][0] != '-') {
     return storpool::backup::RunOffline({argv + 1, argv + argc}, std::cout, std::cerr);
   }
-  storpool::embed::Ending ending;
-  storpool::embed::ParseFlags(kProgram, absl::StrCat(kUsage, storpool::backup::kOfflineUsage), argc,
-                              argv);
-  const auto level = storpool::embed::ParseLogLevel(absl::GetFlag(FLAGS_log_level));
+  storpool::server::Ending ending;
+  storpool::server::ParseFlags(kProgram, absl::StrCat(kUsage, storpool::backup::kOfflineUsage),
+                               argc, argv);
+  const auto level = storpool::server::ParseLogLevel(absl::GetFlag(FLAGS_log_level));
   if (!level.ok()) return StartFailed(kProgram, level.status());
   const auto log = storpool::env::FileLog::ToStderr(*level);
   auto options = Options();
   if (!options.ok()) return StartFailed(kProgram, options.status());
   options->log = log.get();
-  options->on_stop = storpool::embed::Ending::Stop;
+  options->on_stop = storpool::server::Ending::Stop;
   options->on_refused = [&](std::string_view reason) {
     ending.Fail(absl::StrCat(kProgram, ": metadata refuses this bridge: ", std::string(reason)));
   };

@@ -25,7 +25,7 @@ ABSL_FLAG(std::string, state_folder, "",
           "writable, else ~/.local/state/storpool");
 ABSL_FLAG(std::string, cluster, "",
           "cluster file, created by 'storpoolctl metadata init'; or the file of a restricted host");
-ABSL_FLAG(std::string, metadata, std::string(storpool::embed::kMetadataAddress),
+ABSL_FLAG(std::string, metadata, std::string(storpool::server::kMetadataAddress),
           "address of the metadata daemon, HOST:PORT[,HOST:PORT...]: tried in turn");
 ABSL_FLAG(std::string, nbd, "127.0.0.1:10809",
           "address of the NBD server, as attach reports it to users; without --nbd_tls, anyone who "
@@ -60,15 +60,15 @@ ABSL_FLAG(
 ABSL_FLAG(bool, never_paused, false,
           "declare that this virtual machine is never paused (no live migration, no memory "
           "snapshots), so that volumes without a write lock are read directly too");
-ABSL_FLAG(std::string, poll, "auto", storpool::embed::kPollHelp);
-ABSL_FLAG(std::string, encryption, "auto", storpool::embed::kEncryptionHelp);
-ABSL_FLAG(std::string, authority, "", storpool::embed::kAuthorityHelp);
-ABSL_FLAG(std::string, metrics, "", storpool::embed::kMetricsHelp);
+ABSL_FLAG(std::string, poll, "auto", storpool::server::kPollHelp);
+ABSL_FLAG(std::string, encryption, "auto", storpool::server::kEncryptionHelp);
+ABSL_FLAG(std::string, authority, "", storpool::server::kAuthorityHelp);
+ABSL_FLAG(std::string, metrics, "", storpool::server::kMetricsHelp);
 ABSL_FLAG(std::string, log_level, "info", "debug, info, warning or error");
 
 namespace {
 
-using storpool::embed::StartFailed;
+using storpool::server::StartFailed;
 constexpr char kProgram[] = "storpool_client";
 constexpr char kUsage[] =
     "Attaches volumes on this machine and exports them over NBD, each under its name.\n"
@@ -79,19 +79,19 @@ absl::StatusOr<storpool::embed::ClientServerOptions> Options() {
   const auto cluster = storpool::embed::LoadClientFile(absl::GetFlag(FLAGS_cluster));
   const bool has_id_in_file =
       absl::GetFlag(FLAGS_id).empty() && cluster.ok() && cluster->is_restricted();
-  const auto id = storpool::embed::TakeId(
+  const auto id = storpool::server::TakeId(
       has_id_in_file ? absl::StrCat(cluster->host.client) : absl::GetFlag(FLAGS_id), 1,
       storpool::kClientIdMax);
   if (!id.ok()) return id.status();
   options.id = storpool::ClientId(*id);
   options.name = absl::GetFlag(FLAGS_name);
   options.host = absl::GetFlag(FLAGS_host);
-  options.state_folder = storpool::embed::StateFolder(absl::GetFlag(FLAGS_state_folder));
+  options.state_folder = storpool::server::StateFolder(absl::GetFlag(FLAGS_state_folder));
   SP_RETURN_IF_ERROR(
-      storpool::embed::CheckGiven(absl::GetFlag(FLAGS_cluster), kProgram, "--cluster=FILE"));
+      storpool::server::CheckGiven(absl::GetFlag(FLAGS_cluster), kProgram, "--cluster=FILE"));
   if (!cluster.ok()) return cluster.status();
   options.cluster = *cluster;
-  options.metadata = storpool::embed::SplitAddresses(absl::GetFlag(FLAGS_metadata));
+  options.metadata = storpool::server::SplitAddresses(absl::GetFlag(FLAGS_metadata));
   if (options.metadata.empty()) {
     return absl::InvalidArgumentError("--metadata names no address");
   }
@@ -99,9 +99,9 @@ absl::StatusOr<storpool::embed::ClientServerOptions> Options() {
   options.nbd_tls = absl::GetFlag(FLAGS_nbd_tls);
   options.devices = absl::GetFlag(FLAGS_devices);
   options.vhost = absl::GetFlag(FLAGS_vhost);
-  options.iscsi = storpool::embed::SplitPaths(absl::GetFlag(FLAGS_iscsi));
+  options.iscsi = storpool::server::SplitPaths(absl::GetFlag(FLAGS_iscsi));
   options.iscsi_chap = absl::GetFlag(FLAGS_iscsi_chap);
-  const auto reactors = storpool::embed::ParseReactors(absl::GetFlag(FLAGS_reactors));
+  const auto reactors = storpool::server::ParseReactors(absl::GetFlag(FLAGS_reactors));
   if (!reactors.ok()) return reactors.status();
   options.reactors = *reactors;
   options.direct_reads = absl::GetFlag(FLAGS_direct_reads);
@@ -119,12 +119,12 @@ bool HasNewToken(const storpool::embed::ClusterFile& loaded) {
 }
 
 // Returns the exit code; none if the program has to restart.
-std::optional<int> Serve(storpool::embed::Ending& ending,
+std::optional<int> Serve(storpool::server::Ending& ending,
                          const storpool::embed::ClientServerOptions& options, char** argv) {
   storpool::env::LogSink& log = *options.log;
   const auto client = storpool::embed::ClientServer::Start(options);
   if (!client.ok()) return StartFailed(kProgram, client.status());
-  const auto metrics = storpool::embed::ServeMetrics(**client, absl::GetFlag(FLAGS_metrics), log);
+  const auto metrics = storpool::server::ServeMetrics(**client, absl::GetFlag(FLAGS_metrics), log);
   if (!metrics.ok()) return StartFailed(kProgram, metrics.status());
   const auto local = storpool::embed::ServeLocally(**client, absl::GetFlag(FLAGS_socket));
   if (!local.ok()) return StartFailed(kProgram, local.status());
@@ -138,25 +138,25 @@ std::optional<int> Serve(storpool::embed::Ending& ending,
           "restarting, because this host has a new token");
   if (!options.cluster.is_restricted()) return std::nullopt;
   // Nodes refuse its former key, so what is under way cannot end, and is not waited for.
-  return StartFailed(kProgram, storpool::embed::RestartProgram(argv));
+  return StartFailed(kProgram, storpool::server::RestartProgram(argv));
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
-  storpool::embed::Ending ending;
-  storpool::embed::ParseFlags(kProgram, kUsage, argc, argv);
-  const auto level = storpool::embed::ParseLogLevel(absl::GetFlag(FLAGS_log_level));
+  storpool::server::Ending ending;
+  storpool::server::ParseFlags(kProgram, kUsage, argc, argv);
+  const auto level = storpool::server::ParseLogLevel(absl::GetFlag(FLAGS_log_level));
   if (!level.ok()) return StartFailed(kProgram, level.status());
   const auto log = storpool::env::FileLog::ToStderr(*level);
   auto options = Options();
   if (!options.ok()) return StartFailed(kProgram, options.status());
   options->log = log.get();
-  options->on_stop = storpool::embed::Ending::Stop;
+  options->on_stop = storpool::server::Ending::Stop;
   options->on_refused = [&](std::string_view reason) {
     ending.Fail(absl::StrCat(kProgram, ": metadata refuses client ", options->id.value(), ": ",
                              std::string(reason)));
   };
   const std::optional<int> code = Serve(ending, *options, argv);
-  return code ? *code : StartFailed(kProgram, storpool::embed::RestartProgram(argv));
+  return code ? *code : StartFailed(kProgram, storpool::server::RestartProgram(argv));
 }

@@ -27,7 +27,7 @@ ABSL_FLAG(std::string, endpoint, "",
 ABSL_FLAG(bool, probe, false,
           "check that a driver answers at --endpoint within 10 seconds, then exit; for liveness "
           "probes");
-ABSL_FLAG(std::string, metadata, std::string(storpool::embed::kMetadataAddress),
+ABSL_FLAG(std::string, metadata, std::string(storpool::server::kMetadataAddress),
           "controller: address of the metadata daemon, HOST:PORT[,HOST:PORT...]: tried in turn");
 ABSL_FLAG(std::string, metadata_file, "",
           "controller: file with those addresses, in place of --metadata; it may change at any "
@@ -64,15 +64,15 @@ constexpr char kUsage[] =
 absl::StatusOr<std::unique_ptr<Cluster>> ClusterOfFlags() {
   const std::string token_file = absl::GetFlag(FLAGS_token_file);
   const std::string instance = absl::GetFlag(FLAGS_instance);
-  SP_RETURN_IF_ERROR(embed::CheckGiven(token_file, kProgram, "--token_file=FILE"));
+  SP_RETURN_IF_ERROR(server::CheckGiven(token_file, kProgram, "--token_file=FILE"));
   SP_RETURN_IF_ERROR(
-      embed::CheckGiven(absl::GetFlag(FLAGS_authority), kProgram, "--authority=FILE"));
-  SP_RETURN_IF_ERROR(embed::CheckGiven(instance, kProgram, "--instance=NAME"));
+      server::CheckGiven(absl::GetFlag(FLAGS_authority), kProgram, "--authority=FILE"));
+  SP_RETURN_IF_ERROR(server::CheckGiven(instance, kProgram, "--instance=NAME"));
   SP_RETURN_IF_ERROR(model::ValidateTag(kInstanceTag, instance, true));
   const std::string path = absl::GetFlag(FLAGS_metadata_file);
   const auto addresses = [path, fixed = absl::GetFlag(FLAGS_metadata)] {
     std::ifstream file(path);
-    return embed::SplitAddresses(
+    return server::SplitAddresses(
         path.empty() ? fixed : std::string(std::istreambuf_iterator<char>(file), {}));
   };
   if (addresses().empty()) {
@@ -113,7 +113,7 @@ absl::StatusOr<std::string> SocketOfFlags() {
 }
 
 // The exit code, once it has served.
-absl::StatusOr<int> Serve(embed::Ending& ending, env::LogSink& log) {
+absl::StatusOr<int> Serve(server::Ending& ending, env::LogSink& log) {
   const std::string services = absl::GetFlag(FLAGS_services);
   if (services != "controller" && services != "node" && services != "controller,node") {
     return absl::InvalidArgumentError("give --services=controller, node, or controller,node");
@@ -131,7 +131,7 @@ absl::StatusOr<int> Serve(embed::Ending& ending, env::LogSink& log) {
       MakeLinuxHost(absl::GetFlag(FLAGS_client_socket), absl::GetFlag(FLAGS_scratch));
   const NodeService node(*host, log, absl::GetFlag(FLAGS_file_system));
   ThreadClaims claims;
-  const Driver driver(std::string(embed::kVersion), inventory.get(),
+  const Driver driver(std::string(server::kVersion), inventory.get(),
                       services == "controller" ? nullptr : &node, claims, log);
   const auto server = rpc::SocketServer::Start(*socket, [&driver](rpc::SocketCall& call) {
     return driver.Serve(call.method(), call.request(),
@@ -148,9 +148,9 @@ absl::StatusOr<int> Serve(embed::Ending& ending, env::LogSink& log) {
 
 int main(int argc, char** argv) {
   using storpool::csi::kProgram;
-  using storpool::embed::StartFailed;
-  storpool::embed::Ending ending;
-  storpool::embed::ParseFlags(kProgram, storpool::csi::kUsage, argc, argv);
+  using storpool::server::StartFailed;
+  storpool::server::Ending ending;
+  storpool::server::ParseFlags(kProgram, storpool::csi::kUsage, argc, argv);
   if (absl::GetFlag(FLAGS_probe)) {
     const absl::StatusOr<std::string> socket = storpool::csi::SocketOfFlags();
     const absl::Status alive = socket.ok() ? storpool::csi::ProbeDriver(*socket) : socket.status();
@@ -160,7 +160,7 @@ int main(int argc, char** argv) {
     const absl::Status listed = storpool::csi::PrintUnclaimed(ids);
     return listed.ok() ? 0 : StartFailed(kProgram, listed);
   }
-  const auto level = storpool::embed::ParseLogLevel(absl::GetFlag(FLAGS_log_level));
+  const auto level = storpool::server::ParseLogLevel(absl::GetFlag(FLAGS_log_level));
   if (!level.ok()) return StartFailed(kProgram, level.status());
   const auto log = storpool::env::FileLog::ToStderr(*level);
   const absl::StatusOr<int> code = storpool::csi::Serve(ending, *log);

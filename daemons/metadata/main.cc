@@ -14,7 +14,7 @@
 #include "lib/server/process/program.h"
 
 ABSL_FLAG(std::string, folder, "", "metadata directory, created by 'storpoolctl metadata init'");
-ABSL_FLAG(std::string, listen, std::string(storpool::embed::kMetadataAddress),
+ABSL_FLAG(std::string, listen, std::string(storpool::server::kMetadataAddress),
           "address that nodes, clients and storpoolctl connect to; an older cluster requires no "
           "authentication until 'access lock'; port 0: any");
 ABSL_FLAG(std::string, host, "", "name of this host in the cluster; default: its hostname");
@@ -58,6 +58,7 @@ constexpr char kUsage[] =
     "  storpool_metadata --folder=FOLDER [--listen=HOST:PORT] [--http=HOST:PORT]";
 
 namespace embed = storpool::embed;
+namespace server = storpool::server;
 
 absl::StatusOr<std::unique_ptr<embed::MetadataServer>> StartServer(
     embed::MetadataServerOptions options) {
@@ -80,30 +81,30 @@ absl::StatusOr<std::unique_ptr<embed::MetadataServer>> StartServer(
 absl::Status RunAsStandby(const embed::MetadataServerOptions& options) {
   SP_ASSIGN_OR_RETURN(const auto cluster, embed::LoadClusterFile(absl::GetFlag(FLAGS_standby)));
   SP_RETURN_IF_ERROR(
-      embed::CheckGiven(absl::GetFlag(FLAGS_metadata), kProgram, "--metadata=HOST:PORT"));
-  const embed::StandbyOptions standby = {options.folder,
-                                         options.listen,
-                                         options.host,
-                                         cluster,
-                                         embed::SplitAddresses(absl::GetFlag(FLAGS_metadata)),
-                                         absl::GetFlag(FLAGS_state_folder),
-                                         options.log,
-                                         embed::Ending::Pause};
-  return embed::RunMetadataWhenNeeded(standby, [&options] { return StartServer(options); });
+      server::CheckGiven(absl::GetFlag(FLAGS_metadata), kProgram, "--metadata=HOST:PORT"));
+  const server::StandbyOptions standby = {options.folder,
+                                          options.listen,
+                                          options.host,
+                                          cluster,
+                                          server::SplitAddresses(absl::GetFlag(FLAGS_metadata)),
+                                          absl::GetFlag(FLAGS_state_folder),
+                                          options.log,
+                                          server::Ending::Pause};
+  return server::RunMetadataWhenNeeded(standby, [&options] { return StartServer(options); });
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
-  using storpool::embed::StartFailed;
-  storpool::embed::Ending ending;
-  storpool::embed::ParseFlags(kProgram, kUsage, argc, argv);
+  using storpool::server::StartFailed;
+  storpool::server::Ending ending;
+  storpool::server::ParseFlags(kProgram, kUsage, argc, argv);
   storpool::env::LimitAddressRights(!absl::GetFlag(FLAGS_floating_address).empty());
-  const auto level = storpool::embed::ParseLogLevel(absl::GetFlag(FLAGS_log_level));
+  const auto level = storpool::server::ParseLogLevel(absl::GetFlag(FLAGS_log_level));
   if (!level.ok()) return StartFailed(kProgram, level.status());
   const auto log = storpool::env::FileLog::ToStderr(*level);
   const absl::Status given =
-      storpool::embed::CheckGiven(absl::GetFlag(FLAGS_folder), kProgram, "--folder=FOLDER");
+      storpool::server::CheckGiven(absl::GetFlag(FLAGS_folder), kProgram, "--folder=FOLDER");
   if (!given.ok()) return StartFailed(kProgram, given);
   storpool::embed::MetadataServerOptions options{
       .folder = absl::GetFlag(FLAGS_folder),
@@ -119,11 +120,11 @@ int main(int argc, char** argv) {
       .floating_address = absl::GetFlag(FLAGS_floating_address),
       .certificate = absl::GetFlag(FLAGS_certificate),
       .key = absl::GetFlag(FLAGS_key),
-      .names = storpool::embed::SplitPaths(absl::GetFlag(FLAGS_names)),
+      .names = storpool::server::SplitPaths(absl::GetFlag(FLAGS_names)),
       .metrics = absl::GetFlag(FLAGS_metrics),
       .host = absl::GetFlag(FLAGS_host),
-      .on_stop = storpool::embed::Ending::Stop,
-      .state_folder = storpool::embed::StateFolder(absl::GetFlag(FLAGS_state_folder)),
+      .on_stop = storpool::server::Ending::Stop,
+      .state_folder = storpool::server::StateFolder(absl::GetFlag(FLAGS_state_folder)),
   };
   if (!absl::GetFlag(FLAGS_standby).empty()) {
     const absl::Status ran = RunAsStandby(options);

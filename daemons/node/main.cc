@@ -25,7 +25,7 @@ ABSL_FLAG(std::string, state_folder, "",
           "directory that keeps the addresses learned from metadata; default: /var/lib/storpool if "
           "writable, else ~/.local/state/storpool");
 ABSL_FLAG(std::string, cluster, "", "cluster file, created by 'storpoolctl metadata init'");
-ABSL_FLAG(std::string, metadata, std::string(storpool::embed::kMetadataAddress),
+ABSL_FLAG(std::string, metadata, std::string(storpool::server::kMetadataAddress),
           "address of the metadata daemon, HOST:PORT[,HOST:PORT...]: tried in turn");
 ABSL_FLAG(std::string, listen, "127.0.0.1:0",
           "address that clients and other nodes connect to, IPv4:PORT or [IPv6]:PORT; it is "
@@ -56,19 +56,19 @@ ABSL_FLAG(std::string, disk_memory, "auto",
 ABSL_FLAG(uint16_t, scrub_days, 14,
           "days between the starts of a disk's scrubs; 0: scrub only on 'storpoolctl disk ID scrub "
           "start'");
-ABSL_FLAG(std::string, poll, "auto", storpool::embed::kPollHelp);
+ABSL_FLAG(std::string, poll, "auto", storpool::server::kPollHelp);
 ABSL_FLAG(bool, never_paused, false,
           "declare that this virtual machine is never paused (no live migration, no memory "
           "snapshots). Enables read leases, which lower the latency of small reads; if the machine "
           "is paused anyway, reads may briefly return stale data");
-ABSL_FLAG(std::string, encryption, "auto", storpool::embed::kEncryptionHelp);
-ABSL_FLAG(std::string, authority, "", storpool::embed::kAuthorityHelp);
-ABSL_FLAG(std::string, metrics, "", storpool::embed::kMetricsHelp);
+ABSL_FLAG(std::string, encryption, "auto", storpool::server::kEncryptionHelp);
+ABSL_FLAG(std::string, authority, "", storpool::server::kAuthorityHelp);
+ABSL_FLAG(std::string, metrics, "", storpool::server::kMetricsHelp);
 ABSL_FLAG(std::string, log_level, "info", "debug, info, warning or error");
 
 namespace {
 
-using storpool::embed::StartFailed;
+using storpool::server::StartFailed;
 constexpr char kProgram[] = "storpool_node";
 constexpr char kUsage[] =
     "Serves the disks of this machine to the cluster.\n"
@@ -77,29 +77,29 @@ constexpr char kUsage[] =
 
 absl::StatusOr<storpool::embed::NodeServerOptions> Options() {
   storpool::embed::NodeServerOptions options;
-  const auto id = storpool::embed::TakeId(absl::GetFlag(FLAGS_id), 0, storpool::kNodeIdMax);
+  const auto id = storpool::server::TakeId(absl::GetFlag(FLAGS_id), 0, storpool::kNodeIdMax);
   if (!id.ok()) return id.status();
   options.id = storpool::NodeId(*id);
   options.name = absl::GetFlag(FLAGS_name);
   options.host = absl::GetFlag(FLAGS_host);
-  options.state_folder = storpool::embed::StateFolder(absl::GetFlag(FLAGS_state_folder));
+  options.state_folder = storpool::server::StateFolder(absl::GetFlag(FLAGS_state_folder));
   options.fault_set = absl::GetFlag(FLAGS_fault_set);
   SP_RETURN_IF_ERROR(
-      storpool::embed::CheckGiven(absl::GetFlag(FLAGS_cluster), kProgram, "--cluster=FILE"));
+      storpool::server::CheckGiven(absl::GetFlag(FLAGS_cluster), kProgram, "--cluster=FILE"));
   auto cluster = storpool::embed::LoadClusterFile(absl::GetFlag(FLAGS_cluster));
   if (!cluster.ok()) return cluster.status();
   options.cluster = *cluster;
-  options.metadata = storpool::embed::SplitAddresses(absl::GetFlag(FLAGS_metadata));
+  options.metadata = storpool::server::SplitAddresses(absl::GetFlag(FLAGS_metadata));
   if (options.metadata.empty()) {
     return absl::InvalidArgumentError("--metadata names no address");
   }
   options.listen = absl::GetFlag(FLAGS_listen);
-  options.disks = storpool::embed::SplitPaths(absl::GetFlag(FLAGS_disks));
+  options.disks = storpool::server::SplitPaths(absl::GetFlag(FLAGS_disks));
   options.disk_folder = absl::GetFlag(FLAGS_disk_folder);
   options.disk_key = absl::GetFlag(FLAGS_disk_key);
-  if (const auto read = storpool::embed::FollowSetting(kProgram, "disk_key", options.disk_key)) {
+  if (const auto read = storpool::server::FollowSetting(kProgram, "disk_key", options.disk_key)) {
     options.current_disk_key = [read] {
-      storpool::embed::ForbidCoreDumps();  // It is asked only for an encrypted disk.
+      storpool::server::ForbidCoreDumps();  // It is asked only for an encrypted disk.
       return read();
     };
   }
@@ -116,7 +116,7 @@ absl::StatusOr<storpool::embed::NodeServerOptions> Options() {
   options.scrub_every =
       storpool::Duration::Seconds(int64_t{absl::GetFlag(FLAGS_scrub_days)} * 24 * 3600);
   options.io = absl::GetFlag(FLAGS_io);
-  const auto reactors = storpool::embed::ParseReactors(absl::GetFlag(FLAGS_reactors));
+  const auto reactors = storpool::server::ParseReactors(absl::GetFlag(FLAGS_reactors));
   if (!reactors.ok()) return reactors.status();
   options.reactors = *reactors;
   options.poll = absl::GetFlag(FLAGS_poll);
@@ -129,23 +129,23 @@ absl::StatusOr<storpool::embed::NodeServerOptions> Options() {
 }  // namespace
 
 int main(int argc, char** argv) {
-  storpool::embed::Ending ending;
-  storpool::embed::ParseFlags(kProgram, kUsage, argc, argv);
-  const auto level = storpool::embed::ParseLogLevel(absl::GetFlag(FLAGS_log_level));
+  storpool::server::Ending ending;
+  storpool::server::ParseFlags(kProgram, kUsage, argc, argv);
+  const auto level = storpool::server::ParseLogLevel(absl::GetFlag(FLAGS_log_level));
   if (!level.ok()) return StartFailed(kProgram, level.status());
   const auto log = storpool::env::FileLog::ToStderr(*level);
   auto options = Options();
   if (!options.ok()) return StartFailed(kProgram, options.status());
-  if (!options->disk_key.empty()) storpool::embed::ForbidCoreDumps();
+  if (!options->disk_key.empty()) storpool::server::ForbidCoreDumps();
   options->log = log.get();
-  options->on_stop = storpool::embed::Ending::Stop;
+  options->on_stop = storpool::server::Ending::Stop;
   options->on_refused = [&](std::string_view reason) {
     ending.Fail(absl::StrCat(kProgram, ": metadata refuses node ", options->id.value(), ": ",
                              std::string(reason)));
   };
   const auto node = storpool::embed::NodeServer::Start(*options);
   if (!node.ok()) return StartFailed(kProgram, node.status());
-  const auto metrics = storpool::embed::ServeMetrics(**node, absl::GetFlag(FLAGS_metrics), *log);
+  const auto metrics = storpool::server::ServeMetrics(**node, absl::GetFlag(FLAGS_metrics), *log);
   if (!metrics.ok()) return StartFailed(kProgram, metrics.status());
   log->Log(storpool::env::LogLevel::kInfo, kProgram,
            absl::StrCat("node ", options->id.value(), " listens at ", (*node)->address()));

@@ -23,7 +23,7 @@ ABSL_FLAG(std::string, kubernetes_namespace, "",
           "namespace of this pod, for the commands of remedies");
 ABSL_FLAG(std::string, node_ip, "", "address of this Kubernetes node");
 ABSL_FLAG(std::string, settings, "", "KEY=VALUE lines for the daemons, as in storpool.conf");
-ABSL_FLAG(int, port, storpool::embed::kHostPort, "first port of the storage hosts");
+ABSL_FLAG(int, port, storpool::host::kHostPort, "first port of the storage hosts");
 ABSL_FLAG(bool, metrics, false, "serve the metrics of the node or the client at --node_ip");
 ABSL_FLAG(std::string, status_folder, "/run/pod",
           "directory of the pod for its readiness, and for its termination message");
@@ -59,7 +59,7 @@ absl::StatusOr<std::string> ApiOfEnvironment() {
     return absl::FailedPreconditionError(
         "KUBERNETES_SERVICE_HOST and KUBERNETES_SERVICE_PORT are not set; run this in a pod");
   }
-  return "https://" + embed::Endpoint(host, number);
+  return "https://" + host::Endpoint(host, number);
 }
 
 absl::StatusOr<int> Run(const std::string& role_name) {
@@ -81,10 +81,10 @@ absl::StatusOr<int> Run(const std::string& role_name) {
                         .service_account = absl::GetFlag(FLAGS_service_account),
                         .encrypts_traffic = absl::GetFlag(FLAGS_encrypt_traffic)};
   const std::string directory = absl::GetFlag(FLAGS_directory);
-  SP_RETURN_IF_ERROR(embed::CheckGiven(directory, kProgram, "--directory=DIR"));
-  SP_RETURN_IF_ERROR(embed::CheckGiven(options.node, kProgram, "--node=NAME"));
-  SP_RETURN_IF_ERROR(embed::CheckGiven(options.node_ip, kProgram, "--node_ip=IP"));
-  SP_ASSIGN_OR_RETURN(const embed::HostLayout layout, embed::HostLayout::Of(directory));
+  SP_RETURN_IF_ERROR(server::CheckGiven(directory, kProgram, "--directory=DIR"));
+  SP_RETURN_IF_ERROR(server::CheckGiven(options.node, kProgram, "--node=NAME"));
+  SP_RETURN_IF_ERROR(server::CheckGiven(options.node_ip, kProgram, "--node_ip=IP"));
+  SP_ASSIGN_OR_RETURN(const host::HostLayout layout, host::HostLayout::Of(directory));
   Runner& runner = remedy::RunnerOfProcess();
   runner.set_kind(role_name == "storage" ? Runner::STORAGE_POD : Runner::CLIENT_POD);
   runner.set_kubernetes_namespace(absl::GetFlag(FLAGS_kubernetes_namespace));
@@ -105,8 +105,8 @@ absl::StatusOr<int> Run(const std::string& role_name) {
 
 int main(int argc, char** argv) {
   namespace kubernetes = storpool::kubernetes;
-  using storpool::embed::StartFailed;
-  storpool::embed::ParseFlags(kubernetes::kProgram, kubernetes::kUsage, argc, argv);
+  using storpool::server::StartFailed;
+  storpool::server::ParseFlags(kubernetes::kProgram, kubernetes::kUsage, argc, argv);
   const std::string role = absl::GetFlag(FLAGS_role);
   if (role == "wait") {
     kubernetes::AwaitClient();

@@ -7,7 +7,7 @@
 #include "lib/api/keys.h"
 #include "lib/api/roles.h"
 #include "lib/metadata/leader/leader.h"
-#include "lib/metadata/state/projects.h"
+#include "lib/metadata/state/access/projects.h"
 
 namespace storpool::api {
 

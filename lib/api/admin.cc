@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "lib/metadata/leader/leader.h"
-#include "lib/metadata/state/backup.h"
+#include "lib/metadata/state/restore/backup.h"
 
 namespace storpool::api {
 

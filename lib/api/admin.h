@@ -24,7 +24,7 @@
 #include "lib/base/cluster_keys.h"
 #include "lib/env/clock.h"
 #include "lib/env/entropy.h"
-#include "lib/metadata/state/change_history.h"
+#include "lib/metadata/state/core/change_history.h"
 #include "lib/metadata/state/errors.h"
 #include "storpool/v1/admin.pb.h"
 

@@ -47,6 +47,13 @@ struct AdminMethod {
     kTicket,
     kJoinToken,
   };
+  // Which tokens may call it.
+  enum class Scope : uint8_t {
+    kCluster,
+    // Also those of a project. Its fields have classes (lib/metadata/state/access/project_scope.h),
+    // and its handler shows a project only its own objects.
+    kProject,
+  };
   // This decides how a repeated request ID is recognized (repeats.h).
   enum class Effect : uint8_t {
     kQuery,
@@ -70,14 +77,13 @@ struct AdminMethod {
 
   std::string_view name;
   Access access = Access::kNobody;
+  Scope scope = Scope::kCluster;
   Effect effect = Effect::kDirect;
   Resend resend = Resend::kNever;
   Log log = Log::kReserve;
 
   bool is_query() const { return effect == Effect::kQuery; }
-  // Its fields have classes (lib/metadata/state/project_scope.h), and its handler shows a project
-  // only its own objects.
-  bool is_open_to_projects() const;
+  bool is_open_to_projects() const { return scope == Scope::kProject; }
 };
 
 std::span<const AdminMethod> AllAdminMethods();

@@ -5,9 +5,9 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/limits.h"
 #include "lib/health/chain_health.h"
+#include "lib/metadata/state/chains/placing.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/placing.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 
 namespace storpool::api {
 namespace {

@@ -10,8 +10,8 @@
 #include "lib/api/attachment_progress.h"
 #include "lib/api/pages.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/metadata/state/access/projects.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/projects.h"
 
 namespace storpool::api {
 namespace {

@@ -6,8 +6,8 @@
 #include "lib/api/admin.h"
 #include "lib/api/services.h"
 #include "lib/metadata/leader/leader.h"
-#include "lib/metadata/state/projects.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 
 namespace storpool::api {
 namespace {

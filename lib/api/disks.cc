@@ -7,8 +7,8 @@
 #include "lib/api/admin.h"
 #include "lib/health/disk_health.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/metadata/state/access/projects.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/projects.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::api {

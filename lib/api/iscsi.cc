@@ -1,5 +1,5 @@
 // Commands about iSCSI.
-#include "lib/metadata/state/iscsi.h"
+#include "lib/metadata/state/iscsi/iscsi.h"
 
 #include <algorithm>
 #include <functional>
@@ -13,7 +13,7 @@
 #include "lib/api/roles.h"
 #include "lib/health/findings.h"
 #include "lib/metadata/leader/leader.h"
-#include "lib/metadata/state/projects.h"
+#include "lib/metadata/state/access/projects.h"
 
 namespace storpool::api {
 namespace {

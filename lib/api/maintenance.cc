@@ -1,6 +1,6 @@
 // Commands about nodes that are to be stopped, and about the settings of the cluster.
 
-#include "lib/metadata/state/maintenance.h"
+#include "lib/metadata/state/chains/maintenance.h"
 
 #include <algorithm>
 #include <utility>

@@ -9,7 +9,7 @@
 #include "lib/control/security_report.h"
 #include "lib/health/metadata_health.h"
 #include "lib/metadata/leader/leader.h"
-#include "lib/metadata/state/sites.h"
+#include "lib/metadata/state/cluster/sites.h"
 #include "lib/remedy/refusal.h"
 
 namespace storpool::api {

@@ -1,5 +1,5 @@
 // Commands about projects, and the overview that a project's token gets in place of the cluster's.
-#include "lib/metadata/state/projects.h"
+#include "lib/metadata/state/access/projects.h"
 
 #include <string>
 #include <utility>
@@ -9,7 +9,7 @@
 #include "lib/api/roles.h"
 #include "lib/health/volume_health.h"
 #include "lib/metadata/leader/leader.h"
-#include "lib/metadata/state/iscsi.h"
+#include "lib/metadata/state/iscsi/iscsi.h"
 
 namespace storpool::api {
 namespace {

@@ -12,10 +12,10 @@
 #include "lib/metadata/leader/chains/recovery_plan.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/live/mirror_state.h"
+#include "lib/metadata/state/chains/recovery.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/move_source.h"
-#include "lib/metadata/state/recovery.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/volumes/move_source.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 
 namespace storpool::api {
 namespace {

@@ -9,9 +9,9 @@
 #include "lib/health/chain_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/live/relocation.h"
-#include "lib/metadata/state/lines.h"
-#include "lib/metadata/state/projects.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/volumes/lines.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 
 namespace storpool::api {
 namespace {

@@ -1,7 +1,8 @@
 // Makes a change once, however often its request is resent with the same request ID.
 //
-// The log records the ID together with the change (lib/metadata/state/requests.h), so a new leader
-// knows it. The leader also keeps recent answers in memory, which covers changes outside the log.
+// The log records the ID together with the change (lib/metadata/state/core/requests.h), so a new
+// leader knows it. The leader also keeps recent answers in memory, which covers changes outside the
+// log.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 // Commands that admit and revoke restricted hosts.
-#include "lib/metadata/state/restricted_hosts.h"
+#include "lib/metadata/state/access/restricted_hosts.h"
 
 #include <algorithm>
 #include <set>
@@ -14,9 +14,9 @@
 #include "lib/base/assign_or_return.h"
 #include "lib/base/check.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/access/security.h"
 #include "lib/metadata/state/cluster_level.h"
-#include "lib/metadata/state/projects.h"
-#include "lib/metadata/state/security.h"
 #include "lib/model/cluster_level.h"
 #include "lib/remedy/refusal.h"
 

@@ -6,9 +6,9 @@
 #include "absl/strings/str_join.h"
 #include "lib/api/admin_methods.h"
 #include "lib/base/check.h"
+#include "lib/metadata/state/access/security.h"
+#include "lib/metadata/state/core/records.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/records.h"
-#include "lib/metadata/state/security.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::api {

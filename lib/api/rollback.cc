@@ -3,8 +3,8 @@
 
 #include "lib/api/admin.h"
 #include "lib/metadata/leader/leader.h"
-#include "lib/metadata/state/forgotten.h"
-#include "lib/metadata/state/restoring.h"
+#include "lib/metadata/state/restore/forgotten.h"
+#include "lib/metadata/state/restore/restoring.h"
 
 namespace storpool::api {
 

@@ -10,11 +10,11 @@
 #include "lib/api/admin.h"
 #include "lib/base/check.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/access/restricted_hosts.h"
+#include "lib/metadata/state/cluster/hosts.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/hosts.h"
-#include "lib/metadata/state/iscsi.h"
-#include "lib/metadata/state/projects.h"
-#include "lib/metadata/state/restricted_hosts.h"
+#include "lib/metadata/state/iscsi/iscsi.h"
 
 namespace storpool::api {
 

@@ -9,10 +9,10 @@
 #include "lib/api/admin.h"
 #include "lib/base/limits.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/metadata/state/chains/recovery.h"
 #include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/recovery.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::api {

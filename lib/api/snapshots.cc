@@ -8,9 +8,9 @@
 #include "lib/api/admin.h"
 #include "lib/api/repeats.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/metadata/state/access/projects.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/projects.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 
 namespace storpool::api {
 

@@ -7,9 +7,9 @@
 #include "lib/health/capacity.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/live/relocation.h"
+#include "lib/metadata/state/access/projects.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/projects.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 
 namespace storpool::api {
 namespace {

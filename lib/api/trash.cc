@@ -4,7 +4,7 @@
 
 #include "lib/api/admin.h"
 #include "lib/metadata/leader/leader.h"
-#include "lib/metadata/state/projects.h"
+#include "lib/metadata/state/access/projects.h"
 
 namespace storpool::api {
 

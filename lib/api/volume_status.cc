@@ -13,10 +13,10 @@
 #include "lib/health/volume_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/live/relocation.h"
-#include "lib/metadata/state/placing.h"
-#include "lib/metadata/state/projects.h"
-#include "lib/metadata/state/recovery.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/chains/placing.h"
+#include "lib/metadata/state/chains/recovery.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 
 namespace storpool::api {
 namespace {

@@ -13,12 +13,12 @@
 #include "lib/base/size.h"
 #include "lib/health/capacity.h"
 #include "lib/metadata/leader/leader.h"
+#include "lib/metadata/state/chains/placing.h"
+#include "lib/metadata/state/core/find_by_name.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/find_by_name.h"
-#include "lib/metadata/state/move_source.h"
-#include "lib/metadata/state/moves.h"
-#include "lib/metadata/state/placing.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/volumes/move_source.h"
+#include "lib/metadata/state/volumes/moves.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::api {

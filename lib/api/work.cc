@@ -11,8 +11,8 @@
 #include "lib/health/volume_health.h"
 #include "lib/metadata/leader/leader.h"
 #include "lib/metadata/leader/live/transfers.h"
-#include "lib/metadata/state/projects.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 
 namespace storpool::api {
 namespace {

@@ -14,7 +14,7 @@
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/server/membership/standby.h"
 
-namespace storpool::embed {
+namespace storpool::appliance {
 
 Appliance::Appliance(const ApplianceOptions& options)
     : options_(WithAbsolutePaths(options)),
@@ -41,8 +41,8 @@ absl::Status Appliance::CheckMemory(size_t disks) const {
                    disks, " disks; raise it to ", FormatSize(needed_bytes)));
 }
 
-MetadataServerOptions Appliance::MetadataOptions() {
-  MetadataServerOptions metadata;
+embed::MetadataServerOptions Appliance::MetadataOptions() {
+  embed::MetadataServerOptions metadata;
   metadata.log = options_.log;
   metadata.on_failure = [this](const absl::Status& why) { Fail(why); };
   metadata.metrics = options_.metrics;
@@ -50,8 +50,8 @@ MetadataServerOptions Appliance::MetadataOptions() {
   return metadata;
 }
 
-NodeServerOptions Appliance::NodeOptions() const {
-  NodeServerOptions node;
+embed::NodeServerOptions Appliance::NodeOptions() const {
+  embed::NodeServerOptions node;
   node.cluster = cluster_;
   node.metadata = access_.metadata;
   node.state_folder = access_.state_folder;
@@ -63,8 +63,8 @@ NodeServerOptions Appliance::NodeOptions() const {
   return node;
 }
 
-ClientServerOptions Appliance::ClientOptions() const {
-  ClientServerOptions client;
+embed::ClientServerOptions Appliance::ClientOptions() const {
+  embed::ClientServerOptions client;
   client.cluster = cluster_;
   client.metadata = access_.metadata;
   client.state_folder = access_.state_folder;
@@ -73,15 +73,15 @@ ClientServerOptions Appliance::ClientOptions() const {
 }
 
 // Runs even without an address: snapshots of volumes that were exported earlier need their client.
-absl::Status Appliance::StartExporter(ClientServerOptions client) {
-  admin_ = ConnectAsMember(cluster_, access_.metadata, access_.state_folder);
+absl::Status Appliance::StartExporter(embed::ClientServerOptions client) {
+  admin_ = server::ConnectAsMember(cluster_, access_.metadata, access_.state_folder);
   client.id = access_.export_client;
   client.nbd = options_.nbd;
   client.nbd_tls = options_.nbd_tls;
   if (!options_.iscsi.empty()) client.iscsi = {options_.iscsi};
   client.iscsi_chap = options_.iscsi_chap;
   client.vhost = options_.vhost;
-  SP_ASSIGN_OR_RETURN(exporter_, ClientServer::Start(client));
+  SP_ASSIGN_OR_RETURN(exporter_, embed::ClientServer::Start(client));
   return absl::OkStatus();
 }
 
@@ -92,7 +92,7 @@ absl::Status Appliance::FinishStart() {
     Log(env::LogLevel::kWarning,
         absl::StrCat("the cluster does not record that it is encrypted: ", recorded.message()));
   }
-  if (!PathExists(locations())) return absl::OkStatus();
+  if (!host::PathExists(locations())) return absl::OkStatus();
   backups_ = std::make_unique<BackupRunner>(ClientOptions(), locations());
   return absl::OkStatus();
 }
@@ -155,4 +155,4 @@ absl::Status Appliance::AwaitFailure(std::chrono::steady_clock::time_point deadl
   return failure_;
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::appliance

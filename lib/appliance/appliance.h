@@ -21,7 +21,7 @@
 #include "lib/host/setup.h"
 #include "lib/rpc/admin_client.h"
 
-namespace storpool::embed {
+namespace storpool::appliance {
 
 class BackupRunner;
 
@@ -44,7 +44,7 @@ class Appliance {
                                                             bool force);
   // Sets up or restarts a host, as `storpoolctl cluster create ... directory DIR` and `join` do.
   static absl::StatusOr<std::unique_ptr<Appliance>> OpenHost(const ApplianceOptions& options,
-                                                             HostSetupOptions setup);
+                                                             host::HostSetupOptions setup);
   virtual ~Appliance();
 
   // Any thread, like all that follows.
@@ -53,7 +53,7 @@ class Appliance {
   virtual bool Owns(const Disk& disk) const = 0;
 
   // Returns its id once it serves. Without `groups` it joins those that a listed drive would.
-  absl::StatusOr<uint32_t> AddDisk(const ApplianceDisk& drive,
+  absl::StatusOr<uint32_t> AddDisk(const embed::HostDrive& drive,
                                    const std::vector<std::string>& groups = {});
   // Removes what is left of disks that metadata has forgotten.
   virtual absl::Status DropForgotten() { return absl::OkStatus(); }
@@ -73,22 +73,22 @@ class Appliance {
   absl::StatusOr<bool> CreateKeyFile() const;
 
   // These fill in what the options and `access_` say.
-  MetadataServerOptions MetadataOptions();
-  NodeServerOptions NodeOptions() const;
-  ClientServerOptions ClientOptions() const;
+  embed::MetadataServerOptions MetadataOptions();
+  embed::NodeServerOptions NodeOptions() const;
+  embed::ClientServerOptions ClientOptions() const;
 
   // The steps of a start, in this order, once `cluster_` and `access_` are set.
-  absl::Status StartExporter(ClientServerOptions client);
+  absl::Status StartExporter(embed::ClientServerOptions client);
   // Checks the listed and the added drives, and formats those that are blank. `is_new`: whether the
   // directory is.
-  absl::StatusOr<std::vector<AssignedDisk>> PrepareDisks(bool is_new);
-  absl::Status CheckOneOpens(const std::vector<AssignedDisk>& disks) const;
+  absl::StatusOr<std::vector<embed::AssignedDisk>> PrepareDisks(bool is_new);
+  absl::Status CheckOneOpens(const std::vector<embed::AssignedDisk>& disks) const;
   absl::Status FinishStart();
   // Before metadata and the nodes stop.
   void StopClients();
 
-  virtual void Limit(KnownDisks& known) const = 0;
-  virtual absl::Status Serve(const AssignedDisk& disk) = 0;
+  virtual void Limit(embed::KnownDisks& known) const = 0;
+  virtual absl::Status Serve(const embed::AssignedDisk& disk) = 0;
   // Where own disks go that are in no placement group.
   virtual std::map<std::string, std::vector<uint32_t>> Groups(const DiskListAnswer& list) const = 0;
 
@@ -96,16 +96,16 @@ class Appliance {
   void Log(env::LogLevel level, const std::string& text) const;
 
   ApplianceOptions options_;
-  ClusterFile cluster_;
+  embed::ClusterFile cluster_;
   Access access_;
   std::unique_ptr<rpc::AdminClient> admin_;  // from StartExporter on
-  std::unique_ptr<ClientServer> exporter_;
+  std::unique_ptr<embed::ClientServer> exporter_;
   std::vector<std::string> provisional_;  // created paths; removed unless the drives are accepted
   std::mutex changes_;                    // held while drives or locations change
 
  private:
-  absl::StatusOr<KnownDisks> ListKnownDisks();
-  absl::Status Prepare(const AssignedDisk& disk, const KnownDisks& known);
+  absl::StatusOr<embed::KnownDisks> ListKnownDisks();
+  absl::Status Prepare(const embed::AssignedDisk& disk, const embed::KnownDisks& known);
   absl::Status Protect();
   absl::Status PlaceNewDisks();
   absl::Status DetachPredecessor();
@@ -119,4 +119,4 @@ class Appliance {
   absl::Status failure_;
 };
 
-}  // namespace storpool::embed
+}  // namespace storpool::appliance

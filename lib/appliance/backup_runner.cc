@@ -19,7 +19,7 @@
 #include "lib/model/names.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
-namespace storpool::embed {
+namespace storpool::appliance {
 namespace {
 
 constexpr std::chrono::seconds kBridgeRestartPause{2};
@@ -34,7 +34,7 @@ absl::Status CheckReadable(const std::string& path) {
 
 }  // namespace
 
-BackupRunner::BackupRunner(ClientServerOptions client, std::string locations)
+BackupRunner::BackupRunner(embed::ClientServerOptions client, std::string locations)
     : thread_(&BackupRunner::Run, this, std::move(client), std::move(locations)) {}
 
 BackupRunner::~BackupRunner() {
@@ -46,7 +46,7 @@ BackupRunner::~BackupRunner() {
   thread_.join();
 }
 
-void BackupRunner::Run(ClientServerOptions client, const std::string& locations) {
+void BackupRunner::Run(embed::ClientServerOptions client, const std::string& locations) {
   client.on_refused = [this](std::string_view) {
     const std::lock_guard lock(mutex_);
     is_refused_ = true;
@@ -75,7 +75,7 @@ absl::StatusOr<bool> SaveLocationFile(const std::string& directory, const std::s
   std::string text;
   for (const auto& [key, value] : settings) {
     if (value.empty()) continue;
-    const absl::StatusOr<std::string> line = SettingLine(key, value);
+    const absl::StatusOr<std::string> line = host::SettingLine(key, value);
     // The value may be a secret.
     if (!line.ok()) return absl::InvalidArgumentError(key + " has quotes or control characters");
     text += *line;
@@ -88,7 +88,7 @@ absl::StatusOr<bool> SaveLocationFile(const std::string& directory, const std::s
   if (key != settings.end() && !key->second.empty()) {
     SP_RETURN_IF_ERROR(backup::LoadKeyFile(key->second).status());
   }
-  SP_RETURN_IF_ERROR(MakeFolder(directory));
+  SP_RETURN_IF_ERROR(embed::MakeFolder(directory));
   SP_RETURN_IF_ERROR(env::WriteFileDurably(draft, text));
   absl::Status status = CheckReadable(draft);
   if (status.ok()) status = env::RenameDurably(draft, path);
@@ -98,4 +98,4 @@ absl::StatusOr<bool> SaveLocationFile(const std::string& directory, const std::s
                       absl::StrCat("location ", name, " cannot be used: ", status.message()));
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::appliance

@@ -10,16 +10,16 @@
 #include "absl/status/statusor.h"
 #include "lib/embed/client_server.h"
 
-namespace storpool::embed {
+namespace storpool::appliance {
 
 // Runs a bridge, and starts another whenever that has lost its lease.
 class BackupRunner {
  public:
-  BackupRunner(ClientServerOptions client, std::string locations);
+  BackupRunner(embed::ClientServerOptions client, std::string locations);
   ~BackupRunner();
 
  private:
-  void Run(ClientServerOptions client, const std::string& locations);
+  void Run(embed::ClientServerOptions client, const std::string& locations);
 
   std::mutex mutex_;  // guards the two below
   bool is_closing_ = false;
@@ -33,4 +33,4 @@ class BackupRunner {
 absl::StatusOr<bool> SaveLocationFile(const std::string& directory, const std::string& name,
                                       const std::map<std::string, std::string>& settings);
 
-}  // namespace storpool::embed
+}  // namespace storpool::appliance

@@ -15,17 +15,17 @@
 #include "lib/embed/disks/disk_key.h"
 #include "lib/host/activation.h"
 #include "lib/host/disks.h"
-#include "lib/metadata/state/enrollment.h"
+#include "lib/metadata/state/cluster/enrollment.h"
 #include "lib/remedy/refusal.h"
 #include "lib/server/membership/standby.h"
 #include "lib/server/process/headroom.h"
 
-namespace storpool::embed {
+namespace storpool::appliance {
 namespace {
 
-class Clustered final : public Appliance, private HostDaemons {
+class Clustered final : public Appliance, private host::HostDaemons {
  public:
-  Clustered(const ApplianceOptions& options, HostLayout layout)
+  Clustered(const ApplianceOptions& options, host::HostLayout layout)
       : Appliance(options), layout_(std::move(layout)) {}
 
   ~Clustered() override {
@@ -40,8 +40,8 @@ class Clustered final : public Appliance, private HostDaemons {
   }
 
   // Setup takes the drives and keys of a newcomer. Those of a member may have changed.
-  absl::Status SetUp(HostSetupOptions setup) {
-    is_member_ = PathExists(layout_.own_settings);
+  absl::Status SetUp(host::HostSetupOptions setup) {
+    is_member_ = host::PathExists(layout_.own_settings);
     if (!is_member_) {
       SP_RETURN_IF_ERROR(CheckMemory(options_.disks.size()));
       SP_RETURN_IF_ERROR(CreateKeyFile().status());
@@ -53,7 +53,7 @@ class Clustered final : public Appliance, private HostDaemons {
     setup.front_ends = setup.may_be_restricted = false;
     setup.on_step = [this](const std::string& step) { Log(env::LogLevel::kInfo, step); };
     setup.on_warning = [this](const std::string& text) { Log(env::LogLevel::kWarning, text); };
-    SP_RETURN_IF_ERROR(remedy::RenderForCaller(SetUpHost(layout_, setup, *this).status(),
+    SP_RETURN_IF_ERROR(remedy::RenderForCaller(host::SetUpHost(layout_, setup, *this).status(),
                                                remedy::RunnerOfProcess()));
     SP_ASSIGN_OR_RETURN(const MetadataStatusAnswer status, admin_->Ask(MetadataStatusRequest()));
     access_.metadata.clear();
@@ -78,9 +78,9 @@ class Clustered final : public Appliance, private HostDaemons {
     return options;
   }
 
-  absl::Status Start(const HostConfig& config) override {
+  absl::Status Start(const host::HostConfig& config) override {
     config_ = config;
-    SP_ASSIGN_OR_RETURN(lock_, TryLockDaemons(layout_));
+    SP_ASSIGN_OR_RETURN(lock_, host::TryLockDaemons(layout_));
     if (lock_ == nullptr) {
       return absl::FailedPreconditionError(
           "the directory " + layout_.state +
@@ -113,23 +113,23 @@ class Clustered final : public Appliance, private HostDaemons {
     if (options_.disks.empty()) {
       for (const std::string& path : config_.disks) options_.disks.push_back({path});
     }
-    SP_ASSIGN_OR_RETURN(const std::vector<AssignedDisk> disks, PrepareDisks(!is_member_));
+    SP_ASSIGN_OR_RETURN(const std::vector<embed::AssignedDisk> disks, PrepareDisks(!is_member_));
     // With its former key the host starts anyway, because the others may need its metadata daemon.
     if (options_.disk_key != config_.disk_key) SP_RETURN_IF_ERROR(CheckOneOpens(disks));
-    NodeServerOptions node = AsMember(NodeOptions());
+    embed::NodeServerOptions node = AsMember(NodeOptions());
     node.id = NodeId(static_cast<uint16_t>(config_.id));
     node.listen = config_.node_address;
-    for (const AssignedDisk& disk : disks) node.disks.push_back(disk.drive.path);
+    for (const embed::AssignedDisk& disk : disks) node.disks.push_back(disk.drive.path);
     SP_RETURN_IF_ERROR(SaveSettings(node.disks));
     node.current_disk_key = [layout = layout_, first = options_.disk_key] {
-      const absl::StatusOr<HostConfig> now = LoadHostConfig(layout);
+      const absl::StatusOr<host::HostConfig> now = host::LoadHostConfig(layout);
       return now.ok() ? now->disk_key : first;
     };
-    auto started = NodeServer::Start(node);
+    auto started = embed::NodeServer::Start(node);
     if (!started.ok() && is_member_) {  // The other hosts have its data, and it can get new drives.
       Log(env::LogLevel::kError, std::string(started.status().message()));
       node.disks.clear();
-      started = NodeServer::Start(node);
+      started = embed::NodeServer::Start(node);
     }
     if (!started.ok()) return started.status();
     node_ = *std::move(started);
@@ -138,17 +138,18 @@ class Clustered final : public Appliance, private HostDaemons {
 
   // For storpoolctl. A host without this setting has no node.
   absl::Status SaveSettings(const std::vector<std::string>& disks) const {
-    Settings changes;
-    if (!disks.empty() && !std::ranges::is_permutation(disks, config_.disks, {}, ResolvedDiskPath,
-                                                       ResolvedDiskPath)) {
+    server::Settings changes;
+    if (!disks.empty() &&
+        !std::ranges::is_permutation(disks, config_.disks, {}, host::ResolvedDiskPath,
+                                     host::ResolvedDiskPath)) {
       changes["STORPOOL_NODE_DISKS"] = absl::StrJoin(disks, ",");
     }
     if (options_.disk_key != config_.disk_key)
       changes["STORPOOL_NODE_DISK_KEY"] = options_.disk_key;
-    return changes.empty() ? absl::OkStatus() : ChangeHostSettings(layout_, changes);
+    return changes.empty() ? absl::OkStatus() : host::ChangeHostSettings(layout_, changes);
   }
 
-  absl::Status RunMetadata(MetadataServerOptions options) {
+  absl::Status RunMetadata(embed::MetadataServerOptions options) {
     const auto is_closing = [this] { return is_closing_; };
     const auto pause = [&](Duration time) {
       std::unique_lock lock(closing_mutex_);
@@ -157,19 +158,19 @@ class Clustered final : public Appliance, private HostDaemons {
     options.folder = layout_.metadata();
     options.listen = config_.address;
     options.host = config_.name;
-    options.on_stop = AsMember(NodeServerOptions()).on_stop;
-    return RunMetadataWhenNeeded(
+    options.on_stop = AsMember(embed::NodeServerOptions()).on_stop;
+    return server::RunMetadataWhenNeeded(
         {layout_.metadata(), config_.address, config_.name, config_.cluster, config_.metadata,
          layout_.state, options.log, pause},
-        [&options] { return MetadataServer::Start(options); });
+        [&options] { return embed::MetadataServer::Start(options); });
   }
 
-  void Limit(KnownDisks& known) const override {
+  void Limit(embed::KnownDisks& known) const override {
     known.first_id = config_.id * metadata::kDiskIdsPerHost + 1;
     known.last_id = config_.disks.empty() ? 0 : kDiskIdMax;
   }
 
-  absl::Status Serve(const AssignedDisk& disk) override {
+  absl::Status Serve(const embed::AssignedDisk& disk) override {
     DiskAddRequest request;
     request.set_node(config_.id);
     request.set_path(disk.drive.path);
@@ -178,12 +179,12 @@ class Clustered final : public Appliance, private HostDaemons {
   }
 
   std::map<std::string, std::vector<uint32_t>> Groups(const DiskListAnswer& list) const override {
-    return GroupsForNode(list, config_.id);
+    return host::GroupsForNode(list, config_.id);
   }
 
-  const HostLayout layout_;
+  const host::HostLayout layout_;
   bool is_member_ = false;
-  HostConfig config_;
+  host::HostConfig config_;
   std::unique_ptr<env::Descriptor> lock_;
 
   std::mutex closing_mutex_;  // guards is_closing_
@@ -191,20 +192,21 @@ class Clustered final : public Appliance, private HostDaemons {
   std::condition_variable closing_;
 
   std::thread metadata_;  // stands by, then owns the metadata server
-  std::unique_ptr<NodeServer> node_;
+  std::unique_ptr<embed::NodeServer> node_;
 };
 
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Appliance>> Appliance::OpenHost(const ApplianceOptions& options,
-                                                               HostSetupOptions setup) {
+                                                               host::HostSetupOptions setup) {
   if (options.directory.empty())
     return absl::InvalidArgumentError("an appliance needs a directory");
-  SP_RETURN_IF_ERROR(CheckHeadroom(5));  // metadata and its standby, the node, two clients
-  SP_ASSIGN_OR_RETURN(HostLayout layout, HostLayout::Of(AbsolutePath(options.directory)));
+  SP_RETURN_IF_ERROR(server::CheckHeadroom(5));  // metadata and its standby, the node, two clients
+  SP_ASSIGN_OR_RETURN(host::HostLayout layout,
+                      host::HostLayout::Of(AbsolutePath(options.directory)));
   auto host = std::make_unique<Clustered>(options, std::move(layout));
   SP_RETURN_IF_ERROR(host->SetUp(std::move(setup)));
   return host;
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::appliance

@@ -17,7 +17,7 @@
 #include "lib/host/activation.h"
 #include "lib/host/disk_keys.h"
 
-namespace storpool::embed {
+namespace storpool::appliance {
 namespace {
 
 constexpr int64_t kQuorumMs = 120'000;
@@ -48,19 +48,19 @@ struct DrivePaths {
 }  // namespace
 
 absl::StatusOr<bool> Appliance::CreateKeyFile() const {
-  const std::string key = FirstKeySource(options_.disk_key);
-  if (!key.starts_with('/') || PathExists(key)) return false;
+  const std::string key = embed::FirstKeySource(options_.disk_key);
+  if (!key.starts_with('/') || host::PathExists(key)) return false;
   env::PosixEntropy entropy;
-  SP_RETURN_IF_ERROR(CreateKeyFileIfMissing(key, entropy));
+  SP_RETURN_IF_ERROR(embed::CreateKeyFileIfMissing(key, entropy));
   Log(env::LogLevel::kWarning, "created the key " + key + "; keep a copy off this machine");
   return true;
 }
 
-absl::StatusOr<KnownDisks> Appliance::ListKnownDisks() {
+absl::StatusOr<embed::KnownDisks> Appliance::ListKnownDisks() {
   SP_ASSIGN_OR_RETURN(const DiskListAnswer list, admin_->Ask(DiskListRequest(), kQuorumMs));
   SP_ASSIGN_OR_RETURN(const SecurityStatusAnswer security, admin_->Ask(SecurityStatusRequest()));
-  KnownDisks known{.cluster = cluster_.uuid, .encrypts = security.disks().encrypted()};
-  known.recovery_key = PublicKeySource(security.disks().recovery_key());
+  embed::KnownDisks known{.cluster = cluster_.uuid, .encrypts = security.disks().encrypted()};
+  known.recovery_key = embed::PublicKeySource(security.disks().recovery_key());
   for (const DiskInfo& info : list.disks()) {
     known.taken.insert(info.disk().id());
     if (!Owns(info.disk())) continue;
@@ -72,61 +72,64 @@ absl::StatusOr<KnownDisks> Appliance::ListKnownDisks() {
   return known;
 }
 
-absl::Status Appliance::Prepare(const AssignedDisk& disk, const KnownDisks& known) {
-  DiskInitOptions init{.path = disk.drive.path,
-                       .disk = disk.id,
-                       .cluster = cluster_.uuid,
-                       .journal = disk.drive.journal,
-                       .key = options_.disk_key,
-                       .recovery_key = options_.recovery_key};
+absl::Status Appliance::Prepare(const embed::AssignedDisk& disk, const embed::KnownDisks& known) {
+  embed::DiskInitOptions init{.path = disk.drive.path,
+                              .disk = disk.id,
+                              .cluster = cluster_.uuid,
+                              .journal = disk.drive.journal,
+                              .key = options_.disk_key,
+                              .recovery_key = options_.recovery_key};
   if (disk.is_blank) {
     if (!init.key.empty() && !known.recovery_key.empty()) init.recovery_key = known.recovery_key;
-    return TakeInDrive(DriveAction::kFormat, init);
+    return embed::TakeInDrive(embed::DriveAction::kFormat, init);
   }
-  const DriveAction action =
-      ActionForOwnDisk(disk.keys, init.key, init.recovery_key, /*replaces_recovery_key=*/false);
-  if (action == DriveAction::kSetKey) SP_RETURN_IF_ERROR(CreateKeyFile().status());
-  SP_RETURN_IF_ERROR(TakeInDrive(action, init));
+  const embed::DriveAction action = embed::ActionForOwnDisk(disk.keys, init.key, init.recovery_key,
+                                                            /*replaces_recovery_key=*/false);
+  if (action == embed::DriveAction::kSetKey) SP_RETURN_IF_ERROR(CreateKeyFile().status());
+  SP_RETURN_IF_ERROR(embed::TakeInDrive(action, init));
   env::PosixEntropy entropy;
   const auto own = known.own.find(disk.id.value());
-  const bool has_it = own != known.own.end() && Overlap(own->second.journal, init.journal);
-  return init.journal.empty() || has_it ? absl::OkStatus() : SetDiskJournal(init, entropy, nullptr);
+  const bool has_it = own != known.own.end() && embed::Overlap(own->second.journal, init.journal);
+  return init.journal.empty() || has_it ? absl::OkStatus()
+                                        : embed::SetDiskJournal(init, entropy, nullptr);
 }
 
-absl::StatusOr<std::vector<AssignedDisk>> Appliance::PrepareDisks(bool is_new) {
-  const std::vector<ApplianceDisk>& listed = options_.disks;
-  SP_ASSIGN_OR_RETURN(KnownDisks known, ListKnownDisks());
+absl::StatusOr<std::vector<embed::AssignedDisk>> Appliance::PrepareDisks(bool is_new) {
+  const std::vector<embed::HostDrive>& listed = options_.disks;
+  SP_ASSIGN_OR_RETURN(embed::KnownDisks known, ListKnownDisks());
   const DrivePaths before = DrivePaths::Load(options_.directory);
-  std::vector<ApplianceDisk> drives = listed;
+  std::vector<embed::HostDrive> drives = listed;
   DrivePaths paths{before.file};
   for (const auto& [path, is_added] : before.is_added) {
-    const auto is_it = [&path](const ApplianceDisk& one) { return Overlap(one.path, path); };
+    const auto is_it = [&path](const embed::HostDrive& one) {
+      return embed::Overlap(one.path, path);
+    };
     if (!is_added || !known.paths.contains(path)) continue;
     paths.is_added[path] = true;
     if (std::ranges::none_of(listed, is_it)) drives.push_back({.path = path, .is_own_only = true});
   }
   for (const auto& [path, is_added] : before.is_added) known.paths.insert(path);
   known.has_key = !options_.disk_key.empty();
-  SP_ASSIGN_OR_RETURN(std::vector<AssignedDisk> disks,
-                      AssignDisks(drives, known, provisional_, *options_.log));
+  SP_ASSIGN_OR_RETURN(std::vector<embed::AssignedDisk> disks,
+                      embed::AssignDisks(drives, known, provisional_, *options_.log));
   SP_RETURN_IF_ERROR(CheckMemory(disks.size()));
   provisional_.clear();
-  for (const AssignedDisk& disk : disks) {
+  for (const embed::AssignedDisk& disk : disks) {
     const absl::Status status = Prepare(disk, known);
     if (disk.is_blank) SP_RETURN_IF_ERROR(status);
     if (!status.ok()) Log(env::LogLevel::kError, std::string(status.message()));
   }
   // With a lost directory, it is not known which ones the program's usual list lacks.
   const bool is_recovered = is_new && !known.own.empty();
-  for (const ApplianceDisk& drive : listed) paths.is_added.try_emplace(drive.path, is_recovered);
+  for (const embed::HostDrive& drive : listed) paths.is_added.try_emplace(drive.path, is_recovered);
   if (paths.is_added != before.is_added) SP_RETURN_IF_ERROR(paths.Save());
   return disks;
 }
 
-absl::Status Appliance::CheckOneOpens(const std::vector<AssignedDisk>& disks) const {
+absl::Status Appliance::CheckOneOpens(const std::vector<embed::AssignedDisk>& disks) const {
   absl::Status status;
-  for (const AssignedDisk& disk : disks) {
-    status = CheckDiskWouldOpen(disk.drive.path, options_.disk_key);
+  for (const embed::AssignedDisk& disk : disks) {
+    status = host::CheckDiskWouldOpen(disk.drive.path, options_.disk_key);
     if (status.ok()) break;
   }
   if (status.ok()) return status;
@@ -135,21 +138,22 @@ absl::Status Appliance::CheckOneOpens(const std::vector<AssignedDisk>& disks) co
       "; give the appliance its disk key, or its recovery key"));
 }
 
-absl::StatusOr<uint32_t> Appliance::AddDisk(const ApplianceDisk& drive,
+absl::StatusOr<uint32_t> Appliance::AddDisk(const embed::HostDrive& drive,
                                             const std::vector<std::string>& groups) {
   const std::lock_guard lock(changes_);
-  SP_ASSIGN_OR_RETURN(KnownDisks known, ListKnownDisks());
+  SP_ASSIGN_OR_RETURN(embed::KnownDisks known, ListKnownDisks());
   known.has_key = !options_.disk_key.empty();
   SP_RETURN_IF_ERROR(
       CheckMemory(known.own.size() + !known.paths.contains(AbsolutePath(drive.path))));
-  SP_ASSIGN_OR_RETURN(const AssignedDisk disk, AssignDisk(WithAbsolutePaths(drive), known));
+  SP_ASSIGN_OR_RETURN(const embed::AssignedDisk disk,
+                      embed::AssignDisk(WithAbsolutePaths(drive), known));
   SP_RETURN_IF_ERROR(Prepare(disk, known));
   DrivePaths paths = DrivePaths::Load(options_.directory);
   paths.is_added[disk.drive.path] = true;
   SP_RETURN_IF_ERROR(paths.Save());
   SP_RETURN_IF_ERROR(Serve(disk));
   for (const std::string& group : groups) {
-    SP_RETURN_IF_ERROR(PlaceInGroups(*admin_, {{group, {disk.id.value()}}}));
+    SP_RETURN_IF_ERROR(host::PlaceInGroups(*admin_, {{group, {disk.id.value()}}}));
   }
   SP_RETURN_IF_ERROR(PlaceNewDisks());
   return disk.id.value();
@@ -161,7 +165,8 @@ absl::Status Appliance::PlaceNewDisks() {
   for (const DiskInfo& info : list.disks()) {
     if (!info.placement_groups().empty()) placed.insert(info.disk().id());
   }
-  return PlaceInGroups(*admin_, Groups(list), [&](uint32_t disk) { return placed.contains(disk); });
+  return host::PlaceInGroups(*admin_, Groups(list),
+                             [&](uint32_t disk) { return placed.contains(disk); });
 }
 
 // So that later disks inherit it, and findings name those that fall short.
@@ -171,10 +176,11 @@ absl::Status Appliance::Protect() {
   DiskProtectRequest request;
   if (!security.disks().encrypted()) request.set_encrypted(true);
   if (security.disks().recovery_key().empty() && !options_.recovery_key.empty()) {
-    SP_ASSIGN_OR_RETURN(const Digest half, ReadPublicHalf(options_.recovery_key, cluster_.uuid));
+    SP_ASSIGN_OR_RETURN(const Digest half,
+                        embed::ReadPublicHalf(options_.recovery_key, cluster_.uuid));
     request.set_recovery_key(std::string(AsText(half)));
   }
   return request.ByteSizeLong() == 0 ? absl::OkStatus() : admin_->Ask(request).status();
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::appliance

@@ -8,7 +8,7 @@
 #include "lib/env/nvme/any_disk.h"
 #include "lib/server/process/program.h"
 
-namespace storpool::embed {
+namespace storpool::appliance {
 
 std::string AbsolutePath(const std::string& path) {
   if (path.empty() || env::nvme::IsPciDrive(path)) return path;
@@ -17,7 +17,7 @@ std::string AbsolutePath(const std::string& path) {
   return error ? path : absolute;
 }
 
-ApplianceDisk WithAbsolutePaths(ApplianceDisk disk) {
+embed::HostDrive WithAbsolutePaths(embed::HostDrive disk) {
   disk.path = AbsolutePath(disk.path);
   disk.journal = AbsolutePath(disk.journal);
   return disk;
@@ -28,13 +28,13 @@ ApplianceOptions WithAbsolutePaths(ApplianceOptions options) {
     *path = AbsolutePath(*path);
   }
   if (options.nbd_tls != "cluster") options.nbd_tls = AbsolutePath(options.nbd_tls);
-  for (ApplianceDisk& disk : options.disks) disk = WithAbsolutePaths(std::move(disk));
+  for (embed::HostDrive& disk : options.disks) disk = WithAbsolutePaths(std::move(disk));
   for (std::string* sources : {&options.disk_key, &options.recovery_key}) {
-    *sources = absl::StrJoin(SplitPaths(*sources), ",", [](std::string* all, const auto& one) {
-      *all += AbsoluteKeySource(one);
-    });
+    *sources = absl::StrJoin(
+        server::SplitPaths(*sources), ",",
+        [](std::string* all, const auto& one) { *all += embed::AbsoluteKeySource(one); });
   }
   return options;
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::appliance

@@ -8,11 +8,11 @@
 #include "lib/embed/disks/appliance_disks.h"
 #include "lib/env/log_sink.h"
 
-namespace storpool::embed {
+namespace storpool::appliance {
 
 struct ApplianceOptions {
   std::string directory;
-  std::vector<ApplianceDisk> disks;
+  std::vector<embed::HostDrive> disks;
   std::string admin = "127.0.0.1:0";                   // metadata's gRPC address, if standalone
   std::string nbd, nbd_tls, iscsi, iscsi_chap, vhost;  // as in ClientServerOptions; empty: none
   std::string metrics;                                 // as in MetadataServerOptions
@@ -23,7 +23,7 @@ struct ApplianceOptions {
 
 // Paths must stay valid when the program changes its working directory.
 std::string AbsolutePath(const std::string& path);
-ApplianceDisk WithAbsolutePaths(ApplianceDisk disk);
+embed::HostDrive WithAbsolutePaths(embed::HostDrive disk);
 ApplianceOptions WithAbsolutePaths(ApplianceOptions options);
 
-}  // namespace storpool::embed
+}  // namespace storpool::appliance

@@ -11,19 +11,19 @@
 #include "lib/env/memory/memory_key_value.h"
 #include "lib/env/posix/durable_file.h"
 #include "lib/env/posix/posix_entropy.h"
-#include "lib/metadata/state/metadata_copy.h"
+#include "lib/metadata/state/restore/metadata_copy.h"
 #include "lib/offline/summary.h"
 #include "lib/server/metadata_store/metadata_store.h"
 
-namespace storpool::embed {
+namespace storpool::appliance {
 namespace {
 
 absl::StatusOr<metadata::DiskSummaries> Summarize(const ApplianceOptions& options) {
   const bool has_both = !options.disk_key.empty() && !options.recovery_key.empty();
   metadata::DiskSummaries all;
   absl::Status failure;
-  for (const ApplianceDisk& drive : options.disks) {
-    OfflineDisks disks(options.disk_key + (has_both ? "," : "") + options.recovery_key);
+  for (const embed::HostDrive& drive : options.disks) {
+    embed::OfflineDisks disks(options.disk_key + (has_both ? "," : "") + options.recovery_key);
     const absl::StatusOr<offline::OfflineDisk*> disk = disks.Open(drive.path);
     const absl::Status status = disk.ok() ? (*disk)->Recover() : disk.status();
     failure.Update(status);
@@ -57,12 +57,13 @@ absl::Status RecoverMetadata(const ApplianceOptions& options, bool force,
         "writes that only it has"));
   }
   env::PosixEntropy entropy;
-  ClusterFile cluster{.name = found.cluster_name, .secret = DrawSecret(entropy)};
+  embed::ClusterFile cluster{.name = found.cluster_name, .secret = embed::DrawSecret(entropy)};
   std::copy_n(uuid.begin(), std::min(uuid.size(), cluster.uuid.size()), cluster.uuid.begin());
   cluster.secret_number = found.rotated_to + 1;
-  SP_RETURN_IF_ERROR(MakeFolder(folder));
-  SP_RETURN_IF_ERROR(env::WriteFileDurably(ClusterFilePath(folder), FormatClusterFile(cluster)));
-  return RebuildMetadata(disks, folder).status();
+  SP_RETURN_IF_ERROR(embed::MakeFolder(folder));
+  SP_RETURN_IF_ERROR(
+      env::WriteFileDurably(embed::ClusterFilePath(folder), embed::FormatClusterFile(cluster)));
+  return embed::RebuildMetadata(disks, folder).status();
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::appliance

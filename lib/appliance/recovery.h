@@ -6,11 +6,11 @@
 #include "absl/status/status.h"
 #include "lib/appliance/options.h"
 
-namespace storpool::embed {
+namespace storpool::appliance {
 
 // Fills the empty `folder`, with a new secret. Only reads the disks. kFailedPrecondition if one of
 // the appliance's disks is not among them, unless `force` is set.
 absl::Status RecoverMetadata(const ApplianceOptions& options, bool force,
                              const std::string& folder);
 
-}  // namespace storpool::embed
+}  // namespace storpool::appliance

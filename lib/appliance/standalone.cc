@@ -25,7 +25,7 @@
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/server/process/headroom.h"
 
-namespace storpool::embed {
+namespace storpool::appliance {
 namespace {
 
 constexpr ClientId kHostClient{1}, kExportClient{2};
@@ -46,7 +46,8 @@ class Standalone final : public Appliance {
     if (options.directory.empty() || options.disks.empty()) {
       return absl::InvalidArgumentError("an appliance needs a directory and at least one disk");
     }
-    SP_RETURN_IF_ERROR(CheckHeadroom(options.disks.size() + 3));  // metadata and two clients
+    SP_RETURN_IF_ERROR(
+        server::CheckHeadroom(options.disks.size() + 3));  // metadata and two clients
     std::unique_ptr<Standalone> appliance(new Standalone(options, mode));
     SP_RETURN_IF_ERROR(appliance->Start());
     return appliance;
@@ -101,7 +102,7 @@ class Standalone final : public Appliance {
   absl::Status LockDirectory() {
     const std::string& path = options_.directory;
     const bool is_new = IsAbsent(path);
-    if (is_new) SP_RETURN_IF_ERROR(MakeFolder(path));
+    if (is_new) SP_RETURN_IF_ERROR(embed::MakeFolder(path));
     const int fd = lock_.emplace(open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)).fd();
     if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) != 0) {
       const int error = errno;
@@ -125,7 +126,7 @@ class Standalone final : public Appliance {
     std::filesystem::remove_all(unfinished, error);
     env::PosixEntropy entropy;
     absl::Status made = mode_ == Mode::kOpen
-                            ? InitMetadata(unfinished, DrawClusterName(), entropy).status()
+                            ? embed::InitMetadata(unfinished, DrawClusterName(), entropy).status()
                             : RecoverMetadata(options_, mode_ == Mode::kRecoverByForce, unfinished);
     if (made.ok()) made = env::RenameDurably(unfinished, folder());
     std::filesystem::remove_all(unfinished, error);
@@ -133,21 +134,21 @@ class Standalone final : public Appliance {
     provisional_.push_back(folder());
     if (mode_ != Mode::kOpen) return absl::OkStatus();
     SP_ASSIGN_OR_RETURN(const bool has_made_key, CreateKeyFile());
-    if (has_made_key) provisional_.push_back(FirstKeySource(options_.disk_key));
+    if (has_made_key) provisional_.push_back(embed::FirstKeySource(options_.disk_key));
     return absl::OkStatus();
   }
 
   absl::Status StartMetadata() {
     SP_RETURN_IF_ERROR(env::SyncDirectoryOf(folder()));
-    const std::string file = ClusterFilePath(folder());
-    SP_ASSIGN_OR_RETURN(cluster_, LoadClusterFile(file));
-    MetadataServerOptions metadata = MetadataOptions();
+    const std::string file = embed::ClusterFilePath(folder());
+    SP_ASSIGN_OR_RETURN(cluster_, embed::LoadClusterFile(file));
+    embed::MetadataServerOptions metadata = MetadataOptions();
     metadata.folder = folder();
     metadata.listen = options_.admin;
-    SP_ASSIGN_OR_RETURN(metadata_, MetadataServer::Start(metadata));
+    SP_ASSIGN_OR_RETURN(metadata_, embed::MetadataServer::Start(metadata));
     access_ = {{metadata_->address()}, metadata_->address(), file, "", kHostClient, "",
                kExportClient};
-    ClientServerOptions client = ClientOptions();
+    embed::ClientServerOptions client = ClientOptions();
     client.name = "exports";
     SP_RETURN_IF_ERROR(StartExporter(client));
     absl::Status status = exporter_->AwaitRegistered(Duration::Seconds(kRegisterSeconds));
@@ -155,21 +156,21 @@ class Standalone final : public Appliance {
     return absl::PermissionDeniedError(absl::StrCat(file, ": ", status.message()));
   }
 
-  absl::StatusOr<std::unique_ptr<NodeServer>> StartNode(const AssignedDisk& disk) {
-    NodeServerOptions node = NodeOptions();
+  absl::StatusOr<std::unique_ptr<embed::NodeServer>> StartNode(const embed::AssignedDisk& disk) {
+    embed::NodeServerOptions node = NodeOptions();
     node.id = NodeId(disk.id.value());
     if (!disk.drive.path.empty()) node.disks = {disk.drive.path};
     node.never_paused = true;  // a pause stops the one clock that all read leases are measured by
     node.on_refused = [this, path = disk.drive.path](std::string_view reason) {
       Fail(absl::FailedPreconditionError(absl::StrCat("disk ", path, ": ", std::string(reason))));
     };
-    return NodeServer::Start(node);
+    return embed::NodeServer::Start(node);
   }
 
   // In parallel, because recovering a large disk takes long. Fails if none starts.
-  absl::Status StartNodes(const std::vector<AssignedDisk>& disks) {
-    std::map<uint32_t, std::future<absl::StatusOr<std::unique_ptr<NodeServer>>>> starting;
-    for (const AssignedDisk& disk : disks) {
+  absl::Status StartNodes(const std::vector<embed::AssignedDisk>& disks) {
+    std::map<uint32_t, std::future<absl::StatusOr<std::unique_ptr<embed::NodeServer>>>> starting;
+    for (const embed::AssignedDisk& disk : disks) {
       starting[disk.id.value()] = std::async([this, &disk] { return StartNode(disk); });
     }
     absl::Status failure;
@@ -200,7 +201,7 @@ class Standalone final : public Appliance {
   // noticed, and then as one whose host is down.
   absl::Status ReportMissingDisks() {
     SP_ASSIGN_OR_RETURN(const DiskListAnswer list, admin_->Ask(DiskListRequest()));
-    std::vector<AssignedDisk> missing;
+    std::vector<embed::AssignedDisk> missing;
     for (const DiskInfo& info : list.disks()) {
       const auto id = static_cast<uint16_t>(info.disk().id());
       if (!nodes_.contains(id)) missing.push_back({{}, DiskId(id)});
@@ -246,13 +247,13 @@ class Standalone final : public Appliance {
     return absl::OkStatus();
   }
 
-  void Limit(KnownDisks& known) const override {
+  void Limit(embed::KnownDisks& known) const override {
     known.last_id = kNodeIdMax;
     known.needs_one = true;
   }
 
-  absl::Status Serve(const AssignedDisk& disk) override {
-    SP_RETURN_IF_ERROR(CheckHeadroom(1));
+  absl::Status Serve(const embed::AssignedDisk& disk) override {
+    SP_RETURN_IF_ERROR(server::CheckHeadroom(1));
     nodes_.erase(disk.id.value());  // It may run without the drive, which has returned.
     SP_RETURN_IF_ERROR(StartNodes({disk}));
     return Await("the disk to open", [&] {
@@ -271,8 +272,8 @@ class Standalone final : public Appliance {
 
   const Mode mode_;
   std::optional<env::Descriptor> lock_;
-  std::unique_ptr<MetadataServer> metadata_;
-  std::map<uint32_t, std::unique_ptr<NodeServer>> nodes_;
+  std::unique_ptr<embed::MetadataServer> metadata_;
+  std::map<uint32_t, std::unique_ptr<embed::NodeServer>> nodes_;
 };
 
 }  // namespace
@@ -287,4 +288,4 @@ absl::StatusOr<std::unique_ptr<Appliance>> Appliance::Recover(const ApplianceOpt
                            force ? Standalone::Mode::kRecoverByForce : Standalone::Mode::kRecover);
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::appliance

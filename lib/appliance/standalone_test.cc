@@ -11,7 +11,7 @@
 #include "lib/env/posix/posix_reactor.h"
 #include "lib/model/cluster_level.h"
 
-namespace storpool::embed {
+namespace storpool::appliance {
 namespace {
 
 auto ModificationTimes(const std::string& directory) {
@@ -30,7 +30,7 @@ TEST(ApplianceTest, LeavesADirectoryOfANewerReleaseUntouched) {
   options.log = log.get();
   ASSERT_EQ(Appliance::Open(options).status(), absl::OkStatus());
   env::PosixReactor reactor;
-  ASSERT_TRUE(OpenMetadataStore(options.directory + "/appliance", reactor)
+  ASSERT_TRUE(embed::OpenMetadataStore(options.directory + "/appliance", reactor)
                   .value()
                   ->RequireLevel(model::kClusterLevelMax + 1)
                   .ok());
@@ -42,4 +42,4 @@ TEST(ApplianceTest, LeavesADirectoryOfANewerReleaseUntouched) {
 }
 
 }  // namespace
-}  // namespace storpool::embed
+}  // namespace storpool::appliance

@@ -13,8 +13,8 @@
 #include "lib/dashboard/summaries.h"
 #include "lib/http/monitoring.h"
 #include "lib/http/read_call.h"
+#include "lib/metadata/state/core/requests.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/requests.h"
 #include "storpool/v1/metadata.pb.h"
 
 namespace storpool::dashboard {

@@ -31,17 +31,18 @@ absl::Status CheckFitsRestrictedHost(const ClientServerOptions& options) {
 }  // namespace
 
 absl::StatusOr<ClientCredentials> ClientCredentials::Of(const ClientServerOptions& options) {
-  SP_ASSIGN_OR_RETURN(const Encryption encryption, ParseEncryption(options.encryption));
+  SP_ASSIGN_OR_RETURN(const server::Encryption encryption,
+                      server::ParseEncryption(options.encryption));
   if (!options.cluster.is_restricted()) {
     const auto keyring =
-        MakeKeyring(options.cluster, encryption, options.state_folder, *options.log);
+        server::MakeKeyring(options.cluster, encryption, options.state_folder, *options.log);
     SP_ASSIGN_OR_RETURN(const rpc::Key key,
-                        MemberKey(options.cluster, keyring, encryption, options.authority));
+                        server::MemberKey(options.cluster, keyring, encryption, options.authority));
     return ClientCredentials{keyring, key};
   }
   SP_RETURN_IF_ERROR(CheckFitsRestrictedHost(options));
-  const auto keyring = std::make_shared<RestrictedKeyring>(options.cluster, options.state_folder,
-                                                           WireModeOf(encryption), options.log);
+  const auto keyring = std::make_shared<server::RestrictedKeyring>(
+      options.cluster, options.state_folder, server::WireModeOf(encryption), options.log);
   rpc::Key key = keyring->KeyForMetadata();
   if (!options.authority.empty()) {
     SP_ASSIGN_OR_RETURN(key.authority, env::LoadAuthorities(options.authority));

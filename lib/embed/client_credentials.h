@@ -19,7 +19,7 @@ struct ClientCredentials {
   // For options.nbd_tls.
   absl::StatusOr<env::CredentialsSource> ForNbd(const ClientServerOptions& options) const;
 
-  std::shared_ptr<OrderedKeyring> keyring;
+  std::shared_ptr<server::OrderedKeyring> keyring;
   rpc::Key key;                                               // for metadata
   std::function<void(const HostKey&)> on_host_key = nullptr;  // of a restricted host
 };

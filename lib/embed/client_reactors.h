@@ -28,7 +28,7 @@ struct ClientReactor {
   absl::Status AwaitExports(absl::AnyInvocable<void(Exports&, Waiters::Done)> fn);
 
   const size_t index;
-  ReactorThread thread;
+  server::ReactorThread thread;
   // On the reactor.
   env::PosixEntropy entropy;
   std::unique_ptr<env::PosixNetwork> network;

@@ -87,7 +87,7 @@ class ClientServer::Impl {
         .cluster = options_.cluster.uuid,
         .secret = options_.cluster.secret,
         .nbd_address = nbd_address_,
-        .version = std::string(kVersion),
+        .version = std::string(server::kVersion),
         .leased = options_.leased,
         .extend_heartbeat = [this](Heartbeat& heartbeat) { ReportCertificates(heartbeat); },
         .keyring = credentials_.keyring.get(),
@@ -97,7 +97,8 @@ class ClientServer::Impl {
   }
 
   absl::StatusOr<std::unique_ptr<rpc::ControlLink>> MakeLink() {
-    const absl::StatusOr<rpc::LinkOptions> link = LinkOptionsOf(options_, credentials_.keyring);
+    const absl::StatusOr<rpc::LinkOptions> link =
+        server::LinkOptionsOf(options_, credentials_.keyring);
     if (!link.ok()) return link.status();
     return std::make_unique<rpc::ControlLink>(first().thread.reactor(), *options_.log,
                                               options_.metadata, credentials_.key, *link);
@@ -106,7 +107,7 @@ class ClientServer::Impl {
   absl::Status OpenReactor(ClientReactor& one) {
     env::PosixReactor& reactor = one.thread.reactor();
     one.network = std::make_unique<env::PosixNetwork>(reactor, options_.log);
-    one.data_network = DataNetwork(*one.network, credentials_.keyring);
+    one.data_network = server::DataNetwork(*one.network, credentials_.keyring);
     const absl::StatusOr<kernel::Wish> devices = kernel::WishFor(options_.devices);
     if (!devices.ok()) return devices.status();
     if (*devices != kernel::Wish::kNone) SP_RETURN_IF_ERROR(OpenDriver(one, *devices));
@@ -246,10 +247,10 @@ absl::StatusOr<std::unique_ptr<ClientServer>> ClientServer::Start(
         "a leased client id cannot be combined with a configured id, kernel block devices or "
         "iSCSI");
   }
-  const absl::StatusOr<uint32_t> reactors = CountClientReactors(options, AllowedCores());
+  const absl::StatusOr<uint32_t> reactors = CountClientReactors(options, server::AllowedCores());
   if (!reactors.ok()) return reactors.status();
-  SP_RETURN_IF_ERROR(CheckHeadroom(*reactors));
-  const absl::StatusOr<env::PosixReactor::Options> polling = ParsePolling(options.poll);
+  SP_RETURN_IF_ERROR(server::CheckHeadroom(*reactors));
+  const absl::StatusOr<env::PosixReactor::Options> polling = server::ParsePolling(options.poll);
   if (!polling.ok()) return polling.status();
   auto impl = std::make_unique<Impl>(options, *reactors, *polling);
   SP_RETURN_IF_ERROR(impl->Start());

@@ -29,8 +29,9 @@ MetadataKeys::MetadataKeys(const std::string& folder, std::string state_folder, 
       state_folder_(std::move(state_folder)),
       file_(LoadClusterFile(path_)) {
   if (!file_.ok()) return;
-  keyring_ = of_file_ = std::make_shared<HostKeyring>(
-      *file_, HostKeyring::Options{.state_folder = folder, .log = &log, .drops_retired = true});
+  keyring_ = of_file_ = std::make_shared<server::HostKeyring>(
+      *file_,
+      server::HostKeyring::Options{.state_folder = folder, .log = &log, .drops_retired = true});
 }
 
 absl::Status MetadataKeys::Start(const metadata::Records& records) {
@@ -49,7 +50,7 @@ absl::Status MetadataKeys::Start(const metadata::Records& records) {
   if (!file_.ok()) return file_.status();
   if (has_state) file_->name = cluster.name();
   const uint32_t newest = keyring_->keys().accepted().back().number;
-  const control::SecurityNote of_host = ReadSecurityNote(state_folder_, file_->uuid);
+  const control::SecurityNote of_host = server::ReadSecurityNote(state_folder_, file_->uuid);
   if (newest < std::max(of_host.used, control::WithOrder({}, cluster.security().order()).used)) {
     return Outdated();
   }

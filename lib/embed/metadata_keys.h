@@ -13,7 +13,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
-#include "lib/metadata/state/records.h"
+#include "lib/metadata/state/core/records.h"
 #include "lib/server/listeners/host_keyring.h"
 
 namespace storpool::embed {
@@ -43,7 +43,7 @@ class MetadataKeys {
 
   const std::string path_, state_folder_;
   absl::StatusOr<ClusterFile> file_;
-  std::shared_ptr<HostKeyring> of_file_;  // nullptr: the key is that of the state
+  std::shared_ptr<server::HostKeyring> of_file_;  // nullptr: the key is that of the state
   std::shared_ptr<const Keyring> keyring_;
   uint64_t retirements_ = 0;
   mutable std::mutex mutex_;  // guards what follows

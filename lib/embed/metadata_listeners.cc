@@ -21,9 +21,9 @@ namespace {
 
 constexpr int64_t kAuditReadMs = 3000;
 
-absl::Status ReadAuditPage(const AuditFile& file, const AuditListRequest& request,
+absl::Status ReadAuditPage(const server::AuditFile& file, const AuditListRequest& request,
                            AuditListAnswer& answer) {
-  absl::StatusOr<AuditFile::Page> page = file.Read(request.page());
+  absl::StatusOr<server::AuditFile::Page> page = file.Read(request.page());
   if (!page.ok()) return page.status();
   for (std::string& line : page->lines) answer.add_lines(std::move(line));
   answer.set_next_page(page->next);
@@ -33,7 +33,7 @@ absl::Status ReadAuditPage(const AuditFile& file, const AuditListRequest& reques
 }  // namespace
 
 MetadataListeners::MetadataListeners(const MetadataServerOptions& options, const MetadataKeys& keys,
-                                     ReactorThread& thread, metadata::Daemon& daemon)
+                                     server::ReactorThread& thread, server::Daemon& daemon)
     : options_(options),
       keys_(keys),
       thread_(thread),
@@ -87,7 +87,7 @@ bool MetadataListeners::IsLetIn(const metadata::Visitor& visitor) {
 }
 
 absl::Status MetadataListeners::Open(const std::optional<env::InterfaceAddress>& floating) {
-  auto server = GrpcServer::Start(
+  auto server = server::GrpcServer::Start(
       {.address = options_.listen,
        .services = {&control_, &admin_, &backups_},
        .certificate = certificate_,
@@ -126,7 +126,7 @@ void MetadataListeners::ReadAuditAt(const std::string& address, const AuditListR
 absl::Status MetadataListeners::OpenMetrics() {
   if (options_.metrics.empty()) return absl::OkStatus();
   thread_.Run([this] {
-    audit_reader_ = std::make_unique<ReactorThread>("audit reader");
+    audit_reader_ = std::make_unique<server::ReactorThread>("audit reader");
     dashboard_ = std::make_unique<dashboard::Dashboard>(
         thread_.reactor(), guarded_, daemon_.commands(),
         std::bind_front(&MetadataListeners::ReadAuditAt, this));
@@ -143,7 +143,7 @@ absl::Status MetadataListeners::OpenMetrics() {
                       std::move(reply));
   };
   const auto admits = [this](const std::string& token) { return IsLetIn(VisitorWith(token)); };
-  auto server = StartListener(
+  auto server = server::StartListener(
       {options_.metrics, keys_.keyring(), options_.log, admits, handle, dashboard::CheckHead});
   if (!server.ok()) return server.status();
   metrics_ = *std::move(server);
@@ -152,7 +152,7 @@ absl::Status MetadataListeners::OpenMetrics() {
 
 absl::Status MetadataListeners::OpenHttp(const std::optional<env::InterfaceAddress>& floating) {
   env::PosixEntropy entropy;
-  absl::StatusOr<std::string> token = TakeToken(options_.folder, entropy);
+  absl::StatusOr<std::string> token = server::TakeToken(options_.folder, entropy);
   if (!token.ok()) return token.status();
   json_api_ = std::make_unique<http::JsonApi>(
       thread_.reactor(), guarded_,
@@ -160,7 +160,7 @@ absl::Status MetadataListeners::OpenHttp(const std::optional<env::InterfaceAddre
                               std::bind_front(&MetadataKeys::IsSealed, &keys_)});
   http::ServerOptions options;
   options.listen = options_.http;
-  options.listen_ahead = floating.has_value() && IsAt(options_.http, *floating);
+  options.listen_ahead = floating.has_value() && server::IsAt(options_.http, *floating);
   if (options_.http_certificate == "cluster" && options_.http_key.empty()) {
     options.certificate = certificate_;
   } else {
@@ -184,7 +184,7 @@ absl::Status MetadataListeners::OpenHttp(const std::optional<env::InterfaceAddre
   if (!server.ok()) return server.status();
   http_ = *std::move(server);
   if (floating.has_value())
-    floating_http_ = ServeAt(*floating, http_->address(), std::move(options));
+    floating_http_ = server::ServeAt(*floating, http_->address(), std::move(options));
   return absl::OkStatus();
 }
 
@@ -194,7 +194,8 @@ void MetadataListeners::CloseConnections() {
 
 void MetadataListeners::Shut() {
   metrics_.reset();
-  std::unique_ptr<ReactorThread> audit_reader;  // Its end may wait for this daemon's answer.
+  std::unique_ptr<server::ReactorThread>
+      audit_reader;  // Its end may wait for this daemon's answer.
   thread_.Run([&] {
     open_grpc_ = nullptr;
     audit_reader = std::move(audit_reader_);

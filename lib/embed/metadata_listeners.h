@@ -28,7 +28,7 @@ class MetadataListeners {
  public:
   // On the daemon's `thread`. The daemon ends after Shut, and before this; the others outlive it.
   MetadataListeners(const MetadataServerOptions& options, const MetadataKeys& keys,
-                    ReactorThread& thread, metadata::Daemon& daemon);
+                    server::ReactorThread& thread, server::Daemon& daemon);
   // In the same turn of that thread, before anything else is called.
   absl::Status MakeCertificate(const std::optional<env::InterfaceAddress>& floating);
 
@@ -54,22 +54,22 @@ class MetadataListeners {
 
   const MetadataServerOptions& options_;
   const MetadataKeys& keys_;
-  ReactorThread& thread_;
-  metadata::Daemon& daemon_;
+  server::ReactorThread& thread_;
+  server::Daemon& daemon_;
   env::SparingLog refusals_;
-  AuditFile audit_;
+  server::AuditFile audit_;
   api::GuardedCommands guarded_;
   std::shared_ptr<env::ServerCertificate> certificate_;
   rpc::Authenticator authenticator_;
   rpc::ControlService control_;
   rpc::AdminService admin_;
   rpc::BackupService backups_;
-  std::unique_ptr<GrpcServer> grpc_;
-  GrpcServer* open_grpc_ = nullptr;  // the same, for the daemon's thread
+  std::unique_ptr<server::GrpcServer> grpc_;
+  server::GrpcServer* open_grpc_ = nullptr;  // the same, for the daemon's thread
   std::unique_ptr<http::JsonApi> json_api_;
   // Both only with --metrics, and for the daemon's thread.
   std::unique_ptr<dashboard::Dashboard> dashboard_;
-  std::unique_ptr<ReactorThread> audit_reader_;
+  std::unique_ptr<server::ReactorThread> audit_reader_;
   std::unique_ptr<http::Server> http_, floating_http_, metrics_;
 };
 

@@ -104,7 +104,7 @@ class MetadataServer::Impl {
   }
 
   absl::Status Identify(api::Admin::Self& self) {
-    const absl::StatusOr<std::string> host = NameOfHost(options_.host);
+    const absl::StatusOr<std::string> host = server::NameOfHost(options_.host);
     if (!host.ok()) return host.status();
     self.host = *host;
     if (options_.on_stop) self.process = entropy_.Next() | 1;
@@ -114,22 +114,24 @@ class MetadataServer::Impl {
 
   absl::Status MakeDaemon() {
     env::PosixReactor& reactor = thread_.reactor();
-    metadata::Daemon::Settings settings;
+    server::Daemon::Settings settings;
     // How long snapshots live is remembered by who leads all the time.
     if (log_->group() == nullptr) settings.leader.own_store = &store_->daemon();
-    settings.self.version = kVersion;
+    settings.self.version = server::kVersion;
     settings.self.runner = remedy::RunnerOfProcess();
     SP_RETURN_IF_ERROR(Identify(settings.self));
     settings.self.group = log_->group();
     settings.self.entropy = &entropy_;
-    join_support_ = MakeJoinSupport(options_.folder, keys_->keyring(), reactor);
+    join_support_ = server::MakeJoinSupport(options_.folder, keys_->keyring(), reactor);
     settings.self.join_support = join_support_.get();
     settings.self.keys = [this] { return keys_->keyring()->keys(); };
     settings.leader.keys = settings.self.keys;
     settings.leader.authority_key = [](const ClusterKey& key) {
       return env::ListenerAuthorityKey(key.key);
     };
-    settings.self.initial_token_seconds = [this] { return TokenFileSeconds(options_.folder); };
+    settings.self.initial_token_seconds = [this] {
+      return server::TokenFileSeconds(options_.folder);
+    };
     settings.self.folder_to_share = [this] {
       return WasShared(options_.folder) ? std::optional(AbsoluteFolder(options_.folder))
                                         : std::nullopt;
@@ -149,8 +151,8 @@ class MetadataServer::Impl {
     settings.elsewhere = [&reactor, key](const std::string& address) {
       return std::make_unique<rpc::LeaderCommands>(reactor, address, key);
     };
-    daemon_ = std::make_unique<metadata::Daemon>(reactor, store_->state(), log_->log(),
-                                                 *options_.log, std::move(settings));
+    daemon_ = std::make_unique<server::Daemon>(reactor, store_->state(), log_->log(), *options_.log,
+                                               std::move(settings));
     SP_RETURN_IF_ERROR(daemon_->Start());
     SP_RETURN_IF_ERROR(keys_->Start(daemon_->state().records()));
     listeners_ = std::make_unique<MetadataListeners>(options_, *keys_, thread_, *daemon_);
@@ -168,7 +170,7 @@ class MetadataServer::Impl {
                         absl::StrCat("reloading the state from another daemon: ",
                                      std::string(store_->damage().message())));
     }
-    const MetadataLog::Events events{
+    const server::MetadataLog::Events events{
         [this](uint64_t term) {
           Say(absl::StrCat("leads in term ", term));
           if (const absl::Status s = daemon_->LeadHere(term); !s.ok()) return OnFailure(s);
@@ -182,15 +184,15 @@ class MetadataServer::Impl {
         [this](const absl::Status& why) { OnHalt(why); },
         [this](const std::string& leader_host) { return daemon_->ClaimToLead(leader_host); }};
     keys_.emplace(options_.folder, options_.state_folder, *options_.log);
-    auto log = MetadataLog::Open(options_.folder, *store_, options_.listen, reactor, *options_.log,
-                                 keys_->keyring(), events);
+    auto log = server::MetadataLog::Open(options_.folder, *store_, options_.listen, reactor,
+                                         *options_.log, keys_->keyring(), events);
     if (!log.ok()) return log.status();
     log_ = *std::move(log);
     SP_RETURN_IF_ERROR(MakeDaemon());
     tick_.emplace(reactor, [this] { Tick(); }).StartIn(kTickEvery);
     if (floating_address_.has_value()) {
-      floating_ =
-          MakeLeaderAddress(*floating_address_, reactor, log_->log(), *daemon_, *options_.log);
+      floating_ = server::MakeLeaderAddress(*floating_address_, reactor, log_->log(), *daemon_,
+                                            *options_.log);
     }
     return absl::OkStatus();
   }
@@ -208,12 +210,12 @@ class MetadataServer::Impl {
   std::optional<env::InterfaceAddress> floating_address_;
   env::PosixEntropy entropy_;
   std::optional<MetadataKeys> keys_;
-  ReactorThread thread_;
+  server::ReactorThread thread_;
   // On the reactor.
   std::unique_ptr<MetadataStore> store_;
-  std::unique_ptr<MetadataLog> log_;
+  std::unique_ptr<server::MetadataLog> log_;
   std::unique_ptr<api::JoinSupport> join_support_;
-  std::unique_ptr<metadata::Daemon> daemon_;
+  std::unique_ptr<server::Daemon> daemon_;
   std::unique_ptr<env::FloatingAddress> floating_;
   std::unique_ptr<MetadataListeners> listeners_;
   std::optional<env::Timer> tick_;
@@ -225,7 +227,7 @@ MetadataServer::~MetadataServer() = default;
 
 absl::StatusOr<std::unique_ptr<MetadataServer>> MetadataServer::Start(
     const MetadataServerOptions& options) {
-  SP_RETURN_IF_ERROR(CheckHeadroom(1));
+  SP_RETURN_IF_ERROR(server::CheckHeadroom(1));
   auto impl = std::make_unique<Impl>(options);
   SP_RETURN_IF_ERROR(impl->Start());
   return std::unique_ptr<MetadataServer>(new MetadataServer(std::move(impl)));

@@ -48,7 +48,7 @@ absl::Status CheckDiskMemory(uint64_t size_bytes) {
 node::OpenStore StoreOpener(const NodeServerOptions& options) {
   std::shared_ptr<chunkstore::SharedBudget> budget = options.shared_budget;
   if (budget == nullptr && options.adapts_disk_memory) {
-    const CacheMemory memory = FindCacheMemory();
+    const server::CacheMemory memory = server::FindCacheMemory();
     options.log->Log(
         env::LogLevel::kInfo, "node",
         absl::StrCat("the disks share ", memory.target_bytes >> 20,
@@ -128,20 +128,22 @@ class NodeServer::Impl {
     std::unique_ptr<env::Network> network;
     std::unique_ptr<NodeDrives> drives;
     std::unique_ptr<node::Node> node;
-    ReactorThread thread;
+    server::ReactorThread thread;
   };
 
   Part& first() { return parts_.front(); }
 
   absl::Status MakeParts() {
-    const absl::StatusOr<Encryption> encryption = ParseEncryption(options_.encryption);
+    const absl::StatusOr<server::Encryption> encryption =
+        server::ParseEncryption(options_.encryption);
     if (!encryption.ok()) return encryption.status();
-    keyring_ = MakeKeyring(options_.cluster, *encryption, options_.state_folder, *options_.log);
-    const auto key = MemberKey(options_.cluster, keyring_, *encryption, options_.authority);
+    keyring_ =
+        server::MakeKeyring(options_.cluster, *encryption, options_.state_folder, *options_.log);
+    const auto key = server::MemberKey(options_.cluster, keyring_, *encryption, options_.authority);
     if (!key.ok()) return key.status();
     const absl::StatusOr<env::IoWish> io = env::ParseIoWish(options_.io);
     if (!io.ok()) return io.status();
-    const absl::StatusOr<rpc::LinkOptions> link = LinkOptionsOf(options_, keyring_);
+    const absl::StatusOr<rpc::LinkOptions> link = server::LinkOptionsOf(options_, keyring_);
     if (!link.ok()) return link.status();
     const node::NodeOptions common = CommonOptions();
     first().thread.Run([&] {
@@ -152,7 +154,7 @@ class NodeServer::Impl {
       Part& part = parts_[i];
       part.thread.Run([&] {
         part.drives = std::make_unique<NodeDrives>(part.thread.reactor(), options_, *io);
-        part.network = DataNetwork(port_->network(i), keyring_);
+        part.network = server::DataNetwork(port_->network(i), keyring_);
         node::NodeOptions options = common;
         options.disks = part.drives->OpenFirst(part.named, part.found);
         options.bay = part.drives.get();
@@ -170,7 +172,7 @@ class NodeServer::Impl {
         .cluster = options_.cluster.uuid,
         .secret = options_.cluster.secret,
         .fault_set = options_.fault_set,
-        .version = std::string(kVersion),
+        .version = std::string(server::kVersion),
         .listen_address = options_.listen,
         .advertised_address = "",
         .disks = {},
@@ -246,7 +248,7 @@ class NodeServer::Impl {
   }
 
   const NodeServerOptions options_;
-  std::shared_ptr<HostKeyring> keyring_;
+  std::shared_ptr<server::HostKeyring> keyring_;
   std::string address_;
   std::optional<env::SharedPort> port_;
   // On the first reactor.
@@ -298,10 +300,10 @@ absl::StatusOr<std::unique_ptr<NodeServer>> NodeServer::Start(const NodeServerOp
         absl::StrCat("a node has at most ", kNodeReactorsMax,
                      " reactors, and only one if it listens at a Unix socket: lower --reactors"));
   }
-  DriveAssignment assignment(is_unix ? 1 : options.reactors, AllowedCores(),
-                             FindCacheMemory().limit_bytes);
-  SP_RETURN_IF_ERROR(CheckHeadroom(assignment.reactors()));
-  const absl::StatusOr<env::PosixReactor::Options> polling = ParsePolling(options.poll);
+  DriveAssignment assignment(is_unix ? 1 : options.reactors, server::AllowedCores(),
+                             server::FindCacheMemory().limit_bytes);
+  SP_RETURN_IF_ERROR(server::CheckHeadroom(assignment.reactors()));
+  const absl::StatusOr<env::PosixReactor::Options> polling = server::ParsePolling(options.poll);
   if (!polling.ok()) return polling.status();
   auto impl = std::make_unique<Impl>(options, std::move(assignment), *polling);
   SP_RETURN_IF_ERROR(impl->Start());

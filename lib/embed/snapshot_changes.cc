@@ -24,12 +24,13 @@ struct SnapshotChanges::Connection {
           "a restricted host cannot list changes; attach the snapshot to a full member");
     }
     if (admin == nullptr) {
-      const auto key = MemberKey(options.cluster, options.state_folder,
-                                 ParseEncryption(options.encryption).value_or(Encryption::kStrict),
-                                 options.authority);
+      const auto key = server::MemberKey(
+          options.cluster, options.state_folder,
+          server::ParseEncryption(options.encryption).value_or(server::Encryption::kStrict),
+          options.authority);
       if (!key.ok()) return key.status();
-      const AddressBook book(options.state_folder, FormatUuid(options.cluster.uuid),
-                             options.metadata);
+      const server::AddressBook book(options.state_folder, FormatUuid(options.cluster.uuid),
+                                     options.metadata);
       admin = std::make_unique<rpc::AdminClient>(
           control::MergeAddresses(book.learned(), options.metadata), *key);
     }

@@ -6,8 +6,8 @@
 #include <set>
 
 #include "lib/metadata/leader/live/move_checks.h"
-#include "lib/metadata/state/find_by_name.h"
-#include "lib/metadata/state/placing.h"
+#include "lib/metadata/state/chains/placing.h"
+#include "lib/metadata/state/core/find_by_name.h"
 
 namespace storpool::health {
 namespace {

@@ -6,7 +6,7 @@
 #include "absl/strings/str_join.h"
 #include "lib/metadata/leader/live/mirror_state.h"
 #include "lib/metadata/leader/live/relocation.h"
-#include "lib/metadata/state/recovery.h"
+#include "lib/metadata/state/chains/recovery.h"
 
 namespace storpool::health {
 namespace {

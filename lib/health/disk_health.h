@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "lib/metadata/leader/live/live_view.h"
-#include "lib/metadata/state/sites.h"
+#include "lib/metadata/state/cluster/sites.h"
 #include "lib/metadata/state/state.h"
 #include "storpool/v1/control.pb.h"
 

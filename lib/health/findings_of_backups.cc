@@ -13,7 +13,7 @@
 #include "lib/backup/state/restores.h"
 #include "lib/backup/state/schedules.h"
 #include "lib/base/size.h"
-#include "lib/metadata/state/jumps.h"
+#include "lib/metadata/state/restore/jumps.h"
 
 namespace storpool::health {
 namespace {

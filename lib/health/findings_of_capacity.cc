@@ -11,7 +11,7 @@
 #include "lib/health/disk_health.h"
 #include "lib/health/findings.h"
 #include "lib/metadata/leader/live/relocation.h"
-#include "lib/metadata/state/placing.h"
+#include "lib/metadata/state/chains/placing.h"
 
 namespace storpool::health {
 namespace {

@@ -9,8 +9,8 @@
 #include "lib/base/size.h"
 #include "lib/health/findings.h"
 #include "lib/metadata/leader/live/relocation.h"
-#include "lib/metadata/state/maintenance.h"
-#include "lib/metadata/state/placing.h"
+#include "lib/metadata/state/chains/maintenance.h"
+#include "lib/metadata/state/chains/placing.h"
 
 namespace storpool::health {
 namespace {

@@ -12,7 +12,7 @@
 #include "lib/health/findings.h"
 #include "lib/health/findings_of_journals.h"
 #include "lib/metadata/leader/disks/slow_disks.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/model/backing_space.h"
 
 namespace storpool::health {

@@ -10,7 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "lib/health/capacity.h"
 #include "lib/health/findings.h"
-#include "lib/metadata/state/placing.h"
+#include "lib/metadata/state/chains/placing.h"
 
 namespace storpool::health {
 namespace {

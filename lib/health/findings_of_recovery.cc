@@ -8,8 +8,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/health/findings.h"
-#include "lib/metadata/state/recovery.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/chains/recovery.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 
 namespace storpool::health {
 

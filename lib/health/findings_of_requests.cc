@@ -9,7 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "lib/base/size.h"
 #include "lib/health/findings.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/model/client_ids.h"
 
 namespace storpool::health {

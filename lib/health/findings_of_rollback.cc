@@ -3,8 +3,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/health/findings.h"
-#include "lib/metadata/state/forgotten.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/restore/forgotten.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::health {

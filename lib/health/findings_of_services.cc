@@ -8,8 +8,8 @@
 #include "absl/strings/str_join.h"
 #include "lib/base/size.h"
 #include "lib/health/findings.h"
-#include "lib/metadata/state/jumps.h"
-#include "lib/metadata/state/maintenance.h"
+#include "lib/metadata/state/chains/maintenance.h"
+#include "lib/metadata/state/restore/jumps.h"
 
 namespace storpool::health {
 namespace {

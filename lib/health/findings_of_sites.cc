@@ -12,11 +12,11 @@
 #include "lib/health/metadata_roles.h"
 #include "lib/health/sites.h"
 #include "lib/metadata/leader/live/site_cuts.h"
-#include "lib/metadata/state/find_by_name.h"
-#include "lib/metadata/state/maintenance.h"
-#include "lib/metadata/state/placing.h"
-#include "lib/metadata/state/recovery.h"
-#include "lib/metadata/state/sites.h"
+#include "lib/metadata/state/chains/maintenance.h"
+#include "lib/metadata/state/chains/placing.h"
+#include "lib/metadata/state/chains/recovery.h"
+#include "lib/metadata/state/cluster/sites.h"
+#include "lib/metadata/state/core/find_by_name.h"
 
 namespace storpool::health {
 namespace {

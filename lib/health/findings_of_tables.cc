@@ -9,9 +9,9 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/size.h"
 #include "lib/health/findings.h"
+#include "lib/metadata/state/chains/placing.h"
+#include "lib/metadata/state/chains/table_size.h"
 #include "lib/metadata/state/command_level.h"
-#include "lib/metadata/state/placing.h"
-#include "lib/metadata/state/table_size.h"
 #include "lib/model/cluster_level.h"
 #include "lib/placement/even.h"
 

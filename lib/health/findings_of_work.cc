@@ -10,11 +10,11 @@
 #include "lib/health/findings.h"
 #include "lib/health/volume_health.h"
 #include "lib/metadata/leader/live/relocation.h"
-#include "lib/metadata/state/hosts.h"
-#include "lib/metadata/state/move_source.h"
-#include "lib/metadata/state/placing.h"
-#include "lib/metadata/state/restricted_hosts.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/access/restricted_hosts.h"
+#include "lib/metadata/state/chains/placing.h"
+#include "lib/metadata/state/cluster/hosts.h"
+#include "lib/metadata/state/volumes/move_source.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 
 namespace storpool::health {
 namespace {

@@ -13,9 +13,9 @@
 #include "lib/health/metadata_roles.h"
 #include "lib/metadata/leader/live/mirror_state.h"
 #include "lib/metadata/leader/live/relocation.h"
-#include "lib/metadata/state/hosts.h"
-#include "lib/metadata/state/placing.h"
-#include "lib/metadata/state/sites.h"
+#include "lib/metadata/state/chains/placing.h"
+#include "lib/metadata/state/cluster/hosts.h"
+#include "lib/metadata/state/cluster/sites.h"
 
 namespace storpool::health {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "lib/metadata/state/restricted_hosts.h"
+#include "lib/metadata/state/access/restricted_hosts.h"
 
 namespace storpool::health {
 namespace {

@@ -4,8 +4,8 @@
 #include <map>
 
 #include "lib/health/metadata_health.h"
-#include "lib/metadata/state/hosts.h"
-#include "lib/metadata/state/sites.h"
+#include "lib/metadata/state/cluster/hosts.h"
+#include "lib/metadata/state/cluster/sites.h"
 
 namespace storpool::health {
 namespace {

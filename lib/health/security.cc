@@ -8,8 +8,8 @@
 #include "absl/strings/str_join.h"
 #include "lib/control/security_report.h"
 #include "lib/metadata/leader/peers/host_orders.h"
-#include "lib/metadata/state/hosts.h"
-#include "lib/metadata/state/restricted_hosts.h"
+#include "lib/metadata/state/access/restricted_hosts.h"
+#include "lib/metadata/state/cluster/hosts.h"
 
 namespace storpool::health {
 namespace {

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "lib/metadata/leader/live/site_cuts.h"
-#include "lib/metadata/state/sites.h"
+#include "lib/metadata/state/cluster/sites.h"
 
 namespace storpool::health {
 

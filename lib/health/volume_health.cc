@@ -6,7 +6,7 @@
 
 #include "lib/base/limits.h"
 #include "lib/metadata/leader/live/mirror_state.h"
-#include "lib/metadata/state/lines.h"
+#include "lib/metadata/state/volumes/lines.h"
 
 namespace storpool::health {
 namespace {

@@ -9,7 +9,7 @@
 #include "lib/base/check.h"
 #include "lib/base/limits.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 namespace {
 
 constexpr char kDefaultGroup[] = "default";
@@ -134,4 +134,4 @@ absl::Status Activation::AwaitMetadata() {
   return Await<StandbyStatusRequest>("metadata to run on three hosts", is_settled).status();
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

@@ -13,7 +13,7 @@
 #include "absl/status/statusor.h"
 #include "lib/host/daemons.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 
 using DisksByGroup = std::map<std::string, std::vector<uint32_t>>;
 
@@ -50,4 +50,4 @@ class Activation {
   const std::unique_ptr<rpc::AdminClient> admin_;
 };
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

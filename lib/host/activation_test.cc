@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-namespace storpool::embed {
+namespace storpool::host {
 namespace {
 
 using Groups = std::map<std::string, std::vector<uint32_t>>;
@@ -48,4 +48,4 @@ TEST_F(GroupsTest, DefaultStaysOnHardDisksIfItBeganThere) {
 }
 
 }  // namespace
-}  // namespace storpool::embed
+}  // namespace storpool::host

@@ -16,7 +16,7 @@
 #include "lib/host/setup.h"
 #include "lib/metadata/state/errors.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 namespace {
 
 // The last digits of a host token tell of which join token it came.
@@ -28,12 +28,12 @@ std::string PendingPath(const std::string& path) { return path + ".new"; }
 
 std::string ChooseHostToken(const JoinToken& token, const std::string& path) {
   for (const std::string& earlier : {PendingPath(path), path}) {
-    const absl::StatusOr<ClusterFile> file = LoadClientFile(earlier);
+    const absl::StatusOr<embed::ClusterFile> file = embed::LoadClientFile(earlier);
     if (file.ok() && Admission::HasMade(token, *file)) return file->host.token;
   }
   env::PosixEntropy entropy;
   return absl::StrCat(std::string(api::kHostTokenPrefix),
-                      absl::BytesToHexString(DrawSecret(entropy)), MarkOf(token));
+                      absl::BytesToHexString(embed::DrawSecret(entropy)), MarkOf(token));
 }
 
 absl::Status CheckMayReplace(const std::string& path, bool is_running, Admission& admission) {
@@ -43,12 +43,12 @@ absl::Status CheckMayReplace(const std::string& path, bool is_running, Admission
         absl::StrCat("the client of host ", admission.name, " is running, but there is no ", path,
                      "; give the path of its --cluster, or first stop or revoke it"));
   }
-  const absl::StatusOr<ClusterFile> loaded = LoadClientFile(path);
+  const absl::StatusOr<embed::ClusterFile> loaded = embed::LoadClientFile(path);
   if (!loaded.ok()) {
     return absl::AlreadyExistsError(
         absl::StrCat(path, " exists, and is not a cluster file that only its owner can read"));
   }
-  const ClusterFile& there = *loaded;
+  const embed::ClusterFile& there = *loaded;
   if (there.host.token == admission.file.host.token) return absl::OkStatus();
   if (there.uuid != admission.file.uuid) {
     return absl::AlreadyExistsError(
@@ -77,7 +77,7 @@ absl::StatusOr<RestrictedJoinAnswer> AskToJoin(rpc::AdminClient& issuer,
 
 }  // namespace
 
-bool Admission::HasMade(const JoinToken& token, const ClusterFile& file) {
+bool Admission::HasMade(const JoinToken& token, const embed::ClusterFile& file) {
   return file.host.token.ends_with(MarkOf(token));
 }
 
@@ -115,7 +115,7 @@ absl::Status Admission::Carry(std::optional<std::pair<uid_t, gid_t>> owner) {
   if (struct stat there; stat(file.path.c_str(), &there) == 0) owner = {there.st_uid, there.st_gid};
   const std::string pending = PendingPath(file.path);
   const auto write = [&] {
-    return env::WriteFileDurably(pending, FormatClusterFile(file), {.owner = owner});
+    return env::WriteFileDurably(pending, embed::FormatClusterFile(file), {.owner = owner});
   };
   SP_RETURN_IF_ERROR(write());
   SP_ASSIGN_OR_RETURN(const auto issuer, ConnectToIssuer(token, metadata));
@@ -127,4 +127,4 @@ absl::Status Admission::Carry(std::optional<std::pair<uid_t, gid_t>> owner) {
   return env::RenameDurably(pending, file.path);
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

@@ -16,24 +16,24 @@
 #include "lib/rpc/admin_client.h"
 #include "lib/server/config/cluster_file.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 
 struct Admission {
   // Changes nothing. `wish`: the name, rack and site of a new host.
   static absl::StatusOr<Admission> Plan(const JoinToken& token, const std::string& path,
                                         const RestrictedJoinRequest& wish);
   // Whether the file came of this token. It may have expired since.
-  static bool HasMade(const JoinToken& token, const ClusterFile& file);
+  static bool HasMade(const JoinToken& token, const embed::ClusterFile& file);
 
   // `owner`: of a file that does not exist yet; none: the caller.
   absl::Status Carry(std::optional<std::pair<uid_t, gid_t>> owner);
 
   JoinToken token;
   RestrictedJoinRequest request;
-  ClusterFile file;
+  embed::ClusterFile file;
   std::string name;
   std::vector<std::string> metadata;
   bool replaces_secret = false;
 };
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

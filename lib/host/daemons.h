@@ -13,7 +13,7 @@
 #include "absl/status/status.h"
 #include "lib/host/layout.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 
 class HostDaemons {
  public:
@@ -40,4 +40,4 @@ absl::Status DisableSystemdDaemons();
 // Beside this program, or else in PATH.
 absl::StatusOr<std::string> FindOwnProgram(const std::string& program);
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

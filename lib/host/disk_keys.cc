@@ -17,21 +17,22 @@
 #include "lib/embed/disks/drive_contents.h"
 #include "lib/server/process/program.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 namespace {
 
 bool IsKeyFile(const std::string& source) {
   return !source.starts_with("command:") && !source.starts_with("credential:");
 }
 
-absl::Status CheckNodeReadsKey(const std::string& source, const ClusterUuid& cluster, uint16_t disk,
-                               HostDaemons& daemons) {
-  SP_ASSIGN_OR_RETURN(const Digest key, ReadDiskKey(source, {.cluster = cluster, .disk = disk}));
+absl::Status CheckNodeReadsKey(const std::string& source, const embed::ClusterUuid& cluster,
+                               uint16_t disk, HostDaemons& daemons) {
+  SP_ASSIGN_OR_RETURN(const Digest key,
+                      embed::ReadDiskKey(source, {.cluster = cluster, .disk = disk}));
   const std::string said = daemons
                                .RunAsNode({"disk", "key", "check", source, "id", absl::StrCat(disk),
-                                           "uuid", FormatUuid(cluster)})
+                                           "uuid", embed::FormatUuid(cluster)})
                                .value_or("");
-  if (absl::StrContains(said, FingerprintOf(key))) return absl::OkStatus();
+  if (absl::StrContains(said, embed::FingerprintOf(key))) return absl::OkStatus();
   if (absl::StrContains(said, "fingerprint")) {
     return absl::InvalidArgumentError(source + " gives the node another key than this command");
   }
@@ -50,19 +51,19 @@ absl::Status CheckNodeReadsKey(const std::string& source, const ClusterUuid& clu
 
 // A disk of this cluster stays as it is, unless the options demand more, or it is locked.
 absl::Status PlanKeptDisk(const HostSetupOptions& options, HostDisk& disk, HostPlan& plan) {
-  disk.action = ActionForOwnDisk(disk.keys, plan.config.disk_key, plan.recovery_key,
-                                 /*replaces_recovery_key=*/!options.recovery_key.empty());
+  disk.action = embed::ActionForOwnDisk(disk.keys, plan.config.disk_key, plan.recovery_key,
+                                        /*replaces_recovery_key=*/!options.recovery_key.empty());
   std::string fault;
   if (!disk.keys && (options.encrypts || !options.disk_key.empty())) {
     fault = ", but is not encrypted; omit 'encrypt'";
-  } else if (disk.action != DriveAction::kKeepLocked) {
+  } else if (disk.action != embed::DriveAction::kKeepLocked) {
     return absl::OkStatus();
   } else if (!options.recovery_key.empty()) {
     fault =
         absl::StrCat(", and ", options.recovery_key, " does not open it; name its recovery key");
   } else {
     fault = absl::StrCat(", and is locked; put its key back into ",
-                         FirstKeySource(plan.config.disk_key),
+                         embed::FirstKeySource(plan.config.disk_key),
                          ", add 'diskKey SOURCE' or its 'recoveryKey SOURCE'");
   }
   disk.id = 0;
@@ -76,11 +77,11 @@ absl::Status PlanRecoveryKey(const HostSetupOptions& options, const DiskProtecti
                              HostPlan& plan) {
   plan.recovery_key = options.recovery_key;
   if (options.recovery_key.empty()) {
-    plan.recovery_key = PublicKeySource(inherited.recovery_key());
+    plan.recovery_key = embed::PublicKeySource(inherited.recovery_key());
     return absl::OkStatus();
   }
   const absl::StatusOr<Digest> half =
-      ReadPublicHalf(options.recovery_key, plan.config.cluster.uuid);
+      embed::ReadPublicHalf(options.recovery_key, plan.config.cluster.uuid);
   // A program may know only the disks' own ids, for which it is asked later.
   if (!half.ok() && !options.recovery_key.starts_with("command:")) return half.status();
   const std::string given = half.ok() ? std::string(AsText(*half)) : "";
@@ -122,7 +123,7 @@ absl::Status PlanDiskKeys(const HostLayout& layout, const HostSetupOptions& opti
         "the recovery key must be another key than that of the disks");
   }
   struct statfs facts = {};
-  if (statfs(FirstKeySource(plan.config.disk_key).c_str(), &facts) == 0 &&
+  if (statfs(embed::FirstKeySource(plan.config.disk_key).c_str(), &facts) == 0 &&
       facts.f_type == TMPFS_MAGIC) {
     plan.warnings.push_back(
         plan.config.disk_key +
@@ -137,15 +138,15 @@ absl::Status PlanDiskKeys(const HostLayout& layout, const HostSetupOptions& opti
 }
 
 absl::Status CheckDiskKeys(const HostLayout& layout, const HostPlan& plan, HostDaemons& daemons) {
-  const std::string key = FirstKeySource(plan.config.disk_key);
-  const ClusterUuid& cluster = plan.config.cluster.uuid;
+  const std::string key = embed::FirstKeySource(plan.config.disk_key);
+  const embed::ClusterUuid& cluster = plan.config.cluster.uuid;
   for (const uint32_t id : plan.disk_ids) {
     const chunkstore::KeyHeader disk{.cluster = cluster, .disk = static_cast<uint16_t>(id)};
     if (plan.recovery_key.starts_with("command:")) {
-      SP_RETURN_IF_ERROR(ReadDiskKey(plan.recovery_key, disk).status());
+      SP_RETURN_IF_ERROR(embed::ReadDiskKey(plan.recovery_key, disk).status());
     }
     if (key == layout.disk_key()) {  // Setup creates it, and gives it to the node.
-      if (PathExists(key)) SP_RETURN_IF_ERROR(ReadDiskKey(key, disk).status());
+      if (PathExists(key)) SP_RETURN_IF_ERROR(embed::ReadDiskKey(key, disk).status());
     } else if (!key.empty()) {
       SP_RETURN_IF_ERROR(CheckNodeReadsKey(key, cluster, disk.disk, daemons));
     }
@@ -164,26 +165,26 @@ absl::Status CheckHasKeys(const HostConfig& config, const HostSetupOptions& opti
     return asks ? refuse("without encryption", "disk init") : absl::OkStatus();
   }
   if (!options.disk_key.empty() && options.disk_key != config.disk_key &&
-      std::ranges::count(SplitPaths(config.disk_key), options.disk_key) == 0) {
+      std::ranges::count(server::SplitPaths(config.disk_key), options.disk_key) == 0) {
     return refuse("with the key " + config.disk_key, "disk key change");
   }
   if (options.recovery_key.empty()) return absl::OkStatus();
   for (const std::string& path : config.disks) {
-    const std::optional<chunkstore::KeyHeader> found = DiskAt(path).keys;
+    const std::optional<chunkstore::KeyHeader> found = embed::DiskAt(path).keys;
     if (!found) continue;
     const chunkstore::KeyHeader& keys = *found;
     // The recovery key has usually left the host.
-    const bool is_here = ReadDiskKey(options.recovery_key, keys).ok();
-    if (is_here ? OpensDisk(keys, options.recovery_key) : keys.has_recovery_slot()) continue;
+    const bool is_here = embed::ReadDiskKey(options.recovery_key, keys).ok();
+    if (is_here ? embed::OpensDisk(keys, options.recovery_key) : keys.has_recovery_slot()) continue;
     return refuse("without this recovery key on " + path, "disk key change");
   }
   return absl::OkStatus();
 }
 
 absl::Status CheckDiskWouldOpen(const std::string& path, const std::string& sources) {
-  const std::optional<chunkstore::KeyHeader> keys = DiskAt(path).keys;
+  const std::optional<chunkstore::KeyHeader> keys = embed::DiskAt(path).keys;
   const absl::Status opens =
-      keys ? UnsealDiskKey({{keys, keys}}, sources).status() : absl::OkStatus();
+      keys ? embed::UnsealDiskKey({{keys, keys}}, sources).status() : absl::OkStatus();
   if (opens.ok()) return opens;
   return absl::FailedPreconditionError(
       absl::StrCat("disk ", path, " would stay locked: ", opens.message()));
@@ -194,10 +195,10 @@ absl::Status UseDiskKey(const HostLayout& layout, const HostConfig& config,
   if (IsKeyFile(source)) SP_RETURN_IF_ERROR(layout.Give(source));
   SP_RETURN_IF_ERROR(CheckNodeReadsKey(source, config.cluster.uuid, disk, daemons));
   std::vector<std::string> sources = {source};
-  for (const std::string& other : SplitPaths(config.disk_key)) {
+  for (const std::string& other : server::SplitPaths(config.disk_key)) {
     if (other != source && (!IsKeyFile(other) || PathExists(other))) sources.push_back(other);
   }
   return ChangeHostSettings(layout, {{"STORPOOL_NODE_DISK_KEY", absl::StrJoin(sources, ",")}});
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

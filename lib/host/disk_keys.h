@@ -10,7 +10,7 @@
 #include "lib/host/daemons.h"
 #include "lib/host/plan.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 
 // Chooses the keys of the plan, which has its disks. `inherited` is the cluster's protection;
 // `configured` the value of STORPOOL_NODE_DISK_KEY.
@@ -29,4 +29,4 @@ absl::Status CheckDiskWouldOpen(const std::string& path, const std::string& sour
 absl::Status UseDiskKey(const HostLayout& layout, const HostConfig& config,
                         const std::string& source, uint16_t disk, HostDaemons& daemons);
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

@@ -16,7 +16,7 @@
 #include "lib/remedy/refusal.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 namespace {
 
 namespace fs = std::filesystem;
@@ -91,20 +91,20 @@ absl::Status CheckCanCreate(const HostDisk& disk, std::map<dev_t, uint64_t>& pla
     return BadDisk(disk.path,
                    absl::StrCat("cannot be created in ", existing, "; choose another path"));
   }
-  const uint64_t free_bytes = SpaceOf(existing).free_bytes;
+  const uint64_t free_bytes = embed::SpaceOf(existing).free_bytes;
   planned[facts.st_dev] += disk.create_bytes;
   if (planned[facts.st_dev] <= free_bytes) return absl::OkStatus();
   return BadDisk(disk.path, absl::StrCat("does not fit: ", existing, " has ",
                                          FormatSize(free_bytes), " free; choose a smaller size"));
 }
 
-absl::Status ReadContents(HostDisk& disk, const ClusterUuid& cluster) {
-  SP_ASSIGN_OR_RETURN(disk.verdict, JudgeDrive(disk.path, cluster));
-  if (const Occupant* own = disk.verdict.OwnDisk()) {
+absl::Status ReadContents(HostDisk& disk, const embed::ClusterUuid& cluster) {
+  SP_ASSIGN_OR_RETURN(disk.verdict, embed::JudgeDrive(disk.path, cluster));
+  if (const embed::Occupant* own = disk.verdict.OwnDisk()) {
     disk.id = own->disk;
     disk.keys = own->keys;
   }
-  if (disk.verdict.kind != DriveVerdict::Kind::kPart) return absl::OkStatus();
+  if (disk.verdict.kind != embed::DriveVerdict::Kind::kPart) return absl::OkStatus();
   return BadDisk(disk.path,
                  disk.verdict.Describe() + "; choose another range, or run 'disk erase' on that");
 }
@@ -120,12 +120,12 @@ std::string ResolvedDiskPath(const std::string& path) {
   return (error ? absolute : resolved) + path.substr(device.size());
 }
 
-absl::StatusOr<std::vector<HostDisk>> InspectHostDisks(const std::vector<ApplianceDisk>& given,
-                                                       const ClusterUuid& cluster,
+absl::StatusOr<std::vector<HostDisk>> InspectHostDisks(const std::vector<embed::HostDrive>& given,
+                                                       const embed::ClusterUuid& cluster,
                                                        const HostLayout& layout) {
   std::vector<HostDisk> disks;
   std::map<dev_t, uint64_t> planned;
-  for (const ApplianceDisk& drive : given) {
+  for (const embed::HostDrive& drive : given) {
     const std::string& path = drive.path;
     const uint64_t create_bytes = drive.create_bytes;
     SP_RETURN_IF_ERROR(env::ParseDiskPlace(path).status());
@@ -134,7 +134,7 @@ absl::StatusOr<std::vector<HostDisk>> InspectHostDisks(const std::vector<Applian
       return BadDisk(path, "is not a valid path; separate disks with spaces, not commas");
     }
     for (const HostDisk& other : disks) {
-      if (Overlap(path, other.path))
+      if (embed::Overlap(path, other.path))
         return BadDisk(path, "overlaps " + other.path + "; name it once");
     }
     const std::string device = PlaceOf(disk.path).path;
@@ -157,18 +157,18 @@ absl::Status FormatHostDisk(const HostDisk& disk, uint32_t id, const HostConfig&
   if (disk.create_bytes != 0) {
     SP_RETURN_IF_ERROR(MakeOpenDirectory(fs::path(disk.path).parent_path()));
     std::vector<std::string> created;
-    SP_RETURN_IF_ERROR(CreateMissingFile(disk.path, disk.create_bytes, created));
+    SP_RETURN_IF_ERROR(embed::CreateMissingFile(disk.path, disk.create_bytes, created));
   }
-  SP_RETURN_IF_ERROR(TakeInDrive(disk.id == id ? disk.action : DriveAction::kFormat,
-                                 {.path = disk.path,
-                                  .disk = DiskId(static_cast<uint16_t>(id)),
-                                  .cluster = config.cluster.uuid,
-                                  .force = !disk.verdict.is_blank(),
-                                  .key = config.disk_key,
-                                  .recovery_key = recovery_key}));
+  SP_RETURN_IF_ERROR(embed::TakeInDrive(disk.id == id ? disk.action : embed::DriveAction::kFormat,
+                                        {.path = disk.path,
+                                         .disk = DiskId(static_cast<uint16_t>(id)),
+                                         .cluster = config.cluster.uuid,
+                                         .force = !disk.verdict.is_blank(),
+                                         .key = config.disk_key,
+                                         .recovery_key = recovery_key}));
   std::error_code ignored;
   const std::string file = PlaceOf(disk.path).path;
   return fs::is_regular_file(file, ignored) ? layout.Give(file) : absl::OkStatus();
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

@@ -15,27 +15,27 @@
 #include "lib/embed/disks/drive_verdict.h"
 #include "lib/host/layout.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 
 struct HostDisk {
   std::string path;           // absolute, and stable across reboots where the system allows it
   uint64_t create_bytes = 0;  // not 0: the file is yet to be created
   uint32_t id = 0;            // that it has in this cluster already; 0: none
-  DriveVerdict verdict = {};
+  embed::DriveVerdict verdict = {};
   std::optional<chunkstore::KeyHeader> keys = {};  // of a disk of this cluster that is encrypted
-  DriveAction action = DriveAction::kKeep;         // if it keeps its id
+  embed::DriveAction action = embed::DriveAction::kKeep;  // if it keeps its id
 };
 
 // The path without symbolic links, so that two names of one disk compare equal.
 std::string ResolvedDiskPath(const std::string& path);
 
 // Fails for a disk that cannot be used even if it may be erased.
-absl::StatusOr<std::vector<HostDisk>> InspectHostDisks(const std::vector<ApplianceDisk>& given,
-                                                       const ClusterUuid& cluster,
+absl::StatusOr<std::vector<HostDisk>> InspectHostDisks(const std::vector<embed::HostDrive>& given,
+                                                       const embed::ClusterUuid& cluster,
                                                        const HostLayout& layout);
 
 // Does nothing to a disk that has this id already, except to set its keys and a file's owner.
 absl::Status FormatHostDisk(const HostDisk& disk, uint32_t id, const HostConfig& config,
                             const std::string& recovery_key, const HostLayout& layout);
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

@@ -11,7 +11,7 @@
 #include "lib/host/activation.h"
 #include "lib/host/plan.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 namespace {
 
 const DiskInfo* FindServingDisk(const DiskListAnswer& list, uint32_t node,
@@ -25,7 +25,7 @@ const DiskInfo* FindServingDisk(const DiskListAnswer& list, uint32_t node,
 
 // Returns the disk's stable path.
 absl::StatusOr<std::string> FormatForHost(const HostLayout& layout, const HostConfig& config,
-                                          const ApplianceDisk& drive, rpc::AdminClient& admin,
+                                          const embed::HostDrive& drive, rpc::AdminClient& admin,
                                           const std::function<void(const std::string&)>& on_step) {
   HostPlan plan;
   SP_ASSIGN_OR_RETURN(plan.disks, InspectHostDisks({drive}, config.cluster.uuid, layout));
@@ -49,14 +49,14 @@ absl::StatusOr<std::string> FormatForHost(const HostLayout& layout, const HostCo
   }
   on_step(absl::StrCat("Format ", disk.path, " as disk ", id));
   const std::string recovery_key =
-      config.disk_key.empty() ? "" : PublicKeySource(security.disks().recovery_key());
+      config.disk_key.empty() ? "" : embed::PublicKeySource(security.disks().recovery_key());
   SP_RETURN_IF_ERROR(FormatHostDisk(disk, id, config, recovery_key, layout));
   return disk.path;
 }
 
 }  // namespace
 
-absl::Status AddHostDisk(const HostLayout& layout, const ApplianceDisk& drive,
+absl::Status AddHostDisk(const HostLayout& layout, const embed::HostDrive& drive,
                          const std::function<void(const std::string& step)>& on_step) {
   SP_ASSIGN_OR_RETURN(HostConfig config, LoadHostConfig(layout));
   const auto admin = ConnectAsHost(layout, config);
@@ -94,4 +94,4 @@ absl::Status PlaceHostDisks(const HostLayout& layout, const HostConfig& config,
                        [&ids](uint32_t id) { return !ids.contains(id); });
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

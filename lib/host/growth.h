@@ -12,13 +12,13 @@
 #include "lib/embed/disks/appliance_disks.h"
 #include "lib/host/layout.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 
 // Both: kUnavailable while a disk is not up yet; repeat the call.
-absl::Status AddHostDisk(const HostLayout& layout, const ApplianceDisk& drive,
+absl::Status AddHostDisk(const HostLayout& layout, const embed::HostDrive& drive,
                          const std::function<void(const std::string& step)>& on_step);
 // Puts the disks at `paths` into the placement groups that setup would choose.
 absl::Status PlaceHostDisks(const HostLayout& layout, const HostConfig& config,
                             const std::vector<std::string>& paths);
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

@@ -7,7 +7,7 @@
 #include "lib/rpc/channel.h"
 #include "lib/server/membership/port_probe.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 namespace {
 
 // That issues another of its kind.
@@ -22,7 +22,7 @@ std::string CommandFor(const JoinToken& token) {
 
 absl::StatusOr<std::vector<std::string>> ReachableAddresses(const JoinToken& token) {
   std::vector<std::string> addresses = {token.addresses().begin(), token.addresses().end()};
-  const std::vector<std::string> blocked = FindUnreachable(addresses);
+  const std::vector<std::string> blocked = server::FindUnreachable(addresses);
   for (const std::string& address : blocked) std::erase(addresses, address);
   if (!addresses.empty()) return addresses;
   return absl::UnavailableError(absl::StrCat(BlockedError(blocked).message(),
@@ -46,4 +46,4 @@ absl::StatusOr<std::unique_ptr<rpc::AdminClient>> ConnectToIssuer(
   return std::make_unique<rpc::AdminClient>(addresses, key);
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

@@ -10,7 +10,7 @@
 #include "absl/status/statusor.h"
 #include "lib/rpc/admin_client.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 
 // Those of the token's addresses that this host reaches. Fails if there are none.
 absl::StatusOr<std::vector<std::string>> ReachableAddresses(const JoinToken& token);
@@ -18,4 +18,4 @@ absl::StatusOr<std::vector<std::string>> ReachableAddresses(const JoinToken& tok
 absl::StatusOr<std::unique_ptr<rpc::AdminClient>> ConnectToIssuer(
     const JoinToken& token, const std::vector<std::string>& addresses);
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

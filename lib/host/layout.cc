@@ -22,13 +22,13 @@
 #include "lib/server/membership/standby.h"
 #include "lib/server/process/program.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 
 absl::StatusOr<std::string> SettingLine(const std::string& key, const std::string& value) {
   const char* quote = value.find_first_of(" #") == std::string::npos ? "" : "\"";
   std::string line = absl::StrCat(key, "=", quote, value, quote, "\n");
-  FileSettings read;
-  if (AddSettings(line, "", "", read).ok() && read.values[key] == value) return line;
+  server::FileSettings read;
+  if (server::AddSettings(line, "", "", read).ok() && read.values[key] == value) return line;
   return absl::InvalidArgumentError(absl::StrCat(
       value, " cannot be written into a settings file; use a name without special characters"));
 }
@@ -53,9 +53,9 @@ absl::StatusOr<HostLayout> HostLayout::Of(const std::string& directory) {
         kOtherwise));
   }
   const group* disk = getgrnam("disk");
-  const std::string file(kSettingsPath);
+  const std::string file(server::kSettingsPath);
   return HostLayout{
-      file, file + kHostSettingsSuffix, "/etc/storpool/cluster", "/var/lib/storpool",
+      file, file + server::kHostSettingsSuffix, "/etc/storpool/cluster", "/var/lib/storpool",
       ServiceUser{account->pw_uid, account->pw_gid, disk ? disk->gr_gid : account->pw_gid}};
 }
 
@@ -83,7 +83,7 @@ absl::Status HostLayout::Give(const std::string& path) const {
 }
 
 absl::StatusOr<std::string> FormatHostConfig(const HostLayout& layout, const HostConfig& config,
-                                             Settings more) {
+                                             server::Settings more) {
   more.insert({{"SP_OURID", absl::StrCat(config.id)},
                {"STORPOOL_HOST", config.name},
                {"STORPOOL_METADATA", absl::StrJoin(config.metadata, ",")},
@@ -116,17 +116,18 @@ absl::StatusOr<HostConfig> LoadHostConfig(const HostLayout& layout) {
         absl::StrCat("this host is in no cluster: there is no ", layout.own_settings,
                      "; run 'storpoolctl cluster create' or 'storpoolctl cluster join' first"));
   }
-  absl::StatusOr<FileSettings> files = LoadSettings(layout.settings, HostName());
+  absl::StatusOr<server::FileSettings> files =
+      server::LoadSettings(layout.settings, server::HostName());
   if (!files.ok()) return files.status();
-  absl::StatusOr<ClusterFile> cluster = LoadClientFile(layout.cluster_file);
+  absl::StatusOr<embed::ClusterFile> cluster = embed::LoadClientFile(layout.cluster_file);
   if (!cluster.ok()) return cluster.status();
-  Settings& values = files->values;
+  server::Settings& values = files->values;
   HostConfig config{.cluster = *std::move(cluster),
                     .name = values["STORPOOL_HOST"],
                     .address = values["STORPOOL_METADATA_LISTEN"],
                     .node_address = values["STORPOOL_NODE_LISTEN"],
-                    .disks = SplitPaths(values["STORPOOL_NODE_DISKS"]),
-                    .metadata = SplitAddresses(values["STORPOOL_METADATA"]),
+                    .disks = server::SplitPaths(values["STORPOOL_NODE_DISKS"]),
+                    .metadata = server::SplitAddresses(values["STORPOOL_METADATA"]),
                     .disk_key = values["STORPOOL_NODE_DISK_KEY"],
                     .metadata_folder = values["STORPOOL_METADATA_FOLDER"]};
   config.witness = config.disks.empty() && !values["STORPOOL_METADATA_STANDBY"].empty();
@@ -138,8 +139,9 @@ absl::StatusOr<HostConfig> LoadHostConfig(const HostLayout& layout) {
   return config;
 }
 
-absl::Status CheckNotOverridden(const HostLayout& layout, const Settings& settings) {
-  SP_ASSIGN_OR_RETURN(const FileSettings files, LoadSettings(layout.settings, HostName()));
+absl::Status CheckNotOverridden(const HostLayout& layout, const server::Settings& settings) {
+  SP_ASSIGN_OR_RETURN(const server::FileSettings files,
+                      server::LoadSettings(layout.settings, server::HostName()));
   for (const auto& [key, place] : files.places) {
     const std::string file = place.substr(0, place.rfind(": line"));
     const auto wanted = settings.find(key);
@@ -152,7 +154,7 @@ absl::Status CheckNotOverridden(const HostLayout& layout, const Settings& settin
   return absl::OkStatus();
 }
 
-absl::Status ChangeHostSettings(const HostLayout& layout, const Settings& changes) {
+absl::Status ChangeHostSettings(const HostLayout& layout, const server::Settings& changes) {
   SP_RETURN_IF_ERROR(CheckNotOverridden(layout, changes));
   std::ifstream file(layout.own_settings);
   if (!file) return absl::ErrnoToStatus(errno, "cannot read " + layout.own_settings);
@@ -162,8 +164,8 @@ absl::Status ChangeHostSettings(const HostLayout& layout, const Settings& change
     added += line;
   }
   for (std::string line; std::getline(file, line);) {
-    FileSettings read;
-    AddSettings(line, "", "", read).IgnoreError();
+    server::FileSettings read;
+    server::AddSettings(line, "", "", read).IgnoreError();
     // What follows a section counts only for that host.
     if (line.starts_with('[')) text += std::exchange(added, "");
     if (read.values.empty() || !changes.contains(read.values.begin()->first)) text += line + "\n";
@@ -174,7 +176,7 @@ absl::Status ChangeHostSettings(const HostLayout& layout, const Settings& change
 
 std::unique_ptr<rpc::AdminClient> ConnectAsHost(const HostLayout& layout,
                                                 const HostConfig& config) {
-  return ConnectAsMember(config.cluster, config.metadata, layout.state);
+  return server::ConnectAsMember(config.cluster, config.metadata, layout.state);
 }
 
 bool PathExists(const std::string& path) { return access(path.c_str(), F_OK) == 0; }
@@ -217,4 +219,4 @@ absl::Status CheckDaemonsAreStopped(const HostLayout& layout) {
       "this host's daemons are running; stop the command or program that runs them first");
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

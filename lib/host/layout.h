@@ -18,7 +18,7 @@
 #include "lib/server/config/cluster_file.h"
 #include "lib/server/config/settings_text.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 
 struct ServiceUser {
   uid_t uid = 0;
@@ -49,7 +49,7 @@ struct HostLayout {
 };
 
 struct HostConfig {
-  ClusterFile cluster;
+  embed::ClusterFile cluster;
   std::string name;
   uint32_t id = 0;
   std::string address;  // of its metadata daemon, or where that would listen
@@ -66,13 +66,13 @@ struct HostConfig {
 // Both: kInvalidArgument if a value cannot be written into a settings file.
 absl::StatusOr<std::string> SettingLine(const std::string& key, const std::string& value);
 absl::StatusOr<std::string> FormatHostConfig(const HostLayout& layout, const HostConfig& config,
-                                             Settings more);
+                                             server::Settings more);
 absl::StatusOr<HostConfig> LoadHostConfig(const HostLayout& layout);
 
 // Fails if a file that is read after `own_settings` gives one of these another value.
-absl::Status CheckNotOverridden(const HostLayout& layout, const Settings& settings);
+absl::Status CheckNotOverridden(const HostLayout& layout, const server::Settings& settings);
 // Sets these in `own_settings`, atomically, and keeps its other lines.
-absl::Status ChangeHostSettings(const HostLayout& layout, const Settings& changes);
+absl::Status ChangeHostSettings(const HostLayout& layout, const server::Settings& changes);
 
 // A restricted host can only send an empty RestrictedJoinRequest.
 std::unique_ptr<rpc::AdminClient> ConnectAsHost(const HostLayout& layout, const HostConfig& config);
@@ -89,4 +89,4 @@ absl::StatusOr<std::unique_ptr<env::Descriptor>> LockHost(const HostLayout& layo
 // Fails while such a program runs them.
 absl::Status CheckDaemonsAreStopped(const HostLayout& layout);
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

@@ -10,7 +10,7 @@
 #include "lib/host/daemons.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 namespace {
 
 absl::Status CheckMayLeave(const HostLayout& layout) {
@@ -68,9 +68,9 @@ absl::StatusOr<std::string> LeaveCluster(const HostLayout& layout, bool force) {
   for (int number = 1; archive.empty() || PathExists(archive); ++number) {
     archive = absl::StrCat(layout.state, "/former", number);
   }
-  SP_RETURN_IF_ERROR(MakeFolder(archive));
+  SP_RETURN_IF_ERROR(embed::MakeFolder(archive));
   for (const std::string& path : paths) SP_RETURN_IF_ERROR(MoveInto(archive, path));
   return archive;
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

@@ -9,7 +9,7 @@
 #include "absl/status/statusor.h"
 #include "lib/host/layout.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 
 // Asks the cluster.
 absl::StatusOr<bool> IsStillMember(const HostLayout& layout, const HostConfig& config,
@@ -19,4 +19,4 @@ absl::StatusOr<bool> IsStillMember(const HostLayout& layout, const HostConfig& c
 // the files now; empty if there were none.
 absl::StatusOr<std::string> LeaveCluster(const HostLayout& layout, bool force);
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

@@ -18,7 +18,7 @@
 #include "lib/remedy/refusal.h"
 #include "lib/server/membership/port_probe.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 namespace {
 
 std::string DefaultRouteInterface() {
@@ -132,7 +132,7 @@ absl::Status CheckReachesCluster(const ServiceListAnswer& services,
       addresses.insert(addresses.end(), {address, Endpoint(env::HostOf(address), port + 1)});
     }
   }
-  const std::vector<std::string> blocked = FindUnreachable(addresses);
+  const std::vector<std::string> blocked = server::FindUnreachable(addresses);
   return blocked.empty() ? absl::OkStatus() : BlockedError(blocked);
 }
 
@@ -142,4 +142,4 @@ absl::Status BlockedError(const std::vector<std::string>& addresses) {
       "; check that the cluster runs there, and allow these TCP ports in the firewall"));
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

@@ -11,7 +11,7 @@
 #include "lib/env/posix/descriptor.h"
 #include "storpool/v1/admin.pb.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 
 std::string Endpoint(const std::string& ip, int port);
 bool IsLoopbackIp(const std::string& ip);
@@ -29,4 +29,4 @@ absl::Status CheckReachesCluster(const ServiceListAnswer& services,
                                  const MetadataStatusAnswer& metadata, bool needs_etcd);
 absl::Status BlockedError(const std::vector<std::string>& addresses);
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

@@ -20,7 +20,7 @@
 #include "lib/host/issuer.h"
 #include "lib/host/leave.h"
 #include "lib/host/network.h"
-#include "lib/metadata/state/enrollment.h"
+#include "lib/metadata/state/cluster/enrollment.h"
 #include "lib/metadata/state/errors.h"
 #include "lib/model/cluster_level.h"
 #include "lib/model/names.h"
@@ -29,7 +29,7 @@
 #include "lib/server/membership/standby.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 namespace {
 
 constexpr char kDefaultClusterName[] = "local.one";
@@ -38,18 +38,18 @@ constexpr int kNodePortOffset = 1, kHttpPortOffset = 2, kNbdPortOffset = 3;
 constexpr int kDashboardPortOffset = 10;
 constexpr int kUsualHttpPort = 81, kUsualNbdPort = 10809;
 
-bool IsTokenFor(const JoinToken& token, const ClusterFile& cluster) {
-  return std::ranges::any_of(KeysOf(cluster), [&token](const ClusterKey& key) {
+bool IsTokenFor(const JoinToken& token, const embed::ClusterFile& cluster) {
+  return std::ranges::any_of(embed::KeysOf(cluster), [&token](const ClusterKey& key) {
     return token.authority_key() == env::ListenerAuthorityKey(key.key);
   });
 }
 
-absl::StatusOr<ClusterFile> Redeem(const JoinToken& token,
-                                   const std::vector<std::string>& addresses) {
+absl::StatusOr<embed::ClusterFile> Redeem(const JoinToken& token,
+                                          const std::vector<std::string>& addresses) {
   SP_ASSIGN_OR_RETURN(const auto issuer, ConnectToIssuer(token, addresses));
   const auto answer = issuer->Ask(token.claim());
   if (!answer.ok()) return answer.status();
-  return ParseClusterFile(answer->cluster_file(), "the received cluster file");
+  return embed::ParseClusterFile(answer->cluster_file(), "the received cluster file");
 }
 
 class Planner {
@@ -118,7 +118,7 @@ class Planner {
                                            " rekey' gives a token for it"));
     }
     RestrictedJoinRequest wish;
-    wish.set_name(options_.name.empty() ? HostName() : options_.name);
+    wish.set_name(options_.name.empty() ? server::HostName() : options_.name);
     wish.set_rack(options_.rack);
     wish.set_site(options_.site);
     SP_ASSIGN_OR_RETURN(const Admission admission,
@@ -129,7 +129,8 @@ class Planner {
     config_.name = admission.name;
     config_.id = admission.file.host.client;
     config_.metadata = admission.metadata;
-    SP_ASSIGN_OR_RETURN(const FileSettings settings, LoadSettings(layout_.settings, HostName()));
+    SP_ASSIGN_OR_RETURN(const server::FileSettings settings,
+                        server::LoadSettings(layout_.settings, server::HostName()));
     SP_RETURN_IF_ERROR(CheckUnused(settings));
     SP_RETURN_IF_ERROR(ChooseAddresses(settings.values));
     SP_RETURN_IF_ERROR(OccupyPorts(listen_at_).status());
@@ -169,7 +170,7 @@ class Planner {
                               (config_.witness ? ", as its witness" : ", but not as its witness"));
     }
     SP_RETURN_IF_ERROR(CheckHasKeys(config_, options_));
-    for (const ApplianceDisk& disk : options_.disks) {
+    for (const embed::HostDrive& disk : options_.disks) {
       if (config_.disks.empty()) return InAnotherCluster(config_.cluster.name + ", without disks");
       // A drive that has died must not keep the host from starting.
       const bool is_gone =
@@ -212,7 +213,8 @@ class Planner {
     if (layout_.user && port_ < IPPORT_RESERVED) {
       return absl::InvalidArgumentError("the daemons may not use ports below 1024; choose another");
     }
-    const absl::StatusOr<FileSettings> settings = LoadSettings(layout_.settings, HostName());
+    const absl::StatusOr<server::FileSettings> settings =
+        server::LoadSettings(layout_.settings, server::HostName());
     if (!settings.ok()) return settings.status();
     SP_RETURN_IF_ERROR(CheckUnused(*settings));
     config_.witness = options_.witness;
@@ -227,7 +229,7 @@ class Planner {
     if (!disks.ok()) return disks.status();
     plan_.disks = *std::move(disks);
     SP_RETURN_IF_ERROR(PlanEncryption(settings->values));
-    config_.name = options_.name.empty() ? HostName() : options_.name;
+    config_.name = options_.name.empty() ? server::HostName() : options_.name;
     plan_.enroll.set_name(config_.name);
     plan_.enroll.set_rack(options_.rack);
     plan_.enroll.set_site(options_.site);
@@ -244,7 +246,7 @@ class Planner {
     return FormatHostConfig(layout_, config_, plan_.front_ends).status();
   }
 
-  absl::Status PlanEncryption(Settings settings) {
+  absl::Status PlanEncryption(server::Settings settings) {
     SecurityStatusAnswer security;
     if (token_) {
       SP_ASSIGN_OR_RETURN(security, ConnectAsHost(layout_, config_)->Ask(SecurityStatusRequest()));
@@ -285,7 +287,7 @@ class Planner {
     return config_.address;
   }
 
-  absl::Status CheckUnused(const FileSettings& settings) const {
+  absl::Status CheckUnused(const server::FileSettings& settings) const {
     for (const char* key : {"SP_OURID", "STORPOOL_CLIENT_ID", "STORPOOL_NODE_ID",
                             "STORPOOL_METADATA", "STORPOOL_HOST", "STORPOOL_METADATA_LISTEN",
                             "STORPOOL_NODE_LISTEN", "STORPOOL_NODE_DISKS"}) {
@@ -294,8 +296,8 @@ class Planner {
           absl::StrCat("this host is already configured for a cluster: ", settings.places.at(key),
                        " sets ", key, "; stop its daemons and remove that configuration first"));
     }
-    if (PathExists(StorePath(layout_.metadata())) ||
-        PathExists(ClusterFilePath(layout_.metadata()))) {
+    if (PathExists(embed::StorePath(layout_.metadata())) ||
+        PathExists(embed::ClusterFilePath(layout_.metadata()))) {
       return InAnotherCluster("it has " + layout_.metadata());
     }
     return absl::OkStatus();
@@ -306,10 +308,10 @@ class Planner {
         options_.cluster_name.empty() ? kDefaultClusterName : options_.cluster_name;
     SP_RETURN_IF_ERROR(model::ValidateClusterName(name));
     env::PosixEntropy entropy;
-    config_.cluster = LoadClusterFile(ClusterFilePath(layout_.staging()))
-                          .value_or(DrawClusterFile(name, entropy, Doors::kLocked));
+    config_.cluster = embed::LoadClusterFile(embed::ClusterFilePath(layout_.staging()))
+                          .value_or(embed::DrawClusterFile(name, entropy, embed::Doors::kLocked));
     config_.cluster.name = name;
-    const absl::StatusOr<ClusterFile> there = LoadClusterFile(layout_.cluster_file);
+    const absl::StatusOr<embed::ClusterFile> there = embed::LoadClusterFile(layout_.cluster_file);
     if (!PathExists(layout_.cluster_file) || (there.ok() && there->uuid == config_.cluster.uuid)) {
       return absl::OkStatus();
     }
@@ -317,7 +319,7 @@ class Planner {
   }
 
   absl::Status FindCluster(const JoinToken& token) {
-    absl::StatusOr<ClusterFile> cluster = LoadClusterFile(layout_.cluster_file);
+    absl::StatusOr<embed::ClusterFile> cluster = embed::LoadClusterFile(layout_.cluster_file);
     if (PathExists(layout_.cluster_file) && !(cluster.ok() && IsTokenFor(token, *cluster))) {
       return InAnotherCluster("it has " + layout_.cluster_file);
     }
@@ -327,7 +329,7 @@ class Planner {
     return cluster.status();
   }
 
-  absl::Status ChooseAddresses(const Settings& settings) {
+  absl::Status ChooseAddresses(const server::Settings& settings) {
     const absl::StatusOr<std::string> ip =
         ChooseAddress(options_.address, token_ ? config_.metadata.front() : "");
     if (!ip.ok()) return ip.status();
@@ -335,7 +337,7 @@ class Planner {
     const auto at = [&](int offset) { return Endpoint(*ip, port_ + offset); };
     config_.address = at(0);
     config_.node_address = at(kNodePortOffset);
-    plan_.etcd = {at(kEtcdPortOffset), at(kEtcdPortOffset + 1)};
+    plan_.etcd = {at(server::kEtcdPortOffset), at(server::kEtcdPortOffset + 1)};
     const auto add_front_end = [&](const std::string& key, const std::string& address) {
       if (!options_.front_ends || settings.contains(key)) return;
       plan_.front_ends[key] = address;
@@ -350,7 +352,8 @@ class Planner {
         "STORPOOL_METADATA_HTTP",
         Endpoint(local, is_usual && layout_.user ? kUsualHttpPort : port_ + kHttpPortOffset));
     add_front_end("STORPOOL_METADATA_METRICS", Endpoint(local, port_ + kDashboardPortOffset));
-    for (const int offset : {0, kNodePortOffset, kEtcdPortOffset, kEtcdPortOffset + 1}) {
+    for (const int offset :
+         {0, kNodePortOffset, server::kEtcdPortOffset, server::kEtcdPortOffset + 1}) {
       if (offset == kNodePortOffset && options_.witness) continue;
       listen_at_.push_back(at(offset));
       cluster_ports_.push_back(port_ + offset);
@@ -424,17 +427,17 @@ absl::Status TakeEnrollment(const Host::Enrollment& enrollment, bool erase, Host
   for (size_t i = 0; i < plan.disks.size(); ++i) {
     const HostDisk& disk = plan.disks[i];
     if (erase || disk.verdict.is_blank() || disk.id == plan.disk_ids[i]) continue;
-    const bool is_foreign = disk.verdict.kind == DriveVerdict::Kind::kForeign;
+    const bool is_foreign = disk.verdict.kind == embed::DriveVerdict::Kind::kForeign;
     const absl::Status refusal = remedy::Advise(
         absl::AlreadyExistsError(absl::StrCat("disk ", disk.path, " ", disk.verdict.Describe())),
         remedy::Option(
             "choose another one, or {} to destroy that data",
             {"erase", disk.path, is_foreign ? remedy::kForeignData : remedy::kClusterData}));
     const bool is_others =
-        disk.verdict.kind == DriveVerdict::Kind::kDisk && !disk.verdict.OwnDisk();
+        disk.verdict.kind == embed::DriveVerdict::Kind::kDisk && !disk.verdict.OwnDisk();
     return is_others ? metadata::Because(kDiskOfOtherCluster, refusal) : refusal;
   }
   return absl::OkStatus();
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

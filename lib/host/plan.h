@@ -14,14 +14,14 @@
 #include "lib/host/setup.h"
 #include "lib/server/metadata_store/metadata_log_file.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 
 struct HostPlan {
   HostConfig config;
   bool is_member = false;  // already; the rest is then empty
   std::string ip;
-  OwnMember etcd;
-  Settings front_ends;
+  server::OwnMember etcd;
+  server::Settings front_ends;
   std::vector<HostDisk> disks;
   std::vector<uint32_t> disk_ids;  // that they are to have
   HostEnrollRequest enroll;
@@ -38,4 +38,4 @@ absl::StatusOr<HostPlan> PlanHost(const HostLayout& layout, const HostSetupOptio
 // Puts the ids into the plan. Fails if a disk would lose data without `erase`.
 absl::Status TakeEnrollment(const Host::Enrollment& enrollment, bool erase, HostPlan& plan);
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

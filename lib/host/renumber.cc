@@ -22,7 +22,7 @@
 #include "lib/server/membership/metadata_sharing.h"
 #include "lib/server/metadata_store/metadata_store.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 namespace {
 
 constexpr int64_t kElectionPatienceMs = 15'000;
@@ -59,7 +59,7 @@ class Renumbering {
 
   const std::string& folder() const { return before_.metadata_folder; }
   std::string restored() const { return folder() + ".restored"; }
-  static bool HasStore(const std::string& path) { return !CheckNoStore(path).ok(); }
+  static bool HasStore(const std::string& path) { return !embed::CheckNoStore(path).ok(); }
 
   absl::Status ChooseAddresses() {
     config_ = before_;
@@ -92,11 +92,11 @@ class Renumbering {
     }
     const bool has_store = !folder().empty() && HasStore(folder());
     if (has_store) {
-      SP_ASSIGN_OR_RETURN(log_, LoadMetadataLogFile(folder()));
+      SP_ASSIGN_OR_RETURN(log_, server::LoadMetadataLogFile(folder()));
     } else if (!folder().empty() && HasStore(restored())) {
       return ContinueAlone(Folder::kIsRestored);
     }
-    const OwnMember* member = log_ && log_->etcd.own ? &*log_->etcd.own : nullptr;
+    const server::OwnMember* member = log_ && log_->etcd.own ? &*log_->etcd.own : nullptr;
     const bool moves = config_.address != before_.address;
     const bool is_only =
         !log_ ||
@@ -161,7 +161,8 @@ class Renumbering {
   }
 
   absl::Status PlanSettings() {
-    SP_ASSIGN_OR_RETURN(const FileSettings files, LoadSettings(layout_.settings, HostName()));
+    SP_ASSIGN_OR_RETURN(const server::FileSettings files,
+                        server::LoadSettings(layout_.settings, server::HostName()));
     changes_["STORPOOL_METADATA"] = absl::StrJoin(config_.metadata, ",");
     const std::string former = env::HostOf(before_.address);
     for (const char* key :
@@ -222,22 +223,22 @@ class Renumbering {
 
   // The daemon shares its log again when it starts, with a new etcd member.
   absl::Status MoveEtcd() {
-    MetadataLogFile file = log_.value_or(MetadataLogFile());
-    const OwnMember former = file.etcd.own.value_or(OwnMember());
+    server::MetadataLogFile file = log_.value_or(server::MetadataLogFile());
+    const server::OwnMember former = file.etcd.own.value_or(server::OwnMember());
     file.etcd.own = {WithIp(former.client_address, ip_), WithIp(former.peer_address, ip_)};
     file.etcd.members.clear();
-    SP_RETURN_IF_ERROR(SetWasShared(folder(), true));
-    SP_RETURN_IF_ERROR(SaveMetadataLogFile(folder(), file));
+    SP_RETURN_IF_ERROR(embed::SetWasShared(folder(), true));
+    SP_RETURN_IF_ERROR(server::SaveMetadataLogFile(folder(), file));
     env::PosixEntropy entropy;
     const auto log = env::FileLog::ToStderr(env::LogLevel::kError);
-    return UnshareMetadata(folder(), entropy, *log);
+    return server::UnshareMetadata(folder(), entropy, *log);
   }
 
   absl::Status Restore() {
     if (HasStore(folder())) {
       std::error_code ignored;  // What remains makes the next call fail.
       std::filesystem::remove_all(restored(), ignored);
-      SP_RETURN_IF_ERROR(RestoreMetadata(folder(), restored()));
+      SP_RETURN_IF_ERROR(embed::RestoreMetadata(folder(), restored()));
       SP_RETURN_IF_ERROR(SetAside());
     }
     return env::RenameDurably(restored(), folder());
@@ -276,10 +277,10 @@ class Renumbering {
   HostDaemons& daemons_;
   HostConfig before_, config_;
   std::string ip_;
-  std::optional<MetadataLogFile> log_;
+  std::optional<server::MetadataLogFile> log_;
   Folder becomes_ = Folder::kStays;
   std::string daemon_to_remove_;
-  Settings changes_;
+  server::Settings changes_;
   bool changes_anything_ = true;  // that running daemons would have to follow
 };
 
@@ -290,4 +291,4 @@ absl::StatusOr<HostConfig> RenumberHost(const HostLayout& layout, const Renumber
   return Renumbering(layout, options, daemons).Run();
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

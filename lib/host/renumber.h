@@ -11,7 +11,7 @@
 #include "absl/status/statusor.h"
 #include "lib/host/daemons.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 
 struct RenumberOptions {
   std::string address;                // an IP address; empty: it is chosen
@@ -25,4 +25,4 @@ struct RenumberOptions {
 absl::StatusOr<HostConfig> RenumberHost(const HostLayout& layout, const RenumberOptions& options,
                                         HostDaemons& daemons);
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

@@ -21,7 +21,7 @@
 #include "lib/server/metadata_store/metadata_store.h"
 #include "storpool/v1/metadata.pb.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 namespace {
 
 constexpr uint64_t kTrashRetentionSeconds = 24 * 3600;
@@ -29,9 +29,10 @@ constexpr uint64_t kTrashRetentionSeconds = 24 * 3600;
 std::string DescribeFormatting(const HostDisk& disk, uint32_t id, const HostPlan& plan) {
   if (disk.id == id) {
     return absl::StrCat("Keep ", disk.path, disk.keys ? " as encrypted disk " : " as disk ", id,
-                        disk.action == DriveAction::kSetKey ? ", and give it this host's key"
-                        : disk.action == DriveAction::kSetRecoveryKey ? ", and set its recovery key"
-                                                                      : "");
+                        disk.action == embed::DriveAction::kSetKey ? ", and give it this host's key"
+                        : disk.action == embed::DriveAction::kSetRecoveryKey
+                            ? ", and set its recovery key"
+                            : "");
   }
   return absl::StrCat("Format ", disk.path,
                       plan.config.disk_key.empty() ? " as disk " : " as encrypted disk ", id,
@@ -113,7 +114,7 @@ class Setup {
     if (config.disk_key == layout_.disk_key()) {
       SP_RETURN_IF_ERROR(Step("Keep the key of the disks in " + config.disk_key, [&] {
         env::PosixEntropy entropy;
-        SP_RETURN_IF_ERROR(CreateKeyFileIfMissing(config.disk_key, entropy));
+        SP_RETURN_IF_ERROR(embed::CreateKeyFileIfMissing(config.disk_key, entropy));
         return layout_.Give(config.disk_key);
       }));
     }
@@ -130,7 +131,7 @@ class Setup {
 
   absl::Status MakeDirectories() {
     if (lock_ == nullptr) {
-      SP_RETURN_IF_ERROR(MakeFolder(layout_.state));
+      SP_RETURN_IF_ERROR(embed::MakeFolder(layout_.state));
       SP_RETURN_IF_ERROR(Lock());
     }
     if (layout_.user && fchown(lock_->fd(), layout_.user->uid, layout_.user->gid) != 0) {
@@ -157,12 +158,13 @@ class Setup {
   // disks may have been formatted for it.
   absl::Status StageMetadata() {
     const std::string staging = layout_.staging();
-    const ClusterFile& cluster = plan_.config.cluster;
-    SP_RETURN_IF_ERROR(MakeFolder(staging));
-    SP_RETURN_IF_ERROR(env::WriteFileDurably(ClusterFilePath(staging), FormatClusterFile(cluster)));
+    const embed::ClusterFile& cluster = plan_.config.cluster;
+    SP_RETURN_IF_ERROR(embed::MakeFolder(staging));
+    SP_RETURN_IF_ERROR(
+        env::WriteFileDurably(embed::ClusterFilePath(staging), embed::FormatClusterFile(cluster)));
     std::error_code ignored;  // what remains makes the next calls fail
-    std::filesystem::remove_all(StorePath(staging), ignored);
-    RemoveMetadataLogFile(staging).IgnoreError();
+    std::filesystem::remove_all(embed::StorePath(staging), ignored);
+    server::RemoveMetadataLogFile(staging).IgnoreError();
     std::vector<metadata::Command> commands(3);
     commands[0].mutable_advance_policy();
     commands[1].mutable_update_settings()->set_trash_retention_seconds(kTrashRetentionSeconds);
@@ -170,17 +172,17 @@ class Setup {
     if (plan_.protection.encrypted()) {
       *commands.emplace_back().mutable_change_security()->mutable_disks() = plan_.protection;
     }
-    SP_RETURN_IF_ERROR(InitMetadataStore(staging, cluster, Doors::kLocked, commands));
-    EtcdPlace etcd;
+    SP_RETURN_IF_ERROR(embed::InitMetadataStore(staging, cluster, embed::Doors::kLocked, commands));
+    server::EtcdPlace etcd;
     etcd.own = plan_.etcd;
     env::PosixEntropy entropy;
-    SP_RETURN_IF_ERROR(ShareMetadata(staging, etcd, entropy));
+    SP_RETURN_IF_ERROR(server::ShareMetadata(staging, etcd, entropy));
     return layout_.Give(staging);
   }
 
   absl::Status WriteClusterFile() {
-    SP_RETURN_IF_ERROR(
-        env::WriteFileDurably(layout_.cluster_file, FormatClusterFile(plan_.config.cluster)));
+    SP_RETURN_IF_ERROR(env::WriteFileDurably(layout_.cluster_file,
+                                             embed::FormatClusterFile(plan_.config.cluster)));
     return layout_.Give(layout_.cluster_file);
   }
 
@@ -243,4 +245,4 @@ absl::StatusOr<HostConfig> SetUpHost(const HostLayout& layout, const HostSetupOp
   return Setup(layout, options, daemons).Run();
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

@@ -16,7 +16,7 @@
 #include "lib/host/daemons.h"
 #include "lib/host/layout.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 
 inline constexpr int kHostPort = 7480;
 inline constexpr int kHostPortMax = 65525;  // a host uses some of the ten ports after its first
@@ -31,7 +31,7 @@ struct HostSetupOptions {
   std::string cluster_name;
   std::string name, rack, address;
   int port = 0;
-  std::vector<ApplianceDisk> disks;
+  std::vector<embed::HostDrive> disks;
   bool erase = false;      // format disks even if they hold data
   bool front_ends = true;  // also reserve ports for NBD, the JSON API and the dashboard
   bool dry_run = false;
@@ -51,4 +51,4 @@ struct HostSetupOptions {
 absl::StatusOr<HostConfig> SetUpHost(const HostLayout& layout, const HostSetupOptions& options,
                                      HostDaemons& daemons);
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

@@ -24,7 +24,7 @@
 #include "lib/server/metadata_store/metadata_folder.h"
 #include "lib/server/process/program.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 namespace {
 
 constexpr char kMetadataProgram[] = "storpool_metadata";
@@ -158,9 +158,9 @@ absl::Status Supervisor::Spawn(Child& child) {
   if (!remedy::IsPod(runner)) runner.set_kind(Runner::CLUSTER_RUN);
   runner.set_directory(layout_.user ? "" : layout_.state);
   std::vector<std::string> environment = DaemonEnvironment();
-  environment.insert(
-      environment.begin(),
-      absl::StrCat(kRunnerVariable, "=", absl::BytesToHexString(runner.SerializeAsString())));
+  environment.insert(environment.begin(),
+                     absl::StrCat(server::kRunnerVariable, "=",
+                                  absl::BytesToHexString(runner.SerializeAsString())));
   auto process = env::ChildProcess::Start({*path, "--config=" + layout_.settings},
                                           {environment, prepare, kStopTimeout, log.fd()});
   if (!process.ok()) return process.status();
@@ -209,11 +209,11 @@ bool Supervisor::Run(const std::function<bool()>& is_over) {
       Poll(child);
       // A standby hears of no shutdown.
       const bool stands_by =
-          child.program == kMetadataProgram && CheckNoStore(layout_.metadata()).ok();
+          child.program == kMetadataProgram && embed::CheckNoStore(layout_.metadata()).ok();
       is_needed = is_needed || (!child.has_ended && !stands_by);
     }
   }
   return !has_failed_;
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

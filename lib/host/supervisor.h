@@ -15,7 +15,7 @@
 #include "lib/env/posix/child_process.h"
 #include "lib/host/daemons.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 
 class Supervisor final : public HostDaemons {
  public:
@@ -64,4 +64,4 @@ class Supervisor final : public HostDaemons {
   bool has_failed_ = false;
 };
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

@@ -20,7 +20,7 @@
 #include "lib/env/posix/run_program.h"
 #include "lib/host/daemons.h"
 
-namespace storpool::embed {
+namespace storpool::host {
 namespace {
 
 constexpr char kAllUnits[] = "storpool_client storpool_node storpool_metadata";
@@ -123,4 +123,4 @@ absl::Status DisableSystemdDaemons() {
   return RunTool(absl::StrCat("systemctl disable --now ", kAllUnits)).status();
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::host

@@ -59,21 +59,21 @@ absl::Status CheckKernel(const std::string& setting) {
 
 class ClientRole final : public Role {
  public:
-  ClientRole(const PodOptions& options, const embed::HostLayout& layout, env::LogSink& log)
+  ClientRole(const PodOptions& options, const host::HostLayout& layout, env::LogSink& log)
       : options_(options), layout_(layout), log_(log) {}
 
-  absl::Status Start(embed::HostDaemons& daemons) override {
+  absl::Status Start(host::HostDaemons& daemons) override {
     if (!is_prepared_) SP_RETURN_IF_ERROR(PrepareMachine());
     is_prepared_ = true;
-    if (!embed::PathExists(layout_.own_settings)) return Join(daemons);
-    SP_ASSIGN_OR_RETURN(const embed::HostConfig config, embed::LoadHostConfig(layout_));
+    if (!host::PathExists(layout_.own_settings)) return Join(daemons);
+    SP_ASSIGN_OR_RETURN(const host::HostConfig config, host::LoadHostConfig(layout_));
     SP_RETURN_IF_ERROR(CheckIsClusterOfToken(config));
     SP_RETURN_IF_ERROR(CheckNotRemoved(layout_, config));
     return daemons.Start(config);
   }
 
   absl::Status Tend() override {
-    SP_ASSIGN_OR_RETURN(const embed::HostConfig config, embed::LoadHostConfig(layout_));
+    SP_ASSIGN_OR_RETURN(const host::HostConfig config, host::LoadHostConfig(layout_));
     const absl::StatusOr<LocalStatusAnswer> status = AskClientAt(socket_);
     SP_RETURN_IF_ERROR(CheckIsClusterOfToken(config));
     if (status.ok() && status->hears_metadata()) return absl::OkStatus();
@@ -85,16 +85,16 @@ class ClientRole final : public Role {
  private:
   absl::Status PrepareMachine() {
     // Any program on the node could reach an NBD server.
-    embed::Settings defaults = {{"STORPOOL_CLIENT_DEVICES", "auto"},
-                                {"STORPOOL_CLIENT_NBD", ""},
-                                {"STORPOOL_CLIENT_SOCKET", kClientSocket}};
+    server::Settings defaults = {{"STORPOOL_CLIENT_DEVICES", "auto"},
+                                 {"STORPOOL_CLIENT_NBD", ""},
+                                 {"STORPOOL_CLIENT_SOCKET", kClientSocket}};
     if (options_.metrics) {
       defaults["STORPOOL_CLIENT_METRICS"] =
-          embed::Endpoint(options_.node_ip, options_.port + kClientMetricsOffset);
+          host::Endpoint(options_.node_ip, options_.port + kClientMetricsOffset);
     }
     SP_RETURN_IF_ERROR(WritePodSettings(options_, layout_, defaults));
-    SP_ASSIGN_OR_RETURN(embed::FileSettings files,
-                        embed::LoadSettings(layout_.settings, embed::HostName()));
+    SP_ASSIGN_OR_RETURN(server::FileSettings files,
+                        server::LoadSettings(layout_.settings, server::HostName()));
     socket_ = files.values["STORPOOL_CLIENT_SOCKET"];
     if (const auto other = AskClientAt(socket_); other.ok()) {
       return absl::AlreadyExistsError(
@@ -104,9 +104,9 @@ class ClientRole final : public Role {
     return CheckKernel(files.values["STORPOOL_CLIENT_DEVICES"]);
   }
 
-  absl::Status Join(embed::HostDaemons& daemons) {
+  absl::Status Join(host::HostDaemons& daemons) {
     const std::string suffix = options_.has_storage_pods ? model::kClientHostSuffix : "";
-    embed::HostSetupOptions setup = SetupOptionsFor(options_.node + suffix, log_);
+    host::HostSetupOptions setup = SetupOptionsFor(options_.node + suffix, log_);
     setup.site = ReadText(options_.sites + "/" + options_.node);
     setup.token = ReadText(options_.join_token_file);
     if (setup.token->empty() && options_.has_storage_pods) {
@@ -125,8 +125,8 @@ class ClientRole final : public Role {
           "the join token would give this node the whole cluster; set client.joinToken to one from "
           "'storpoolctl cluster token restricted'");
     }
-    const absl::Status joined = embed::SetUpHost(layout_, setup, daemons).status();
-    if (rpc::HasReason(joined, embed::kHostNameTaken)) {
+    const absl::Status joined = host::SetUpHost(layout_, setup, daemons).status();
+    if (rpc::HasReason(joined, host::kHostNameTaken)) {
       return absl::AlreadyExistsError(absl::StrCat(
           "the cluster already has a host ", setup.name, "; if that was this node before it lost ",
           "its files, detach its volumes by force, then run 'storpoolctl host ", setup.name,
@@ -138,17 +138,16 @@ class ClientRole final : public Role {
   }
 
   // A rotation changes the CA too, so only the token's servers can tell.
-  absl::Status CheckIsClusterOfToken(const embed::HostConfig& config) {
+  absl::Status CheckIsClusterOfToken(const host::HostConfig& config) {
     const std::string text = ReadText(options_.join_token_file);
     const absl::StatusOr<JoinToken> token = api::ParseJoinToken(text);
     if (!token.ok() || text == accepted_token_ ||
         token->authority_key() == config.cluster.host.authority_key) {
       return absl::OkStatus();
     }
-    const auto addresses = embed::ReachableAddresses(*token);
-    if (!addresses.ok() || !embed::ConnectToIssuer(*token, *addresses).ok())
-      return absl::OkStatus();
-    const rpc::Key key = embed::RestrictedKeyring(config.cluster, layout_.state).KeyForMetadata();
+    const auto addresses = host::ReachableAddresses(*token);
+    if (!addresses.ok() || !host::ConnectToIssuer(*token, *addresses).ok()) return absl::OkStatus();
+    const rpc::Key key = server::RestrictedKeyring(config.cluster, layout_.state).KeyForMetadata();
     const absl::Status shown =
         rpc::Dial(addresses->front(), Duration::Millis(kCallMs), key).status();
     if (shown.ok()) accepted_token_ = text;
@@ -161,7 +160,7 @@ class ClientRole final : public Role {
   }
 
   const PodOptions& options_;
-  const embed::HostLayout& layout_;
+  const host::HostLayout& layout_;
   env::LogSink& log_;
   std::string socket_, accepted_token_;
   bool is_prepared_ = false;
@@ -169,13 +168,13 @@ class ClientRole final : public Role {
 
 }  // namespace
 
-std::unique_ptr<Role> MakeClientRole(const PodOptions& options, const embed::HostLayout& layout,
+std::unique_ptr<Role> MakeClientRole(const PodOptions& options, const host::HostLayout& layout,
                                      env::LogSink& log) {
   return std::make_unique<ClientRole>(options, layout, log);
 }
 
 void AwaitClient() {
-  while (!embed::PathExists(kClientSocket) ||
+  while (!host::PathExists(kClientSocket) ||
          AskClientAt(kClientSocket).value_or(LocalStatusAnswer()).cluster_name().empty()) {
     std::this_thread::sleep_for(std::chrono::seconds(1));
   }

@@ -18,34 +18,34 @@
 namespace storpool::kubernetes {
 namespace {
 
-std::string RecordPath(const embed::HostLayout& layout) { return layout.state + "/drives"; }
+std::string RecordPath(const host::HostLayout& layout) { return layout.state + "/drives"; }
 
-absl::Status Record(const embed::HostLayout& layout, const std::set<std::string>& paths) {
+absl::Status Record(const host::HostLayout& layout, const std::set<std::string>& paths) {
   const std::string text = absl::StrJoin(paths, "\n");
   if (ReadText(RecordPath(layout)) == text) return absl::OkStatus();
   return env::WriteFileDurably(RecordPath(layout), text + "\n");
 }
 
-std::set<std::string> PathsOf(const std::vector<embed::ApplianceDisk>& drives) {
+std::set<std::string> PathsOf(const std::vector<embed::HostDrive>& drives) {
   std::set<std::string> paths;
-  for (const embed::ApplianceDisk& drive : drives) paths.insert(drive.path);
+  for (const embed::HostDrive& drive : drives) paths.insert(drive.path);
   return paths;
 }
 
-std::set<std::string> TakenPaths(const embed::HostLayout& layout) {
+std::set<std::string> TakenPaths(const host::HostLayout& layout) {
   return absl::StrSplit(ReadText(RecordPath(layout)), '\n', absl::SkipEmpty());
 }
 
-std::set<std::string> FindReplacements(const embed::HostLayout& layout,
-                                       const embed::HostConfig& config,
-                                       const std::vector<embed::ApplianceDisk>& drives) {
+std::set<std::string> FindReplacements(const host::HostLayout& layout,
+                                       const host::HostConfig& config,
+                                       const std::vector<embed::HostDrive>& drives) {
   const auto is_there = [&config](const std::string& path) {
     return embed::DiskAt(path).cluster == config.cluster.uuid;
   };
   std::set<std::string> blank;
   if (std::ranges::count_if(config.disks, is_there) >= std::ssize(drives)) return blank;
-  for (const embed::ApplianceDisk& drive : drives) {
-    const auto found = embed::InspectHostDisks({drive}, config.cluster.uuid, layout);
+  for (const embed::HostDrive& drive : drives) {
+    const auto found = host::InspectHostDisks({drive}, config.cluster.uuid, layout);
     if (found.ok() && found->front().verdict.is_blank()) blank.insert(drive.path);
   }
   return blank;
@@ -53,8 +53,8 @@ std::set<std::string> FindReplacements(const embed::HostLayout& layout,
 
 }  // namespace
 
-absl::Status NoticeReplacedDrives(const embed::HostLayout& layout, const embed::HostConfig& config,
-                                  const std::vector<embed::ApplianceDisk>& drives) {
+absl::Status NoticeReplacedDrives(const host::HostLayout& layout, const host::HostConfig& config,
+                                  const std::vector<embed::HostDrive>& drives) {
   // A drive that hangs must not keep the host from starting.
   env::BackgroundCall<std::set<std::string>> search(
       [=] { return FindReplacements(layout, config, drives); });
@@ -64,24 +64,24 @@ absl::Status NoticeReplacedDrives(const embed::HostLayout& layout, const embed::
   return Record(layout, taken);
 }
 
-absl::Status RecordDrives(const embed::HostLayout& layout,
-                          const std::vector<embed::ApplianceDisk>& drives) {
+absl::Status RecordDrives(const host::HostLayout& layout,
+                          const std::vector<embed::HostDrive>& drives) {
   return Record(layout, PathsOf(drives));
 }
 
-absl::Status AddNewDrives(const embed::HostLayout& layout, const embed::HostConfig& config,
-                          const std::vector<embed::ApplianceDisk>& drives, env::LogSink& log) {
-  if (!embed::PathExists(layout.activated())) {
-    SP_RETURN_IF_ERROR(embed::PlaceHostDisks(layout, config, config.disks));
+absl::Status AddNewDrives(const host::HostLayout& layout, const host::HostConfig& config,
+                          const std::vector<embed::HostDrive>& drives, env::LogSink& log) {
+  if (!host::PathExists(layout.activated())) {
+    SP_RETURN_IF_ERROR(host::PlaceHostDisks(layout, config, config.disks));
     SP_RETURN_IF_ERROR(env::WriteFileDurably(layout.activated(), ""));
   }
   std::set<std::string> taken = TakenPaths(layout);
   std::erase_if(taken, [named = PathsOf(drives)](auto& path) { return !named.contains(path); });
   SP_RETURN_IF_ERROR(Record(layout, taken));
   absl::Status first_error;
-  for (const embed::ApplianceDisk& drive : drives) {
+  for (const embed::HostDrive& drive : drives) {
     if (taken.contains(drive.path)) continue;
-    const absl::Status added = embed::AddHostDisk(layout, drive, StepsTo(log));
+    const absl::Status added = host::AddHostDisk(layout, drive, StepsTo(log));
     first_error.Update(added);
     if (added.ok()) taken.insert(drive.path);
     SP_RETURN_IF_ERROR(Record(layout, taken));

@@ -14,16 +14,16 @@
 namespace storpool::kubernetes {
 
 // Before `cluster create` or `cluster join` gets these drives.
-absl::Status RecordDrives(const embed::HostLayout& layout,
-                          const std::vector<embed::ApplianceDisk>& drives);
+absl::Status RecordDrives(const host::HostLayout& layout,
+                          const std::vector<embed::HostDrive>& drives);
 
 // Before the daemons start: makes a blank drive that replaces a lost one count as new.
-absl::Status NoticeReplacedDrives(const embed::HostLayout& layout, const embed::HostConfig& config,
-                                  const std::vector<embed::ApplianceDisk>& drives);
+absl::Status NoticeReplacedDrives(const host::HostLayout& layout, const host::HostConfig& config,
+                                  const std::vector<embed::HostDrive>& drives);
 
 // Formats the new ones, if they are blank, and puts them into placement groups. Also completes an
 // interrupted setup. kUnavailable: repeat it.
-absl::Status AddNewDrives(const embed::HostLayout& layout, const embed::HostConfig& config,
-                          const std::vector<embed::ApplianceDisk>& drives, env::LogSink& log);
+absl::Status AddNewDrives(const host::HostLayout& layout, const host::HostConfig& config,
+                          const std::vector<embed::HostDrive>& drives, env::LogSink& log);
 
 }  // namespace storpool::kubernetes

@@ -11,34 +11,34 @@
 namespace storpool::kubernetes {
 namespace {
 
-bool IsRemoved(const embed::HostLayout& layout, const embed::HostConfig& config) {
+bool IsRemoved(const host::HostLayout& layout, const host::HostConfig& config) {
   constexpr int64_t kTimeoutMs = 1000;
   if (config.cluster.is_restricted()) {
-    return !embed::IsStillMember(layout, config, kTimeoutMs).value_or(true);
+    return !host::IsStillMember(layout, config, kTimeoutMs).value_or(true);
   }
   // Restored metadata may not know a storage host, and still needs its disks.
   HostListRequest request;
   request.set_name(config.name);
-  const auto list = embed::ConnectAsHost(layout, config)->Ask(request, kTimeoutMs);
+  const auto list = host::ConnectAsHost(layout, config)->Ask(request, kTimeoutMs);
   return list.ok() && !list->hosts().empty() && list->hosts(0).host().state() == Host::REMOVED;
 }
 
 }  // namespace
 
-absl::Status WritePodSettings(const PodOptions& options, const embed::HostLayout& layout,
-                              const embed::Settings& defaults) {
+absl::Status WritePodSettings(const PodOptions& options, const host::HostLayout& layout,
+                              const server::Settings& defaults) {
   std::string text = "# Written at each start of the pod. Use the chart's value \"settings\".\n";
   for (const auto& [key, value] : defaults) {
-    SP_ASSIGN_OR_RETURN(const std::string line, embed::SettingLine(key, value));
+    SP_ASSIGN_OR_RETURN(const std::string line, host::SettingLine(key, value));
     text += line;
   }
-  embed::FileSettings checked;
-  SP_RETURN_IF_ERROR(embed::AddSettings(options.settings, "the value settings", "", checked));
+  server::FileSettings checked;
+  SP_RETURN_IF_ERROR(server::AddSettings(options.settings, "the value settings", "", checked));
   absl::StrAppend(&text, options.settings);
   absl::StripTrailingAsciiWhitespace(&text);
   const std::string path = PodSettingsPath(layout);
   if (ReadText(path) == text) return absl::OkStatus();  // also on a full file system
-  SP_RETURN_IF_ERROR(embed::MakeOpenDirectory(layout.settings + ".d"));
+  SP_RETURN_IF_ERROR(host::MakeOpenDirectory(layout.settings + ".d"));
   return env::WriteFileDurably(path, text + "\n");
 }
 
@@ -46,8 +46,8 @@ std::function<void(const std::string& step)> StepsTo(env::LogSink& log) {
   return [&log](const std::string& step) { log.Log(env::LogLevel::kInfo, kComponent, step); };
 }
 
-embed::HostSetupOptions SetupOptionsFor(const std::string& name, env::LogSink& log) {
-  embed::HostSetupOptions setup;
+host::HostSetupOptions SetupOptionsFor(const std::string& name, env::LogSink& log) {
+  host::HostSetupOptions setup;
   setup.name = name;
   setup.front_ends = false;
   setup.on_step = StepsTo(log);
@@ -57,7 +57,7 @@ embed::HostSetupOptions SetupOptionsFor(const std::string& name, env::LogSink& l
   return setup;
 }
 
-absl::Status CheckNotRemoved(const embed::HostLayout& layout, const embed::HostConfig& config) {
+absl::Status CheckNotRemoved(const host::HostLayout& layout, const host::HostConfig& config) {
   if (!IsRemoved(layout, config)) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
       "host ", config.name, " was removed from its cluster, or revoked; take the node out of the ",
@@ -70,7 +70,7 @@ absl::Status InChartTerms(const absl::Status& status) {
   return remedy::RenderForCaller(status, remedy::RunnerOfProcess());
 }
 
-absl::Status WithWayToLeave(const embed::HostLayout& layout, const absl::Status& cause) {
+absl::Status WithWayToLeave(const host::HostLayout& layout, const absl::Status& cause) {
   if (cause.ok()) return cause;
   return absl::AlreadyExistsError(
       absl::StrCat(cause.message(), "; correct the chart's values, or give up that cluster: run '",

@@ -14,7 +14,7 @@
 namespace storpool::kubernetes {
 
 struct StorageNode {
-  std::vector<embed::ApplianceDisk> drives;  // none: it is the witness
+  std::vector<embed::HostDrive> drives;  // none: it is the witness
   std::string site, rack, address;
 };
 

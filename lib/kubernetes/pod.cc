@@ -18,7 +18,7 @@
 namespace storpool::kubernetes {
 namespace {
 
-using embed::Supervisor;
+using host::Supervisor;
 using std::chrono::seconds;
 using std::chrono::steady_clock;
 
@@ -35,7 +35,7 @@ bool IsWait(const absl::Status& status) {
 
 class Pod {
  public:
-  Pod(Role& role, const embed::HostLayout& layout, std::string folder, env::LogSink& log)
+  Pod(Role& role, const host::HostLayout& layout, std::string folder, env::LogSink& log)
       : role_(role), layout_(layout), folder_(std::move(folder)), log_(log) {}
 
   int Run() {
@@ -154,7 +154,7 @@ class Pod {
   }
 
   Role& role_;
-  const embed::HostLayout& layout_;
+  const host::HostLayout& layout_;
   const std::string folder_;
   env::LogSink& log_;
   std::string shown_;
@@ -168,7 +168,7 @@ class Pod {
 
 }  // namespace
 
-int RunPod(Role& role, const embed::HostLayout& layout, const std::string& folder,
+int RunPod(Role& role, const host::HostLayout& layout, const std::string& folder,
            env::LogSink& log) {
   return Pod(role, layout, folder, log).Run();
 }

@@ -16,7 +16,7 @@ namespace storpool::kubernetes {
 // `folder` outlives the container, but not the pod. Its file "state" is for the readiness probe: it
 // has "ready", what the pod waits for, or what is wrong. "message" is the termination message, and
 // "storpool.conf" is for storpoolctl. Returns the exit code.
-int RunPod(Role& role, const embed::HostLayout& layout, const std::string& folder,
+int RunPod(Role& role, const host::HostLayout& layout, const std::string& folder,
            env::LogSink& log);
 
 }  // namespace storpool::kubernetes

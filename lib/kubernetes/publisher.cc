@@ -21,7 +21,7 @@ constexpr char kTokenKey[] = "token";
 
 class Publisher {
  public:
-  Publisher(Api& api, rpc::AdminClient& admin, const embed::HostConfig& config,
+  Publisher(Api& api, rpc::AdminClient& admin, const host::HostConfig& config,
             const MetadataStatusAnswer& metadata)
       : api_(api), admin_(admin), config_(config), keys_(embed::KeysOf(config.cluster)) {
     for (const auto& daemon : metadata.daemons()) addresses_.insert(daemon.address());
@@ -99,7 +99,7 @@ class Publisher {
 
   Api& api_;
   rpc::AdminClient& admin_;
-  const embed::HostConfig& config_;
+  const host::HostConfig& config_;
   const std::vector<ClusterKey> keys_;
   std::set<std::string> addresses_;  // of the metadata daemons
 };
@@ -107,7 +107,7 @@ class Publisher {
 }  // namespace
 
 absl::Status PublishSecrets(Api& api, Secret& roster, rpc::AdminClient& admin,
-                            const embed::HostConfig& config, const MetadataStatusAnswer& metadata) {
+                            const host::HostConfig& config, const MetadataStatusAnswer& metadata) {
   Publisher publisher(api, admin, config, metadata);
   absl::Status status = publisher.PublishCluster(roster);
   if (roster.Get(kUuidKey) != embed::FormatUuid(config.cluster.uuid)) return status;

@@ -13,6 +13,6 @@ namespace storpool::kubernetes {
 // `roster`: as last read, with this host's cluster as the chosen one. A failure with one Secret
 // does not hold up the others.
 absl::Status PublishSecrets(Api& api, Secret& roster, rpc::AdminClient& admin,
-                            const embed::HostConfig& config, const MetadataStatusAnswer& metadata);
+                            const host::HostConfig& config, const MetadataStatusAnswer& metadata);
 
 }  // namespace storpool::kubernetes

@@ -32,7 +32,7 @@ class Role {
  public:
   virtual ~Role() = default;
   // Sets the host up if necessary, and starts its daemons. Repeated until they run.
-  virtual absl::Status Start(embed::HostDaemons& daemons) = 0;
+  virtual absl::Status Start(host::HostDaemons& daemons) = 0;
   // Repeated while they run. OK: the host is ready.
   virtual absl::Status Tend() = 0;
   // Repeated once they are to stop, until it is OK. An error says what it waits for.
@@ -41,9 +41,9 @@ class Role {
 
 // `options`, `layout` and `log` outlive the role.
 absl::StatusOr<std::unique_ptr<Role>> MakeStorageRole(const PodOptions& options,
-                                                      const embed::HostLayout& layout,
+                                                      const host::HostLayout& layout,
                                                       env::LogSink& log);
-std::unique_ptr<Role> MakeClientRole(const PodOptions& options, const embed::HostLayout& layout,
+std::unique_ptr<Role> MakeClientRole(const PodOptions& options, const host::HostLayout& layout,
                                      env::LogSink& log);
 
 // Blocks until this machine's client has heard from metadata.

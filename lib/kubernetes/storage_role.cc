@@ -27,7 +27,7 @@ constexpr char kDeployment[] = "storpool-storage";
 constexpr char kMetadataLabel[] = "libstorpool.csi/metadata";
 constexpr char kDrivesLabel[] = "libstorpool.csi/drives";
 
-PodHost PodHostOf(const embed::HostConfig& config, rpc::AdminClient& admin) {
+PodHost PodHostOf(const host::HostConfig& config, rpc::AdminClient& admin) {
   const auto call = [&admin](const auto& request, auto& answer) {
     return admin.Call(request, answer, rpc::DeadlineIn(kCallMs));
   };
@@ -36,7 +36,7 @@ PodHost PodHostOf(const embed::HostConfig& config, rpc::AdminClient& admin) {
 
 class StorageRole final : public Role {
  public:
-  StorageRole(const PodOptions& options, const embed::HostLayout& layout, env::LogSink& log,
+  StorageRole(const PodOptions& options, const host::HostLayout& layout, env::LogSink& log,
               const std::map<std::string, StorageNode>& nodes)
       : options_(options),
         layout_(layout),
@@ -47,13 +47,13 @@ class StorageRole final : public Role {
     for (const auto& [name, node] : nodes) names_.insert(name);
   }
 
-  absl::Status Start(embed::HostDaemons& daemons) override {
+  absl::Status Start(host::HostDaemons& daemons) override {
     SP_RETURN_IF_ERROR(WritePodSettings(options_, layout_, DefaultSettings()));
-    const bool is_founding = embed::PathExists(layout_.staging());
-    if (embed::PathExists(layout_.own_settings) && !is_founding) return Resume(daemons);
+    const bool is_founding = host::PathExists(layout_.staging());
+    if (host::PathExists(layout_.own_settings) && !is_founding) return Resume(daemons);
     auto cluster = embed::LoadClusterFile(layout_.cluster_file);
     if (!cluster.ok()) cluster = embed::LoadClusterFile(embed::ClusterFilePath(layout_.staging()));
-    embed::HostSetupOptions setup = SetupOptions();
+    host::HostSetupOptions setup = SetupOptions();
     if (cluster.ok()) {  // Setup was interrupted.
       SP_ASSIGN_OR_RETURN(const Roster roster, Report(embed::FormatUuid(cluster->uuid)));
       SP_RETURN_IF_ERROR(CheckCluster(*cluster, roster));
@@ -64,14 +64,14 @@ class StorageRole final : public Role {
     }
     if (!setup.token) setup.cluster_name = options_.cluster_name;
     SP_RETURN_IF_ERROR(RecordDrives(layout_, own_.drives));
-    return embed::SetUpHost(layout_, setup, daemons).status();
+    return host::SetUpHost(layout_, setup, daemons).status();
   }
 
   absl::Status Tend() override {
-    SP_ASSIGN_OR_RETURN(const embed::HostConfig config, embed::LoadHostConfig(layout_));
+    SP_ASSIGN_OR_RETURN(const host::HostConfig config, host::LoadHostConfig(layout_));
     const absl::StatusOr<Roster> roster = Report(embed::FormatUuid(config.cluster.uuid));
     if (roster.ok()) SP_RETURN_IF_ERROR(CheckCluster(config.cluster, *roster));
-    const auto admin = embed::ConnectAsHost(layout_, config);
+    const auto admin = host::ConnectAsHost(layout_, config);
     const absl::StatusOr<MetadataStatusAnswer> metadata =
         admin->Ask(MetadataStatusRequest(), kCallMs);
     if (!metadata.ok()) {
@@ -90,10 +90,10 @@ class StorageRole final : public Role {
   }
 
   absl::Status PrepareStop() override {
-    const absl::StatusOr<embed::HostConfig> config = embed::LoadHostConfig(layout_);
+    const absl::StatusOr<host::HostConfig> config = host::LoadHostConfig(layout_);
     if (!config.ok() || api_.IsUninstalled()) return absl::OkStatus();
     const absl::StatusOr<std::string> warning =
-        departure_.Check(PodHostOf(*config, *embed::ConnectAsHost(layout_, *config)));
+        departure_.Check(PodHostOf(*config, *host::ConnectAsHost(layout_, *config)));
     if (!warning.value_or("").empty()) {
       log_.Log(env::LogLevel::kWarning, kComponent, "stopping, although " + *warning);
     }
@@ -104,19 +104,19 @@ class StorageRole final : public Role {
 
  private:
   // Its client only copies data between disks. Volumes are attached to the node's other client.
-  embed::Settings DefaultSettings() const {
+  server::Settings DefaultSettings() const {
     const auto at = [this](int offset) {
-      return embed::Endpoint(options_.node_ip, options_.port + offset);
+      return host::Endpoint(options_.node_ip, options_.port + offset);
     };
-    embed::Settings settings = {{"STORPOOL_CLIENT_NBD", ""},
-                                {"STORPOOL_METADATA_HTTP", "none"},
-                                {"STORPOOL_METADATA_METRICS", at(kDashboardOffset)}};
+    server::Settings settings = {{"STORPOOL_CLIENT_NBD", ""},
+                                 {"STORPOOL_METADATA_HTTP", "none"},
+                                 {"STORPOOL_METADATA_METRICS", at(kDashboardOffset)}};
     if (options_.metrics) settings["STORPOOL_NODE_METRICS"] = at(kNodeMetricsOffset);
     return settings;
   }
 
-  embed::HostSetupOptions SetupOptions() const {
-    embed::HostSetupOptions setup = SetupOptionsFor(options_.node, log_);
+  host::HostSetupOptions SetupOptions() const {
+    host::HostSetupOptions setup = SetupOptionsFor(options_.node, log_);
     setup.rack = own_.rack;
     setup.site = own_.site;
     setup.address = ip_;
@@ -141,7 +141,7 @@ class StorageRole final : public Role {
   }
 
   // For a node in no cluster. Returns a join token, or none if this node is to create the cluster.
-  absl::StatusOr<std::optional<std::string>> AwaitCluster(embed::HostDaemons& daemons) {
+  absl::StatusOr<std::optional<std::string>> AwaitCluster(host::HostDaemons& daemons) {
     SP_ASSIGN_OR_RETURN(const Roster before, Report(is_blank_ ? Roster::kBlank : ""));
     if (!before.JoinToken().empty()) return before.JoinToken();
     if (!is_blank_ && before.Chosen().empty()) SP_RETURN_IF_ERROR(CheckIsBlank(daemons));
@@ -154,15 +154,15 @@ class StorageRole final : public Role {
     return std::nullopt;
   }
 
-  absl::Status CheckIsBlank(embed::HostDaemons& daemons) {
-    embed::HostSetupOptions trial = SetupOptions();
+  absl::Status CheckIsBlank(host::HostDaemons& daemons) {
+    host::HostSetupOptions trial = SetupOptions();
     trial.cluster_name = options_.cluster_name;
     trial.dry_run = true;
     trial.on_step = [](const std::string&) {};
     const absl::Status checked =
-        trial.witness ? absl::OkStatus() : embed::SetUpHost(layout_, trial, daemons).status();
+        trial.witness ? absl::OkStatus() : host::SetUpHost(layout_, trial, daemons).status();
     is_blank_ = checked.ok();
-    if (!rpc::HasReason(checked, embed::kDiskOfOtherCluster)) return checked;
+    if (!rpc::HasReason(checked, host::kDiskOfOtherCluster)) return checked;
     return absl::AlreadyExistsError(absl::StrCat(
         InChartTerms(checked).message(),
         ". But if it holds this installation's data, leave it: this node joins ",
@@ -180,24 +180,24 @@ class StorageRole final : public Role {
     return WithWayToLeave(layout_, roster->CheckIsChosen(embed::FormatUuid(cluster.uuid)));
   }
 
-  absl::Status Resume(embed::HostDaemons& daemons) {
-    SP_ASSIGN_OR_RETURN(const embed::HostConfig config, embed::LoadHostConfig(layout_));
+  absl::Status Resume(host::HostDaemons& daemons) {
+    SP_ASSIGN_OR_RETURN(const host::HostConfig config, host::LoadHostConfig(layout_));
     SP_RETURN_IF_ERROR(CheckCluster(config.cluster, absl::UnknownError("not read yet")));
     SP_RETURN_IF_ERROR(
         CheckCluster(config.cluster, Report(embed::FormatUuid(config.cluster.uuid))));
     SP_RETURN_IF_ERROR(CheckNotRemoved(layout_, config));
     SP_RETURN_IF_ERROR(NoticeReplacedDrives(layout_, config, own_.drives));
     if (env::HostOf(config.address) == ip_) return daemons.Start(config);
-    const embed::RenumberOptions renumber = {
+    const host::RenumberOptions renumber = {
         .address = ip_, .metadata = {}, .on_step = StepsTo(log_)};
-    const absl::Status moved = embed::RenumberHost(layout_, renumber, daemons).status();
+    const absl::Status moved = host::RenumberHost(layout_, renumber, daemons).status();
     if (moved.ok()) return moved;
     return absl::Status(moved.code(),
                         absl::StrCat("'", layout_.Command("renumber address " + ip_),
                                      "' fails in this pod: ", InChartTerms(moved).message()));
   }
 
-  absl::Status Publish(rpc::AdminClient& admin, const embed::HostConfig& config,
+  absl::Status Publish(rpc::AdminClient& admin, const host::HostConfig& config,
                        const Roster& roster, const MetadataStatusAnswer& metadata) {
     const auto own = std::ranges::find(metadata.daemons(), config.address,
                                        &MetadataStatusAnswer::Daemon::address);
@@ -221,9 +221,9 @@ class StorageRole final : public Role {
     return absl::IsAborted(status) ? absl::OkStatus() : status;
   }
 
-  absl::Status ApplyValues(rpc::AdminClient& admin, const embed::HostConfig& config) {
+  absl::Status ApplyValues(rpc::AdminClient& admin, const host::HostConfig& config) {
     if (config.witness != own_.drives.empty() ||
-        config.address != embed::Endpoint(ip_, options_.port)) {
+        config.address != host::Endpoint(ip_, options_.port)) {
       return absl::FailedPreconditionError(absl::StrCat(
           "this host is ", config.witness ? "the witness" : "a host with drives", " at ",
           config.address,
@@ -251,7 +251,7 @@ class StorageRole final : public Role {
   }
 
   const PodOptions& options_;
-  const embed::HostLayout& layout_;
+  const host::HostLayout& layout_;
   env::LogSink& log_;
   const StorageNode own_;
   const std::string ip_;
@@ -268,7 +268,7 @@ class StorageRole final : public Role {
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Role>> MakeStorageRole(const PodOptions& options,
-                                                      const embed::HostLayout& layout,
+                                                      const host::HostLayout& layout,
                                                       env::LogSink& log) {
   SP_ASSIGN_OR_RETURN(const auto nodes, ParseNodes(options.nodes, layout.state));
   if (!nodes.contains(options.node)) {

@@ -14,7 +14,7 @@
 #include "absl/strings/str_join.h"
 #include "lib/api/unanswered.h"
 #include "lib/base/check.h"
-#include "lib/metadata/state/requests.h"
+#include "lib/metadata/state/core/requests.h"
 #include "lib/rpc/command_error.h"
 #include "lib/rpc/forwarding.h"
 #include "lib/rpc/headers.h"

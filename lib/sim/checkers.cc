@@ -9,7 +9,7 @@
 #include "lib/base/crc32c.h"
 #include "lib/chain/state.h"
 #include "lib/chunkstore/chunk_store.h"
-#include "lib/metadata/state/jumps.h"
+#include "lib/metadata/state/restore/jumps.h"
 
 namespace storpool::sim {
 

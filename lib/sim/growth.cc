@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/leader/live/mirror_state.h"
-#include "lib/metadata/state/move_source.h"
+#include "lib/metadata/state/volumes/move_source.h"
 
 namespace storpool::sim {
 

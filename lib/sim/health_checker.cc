@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/chain/state.h"
-#include "lib/metadata/state/lines.h"
+#include "lib/metadata/state/volumes/lines.h"
 #include "lib/sim/admin_commands.h"
 
 namespace storpool::sim {

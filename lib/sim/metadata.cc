@@ -62,7 +62,7 @@ class SimMetadata::Daemon {
   const std::string& host() const { return host_; }
   bool running() const { return life_ != nullptr; }
   bool leads() const { return running() && life_->daemon->leader() != nullptr; }
-  metadata::Daemon& daemon() const { return *life_->daemon; }
+  server::Daemon& daemon() const { return *life_->daemon; }
   dashboard::Dashboard& dashboard() const { return *life_->dashboard; }
   uint64_t term() const { return term_; }
   bool is_clone() const { return name_ != host_; }
@@ -74,7 +74,7 @@ class SimMetadata::Daemon {
   void Start() {
     Site& site = metadata_.site_;
     life_ = std::make_unique<Life>(site, host_);
-    metadata::Daemon::Settings settings;
+    server::Daemon::Settings settings;
     settings.self = {.address = host_, .version = "sim"};
     if (site.layout != Layout::kNoSites) settings.self.host = MachineOf(site.layout, host_);
     if (const SimKeyring* keyring = site.KeyringOf(ControlNetwork::kMetadata)) {
@@ -89,8 +89,8 @@ class SimMetadata::Daemon {
     } else {
       life_->log = std::make_unique<env::MemoryLog>(*life_->reactor, &own_log_);
     }
-    life_->daemon = std::make_unique<metadata::Daemon>(*life_->reactor, state_, *life_->log,
-                                                       life_->sink, std::move(settings));
+    life_->daemon = std::make_unique<server::Daemon>(*life_->reactor, state_, *life_->log,
+                                                     life_->sink, std::move(settings));
     site.log.Add(host_, "starts");
     SP_CHECK(life_->daemon->Start().ok());
     if (!metadata_.store_) Lead(term_ + 1);
@@ -133,12 +133,12 @@ class SimMetadata::Daemon {
     std::unique_ptr<env::ReplicatedLog> log;
     std::unique_ptr<api::GuardedCommands> guarded;  // These two outlive the daemon's last answer.
     std::unique_ptr<dashboard::Dashboard> dashboard;
-    std::unique_ptr<metadata::Daemon> daemon;
+    std::unique_ptr<server::Daemon> daemon;
     bool paused = false;
   };
 
   void StartDashboard() {
-    metadata::Daemon& daemon = *life_->daemon;
+    server::Daemon& daemon = *life_->daemon;
     life_->guarded = std::make_unique<api::GuardedCommands>(
         daemon.commands(),
         [&daemon]() -> const metadata::Records& { return daemon.state().records(); },

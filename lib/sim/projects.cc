@@ -4,7 +4,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "lib/metadata/state/projects.h"
+#include "lib/metadata/state/access/projects.h"
 #include "lib/sim/admin_commands.h"
 
 namespace storpool::sim {

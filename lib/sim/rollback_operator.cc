@@ -1,6 +1,6 @@
 #include "lib/sim/rollback_operator.h"
 
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 
 namespace storpool::sim {
 namespace {

@@ -63,7 +63,7 @@ class Guest {
     return status;
   }
 
-  embed::ReactorThread thread_{"guest"};
+  server::ReactorThread thread_{"guest"};
   env::PosixNetwork network_{thread_.reactor()};
   std::unique_ptr<block::BlockDevice> device_;
 };

@@ -87,8 +87,8 @@ void WriteAt(const std::string& path, uint64_t offset_bytes, const std::string& 
 }
 
 // Setup ends here, once it has formatted its disks.
-class NoDaemons final : public HostDaemons {
-  absl::Status Start(const HostConfig&) override { return absl::CancelledError("formatted"); }
+class NoDaemons final : public host::HostDaemons {
+  absl::Status Start(const host::HostConfig&) override { return absl::CancelledError("formatted"); }
   absl::Status Check() override { return absl::OkStatus(); }
 };
 
@@ -97,12 +97,12 @@ class OverwriteTest : public testing::TestWithParam<size_t> {
   void SetUp() override {
     std::filesystem::create_directory(folder_);
     ASSERT_EQ(CreateKeyFileIfMissing(key_, entropy_), absl::OkStatus());
-    const ApplianceOptions options = OptionsOf({Blank(4 * kDriveBytes)});
-    auto host = Appliance::OpenHost(options, NewHost());
+    const appliance::ApplianceOptions options = OptionsOf({Blank(4 * kDriveBytes)});
+    auto host = appliance::Appliance::OpenHost(options, NewHost());
     ASSERT_EQ(host.status(), absl::OkStatus());
     host_ = *std::move(host);
-    layout_ = HostLayout::Of(options.directory).value();
-    const HostConfig config = LoadHostConfig(layout_).value();
+    layout_ = host::HostLayout::Of(options.directory).value();
+    const host::HostConfig config = host::LoadHostConfig(layout_).value();
     cluster_ = config.cluster.uuid;
     serving_disk_ = config.disks.front();
     ASSERT_EQ(Ctl("cluster token"), absl::OkStatus());
@@ -124,8 +124,8 @@ class OverwriteTest : public testing::TestWithParam<size_t> {
   }
 
   // Each has a loopback address in a network that this run has drawn.
-  HostSetupOptions NewHost() {
-    HostSetupOptions setup;
+  host::HostSetupOptions NewHost() {
+    host::HostSetupOptions setup;
     setup.name = absl::StrCat("host", ++hosts_);
     setup.address = absl::StrCat(network_, hosts_);
     setup.front_ends = false;
@@ -133,8 +133,8 @@ class OverwriteTest : public testing::TestWithParam<size_t> {
     return setup;
   }
 
-  ApplianceOptions OptionsOf(const ApplianceDisk& drive) {
-    ApplianceOptions options;
+  appliance::ApplianceOptions OptionsOf(const HostDrive& drive) {
+    appliance::ApplianceOptions options;
     options.directory = NewPath();
     options.disks = {drive};
     options.log = log_.get();
@@ -147,7 +147,7 @@ class OverwriteTest : public testing::TestWithParam<size_t> {
     cli::World world{.in = in,
                      .out = out,
                      .err = err,
-                     .settings = LoadSettings(layout_.settings, "host1").value().values,
+                     .settings = server::LoadSettings(layout_.settings, "host1").value().values,
                      .entropy = entropy_,
                      .connect = std::ref(redialer_),
                      .now_seconds = [] { return int64_t{time(nullptr)}; },
@@ -161,13 +161,14 @@ class OverwriteTest : public testing::TestWithParam<size_t> {
   }
 
   absl::Status SetUpWith(const std::string& path, bool erase, std::optional<std::string> token) {
-    HostSetupOptions setup = NewHost();
+    host::HostSetupOptions setup = NewHost();
     setup.disks = {{path}};
     setup.erase = erase;
     setup.token = std::move(token);
     NoDaemons daemons;
-    const absl::Status done = SetUpHost(HostLayout::Of(NewPath()).value(), setup, daemons).status();
-    EXPECT_EQ(rpc::HasReason(done, kDiskOfOtherCluster),
+    const absl::Status done =
+        host::SetUpHost(host::HostLayout::Of(NewPath()).value(), setup, daemons).status();
+    EXPECT_EQ(rpc::HasReason(done, host::kDiskOfOtherCluster),
               absl::StrContains(done.message(), "belongs to another cluster"));
     return absl::IsCancelled(done) ? absl::OkStatus() : done;
   }
@@ -341,9 +342,11 @@ class OverwriteTest : public testing::TestWithParam<size_t> {
         {"cluster join", &Content::to_set_up, true,
          [this](auto& path, bool erase) { return SetUpWith(path, erase, token_); }},
         {"a pod's new drive", &Content::to_set_up, false,
-         [this](auto& path, bool) { return AddHostDisk(layout_, {path}, [](auto&) {}); }},
+         [this](auto& path, bool) { return host::AddHostDisk(layout_, {path}, [](auto&) {}); }},
         {"Appliance::Open", &Content::to_set_up, false,
-         [this](auto& path, bool) { return Appliance::Open(OptionsOf({path})).status(); }},
+         [this](auto& path, bool) {
+           return appliance::Appliance::Open(OptionsOf({path})).status();
+         }},
         {"Appliance::AddDisk", &Content::to_set_up, false,
          [this](auto& path, bool) { return host_->AddDisk({path}).status(); }},
         {"Appliance::AddDisk, as journal", &Content::to_format, false,
@@ -389,8 +392,8 @@ class OverwriteTest : public testing::TestWithParam<size_t> {
   rpc::Redialer redialer_;
   int paths_ = 0, hosts_ = 0;
   uint16_t last_disk_ = kDiskIdMax;
-  std::unique_ptr<Appliance> host_;
-  HostLayout layout_;
+  std::unique_ptr<appliance::Appliance> host_;
+  host::HostLayout layout_;
   ClusterUuid cluster_ = {};
   std::string serving_disk_, token_, said_;
 };

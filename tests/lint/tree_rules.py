@@ -48,6 +48,9 @@ def _named(build, path):
     strings = _strings(build.text)
     if strings & {name, ":" + name, stem}:
         return True
+    directory, test = posixpath.split(stem)
+    if f'directory = "{directory}"' in build.text and test in strings:
+        return True
     return any(fnmatch.fnmatch(name, pattern) for pattern in _globs(build.text))
 
 

@@ -1,7 +1,7 @@
 // A host is removed under load, while it and the metadata leader lose power.
 #include <gtest/gtest.h>
 
-#include "lib/metadata/state/hosts.h"
+#include "lib/metadata/state/cluster/hosts.h"
 #include "lib/model/cluster_level.h"
 #include "lib/sim/checkers.h"
 #include "lib/sim/cluster.h"

@@ -1,6 +1,6 @@
 // A host on an exported volume while controllers, nodes and metadata fail (design 9.9): it sees no
 // error, nothing that it has given up lands later, its pauses are short, and reservations stay.
-#include "lib/metadata/state/iscsi.h"
+#include "lib/metadata/state/iscsi/iscsi.h"
 
 #include <gtest/gtest.h>
 

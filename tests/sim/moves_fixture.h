@@ -8,7 +8,7 @@
 
 #include "absl/strings/match.h"
 #include "gtest/gtest.h"
-#include "lib/metadata/state/move_source.h"
+#include "lib/metadata/state/volumes/move_source.h"
 #include "tests/sim/recovery_scene.h"
 
 namespace storpool::sim {

@@ -6,7 +6,7 @@
 
 #include "absl/strings/match.h"
 #include "gtest/gtest.h"
-#include "lib/metadata/state/move_source.h"
+#include "lib/metadata/state/volumes/move_source.h"
 #include "lib/sim/api_call.h"
 #include "tests/sim/moves_fixture.h"
 

@@ -1,6 +1,6 @@
 // What a restricted host can do with its valid key. Each attack also runs with a planted bug, which
 // shows that it would do harm, and that the test would see it.
-#include "lib/metadata/state/restricted_hosts.h"
+#include "lib/metadata/state/access/restricted_hosts.h"
 
 #include <gtest/gtest.h>
 

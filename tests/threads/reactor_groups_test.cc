@@ -89,7 +89,7 @@ class ThreadedNode {
     env::PosixEntropy entropy;
     std::optional<env::MemoryDevice> device;
     std::unique_ptr<node::Node> node;
-    embed::ReactorThread thread;
+    server::ReactorThread thread;
   };
 
   absl::Status Await(void (node::ReactorGroup::*step)(node::ReactorGroup::Done)) {
@@ -192,7 +192,7 @@ class ThreadedClient {
     std::optional<env::PosixNetwork> network;
     std::unique_ptr<Load> load;
     std::optional<client::Client> client;
-    embed::ReactorThread thread;
+    server::ReactorThread thread;
   };
 
   ScriptedMetadata& metadata_;

@@ -200,7 +200,7 @@ class ScriptedMetadata {
   NamedConfig chain_;
   AttachmentsSection attachments_;
   Reports reports_;
-  embed::ReactorThread thread_;
+  server::ReactorThread thread_;
 };
 
 }  // namespace storpool

@@ -10,7 +10,7 @@
 
 #include "lib/api/metadata_group.h"
 #include "lib/api/testing/api_fixture.h"
-#include "lib/metadata/state/find_by_name.h"
+#include "lib/metadata/state/core/find_by_name.h"
 
 namespace storpool::api {
 

@@ -68,8 +68,8 @@ absl::StatusOr<std::string> LoadKeyFile(const std::string& path) {
 
 absl::StatusOr<LocationSettings> LoadLocationFile(const std::string& path) {
   SP_ASSIGN_OR_RETURN(const SmallFile file, ReadSmallFile(path));
-  embed::FileSettings lines;
-  SP_RETURN_IF_ERROR(embed::AddSettings(file.text, path, embed::HostName(), lines));
+  server::FileSettings lines;
+  SP_RETURN_IF_ERROR(server::AddSettings(file.text, path, server::HostName(), lines));
   LocationSettings settings;
   std::string key_file, min_age_days = "0", poll_seconds = absl::StrCat(settings.poll_seconds);
   const std::map<std::string, std::string*> fields = {

@@ -130,13 +130,13 @@ absl::StatusOr<std::unique_ptr<BridgeServer>> BridgeServer::Start(embed::ClientS
   client.direct_reads = true;
   client.nbd = "";
   client.name = absl::StrCat("bridge-", absl::Hex(env::PosixEntropy().Next(), absl::kZeroPad16));
-  SP_ASSIGN_OR_RETURN(const embed::Encryption encryption,
-                      embed::ParseEncryption(client.encryption));
-  SP_ASSIGN_OR_RETURN(rpc::Key key, embed::MemberKey(client.cluster, client.state_folder,
-                                                     encryption, client.authority));
+  SP_ASSIGN_OR_RETURN(const server::Encryption encryption,
+                      server::ParseEncryption(client.encryption));
+  SP_ASSIGN_OR_RETURN(rpc::Key key, server::MemberKey(client.cluster, client.state_folder,
+                                                      encryption, client.authority));
   key.says = "storpool_bridge";
-  const embed::AddressBook book(client.state_folder, embed::FormatUuid(client.cluster.uuid),
-                                client.metadata);
+  const server::AddressBook book(client.state_folder, embed::FormatUuid(client.cluster.uuid),
+                                 client.metadata);
   SP_ASSIGN_OR_RETURN(std::unique_ptr<embed::ClientServer> server,
                       embed::ClientServer::Start(client));
   return std::make_unique<RealHost>(client,

@@ -24,7 +24,7 @@ absl::Status Occupied(const std::string& path, const std::string& how) {
   return absl::AlreadyExistsError(absl::StrCat("disk ", path, " ", how, "; ", kChooseAnother));
 }
 
-absl::StatusOr<AssignedDisk> Inspect(const ApplianceDisk& drive, const ClusterUuid& cluster,
+absl::StatusOr<AssignedDisk> Inspect(const HostDrive& drive, const ClusterUuid& cluster,
                                      std::vector<std::string>& created) {
   const std::string& path = drive.path;
   if (path.find('\n') != std::string::npos) {
@@ -110,14 +110,14 @@ absl::Status CreateMissingFile(const std::string& path, uint64_t size_bytes,
   return absl::ErrnoToStatus(error, "cannot allocate the disk file " + path);
 }
 
-absl::StatusOr<std::vector<AssignedDisk>> AssignDisks(const std::vector<ApplianceDisk>& drives,
+absl::StatusOr<std::vector<AssignedDisk>> AssignDisks(const std::vector<HostDrive>& drives,
                                                       const KnownDisks& known,
                                                       std::vector<std::string>& created,
                                                       env::LogSink& log) {
   std::vector<AssignedDisk> found;
   std::vector<absl::Status> failures, unexpected;
   auto absent = known.own;
-  for (const ApplianceDisk& drive : drives) {
+  for (const HostDrive& drive : drives) {
     absl::StatusOr<AssignedDisk> disk = Inspect(drive, known.cluster, created);
     if (disk.ok()) {
       absent.erase(disk->id.value());
@@ -158,7 +158,7 @@ absl::StatusOr<std::vector<AssignedDisk>> AssignDisks(const std::vector<Applianc
   return assigned;
 }
 
-absl::StatusOr<AssignedDisk> AssignDisk(const ApplianceDisk& drive, const KnownDisks& known) {
+absl::StatusOr<AssignedDisk> AssignDisk(const HostDrive& drive, const KnownDisks& known) {
   std::vector<std::string> created;
   const auto assign = [&]() -> absl::StatusOr<AssignedDisk> {
     SP_ASSIGN_OR_RETURN(const AssignedDisk disk, Inspect(drive, known.cluster, created));

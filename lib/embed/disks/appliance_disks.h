@@ -19,7 +19,7 @@
 
 namespace storpool::embed {
 
-struct ApplianceDisk {
+struct HostDrive {
   std::string path;
   uint64_t create_bytes = 0;  // not 0: a file of this size is created if `path` does not exist
   std::string journal = {};
@@ -45,7 +45,7 @@ struct KnownDisks {
 };
 
 struct AssignedDisk {
-  ApplianceDisk drive;
+  HostDrive drive;
   DiskId id;
   StoreId store = {};
   bool is_blank = false;
@@ -59,11 +59,11 @@ absl::Status CreateMissingFile(const std::string& path, uint64_t size_bytes,
 // Creates missing files likewise, reads the ids of the cluster's disks and chooses ids for blank
 // ones. A drive that cannot be used is logged and left out if a known disk can be the cause;
 // otherwise it is an error.
-absl::StatusOr<std::vector<AssignedDisk>> AssignDisks(const std::vector<ApplianceDisk>& drives,
+absl::StatusOr<std::vector<AssignedDisk>> AssignDisks(const std::vector<HostDrive>& drives,
                                                       const KnownDisks& known,
                                                       std::vector<std::string>& created,
                                                       env::LogSink& log);
 // The same for one more drive, which must be usable. A refusal leaves no file.
-absl::StatusOr<AssignedDisk> AssignDisk(const ApplianceDisk& drive, const KnownDisks& known);
+absl::StatusOr<AssignedDisk> AssignDisk(const HostDrive& drive, const KnownDisks& known);
 
 }  // namespace storpool::embed

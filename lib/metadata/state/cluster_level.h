@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
-#include "lib/metadata/state/records.h"
+#include "lib/metadata/state/core/records.h"
 
 namespace storpool::metadata {
 

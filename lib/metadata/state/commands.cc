@@ -1,9 +1,9 @@
 #include "lib/metadata/state/commands.h"
 
 #include "lib/base/check.h"
-#include "lib/metadata/state/project_scope.h"
-#include "lib/metadata/state/requests.h"
-#include "lib/metadata/state/restoring.h"
+#include "lib/metadata/state/access/project_scope.h"
+#include "lib/metadata/state/core/requests.h"
+#include "lib/metadata/state/restore/restoring.h"
 
 namespace storpool::metadata {
 namespace {

@@ -8,8 +8,8 @@
 #include <optional>
 
 #include "absl/status/status.h"
-#include "lib/metadata/state/outcome.h"
-#include "lib/metadata/state/records.h"
+#include "lib/metadata/state/core/outcome.h"
+#include "lib/metadata/state/core/records.h"
 
 namespace storpool::metadata {
 

@@ -11,7 +11,7 @@
 #include <string>
 
 #include "lib/env/memory/memory_key_value.h"
-#include "lib/metadata/state/backup.h"
+#include "lib/metadata/state/restore/backup.h"
 #include "lib/metadata/state/state.h"
 
 namespace storpool::metadata {

@@ -4,7 +4,7 @@
 #include "lib/base/check.h"
 #include "lib/metadata/state/command_level.h"
 #include "lib/metadata/state/commands.h"
-#include "lib/metadata/state/keys.h"
+#include "lib/metadata/state/core/keys.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {

@@ -13,7 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 constexpr uint64_t kPageBytes = 512 << 10;  // above the longest line
@@ -99,4 +99,4 @@ void AuditFile::Write(std::string_view line) {
       absl::StrCat(why.message(), "; it lacks ", std::string(line.substr(0, line.size() - 1))));
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

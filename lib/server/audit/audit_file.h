@@ -16,7 +16,7 @@
 #include "lib/env/log_sink.h"
 #include "lib/env/posix/descriptor.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 class AuditFile {
  public:
@@ -49,4 +49,4 @@ class AuditFile {
   std::optional<env::Descriptor> file_;
 };
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

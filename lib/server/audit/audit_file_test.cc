@@ -11,7 +11,7 @@
 #include "lib/env/memory/manual_reactor.h"
 #include "lib/env/posix/sparing_log.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 class AuditFileTest : public testing::Test, public env::LogSink {
@@ -99,4 +99,4 @@ TEST_F(AuditFileTest, RefusalsAreLoggedSparingly) {
 }
 
 }  // namespace
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -17,7 +17,7 @@
 #include "lib/base/digest.h"
 #include "lib/env/posix/durable_file.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 constexpr char kSystemStateFolder[] = "/var/lib/storpool";
@@ -105,4 +105,4 @@ void AddressBook::Keep(std::vector<std::string> addresses) {
       });
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -13,7 +13,7 @@
 
 #include "absl/status/status.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 // `configured` if it is not empty; else /var/lib/storpool if this user may write there; else a
 // directory of the user; else empty.
@@ -50,4 +50,4 @@ class AddressBook {
   std::future<void> written_;
 };
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -7,7 +7,7 @@
 #include "lib/server/config/address_book.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  using storpool::embed::ParseAddressList;
+  using storpool::server::ParseAddressList;
   const auto addresses = ParseAddressList({reinterpret_cast<const char*>(data), size});
   SP_CHECK(ParseAddressList(absl::StrJoin(addresses, "\n")) == addresses);
   return 0;

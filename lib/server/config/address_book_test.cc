@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 using Addresses = std::vector<std::string>;
@@ -60,4 +60,4 @@ TEST_F(AddressBookTest, ReportsADirectoryThatCannotBeWritten) {
 }
 
 }  // namespace
-}  // namespace storpool::embed
+}  // namespace storpool::server

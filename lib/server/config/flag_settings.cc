@@ -10,7 +10,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 std::string SettingOf(std::string_view program, std::string_view flag) {
   return absl::AsciiStrToUpper(absl::StrCat(std::string(program), "_", std::string(flag)));
@@ -104,4 +104,4 @@ std::function<std::string()> FollowSetting(std::string_view program, std::string
   return read;
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -16,7 +16,7 @@
 #include "absl/status/status.h"
 #include "lib/server/config/settings.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 // "STORPOOL_NODE_FAULT_SET" of "storpool_node" and "fault_set".
 std::string SettingOf(std::string_view program, std::string_view flag);
@@ -45,4 +45,4 @@ absl::Status SetFlags(std::string_view program);
 std::function<std::string()> FollowSetting(std::string_view program, std::string_view flag,
                                            const std::string& now);
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

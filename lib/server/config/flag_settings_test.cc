@@ -4,7 +4,7 @@
 
 #include "absl/strings/str_join.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 using Setting = Settings::value_type;
@@ -47,4 +47,4 @@ TEST(CheckNames, NamesASettingThatIsNoFlag) {
 }
 
 }  // namespace
-}  // namespace storpool::embed
+}  // namespace storpool::server

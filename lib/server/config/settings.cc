@@ -10,7 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/env/posix/host.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 std::vector<std::string> ConfFilesOf(const std::string& folder) {
@@ -83,4 +83,4 @@ void AddEnvironment(const char* const* environment, Settings& settings) {
 
 std::string HostName() { return env::NameHere(); }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

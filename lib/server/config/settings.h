@@ -11,7 +11,7 @@
 #include "absl/status/statusor.h"
 #include "lib/server/config/settings_text.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 inline constexpr std::string_view kSettingsPath = "/etc/storpool.conf";
 // With this appended: the file that `storpoolctl cluster create` and `cluster join` write.
@@ -34,4 +34,4 @@ void AddEnvironment(const char* const* environment, Settings& settings);
 // This machine's name, as sections have it.
 std::string HostName();
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -6,7 +6,7 @@
 #include <fstream>
 #include <vector>
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 TEST(Settings, ComeFromAFileAndItsFolderInOrder) {
@@ -51,4 +51,4 @@ TEST(Settings, OfTheEnvironmentWin) {
 }
 
 }  // namespace
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -13,7 +13,7 @@
 #include "lib/base/nearest_word.h"
 #include "lib/base/saved_text.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 bool HasBlank(std::string_view text) {
@@ -266,4 +266,4 @@ void DoubtNames(const std::vector<std::string>& known, FileSettings& settings) {
   }
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -12,7 +12,7 @@
 
 #include "absl/status/status.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 using Settings = std::map<std::string, std::string>;
 
@@ -34,4 +34,4 @@ absl::Status AddSettings(std::string_view text, const std::string& path, std::st
 // Adds a doubt about each key that is not of `known`, but nearly so.
 void DoubtNames(const std::vector<std::string>& known, FileSettings& settings);
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

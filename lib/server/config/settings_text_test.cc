@@ -4,7 +4,7 @@
 
 #include "absl/strings/str_join.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 FileSettings SettingsIn(std::string_view text, std::string_view host) {
@@ -123,4 +123,4 @@ TEST(SettingsText, NamesWhatWasProbablyMeantOtherwise) {
 }
 
 }  // namespace
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -14,7 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/env/posix/durable_file.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 constexpr size_t kTokenBytes = 16;
@@ -77,4 +77,4 @@ absl::StatusOr<std::string> TakeToken(const std::string& folder, env::Entropy& e
   return token;
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

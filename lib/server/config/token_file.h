@@ -10,7 +10,7 @@
 #include "absl/status/statusor.h"
 #include "lib/env/entropy.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 std::string TokenFilePath(const std::string& folder);
 
@@ -21,4 +21,4 @@ std::optional<int64_t> TokenFileSeconds(const std::string& folder);
 // that others may read or that holds no token.
 absl::StatusOr<std::string> TakeToken(const std::string& folder, env::Entropy& entropy);
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

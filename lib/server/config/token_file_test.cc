@@ -8,7 +8,7 @@
 
 #include "lib/env/posix/posix_entropy.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 using ::testing::HasSubstr;
@@ -66,4 +66,4 @@ TEST_F(TokenFile, NeedsItsFolder) {
 }
 
 }  // namespace
-}  // namespace storpool::embed
+}  // namespace storpool::server

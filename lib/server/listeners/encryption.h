@@ -15,7 +15,7 @@
 #include "lib/server/config/cluster_file.h"
 #include "lib/server/listeners/host_keyring.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 // Each is all that those before it are.
 enum class Encryption {
@@ -40,19 +40,20 @@ absl::StatusOr<Encryption> ParseEncryption(std::string_view text);
 WireMode WireModeOf(Encryption encryption);
 
 // For a node or client.
-std::shared_ptr<HostKeyring> MakeKeyring(const ClusterFile& cluster, Encryption encryption,
+std::shared_ptr<HostKeyring> MakeKeyring(const embed::ClusterFile& cluster, Encryption encryption,
                                          const std::string& state_folder, env::LogSink& log);
 
 // `authority_path`: empty for the cluster's own CA.
-absl::StatusOr<rpc::Key> MemberKey(const ClusterFile& cluster,
+absl::StatusOr<rpc::Key> MemberKey(const embed::ClusterFile& cluster,
                                    std::shared_ptr<const Keyring> keyring, Encryption encryption,
                                    const std::string& authority_path);
 // For callers that may wait for files. They learn of rotations from the host's state directory.
-absl::StatusOr<rpc::Key> MemberKey(const ClusterFile& cluster, const std::string& state_folder,
-                                   Encryption encryption, const std::string& authority_path);
+absl::StatusOr<rpc::Key> MemberKey(const embed::ClusterFile& cluster,
+                                   const std::string& state_folder, Encryption encryption,
+                                   const std::string& authority_path);
 
 // For the data path, over `inner`, which outlives it. It takes encrypted connections in any case.
 std::unique_ptr<env::Network> DataNetwork(env::Network& inner,
                                           const std::shared_ptr<const Keyring>& keyring);
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -13,7 +13,7 @@
 #include "absl/strings/match.h"
 #include "lib/base/check.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 // How long calls under way may take to end by themselves when a server stops.
@@ -116,4 +116,4 @@ GrpcServer::~GrpcServer() {
   thread_.Run([this] { gate_.reset(); });
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -16,7 +16,7 @@ class Server;
 class Service;
 }  // namespace grpc
 
-namespace storpool::embed {
+namespace storpool::server {
 
 class GrpcServer {
  public:
@@ -50,4 +50,4 @@ class GrpcServer {
   std::unique_ptr<rpc::Gate> gate_;  // on that thread
 };
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

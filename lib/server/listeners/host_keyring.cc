@@ -15,15 +15,15 @@
 #include "lib/env/posix/background_call.h"
 #include "lib/server/config/address_book.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 using control::SecurityNote;
 
 constexpr std::chrono::seconds kReloadEvery(2);
 
-std::string NotePath(const std::string& folder, const ClusterUuid& cluster) {
-  return folder.empty() ? "" : absl::StrCat(folder, "/security-", FormatUuid(cluster));
+std::string NotePath(const std::string& folder, const embed::ClusterUuid& cluster) {
+  return folder.empty() ? "" : absl::StrCat(folder, "/security-", embed::FormatUuid(cluster));
 }
 
 // Metadata repeats its order at each registration. Release 8d6c3c7 knows the first three words.
@@ -50,12 +50,12 @@ std::string FormatNote(const SecurityNote& note) {
 }  // namespace
 
 struct HostKeyring::State {
-  State(const ClusterFile& file, Options given)
+  State(const embed::ClusterFile& file, Options given)
       : options(std::move(given)),
         uuid(file.uuid),
         file_path(file.path),
         note_path(NotePath(options.state_folder, uuid)),
-        secrets(KeysOf(file)),
+        secrets(embed::KeysOf(file)),
         note(ReadNote(note_path)),
         keys(control::ChooseKeys(secrets, note)) {
     Publish(note, "");
@@ -63,10 +63,10 @@ struct HostKeyring::State {
 
   std::string ReloadFile() {
     if (file_path.empty()) return "";
-    const absl::StatusOr<ClusterFile> file = LoadClientFile(file_path);
+    const absl::StatusOr<embed::ClusterFile> file = embed::LoadClientFile(file_path);
     if (!file.ok()) return absl::IsNotFound(file.status()) ? "" : file.status().ToString();
     if (file->is_restricted()) return "";  // The client restarts with it.
-    const std::vector<ClusterKey> found = KeysOf(*file);
+    const std::vector<ClusterKey> found = embed::KeysOf(*file);
     if (file->uuid == uuid && found == secrets) return "";
     const auto replaces_used = [this](const ClusterKey& key) {
       const ClusterKey used = control::ChooseKeys(secrets, note).used;
@@ -101,7 +101,7 @@ struct HostKeyring::State {
     }
     if (options.drops_retired && warning.empty() && secrets.size() > 1 &&
         secrets.front().number < next.oldest_accepted && !file_path.empty()) {
-      const absl::Status dropped = DropRetiredSecret(file_path, next.oldest_accepted);
+      const absl::Status dropped = embed::DropRetiredSecret(file_path, next.oldest_accepted);
       if (!dropped.ok()) {
         warning =
             absl::StrCat(dropped.message(), "; run 'storpoolctl secret apply ", file_path, "'");
@@ -130,7 +130,7 @@ struct HostKeyring::State {
   }
 
   const Options options;
-  const ClusterUuid uuid;
+  const embed::ClusterUuid uuid;
   const std::string file_path, note_path;
   std::vector<ClusterKey> secrets;
   std::atomic<int> unencrypted = 0;
@@ -144,7 +144,7 @@ struct HostKeyring::State {
   std::string warned;
 };
 
-HostKeyring::HostKeyring(const ClusterFile& file, Options options)
+HostKeyring::HostKeyring(const embed::ClusterFile& file, Options options)
     : state_(std::make_shared<State>(file, std::move(options))) {}
 
 ClusterKeys HostKeyring::keys() const {
@@ -190,20 +190,21 @@ SecurityReport HostKeyring::Report() const {
   return report;
 }
 
-SecurityNote ReadSecurityNote(const std::string& state_folder, const ClusterUuid& cluster) {
+SecurityNote ReadSecurityNote(const std::string& state_folder, const embed::ClusterUuid& cluster) {
   return ReadNote(NotePath(state_folder, cluster));
 }
 
-absl::StatusOr<ClusterFile> LoadClusterFileToShare(const std::string& path,
-                                                   const Keyring& keyring) {
-  absl::StatusOr<ClusterFile> file = LoadClusterFile(path);
+absl::StatusOr<embed::ClusterFile> LoadClusterFileToShare(const std::string& path,
+                                                          const Keyring& keyring) {
+  absl::StatusOr<embed::ClusterFile> file = embed::LoadClusterFile(path);
   if (!file.ok()) return file;
   const ClusterKeys keys = keyring.keys();
-  const std::optional<ClusterFile> current = WithOnlySecret(*file, keys.used.fingerprint());
+  const std::optional<embed::ClusterFile> current =
+      embed::WithOnlySecret(*file, keys.used.fingerprint());
   if (current && !keys.also_accepted) return *current;
   return absl::FailedPreconditionError(
       "nothing can join while the cluster secret is being rotated; see 'storpoolctl secret rotate "
       "status'");
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -16,7 +16,7 @@
 #include "lib/server/config/cluster_file.h"
 #include "storpool/v1/security.pb.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 // Of a node or client.
 class OrderedKeyring : public Keyring {
@@ -36,7 +36,7 @@ class HostKeyring final : public OrderedKeyring {
     bool drops_retired = false;   // from the cluster file, which is a daemon's own
   };
 
-  HostKeyring(const ClusterFile& file, Options options);
+  HostKeyring(const embed::ClusterFile& file, Options options);
 
   ClusterKeys keys() const override;
   void CountUnencrypted(int change) const override;
@@ -49,10 +49,12 @@ class HostKeyring final : public OrderedKeyring {
 };
 
 // What the daemons of this host have been ordered. A missing or damaged note says nothing.
-control::SecurityNote ReadSecurityNote(const std::string& state_folder, const ClusterUuid& cluster);
+control::SecurityNote ReadSecurityNote(const std::string& state_folder,
+                                       const embed::ClusterUuid& cluster);
 
 // Loads the cluster file of `path`, with only the secret in use, for a host or daemon that joins.
 // Refused during a rotation: a holder of the old secret must not get the new one.
-absl::StatusOr<ClusterFile> LoadClusterFileToShare(const std::string& path, const Keyring& keyring);
+absl::StatusOr<embed::ClusterFile> LoadClusterFileToShare(const std::string& path,
+                                                          const Keyring& keyring);
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -11,7 +11,7 @@
 #include "lib/rpc/key.h"
 #include "lib/server/listeners/restricted_keyring.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 class HostKeyringTest : public testing::Test {
@@ -19,14 +19,14 @@ class HostKeyringTest : public testing::Test {
   HostKeyringTest() {
     std::filesystem::remove_all(folder);
     std::filesystem::create_directories(folder);
-    both.next_secret = DrawSecret(entropy);
+    both.next_secret = embed::DrawSecret(entropy);
     Install(both);
   }
-  void Install(const ClusterFile& file) {
-    ASSERT_TRUE(env::WriteFileDurably(path, FormatClusterFile(file)).ok());
+  void Install(const embed::ClusterFile& file) {
+    ASSERT_TRUE(env::WriteFileDurably(path, embed::FormatClusterFile(file)).ok());
   }
   std::shared_ptr<HostKeyring> Start() {
-    return std::make_shared<HostKeyring>(LoadClusterFile(path).value(),
+    return std::make_shared<HostKeyring>(embed::LoadClusterFile(path).value(),
                                          HostKeyring::Options{folder});
   }
   // A change of the encryption setting also makes it read its files at once.
@@ -46,8 +46,9 @@ class HostKeyringTest : public testing::Test {
 
   const std::string folder = testing::TempDir() + "/keyring", path = folder + "/cluster";
   env::PosixEntropy entropy;
-  const ClusterFile old = DrawClusterFile("sofia.one", entropy, Doors::kLocked);
-  ClusterFile both = old;
+  const embed::ClusterFile old =
+      embed::DrawClusterFile("sofia.one", entropy, embed::Doors::kLocked);
+  embed::ClusterFile both = old;
 };
 
 TEST_F(HostKeyringTest, EachPhaseOutlastsARestartAndAnOlderOrder) {
@@ -79,11 +80,11 @@ TEST_F(HostKeyringTest, TheOldFileOrAForeignOneChangesNothing) {
   keyring->Follow(Order(SecretRotation::RETIRE));
   Install(old);
   keyring->Follow(Order(SecretRotation::RETIRE, WIRE_ENCRYPTION_OUTGOING));
-  ClusterFile foreign = DrawClusterFile("sofia.two", entropy, Doors::kLocked);
+  embed::ClusterFile foreign = embed::DrawClusterFile("sofia.two", entropy, embed::Doors::kLocked);
   foreign.secret_number = 2;
   Install(foreign);
   keyring->Follow(Order(SecretRotation::RETIRE, WIRE_ENCRYPTION_REQUIRED));
-  EXPECT_EQ(keyring->keys().used, KeysOf(both).back());
+  EXPECT_EQ(keyring->keys().used, embed::KeysOf(both).back());
   EXPECT_EQ(keyring->keys().retirements, 1u);
 }
 
@@ -103,8 +104,10 @@ TEST_F(HostKeyringTest, TheFileIsSharedOnlyAfterTheRetirementAndWithoutTheOldSec
     EXPECT_FALSE(LoadClusterFileToShare(path, *keyring).ok());
   }
   keyring->Follow(Order(SecretRotation::RETIRE));
-  const std::string shared = FormatClusterFile(LoadClusterFileToShare(path, *keyring).value());
-  EXPECT_EQ(KeysOf(ParseClusterFile(shared, "").value()), std::vector{KeysOf(both).back()});
+  const std::string shared =
+      embed::FormatClusterFile(LoadClusterFileToShare(path, *keyring).value());
+  EXPECT_EQ(embed::KeysOf(embed::ParseClusterFile(shared, "").value()),
+            std::vector{embed::KeysOf(both).back()});
 }
 
 TEST_F(HostKeyringTest, AServerOfTheOldCaNeverGetsTheNewWord) {
@@ -115,16 +118,16 @@ TEST_F(HostKeyringTest, AServerOfTheOldCaNeverGetsTheNewWord) {
     const env::ListenerSubject server{"metadata", {rpc::kHostForMembers}, 3600};
     return key.WordFor(env::MakeListenerIdentity(secret.key, server, 0)->certificate);
   };
-  const std::vector<ClusterKey> keys = KeysOf(both);
+  const std::vector<ClusterKey> keys = embed::KeysOf(both);
   EXPECT_EQ(word_for_server_with(keys[0]), api::MemberWord(keys[0].key));
   EXPECT_TRUE(word_for_server_with(keys[1]).ends_with(api::MemberWord(keys[1].key)));
 }
 
 TEST_F(HostKeyringTest, ARestrictedHostReportsASecretOnlyOnceARestartWouldTrustIt) {
-  const std::vector<ClusterKey> secrets = KeysOf(both);
-  ClusterFile file = {.name = "sofia.one",
-                      .secret = "",
-                      .host = {7, "sphost_1", env::ListenerAuthorityKey(secrets[0].key)}};
+  const std::vector<ClusterKey> secrets = embed::KeysOf(both);
+  embed::ClusterFile file = {.name = "sofia.one",
+                             .secret = "",
+                             .host = {7, "sphost_1", env::ListenerAuthorityKey(secrets[0].key)}};
   HostKey given;
   given.set_key(std::string(32, 'k'));
   for (const ClusterKey& secret : secrets) {
@@ -149,4 +152,4 @@ TEST_F(HostKeyringTest, ARestrictedHostReportsASecretOnlyOnceARestartWouldTrustI
 }
 
 }  // namespace
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -8,7 +8,7 @@
 #include "lib/model/host_name.h"
 #include "lib/server/config/address_book.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 absl::StatusOr<std::string> NameOfHost(const std::string& configured) {
   if (configured.empty()) return model::ToHostName(env::NameHere());
@@ -16,11 +16,11 @@ absl::StatusOr<std::string> NameOfHost(const std::string& configured) {
   return configured;
 }
 
-void KeepAddresses(const std::string& folder, const ClusterUuid& cluster,
+void KeepAddresses(const std::string& folder, const embed::ClusterUuid& cluster,
                    const std::vector<std::string>& configured, env::LogSink& log,
                    rpc::LinkOptions& link) {
   const auto book = std::make_shared<AddressBook>(
-      folder, FormatUuid(cluster), configured, [&log](const absl::Status& error) {
+      folder, embed::FormatUuid(cluster), configured, [&log](const absl::Status& error) {
         log.Log(env::LogLevel::kWarning, "metadata link",
                 absl::StrCat("the next start may not find metadata: ", error.message(),
                              "; set STORPOOL_STATE_FOLDER to a writable directory"));
@@ -29,4 +29,4 @@ void KeepAddresses(const std::string& folder, const ClusterUuid& cluster,
   link.on_learned = [book](const std::vector<std::string>& addresses) { book->Keep(addresses); };
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -11,13 +11,13 @@
 #include "lib/rpc/control_link.h"
 #include "lib/server/listeners/host_keyring.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 // `configured`, or else the name of this machine.
 absl::StatusOr<std::string> NameOfHost(const std::string& configured);
 
 // Lets `link` use and update the address book in `folder`. `log` outlives the link.
-void KeepAddresses(const std::string& folder, const ClusterUuid& cluster,
+void KeepAddresses(const std::string& folder, const embed::ClusterUuid& cluster,
                    const std::vector<std::string>& configured, env::LogSink& log,
                    rpc::LinkOptions& link);
 
@@ -34,4 +34,4 @@ absl::StatusOr<rpc::LinkOptions> LinkOptionsOf(const Options& options,
   return link;
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/env/posix/socket_address.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 constexpr char kComponent[] = "metadata";
@@ -14,8 +14,7 @@ constexpr char kComponent[] = "metadata";
 
 std::unique_ptr<env::FloatingAddress> MakeLeaderAddress(const env::InterfaceAddress& address,
                                                         env::Reactor& reactor,
-                                                        env::ReplicatedLog& log,
-                                                        metadata::Daemon& daemon,
+                                                        env::ReplicatedLog& log, Daemon& daemon,
                                                         env::LogSink& sink) {
   env::FloatingAddress::Options options;
   options.address = address;
@@ -53,4 +52,4 @@ std::unique_ptr<http::Server> ServeAt(const env::InterfaceAddress& address, cons
   return *std::move(server);
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

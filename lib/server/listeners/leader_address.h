@@ -13,14 +13,13 @@
 #include "lib/http/server.h"
 #include "lib/server/metadata_daemon/daemon.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 // Is to be told who leads. What goes wrong is an alarm of the cluster, too. All but the address
 // outlive it.
 std::unique_ptr<env::FloatingAddress> MakeLeaderAddress(const env::InterfaceAddress& address,
                                                         env::Reactor& reactor,
-                                                        env::ReplicatedLog& log,
-                                                        metadata::Daemon& daemon,
+                                                        env::ReplicatedLog& log, Daemon& daemon,
                                                         env::LogSink& sink);
 
 // Whether "HOST:PORT" is at this address.
@@ -31,4 +30,4 @@ bool IsAt(const std::string& listen, const env::InterfaceAddress& address);
 std::unique_ptr<http::Server> ServeAt(const env::InterfaceAddress& address, const std::string& http,
                                       http::ServerOptions options);
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -4,7 +4,7 @@
 
 #include "lib/env/posix/file_log.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 class LeaderAddressTest : public testing::Test {
@@ -41,4 +41,4 @@ TEST_F(LeaderAddressTest, WhatListensThereAnywayListensOnce) {
 }
 
 }  // namespace
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -12,7 +12,7 @@
 #include "lib/env/tls/server_certificate.h"
 #include "lib/http/monitoring.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 // Few come here, and each takes a little of the daemon's own thread.
@@ -88,4 +88,4 @@ http::Response MetricsOrNotFound(const http::Head& head, const std::function<std
              : http::PlainResponse(404, "only /metrics is served here");
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -16,7 +16,7 @@
 #include "lib/metrics/metrics.h"
 #include "storpool/v1/control.pb.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 inline constexpr char kMetricsHelp[] =
     "HOST:PORT on which to serve /metrics for Prometheus (needs a token); https://HOST:PORT uses "
@@ -57,4 +57,4 @@ absl::StatusOr<std::unique_ptr<http::Server>> ServeMetrics(Member& member,
                         }});
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

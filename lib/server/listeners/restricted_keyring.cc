@@ -14,7 +14,7 @@
 #include "lib/env/tls/identity.h"
 #include "lib/server/config/address_book.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 using AuthorityKeys = std::vector<std::string>;
@@ -65,15 +65,16 @@ struct RestrictedKeyring::State {
   std::string failure, logged;  // of storing
 };
 
-RestrictedKeyring::RestrictedKeyring(const ClusterFile& file, const std::string& state_folder,
-                                     WireMode wire_min, env::LogSink* log)
+RestrictedKeyring::RestrictedKeyring(const embed::ClusterFile& file,
+                                     const std::string& state_folder, WireMode wire_min,
+                                     env::LogSink* log)
     : state_(std::make_shared<State>()) {
   State& state = *state_;
   state.token = file.host.token;
   state.owner = absl::BytesToHexString(api::DigestOfToken(state.token));
   if (!state_folder.empty()) {
-    state.note_path =
-        absl::StrCat(state_folder, "/authority-", FormatUuid(file.uuid), "-", file.host.client);
+    state.note_path = absl::StrCat(state_folder, "/authority-", embed::FormatUuid(file.uuid), "-",
+                                   file.host.client);
   }
   state.wire_min = state.keys.wire = wire_min;
   state.log = log;
@@ -151,4 +152,4 @@ rpc::Key RestrictedKeyring::KeyForMetadata() const {
   return key;
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -15,12 +15,12 @@
 #include "lib/server/listeners/host_keyring.h"
 #include "storpool/v1/control.pb.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 class RestrictedKeyring final : public OrderedKeyring {
  public:
   // `log`: as in HostKeyring::Options.
-  RestrictedKeyring(const ClusterFile& file, const std::string& state_folder,
+  RestrictedKeyring(const embed::ClusterFile& file, const std::string& state_folder,
                     WireMode wire_min = WireMode::kOff, env::LogSink* log = nullptr);
 
   ClusterKeys keys() const override;
@@ -35,4 +35,4 @@ class RestrictedKeyring final : public OrderedKeyring {
   const std::shared_ptr<State> state_;  // shared with work in the background
 };
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

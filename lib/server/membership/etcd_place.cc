@@ -6,7 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/env/posix/posix_reactor.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 constexpr Duration kAnswerLimit = Duration::Seconds(5);
@@ -27,11 +27,11 @@ absl::StatusOr<std::unique_ptr<env::EtcdStore>> ConnectEtcd(const EtcdPlace& pla
   return env::EtcdStore::Make(reactor, OptionsFor(place));
 }
 
-std::string LogPrefix(const ClusterFile& cluster) {
-  return absl::StrCat("/storpool/", FormatUuid(cluster.uuid), "/");
+std::string LogPrefix(const embed::ClusterFile& cluster) {
+  return absl::StrCat("/storpool/", embed::FormatUuid(cluster.uuid), "/");
 }
 
-shared_log::SharedLog::Options SharedLogOptions(const ClusterFile& cluster,
+shared_log::SharedLog::Options SharedLogOptions(const embed::ClusterFile& cluster,
                                                 const MetadataLogFile& file,
                                                 const std::string& address) {
   shared_log::SharedLog::Options options;
@@ -64,4 +64,4 @@ absl::Status CheckEtcd(const EtcdPlace& place) {
   return absl::Status(last.code(), absl::StrCat("cannot use etcd: ", std::string(last.message())));
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

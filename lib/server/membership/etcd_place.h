@@ -13,15 +13,15 @@
 #include "lib/server/config/cluster_file.h"
 #include "lib/server/metadata_store/metadata_log_file.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 // `reactor` outlives the store.
 absl::StatusOr<std::unique_ptr<env::EtcdStore>> ConnectEtcd(const EtcdPlace& place,
                                                             env::Reactor& reactor);
 
 // How a daemon takes part in the log of this cluster.
-std::string LogPrefix(const ClusterFile& cluster);
-shared_log::SharedLog::Options SharedLogOptions(const ClusterFile& cluster,
+std::string LogPrefix(const embed::ClusterFile& cluster);
+shared_log::SharedLog::Options SharedLogOptions(const embed::ClusterFile& cluster,
                                                 const MetadataLogFile& file,
                                                 const std::string& address);
 
@@ -32,4 +32,4 @@ absl::StatusOr<std::unique_ptr<env::EtcdHealth>> FollowEtcdHealth(const EtcdPlac
 // Whether it answers. Changes nothing there. An error names the member that was asked last.
 absl::Status CheckEtcd(const EtcdPlace& place);
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

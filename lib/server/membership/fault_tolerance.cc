@@ -9,7 +9,7 @@
 #include "lib/health/metadata_health.h"
 #include "lib/remedy/remedy.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 using health::AddWarning;
@@ -203,4 +203,4 @@ std::string EtcdUpgradeNote(const MetadataStatusAnswer& answer) {
   return "";
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -6,7 +6,7 @@
 
 #include "storpool/v1/admin.pb.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 // Fills `outlook`, `stands_still` and `warnings` from the daemons and members in `answer`.
 void AddFaultTolerance(MetadataStatusAnswer& answer);
@@ -14,4 +14,4 @@ void AddFaultTolerance(MetadataStatusAnswer& answer);
 // What to do before upgrading etcd, or empty. Not a warning: distributions ship these versions.
 std::string EtcdUpgradeNote(const MetadataStatusAnswer& answer);
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

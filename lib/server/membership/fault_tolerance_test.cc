@@ -5,7 +5,7 @@
 
 #include "gtest/gtest.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 constexpr uint64_t kGiB = uint64_t{1} << 30;
@@ -134,4 +134,4 @@ TEST_F(FaultToleranceTest, AVersionThatCannotBeUpgradedIsANoteAndNoWarning) {
 }
 
 }  // namespace
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -13,7 +13,7 @@
 #include "lib/server/membership/port_probe.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 class DaemonJoinSupport final : public api::JoinSupport {
@@ -26,14 +26,15 @@ class DaemonJoinSupport final : public api::JoinSupport {
 
   absl::StatusOr<Credentials> LoadCredentials() override {
     if (keyring_ == nullptr) {
-      return absl::FailedPreconditionError(absl::StrCat(
-          "metadata started without ", ClusterFilePath(folder_), "; copy it there and restart"));
+      return absl::FailedPreconditionError(absl::StrCat("metadata started without ",
+                                                        embed::ClusterFilePath(folder_),
+                                                        "; copy it there and restart"));
     }
-    const absl::StatusOr<ClusterFile> file =
-        LoadClusterFileToShare(ClusterFilePath(folder_), *keyring_);
+    const absl::StatusOr<embed::ClusterFile> file =
+        LoadClusterFileToShare(embed::ClusterFilePath(folder_), *keyring_);
     if (!file.ok()) return file.status();
     const Digest key = SecretKey(file->secret);
-    return Credentials{FormatClusterFile(*file), env::ListenerAuthorityKey(key),
+    return Credentials{embed::FormatClusterFile(*file), env::ListenerAuthorityKey(key),
                        std::string(AsText(key))};
   }
 
@@ -70,4 +71,4 @@ std::unique_ptr<api::JoinSupport> MakeJoinSupport(const std::string& folder,
   return std::make_unique<DaemonJoinSupport>(folder, std::move(keyring), reactor);
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -10,11 +10,11 @@
 #include "lib/base/cluster_keys.h"
 #include "lib/env/reactor.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 // `folder` is the daemon's directory. `reactor` outlives the result.
 std::unique_ptr<api::JoinSupport> MakeJoinSupport(const std::string& folder,
                                                   std::shared_ptr<const Keyring> keyring,
                                                   env::Reactor& reactor);
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

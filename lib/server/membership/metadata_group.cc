@@ -8,7 +8,7 @@
 #include "lib/server/membership/fault_tolerance.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 constexpr Duration kTryAgain = Duration::Millis(200);
@@ -17,7 +17,7 @@ constexpr Duration kTryFor = Duration::Seconds(8);
 }  // namespace
 
 shared_log::Roster::Condition EtcdMetadataGroup::OwnCondition() const {
-  const FolderSpace space = SpaceOf(folder_);
+  const embed::FolderSpace space = embed::SpaceOf(folder_);
   return {supervisor_ == nullptr ? "" : supervisor_->error(),
           space.file_system_bytes,
           space.free_bytes,
@@ -132,4 +132,4 @@ absl::StatusOr<std::string> EtcdMetadataGroup::TakeTicket(const std::string& id)
   return ValidTickets().Take(reactor_.Now(), id, *welcome, entropy_);
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

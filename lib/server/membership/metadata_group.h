@@ -15,7 +15,7 @@
 #include "lib/metadata/shared_log/shared_log.h"
 #include "lib/server/membership/ticket.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 class EtcdMetadataGroup final : public api::MetadataGroup {
  public:
@@ -79,8 +79,8 @@ class EtcdMetadataGroup final : public api::MetadataGroup {
   ClusterKeys keys_;
   Tickets tickets_;
   uint64_t retirements_ = 0;  // of the keyring, when `tickets_` was last used
-  Removal removal_;  // the one that is under way; without `done`: none is
+  Removal removal_;           // the one that is under way; without `done`: none is
   env::Timer again_;
 };
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -13,7 +13,7 @@
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/health/metadata_health.h"
 #include "lib/metadata/shared_log/shared_log.h"
-#include "lib/metadata/state/keys.h"
+#include "lib/metadata/state/core/keys.h"
 #include "lib/metadata/state/state.h"
 #include "lib/remedy/remedy.h"
 #include "lib/server/config/token_file.h"
@@ -25,7 +25,7 @@
 #include "lib/server/metadata_store/metadata_log_file.h"
 #include "storpool/v1/metadata.pb.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 constexpr Duration kBeginAgain = Duration::Millis(500);
@@ -81,7 +81,7 @@ absl::Status CheckNotMoved(const std::string& folder, const MetadataLogFile& fil
 }
 
 // The log of a cluster is found by its uuid.
-absl::Status CheckCluster(const MetadataStore& store, const ClusterFile& cluster,
+absl::Status CheckCluster(const embed::MetadataStore& store, const embed::ClusterFile& cluster,
                           const std::string& folder) {
   const absl::StatusOr<std::string> record = store.state().Get(metadata::kClusterKey);
   if (absl::IsNotFound(record.status())) return absl::OkStatus();  // it has yet to take a state
@@ -92,19 +92,20 @@ absl::Status CheckCluster(const MetadataStore& store, const ClusterFile& cluster
     return absl::OkStatus();
   }
   return absl::FailedPreconditionError(
-      absl::StrCat(ClusterFilePath(folder),
+      absl::StrCat(embed::ClusterFilePath(folder),
                    " and the metadata in its directory belong to different clusters: copy the file "
                    "again from another machine"));
 }
 
 class EmbeddedLog final : public MetadataLog {
  public:
-  EmbeddedLog(MetadataStore& store, Events events) : store_(store), events_(std::move(events)) {}
+  EmbeddedLog(embed::MetadataStore& store, Events events)
+      : store_(store), events_(std::move(events)) {}
   env::ReplicatedLog& log() override { return store_.log(); }
   void Start() override { events_.lead_here(store_.term()); }
 
  private:
-  MetadataStore& store_;
+  embed::MetadataStore& store_;
   const Events events_;
 };
 
@@ -113,14 +114,14 @@ class SharedMetadataLog final : public MetadataLog {
   struct Place {
     std::string folder;
     MetadataLogFile file;
-    ClusterFile cluster;
+    embed::ClusterFile cluster;
     std::string address;
     std::shared_ptr<const Keyring> keyring;
     ClusterKeys keys;  // with which its etcd member starts
   };
 
   // `etcd` is as this daemon reaches it.
-  SharedMetadataLog(Place place, MetadataStore& store, const EtcdPlace& etcd,
+  SharedMetadataLog(Place place, embed::MetadataStore& store, const EtcdPlace& etcd,
                     std::unique_ptr<env::EtcdStore> shared, env::Reactor& reactor, Events events)
       : place_(std::move(place)),
         file_(place_.file),
@@ -132,7 +133,7 @@ class SharedMetadataLog final : public MetadataLog {
         events_(std::move(events)),
         log_(reactor, *shared_, entropy_, SharedLogOptions(place_.cluster, file_, place_.address),
              LogEvents()),
-        group_(reactor, entropy_, log_, *place_.keyring, AbsoluteFolder(place_.folder),
+        group_(reactor, entropy_, log_, *place_.keyring, embed::AbsoluteFolder(place_.folder),
                [this] { return Welcome(); }),
         begin_(reactor, [this] { Begin(); }),
         check_keys_(reactor, [this] { CheckKeys(); }) {
@@ -256,12 +257,13 @@ class SharedMetadataLog final : public MetadataLog {
 
   // For a further daemon.
   absl::StatusOr<metadata::MetadataWelcome> Welcome() {
-    const auto cluster = LoadClusterFileToShare(ClusterFilePath(place_.folder), *place_.keyring);
+    const auto cluster =
+        LoadClusterFileToShare(embed::ClusterFilePath(place_.folder), *place_.keyring);
     if (!cluster.ok()) return cluster.status();
     const absl::StatusOr<std::string> token = TakeToken(place_.folder, entropy_);
     if (!token.ok()) return token.status();
     metadata::MetadataWelcome welcome;
-    welcome.set_cluster_file(FormatClusterFile(*cluster));
+    welcome.set_cluster_file(embed::FormatClusterFile(*cluster));
     welcome.set_token(*token);
     for (const std::string& member : etcd_.members) welcome.add_etcd(member);
     return welcome;
@@ -270,7 +272,7 @@ class SharedMetadataLog final : public MetadataLog {
   const Place place_;
   MetadataLogFile file_;
   const std::string prefix_;
-  MetadataStore& store_;
+  embed::MetadataStore& store_;
   EtcdPlace etcd_;
   env::Reactor& reactor_;
   env::PosixEntropy entropy_;
@@ -289,7 +291,7 @@ class SharedMetadataLog final : public MetadataLog {
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<MetadataLog>> MetadataLog::Open(
-    const std::string& folder, MetadataStore& store, const std::string& address,
+    const std::string& folder, embed::MetadataStore& store, const std::string& address,
     env::Reactor& reactor, env::LogSink& sink, std::shared_ptr<const Keyring> keyring,
     Events events) {
   absl::StatusOr<std::optional<MetadataLogFile>> file = LoadMetadataLogFile(folder);
@@ -302,7 +304,8 @@ absl::StatusOr<std::unique_ptr<MetadataLog>> MetadataLog::Open(
         "'), then start again"));
   }
   SP_RETURN_IF_ERROR(CheckReachable(address, (*file)->etcd));
-  const absl::StatusOr<ClusterFile> cluster = LoadClusterFile(ClusterFilePath(folder));
+  const absl::StatusOr<embed::ClusterFile> cluster =
+      embed::LoadClusterFile(embed::ClusterFilePath(folder));
   if (!cluster.ok()) return cluster.status();
   SP_RETURN_IF_ERROR(CheckCluster(store, *cluster, folder));
   if (keyring == nullptr) return absl::AbortedError("the cluster file has just changed");
@@ -310,7 +313,7 @@ absl::StatusOr<std::unique_ptr<MetadataLog>> MetadataLog::Open(
   EtcdPlace etcd = (*file)->etcd;
   env::EtcdMemberConfig kept;
   if (etcd.own) {
-    SP_RETURN_IF_ERROR(CheckNotMoved(AbsoluteFolder(folder), **file, *etcd.own));
+    SP_RETURN_IF_ERROR(CheckNotMoved(embed::AbsoluteFolder(folder), **file, *etcd.own));
     const absl::StatusOr<env::EtcdMemberConfig> prepared = PrepareOwnMember(folder, **file, keys);
     if (!prepared.ok()) return prepared.status();
     kept = *prepared;
@@ -327,4 +330,4 @@ absl::StatusOr<std::unique_ptr<MetadataLog>> MetadataLog::Open(
   return log;
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -15,7 +15,7 @@
 #include "lib/env/replicated_log.h"
 #include "lib/server/metadata_store/metadata_store.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 class MetadataLog {
  public:
@@ -35,7 +35,7 @@ class MetadataLog {
   // `address` is where others find this daemon. `store`, `reactor` and `sink` outlive the log.
   // Only a shared log needs `keyring`. Reactor thread only.
   static absl::StatusOr<std::unique_ptr<MetadataLog>> Open(
-      const std::string& folder, MetadataStore& store, const std::string& address,
+      const std::string& folder, embed::MetadataStore& store, const std::string& address,
       env::Reactor& reactor, env::LogSink& sink, std::shared_ptr<const Keyring> keyring,
       Events events);
   virtual ~MetadataLog() = default;
@@ -49,4 +49,4 @@ class MetadataLog {
   virtual void Start() = 0;
 };
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

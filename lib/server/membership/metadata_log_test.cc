@@ -10,19 +10,19 @@
 #include "lib/server/membership/metadata_sharing.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 class MetadataLogTest : public testing::Test {
  protected:
   MetadataLogTest() {
     std::filesystem::remove_all(folder_);
-    EXPECT_TRUE(InitMetadata(folder_, "sofia.one", entropy_).ok());
+    EXPECT_TRUE(embed::InitMetadata(folder_, "sofia.one", entropy_).ok());
   }
   ~MetadataLogTest() override { std::filesystem::remove_all(folder_); }
 
   absl::Status Open(const std::string& address) {
-    const auto store = OpenMetadataStore(folder_, reactor_);
+    const auto store = embed::OpenMetadataStore(folder_, reactor_);
     if (!store.ok()) return store.status();
     return MetadataLog::Open(folder_, **store, address, reactor_, *log_,
                              std::make_shared<FixedKeyring>(Digest()), {})
@@ -54,10 +54,11 @@ TEST_F(MetadataLogTest, LoopbackIsNoAddressForOtherMachines) {
 
 TEST_F(MetadataLogTest, TheClusterFileOfAnotherClusterIsRefused) {
   ASSERT_TRUE(ShareMetadata(folder_, {{"127.0.0.1:1"}, "", "", ""}, entropy_).ok());
-  std::filesystem::remove(ClusterFilePath(folder_));
-  ASSERT_TRUE(CreateClusterFile(ClusterFilePath(folder_), "sofia.one", entropy_).ok());
+  std::filesystem::remove(embed::ClusterFilePath(folder_));
+  ASSERT_TRUE(
+      embed::CreateClusterFile(embed::ClusterFilePath(folder_), "sofia.one", entropy_).ok());
   EXPECT_TRUE(absl::IsFailedPrecondition(Open("127.0.0.1:7480")));
 }
 
 }  // namespace
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -11,21 +11,21 @@
 #include "lib/env/posix/file_log.h"
 #include "lib/env/posix/posix_reactor.h"
 #include "lib/env/rocksdb/rocks_database.h"
-#include "lib/metadata/state/backup.h"
-#include "lib/metadata/state/keys.h"
+#include "lib/metadata/state/core/keys.h"
 #include "lib/metadata/state/replica.h"
+#include "lib/metadata/state/restore/backup.h"
 #include "lib/model/cluster_level.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 #include "lib/server/metadata_store/metadata_store.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 constexpr Duration kPatience = Duration::Seconds(600);  // for a long log
 constexpr size_t kDigestBytes = 16;
 
 // Everything that the embedded log says is in the state, durably.
-absl::Status CatchUp(MetadataStore& store, env::PosixReactor& reactor) {
+absl::Status CatchUp(embed::MetadataStore& store, env::PosixReactor& reactor) {
   const auto sink = env::FileLog::ToStderr(env::LogLevel::kWarning);
   metadata::Replica replica(store.state(), store.log(), *sink);
   bool gap = false;
@@ -68,22 +68,22 @@ absl::Status ShareMetadata(const std::string& folder, const EtcdPlace& etcd,
     return absl::AlreadyExistsError(absl::StrCat("the log of ", folder, " is shared already"));
   }
   env::PosixReactor reactor;
-  const auto store = OpenMetadataStore(folder, reactor);
+  const auto store = embed::OpenMetadataStore(folder, reactor);
   if (!store.ok()) return store.status();
   SP_RETURN_IF_ERROR(CatchUp(**store, reactor));
   SP_RETURN_IF_ERROR(BeginHistory((*store)->state(), entropy));
-  SP_RETURN_IF_ERROR((*store)->RequireLevel(kFirstLevelWithSharedLogs));
+  SP_RETURN_IF_ERROR((*store)->RequireLevel(embed::kFirstLevelWithSharedLogs));
   MetadataLogFile file = NewLogFile(etcd, entropy);
   file.begins = true;
   SP_RETURN_IF_ERROR(SaveMetadataLogFile(folder, file));
-  return SetWasShared(folder, false);
+  return embed::SetWasShared(folder, false);
 }
 
-absl::Status JoinMetadata(const std::string& folder, const ClusterFile& cluster,
+absl::Status JoinMetadata(const std::string& folder, const embed::ClusterFile& cluster,
                           const std::string& backup, const EtcdPlace& etcd, env::Entropy& entropy) {
-  SP_RETURN_IF_ERROR(CheckNoStore(folder));
-  SP_RETURN_IF_ERROR(MakeFolder(folder));
-  const absl::StatusOr<std::string> path = BeginStore(folder);
+  SP_RETURN_IF_ERROR(embed::CheckNoStore(folder));
+  SP_RETURN_IF_ERROR(embed::MakeFolder(folder));
+  const absl::StatusOr<std::string> path = embed::BeginStore(folder);
   if (!path.ok()) return path.status();
   {
     auto database = env::RocksDatabase::Open(*path, env::RocksDatabase::IfMissing::kCreate,
@@ -95,13 +95,14 @@ absl::Status JoinMetadata(const std::string& folder, const ClusterFile& cluster,
     SP_RETURN_IF_ERROR(metadata::Install(backup, uuid, **state));
     metadata::State loaded(**state);
     SP_RETURN_IF_ERROR(loaded.Load());
-    const uint32_t level = std::max(loaded.cluster_level(), kFirstLevelWithSharedLogs);
+    const uint32_t level = std::max(loaded.cluster_level(), embed::kFirstLevelWithSharedLogs);
     SP_RETURN_IF_ERROR((*database)->RequireLevel(level));
   }
-  SP_RETURN_IF_ERROR(env::WriteFileDurably(ClusterFilePath(folder), FormatClusterFile(cluster)));
+  SP_RETURN_IF_ERROR(
+      env::WriteFileDurably(embed::ClusterFilePath(folder), embed::FormatClusterFile(cluster)));
   // Before the store: with one and without this file the daemon would lead alone.
   SP_RETURN_IF_ERROR(SaveMetadataLogFile(folder, NewLogFile(etcd, entropy)));
-  return FinishStore(folder);
+  return embed::FinishStore(folder);
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

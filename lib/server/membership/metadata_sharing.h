@@ -11,7 +11,7 @@
 #include "lib/server/config/cluster_file.h"
 #include "lib/server/metadata_store/metadata_log_file.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 // From its next start on, the daemon of this folder has its log there. Programs that do not know
 // of that refuse the folder: they would lead on alone. kAlreadyExists if its log is shared already.
@@ -19,11 +19,11 @@ absl::Status ShareMetadata(const std::string& folder, const EtcdPlace& etcd, env
 
 // Makes the folder of a further daemon, from a `backup` that one of them has just given.
 // kInvalidArgument if that is of another cluster.
-absl::Status JoinMetadata(const std::string& folder, const ClusterFile& cluster,
+absl::Status JoinMetadata(const std::string& folder, const embed::ClusterFile& cluster,
                           const std::string& backup, const EtcdPlace& etcd, env::Entropy& entropy);
 
 // From its next start on, the daemon of this folder has its log for itself again. It has to be the
 // last that shares it. Safe to repeat, and to be repeated if it was interrupted.
 absl::Status UnshareMetadata(const std::string& folder, env::Entropy& entropy, env::LogSink& sink);
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

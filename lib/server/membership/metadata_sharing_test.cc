@@ -13,12 +13,12 @@
 #include "lib/env/posix/posix_entropy.h"
 #include "lib/env/posix/posix_reactor.h"
 #include "lib/env/rocksdb/rocks_database.h"
-#include "lib/metadata/state/backup.h"
+#include "lib/metadata/state/restore/backup.h"
 #include "lib/metadata/state/state.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 #include "lib/server/metadata_store/metadata_store.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 const EtcdPlace kEtcd{{"127.0.0.1:1"}, "", "", ""};
@@ -28,14 +28,14 @@ class MetadataSharingTest : public testing::Test {
   MetadataSharingTest() {
     std::filesystem::remove_all(root_);
     std::filesystem::create_directories(root_);
-    cluster_ = *InitMetadata(first_, "sofia.one", entropy_, Doors::kUnlocked);
+    cluster_ = *embed::InitMetadata(first_, "sofia.one", entropy_, embed::Doors::kUnlocked);
   }
   ~MetadataSharingTest() override { std::filesystem::remove_all(root_); }
 
   // What a daemon gives to another one.
   std::string BackupOf(const std::string& folder) {
     env::PosixReactor reactor;
-    const auto store = OpenMetadataStore(folder, reactor);
+    const auto store = embed::OpenMetadataStore(folder, reactor);
     EXPECT_TRUE(store.ok()) << store.status();
     std::string backup;
     EXPECT_TRUE(
@@ -44,7 +44,7 @@ class MetadataSharingTest : public testing::Test {
   }
   env::ReplicatedLog::Position PositionOf(const std::string& folder) {
     env::PosixReactor reactor;
-    const auto store = OpenMetadataStore(folder, reactor);
+    const auto store = embed::OpenMetadataStore(folder, reactor);
     metadata::State state((*store)->state());
     EXPECT_TRUE(state.Load().ok());
     return {state.applied(), state.digest()};
@@ -70,7 +70,7 @@ class MetadataSharingTest : public testing::Test {
   const std::string root_ = testing::TempDir() + "/sharing";
   const std::string first_ = root_ + "/first", second_ = root_ + "/second";
   env::PosixEntropy entropy_;
-  ClusterFile cluster_;
+  embed::ClusterFile cluster_;
 };
 
 TEST_F(MetadataSharingTest, ASharedFolderKnowsAllAndIsRefusedByOldPrograms) {
@@ -82,7 +82,7 @@ TEST_F(MetadataSharingTest, ASharedFolderKnowsAllAndIsRefusedByOldPrograms) {
   EXPECT_TRUE(absl::IsAlreadyExists(ShareMetadata(first_, kEtcd, entropy_)));
   using env::RocksDatabase;
   const absl::Status old =
-      RocksDatabase::Open(StorePath(first_), RocksDatabase::IfMissing::kFail, 1).status();
+      RocksDatabase::Open(embed::StorePath(first_), RocksDatabase::IfMissing::kFail, 1).status();
   EXPECT_TRUE(absl::IsFailedPrecondition(old)) << old;
 }
 
@@ -94,7 +94,7 @@ TEST_F(MetadataSharingTest, OneWhoseDaemonHasNotRunSinceStaysAsItWas) {
   const absl::Status unshared = UnshareMetadata(first_, entropy_, *log);
   ASSERT_TRUE(unshared.ok()) << unshared;
   env::PosixReactor reactor;
-  const auto store = OpenMetadataStore(first_, reactor);
+  const auto store = embed::OpenMetadataStore(first_, reactor);
   ASSERT_TRUE(store.ok()) << store.status();
   EXPECT_EQ((*store)->log().last_index(), 1u);
 }
@@ -112,10 +112,10 @@ TEST_F(MetadataSharingTest, OneThatHasOnlyJoinedTakesNoLogBack) {
 TEST_F(MetadataSharingTest, ASharedFolderBecomesOneThatLeadsAlone) {
   const std::string alone = root_ + "/alone";
   ASSERT_TRUE(ShareMetadata(first_, kEtcd, entropy_).ok());
-  const absl::Status restored = RestoreMetadata(first_, alone);
+  const absl::Status restored = embed::RestoreMetadata(first_, alone);
   ASSERT_TRUE(restored.ok()) << restored;
   env::PosixReactor reactor;
-  const auto store = OpenMetadataStore(alone, reactor);
+  const auto store = embed::OpenMetadataStore(alone, reactor);
   ASSERT_TRUE(store.ok()) << store.status();
   metadata::State state((*store)->state());
   ASSERT_TRUE(state.Load().ok());
@@ -131,7 +131,7 @@ TEST_F(MetadataSharingTest, AFurtherDaemonBeginsWhereTheOtherIs) {
   EXPECT_EQ(PositionOf(second_), PositionOf(first_));
   EXPECT_FALSE(LogFileOf(second_).begins);
   EXPECT_NE(LogFileOf(second_).daemon, LogFileOf(first_).daemon);
-  EXPECT_EQ(LoadClusterFile(ClusterFilePath(second_))->secret, cluster_.secret);
+  EXPECT_EQ(embed::LoadClusterFile(embed::ClusterFilePath(second_))->secret, cluster_.secret);
   EXPECT_TRUE(
       absl::IsAlreadyExists(JoinMetadata(second_, cluster_, BackupOf(first_), kEtcd, entropy_)));
 }
@@ -139,12 +139,12 @@ TEST_F(MetadataSharingTest, AFurtherDaemonBeginsWhereTheOtherIs) {
 // The daemon that runs on it takes the state of another one.
 TEST_F(MetadataSharingTest, ADamagedStoreThatIsSharedBeginsAnew) {
   ASSERT_TRUE(ShareMetadata(first_, kEtcd, entropy_).ok());
-  for (const auto& file : std::filesystem::directory_iterator(StorePath(first_))) {
+  for (const auto& file : std::filesystem::directory_iterator(embed::StorePath(first_))) {
     if (file.path().extension() == ".sst") std::filesystem::resize_file(file.path(), 100);
   }
   env::PosixReactor reactor;
   {
-    const auto store = OpenMetadataStore(first_, reactor);
+    const auto store = embed::OpenMetadataStore(first_, reactor);
     ASSERT_TRUE(store.ok()) << store.status();
     EXPECT_TRUE(absl::IsDataLoss((*store)->damage())) << (*store)->damage();
     metadata::State state((*store)->state());
@@ -152,7 +152,7 @@ TEST_F(MetadataSharingTest, ADamagedStoreThatIsSharedBeginsAnew) {
     EXPECT_FALSE(state.initialized());
   }
   EXPECT_TRUE(std::filesystem::exists(first_ + "/store.damaged"));
-  const auto again = OpenMetadataStore(first_, reactor);
+  const auto again = embed::OpenMetadataStore(first_, reactor);
   ASSERT_TRUE(again.ok()) << again.status();
   EXPECT_TRUE((*again)->damage().ok());
 }
@@ -165,7 +165,7 @@ TEST_F(MetadataSharingTest, AFlippedByteNeverMakesAStateThatNeverWas) {
   std::map<uint64_t, std::string> states = {{0, ""}};
   {
     env::PosixReactor reactor;
-    const auto store = OpenMetadataStore(first_, reactor);
+    const auto store = embed::OpenMetadataStore(first_, reactor);
     ASSERT_TRUE(store.ok()) << store.status();
     metadata::State state((*store)->state());
     ASSERT_TRUE(state.Load().ok());
@@ -189,7 +189,7 @@ TEST_F(MetadataSharingTest, AFlippedByteNeverMakesAStateThatNeverWas) {
   }
   std::vector<std::pair<std::string, uint64_t>> files;
   uint64_t bytes = 0;
-  for (const auto& file : std::filesystem::directory_iterator(StorePath(first_))) {
+  for (const auto& file : std::filesystem::directory_iterator(embed::StorePath(first_))) {
     files.emplace_back(file.path().filename(), file.file_size());
     bytes += file.file_size();
   }
@@ -201,9 +201,9 @@ TEST_F(MetadataSharingTest, AFlippedByteNeverMakesAStateThatNeverWas) {
     uint64_t place = random.Below(bytes);
     size_t file = 0;
     while (place >= files[file].second) place -= files[file++].second;
-    Flip(StorePath(second_) + "/" + files[file].first, place, 1 << random.Below(8));
+    Flip(embed::StorePath(second_) + "/" + files[file].first, place, 1 << random.Below(8));
     env::PosixReactor reactor;
-    const auto store = OpenMetadataStore(second_, reactor);
+    const auto store = embed::OpenMetadataStore(second_, reactor);
     if (!store.ok()) {
       ++noticed;
       continue;
@@ -219,12 +219,12 @@ TEST_F(MetadataSharingTest, AFlippedByteNeverMakesAStateThatNeverWas) {
 
 TEST_F(MetadataSharingTest, OneOfAnotherClusterIsRefusedAndLeavesNoStore) {
   const std::string other = root_ + "/other";
-  const auto another = InitMetadata(other, "sofia.two", entropy_);
+  const auto another = embed::InitMetadata(other, "sofia.two", entropy_);
   ASSERT_TRUE(another.ok());
   const absl::Status joined = JoinMetadata(second_, *another, BackupOf(first_), kEtcd, entropy_);
   EXPECT_EQ(joined.message(), "the metadata there belongs to another cluster");
-  EXPECT_FALSE(std::filesystem::exists(StorePath(second_)));
+  EXPECT_FALSE(std::filesystem::exists(embed::StorePath(second_)));
 }
 
 }  // namespace
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -15,7 +15,7 @@
 #include "lib/server/metadata_store/metadata_folder.h"
 #include "lib/server/metadata_store/metadata_store.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 constexpr Duration kStepLimit = Duration::Seconds(60);
@@ -28,7 +28,7 @@ class LastDaemon {
       : folder_(folder), file_(file), entropy_(entropy), sink_(sink) {}
 
   // Reads all of the log, lets the store go on from there, and ends it.
-  absl::Status TakeLog(MetadataStore& store, const ClusterFile& cluster) {
+  absl::Status TakeLog(embed::MetadataStore& store, const embed::ClusterFile& cluster) {
     SP_RETURN_IF_ERROR(Connect(cluster));
     std::optional<absl::Status> halted;
     shared_log::SharedLog log(reactor_, *etcd_, entropy_, SharedLogOptions(cluster, file_, ""),
@@ -61,11 +61,11 @@ class LastDaemon {
   }
 
  private:
-  absl::Status Connect(const ClusterFile& cluster) {
+  absl::Status Connect(const embed::ClusterFile& cluster) {
     EtcdPlace place = file_.etcd;
     if (place.own) {
       const absl::StatusOr<env::EtcdMemberConfig> kept =
-          PrepareOwnMember(folder_, file_, ClusterKeys{KeysOf(cluster).back()});
+          PrepareOwnMember(folder_, file_, ClusterKeys{embed::KeysOf(cluster).back()});
       if (!kept.ok()) return kept.status();
       place = PlaceWithOwnMember(*kept, place.members);
       auto supervisor = env::EtcdSupervisor::Start(
@@ -107,7 +107,7 @@ class LastDaemon {
 absl::Status StayUnshared(const std::string& folder, const MetadataLogFile& file) {
   SP_RETURN_IF_ERROR(RemoveMetadataLogFile(folder));
   env::PosixReactor reactor;
-  if (OpenMetadataStore(folder, reactor).ok()) return absl::OkStatus();
+  if (embed::OpenMetadataStore(folder, reactor).ok()) return absl::OkStatus();
   SP_RETURN_IF_ERROR(SaveMetadataLogFile(folder, file));
   return absl::FailedPreconditionError(
       "its log is being moved to etcd: start storpool_metadata, wait until it leads, and try "
@@ -116,10 +116,11 @@ absl::Status StayUnshared(const std::string& folder, const MetadataLogFile& file
 
 absl::Status TakeLogBack(const std::string& folder, MetadataLogFile& file, env::Entropy& entropy,
                          env::LogSink& sink) {
-  const absl::StatusOr<ClusterFile> cluster = LoadClusterFile(ClusterFilePath(folder));
+  const absl::StatusOr<embed::ClusterFile> cluster =
+      embed::LoadClusterFile(embed::ClusterFilePath(folder));
   if (!cluster.ok()) return cluster.status();
   env::PosixReactor reactor;
-  const auto store = OpenMetadataStore(folder, reactor);
+  const auto store = embed::OpenMetadataStore(folder, reactor);
   if (!store.ok()) return store.status();
   if (!(*store)->damage().ok()) return (*store)->damage();
   SP_RETURN_IF_ERROR(LastDaemon(folder, file, entropy, sink).TakeLog(**store, *cluster));
@@ -147,4 +148,4 @@ absl::Status UnshareMetadata(const std::string& folder, env::Entropy& entropy, e
   return absl::OkStatus();
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

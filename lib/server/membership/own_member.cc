@@ -11,7 +11,7 @@
 #include "lib/env/tls/identity.h"
 #include "lib/server/metadata_store/metadata_folder.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 absl::StatusOr<OwnMember> OwnMemberAt(const std::string& host, int port) {
   const bool is_ipv6 = host.find(':') != std::string::npos && !host.starts_with('[');
@@ -31,7 +31,7 @@ absl::StatusOr<env::EtcdMemberConfig> PrepareOwnMember(const std::string& folder
                                                        const ClusterKeys& keys) {
   SP_CHECK(file.etcd.own.has_value());
   const std::string own_folder = OwnMemberFolder(folder);
-  SP_RETURN_IF_ERROR(MakeFolder(own_folder));
+  SP_RETURN_IF_ERROR(embed::MakeFolder(own_folder));
   env::EtcdMemberConfig kept;
   kept.folder = own_folder + "/data";
   kept.name = file.daemon;
@@ -65,4 +65,4 @@ EtcdPlace PlaceWithOwnMember(const env::EtcdMemberConfig& kept,
   return place;
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -13,7 +13,7 @@
 #include "lib/server/config/cluster_file.h"
 #include "lib/server/metadata_store/metadata_log_file.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 // Its ports unless others are said.
 inline constexpr int kOwnMemberPort = 7488;  // for clients; the next one is for members
@@ -30,4 +30,4 @@ absl::StatusOr<env::EtcdMemberConfig> PrepareOwnMember(const std::string& folder
 EtcdPlace PlaceWithOwnMember(const env::EtcdMemberConfig& kept,
                              const std::vector<std::string>& members);
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

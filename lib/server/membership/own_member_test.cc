@@ -6,7 +6,7 @@
 
 #include "gtest/gtest.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 TEST(OwnMemberTest, IsWhereOthersFindIt) {
@@ -35,4 +35,4 @@ TEST(OwnMemberTest, ItsKeyIsNobodyElses) {
 }
 
 }  // namespace
-}  // namespace storpool::embed
+}  // namespace storpool::server

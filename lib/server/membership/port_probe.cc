@@ -9,7 +9,7 @@
 #include "lib/env/posix/posix_network.h"
 #include "lib/env/posix/posix_reactor.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 constexpr Duration kProbeTime = Duration::Seconds(4);  // enough for two lost SYNs
@@ -45,4 +45,4 @@ std::vector<std::string> FindUnreachable(const std::vector<std::string>& address
   return unreachable;
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-namespace storpool::embed {
+namespace storpool::server {
 
 // Tries all at once, and blocks for a few seconds at most. Host names are skipped.
 std::vector<std::string> FindUnreachable(const std::vector<std::string>& addresses);
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

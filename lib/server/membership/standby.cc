@@ -25,7 +25,7 @@
 #include "lib/server/metadata_store/metadata_folder.h"
 #include "lib/server/metadata_store/metadata_log_file.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 constexpr int64_t kStandbyCallMs = 3000;
@@ -44,7 +44,8 @@ bool IsRetiring(const StandbyOptions& options) {
 }
 
 std::unique_ptr<rpc::AdminClient> ConnectAsStandby(const StandbyOptions& options) {
-  const ClusterFile cluster = LoadClusterFile(options.cluster.path).value_or(options.cluster);
+  const embed::ClusterFile cluster =
+      embed::LoadClusterFile(options.cluster.path).value_or(options.cluster);
   return ConnectAsMember(cluster, options.metadata, options.state_folder);
 }
 
@@ -63,7 +64,7 @@ absl::Status Retire(const StandbyOptions& options) {
   request.set_force(true);
   const absl::Status removed = ConnectAsStandby(options)->Ask(request, kRemovalMs).status();
   if (!removed.ok() && !absl::IsNotFound(removed)) return removed;
-  const std::string folder = AbsoluteFolder(options.folder), aside = folder + ".retired";
+  const std::string folder = embed::AbsoluteFolder(options.folder), aside = folder + ".retired";
   std::error_code ignored;  // What remains makes the next call fail.
   std::filesystem::remove_all(aside, ignored);
   return env::RenameDurably(folder, aside);
@@ -81,12 +82,12 @@ absl::Status TakeRole(const StandbyOptions& options, EtcdPlace etcd, rpc::AdminC
   if (!joined.ok()) return joined.status();
   const absl::StatusOr<metadata::MetadataWelcome> welcome = OpenWelcome(*ticket, joined->sealed());
   if (!welcome.ok()) return welcome.status();
-  const auto cluster = ParseClusterFile(welcome->cluster_file(), "of the metadata leader");
+  const auto cluster = embed::ParseClusterFile(welcome->cluster_file(), "of the metadata leader");
   if (!cluster.ok()) return cluster.status();
   const absl::StatusOr<std::string> backup = admin.Backup(kStandbyBackupMs);
   if (!backup.ok()) return backup.status();
   etcd.members = {welcome->etcd().begin(), welcome->etcd().end()};
-  SP_RETURN_IF_ERROR(MakeFolder(options.folder));
+  SP_RETURN_IF_ERROR(embed::MakeFolder(options.folder));
   SP_RETURN_IF_ERROR(env::WriteFileDurably(TokenFilePath(options.folder), welcome->token() + "\n"));
   env::PosixEntropy entropy;
   return JoinMetadata(options.folder, *cluster, *backup, etcd, entropy);
@@ -111,24 +112,24 @@ absl::StatusOr<Duration> Offer(const StandbyOptions& options, const OwnMember& m
 // So that the other hosts' standbys can join a restored daemon.
 absl::Status ShareAgain(const StandbyOptions& options, const OwnMember& member) {
   SP_RETURN_IF_ERROR(env::FindEtcd().status());
-  SP_RETURN_IF_ERROR(LoadClusterFile(ClusterFilePath(options.folder)).status());
+  SP_RETURN_IF_ERROR(embed::LoadClusterFile(embed::ClusterFilePath(options.folder)).status());
   EtcdPlace etcd;
   etcd.own = member;
   env::PosixEntropy entropy;
   const absl::Status shared = ShareMetadata(options.folder, etcd, entropy);
-  return absl::IsAlreadyExists(shared) ? SetWasShared(options.folder, false) : shared;
+  return absl::IsAlreadyExists(shared) ? embed::SetWasShared(options.folder, false) : shared;
 }
 
 }  // namespace
 
-std::unique_ptr<rpc::AdminClient> ConnectAsMember(const ClusterFile& cluster,
+std::unique_ptr<rpc::AdminClient> ConnectAsMember(const embed::ClusterFile& cluster,
                                                   const std::vector<std::string>& metadata,
                                                   const std::string& state_folder) {
   rpc::Key key = cluster.is_restricted() ? RestrictedKeyring(cluster, state_folder).KeyForMetadata()
                                          : rpc::Key::OfMember(std::make_shared<HostKeyring>(
                                                cluster, HostKeyring::Options{state_folder}));
   key.says = "host setup";
-  const AddressBook book(state_folder, FormatUuid(cluster.uuid), metadata);
+  const AddressBook book(state_folder, embed::FormatUuid(cluster.uuid), metadata);
   return std::make_unique<rpc::AdminClient>(control::MergeAddresses(book.learned(), metadata), key);
 }
 
@@ -145,12 +146,12 @@ absl::StatusOr<bool> AwaitMetadataRole(const StandbyOptions& options) {
     options.log->Log(env::LogLevel::kWarning, "standby",
                      absl::StrCat("cannot give up the metadata role yet: ", retired.message()));
   }
-  if (CheckNoStore(options.folder).ok()) {
+  if (embed::CheckNoStore(options.folder).ok()) {
     options.log->Log(env::LogLevel::kInfo, "standby",
                      absl::StrCat("there is no metadata in ", options.folder,
                                   "; waiting until the cluster needs this daemon"));
   }
-  if (!CheckNoStore(options.folder).ok() && WasShared(options.folder)) {
+  if (!embed::CheckNoStore(options.folder).ok() && embed::WasShared(options.folder)) {
     const absl::Status shared = ShareAgain(options, *member);
     if (!shared.ok()) {
       options.log->Log(env::LogLevel::kWarning, "standby",
@@ -159,7 +160,7 @@ absl::StatusOr<bool> AwaitMetadataRole(const StandbyOptions& options) {
   }
   Duration wait;
   absl::Status logged;
-  while (CheckNoStore(options.folder).ok()) {
+  while (embed::CheckNoStore(options.folder).ok()) {
     if (!options.pause(wait)) return false;
     const absl::StatusOr<Duration> next = Offer(options, *member);
     if (std::exchange(logged, next.status()) != next.status() && !next.ok()) {
@@ -190,4 +191,4 @@ bool AwaitRetirement(const StandbyOptions& options) {
   return false;
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -17,19 +17,19 @@
 #include "lib/rpc/admin_client.h"
 #include "lib/server/config/cluster_file.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 // A host's etcd ports follow its metadata port at this distance.
 inline constexpr int kEtcdPortOffset = 8;
 
 // Tries the addresses that the host's daemons have learned, then the configured ones.
-std::unique_ptr<rpc::AdminClient> ConnectAsMember(const ClusterFile& cluster,
+std::unique_ptr<rpc::AdminClient> ConnectAsMember(const embed::ClusterFile& cluster,
                                                   const std::vector<std::string>& metadata,
                                                   const std::string& state_folder);
 
 struct StandbyOptions {
   std::string folder, listen, host;  // as in MetadataServerOptions
-  ClusterFile cluster;
+  embed::ClusterFile cluster;
   std::vector<std::string> metadata;  // the configured addresses
   std::string state_folder;           // where the host's other daemons keep the current ones
   env::LogSink* log = nullptr;
@@ -53,4 +53,4 @@ absl::Status RunMetadataWhenNeeded(const StandbyOptions& options, const auto& st
   }
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -8,7 +8,7 @@
 #include "lib/base/digest.h"
 #include "lib/env/tls/sealing.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 constexpr char kBeginning[] = "storpool-";
@@ -81,4 +81,4 @@ absl::StatusOr<metadata::MetadataWelcome> OpenWelcome(const metadata::MetadataTi
   return welcome;
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -14,7 +14,7 @@
 #include "lib/env/entropy.h"
 #include "storpool/v1/metadata_log.pb.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 class Tickets {
  public:
@@ -39,4 +39,4 @@ absl::StatusOr<metadata::MetadataTicket> ParseTicket(const std::string& text);
 absl::StatusOr<metadata::MetadataWelcome> OpenWelcome(const metadata::MetadataTicket& ticket,
                                                       const std::string& sealed);
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

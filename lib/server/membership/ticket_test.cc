@@ -3,7 +3,7 @@
 #include "gtest/gtest.h"
 #include "lib/env/posix/posix_entropy.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 const Instant kNow = Instant() + Duration::Seconds(1000);
@@ -62,4 +62,4 @@ TEST_F(TicketTest, OneThatWasNotCopiedWholeIsNoticed) {
 }
 
 }  // namespace
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -8,7 +8,7 @@
 #include "lib/api/commands.h"
 #include "lib/env/replicated_log.h"
 
-namespace storpool::metadata {
+namespace storpool::server {
 
 class CurrentCommands final : public api::Commands {
  public:
@@ -21,7 +21,8 @@ class CurrentCommands final : public api::Commands {
   ~CurrentCommands() override { *alive_ = false; }
 
   void Run(const google::protobuf::Message& request,
-           std::shared_ptr<google::protobuf::Message> answer, Caller caller, Ended ended) override {
+           std::shared_ptr<google::protobuf::Message> answer, metadata::Caller caller,
+           Ended ended) override {
     // The request is the caller's for the time of the call.
     std::shared_ptr<google::protobuf::Message> kept(request.New());
     kept->CopyFrom(request);
@@ -40,4 +41,4 @@ class CurrentCommands final : public api::Commands {
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
 };
 
-}  // namespace storpool::metadata
+}  // namespace storpool::server

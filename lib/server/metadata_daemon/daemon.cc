@@ -7,11 +7,11 @@
 #include "lib/api/metadata_group.h"
 #include "lib/base/check.h"
 #include "lib/health/metadata_health.h"
-#include "lib/metadata/state/backup.h"
-#include "lib/metadata/state/hosts.h"
-#include "lib/metadata/state/sites.h"
+#include "lib/metadata/state/cluster/hosts.h"
+#include "lib/metadata/state/cluster/sites.h"
+#include "lib/metadata/state/restore/backup.h"
 
-namespace storpool::metadata {
+namespace storpool::server {
 namespace {
 
 constexpr char kComponent[] = "metadata";
@@ -20,7 +20,7 @@ constexpr Duration kAskAgain = Duration::Seconds(1);
 constexpr Duration kNoteOnsets = Duration::Seconds(10);
 constexpr Duration kLogStallEvery = Duration::Seconds(15);
 
-Options WithTerm(Options options, uint64_t term) {
+metadata::Options WithTerm(metadata::Options options, uint64_t term) {
   options.term = term;
   return options;
 }
@@ -61,7 +61,7 @@ Daemon::~Daemon() {
 
 absl::Status Daemon::Start() {
   if (self_.group != nullptr) log_stall_.StartIn(kLogStallEvery);
-  replica_ = std::make_unique<Replica>(store_, log_, sink_);
+  replica_ = std::make_unique<metadata::Replica>(store_, log_, sink_);
   return replica_->Start([this] { OnGap(); });
 }
 
@@ -106,7 +106,7 @@ void Daemon::AskForState() {
 absl::Status Daemon::TakeState(const BackupPieces& pieces) {
   std::string backup;
   for (const MetadataBackupPiece& piece : pieces) backup += piece.data();
-  SP_RETURN_IF_ERROR(Install(backup, settings_.cluster, store_));
+  SP_RETURN_IF_ERROR(metadata::Install(backup, settings_.cluster, store_));
   SP_RETURN_IF_ERROR(Start());
   sink_.Log(env::LogLevel::kInfo, kComponent,
             absl::StrCat("has the leader's state, up to entry ", state().applied()));
@@ -148,7 +148,9 @@ bool Daemon::IsOrderedToStop() const {
          std::ranges::count(state().cluster().stopped_daemons().processes(), self_.process) > 0;
 }
 
-bool Daemon::IsHostLeaving() const { return StateOfHost(state(), self_.host) != Host::ACTIVE; }
+bool Daemon::IsHostLeaving() const {
+  return metadata::StateOfHost(state(), self_.host) != Host::ACTIVE;
+}
 
 env::LeadClaim Daemon::ClaimToLead(const std::string& leader_host) const {
   return metadata::ClaimToLead(state().records(), self_.host, leader_host);
@@ -159,4 +161,4 @@ void Daemon::set_address(const std::string& address) {
   if (led_ != nullptr) led_->admin.set_address(address);
 }
 
-}  // namespace storpool::metadata
+}  // namespace storpool::server

@@ -25,14 +25,14 @@
 #include "lib/server/metadata_daemon/current_commands.h"
 #include "lib/server/metadata_daemon/log_guard.h"
 
-namespace storpool::metadata {
+namespace storpool::server {
 
 class Daemon {
  public:
   // Runs commands at the daemon of this address; empty: nobody is known to lead.
   using Elsewhere = std::function<std::unique_ptr<api::Commands>(const std::string& address)>;
   struct Settings {
-    Options leader;  // but for the term
+    metadata::Options leader;  // but for the term
     api::Admin::Self self;
     Elsewhere elsewhere;
     std::string cluster;  // its uuid: no state of another one is taken
@@ -66,15 +66,15 @@ class Daemon {
 
   control::PeerHandler& peer_router() { return router_; }
   api::Commands& commands() { return guard_; }
-  const State& state() const { return replica_->state(); }
+  const metadata::State& state() const { return replica_->state(); }
   // While it leads, else nullptr.
-  Leader* leader() { return led_ == nullptr ? nullptr : &led_->leader; }
+  metadata::Leader* leader() { return led_ == nullptr ? nullptr : &led_->leader; }
   api::Admin* admin() { return led_ == nullptr ? nullptr : &led_->admin; }
 
  private:
   struct Led {
     Led(Daemon& daemon, uint64_t term);
-    Leader leader;
+    metadata::Leader leader;
     api::Admin admin;
     CurrentCommands commands;
     env::Timer onsets;
@@ -94,7 +94,7 @@ class Daemon {
   const Settings settings_;
   api::Admin::Self self_;
   std::vector<std::string> addresses_;
-  std::unique_ptr<Replica> replica_;
+  std::unique_ptr<metadata::Replica> replica_;
   control::PeerRouter router_;
   std::unique_ptr<Led> led_;
   std::unique_ptr<api::Commands> elsewhere_;
@@ -104,4 +104,4 @@ class Daemon {
   env::Timer log_stall_;
 };
 
-}  // namespace storpool::metadata
+}  // namespace storpool::server

@@ -7,7 +7,7 @@
 #include "lib/health/metadata_health.h"
 #include "lib/metadata/state/errors.h"
 
-namespace storpool::metadata {
+namespace storpool::server {
 namespace {
 
 constexpr Duration kCheckEvery = Duration::Seconds(1);
@@ -24,7 +24,8 @@ LogGuard::LogGuard(env::Reactor& reactor, api::Commands& commands, const std::st
       check_(reactor, [this] { EndStalledChanges(); }) {}
 
 void LogGuard::Run(const google::protobuf::Message& request,
-                   std::shared_ptr<google::protobuf::Message> answer, Caller caller, Ended ended) {
+                   std::shared_ptr<google::protobuf::Message> answer, metadata::Caller caller,
+                   Ended ended) {
   const api::AdminMethod method = api::MethodOf(request);
   if (!runs_here()) {
     ended = [this, tell = std::move(ended)](const absl::Status& outcome) mutable {
@@ -46,10 +47,10 @@ void LogGuard::Backup(api::Done<BackupPieces> done) { commands_.Backup(std::move
 absl::Status LogGuard::Admit(const api::AdminMethod& method) const {
   const MetadataStatusAnswer status = status_();
   // Marked so that the caller tries other daemons: this one may be the only one that is cut off.
-  if (health::IsStalled(status)) return api::MarkUnanswered(BusyForNow(Explain(status)));
+  if (health::IsStalled(status)) return api::MarkUnanswered(metadata::BusyForNow(Explain(status)));
   const std::string why = method.log == Log::kSpace ? health::WhySpaceIsReserved(status) : "";
   if (why.empty()) return absl::OkStatus();
-  return InsufficientResources(
+  return metadata::InsufficientResources(
       why + "; the rest is reserved for failovers, and 'explain' shows how to free space");
 }
 
@@ -57,7 +58,7 @@ absl::Status LogGuard::WithCause(const absl::Status& outcome) const {
   if (!api::IsUnanswered(outcome) || !absl::IsUnavailable(outcome)) return outcome;
   const MetadataStatusAnswer status = status_();
   if (!health::IsStalled(status)) return outcome;
-  return api::MarkUnanswered(BusyForNow("metadata has no leader; " + Explain(status)));
+  return api::MarkUnanswered(metadata::BusyForNow("metadata has no leader; " + Explain(status)));
 }
 
 std::string LogGuard::Explain(const MetadataStatusAnswer& status) const {
@@ -74,4 +75,4 @@ void LogGuard::EndStalledChanges() {
   for (auto& [number, ended] : std::exchange(changes_, {})) ended(unknown);
 }
 
-}  // namespace storpool::metadata
+}  // namespace storpool::server

@@ -14,7 +14,7 @@
 #include "lib/api/commands.h"
 #include "lib/env/reactor.h"
 
-namespace storpool::metadata {
+namespace storpool::server {
 
 class LogGuard final : public api::Commands {
  public:
@@ -23,7 +23,8 @@ class LogGuard final : public api::Commands {
            std::function<MetadataStatusAnswer()> status);
 
   void Run(const google::protobuf::Message& request,
-           std::shared_ptr<google::protobuf::Message> answer, Caller caller, Ended ended) override;
+           std::shared_ptr<google::protobuf::Message> answer, metadata::Caller caller,
+           Ended ended) override;
   void Backup(api::Done<BackupPieces> done) override;
   uint64_t generation() const override { return commands_.generation(); }
   bool runs_here() const override { return commands_.runs_here(); }
@@ -42,4 +43,4 @@ class LogGuard final : public api::Commands {
   env::Timer check_;
 };
 
-}  // namespace storpool::metadata
+}  // namespace storpool::server

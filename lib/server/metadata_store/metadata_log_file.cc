@@ -13,7 +13,7 @@
 #include "lib/base/check.h"
 #include "lib/env/posix/durable_file.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 constexpr size_t kFileBytesMax = 16384;
@@ -151,4 +151,4 @@ absl::Status RemoveMetadataLogFile(const std::string& folder) {
   return env::SyncDirectoryOf(path);
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

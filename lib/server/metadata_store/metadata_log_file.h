@@ -23,7 +23,7 @@
 #include "absl/status/statusor.h"
 #include "lib/env/entropy.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 struct OwnMember {  // of etcd; "host:port"
   std::string client_address;
@@ -66,4 +66,4 @@ absl::Status SaveMetadataLogFile(const std::string& folder, const MetadataLogFil
 // Durably: the log is in the store again.
 absl::Status RemoveMetadataLogFile(const std::string& folder);
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -4,7 +4,7 @@
 
 #include "gtest/gtest.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 const MetadataLogFile kWhole{.daemon = "3f2a90c1b2d4e5f6",
@@ -56,4 +56,4 @@ TEST(MetadataLogFileTest, OneThatCannotBeReadIsNotTakenForNone) {
 }
 
 }  // namespace
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -23,9 +23,9 @@
 #include "lib/env/posix/posix_reactor.h"
 #include "lib/env/rocksdb/rocks_database.h"
 #include "lib/metadata/leader/leader.h"
-#include "lib/metadata/state/backup.h"
-#include "lib/metadata/state/keys.h"
-#include "lib/metadata/state/metadata_copy.h"
+#include "lib/metadata/state/core/keys.h"
+#include "lib/metadata/state/restore/backup.h"
+#include "lib/metadata/state/restore/metadata_copy.h"
 #include "lib/model/cluster_level.h"
 #include "lib/server/config/token_file.h"
 #include "lib/server/metadata_store/metadata_folder.h"
@@ -219,7 +219,7 @@ absl::StatusOr<std::unique_ptr<MetadataStore>> OpenMetadataStore(
     return absl::NotFoundError(absl::StrCat("there is no metadata in ", folder,
                                             "; create it: storpoolctl metadata init ", folder));
   }
-  const auto shared = LoadMetadataLogFile(folder);
+  const auto shared = server::LoadMetadataLogFile(folder);
   if (!shared.ok()) return shared.status();
   std::unique_ptr<MetadataStore> store(new MetadataStore);
   auto database = OpenDatabase(StorePath(folder), IfMissing::kFail);
@@ -316,7 +316,7 @@ absl::Status RestoreMetadata(const std::string& backup, const std::string& folde
   SP_RETURN_IF_ERROR(RestoreFrom(*content, backup, folder));
   // A directory also has the secrets that a backup file lacks.
   SP_RETURN_IF_ERROR(CopyIfMissing(ClusterFilePath(backup), ClusterFilePath(folder)));
-  return CopyIfMissing(TokenFilePath(backup), TokenFilePath(folder));
+  return CopyIfMissing(server::TokenFilePath(backup), server::TokenFilePath(folder));
 }
 
 absl::StatusOr<metadata::Rebuilt> RebuildMetadata(const metadata::DiskSummaries& disks,

@@ -86,8 +86,8 @@ absl::Status InitMetadataStore(const std::string& folder, const ClusterFile& clu
 // daemon names and grants nothing before every known node has registered (R22).
 absl::Status RestoreMetadata(const std::string& backup, const std::string& folder);
 
-// The same from what disks have (lib/metadata/state/metadata_copy.h). The folder has the cluster
-// file.
+// The same from what disks have (lib/metadata/state/restore/metadata_copy.h). The folder has the
+// cluster file.
 absl::StatusOr<metadata::Rebuilt> RebuildMetadata(const metadata::DiskSummaries& disks,
                                                   const std::string& folder);
 

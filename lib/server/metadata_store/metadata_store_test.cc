@@ -14,8 +14,8 @@
 #include "lib/env/posix/testing/name_watch.h"
 #include "lib/env/rocksdb/rocks_database.h"
 #include "lib/metadata/leader/leader.h"
-#include "lib/metadata/state/backup.h"
-#include "lib/metadata/state/keys.h"
+#include "lib/metadata/state/core/keys.h"
+#include "lib/metadata/state/restore/backup.h"
 #include "lib/metadata/state/state.h"
 #include "lib/model/cluster_level.h"
 

@@ -8,7 +8,7 @@
 
 #include "lib/server/process/cgroups.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 using Path = std::filesystem::path;
@@ -48,4 +48,4 @@ CacheMemory FindCacheMemory(const Path& root) {
           .limit_bytes = allowed_bytes / 2};
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <filesystem>
 
-namespace storpool::embed {
+namespace storpool::server {
 
 struct CacheMemory {
   // Half of what is reserved for the cgroup (memory.min); otherwise an eighth of the machine, which
@@ -17,4 +17,4 @@ struct CacheMemory {
 // Reads proc and sys below `root`. Without them there is no target and practically no limit.
 CacheMemory FindCacheMemory(const std::filesystem::path& root = "/");
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

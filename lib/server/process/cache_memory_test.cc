@@ -6,7 +6,7 @@
 
 #include "gtest/gtest.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 class CacheMemoryTest : public testing::Test {
@@ -62,4 +62,4 @@ TEST_F(CacheMemoryTest, AnUnknownMachineNeitherGrowsNorShrinksCaches) {
 }
 
 }  // namespace
-}  // namespace storpool::embed
+}  // namespace storpool::server

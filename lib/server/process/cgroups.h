@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-namespace storpool::embed {
+namespace storpool::server {
 
 // The directories of its cgroups and all their ancestors, by proc and sys below `root`. Inside a
 // container, some may not exist.
@@ -24,4 +24,4 @@ inline std::vector<std::filesystem::path> CgroupDirectories(const std::filesyste
   return directories;
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/env/posix/descriptor.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 bool CanOpenDescriptors(size_t count) {
@@ -56,4 +56,4 @@ absl::Status CheckHeadroom(size_t servers) {
   return absl::OkStatus();
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -6,9 +6,9 @@
 
 #include "absl/status/status.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 // Briefly takes what so many servers need to start. kUnavailable names the limit to raise.
 absl::Status CheckHeadroom(size_t servers);
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -4,7 +4,7 @@
 
 #include "lib/server/process/reactor_count.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 absl::StatusOr<env::PosixReactor::Options> ParsePolling(std::string_view text) {
   constexpr Duration kWindow = Duration::Micros(200);  // a round trip and a read of flash
@@ -18,4 +18,4 @@ absl::StatusOr<env::PosixReactor::Options> ParsePolling(std::string_view text) {
   return options;
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

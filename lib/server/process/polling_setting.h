@@ -6,7 +6,7 @@
 #include "absl/status/statusor.h"
 #include "lib/env/posix/posix_reactor.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 inline constexpr char kPollHelp[] =
     "poll for work between requests instead of sleeping, which is faster and uses more CPU; "
@@ -14,4 +14,4 @@ inline constexpr char kPollHelp[] =
 
 absl::StatusOr<env::PosixReactor::Options> ParsePolling(std::string_view text);
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

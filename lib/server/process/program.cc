@@ -23,7 +23,7 @@
 #include "lib/remedy/remedy.h"
 #include "lib/server/config/flag_settings.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 constinit const std::string_view kVersion = STORPOOL_VERSION;  // bazel/version.bzl
 
@@ -284,4 +284,4 @@ int StartFailed(std::string_view program, const absl::Status& why) {
 
 void ForbidCoreDumps() { prctl(PR_SET_DUMPABLE, 0, 0, 0, 0); }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

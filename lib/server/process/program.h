@@ -12,7 +12,7 @@
 #include "lib/base/types.h"
 #include "lib/env/log_sink.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 // SIGTERM and SIGINT end a daemon cleanly. Made first in main, before any thread: they inherit that
 // these signals are blocked.
@@ -77,4 +77,4 @@ absl::Status RestartProgram(char** argv);
 // For a process that holds disk keys.
 void ForbidCoreDumps();
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

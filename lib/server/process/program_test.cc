@@ -13,7 +13,7 @@
 #include "absl/synchronization/mutex.h"
 #include "lib/env/posix/file_log.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 TEST(TakeId, IsANumberInItsRange) {
@@ -149,4 +149,4 @@ TEST(Ending, AStartThatTakesTooLongEndsWithAWarning) {
 }
 
 }  // namespace
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -12,7 +12,7 @@
 #include "lib/base/reactor_address.h"
 #include "lib/server/process/cgroups.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 std::optional<uint32_t> QuotaOf(const std::filesystem::path& group) {
@@ -51,4 +51,4 @@ uint32_t AllowedCores() {
   return std::clamp(cores, 1u, CgroupCores("/").value_or(UINT32_MAX));
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -8,7 +8,7 @@
 
 #include "absl/status/statusor.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 // The value of --reactors: a number from 1 to 16, or "auto", which gives 0.
 absl::StatusOr<uint32_t> ParseReactors(std::string_view text);
@@ -20,4 +20,4 @@ uint32_t AllowedCores();
 // least 1. None: unlimited. `root` is the directory that has proc/ and sys/.
 std::optional<uint32_t> CgroupCores(const std::string& root);
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -8,7 +8,7 @@
 
 #include "gtest/gtest.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 void Write(const std::filesystem::path& path, const std::string& text) {
@@ -56,4 +56,4 @@ TEST(ReactorCountTest, FollowsTheAffinity) {
 }
 
 }  // namespace
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -3,7 +3,7 @@
 #include <chrono>
 #include <utility>
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 // Well below the intervals of heartbeats and keep-alives.
@@ -42,4 +42,4 @@ bool ReactorSharing::TryRun(absl::FunctionRef<void()> fn) {
   return held.owns_lock();
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -12,7 +12,7 @@
 #include "absl/functional/function_ref.h"
 #include "lib/env/posix/posix_reactor.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 class ReactorSharing {
  public:
@@ -37,4 +37,4 @@ class ReactorSharing {
   bool is_stopping_ = false;
 };
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -7,7 +7,7 @@
 #include <mutex>
 #include <utility>
 
-namespace storpool::embed {
+namespace storpool::server {
 
 // Opened once, by any thread. Shared, since the opener may still hold it when the waiter goes on.
 class ReactorThread::Gate {
@@ -61,4 +61,4 @@ void ReactorThread::Run(absl::AnyInvocable<void()> fn) {
   });
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

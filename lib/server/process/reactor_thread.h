@@ -12,7 +12,7 @@
 #include "lib/env/posix/posix_reactor.h"
 #include "lib/server/process/reactor_sharing.h"
 
-namespace storpool::embed {
+namespace storpool::server {
 
 class ReactorThread {
  public:
@@ -59,4 +59,4 @@ Value ReactorThread::Await(absl::AnyInvocable<void(absl::AnyInvocable<void(Value
   return std::move(*result);
 }
 
-}  // namespace storpool::embed
+}  // namespace storpool::server

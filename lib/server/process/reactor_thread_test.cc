@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-namespace storpool::embed {
+namespace storpool::server {
 namespace {
 
 TEST(ReactorThread, RunsOnItsOwnThreadAndWaits) {
@@ -99,4 +99,4 @@ TEST(ReactorThread, EndsWhileOthersPost) {
 }
 
 }  // namespace
-}  // namespace storpool::embed
+}  // namespace storpool::server

@@ -6,7 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/leader/chains/recovery_plan.h"
 #include "lib/metadata/leader/live/mirror_state.h"
-#include "lib/metadata/state/recovery.h"
+#include "lib/metadata/state/chains/recovery.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "lib/base/types.h"
-#include "lib/metadata/state/sites.h"
+#include "lib/metadata/state/cluster/sites.h"
 
 namespace storpool::metadata {
 

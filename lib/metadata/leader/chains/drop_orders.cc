@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "lib/metadata/leader/live/mirror_state.h"
-#include "lib/metadata/state/chains.h"
-#include "lib/metadata/state/jumps.h"
-#include "lib/metadata/state/recovery.h"
+#include "lib/metadata/state/chains/chains.h"
+#include "lib/metadata/state/chains/recovery.h"
+#include "lib/metadata/state/restore/jumps.h"
 
 namespace storpool::metadata {
 namespace {

@@ -4,8 +4,8 @@
 
 #include "lib/base/check.h"
 #include "lib/metadata/leader/live/mirror_state.h"
-#include "lib/metadata/state/chains.h"
-#include "lib/metadata/state/recovery.h"
+#include "lib/metadata/state/chains/chains.h"
+#include "lib/metadata/state/chains/recovery.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {

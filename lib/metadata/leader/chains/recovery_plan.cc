@@ -5,8 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/leader/live/mirror_state.h"
-#include "lib/metadata/state/placing.h"
-#include "lib/metadata/state/recovery.h"
+#include "lib/metadata/state/chains/placing.h"
+#include "lib/metadata/state/chains/recovery.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {

@@ -5,8 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/leader/live/relocation.h"
-#include "lib/metadata/state/placing.h"
-#include "lib/metadata/state/table_size.h"
+#include "lib/metadata/state/chains/placing.h"
+#include "lib/metadata/state/chains/table_size.h"
 
 namespace storpool::metadata {
 namespace {

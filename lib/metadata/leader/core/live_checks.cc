@@ -9,7 +9,7 @@
 #include "lib/base/check.h"
 #include "lib/metadata/leader/live/move_checks.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/remedy/refusal.h"
 
 namespace storpool::metadata {

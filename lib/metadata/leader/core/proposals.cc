@@ -6,10 +6,10 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/metadata/leader/core/live_checks.h"
+#include "lib/metadata/state/chains/table_size.h"
 #include "lib/metadata/state/cluster_level.h"
 #include "lib/metadata/state/command_level.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/table_size.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {

@@ -4,7 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
-#include "lib/metadata/state/maintenance.h"
+#include "lib/metadata/state/chains/maintenance.h"
 
 namespace storpool::metadata {
 

@@ -3,7 +3,7 @@
 #include <optional>
 #include <utility>
 
-#include "lib/metadata/state/automatic_policy.h"
+#include "lib/metadata/state/cluster/automatic_policy.h"
 
 namespace storpool::metadata {
 

@@ -1,4 +1,4 @@
-// Proposes the steps of the automatic policy (lib/metadata/state/automatic_policy.h).
+// Proposes the steps of the automatic policy (lib/metadata/state/cluster/automatic_policy.h).
 //
 // Invariant: at most one step is in the log and not yet applied.
 #pragma once

@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/fullness.h"
-#include "lib/metadata/state/iscsi.h"
+#include "lib/metadata/state/iscsi/iscsi.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "lib/base/limits.h"
-#include "lib/metadata/state/iscsi.h"
+#include "lib/metadata/state/iscsi/iscsi.h"
 #include "lib/model/ip_network.h"
 
 namespace storpool::metadata {

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/metadata/state/records.h"
+#include "lib/metadata/state/core/records.h"
 
 namespace storpool::metadata {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "lib/metadata/state/recovery.h"
+#include "lib/metadata/state/chains/recovery.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {

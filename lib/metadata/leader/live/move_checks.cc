@@ -7,12 +7,12 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/metadata/leader/live/mirror_state.h"
+#include "lib/metadata/state/chains/placing.h"
+#include "lib/metadata/state/chains/recovery.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/move_source.h"
-#include "lib/metadata/state/moves.h"
-#include "lib/metadata/state/placing.h"
-#include "lib/metadata/state/recovery.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/volumes/move_source.h"
+#include "lib/metadata/state/volumes/moves.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 
 namespace storpool::metadata {
 namespace {

@@ -6,10 +6,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "lib/base/limits.h"
-#include "lib/metadata/state/lines.h"
-#include "lib/metadata/state/placing.h"
-#include "lib/metadata/state/sites.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/chains/placing.h"
+#include "lib/metadata/state/cluster/sites.h"
+#include "lib/metadata/state/volumes/lines.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 #include "lib/placement/plan.h"
 
 namespace storpool::metadata {

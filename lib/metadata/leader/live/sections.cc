@@ -6,10 +6,10 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "lib/metadata/state/iscsi.h"
-#include "lib/metadata/state/maintenance.h"
-#include "lib/metadata/state/moves.h"
-#include "lib/metadata/state/projects.h"
+#include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/chains/maintenance.h"
+#include "lib/metadata/state/iscsi/iscsi.h"
+#include "lib/metadata/state/volumes/moves.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {

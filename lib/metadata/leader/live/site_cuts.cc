@@ -5,7 +5,7 @@
 #include <tuple>
 #include <utility>
 
-#include "lib/metadata/state/lines.h"
+#include "lib/metadata/state/volumes/lines.h"
 
 namespace storpool::metadata {
 namespace {

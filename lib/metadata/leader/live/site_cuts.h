@@ -11,7 +11,7 @@
 #include "lib/base/types.h"
 #include "lib/metadata/leader/live/chain_company.h"
 #include "lib/metadata/leader/live/live_view.h"
-#include "lib/metadata/state/sites.h"
+#include "lib/metadata/state/cluster/sites.h"
 #include "lib/metadata/state/state.h"
 
 namespace storpool::metadata {

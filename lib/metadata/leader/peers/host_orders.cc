@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/metadata/state/hosts.h"
+#include "lib/metadata/state/cluster/hosts.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "absl/strings/strip.h"
-#include "lib/metadata/state/hosts.h"
+#include "lib/metadata/state/cluster/hosts.h"
 #include "lib/model/cluster_level.h"
 #include "lib/model/host_name.h"
 

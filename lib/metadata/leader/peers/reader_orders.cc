@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "lib/metadata/state/security.h"
+#include "lib/metadata/state/access/security.h"
 
 namespace storpool::metadata {
 

@@ -8,10 +8,10 @@
 #include "lib/base/check.h"
 #include "lib/base/digest.h"
 #include "lib/metadata/leader/peers/host_orders.h"
+#include "lib/metadata/state/access/restricted_hosts.h"
+#include "lib/metadata/state/cluster/hosts.h"
 #include "lib/metadata/state/command_level.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/hosts.h"
-#include "lib/metadata/state/restricted_hosts.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {

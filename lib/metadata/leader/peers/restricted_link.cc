@@ -6,7 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/base/check.h"
 #include "lib/metadata/leader/live/sections.h"
-#include "lib/metadata/state/restricted_hosts.h"
+#include "lib/metadata/state/access/restricted_hosts.h"
 
 namespace storpool::metadata {
 namespace {

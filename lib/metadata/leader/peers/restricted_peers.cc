@@ -5,8 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/limits.h"
-#include "lib/metadata/state/hosts.h"
-#include "lib/metadata/state/restricted_hosts.h"
+#include "lib/metadata/state/access/restricted_hosts.h"
+#include "lib/metadata/state/cluster/hosts.h"
 
 namespace storpool::metadata {
 namespace {

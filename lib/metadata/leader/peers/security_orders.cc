@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "lib/metadata/state/security.h"
+#include "lib/metadata/state/access/security.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {

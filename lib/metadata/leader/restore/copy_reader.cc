@@ -4,11 +4,11 @@
 
 #include "lib/base/check.h"
 #include "lib/env/memory/memory_key_value.h"
-#include "lib/metadata/state/hosts.h"
-#include "lib/metadata/state/lines.h"
-#include "lib/metadata/state/metadata_copy.h"
-#include "lib/metadata/state/projects.h"
-#include "lib/metadata/state/restricted_hosts.h"
+#include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/access/restricted_hosts.h"
+#include "lib/metadata/state/cluster/hosts.h"
+#include "lib/metadata/state/restore/metadata_copy.h"
+#include "lib/metadata/state/volumes/lines.h"
 
 namespace storpool::metadata {
 namespace {

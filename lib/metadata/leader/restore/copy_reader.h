@@ -5,7 +5,7 @@
 
 #include "absl/status/statusor.h"
 #include "lib/metadata/leader/restore/restored_security.h"
-#include "lib/metadata/state/records.h"
+#include "lib/metadata/state/core/records.h"
 
 namespace storpool::metadata {
 

@@ -4,8 +4,8 @@
 #include <span>
 #include <utility>
 
-#include "lib/metadata/state/keys.h"
-#include "lib/metadata/state/metadata_copy.h"
+#include "lib/metadata/state/core/keys.h"
+#include "lib/metadata/state/restore/metadata_copy.h"
 #include "lib/model/metadata_copy.h"
 
 namespace storpool::metadata {

@@ -8,9 +8,9 @@
 #include "absl/strings/str_cat.h"
 #include "lib/control/convert.h"
 #include "lib/metadata/leader/restore/copy_reader.h"
-#include "lib/metadata/state/found_lines.h"
-#include "lib/metadata/state/metadata_copy.h"
-#include "lib/metadata/state/restoring.h"
+#include "lib/metadata/state/restore/found_lines.h"
+#include "lib/metadata/state/restore/metadata_copy.h"
+#include "lib/metadata/state/restore/restoring.h"
 #include "lib/model/metadata_copy.h"
 
 namespace storpool::metadata {

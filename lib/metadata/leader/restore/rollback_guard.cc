@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/leader/live/sections.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/restoring.h"
+#include "lib/metadata/state/restore/restoring.h"
 #include "lib/model/cluster_level.h"
 #include "lib/remedy/refusal.h"
 

@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/base/digest.h"
-#include "lib/metadata/state/backup.h"
+#include "lib/metadata/state/restore/backup.h"
 
 namespace storpool::metadata {
 namespace {

@@ -7,9 +7,9 @@
 
 #include "lib/metadata/leader/live/sections.h"
 #include "lib/metadata/leader/testing/fake_cluster.h"
-#include "lib/metadata/state/backup.h"
 #include "lib/metadata/state/command_level.h"
-#include "lib/metadata/state/keys.h"
+#include "lib/metadata/state/core/keys.h"
+#include "lib/metadata/state/restore/backup.h"
 
 namespace storpool::metadata {
 namespace {

@@ -2,8 +2,8 @@
 #include <gtest/gtest.h>
 
 #include "lib/metadata/leader/testing/fake_cluster.h"
-#include "lib/metadata/state/backup.h"
 #include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/restore/backup.h"
 
 namespace storpool::metadata {
 namespace {

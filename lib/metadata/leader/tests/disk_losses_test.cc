@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "lib/metadata/leader/testing/fake_cluster.h"
-#include "lib/metadata/state/chains.h"
+#include "lib/metadata/state/chains/chains.h"
 
 namespace storpool::metadata {
 namespace {

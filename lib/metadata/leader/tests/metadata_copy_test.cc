@@ -1,6 +1,6 @@
 // What nodes are given to keep, and the metadata that comes back from it.
 
-#include "lib/metadata/state/metadata_copy.h"
+#include "lib/metadata/state/restore/metadata_copy.h"
 
 #include <gtest/gtest.h>
 

@@ -5,8 +5,8 @@
 
 #include "lib/metadata/leader/testing/fake_cluster.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/forgotten.h"
-#include "lib/metadata/state/jumps.h"
+#include "lib/metadata/state/restore/forgotten.h"
+#include "lib/metadata/state/restore/jumps.h"
 
 namespace storpool::metadata {
 namespace {

@@ -3,7 +3,7 @@
 
 #include "lib/metadata/leader/testing/fake_cluster.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/volume_limits.h"
+#include "lib/metadata/state/volumes/volume_limits.h"
 
 namespace storpool::metadata {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/state/command_level.h"
-#include "lib/metadata/state/volume_version.h"
+#include "lib/metadata/state/volumes/volume_version.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {

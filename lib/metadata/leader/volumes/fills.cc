@@ -5,9 +5,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/leader/live/move_checks.h"
+#include "lib/metadata/state/access/restricted_hosts.h"
 #include "lib/metadata/state/errors.h"
-#include "lib/metadata/state/restricted_hosts.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 
 namespace storpool::metadata {
 namespace {

@@ -8,7 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "lib/base/check.h"
-#include "lib/metadata/state/keys.h"
+#include "lib/metadata/state/core/keys.h"
 
 namespace storpool::metadata {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 
 namespace storpool::metadata {
 

@@ -6,7 +6,7 @@
 
 #include "lib/base/limits.h"
 #include "lib/metadata/leader/live/sections.h"
-#include "lib/metadata/state/attachments.h"
+#include "lib/metadata/state/attachments/attachments.h"
 #include "lib/model/cluster_level.h"
 
 namespace storpool::metadata {

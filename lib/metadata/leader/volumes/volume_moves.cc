@@ -6,9 +6,9 @@
 #include "absl/strings/str_cat.h"
 #include "lib/metadata/leader/live/move_checks.h"
 #include "lib/metadata/leader/volumes/hold_orders.h"
-#include "lib/metadata/state/move_source.h"
-#include "lib/metadata/state/moves.h"
-#include "lib/metadata/state/volume_parts.h"
+#include "lib/metadata/state/volumes/move_source.h"
+#include "lib/metadata/state/volumes/moves.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
 
 namespace storpool::metadata {
 

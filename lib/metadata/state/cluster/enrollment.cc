@@ -1,0 +1,173 @@
+#include "lib/metadata/state/cluster/enrollment.h"
+
+#include <algorithm>
+#include <set>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "lib/base/check.h"
+#include "lib/base/limits.h"
+#include "lib/metadata/state/cluster/hosts.h"
+#include "lib/metadata/state/cluster/sites.h"
+#include "lib/metadata/state/commands.h"
+#include "lib/metadata/state/core/versions.h"
+#include "lib/metadata/state/errors.h"
+#include "lib/metadata/state/restore/restoring.h"
+#include "lib/model/names.h"
+#include "lib/remedy/refusal.h"
+
+namespace storpool::metadata {
+namespace {
+
+// The first id of 1..`max` that is not taken, from `first` on and wrapping around; 0 if none.
+uint32_t FirstFreeId(const std::set<uint32_t>& taken, uint32_t first, uint32_t max) {
+  for (uint32_t i = 0; i < max; ++i) {
+    const uint32_t id = (first - 1 + i) % max + 1;
+    if (!taken.contains(id)) return id;
+  }
+  return 0;
+}
+
+absl::Status CheckNewcomer(const Records& r, const Host& host, const std::string& address) {
+  const std::string& name = host.name();
+  if (host.state() == Host::REMOVING) {
+    return Busy(absl::StrCat("host ", name, " is being removed; join when that has finished"));
+  }
+  if (host.has_restriction()) {
+    return remedy::Advise(
+        ObjectExists("the cluster has a restricted host named " + name),
+        remedy::Option(absl::StrCat("{}, or first run 'storpoolctl host ", name, " remove'"),
+                       {"hostname", "NAME"}));
+  }
+  const auto runs_there = [&name](const auto& entry) { return entry.second.host() == name; };
+  const bool has_daemons = std::ranges::any_of(r.nodes.all(), runs_there) ||
+                           std::ranges::any_of(r.clients.all(), runs_there);
+  if (host.witness() && host.enrollment().address() != address) {
+    return ObjectExists(absl::StrCat("host ", name, " is the witness, at ",
+                                     host.enrollment().address(), "; to replace it, first run ",
+                                     "'storpoolctl host ", name, " remove force'"));
+  }
+  if ((has_daemons || host.has_enrollment()) && host.enrollment().address() != address) {
+    return remedy::Advise(
+        ObjectExists("the cluster has another host named " + name),
+        remedy::Option(
+            absl::StrCat("if this is that host, wait until it shows as down, and name its drives; "
+                         "otherwise {}, or remove the other one with 'storpoolctl host ",
+                         name, has_daemons ? " remove'" : " forget'"),
+            {"hostname", "NAME"}));
+  }
+  for (const auto& [key, other] : r.hosts.all()) {
+    if (other.name() == name || other.enrollment().address() != address) continue;
+    return ObjectExists(absl::StrCat(address, " belongs to host ", other.name(),
+                                     "; add 'address IP' or, if this is that host, 'hostname ",
+                                     other.name(), "'"));
+  }
+  return absl::OkStatus();
+}
+
+// `host` is its record so far.
+absl::Status CheckRole(const Records& r, const Host& host, const HostEnrollRequest& request) {
+  const std::string& name = host.name();
+  if (request.witness() && !request.disks().empty()) {
+    return InvalidParam("a witness has no disks; omit 'disks', or omit 'witness' to store data");
+  }
+  const bool has_other_role = !host.enrollment().disks().empty() || !DisksOfHost(r, name).empty();
+  if (request.witness() ? has_other_role : host.witness()) {
+    return ObjectExists(absl::StrCat(
+        "host ", name, host.witness() ? " is the witness, so add 'witness'" : " has disks",
+        "; to change its role, first run 'storpoolctl host ", name, " remove'"));
+  }
+  return request.witness() ? CheckNoOtherWitness(r, name) : absl::OkStatus();
+}
+
+absl::Status ChooseDiskIds(const Records& r, const HostEnrollRequest& request,
+                           Host::Enrollment& enrollment) {
+  std::set<uint32_t> own(enrollment.disks().begin(), enrollment.disks().end());
+  std::set<uint32_t> taken(request.disks().begin(), request.disks().end());
+  for (const auto& [key, record] : r.disks.all()) {
+    const Disk& disk = record.disk();
+    taken.insert(disk.id());
+    own.erase(disk.id());
+    if (disk.node() == enrollment.id() && disk.id() != 0) own.insert(disk.id());
+  }
+  for (const auto& [key, host] : r.hosts.all()) {
+    if (host.name() == request.name()) continue;
+    taken.insert(host.enrollment().disks().begin(), host.enrollment().disks().end());
+  }
+  enrollment.clear_disks();
+  for (uint32_t id : request.disks()) {
+    if (own.erase(id) == 0)
+      id = FirstFreeId(taken, enrollment.id() * kDiskIdsPerHost + 1, kDiskIdMax);
+    if (id == 0) return InsufficientResources("all disk ids are in use; forget unused disks first");
+    taken.insert(id);
+    enrollment.add_disks(id);
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+// Node ids are scarce, so hosts without disks get the ids above them.
+absl::StatusOr<uint32_t> ChooseHostId(const Records& r, uint32_t former, bool has_disks) {
+  const uint32_t max = has_disks ? kNodeIdMax : kClientIdMax;
+  if (former != 0 && former <= max) return former;
+  std::set<uint32_t> taken;
+  for (const auto& [id, node] : r.nodes.all()) taken.insert(node.id());
+  for (const auto& [id, client] : r.clients.all()) taken.insert(client.id());
+  for (const auto& [key, host] : r.hosts.all()) {
+    taken.insert({host.enrollment().id(), host.restriction().client()});
+  }
+  if (const uint32_t id = FirstFreeId(taken, has_disks ? 1 : kNodeIdMax + 1, max)) return id;
+  return InsufficientResources(absl::StrCat("all ", max, has_disks ? " node" : " client",
+                                            " ids are in use; remove a host first"));
+}
+
+absl::Status CheckRackName(const std::string& rack) {
+  if (rack.empty() || model::ValidateGroupName(rack).ok()) return absl::OkStatus();
+  return InvalidParam(
+      absl::StrCat("\"", rack, "\" is not a valid rack name; use letters, digits, _ and -"));
+}
+
+absl::StatusOr<Host> PlanEnrollment(const Records& r, const HostEnrollRequest& request) {
+  SP_RETURN_IF_ERROR(CheckNotRestoring(r));
+  SP_RETURN_IF_ERROR(CheckHostName(request.name()));
+  SP_RETURN_IF_ERROR(CheckRackName(request.rack()));
+  SP_RETURN_IF_ERROR(CheckHostAddress(request.address()));
+  const Host* known = FindHost(r, request.name());
+  Host host = known == nullptr || known->state() == Host::REMOVED ? Host() : *known;
+  host.set_name(request.name());
+  if (request.dry_run() && request.moves() && host.has_enrollment()) {
+    host.mutable_enrollment()->set_address(request.address());
+  }
+  SP_RETURN_IF_ERROR(CheckNewcomer(r, host, request.address()));
+  SP_RETURN_IF_ERROR(CheckRole(r, host, request));
+  SP_RETURN_IF_ERROR(CheckSiteName(request.site()));
+  host.set_witness(request.witness());
+  if (!request.rack().empty()) host.set_rack(request.rack());
+  if (!request.site().empty()) host.set_site(request.site());
+  if (!request.disks().empty() && host.site().empty()) {
+    SP_RETURN_IF_ERROR(CheckHasSite(r, host.name(), remedy::Option("{}", {"site", "NAME"})));
+  }
+  Host::Enrollment& enrollment = *host.mutable_enrollment();
+  const absl::StatusOr<uint32_t> id = ChooseHostId(r, enrollment.id(), !request.disks().empty());
+  if (!id.ok()) return id.status();
+  enrollment.set_id(*id);
+  enrollment.set_address(request.address());
+  SP_RETURN_IF_ERROR(ChooseDiskIds(r, request, enrollment));
+  return host;
+}
+
+absl::Status Apply(Records& r, const HostEnrollRequest& c, Outcome& out) {
+  const absl::StatusOr<Host> host = PlanEnrollment(r, c);
+  if (!host.ok()) return host.status();
+  PutHost(r, *host, out);
+  if (c.witness() && r.cluster.has_automatic()) {
+    ClusterRecord cluster = r.cluster;
+    cluster.mutable_automatic()->set_had_witness(true);
+    PutCluster(r, cluster);
+  }
+  BumpGeneration(r, out);
+  return absl::OkStatus();
+}
+
+}  // namespace storpool::metadata

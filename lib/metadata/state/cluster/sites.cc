@@ -1,0 +1,144 @@
+#include "lib/metadata/state/cluster/sites.h"
+
+#include <algorithm>
+#include <cctype>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "lib/metadata/state/chains/chains.h"
+#include "lib/metadata/state/chains/placing.h"
+#include "lib/metadata/state/chains/recovery.h"
+#include "lib/metadata/state/cluster/hosts.h"
+#include "lib/metadata/state/errors.h"
+#include "lib/model/names.h"
+#include "lib/remedy/refusal.h"
+
+namespace storpool::metadata {
+namespace {
+
+std::string HostOrNode(const Node& node) {
+  return node.host().empty() ? absl::StrCat("node ", node.id()) : node.host();
+}
+
+void CountCopies(const Records& r, const Sites& sites, const ChainRecord& chain,
+                 std::map<std::string, SiteCopies>& copies) {
+  const auto add = [&](uint32_t disk, std::set<std::string>& to) {
+    if (const DiskRecord* known = r.disks.Find(disk)) to.insert(sites.OfNode(known->disk().node()));
+  };
+  std::set<std::string> planned, current;
+  for (const uint32_t disk : chain.desired()) add(disk, planned);
+  for (const ChainMember& member : LastOpened(chain).members()) {
+    if (member.role() == CHAIN_ROLE_SERVING) add(member.disk(), current);
+  }
+  for (const std::string& site : planned) ++copies[site].planned;
+  for (const std::string& site : current) ++copies[site].current;
+  if (current.size() == 1) ++copies[*current.begin()].only;
+}
+
+}  // namespace
+
+Sites::Sites(const Records& r) {
+  for (const auto& [key, host] : r.hosts.all()) {
+    if (!host.site().empty()) of_host_[host.name()] = "site " + host.site();
+  }
+  const bool has_witness = FindWitness(r) != nullptr;
+  if (of_host_.empty() && !has_witness) return;
+  const std::set<std::string> hosts = StorageHosts(r);
+  for (const std::string& host : hosts) all_.insert(OfHost(host));
+  are_named_ = all_.size() > 1 && !all_.contains("");
+  if (!are_named_) {
+    all_.clear();
+    of_host_.clear();
+    if (!has_witness || hosts.size() != 2) return;
+    for (const std::string& host : hosts) all_.insert(of_host_[host] = "host " + host);
+  }
+  for (const auto& [id, node] : r.nodes.all()) of_node_[node.id()] = OfHost(HostOrNode(node));
+}
+
+std::string Sites::OfHost(std::string_view host) const {
+  const auto found = of_host_.find(host);
+  return found == of_host_.end() ? "" : found->second;
+}
+
+std::string Sites::OfNode(uint32_t node) const {
+  const auto found = of_node_.find(node);
+  return found == of_node_.end() ? "" : found->second;
+}
+
+std::set<std::string> StorageHosts(const Records& r) {
+  std::set<std::string> hosts;
+  for (const auto& [id, group] : r.groups.all()) {
+    for (const uint32_t disk : group.disks()) {
+      const DiskRecord* record = r.disks.Find(disk);
+      const Node* node = record == nullptr ? nullptr : r.nodes.Find(record->disk().node());
+      if (node != nullptr) hosts.insert(HostOrNode(*node));
+    }
+  }
+  return hosts;
+}
+
+const Host* FindWitness(const Records& r) {
+  for (const auto& [key, host] : r.hosts.all()) {
+    if (host.witness() && host.state() == Host::ACTIVE) return &host;
+  }
+  return nullptr;
+}
+
+bool IsWitness(const Records& r, std::string_view host) {
+  const Host* known = FindHost(r, host);
+  return known != nullptr && known->witness();
+}
+
+absl::Status CheckNoOtherWitness(const Records& r, const std::string& host) {
+  const Host* witness = FindWitness(r);
+  if (witness == nullptr || witness->name() == host) return absl::OkStatus();
+  return ObjectExists(absl::StrCat("host ", witness->name(), " is the cluster's witness, and a ",
+                                   "second one adds no safety; to replace it, first run ",
+                                   "'storpoolctl host ", witness->name(), " remove force'"));
+}
+
+absl::Status CheckSiteName(const std::string& name) {
+  constexpr size_t kSiteBytesMax = 63;  // It becomes the value of a Kubernetes label.
+  if (name.empty() || (model::ValidateGroupName(name).ok() && name.size() <= kSiteBytesMax &&
+                       std::isalnum(name.front()) != 0 && std::isalnum(name.back()) != 0)) {
+    return absl::OkStatus();
+  }
+  return InvalidParam(
+      "invalid site name: use 1 to 63 letters, digits, '-' or '_', with a letter or digit at each "
+      "end, but not 'list'");
+}
+
+absl::Status CheckHasSite(const Records& r, const std::string& host,
+                          const Finding::Remedy& advice) {
+  const Sites sites(r);
+  if (!sites.are_named() || !sites.OfHost(host).empty()) return absl::OkStatus();
+  return remedy::Advise(
+      InvalidParam(absl::StrCat("host ", host, " needs a site, because copies are spread ", "over ",
+                                absl::StrJoin(sites.all(), " and "))),
+      advice);
+}
+
+std::map<std::string, SiteCopies> CopiesBySite(const Records& r, const Sites& sites) {
+  std::map<std::string, SiteCopies> copies;
+  for (const auto& [id, table] : r.tables.all()) {
+    const absl::StatusOr<placement::Policy> policy = PolicyOf(r, table);
+    if (!policy.ok() || policy->sites < 2) continue;
+    for (const uint32_t chain : ChainsOfTable(r, table.id())) {
+      CountCopies(r, sites, *r.chains.Find(chain), copies);
+    }
+  }
+  return copies;
+}
+
+env::LeadClaim ClaimToLead(const Records& r, std::string_view host, std::string_view leader_host) {
+  if (IsWitness(r, host)) return env::LeadClaim::kNever;
+  if (IsWitness(r, leader_host)) return env::LeadClaim::kAtOnce;
+  const Sites sites(r);
+  const std::string own = sites.OfHost(host), leaders = sites.OfHost(leader_host);
+  if (own.empty() || leader_host.empty() || own == leaders) return env::LeadClaim::kIfVacant;
+  std::map<std::string, SiteCopies> copies = CopiesBySite(r, sites);
+  return copies[own].only > 0 && copies[leaders].only == 0 ? env::LeadClaim::kAtOnce
+                                                           : env::LeadClaim::kIfVacant;
+}
+
+}  // namespace storpool::metadata

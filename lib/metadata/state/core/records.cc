@@ -1,0 +1,279 @@
+#include "lib/metadata/state/core/records.h"
+
+#include <algorithm>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+
+#include "lib/base/check.h"
+#include "lib/metadata/state/access/projects.h"
+#include "lib/metadata/state/core/keys.h"
+#include "lib/metadata/state/core/versions.h"
+#include "lib/metadata/state/volumes/lines.h"
+#include "lib/metadata/state/volumes/volume_parts.h"
+
+namespace storpool::metadata {
+namespace {
+
+using Kind = ChangeHistory::Kind;
+
+// What is loaded has not changed.
+void Remember(Records& r, const ChangeHistory::Object& object, std::string name = {},
+              std::string project = {}) {
+  if (r.log_index == 0) return;
+  r.history.Changed(object, VersionNow(r), std::move(name), std::move(project));
+}
+
+void CountForProject(Records& r, const Volume& volume, int sign) {
+  if (volume.project().empty()) return;
+  Records::ProjectUse& use = r.project_uses[volume.project()];
+  AddAmounts(volume, sign, use.all);
+  if (volume.deleted()) AddAmounts(volume, sign, use.deleted);
+  if (use.all.objects() == 0) r.project_uses.erase(volume.project());
+}
+
+void CountForProject(Records& r, const OperationRecord& operation, int sign) {
+  for (const auto& one : operation.snapshots()) CountForProject(r, one.snapshot(), sign);
+  if (!operation.has_clone()) return;
+  Volume clone = operation.snapshots(0).snapshot();
+  clone.set_snapshot(false);
+  clone.set_size_bytes(std::max(clone.size_bytes(), operation.clone().create().size_bytes()));
+  CountForProject(r, clone, sign);
+}
+
+// But for what each session counts up.
+bool LooksTheSame(const Volume& before, const Volume& now) {
+  Volume counted = before;
+  counted.set_next_generation(now.next_generation());
+  return counted.SerializeAsString() == now.SerializeAsString();
+}
+
+template <class Record>
+ChangeHistory::Kind KindOf() {
+  return std::is_same_v<Record, Node> ? Kind::kNode : Kind::kClient;
+}
+
+template <class Record>
+void IndexService(Records& r, uint64_t id, const Record* before, const Record* now) {
+  if (before != nullptr && now != nullptr &&
+      before->SerializeAsString() == now->SerializeAsString()) {
+    return;
+  }
+  Remember(r, {KindOf<Record>(), id});
+}
+
+void IndexVolume(Records& r, uint64_t id, const Volume* before, const Volume* now) {
+  if (before != nullptr) CountForProject(r, *before, -1);
+  if (now != nullptr) CountForProject(r, *now, 1);
+  // Its former project must forget it, and its new one learn of its attachments.
+  if (before != nullptr && now != nullptr && before->project() != now->project()) {
+    r.history.Begin(VersionNow(r));
+  }
+  // For watchers and all other indexes, a volume in the trash does not exist.
+  if (before != nullptr && before->has_trash()) {
+    r.trash.erase({before->trash().deleted_version(), id});
+    before = nullptr;
+  }
+  if (now != nullptr && now->has_trash()) {
+    r.trash.insert({now->trash().deleted_version(), id});
+    now = nullptr;
+  }
+  if (before == nullptr && now == nullptr) return;
+  if (before == nullptr || now == nullptr || !LooksTheSame(*before, *now)) {
+    Remember(r, {Kind::kVolume, id}, now == nullptr ? NameOf(*before) : "",
+             (now == nullptr ? before : now)->project());
+  }
+  if (before != nullptr && !before->deleted()) {
+    r.names.erase(before->name());
+    r.expiring.erase({before->delete_at_seconds(), id});
+  }
+  if (now == nullptr || now->deleted()) return;
+  if (!now->name().empty()) r.names[now->name()] = id;
+  if (now->delete_at_seconds() != 0) r.expiring.insert({now->delete_at_seconds(), id});
+}
+
+void IndexLine(Records& r, uint64_t lineage, const Line* before, const Line* now) {
+  if (before != nullptr) {
+    if (--r.lines_on[before->table()] == 0) r.lines_on.erase(before->table());
+    if (before->has_foreign_parent()) {
+      r.clones.erase({before->parent_lineage(), before->parent_layer(), lineage});
+    }
+  }
+  if (now == nullptr) return;
+  ++r.lines_on[now->table()];
+  if (now->has_foreign_parent()) {
+    r.clones.insert({now->parent_lineage(), now->parent_layer(), lineage});
+  }
+}
+
+// Sessions that may still write a layer that is not the newest.
+void FindBehind(Records& r, uint64_t volume) {
+  r.behind.erase(r.behind.lower_bound({volume, 0}), r.behind.lower_bound({volume + 1, 0}));
+  const Volume* known = r.volumes.Find(volume);
+  if (known == nullptr || known->snapshot()) return;
+  const uint32_t newest = NewestLayer(r, known->lineage());
+  auto it = r.attachments.all().lower_bound({volume, 0});
+  for (; it != r.attachments.all().end() && it->first.first == volume; ++it) {
+    const uint32_t layer = it->second.attachment().layer();
+    if (layer != 0 && layer < newest) r.behind.insert(it->first);
+  }
+}
+
+void IndexLayer(Records& r, Records::Pair key, const LayerRecord* before, const LayerRecord* now) {
+  const auto [lineage, id] = key;
+  const auto layer = static_cast<uint32_t>(id);
+  if (before != nullptr) r.layer_changes.erase({lineage, before->changed(), layer});
+  if (now != nullptr) r.layer_changes.insert({lineage, now->changed(), layer});
+  if (before != nullptr && now != nullptr) return;
+  // Another one may be the newest now.
+  if (const Line* line = r.lines.Find(lineage)) FindBehind(r, line->volume());
+}
+
+void IndexOperation(Records& r, uint64_t id, const OperationRecord* before,
+                    const OperationRecord* now) {
+  if (before != nullptr) {
+    CountForProject(r, *before, -1);
+    for (const auto& one : before->snapshots()) {
+      r.operations_of.erase(one.snapshot().lineage());
+      r.names.erase(one.snapshot().name());
+    }
+    r.names.erase(before->clone().create().name());
+    if (before->has_move()) r.operations_of.erase(before->move().lineage());
+  }
+  if (now == nullptr) return;
+  CountForProject(r, *now, 1);
+  if (now->has_move()) r.operations_of[now->move().lineage()] = id;
+  for (const auto& one : now->snapshots()) {
+    r.operations_of[one.snapshot().lineage()] = id;
+    if (!one.snapshot().name().empty()) r.names[one.snapshot().name()] = one.snapshot().id();
+  }
+  const std::string& clone = now->clone().create().name();
+  if (!clone.empty()) r.names[clone] = now->clone_id();
+}
+
+void IndexAttachment(Records& r, Records::Pair key, const AttachmentRecord* /*before*/,
+                     const AttachmentRecord* now) {
+  const auto [volume, client] = key;
+  const Volume* attached = r.volumes.Find(volume);
+  Remember(r, {Kind::kAttachment, volume, client}, "",
+           attached == nullptr ? "" : attached->project());
+  if (now != nullptr) {
+    r.attachments_by_client.insert({client, volume});
+  } else {
+    r.attachments_by_client.erase({client, volume});
+  }
+  r.second_writers.erase(key);
+  if (now != nullptr && now->second_writer()) r.second_writers.insert(key);
+  r.targets_served.erase(key);
+  if (now != nullptr && now->attachment().for_iscsi() && !now->attachment().detaching()) {
+    r.targets_served.insert(key);
+  }
+  FindBehind(r, volume);
+}
+
+void IndexRequest(Records& r, uint64_t version, const RequestRecord* before,
+                  const RequestRecord* now) {
+  if (before != nullptr) r.done.erase({before->request().project(), before->request().id()});
+  if (now != nullptr) r.done[{now->request().project(), now->request().id()}] = version;
+}
+
+void IndexProject(Records& r, uint64_t key, const Project* before, const Project* now) {
+  if (before != nullptr) r.project_names.erase(before->name());
+  if (now != nullptr) r.project_names[now->name()] = key;
+}
+
+void IndexHost(Records& r, uint64_t key, const Host* before, const Host* now) {
+  if (before != nullptr) r.restricted_clients.erase({before->restriction().client(), key});
+  if (now == nullptr || !now->has_restriction()) return;
+  r.restricted_clients.insert({now->restriction().client(), key});
+}
+
+}  // namespace
+
+Records::Records()
+    : hosts("host/", batch, std::bind_front(IndexHost, std::ref(*this))),
+      nodes("node/", batch, std::bind_front(IndexService<Node>, std::ref(*this))),
+      disks("disk/", batch),
+      clients("client/", batch, std::bind_front(IndexService<ClientRecord>, std::ref(*this))),
+      groups("group/", batch),
+      templates("template/", batch),
+      tables("table/", batch),
+      chains("chain/", batch),
+      volumes("volume/", batch, std::bind_front(IndexVolume, std::ref(*this))),
+      lines("line/", batch, std::bind_front(IndexLine, std::ref(*this))),
+      layers("layer/", batch, std::bind_front(IndexLayer, std::ref(*this))),
+      removed("removed/", batch),
+      lost_lines("lost/", batch),
+      forgotten("forgotten/", batch),
+      found_tables("found_table/", batch),
+      found_chains("found_chain/", batch),
+      operations("operation/", batch, std::bind_front(IndexOperation, std::ref(*this))),
+      fills("fill/", batch),
+      buckets("bucket/", batch),
+      attachments("attachment/", batch, std::bind_front(IndexAttachment, std::ref(*this))),
+      fences("fence/", batch),
+      drops("drop/", batch),
+      formers("former/", batch),
+      requests("request/", batch, std::bind_front(IndexRequest, std::ref(*this))),
+      tokens("token/", batch),
+      iscsi("iscsi/", batch),
+      reservations("reservations/", batch),
+      projects("project/", batch, std::bind_front(IndexProject, std::ref(*this))),
+      revocations("revocation/", batch) {}
+
+Records::ProjectUse Records::UseOf(const std::string& name) const {
+  const auto use = project_uses.find(name);
+  return use == project_uses.end() ? ProjectUse() : use->second;
+}
+
+absl::Status Records::Load(const env::KeyValueStore& store) {
+  SP_RETURN_IF_ERROR(hosts.Load(store));
+  SP_RETURN_IF_ERROR(nodes.Load(store));
+  SP_RETURN_IF_ERROR(disks.Load(store));
+  SP_RETURN_IF_ERROR(clients.Load(store));
+  SP_RETURN_IF_ERROR(groups.Load(store));
+  SP_RETURN_IF_ERROR(templates.Load(store));
+  SP_RETURN_IF_ERROR(tables.Load(store));
+  SP_RETURN_IF_ERROR(chains.Load(store));
+  SP_RETURN_IF_ERROR(volumes.Load(store));
+  SP_RETURN_IF_ERROR(lines.Load(store));
+  SP_RETURN_IF_ERROR(layers.Load(store));
+  SP_RETURN_IF_ERROR(removed.Load(store));
+  SP_RETURN_IF_ERROR(lost_lines.Load(store));
+  SP_RETURN_IF_ERROR(forgotten.Load(store));
+  SP_RETURN_IF_ERROR(found_tables.Load(store));
+  SP_RETURN_IF_ERROR(found_chains.Load(store));
+  SP_RETURN_IF_ERROR(operations.Load(store));
+  SP_RETURN_IF_ERROR(fills.Load(store));
+  SP_RETURN_IF_ERROR(buckets.Load(store));
+  SP_RETURN_IF_ERROR(attachments.Load(store));
+  SP_RETURN_IF_ERROR(fences.Load(store));
+  SP_RETURN_IF_ERROR(drops.Load(store));
+  SP_RETURN_IF_ERROR(formers.Load(store));
+  SP_RETURN_IF_ERROR(requests.Load(store));
+  SP_RETURN_IF_ERROR(tokens.Load(store));
+  SP_RETURN_IF_ERROR(iscsi.Load(store));
+  SP_RETURN_IF_ERROR(reservations.Load(store));
+  SP_RETURN_IF_ERROR(projects.Load(store));
+  SP_RETURN_IF_ERROR(revocations.Load(store));
+  const auto known = store.Get(kClusterKey);
+  if (known.ok() && !cluster.ParseFromString(*known)) {
+    return absl::DataLossError("metadata store: the cluster record is damaged; restore a backup");
+  }
+  if (!known.ok() && !absl::IsNotFound(known.status())) return known.status();
+  const std::string prefix = kSectionPrefix;
+  return store.Scan(prefix, [&](std::string_view key, std::string_view value) {
+    uint64_t version = 0;
+    if (DecodeKey(value, version)) sections[std::string(key.substr(prefix.size()))] = version;
+    return true;
+  });
+}
+
+void PutCluster(Records& r, const ClusterRecord& cluster) {
+  r.cluster = cluster;
+  r.batch.Put(kClusterKey, cluster.SerializeAsString());
+}
+
+}  // namespace storpool::metadata

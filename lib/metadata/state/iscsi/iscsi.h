@@ -1,0 +1,34 @@
+// Questions about the cluster's iSCSI (design 9.9).
+//
+// Always holds: who serves a target is said by its volume's attachment for iSCSI, and nowhere else.
+#pragma once
+
+#include <cstdint>
+#include <set>
+#include <string>
+
+#include "absl/status/status.h"
+#include "lib/metadata/state/core/records.h"
+
+namespace storpool::metadata {
+
+const IscsiSettings& IscsiOf(const Records& r);
+// With the base name in force, and what other records say of its targets.
+IscsiSettings ShownIscsi(const Records& r);
+std::string BaseNameOf(const Records& r, const IscsiSettings& settings);
+// The one that it has, or would get.
+std::string ScsiNameOf(const Records& r, const Volume& volume);
+
+std::set<uint32_t> ControllersOf(const IscsiPortalGroup& group);
+std::set<uint32_t> ControllersOf(const IscsiSettings& settings);
+// Those with a portal in each group that exports it and has any.
+std::set<uint32_t> ControllersFor(const IscsiSettings& settings, const IscsiTarget& target);
+bool IsExportedBy(const IscsiTarget& target, const IscsiPortalGroup& group);
+// 0: nobody serves it.
+uint32_t ControllerOf(const Records& r, uint64_t volume);
+
+// `busy`, with the way out.
+absl::Status CheckNoTarget(const Records& r, const Volume& volume);
+absl::Status CheckNotServed(const Records& r, const Volume& volume, uint32_t client);
+
+}  // namespace storpool::metadata

@@ -1,0 +1,20 @@
+// Forgotten volumes and snapshots: found on the disks in restore mode, not yet adopted
+// (design 6.17).
+//
+// Invariants, outside restore mode: each has a line, a layer and an id that no other volume has. It
+// keeps its layers from being collected, as an ordinary one does, but reserves no name.
+#pragma once
+
+#include <vector>
+
+#include "lib/metadata/state/core/outcome.h"
+#include "lib/metadata/state/core/records.h"
+
+namespace storpool::metadata {
+
+// At the end of restore mode: every layer that is a volume or snapshot without a record gets one.
+void RecordForgotten(Records& r, Outcome& out);
+// Includes lines that could not be taken over, with the reason.
+std::vector<ForgottenListAnswer::One> ListForgotten(const Records& r);
+
+}  // namespace storpool::metadata
