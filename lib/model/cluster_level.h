@@ -10,7 +10,7 @@ namespace storpool::model {
 // Where a cluster begins. A program that names no level knows this one.
 inline constexpr uint32_t kClusterLevelMin = 1;
 // The highest that this program knows. What each brings: lib/metadata/state/command_level.cc.
-inline constexpr uint32_t kClusterLevelMax = 5;
+inline constexpr uint32_t kClusterLevelMax = 6;
 // The field `request_id` of volume and snapshot changes.
 inline constexpr uint32_t kRequestIdFieldLevel = 2;
 // From here on every node compares and writes, and metadata keeps what iSCSI needs.
@@ -55,5 +55,8 @@ inline constexpr uint32_t kDirectReadsLevel = 5;
 inline constexpr uint32_t kSitesLevel = 5;
 inline constexpr uint32_t kProjectsLevel = 5;
 inline constexpr uint32_t kRestrictedHostsLevel = 5;
+// Metadata stores why a disk is out as data, and what runs each daemon.
+inline constexpr uint32_t kCausesLevel = 6;
+inline constexpr uint32_t kRunnersLevel = 6;
 
 }  // namespace storpool::model
