@@ -61,6 +61,9 @@ NeededPeers PeersNeededBy(const google::protobuf::Message& request, const metada
   bool needs_clients = needs_all;
   if (const auto* detach = dynamic_cast<const DetachRequest*>(&request)) {
     if (!detach->force()) AddClientsOf(state, detach->volume(), needed);
+    if (!detach->all() && detach->client() != 0) {
+      std::erase_if(needed.clients, [detach](uint32_t id) { return id != detach->client(); });
+    }
   } else if (const auto* reconnect = dynamic_cast<const AttachReconnectRequest*>(&request)) {
     AddClientsOf(state, reconnect->volume(), needed);
   } else if (const auto* reassign = dynamic_cast<const ReassignRequest*>(&request)) {
@@ -140,9 +143,12 @@ void RunWhenConnected(const std::shared_ptr<PeersCommand>& command) {
     });
   };
   if (!command->HasPeerReconnecting()) return run(absl::OkStatus());
-  command->leader.WaitUntil(
-      [command](const auto&, const auto&) { return !command->HasPeerReconnecting(); },
-      kReconnectTime, run, command->caller);
+  // A detach that went on waiting for an attachment that is gone would end the next one.
+  const auto may_run = [command](const metadata::State& state, const auto&) {
+    command->needed = PeersNeededBy(*command->request, state);
+    return !command->HasPeerReconnecting();
+  };
+  command->leader.WaitUntil(may_run, kReconnectTime, run, command->caller);
 }
 
 }  // namespace

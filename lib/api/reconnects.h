@@ -1,8 +1,8 @@
 // Lets a command outlast the moment in which a node or client reconnects to metadata, as all do at
 // the retirement of a secret and under a new leader.
 //
-// Invariants: a command waits only for peers that it needs, and only until kReconnectTime after
-// their connection ended. A command that changes the log runs once.
+// Invariants: a command waits only for peers that it still needs, and only until kReconnectTime
+// after their connection ended. A command that changes the log runs once.
 #pragma once
 
 #include <functional>

@@ -365,8 +365,18 @@ void CloneLoad::Act() {
 }
 
 std::string CloneLoad::Describe() const {
-  return absl::StrCat("  clone ", name_, " step ", static_cast<int>(step_), ", ", rounds_,
-                      " rounds left\n", load_ ? load_->Describe() : "");
+  std::string text = absl::StrCat("  clone ", name_, " step ", static_cast<int>(step_), ", ",
+                                  rounds_, " rounds left\n", load_ ? load_->Describe() : "");
+  if (const auto& answer = order_.answer) {
+    absl::StrAppend(&text, "  answer: ", answer->came ? answer->status.ToString() : "none", "\n");
+  }
+  const Volume* clone = metadata_.ready() ? FindClone() : nullptr;
+  if (clone == nullptr) return text;
+  const auto& attachments = metadata_.leader().state().attachments();
+  if (const auto it = attachments.find({clone->id(), client_.value()}); it != attachments.end()) {
+    absl::StrAppend(&text, "  attachment: ", it->second.ShortDebugString(), "\n");
+  }
+  return text;
 }
 
 }  // namespace storpool::sim

@@ -100,6 +100,19 @@ TEST_F(ReconnectsTest, ADetachSurvivesANewLeader) {
   ExpectDone<DetachRequest>(true, "volume: 'v' client: 1");
 }
 
+TEST_F(ReconnectsTest, AWaitingDetachEndsWithItsAttachment) {
+  Attach(1);
+  Attach(2);
+  for (const uint32_t id : {1, 2}) cluster.client(id).Kill(true);
+  const auto waiting = Ask<DetachRequest>("volume: 'v' client: 1");
+  cluster.Run(Duration::Millis(500));
+  ASSERT_EQ(waiting->status().code(), absl::StatusCode::kUnknown);
+  const auto forced = Ask<DetachRequest>("volume: 'v' client: 1 force: true");
+  cluster.Run(Duration::Millis(500));
+  ASSERT_EQ(forced->status(), absl::OkStatus());
+  EXPECT_EQ(waiting->status().message(), "volume v is not attached to client 1");
+}
+
 TEST_F(ReconnectsTest, RefusalsThatAreTrueRemain) {
   EXPECT_EQ(AcrossCut<ServiceForgetRequest>(true, "client: 2").status().message(),
             "client 2 is up; stop it first");
